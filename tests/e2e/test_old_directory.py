@@ -1,5 +1,6 @@
 """Directories that earlier versions wrote open with this one and hold every row: one node's
-(directories/v*.tar.gz) and those of three (directories/three-*.tar.gz)."""
+(directories/v*.tar.gz) and those of three (directories/three-*.tar.gz). Those named v2 are of
+commit 563ed6ae, and have the keyspace `more` of directories/record_features.py."""
 
 import json
 import pathlib
@@ -63,6 +64,41 @@ def test_every_row_is_there(make_node, recorded):
             node.kill()
 
 
+def work_goes_on(c, level):
+    """Writes into `more` that build on what was recorded there."""
+    def ask(query):
+        return c.query(query, cl=level).rows
+
+    def numbers(query):
+        return sorted(int.from_bytes(row[0], 'big') for row in ask(query))
+
+    for k, owner in enumerate(('second', 'second', 'first')):
+        serial = c.query(f'SELECT owner FROM more.locks WHERE k = {k}', cl='SERIAL')
+        assert serial.rows == [[owner.encode()]]
+        take = f"UPDATE more.locks SET owner = 'third' WHERE k = {k} IF owner = '{owner}'"
+        assert [ask(take)[0][0], ask(take)[0][0]] == [b'\1', b'\0']
+    ask('UPDATE more.counts SET n = n + 1 WHERE k = 0 AND c = 12')
+    assert numbers('SELECT n FROM more.counts WHERE k = 0 AND c = 12') == [25]
+    cart = 'SELECT collection_count(siblings(item)), context(item) FROM more.carts WHERE k = 1'
+    assert numbers(cart) == [2]
+    ask(f"UPDATE more.carts USING CONTEXT 0x{ask(cart)[0][1].hex()} SET item = 'both' WHERE k = 1")
+    assert numbers(cart) == [1]
+    had = numbers('SELECT c FROM more.indexed WHERE v = 1')
+    ask(f'UPDATE more.indexed SET v = 7 WHERE k = {had[0] % 5} AND c = {had[0]}')
+    for table in 'indexed', 'by_v':
+        assert numbers(f'SELECT c FROM more.{table} WHERE v = 1') == had[1:]
+        assert numbers(f'SELECT c FROM more.{table} WHERE v = 7') == had[:1]
+    for a in 0, 11:  # below a range tombstone that was flushed, and one that was not
+        ask(f'INSERT INTO more.groups (k, a, b) VALUES (0, {a}, 9) USING TIMESTAMP 99')
+        assert 9 not in numbers(f'SELECT b FROM more.groups WHERE k = 0 AND a = {a}')
+
+
+def test_work_goes_on(make_node, tmp_path):
+    extracted(DIRECTORIES[0].parent / 'v2.tar.gz', tmp_path)
+    node = make_node('--cluster-name', 'recorded', directory_of_node=tmp_path / 'data')
+    work_goes_on(node.start().connect(), 'ONE')
+
+
 def test_the_check_finds_a_lost_commit_log(make_node, recorded):
     """The proof that the test looks: without the log, what only it held is missed."""
     shutil.rmtree(recorded / 'data' / 'commitlog')
@@ -123,3 +159,9 @@ def test_three_nodes_come_back(make_cluster, tmp_path, archive):
     for answer in answers:
         clusters.eventually(lambda a=answer: own_rows(cluster, third, a['query']) == a['rows'], 60,
                             f'{answer["query"]} on the third')
+    if any('more.' in answer['query'] for answer in answers):
+        for node in cluster.nodes:
+            cluster.sees(node, 'ks.rows')
+        c = cluster.wire(third)
+        work_goes_on(c, 'QUORUM')
+        c.close()
