@@ -365,21 +365,26 @@ static err_t op_apply(struct memtable *m, struct memtable_entry *e, const struct
         return row_add(m, e, op, seq, counts);
     }
     struct partition_extra *x = extra_for(m, e, seq);
+    size_t ranges = x->ranges.count;
     switch (op->kind) {
     case OP_PARTITION_DELETION:
-        x->deletion = deletion_max(x->deletion, op->deletion);
-        range_list_cover(&x->ranges, x->deletion);
-        return OK;
+        if (deletion_supersedes(op->deletion, x->deletion)) {
+            x->deletion = op->deletion;
+            range_list_cover(&x->ranges, x->deletion);
+        }
+        break;
     case OP_RANGE_TOMBSTONE:
         if (op->lower.n > MUTATION_CK_MAX || op->upper.n > MUTATION_CK_MAX)
             return ERR_CORRUPT;
         if (deletion_supersedes(op->deletion, x->deletion))
             range_list_add(&x->ranges, &m->arena,
                            (struct range_tombstone){op->lower, op->upper, op->deletion});
-        return OK;
+        break;
     case OP_STATIC_ROW: return block_merge(m, &x->static_row, op->body, true, counts);
     default: return ERR_CORRUPT;
     }
+    m->entries = m->entries - ranges + x->ranges.count;
+    return OK;
 }
 
 /* Of a table whose static row is the row with the empty clustering key (cql/schema/compact.h): the

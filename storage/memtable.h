@@ -34,7 +34,7 @@ void memtable_take_huge(struct memtable *m, void *(*take)(void));
 size_t memtable_bytes(const struct memtable *m);
 /* True if nothing was applied since it was made; what was dropped counts as applied. */
 bool memtable_is_empty(const struct memtable *m);
-/* Returns the number of partitions and rows, those of dropped tables too. */
+/* Returns the number of partitions, rows and range tombstones, those of dropped tables too. */
 size_t memtable_entries(const struct memtable *m);
 /* Returns how many tables it has anything of. */
 size_t memtable_tables_count(const struct memtable *m);

@@ -252,6 +252,13 @@ static struct deletion mem_range_at(const struct merge *m, struct bytes ck)
     return m->mem && m->mem->ranges->count ? range_list_at(m->mem->ranges, ck) : DELETION_NONE;
 }
 
+/* The memtable's range tombstones that end behind the position. */
+static struct range_walk new_ranges(const struct merge *m, const struct merge_position *pos)
+{
+    return range_walk_between(m->mem->ranges, pos->has_ck ? buf_bytes(&pos->ck) : BOTTOM,
+                              BYTES_NULL, false);
+}
+
 static err_t covering_of(struct merge *m, struct bytes ck, struct deletion *out)
 {
     struct deletion stored;
@@ -272,64 +279,90 @@ static err_t covering_of(struct merge *m, struct bytes ck, struct deletion *out)
     return OK;
 }
 
-/* The first stored row after `after` (from the start when it is null) in one of the walked
- * intervals, i.e. covered by a tombstone that the level does not have. ERR_NOT_FOUND: none. */
-static err_t next_walked(struct merge *m, struct bytes after, struct level_entry *out)
+/* The stored row that a walk over the partition has come to. */
+struct walked {
+    /* False once there is no further one. */
+    bool goes_on;
+    /* True if ck is of a row that is still to be done. */
+    bool has_row;
+    /* True if the row is to be cleaned: body is what is stored. Else it is only passed. */
+    bool is_wanted;
+    struct buf ck, body;
+};
+
+/* True if every stored row is to be looked at, not only those under new range tombstones. */
+static bool walks_all(const struct merge *m)
 {
-    size_t intervals = !m->mem || m->walk_all ? 1 : m->mem->ranges->count;
-    if (m->w->table->rows == 0)
-        return ERR_NOT_FOUND;
-    for (size_t i = 0; i < intervals; i++) {
-        struct bytes lower = BOTTOM, upper = TOP;
-        if (m->mem && !m->walk_all) {
-            /* The list is ordered: pass over what ends before `after` by bisection. */
-            size_t low = i, high = intervals;
-            while (low < high) {
-                size_t middle = low + (high - low) / 2;
-                if (!bytes_is_null(after) &&
-                    bytes_compare(m->mem->ranges->items[middle].upper, after) <= 0)
-                    low = middle + 1;
-                else
-                    high = middle;
-            }
-            i = low;
-            if (i == intervals)
-                break;
-            lower = m->mem->ranges->items[i].lower;
-            upper = m->mem->ranges->items[i].upper;
-        }
-        if (!bytes_is_null(after) && bytes_compare(lower, after) < 0)
-            lower = after;
-        struct level_iter it = {0};
-        level_iter_begin(&it, &m->w->view, m->w->view.cursor, &m->prefix, LEVEL_ROW, lower, upper,
-                         false, NULL);
-        err_t err;
-        bool again;
-        do {
-            err = level_iter_next(&it, out);
-            m->work++;
-            again = err == OK && !bytes_is_null(after) && bytes_compare(out->ck, after) <= 0;
-            if (err == ERR_CORRUPT) {
-                /* It stays as it is. */
-                met_damage(m);
-                again = !it.done;
-                err = ERR_NOT_FOUND;
-            }
-        } while (again);
-        level_iter_end(&it);
-        if (err != ERR_NOT_FOUND)
-            return err;
+    return !m->mem || m->walk_all;
+}
+
+/* Goes to the first stored row from lower on that is behind the position. One that is damaged, or
+ * that no new tombstone covers, is not wanted, but the position moves to it all the same.
+ * ERR_CORRUPT: a damaged chunk keeps the search from finding its place. */
+static err_t seek_walked(struct merge *m, const struct merge_position *pos, struct bytes lower,
+                         struct walked *w)
+{
+    struct bytes after = pos->has_ck ? buf_bytes(&pos->ck) : BOTTOM;
+    struct level_iter it = {0};
+    struct level_entry e;
+    err_t err;
+    level_iter_begin(&it, &m->w->view, m->w->view.cursor, &m->prefix, LEVEL_ROW,
+                     bytes_compare(lower, after) > 0 ? lower : after, TOP, false, NULL);
+    do {
+        e.ck = BYTES_NULL; /* as it stays at the end, and for a damaged chunk */
+        err = level_iter_next(&it, &e);
+        m->work++;
+        w->goes_on = !bytes_is_null(e.ck) && !(pos->has_ck && bytes_equal(e.ck, after));
+        if (err == ERR_CORRUPT && (w->goes_on || bytes_is_null(e.ck)))
+            met_damage(m); /* it stays as it is */
+    } while (!w->goes_on && (err == OK || (err == ERR_CORRUPT && !it.done)));
+    if (w->goes_on) {
+        w->has_row = true;
+        w->is_wanted = err == OK && (walks_all(m) || !deletion_is_none(mem_range_at(m, e.ck)));
+        w->ck.n = w->body.n = 0;
+        buf_put_bytes(&w->ck, e.ck);
+        if (w->is_wanted)
+            buf_put_bytes(&w->body, e.payload);
     }
-    return ERR_NOT_FOUND;
+    level_iter_end(&it);
+    return w->goes_on || err == ERR_NOT_FOUND ? OK : err;
+}
+
+/* Goes to the next stored row that a new tombstone may cover, by one search in the list and one in
+ * the level: the former passes over rows between range tombstones, the latter over range tombstones
+ * between rows. */
+static err_t next_walked(struct merge *m, const struct merge_position *pos, struct walked *w)
+{
+    err_t err = ERR_CORRUPT;
+    w->goes_on = false;
+    if (walks_all(m)) {
+        err = seek_walked(m, pos, BOTTOM, w);
+    } else {
+        struct range_walk ranges = new_ranges(m, pos);
+        for (const struct range_tombstone *r; err == ERR_CORRUPT && (r = range_walk_next(&ranges));)
+            err = seek_walked(m, pos, r->lower, w);
+    }
+    return err == ERR_CORRUPT ? OK : err;
+}
+
+/* Writes what becomes of one row. stored: null if it is still to be looked up. */
+static err_t merge_row(struct merge *m, struct bytes ck, struct bytes stored, struct bytes added)
+{
+    bool is_new = bytes_is_null(stored) && m->w->table->rows == 0, damaged = false;
+    struct deletion covering;
+    TRY(covering_of(m, ck, &covering));
+    if (bytes_is_null(stored) && !is_new)
+        TRY(stored_body(m, LEVEL_ROW, ck, &stored, &is_new, &damaged));
+    return write_body(m, LEVEL_ROW, ck, stored, added, is_new, damaged, covering);
 }
 
 static err_t merge_rows(struct merge *m, struct merge_position *pos, uint64_t work_max, bool *done)
 {
     struct memtable_rows rows;
     struct memtable_row row = {0};
-    bool walk = !m->mem || m->walk_all || m->mem->ranges->count > 0, has_row = false;
-    struct buf walked = {0}, walked_body = {0};
-    bool has_walked = false;
+    struct walked w = {.goes_on =
+                           (walks_all(m) || m->mem->ranges->count > 0) && m->w->table->rows > 0};
+    bool has_row = false;
     err_t err = OK;
     if (m->mem) {
         memtable_rows_begin(m->mem, pos->has_ck ? buf_bytes(&pos->ck) : BOTTOM, TOP, false, &rows);
@@ -339,55 +372,31 @@ static err_t merge_rows(struct merge *m, struct merge_position *pos, uint64_t wo
     }
     /* The bounds above point into pos->ck, which changes: they are only looked at by the calls
      * before this line, as the upper bound, which memtable_rows_next() compares with, is TOP. */
-    *done = false;
     while (merge_has_room(m->w, m->work, work_max)) {
-        if (walk && !has_walked) {
-            struct level_entry e;
-            err = next_walked(m, pos->has_ck ? buf_bytes(&pos->ck) : BYTES_NULL, &e);
-            if (err == OK) {
-                walked.n = walked_body.n = 0;
-                buf_put_bytes(&walked, e.ck);
-                buf_put_bytes(&walked_body, e.payload);
-                has_walked = true;
-            } else if (err == ERR_NOT_FOUND) {
-                walk = false;
-                err = OK;
-            } else {
-                goto out;
-            }
-        }
-        if (!has_walked && !has_row)
+        if (w.goes_on && !w.has_row)
+            err = next_walked(m, pos, &w);
+        if (err != OK || (!w.has_row && !has_row))
             break;
-        int order = !has_row ? 1 : !has_walked ? -1 : bytes_compare(row.ck, buf_bytes(&walked));
-        struct bytes ck = order <= 0 ? row.ck : buf_bytes(&walked);
-        struct bytes stored = BYTES_NULL;
-        bool is_new = false, damaged = false;
-        struct deletion covering;
-        err = covering_of(m, ck, &covering);
-        if (err == OK && order >= 0)
-            stored = buf_bytes(&walked_body);
-        else if (err == OK && m->w->table->rows == 0)
-            is_new = true;
-        else if (err == OK)
-            err = stored_body(m, LEVEL_ROW, ck, &stored, &is_new, &damaged);
-        if (err == OK)
-            err = write_body(m, LEVEL_ROW, ck, stored, order <= 0 ? row.body : BYTES_NULL, is_new,
-                             damaged, covering);
+        int order = !has_row ? 1 : !w.has_row ? -1 : bytes_compare(row.ck, buf_bytes(&w.ck));
+        struct bytes ck = order <= 0 ? row.ck : buf_bytes(&w.ck);
+        bool is_wanted = order >= 0 && w.is_wanted;
+        if (order <= 0 || is_wanted)
+            err = merge_row(m, ck, is_wanted ? buf_bytes(&w.body) : BYTES_NULL,
+                            order <= 0 ? row.body : BYTES_NULL);
         if (err != OK)
-            goto out;
+            break;
         m->work++;
         position_set_ck(pos, ck);
         if (order >= 0)
-            has_walked = false;
+            w.has_row = false;
         if (order <= 0) {
             has_row = memtable_rows_next(&rows, &row);
             pos->entries++;
         }
     }
-    *done = !has_row && !has_walked && !walk;
-out:
-    buf_free(&walked);
-    buf_free(&walked_body);
+    *done = !has_row && !w.goes_on;
+    buf_free(&w.ck);
+    buf_free(&w.body);
     return err;
 }
 
@@ -398,7 +407,7 @@ out:
 static err_t clean_ranges(struct merge *m, struct merge_position *pos, uint64_t work_max,
                           bool *done)
 {
-    *done = m->w->table->ranges == 0;
+    *done = !walks_all(m) || m->w->table->ranges == 0;
     while (!*done && merge_has_room(m->w, m->work, work_max)) {
         struct level_iter it = {0};
         struct level_entry e;
@@ -520,9 +529,10 @@ static err_t put_range(struct merge *m, const struct range_tombstone *r, bool lo
     return level_range_put(m->w, &m->prefix, r, damaged);
 }
 
-/* Merges one new range tombstone, from pos->ck on, with the stored runs around it. */
+/* Merges one new range tombstone, from pos->ck on, with the stored runs around it: all of it, or as
+ * far as pos->ck says then. */
 static err_t merge_range(struct merge *m, const struct range_tombstone *r,
-                         struct merge_position *pos, bool *done)
+                         struct merge_position *pos)
 {
     struct taken t = {0};
     arena_init(&t.arena, 0);
@@ -534,8 +544,8 @@ static err_t merge_range(struct merge *m, const struct range_tombstone *r,
         range_list_add(&t.runs, &t.arena, (struct range_tombstone){lower, end, r->deletion});
     for (size_t i = 0; i < t.count && err == OK; i++)
         err = level_del(m->w, &m->prefix, LEVEL_RANGE, t.lowers[i]);
-    for (size_t i = 0; i < t.runs.count && err == OK; i++) {
-        const struct range_tombstone *run = &t.runs.items[i];
+    struct range_walk runs = range_walk_all(&t.runs);
+    for (const struct range_tombstone *run; err == OK && (run = range_walk_next(&runs));) {
         if (covers(m->deletion, run->deletion))
             continue;
         if (is_purged(m->rules, run->deletion))
@@ -545,9 +555,8 @@ static err_t merge_range(struct merge *m, const struct range_tombstone *r,
     }
     measure_deletions(m, 2);
     m->work++;
-    *done = bytes_compare(end, r->upper) >= 0;
-    if (!*done)
-        position_set_ck(pos, end);
+    pos->entries += bytes_equal(end, r->upper);
+    position_set_ck(pos, end);
     free(t.lowers);
     arena_free(&t.arena);
     return err;
@@ -556,27 +565,15 @@ static err_t merge_range(struct merge *m, const struct range_tombstone *r,
 static err_t merge_ranges(struct merge *m, struct merge_position *pos, uint64_t work_max,
                           bool *done)
 {
-    size_t count = m->mem ? m->mem->ranges->count : 0;
-    /* First what is stored and falls, then what is new. */
-    if (pos->range == 0) {
-        bool cleaned = true;
-        if (!m->mem || m->walk_all)
-            TRY(clean_ranges(m, pos, work_max, &cleaned));
-        *done = false;
-        if (!cleaned)
-            return OK;
-        pos->range = 1;
-        pos->has_ck = false;
+    *done = !m->mem || m->mem->ranges->count == 0;
+    while (!*done) {
+        struct range_walk w = new_ranges(m, pos);
+        const struct range_tombstone *r = range_walk_next(&w);
+        *done = r == NULL;
+        if (*done || !merge_has_room(m->w, m->work, work_max))
+            break;
+        TRY(merge_range(m, r, pos));
     }
-    while (pos->range <= count && merge_has_room(m->w, m->work, work_max)) {
-        bool range_done;
-        TRY(merge_range(m, &m->mem->ranges->items[pos->range - 1], pos, &range_done));
-        if (range_done) {
-            pos->range++;
-            pos->has_ck = false;
-        }
-    }
-    *done = pos->range > count;
     return OK;
 }
 
@@ -645,11 +642,17 @@ static err_t merge_run(struct merge *m, struct token token, struct bytes pk,
         TRY(merge_rows(m, pos, work_max, &phase_done));
         if (!phase_done)
             return OK;
-        pos->phase = MERGE_RANGES;
+        pos->phase = MERGE_STORED_RANGES;
         pos->has_ck = false;
-        pos->range = 0;
     }
-    if (pos->phase == MERGE_RANGES) {
+    if (pos->phase == MERGE_STORED_RANGES) {
+        TRY(clean_ranges(m, pos, work_max, &phase_done));
+        if (!phase_done)
+            return OK;
+        pos->phase = MERGE_NEW_RANGES;
+        pos->has_ck = false;
+    }
+    if (pos->phase == MERGE_NEW_RANGES) {
         TRY(merge_ranges(m, pos, work_max, &phase_done));
         if (!phase_done)
             return OK;

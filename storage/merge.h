@@ -4,7 +4,10 @@
  *
  * The level stays canonical: nothing stored is covered by a stored tombstone. So rows are cleaned
  * first, and the tombstone that covers them is stored last: in between, the frozen memtable still
- * has it for readers, and the log for a crash. */
+ * has it for readers, and the log for a crash.
+ *
+ * A call that has room ends further than it began: the position moves with all that is looked at,
+ * whether that changes or not. */
 #ifndef STORAGE_MERGE_H
 #define STORAGE_MERGE_H
 
@@ -33,16 +36,14 @@ struct merge_rules {
     bool checks_entries;
 };
 
-enum merge_phase { MERGE_BEGIN, MERGE_ROWS, MERGE_RANGES, MERGE_END };
+enum merge_phase { MERGE_BEGIN, MERGE_ROWS, MERGE_STORED_RANGES, MERGE_NEW_RANGES, MERGE_END };
 /* How far a partition has come. It is zeroed before the first partition, and phase is set to
  * MERGE_BEGIN for each. The owner frees ck. */
 struct merge_position {
     enum merge_phase phase;
-    /* True if rows up to and with ck, or range tombstones below it, are done. */
+    /* True if what the phase is about is done up to ck: with it, but for new range tombstones. */
     bool has_ck;
-    /* In MERGE_RANGES: the index of the memtable's range tombstone. */
-    size_t range;
-    /* Rows and partitions of the memtable that were merged so far, in all partitions. */
+    /* What of memtable_entries() was merged so far, in all partitions. */
     size_t entries;
     /* Of the partition so far, if rules ask for it: what a merge wrote, or a purge left. */
     struct partition_extent extent;

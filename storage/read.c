@@ -450,8 +450,9 @@ static err_t collect_ranges(struct reader *r, struct ranges_wanted *w)
 
 static void put_ranges(struct reader *r, const struct ranges_wanted *w)
 {
-    for (size_t i = 0; i < w->list.count; i++) {
-        struct range_tombstone t = w->list.items[i];
+    struct range_walk walk = range_walk_all(&w->list);
+    for (const struct range_tombstone *run; (run = range_walk_next(&walk));) {
+        struct range_tombstone t = *run;
         if (!deletion_is_none(r->deletion) && t.deletion.timestamp <= r->deletion.timestamp)
             continue;
         if (bytes_compare(t.lower, w->lower) < 0)

@@ -153,11 +153,9 @@ static void ranges_of_memtable(const struct source *s, struct bytes lower, struc
                                size_t max, struct arena *a, struct range_list *list,
                                struct bytes *last)
 {
-    const struct range_list *l = s->mem.ranges;
-    for (size_t i = 0, n = 0; i < l->count; i++) {
-        const struct range_tombstone *t = &l->items[s->cmd->reversed ? l->count - 1 - i : i];
-        if (bytes_compare(t->upper, lower) <= 0 || bytes_compare(t->lower, upper) >= 0)
-            continue;
+    struct range_walk w = range_walk_between(s->mem.ranges, lower, upper, s->cmd->reversed);
+    size_t n = 0;
+    for (const struct range_tombstone *t; (t = range_walk_next(&w));) {
         range_list_add(list, a, *t);
         if (++n == max) {
             *last = t->lower;

@@ -1,40 +1,188 @@
-/* Range tombstones as a sorted array of maximal runs: the pointwise maximum of all that were
- * added. */
+/* Range tombstones as sorted maximal runs: the pointwise maximum of all that were added.
+ *
+ * The runs lie in blocks, none of which is empty, so that an addition in the middle moves the runs
+ * of one block. A list begins with one small block that grows; a full one is split in halves. */
 #include "cql/data/reconcile.h"
 
 #include <stdlib.h>
 
-/* The first run whose upper bound is > at. */
-static size_t first_after(const struct range_list *l, struct bytes at)
+enum { BLOCK_RUNS_MIN = 4, BLOCK_RUNS_MAX = 256 };
+
+struct range_block {
+    struct range_tombstone *runs;
+    uint32_t count, cap;
+};
+
+/* --- Places ----------------------------------------------------------------------------------- */
+
+/* The run behind a place; NULL at the end. */
+static struct range_tombstone *run_at(const struct range_list *l, struct range_place p)
 {
-    size_t low = 0, high = l->count;
-    while (low < high) {
-        size_t mid = (low + high) / 2;
-        if (bytes_compare(l->items[mid].upper, at) > 0)
+    return p.block < l->blocks_count ? &l->blocks[p.block].runs[p.at] : NULL;
+}
+
+/* Moves over a run, which must be there. */
+static void step_on(const struct range_list *l, struct range_place *p)
+{
+    if (++p->at == l->blocks[p->block].count)
+        *p = (struct range_place){p->block + 1, 0};
+}
+
+/* Moves back over a run and returns it; NULL at the beginning. */
+static struct range_tombstone *step_back(const struct range_list *l, struct range_place *p)
+{
+    if (p->at == 0 && p->block == 0)
+        return NULL;
+    if (p->at == 0)
+        p->at = l->blocks[--p->block].count;
+    return &l->blocks[p->block].runs[--p->at];
+}
+
+/* Before the first run whose upper bound is > at. */
+static struct range_place first_after(const struct range_list *l, struct bytes at)
+{
+    struct range_place p = {0, 0};
+    for (uint32_t high = l->blocks_count; p.block < high;) {
+        uint32_t mid = (p.block + high) / 2;
+        const struct range_block *b = &l->blocks[mid];
+        if (bytes_compare(b->runs[b->count - 1].upper, at) > 0)
             high = mid;
         else
-            low = mid + 1;
+            p.block = mid + 1;
     }
-    return low;
+    if (p.block == l->blocks_count)
+        return p;
+    const struct range_block *b = &l->blocks[p.block];
+    for (uint32_t high = b->count - 1; p.at < high;) {
+        uint32_t mid = (p.at + high) / 2;
+        if (bytes_compare(b->runs[mid].upper, at) > 0)
+            high = mid;
+        else
+            p.at = mid + 1;
+    }
+    return p;
 }
+
+/* --- Reading ---------------------------------------------------------------------------------- */
 
 struct deletion range_list_at(const struct range_list *l, struct bytes ck)
 {
     if (l->count == 0)
         return DELETION_NONE;
-    size_t i = first_after(l, ck);
-    if (i == l->count || bytes_compare(l->items[i].lower, ck) > 0)
-        return DELETION_NONE;
-    return l->items[i].deletion;
+    const struct range_tombstone *run = run_at(l, first_after(l, ck));
+    return run && bytes_compare(run->lower, ck) <= 0 ? run->deletion : DELETION_NONE;
 }
+
+struct range_walk range_walk_between(const struct range_list *l, struct bytes lower,
+                                     struct bytes upper, bool reversed)
+{
+    struct range_walk w = {.list = l,
+                           .place = first_after(l, reversed ? upper : lower),
+                           .reversed = reversed,
+                           .bound = reversed ? lower : upper};
+    const struct range_tombstone *run = run_at(l, w.place);
+    if (reversed && run && bytes_compare(run->lower, upper) < 0)
+        step_on(l, &w.place);
+    return w;
+}
+
+const struct range_tombstone *range_walk_next(struct range_walk *w)
+{
+    const struct range_tombstone *run;
+    if (w->reversed) {
+        run = step_back(w->list, &w->place);
+        return run && bytes_compare(run->upper, w->bound) > 0 ? run : NULL;
+    }
+    run = run_at(w->list, w->place);
+    if (run == NULL || (!bytes_is_null(w->bound) && bytes_compare(run->lower, w->bound) >= 0))
+        return NULL;
+    step_on(w->list, &w->place);
+    return run;
+}
+
+/* --- Blocks ----------------------------------------------------------------------------------- */
+
+/* An array with room for cap items, of which the first count are those of `from`. */
+static void *moved(struct arena *a, const void *from, size_t count, size_t cap, size_t size)
+{
+    void *to = arena_alloc(a, cap * size);
+    if (count)
+        memcpy(to, from, count * size);
+    return to;
+}
+
+/* Makes a block of copies of runs the i-th one. */
+static void block_insert(struct range_list *l, struct arena *a, uint32_t i,
+                         const struct range_tombstone *runs, uint32_t count, uint32_t cap)
+{
+    if (l->blocks_count == l->blocks_cap) {
+        l->blocks_cap = l->blocks_cap ? l->blocks_cap * 2 : 1;
+        l->blocks = moved(a, l->blocks, l->blocks_count, l->blocks_cap, sizeof *l->blocks);
+    }
+    memmove(&l->blocks[i + 1], &l->blocks[i], (l->blocks_count++ - i) * sizeof *l->blocks);
+    l->blocks[i] = (struct range_block){moved(a, runs, count, cap, sizeof *runs), count, cap};
+}
+
+/* Puts a run at *p, which stands before it then. */
+static void run_insert(struct range_list *l, struct arena *a, struct range_place *p,
+                       struct range_tombstone run)
+{
+    enum { HALF = BLOCK_RUNS_MAX / 2 };
+    if (l->count++ == 0) {
+        block_insert(l, a, 0, &run, 1, BLOCK_RUNS_MIN);
+        return;
+    }
+    if (p->block == l->blocks_count)
+        p->at = l->blocks[--p->block].count;
+    struct range_block *b = &l->blocks[p->block];
+    if (b->count == BLOCK_RUNS_MAX) {
+        b->count = HALF;
+        block_insert(l, a, p->block + 1, b->runs + HALF, HALF, BLOCK_RUNS_MAX);
+        if (p->at > HALF)
+            *p = (struct range_place){p->block + 1, p->at - HALF};
+        b = &l->blocks[p->block];
+    } else if (b->count == b->cap) {
+        b->cap *= 2;
+        b->runs = moved(a, b->runs, b->count, b->cap, sizeof run);
+    }
+    memmove(&b->runs[p->at + 1], &b->runs[p->at], (b->count++ - p->at) * sizeof run);
+    b->runs[p->at] = run;
+}
+
+/* Takes away so many runs behind a place. */
+static void runs_remove(struct range_list *l, struct range_place p, size_t count)
+{
+    uint32_t kept = p.block;
+    l->count -= count;
+    for (; count; p = (struct range_place){p.block + 1, 0}) {
+        struct range_block b = l->blocks[p.block];
+        uint32_t n = count < b.count - p.at ? (uint32_t)count : b.count - p.at;
+        count -= n;
+        b.count -= n;
+        memmove(&b.runs[p.at], &b.runs[p.at + n], (b.count - p.at) * sizeof *b.runs);
+        if (b.count)
+            l->blocks[kept++] = b;
+    }
+    if (kept == p.block)
+        return;
+    memmove(&l->blocks[kept], &l->blocks[p.block], (l->blocks_count - p.block) * sizeof *l->blocks);
+    l->blocks_count -= p.block - kept;
+}
+
+/* --- Changing --------------------------------------------------------------------------------- */
 
 void range_list_cover(struct range_list *l, struct deletion d)
 {
+    struct range_place to = {0, 0};
+    struct range_walk w = range_walk_all(l);
     size_t kept = 0;
-    for (size_t i = 0; i < l->count; i++)
-        if (deletion_supersedes(l->items[i].deletion, d))
-            l->items[kept++] = l->items[i];
-    l->count = kept;
+    for (const struct range_tombstone *run; (run = range_walk_next(&w));)
+        if (deletion_supersedes(run->deletion, d)) {
+            *run_at(l, to) = *run;
+            step_on(l, &to);
+            kept++;
+        }
+    runs_remove(l, to, l->count - kept);
 }
 
 static bool deletion_equal(struct deletion a, struct deletion b)
@@ -60,14 +208,14 @@ static void piece_put(struct pieces *p, struct bytes lower, struct bytes upper, 
         p->items[p->count++] = (struct range_tombstone){lower, upper, d};
 }
 
-/* Appends what the runs [from, to), all of which t overlaps, and t become: at most 2 * (to - from)
- * + 1 pieces. */
-static void pieces_cut(const struct range_list *l, size_t from, size_t to, struct range_tombstone t,
-                       struct pieces *p)
+/* Appends what so many runs from a place on, all of which t overlaps, and t become: at most
+ * 2 * count + 1 pieces. */
+static void pieces_cut(const struct range_list *l, struct range_place from, size_t count,
+                       struct range_tombstone t, struct pieces *p)
 {
     struct bytes at = t.lower;
-    for (size_t i = from; i < to; i++) {
-        const struct range_tombstone *x = &l->items[i];
+    for (size_t i = 0; i < count; i++, step_on(l, &from)) {
+        const struct range_tombstone *x = run_at(l, from);
         struct bytes begin = bytes_compare(x->lower, t.lower) > 0 ? x->lower : t.lower;
         struct bytes end = bytes_compare(x->upper, t.upper) < 0 ? x->upper : t.upper;
         piece_put(p, x->lower, t.lower, x->deletion);
@@ -79,23 +227,8 @@ static void pieces_cut(const struct range_list *l, size_t from, size_t to, struc
     piece_put(p, at, t.upper, t.deletion);
 }
 
-static void items_reserve(struct range_list *l, struct arena *a, size_t count)
-{
-    if (count <= l->cap)
-        return;
-    size_t cap = l->cap ? l->cap * 2 : 4;
-    while (cap < count)
-        cap *= 2;
-    struct range_tombstone *items = arena_array(a, struct range_tombstone, cap);
-    if (l->count)
-        memcpy(items, l->items, l->count * sizeof *items);
-    l->items = items;
-    l->cap = cap;
-}
-
-/* Replaces the runs [from, to) by the pieces. Bounds that are t's own are copied, once. */
-static void splice(struct range_list *l, struct arena *a, size_t from, size_t to,
-                   const struct pieces *p, struct range_tombstone t)
+/* Bounds of the pieces that are t's own are copied, once. */
+static void pieces_keep(struct pieces *p, struct arena *a, struct range_tombstone t)
 {
     struct bytes lower = BYTES_NULL, upper = BYTES_NULL;
     for (size_t i = 0; i < p->count; i++) {
@@ -111,40 +244,54 @@ static void splice(struct range_list *l, struct arena *a, size_t from, size_t to
             *bounds[j] = *own;
         }
     }
-    items_reserve(l, a, l->count - (to - from) + p->count);
-    memmove(&l->items[from + p->count], &l->items[to], (l->count - to) * sizeof *l->items);
-    memcpy(&l->items[from], p->items, p->count * sizeof *l->items);
-    l->count = l->count - (to - from) + p->count;
+}
+
+/* Replaces so many runs from a place on by the pieces. */
+static void splice(struct range_list *l, struct arena *a, struct range_place at, size_t count,
+                   const struct pieces *p)
+{
+    for (size_t i = 0; i < p->count; i++, step_on(l, &at))
+        if (i < count)
+            *run_at(l, at) = p->items[i];
+        else
+            run_insert(l, a, &at, p->items[i]);
+    if (count > p->count)
+        runs_remove(l, at, count - p->count);
 }
 
 void range_list_add(struct range_list *l, struct arena *a, struct range_tombstone t)
 {
     if (deletion_is_none(t.deletion) || bytes_compare(t.lower, t.upper) >= 0)
         return;
-    size_t from = first_after(l, t.lower), to = from;
-    while (to < l->count && bytes_compare(l->items[to].lower, t.upper) < 0)
-        to++;
+    struct range_walk w = range_walk_between(l, t.lower, t.upper, false);
+    struct range_place from = w.place, before = from;
+    const struct range_tombstone *first = run_at(l, from);
     /* wholly inside a run that is as strong: the common case of repeated deletes */
-    if (to == from + 1 && bytes_compare(l->items[from].lower, t.lower) <= 0 &&
-        bytes_compare(l->items[from].upper, t.upper) >= 0 &&
-        !deletion_supersedes(t.deletion, l->items[from].deletion))
+    if (first && bytes_compare(first->lower, t.lower) <= 0 &&
+        bytes_compare(first->upper, t.upper) >= 0 &&
+        !deletion_supersedes(t.deletion, first->deletion))
         return;
+    size_t count = 0;
+    while (range_walk_next(&w))
+        count++;
     struct range_tombstone few[16];
-    size_t needed = 2 * (to - from) + 3;
+    size_t needed = 2 * count + 3;
     struct pieces p = {few, 0};
     if (needed > sizeof few / sizeof *few) {
         p.items = malloc(needed * sizeof *p.items);
         ensure(p.items != NULL);
     }
     /* Neighbours that t only touches may join with what it leaves at its ends. */
-    bool left = from > 0 && bytes_equal(l->items[from - 1].upper, t.lower);
-    bool right = to < l->count && bytes_equal(l->items[to].lower, t.upper);
-    if (left)
-        p.items[p.count++] = l->items[from - 1];
-    pieces_cut(l, from, to, t, &p);
-    if (right)
-        piece_put(&p, l->items[to].lower, l->items[to].upper, l->items[to].deletion);
-    splice(l, a, from - left, to + right, &p, t);
+    const struct range_tombstone *left = step_back(l, &before), *right = run_at(l, w.place);
+    bool touches_left = left && bytes_equal(left->upper, t.lower);
+    bool touches_right = right && bytes_equal(right->lower, t.upper);
+    if (touches_left)
+        p.items[p.count++] = *left;
+    pieces_cut(l, from, count, t, &p);
+    if (touches_right)
+        piece_put(&p, right->lower, right->upper, right->deletion);
+    pieces_keep(&p, a, t);
+    splice(l, a, touches_left ? before : from, count + touches_left + touches_right, &p);
     if (p.items != few)
         free(p.items);
 }

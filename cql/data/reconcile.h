@@ -77,15 +77,42 @@ struct range_tombstone {
 /* The range tombstones of a partition as maximal runs that do not overlap, ordered by lower bound:
  * at each place the strongest of them. A zeroed struct is empty. */
 struct range_list {
-    struct range_tombstone *items;
-    size_t count, cap;
+    struct range_block *blocks;
+    uint32_t blocks_count, blocks_cap;
+    /* Of runs. */
+    size_t count;
 };
 /* Adds a range tombstone; its bounds and the list's memory are in a. An empty range is ignored.
- * Adjacent runs of equal deletion join. */
+ * Adjacent runs of equal deletion join. It costs a search, and a step for each run that t overlaps,
+ * in whatever order they come. */
 void range_list_add(struct range_list *l, struct arena *a, struct range_tombstone t);
 /* Drops what a partition deletion covers: every run that is not strictly stronger than d. */
 void range_list_cover(struct range_list *l, struct deletion d);
 /* Returns the deletion that covers ck, or DELETION_NONE. O(log n). */
 struct deletion range_list_at(const struct range_list *l, struct bytes ck);
+
+/* A place in a list: before a run of a block, or at the end, which is block == blocks_count. */
+struct range_place {
+    uint32_t block, at;
+};
+/* A walk over runs, valid until the list changes. */
+struct range_walk {
+    const struct range_list *list;
+    struct range_place place;
+    bool reversed;
+    /* Upper, or lower when reversed; null: there is none. */
+    struct bytes bound;
+};
+/* Begins a walk over all runs, ascending. */
+static inline struct range_walk range_walk_all(const struct range_list *l)
+{
+    return (struct range_walk){.list = l};
+}
+/* Begins a walk over the runs that reach into [lower, upper), ascending or descending. The bounds
+ * must outlive the walk; upper may be null where it ascends. O(log n). */
+struct range_walk range_walk_between(const struct range_list *l, struct bytes lower,
+                                     struct bytes upper, bool reversed);
+/* Returns the next run, whole, or NULL at the end. */
+const struct range_tombstone *range_walk_next(struct range_walk *w);
 
 #endif

@@ -293,10 +293,9 @@ static err_t merge_partition(struct merge *m, struct bytes pk)
         if (!empty)
             op_put_static_row(m->out, buf_bytes(body));
     }
-    for (size_t i = 0; i < t.ranges.count; i++) {
-        const struct range_tombstone *r = &t.ranges.items[i];
+    struct range_walk ranges = range_walk_all(&t.ranges);
+    for (const struct range_tombstone *r; (r = range_walk_next(&ranges));)
         op_put_range_tombstone(m->out, r->lower, r->upper, r->deletion);
-    }
     struct bytes ck = BYTES_NULL;
     while (least_ck(m, &ck))
         TRY(merge_row(m, &t, ck));

@@ -222,14 +222,11 @@ static err_t diff_rows(struct diff *d, struct head *m, struct head *o, bool reve
 
 /* What of a run own does not have, joined as far as it touches. */
 static void diff_run(struct diff *d, const struct range_tombstone *run,
-                     const struct range_list *own, size_t *first)
+                     const struct range_list *own)
 {
     struct bytes at = run->lower, piece = BYTES_NULL; /* piece: from there on nothing is put yet */
-    while (*first < own->count && bytes_compare(own->items[*first].upper, run->lower) <= 0)
-        ++*first;
-    for (size_t i = *first; i < own->count && bytes_compare(own->items[i].lower, run->upper) < 0;
-         i++) {
-        const struct range_tombstone *o = &own->items[i];
+    struct range_walk w = range_walk_between(own, run->lower, run->upper, false);
+    for (const struct range_tombstone *o; (o = range_walk_next(&w));) {
         bool same = deletion_equal(o->deletion, run->deletion);
         if (bytes_compare(o->lower, at) > 0) {
             if (bytes_is_null(piece))
@@ -253,23 +250,21 @@ static void diff_run(struct diff *d, const struct range_tombstone *run,
 /* Does own have another range tombstone there: then it is covered in part or whole. */
 static bool overlaps_other(const struct range_tombstone *run, const struct range_list *own)
 {
-    for (size_t i = 0; i < own->count; i++)
-        if (bytes_compare(own->items[i].upper, run->lower) > 0 &&
-            bytes_compare(own->items[i].lower, run->upper) < 0 &&
-            !deletion_equal(own->items[i].deletion, run->deletion))
+    struct range_walk w = range_walk_between(own, run->lower, run->upper, false);
+    for (const struct range_tombstone *o; (o = range_walk_next(&w));)
+        if (!deletion_equal(o->deletion, run->deletion))
             return true;
     return false;
 }
 
 static void diff_ranges(struct diff *d, const struct head *m, const struct head *o)
 {
-    size_t first = 0;
-    for (size_t i = 0; i < m->ranges.count; i++) {
-        const struct range_tombstone *run = &m->ranges.items[i];
+    struct range_walk w = range_walk_all(&m->ranges);
+    for (const struct range_tombstone *run; (run = range_walk_next(&w));) {
         if (!deletion_supersedes(run->deletion, m->partition))
             continue;
         if (!is_old_deletion(d, run->deletion) || d->dies || overlaps_other(run, &o->ranges))
-            diff_run(d, run, &o->ranges, &first);
+            diff_run(d, run, &o->ranges);
     }
 }
 
@@ -278,8 +273,9 @@ static void diff_ranges(struct diff *d, const struct head *m, const struct head 
 static err_t partition_dies(struct head m, struct head o, bool reversed, bool *dies)
 {
     TRY(body_dies(m.static_row, o.static_row, dies));
-    for (size_t i = 0; i < o.ranges.count; i++)
-        *dies |= o.ranges.items[i].deletion.timestamp <= m.partition.timestamp;
+    struct range_walk w = range_walk_all(&o.ranges);
+    for (const struct range_tombstone *run; (run = range_walk_next(&w));)
+        *dies |= run->deletion.timestamp <= m.partition.timestamp;
     while (!*dies && o.op.kind == OP_ROW) {
         int c = m.op.kind == OP_ROW ? bytes_compare(m.op.ck, o.op.ck) : 1;
         if (reversed && m.op.kind == OP_ROW)
@@ -297,8 +293,9 @@ static err_t partition_dies(struct head m, struct head o, bool reversed, bool *d
 static bool has_old_deletions(const struct diff *d, const struct head *m)
 {
     bool any = is_old_deletion(d, m->partition);
-    for (size_t i = 0; i < m->ranges.count; i++)
-        any |= is_old_deletion(d, m->ranges.items[i].deletion);
+    struct range_walk w = range_walk_all(&m->ranges);
+    for (const struct range_tombstone *run; (run = range_walk_next(&w));)
+        any |= is_old_deletion(d, run->deletion);
     return any;
 }
 

@@ -483,10 +483,9 @@ static void read_memtable(const struct memtable *m, bool reversed, struct buf *o
             if (!empty)
                 op_put_static_row(out, buf_bytes(&body));
         }
-        for (size_t i = 0; i < p.ranges->count; i++) {
-            const struct range_tombstone *r = &p.ranges->items[i];
+        struct range_walk ranges = range_walk_all(p.ranges);
+        for (const struct range_tombstone *r; (r = range_walk_next(&ranges));)
             op_put_range_tombstone(out, r->lower, r->upper, r->deletion);
-        }
         struct memtable_rows rows;
         struct memtable_row row;
         memtable_rows_begin(&p, bytes_of("", 0), bytes_of("\xff", 1), reversed, &rows);

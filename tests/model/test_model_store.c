@@ -2,10 +2,13 @@
  *
  * Random writes of every kind, flushes that stop anywhere, reopens, crashes that lose what was not
  * synced, purges; then reads of every shape in chunks of random size. Keys are short, long, longer
- * than LMDB takes, and with equal tokens. */
+ * than LMDB takes, and with equal tokens. Partitions with thousands of range tombstones have a model
+ * of their own, and the steps of jobs over them are counted. */
 #include "tests/model/random_rows.h"
 
 #include "cql/data/reconcile.h"
+
+#include <time.h>
 
 enum { OPS = 260 };
 
@@ -536,8 +539,272 @@ static void test_random(void **state)
     arena_free(&keys_arena);
 }
 
+/* --- Thousands of range tombstones in a partition --------------------------------------------- */
+
+/* STEP_WORK: what a step without a budget may look at. */
+enum { POINTS = 8192, STEP_WORK = 64 };
+
+/* The model is the newest timestamp of a row, and of a deletion, at each clustering key; 0: none. */
+struct line {
+    struct node node;
+    const struct table *table;
+    int64_t rows[POINTS], deletions[POINTS];
+};
+
+static struct bytes point(uint8_t room[4], uint32_t at)
+{
+    store_be32(room, at);
+    return bytes_of(room, 4);
+}
+
+/* The table has a stored row in another partition: flushes into an empty one look for none. */
+static struct line *line_new(void)
+{
+    struct line *l = calloc(1, sizeof *l);
+    assert_non_null(l);
+    node_init(&l->node, 256 << 20);
+    l->table = node_table(&l->node, "t", "gc_grace_seconds", "20");
+    put_simple(&l->node, l->table, bytes_str("other"), bytes_str("c"), 1, bytes_str("v"));
+    node_flush(&l->node);
+    return l;
+}
+
+static void line_free(struct line *l)
+{
+    node_free(&l->node);
+    free(l);
+}
+
+static void line_put(struct line *l, uint32_t at, int64_t ts)
+{
+    uint8_t ck[4];
+    put_simple(&l->node, l->table, bytes_str("p"), point(ck, at), ts, bytes_str("v"));
+    if (ts > l->rows[at])
+        l->rows[at] = ts;
+}
+
+static void line_delete(struct line *l, uint32_t from, uint32_t to, int64_t ts)
+{
+    uint8_t lower[4], upper[4];
+    struct buf ops = {0};
+    op_put_range_tombstone(&ops, point(lower, from), point(upper, to),
+                           (struct deletion){ts, wall_s(l->node.now.wall)});
+    check_ok(node_write(&l->node, l->table, bytes_str("p"), &ops), NULL, "write");
+    buf_free(&ops);
+    for (uint32_t at = from; at < to && at < POINTS; at++)
+        if (ts > l->deletions[at])
+            l->deletions[at] = ts;
+}
+
+static void line_read(struct line *l, uint32_t from, uint32_t to, bool reversed,
+                      bool with_tombstones, struct buf *out)
+{
+    uint8_t lower[4], upper[4];
+    struct slice slice = {point(lower, from), point(upper, to)};
+    struct bytes pk = bytes_str("p");
+    struct read_command cmd = {.table = l->table,
+                               .now_s = wall_s(l->node.now.wall),
+                               .keys = &pk,
+                               .keys_count = 1,
+                               .slices = &slice,
+                               .slices_count = 1,
+                               .reversed = reversed,
+                               .with_tombstones = with_tombstones};
+    out->n = 0;
+    check_ok(node_read(&l->node, &cmd, 700, out), NULL, "read");
+}
+
+/* Reads of [from, to), both ways, with and without tombstones, say each thing once. */
+static void line_check(struct line *l, uint32_t from, uint32_t to)
+{
+    struct buf out = {0};
+    for (int way = 0; way < 4; way++) {
+        bool with_tombstones = way & 2;
+        struct line *got = calloc(1, sizeof *got);
+        struct bytes pk;
+        struct cur ops;
+        struct op op;
+        struct row row;
+        line_read(l, from, to, way & 1, with_tombstones, &out);
+        for (struct result_iter it = result_iter(buf_bytes(&out)); result_next(&it, &pk, &ops);) {
+            while (op_next(&ops, &op) == OK && op.kind != OP_END) {
+                if (op.kind == OP_ROW) {
+                    assert_int_equal(row_decode(op.body, &row), OK);
+                    assert_int_equal(got->rows[load_be32(op.ck.p)], 0);
+                    got->rows[load_be32(op.ck.p)] = row.marker.timestamp;
+                    continue;
+                }
+                /* A longer bound is just behind its point. */
+                for (uint32_t at = load_be32(op.lower.p) + (op.lower.n > 4);
+                     at < load_be32(op.upper.p) + (op.upper.n > 4); at++) {
+                    assert_int_equal(got->deletions[at], 0);
+                    got->deletions[at] = op.deletion.timestamp;
+                }
+            }
+            result_leave(&it, &ops);
+        }
+        for (uint32_t at = 0; at < POINTS; at++) {
+            bool in = at >= from && at < to;
+            assert_int_equal(got->rows[at], in && l->rows[at] > l->deletions[at] ? l->rows[at] : 0);
+            assert_int_equal(got->deletions[at], in && with_tombstones ? l->deletions[at] : 0);
+        }
+        free(got);
+    }
+    buf_free(&out);
+}
+
+/* Flushes in the smallest steps, and returns their number. */
+static size_t line_flush(struct line *l)
+{
+    struct fail f = {.arena = &l->node.arena};
+    size_t steps = 0;
+    node_sync(&l->node);
+    struct flush_job *j = store_flush_begin(l->node.store, l->node.now);
+    for (bool done = false; !done; steps++)
+        check_ok(flush_job_step(j, 0, &done, &f), &f, "flush");
+    store_flush_end(l->node.store, j, OK);
+    return steps;
+}
+
+/* Steps are neither too many nor too few for so many rows and range tombstones. */
+static void assert_steps(size_t steps, size_t entries)
+{
+    assert_in_range(steps, entries / STEP_WORK / 2, 4 * entries / STEP_WORK + 2);
+}
+
+static void test_many_ranges(void **state)
+{
+    (void)state;
+    struct line *l = line_new();
+    struct prng r;
+    prng_init(&r, 1);
+    for (int round = 0; round < 6; round++) {
+        bool wide = round % 3 == 2;
+        for (int i = 0; i < (wide ? 10 : 2500); i++) {
+            uint32_t from = (uint32_t)prng_below(&r, POINTS);
+            line_delete(l, from, from + 1 + (uint32_t)prng_below(&r, wide ? POINTS / 2 : 3),
+                        1 + (int64_t)prng_below(&r, wide ? 500 : 1000));
+        }
+        for (int i = 0; i < 1500; i++)
+            line_put(l, (uint32_t)prng_below(&r, POINTS), 1 + (int64_t)prng_below(&r, 1000));
+        uint32_t from = (uint32_t)prng_below(&r, POINTS);
+        line_check(l, from, from + 1 + (uint32_t)prng_below(&r, POINTS - from));
+        line_check(l, 0, POINTS);
+        line_flush(l);
+        line_check(l, 0, POINTS);
+    }
+    line_free(l);
+}
+
+/* Groups that are deleted and written anew: first where nothing is stored, then over stored ones;
+ * at last the purge drops the tombstones. */
+static void test_steps_of_replaced_groups(void **state)
+{
+    (void)state;
+    struct line *l = line_new();
+    for (uint32_t again = 0; again < 2; again++) {
+        for (uint32_t at = 0; at < POINTS; at += 4) {
+            line_delete(l, at, at + 3, 10 + 10 * again);
+            line_put(l, at + again, 11 + 10 * again);
+        }
+        assert_steps(line_flush(l), (2 + again) * POINTS / 4);
+        line_check(l, 0, POINTS);
+    }
+    l->node.now.wall.us += 1000 * 1000000ll;
+    assert_steps(node_purge(&l->node), 2 * POINTS / 4);
+    memset(l->deletions, 0, sizeof l->deletions);
+    for (uint32_t at = 0; at < POINTS; at += 4)
+        l->rows[at] = 0;
+    line_check(l, 0, POINTS);
+    line_free(l);
+}
+
+/* As hints that were delivered: no row is left to store. */
+static void test_steps_of_covered_rows(void **state)
+{
+    (void)state;
+    struct line *l = line_new();
+    for (uint32_t at = 0; at < POINTS; at++)
+        line_put(l, at, 1);
+    for (uint32_t at = 0; at < POINTS; at += 16)
+        line_delete(l, at, at + 16, 2 + at);
+    assert_steps(line_flush(l), POINTS + POINTS / 16);
+    line_check(l, 0, POINTS);
+    line_free(l);
+}
+
+/* Stored rows that no tombstone covers cost one look for each tombstone, however many they are. */
+static void test_steps_between_stored_rows(void **state)
+{
+    (void)state;
+    struct line *l = line_new();
+    for (uint32_t at = 0; at < POINTS; at += 2)
+        line_put(l, at, 1);
+    line_flush(l);
+    for (uint32_t at = 1; at < POINTS; at += 2)
+        line_delete(l, at, at + 1, 2);
+    assert_steps(line_flush(l), POINTS);
+    line_delete(l, 0, 3, 3);
+    line_delete(l, POINTS - 4, POINTS, 3);
+    assert_int_equal(line_flush(l), 1);
+    line_check(l, 0, POINTS);
+    line_free(l);
+}
+
+/* More damaged rows than a step looks at lie between the new rows and the next good one. */
+static void test_steps_over_damaged_rows(void **state)
+{
+    (void)state;
+    enum { NEW = 1000, DAMAGED = STEP_WORK + 6 };
+    struct line *l = line_new();
+    bool is_first = token_of_key(bytes_str("p")).value < token_of_key(bytes_str("other")).value;
+    for (uint32_t at = NEW; at < NEW + DAMAGED + 10; at++)
+        line_put(l, at, 1);
+    line_flush(l);
+    for (size_t i = 0; i < DAMAGED; i++)
+        assert_true(node_flip(&l->node, 1, i + !is_first));
+    for (uint32_t at = 0; at < NEW; at++)
+        line_put(l, at, 3);
+    line_delete(l, 0, POINTS, 2);
+    assert_steps(line_flush(l), NEW + DAMAGED);
+    line_check(l, 0, NEW);
+    line_check(l, NEW + DAMAGED, POINTS);
+    line_free(l);
+}
+
+/* The processor's time for reads of one row in the middle of so many range tombstones in memory. */
+static clock_t time_of_point_reads(uint32_t ranges)
+{
+    struct line *l = line_new();
+    struct buf out = {0};
+    for (uint32_t i = 0; i < ranges; i++)
+        line_delete(l, 2 * i, 2 * i + 1, 1);
+    clock_t begin = clock();
+    for (int i = 0; i < 10000; i++)
+        line_read(l, ranges, ranges + 1, i & 1, true, &out);
+    clock_t took = clock() - begin;
+    buf_free(&out);
+    line_free(l);
+    return took;
+}
+
+/* A search takes about as long in both, a walk hundreds of times as long. */
+static void test_point_reads_search(void **state)
+{
+    (void)state;
+    assert_true(time_of_point_reads(40000) < 30 * time_of_point_reads(10) + CLOCKS_PER_SEC / 5);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_random)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_random),
+        cmocka_unit_test(test_many_ranges),
+        cmocka_unit_test(test_steps_of_replaced_groups),
+        cmocka_unit_test(test_steps_of_covered_rows),
+        cmocka_unit_test(test_steps_between_stored_rows),
+        cmocka_unit_test(test_steps_over_damaged_rows),
+        cmocka_unit_test(test_point_reads_search),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

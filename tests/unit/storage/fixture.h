@@ -248,16 +248,19 @@ UNUSED static void node_flush(struct node *n)
         store_flush_end(n->store, j, OK);
 }
 
-UNUSED static void node_purge(struct node *n)
+/* One whole walk, in turns as a shard gives them. Returns the number of its steps. */
+UNUSED static size_t node_purge(struct node *n)
 {
     struct fail f = {.arena = &n->arena};
-    struct purge_job *j;
+    size_t steps = 0;
     for (bool done = false; !done;) {
-        j = store_purge_begin(n->store, n->now, 0);
+        struct purge_job *j = store_purge_begin(n->store, n->now, 0);
         assert_non_null(j);
         check_ok(purge_job_step(j, 300, &done, &f), &f, "purge");
+        steps++;
         check_ok(store_purge_end(n->store, j), NULL, "purge end");
     }
+    return steps;
 }
 
 static err_t node_put(struct node *n, const struct table *t, struct bytes pk, const struct buf *ops,
