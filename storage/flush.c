@@ -393,7 +393,7 @@ static err_t flush_some(struct flush_job *j, struct progress *p, uint64_t work_m
     TRY(store_write_begin(j->store, &txn));
     err_t err = OK;
     if (p->phase == FLUSH_TABLES) {
-        bool none_left;
+        bool none_left = false;
         err = empty_one(j, p, txn, &none_left);
         if (err == OK && none_left)
             p->phase = FLUSH_COPIED;
