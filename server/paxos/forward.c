@@ -1,5 +1,6 @@
 /* See forward.h. Who leads an operation may die with it. Then nobody knows whether it was applied,
- * and its client is told so once nobody can begin it any more; a read is simply led here.
+ * and its client is told so once nobody can begin it any more. A read is led here, too, as soon as
+ * its leader is slow, and the first answer counts.
  *
  *   request = operation (cas_wire.h), limit (peer_clock.h)
  *   reply   = clock, outcome
@@ -53,15 +54,17 @@ struct sent {
     struct forwards *forwards;
     struct message_bytes message;
     struct message_cas *cas; /* NULL: it does not wait any more */
+    struct served *twin;     /* NULL, or a copy of that read, which waits in its place */
     member_number member;
     struct mono_us began, slow_at;
 };
 
-/* Another node's. */
+/* Another node's; or the twin of a read of this one. */
 struct served {
     struct sender sender;
     struct forwards *forwards;
-    struct message *asked;
+    struct message *asked; /* NULL: the leader of a twin's read was first */
+    struct sent *rival;    /* of a twin, while that leader has not answered */
     struct message_cas cas;
 };
 
@@ -184,6 +187,18 @@ static void answer_unknown(struct forwards *f, struct message_cas *c)
     message_reply(&f->shard->out, &c->head, ERR_TIMED_OUT);
 }
 
+/* The leader has said its word. Unless that is the answer, the twin's is waited for. */
+static void end_race(struct sent *x, struct bytes outcome)
+{
+    struct served *twin = x->twin;
+    struct message_cas *c = container_of(twin->asked, struct message_cas, head);
+    twin->rival = NULL;
+    if (bytes_is_null(outcome) || cas_take_outcome(outcome, c) != OK)
+        return;
+    twin->asked = NULL;
+    message_reply(&x->forwards->shard->out, &c->head, OK);
+}
+
 /* Returns true if x is kept until its operation's time is up. */
 static bool take_outcome(struct sent *x, struct message *m)
 {
@@ -196,6 +211,8 @@ static bool take_outcome(struct sent *x, struct message *m)
     struct bytes outcome = m->err == OK ? open_reply(x) : BYTES_NULL;
     if (m->err == OK)
         has_answered(f, x);
+    if (x->twin)
+        end_race(x, outcome);
     if (c == NULL)
         return false;
     if (m->err != OK && (!is_unknown || c->run == NULL)) {
@@ -278,6 +295,75 @@ void forwards_send(struct forwards *f, struct message_cas *c, const struct membe
     message_push(&s->out, &x->message.head);
 }
 
+/* --- Here, for others or beside them ---------------------------------------------------------- */
+
+static struct served *served_new(struct forwards *f, struct message *asked,
+                                 void (*reply)(struct sender *, struct message *))
+{
+    struct served *x = calloc(1, sizeof *x);
+    ensure(x != NULL);
+    x->sender.reply = reply;
+    x->forwards = f;
+    x->asked = asked;
+    f->serving++;
+    return x;
+}
+
+static void served_free(struct served *x)
+{
+    x->forwards->serving--;
+    cas_forget(&x->cas);
+    free(x);
+}
+
+static void lead_served(struct served *x, struct mono_us limit)
+{
+    struct shard *s = x->forwards->shard;
+    x->cas.head = (struct message){.sender = &x->sender,
+                                   .from = s->id,
+                                   .to = s->id,
+                                   .verb = VERB_CAS,
+                                   .needs_reply = true,
+                                   .deadline = limit,
+                                   .epoch = s->host.coord.view->epoch};
+    lead_here(x->forwards, &x->cas);
+}
+
+static void answer_twin(struct sender *sender, struct message *m)
+{
+    struct served *x = container_of(sender, struct served, sender);
+    if (x->rival)
+        x->rival->twin = NULL;
+    if (x->asked) {
+        struct message_cas *c = container_of(x->asked, struct message_cas, head);
+        c->decided = x->cas.decided;
+        c->stage = x->cas.stage;
+        if (m->err != OK && x->cas.fail.err == m->err)
+            (void)fail_set(&c->fail, m->err, "%.*s", BYTES_FMT(x->cas.fail.message));
+        message_reply(&x->forwards->shard->out, x->asked, m->err);
+    }
+    served_free(x);
+}
+
+/* Leads a read here whose leader is slow. Rounds cannot be taken back, and the read may be answered
+ * before they end: so they are those of a copy. */
+static void begin_race(struct sent *rival)
+{
+    struct forwards *f = rival->forwards;
+    struct message_cas *c = rival->cas;
+    struct served *x = served_new(f, &c->head, answer_twin);
+    rival->cas = NULL;
+    if (cas_take(&f->shard->host, c->portable, &x->cas) != OK) {
+        served_free(x);
+        lead_here(f, c);
+        return;
+    }
+    x->cas.dc = BYTES_NULL; /* it is this node's own, and may go together with such */
+    x->rival = rival;
+    rival->twin = x;
+    lead_served(x, c->head.deadline);
+}
+
 void forwards_tick(struct forwards *f)
 {
     int64_t now_us = f->shard->host.now.mono.us;
@@ -294,10 +380,8 @@ void forwards_tick(struct forwards *f)
             continue;
         }
         avoid(f, x->member);
-        if (c == NULL || c->run)
-            continue;
-        x->cas = NULL;
-        lead_here(f, c);
+        if (c && c->run == NULL)
+            begin_race(x);
     }
 }
 
@@ -305,8 +389,6 @@ struct mono_us forwards_deadline(const struct forwards *f)
 {
     return f->due;
 }
-
-/* --- For others ------------------------------------------------------------------------------- */
 
 static void end_served(struct served *x, err_t err)
 {
@@ -316,9 +398,7 @@ static void end_served(struct served *x, err_t err)
     if (x->cas.schema && cas_put_outcome(&b->reply, &x->cas, err))
         err = OK;
     message_reply(&x->forwards->shard->out, x->asked, err);
-    x->forwards->serving--;
-    cas_forget(&x->cas);
-    free(x);
+    served_free(x);
 }
 
 static void answer_served(struct sender *sender, struct message *m)
@@ -342,12 +422,7 @@ void forwards_serve(struct forwards *f, struct message *m)
 {
     struct message_bytes *b = container_of(m, struct message_bytes, head);
     struct bytes request = buf_bytes(&b->request);
-    struct served *x = calloc(1, sizeof *x);
-    ensure(x != NULL);
-    x->sender.reply = answer_served;
-    x->forwards = f;
-    x->asked = m;
-    f->serving++;
+    struct served *x = served_new(f, m, answer_served);
     err_t err = ERR_CORRUPT;
     if (request.n >= PEER_CLOCK_BYTES)
         err = cas_take(&f->shard->host, bytes_of(request.p, request.n - PEER_CLOCK_BYTES), &x->cas);
@@ -356,17 +431,8 @@ void forwards_serve(struct forwards *f, struct message *m)
         b->reply.n = 0;
         peer_clock_put(&b->reply, f->shard->host.now);
         message_reply(&f->shard->out, m, err);
-        f->serving--;
-        cas_forget(&x->cas);
-        free(x);
+        served_free(x);
         return;
     }
-    x->cas.head = (struct message){.sender = &x->sender,
-                                   .from = f->shard->id,
-                                   .to = f->shard->id,
-                                   .verb = VERB_CAS,
-                                   .needs_reply = true,
-                                   .deadline = limit,
-                                   .epoch = f->shard->host.coord.view->epoch};
-    lead_here(f, &x->cas);
+    lead_served(x, limit);
 }

@@ -1,7 +1,10 @@
 // Updates that another node judges: whatever is on its way for how long, none is judged once its
 // client may have given it up, and none is given up while it may still be judged.
+#include "cql/schema/rounds.h"
 #include "server/cluster/features.h"
+#include "server/paxos/ask.h"
 #include "server/paxos/peer_clock.h"
+#include "server/session/cas_wire.h"
 #include "tests/unit/node/world.h"
 
 #include <setjmp.h>
@@ -15,10 +18,19 @@ enum { S = 1000 * 1000, CAS_WRITE_UNKNOWN_IN_V4 = 0x1100 };
 
 /* What this node has asked its neighbour, or has answered to it. */
 static struct message *asked, *answer;
+static struct message *vote; /* that it was asked for */
 
 static void remote(struct world *w, struct message *m)
 {
-    (void)w;
+    if (m->verb == VERB_READ) { /* there are no rows */
+        message_reply(&w->queue, m, OK);
+        return;
+    }
+    if (m->verb == VERB_PAXOS) {
+        assert_null(vote);
+        vote = m;
+        return;
+    }
     assert_int_equal(m->verb, VERB_JUDGE);
     assert_null(asked);
     asked = m;
@@ -59,7 +71,7 @@ static void show(struct world *w, uint32_t members_count)
 
 static void begin(struct world *w, struct client *c)
 {
-    asked = answer = NULL;
+    asked = answer = vote = NULL;
     world_start(w);
     w->remote = remote;
     w->answered = answered;
@@ -178,11 +190,76 @@ static void nobody_gives_up_what_may_be_judged(void **state)
     end(&w, &c);
 }
 
+/* Sends a SERIAL read to the neighbour, who is slow: it is led here, too. */
+static void race(struct world *w, struct client *c)
+{
+    char text[80];
+    begin(w, c);
+    show(w, 1);
+    client_query(c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    show(w, 2);
+    for (int i = 0; asked == NULL; i++) {
+        assert_in_range(i, 0, 100);
+        snprintf(text, sizeof text, "SELECT b FROM k.t WHERE a = %d USING CONSISTENCY SERIAL", i);
+        client_query_send(c, text);
+        assert_true(client_receive(c).arrived == (asked == NULL));
+    }
+    world_advance(w, S);
+    assert_non_null(vote);
+    assert_false(client_receive(c).arrived);
+}
+
+static void leader_answers(struct world *w)
+{
+    peer_clock_put(reply_of(asked), w->now);
+    assert_true(cas_put_outcome(reply_of(asked), &(struct message_cas){.version = 4}, OK));
+    message_reply(&w->queue, asked, OK);
+    world_pump(w);
+}
+
+static void voter_answers(struct world *w)
+{
+    ask_put_reply(reply_of(vote), &(struct round_reply){0}, bytes_str(""));
+    message_reply(&w->queue, vote, OK);
+    world_pump(w);
+}
+
+static void leader_is_lost(struct world *w)
+{
+    message_reply(&w->queue, asked, ERR_LOST);
+    world_pump(w);
+}
+
+static void the_first_answer_to_a_read_counts(void **state)
+{
+    (void)state;
+    static const struct {
+        void (*first)(struct world *), (*second)(struct world *);
+        bool first_answers;
+    } cases[] = {{leader_answers, voter_answers, true},
+                 {voter_answers, leader_answers, true},
+                 {leader_is_lost, voter_answers, false}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct world w;
+        struct client c;
+        race(&w, &c);
+        cases[i].first(&w);
+        struct answer first = client_receive(&c);
+        cases[i].second(&w);
+        struct answer second = client_receive(&c);
+        assert_int_equal(first.arrived, cases[i].first_answers);
+        assert_int_equal(second.arrived, !cases[i].first_answers);
+        assert_int_equal((first.arrived ? first : second).e.opcode, OPCODE_RESULT);
+        end(&w, &c);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_was_held_up_is_not_judged),
         cmocka_unit_test(nobody_gives_up_what_may_be_judged),
+        cmocka_unit_test(the_first_answer_to_a_read_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
