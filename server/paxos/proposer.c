@@ -175,7 +175,8 @@ static void answer_one(struct batch *b, struct operation *o)
     switch (r->outcome) {
     case ROUND_GOES_ON: return;
     case ROUND_JUDGED:
-        if (r->is_read && ballot_is_none(r->ballot)) /* nothing else was under way */
+        if (r->is_read && ballot_is_none(r->ballot) &&
+            !r->has_passed) /* nothing else was under way */
             o->cas->decided =
                 (struct coord_decision){true, r->base.ballot.us, r->base.ballot.proposer};
         leave(b, o);
@@ -408,6 +409,11 @@ static void wait_for_others(struct batch *b)
     const struct message_cas *first = container_of(b->operations.next, struct operation, turn)->cas;
     if (take_fewer(b))
         return;
+    if (!r->is_opposed && p->shard->host.coord.view->epoch > b->view->epoch) {
+        b->again_at = now_of(p); /* only its view was too old */
+        proposer_be_due(p, b->again_at);
+        return;
+    }
     make_hot(p, first, b->trip_us);
     forwards_note_trip(p->forwards, b->trip_us);
     list_for_each_safe(it, tmp, &b->operations)

@@ -8,7 +8,7 @@ static void begin_attempt(struct round *r, int step)
     r->yes = r->no = 0;
     r->promised = (struct ballot){0};
     r->bound = (struct ballot){INT64_MAX, UINT64_MAX};
-    r->waits = r->is_late = false;
+    r->waits = r->is_late = r->is_opposed = false;
     r->base = r->open = (struct proposal){0};
 }
 
@@ -50,7 +50,11 @@ static void ask_others(struct round *r)
 
 void round_again(struct round *r)
 {
-    if (r->outcome == ROUND_GOES_ON)
+    if (r->outcome != ROUND_GOES_ON)
+        return;
+    if (r->is_read && r->is_opposed) /* who was in its way may have settled what it waits for */
+        look(r);
+    else
         prepare(r);
 }
 
@@ -61,6 +65,12 @@ static void give_up(struct round *r)
     r->contentions++;
     r->attempt++;
     r->step = AT_AGAIN;
+}
+
+static void yield(struct round *r)
+{
+    r->is_opposed = true;
+    give_up(r);
 }
 
 /* --- Accept and commit ------------------------------------------------------------------------ */
@@ -225,10 +235,25 @@ static bool was_chosen(const struct round *r, const struct proposal *p)
     return p->chosen_count && proposal_has(&r->base, p->chosen[p->chosen_count - 1]);
 }
 
+/* A read waits for what was open when a majority first answered it. Once a ballot as high is
+ * decided nothing of that can come any more, and whatever is open then began after the read did.
+ * Returns true if it goes ahead so. Else busy proposers could keep it waiting for ever. */
+static bool passes_newer(struct round *r)
+{
+    if (!r->is_read || !is_open(r))
+        return false;
+    if (ballot_is_none(r->awaited))
+        r->awaited = ballot_max(r->promised, r->open.ballot);
+    r->has_passed = ballot_compare(r->base.ballot, r->awaited) >= 0;
+    if (r->has_passed)
+        catch_up(r);
+    return r->has_passed;
+}
+
 static void prepared(struct round *r)
 {
     r->is_judged = false; /* it may have been, on fewer answers */
-    if (was_settled(r))
+    if (was_settled(r) || passes_newer(r))
         return;
     bool is_unfinished = r->open.mutation.n && !was_chosen(r, &r->open);
     r->carries = is_unfinished && !r->is_read && r->calls->can_carry(r);
@@ -240,16 +265,29 @@ static void prepared(struct round *r)
     propose(r);
 }
 
+/* True if somebody else has got on since the read last looked. To prepare would throw that one
+ * back, whose decision serves the read as well as its own. */
+static bool sees_progress(struct round *r)
+{
+    bool is_same = ballot_compare(r->seen_promised, r->promised) == 0 &&
+                   ballot_compare(r->seen_open, r->open.ballot) == 0;
+    r->seen_promised = r->promised;
+    r->seen_open = r->open.ballot;
+    return !is_same && r->contentions > 0 && ballot_compare(r->promised, r->ballot) > 0;
+}
+
 static void looked(struct round *r)
 {
     if (!is_open(r))
         catch_up(r);
-    else if (wait_for_others(r))
+    else if (passes_newer(r) || wait_for_others(r))
         return;
     else if (may_be_nothing(r) && !refuse_it(r) && r->calls->can_refuse(r))
         look(r);
     else if (r->yields)
-        give_up(r);
+        yield(r);
+    else if (sees_progress(r))
+        look(r);
     else
         prepare(r);
 }
@@ -305,9 +343,10 @@ void round_answer(struct round *r, uint32_t attempt, uint32_t voter, const struc
     uint32_t bit = UINT32_C(1) << voter;
     if (attempt != r->attempt || r->outcome != ROUND_GOES_ON || ((r->yes | r->no) & bit))
         return;
-    if (a && a->refused)
+    if (a && (a->refused || r->step == AT_LOOK))
         r->highest = ballot_max(r->highest, a->bound);
     if (a == NULL || a->refused) {
+        r->is_opposed |= a != NULL;
         r->no |= bit;
     } else {
         r->yes |= bit;

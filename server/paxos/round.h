@@ -101,11 +101,17 @@ struct round {
     struct ballot promised, bound; /* the highest promise, and the lowest bound, of r->yes */
     /* A majority has answered, and the others may show that nothing is open; they took too long. */
     bool waits, is_late;
+    bool is_opposed;                         /* another proposer was in the way of this attempt */
     struct ballot commits[ROUND_VOTERS_MAX]; /* the newest that each voter has */
     /* The proposal is of this operation; and a majority has accepted that. */
     bool is_own, is_decided;
     /* The operation was judged in this attempt; and r->open was in front of it. */
     bool is_judged, carries;
+    /* Of a read: the highest ballot that was open when it began; and that is decided, while newer
+     * ones are open. */
+    struct ballot awaited;
+    bool has_passed;
+    struct ballot seen_promised, seen_open; /* by its last look */
     /* Ballots under which it was proposed. */
     struct ballot mine[ROUND_ATTEMPTS_MAX];
     uint32_t mine_count;

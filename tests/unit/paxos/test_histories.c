@@ -128,24 +128,33 @@ static struct round_reply serve(struct replica *v, const struct question *q)
     return r;
 }
 
-/* Runs it as far as it gets: what nobody hears is lost, and with it the operation, unless it has
- * ended by then. */
-static void run(struct operation *o)
+static void begin(struct operation *o)
 {
     o->round.calls = &calls;
     o->round.voters = o->round.replicas = A | B | C;
     o->round.is_read = o->x == 0;
     round_begin(&o->round);
-    for (uint32_t at = 0; at < o->asked_count; at++) {
-        const struct question q = o->asked[at];
-        for (uint32_t i = 0; i < 3; i++) {
-            if (!(q.voters & o->hear[q.what] & (1u << i)))
-                continue;
-            struct round_reply r = serve(&o->world->replicas[i], &q);
-            o->rows[i] = o->world->replicas[i].rows;
-            round_answer(&o->round, q.attempt, i, &r);
-        }
+}
+
+static void deliver(struct operation *o, uint32_t at)
+{
+    const struct question q = o->asked[at];
+    for (uint32_t i = 0; i < 3; i++) {
+        if (!(q.voters & o->hear[q.what] & (1u << i)))
+            continue;
+        struct round_reply r = serve(&o->world->replicas[i], &q);
+        o->rows[i] = o->world->replicas[i].rows;
+        round_answer(&o->round, q.attempt, i, &r);
     }
+}
+
+/* Runs it as far as it gets: what nobody hears is lost, and with it the operation, unless it has
+ * ended by then. */
+static void run(struct operation *o)
+{
+    begin(o);
+    for (uint32_t at = 0; at < o->asked_count; at++)
+        deliver(o, at);
 }
 
 static enum round_outcome update(struct world *w, uint8_t x, uint32_t prepare, uint32_t accept,
@@ -207,6 +216,31 @@ static bool older_stays(bool drops)
     return read_of(&w, A | C) & 1;
 }
 
+/* Somebody has always just prepared, so a read that needs a round of its own never gets one. */
+static void a_read_passes_busy_proposers(void **state)
+{
+    (void)state;
+    enum { ALL = A | B | C };
+    struct world w = {0};
+    struct operation read = {.world = &w, .hear = {ALL, ALL, ALL, ALL}};
+    assert_int_equal(update(&w, 1, ALL, NOBODY, NOBODY), ROUND_GOES_ON);
+    begin(&read);
+    deliver(&read, 0);
+    assert_int_equal(read.asked[1].what, ROUND_PREPARE);
+    assert_int_equal(update(&w, 2, ALL, NOBODY, NOBODY), ROUND_GOES_ON);
+    deliver(&read, 1);
+    assert_int_equal(read.round.step, AT_AGAIN);
+
+    round_again(&read.round);
+    deliver(&read, 2);
+    assert_int_equal(read.asked[3].what, ROUND_LOOK); /* it throws nobody back who gets on */
+    assert_int_equal(update(&w, 2, ALL, ALL, ALL), ROUND_APPLIED);
+    assert_int_equal(update(&w, 4, ALL, NOBODY, NOBODY), ROUND_GOES_ON);
+    deliver(&read, 3);
+    assert_int_equal(read.round.outcome, ROUND_JUDGED);
+    assert_int_equal(read.asked_count, 4);
+}
+
 static void votes_are_kept(void **state)
 {
     (void)state;
@@ -227,6 +261,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(votes_are_kept),
+        cmocka_unit_test(a_read_passes_busy_proposers),
         cmocka_unit_test(dropped_votes_are_missed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
