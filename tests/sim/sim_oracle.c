@@ -48,6 +48,7 @@ static struct view *view_of(struct sim_node *n, struct schema *schema)
                                      .native = o->native,
                                      .release_version = o->release_version,
                                      .schema_version = schema->version,
+                                     .features = FEATURES_KNOWN,
                                      .up = i == n->index || !n->thinks_down[i]};
         counts[i] = s->options.num_tokens;
     }
