@@ -233,7 +233,8 @@ static err_t read_page(struct search *x, struct entries_list *l)
                                .slices = &slice,
                                .slices_count = 1,
                                .bodies_unneeded = true};
-    struct read_budget budget = {l->wanted, SIZE_MAX, UINT32_MAX, NULL};
+    struct read_budget budget = {
+        .rows_max = l->wanted, .bytes_max = SIZE_MAX, .scanned_max = UINT32_MAX};
     struct read_position pos = {0};
     TRY(find_sources(x->store, cmd.table, &view, &sources));
     TRY(read_sources(&sources, &cmd, &pos, &budget, &l->arena, &l->page, &more, &seq));
@@ -513,7 +514,9 @@ static err_t look_whether_dense(struct search *x, const struct read_position *fr
     struct read_position pos = *from;
     struct read_sources sources = {0};
     enum { ROWS = HITS_FIRST * ROWS_OF_HIT };
-    struct read_budget budget = {ROWS, SIZE_MAX, ROWS, NULL}; /* deleted ones cost as much */
+    struct read_budget budget = {.rows_max = ROWS,
+                                 .bytes_max = SIZE_MAX,
+                                 .scanned_max = ROWS}; /* deleted ones cost as much */
     struct level_view view;
     struct cur ops = l->ops;
     struct op op, last = {0};

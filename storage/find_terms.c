@@ -146,7 +146,8 @@ static err_t sample(const struct terms_search *x, struct arena *a, struct buf *p
                                .slices_count = 1,
                                .want_static = true,
                                .partition_limit = SAMPLE_OF_PARTITION};
-    struct read_budget budget = {SAMPLE_ROWS, SAMPLE_BYTES, 4 * SAMPLE_ROWS, NULL};
+    struct read_budget budget = {
+        .rows_max = SAMPLE_ROWS, .bytes_max = SAMPLE_BYTES, .scanned_max = 4 * SAMPLE_ROWS};
     struct read_position pos = {0};
     struct bytes pk;
     struct cur ops;
@@ -212,7 +213,8 @@ static err_t look(const struct terms_search *x, struct arena *a, struct buf *pag
                                .slices = x->find->ranges,
                                .slices_count = x->find->ranges_count,
                                .bodies_unneeded = true};
-    struct read_budget budget = {ROWS_AT_ONCE, SIZE_MAX, UINT32_MAX, NULL};
+    struct read_budget budget = {
+        .rows_max = ROWS_AT_ONCE, .bytes_max = SIZE_MAX, .scanned_max = UINT32_MAX};
     struct read_position pos = {0};
     uint64_t seq, rows = store_count_rows(x->store, x->table), most = looks_max(rows, k->most),
                   found, of;
@@ -266,7 +268,7 @@ uint32_t store_count_found(struct store *s, const struct table *t, const struct 
     struct read_sources sources = {0};
     struct bytes key = bytes_str("");
     struct slice one = {0};
-    struct read_budget budget = {most, SIZE_MAX, 2 * most, NULL};
+    struct read_budget budget = {.rows_max = most, .bytes_max = SIZE_MAX, .scanned_max = 2 * most};
     struct read_position pos = {0};
     uint64_t seq;
     bool more;

@@ -28,7 +28,7 @@ static err_t is_true(struct store *s, const struct table *t, const struct index 
     struct read_sources sources = {0};
     struct buf result = buf_in(a), behind = buf_in(a);
     struct read_position pos = {0};
-    struct read_budget budget = {1, SIZE_MAX, UINT32_MAX, NULL};
+    struct read_budget budget = {.rows_max = 1, .bytes_max = SIZE_MAX, .scanned_max = UINT32_MAX};
     uint64_t seq;
     bool more;
     buf_put_bytes(&behind, ck);

@@ -63,12 +63,13 @@ static void met_damage(struct merge *m)
 
 static void measure_body(struct merge *m, struct bytes ck, struct bytes body)
 {
-    bool is_live;
+    struct row_census census;
     if (m->extent == NULL)
         return;
     m->extent->bytes += ck.n + body.n;
-    if (row_is_live_among(body, m->rules->now_s, &is_live, &m->extent->tombstones) != OK)
+    if (row_take_census(body, m->rules->now_s, 0, &census) != OK)
         met_damage(m);
+    m->extent->tombstones += census.dead;
 }
 
 /* As Cassandra counts: a range tombstone has two ends. */

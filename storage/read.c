@@ -5,10 +5,11 @@
  * source act on the rows of all. What the level stores is canonical: its own tombstones need not be
  * asked about its own rows, and are only looked up where a memtable has a part of the partition
  * too, or where the caller wants the tombstones themselves. */
-#include "storage/source.h"
+#include "cql/data/bucket.h"
+#include "storage/read_ranges.h"
 #include "storage/store_priv.h"
 
-enum { SOURCES_MAX = 3, RANGES_MAX = 1024 };
+enum { SOURCES_MAX = 3, RANGE_OP_BYTES = 16 };
 
 static const uint8_t top[1] = {0xFF};
 #define TOP    bytes_of(top, 1)
@@ -26,6 +27,12 @@ struct reader {
     size_t out_start;
     uint64_t seq_used;
     uint32_t rows, scanned, steps; /* by this call; a step is what moves the position on */
+    /* Of all of the answer; 0 once its live rows, or what is unsure, have used up the budget. */
+    size_t bytes_max;
+    /* Of an answer with tombstones: see struct read_budget. */
+    size_t live_bytes;
+    uint64_t unsure;
+    uint8_t bucket_shift;
     struct source sources[SOURCES_MAX];
     size_t sources_count;
     bool (*keep)(const void *, uint32_t, int64_t);
@@ -39,16 +46,20 @@ struct reader {
     /* The partition in hand. */
     struct token token;
     struct bytes pk;
-    /* True if its head is in out. */
+    /* True if its head is in out; and where that ends. */
     bool begun;
+    size_t ops_at;
     /* The only source that has a part of it; NULL: several have. */
     struct source *lone;
     /* True if only the level has a part of it. */
     bool canonical;
     struct deletion deletion;
-    /* The last row looked at; null: none. */
+    /* The last row or place looked at; null: none. */
     struct bytes last_ck;
     uint32_t live_rows;
+    /* Its range tombstones, where they are wanted, and the bytes of those that were passed. */
+    struct read_ranges ranges;
+    size_t ranges_bytes;
 };
 
 void read_scratch_free(struct read_scratch *s)
@@ -56,13 +67,22 @@ void read_scratch_free(struct read_scratch *s)
     buf_free(&s->merged);
     buf_free(&s->other);
     buf_free(&s->cleaned);
-    buf_free(&s->rows);
+    buf_free(&s->ops);
+    buf_free(&s->ranges);
 }
 
 static bool used_up(const struct reader *r)
 {
     return r->rows >= r->budget->rows_max || r->scanned >= r->budget->scanned_max ||
-           r->out->n - r->out_start + r->from->scratch->rows.n >= r->budget->bytes_max;
+           r->out->n - r->out_start + r->ranges_bytes >= r->bytes_max;
+}
+
+/* Counts what was looked at, and need not be on another replica that holds the same. */
+static void count_unsure(struct reader *r, uint32_t count)
+{
+    r->unsure += count;
+    if (r->unsure >= (uint64_t)r->budget->scanned_max * READ_UNSURE_TIMES)
+        r->bytes_max = 0;
 }
 
 static void use_seq(struct reader *r, uint64_t seq)
@@ -86,6 +106,7 @@ static void begin_partition(struct reader *r)
     mark_partition(r);
     result_begin_partition(r->out, r->pk);
     r->begun = true;
+    r->ops_at = r->out->n;
 }
 
 static err_t find_deletion(struct reader *r)
@@ -161,11 +182,10 @@ static err_t merge_bodies(struct reader *r, const struct bytes *bodies, size_t c
     return OK;
 }
 
-/* Rows have markers, static rows have none: *body without one, in a buffer that is free until rows
- * are read. */
+/* Rows have markers, static rows have none: *body without one, in a scratch buffer. */
 static err_t drop_marker(struct reader *r, struct bytes *body)
 {
-    struct buf *to = &r->from->scratch->rows;
+    struct buf *to = &r->from->scratch->ops;
     struct row row;
     struct row_builder b;
     TRY(row_decode(*body, &row));
@@ -201,13 +221,13 @@ static err_t read_static(struct reader *r, bool *is_live)
         TRY(drop_marker(r, &body));
     if (bytes_is_null(body))
         return OK;
+    struct row_census c = {.is_live = true};
     if (r->cmd->with_tombstones)
-        TRY(row_is_live_among(body, r->cmd->now_s, is_live, &r->from->tombstones_read));
-    else
-        *is_live = true;
+        TRY(row_take_census(body, r->cmd->now_s, r->bucket_shift, &c));
+    *is_live = c.is_live;
+    r->from->tombstones_read += c.dead;
     begin_partition(r);
     op_put_static_row(r->out, body);
-    r->from->scratch->rows.n = 0;
     return OK;
 }
 
@@ -319,7 +339,7 @@ static err_t leave_passed_row(struct reader *r)
     return source_next_row(s);
 }
 
-static err_t pass_rows(struct reader *r, struct buf *to)
+static err_t pass_rows(struct reader *r)
 {
     struct source *s = r->lone;
     while (may_go_on(r)) {
@@ -327,17 +347,18 @@ static err_t pass_rows(struct reader *r, struct buf *to)
         if (!pass_body(r, &body))
             return OK;
         begin_partition(r);
-        op_put_row(to, s->row.ck, body);
+        op_put_row(r->out, s->row.ck, body);
         TRY(leave_passed_row(r));
     }
     return OK;
 }
 
 /* Rows as the client gets them, up to the first one that is not so simple. */
-static err_t project_rows(struct reader *r, struct buf *to)
+static err_t project_rows(struct reader *r)
 {
     const struct projection *p = &r->cmd->projection;
     const struct source *s = r->lone;
+    struct buf *to = r->out;
     size_t before = to->n;
     bool begun = r->begun;
     uint32_t count = 0;
@@ -356,116 +377,110 @@ static err_t project_rows(struct reader *r, struct buf *to)
     return OK;
 }
 
-/* Reads the rows of one slice. Rows go to `to`. */
-static err_t read_slice(struct reader *r, struct bytes lower, struct bytes upper, struct buf *to,
-                        bool *limit_reached, enum rows_end *end)
+/* Passes the range tombstones before the row ck, or before the end of the slice if that is null. */
+static err_t pass_ranges(struct reader *r, struct bytes ck, enum rows_end *end)
+{
+    for (struct ranges_step step;;) {
+        TRY(read_ranges_pass(&r->ranges, ck, &step));
+        if (bytes_is_null(step.place))
+            return OK;
+        if (used_up(r) && r->steps > 0) {
+            *end = ROWS_BUDGET;
+            return OK;
+        }
+        const struct range_tombstone *t = step.tombstone;
+        r->last_ck = step.place;
+        r->steps++;
+        if (t == NULL) {
+            count_unsure(r, step.looked_at);
+            continue;
+        }
+        r->ranges_bytes += t->lower.n + t->upper.n + RANGE_OP_BYTES;
+        if (bucket_is_purgeable(t->deletion.local_deletion_s, 0, r->bucket_shift,
+                                r->budget->horizon_s))
+            count_unsure(r, 1);
+        else
+            r->scanned++;
+    }
+}
+
+/* Counts a row of an answer with tombstones. body: null if nothing is left of it. */
+static err_t weigh_row(struct reader *r, struct bytes ck, struct bytes body, bool *is_live)
+{
+    struct row_census c = {.gone_s = INT64_MIN};
+    if (!bytes_is_null(body))
+        TRY(row_take_census(body, r->cmd->now_s, r->bucket_shift, &c));
+    *is_live = c.is_live;
+    r->from->tombstones_read += c.dead;
+    if (!c.is_live && c.gone_s <= r->budget->horizon_s)
+        count_unsure(r, 1);
+    else
+        r->scanned++;
+    r->live_bytes += c.is_live ? ck.n + body.n : 0;
+    if (c.is_live && r->live_bytes >= r->budget->bytes_max)
+        r->bytes_max = 0;
+    return OK;
+}
+
+/* True if a chunk ends with its last wanted row without a look at what follows: that may be what
+ * one replica has purged and another has not, and their digests are to agree. */
+static bool ends_blindly(const struct reader *r)
+{
+    const struct read_command *cmd = r->cmd;
+    return r->rows >= r->budget->rows_max && cmd->with_tombstones && !cmd->is_range &&
+           cmd->table->ck_count > 0;
+}
+
+/* Reads the rows of one slice. */
+static err_t read_slice(struct reader *r, struct slice slice, bool *limit_reached,
+                        enum rows_end *end)
 {
     const struct read_command *cmd = r->cmd;
     struct bytes ck, body;
-    TRY(begin_slice(r, lower, upper));
+    TRY(begin_slice(r, slice.lower, slice.upper));
     if (rows_may_pass(r)) {
         if (cmd->projection.put)
-            TRY(project_rows(r, to));
-        TRY(pass_rows(r, to));
+            TRY(project_rows(r));
+        TRY(pass_rows(r));
     }
+    if (cmd->with_tombstones)
+        read_ranges_begin(&r->ranges, slice);
     while (pick_row(r, &ck)) {
+        if (cmd->with_tombstones)
+            TRY(pass_ranges(r, ck, end));
         if (used_up(r) && r->steps > 0) {
             *end = ROWS_BUDGET;
             return OK;
         }
         TRY(take_row(r, ck, &body));
         r->last_ck = ck;
-        r->scanned++;
         r->steps++;
         /* A row that is gone without an atom to tell of is covered by another's tombstone. */
         r->from->tombstones_read += r->dead ? r->dead : bytes_is_null(body);
-        if (bytes_is_null(body))
-            continue;
         bool is_live = true;
         if (cmd->with_tombstones)
-            TRY(row_is_live_among(body, cmd->now_s, &is_live, &r->from->tombstones_read));
+            TRY(weigh_row(r, ck, body, &is_live));
+        else
+            r->scanned++;
+        if (bytes_is_null(body))
+            continue;
         begin_partition(r);
-        op_put_row(to, ck, body);
+        op_put_row(r->out, ck, body);
+        if (!is_live)
+            continue;
         r->rows++;
+        r->live_rows++;
         r->from->rows_read++;
-        r->live_rows += is_live;
-        if (is_live &&
-            (cmd->static_only || (cmd->partition_limit && r->live_rows >= cmd->partition_limit))) {
+        if (cmd->static_only || (cmd->partition_limit && r->live_rows >= cmd->partition_limit)) {
             *limit_reached = true;
             return OK;
         }
-    }
-    return OK;
-}
-
-/* --- Range tombstones, where the caller wants them ------------------------------------------- */
-
-struct ranges_wanted {
-    struct bytes lower,
-        upper; /* the span this call answers for; narrowed where there are too many */
-    bool narrowed;
-    struct range_list list;
-};
-
-static struct bytes just_after(struct arena *a, struct bytes ck)
-{
-    uint8_t *p = arena_alloc(a, ck.n + 1);
-    if (ck.n)
-        memcpy(p, ck.p, ck.n);
-    p[ck.n] = 0;
-    return bytes_of(p, ck.n + 1);
-}
-
-static void narrow(struct reader *r, struct ranges_wanted *w, struct bytes at)
-{
-    /* Of the last range tombstone its first point still belongs to the span, as a row may stand
-     * there. */
-    if (r->cmd->reversed) {
-        if (bytes_compare(at, w->lower) > 0) {
-            w->lower = arena_dup(r->arena, at);
-            w->narrowed = true;
-        }
-    } else {
-        struct bytes after = just_after(r->arena, at);
-        if (bytes_compare(after, w->upper) < 0) {
-            w->upper = after;
-            w->narrowed = true;
+        if (ends_blindly(r)) {
+            *end = ROWS_BUDGET;
+            return OK;
         }
     }
-}
-
-static err_t collect_ranges(struct reader *r, struct ranges_wanted *w)
-{
-    struct bytes last;
-    for (size_t i = 0; i < r->sources_count; i++) {
-        if (!r->sources[i].in)
-            continue;
-        TRY(source_ranges(&r->sources[i], w->lower, w->upper, RANGES_MAX, r->arena, &w->list,
-                          &last));
-        if (!bytes_is_null(last))
-            narrow(r, w, last);
-    }
-    return OK;
-}
-
-static void put_ranges(struct reader *r, const struct ranges_wanted *w)
-{
-    struct range_walk walk = range_walk_all(&w->list);
-    for (const struct range_tombstone *run; (run = range_walk_next(&walk));) {
-        struct range_tombstone t = *run;
-        if (!deletion_is_none(r->deletion) && t.deletion.timestamp <= r->deletion.timestamp)
-            continue;
-        if (bytes_compare(t.lower, w->lower) < 0)
-            t.lower = w->lower;
-        if (bytes_compare(t.upper, w->upper) > 0)
-            t.upper = w->upper;
-        if (bytes_compare(t.lower, t.upper) >= 0)
-            continue;
-        begin_partition(r);
-        op_put_range_tombstone(r->out, t.lower, t.upper, t.deletion);
-        r->from->tombstones_read += 2; /* its ends, as Cassandra counts */
-        r->scanned++;
-    }
+    return cmd->with_tombstones ? pass_ranges(r, BYTES_NULL, end) : OK;
 }
 
 /* --- One partition -------------------------------------------------------------------------- */
@@ -486,19 +501,61 @@ static void stop_behind(struct reader *r)
 }
 
 /* Reads the slices within the span. */
-static err_t read_slices(struct reader *r, struct bytes lower, struct bytes upper, struct buf *to,
-                         bool *limit_reached, enum rows_end *end)
+static err_t read_slices(struct reader *r, struct slice span, bool *limit_reached,
+                         enum rows_end *end)
 {
     const struct read_command *cmd = r->cmd;
     for (size_t i = 0; i < cmd->slices_count && !*limit_reached && *end == ROWS_ALL; i++) {
         struct slice s = cmd->slices[cmd->reversed ? cmd->slices_count - 1 - i : i];
-        if (bytes_compare(s.lower, lower) < 0)
-            s.lower = lower;
-        if (bytes_compare(s.upper, upper) > 0)
-            s.upper = upper;
+        if (bytes_compare(s.lower, span.lower) < 0)
+            s.lower = span.lower;
+        if (bytes_compare(s.upper, span.upper) > 0)
+            s.upper = span.upper;
         if (bytes_compare(s.lower, s.upper) < 0)
-            TRY(read_slice(r, s.lower, s.upper, to, limit_reached, end));
+            TRY(read_slice(r, s, limit_reached, end));
     }
+    return OK;
+}
+
+static void insert_ranges(struct reader *r, size_t at)
+{
+    struct buf *ops = &r->from->scratch->ops;
+    size_t rows_bytes = r->out->n - at;
+    ops->n = 0;
+    read_ranges_put(&r->ranges, ops);
+    buf_extend(r->out, ops->n);
+    memmove(r->out->p + at + ops->n, r->out->p + at, rows_bytes);
+    memcpy(r->out->p + at, ops->p, ops->n);
+}
+
+/* Reads them with their range tombstones, which stand before the rows in an answer. */
+static err_t read_slices_with_ranges(struct reader *r, struct slice span, bool *limit_reached,
+                                     enum rows_end *end)
+{
+    struct buf *found = &r->from->scratch->ranges;
+    size_t rows_at = r->begun ? r->out->n : 0;
+    found->n = 0;
+    r->ranges = (struct read_ranges){.sources = r->sources,
+                                     .sources_count = r->sources_count,
+                                     .reversed = r->cmd->reversed,
+                                     .covering = r->deletion,
+                                     .arena = r->arena,
+                                     .found = found};
+    TRY(read_slices(r, span, limit_reached, end));
+    r->ranges_bytes = 0;
+    bool is_cut = *end == ROWS_BUDGET || *limit_reached;
+    if (found->n == 0 || (is_cut && bytes_is_null(r->last_ck)))
+        return OK;
+    if (is_cut && r->cmd->reversed)
+        span.lower = r->last_ck;
+    else if (is_cut)
+        span.upper = key_just_after(r->arena, r->last_ck);
+    size_t count = read_ranges_clip(&r->ranges, span);
+    if (count == 0)
+        return OK;
+    r->from->tombstones_read += 2 * count; /* their ends, as Cassandra counts */
+    begin_partition(r);
+    insert_ranges(r, rows_at ? rows_at : r->ops_at);
     return OK;
 }
 
@@ -507,9 +564,7 @@ static err_t read_slices(struct reader *r, struct bytes lower, struct bytes uppe
 static err_t read_partition(struct reader *r, const struct read_position *resume, bool *stopped)
 {
     const struct read_command *cmd = r->cmd;
-    struct ranges_wanted ranges = {.lower = cmd->table->statics_in_rows ? LEAST : BOTTOM,
-                                   .upper = TOP};
-    struct buf *to = r->out;
+    struct slice span = {cmd->table->statics_in_rows ? LEAST : BOTTOM, TOP};
     bool limit_reached = false, static_is_live = false;
     enum rows_end end = ROWS_ALL;
     r->begun = *stopped = false;
@@ -527,45 +582,20 @@ static err_t read_partition(struct reader *r, const struct read_position *resume
         TRY(read_static(r, &static_is_live));
     if (resume && resume->rows_begun) {
         if (cmd->reversed)
-            ranges.upper = resume->ck;
+            span.upper = resume->ck;
         else
-            ranges.lower = just_after(r->arena, resume->ck);
-    }
-    if (cmd->with_tombstones) {
-        struct bytes first = cmd->slices[0].lower, last = cmd->slices[cmd->slices_count - 1].upper;
-        if (bytes_compare(first, ranges.lower) > 0)
-            ranges.lower = first;
-        if (bytes_compare(last, ranges.upper) < 0)
-            ranges.upper = last;
-        TRY(collect_ranges(r, &ranges));
-        to = &r->from->scratch->rows;
-        to->n = 0;
+            span.lower = key_just_after(r->arena, resume->ck);
     }
     if (!(cmd->static_only && static_is_live) &&
         !(cmd->partition_limit && r->live_rows >= cmd->partition_limit)) {
-        TRY(read_slices(r, ranges.lower, ranges.upper, to, &limit_reached, &end));
-    }
-    if (cmd->with_tombstones) {
-        if ((end == ROWS_BUDGET || limit_reached) && !bytes_is_null(r->last_ck)) {
-            if (cmd->reversed)
-                ranges.lower = r->last_ck;
-            else
-                ranges.upper = just_after(r->arena, r->last_ck);
-        }
-        if (end != ROWS_BUDGET || !bytes_is_null(r->last_ck))
-            put_ranges(r, &ranges);
-        buf_put_bytes(r->out, buf_bytes(to));
-        to->n = 0;
+        TRY(cmd->with_tombstones ? read_slices_with_ranges(r, span, &limit_reached, &end)
+                                 : read_slices(r, span, &limit_reached, &end));
     }
     if (r->begun)
         op_put_end(r->out);
     if (end == ROWS_BUDGET) {
         stop_inside(r, bytes_is_null(r->last_ck) && resume && resume->rows_begun ? resume->ck
                                                                                  : r->last_ck);
-        *stopped = true;
-    } else if (ranges.narrowed && !limit_reached) {
-        /* pos is "after" this clustering key, so the span's last point is what to say. */
-        stop_inside(r, cmd->reversed ? ranges.lower : bytes_of(ranges.upper.p, ranges.upper.n - 1));
         *stopped = true;
     }
     return OK;
@@ -775,13 +805,19 @@ err_t read_sources(struct read_sources *sources, const struct read_command *cmd,
     r.out_start = out->n;
     r.seq_used = 0;
     r.rows = r.scanned = r.steps = 0;
+    r.bytes_max = budget->bytes_max;
+    r.ranges_bytes = 0;
+    if (cmd->with_tombstones) {
+        r.bytes_max = read_budget_bytes_in_all(budget);
+        r.live_bytes = r.unsure = 0;
+        r.bucket_shift = bucket_shift_of_gc_grace(cmd->table->options.gc_grace_seconds);
+    }
     r.sources_count = 0;
     r.keep = cmd->table->dropped_count ? shows_cell : NULL;
     r.may_pass = !cmd->with_tombstones && r.keep == NULL;
     r.whole = r.may_pass && !cmd->table->statics_in_rows && cmd->slices_count == 1 &&
               cmd->slices[0].lower.n == 0 && bytes_equal(cmd->slices[0].upper, TOP);
     r.lone = NULL;
-    sources->scratch->rows.n = 0;
     for (size_t i = 0; i < 2; i++)
         if (sources->memtables[i] &&
             source_of_memtable(&r.sources[r.sources_count], sources->memtables[i], cmd))

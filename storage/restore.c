@@ -56,7 +56,7 @@ static err_t read_chunk(struct restore *r, struct now now)
                              .want_static = true,
                              .with_tombstones = true};
     struct read_budget budget = {
-        .rows_max = CHUNK_ROWS, .bytes_max = CHUNK_BYTES, .scanned_max = UINT32_MAX};
+        .rows_max = CHUNK_ROWS, .bytes_max = CHUNK_BYTES, .scanned_max = 2 * CHUNK_ROWS};
     uint64_t seq;
     r->chunk.n = r->written = 0;
     r->arena ^= 1;

@@ -13,7 +13,7 @@
 
 /* Buffers that reads reuse. */
 struct read_scratch {
-    struct buf merged, other, cleaned, rows;
+    struct buf merged, other, cleaned, ops, ranges;
 };
 void read_scratch_free(struct read_scratch *s);
 

@@ -120,16 +120,41 @@ err_t row_is_live(struct bytes body, int64_t now_s, bool *out)
     return it.cur.bad ? ERR_CORRUPT : OK;
 }
 
-err_t row_is_live_among(struct bytes body, int64_t now_s, bool *out, uint64_t *dead)
+static void count_dead(struct row_census *c, int64_t local_deletion_s, int32_t ttl_s, uint8_t shift)
+{
+    int64_t gone_s = local_deletion_s == LOCAL_DELETION_NEVER
+                         ? INT64_MAX
+                         : bucket_end_s(local_deletion_s, ttl_s, shift);
+    c->dead++;
+    if (gone_s > c->gone_s)
+        c->gone_s = gone_s;
+}
+
+err_t row_take_census(struct bytes body, int64_t now_s, uint8_t bucket_shift,
+                      struct row_census *out)
 {
     struct row r;
-    TRY(row_is_live(body, now_s, out));
+    *out = (struct row_census){.gone_s = INT64_MIN};
     TRY(row_decode(body, &r));
-    *dead += !deletion_is_none(r.deletion);
-    *dead += r.marker.timestamp != TIMESTAMP_NONE && !marker_is_live(r.marker, now_s);
+    if (!deletion_is_none(r.deletion))
+        count_dead(out, r.deletion.local_deletion_s, 0, bucket_shift);
+    if (marker_is_live(r.marker, now_s))
+        out->is_live = r.marker.timestamp > r.deletion.timestamp;
+    else if (r.marker.timestamp != TIMESTAMP_NONE)
+        count_dead(out, r.marker.local_deletion_s, r.marker.ttl, bucket_shift);
+    bool has_live_cell = false;
     struct cell_iter it = row_cells(&r);
-    struct cell c;
-    while (cell_next(&it, &c))
-        *dead += !cell_is_live(&c, now_s);
-    return it.cur.bad ? ERR_CORRUPT : OK;
+    for (struct cell c; cell_next(&it, &c);) {
+        if (cell_is_live(&c, now_s))
+            has_live_cell = true;
+        else
+            count_dead(out, c.local_deletion_s, c.ttl, bucket_shift);
+    }
+    if (it.cur.bad)
+        return ERR_CORRUPT;
+    /* Only a tombstone beside it can cover a cell that lives. */
+    if (has_live_cell && !out->is_live && out->dead > 0)
+        return row_is_live(body, now_s, &out->is_live);
+    out->is_live |= has_live_cell;
+    return OK;
 }

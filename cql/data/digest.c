@@ -26,7 +26,7 @@ enum atom {
     ATOM_FORM
 };
 
-enum { GATHERED_MAX = 1024 };
+enum { GATHERED_MAX = 4096 };
 
 struct hasher {
     XXH3_state_t *state; /* has what came before `gathered`; untouched while there is nothing */
@@ -48,7 +48,7 @@ static void hash_gathered(struct hasher *h)
     h->gathered_n = 0;
 }
 
-static void hash_put(struct hasher *h, const void *p, size_t n)
+static inline void hash_put(struct hasher *h, const void *p, size_t n)
 {
     if (n > GATHERED_MAX - h->gathered_n)
         hash_gathered(h);
@@ -68,14 +68,17 @@ static XXH128_hash_t hash_end(struct hasher *h)
     return XXH3_128bits_digest(h->state);
 }
 
-/* Up to four numbers behind a kind, in one piece. */
-static void put_numbers(struct hasher *h, enum atom kind, const int64_t *numbers, size_t count)
+/* A few numbers behind a kind. */
+static inline void put_numbers(struct hasher *h, enum atom kind, const int64_t *numbers,
+                               size_t count)
 {
-    uint8_t b[8 * 7];
+    if (8 + 8 * count > GATHERED_MAX - h->gathered_n)
+        hash_gathered(h);
+    uint8_t *b = h->gathered + h->gathered_n;
+    h->gathered_n += 8 + 8 * count;
     store_be64(b, (uint64_t)kind);
     for (size_t i = 0; i < count; i++)
         store_be64(b + 8 + 8 * i, (uint64_t)numbers[i]);
-    hash_put(h, b, 8 + 8 * count);
 }
 
 static void put_string(struct hasher *h, enum atom kind, struct bytes s)

@@ -199,16 +199,32 @@ struct read_mark {
     size_t at;
 };
 
-/* How much one call may do. */
+/* How much one call may do. It ends by what it has met, never by the clock, so replicas that hold
+ * the same end at the same place. */
 struct read_budget {
+    /* Of live rows. */
     uint32_t rows_max;
-    /* Of the answer; one row may exceed it. */
+    /* Of live rows; one may exceed it. For the others see read_budget_bytes_in_all(). */
     size_t bytes_max;
-    /* Of rows and tombstones looked at, dead ones included. */
+    /* Of rows and tombstones looked at, dead ones included. In an answer with tombstones those are
+     * counted apart that are *unsure*: a replica need not have them, as they may be purged, or a
+     * tombstone covers them. Of these it may be READ_UNSURE_TIMES as many. */
     uint32_t scanned_max;
     /* NULL, or where to append a read_mark for each partition of the answer. */
     struct buf *marks;
+    /* What may be purged by this horizon is unsure. It stays on this node. */
+    int64_t horizon_s;
 };
+enum { READ_UNSURE_TIMES = 8, READ_DEAD_TIMES = 16, READ_DEAD_BYTES_MAX = 4 * 1024 * 1024 };
+
+/* Returns how large an answer with tombstones may become. */
+static inline size_t read_budget_bytes_in_all(const struct read_budget *b)
+{
+    size_t dead = b->bytes_max < READ_DEAD_BYTES_MAX / READ_DEAD_TIMES
+                      ? READ_DEAD_TIMES * b->bytes_max
+                      : READ_DEAD_BYTES_MAX;
+    return b->bytes_max > SIZE_MAX - dead ? SIZE_MAX : b->bytes_max + dead;
+}
 
 /* A walk over the partitions of an answer. */
 struct result_iter {

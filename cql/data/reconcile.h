@@ -66,8 +66,15 @@ bool row_is_plain(struct bytes body);
 
 /* *out is true if there is anything to see at now_s: a live marker or a live cell. */
 err_t row_is_live(struct bytes body, int64_t now_s, bool *out) MUST_USE;
-/* Does the same, and raises *dead by the tombstones and expired atoms in the body. */
-err_t row_is_live_among(struct bytes body, int64_t now_s, bool *out, uint64_t *dead) MUST_USE;
+
+struct row_census {
+    bool is_live;  /* as row_is_live() says */
+    uint32_t dead; /* tombstones and expired atoms */
+    /* The horizon from which all of these may be purged (bucket.h); INT64_MIN: there are none. */
+    int64_t gone_s;
+};
+err_t row_take_census(struct bytes body, int64_t now_s, uint8_t bucket_shift,
+                      struct row_census *out) MUST_USE;
 
 /* A deletion of the clustering keys in [lower, upper). */
 struct range_tombstone {

@@ -138,7 +138,7 @@ struct side {
 };
 
 struct resolver {
-    const struct read_command *cmd;
+    const struct read_command *cmd, *reader;
     const struct read_position *start;
     struct side *sides;
     size_t count;
@@ -225,21 +225,20 @@ static err_t look(struct resolver *r, struct bytes slice, uint32_t rows_max, str
         if (op.kind == OP_ROW) {
             seen->any_row = true;
             seen->last_ck = op.ck;
-            if (rows_max && seen->rows >= rows_max)
+            if (rows_max &&
+                (seen->rows >= rows_max || (r->reader->static_only && seen->static_is_live)))
                 continue;
         }
-        bool empty = false;
         struct bytes body = op.body;
-        if (!to) {
-            bool is_live;
+        bool is_plain = row_is_plain(body), is_live = is_plain, empty = false;
+        if (!is_plain)
             TRY(row_is_live(body, r->cmd->now_s, &is_live));
-            empty = !is_live;
-        } else if (!row_is_plain(body)) {
+        if (is_live && !is_plain && to) {
             r->cleaned.n = 0;
             TRY(row_clean(body, &f, &r->cleaned, &empty));
             body = buf_bytes(&r->cleaned);
         }
-        if (empty)
+        if (!is_live || empty)
             continue;
         if (op.kind == OP_ROW)
             seen->rows++;
@@ -265,10 +264,11 @@ static uint32_t rows_before(const struct resolver *r, struct bytes pk)
                : 0;
 }
 
-static bool reaches_limit(const struct resolver *r, struct bytes pk, const struct seen *seen)
+static bool reaches_limit(const struct resolver *r, const struct read_command *of, struct bytes pk,
+                          const struct seen *seen)
 {
-    uint32_t limit = limit_of(r->cmd);
-    return (r->cmd->static_only && seen->static_is_live) ||
+    uint32_t limit = limit_of(of);
+    return (of->static_only && seen->static_is_live) ||
            (limit && (uint64_t)rows_before(r, pk) + seen->rows >= limit);
 }
 
@@ -287,7 +287,7 @@ static err_t find_bound(struct resolver *r, struct bytes pk, struct read_positio
         if (!s->chosen)
             continue;
         TRY(look(r, s->slice, 0, NULL, &seen));
-        if (!reaches_limit(r, pk, &seen))
+        if (!reaches_limit(r, r->cmd, pk, &seen))
             continue;
         struct read_position p = {
             .set = true, .pk = pk, .rows_begun = seen.any_row, .ck = seen.last_ck};
@@ -333,6 +333,20 @@ static err_t merge_slices(struct resolver *r, struct bytes pk)
     return OK;
 }
 
+/* merged: what the reader sees of the slices together. */
+static err_t count_lost(struct resolver *r, const struct seen *merged)
+{
+    uint32_t shown = merged->rows + merged->static_is_live, most = shown;
+    for (size_t i = 0; i < r->count; i++) {
+        struct seen seen;
+        TRY(look(r, r->slices[i], 0, NULL, &seen));
+        if (seen.rows + seen.static_is_live > most)
+            most = seen.rows + seen.static_is_live;
+    }
+    r->out->rows_lost += most - shown;
+    return OK;
+}
+
 static void stop_at(struct resolver *r, struct bytes pk, struct read_position bound, uint32_t rows)
 {
     r->out->more = true;
@@ -365,13 +379,16 @@ static err_t resolve_partition(struct resolver *r, struct bytes pk, bool *stoppe
         merged = buf_bytes(&r->merged);
     }
     struct seen seen;
-    uint32_t before = rows_before(r, pk), limit = limit_of(r->cmd);
+    uint32_t before = rows_before(r, pk), limit = limit_of(r->reader);
     /* A limit that was reached before leaves nothing to be seen. */
     bool full = limit && before >= limit;
     TRY(look(r, merged, full ? 0 : limit ? limit - before : 0, full ? NULL : &r->out->live, &seen));
+    bool has_enough = full || reaches_limit(r, r->reader, pk, &seen);
+    if (!same && !has_enough)
+        TRY(count_lost(r, &seen));
     uint32_t rows = before + (full ? 0 : seen.rows);
     bool at_end = r->ends && bytes_equal(r->end.pk, pk);
-    bool unfinished = has_bound && !full && !reaches_limit(r, pk, &seen);
+    bool unfinished = has_bound && !has_enough;
     *stopped = at_end || unfinished;
     /* Nothing more is wanted of a partition whose limit is reached. */
     if (at_end && !unfinished)
@@ -433,8 +450,8 @@ static bool is_as_seen(const struct read_command *cmd, const struct read_positio
     struct cur ops;
     struct op op;
     uint32_t rows = 0;
-    if (a->more || start->set || cmd->is_range || cmd->keys_count != 1 || cmd->partition_limit ||
-        cmd->static_only || !result_next(&it, &pk, &ops) || !bytes_equal(pk, cmd->keys[0]))
+    if (a->more || start->set || cmd->is_range || cmd->keys_count != 1 ||
+        !result_next(&it, &pk, &ops) || !bytes_equal(pk, cmd->keys[0]))
         return false;
     while (!cur_at_end(&ops) && op_next(&ops, &op) == OK) {
         if (op.kind == OP_END) {
@@ -451,18 +468,19 @@ static bool is_as_seen(const struct read_command *cmd, const struct read_positio
 err_t result_resolve(const struct read_command *cmd, const struct read_position *start,
                      const struct replica_answer *answers, size_t count, struct resolution *out)
 {
+    const struct read_command *reader = out->reader ? out->reader : cmd;
     out->more = false;
     out->end = (struct read_position){0};
     out->repairs = NULL;
     out->repairs_count = out->repairs_cap = 0;
-    out->differing = 0;
-    if (count == 1 && is_as_seen(cmd, start, answers)) {
+    out->differing = out->rows_lost = 0;
+    if (count == 1 && !limit_of(reader) && is_as_seen(cmd, start, answers)) {
         buf_put_bytes(&out->live, answers->result);
         return OK;
     }
     struct arena arena;
     arena_init(&arena, 0);
-    struct resolver r = {.cmd = cmd, .start = start, .count = count, .out = out};
+    struct resolver r = {.cmd = cmd, .reader = reader, .start = start, .count = count, .out = out};
     r.sides = arena_array(&arena, struct side, count);
     r.slices = arena_array(&arena, struct bytes, count);
     for (size_t i = 0; i < count; i++)

@@ -29,6 +29,9 @@ struct resolution {
     /* True if there may be more, and where to go on; its bytes lie in the answers. */
     bool more;
     struct read_position end;
+    /* In: NULL, or the command of a reader who wants fewer rows of each partition than replicas
+     * were asked for. */
+    const struct read_command *reader;
     /* In: NULL, or where repairs are made: what each answer lacks, one mutation a partition. */
     struct arena *repairs_arena;
     /* In: of the repairs. */
@@ -44,6 +47,9 @@ struct resolution {
     size_t repairs_count, repairs_cap;
     /* How many partitions the answers did not say the same of. */
     uint64_t differing;
+    /* How many rows, static ones too, some answer gave as live that the reader has to do
+     * without. */
+    uint64_t rows_lost;
 };
 
 /* Merges answers to cmd that all began at start. Returns ERR_CORRUPT when one is malformed, not of

@@ -157,8 +157,8 @@ uint64_t coord_read_tombstones(const struct coord_read *r);
 /* … and the most bytes of rows that one gave for them, so far. */
 uint64_t coord_read_rows_bytes(const struct coord_read *r);
 
-/* Makes the reply of a replica that vouches for own_horizon_s: m->digest of what was read and of
- * where it ends. m->result is emptied, and m->horizon_s becomes the replica's own. */
-err_t coord_read_digest(struct message_read *m, int64_t own_horizon_s) MUST_USE;
+/* Makes m->digest of what was read and of where it ends, but for what may be purged by
+ * m->budget.horizon_s. m->result is emptied. */
+err_t coord_read_digest(struct message_read *m) MUST_USE;
 
 #endif

@@ -41,9 +41,10 @@ struct coord_read {
     size_t held; /* bytes of buffers that came with chunks */
     struct stream *streams;
     uint16_t streams_count, out_count;
-    bool fed;     /* the sink has something */
-    bool moved;   /* this node is no longer alone: see start_again() */
-    bool stopped; /* the sink wants no more, or failed */
+    const struct read_position *goes_on; /* see read_local_goes_on() */
+    bool fed;                            /* the sink has something */
+    bool moved;                          /* this node is no longer alone: see start_again() */
+    bool stopped;                        /* the sink wants no more, or failed */
     bool final_told;
     err_t err;
 };
@@ -249,6 +250,11 @@ struct coord_read *coord_read_start(const struct coord_read_options *o, struct m
     return r;
 }
 
+const struct read_position *read_local_goes_on(const struct coord_read *r)
+{
+    return r->goes_on;
+}
+
 static void stop(struct coord_read *r, err_t err)
 {
     if (r->err == OK)
@@ -347,6 +353,7 @@ static void merge(struct coord_read *r, struct message_queue *out)
         /* The only stream left goes on to the end of its chunk at once. */
         struct bytes run = take_run(first, second);
         others = second != NULL || !is_empty(first) || !first->done;
+        r->goes_on = is_empty(first) && !first->done ? &first->message.position : NULL;
         feed(r, run, others);
         if (!r->stopped && is_empty(first) && !first->done)
             send_stream(r, first, shard_of(r, first), out);
@@ -368,6 +375,7 @@ static void take_keys(struct coord_read *r, struct message_queue *out)
     while (!r->stopped && !key_stream(r, r->key)->out) {
         struct stream *s = key_stream(r, r->key);
         bool more = s->message.more, last = !more && r->key + 1 >= r->o.command->keys_count;
+        r->goes_on = more ? &s->message.position : NULL;
         feed(r, buf_bytes(&s->message.result), !last);
         if (r->stopped)
             return;
@@ -607,13 +615,11 @@ void coord_read_end(struct coord_read *r)
     release_streams(r);
 }
 
-err_t coord_read_digest(struct message_read *m, int64_t own_horizon_s)
+err_t coord_read_digest(struct message_read *m)
 {
-    int64_t horizon_s = m->horizon_s > own_horizon_s ? m->horizon_s : own_horizon_s;
     uint8_t shift = bucket_shift_of_gc_grace(m->command->table->options.gc_grace_seconds);
-    err_t err = result_digest(buf_bytes(&m->result), m->more ? &m->position : NULL, horizon_s,
-                              shift, m->digest);
-    m->horizon_s = own_horizon_s;
+    err_t err = result_digest(buf_bytes(&m->result), m->more ? &m->position : NULL,
+                              m->budget.horizon_s, shift, m->digest);
     m->result.n = 0;
     return err;
 }

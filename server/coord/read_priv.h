@@ -25,7 +25,9 @@ enum {
     FOUND_ROWS_OF_KEY_MAX = 1024,
     /* So often replicas are asked again that disagree about an answer of one moment: most often
      * somebody was writing. Then what they say is merged: see coord_read_asks(). */
-    WHOLE_TRIES = 3
+    WHOLE_TRIES = 3,
+    /* Where rows of one replica were deleted on another, so many times as many may follow. */
+    SURPLUS_TIMES = 16
 };
 
 /* Lends m the buffers and the arena of an earlier read. */
@@ -106,6 +108,7 @@ struct unit {
     uint32_t wanted, uncounted;
     struct contact *contacts; /* of this round, in the order in which they were asked */
     struct read_budget budget;
+    uint32_t surplus; /* rows that the next chunk asks for beyond those that are wanted */
     struct mono_us speculate_at;
     err_t errs[REPLICAS_MAX];
     int64_t horizon_s;                 /* of the chunk: the highest that its replicas vouch for */
@@ -154,6 +157,9 @@ struct replicated {
 
 /* Reads from this node's shards, whatever the view says. */
 struct coord_read *read_start_local(const struct coord_read_options *o, struct message_queue *out);
+/* For the sink of such a read, if it takes chunks in order: where what it is given ends a shard's
+ * chunk, returns where the next one begins, which may be inside its last partition. Else NULL. */
+const struct read_position *read_local_goes_on(const struct coord_read *r);
 void coord_read_set_replicated(struct coord_read *read, struct replicated *r);
 /* Returns the end of the ring's piece that begins behind `after`: its tokens have the same
  * replicas, which go to *all. */

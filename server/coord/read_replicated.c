@@ -320,7 +320,9 @@ static void begin_keys(struct replicated *r)
         r->next_key = key + from->partition_done;
     r->planned_all = r->next_key >= c->keys_count;
     r->window = KEYS_WINDOW;
-    r->concurrency = rows < KEYS_WINDOW ? rows ? rows : 1 : KEYS_WINDOW;
+    r->concurrency = rows < KEYS_WINDOW ? rows : KEYS_WINDOW;
+    if (r->concurrency == 0 || r->next_key + 1 == c->keys_count) /* one has the memory of all */
+        r->concurrency = 1;
 }
 
 static void begin_range(struct replicated *r)
@@ -433,7 +435,7 @@ static void advance(struct replicated *r, struct message_queue *out)
         bool last = !u->more && r->units_count == 1 && r->planned_all;
         if (__builtin_expect(falls_short(r, u), 0)) {
             r->whole_again = true;
-            u->command.partition_limit = 0; /* the sink has it, too */
+            u->command.partition_limit = 0;
             begin_again(r, u, out);
             continue;
         }

@@ -212,6 +212,19 @@ static uint32_t chunk_bytes(const struct replicated *r)
     return bytes > FAR_CHUNK_BYTES_MIN ? bytes : FAR_CHUNK_BYTES_MIN;
 }
 
+/* A replica that has missed deletions gives rows that count for nothing. Asked for just what is
+ * wanted it would cost a trip for each. */
+static void set_limits(struct unit *u, uint32_t surplus)
+{
+    const struct read_command *c = u->r->o.command;
+    uint32_t limit = c->static_only ? 1 : c->partition_limit;
+    if (limit == 0)
+        return;
+    u->command.partition_limit = surplus ? limit + surplus : c->partition_limit;
+    u->command.static_only = c->static_only && surplus == 0;
+    u->command.want_static = c->want_static || (c->static_only && surplus > 0);
+}
+
 static void set_budget(struct unit *u)
 {
     const struct replicated *r = u->r;
@@ -219,10 +232,12 @@ static void set_budget(struct unit *u)
         u->budget = read_whole_budget(&r->o.whole, r->whole_again);
         return;
     }
-    uint32_t rows = r->o.sink.rows_wanted(r->o.sink.ctx);
+    uint32_t surplus = u->command.with_tombstones ? u->surplus : 0;
+    uint64_t rows = (uint64_t)r->o.sink.rows_wanted(r->o.sink.ctx) + surplus;
+    set_limits(u, surplus);
     u->budget =
         (struct read_budget){.rows_max = rows == 0               ? 1
-                                         : rows < CHUNK_ROWS_MAX ? rows
+                                         : rows < CHUNK_ROWS_MAX ? (uint32_t)rows
                                                                  : CHUNK_ROWS_MAX,
                              .bytes_max = chunk_bytes(r),
                              .scanned_max = r->o.any_tombstones ? UINT32_MAX : CHUNK_SCANNED_MAX};
@@ -569,6 +584,27 @@ static void blame(struct unit *u, const struct replica_answer *answers, const ui
     }
 }
 
+/* What a replica has met is not counted of a chunk that it will read again. */
+static void uncount(struct unit *u, const struct contact *c)
+{
+    u->tombstones[c->replica] -= c->message.tombstones;
+    u->bytes[c->replica] -= c->message.result.n;
+}
+
+/* The merge has ended where the first answer did: others have read further in vain. */
+static void note_short(struct unit *u, const struct resolution *found)
+{
+    u->surplus = found->rows_lost < CHUNK_ROWS_MAX / SURPLUS_TIMES
+                     ? (uint32_t)found->rows_lost * SURPLUS_TIMES
+                     : CHUNK_ROWS_MAX;
+    for (const struct contact *c = u->contacts; c && found->more; c = c->next) {
+        const struct message_read *m = &c->message;
+        if (!c->out && !c->digest && (u->acked & bit(c->replica)) &&
+            (!m->more || read_position_compare(&u->command, &m->position, &found->end) > 0))
+            uncount(u, c);
+    }
+}
+
 /* Merges the answers; mends. count 1: there is nothing to merge with. */
 static void resolve(struct unit *u, const struct replica_answer *answers, const uint16_t *replicas,
                     size_t count, struct message_queue *out)
@@ -576,8 +612,10 @@ static void resolve(struct unit *u, const struct replica_answer *answers, const 
     struct replicated *r = u->r;
     bool mends = count > 1 && bytes_equal_str(u->command.table->options.read_repair, "BLOCKING");
     struct repair_batch *batch = NULL;
-    struct resolution found = {
-        .live = u->chunk, .created = r->o.env->now.wall, .horizon_s = u->horizon_s};
+    struct resolution found = {.live = u->chunk,
+                               .reader = r->o.command,
+                               .created = r->o.env->now.wall,
+                               .horizon_s = u->horizon_s};
     found.live.n = 0;
     if (mends) {
         batch = calloc(1, sizeof *batch);
@@ -590,10 +628,12 @@ static void resolve(struct unit *u, const struct replica_answer *answers, const 
     bool repairs = err == OK && found.repairs_count > 0;
     if (repairs)
         keep_start(u);
-    if (err == OK)
+    if (err == OK) {
+        note_short(u, &found);
         chunk_done(u, found.more, &found.end);
-    else
+    } else {
         u->chunk.n = 0;
+    }
     if (repairs) {
         begin_repair(u, replicas, count, &found, batch, out);
         return;
@@ -638,8 +678,7 @@ static void begin_full(struct unit *u, struct message_queue *out)
             continue;
         }
         if (ok) {
-            u->tombstones[c->replica] -= c->message.tombstones; /* of a read that is done again */
-            u->bytes[c->replica] -= c->message.result.n;
+            uncount(u, c);
             ask_again[count++] = c->replica;
         }
         contact_free(u->r, c);

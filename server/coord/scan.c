@@ -1,6 +1,6 @@
 /* A chunk of a range from all shards of this node. See scan.h.
  *
- * The chunk ends where its budget does, to the row: what the coordinator merges of several nodes
+ * The chunk ends where its budget does, to the live row: what the coordinator merges of several nodes
  * goes no further than the one that got least far. It never ends "behind" a partition of which only
  * a part may have come: a place within it does as well, as nothing is there. */
 #include "server/coord/scan.h"
@@ -22,7 +22,8 @@ struct scan {
     struct message_read *m;
     struct coord_read *read;
     struct arena arena;
-    uint32_t rows;
+    uint32_t rows; /* live ones, and their bytes */
+    size_t live_bytes;
     bool more;
     /* set once something came; its bytes are in m->arena at the end, in the chunk's before */
     struct read_position end;
@@ -77,9 +78,17 @@ void scans_free(struct scans *s)
 
 /* --- What the chunk takes --------------------------------------------------------------------- */
 
+/* True if a chunk of so many bytes takes no further row. */
+static bool is_full_at(const struct scan *x, size_t bytes)
+{
+    const struct read_budget *b = &x->m->budget;
+    return x->rows >= b->rows_max || x->live_bytes >= b->bytes_max ||
+           bytes >= (x->m->command->with_tombstones ? read_budget_bytes_in_all(b) : b->bytes_max);
+}
+
 static bool is_full(const struct scan *x)
 {
-    return x->rows >= x->m->budget.rows_max || x->m->result.n >= x->m->budget.bytes_max;
+    return is_full_at(x, x->m->result.n);
 }
 
 /* Live rows of pk that earlier chunks gave. */
@@ -91,14 +100,13 @@ static uint32_t rows_before(const struct scan *x, struct bytes pk)
 }
 
 /* A partition up to the row that fills the chunk. *cut: rows are left. */
-static err_t measure(struct scan *x, struct bytes pk, struct cur ops, struct read_position *end,
+static err_t measure(struct scan *x, struct bytes pk, struct cur *ops, struct read_position *end,
                      bool *cut)
 {
     const struct read_command *c = x->m->command;
     struct op op;
-    uint32_t taken = 0;
     size_t bytes = x->m->result.n;
-    bool any_live = false;
+    bool any_row = false, any_live = false;
     *cut = false;
     *end = (struct read_position){.set = true, .pk = pk, .partition_rows = rows_before(x, pk)};
     /* The last chunk ended in it. */
@@ -107,32 +115,38 @@ static err_t measure(struct scan *x, struct bytes pk, struct cur ops, struct rea
         end->rows_begun = from->rows_begun;
         end->ck = from->ck;
     }
-    for (const uint8_t *at = ops.p;; at = ops.p) {
-        TRY(op_next(&ops, &op));
+    for (const uint8_t *at = ops->p;; at = ops->p) {
+        TRY(cur_at_end(ops) ? ERR_CORRUPT : op_next(ops, &op));
         if (op.kind == OP_END)
             break;
         bool is_live = true;
         if ((op.kind == OP_ROW || op.kind == OP_STATIC_ROW) && c->with_tombstones)
             TRY(row_is_live(op.body, c->now_s, &is_live));
-        if (op.kind == OP_ROW && taken > 0 &&
-            (x->rows + taken >= x->m->budget.rows_max || bytes >= x->m->budget.bytes_max)) {
+        if (op.kind == OP_ROW && any_row && is_full_at(x, bytes)) {
             *cut = true;
             break;
         }
-        bytes += (size_t)(ops.p - at);
+        bytes += (size_t)(ops->p - at);
         if (op.kind == OP_ROW) {
-            taken++;
-            end->rows_begun = true;
+            any_row = end->rows_begun = true;
             end->ck = op.ck;
             end->partition_rows += is_live;
+            x->rows += is_live;
+            x->live_bytes += is_live ? op.ck.n + op.body.n : 0;
         }
         any_live |= is_live && (op.kind == OP_ROW || op.kind == OP_STATIC_ROW);
     }
-    x->rows += taken;
     /* Of what is read only to know that it is there nothing more is wanted. */
     if (!*cut && c->static_only && any_live)
         end->partition_done = true;
     return OK;
+}
+
+/* Returns the place inside pk at which its shard has stopped, or NULL. */
+static const struct read_position *shard_goes_on_in(const struct scan *x, struct bytes pk)
+{
+    const struct read_position *p = read_local_goes_on(x->read);
+    return p && !p->partition_done && bytes_equal(p->pk, pk) ? p : NULL;
 }
 
 static err_t consume(void *ctx, struct bytes result, bool more, bool *want_more)
@@ -145,13 +159,17 @@ static err_t consume(void *ctx, struct bytes result, bool more, bool *want_more)
     bool cut = false, again = false;
     while (!cut && !(x->end.set && is_full(x)) && result_next(&it, &pk, &ops)) {
         struct read_position end;
+        const struct read_position *goes_on;
         /* Another piece of the last partition is for the next chunk: its tombstones would stand
          * behind the rows of the first. */
         again = x->end.set && bytes_equal(x->end.pk, pk);
         if (again)
             break;
-        TRY(measure(x, pk, ops, &end, &cut));
-        TRY(result_skip(&it, &ops));
+        TRY(measure(x, pk, &ops, &end, &cut));
+        if (cut)
+            TRY(result_skip(&it, &ops));
+        else
+            result_leave(&it, &ops);
         struct bytes slice = bytes_of(from, (size_t)(it.cur.p - from));
         if (cut)
             TRY(result_cut(slice, x->m->command, &end, &x->m->result));
@@ -162,6 +180,9 @@ static err_t consume(void *ctx, struct bytes result, bool more, bool *want_more)
         if (another) { /* it came to its end */
             end.partition_done = true;
             end.partition_rows = 0;
+        } else if (!cut && !end.partition_done && (goes_on = shard_goes_on_in(x, pk)) != NULL) {
+            end = *goes_on; /* behind the last row, perhaps: tombstones lead on, too */
+            again = true;
         }
         end.pk = arena_dup(&x->arena, end.pk);
         end.ck = arena_dup(&x->arena, end.ck);
@@ -212,6 +233,7 @@ static void begin(struct scans *s, struct message_read *m)
     s->count++;
     x->m = m;
     x->rows = 0;
+    x->live_bytes = 0;
     x->more = false;
     x->end = (struct read_position){0};
     struct coord_read_options o = {

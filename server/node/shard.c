@@ -686,18 +686,18 @@ static void handle_read(struct shard *s, struct message *m)
         return;
     }
     uint64_t seq = 0, tombstones = store_tombstones_read(s->store);
+    int64_t own_s = INT64_MIN;
+    if (r->command->with_tombstones) {
+        own_s = horizon_of_read(s, r);
+        r->budget.horizon_s = own_s > r->horizon_s ? own_s : r->horizon_s;
+    }
     err_t err = m->trace ? traced_read(s, r, &seq)
                          : store_read(s->store, r->command, &r->position, &r->budget, &r->arena,
                                       &r->result, &r->more, &seq);
     r->tombstones = store_tombstones_read(s->store) - tombstones;
-    if (r->command->with_tombstones && err == OK) {
-        int64_t own_s = horizon_of_read(s, r);
-        if (r->digest_wanted)
-            err = coord_read_digest(r, own_s);
-        r->horizon_s = own_s;
-    } else {
-        r->horizon_s = INT64_MIN;
-    }
+    r->horizon_s = own_s;
+    if (r->digest_wanted && r->command->with_tombstones && err == OK)
+        err = coord_read_digest(r);
     bool is_range = r->command->is_range;
     measure(s, is_range ? LATENCY_REPLICA_RANGE : LATENCY_REPLICA_READ,
             latency_of(s, r->command->table, is_range ? TABLE_SCAN : TABLE_READ));

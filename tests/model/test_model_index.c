@@ -440,7 +440,8 @@ static void test_search_behind_deleted_rows(void **state)
     bool more = true;
     cmd.find = &find;
     for (uint32_t rows = 1; more; rows = 2 * FOUND) { /* the second time from within */
-        struct read_budget budget = {rows, SIZE_MAX, UINT32_MAX, NULL};
+        struct read_budget budget = {
+            .rows_max = rows, .bytes_max = SIZE_MAX, .scanned_max = UINT32_MAX};
         assert_int_equal(
             store_read(w.node.store, &cmd, &pos, &budget, &w.node.arena, &result, &more, &seq), OK);
     }
@@ -580,7 +581,8 @@ static void test_lists_taken_for_others(void **state)
                                    .is_range = cases[i / 2].table == t,
                                    .start = TOKEN_MIN,
                                    .end = TOKEN_MAX};
-        struct read_budget budget = {100, SIZE_MAX, UINT32_MAX, NULL};
+        struct read_budget budget = {
+            .rows_max = 100, .bytes_max = SIZE_MAX, .scanned_max = UINT32_MAX};
         struct read_position pos = {0};
         uint64_t seq;
         bool more;

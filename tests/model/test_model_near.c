@@ -171,8 +171,9 @@ static void ask(struct world *w, struct read_command *cmd, const struct probe *p
     uint64_t seq;
     arena_init(&a, 0);
     for (int chunks = 0; more; chunks++) {
-        struct read_budget budget = {1 + (uint32_t)prng_below(&w->random, 200), SIZE_MAX,
-                                     1 + (uint32_t)prng_below(&w->random, 40000), NULL};
+        struct read_budget budget = {.rows_max = 1 + (uint32_t)prng_below(&w->random, 200),
+                                     .bytes_max = SIZE_MAX,
+                                     .scanned_max = 1 + (uint32_t)prng_below(&w->random, 40000)};
         out.n = 0;
         assert_true(chunks < 100000);
         check_ok(store_read(w->node.store, cmd, &pos, &budget, &a, &out, &more, &seq), NULL,

@@ -390,13 +390,16 @@ static void check_read(struct world *w)
     struct buf marks = {0}, found = {0};
     for (bool more = true; more;) {
         size_t start = result.n;
-        struct read_budget budget = {1 + (uint32_t)prng_below(r, 8), SIZE_MAX, UINT32_MAX, NULL};
+        struct read_budget budget = {.rows_max = 1 + (uint32_t)prng_below(r, 8),
+                                     .bytes_max = SIZE_MAX,
+                                     .scanned_max = UINT32_MAX};
         if (prng_below(r, 4) == 0)
             budget.scanned_max = 1 + (uint32_t)prng_below(r, 6);
         if (prng_below(r, 4) == 0)
             budget.bytes_max = prng_below(r, 300);
         if (prng_below(r, 3) == 0)
-            budget = (struct read_budget){UINT32_MAX, SIZE_MAX, UINT32_MAX, NULL};
+            budget = (struct read_budget){
+                .rows_max = UINT32_MAX, .bytes_max = SIZE_MAX, .scanned_max = UINT32_MAX};
         uint64_t seq;
         marks.n = found.n = 0;
         budget.marks = &marks;
@@ -448,7 +451,9 @@ static void check_tombstones(struct world *w)
     arena_init(&a, 0);
     struct read_position pos = {0};
     for (bool more = true; more;) {
-        struct read_budget budget = {1 + (uint32_t)prng_below(r, 20), SIZE_MAX, UINT32_MAX, NULL};
+        struct read_budget budget = {.rows_max = 1 + (uint32_t)prng_below(r, 20),
+                                     .bytes_max = SIZE_MAX,
+                                     .scanned_max = UINT32_MAX};
         uint64_t seq;
         check_ok(store_read(w->node.store, &cmd, &pos, &budget, &a, &result, &more, &seq), NULL,
                  "read");

@@ -258,7 +258,7 @@ static err_t serve_read(struct memtable *memtable, struct message_read *m)
     uint64_t seq;
     TRY(read_memtable(memtable, m->command, &m->position, &m->budget, &m->arena, &m->result,
                       &m->more, &seq));
-    return m->digest_wanted ? coord_read_digest(m, INT64_MIN) : OK;
+    return m->digest_wanted ? coord_read_digest(m) : OK;
 }
 
 static err_t serve_scan(struct world *w, struct node *n, struct message_read *m)

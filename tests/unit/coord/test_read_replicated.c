@@ -121,7 +121,8 @@ static void sort_lines(struct buf *b)
 static void expected_text(struct world *w, const struct read_command *cmd, struct buf *out)
 {
     struct read_position pos = {0};
-    struct read_budget budget = {UINT32_MAX, SIZE_MAX, UINT32_MAX, NULL};
+    struct read_budget budget = {
+        .rows_max = UINT32_MAX, .bytes_max = SIZE_MAX, .scanned_max = UINT32_MAX};
     struct buf result = {0};
     bool more;
     uint64_t seq;

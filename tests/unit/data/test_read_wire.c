@@ -231,8 +231,9 @@ static void positions_and_budgets_come_back(void **state)
                                   .partition_rows = (uint32_t)prng_u64(&f->prng),
                                   .static_again = coin(f)},
                              q;
-        struct read_budget budget = {(uint32_t)prng_u64(&f->prng), prng_below(&f->prng, 1 << 30),
-                                     (uint32_t)prng_u64(&f->prng), NULL},
+        struct read_budget budget = {.rows_max = (uint32_t)prng_u64(&f->prng),
+                                     .bytes_max = prng_below(&f->prng, 1 << 30),
+                                     .scanned_max = (uint32_t)prng_u64(&f->prng)},
                            got;
         struct buf b = {0};
         read_position_encode(&p, &b);

@@ -30,8 +30,7 @@ static void remote(struct world *w, struct message *m)
     n->reads++;
     struct message_read *r = container_of(m, struct message_read, head);
     if (n->answer == OK && r->digest_wanted)
-        assert_int_equal(coord_read_digest(r, INT64_MIN),
-                         OK); /* of nothing, as the table is empty */
+        assert_int_equal(coord_read_digest(r), OK); /* of nothing, as the table is empty */
     message_reply(&w->queue, m, n->answer);
 }
 

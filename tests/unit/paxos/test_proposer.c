@@ -51,7 +51,7 @@ static void read_nothing(struct world *w, struct message *m)
 {
     struct message_read *r = container_of(m, struct message_read, head);
     if (r->digest_wanted)
-        assert_int_equal(coord_read_digest(r, INT64_MIN), OK);
+        assert_int_equal(coord_read_digest(r), OK);
     message_reply(&w->queue, m, OK);
 }
 

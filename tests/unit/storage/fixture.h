@@ -322,7 +322,8 @@ UNUSED static err_t node_read(struct node *n, const struct read_command *cmd, ui
     struct arena a;
     arena_init(&a, 0);
     struct read_position pos = {0};
-    struct read_budget budget = {rows_max, SIZE_MAX, UINT32_MAX, NULL};
+    struct read_budget budget = {
+        .rows_max = rows_max, .bytes_max = SIZE_MAX, .scanned_max = UINT32_MAX};
     bool more = true;
     uint64_t seq;
     err_t err = OK;

@@ -858,7 +858,8 @@ static void test_big_partition(void **state)
         struct read_command cmd = whole(t, &n);
         cmd.reversed = reversed;
         struct read_position pos = {0};
-        struct read_budget budget = {5000, 1 << 20, UINT32_MAX, NULL};
+        struct read_budget budget = {
+            .rows_max = 5000, .bytes_max = 1 << 20, .scanned_max = UINT32_MAX};
         struct buf out = {0}, position = {0};
         struct arena a;
         arena_init(&a, 0);
