@@ -3,6 +3,7 @@
 #include "cql/data/reconcile.h"
 #include "cql/data/resolve.h"
 #include "cql/data/result_diff.h"
+#include "storage/store.h"
 #include "tests/sim/sim.h"
 
 /* --- Digests do not count tombstones ---------------------------------------------------------- */
@@ -139,4 +140,22 @@ err_t __wrap_result_resolve(const struct read_command *cmd, const struct read_po
 {
     return __real_result_resolve(cmd, start, answers, plant_is(PLANT_FIRST_ANSWER) ? 1 : count,
                                  out);
+}
+
+/* --- Deleted rows count among those that are wanted ------------------------------------------- */
+
+err_t __real_store_read(struct store *s, const struct read_command *cmd, struct read_position *pos,
+                        const struct read_budget *budget, struct arena *a, struct buf *out,
+                        bool *more, uint64_t *seq_used);
+err_t __wrap_store_read(struct store *s, const struct read_command *cmd, struct read_position *pos,
+                        const struct read_budget *budget, struct arena *a, struct buf *out,
+                        bool *more, uint64_t *seq_used);
+err_t __wrap_store_read(struct store *s, const struct read_command *cmd, struct read_position *pos,
+                        const struct read_budget *budget, struct arena *a, struct buf *out,
+                        bool *more, uint64_t *seq_used)
+{
+    struct read_budget b = *budget;
+    if (plant_is(PLANT_DEAD_ROWS_COUNT) && cmd->with_tombstones && b.rows_max < b.scanned_max)
+        b.scanned_max = b.rows_max + 1; /* the partition is one */
+    return __real_store_read(s, cmd, pos, &b, a, out, more, seq_used);
 }

@@ -1,5 +1,7 @@
 /* Rows of a few wide partitions, each inserted once: alone, with a TTL, or several in a logged
- * batch; removed alone or by ranges; read by slices and whole scans, in pages, and counted. */
+ * batch; removed alone or by ranges; read by slices and whole scans, in pages, and counted. In a
+ * quarter of the runs one partition is a queue, too: jobs come by the dozen, nearly all go again,
+ * and its first row is looked for behind them. */
 #include "tests/sim/items.h"
 
 #include <stdio.h>
@@ -11,14 +13,19 @@ enum {
     MODEL = MODEL_ROWS,
     PLACES = 4000,
     BATCHES_MAX = 1000,
-    MARGIN_ROWS = 8
+    MARGIN_ROWS = 8,
+    QUEUE = 0,
+    JOBS_MAX = 600,
+    JOBS_AT_ONCE = 100
 };
-enum { INSERT, BATCH, REMOVE, REMOVE_RANGE, SLICE, SCAN, COUNT };
+enum { INSERT, BATCH, REMOVE, REMOVE_RANGE, SLICE, SCAN, COUNT, ADD_JOBS, END_JOBS, FIRST_JOB };
 
 struct model {
     struct items items;
     struct item all[ITEMS_MAX];
     bool taken[PARTITIONS][PLACES];
+    struct item *jobs[PLACES];    /* by their place in the queue */
+    int32_t jobs_begin, jobs_end; /* of those that nobody has tried to end yet */
     int32_t batches;
     bool batch_acked[BATCHES_MAX];
     int64_t clock; /* timestamps: each operation has a later one */
@@ -190,9 +197,105 @@ static void read_of(struct sim *s, struct sim_op *op, int kind, int32_t p, bool 
         op->page_size = (int32_t)sim_between(&s->work, 1, 30);
 }
 
+/* --- The queue -------------------------------------------------------------------------------- */
+
+static bool has_queue(const struct sim *s)
+{
+    return s->seed % 4 == 1;
+}
+
+/* Ends the statement with the places of the jobs from op->a up to op->b. */
+static void name_jobs(const struct model *m, struct sim_op *op)
+{
+    size_t n = strlen(op->text);
+    n += (size_t)snprintf(op->text + n, sizeof op->text - n, " WHERE p = %d AND c IN (", QUEUE);
+    for (int64_t c = op->a, named = 0; c < op->b; c++)
+        if (m->jobs[c])
+            n += (size_t)snprintf(op->text + n, sizeof op->text - n, "%s%d", named++ ? ", " : "",
+                                  (int)c);
+    snprintf(op->text + n, sizeof op->text - n, ")");
+}
+
+static void next_jobs(struct sim *s, struct sim_op *op)
+{
+    struct model *m = model(s);
+    op->kind = ADD_JOBS;
+    op->a = m->jobs_end;
+    op->b = m->jobs_end += (int32_t)sim_between(&s->work, 1, JOBS_AT_ONCE);
+    for (int32_t c = (int32_t)op->a; c < op->b; c++) {
+        if (!m->taken[QUEUE][c])
+            m->jobs[c] = items_add(s, &m->items, QUEUE, c, op->strong, op->level);
+        m->taken[QUEUE][c] = true;
+    }
+    snprintf(op->text, sizeof op->text, "UPDATE ks.rows USING TIMESTAMP %lld SET v = 'job'",
+             (long long)timestamp_us(m));
+    name_jobs(m, op);
+}
+
+/* Their rows are deleted, or the one cell that each has. */
+static void next_end_of_jobs(struct sim *s, struct sim_op *op)
+{
+    struct model *m = model(s);
+    op->kind = END_JOBS;
+    op->a = m->jobs_begin;
+    op->b = m->jobs_begin =
+        m->jobs_end - m->jobs_begin > JOBS_AT_ONCE ? m->jobs_begin + JOBS_AT_ONCE : m->jobs_end;
+    for (int64_t c = op->a; c < op->b; c++)
+        if (m->jobs[c])
+            items_remove_begins(s, m->jobs[c]);
+    snprintf(op->text, sizeof op->text, "DELETE %s FROM ks.rows USING TIMESTAMP %lld",
+             sim_chance(&s->work, 30) ? "v" : "", (long long)timestamp_us(m));
+    name_jobs(m, op);
+}
+
+static void next_first_job(struct sim *s, struct sim_op *op)
+{
+    struct items_read *r = calloc(1, sizeof *r);
+    ensure(r != NULL);
+    op->kind = FIRST_JOB;
+    op->ctx = r;
+    r->p = QUEUE;
+    r->to = PLACES;
+    snprintf(op->text, sizeof op->text,
+             "SELECT p, c, v FROM ks.rows WHERE p = %d ORDER BY c ASC %s LIMIT 1", QUEUE,
+             sim_chance(&s->work, 30) ? "PER PARTITION" : "");
+}
+
+static void next_of_queue(struct sim *s, struct sim_op *op)
+{
+    struct model *m = model(s);
+    bool is_empty = m->jobs_begin == m->jobs_end;
+    bool is_full = m->jobs_end >= JOBS_MAX || m->items.count + 2 * JOBS_AT_ONCE > ITEMS_MAX;
+    bool writes = sim_chance(&s->work, 70) && !(is_empty && is_full);
+    sim_op_levels(s, op, writes);
+    if (!writes)
+        next_first_job(s, op);
+    else if (is_empty || (!is_full && sim_chance(&s->work, 20)))
+        next_jobs(s, op);
+    else
+        next_end_of_jobs(s, op);
+}
+
+static void jobs_done(struct sim *s, const struct sim_op *op, const struct sim_answer *a)
+{
+    for (int64_t c = op->a; c < op->b; c++) {
+        struct item *job = model(s)->jobs[c];
+        if (job && op->kind == ADD_JOBS)
+            items_added(s, job, a);
+        else if (job)
+            items_removed(s, job, op, a);
+    }
+}
+
+/* --- The mix ---------------------------------------------------------------------------------- */
+
 static bool next(struct sim *s, struct sim_op *op)
 {
     struct model *m = model(s);
+    if (has_queue(s) && sim_chance(&s->work, 40)) {
+        next_of_queue(s, op);
+        return true;
+    }
     uint64_t draw = prng_below(&s->work, 100);
     bool writes = draw < 62;
     if (writes && draw < 52 && !has_room(m))
@@ -252,7 +355,8 @@ static bool page_done(struct sim *s, struct sim_op *op, const struct sim_answer 
         int32_t p = (int32_t)load_be32(v[0].p), c = (int32_t)load_be32(v[1].p);
         char expected[32];
         snprintf(expected, sizeof expected, "%d:%d", p, c);
-        if (!bytes_equal_str(v[2], expected))
+        bool is_job = p == QUEUE && c >= 0 && c < PLACES && m->jobs[c];
+        if (!bytes_equal_str(v[2], is_job ? "job" : expected))
             sim_fail(s, "%s returned \"%.*s\" for (%d, %d)", op->text, BYTES_FMT(v[2]), p, c);
         items_see(s, &m->items, op->ctx, op, p, c);
     }
@@ -262,7 +366,10 @@ static bool page_done(struct sim *s, struct sim_op *op, const struct sim_answer 
         buf_put_bytes(&op->paging, paging);
         return true;
     }
-    items_check_missing(s, &m->items, op->ctx, op);
+    struct items_read *r = op->ctx;
+    if (op->kind == FIRST_JOB && r->rows)
+        r->to = r->last_c;
+    items_check_missing(s, &m->items, r, op);
     return false;
 }
 
@@ -313,6 +420,8 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
     case BATCH: batch_done(s, op, a); break;
     case REMOVE: items_removed(s, &m->all[op->a], op, a); break;
     case REMOVE_RANGE: removed_range(s, op, a); break;
+    case ADD_JOBS:
+    case END_JOBS: jobs_done(s, op, a); break;
     case COUNT:
         if (ok)
             check_count(s, op, a);
