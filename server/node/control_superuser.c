@@ -17,7 +17,14 @@ struct first_superuser {
     struct message_change change;
 };
 
+/* By the view, not by the log: a node that is alone has the role in its log at once, and in its
+ * shards only with the next view. */
 bool superuser_is_awaited(const struct control *c)
+{
+    return c->options.superuser_name.n && c->view->access == NULL;
+}
+
+static bool is_to_be_made(const struct control *c)
 {
     const struct metadata_state *s = metadata_current(c->metadata);
     return c->options.superuser_name.n && s && s->access == NULL;
@@ -50,7 +57,7 @@ static void propose(struct control *c, struct first_superuser *f, struct bytes h
 
 void superuser_tick(struct control *c)
 {
-    if (!superuser_is_awaited(c) || c->superuser || c->view_is_old || c->pending ||
+    if (!is_to_be_made(c) || c->superuser || c->view_is_old || c->pending ||
         metadata_self(c->metadata) == MEMBER_NONE ||
         !change_counts_before(&metadata_current(c->metadata)->changes, metadata_self(c->metadata)))
         return;
@@ -83,7 +90,7 @@ void superuser_reply(struct control *c, struct message *m)
     }
     /* Others may have made one, or a majority is missing: it shows in the state. What can never be
      * ends the node, as nobody could log in. */
-    if (m->verb == VERB_CHANGE && m->err == ERR_INVALID && superuser_is_awaited(c))
+    if (m->verb == VERB_CHANGE && m->err == ERR_INVALID && is_to_be_made(c))
         buf_printf(&c->failed,
                    "clients are to log in, but there is no role yet and none can be "
                    "made: %.*s",

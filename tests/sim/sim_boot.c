@@ -194,9 +194,6 @@ static void start_control(struct sim_node *n, struct fail *fail)
         o.superuser_hash = bytes_str(access_admin_hash(s));
     }
     must(n, "starting control", boot_control(&n->machines, &o, sim_node_now(n), fail), fail);
-    const struct metadata_state *state = metadata_current(n->machines.control.metadata);
-    if (sim_access && (state == NULL || state->access == NULL)) /* nobody could log in yet */
-        n->machines.control.ready = false;
 }
 
 /* As server/run: who was away for too long does not start, unless its operator, being told why,

@@ -304,6 +304,8 @@ static void start(struct cluster *c, size_t i)
     struct fail fail = {.arena = &c->arena};
     n->silent = false;
     assert_int_equal(control_init(&n->control, &o, NULL, c->now, &fail), OK);
+    if (n->superuser && n->control.ready) /* its shards would begin with this view */
+        assert_non_null(n->control.view->access);
     n->running = true;
     if (i >= c->count)
         c->count = i + 1;
@@ -1208,6 +1210,21 @@ static void test_a_superuser_waits_for_the_keys(void **state)
     end(c);
 }
 
+/* A node that is alone makes the role in one step, and takes clients once its shards know it. */
+static void test_the_first_client_finds_the_superuser(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    *c = (struct cluster){.now = {{1000000}, {1700000000000000}}, .generation = 1000};
+    arena_init(&c->arena, 0);
+    c->nodes[0].trust = INTERNODE_CLOSED;
+    c->nodes[0].superuser = "$2a$10$N9qo8uLOickgx2ZMRZoMyeIjZAgcfl7p92ldGxad68LJZdL17lhWy";
+    start(c, 0);
+    UNTIL(c, c->nodes[0].control.ready, 1);
+    assert_non_null(access_role_named(c->nodes[0].control.view->access, bytes_str("root")));
+    end(c);
+}
+
 /* Nodes that start together are never taken for down, however far apart they are. */
 static void test_no_false_alarm_at_the_first_start(void **state)
 {
@@ -1268,6 +1285,7 @@ int main(void)
         cmocka_unit_test(test_changes_take_turns),
         cmocka_unit_test(test_two_keys_shut_nobody_out),
         cmocka_unit_test(test_a_superuser_waits_for_the_keys),
+        cmocka_unit_test(test_the_first_client_finds_the_superuser),
         cmocka_unit_test(test_no_false_alarm_at_the_first_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
