@@ -42,6 +42,38 @@ void modify_cells_push(struct modify_cells *l, const struct cell *cell)
     l->items[l->count++] = *cell;
 }
 
+static int compare_cells(const void *a, const void *b)
+{
+    return cell_compare(a, b);
+}
+
+/* Puts the cells in order; of those with one place the stronger stays, and none that its column's
+ * deletion covers. */
+static void normalise(struct modify_cells *l)
+{
+    qsort(l->items, l->count, sizeof *l->items, compare_cells);
+    size_t kept = 0;
+    const struct cell *deletion = NULL;
+    for (size_t i = 0; i < l->count; i++) {
+        struct cell *cell = &l->items[i];
+        struct cell *last = kept ? &l->items[kept - 1] : NULL;
+        if (deletion && deletion->column_id == cell->column_id &&
+            cell->timestamp <= deletion->timestamp)
+            continue;
+        if (last && cell_compare(last, cell) == 0) {
+            if (cell_reconcile(last, cell) < 0)
+                *last = *cell;
+            continue;
+        }
+        l->items[kept] = *cell;
+        if (cell->flags & CELL_COMPLEX_DELETION)
+            deletion = &l->items[kept];
+        kept++;
+    }
+    l->count = kept;
+    l->sorted = true;
+}
+
 static uint8_t counter_flag(const struct column *c)
 {
     return c->type->id == TYPE_COUNTER ? CELL_COUNTER : 0;
@@ -202,36 +234,39 @@ static void list_prepend(struct modify_cells *l, const struct column *c, struct 
         push_value(l, c, list_path(l, 2 * PREPEND_REFERENCE_TICKS - last--), elem);
 }
 
-/* Live cells of a column in the row that was read, in order. */
-struct existing {
-    struct cell *items;
-    size_t count;
-};
-
-static err_t existing_cells(const struct modify_cells *l, const struct column *c,
-                            struct existing *out)
+/* Finds the live cells of a column, in order, as the row that was read has them after the
+ * operations so far. They last until the next call. */
+static err_t current_cells(struct modify_cells *l, const struct column *c,
+                           const struct modify_cells **out)
 {
-    *out = (struct existing){0};
-    if (bytes_is_null(l->existing))
-        return OK;
-    struct row row;
-    TRY(row_decode(l->existing, &row));
-    size_t cap = 0;
-    struct cell_iter it = row_cells(&row);
-    for (struct cell cell; cell_next(&it, &cell);) {
-        if (cell.column_id != c->id || !(cell.flags & CELL_HAS_PATH) ||
-            !cell_is_live(&cell, l->env->now_s))
-            continue;
-        if (out->count == cap) {
-            cap = cap ? cap * 2 : 16;
-            struct cell *items = arena_array(l->arena, struct cell, cap);
-            if (out->count)
-                memcpy(items, out->items, out->count * sizeof *items);
-            out->items = items;
-        }
-        out->items[out->count++] = cell;
+    if (l->current == NULL)
+        l->current = arena_new(l->arena, struct modify_cells);
+    struct modify_cells *now = l->current;
+    *now = (struct modify_cells){
+        .arena = l->arena, .items = now->items, .cap = now->cap, .sorted = true};
+    *out = now;
+    if (!bytes_is_null(l->existing)) {
+        struct row row;
+        TRY(row_decode(l->existing, &row));
+        struct cell_iter it = row_cells(&row);
+        for (struct cell cell; cell_next(&it, &cell);)
+            if (cell.column_id == c->id && cell_is_live(&cell, l->env->now_s))
+                modify_cells_push(now, &cell);
+        if (it.cur.bad)
+            return ERR_CORRUPT;
     }
-    return it.cur.bad ? ERR_CORRUPT : OK;
+    /* DELETE l, l[0] deletes the list, and does not fail for want of the element. */
+    for (size_t i = 0; i < l->count; i++)
+        if (l->items[i].column_id == c->id && !(l->items[i].flags & CELL_COMPLEX_DELETION))
+            modify_cells_push(now, &l->items[i]);
+    if (!now->sorted)
+        normalise(now);
+    size_t live = 0;
+    for (size_t i = 0; i < now->count; i++)
+        if (cell_is_live(&now->items[i], l->env->now_s))
+            now->items[live++] = now->items[i];
+    now->count = live;
+    return OK;
 }
 
 /* Evaluates a list index and finds its element. Unset: *unset is set where that is allowed (unset
@@ -250,17 +285,17 @@ static err_t find_index(struct modify_cells *l, const struct modify_op *op, cons
         *unset = true;
         return OK;
     }
-    struct existing existing;
-    TRY(existing_cells(l, op->column, &existing));
-    if (existing.count == 0)
+    const struct modify_cells *current;
+    TRY(current_cells(l, op->column, &current));
+    if (current->count == 0)
         return fail_set(fail, ERR_INVALID, "Attempted to %s which is null", doing);
     if (index.n != 4) /* the empty value */
         return fail_set(fail, ERR_INVALID, "Invalid null value for list index");
     int32_t i = value_i32(index);
-    if (i < 0 || (size_t)i >= existing.count)
+    if (i < 0 || (size_t)i >= current->count)
         return fail_set(fail, ERR_INVALID, "List index %d out of bound, list has size %zu", i,
-                        existing.count);
-    *path = existing.items[i].path;
+                        current->count);
+    *path = current->items[i].path;
     l->path_form = BYTES_NULL;
     return OK;
 }
@@ -272,19 +307,19 @@ static int compare_values(const void *a, const void *b)
 
 static err_t list_remove_values(struct modify_cells *l, const struct column *c, struct bytes list)
 {
-    struct existing existing;
-    TRY(existing_cells(l, c, &existing));
+    const struct modify_cells *current;
+    TRY(current_cells(l, c, &current));
     struct collection_iter it = collection_iter(c->type, list);
-    if (existing.count == 0 || it.left == 0)
+    if (current->count == 0 || it.left == 0)
         return OK;
     struct bytes *values = arena_array(l->arena, struct bytes, (size_t)it.left + 1);
     size_t count = 0;
     while (collection_next(&it, &values[count]))
         count++;
     qsort(values, count, sizeof *values, compare_values);
-    for (size_t i = 0; i < existing.count; i++)
-        if (bsearch(&existing.items[i].value, values, count, sizeof *values, compare_values))
-            push_tombstone(l, c, existing.items[i].path);
+    for (size_t i = 0; i < current->count; i++)
+        if (bsearch(&current->items[i].value, values, count, sizeof *values, compare_values))
+            push_tombstone(l, c, current->items[i].path);
     return OK;
 }
 
@@ -355,23 +390,15 @@ static err_t check_direction(struct modify_cells *l, struct bytes v)
 /* c = c + value, of text and numbers. Nothing comes of null. */
 static err_t increase(struct modify_cells *l, const struct column *c, struct bytes v)
 {
-    struct row row;
-    struct cell cell;
-    struct bytes have = BYTES_NULL, sum;
+    const struct modify_cells *current;
+    struct bytes sum;
     if (bytes_is_null(v))
         return fail_set(l->env->fail, ERR_INVALID, "Invalid null value for column %.*s",
                         BYTES_FMT(c->name));
-    if (bytes_is_null(l->existing))
+    TRY(current_cells(l, c, &current));
+    if (current->count == 0)
         return OK;
-    TRY(row_decode(l->existing, &row));
-    struct cell_iter it = row_cells(&row);
-    while (cell_next(&it, &cell))
-        if (cell.column_id == c->id && cell_is_live(&cell, l->env->now_s))
-            have = cell.value;
-    if (it.cur.bad)
-        return ERR_CORRUPT;
-    if (bytes_is_null(have))
-        return OK;
+    struct bytes have = current->items[0].value;
     if (!type_is_numeric(c->type)) {
         struct buf text = buf_in(l->arena);
         buf_reserve(&text, have.n + v.n);
@@ -493,38 +520,6 @@ static err_t eval_op(struct modify_cells *l, const struct modify_op *op)
     if (!unset)
         push_tombstone(l, op->column, path);
     return OK;
-}
-
-static int compare_cells(const void *a, const void *b)
-{
-    return cell_compare(a, b);
-}
-
-/* Puts the cells in order; of those with one place the stronger stays, and none that its column's
- * deletion covers. */
-static void normalise(struct modify_cells *l)
-{
-    qsort(l->items, l->count, sizeof *l->items, compare_cells);
-    size_t kept = 0;
-    const struct cell *deletion = NULL;
-    for (size_t i = 0; i < l->count; i++) {
-        struct cell *cell = &l->items[i];
-        struct cell *last = kept ? &l->items[kept - 1] : NULL;
-        if (deletion && deletion->column_id == cell->column_id &&
-            cell->timestamp <= deletion->timestamp)
-            continue;
-        if (last && cell_compare(last, cell) == 0) {
-            if (cell_reconcile(last, cell) < 0)
-                *last = *cell;
-            continue;
-        }
-        l->items[kept] = *cell;
-        if (cell->flags & CELL_COMPLEX_DELETION)
-            deletion = &l->items[kept];
-        kept++;
-    }
-    l->count = kept;
-    l->sorted = true;
 }
 
 err_t modify_cells_eval(struct modify_cells *l, const struct modify_ops *ops)

@@ -106,6 +106,7 @@ struct modify_cells {
     size_t count, cap;
     size_t data_bytes; /* of the cells, see modify_batch.c */
     bool sorted;
+    struct modify_cells *current; /* room for a column as an operation finds it; NULL: none yet */
 };
 /* Evaluates ops into cells, in order and without duplicates. Returns ERR_INVALID with Cassandra's
  * texts. */
