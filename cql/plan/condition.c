@@ -5,6 +5,7 @@
  * compared is refused before anything is read. */
 #include "cql/plan/condition.h"
 
+#include "cql/plan/term_priv.h"
 #include "cql/types/value.h"
 
 /* --- Compiling -------------------------------------------------------------------------------- */
@@ -233,15 +234,16 @@ static err_t bind_in_marker(const struct condition *c, struct exec_env *env,
                             struct bound_condition *out)
 {
     struct bytes list, element;
-    TRY(term_eval(c->in_marker, env, &list));
+    TRY(term_marker_value(c->in_marker, env, &list));
     if (bytes_is_null(list))
         return fail_set(env->fail, ERR_INVALID, "Invalid null list in IN condition");
     if (bytes_is_unset(list))
         return fail_set(env->fail, ERR_INVALID, "Invalid 'unset' value in condition");
+    TRY(list_validate_with_nulls(c->in_type, list, env->fail));
     struct collection_iter it = collection_iter(c->in_type, list);
     out->values = arena_array(env->arena, struct bytes, (size_t)it.left + 1);
     while (collection_next(&it, &element))
-        out->values[out->count++] = element;
+        out->values[out->count++] = value_normalise(c->type, element, env->arena);
     return OK;
 }
 

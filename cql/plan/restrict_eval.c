@@ -106,15 +106,13 @@ static err_t in_marker_values(const struct restriction *r, struct exec_env *env,
         return fail_set(env->fail, ERR_INVALID, "Invalid %s value for column %.*s",
                         bytes_is_null(list) ? "null" : "unset", BYTES_FMT(r->columns[0]->name));
     }
-    TRY(collection_check_begin(r->in_type, list, env->fail));
+    TRY(list_validate_with_nulls(r->in_type, list, env->fail));
     size_t total = collection_count(r->in_type, list), n = 0;
     struct bytes *values = arena_alloc(env->arena, total * r->columns_count * sizeof *values + 1);
     struct collection_iter it = collection_iter(r->in_type, list);
-    while (n < total && collection_next(&it, &element)) {
+    while (collection_next(&it, &element)) {
         struct bytes *at = values + n++ * r->columns_count;
         uint16_t got = 1;
-        if (!bytes_is_null(element))
-            TRY(type_validate(r->in_type->params[0], element, env->fail));
         if (!r->tuple)
             *at = element;
         else if (bytes_is_null(element))
@@ -123,9 +121,6 @@ static err_t in_marker_values(const struct restriction *r, struct exec_env *env,
             TRY(split_tuple(element, r->columns_count, at, &got, env->fail));
         TRY(check_values(r, env, nulls, at, got));
     }
-    it.bad |=
-        n < total || (total == 0 && load_be32(list.p) != 0); /* a count of what is not there */
-    TRY(collection_check_end(r->in_type, &it, env->fail));
     *out = values;
     *count = n;
     return OK;

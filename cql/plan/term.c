@@ -454,7 +454,11 @@ static err_t eval_marker(const struct term *t, struct exec_env *env, struct byte
     TRY(term_marker_value(t, env, out));
     if (bytes_is_null(*out) || bytes_is_unset(*out))
         return OK;
-    TRY(type_validate(t->type, *out, env->fail));
+    err_t err = type_validate(t->type, *out, env->fail);
+    /* Of a list that is bound, all else that is wrong is told before a null in it. */
+    if (err != OK && t->type->id == TYPE_LIST)
+        TRY(list_validate_with_nulls(t->type, *out, env->fail));
+    TRY(err);
     if (t->type->params_count)
         *out = value_normalise(t->type, *out, env->arena);
     return OK;

@@ -12,21 +12,23 @@ static const struct type *element_type(const struct type *t, uint32_t i)
     return t->params[t->id == TYPE_MAP ? i % 2 : 0];
 }
 
-err_t collection_check_begin(const struct type *t, struct bytes v, struct fail *fail)
+static err_t validate(const struct type *t, struct bytes v, bool nulls, struct fail *fail)
 {
     if (v.n < 4)
         return fail_set(fail, ERR_INVALID, "Not enough bytes to read a %s", kind_name(t));
     if (v.p[0] & 0x80)
         return fail_set(fail, ERR_INVALID, "The data cannot be deserialized as a %s", kind_name(t));
-    return OK;
-}
-
-err_t collection_check_end(const struct type *t, const struct collection_iter *it,
-                           struct fail *fail)
-{
-    if (it->bad)
+    struct collection_iter it = collection_iter(t, v);
+    struct bytes elem;
+    for (uint32_t i = 0; collection_next(&it, &elem); i++) {
+        if (!bytes_is_null(elem))
+            TRY(type_validate(element_type(t, i), elem, fail));
+        else if (!nulls)
+            return fail_set(fail, ERR_INVALID, "Null value read when not allowed");
+    }
+    if (it.bad)
         return fail_set(fail, ERR_INVALID, "Not enough bytes to read a %s", kind_name(t));
-    if (!cur_at_end(&it->cur))
+    if (!cur_at_end(&it.cur))
         return fail_set(fail, ERR_INVALID, "Unexpected extraneous bytes after %s value",
                         kind_name(t));
     return OK;
@@ -34,15 +36,12 @@ err_t collection_check_end(const struct type *t, const struct collection_iter *i
 
 err_t collection_validate(const struct type *t, struct bytes v, struct fail *fail)
 {
-    TRY(collection_check_begin(t, v, fail));
-    struct collection_iter it = collection_iter(t, v);
-    struct bytes elem;
-    for (uint32_t i = 0; collection_next(&it, &elem); i++) {
-        if (bytes_is_null(elem))
-            return fail_set(fail, ERR_INVALID, "Null value read when not allowed");
-        TRY(type_validate(element_type(t, i), elem, fail));
-    }
-    return collection_check_end(t, &it, fail);
+    return validate(t, v, false, fail);
+}
+
+err_t list_validate_with_nulls(const struct type *t, struct bytes v, struct fail *fail)
+{
+    return validate(t, v, true, fail);
 }
 
 /* Null before any value. */

@@ -17,13 +17,7 @@ struct collection_iter collection_iter(const struct type *t, struct bytes v)
     }
     /* Each element takes four bytes at least: a hostile count is cut off at the first one
      * missing. */
-    it.left = (uint32_t)n;
-    if (t->id == TYPE_MAP) {
-        if (n > INT32_MAX / 2)
-            it.bad = true;
-        else
-            it.left *= 2;
-    }
+    it.left = (uint32_t)n * (t->id == TYPE_MAP ? 2 : 1);
     return it;
 }
 

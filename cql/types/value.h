@@ -17,11 +17,8 @@ struct collection_iter {
 struct collection_iter collection_iter(const struct type *t, struct bytes v);
 /* False at the end or when bad. An element of length -1 gives null. */
 bool collection_next(struct collection_iter *it, struct bytes *elem);
-/* ERR_INVALID with Cassandra's message when v, which is not null, does not begin with a number of
- * elements, and, once the iteration is over, when it lacks bytes or has some left. */
-err_t collection_check_begin(const struct type *t, struct bytes v, struct fail *fail);
-err_t collection_check_end(const struct type *t, const struct collection_iter *it,
-                           struct fail *fail);
+/* As type_validate(), but elements of the list may be null. */
+err_t list_validate_with_nulls(const struct type *t, struct bytes v, struct fail *fail);
 /* Number of elements (map: of entries); 0 for null or malformed. */
 uint32_t collection_count(const struct type *t, struct bytes v);
 

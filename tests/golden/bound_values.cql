@@ -704,3 +704,18 @@ INSERT INTO t (k, fs) VALUES (2000, ?);
 INSERT INTO t (k, l) VALUES (2000, ?);
 --@ bind 0x
 INSERT INTO t (k, fs) VALUES (2000, ?);
+-- Bytes that are no collection, and have a null where its first element would be
+CREATE TABLE no_collections (k int PRIMARY KEY, l list<text>, s set<text>, m map<text, text>);
+--@ prepare
+--@ execute 0x7fffffffffffffff
+--@ execute 0x00000001ffffffff00000000
+INSERT INTO no_collections (k, l) VALUES (1, ?);
+--@ prepare
+--@ execute 0x7fffffffffffffff
+INSERT INTO no_collections (k, s) VALUES (1, ?);
+--@ prepare
+--@ execute 0x7fffffffffffffff
+INSERT INTO no_collections (k, m) VALUES (1, ?);
+--@ prepare
+--@ execute 0x00000002ffffffff
+SELECT k FROM no_collections WHERE k IN ?;

@@ -60,3 +60,19 @@ SELECT count(*) FROM t WHERE p = 8;
 INSERT INTO t (p, c, v) VALUES (8, 4, 1) IF NOT EXISTS;
 --@ cl TWO
 INSERT INTO t (p, c, v) VALUES (8, 5, 1) IF NOT EXISTS;
+-- Null in the list of IN ? is a column without a value
+CREATE TABLE nulls (k int PRIMARY KEY, v int, w int, s frozen<set<int>>);
+INSERT INTO nulls (k, v, s) VALUES (0, 3, {1, 2});
+INSERT INTO nulls (k, w) VALUES (1, 1);
+--@ prepare
+--@ execute int:0, [int:1, null, int:3]
+--@ execute int:1, [int:1, null, int:3]
+--@ execute int:0, [null]
+--@ execute int:1, [int:1]
+--@ execute int:0, 0x00000002ffffffff
+--@ execute int:0, [null, 0x616263]
+UPDATE nulls SET w = 2 WHERE k = ? IF v IN ?;
+--@ prepare
+--@ execute int:0, [null, [int:1, int:2]]
+--@ execute int:1, [null, [int:1, int:2]]
+UPDATE nulls SET w = 2 WHERE k = ? IF s IN ?;

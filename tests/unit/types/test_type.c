@@ -131,6 +131,7 @@ static void collections(void **state)
     /* Hostile counts and lengths end the iteration. */
     struct collection_iter it = collection_iter(map, hex("7fffffff0000000400000001"));
     struct bytes elem;
+    assert_true(collection_next(&it, &elem));
     assert_false(collection_next(&it, &elem));
     assert_true(it.bad);
     it = collection_iter(set, hex("000000027fffffff"));
