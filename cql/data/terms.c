@@ -204,7 +204,7 @@ static err_t view_terms(const struct table *t, const struct index *x, struct byt
         components[i] = values[table_column_by_id(t, view_key_column(x, i).id)->index];
         pk_bytes += components[i].n + (pk_count > 1 ? 3 : 0);
     }
-    if (pk_bytes > MUTATION_PK_MAX || pk_bytes == 0) /* no view has such a row */
+    if (pk_bytes > MUTATION_PK_MAX) /* no view has such a row */
         return OK;
     pk_encode(&key, components, pk_count);
     view_entry_begin(&entry, buf_bytes(&key));

@@ -158,7 +158,9 @@ static err_t make_command(struct select_run *r)
         c->is_range = true;
         c->start = range.start;
         c->end = range.end;
-        c->start_inclusive = range.start_inclusive;
+        /* The least token is that of the empty key, which only views have. */
+        c->start_inclusive =
+            range.start_inclusive || (q->table->is_view && range.start.value == INT64_MIN);
         c->end_exclusive = range.end_exclusive;
     } else {
         struct bytes *keys;

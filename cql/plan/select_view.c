@@ -229,7 +229,7 @@ static err_t make_key(const struct select_run *r, const struct row_view *row, st
     if (pk_bytes > MUTATION_PK_MAX) /* no key is so long, as no partition of a table has one */
         return OK;
     pk_encode(pk, components, t->pk_count);
-    *whole = pk->n > 0; /* Cassandra has no row for the empty key either */
+    *whole = true;
     return OK;
 }
 

@@ -128,7 +128,8 @@ static void rebuilt(struct admin_request *r)
         admin_answer(r, json_object());
 }
 
-/* Arguments: keyspace, table, indexes: their names → {} when this node has made them anew. */
+/* Arguments: keyspace, table, indexes: their names, or those of views → {} when this node has made
+ * their entries anew. */
 void route_rebuild_index(struct admin_request *r)
 {
     const char *keyspace = admin_text(r, "keyspace"), *table = admin_text(r, "table");
@@ -143,6 +144,8 @@ void route_rebuild_index(struct admin_request *r)
     json_t *slots = json_array();
     for (size_t i = 0; i < count; i++) {
         const struct index *x = t ? table_index_named(t, bytes_str(names[i])) : NULL;
+        if (x == NULL && t)
+            x = table_view_entries(t, bytes_str(names[i]));
         if (x == NULL) {
             json_decref(slots);
             admin_refuse(r, 404, "%s.%s has no index %s", keyspace, table, names[i]);
