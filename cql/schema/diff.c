@@ -66,6 +66,38 @@ static bool is_same(const struct schema_record *a, const struct schema_record *b
     return same;
 }
 
+static void describe_columns(const struct schema *s, const struct mview *v, struct buf *out)
+{
+    struct arena a;
+    arena_init(&a, 0);
+    const struct table *t = mview_table(s, v, &a);
+    if (t)
+        describe_table(t, false, out);
+    arena_free(&a);
+}
+
+/* Views name the columns of their base by ids, so their records stay when these change. */
+static void tell_views(const struct diff *d, const struct schema *before,
+                       const struct schema *after, const struct table *base)
+{
+    const struct keyspace *ks = schema_keyspace(after, base->keyspace);
+    const struct mview *v;
+    for (size_t i = 0; after->marks & SCHEMA_HAS_VIEWS && (v = schema_next_view(after, ks, &i));) {
+        struct record_key key = {v->keyspace, RECORD_VIEW, v->name};
+        const struct schema_record *was = shared_list_get(&before->items, key),
+                                   *is = shared_list_get(&after->items, key);
+        struct buf x = {0}, y = {0};
+        if (!bytes_equal(v->base, base->name) || was == NULL || !is_same(was, is))
+            continue;
+        describe_columns(before, was->item, &x);
+        describe_columns(after, v, &y);
+        if (!bytes_equal(buf_bytes(&x), buf_bytes(&y)))
+            tell(d, SCHEMA_UPDATED, is);
+        buf_free(&x);
+        buf_free(&y);
+    }
+}
+
 void schema_diff(const struct schema *before, const struct schema *after,
                  void (*sink)(void *ctx, const struct schema_event *e), void *ctx)
 {
@@ -84,7 +116,10 @@ void schema_diff(const struct schema *before, const struct schema *after,
     while (shared_next_change(&a, &b, &was, &is)) {
         if (is == NULL || is->key.kind == RECORD_REST)
             continue;
-        if (was == NULL || !is_same(was, is))
-            tell(&d, was ? SCHEMA_UPDATED : SCHEMA_CREATED, is);
+        if (was && is_same(was, is))
+            continue;
+        tell(&d, was ? SCHEMA_UPDATED : SCHEMA_CREATED, is);
+        if (was && is->key.kind == RECORD_TABLE)
+            tell_views(&d, before, after, is->item);
     }
 }

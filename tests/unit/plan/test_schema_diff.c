@@ -75,11 +75,14 @@ static const char *base[] = {
     "CREATE TYPE k.u (a int)", "CREATE TABLE k.t (a int PRIMARY KEY, b text)",
     "CREATE TABLE k.other (a int PRIMARY KEY, b frozen<u>)"};
 
-static void check(const char *const *steps, const char *expected)
+/* first: NULL, or a statement that counts among those of base. */
+static void check(const char *first, const char *const *steps, const char *expected)
 {
     struct schema *before = schema_new_initial();
     for (size_t i = 0; i < sizeof base / sizeof *base; i++)
         before = apply(before, base[i]);
+    if (first)
+        before = apply(before, first);
     struct schema *after = copy(before);
     for (size_t i = 0; steps[i]; i++)
         after = apply(after, steps[i]);
@@ -92,7 +95,9 @@ static void check(const char *const *steps, const char *expected)
     schema_unref(after);
     schema_unref(apart);
 }
-#define CHECK(expected, ...) check((const char *const[]){__VA_ARGS__, NULL}, expected)
+#define CHECK_AFTER(first, expected, ...) \
+    check(first, (const char *const[]){__VA_ARGS__, NULL}, expected)
+#define CHECK(expected, ...) CHECK_AFTER(NULL, expected, __VA_ARGS__)
 
 static void test_nothing(void **state)
 {
@@ -145,6 +150,12 @@ static void test_views(void **state)
     CHECK("", VIEW, "DROP MATERIALIZED VIEW k.by_b");
     CHECK("~table k.t\n+table k.by_b\n", VIEW, "ALTER TABLE k.t ADD c int");
     CHECK("-table k.t\n", VIEW, "DROP MATERIALIZED VIEW k.by_b", "DROP TABLE k.t");
+    CHECK_AFTER(VIEW, "~table k.t\n~table k.by_b\n", "ALTER TABLE k.t ADD c int");
+    CHECK_AFTER(VIEW, "~table k.t\n~table k.by_b\n", "ALTER TABLE k.t RENAME a TO z");
+    CHECK_AFTER(VIEW, "~table k.t\n~table k.by_b\n", "ALTER TABLE k.t ADD c int",
+                "ALTER MATERIALIZED VIEW k.by_b WITH comment = 'once'");
+    CHECK_AFTER(VIEW, "~table k.t\n", "ALTER TABLE k.t WITH comment = 'x'");
+    CHECK_AFTER(VIEW, "~table k.other\n", "ALTER TABLE k.other ADD c int");
 }
 
 static void test_a_table_made_anew_is_another(void **state)
