@@ -16,6 +16,7 @@
 #include "server/node/keeper.h"
 #include "server/node/learner.h"
 #include "server/node/upkeep.h"
+#include "server/node/view_teller.h"
 #include "server/node/vtables.h"
 #include "storage/horizon.h"
 
@@ -265,6 +266,8 @@ void shard_init(struct shard *s, const struct node *node, uint16_t id, struct st
     handover_new(s);
     s->counters = counters_new(s);
     backup_new(s);
+    if (id == 0)
+        view_teller_new(s);
     if (id == 0 && node->denier)
         denier_new(s, node->denier);
     set_plain_epoch(s);

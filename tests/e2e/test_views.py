@@ -292,3 +292,41 @@ def test_a_page_ends_between_places(make_node):
                 rows += [number(row[0]) for row in r.rows]
                 state = r.paging_state
             assert sorted(rows) == [0, 1, 2, 3, 4]
+
+
+def test_pages_through_the_empty_key(make_node):
+    """Cassandra has these rows too, and fails where a page ends among them."""
+    node = make_node(*ON).start()
+    c = node.connect()
+    c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
+            "'replication_factor': 1}")
+    c.query('CREATE TABLE ks.t (k int PRIMARY KEY, v text)')
+    c.query('CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL '
+            'AND k IS NOT NULL PRIMARY KEY (v, k)')
+    c.batch([(f"INSERT INTO ks.t (k, v) VALUES ({k}, '{'x' * (k >= 5)}')", []) for k in range(200)],
+            kind=1)
+    for page_size in (1, 2, 5, 1000):
+        assert paged(c, 'SELECT k FROM ks.by_v LIMIT 9', page_size) == [(k,) for k in range(9)]
+    a = admin.Admin(node.host, node.directory, node.admin_port)
+    assert a.post('rebuild_index', keyspace='ks', table='t', indexes=['by_v']) == {}
+    assert paged(c, 'SELECT DISTINCT v FROM ks.by_v', 1) == [(0,), (ord('x'),)]
+
+
+def test_each_node_tells_that_a_view_is_built(make_cluster):
+    cluster = make_cluster({'dc1': 2}, 'materialized_views_enabled=true')
+    c = cluster.wire(cluster.nodes[0])
+    create = ('CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL '
+              'AND k IS NOT NULL PRIMARY KEY (v, k)')
+
+    def status():
+        return c.query("SELECT status FROM system_distributed.view_build_status WHERE "
+                       "keyspace_name = 'ks' AND view_name = 'by_v'", cl='TWO').rows
+
+    c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
+            "'replication_factor': 2}")
+    c.query('CREATE TABLE ks.t (k int PRIMARY KEY, v int)')
+    for drop in ('DROP MATERIALIZED VIEW ks.by_v', 'DROP KEYSPACE ks'):
+        c.query(create)
+        eventually(lambda: status() == [[b'SUCCESS']] * 2)
+        c.query(drop)
+        eventually(lambda: status() == [])
