@@ -32,6 +32,12 @@ static bool ticks_of(struct bytes id, int64_t *out)
     return id.p[6] >> 4 == 7;
 }
 
+bool request_id_is_one(struct bytes id)
+{
+    int64_t ticks;
+    return ticks_of(id, &ticks);
+}
+
 static err_t eval_id(const struct statement *s, struct exec_env *env, const struct modify_part *p)
 {
     struct exec_env own = *env;

@@ -10,6 +10,8 @@
 
 #include "cql/plan/modify.h"
 
+/* True if id is a UUID of version 1 or 7. */
+bool request_id_is_one(struct bytes id);
 /* Makes env follow from env->request_id, or from the first statement's own, which wins and is put
  * there. There must be one of them. Returns ERR_INVALID if it is no UUID of version 1 or 7, is
  * older than the gc_grace_seconds of a table (what it wrote may have been deleted, and that

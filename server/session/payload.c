@@ -1,7 +1,9 @@
 /* Custom payloads: what requests bring and answers repeat beside their bodies. The keys of ours are
  * `request-id` (cql/plan/request_id.h) and `report` (report.h); others are read over, as Cassandra
- * does. */
+ * does. So is a `request-id` that is none of ours: applications send that key for their tracing. */
 #include "server/session/report.h"
+
+#include "cql/plan/request_id.h"
 
 void payload_read(struct request *r, struct bytes payload)
 {
@@ -9,8 +11,8 @@ void payload_read(struct request *r, struct bytes payload)
     uint16_t count = cur_be16(&c);
     for (uint16_t i = 0; i < count && cur_ok(&c); i++) {
         struct bytes key = wire_string(&c), value = wire_bytes(&c);
-        if (cur_ok(&c) && bytes_equal_str(key, "request-id"))
-            r->request_id = arena_dup(&r->arena, value.p ? value : bytes_str(""));
+        if (cur_ok(&c) && bytes_equal_str(key, "request-id") && request_id_is_one(value))
+            r->request_id = arena_dup(&r->arena, value);
         else if (cur_ok(&c) && bytes_equal_str(key, "report") && r->report == NULL)
             report_begin(r);
     }

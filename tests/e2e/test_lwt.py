@@ -46,6 +46,17 @@ def test_request_ids_are_refused_by_name(cql):
                     custom_payload={'request-id': some.bytes})
 
 
+def test_other_values_under_the_key_of_request_ids_are_left_alone(cql):
+    cql.execute('CREATE TABLE t (k int PRIMARY KEY, v int)')
+    for k, value in enumerate((b'order-17', b'', uuid.uuid4().bytes, str(uuid.uuid1()).encode())):
+        for text in (f'INSERT INTO t (k, v) VALUES ({k}, 1)',
+                     f'UPDATE t SET v = 2 WHERE k = {k} IF v = 1'):
+            answer = cql.execute_async(text, custom_payload={'request-id': value})
+            answer.result()
+            assert not answer.custom_payload
+    assert [row.v for row in cql.execute('SELECT v FROM t')] == [2] * 4
+
+
 def test_object_mapper(server, keyspace, cql):
     from cassandra.cqlengine import columns, connection, query
     from cassandra.cqlengine.models import Model
