@@ -104,8 +104,7 @@ static bool check(struct admin_request *r, const struct message_password *m)
         return REFUSE(r, 503, "too many log in at once; %.*s has to retry later",
                       BYTES_FMT(m->role));
     if (!m->accepted || role == NULL || !bytes_equal(role->hash, m->hash))
-        return REFUSE(r, 401, "Provided username %.*s and/or password are incorrect",
-                      BYTES_FMT(m->role));
+        return REFUSE(r, 401, "%s", arena_cstr(&r->arena, login_refusal(m, &r->arena)));
     if (!role->login)
         return REFUSE(r, 401, "%.*s is not permitted to log in", BYTES_FMT(m->role));
     if (!access_has_datacenter(a, role->id, rules->datacenter))

@@ -5,7 +5,9 @@
 
 #include <stdlib.h>
 
-enum { LATE_US = 1000 * 1000, LATE_US_MAX = 30 * 1000 * 1000, FORGET_US = 600 * 1000 * 1000 };
+/* Drivers wait five seconds for a login. */
+enum { LATE_US = 1000 * 1000, LATE_US_MAX = 2 * 1000 * 1000 };
+enum { PAUSE_US = 30 * 1000 * 1000, FORGET_US = 600 * 1000 * 1000 };
 enum { COST = 10, DIGEST_BYTES = 16 };
 /* So often passwords that were right before pass the same other one. */
 enum { PASSED_MAX = 8 };
@@ -21,7 +23,7 @@ struct asked_password {
     bool was_right;
     uint64_t turn_of_role;
     uint32_t passed; /* by those that were right before, while it was the next one but for them */
-    struct mono_us due;
+    struct mono_us due; /* when it came; once it is late, when it is told */
 };
 
 void passwords_init(struct passwords *p, uint64_t seed, int64_t validity_us)
@@ -84,33 +86,62 @@ static void remember(struct passwords *p, const struct message_password *m)
     k->until.us = p->now.us + (p->validity_us > 0 ? p->validity_us : 0);
 }
 
-/* --- Wrong ones ------------------------------------------------------------------------------- */
+/* --- Guesses ---------------------------------------------------------------------------------- */
 
-static struct wrong_password *wrong_of(struct passwords *p, const struct message_password *m,
+/* What the client's address has tried on the role's hash: a new password begins anew. NULL:
+ * nothing, and none is to be made. */
+static struct password_tries *tries_of(struct passwords *p, const struct message_password *m,
                                        bool make)
 {
     uint8_t who[DIGEST_BYTES];
-    digest(p, m->client, m->role, who);
-    for (uint32_t i = 0; i < PASSWORDS_WRONG; i++)
-        if (p->wrong[i].times && memcmp(p->wrong[i].who, who, sizeof who) == 0)
-            return &p->wrong[i];
+    digest(p, m->client, bytes_is_null(m->hash) ? m->role : m->hash, who);
+    for (uint32_t i = 0; i < PASSWORDS_TRIED; i++) {
+        struct password_tries *t = &p->tries[i];
+        if (memcmp(t->who, who, sizeof who) != 0)
+            continue;
+        if (p->now.us - t->last.us > FORGET_US)
+            t->guesses = 0;
+        return t;
+    }
     if (!make)
         return NULL;
-    struct wrong_password *w = &p->wrong[p->wrong_next++ % PASSWORDS_WRONG];
-    *w = (struct wrong_password){0};
-    memcpy(w->who, who, sizeof who);
-    return w;
+    struct password_tries *t = &p->tries[p->tries_next++ % PASSWORDS_TRIED];
+    *t = (struct password_tries){0};
+    memcpy(t->who, who, sizeof who);
+    return t;
 }
 
-static int64_t lateness(struct passwords *p, const struct message_password *m)
+static void note_right(struct passwords *p, const struct message_password *m)
 {
-    struct wrong_password *w = wrong_of(p, m, true);
-    if (w->times && p->now.us - w->last.us > FORGET_US)
-        w->times = 0;
-    w->last = p->now;
-    int64_t us = w->times < 5 ? (int64_t)LATE_US << w->times : LATE_US_MAX;
-    w->times++;
-    return us < LATE_US_MAX ? us : LATE_US_MAX;
+    struct password_tries *t = tries_of(p, m, true);
+    digest(p, m->hash, m->password, t->right);
+    t->guesses = 0;
+}
+
+/* Returns how late it is told. The same one again is no further guess. */
+static int64_t note_wrong(struct passwords *p, const struct message_password *m)
+{
+    struct password_tries *t = tries_of(p, m, true);
+    int64_t late_us = t->guesses ? LATE_US_MAX : LATE_US;
+    uint8_t d[DIGEST_BYTES];
+    digest(p, m->hash, m->password, d);
+    if (t->guesses == 0 || memcmp(t->wrong, d, sizeof d) != 0) {
+        memcpy(t->wrong, d, sizeof d);
+        t->guesses++;
+        t->last = p->now;
+    }
+    return late_us;
+}
+
+/* Returns for how long the password is not looked at; 0: it is now. */
+static int64_t pause_us(struct passwords *p, const struct message_password *m)
+{
+    const struct password_tries *t = m->makes ? NULL : tries_of(p, m, false);
+    uint8_t d[DIGEST_BYTES];
+    if (t == NULL || t->guesses < PASSWORDS_GUESSES_FREE || t->last.us + PAUSE_US <= p->now.us)
+        return 0;
+    digest(p, m->hash, m->password, d);
+    return memcmp(t->right, d, sizeof d) == 0 ? 0 : t->last.us + PAUSE_US - p->now.us;
 }
 
 /* --- Answers ---------------------------------------------------------------------------------- */
@@ -128,22 +159,38 @@ static void tell_late(struct passwords *p, struct asked_password *a)
     answer(p, a, OK);
 }
 
-static void judge(struct passwords *p, struct asked_password *a, bool right)
+static void refuse(struct passwords *p, struct asked_password *a, int64_t late_us)
 {
-    struct message_password *m = a->m;
-    m->accepted = right;
-    if (right) {
-        struct wrong_password *w = wrong_of(p, m, false);
-        if (w)
-            w->times = 0;
-        answer(p, a, OK);
-        return;
-    }
+    a->m->accepted = false;
     list_remove(&a->link);
-    a->due.us = p->now.us + lateness(p, m);
+    a->due.us += late_us;
     list_push_back(&p->late, &a->link);
     if (++p->late_count > PASSWORDS_LATE_MAX)
         tell_late(p, container_of(p->late.next, struct asked_password, link));
+}
+
+static void judge(struct passwords *p, struct asked_password *a, bool right)
+{
+    p->waiting_count--;
+    if (!right) {
+        refuse(p, a, note_wrong(p, a->m));
+        return;
+    }
+    a->m->accepted = true;
+    note_right(p, a->m);
+    answer(p, a, OK);
+}
+
+/* True if it was refused without a look, as its address has guessed too often. */
+static bool refuse_in_pause(struct passwords *p, struct asked_password *a)
+{
+    int64_t us = pause_us(p, a->m);
+    a->m->pause_s = (uint32_t)((us + 999999) / 1000000);
+    if (us == 0)
+        return false;
+    p->waiting_count--;
+    refuse(p, a, LATE_US_MAX);
+    return true;
 }
 
 /* It comes behind all others of its address, and of its role there; and no role that is new there
@@ -175,14 +222,16 @@ void passwords_message(struct passwords *p, struct now now, struct message *head
     struct asked_password *a = calloc(1, sizeof *a);
     ensure(a != NULL);
     a->m = m;
+    a->due = p->now;
     list_push_back(&p->waiting, &a->link);
     p->waiting_count++;
+    if (refuse_in_pause(p, a))
+        return;
     if (!m->makes && !bytes_is_null(m->hash)) {
         digest(p, m->hash, m->password, d);
         const struct known_password *k = known_of(p, d);
         a->was_right = k != NULL;
         if (k && k->until.us > p->now.us) {
-            p->waiting_count--;
             judge(p, a, true);
             return;
         }
@@ -217,8 +266,12 @@ static void make(struct passwords *p, struct asked_password *a)
     store_be64((uint8_t *)random + 8, prng_u64(&p->random));
     const char *setting = crypt_gensalt_rn("$2a$", COST, random, sizeof random, salt, sizeof salt),
                *made = setting ? hash(p, a->m->password, setting) : NULL;
-    if (made)
+    if (made) {
+        struct message_password set = *a->m; /* who sets a password does not guess it */
         snprintf(a->m->made, sizeof a->m->made, "%s", made);
+        set.hash = bytes_str(a->m->made);
+        note_right(p, &set);
+    }
     p->waiting_count--;
     answer(p, a, made ? OK : ERR_SERVER);
 }
@@ -298,12 +351,9 @@ static void check(struct passwords *p, struct asked_password *a)
     list_for_each_safe(it, tmp, &p->waiting)
     {
         struct asked_password *other = container_of(it, struct asked_password, link);
-        if (other == a || !is_same_question(m, other->m))
-            continue;
-        p->waiting_count--;
-        judge(p, other, right);
+        if (other != a && is_same_question(m, other->m) && !refuse_in_pause(p, other))
+            judge(p, other, right);
     }
-    p->waiting_count--;
     judge(p, a, right);
 }
 
@@ -322,7 +372,7 @@ bool passwords_step(struct passwords *p, struct now now)
     p->turn = a->turn;
     if (a->m->makes)
         make(p, a);
-    else
+    else if (!refuse_in_pause(p, a))
         check(p, a);
     return true;
 }

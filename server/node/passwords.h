@@ -7,8 +7,12 @@
  * NAT, a load balancer): there passwords that were right before go first, but pass nobody more than
  * a few times, then the roles take turns. Equal questions that wait are answered by one hash, and
  * one that was right is remembered for a while by a keyed digest of hash and password, so that a
- * change of the password ends it. A wrong password is answered late, and later each time, per
- * address and role; nobody else waits for that. */
+ * change of the password ends it.
+ *
+ * A wrong password is told after a second, further ones after two: before drivers give up. An
+ * address that has guessed PASSWORDS_GUESSES_FREE times at a role has one more guess looked at every
+ * 30 s, on however many connections. The others are refused unseen, but for the password that was
+ * right from that address before. */
 #ifndef SERVER_NODE_PASSWORDS_H
 #define SERVER_NODE_PASSWORDS_H
 
@@ -22,7 +26,8 @@
  * its request's memory, and clients come back for more. */
 enum {
     PASSWORDS_KNOWN = 1024,
-    PASSWORDS_WRONG = 1024,
+    PASSWORDS_TRIED = 1024,
+    PASSWORDS_GUESSES_FREE = 10,
     PASSWORDS_WAITING_MAX = 4096,
     PASSWORDS_LATE_MAX = 1000
 };
@@ -42,12 +47,13 @@ struct passwords {
         uint8_t digest[16];
         struct mono_us until;
     } known[PASSWORDS_KNOWN];
-    struct wrong_password {
-        uint8_t who[16]; /* a digest of address and role */
-        uint32_t times;
-        struct mono_us last;
-    } wrong[PASSWORDS_WRONG];
-    uint32_t known_next, wrong_next;
+    struct password_tries {
+        /* Digests: of address and hash; of the last passwords that were right and wrong. */
+        uint8_t who[16], right[16], wrong[16];
+        uint32_t guesses;    /* since the right one */
+        struct mono_us last; /* of these */
+    } tries[PASSWORDS_TRIED];
+    uint32_t known_next, tries_next;
     struct crypt_data crypt;
     struct mono_us now;
 };

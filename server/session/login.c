@@ -186,6 +186,16 @@ void login_handle(struct session *s, const struct envelope *e, struct bytes body
 
 /* --- The outcome ------------------------------------------------------------------------------ */
 
+struct bytes login_refusal(const struct message_password *m, struct arena *a)
+{
+    struct buf text = buf_in(a);
+    buf_printf(&text, "Provided username %.*s and/or password are incorrect", BYTES_FMT(m->role));
+    if (m->pause_s)
+        buf_printf(&text, " too often from this address: this one was not checked, retry in %u s",
+                   m->pause_s);
+    return buf_bytes(&text);
+}
+
 /* The role may have changed while its password was checked: the newest state counts. */
 static err_t take_role(struct request *r, const struct message_password *m)
 {
@@ -193,8 +203,7 @@ static err_t take_role(struct request *r, const struct message_password *m)
     const struct access_role *role = access_role_named(a, m->role);
     struct session *s = r->session;
     if (!m->accepted || role == NULL || !bytes_equal(role->hash, m->hash))
-        return fail_set(&r->fail, ERR_BAD_CREDENTIALS,
-                        "Provided username %.*s and/or password are incorrect", BYTES_FMT(m->role));
+        return bad(r, arena_cstr(&r->arena, login_refusal(m, &r->arena)));
     if (!role->login)
         return fail_set(&r->fail, ERR_BAD_CREDENTIALS, "%.*s is not permitted to log in",
                         BYTES_FMT(m->role));

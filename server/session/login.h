@@ -40,7 +40,11 @@ struct message_password {
     struct bytes keyspace; /* the asker's own */
     /* Reply. */
     bool accepted;
+    uint32_t pause_s; /* not 0: it was not looked at, and no other will be for so long */
     char made[64];
 };
+
+/* Returns what the client is told of a password that was not accepted. */
+struct bytes login_refusal(const struct message_password *m, struct arena *a);
 
 #endif

@@ -210,6 +210,10 @@ bool access_refused(struct sim_client *c)
     const struct fail *f = connection_failure(c->cql);
     if (f->err != ERR_BAD_CREDENTIALS)
         return f->err == ERR_OVERLOADED;
+    /* All clients have one address, and some of them the passwords of lives before. */
+    static const char unseen[] = "was not checked";
+    if (!x->is_admin && memmem(f->message.p, f->message.n, unseen, sizeof unseen - 1))
+        return true;
     if (x->is_admin || may(c->sim, x, &c->sim->nodes[c->node], 0) == ALWAYS)
         sim_fail(c->sim, "client %u cannot log in as %s%u: %.*s", c->index,
                  x->is_admin ? "admin " : "r", x->number, BYTES_FMT(f->message));

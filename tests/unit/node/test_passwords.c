@@ -100,7 +100,7 @@ static void test_addresses_take_turns(void **state)
     passwords_step(p, now);
     assert_ptr_equal(answered(), &flood[0]);
     assert_false(flood[0].accepted);
-    assert_null(answered()); // the others later, each by more
+    assert_null(answered()); // the others later
     now.mono.us += 60 * SECOND;
     passwords_step(p, now);
     int late = 0;
@@ -141,6 +141,9 @@ static void test_clients_behind_one_address(void **state)
     assert_true(known.accepted);
     while (passwords_step(p, now))
         ;
+    ask(&known, "a", "right"); // nor while the address may not guess
+    assert_ptr_equal(answered(), &known);
+    assert_true(known.accepted);
     now.mono.us += 60 * SECOND;
     passwords_step(p, now);
     int late = 0;
@@ -244,6 +247,58 @@ static void test_few_are_late(void **state)
     free(m);
 }
 
+// Returns how long the answer took.
+static int64_t try_one(struct message_password *m, const char *client, const char *password)
+{
+    int64_t began = now.mono.us;
+    ask(m, client, password);
+    passwords_step(p, now);
+    while (answered() == NULL) {
+        now.mono = passwords_deadline(p);
+        passwords_step(p, now);
+    }
+    return now.mono.us - began;
+}
+
+// An application with an old password is told so before its driver gives up, however often it
+// tries, and keeps nobody out.
+static void test_the_same_wrong_one(void **state)
+{
+    (void)state;
+    struct message_password m;
+    for (int i = 0; i < 3 * PASSWORDS_GUESSES_FREE; i++) {
+        assert_in_range(try_one(&m, "a", "old"), SECOND, 2 * SECOND);
+        assert_false(m.accepted);
+        assert_int_equal(m.pause_s, 0);
+    }
+    assert_int_equal(try_one(&m, "a", "right"), 0);
+    assert_true(m.accepted);
+}
+
+static void test_guessing_is_slow(void **state)
+{
+    (void)state;
+    struct message_password m;
+    char word[16];
+    int looked_at = 0;
+    try_one(&m, "b", "right");
+    int64_t end = now.mono.us + 310 * SECOND;
+    for (int i = 0; now.mono.us < end; i++) {
+        snprintf(word, sizeof word, "w%d", i);
+        assert_in_range(try_one(&m, "a", word), SECOND, 2 * SECOND);
+        looked_at += m.pause_s == 0;
+    }
+    assert_in_range(looked_at, PASSWORDS_GUESSES_FREE + 9, PASSWORDS_GUESSES_FREE + 10);
+    // That others know the right one does not show it to him, and they are let in.
+    assert_int_equal(try_one(&m, "b", "right"), 0);
+    assert_true(m.accepted);
+    try_one(&m, "a", "right");
+    assert_false(m.accepted);
+    now.mono.us += m.pause_s * SECOND;
+    try_one(&m, "a", "right");
+    assert_true(m.accepted);
+}
+
 static void test_new_ones(void **state)
 {
     (void)state;
@@ -285,6 +340,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_known_ones_leave_turns, setup, teardown),
         cmocka_unit_test_setup_teardown(test_nobody_starves, setup, teardown),
         cmocka_unit_test_setup_teardown(test_few_are_late, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_same_wrong_one, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_guessing_is_slow, setup, teardown),
         cmocka_unit_test_setup_teardown(test_new_ones, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
