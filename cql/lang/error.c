@@ -331,7 +331,7 @@ static bool may_follow(enum parse_ended what, int token)
             return true;
         }
     }
-    return false;
+    return what == ENDED_CONSTANT;
 }
 
 /* The parser has just looked at the token to tell what it read before. */

@@ -54,7 +54,7 @@ static void *grammar_grow(struct parse *p, const void *old, size_t old_bytes, si
     SFUNC STATIC STORAGE STYPE SUPERUSER TABLES TRIGGER TYPES UNSET USER USERS.
 %fallback NATIVE TIMESTAMP COUNTER.
 %fallback SPECIAL JSON DISTINCT.
-%fallback IDENT CONSISTENCY CONTEXT REQUEST_ID TIMEOUT.
+%fallback IDENT BYPASS CACHE CONSISTENCY CONTEXT REQUEST_ID TIMEOUT.
 %fallback LPAREN LPAREN_CAST LPAREN_HINT.
 
 input ::= statement(S) semicolons. { p->statement = S; }
@@ -341,7 +341,7 @@ udt_fields(A) ::= udt_fields(V) COMMA ident(N) COLON term(T). { A = build_field_
 %type select {struct ast_statement *}
 select(A) ::= SELECT(K) json_opt(J) distinct_opt(D) selectors(V) FROM table_name(T) where_opt(W)
         group_by_opt(G) order_by_opt(O) partition_limit_opt(P) limit_opt(L) filtering_opt(F)
-        using_select_opt(U). {
+        bypass_opt using_select_opt(U). {
     A = build_statement(p, AST_SELECT, K.p);
     struct ast_select *s = &A->select;
     s->json = J;
@@ -414,7 +414,10 @@ expr_group(A) ::= postfix(E). { A = E; }
 /* Everything but a bare or hinted column, which a dot may turn into the keyspace of a function. */
 %type postfix {struct ast_term *}
 postfix(A) ::= primary(E). { A = E; }
-postfix(A) ::= hints(V) primary(E). { A = build_hints(p, V, E); }
+postfix(A) ::= hints(V) primary(E). {
+    parse_end(p, ENDED_NOTHING, NULL); /* behind a hint a constant is known at once */
+    A = build_hints(p, V, E);
+}
 postfix(A) ::= hints(V) ident(N) DOT ident(F). {
     A = build_field(p, build_hints(p, V, build_column(p, N)), F);
 }
@@ -446,8 +449,14 @@ hint_open(A) ::= LPAREN_CAST(K). { A = K; }
 hint_open(A) ::= LPAREN_HINT(K). { A = K; }
 
 %type primary {struct ast_term *}
-primary(A) ::= constant(T). { A = T; }
-primary(A) ::= NULL(T). { A = build_literal(p, AST_LITERAL_NULL, T); }
+primary(A) ::= constant(T). {
+    parse_end(p, ENDED_CONSTANT, T->source.p);
+    A = T;
+}
+primary(A) ::= NULL(T). {
+    parse_end(p, ENDED_CONSTANT, T.p);
+    A = build_literal(p, AST_LITERAL_NULL, T);
+}
 primary(A) ::= marker(T). { A = T; }
 primary(A) ::= LBRACKET(K) exprs_opt(V) RBRACKET. { A = build_elements(p, AST_TERM_LIST, K.p, V); }
 primary(A) ::= LBRACE(K) exprs_opt(V) RBRACE. { A = build_elements(p, AST_TERM_SET, K.p, V); }
@@ -525,6 +534,9 @@ limit_opt(A) ::= LIMIT int_value(T). { A = T; }
 %type filtering_opt {bool}
 filtering_opt(A) ::= . { A = false; }
 filtering_opt(A) ::= ALLOW FILTERING. { A = true; }
+/* ScyllaDB's: the rows are not to go through a cache of rows. No read does here. */
+bypass_opt ::= .
+bypass_opt ::= BYPASS CACHE.
 
 /* --- WHERE ------------------------------------------------------------------------------------ */
 

@@ -67,6 +67,7 @@ enum parse_ended {
     ENDED_TYPE,
     ENDED_TERM,
     ENDED_SELECTED, /* a column in a select clause */
+    ENDED_CONSTANT, /* a constant there, which anything may follow */
     ENDED_INDEXED,  /* a column in CREATE INDEX */
     ENDED_ROLE,     /* a role's name, not in quotes */
     /* These are only decided by the very token that their statement needs next: */

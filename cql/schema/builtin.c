@@ -128,11 +128,11 @@ static void add_table(struct schema *s, struct keyspace *ks, const struct builti
     t->name = bytes_str(b->name);
     t->id = system_table_id(&s->arena, b);
     t->slot = ks->is_virtual ? 0 : (uint32_t)(b - builtin_tables) + 1;
-    t->is_hidden =
-        bytes_equal_str(ks->name, "system") &&
-        (bytes_equal_str(t->name, "hints") || bytes_equal_str(t->name, "repaired_ranges"));
-    t->is_stored = t->is_hidden ||
-                   (bytes_equal_str(ks->name, "system") && bytes_equal_str(t->name, "batches"));
+    bool of_system = bytes_equal_str(ks->name, "system");
+    bool is_ours = of_system && (bytes_equal_str(t->name, "hints") ||
+                                 bytes_equal_str(t->name, "repaired_ranges"));
+    t->is_hidden = is_ours || bytes_starts_with(t->name, bytes_str("scylla_"));
+    t->is_stored = is_ours || (of_system && bytes_equal_str(t->name, "batches"));
     t->options = options_of(&s->arena, b);
     struct bytes columns = bytes_str(b->columns);
     while (columns.n)

@@ -140,6 +140,19 @@ def test_every_system_table_answers(server):
     assert count > 90
 
 
+def test_what_the_drivers_of_scylla_ask(server):
+    """They take a node that tells its shards for ScyllaDB. Other drivers are not shown these."""
+    c = server.connect()
+    for text in ("SELECT * FROM system_schema.scylla_tables WHERE keyspace_name = 'system' AND "
+                 "table_name = 'local' USING TIMEOUT 20s",
+                 'SELECT keyspace_name, table_name, partitioner FROM system_schema.scylla_tables',
+                 'SELECT keyspace_name, initial_tablets FROM system_schema.scylla_keyspaces'):
+        assert c.query(text).rows == []
+    listed = c.query("SELECT table_name FROM system_schema.tables WHERE keyspace_name = "
+                     "'system_schema' BYPASS CACHE").rows
+    assert [b'tables'] in listed and [b'scylla_tables'] not in listed
+
+
 def double(value):
     return struct.unpack('>d', value)[0]
 

@@ -1039,3 +1039,11 @@ INSERT INTO ks.t (id, m) VALUES (uuid(, {'a': 1, 'b': 2})
 CREATE TABLE ks.t (id uuid, tags set<text, at timestamp, PRIMARY KEY ((id), at))
 CREATE TABLE ks.t (id uuid, m map<text, frozen<list<int>>, PRIMARY KEY ((id)))
 CREATE MATERIALIZED VIEW v AS SELECT * FROM t WHERE id IS NOT NULL AND at NOT NULL PRIMARY KEY (at, id)
+SELECT currentTimestamp() - 1h > 0 FROM system.local
+SELECT 1h>0 FROM system.local
+SELECT 'a' > 0 FROM system.local
+SELECT null x y FROM system.local
+SELECT -1 x y FROM system.local
+SELECT (int)1 x y FROM system.local
+SELECT f(1 x y) FROM system.local
+SELECT [1 x y] FROM system.local

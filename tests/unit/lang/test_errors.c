@@ -21,8 +21,8 @@ static const struct {
 
 /* Of the recorded messages this many are equal to the letter, but for the snippet in parentheses.
  */
-#define SAME_WORDS_MIN    1034
-#define SAME_MESSAGES_MIN 918 /* with the snippet */
+#define SAME_WORDS_MIN    1042
+#define SAME_MESSAGES_MIN 943 /* with the snippet */
 
 /* "line 1:7" and what stands between the quotes of "… input 'x'" or "… character 'x'"; else the
  * whole message. */

@@ -19,7 +19,7 @@ static void test_every_builtin_table_is_there(void **state)
     } expected[] = {{"system", 25, false},
                     {"system_auth", 8, false},
                     {"system_distributed", 4, false},
-                    {"system_schema", 11, false},
+                    {"system_schema", 13, false},
                     {"system_traces", 2, false},
                     {"system_views", 45, true},
                     {"system_virtual_schema", 3, true}};
