@@ -74,6 +74,7 @@ static err_t find_similarity(const struct func_call *call, enum similarity simil
     struct func *f = new_func(a, call->name, type_native(TYPE_FLOAT), 2, types);
     f->call = call_similarity;
     f->data = similarity;
+    TRY(check_call(call, f, a, fail));
     *out = f;
     return OK;
 }

@@ -302,6 +302,8 @@ static err_t create_trigger(struct ddl *d, const struct ast_trigger *t)
     TRY(plan_keyspace_of(&t->table, d->keyspace, &keyspace, d->fail));
     if (schema_keyspace(d->schema, keyspace) == NULL)
         return fail_set(d->fail, ERR_INVALID, "Keyspace '%.*s' doesn't exist", BYTES_FMT(keyspace));
+    if (schema_view(d->schema, keyspace, t->table.name.text))
+        return fail_set(d->fail, ERR_INVALID, "Cannot CREATE TRIGGER for a materialized view");
     if (schema_table(d->schema, keyspace, t->table.name.text) == NULL)
         return fail_set(d->fail, ERR_INVALID, "Table '%.*s' doesn't exist",
                         BYTES_FMT(t->table.name.text));

@@ -3,6 +3,7 @@
 #include "cql/plan/ddl_priv.h"
 #include "cql/plan/restrict.h"
 #include "cql/schema/compact.h"
+#include "cql/schema/describe.h"
 
 #define KEY_COLUMNS_MAX 1024
 
@@ -16,10 +17,27 @@ struct making {
     bool *selected; /* by column index of the base */
 };
 
+/* Of several static columns the one is named that Cassandra meets first. */
+static err_t check_statics(struct making *m, size_t selected_count)
+{
+    const struct column *first = NULL;
+    for (uint16_t i = 0; i < m->base->columns_count; i++) {
+        const struct column *c = &m->base->columns[i];
+        if (m->selected[i] && c->kind == COLUMN_STATIC &&
+            (first == NULL || describe_name_place(c->name, selected_count) <
+                                  describe_name_place(first->name, selected_count)))
+            first = c;
+    }
+    return first ? fail_set(m->d->fail, ERR_INVALID,
+                            "Cannot include static column '%.*s' in materialized view '%.*s'",
+                            BYTES_FMT(first->name), BYTES_FMT(m->view.name))
+                 : OK;
+}
+
 static err_t select_columns(struct making *m)
 {
     struct ddl *d = m->d;
-    struct bytes name = m->view.name;
+    size_t count = 0;
     m->selected = arena_array(d->arena, bool, m->base->columns_count);
     for (size_t i = 0; i < m->ast->selectors_count; i++) {
         const struct ast_selector *s = &m->ast->selectors[i];
@@ -43,12 +61,9 @@ static err_t select_columns(struct making *m)
     for (uint16_t i = 0; i < m->base->columns_count; i++) {
         const struct column *c = &m->base->columns[i];
         m->selected[i] |= m->view.all_columns && !column_is_hidden(m->base, c);
-        if (m->selected[i] && c->kind == COLUMN_STATIC)
-            return fail_set(d->fail, ERR_INVALID,
-                            "Cannot include static column '%.*s' in materialized view '%.*s'",
-                            BYTES_FMT(c->name), BYTES_FMT(name));
+        count += m->selected[i];
     }
-    return OK;
+    return check_statics(m, count);
 }
 
 static err_t check_key_type(struct making *m, const struct column *c)

@@ -234,6 +234,9 @@ static err_t compile_kind(struct compile *c, struct statement *s)
     }
     if (!plan_is_ddl(s->ast->kind))
         return plan_unimplemented(s->ast, c->fail);
+    if (s->ast->kind == AST_CREATE_VIEW && s->ast->markers_count)
+        return fail_set(c->fail, ERR_INVALID,
+                        "Bind variables are not allowed in CREATE MATERIALIZED VIEW statements");
     s->kind = STATEMENT_DDL;
     return OK;
 }

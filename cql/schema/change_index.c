@@ -516,6 +516,9 @@ err_t schema_create_index(const struct schema *s, const struct schema_index_def 
     if (schema_keyspace(s, def->keyspace) == NULL)
         return fail_set(fail, ERR_INVALID, "Keyspace '%.*s' doesn't exist",
                         BYTES_FMT(def->keyspace));
+    if (schema_view(s, def->keyspace, def->table))
+        return fail_set(fail, ERR_INVALID,
+                        "Secondary indexes on materialized views aren't supported");
     t = schema_table(s, def->keyspace, def->table);
     if (t == NULL)
         return fail_set(fail, ERR_INVALID, "Table '%.*s' doesn't exist", BYTES_FMT(def->table));

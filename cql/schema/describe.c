@@ -206,13 +206,14 @@ static size_t create_order(const struct table *t, const struct column **order)
     return count;
 }
 
-/* Java's ByteBuffer.hashCode. */
-static uint32_t java_hash(struct bytes name)
+uint32_t describe_name_place(struct bytes name, size_t count)
 {
-    uint32_t h = 1;
+    uint32_t buckets = 16, h = 1; /* Java's ByteBuffer.hashCode */
+    while (count > buckets * 3 / 4)
+        buckets *= 2;
     for (size_t i = name.n; i-- > 0;)
         h = 31 * h + (uint32_t)(int8_t)name.p[i];
-    return h ^ h >> 16;
+    return (h ^ h >> 16) & (buckets - 1);
 }
 
 /* Cassandra keeps dropped columns in a HashMap and prints them in its order. malloc'ed. */
@@ -220,13 +221,10 @@ static const struct dropped_column **dropped_order(const struct table *t)
 {
     const struct dropped_column **order = calloc(t->dropped_count + 1, sizeof *order);
     ensure(order != NULL);
-    uint32_t buckets = 16;
-    while (t->dropped_count > buckets * 3 / 4)
-        buckets *= 2;
     size_t count = 0;
-    for (uint32_t bucket = 0; bucket < buckets && count < t->dropped_count; bucket++)
+    for (uint32_t bucket = 0; count < t->dropped_count; bucket++)
         for (size_t i = 0; i < t->dropped_count; i++)
-            if ((java_hash(t->dropped[i].name) & (buckets - 1)) == bucket)
+            if (describe_name_place(t->dropped[i].name, t->dropped_count) == bucket)
                 order[count++] = &t->dropped[i];
     return order;
 }

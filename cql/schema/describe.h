@@ -29,6 +29,10 @@ void describe_function_name(const struct user_function *f, struct buf *out);
 const struct user_type **describe_types_order(const struct schema *s, const struct keyspace *ks,
                                               struct arena *a, size_t *count);
 
+/* Returns the bucket of a column's name in a Java HashMap of count names. Cassandra's texts take
+ * them in that order. */
+uint32_t describe_name_place(struct bytes name, size_t count);
+
 /* Appends 'text', with every ' doubled. */
 void describe_string(struct bytes text, struct buf *out);
 /* Appends {'key': 'value', …}. */

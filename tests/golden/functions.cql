@@ -93,3 +93,8 @@ SELECT ? FROM t WHERE k = 1;
 --@ execute bigint:1000
 INSERT INTO t (k, tu) VALUES (4, min_timeuuid(?));
 SELECT tu FROM t WHERE k = 4;
+-- Vector literals of something else than numbers
+CREATE TABLE vectors (k int PRIMARY KEY, v vector<float, 2>);
+SELECT similarity_cosine(v, [1.1, 'dog']) FROM vectors;
+SELECT similarity_euclidean([1.1, true], v) FROM vectors;
+SELECT similarity_dot_product([1.1, 2], [1.1, k]) FROM vectors;
