@@ -89,6 +89,10 @@ err_t select_consume(struct select_run *r, struct bytes result, bool more,
  * is not paged. */
 bool select_shorten_page(struct select_run *r);
 
+/* Appends what the run reads as a statement, as Cassandra's warnings show it. If it names its
+ * partitions, that is what it reads of the one with the token. */
+void select_put_text(const struct select_run *r, struct token token, struct buf *out);
+
 /* Ends the page: aggregates and ORDER BY over IN append their rows now. *count is how many rows
  * were appended in all. *paging_state is BYTES_NULL on the last page; a page that is full may be
  * followed by an empty one. */

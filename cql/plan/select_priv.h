@@ -14,6 +14,7 @@
  *   select_find.c      which conditions an index finds the rows of
  *   select_rank.c      ORDER BY … ANN OF
  *   context.c          siblings, and what names them
+ *   select_text.c      the read as a statement, for warnings
  *   select_page.c      the paging state */
 #ifndef CQL_PLAN_SELECT_PRIV_H
 #define CQL_PLAN_SELECT_PRIV_H

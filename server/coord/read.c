@@ -35,6 +35,7 @@ struct coord_read {
     uint64_t epoch;                       /* of the view that judges the next messages */
     uint64_t tombstones, tombstones_most; /* of the range; of the key with the most */
     uint64_t rows_bytes, rows_bytes_most; /* likewise */
+    struct token tombstones_token;        /* of that key */
     /* keys: the one whose turn it is, the first, the first not sent yet. Key k is of stream
      * (k - first) % n */
     size_t key, first_key, next_key;
@@ -394,8 +395,11 @@ static void count_tombstones(struct coord_read *r, struct stream *s)
 {
     uint64_t *sum = r->o.command->is_range ? &r->tombstones : &s->tombstones;
     *sum += s->message.tombstones;
-    if (*sum > r->tombstones_most)
+    if (*sum > r->tombstones_most) {
         r->tombstones_most = *sum;
+        if (!r->o.command->is_range)
+            r->tombstones_token = token_of_key(s->command.keys[0]);
+    }
     if (__builtin_expect(too_many_tombstones(&r->o, *sum), 0))
         stop(r, ERR_TOMBSTONES);
 }
@@ -418,6 +422,11 @@ bool coord_read_is_sloppy(const struct coord_read *r)
 uint64_t coord_read_tombstones(const struct coord_read *r)
 {
     return r->replicated ? r->replicated->tombstones : r->tombstones_most;
+}
+
+struct token coord_read_tombstones_token(const struct coord_read *r)
+{
+    return r->replicated ? r->replicated->tombstones_token : r->tombstones_token;
 }
 
 uint64_t coord_read_rows_bytes(const struct coord_read *r)

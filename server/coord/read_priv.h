@@ -135,6 +135,8 @@ struct replicated {
     uint64_t tombstones; /* the most that any replica of any unit met */
     uint64_t rows_bytes; /* the most that came from one */
     uint64_t returned;   /* rows taken by the sink, as it counts */
+    /* Of the unit with the most tombstones. */
+    struct token tombstones_token;
     uint32_t out;
     size_t next_key;
     struct token next_token; /* of a range: nothing behind it is planned yet */

@@ -766,8 +766,10 @@ static bool count_tombstones(struct unit *u, const struct contact *c)
 {
     uint64_t *sum = &u->tombstones[c->replica];
     *sum += c->message.tombstones;
-    if (*sum > u->r->tombstones)
+    if (*sum > u->r->tombstones) {
         u->r->tombstones = *sum;
+        u->r->tombstones_token = u->token;
+    }
     return too_many_tombstones(&u->r->o, *sum);
 }
 

@@ -115,21 +115,17 @@ err_t execute_set_deadline(struct request *r, int64_t default_us)
 
 /* --- SELECT ----------------------------------------------------------------------------------- */
 
-/* As Cassandra's ReadCommand says it; of the command that it renders, the part that tells where. */
+/* As Cassandra says it: of several partitions the one with the most is named. */
 static void warn_of_tombstones(struct request *r, uint32_t rows)
 {
     uint64_t tombstones = coord_read_tombstones(r->read);
     int64_t most = r->host->coord.limits ? r->host->coord.limits->tombstones_warn : 0;
     if (__builtin_expect(most <= 0 || tombstones <= (uint64_t)most, 1))
         return;
-    const struct read_command *c = select_command(r->run);
-    const struct table *t = r->statement->table;
     struct buf text = buf_in(&r->arena);
-    buf_printf(&text,
-               "Read %u live rows and %llu tombstone cells for query SELECT * FROM %.*s.%.*s", rows,
-               (unsigned long long)tombstones, BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
-    if (c && !c->is_range && c->keys_count == 1)
-        buf_printf(&text, "; token %lld", (long long)token_of_key(c->keys[0]).value);
+    buf_printf(&text, "Read %u live rows and %llu tombstone cells for query ", rows,
+               (unsigned long long)tombstones);
+    select_put_text(r->run, coord_read_tombstones_token(r->read), &text);
     buf_printf(&text, " (see tombstone_warn_threshold)");
     value_put(&r->warnings, buf_bytes(&text));
 }
@@ -652,6 +648,29 @@ static void choose_id(const struct session *s, struct bytes keyspace, struct pre
         memcpy(f->id, older, sizeof older);
 }
 
+/* Once for a connection, at a statement that the node does not know yet. */
+static void warn_of_use(struct request *r, const struct prepared_form *f)
+{
+    struct session *s = r->session;
+    const struct table *t = f->statement->table;
+    if (s->warned_of_use || bytes_is_null(f->keyspace) || !bytes_equal(f->keyspace, s->keyspace) ||
+        prepared_find(r->host, bytes_of(f->id, sizeof f->id)))
+        return;
+    s->warned_of_use = true;
+    struct buf text = buf_in(&r->arena);
+    buf_printf(&text,
+               "`USE <keyspace>` with prepared statements is considered to be an anti-pattern due "
+               "to ambiguity in non-qualified table names. Please consider removing instances of "
+               "`Session#setKeyspace(<keyspace>)`, `Session#execute(\"USE <keyspace>\")` and "
+               "`cluster.newSession(<keyspace>)` from your code, and always use fully qualified "
+               "table names (e.g. <keyspace>.<table>). Keyspace used: %.*s, statement keyspace: "
+               "%.*s, statement id: ",
+               BYTES_FMT(s->keyspace), BYTES_FMT(t ? t->keyspace : f->keyspace));
+    for (size_t i = 0; i < sizeof f->id; i++)
+        buf_printf(&text, "%02x", f->id[i]);
+    value_put(&r->warnings, buf_bytes(&text));
+}
+
 /* Compiles r's statement and hands it to all shards; their answers lead to prepare_respond(). */
 static void prepare(struct request *r)
 {
@@ -668,6 +687,7 @@ static void prepare(struct request *r)
     f->keyspace = r->statement->is_qualified ? BYTES_NULL : p->keyspace;
     choose_id(r->session, p->keyspace, f);
     prepared_metadata_id(r->statement, f->metadata_id);
+    warn_of_use(r, f);
     prepared_put(h, f);
     struct message_prepared *all =
         arena_array(&r->arena, struct message_prepared, h->topology->shards);

@@ -38,6 +38,7 @@ struct session {
     uint32_t output_max;   /* unsent output above which it is not read from */
     struct arena arena;    /* driver name and so on: bounded by STARTUP */
     struct bytes keyspace; /* malloc'ed, or null */
+    bool warned_of_use;    /* it has prepared a statement that depends on that keyspace */
     struct bytes driver_name, driver_version;
     uint32_t role;                     /* whose session it is: an id, or ROLE_… */
     bool guarded;                      /* what it wants is checked: see authorize.c */

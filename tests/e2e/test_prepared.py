@@ -108,6 +108,22 @@ def test_id_is_the_texts(clients, keyspace):
     assert outcome(plain.execute, here) == ['id', 'a', 'b', 'd', 'v']
 
 
+def test_use_is_warned_of_once(server, keyspace):
+    """At a connection's first statement that depends on it and is new to the node."""
+    first, second = server.connect(), server.connect()
+    first.query(f'CREATE TABLE {keyspace}.w (k int PRIMARY KEY)')
+    for c in first, second:
+        c.query(f'USE {keyspace}')
+    assert not first.prepare(f'SELECT k FROM {keyspace}.w').warnings
+    made = first.prepare('SELECT k FROM w')
+    [warning] = made.warnings
+    assert warning.startswith('`USE <keyspace>` with prepared statements is considered to be an ')
+    assert warning.endswith(f'Keyspace used: {keyspace}, statement keyspace: {keyspace}, '
+                            f'statement id: {made.query_id.hex()}')
+    assert not first.prepare('SELECT * FROM w').warnings
+    assert not second.prepare('SELECT k FROM w').warnings
+
+
 @pytest.mark.timeout(300)
 def test_change_comes_through_another_node(make_cluster):
     cluster = make_cluster({'dc1': 3})

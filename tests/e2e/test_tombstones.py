@@ -32,16 +32,30 @@ def test_thresholds(make_node):
     assert len(few.rows) == 10 and not few.warnings
     some = c.query('SELECT * FROM k.t WHERE p = 1 AND c >= 20')
     assert len(some.rows) == 10
-    assert len(some.warnings) == 1, some.warnings
-    assert some.warnings[0].startswith('Read 10 live rows and 30 tombstone cells for query SELECT '
-                                       '* FROM k.t; token ')
-    assert some.warnings[0].endswith(' (see tombstone_warn_threshold)')
+    warning = ('Read 10 live rows and 30 tombstone cells for query SELECT %s ALLOW FILTERING%s '
+               '(see tombstone_warn_threshold)')
+    token = '; token -4069959284402364209'
+    assert some.warnings == [warning % ('* FROM k.t WHERE p = 1 AND c >= 20', token)]
+    assert c.query('SELECT v FROM k.t WHERE p IN (0, 1, 2) AND c >= 20 LIMIT 50').warnings == [
+        warning % ('v FROM k.t WHERE p = 1 AND c >= 20 LIMIT 50', token)]
+    assert c.query('SELECT * FROM k.t WHERE c >= 20 ALLOW FILTERING', page_size=99).warnings == [
+        warning % ('* FROM k.t WHERE c >= 20 LIMIT 99', '')]
     for text in ('SELECT * FROM k.t WHERE p = 1', 'SELECT * FROM k.t', 'SELECT count(*) FROM k.t'):
         with pytest.raises(cqlwire.CqlError) as e:
             c.query(text)
         assert e.value.code == READ_FAILURE
         assert '1 failures: READ_TOO_MANY_TOMBSTONES from /127.0.0.1' in e.value.message
     assert len(c.query('SELECT * FROM k.t WHERE p = 1 AND c >= 45').rows) == 10
+
+
+def test_replicas_name_the_partition(make_cluster):
+    cluster = make_cluster({'dc1': 2}, 'tombstone_warn_threshold=20')
+    c = cluster.wire(cluster.nodes[0])
+    c.query(KEYSPACE % 2)
+    c.query('CREATE TABLE k.t (p int, c int, PRIMARY KEY (p, c))')
+    c.batch([(f'DELETE FROM k.t WHERE p = 1 AND c = {i}', []) for i in range(30)], cl='ALL')
+    [warning] = c.query('SELECT * FROM k.t WHERE p IN (0, 1, 2)', cl='ALL').warnings
+    assert 'FROM k.t WHERE p = 1 ALLOW FILTERING; token -4069959284402364209 ' in warning
 
 
 def test_garbagecollect(make_node):

@@ -62,7 +62,10 @@ static struct id prepared(struct client *by)
     assert_true(a.arrived);
     assert_int_equal(a.e.opcode, OPCODE_RESULT);
     struct id id;
-    memcpy(id.b, a.body.p + 6, sizeof id.b);
+    struct cur body = cur_of(a.body);
+    for (uint16_t n = a.e.flags & ENVELOPE_WARNING ? cur_be16(&body) : 0; n; n--)
+        wire_string(&body);
+    memcpy(id.b, cur_take(&body, 6 + sizeof id.b).p + 6, sizeof id.b);
     return id;
 }
 
