@@ -127,6 +127,11 @@ bool store_purge_running(const struct store *s)
     return s->purge && s->purge->running;
 }
 
+bool purge_job_keeps_turn(const struct purge_job *j)
+{
+    return j->build.in_leaf;
+}
+
 void purge_job_free(struct purge_job *j)
 {
     if (!j)
@@ -249,9 +254,10 @@ static err_t build_tree(struct purge_job *j, struct level_writer *w, const struc
     if (!c->in_leaf || heals != j->heals) {
         leaf_check_restart(c);
         c->leaf = w->table->tree_shift == flush_tree_shift(table) ? w->table->tree_leaves : 0;
-        c->to = TREE_LEAVES;
         j->heals = heals;
     }
+    c->to =
+        c->in_leaf ? c->leaf + 1 : TREE_LEAVES; /* a turn ends with the leaf that it was kept for */
     err_t err = leaf_check_some(c, w, table, work_max);
     j->changed += c->puts - puts;
     return err;

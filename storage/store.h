@@ -223,6 +223,9 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
 /* *done: the walk is at its end, and the next begin starts a new one. */
 err_t purge_job_step(struct purge_job *j, int64_t budget_us, bool *done,
                      struct fail *fail) MUST_USE;
+/* True if the next step is to follow before the end: a leaf of a hash tree is summed in part, and
+ * would be begun anew, as a flush may change it. */
+bool purge_job_keeps_turn(const struct purge_job *j);
 /* The store keeps the job while the walk is not at its end. */
 err_t store_purge_end(struct store *s, struct purge_job *j) MUST_USE;
 /* True if an index lacks rows that the level stores. The walk's next steps go over these first, and

@@ -111,6 +111,16 @@ static err_t step(struct jobs *j, struct message *m, int64_t budget_us, bool *do
     }
 }
 
+/* A purge walk keeps flushes of its shard waiting: it gets one step at a time, where it can go on
+ * from there. */
+static bool ends_turn(const struct message *m)
+{
+    if (m->verb != VERB_PURGE)
+        return false;
+    const struct message_purge *p = container_of(m, const struct message_purge, head);
+    return p->emptying || !purge_job_keeps_turn(p->job);
+}
+
 static void serve_log(struct jobs *j, struct message *m)
 {
     const struct message_sync *s = container_of(m, struct message_sync, head);
@@ -146,8 +156,7 @@ bool jobs_step(struct jobs *j, struct now now)
     if (err == ERR_DISK_FULL && m->verb == VERB_FLUSH) {
         j->retry.us = now.mono.us + DISK_FULL_RETRY_US;
         message_push(&j->flushes, m); /* another one may make room: a table was dropped */
-    } else if (err != OK || done || m->verb == VERB_PURGE) {
-        /* A purge walk keeps flushes of its shard waiting: it gets one step at a time. */
+    } else if (err != OK || done || ends_turn(m)) {
         if (m->verb == VERB_PURGE)
             container_of(m, struct message_purge, head)->done = done;
         message_reply(&j->out, m, err);

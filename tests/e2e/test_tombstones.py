@@ -9,6 +9,7 @@ import urllib.request
 import pytest
 
 import cqlwire
+from test_snapshots import nodetool
 
 READ_FAILURE = 0x1300
 KEYSPACE = "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': %d}"
@@ -21,6 +22,20 @@ def fill(c, options=''):
         c.query(f'INSERT INTO k.t (p, c, v) VALUES (1, {i}, {i})')
     for i in range(50):
         c.query(f'DELETE FROM k.t WHERE p = 1 AND c = {i}')
+
+
+def test_a_walk_gets_over_a_large_partition(make_node):
+    """Another gc_grace_seconds needs another hash tree, whose leaves may take more than a step."""
+    node = make_node('--shards', '1')
+    c = node.start().connect()
+    fill(c)
+    for start in range(100, 5100, 250):
+        c.query('BEGIN UNLOGGED BATCH ' + ' '.join(
+            f'INSERT INTO k.t (p, c) VALUES (1, {i});' for i in range(start, start + 250))
+            + ' APPLY BATCH')
+    nodetool(node, 'flush')
+    c.query('ALTER TABLE k.t WITH gc_grace_seconds = 100')
+    nodetool(node, 'garbagecollect')
 
 
 def test_thresholds(make_node):

@@ -256,8 +256,10 @@ UNUSED static size_t node_purge(struct node *n)
     for (bool done = false; !done;) {
         struct purge_job *j = store_purge_begin(n->store, n->now, 0);
         assert_non_null(j);
-        check_ok(purge_job_step(j, 300, &done, &f), &f, "purge");
-        steps++;
+        do {
+            check_ok(purge_job_step(j, 300, &done, &f), &f, "purge");
+            steps++;
+        } while (purge_job_keeps_turn(j));
         check_ok(store_purge_end(n->store, j), NULL, "purge end");
     }
     return steps;
