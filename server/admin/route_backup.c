@@ -11,6 +11,7 @@
 #include "cql/data/consistency.h"
 #include "cql/schema/describe.h"
 #include "cql/types/calendar.h"
+#include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
 #include "server/node/backup.h"
 
@@ -530,6 +531,16 @@ static struct bytes unless_there(struct admin_request *r, const char *statement)
                         statement + words);
 }
 
+static json_t *warnings_of_age(struct admin_request *r)
+{
+    int64_t created_ms = json_integer_value(json_object_get(r->kept, "created_ms"));
+    json_t *warnings = json_array(), *t;
+    for (size_t i = 0; (t = table_at(r, i)); i++)
+        if (json_array_size(json_object_get(t, "pieces")))
+            snapshot_warn_of_age(r->admin, "backup", created_ms, text(t, "table"), warnings);
+    return warnings;
+}
+
 static void restore_next(struct admin_request *r)
 {
     struct restoring_backup *x = r->state;
@@ -548,9 +559,9 @@ static void restore_next(struct admin_request *r)
     }
     if (!find_piece(r)) {
         let_go(x);
-        admin_answer(r, json_pack("{s:s,s:s,s:I,s:I}", "directory", x->asked.directory, "tag",
+        admin_answer(r, json_pack("{s:s,s:s,s:I,s:I,s:o}", "directory", x->asked.directory, "tag",
                                   x->asked.tag, "tables", (json_int_t)x->table, "rows",
-                                  x->rows_count));
+                                  x->rows_count, "warnings", warnings_of_age(r)));
         return;
     }
     read_piece(r);
@@ -580,7 +591,8 @@ static bool sift(struct admin_request *r, json_t *manifest)
         if (sound && is_asked(r, keyspace_of(text(v, "table"))))
             json_array_append(tables, v);
     }
-    r->kept = json_pack("{s:o,s:o}", "schema", schema, "tables", tables);
+    r->kept = json_pack("{s:o,s:o,s:I}", "schema", schema, "tables", tables, "created_ms",
+                        json_integer_value(json_object_get(manifest, "created_ms")));
     return sound;
 }
 
@@ -668,8 +680,8 @@ static void backups_listed(struct admin_request *r)
 }
 
 /* POST {"directory", "tag": or the newest, "keyspaces": […], "consistency": or QUORUM} →
- * {"directory", "tag", "tables", "rows"}: makes what of the schema is missing, and writes the rows
- * with the timestamps that they had. */
+ * {"directory", "tag", "tables", "rows", "warnings": [texts]}: makes what of the schema is missing,
+ * and writes the rows with the timestamps that they had. */
 void route_restorebackup(struct admin_request *r)
 {
     struct restoring_backup *x = arena_new(&r->arena, struct restoring_backup);

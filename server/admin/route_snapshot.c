@@ -568,7 +568,7 @@ void admin_expire_snapshots(struct admin *a)
 
 /* --- restoresnapshot -------------------------------------------------------------------------- */
 
-/* r->kept: {"manifests": […], "tables": [names that were restored]} */
+/* r->kept: {"manifests": […], "tables": [names that were restored], "warnings": […]} */
 struct restoring {
     size_t next; /* of the manifests */
     json_int_t rows;
@@ -583,6 +583,27 @@ static json_t *hex_of(struct admin_request *r, struct bytes b)
         s[2 * i + 1] = digits[b.p[i] & 15];
     }
     return json_stringn(s, 2 * b.n);
+}
+
+void snapshot_warn_of_age(const struct admin *a, const char *what, int64_t created_ms,
+                          const char *table, json_t *warnings)
+{
+    const char *dot = strchr(table, '.');
+    const struct table *t = schema_table(
+        a->control->view->schema, bytes_of(table, (size_t)(dot - table)), bytes_str(dot + 1));
+    if (t == NULL || t->options.tombstone_gc.mode == TOMBSTONE_GC_DISABLED)
+        return;
+    long long grace_s = t->options.gc_grace_seconds;
+    if (t->options.tombstone_gc.mode == TOMBSTONE_GC_IMMEDIATE)
+        json_array_append_new(
+            warnings, json_sprintf("%s keeps no tombstones (tombstone_gc is immediate), so rows "
+                                   "that were deleted since the %s was made may be back",
+                                   table, what));
+    else if (created_ms <= now_ms(a) - grace_s * 1000)
+        json_array_append_new(
+            warnings, json_sprintf("the %s is older than gc_grace_seconds of %s (%lld), so rows "
+                                   "that were deleted since it was made may be back",
+                                   what, table, grace_s));
 }
 
 /* The tables of a manifest that are wanted; NULL after a refusal. */
@@ -640,8 +661,9 @@ static void restore_next(struct admin_request *r)
     struct fail fail = {.arena = &r->arena};
     struct bytes schema;
     if (m == NULL) {
-        admin_answer(r, json_pack("{s:O,s:I}", "tables", json_object_get(r->kept, "tables"), "rows",
-                                  x->rows));
+        admin_answer(r,
+                     json_pack("{s:O,s:I,s:O}", "tables", json_object_get(r->kept, "tables"),
+                               "rows", x->rows, "warnings", json_object_get(r->kept, "warnings")));
         return;
     }
     err_t err = files(r)->schema(ctx_of(r), text(m, "directory"), &r->arena, &schema, &fail);
@@ -659,10 +681,11 @@ static void restore_next(struct admin_request *r)
 static bool find_wanted(struct admin_request *r, const char *tag)
 {
     json_t *all = files(r)->list(ctx_of(r)), *m, *t;
-    json_t *manifests = json_array(), *names = json_array();
+    json_t *manifests = json_array(), *names = json_array(), *warnings = json_array();
     size_t i, k;
     bool known = false;
-    r->kept = json_pack("{s:o,s:o}", "manifests", manifests, "tables", names);
+    r->kept =
+        json_pack("{s:o,s:o,s:o}", "manifests", manifests, "tables", names, "warnings", warnings);
     json_array_foreach(all, i, m)
     {
         if (strcmp(text(m, "tag"), tag) != 0)
@@ -671,7 +694,12 @@ static bool find_wanted(struct admin_request *r, const char *tag)
         json_t *wanted = tables_to_restore(r, m);
         if (wanted == NULL)
             break;
-        json_array_foreach(wanted, k, t) json_array_append(names, json_object_get(t, "table"));
+        json_array_foreach(wanted, k, t)
+        {
+            json_array_append(names, json_object_get(t, "table"));
+            snapshot_warn_of_age(r->admin, "snapshot", number(m, "created_ms"), text(t, "table"),
+                                 warnings);
+        }
         json_object_set_new(m, "wanted", wanted);
         if (json_array_size(wanted))
             json_array_append(manifests, m);
@@ -683,8 +711,8 @@ static bool find_wanted(struct admin_request *r, const char *tag)
 }
 
 /* POST {"tag", "keyspaces": […], "tables": ["keyspace.table"]} → {"tables": [those of which there
- * was something], "rows"}: writes what the snapshot has into this node's shards, with the
- * timestamps of then. */
+ * was something], "rows", "warnings": [texts]}: writes what the snapshot has into this node's
+ * shards, with the timestamps of then. */
 void route_restoresnapshot(struct admin_request *r)
 {
     const char *tag = admin_text(r, "tag");

@@ -365,3 +365,21 @@ def test_compact_gives_free_pages_back(make_node):
     node.kill()
     assert len(content(node.start().connect())) == len(before) + 1
     assert 'Keyspace [nosuch] does not exist.' in nodetool(node, 'compact', 'nosuch', status=1)
+
+
+def test_a_copy_older_than_tombstones_warns(make_node, tmp_path):
+    node = make_node()
+    c = node.start().connect()
+    fill(c, tables=('old', 'young', 'at_once', 'never'), rows=10)
+    c.query('ALTER TABLE ks.old WITH gc_grace_seconds = 0')
+    c.query("ALTER TABLE ks.at_once WITH tombstone_gc = {'mode': 'immediate'}")
+    c.query("ALTER TABLE ks.never WITH gc_grace_seconds = 0 AND tombstone_gc = {'mode': 'disabled'}")
+    for what, where in ('snapshot', ('-t', 'x')), ('backup', (str(tmp_path / 'backups'),)):
+        nodetool(node, what, *where, 'ks')
+        done, *warnings = nodetool(node, f'restore{what}', *where).splitlines()
+        assert done.startswith('Restored')
+        assert sorted(warnings) == [
+            'Warning: ks.at_once keeps no tombstones (tombstone_gc is immediate), so rows that '
+            f'were deleted since the {what} was made may be back',
+            f'Warning: the {what} is older than gc_grace_seconds of ks.old (0), so rows that were '
+            'deleted since it was made may be back']

@@ -34,7 +34,7 @@ int command_backup(struct nodetool *n)
     return n->status;
 }
 
-/* POST restorebackup: {"directory", "tag", "tables", "rows"} */
+/* POST restorebackup: {"directory", "tag", "tables", "rows", "warnings"} */
 int command_restorebackup(struct nodetool *n)
 {
     json_t *a = nodetool_ask(n, NODETOOL_POST, "restorebackup", arguments(n));
@@ -43,6 +43,7 @@ int command_restorebackup(struct nodetool *n)
     buf_printf(n->out, "Restored %lld tables from %s/%s: %lld rows\n",
                (long long)json_int(a, "tables"), json_text(a, "directory"), json_text(a, "tag"),
                (long long)json_int(a, "rows"));
+    nodetool_put_warnings(n, a);
     json_decref(a);
     return n->status;
 }

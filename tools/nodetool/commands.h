@@ -56,6 +56,8 @@ const char *nodetool_word(const struct nodetool *n, uint32_t i);
 bool nodetool_has(const struct nodetool *n, const char *option);
 /* Asks the node to change something, and prints nothing of its answer. Returns the exit status. */
 int nodetool_post(struct nodetool *n, const char *command, json_t *args);
+/* Prints the "warnings" of an answer, a line each. */
+void nodetool_put_warnings(struct nodetool *n, const json_t *answer);
 
 /* --- Reading answers -------------------------------------------------------------------------- */
 

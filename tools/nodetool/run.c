@@ -60,6 +60,14 @@ int nodetool_post(struct nodetool *n, const char *command, json_t *args)
     return n->status;
 }
 
+void nodetool_put_warnings(struct nodetool *n, const json_t *answer)
+{
+    const json_t *warnings = json_object_get(answer, "warnings");
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        if (json_is_string(json_array_get(warnings, i)))
+            buf_printf(n->out, "Warning: %s\n", json_string_value(json_array_get(warnings, i)));
+}
+
 bool nodetool_without(struct nodetool *n, const char *option, const char *why)
 {
     if (!nodetool_has(n, option))

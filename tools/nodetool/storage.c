@@ -353,7 +353,7 @@ int command_clearsnapshot(struct nodetool *n)
 }
 
 /* POST restoresnapshot {"tag", "keyspaces", "tables": ["keyspace.table"]} → {"tables":
- * ["keyspace.table"], "rows"} */
+ * ["keyspace.table"], "rows", "warnings"} */
 int command_restoresnapshot(struct nodetool *n)
 {
     const char *tag = nodetool_option(n->options, "-t");
@@ -369,6 +369,7 @@ int command_restoresnapshot(struct nodetool *n)
         buf_printf(n->out, "Snapshot %s has no rows of these tables\n", tag);
     else
         buf_printf(n->out, " from snapshot %s: %lld rows\n", tag, (long long)json_int(a, "rows"));
+    nodetool_put_warnings(n, a);
     json_decref(a);
     return n->status;
 }
