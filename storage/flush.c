@@ -9,9 +9,9 @@
  * writes that alone.
  *
  * A step works on a copy of the job's progress and of the tables' records, which replace the job's
- * own after the commit: after a failed step the job stands where it stood, and the same step can be
- * tried again. What a crash leaves is a level with some of the memtable merged; the log still has
- * all of it, and merging again changes nothing. */
+ * own after the commit: after a failed step the job stands where it stood, and the step can be tried
+ * again in a smaller way. What a crash or a failed job leaves is a level with some of the memtable
+ * merged; the log still has all of it, and merging again changes nothing. */
 #include "storage/flush_priv.h"
 
 #include "cql/data/bucket.h"
@@ -19,6 +19,9 @@
 #include "storage/large.h"
 
 #include <stdlib.h>
+
+/* Of a table that is emptied in pieces: so much that the list of the freed pages fits into one. */
+enum { PIECE_BYTES = 512 << 10 };
 
 enum flush_phase { FLUSH_TABLES, FLUSH_COPIED, FLUSH_MERGE, FLUSH_DONE };
 
@@ -51,6 +54,7 @@ struct flush_job {
     struct large_list large;
     uint64_t corrupt_values,
         work_scale; /* a transaction that was too big halves the next: 1, 2, 4 … */
+    bool in_pieces; /* there was no room to empty a table at once */
 };
 
 static void progress_copy(struct progress *to, const struct progress *from)
@@ -133,27 +137,40 @@ static err_t keep_one(struct progress *p, struct kv_txn *txn, uint32_t slot)
     return level_kept_put(txn, &t);
 }
 
+/* To free a table's pages at once LMDB needs room for their list, in one place. Where that lacks
+ * the table goes piece by piece first; *is_small once the rest may go at once. */
+static err_t cut_one(const struct flush_job *j, struct kv_txn *txn, const struct level_table *t,
+                     bool *is_small)
+{
+    *is_small = !j->in_pieces || kv_slot_bytes(txn, t->kv_slot) <= PIECE_BYTES;
+    return *is_small ? OK : kv_slot_cut(txn, t->kv_slot, PIECE_BYTES);
+}
+
 /* Empties one that was kept, and is not wanted any more; its kv slot stays taken until the job
  * ends. */
-static err_t release_one(struct flush_job *j, struct progress *p, struct kv_txn *txn, bool *done)
+static err_t release_one(struct flush_job *j, struct progress *p, struct kv_txn *txn)
 {
-    *done = true;
+    bool is_small;
     for (uint32_t i = 0; i < p->tables.kept_count; i++) {
         struct level_table t = p->tables.kept[i];
         if (kept_list_has(&j->keep, &t))
             continue;
-        *done = false;
+        TRY(cut_one(j, txn, &t, &is_small));
+        if (!is_small)
+            return OK;
         p->tables.kept[i] = p->tables.kept[--p->tables.kept_count];
         TRY(kv_slot_empty(txn, t.kv_slot));
         return level_kept_del(txn, &t);
     }
+    p->phase = FLUSH_COPIED;
     return OK;
 }
 
-/* Empties one dropped or truncated table, unless it is to be kept; *done when there is none
- * left. */
-static err_t empty_one(struct flush_job *j, struct progress *p, struct kv_txn *txn, bool *done)
+/* Empties one dropped or truncated table, unless it is to be kept. The phase ends when there is
+ * none left. */
+static err_t empty_one(struct flush_job *j, struct progress *p, struct kv_txn *txn)
 {
+    bool is_small;
     for (uint32_t i = 0; i < p->tables.cap; i++) {
         struct level_table *t = p->tables.by_slot[i];
         if (!t || !needs_emptying(j->schema, t))
@@ -163,7 +180,9 @@ static err_t empty_one(struct flush_job *j, struct progress *p, struct kv_txn *t
             TRY(keep_one(p, txn, t->slot));
             continue;
         }
-        *done = false;
+        TRY(cut_one(j, txn, t, &is_small));
+        if (!is_small)
+            return OK;
         if (table)
             return store_table_empty(txn, t, table);
         TRY(kv_slot_empty(txn, t->kv_slot));
@@ -174,7 +193,7 @@ static err_t empty_one(struct flush_job *j, struct progress *p, struct kv_txn *t
         catalogue_take(&p->tables, kv_slot);
         return level_table_del(txn, slot);
     }
-    return release_one(j, p, txn, done);
+    return release_one(j, p, txn);
 }
 
 static err_t table_for_write(struct progress *p, struct kv_txn *txn, const struct table *table,
@@ -392,12 +411,8 @@ static err_t flush_some(struct flush_job *j, struct progress *p, uint64_t work_m
     struct kv_txn *txn;
     TRY(store_write_begin(j->store, &txn));
     err_t err = OK;
-    if (p->phase == FLUSH_TABLES) {
-        bool none_left;
-        err = empty_one(j, p, txn, &none_left);
-        if (err == OK && none_left)
-            p->phase = FLUSH_COPIED;
-    }
+    if (p->phase == FLUSH_TABLES)
+        err = empty_one(j, p, txn);
     if (err == OK && p->phase == FLUSH_COPIED)
         err = copied_some(j, p, txn, work_max);
     if (err == OK && p->phase == FLUSH_MERGE)
@@ -419,6 +434,7 @@ err_t flush_job_step(struct flush_job *j, int64_t budget_us, bool *done, struct 
     struct progress p = {0};
     size_t large = j->large.count;
     err_t err;
+    bool again;
     do {
         uint64_t work_max = (uint64_t)(budget_us > 0 ? budget_us : 0) / ENTRY_US / j->work_scale;
         if (work_max < WORK_MIN)
@@ -427,11 +443,16 @@ err_t flush_job_step(struct flush_job *j, int64_t budget_us, bool *done, struct 
         err = flush_some(j, &p, work_max);
         if (err != OK)
             large_cut(&j->large, large);
+        again = true;
         if (err == ERR_FULL && work_max > WORK_MIN)
             j->work_scale *= 2;
-        else if (err == ERR_FULL)
-            err = ERR_IO;
-    } while (err == ERR_FULL);
+        else if (err == ERR_DISK_FULL && p.phase == FLUSH_TABLES && !j->in_pieces)
+            j->in_pieces = true;
+        else
+            again = false;
+    } while (again);
+    if (err == ERR_FULL)
+        err = ERR_IO;
     if (err == OK) {
         if (j->memtable)
             memtable_pool_written(j->store->pool, j->store->member, p.position.entries,
@@ -442,8 +463,6 @@ err_t flush_job_step(struct flush_job *j, int64_t budget_us, bool *done, struct 
         *done = j->progress.phase == FLUSH_DONE;
     }
     progress_free(&p);
-    if (err == OK || err == ERR_DISK_FULL)
-        __atomic_store_n(&j->store->disk_full, err != OK, __ATOMIC_RELAXED);
     if (err != OK)
         return fail_set(fail, err, "flush of shard %u: %s: %s", j->store->options.shard,
                         err_name(err), kv_error_text(j->env));
@@ -509,7 +528,7 @@ struct flush_job *store_flush_begin(struct store *s, struct now now)
         memtable_pool_freeze(s->pool, s->member);
         s->frozen = s->active;
         s->frozen_seq = s->seq;
-        s->frozen_s = s->active_from_s = wall_s(now.wall);
+        s->frozen_s = wall_s(now.wall);
         s->purge_waits = false;
         s->active = memtable_new();
         memtable_take_huge(s->active, s->options.take_huge);
@@ -576,6 +595,8 @@ void store_flush_end(struct store *s, struct flush_job *j, err_t err)
     s->to_empty = store_tables_to_empty(s);
     store_indexes_look(s);
     bool done = err == OK && j->progress.phase == FLUSH_DONE;
+    if (done || err == ERR_DISK_FULL)
+        s->disk_full = !done;
     copied_end(s, j);
     if (j->memtable)
         memtable_pool_flushed(s->pool, s->member, done);
@@ -583,6 +604,7 @@ void store_flush_end(struct store *s, struct flush_job *j, err_t err)
         memtable_free(s->frozen);
         s->frozen = NULL;
         s->flushed_seq = j->freeze_seq;
+        s->merged_s = s->frozen_s;
         s->flushes++;
         store_indexes_flushed(s);
     }

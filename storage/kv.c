@@ -22,6 +22,10 @@ enum { READERS_MAX = 16, PAGE_BYTES = 4096 };
  * into EIO. */
 #define FREE_BYTES_MIN (1u << 20)
 
+/* Address space beyond kv_options.map_bytes, with a 256th of these: for the copies that a few
+ * transactions make of their pages, and for the list of all pages, when they are freed. */
+#define RESERVE_BYTES (16u << 20)
+
 struct kv_txn {
     struct kv_env *env;
     MDB_txn *txn;
@@ -35,6 +39,8 @@ struct kv_txn {
     /* Where the last values of two pages went: rows and hash trees take turns */
     uintptr_t last_put[2];
     uint64_t pages;
+    /* Of a writer: what the slots may take at its commit; 0: they are far from any bound. */
+    size_t bytes_max;
 };
 
 struct kv_cursor {
@@ -289,7 +295,7 @@ static err_t open_env(struct kv_env *e, const struct kv_options *o, struct fail 
         rc = mdb_env_set_assert(e->env, on_assert);
     }
     if (rc == 0)
-        rc = mdb_env_set_mapsize(e->env, map_bytes);
+        rc = mdb_env_set_mapsize(e->env, map_bytes + RESERVE_BYTES + (map_bytes >> 20 << 12));
     if (rc == 0)
         rc = mdb_env_set_maxdbs(e->env, e->open_max);
     if (rc == 0)
@@ -403,6 +409,14 @@ void kv_reader_free(struct kv_txn *t)
     free(t);
 }
 
+static size_t slots_bytes(struct kv_txn *t)
+{
+    size_t bytes = 0;
+    for (uint32_t slot = 0; slot < t->env->slots_max; slot++)
+        bytes += kv_slot_bytes(t, slot);
+    return bytes;
+}
+
 err_t kv_write_begin(struct kv_env *e, struct kv_txn **out)
 {
     MDB_txn *txn;
@@ -410,6 +424,10 @@ err_t kv_write_begin(struct kv_env *e, struct kv_txn **out)
     struct kv_txn *t = calloc(1, sizeof *t);
     ensure(t != NULL);
     *t = (struct kv_txn){.env = e, .txn = txn, .is_writer = true};
+    if (kv_bytes(e) + RESERVE_BYTES > e->map_bytes) {
+        size_t bytes = slots_bytes(t);
+        t->bytes_max = bytes > e->map_bytes ? bytes : e->map_bytes;
+    }
     *out = t;
     return OK;
 }
@@ -417,6 +435,10 @@ err_t kv_write_begin(struct kv_env *e, struct kv_txn **out)
 err_t kv_write_commit(struct kv_txn *t)
 {
     struct kv_env *e = t->env;
+    if (t->bytes_max && slots_bytes(t) > t->bytes_max) {
+        kv_write_abort(t);
+        return kv_translate(e, MDB_MAP_FULL);
+    }
     note_commit(e, 0);
     err_t err = kv_translate(e, mdb_txn_commit(t->txn));
     if (err == OK)
@@ -455,6 +477,27 @@ err_t kv_slot_empty(struct kv_txn *t, uint32_t slot)
 {
     MDB_dbi dbi;
     return slot_dbi(t, slot, &dbi) ? kv_translate(t->env, mdb_drop(t->txn, dbi, 0)) : OK;
+}
+
+err_t kv_slot_cut(struct kv_txn *t, uint32_t slot, size_t bytes)
+{
+    enum { NODE_BYTES = 10 }; /* what LMDB adds to an entry */
+    MDB_dbi dbi;
+    MDB_cursor *cursor;
+    MDB_val key, value;
+    if (!slot_dbi(t, slot, &dbi))
+        return OK;
+    TRY(kv_translate(t->env, mdb_cursor_open(t->txn, dbi, &cursor)));
+    int rc = 0;
+    for (size_t cut = 0; rc == 0 && cut < bytes;) {
+        rc = mdb_cursor_get(cursor, &key, &value, MDB_FIRST);
+        if (rc != 0)
+            break;
+        cut += key.mv_size + value.mv_size + NODE_BYTES;
+        rc = mdb_cursor_del(cursor, 0);
+    }
+    mdb_cursor_close(cursor);
+    return rc == MDB_NOTFOUND ? OK : kv_translate(t->env, rc);
 }
 
 /* A reader's transaction becomes bad by a page that makes no sense only. */

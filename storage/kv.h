@@ -26,8 +26,9 @@ struct kv_cursor;
 struct kv_options {
     /* It is created when missing. */
     const char *directory;
-    /* The address space, and so what the file can grow to. 0: 64 GiB, or 1 GiB under a
-     * sanitizer. */
+    /* What the pages of all slots may take. 0: 64 GiB, or 1 GiB under a sanitizer. The address
+     * space, and so what the file can grow to, is larger by a reserve of 16 MiB and a 256th: to
+     * free pages takes some. */
     size_t map_bytes;
     /* Slots are 0 … slots_max - 1. */
     uint32_t slots_max;
@@ -109,8 +110,9 @@ void kv_reader_free(struct kv_txn *t);
 
 /* Begins to write. Waits for another writer to end. */
 err_t kv_write_begin(struct kv_env *e, struct kv_txn **out) MUST_USE;
-/* Makes what was written durable, and ends the transaction in any case. Returns ERR_DISK_FULL, or
- * ERR_IO, which is final: the environment must not be written again. */
+/* Makes what was written durable, and ends the transaction in any case. Returns ERR_DISK_FULL, also
+ * where the slots would grow beyond map_bytes; or ERR_IO, which is final: the environment must not
+ * be written again. */
 err_t kv_write_commit(struct kv_txn *t) MUST_USE;
 void kv_write_abort(struct kv_txn *t);
 /* Makes the slot exist, if it does not. Readers see it from their next renew on. ERR_FULL: there is
@@ -118,6 +120,9 @@ void kv_write_abort(struct kv_txn *t);
 err_t kv_slot_create(struct kv_txn *t, uint32_t slot) MUST_USE;
 /* Deletes all entries of the slot, which may not exist. */
 err_t kv_slot_empty(struct kv_txn *t, uint32_t slot) MUST_USE;
+/* Deletes the first entries of a slot, of about so many bytes. However large the slot is, that
+ * needs a few free pages only, wherever they lie. */
+err_t kv_slot_cut(struct kv_txn *t, uint32_t slot, size_t bytes) MUST_USE;
 
 /* Returns the bytes of the slot's pages; 0: there is no such slot. O(1). */
 size_t kv_slot_bytes(struct kv_txn *t, uint32_t slot);

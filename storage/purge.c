@@ -113,8 +113,8 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
      * writes had been merged may go. What came since and is older still was refused (DESIGN: purge
      * horizon). */
     bool merged = memtable_is_empty(s->active) && !s->frozen && s->copied.n == 0;
-    j->now_s = merged ? wall_s(now.wall) : s->active_from_s;
-    if (!merged && !j->has_begun && s->active_from_s <= wall_s(now.wall) - lag_s)
+    j->now_s = merged ? wall_s(now.wall) : s->merged_s;
+    if (!merged && !j->has_begun && s->merged_s <= wall_s(now.wall) - lag_s)
         s->purge_waits = true; /* one flush a walk, between its steps */
     catalogue_copy(&j->tables, &s->tables);
     s->writers++;

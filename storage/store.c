@@ -124,7 +124,7 @@ err_t store_open(const struct store_options *o, struct store **out, struct fail 
         s->member = 0;
     }
     s->active = memtable_new();
-    s->active_from_s = INT64_MIN;
+    s->merged_s = INT64_MIN;
     memtable_take_huge(s->active, s->options.take_huge);
     struct kv_options kv = {.directory = o->directory,
                             .map_bytes = o->map_bytes,
@@ -290,7 +290,7 @@ err_t store_open_kept(struct store *s, const struct table *t, struct store **out
                         .borrows = true,
                         .hash_seed = s->hash_seed,
                         .active = memtable_new(),
-                        .active_from_s = INT64_MIN,
+                        .merged_s = INT64_MIN,
                         .writers = 1 /* those of s: the reader is renewed for each read */};
     err_t err = kv_reader_new(s->env, &k->reader);
     if (err != OK) {
@@ -311,7 +311,7 @@ void store_set_horizons(struct store *s, const struct horizons *h)
 
 static bool disk_is_full(const struct store *s)
 {
-    return s->log_disk_full || __atomic_load_n(&s->disk_full, __ATOMIC_RELAXED);
+    return s->log_disk_full || s->disk_full;
 }
 
 void store_set_log_disk_full(struct store *s, bool full)
@@ -672,7 +672,7 @@ bool store_flush_wanted(struct store *s, struct now now)
 {
     if (s->job || !s->schema || s->checking || store_purge_running(s))
         return false;
-    if (s->frozen || s->to_empty || s->late_count || store_has_dead_entries(s) ||
+    if (s->frozen || s->disk_full || s->to_empty || s->late_count || store_has_dead_entries(s) ||
         memtable_pool_wants(s->pool, s->member))
         return true;
     /* Walks of all shards may begin together. */
@@ -692,6 +692,11 @@ bool store_flush_wanted(struct store *s, struct now now)
         s->active_since = now.mono;
     }
     return now.mono.us - s->active_since.us >= period * 1000;
+}
+
+bool store_flush_is_unfinished(const struct store *s)
+{
+    return s->frozen != NULL;
 }
 
 bool store_is_filling(const struct store *s)

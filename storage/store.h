@@ -28,7 +28,7 @@ struct store_options {
     uint32_t shard;
     /* Of this shard's LMDB environment; it is created when missing. */
     const char *directory;
-    /* Address space that is reserved for LMDB, once. */
+    /* The most that the level may hold: see kv_options. */
     size_t map_bytes;
     /* The most tables and indexes that the file can have, which costs memory for each transaction
      * of LMDB; 0: LEVEL_SLOTS_MAX. */
@@ -183,8 +183,11 @@ err_t read_memtable(const struct memtable *m, const struct read_command *cmd,
 
 struct flush_job;
 /* True if a flush should begin now: memory is needed (memtable_pool.h), a table's
- * memtable_flush_period_in_ms is over, or a table is to be emptied. */
+ * memtable_flush_period_in_ms is over, a table is to be emptied, or the last one failed. */
 bool store_flush_wanted(struct store *s, struct now now);
+/* True if a flush has begun and not come to its end. After one that failed the next freezes
+ * nothing: it writes the same memtable. */
+bool store_flush_is_unfinished(const struct store *s);
 /* True if memory for writes is nearly used up: what keeps a flush waiting, or is one, should
  * hurry. */
 bool store_is_filling(const struct store *s);
@@ -200,7 +203,9 @@ struct flush_job *store_flush_copied(struct store *s, struct now now);
  * stepped. */
 uint64_t flush_job_freeze_seq(const struct flush_job *j);
 /* Runs at most one LMDB transaction, of about budget_us. *done is set by the last step. After
- * ERR_DISK_FULL the same step may be tried again later; the store refuses writes meanwhile. */
+ * ERR_DISK_FULL the store refuses writes until a flush has come to its end. The job is to be ended
+ * then: only a new one knows of tables that were dropped or truncated since, and it empties them
+ * before it writes rows. */
 err_t flush_job_step(struct flush_job *j, int64_t budget_us, bool *done,
                      struct fail *fail) MUST_USE;
 /* Frees the job, and lets readers see what it wrote. err: what the last step returned. After an

@@ -62,8 +62,8 @@ struct store {
     struct memtable *frozen;
     uint64_t frozen_seq;
     int64_t frozen_s;
-    /* What came before this wall second is not in `active`; INT64_MIN: not known. */
-    int64_t active_from_s;
+    /* What came before this wall second is in the level; INT64_MIN: not known. */
+    int64_t merged_s;
     /* With active_seen: when store_flush_wanted() first saw data in it. */
     struct mono_us active_since;
     bool active_seen;
@@ -130,7 +130,7 @@ struct store {
     struct kv_cursor *tree_cursor;
 
     struct read_scratch scratch;
-    /* Atomic: set by a job's thread. */
+    /* True if a flush found no room, and none has come to its end since. */
     bool disk_full;
     bool log_disk_full;
     uint64_t writes, reads, rows_read, tombstones_read, corrupt_values, flushes;

@@ -218,7 +218,7 @@ static uint32_t status_of(err_t err)
 
 void admin_refuse_err(struct admin_request *r, err_t err, struct bytes message)
 {
-    refuse(r, status_of(err), message.n ? message : bytes_str(err_name(err)));
+    refuse(r, status_of(err), message.n ? message : bytes_str(err_text(err)));
 }
 
 static void wrong_method(struct admin_request *r, const struct route *route, struct bytes command)

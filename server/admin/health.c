@@ -384,7 +384,9 @@ static void judge_disk(struct judge *j)
     const struct admin_process *p = &j->s->process;
     if (j->s->shards.store.disk_full)
         note(j, HEALTH_ERROR, ITEM_disk_full, json_string("the disk is full: writes are refused"),
-             "Make room on the disk of the data directory; the node goes on by itself");
+             "Make room on the disk of the data directory; if a shard's file has reached "
+             "level_map_size, drop or truncate a table, and clear snapshots. The node goes on by "
+             "itself");
     if (p->disk_bytes == 0 || j->s->shards.store.disk_full)
         return;
     double percent = 100.0 * (double)p->disk_free_bytes / (double)p->disk_bytes;

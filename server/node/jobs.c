@@ -9,7 +9,6 @@ enum {
     FLUSH_BUDGET_US = 32 * 1000,
     STEP_BUDGET_US = 4 * 1000, /* of what else there is, unless something is urgent */
     REST_MAX_US = 100 * 1000,
-    DISK_FULL_RETRY_US = 500 * 1000,
     COPY_BYTES_PER_US = 256,
     COPY_BYTES_MAX = 4 << 20, /* LMDB keeps the memory of the largest transaction */
 };
@@ -140,7 +139,7 @@ bool jobs_step(struct jobs *j, struct now now)
         return true;
     }
     rest_after_step(j, now.mono);
-    if (is_idle(j) || now.mono.us < j->retry.us)
+    if (is_idle(j))
         return false;
     bool urgent = any_is_urgent(j);
     if (now.mono.us < j->rest.us && !urgent)
@@ -150,13 +149,9 @@ bool jobs_step(struct jobs *j, struct now now)
     int64_t budget_us = urgent || m->verb == VERB_FLUSH ? FLUSH_BUDGET_US : STEP_BUDGET_US;
     bool done = false;
     err_t err = step(j, m, budget_us, &done);
-    j->disk_full = err == ERR_DISK_FULL;
     if (err == ERR_IO && m->verb != VERB_COPY)
         j->failed = err;
-    if (err == ERR_DISK_FULL && m->verb == VERB_FLUSH) {
-        j->retry.us = now.mono.us + DISK_FULL_RETRY_US;
-        message_push(&j->flushes, m); /* another one may make room: a table was dropped */
-    } else if (err != OK || done || ends_turn(m)) {
+    if (err != OK || done || ends_turn(m)) {
         if (m->verb == VERB_PURGE)
             container_of(m, struct message_purge, head)->done = done;
         message_reply(&j->out, m, err);
@@ -170,9 +165,7 @@ bool jobs_step(struct jobs *j, struct now now)
 
 struct mono_us jobs_deadline(const struct jobs *j)
 {
-    if (j->syncs.head)
+    if (j->syncs.head || any_is_urgent(j))
         return (struct mono_us){0};
-    if (is_idle(j))
-        return MONO_NEVER;
-    return j->retry.us > j->rest.us || any_is_urgent(j) ? j->retry : j->rest;
+    return is_idle(j) ? MONO_NEVER : j->rest;
 }

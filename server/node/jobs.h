@@ -5,7 +5,8 @@
  * thread can go on writing.
  *
  * Flushes go one after the other, as each frees memory when it is done (storage/memtable_pool.h);
- * what else there is takes turns, a step each, between theirs.
+ * what else there is takes turns, a step each, between theirs. A job whose step fails ends, also
+ * on a full disk: its shard begins another one, with the schema of then.
  *
  * A step is one LMDB transaction. While no flush is urgent the thread rests after each as long as
  * it took, so that the loops on the same processors, and the log on the same disk, have half of the
@@ -22,13 +23,10 @@ struct jobs {
     struct message_queue syncs;
     /* The last step was a flush's. */
     bool flushed;
-    /* No step is taken before this time, as the disk was full. */
-    struct mono_us retry;
     /* When the last step began; MONO_NEVER once its rest was taken. */
     struct mono_us began;
     /* No step is taken before this time unless one is urgent. */
     struct mono_us rest;
-    bool disk_full;
     /* Not OK (ERR_IO) if the level cannot be trusted any more: the driver stops the node. */
     err_t failed;
     /* Says for the log why the step of the last jobs_step() failed, if it did. */

@@ -837,11 +837,13 @@ static void maybe_begin_flush(struct shard *s)
         s->flush_out = s->flush_held = s->flush_of_copied = s->flush.job != NULL;
         return;
     }
+    /* Who waits needs what was written since, too: that is for the flush after this one. */
+    bool repeats = store_flush_is_unfinished(s->store);
     s->flush.job = store_flush_begin(s->store, now);
     s->flush_of_copied = false;
     s->flush.urgent = s->flush_now;
-    s->flush_now = false;
-    s->flushes_begun++;
+    s->flush_now &= repeats;
+    s->flushes_begun += !repeats;
     if (s->flush.job)
         s->flush_out = s->flush_held = true;
     /* There is nothing to flush */
@@ -971,6 +973,9 @@ static void maybe_end_drain(struct shard *s)
         if (s->flush_out)
             return;
     }
+    /* What a flush could not store is left to the log. */
+    if (s->flush_retry.us > s->host.now.mono.us)
+        s->flush_retry = MONO_NEVER;
     struct message *m = s->draining;
     s->draining = NULL;
     message_reply(&s->out, m, OK);
@@ -1016,6 +1021,7 @@ void shard_message(struct shard *s, struct message *m)
     case VERB_DRAIN:
         s->draining = m;
         s->flush_now = true;
+        s->flush_retry = s->host.now.mono;
         answer_purges(s, &s->purge_asks, ERR_CANCELLED);
         answer_purges(s, &s->purge_asked, ERR_CANCELLED);
         shard_drain_parts(s);

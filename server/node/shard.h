@@ -56,6 +56,7 @@ struct shard {
     bool flush_of_copied; /* it writes what was copied, and nothing that others wait for */
     /* Somebody waits for the next flush, which does not spare clients then. */
     bool flush_now;
+    /* No flush begins before this time, as the last one failed. */
     struct mono_us flush_retry;
     struct message_purge purge;
     bool purge_out;

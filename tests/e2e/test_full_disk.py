@@ -1,5 +1,5 @@
 """A full disk: writes are refused with a clear error, reads go on, and writes again when space
-returns."""
+returns. So it is with a shard that has reached level_map_size."""
 
 import os
 import pathlib
@@ -10,7 +10,9 @@ import time
 
 import pytest
 
+import clusters
 import cqlwire
+from test_snapshots import nodetool
 
 SIZE_MIB = 320
 
@@ -122,3 +124,48 @@ def test_start_on_a_full_disk(make_node, small_disk):
     finally:
         node.kill()
         node.log.unlink(missing_ok=True)
+
+
+@pytest.mark.parametrize('way', ['TRUNCATE ks.big', 'DROP TABLE ks.big', 'clearsnapshot'])
+def test_full_level(make_node, way):
+    """What frees pages brings writes back, and nothing that was acknowledged is lost."""
+    node = make_node('--shards', '1', '--level-map-size', '16MiB',
+                     '--memtable-heap-space', '256MiB')
+    c = node.start().connect()
+    c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
+            "'replication_factor': 1}")
+
+    def fill(table, rows):
+        c.query(f'CREATE TABLE ks.{table} (k int PRIMARY KEY, v blob)')
+        insert = c.prepare(f'INSERT INTO ks.{table} (k, v) VALUES (?, ?)')
+        for k in range(rows):
+            c.execute(insert, [struct.pack('>i', k), bytes(500_000)])
+
+    def takes_writes():
+        try:
+            c.query('INSERT INTO ks.other (k) VALUES (-1)')
+        except cqlwire.CqlError as e:
+            assert 'space' in e.message, e
+            return False
+        return True
+
+    fill('big', 24)
+    nodetool(node, 'flush')
+    if way == 'clearsnapshot':
+        c.query('DROP TABLE ks.big')
+    else:
+        c.query('ALTER TABLE ks.big WITH allow_auto_snapshot = false')
+    fill('other', 16)
+    assert 'space' in nodetool(node, 'flush', status=1)
+    assert not takes_writes()
+    if way == 'clearsnapshot':
+        assert node.terminate() == 0  # what finds no room is left to the log
+        c = node.start().connect()
+        assert 'space' in nodetool(node, 'flush', status=1)
+        nodetool(node, 'clearsnapshot', '--all')
+    else:
+        c.query(way)
+    clusters.eventually(takes_writes, 60, 'a write')
+    nodetool(node, 'flush')
+    node.kill()
+    assert len(node.start().connect().query('SELECT k FROM ks.other').rows) == 17

@@ -17,6 +17,7 @@ static struct {
     uint64_t calls, fail_at; /* the call that fails, once; UINT64_MAX: none */
     int error;               /* 0: a short write */
     bool full;               /* every write fails, and statvfs says that there is no room */
+    off_t file_max;          /* not 0: a write beyond it fails, as the file cannot grow */
 } faults = {.fail_at = UINT64_MAX};
 
 enum { META_BYTES = 2 * 4096 };
@@ -46,14 +47,16 @@ static void watch_write(int fd, const void *p, size_t n, off_t offset)
     }
 }
 
-static bool fails_now(void)
+/* end: of a write. */
+static bool fails_now(off_t end)
 {
-    return faults.calls++ == faults.fail_at || faults.full;
+    return faults.calls++ == faults.fail_at || faults.full ||
+           (faults.file_max && end > faults.file_max);
 }
 
 ssize_t pwrite(int fd, const void *p, size_t n, off_t offset)
 {
-    if (fails_now()) {
+    if (fails_now(offset + (off_t)n)) {
         if (faults.error == 0)
             return syscall(SYS_pwrite64, fd, p, n / 2, offset);
         errno = faults.error;
@@ -70,7 +73,10 @@ ssize_t pwrite64(int fd, const void *p, size_t n, off_t offset)
 
 ssize_t writev(int fd, const struct iovec *v, int count)
 {
-    if (fails_now()) {
+    off_t end = lseek(fd, 0, SEEK_CUR);
+    for (int i = 0; i < count; i++)
+        end += (off_t)v[i].iov_len;
+    if (fails_now(end)) {
         if (faults.error == 0)
             return syscall(SYS_writev, fd, v, (count + 1) / 2);
         errno = faults.error;
@@ -82,7 +88,7 @@ ssize_t writev(int fd, const struct iovec *v, int count)
 int fdatasync(int fd)
 {
     (void)fd;
-    if (!faults.full && fails_now()) {
+    if (!faults.full && fails_now(0)) {
         errno = EIO;
         return -1;
     }
@@ -153,7 +159,7 @@ static void test_full(void **state)
         faults.error = errors[i];
         faults.full = true;
         assert_int_equal(flush_job_step(j, 0, &done, &f), ERR_DISK_FULL);
-        assert_int_equal(flush_job_step(j, 0, &done, &f), ERR_DISK_FULL);
+        store_flush_end(n.store, j, ERR_DISK_FULL);
         struct buf ops = {0};
         op_simple_row(&ops, t, bytes_str("more"), 1, bytes_str("x"));
         assert_int_equal(node_write(&n, t, bytes_str("p"), &ops), ERR_DISK_FULL);
@@ -163,8 +169,12 @@ static void test_full(void **state)
         assert_true(stats.disk_full);
         assert_int_equal(rows_of(&n, t), 2 * ROWS);
         faults.full = false;
-        while (!done)
+        assert_true(store_flush_wanted(n.store, n.now));
+        j = store_flush_begin(n.store, n.now);
+        while (!done) { /* what it writes again first says nothing of the room */
+            assert_int_equal(node_write(&n, t, bytes_str("p"), &ops), ERR_DISK_FULL);
             check_ok(flush_job_step(j, 0, &done, &f), &f, "flush with room again");
+        }
         store_flush_end(n.store, j, OK);
         assert_int_equal(node_write(&n, t, bytes_str("p"), &ops), OK);
         assert_int_equal(store_state_put(n.store, bytes_str("k"), bytes_str("v")), OK);
@@ -176,6 +186,57 @@ static void test_full(void **state)
         buf_free(&ops);
         node_free(&n);
     }
+}
+
+static void path_in(const struct node *n, const char *name, char *out, size_t size)
+{
+    snprintf(out, size, "%s/%s", n->directory, name);
+}
+
+/* The file cannot grow, and its free pages lie apart: the list of all pages of a table fits
+ * nowhere. */
+static void test_emptied_in_pieces(void **state)
+{
+    (void)state;
+    enum { MANY = 12000, APART = 400 };
+    static const uint8_t page[3000];
+    char data[600];
+    uint8_t pk[4];
+    struct stat st;
+    struct node n;
+    struct fail f = {.arena = &n.arena};
+    struct schema *truncated;
+    node_init(&n, 64 << 20);
+    node_table(&n, "gaps", NULL, NULL);
+    const struct table *t = node_table(&n, "t", NULL, NULL);
+    for (uint32_t i = 0; i < MANY; i++) {
+        store_be32(pk, i);
+        put_simple(&n, i % 2 && i < 2 * APART ? node_find(&n, "gaps") : t, bytes_str("p"),
+                   bytes_of(pk, 4), 1, bytes_of(page, sizeof page));
+        if (i < 2 * APART || i % 1000 == 999)
+            node_flush(&n);
+    }
+    check_ok(schema_truncate_table(n.schema, &node_find(&n, "gaps")->id, &truncated, &f), &f,
+             "gaps");
+    node_use_schema(&n, truncated);
+    node_flush(&n);
+    path_in(&n, "data.mdb", data, sizeof data);
+    assert_int_equal(stat(data, &st), 0);
+    faults.file_max = st.st_size;
+    faults.error = ENOSPC;
+    check_ok(schema_truncate_table(n.schema, &node_find(&n, "t")->id, &truncated, &f), &f, "t");
+    node_use_schema(&n, truncated);
+    put_rows(&n, node_find(&n, "t"), 0, 10 * ROWS);
+    node_sync(&n);
+    struct flush_job *j = store_flush_begin(n.store, n.now);
+    size_t steps = 0;
+    for (bool done = false; !done; steps++)
+        check_ok(flush_job_step(j, 100000, &done, &f), &f, "flush");
+    store_flush_end(n.store, j, OK);
+    faults.file_max = 0;
+    assert_true(steps > 20);
+    assert_int_equal(rows_of(&n, node_find(&n, "t")), 10 * ROWS);
+    node_free(&n);
 }
 
 /* Writes, flushes and state, until something fails. */
@@ -260,11 +321,6 @@ static void test_every_call_fails(void **state)
     assert_true(calls > 20);
 }
 
-static void path_in(const struct node *n, const char *name, char *out, size_t size)
-{
-    snprintf(out, size, "%s/%s", n->directory, name);
-}
-
 /* The last write of a meta page fails unheard, as the process is killed: the next one reads the
  * page from the page cache, and the log may be trimmed by what it says. Then the power fails. */
 static void test_meta_lost(void **state)
@@ -323,6 +379,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_full),
+        cmocka_unit_test(test_emptied_in_pieces),
         cmocka_unit_test(test_every_call_fails),
         cmocka_unit_test(test_meta_lost),
     };

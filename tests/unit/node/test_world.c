@@ -584,6 +584,51 @@ static void test_a_full_memtable_holds_writes_back(void **state)
     world_stop(&w);
 }
 
+static void note_answer(struct sender *sender, struct message *m)
+{
+    (void)sender;
+    m->seq = UINT64_MAX;
+}
+
+/* The flush after one that failed writes the same memtable: that is not all that was asked for. */
+static void test_who_asks_for_a_flush_waits_for_all_rows(void **state)
+{
+    (void)state;
+    struct world w;
+    struct client c;
+    bool in_memory = false, in_level;
+    world_start(&w);
+    client_open(&c, &w, 0, 4);
+    make_table(&c);
+    client_query(&c, "INSERT INTO k.t (a, b) VALUES (1, 'first')");
+    struct shard *s = w.shards - 1;
+    const struct table *t = schema_table(w.shards[0].host.schema, bytes_str("k"), bytes_str("t"));
+    while (!in_memory)
+        store_holds((++s)->store, t, &in_memory, &in_level);
+    w.jobs_stuck = s->flush_now = true;
+    world_pump(&w);
+    client_query(&c, "INSERT INTO k.t (a, b) VALUES (1, 'second')");
+    for (uint32_t i = 0; i < WORLD_THREADS; i++)
+        if (w.turns[i].kind == TURN_JOBS)
+            message_reply(&w.queue, message_pop(turn_local(&w.turns[i])), ERR_DISK_FULL);
+    w.jobs_stuck = false;
+    world_pump(&w);
+    assert_int_not_equal(client_query_error(&c, "INSERT INTO k.t (a) VALUES (1)", NULL, 0), 0);
+
+    struct sender sender = {.reply = note_answer};
+    struct message ask = {
+        .sender = &sender, .from = s->id, .to = s->id, .verb = VERB_FLUSH, .needs_reply = true};
+    shard_flush(s, &ask);
+    for (int i = 0; i < 100 && ask.seq != UINT64_MAX; i++)
+        world_advance(&w, 100000);
+    assert_true(ask.seq == UINT64_MAX && ask.err == OK);
+    store_holds(s->store, t, &in_memory, &in_level);
+    assert_false(in_memory);
+    client_query(&c, "INSERT INTO k.t (a) VALUES (1)");
+    client_close(&c);
+    world_stop(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -603,6 +648,7 @@ int main(void)
         cmocka_unit_test(test_unfinished_input_is_bounded),
         cmocka_unit_test(test_flushes_under_load),
         cmocka_unit_test(test_a_full_memtable_holds_writes_back),
+        cmocka_unit_test(test_who_asks_for_a_flush_waits_for_all_rows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -267,6 +267,7 @@ static void tombstones_and_static_rows_are_kept(void **state)
     assert_true(memtable_find(m, 1, (struct token){1}, pk, &p));
     assert_int_equal(p.deletion.timestamp, 7);
     assert_int_equal(p.ranges->count, 1);
+    assert_int_equal(memtable_entries(m), 3); // what a flush has to get through
     assert_int_equal(range_list_at(p.ranges, bytes_str("b")).timestamp, 9);
     assert_true(bytes_equal(p.static_row, buf_bytes(&body)));
     assert_int_equal(p.seq, 12);

@@ -149,6 +149,56 @@ static void test_map_full(void **state)
     node_free(&n);
 }
 
+/* Returns how one flush has ended. */
+static err_t try_flush(struct node *n)
+{
+    struct fail f = {.arena = &n->arena};
+    err_t err = OK;
+    node_sync(n);
+    struct flush_job *j = store_flush_begin(n->store, n->now);
+    for (bool done = false; !done && err == OK;)
+        err = flush_job_step(j, 0, &done, &f);
+    store_flush_end(n->store, j, err);
+    return err;
+}
+
+/* However near to the brim the level is, and however often it was so before. */
+static void test_truncate_ends_full_map(void **state)
+{
+    (void)state;
+    static const uint8_t value[3000];
+    struct node n;
+    struct fail f = {.arena = &n.arena};
+    node_init(&n, 64 << 20);
+    node_close(&n);
+    n.map_bytes = 1 << 20;
+    node_open(&n);
+    node_table(&n, "big", NULL, NULL);
+    node_table(&n, "small", NULL, NULL);
+    for (uint32_t round = 1; round <= 12; round++) {
+        const struct table *big = node_find(&n, "big"), *small = node_find(&n, "small");
+        uint32_t i = 0;
+        do {
+            for (uint32_t k = 0; k < round; k++)
+                put_simple(&n, big, number(i++), number(0), 1, bytes_of(value, sizeof value));
+            put_simple(&n, small, number(round), number(0), i, bytes_str("v"));
+        } while (try_flush(&n) == OK);
+        assert_in_range(i, 200, 300);
+        assert_int_equal(try_flush(&n), ERR_DISK_FULL);
+        struct store_stats stats;
+        store_stats(n.store, &stats);
+        assert_true(stats.disk_full);
+        assert_true(stats.level_bytes < 2 * n.map_bytes);
+        struct schema *truncated;
+        check_ok(schema_truncate_table(n.schema, &big->id, &truncated, &f), &f, "truncate");
+        node_use_schema(&n, truncated);
+        assert_int_equal(try_flush(&n), OK);
+        assert_int_equal(rows_of(&n, node_find(&n, "big")), 0);
+        assert_int_equal(rows_of(&n, node_find(&n, "small")), round);
+    }
+    node_free(&n);
+}
+
 static void test_truncate_and_drop(void **state)
 {
     (void)state;
@@ -1094,6 +1144,11 @@ static void test_purge_waits_for_memtable(void **state)
     node_flush(&n);
     put_simple(&n, t, bytes_str("p"), bytes_str("c"), ts, bytes_str("late"));
     n.now.wall.us += 100 * 1000000ll;
+    /* Nor is it merged by a flush that fails. */
+    node_sync(&n);
+    node_purge(&n);
+    assert_true(store_flush_wanted(n.store, n.now));
+    store_flush_end(n.store, store_flush_begin(n.store, n.now), ERR_DISK_FULL);
     for (int i = 0; i < 3; i++) {
         struct read_command cmd = {.table = t,
                                    .now_s = wall_s(n.now.wall),
@@ -1121,6 +1176,7 @@ int main(void)
         cmocka_unit_test(test_reopen),
         cmocka_unit_test(test_limits),
         cmocka_unit_test(test_map_full),
+        cmocka_unit_test(test_truncate_ends_full_map),
         cmocka_unit_test(test_truncate_and_drop),
         cmocka_unit_test(test_truncate_is_lost),
         cmocka_unit_test(test_purge_waits_for_memtable),
