@@ -280,6 +280,7 @@ void sim_let_go(struct sim_thread *t);
 
 /* sim_level.c: from now on this node's threads write to levels; NULL: nobody's. */
 void sim_level_turn(struct sim_node *n);
+struct sim_node *sim_level_writer(void);
 
 /* sim_lane.c: a thread's lane and its connections, as server/run/internode.c drives them. */
 void sim_lane_start(struct sim_thread *t, struct view *v);

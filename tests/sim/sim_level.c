@@ -13,6 +13,11 @@ void sim_level_turn(struct sim_node *n)
     writer = n;
 }
 
+struct sim_node *sim_level_writer(void)
+{
+    return writer;
+}
+
 err_t __real_kv_write_commit(struct kv_txn *t);
 err_t __wrap_kv_write_commit(struct kv_txn *t);
 err_t __wrap_kv_write_commit(struct kv_txn *t)
