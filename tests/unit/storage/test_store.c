@@ -162,39 +162,38 @@ static err_t try_flush(struct node *n)
     return err;
 }
 
-/* However near to the brim the level is, and however often it was so before. */
+/* Two tables take turns, of which one fits. LMDB lets no transaction use what the one before has
+ * freed: the rows go into the reserve, which must not be used up by that. */
 static void test_truncate_ends_full_map(void **state)
 {
     (void)state;
-    static const uint8_t value[3000];
+    static const uint8_t value[600 << 10];
+    static const char *const names[] = {"a", "b"};
     struct node n;
     struct fail f = {.arena = &n.arena};
     node_init(&n, 64 << 20);
     node_close(&n);
     n.map_bytes = 1 << 20;
     node_open(&n);
-    node_table(&n, "big", NULL, NULL);
-    node_table(&n, "small", NULL, NULL);
-    for (uint32_t round = 1; round <= 12; round++) {
-        const struct table *big = node_find(&n, "big"), *small = node_find(&n, "small");
-        uint32_t i = 0;
-        do {
-            for (uint32_t k = 0; k < round; k++)
-                put_simple(&n, big, number(i++), number(0), 1, bytes_of(value, sizeof value));
-            put_simple(&n, small, number(round), number(0), i, bytes_str("v"));
-        } while (try_flush(&n) == OK);
-        assert_in_range(i, 200, 300);
-        assert_int_equal(try_flush(&n), ERR_DISK_FULL);
+    node_table(&n, "a", NULL, NULL);
+    put_simple(&n, node_table(&n, "b", NULL, NULL), number(0), number(0), 1,
+               bytes_of(value, sizeof value));
+    node_flush(&n);
+    for (uint32_t round = 0; round < 40; round++) {
+        const char *next = names[round % 2], *stored = names[!(round % 2)];
         struct store_stats stats;
-        store_stats(n.store, &stats);
-        assert_true(stats.disk_full);
-        assert_true(stats.level_bytes < 2 * n.map_bytes);
         struct schema *truncated;
-        check_ok(schema_truncate_table(n.schema, &big->id, &truncated, &f), &f, "truncate");
+        put_simple(&n, node_find(&n, next), number(0), number(0), 1, bytes_of(value, sizeof value));
+        assert_int_equal(try_flush(&n), ERR_DISK_FULL);
+        assert_int_equal(try_flush(&n), ERR_DISK_FULL);
+        check_ok(schema_truncate_table(n.schema, &node_find(&n, stored)->id, &truncated, &f), &f,
+                 "truncate");
         node_use_schema(&n, truncated);
         assert_int_equal(try_flush(&n), OK);
-        assert_int_equal(rows_of(&n, node_find(&n, "big")), 0);
-        assert_int_equal(rows_of(&n, node_find(&n, "small")), round);
+        assert_int_equal(rows_of(&n, node_find(&n, stored)), 0);
+        assert_int_equal(rows_of(&n, node_find(&n, next)), 1);
+        store_stats(n.store, &stats);
+        assert_true(!stats.disk_full && stats.level_bytes < 4 * n.map_bytes);
     }
     node_free(&n);
 }
