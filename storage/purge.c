@@ -113,8 +113,8 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
      * writes had been merged may go. What came since and is older still was refused (DESIGN: purge
      * horizon). */
     bool merged = memtable_is_empty(s->active) && !s->frozen && s->copied.n == 0;
-    j->now_s = merged ? wall_s(now.wall) : s->active_from_s;
-    if (!merged && !j->has_begun && s->active_from_s <= wall_s(now.wall) - lag_s)
+    j->now_s = merged ? wall_s(now.wall) : s->merged_s;
+    if (!merged && !j->has_begun && s->merged_s <= wall_s(now.wall) - lag_s)
         s->purge_waits = true; /* one flush a walk, between its steps */
     catalogue_copy(&j->tables, &s->tables);
     s->writers++;
@@ -125,6 +125,11 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
 bool store_purge_running(const struct store *s)
 {
     return s->purge && s->purge->running;
+}
+
+bool purge_job_keeps_turn(const struct purge_job *j)
+{
+    return j->build.in_leaf;
 }
 
 void purge_job_free(struct purge_job *j)
@@ -249,9 +254,10 @@ static err_t build_tree(struct purge_job *j, struct level_writer *w, const struc
     if (!c->in_leaf || heals != j->heals) {
         leaf_check_restart(c);
         c->leaf = w->table->tree_shift == flush_tree_shift(table) ? w->table->tree_leaves : 0;
-        c->to = TREE_LEAVES;
         j->heals = heals;
     }
+    c->to =
+        c->in_leaf ? c->leaf + 1 : TREE_LEAVES; /* a turn ends with the leaf that it was kept for */
     err_t err = leaf_check_some(c, w, table, work_max);
     j->changed += c->puts - puts;
     return err;

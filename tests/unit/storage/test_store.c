@@ -149,6 +149,55 @@ static void test_map_full(void **state)
     node_free(&n);
 }
 
+/* Returns how one flush has ended. */
+static err_t try_flush(struct node *n)
+{
+    struct fail f = {.arena = &n->arena};
+    err_t err = OK;
+    node_sync(n);
+    struct flush_job *j = store_flush_begin(n->store, n->now);
+    for (bool done = false; !done && err == OK;)
+        err = flush_job_step(j, 0, &done, &f);
+    store_flush_end(n->store, j, err);
+    return err;
+}
+
+/* Two tables take turns, of which one fits. LMDB lets no transaction use what the one before has
+ * freed: the rows go into the reserve, which must not be used up by that. */
+static void test_truncate_ends_full_map(void **state)
+{
+    (void)state;
+    static const uint8_t value[600 << 10];
+    static const char *const names[] = {"a", "b"};
+    struct node n;
+    struct fail f = {.arena = &n.arena};
+    node_init(&n, 64 << 20);
+    node_close(&n);
+    n.map_bytes = 1 << 20;
+    node_open(&n);
+    node_table(&n, "a", NULL, NULL);
+    put_simple(&n, node_table(&n, "b", NULL, NULL), number(0), number(0), 1,
+               bytes_of(value, sizeof value));
+    node_flush(&n);
+    for (uint32_t round = 0; round < 40; round++) {
+        const char *next = names[round % 2], *stored = names[!(round % 2)];
+        struct store_stats stats;
+        struct schema *truncated;
+        put_simple(&n, node_find(&n, next), number(0), number(0), 1, bytes_of(value, sizeof value));
+        assert_int_equal(try_flush(&n), ERR_DISK_FULL);
+        assert_int_equal(try_flush(&n), ERR_DISK_FULL);
+        check_ok(schema_truncate_table(n.schema, &node_find(&n, stored)->id, &truncated, &f), &f,
+                 "truncate");
+        node_use_schema(&n, truncated);
+        assert_int_equal(try_flush(&n), OK);
+        assert_int_equal(rows_of(&n, node_find(&n, stored)), 0);
+        assert_int_equal(rows_of(&n, node_find(&n, next)), 1);
+        store_stats(n.store, &stats);
+        assert_true(!stats.disk_full && stats.level_bytes < 4 * n.map_bytes);
+    }
+    node_free(&n);
+}
+
 static void test_truncate_and_drop(void **state)
 {
     (void)state;
@@ -1095,6 +1144,11 @@ static void test_purge_waits_for_memtable(void **state)
     node_flush(&n);
     put_simple(&n, t, bytes_str("p"), bytes_str("c"), ts, bytes_str("late"));
     n.now.wall.us += 100 * 1000000ll;
+    /* Nor is it merged by a flush that fails. */
+    node_sync(&n);
+    node_purge(&n);
+    assert_true(store_flush_wanted(n.store, n.now));
+    store_flush_end(n.store, store_flush_begin(n.store, n.now), ERR_DISK_FULL);
     for (int i = 0; i < 3; i++) {
         struct read_command cmd = {.table = t,
                                    .now_s = wall_s(n.now.wall),
@@ -1122,6 +1176,7 @@ int main(void)
         cmocka_unit_test(test_reopen),
         cmocka_unit_test(test_limits),
         cmocka_unit_test(test_map_full),
+        cmocka_unit_test(test_truncate_ends_full_map),
         cmocka_unit_test(test_truncate_and_drop),
         cmocka_unit_test(test_truncate_is_lost),
         cmocka_unit_test(test_purge_waits_for_memtable),
