@@ -159,7 +159,7 @@ def test_nothing_can_be_written(make_node, tmp_path, block):
                      '--audit-logging-options.block', block).start()
     if block == 'true':
         with pytest.raises(NoHostAvailable):
-            connect(node, 'cassandra')
+            access_cells.connect(node.host, node.port, 'cassandra', 'cassandra', connect_timeout=5)
     else:
         s = connect(node, 'cassandra')
         s.execute('LIST ROLES')
