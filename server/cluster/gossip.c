@@ -183,8 +183,6 @@ static void meet_ghost(struct gossip *g, struct node *n)
 static bool admit(struct gossip *g, struct address from, const struct gossip_sender *s)
 {
     struct node *n = map_get(&g->by_id, bytes_of(s->host_id.b, sizeof s->host_id.b));
-    if (!node_can_be(g, s->generation))
-        return false;
     if (n == NULL || s->generation > n->generation) {
         /* Of this node itself: it is told of by the others, if they believe it. */
         return n != g->self || n == NULL;
@@ -212,7 +210,7 @@ static void take_states(struct gossip *g, struct address from, const struct goss
     size_t gaps_count = 0;
     for (uint16_t i = 0; i < m->states_count; i++) {
         struct gossip_state s = gossip_take_state(&c);
-        if (node_take_state(g, &s))
+        if (node_take_state(g, &m->sender, &s))
             continue;
         const struct node *n = node_find(g, &s.host_id);
         bool goes_on = n && n->generation == s.generation;

@@ -8,8 +8,9 @@
  * (gossip_next_send()) and what has changed (gossip_next_event()).
  *
  * A node is known by its host id; addresses may change. A state is newer by (generation, version):
- * generation is drawn at the start of the process (wall seconds, above the last one's), version
- * counts the node's own changes and heartbeats. */
+ * generation grows with each start of the process, version counts the node's own changes and
+ * heartbeats. What a node says of its own generation is believed whatever the clocks say; what
+ * others say of it, up to a year ahead. */
 #ifndef SERVER_CLUSTER_GOSSIP_H
 #define SERVER_CLUSTER_GOSSIP_H
 
@@ -64,6 +65,12 @@ struct gossip_event {
 };
 
 struct gossip;
+
+/* Returns the generation of a start; last is that of the start before, or 0. It is last + 1, or the
+ * time in seconds if that is later by less than a year: so a directory that was put back from a
+ * copy comes above the lives that it has forgotten, and a clock that is years ahead leaves
+ * nothing behind. */
+uint32_t gossip_next_generation(uint32_t last, struct wall_us now);
 
 /* Begins to gossip. */
 struct gossip *gossip_new(const struct gossip_options *o, struct now now);

@@ -10,6 +10,11 @@
 
 /* As Cassandra's MAX_GENERATION_DIFFERENCE. */
 #define YEAR_S (365 * 86400)
+/* A start takes the time if that is no further from the last one: peers believe that of hearsay,
+ * though their clocks be some days behind. */
+#define LEAP_S_MAX (360 * 86400)
+/* Leaves room for all starts to come. */
+#define GENERATION_MAX (UINT32_MAX - YEAR_S)
 
 static struct bytes id_key(const struct uuid *host_id)
 {
@@ -188,13 +193,30 @@ void node_conflict(struct gossip *g, struct node *n, uint32_t generation)
     gossip_event(g, GOSSIP_CONFLICT, n, 0);
 }
 
-bool node_can_be(const struct gossip *g, uint32_t generation)
+/* --- Generations ------------------------------------------------------------------------------ */
+
+uint32_t gossip_next_generation(uint32_t last, struct wall_us now)
 {
-    /* Not its generation now, which peers may have moved: they could go on for ever. */
+    int64_t now_s = wall_s(now);
+    bool can_be = now_s > last && now_s <= GENERATION_MAX && (!last || now_s - last <= LEAP_S_MAX);
+    return can_be ? (uint32_t)now_s : last + 1;
+}
+
+/* Hearsay is bounded, as a node goes above what is said of it: peers could lead it on to the last
+ * generation that there is. Once in a life it follows them further: it may have forgotten any. */
+bool node_can_be(const struct gossip *g, const struct gossip_sender *by, const struct uuid *host_id,
+                 uint32_t generation)
+{
+    const struct node *n = node_find(g, host_id);
+    if (n && n != g->self && generation == n->generation)
+        return true;
+    if (n != g->self && uuid_equal(host_id, &by->host_id))
+        return generation < UINT32_MAX;
     int64_t known = wall_s(g->now.wall);
     if (known < g->options.generation)
         known = g->options.generation;
-    return generation <= known + YEAR_S && generation < UINT32_MAX;
+    bool is_first = n == g->self && n->generation == g->options.generation;
+    return generation <= GENERATION_MAX && (is_first || generation <= known + YEAR_S);
 }
 
 /* --- States ----------------------------------------------------------------------------------- */
@@ -283,9 +305,9 @@ static bool is_others(const struct node *n, const struct gossip_state *s)
            !address_equal(address, n->address);
 }
 
-bool node_take_state(struct gossip *g, const struct gossip_state *s)
+bool node_take_state(struct gossip *g, const struct gossip_sender *by, const struct gossip_state *s)
 {
-    if (!node_can_be(g, s->generation))
+    if (!node_can_be(g, by, &s->host_id, s->generation))
         return true;
     struct node *n = map_get(&g->by_id, id_key(&s->host_id));
     if (n == g->self) {

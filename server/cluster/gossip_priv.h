@@ -117,9 +117,11 @@ void node_mark_down(struct gossip *g, struct node *n);
 void node_hear(struct gossip *g, struct node *n, uint64_t heartbeat, int64_t age_us, bool is_own);
 /* Takes a node's state, unless nothing of it is wanted. False: more must be asked for first, and
  * nothing was taken. */
-bool node_take_state(struct gossip *g, const struct gossip_state *s);
-/* False if a generation cannot be: a damaged one far in the future would be the node's last. */
-bool node_can_be(const struct gossip *g, uint32_t generation);
+bool node_take_state(struct gossip *g, const struct gossip_sender *by,
+                     const struct gossip_state *s);
+/* True if the sender is believed that the node of that host id has this generation. */
+bool node_can_be(const struct gossip *g, const struct gossip_sender *by, const struct uuid *host_id,
+                 uint32_t generation);
 void node_conflict(struct gossip *g, struct node *n, uint32_t generation);
 void gossip_event(struct gossip *g, enum gossip_event_kind kind, const struct node *n,
                   unsigned key);

@@ -157,10 +157,10 @@ static bool is_newer(const struct gossip_digest *d, const struct node *n)
 }
 
 /* Of a newer digest: from where on to ask. False: it is not wanted. */
-static bool want(struct gossip *g, struct gossip_digest *d)
+static bool want(struct gossip *g, const struct gossip_sender *by, struct gossip_digest *d)
 {
     const struct node *n = map_get(&g->by_id, bytes_of(d->host_id.b, sizeof d->host_id.b));
-    if (d->generation == 0 || !node_can_be(g, d->generation) || !is_newer(d, n) ||
+    if (d->generation == 0 || !node_can_be(g, by, &d->host_id, d->generation) || !is_newer(d, n) ||
         (n && n->forgotten && d->generation == n->generation))
         return false;
     /* Of itself a node asks for all: where it is said to live is what it needs. */
@@ -177,7 +177,7 @@ void say_ack(struct gossip *g, struct address to, const struct gossip_message *s
     size_t at = gossip_begin_count(b), count = 0;
     for (uint16_t i = 0; i < syn->digests_count; i++) {
         struct gossip_digest d = gossip_take_digest(&c);
-        if (!want(g, &d))
+        if (!want(g, &syn->sender, &d))
             continue;
         gossip_put_digest(b, &d);
         count++;

@@ -13,13 +13,7 @@
 
 #include <stdio.h>
 
-enum {
-    MARK_US = 60 * 1000 * 1000,
-    HOLDERS_MAX = 8,
-    TRIES_MAX = 3,
-    RECORD_BYTES = 24,
-    DAY_S = 86400
-};
+enum { MARK_US = 60 * 1000 * 1000, HOLDERS_MAX = 8, TRIES_MAX = 3, RECORD_BYTES = 24 };
 
 /* --- Who keeps this node's ------------------------------------------------------------------- */
 
@@ -136,9 +130,8 @@ void metadata_marks_answer(struct metadata *m, const struct metadata_request *r,
         return;
     struct host *h = metadata_host_get(m, &member->host_id);
     out->epoch = h->mark;
-    /* Nobody is a day ahead: such a mark would be its owner's last. */
-    bool can_be = r->epoch <= (uint64_t)m->now.wall.us / 1000000 + DAY_S;
-    if (r->epoch > h->mark && can_be) {
+    /* Whatever this node's clock says: marks stay ahead for good once their owner's was. */
+    if (r->epoch > h->mark && r->epoch <= INT64_MAX) {
         h->mark = r->epoch;
         m->marks.others_changed = true;
     }
@@ -151,7 +144,7 @@ static void tell_rolled_back(struct metadata *m, uint64_t known)
     e->e.err = ERR_CORRUPT;
     e->e.mark = known;
     char by[40] = "";
-    if (m->marks.loaded)
+    if (m->marks.loaded && known <= (uint64_t)wall_s(m->now.wall)) /* else marks are no times */
         snprintf(by, sizeof by, " by %llu s", (unsigned long long)(known - m->marks.loaded));
     metadata_event_text(e,
                         "this node was rolled back: other nodes know it later%s than its data "

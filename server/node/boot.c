@@ -29,17 +29,14 @@ static err_t load_schema(struct store *state, struct arena *a, struct schema **o
     return schema_decode(b, out, fail);
 }
 
-/* Of gossip: wall seconds, but always above that of the last start. */
 static err_t next_generation(struct store *state, struct arena *a, struct now now, uint32_t *out,
                              struct fail *fail)
 {
     struct bytes b;
-    *out = (uint32_t)wall_s(now.wall);
     err_t err = boot_state_get(state, "generation", a, &b, fail);
-    if (err == OK && b.n == 4 && load_be32(b.p) >= *out)
-        *out = load_be32(b.p) + 1;
-    else if (err != OK && err != ERR_NOT_FOUND)
+    if (err != OK && err != ERR_NOT_FOUND)
         return err;
+    *out = gossip_next_generation(err == OK && b.n == 4 ? load_be32(b.p) : 0, now.wall);
     uint8_t value[4];
     store_be32(value, *out);
     err = store_state_put(state, bytes_str("generation"), bytes_of(value, 4));

@@ -480,18 +480,24 @@ static void test_restart_drops_values(void **state)
 
 // A directory that was put back: the node comes with a generation that the others have seen the end
 // of.
-static void test_lost_generation(void **state)
+static void check_lost_generation(uint32_t generation)
 {
-    (void)state;
     struct world w;
     begin(&w, 10, 6);
     world_run(&w, 5 * SECOND);
     world_kill(&w, 4, true);
     world_run(&w, 20 * SECOND);
-    int again = world_start(&w, 5, 5, 500);
+    int again = world_start(&w, 5, 5, generation);
     assert_in_range(world_settle(&w, 10 * SECOND), 0, 5 * SECOND);
     assert_int_equal(gossip_generation(machine(&w, again)), 1001);
     world_free(&w);
+}
+
+static void test_lost_generation(void **state)
+{
+    (void)state;
+    check_lost_generation(500);
+    check_lost_generation(1000);
 }
 
 static void check_two_of_one_id(uint32_t generation)
@@ -524,19 +530,50 @@ static void test_two_of_one_id(void **state)
     check_two_of_one_id(900);
 }
 
+enum { NOW_S = 1700000000, YEAR_S = 365 * 86400 };
+
+// A node that has stored a generation years ahead is heard, start after start, also by one that
+// begins after it, and when its directory is put back to before that.
 static void test_generation_of_another_age(void **state)
 {
     (void)state;
+    const uint32_t ahead = NOW_S + 2 * YEAR_S;
     struct world w;
-    begin(&w, 12, 3);
-    world_kill(&w, 2, true);
-    int later = world_start(&w, 3, 3, 1700000000u + 2 * 366 * 86400u);
-    world_run(&w, 10 * SECOND);
-    assert_false(is_up(&w, 0, later));
-    world_kill(&w, later, true);
-    world_start(&w, 3, 3, 1700000000u + 300 * 86400u);
-    assert_true(world_settle(&w, 10 * SECOND) >= 0);
+    int node = 4;
+    begin(&w, 12, 6);
+    for (uint32_t i = 0; i < 2; i++) {
+        world_kill(&w, node, true);
+        node = world_start(&w, 5, 5, ahead + i);
+        assert_in_range(world_settle(&w, 10 * SECOND), 0, 5 * SECOND);
+    }
+    world_kill(&w, 3, true);
+    world_start(&w, 4, 4, NOW_S);
+    assert_in_range(world_settle(&w, 10 * SECOND), 0, 5 * SECOND);
+    world_kill(&w, node, true);
+    node = world_start(&w, 5, 5, NOW_S);
+    assert_in_range(world_settle(&w, 10 * SECOND), 0, 5 * SECOND);
+    assert_int_equal(gossip_generation(machine(&w, node)), ahead + 2);
     world_free(&w);
+}
+
+static uint32_t next_generation(uint32_t last, int64_t now_s)
+{
+    return gossip_next_generation(last, (struct wall_us){now_s * SECOND});
+}
+
+static void test_next_generation(void **state)
+{
+    (void)state;
+    assert_int_equal(next_generation(0, NOW_S), NOW_S);
+    assert_int_equal(next_generation(NOW_S, NOW_S), NOW_S + 1);
+    assert_int_equal(next_generation(NOW_S, NOW_S + 7200), NOW_S + 7200);
+    // Clocks that are wrong.
+    assert_int_equal(next_generation(NOW_S, NOW_S + YEAR_S), NOW_S + 1);
+    assert_int_equal(next_generation(NOW_S, NOW_S - YEAR_S), NOW_S + 1);
+    assert_int_equal(next_generation(NOW_S + 2 * YEAR_S, NOW_S), NOW_S + 2 * YEAR_S + 1);
+    assert_int_equal(next_generation(0, 0), 1);
+    assert_int_equal(next_generation(0, -5), 1);
+    assert_int_equal(next_generation(0, UINT32_MAX), 1);
 }
 
 static void test_wall_clock_jumps(void **state)
@@ -629,6 +666,7 @@ int main(void)
         cmocka_unit_test(test_lost_generation),
         cmocka_unit_test(test_two_of_one_id),
         cmocka_unit_test(test_generation_of_another_age),
+        cmocka_unit_test(test_next_generation),
         cmocka_unit_test(test_wall_clock_jumps),
         cmocka_unit_test(test_forget),
         cmocka_unit_test(test_same_seed_same_history),

@@ -327,6 +327,32 @@ static void test_generations_without_end(void **state)
     gossip_free(g);
 }
 
+// Of a generation that is years ahead only the node itself is believed.
+static void test_hearsay_of_another_age(void **state)
+{
+    (void)state;
+    struct gossip *g = machine(1, NULL);
+    struct gossip_state s = {.host_id = id(3),
+                             .generation = 1700000000 + 2 * 365 * 86400,
+                             .upto = 3,
+                             .heartbeat = 3,
+                             .values_count = 3};
+    for (uint32_t by = 2; by <= 3; by++) {
+        struct buf b = {0};
+        struct gossip_sender from = sender(by);
+        from.generation = by == 3 ? s.generation : from.generation;
+        gossip_put_sender(&b, GOSSIP_STATES, &from);
+        size_t place = gossip_begin_count(&b);
+        gossip_put_state(&b, &s);
+        put_values(&b, 3, 4);
+        gossip_end_count(&b, place, 1);
+        assert_int_equal(gossip_receive(g, at(0), address(by), buf_bytes(&b)), OK);
+        assert_int_equal(gossip_is_up(g, &s.host_id), by == 3);
+        buf_free(&b);
+    }
+    gossip_free(g);
+}
+
 /* --- Bounds ----------------------------------------------------------------------------------- */
 
 static void test_more_nodes_than_there_can_be(void **state)
@@ -454,6 +480,7 @@ int main(void)
         cmocka_unit_test(test_gap),
         cmocka_unit_test(test_damaged),
         cmocka_unit_test(test_generations_without_end),
+        cmocka_unit_test(test_hearsay_of_another_age),
         cmocka_unit_test(test_more_nodes_than_there_can_be),
         cmocka_unit_test(test_values_too_large_together),
         cmocka_unit_test(test_thousands_of_nodes),

@@ -1178,6 +1178,29 @@ static void test_rolled_back(void **state)
     end();
 }
 
+/* Marks stay ahead when a clock was, for one start. Others keep them all the same. */
+static void test_rolled_back_after_a_wrong_clock(void **state)
+{
+    (void)state;
+    make_cluster(51, 3);
+    cluster_run(&w, 90ll * SECOND, NULL);
+    struct machine *x = &w.machines[2];
+    machine_kill(x);
+    for (size_t i = 0; i < x->disk.count; i++)
+        if (strcmp(x->disk.items[i].key, "metadata/mark") == 0)
+            store_be64(x->disk.items[i].value.p, (uint64_t)wall_s(w.now.wall) + 2 * 365 * 86400);
+    machine_start(x);
+    cluster_run(&w, 90ll * SECOND, NULL);
+    struct disk copy = machine_copy_disk(x);
+    cluster_run(&w, 130ll * SECOND, NULL);
+    assert_int_equal(x->rolled_back, 0);
+    machine_kill(x);
+    machine_put_back(x, &copy);
+    machine_start(x);
+    assert_true(cluster_run(&w, 5 * SECOND, is_told));
+    end();
+}
+
 /* --- Bytes ------------------------------------------------------------------------------------ */
 
 static void test_state_bytes(void **state)
@@ -1266,6 +1289,7 @@ int main(void)
         cmocka_unit_test(test_fewer_voters),
         cmocka_unit_test(test_a_mark_of_this_life),
         cmocka_unit_test(test_rolled_back),
+        cmocka_unit_test(test_rolled_back_after_a_wrong_clock),
         cmocka_unit_test(test_state_bytes),
         cmocka_unit_test(test_another_name_on_disk),
     };
