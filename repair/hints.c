@@ -40,7 +40,7 @@ enum hint_outcome hint_outcome_of(err_t err)
 {
     switch (err) {
     case OK: return HINT_DELIVERED;
-    case ERR_STALE:
+    case ERR_STALE: return HINT_PUT_OFF;
     case ERR_NOT_FOUND:
     case ERR_INVALID:
     case ERR_CORRUPT: return HINT_DROPPED;
@@ -54,10 +54,12 @@ void hints_answer(struct hints_delivery *d, struct hints_batch *b, uint32_t slot
     ensure(slot < b->count && !b->slots[slot].done);
     b->slots[slot].done = true;
     b->slots[slot].failed = outcome == HINT_FAILED;
+    b->slots[slot].is_put_off = outcome == HINT_PUT_OFF;
     b->answered++;
+    d->has_put_off |= outcome == HINT_PUT_OFF;
     d->delivered += outcome == HINT_DELIVERED;
     d->dropped += outcome == HINT_DROPPED;
-    d->failures += outcome == HINT_FAILED;
+    d->failures += outcome == HINT_FAILED || outcome == HINT_PUT_OFF;
 }
 
 bool hints_all_answered(const struct hints_batch *b)
@@ -101,6 +103,13 @@ uint32_t hints_end(struct hints_delivery *d, const struct hints_options *o, stru
     return good;
 }
 
+/* At no mode is a tombstone purged within gc_grace_seconds, but for immediate, where any may be. */
+int64_t hint_life_us(const struct table *t)
+{
+    bool is_immediate = t->options.tombstone_gc.mode == TOMBSTONE_GC_IMMEDIATE;
+    return is_immediate ? 0 : (int64_t)t->options.gc_grace_seconds * 1000000;
+}
+
 bool hint_is_useless(const struct schema *s, struct bytes mutation, struct wall_us now)
 {
     struct mutation m;
@@ -109,8 +118,7 @@ bool hint_is_useless(const struct schema *s, struct bytes mutation, struct wall_
     const struct table *t = schema_table_by_id(s, &m.table_id);
     if (t == NULL || m.incarnation < t->incarnation)
         return true;
-    int64_t grace_us = (int64_t)t->options.gc_grace_seconds * 1000000;
-    return now.us - m.created.us > grace_us;
+    return now.us - m.created.us > hint_life_us(t);
 }
 
 /* --- Pace ------------------------------------------------------------------------------------- */

@@ -13,7 +13,11 @@
  * Batches are read in the order of the hints. What is taken out of one is a range of rows, so a
  * hint that arrives in between (there is none: a shard's hints are written by that shard, in
  * ascending order) would not be touched. Delivery may repeat a hint, never leave one out: mutations
- * are idempotent. */
+ * are idempotent.
+ *
+ * The sender judges how old a hint is. One that its target calls too old, by a clock that may be
+ * wrong, is *put off*: it stays, the hints behind it go on, as their tables may have more time, and
+ * it is read again after the last of them. */
 #ifndef REPAIR_HINTS_H
 #define REPAIR_HINTS_H
 
@@ -34,7 +38,7 @@ struct hints_batch {
     struct hint_slot {
         struct bytes ck; /* borrowed: the driver keeps the batch until it has ended */
         int64_t timestamp;
-        bool done, failed;
+        bool done, failed, is_put_off;
     } slots[HINTS_BATCH_MAX];
 };
 
@@ -44,6 +48,7 @@ struct hints_delivery {
     int64_t backoff_us;
     uint32_t window, on_way;               /* batches: how many may travel, how many do */
     bool failing;                          /* one has failed: nothing is read until all are back */
+    bool has_put_off;                      /* some stay behind those that were read since */
     uint64_t delivered, dropped, failures; /* counters */
 };
 
@@ -55,22 +60,27 @@ bool hints_fits(const struct hints_batch *b, const struct hints_options *o, size
 uint32_t hints_add(struct hints_batch *b, struct bytes ck, int64_t timestamp, size_t bytes);
 /* The batch, which is not empty, is on its way. The next is read at `due` at the earliest. */
 void hints_sent(struct hints_delivery *d, struct mono_us due);
-/* What became of a hint: applied or useless for ever (too old, of a table that is gone, malformed),
- * or not delivered. */
-enum hint_outcome { HINT_DELIVERED, HINT_DROPPED, HINT_FAILED };
+/* What became of a hint: applied, useless for ever (too old, of a table that is gone, malformed),
+ * not delivered, or too old by its target's word alone. */
+enum hint_outcome { HINT_DELIVERED, HINT_DROPPED, HINT_FAILED, HINT_PUT_OFF };
 void hints_answer(struct hints_delivery *d, struct hints_batch *b, uint32_t slot,
                   enum hint_outcome outcome);
 /* How the receiver's answer is to be taken. */
 enum hint_outcome hint_outcome_of(err_t err);
 bool hints_all_answered(const struct hints_batch *b);
 /* Ends a batch that was sent and whose hints are all answered. Returns how many of its first ones
- * were delivered: they are to be taken out, written at *timestamp at the latest. Fewer than
- * b->count: the rest is to be read again, when no batch is on its way any more. */
+ * have not failed: but for those that are put off they are to be taken out, written at *timestamp
+ * at the latest. Fewer than b->count: the rest is to be read again, when no batch is on its way any
+ * more. */
 uint32_t hints_end(struct hints_delivery *d, const struct hints_options *o, struct now now,
                    const struct hints_batch *b, int64_t *timestamp);
 
-/* Why a hint needs not be sent at all: the table is gone or was truncated since, or the mutation is
- * older than its gc_grace. */
+/* Returns for how long after it was made a mutation of the table may be written as a hint, or by
+ * the replay of a batch. Later it could bring back what was deleted, and purged, meanwhile. */
+struct table;
+int64_t hint_life_us(const struct table *t);
+/* True if a hint needs not be sent at all: the table is gone or was truncated since, or the
+ * mutation has outlived hint_life_us(). */
 struct schema;
 bool hint_is_useless(const struct schema *s, struct bytes mutation, struct wall_us now);
 

@@ -129,7 +129,8 @@ enum write_kind {
     /* A client's write. */
     WRITE_CLIENT,
     /* A hint; and a batch that the batchlog replays, or a write that its client may have sent
-     * before. The receiver refuses one that is older than gc_grace_seconds (ERR_STALE). */
+     * before. The receiver refuses one that is older than gc_grace_seconds by its clock
+     * (ERR_STALE); whether it is given up then its sender judges. */
     WRITE_HINT,
     WRITE_BATCH,
     /* What a replica lacks, as a read or a repair found (no hint is left for that), and rows of a

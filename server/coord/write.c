@@ -22,9 +22,14 @@ struct write_loss *write_loss_new(const struct row_loss *row, struct bytes won)
     return loss;
 }
 
+static int64_t ticks_now(const struct coord_env *e)
+{
+    return e->now.wall.us * 10 + INT64_C(0x01B21DD213814000);
+}
+
 static void next_id(const struct coord_env *e, int64_t *last_ticks, uint8_t *out)
 {
-    int64_t ticks = e->now.wall.us * 10 + INT64_C(0x01B21DD213814000);
+    int64_t ticks = ticks_now(e);
     if (ticks <= *last_ticks)
         ticks = *last_ticks + 1;
     *last_ticks = ticks;
@@ -41,11 +46,14 @@ void coord_hint_id(struct coord_env *e, uint8_t *out)
     next_id(e, &e->last_hint_ticks, out);
 }
 
+/* One of the future is of a life whose clock was ahead. What that life has taken out may lie behind
+ * it, with timestamps that would cover new hints: these keep a day clear of it. */
 void coord_hint_read(struct coord_env *e, const uint8_t *id)
 {
+    const int64_t day_ticks = INT64_C(86400) * 10000000;
     int64_t ticks = uuid_ticks(bytes_of(id, 16));
     if (ticks > e->last_hint_ticks)
-        e->last_hint_ticks = ticks;
+        e->last_hint_ticks = ticks > ticks_now(e) ? ticks + day_ticks : ticks;
 }
 
 /* What it takes to begin again, and the messages. */

@@ -78,7 +78,8 @@ struct hinter {
     struct mono_us next_batch;
     /* The look for targets. */
     struct mono_us scan_due;
-    uint64_t stored_seen; /* env's hints_stored when it began */
+    uint64_t stored_seen;  /* env's hints_stored when it began */
+    struct wall_us looked; /* when look() was last called */
     bool scanned, scanning;
     struct read_position scan_at;
     /* a chunk's position lives in one while the next is made in the other */
@@ -377,6 +378,32 @@ static err_t send_rows(struct hinter *h, struct batch *b, const struct member *t
     return err;
 }
 
+/* Takes out the first `count` hints of a batch: a range for each run of those that are not put
+ * off. */
+static void take_out(struct hinter *h, struct batch *b, uint32_t count, int64_t timestamp)
+{
+    const struct coord_env *e = env_of(h);
+    const struct hint_slot *slots = b->hints.slots;
+    for (uint32_t first = 0, end; first < count; first = end + 1) {
+        for (end = first; end < count && !slots[end].is_put_off; end++) {
+        }
+        if (end == first)
+            continue;
+        struct buf removal = buf_in(&b->arena);
+        hint_put_removal(&removal, local_hints_table(e->view->schema), &b->target->id,
+                         slots[first].ck, slots[end - 1].ck, timestamp, e->now.wall, &b->arena);
+        remove_rows(h, &removal);
+    }
+}
+
+/* The target's hints are read once more, later, from the beginning. */
+static void begin_again(struct hinter *h, struct target *t)
+{
+    t->after.n = 0;
+    t->at_end = t->delivery.has_put_off = false;
+    t->delivery.due.us = env_of(h)->now.mono.us + SCAN_US;
+}
+
 /* What was delivered of a batch is taken out; the rest is read again. */
 static void end_batch(struct hinter *h, struct batch *b)
 {
@@ -389,13 +416,7 @@ static void end_batch(struct hinter *h, struct batch *b)
         t->goes_back_batch = b->number;
         keep(&t->back, good ? b->hints.slots[good - 1].ck : b->before);
     }
-    if (good) {
-        const struct table *hints = local_hints_table(env_of(h)->view->schema);
-        struct buf removal = buf_in(&b->arena);
-        hint_put_removal(&removal, hints, &t->id, b->hints.slots[0].ck, b->hints.slots[good - 1].ck,
-                         timestamp, now.wall, &b->arena);
-        remove_rows(h, &removal);
-    }
+    take_out(h, b, good, timestamp);
     h->on_way_bytes -= b->hints.bytes;
     batch_free(b);
     if (t->goes_back && t->delivery.on_way == 0) {
@@ -433,9 +454,7 @@ static bool deliver(struct hinter *h, struct target *t, const struct member *to)
         batch_free(b);
         if (err == OK)
             return more;
-        /* It cannot be read now: once more later, from the beginning. */
-        t->after.n = 0;
-        t->delivery.due.us = env_of(h)->now.mono.us + SCAN_US;
+        begin_again(h, t); /* it cannot be read now */
         return false;
     }
     read_up_to(h, t, hints, b->hints.slots[b->hints.count - 1].ck);
@@ -452,6 +471,14 @@ static bool may_read(const struct hinter *h, const struct target *t, struct now 
            (t->delivery.on_way == 0 || h->on_way_bytes < ON_WAY_BYTES_MAX);
 }
 
+/* False: all its hints are gone. When all have been tried, those that were put off are left. */
+static bool has_more(struct hinter *h, struct target *t)
+{
+    if (t->at_end && t->delivery.on_way == 0 && t->delivery.has_put_off)
+        begin_again(h, t);
+    return !t->at_end || t->delivery.on_way > 0;
+}
+
 /* The hints of a node that is no member any more are for those who took its place. */
 static bool tend_removed(struct hinter *h, struct target *t)
 {
@@ -462,7 +489,7 @@ static bool tend_removed(struct hinter *h, struct target *t)
         return true;
     if (may_read(h, t, now))
         deliver(h, t, NULL);
-    return !t->at_end || t->delivery.on_way > 0;
+    return has_more(h, t);
 }
 
 /* Looks after one target. False: it has nothing left. */
@@ -489,7 +516,7 @@ static bool tend(struct hinter *h, struct target *t)
     if (!h->paused && !t->at_end && !t->delivery.failing && t->delivery.due.us > now.mono.us &&
         t->delivery.due.us < h->next_batch.us)
         h->next_batch = t->delivery.due;
-    return !t->at_end || t->delivery.on_way > 0;
+    return has_more(h, t);
 }
 
 static void tend_all(struct hinter *h)
@@ -600,12 +627,15 @@ static void batch_done(struct hinter *h)
     h->stats.batches_replayed++;
 }
 
-static void end_replay(struct hinter *h)
+/* False: the batch stays, for the next walk. */
+static bool end_replay(struct hinter *h)
 {
+    bool is_settled = coord_write_is_settled(&h->write);
     h->writing = false;
-    if (coord_write_is_settled(&h->write))
+    if (is_settled)
         batch_done(h);
     coord_write_end(&h->write);
+    return is_settled;
 }
 
 /* Its mutations that are still of use, as the coordinator takes them. */
@@ -660,9 +690,9 @@ static void replay(struct hinter *h, struct bytes id, struct bytes body)
         end_replay(h);
 }
 
-/* Left by a coordinator that has given up, or died: of a node that is alone the one that was it
- * before this start. How old a batch of the future is nobody knows, as a clock was wrong: to replay
- * it too early does no harm. */
+/* Left by a coordinator that could not settle it, or died: of a node that is alone the one that was
+ * it before this start. How old a batch of the future is nobody knows, as a clock was wrong: to
+ * replay it too early does no harm. */
 static bool is_due(struct hinter *h, struct bytes id)
 {
     struct coord_env *e = env_of(h);
@@ -704,6 +734,12 @@ static bool walk_batches(struct hinter *h)
     h->replayed_once = true;
     h->replay_due.us = e->now.mono.us + REPLAY_US;
     return false;
+}
+
+static void walk_on(struct hinter *h)
+{
+    for (int i = 0; i < BATCHES_A_LOOK && walk_batches(h); i++) {
+    }
 }
 
 /* --- Members that are behind ------------------------------------------------------------------ */
@@ -756,6 +792,9 @@ static void look(struct hinter *h)
     /* Knows nobody's replicas yet; begins nothing any more */
     if (view_self(e->view) == NULL || h->drained)
         return;
+    /* What had expired by a clock that was ahead is there again. */
+    h->scanned &= e->now.wall.us >= h->looked.us;
+    h->looked = e->now.wall;
     if (now.us >= h->scan_due.us && scan_wanted(h))
         scan(h);
     if (h->targets) {
@@ -764,8 +803,7 @@ static void look(struct hinter *h)
     }
     tell_keeps(h);
     if (now.us >= h->replay_due.us && !h->writing)
-        for (int i = 0; i < BATCHES_A_LOOK && walk_batches(h); i++) {
-        }
+        walk_on(h);
 }
 
 static void hinter_tick(struct part *p)
@@ -824,8 +862,11 @@ static void reply(struct sender *sender, struct message *m)
             tend_all(h);
         return;
     }
-    if (coord_write_reply(&h->write, m, &h->shard->out) == COORD_ENDED)
-        end_replay(h);
+    if (coord_write_reply(&h->write, m, &h->shard->out) != COORD_ENDED)
+        return;
+    /* While replicas are down coordinators leave batches as fast as clients send them. */
+    if (end_replay(h) && h->walking && !h->drained)
+        walk_on(h);
 }
 
 void hinter_stats(const struct hinter *h, struct hinter_stats *out)

@@ -3,6 +3,7 @@
 #include "server/node/shard.h"
 
 #include "cql/schema/rounds.h"
+#include "repair/hints.h"
 #include "repair/record.h"
 #include "server/node/admin_call.h"
 #include "server/node/admin_settings.h"
@@ -540,9 +541,7 @@ static void expire_early(struct shard *s)
 
 /* --- Reads and writes ------------------------------------------------------------------------- */
 
-/* A hint or a replayed batch that comes later than gc_grace could bring back what was deleted, and
- * purged, meanwhile: at no mode is a tombstone purged earlier that could have been written after
- * it, but for immediate, where any may be. Where nothing is purged nothing is too late. */
+/* Of a hint or a replayed batch. Where nothing is purged nothing is too late. */
 static bool is_too_late(const struct shard *s, const struct message_write *w)
 {
     struct mutation m;
@@ -551,9 +550,7 @@ static bool is_too_late(const struct shard *s, const struct message_write *w)
     const struct table *t = schema_table_by_id(s->host.schema, &m.table_id);
     if (t == NULL || t->options.tombstone_gc.mode == TOMBSTONE_GC_DISABLED)
         return false;
-    int64_t grace_s =
-        t->options.tombstone_gc.mode == TOMBSTONE_GC_IMMEDIATE ? 0 : t->options.gc_grace_seconds;
-    return s->host.now.wall.us - m.created.us > grace_s * 1000000;
+    return s->host.now.wall.us - m.created.us > hint_life_us(t);
 }
 
 /* Hints, batches and facts of repairs are spoken of when they are synced, in every mode. */

@@ -2,6 +2,7 @@
  * neighbour is a function of the test. */
 #include "cql/base/list.h"
 #include "cql/types/value.h"
+#include "repair/hints.h"
 #include "repair/local.h"
 #include "server/cluster/change.h"
 #include "server/node/hinter.h"
@@ -20,6 +21,7 @@ enum { SECOND = 1000 * 1000, SEEN_MAX = 4096 };
 struct neighbour {
     err_t answer;
     uint32_t fail_next; /* so many are lost first */
+    int64_t ahead_us;   /* its clock, if not 0: it refuses what is too old by that */
     struct message *held[64];
     uint32_t held_count;
     bool hold;
@@ -42,6 +44,9 @@ static void answer(struct world *w, struct message *m)
     struct message_write *x = container_of(m, struct message_write, head);
     err_t err = n->fail_next ? ERR_LOST : n->answer;
     n->fail_next -= n->fail_next > 0;
+    if (n->ahead_us && hint_is_useless(w->machines.control.view->schema, x->mutation,
+                                       (struct wall_us){w->now.wall.us + n->ahead_us}))
+        err = ERR_STALE;
     if (err == OK) {
         assert_int_equal(mutation_validate(x->mutation), OK);
         uint64_t h = hash_of(x->mutation);
@@ -205,6 +210,74 @@ static void test_late_hints_are_dropped(void **state)
     world_stop(&w);
 }
 
+/* Hints of k.short and k.t in turn, for a neighbour that comes back with its clock ahead. */
+static void begin_ahead(struct world *w, struct client *c, struct neighbour *n, int rows)
+{
+    begin(w, c, n);
+    w->node.coord_limits = (struct coord_limits){.hinted_handoff_enabled = true,
+                                                 .max_hint_window_us = 10800ll * SECOND,
+                                                 .hints_in_progress_max = 1000};
+    world_show_neighbour(w, false);
+    for (int i = 0; i < rows; i++)
+        insert(c, i % 2 ? "t" : "short", i);
+    n->ahead_us = 7200ll * SECOND;
+    world_show_neighbour(w, true);
+    advance(w, 20 * SECOND);
+}
+
+/* What it calls too old waits until its clock is right, and holds up nothing else. */
+static void test_clock_of_the_target_is_ahead(void **state)
+{
+    (void)state;
+    enum { ROWS = 400 };
+    struct world w;
+    struct client c;
+    struct neighbour n;
+    begin_ahead(&w, &c, &n, ROWS);
+    assert_int_equal(n.distinct, ROWS / 2);
+    assert_int_equal(stats_of(&w).hints_delivered, ROWS / 2);
+    assert_int_equal(stats_of(&w).hints_dropped, 0);
+    assert_in_range(n.seen_count, ROWS, ROWS / 2 * 12); /* once in two seconds */
+    n.ahead_us = 0;
+    advance(&w, 3 * SECOND);
+    assert_int_equal(n.distinct, ROWS);
+    assert_int_equal(stats_of(&w).targets, 0);
+    client_close(&c);
+    world_stop(&w);
+}
+
+/* It waits for no longer than the sender finds it young. */
+static void test_clock_of_the_target_stays_ahead(void **state)
+{
+    (void)state;
+    struct world w;
+    struct client c;
+    struct neighbour n;
+    begin_ahead(&w, &c, &n, 20);
+    assert_true(stats_of(&w).targets > 0);
+    advance(&w, 45 * SECOND);
+    assert_int_equal(n.distinct, 10);
+    assert_int_equal(stats_of(&w).targets, 0);
+    client_close(&c);
+    world_stop(&w);
+}
+
+/* Where deletions go at once each hint is too old, by any clock. */
+static void test_immediate_purge(void **state)
+{
+    (void)state;
+    struct world w;
+    struct client c;
+    struct neighbour n;
+    begin_ahead(&w, &c, &n, 20);
+    client_query(&c, "ALTER TABLE k.short WITH tombstone_gc = {'mode': 'immediate'}");
+    world_show_neighbour(&w, true);
+    advance(&w, 3 * SECOND);
+    assert_int_equal(stats_of(&w).targets, 0);
+    client_close(&c);
+    world_stop(&w);
+}
+
 /* The receiver refuses what is older than gc_grace, whoever sends it. */
 static void test_receiver_refuses(void **state)
 {
@@ -326,6 +399,71 @@ static void test_clock_set_back(void **state)
     let_go(&w, &n);
     advance(&w, 60 * SECOND);
     assert_int_equal(n.distinct, ROWS + WORLD_SHARDS);
+    world_stop(&w);
+}
+
+/* Hints seem expired to a node that starts with its clock ahead, until that is put right. */
+static void test_own_clock_is_put_right(void **state)
+{
+    (void)state;
+    const int64_t years_us = 2 * 365 * 86400ll * SECOND;
+    struct world w;
+    struct client c;
+    struct neighbour n;
+    begin(&w, &c, &n);
+    w.node.coord_limits = (struct coord_limits){.hinted_handoff_enabled = true,
+                                                .max_hint_window_us = 10800ll * SECOND,
+                                                .hints_in_progress_max = 1000};
+    world_show_neighbour(&w, false);
+    for (int i = 0; i < 10; i++)
+        insert(&c, "t", i);
+    client_close(&c);
+    w.now.wall.us += years_us;
+    world_power_loss(&w, 3);
+    world_show_neighbour(&w, true);
+    advance(&w, 5 * SECOND);
+    assert_int_equal(n.seen_count, 0);
+    w.now.wall.us -= years_us;
+    advance(&w, 5 * SECOND);
+    assert_int_equal(n.distinct, 10);
+    world_stop(&w);
+}
+
+/* A life whose clock was years ahead has delivered its later hints, and not its first: new ones do
+ * not land among those that it took out. */
+static void test_own_clock_was_ahead(void **state)
+{
+    (void)state;
+    const int64_t years_us = 2 * 365 * 86400ll * SECOND;
+    struct world w;
+    struct client c;
+    struct neighbour n;
+    struct message_write kept[WORLD_SHARDS];
+    begin(&w, &c, &n);
+    w.node.coord_limits = (struct coord_limits){.hinted_handoff_enabled = true,
+                                                .max_hint_window_us = 10800ll * SECOND,
+                                                .hints_in_progress_max = 1000};
+    w.now.wall.us += years_us;
+    world_show_neighbour(&w, false);
+    for (int i = 0; i < 10; i++)
+        insert(&c, i ? "t" : "short", i);
+    n.ahead_us = 7200ll * SECOND;
+    world_show_neighbour(&w, true);
+    advance(&w, 5 * SECOND);
+    assert_int_equal(n.distinct, 9);
+    for (int i = 10; i < 40; i++) /* syncs what was taken out */
+        insert(&c, "t", i);
+    client_close(&c);
+    w.now.wall.us -= years_us;
+    world_power_loss(&w, 3);
+    n = (struct neighbour){.answer = OK, .hold = true};
+    world_show_neighbour(&w, true);
+    advance(&w, 5 * SECOND);
+    assert_int_equal(n.held_count, 1);
+    keep_writes(&w, kept);
+    let_go(&w, &n);
+    advance(&w, 10 * SECOND);
+    assert_int_equal(n.distinct, 1 + WORLD_SHARDS);
     world_stop(&w);
 }
 
@@ -462,6 +600,44 @@ static void test_replay(void **state)
     world_stop(&w);
 }
 
+/* A keeper does not give a batch up on the word of a replica whose clock is ahead. */
+static void test_replay_to_a_clock_ahead(void **state)
+{
+    (void)state;
+    struct world w;
+    struct client c;
+    struct neighbour n;
+    begin_ahead(&w, &c, &n, 0);
+    leave_batch(&w, "short");
+    advance(&w, 20 * SECOND);
+    assert_int_equal(n.kinds[WRITE_BATCH], 2);
+    assert_int_equal(n.distinct, 0);
+    n.ahead_us = 0;
+    advance(&w, 3 * SECOND);
+    assert_int_equal(n.distinct, 2);
+    client_close(&c);
+    world_stop(&w);
+}
+
+/* Batches are replayed one right after the other, not one a look. */
+static void test_many_left(void **state)
+{
+    (void)state;
+    enum { BATCHES = 400 };
+    struct world w;
+    struct client c;
+    struct neighbour n;
+    begin(&w, &c, &n);
+    world_show_neighbour(&w, true);
+    advance(&w, 11 * SECOND); /* past the first walk */
+    for (int i = 0; i < BATCHES; i++, w.now.wall.us++)
+        leave_batch(&w, "t");
+    advance(&w, 11 * SECOND);
+    assert_int_equal(stats_of(&w).batches_replayed, BATCHES);
+    client_close(&c);
+    world_stop(&w);
+}
+
 /* Returns how many looks a shard needs to replay a batch among so many that have ended. */
 static int looks_among(int ended)
 {
@@ -580,12 +756,24 @@ static void test_alone_all_or_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_delivery),         cmocka_unit_test(test_late_hints_are_dropped),
-        cmocka_unit_test(test_receiver_refuses), cmocka_unit_test(test_replay),
-        cmocka_unit_test(test_hints_are_synced), cmocka_unit_test(test_alone_all_or_nothing),
-        cmocka_unit_test(test_kept_meanwhile),   cmocka_unit_test(test_batches_are_handed_over),
-        cmocka_unit_test(test_clock_set_back),   cmocka_unit_test(test_removed),
+        cmocka_unit_test(test_delivery),
+        cmocka_unit_test(test_late_hints_are_dropped),
+        cmocka_unit_test(test_receiver_refuses),
+        cmocka_unit_test(test_replay),
+        cmocka_unit_test(test_hints_are_synced),
+        cmocka_unit_test(test_alone_all_or_nothing),
+        cmocka_unit_test(test_kept_meanwhile),
+        cmocka_unit_test(test_batches_are_handed_over),
+        cmocka_unit_test(test_clock_set_back),
+        cmocka_unit_test(test_removed),
         cmocka_unit_test(test_many_ended),
+        cmocka_unit_test(test_many_left),
+        cmocka_unit_test(test_clock_of_the_target_is_ahead),
+        cmocka_unit_test(test_clock_of_the_target_stays_ahead),
+        cmocka_unit_test(test_immediate_purge),
+        cmocka_unit_test(test_own_clock_was_ahead),
+        cmocka_unit_test(test_own_clock_is_put_right),
+        cmocka_unit_test(test_replay_to_a_clock_ahead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -248,7 +248,8 @@ static void test_outcomes(void **state)
 {
     (void)state;
     assert_int_equal(hint_outcome_of(OK), HINT_DELIVERED);
-    static const err_t dropped[] = {ERR_STALE, ERR_NOT_FOUND, ERR_INVALID, ERR_CORRUPT};
+    assert_int_equal(hint_outcome_of(ERR_STALE), HINT_PUT_OFF);
+    static const err_t dropped[] = {ERR_NOT_FOUND, ERR_INVALID, ERR_CORRUPT};
     for (size_t i = 0; i < sizeof dropped / sizeof *dropped; i++)
         assert_int_equal(hint_outcome_of(dropped[i]), HINT_DROPPED);
     static const err_t failed[] = {ERR_TIMED_OUT, ERR_LOST,        ERR_OVERLOADED,
