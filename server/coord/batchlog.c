@@ -2,7 +2,12 @@
  * must be, storing it there, taking it out again. Source of the choice: Cassandra's
  * ReplicaPlans.forBatchlogWrite and filterBatchlogEndpoints: two live nodes of the local datacenter
  * but this one, of different racks and not of this node's where there are enough; of a datacenter
- * of one node that node itself. */
+ * of one node that node itself.
+ *
+ * The level does not say when a batch may go: at ONE a mutation can be on its coordinator alone, as
+ * a row and as hints, and be lost with it while the others stay. It goes when each mutation is
+ * *settled*, that is on all its replicas or on two nodes. What does not come so far is left to the
+ * keepers, who replay it. */
 #include "server/coord/write_priv.h"
 
 #include "cql/data/consistency.h"
@@ -132,9 +137,53 @@ void batchlog_store(struct coord_write *w, struct message_queue *out)
     send_all(w, ROLE_BATCH, buf_bytes(&b), out);
 }
 
+/* --- When it may go --------------------------------------------------------------------------- */
+
+static bool has_applied_here(const struct part *p)
+{
+    for (uint16_t i = 0; i < p->all.count; i++)
+        if (p->all.nodes[i] == p->all.view->self)
+            return p->acked >> i & 1;
+    return false;
+}
+
+/* True if all these replicas have the mutation, or two nodes do. Hints are on this node, which
+ * counts once, or on a stand-in. */
+static bool outlives_a_node(const struct part *p, uint32_t replicas)
+{
+    bool has_hints_apart = p->kept || (p->hinted && !has_applied_here(p));
+    return (replicas & ~(p->acked | p->refused)) == 0 ||
+           __builtin_popcount(p->acked & replicas) + has_hints_apart >= 2;
+}
+
+static bool is_kept_here(const struct spread *s)
+{
+    const struct member *self = view_self(s->view);
+    return s->o.replay || (self && s->batch.nodes[0].member == self->number);
+}
+
+/* While a range changes its replicas either set may be the one that stays. A keeper may also
+ * exchange its own copy for hints to all who lack the mutation: it is on as many nodes then as
+ * before. Without gc_grace_seconds nothing would ever be replayed. */
+static bool is_settled(const struct spread *s, const struct part *p)
+{
+    return (outlives_a_node(p, p->all.before) && outlives_a_node(p, p->all.after)) ||
+           (is_kept_here(s) && (p->acked | p->hinted | p->refused) == replicas_all(&p->all)) ||
+           p->mutation->table->options.gc_grace_seconds <= 0;
+}
+
+bool coord_write_is_settled(struct coord_write *w)
+{
+    struct spread *s = w->spread;
+    while (s->batch.settled_count < s->o.count && is_settled(s, &s->parts[s->batch.settled_count]))
+        s->batch.settled_count++;
+    return s->batch.settled_count == s->o.count;
+}
+
 void batchlog_remove(struct coord_write *w, struct message_queue *out)
 {
     struct spread *s = w->spread;
+    s->batch.removed = true;
     struct buf b = buf_in(s->o.arena);
     batch_put_removal(&b, local_batches_table(s->view->schema), s->batch.id, s->o.env->now.wall);
     send_all(w, ROLE_UNBATCH, buf_bytes(&b), out);

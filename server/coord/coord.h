@@ -22,8 +22,8 @@ err_t coord_check(uint16_t cl, const struct keyspace *ks, const struct topology 
  * when all have come back. In a cluster (write_spread.c) every mutation goes to all its replicas at
  * once; the client hears of it as soon as every mutation has reached the level, or one cannot any
  * more, while the rest is awaited behind its back. A replica that is down, or does not answer, is
- * left a hint. A logged batch of several mutations is stored in the batchlog first and taken out of
- * it last. */
+ * left a hint. A logged batch of several mutations is stored in the batchlog first, and taken out
+ * of it when it would outlive its coordinator without it. */
 
 struct coord_mutation {
     const struct table *table;
@@ -102,9 +102,9 @@ void coord_write_timeout(struct coord_write *w);
  * ERR_WRITE_FAILURE with all that the client is told in fail; on a node that is alone it is the
  * error of its storage, which outcome_alone() words. */
 err_t coord_write_err(const struct coord_write *w, struct fail *fail) MUST_USE;
-/* True if every replica has applied its mutation, has refused it for good, or is left a hint. Only
- * of a replay that has ended. */
-bool coord_write_is_settled(const struct coord_write *w);
+/* True if a logged batch, or its replay, has come so far that the batchlog may let it go: see
+ * batchlog.c. */
+bool coord_write_is_settled(struct coord_write *w);
 /* Lets go of what the write holds. Nothing may be out. */
 void coord_write_end(struct coord_write *w);
 

@@ -64,7 +64,8 @@ struct spread {
     struct {
         uint8_t count; /* of nodes. 0: the write needs no batchlog */
         uint8_t acked, answered;
-        bool stored;
+        bool stored, removed;
+        size_t settled_count; /* so many of the first parts need the batchlog no more */
         struct batch_keeper {
             member_number member;
             struct address address;

@@ -1,7 +1,7 @@
 /* Writes of one request over a cluster.
  *
  *   start: levels checked for all mutations ──▶ [batchlog stored] ──▶ every mutation to every
- *   replica ──▶ decided ──▶ [batchlog emptied] ──▶ ended
+ *   replica ──▶ decided ──▶ [settled: batchlog emptied] ──▶ ended
  *
  * A replica of this node is a message to its shard; one of this datacenter a message to its node;
  * those of another datacenter get theirs through one of them, so that a mutation crosses the
@@ -17,6 +17,7 @@
 #include "server/coord/write_priv.h"
 
 #include "cql/data/consistency.h"
+#include "repair/hints.h"
 #include "repair/local.h"
 #include "server/coord/outcome.h"
 
@@ -160,15 +161,12 @@ static void next_hint(struct coord_env *e, struct message_queue *out)
 
 /* --- What is decided -------------------------------------------------------------------------- */
 
-static void decide(struct coord_write *w, const struct part *short_of, struct message_queue *out)
+static void decide(struct spread *s, const struct part *short_of)
 {
-    struct spread *s = w->spread;
     if (s->decided)
         return;
     s->decided = true;
     s->short_of = short_of;
-    if (short_of == NULL && s->batch.stored)
-        batchlog_remove(w, out);
 }
 
 /* What stand-ins keep counts, but one replica must have the write itself. */
@@ -213,10 +211,10 @@ static void judge(struct coord_write *w, struct part *p, struct message_queue *o
     if (is_reached(s, p)) {
         p->reached = true;
         if (--s->parts_left == 0)
-            decide(w, NULL, out);
+            decide(s, NULL);
     } else if (!is_possible(s, p)) {
         if (!newer_view_may_do(s, p))
-            decide(w, p, out);
+            decide(s, p);
         else if (!s->awaits_view)
             await_view(w, s->view->epoch + 1, out);
     }
@@ -459,6 +457,15 @@ void spread_take_over(struct coord_write *w, const struct coord_write_options *o
 
 /* --- Replies ---------------------------------------------------------------------------------- */
 
+/* That a mutation is too old a replica says by its own clock, which may be wrong. */
+static bool is_refused_for_good(const struct spread *s, const struct part *p, err_t err)
+{
+    const struct coord_env *e = s->o.env;
+    if (err == ERR_STALE)
+        return hint_is_useless(e->view->schema, p->mutation->bytes, e->now.wall);
+    return err == ERR_INVALID || (err == ERR_NOT_FOUND && s->o.replay);
+}
+
 static void fail_replica(struct coord_write *w, struct part *p, uint16_t replica, err_t err,
                          struct message_queue *out)
 {
@@ -467,7 +474,7 @@ static void fail_replica(struct coord_write *w, struct part *p, uint16_t replica
     p->errs[replica] = err;
     if (w->err == OK)
         w->err = err;
-    if (err == ERR_STALE || err == ERR_INVALID || (err == ERR_NOT_FOUND && w->spread->o.replay))
+    if (is_refused_for_good(w->spread, p, err))
         p->refused |= bit(replica);
     else
         store_hint(w, p, replica, out);
@@ -585,7 +592,7 @@ static void batch_reply(struct coord_write *w, struct spread_write *x, err_t err
     if (s->decided)
         return;
     if (err != OK) {
-        decide(w, NULL, out);
+        decide(s, NULL);
     } else if (s->batch.acked == s->batch.count) {
         s->batch.stored = true;
         s->o.env->batches_stored++;
@@ -609,19 +616,9 @@ enum coord_progress spread_reply(struct coord_write *w, struct message *m,
     case ROLE_VIEW: view_reply(w, err, out); break;
     case ROLE_KEEP: keep_reply(w, x, err, out); break;
     }
+    if (s->batch.stored && !s->batch.removed && s->parts_left == 0 && coord_write_is_settled(w))
+        batchlog_remove(w, out);
     if (w->pending == 0)
         return COORD_ENDED;
     return s->decided && !was_decided ? COORD_DECIDED : COORD_WAIT;
-}
-
-bool coord_write_is_settled(const struct coord_write *w)
-{
-    const struct spread *s = w->spread;
-    for (size_t i = 0; i < s->o.count; i++) {
-        const struct part *p = &s->parts[i];
-        if ((p->acked | p->hinted | p->refused) != replicas_all(&p->all) &&
-            p->mutation->table->options.gc_grace_seconds > 0)
-            return false;
-    }
-    return true;
 }

@@ -608,14 +608,17 @@ struct batch {
     struct fail fail;
 };
 
-static err_t start_batch(struct batch *b, const char *nodes, uint16_t cl, uint32_t up)
+/* Its mutations are of the nodes first and first + 1. */
+static err_t start_batch_at(struct batch *b, const char *nodes, uint16_t cl, uint32_t up,
+                            uint32_t first, bool hints)
 {
     *b = (struct batch){.out = {0}};
     static const char *const replication = "SimpleStrategy replication_factor 2";
     cluster_init_as(&b->c, nodes, replication, known_schema(nodes, replication));
     cluster_set_up(&b->c, up);
+    b->c.limits.hinted_handoff_enabled = hints;
     for (uint32_t i = 0; i < 2; i++)
-        b->mutations[i] = cluster_mutation(&b->c, 1); /* of nodes 0 and 1 */
+        b->mutations[i] = cluster_mutation(&b->c, first + 1);
     struct coord_write_options o = {.env = &b->c.env,
                                     .cl = cl,
                                     .type = "BATCH",
@@ -625,6 +628,11 @@ static err_t start_batch(struct batch *b, const char *nodes, uint16_t cl, uint32
                                     .sender = &asker};
     b->fail.arena = &b->c.arena;
     return coord_write_start(&b->w, &o, &b->out, &b->fail);
+}
+
+static err_t start_batch(struct batch *b, const char *nodes, uint16_t cl, uint32_t up)
+{
+    return start_batch_at(b, nodes, cl, up, 0, true);
 }
 
 static struct message_write *next_message(struct batch *b, bool of_batchlog)
@@ -649,7 +657,7 @@ static void end_batch(struct batch *b)
     cluster_free(&b->c);
 }
 
-/* Stored on two nodes, then written, then taken out. */
+/* Stored on two nodes, then written, answered at its level, and taken out when two have all. */
 static void test_batch(void **state)
 {
     (void)state;
@@ -672,11 +680,80 @@ static void test_batch(void **state)
     assert_null(b.out.head);
     assert_int_equal(batch_answer(&b, writes[3], OK), COORD_DECIDED);
     assert_int_equal(coord_write_err(&b.w, &b.fail), OK);
+    assert_null(b.out.head);
+    assert_int_equal(batch_answer(&b, writes[2], OK), COORD_WAIT);
     struct message_write *removals[2] = {next_message(&b, true), next_message(&b, true)};
     assert_true(removals[0]->head.node + removals[1]->head.node == 2 + 3);
     assert_int_equal(batch_answer(&b, removals[0], OK), COORD_WAIT);
-    assert_int_equal(batch_answer(&b, removals[1], ERR_LOST), COORD_WAIT);
-    assert_int_equal(batch_answer(&b, writes[2], OK), COORD_ENDED);
+    assert_int_equal(batch_answer(&b, removals[1], ERR_LOST), COORD_ENDED);
+    end_batch(&b);
+}
+
+/* Answers all messages of a batch: the replicas of `failing` with err, hints with hint_err. Returns
+ * how many were for the batchlog. */
+static uint32_t run_batch(struct batch *b, uint32_t failing, err_t err, err_t hint_err)
+{
+    uint32_t count = 0;
+    for (struct message *m; (m = message_pop(&b->out));) {
+        struct message_write *w = container_of(m, struct message_write, head);
+        struct mutation x;
+        assert_int_equal(mutation_decode(w->mutation, &x), OK);
+        const struct table *t = schema_table_by_id(b->c.schema, &x.table_id);
+        count += t == local_batches_table(b->c.schema);
+        bool fails = t == b->c.table && failing >> node_of(m) & 1;
+        batch_answer(b, w, fails ? err : t == local_hints_table(b->c.schema) ? hint_err : OK);
+    }
+    assert_int_equal(b->w.pending, 0);
+    return count;
+}
+
+/* A batch that is acknowledged stays with its keepers while one node alone has some of it. */
+static void test_batch_outlives_its_coordinator(void **state)
+{
+    (void)state;
+    static const char four[] = "dc1/r1 dc1/r1 dc1/r1 dc1/r1", apart[] = "dc1/r1 dc2/r1";
+    static const struct {
+        const char *nodes;
+        uint32_t first, up, failing;
+        err_t err, hint_err;
+        bool hints, goes;
+    } cases[] = {
+        {four, 0, 017, 0, OK, OK, false, true},            /* on all replicas */
+        {four, 0, 015, 0, OK, OK, true, false},            /* row and hint on the coordinator */
+        {four, 0, 017, 002, ERR_LOST, OK, true, false},    /* likewise */
+        {four, 0, 017, 002, ERR_STALE, OK, true, false},   /* by that replica's clock */
+        {four, 0, 017, 002, ERR_INVALID, OK, true, true},  /* it would never take it */
+        {four, 0, 017, 001, ERR_IO, OK, true, false},      /* on the other replica alone */
+        {four, 1, 013, 0, OK, OK, true, true},             /* on a replica, and a hint here */
+        {four, 1, 017, 004, ERR_STALE, OK, true, true},    /* likewise */
+        {four, 1, 013, 0, OK, OK, false, false},           /* no hints are kept */
+        {four, 1, 013, 0, OK, ERR_DISK_FULL, true, false}, /* this one is not */
+        {apart, 0, 001, 0, OK, OK, true, true},            /* its own keeper */
+        {apart, 0, 001, 0, OK, OK, false, false},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct batch b;
+        assert_int_equal(
+            start_batch_at(&b, cases[i].nodes, CL_ONE, cases[i].up, cases[i].first, cases[i].hints),
+            OK);
+        uint32_t keepers = cases[i].nodes == four ? 2 : 1;
+        assert_int_equal(run_batch(&b, cases[i].failing, cases[i].err, cases[i].hint_err),
+                         cases[i].goes ? 2 * keepers : keepers);
+        assert_int_equal(coord_write_err(&b.w, &b.fail), OK);
+        end_batch(&b);
+    }
+}
+
+/* No hint is left of what is too old by the coordinator's clock, too: at ANY it would count. */
+static void test_too_old_for_both(void **state)
+{
+    (void)state;
+    struct batch b;
+    assert_int_equal(start_batch_at(&b, "dc1/r1 dc1/r1 dc1/r1", CL_ANY, 7, 1, true), OK);
+    b.c.env.now.wall.us += (b.c.table->options.gc_grace_seconds + 1) * INT64_C(1000000);
+    run_batch(&b, 006, ERR_STALE, OK);
+    assert_int_equal(b.c.env.hints_stored, 0);
+    assert_int_not_equal(coord_write_err(&b.w, &b.fail), OK);
     end_batch(&b);
 }
 
@@ -805,13 +882,22 @@ static void test_alone(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_three_replicas),  cmocka_unit_test(test_any),
-        cmocka_unit_test(test_two_datacenters), cmocka_unit_test(test_forwarding),
-        cmocka_unit_test(test_no_hints),        cmocka_unit_test(test_many_hints),
-        cmocka_unit_test(test_timeout),         cmocka_unit_test(test_stale_epoch),
-        cmocka_unit_test(test_batch),           cmocka_unit_test(test_batchlog_lost),
-        cmocka_unit_test(test_keepers),         cmocka_unit_test(test_alone),
-        cmocka_unit_test(test_no_longer_alone), cmocka_unit_test(test_who_forwards),
+        cmocka_unit_test(test_three_replicas),
+        cmocka_unit_test(test_any),
+        cmocka_unit_test(test_two_datacenters),
+        cmocka_unit_test(test_forwarding),
+        cmocka_unit_test(test_no_hints),
+        cmocka_unit_test(test_many_hints),
+        cmocka_unit_test(test_timeout),
+        cmocka_unit_test(test_stale_epoch),
+        cmocka_unit_test(test_batch),
+        cmocka_unit_test(test_batchlog_lost),
+        cmocka_unit_test(test_keepers),
+        cmocka_unit_test(test_alone),
+        cmocka_unit_test(test_no_longer_alone),
+        cmocka_unit_test(test_who_forwards),
+        cmocka_unit_test(test_too_old_for_both),
+        cmocka_unit_test(test_batch_outlives_its_coordinator),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     if (kept)
