@@ -2,6 +2,7 @@
  * linker puts these functions in front of the real ones (--wrap, see CMakeLists.txt), in this
  * program only, and each passes on unless its bug is set. */
 #include "cql/data/reconcile.h"
+#include "repair/hints.h"
 #include "tests/sim/sim.h"
 
 static const char *const names[] = {
@@ -186,8 +187,23 @@ static void empty_tables(struct sim_options *o)
     o->think_us = 50000;
 }
 
+/* A node dies with a batch of which it is one of two replicas, the other being out of reach. */
+static void orphan_batches(struct sim_options *o)
+{
+    keep_quiet(o, 5);
+    o->factor[0] = 2;
+    o->hints = o->orphans = true;
+    o->going = 1;
+    o->dying = 1 << o->going;
+    o->clients_count = SIM_CLIENTS_MAX;
+    o->operations = 1000;
+    o->think_us = 100000;
+}
+
 void plant_options(struct sim_options *o)
 {
+    if (sought == PLANT_EMPTIED_AT_LEVEL)
+        orphan_batches(o);
     if (sought == PLANT_HORIZON_MOVES || sought == PLANT_NOT_EMPTIED)
         forget_soon(o);
     if (sought == PLANT_INCARNATION_UNCHECKED)
@@ -331,6 +347,25 @@ bool __wrap_hint_is_useless(const struct schema *s, struct bytes mutation, struc
 bool __wrap_hint_is_useless(const struct schema *s, struct bytes mutation, struct wall_us now)
 {
     return planted == PLANT_HINT_DROPPED || __real_hint_is_useless(s, mutation, now);
+}
+
+/* --- A hint is deleted that its target calls too old ------------------------------------------ */
+
+enum hint_outcome __real_hint_outcome_of(err_t err);
+enum hint_outcome __wrap_hint_outcome_of(err_t err);
+enum hint_outcome __wrap_hint_outcome_of(err_t err)
+{
+    bool drops = planted == PLANT_STALE_DELETES_HINT && err == ERR_STALE;
+    return drops ? HINT_DROPPED : __real_hint_outcome_of(err);
+}
+
+/* --- The batchlog lets a batch go as soon as its level is reached ----------------------------- */
+
+bool __real_coord_write_is_settled(struct coord_write *w);
+bool __wrap_coord_write_is_settled(struct coord_write *w);
+bool __wrap_coord_write_is_settled(struct coord_write *w)
+{
+    return planted == PLANT_EMPTIED_AT_LEVEL || __real_coord_write_is_settled(w);
 }
 
 /* --- What a dead coordinator left of a batch is thrown away ----------------------------------- */

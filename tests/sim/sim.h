@@ -57,6 +57,7 @@ struct sim_options {
     /* Of those that die the ones with a bit here are not removed: their machines get empty disks,
      * and take their own places. */
     uint32_t replaced;
+    bool orphans; /* who dies has just acknowledged a logged batch that few replicas have */
     bool returns; /* who was removed for dead starts again, with what it had */
     bool cancels; /* now and then somebody gives up a change of members */
     bool alters;  /* the keyspace gets other replication */
@@ -96,6 +97,9 @@ struct sim_options {
      * else goes wrong. */
     bool by_time;
     int64_t away_us;
+    /* That node is away likewise, and often starts with a clock that is wrong by hours or years,
+     * while nothing is forgotten within a run. */
+    bool steps_clock;
     /* There are counters: in a fifth of the runs, whose histories are their own. */
     bool counts;
     /* In periodic mode power takes what was not synced, one node's at a time. Only counters are
@@ -219,6 +223,7 @@ struct sim_node {
     int64_t level_full_until; /* nothing can be committed to the level */
     bool level_fails;         /* the next commit does */
     int64_t mono_offset_us, skew_us, ghost_us;
+    int64_t step_us; /* by which its wall clock is wrong besides, see steps_clock */
     struct disk_sim *disk;
     struct machines machines; /* while it is up */
     struct memtable_pool *memtables;
@@ -265,6 +270,8 @@ void sim_node_renew(struct sim_node *n);
 
 /* sim_member.c: some nodes go, as the options say. */
 void sim_members_start(struct sim *s);
+/* A logged batch was acknowledged through that node. */
+void sim_batch_acknowledged(struct sim *s, uint32_t node);
 /* True if that explains why the node, which cannot be a member, stops: it is killed then. */
 bool sim_member_failed(struct sim_node *n);
 /* Members come or go, or replicas move, or a node has not got back what it lost. */
@@ -317,6 +324,7 @@ struct sim_op {
     bool is_final;     /* of the verification */
     uint32_t tries;
     bool elsewhere;         /* it goes on through another node */
+    bool is_weak_batch;     /* it is to be a logged batch, at a level that promises less */
     bool is_change;         /* of the schema: it may fail in more ways */
     int64_t start_us;       /* of the page */
     int64_t first_start_us; /* of its first page */
@@ -439,7 +447,11 @@ struct sim {
     uint32_t script_workload, script_at; /* set-up and verification: which statement is next */
     uint32_t operations_left;
     int64_t run_began_us, healed_us, gone_us;
-    int64_t lost_us;           /* when a node died for good, or with a file of its own */
+    int64_t lost_us;         /* when a node died for good, or with a file of its own */
+    int64_t lost_before_us;  /* likewise, the time before */
+    struct sim_node *died;   /* at lost_us; NULL: it was a file */
+    struct sim_node *doomed; /* sim_member.c: who dies with its next batch, and since when */
+    int64_t doomed_us;
     struct sim_node *left_out; /* sim_member.c: who is away, since when, and how many had gone */
     int64_t left_out_us;
     uint64_t left_out_gone;
@@ -480,6 +492,8 @@ void sim_faults_start(struct sim *s);
 /* Whoever leaves has just lost a file, and of what was in it the newest is on one other node only,
  * which is away. A step of it, until there is none: true. */
 bool sim_conspire(struct sim *s, struct sim_node *leaves);
+/* Cuts a node off from so many others, drawn anew, for that long. */
+void sim_cut_from_some(struct sim *s, const struct sim_node *n, uint32_t count, int64_t us);
 /* Ends all faults and starts what is down. */
 void sim_faults_heal(struct sim *s);
 /* Removes a directory and what is in it. */
@@ -505,6 +519,22 @@ static inline bool sim_has_cas(const struct sim *s)
 static inline bool sim_keeps_weak(const struct sim *s, int64_t start_us)
 {
     return start_us > s->lost_us;
+}
+
+/* Notes that a node has died for good, or (NULL) that a file is lost. */
+static inline void sim_note_loss(struct sim *s, struct sim_node *died)
+{
+    s->lost_before_us = s->lost_us;
+    s->lost_us = s->now_us;
+    s->died = died;
+}
+
+/* True if the verification must see all of a logged batch or nothing, whatever its level: it
+ * outlives its coordinator, not each loss. */
+static inline bool sim_keeps_batch(const struct sim *s, int64_t start_us, uint32_t coordinator)
+{
+    return sim_keeps_weak(s, start_us) ||
+           (start_us > s->lost_before_us && s->died == &s->nodes[coordinator]);
 }
 
 /* Uniform in [a, b]. */

@@ -251,7 +251,7 @@ static void lose_file(struct sim_node *n, struct store **stores, struct fail *fa
     struct now now = sim_node_now(n);
     n->loses_file = false;
     n->wrecked = true;
-    s->lost_us = s->now_us;
+    sim_note_loss(s, NULL);
     s->counts.wrecks++;
     sim_trace(s, "node %u: a shard has lost its file", n->index);
     must(n, "losing a file", store_discard(lost, wall_s(now.wall)), fail);

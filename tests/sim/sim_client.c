@@ -62,7 +62,7 @@ void sim_op_text(struct sim_op *op, const char *v)
 void sim_op_levels(struct sim *s, struct sim_op *op, bool write)
 {
     const struct sim_options *o = &s->options;
-    op->strong = !sim_chance(&s->work, o->weak_percent);
+    op->strong = !sim_chance(&s->work, o->weak_percent) && !op->is_weak_batch;
     if (op->strong) {
         op->level = write ? o->write_level : o->read_level;
         return;
@@ -115,8 +115,10 @@ static bool next_verify(struct sim *s, struct sim_op *op)
     }
 }
 
-static bool next_run(struct sim *s, struct sim_op *op)
+static bool next_run(struct sim_client *c)
 {
+    struct sim *s = c->sim;
+    struct sim_op *op = &c->op;
     if (s->operations_left == 0)
         return false;
     s->operations_left--;
@@ -133,6 +135,12 @@ static bool next_run(struct sim *s, struct sim_op *op)
         return false;
     if (plant_is_sought(PLANT_INCARNATION_UNCHECKED)) /* only who empties tables finds it */
         op->workload = &workload_ddl;
+    if (s->options.orphans && s->doomed) {
+        op->is_weak_batch = s->doomed->index == c->node;
+        op->elsewhere = !op->is_weak_batch;
+        if (op->is_weak_batch)
+            op->workload = &workload_rows;
+    }
     if (sim_searches)
         op->workload = &workload_indexes;
     if (sim_sloppy)
@@ -147,7 +155,7 @@ static bool next_op(struct sim_client *c)
     struct sim *s = c->sim;
     switch (s->phase) {
     case SIM_SETUP: return c->index == 0 && next_setup(s, &c->op);
-    case SIM_RUN: return next_run(s, &c->op);
+    case SIM_RUN: return next_run(c);
     case SIM_VERIFY: return c->index == 0 && next_verify(s, &c->op);
     default: return false;
     }

@@ -113,6 +113,62 @@ static void send_away(struct sim *s, void *ctx, uint64_t n)
            send_away, NULL, 0);
 }
 
+static bool is_busy(const struct sim_node *n)
+{
+    for (uint16_t i = 0; i < n->node.topology.shards; i++)
+        if (!shard_parts_are_idle(&n->machines.shards[i]))
+            return true;
+    return false;
+}
+
+static void set_clock_right(struct sim *s, void *ctx, uint64_t life)
+{
+    struct sim_node *n = ctx;
+    if (n->life != life || n->step_us == 0)
+        return;
+    n->step_us = 0;
+    sim_trace(s, "node %u: its clock is right again", n->index);
+}
+
+/* The clock with which a node that is down will start. Mostly it is put right after some seconds;
+ * else before the next start. */
+static void step_clock(struct sim *s, struct sim_node *n, int64_t down_us)
+{
+    int64_t hours = sim_chance(&s->faults, 50) ? sim_between(&s->faults, 2, 12)
+                                               : sim_between(&s->faults, 1, 30) * 366 * 24;
+    n->step_us = 0;
+    if (sim_chance(&s->faults, 30))
+        return;
+    n->step_us = (sim_chance(&s->faults, 75) ? hours : -hours) * 3600 * 1000000;
+    sim_trace(s, "node %u: wall clock off by %lld h", n->index,
+              (long long)(n->step_us / 1000000 / 3600));
+    if (sim_chance(&s->faults, 60))
+        sim_in(s, down_us + sim_between(&s->faults, 100000, 8000000), set_clock_right, n,
+               n->life + 1);
+}
+
+/* A node whose clock is ahead takes its own hints and batches for too old. This one coordinates
+ * nothing, so it has none that others lack while it is not in the middle of a replay. */
+static void restart_with_clock(struct sim *s, void *ctx, uint64_t ignored)
+{
+    (void)ctx;
+    (void)ignored;
+    if (s->phase != SIM_RUN)
+        return;
+    struct sim_node *n = &s->nodes[s->options.nodes_count - 1];
+    int64_t us = sim_between(&s->faults, 1000, 4000000);
+    if (n->up && !is_busy(n)) {
+        s->counts.faults++;
+        sim_node_kill(n, false);
+        s->counts.kills--;    /* of coordinators */
+        n->kill_at = n->life; /* watch() is to leave it */
+        step_clock(s, n, us);
+        sim_in(s, us, boot, n, n->life);
+    }
+    sim_in(s, us + sim_between(&s->faults, s->options.away_us / 4, 2 * s->options.away_us),
+           restart_with_clock, NULL, 0);
+}
+
 static void pause_one(struct sim *s, void *ctx, uint64_t n)
 {
     (void)ctx;
@@ -325,6 +381,18 @@ static void cut_off(struct sim *s, const struct sim_node *n, int64_t us)
     sim_in(s, us, mend, NULL, ++s->partitions);
 }
 
+void sim_cut_from_some(struct sim *s, const struct sim_node *n, uint32_t count, int64_t us)
+{
+    memset(s->cut, 0, sizeof s->cut);
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t other = another(s, n->index, n->index)->index;
+        s->cut[other][n->index] = s->cut[n->index][other] = true;
+        sim_trace(s, "cut: node %u from node %u", n->index, other);
+    }
+    s->counts.faults++;
+    sim_in(s, us, mend, NULL, ++s->partitions);
+}
+
 static void lose_and_leave(struct sim *s, struct sim_node *n)
 {
     struct sim_node *away = partner(s, n, 0);
@@ -382,7 +450,7 @@ void sim_faults_start(struct sim *s)
 {
     const struct sim_options *o = &s->options;
     again(s, o->kill_us, kill_one, NULL);
-    again(s, o->away_us, send_away, NULL);
+    again(s, o->away_us, o->steps_clock ? restart_with_clock : send_away, NULL);
     again(s, o->pause_us, pause_one, NULL);
     again(s, o->jump_us, jump_one, NULL);
     again(s, o->slow_disk_us, slow_one, NULL);
@@ -406,7 +474,7 @@ void sim_faults_heal(struct sim *s)
         struct sim_node *n = &s->nodes[i];
         disk_sim_fail_at(n->disk, UINT64_MAX, OK, false);
         disk_sim_set_capacity(n->disk, UINT64_MAX);
-        n->slow_disk_until = n->level_full_until = 0;
+        n->slow_disk_until = n->level_full_until = n->step_us = 0;
         n->level_fails = false;
         if (n->paused_until > s->now_us)
             n->paused_until = s->now_us;

@@ -5,7 +5,13 @@
  * another node is away meanwhile, and the others go on without it. */
 #include "tests/sim/sim.h"
 
-enum { LOOK_US = 500000, NOTICED_US_MAX = 60000000, AWAY_US_MAX = 60000000, CANCELS_MAX = 3 };
+enum {
+    LOOK_US = 500000,
+    NOTICED_US_MAX = 60000000,
+    AWAY_US_MAX = 60000000,
+    DOOMED_US_MAX = 15000000,
+    CANCELS_MAX = 3
+};
 
 static struct control *control_of(struct sim_node *n)
 {
@@ -120,14 +126,42 @@ static void forgotten(struct sim *s, struct sim_node *n)
 }
 
 /* What another node has lost may be on this one only. */
-static void die(struct sim_node *n)
+static void die_now(struct sim *s, void *ctx, uint64_t ignored)
 {
-    if (n->dead || !n->up || sim_is_wrecked(n->sim))
+    struct sim_node *n = ctx;
+    (void)ignored;
+    if (n->dead || !n->up || s->doomed != n || sim_is_wrecked(s))
         return;
     sim_node_kill(n, false);
     n->dead = true;
     n->loses_file = false;
-    n->sim->lost_us = n->sim->now_us;
+    s->doomed = NULL;
+    sim_note_loss(s, n);
+}
+
+/* With `orphans` it is first cut off from some replicas, and clients give it batches. */
+static void die(struct sim_node *n)
+{
+    struct sim *s = n->sim;
+    const struct sim_options *o = &s->options;
+    bool waits = o->orphans && s->phase == SIM_RUN;
+    if (n->dead || !n->up || sim_is_wrecked(s))
+        return;
+    if (s->doomed != n) {
+        s->doomed = n;
+        s->doomed_us = s->now_us;
+        if (waits)
+            sim_cut_from_some(s, n, o->factor[o->node_dc[n->index]] - 1, DOOMED_US_MAX);
+    }
+    if (!waits || s->now_us - s->doomed_us >= DOOMED_US_MAX)
+        die_now(s, n, 0);
+}
+
+/* Not at once: what it sends after its answer is to arrive. */
+void sim_batch_acknowledged(struct sim *s, uint32_t node)
+{
+    if (s->doomed == &s->nodes[node])
+        sim_in(s, sim_between(&s->faults, 0, 500000), die_now, s->doomed, 0);
 }
 
 static bool all_think_it_down(const struct sim *s, const struct sim_node *n)

@@ -218,6 +218,35 @@ static void draw_left_out(struct sim *s)
         o->think_us = 40000000ll * o->clients_count / o->operations;
 }
 
+/* By numbers of its own, too. See steps_clock: that node neither coordinates nor leads, as what it
+ * stamped would be of its time, and it is never the only replica, which purges by its clock. */
+static void draw_clocks(struct sim *s)
+{
+    struct sim_options *o = &s->options;
+    struct prng r;
+    prng_init(&r, s->seed ^ 0xc10c);
+    bool is_wanted =
+        plant_is_any() ? plant_is_sought(PLANT_STALE_DELETES_HINT) : sim_chance(&r, 20);
+    if (!is_wanted || sim_changes || sim_sloppy || sim_access || sim_has_cas(s) || o->counts ||
+        o->oracle || o->gc_grace_s || o->factor[0] + o->factor[1] + o->factor[2] < 2)
+        return;
+    o->steps_clock = o->hints = true;
+    o->kill_us = o->pause_us = o->slow_disk_us = o->disk_error_us = o->disk_full_us = o->reset_us =
+        o->partition_us = o->clog_us = 0;
+    o->late_nodes = o->going = o->dying = 0;
+    o->alters = o->cancels = o->wrecks = o->leaves_out = false;
+    o->away_us = sim_between(&r, 1000000, 6000000);
+    o->think_us = 25000000ll * o->clients_count / o->operations;
+}
+
+/* Likewise. */
+static void draw_orphans(struct sim *s)
+{
+    struct prng r;
+    prng_init(&r, s->seed ^ 0x02fa);
+    s->options.orphans = s->options.dying && !sim_sloppy && !plant_is_any() && sim_chance(&r, 50);
+}
+
 /* Repairs would compare replicas that are not those any more when they end. */
 static void draw_moves(struct sim_options *o, struct prng *r)
 {
@@ -371,6 +400,8 @@ void sim_options_draw(struct sim *s)
     if (sim_access)
         end_access(o, &r);
     draw_left_out(s);
+    draw_clocks(s);
+    draw_orphans(s);
     make_smaller(s);
     plant_options(o);
     s->has_faults = o->kill_us || o->away_us || o->pause_us || o->jump_us || o->slow_disk_us ||

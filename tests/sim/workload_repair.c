@@ -43,6 +43,8 @@ const char *sim_table_options(const struct sim *s, char *text, size_t text_bytes
                  " AND gc_grace_seconds = %d AND tombstone_gc = {'mode': 'repair', "
                  "'propagation_delay_in_seconds': '%d'}",
                  o->gc_grace_s, o->propagation_delay_s);
+    else if (o->steps_clock) /* less than a clock is wrong by, more than a run takes */
+        snprintf(text, text_bytes, " AND gc_grace_seconds = 3600");
     return text;
 }
 

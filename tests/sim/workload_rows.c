@@ -21,7 +21,8 @@ struct model {
     bool taken[PARTITIONS][PLACES];
     int32_t batches;
     bool batch_acked[BATCHES_MAX];
-    int64_t clock; /* timestamps: each operation has a later one */
+    uint32_t batch_node[BATCHES_MAX]; /* its coordinator */
+    int64_t clock;                    /* timestamps: each operation has a later one */
 };
 
 static struct model *model(struct sim *s)
@@ -193,7 +194,7 @@ static void read_of(struct sim *s, struct sim_op *op, int kind, int32_t p, bool 
 static bool next(struct sim *s, struct sim_op *op)
 {
     struct model *m = model(s);
-    uint64_t draw = prng_below(&s->work, 100);
+    uint64_t draw = op->is_weak_batch ? 42 : prng_below(&s->work, 100);
     bool writes = draw < 62;
     if (writes && draw < 52 && !has_room(m))
         return false;
@@ -281,6 +282,9 @@ static void batch_done(struct sim *s, struct sim_op *op, const struct sim_answer
     for (int64_t i = 0; i < op->b; i++)
         items_added(s, &m->all[op->a + i], a);
     m->batch_acked[m->all[op->a].batch] = sim_answer_is_ok(a);
+    m->batch_node[m->all[op->a].batch] = op->node;
+    if (sim_answer_is_ok(a))
+        sim_batch_acknowledged(s, op->node);
 }
 
 /* Of the final read of everything: of each batch all rows, or none (rows removed meanwhile say
@@ -294,7 +298,8 @@ static void check_batches(struct sim *s, const struct items_read *r)
     int8_t seen[BATCHES_MAX] = {0}; /* 1: some are there, 2: some are not */
     for (uint32_t i = 0; i < m->items.count; i++) {
         const struct item *it = &m->all[i];
-        if (it->batch == 0 || it->remove_start_us != SIM_NEVER)
+        if (it->batch == 0 || it->remove_start_us != SIM_NEVER ||
+            !sim_keeps_batch(s, it->add_start_us, m->batch_node[it->batch]))
             continue;
         seen[it->batch] |= r->seen[i] ? 1 : 2;
         if (seen[it->batch] == 3)
