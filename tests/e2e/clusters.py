@@ -112,9 +112,9 @@ class Cluster:
                 if attempt == 19 or ('taken' not in str(e) and 'just making' not in str(e)):
                     raise
 
-    def run(self, command, *arguments, check=True):
+    def run(self, command, *arguments, check=True, env=None):
         done = subprocess.run([launcher(), command, '--directory', str(self.directory), *arguments],
-                              capture_output=True, text=True,
+                              capture_output=True, text=True, env=env,
                               stdin=subprocess.DEVNULL, timeout=300)
         if check and done.returncode:
             raise RuntimeError(f'helenus-cluster {command} {" ".join(arguments)}: status '
@@ -126,9 +126,9 @@ class Cluster:
     def of(self, dc):
         return [a for a in self.nodes if self.datacenters[a] == dc]
 
-    def start(self, *nodes):
+    def start(self, *nodes, env=None):
         self.expected_dead -= set(nodes or self.nodes)
-        return self.run('start', '--timeout', str(self.timeout_s), *nodes)
+        return self.run('start', '--timeout', str(self.timeout_s), *nodes, env=env)
 
     def stop(self, *nodes):
         self.expected_dead |= set(nodes or self.nodes)

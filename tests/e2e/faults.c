@@ -1,0 +1,56 @@
+/* Faults for a real process, which is started with this library preloaded: the server needs no
+ * option for them. They stand in the file that $HELENUS_FAULTS names, and count as soon as a test
+ * writes them there (faults.py). A new fault is a member of struct faults, its name in faults.py,
+ * and the functions of the C library that it bends. */
+#include <fcntl.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <sys/time.h>
+#include <time.h>
+#include <unistd.h>
+
+struct faults {
+    _Atomic int64_t clock_ahead_s; /* of the wall clock; negative: it is behind */
+};
+
+static const struct faults none;
+static const struct faults *faults = &none;
+
+__attribute__((constructor)) static void map_faults(void)
+{
+    const char *path = getenv("HELENUS_FAULTS");
+    int fd = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    faults = mmap(NULL, sizeof *faults, PROT_READ, MAP_SHARED, fd, 0);
+    if (fd < 0 || faults == MAP_FAILED) /* the test would pass without its fault */
+        abort();
+    close(fd);
+}
+
+/* Asks the kernel itself: sanitizers call this before anything could be looked up. */
+int clock_gettime(clockid_t clock, struct timespec *t)
+{
+    int result = (int)syscall(SYS_clock_gettime, clock, t);
+    if (result == 0 && (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE))
+        t->tv_sec += faults->clock_ahead_s;
+    return result;
+}
+
+int gettimeofday(struct timeval *restrict out, void *restrict zone)
+{
+    struct timespec t;
+    (void)zone;
+    clock_gettime(CLOCK_REALTIME, &t);
+    *out = (struct timeval){t.tv_sec, t.tv_nsec / 1000};
+    return 0;
+}
+
+time_t time(time_t *out)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_REALTIME, &t);
+    if (out)
+        *out = t.tv_sec;
+    return t.tv_sec;
+}
