@@ -12,7 +12,9 @@ enum {
     QUIET_US = 20000000,
     QUIET_CLUSTER_US = 40000000,
     JOINED_US_MAX = 500000000, /* nodes that join are members so long after all is well */
-    GONE_US = 30000000,        /* after a node has gone its hints are delivered */
+    /* After a node has gone the hints for it wait for 30 s, and become a batch that is due in 4 s
+     * and looked for every 10 s. */
+    GONE_US = 50000000,
     LIMIT_US = 2000000000
 };
 
