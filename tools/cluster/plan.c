@@ -432,7 +432,7 @@ static bool is_end_of(const char *address, const char *word)
 
 static err_t unknown_node(const struct plan *p, const char *word, struct fail *fail)
 {
-    const char *names[2 * PLAN_NODES_MAX];
+    const char *names[2 * PLAN_NODES_MAX] = {0};
     size_t count = 0;
     for (uint32_t i = 0; i < p->nodes_count; i++) {
         names[count++] = p->nodes[i].address;
