@@ -375,13 +375,14 @@ static void take_reply(struct sender *sender, struct message *m)
 
 /* --- Attempts --------------------------------------------------------------------------------- */
 
-/* The nearest majority. Who has been refused asks all. */
+/* The nearest majority. Who has been refused asks all; so does one for whom even these are far
+ * away, as it would take another long trip to ask the others. */
 static uint32_t first_voters(const struct batch *b)
 {
     const struct coord_env *e = &b->proposer->shard->host.coord;
     struct contacts nearest;
     uint32_t first = 0;
-    if (b->round.contentions ||
+    if (b->round.contentions || b->proposer->trip_us > PATIENCE_US_WITH_ALL ||
         read_contacts(b->serial, e, &b->all, ~b->round.voters, &nearest, NULL) != OK)
         return 0;
     for (uint8_t i = 0; i < nearest.count; i++)

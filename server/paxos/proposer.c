@@ -16,6 +16,7 @@ enum {
     /* Who was refused tries again after two trips: see when_again(). */
     AGAIN_US_MIN = 2 * 1000,
     AGAIN_US_MAX = 800 * 1000,
+    AGAIN_DOUBLINGS = 6,
     TIMEOUT_US_DEFAULT = 1800 * 1000,
     /* Operations of one round; and those that may wait for a partition. */
     TOGETHER_MAX = 128,
@@ -145,6 +146,12 @@ static bool take_verdict(struct operation *o, uint32_t judged_as)
     return false;
 }
 
+static void forget_verdicts(struct operation *o)
+{
+    o->is_judged = o->is_proposed = false;
+    o->earlier = NULL;
+}
+
 /* An operation whose round was decided. */
 static void answer_decided(struct batch *b, struct operation *o, bool is_late)
 {
@@ -189,8 +196,7 @@ static void answer_one(struct batch *b, struct operation *o)
         }
         /* There was no room for it in that round: it is the next one. */
         leave(b, o);
-        o->is_judged = o->is_proposed = false;
-        o->earlier = NULL;
+        forget_verdicts(o);
         list_push_front(&b->partition->waiting, &o->turn);
         b->partition->waiting_count++;
         return;
@@ -302,8 +308,6 @@ static struct batch *gather(struct proposer *p, struct partition *partition)
             answer(p, o, err, CAS_NOTHING_DONE);
             continue;
         }
-        if (is_hot(p, o->cas) && give_away(p, NULL, o))
-            continue;
         if (b == NULL) {
             first = o->cas;
             b = new_batch(p, partition, first);
@@ -401,7 +405,37 @@ static struct mono_us when_again(struct proposer *p, const struct message_cas *c
     return (struct mono_us){now_of(p).us + (us < AGAIN_US_MAX ? us : AGAIN_US_MAX)};
 }
 
-/* Others were in the way. */
+/* The others give their operations to the first replica only once they were refused. One that is
+ * close to the voters never is, if the first one's ballots are old by the time that they arrive. */
+static void outbid(struct batch *b)
+{
+    struct ballot *highest = &b->round.highest;
+    int64_t age_us = b->trip_us + (b->again_at.us - now_of(b->proposer).us);
+    if (highest->us < INT64_MAX - AGAIN_US_MAX)
+        highest->us += age_us < AGAIN_US_MAX ? age_us : AGAIN_US_MAX;
+}
+
+/* When who had no rival tries again. Voters that could not answer, as when their memory is full,
+ * are given longer each time: attempts are few. */
+static struct mono_us when_unopposed(const struct batch *b)
+{
+    uint32_t doublings = b->round.contentions / 2;
+    int64_t us = (int64_t)AGAIN_US_MIN
+                 << (doublings < AGAIN_DOUBLINGS ? doublings : AGAIN_DOUBLINGS);
+    return (struct mono_us){now_of(b->proposer).us + us};
+}
+
+/* Those that wait need not learn what becomes of the ones that are led here. */
+static void give_waiting_away(struct proposer *p, struct partition *partition)
+{
+    list_for_each_safe(it, tmp, &partition->waiting)
+    {
+        struct operation *o = container_of(it, struct operation, turn);
+        partition->waiting_count -= give_away(p, NULL, o);
+    }
+}
+
+/* Others were in the way, or voters did not answer. */
 static void wait_for_others(struct batch *b)
 {
     struct proposer *p = b->proposer;
@@ -416,19 +450,30 @@ static void wait_for_others(struct batch *b)
     }
     make_hot(p, first, b->trip_us);
     forwards_note_trip(p->forwards, b->trip_us);
+    give_waiting_away(p, b->partition);
     list_for_each_safe(it, tmp, &b->operations)
     {
-        if (r->mine_count == 0)
-            give_away(p, b, container_of(it, struct operation, turn));
+        struct operation *o = container_of(it, struct operation, turn);
+        if (r->mine_count)
+            break;
+        forget_verdicts(o);
+        give_away(p, b, o);
     }
     if (b->count == 0) {
         round_end(r);
         let_go(b);
         return;
     }
-    r->yields = false;
     first = container_of(b->operations.next, struct operation, turn)->cas;
-    b->again_at = when_again(p, first, b->trip_us);
+    r->yields = !r->is_read && leader_of(p, first);
+    if (!r->is_opposed)
+        b->again_at = when_unopposed(b);
+    else if (!r->is_read && round_looks_again(r)) /* which disturbs nobody */
+        b->again_at = now_of(p);
+    else
+        b->again_at = when_again(p, first, b->trip_us);
+    if (r->is_opposed && is_first(p, first))
+        outbid(b);
     proposer_be_due(p, b->again_at);
 }
 
@@ -491,6 +536,11 @@ static struct mono_us deadline_of(const struct proposer *p, const struct message
 
 void proposer_take(struct proposer *p, struct message_cas *c)
 {
+    const struct member *leader = is_hot(p, c) ? leader_of(p, c) : NULL;
+    if (leader) {
+        forwards_send(p->forwards, c, leader);
+        return;
+    }
     struct partition *partition = find_partition(p, c);
     if (partition->waiting_count == WAITING_MAX) {
         message_reply(&p->shard->out, &c->head,

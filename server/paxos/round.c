@@ -48,11 +48,16 @@ static void ask_others(struct round *r)
         r->calls->ask(r, r->step == AT_PREPARE ? ROUND_PREPARE : ROUND_ACCEPT, others);
 }
 
+bool round_looks_again(const struct round *r)
+{
+    return r->is_opposed && (r->is_read || (r->yields && r->mine_count && !r->is_decided));
+}
+
 void round_again(struct round *r)
 {
     if (r->outcome != ROUND_GOES_ON)
         return;
-    if (r->is_read && r->is_opposed) /* who was in its way may have settled what it waits for */
+    if (round_looks_again(r))
         look(r);
     else
         prepare(r);
@@ -173,13 +178,19 @@ static void catch_up(struct round *r)
     commit(r, have);
 }
 
+/* Somebody else has finished it. */
+static void commit_mine(struct round *r)
+{
+    r->is_own = true;
+    r->proposal = r->base;
+    commit(r, 0);
+}
+
 /* Returns true if an earlier attempt has settled what becomes of the operation. */
 static bool was_settled(struct round *r)
 {
     if (has_mine(r, &r->base)) {
-        r->is_own = true;
-        r->proposal = r->base;
-        commit(r, 0);
+        commit_mine(r);
         return true;
     }
     if (has_mine(r, &r->open)) {
@@ -265,8 +276,8 @@ static void prepared(struct round *r)
     propose(r);
 }
 
-/* True if somebody else has got on since the read last looked. To prepare would throw that one
- * back, whose decision serves the read as well as its own. */
+/* True if somebody else has got on since the last look. To prepare would throw that one back, whose
+ * decision tells as much as a round of its own. */
 static bool sees_progress(struct round *r)
 {
     bool is_same = ballot_compare(r->seen_promised, r->promised) == 0 &&
@@ -276,9 +287,34 @@ static bool sees_progress(struct round *r)
     return !is_same && r->contentions > 0 && ballot_compare(r->promised, r->ballot) > 0;
 }
 
+/* True if what it has proposed is not decided, nor can be: a higher ballot was decided without it,
+ * and every later one builds on that. */
+static bool is_overtaken(const struct round *r)
+{
+    return ballot_compare(r->base.ballot, r->mine[r->mine_count - 1]) > 0 &&
+           !proposal_may_forget(&r->base, r->mine[0]);
+}
+
+/* An update that was refused learns its fate from the others, and so need not fight them. */
+static void looked_for_mine(struct round *r)
+{
+    if (has_mine(r, &r->base)) {
+        commit_mine(r);
+    } else if (is_overtaken(r)) {
+        r->mine_count = 0;
+        yield(r);
+    } else if (sees_progress(r)) {
+        look(r);
+    } else {
+        prepare(r);
+    }
+}
+
 static void looked(struct round *r)
 {
-    if (!is_open(r))
+    if (!r->is_read)
+        looked_for_mine(r);
+    else if (!is_open(r))
         catch_up(r);
     else if (passes_newer(r) || wait_for_others(r))
         return;

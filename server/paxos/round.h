@@ -87,7 +87,9 @@ struct round {
     uint32_t everybody;
     /* It changes nothing: a read follows, which must see all that was decided. */
     bool is_read;
-    /* A read that finds something open is at AT_AGAIN, as somebody else may see to that. */
+    /* Somebody else may see to it. A read that finds something open is at AT_AGAIN. An update whose
+     * proposal was refused looks what has become of that: if nothing, it is at AT_AGAIN with a
+     * mine_count of 0, and may be judged anew anywhere. */
     bool yields;
     enum round_outcome outcome;
     err_t err;
@@ -132,6 +134,8 @@ void round_widen(struct round *r);
 /* Tries again after AT_AGAIN: the caller waits a little before, and brings voters and replicas up
  * to date. */
 void round_again(struct round *r);
+/* True if round_again() will only look: who was in its way may have settled what it waits for. */
+bool round_looks_again(const struct round *r);
 /* Ends it, as time is up. Nothing is asked after that. */
 void round_end(struct round *r);
 

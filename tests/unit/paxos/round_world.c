@@ -604,6 +604,7 @@ static void tick(struct operation *o)
             o->round.mine_count = 0;
         o->epoch = w->epoch;
         find_voters(o);
+        o->round.yields = !o->round.is_read && below(w, 2);
         round_again(&o->round);
         take_outcome(o);
     } else if (below(w, 4) == 0) {

@@ -241,6 +241,37 @@ static void a_read_passes_busy_proposers(void **state)
     assert_int_equal(read.asked_count, 4);
 }
 
+/* Its proposal is refused, as another one has prepared; which finishes it, or overtakes it. */
+static void check_refused_update(uint32_t accepted, uint32_t asked_by_other, bool is_applied)
+{
+    struct world w = {0};
+    struct operation o = {.world = &w, .x = 1, .hear = {A | B | C, A | B | C, accepted, A | B | C}};
+    begin(&o);
+    deliver(&o, 0);
+    deliver(&o, 1);
+    assert_int_equal(update(&w, 2, asked_by_other, A | B | C, A | B | C), ROUND_APPLIED);
+    o.hear[ROUND_ACCEPT] = (A | B | C) & ~accepted;
+    deliver(&o, 1);
+    assert_int_equal(o.round.step, AT_AGAIN);
+
+    o.round.yields = true;
+    round_again(&o.round);
+    for (uint32_t at = 2; at < o.asked_count; at++) {
+        assert_int_not_equal(o.asked[at].what, ROUND_PREPARE);
+        deliver(&o, at);
+    }
+    assert_int_equal(o.round.outcome, is_applied ? ROUND_APPLIED : ROUND_GOES_ON);
+    assert_int_equal(o.round.mine_count, is_applied);
+    assert_int_equal(read_of(&w, A | B), is_applied ? 3 : 2);
+}
+
+static void a_refused_update_learns_its_fate_by_looking(void **state)
+{
+    (void)state;
+    check_refused_update(A, A | B, true);
+    check_refused_update(A, B | C, false);
+}
+
 static void votes_are_kept(void **state)
 {
     (void)state;
@@ -261,6 +292,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(votes_are_kept),
+        cmocka_unit_test(a_refused_update_learns_its_fate_by_looking),
         cmocka_unit_test(a_read_passes_busy_proposers),
         cmocka_unit_test(dropped_votes_are_missed),
     };

@@ -21,6 +21,7 @@ struct neighbour {
     struct message *kept_read;
     err_t refused;   /* how this node answered it last */
     size_t rows_max; /* it can read no more at once; 0: it has no such limit */
+    bool is_full;    /* it promises, but cannot accept */
 };
 
 static bool can_read(struct world *w, const struct neighbour *n, const struct ask *a)
@@ -40,6 +41,10 @@ static void vote(struct world *w, struct message *m)
     assert_int_equal(ask_get(buf_bytes(&b->request), &a), OK);
     if (!can_read(w, w->remote_ctx, &a)) {
         message_reply(&w->queue, m, ERR_READ_FAILURE);
+        return;
+    }
+    if (a.what == ROUND_ACCEPT && ((const struct neighbour *)w->remote_ctx)->is_full) {
+        message_reply(&w->queue, m, ERR_OVERLOADED);
         return;
     }
     struct round_reply r = {.bound = a.what == ROUND_PREPARE ? a.ballot : a.proposal.ballot};
@@ -162,6 +167,33 @@ static void a_failed_condition_is_told_where_replicas_lack(void **state)
     world_show_neighbour(&w, true);
     client_query_send(&c, "UPDATE k.t SET s = 1 WHERE a = 1 IF s = 7");
     assert_int_equal(last_byte(&c), 0);
+    client_close(&c);
+    world_stop(&w);
+}
+
+/* An update has few attempts: they are not used up before the voter's flush has made room. */
+static void a_voter_whose_memory_is_full_is_waited_for(void **state)
+{
+    (void)state;
+    struct world w;
+    struct neighbour n = {.is_full = true};
+    struct client c;
+    world_start(&w);
+    w.remote = remote;
+    w.remote_ctx = &n;
+    client_open(&c, &w, 1, 4);
+    client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+                     "'replication_factor': 2}");
+    client_query(&c, "CREATE TABLE k.t (a int PRIMARY KEY, v int)");
+    client_query(&c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    world_show_neighbour(&w, true);
+    client_query_send(&c, "INSERT INTO k.t (a, v) VALUES (1, 0) IF NOT EXISTS");
+    for (int ms = 0; ms < 1200; ms++) {
+        n.is_full = ms < 1000;
+        world_advance(&w, 1000);
+    }
+    struct answer a = client_receive(&c);
+    assert_true(a.arrived && a.e.opcode == OPCODE_RESULT);
     client_close(&c);
     world_stop(&w);
 }
@@ -431,6 +463,7 @@ static void who_leaves_leads_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_voter_whose_memory_is_full_is_waited_for),
         cmocka_unit_test(rows_that_are_too_large_together),
         cmocka_unit_test(a_failed_condition_is_told_where_replicas_lack),
         cmocka_unit_test(a_truncated_table_takes_nothing_along),
