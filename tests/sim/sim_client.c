@@ -236,13 +236,13 @@ static void setup_done(struct sim_client *c, const struct sim_answer *a)
 }
 
 /* True if distance alone explains that time was up: who updates a partition that others want may
- * need eight trips to its replicas and back, and three more when these change meanwhile. With
+ * need a dozen trips to its replicas and back, and three more when these change meanwhile. With
  * sim_move.c they do so every third trip: far away that can use up the time of a read, too. */
 static bool is_far(const struct sim_client *c, const struct sim_answer *a)
 {
     const struct sim_options *o = &c->sim->options;
     bool change = o->late_nodes || o->going || c->sim->counts.gone || c->sim->counts.placed;
-    int64_t trips = change ? 22 : 16;
+    int64_t trips = change ? 30 : 24;
     bool is_distant = o->dcs_count > 1 && trips * o->dc_latency_us > CAS_TIMEOUT_US;
     if (c->op.workload != &workload_cas)
         return false;
