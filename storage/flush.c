@@ -9,9 +9,9 @@
  * writes that alone.
  *
  * A step works on a copy of the job's progress and of the tables' records, which replace the job's
- * own after the commit: after a failed step the job stands where it stood, and the step can be tried
- * again in a smaller way. What a crash or a failed job leaves is a level with some of the memtable
- * merged; the log still has all of it, and merging again changes nothing. */
+ * own after the commit: after a failed step the job stands where it stood, and the step can be
+ * tried again in a smaller way. What a crash or a failed job leaves is a level with some of the
+ * memtable merged; the log still has all of it, and merging again changes nothing. */
 #include "storage/flush_priv.h"
 
 #include "cql/data/bucket.h"

@@ -8,8 +8,8 @@
 
 /* Calls sink for each keyspace, type and table that was created, changed (as DESCRIBE shows it: a
  * TRUNCATE is none) or dropped: drops first, then keyspaces before their types before their tables.
- * A view whose columns changed with its table's follows that table. Of a keyspace that is gone, or new, only itself and what it has now. Names point into the
- * schemas. */
+ * A view whose columns changed with its table's follows that table. Of a keyspace that is gone, or
+ * new, only itself and what it has now. Names point into the schemas. */
 void schema_diff(const struct schema *before, const struct schema *after,
                  void (*sink)(void *ctx, const struct schema_event *e), void *ctx);
 

@@ -1,8 +1,8 @@
 /* A chunk of a range from all shards of this node. See scan.h.
  *
- * The chunk ends where its budget does, to the live row: what the coordinator merges of several nodes
- * goes no further than the one that got least far. It never ends "behind" a partition of which only
- * a part may have come: a place within it does as well, as nothing is there. */
+ * The chunk ends where its budget does, to the live row: what the coordinator merges of several
+ * nodes goes no further than the one that got least far. It never ends "behind" a partition of
+ * which only a part may have come: a place within it does as well, as nothing is there. */
 #include "server/coord/scan.h"
 
 #include "cql/base/list.h"

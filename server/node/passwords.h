@@ -10,9 +10,9 @@
  * change of the password ends it.
  *
  * A wrong password is told after a second, further ones after two: before drivers give up. An
- * address that has guessed PASSWORDS_GUESSES_FREE times at a role has one more guess looked at every
- * 30 s, on however many connections. The others are refused unseen, but for the password that was
- * right from that address before. */
+ * address that has guessed PASSWORDS_GUESSES_FREE times at a role has one more guess looked at
+ * every 30 s, on however many connections. The others are refused unseen, but for the password that
+ * was right from that address before. */
 #ifndef SERVER_NODE_PASSWORDS_H
 #define SERVER_NODE_PASSWORDS_H
 

@@ -2,8 +2,8 @@
  *
  * Random writes of every kind, flushes that stop anywhere, reopens, crashes that lose what was not
  * synced, purges; then reads of every shape in chunks of random size. Keys are short, long, longer
- * than LMDB takes, and with equal tokens. Partitions with thousands of range tombstones have a model
- * of their own, and the steps of jobs over them are counted. */
+ * than LMDB takes, and with equal tokens. Partitions with thousands of range tombstones have a
+ * model of their own, and the steps of jobs over them are counted. */
 #include "tests/model/random_rows.h"
 
 #include "cql/data/reconcile.h"
@@ -549,7 +549,8 @@ static void test_random(void **state)
 /* STEP_WORK: what a step without a budget may look at. */
 enum { POINTS = 8192, STEP_WORK = 64 };
 
-/* The model is the newest timestamp of a row, and of a deletion, at each clustering key; 0: none. */
+/* The model is the newest timestamp of a row, and of a deletion, at each clustering key; 0:
+ * none. */
 struct line {
     struct node node;
     const struct table *table;
