@@ -218,6 +218,7 @@ struct sim_node {
     bool loses_file;      /* at its next start a shard has lost all that others have, too */
     bool wrecked;         /* that has happened, and may not be made good yet */
     bool lets_go;         /* its clients, as it is about to leave */
+    bool has_left;        /* it knew that when it was killed, whoever else is up to know it */
     int64_t forgotten_us; /* the others have it as a member no more, since then */
     int64_t paused_until, slow_disk_until, kill_at;
     int64_t level_full_until; /* nothing can be committed to the level */

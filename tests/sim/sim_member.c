@@ -36,6 +36,8 @@ bool sim_is_forgotten(const struct sim *s, const struct sim_node *n)
 {
     if (s->options.late_nodes || n->replaces) /* who is no member is about to be one */
         return false;
+    if (n->has_left)
+        return true;
     for (uint32_t i = 0; i < s->options.nodes_count; i++) {
         const struct sim_node *o = &s->nodes[i];
         if (o == n || !o->up || !o->machines.control.ready)
