@@ -6,7 +6,7 @@ int64_t ballot_next_us(int64_t now_us, int64_t last_us, int64_t bound_us, bool f
     int64_t us = now_us, most = now_us + BALLOT_AHEAD_US_MAX;
     if (last_us >= us && last_us < most)
         us = last_us + 1;
-    if (bound_us >= us && (follows_any || bound_us < most))
+    if (bound_us >= us && bound_us < INT64_MAX && (follows_any || bound_us < most))
         us = bound_us + 1;
     return us;
 }

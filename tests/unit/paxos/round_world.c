@@ -235,7 +235,7 @@ static void promise(struct world *w, struct voter *v, struct note *n)
         s.refused = v->refused;
         n->reply.bound = round_state_bound(&s);
         if (w->plant == PLANT_NOT_REFUSED)
-            n->reply.bound.us = INT64_MAX;
+            n->reply.bound.us += 1000000;
         if (v->recalls)
             recalled_take(&v->recalled, &s);
         return;

@@ -39,9 +39,9 @@ static void plants_are_found(void **state)
     /* Where each was found: rare ones would else take seconds. Other rules have other histories,
      * so the search goes on from there. */
     static const uint64_t seeds[PLANTS] = {
-        [PLANT_EMPTY_IS_COMMITTED] = 92824, [PLANT_ONE_MAJORITY] = 8682,
-        [PLANT_MOVED_UNSYNCED] = 6116,      [PLANT_NOT_CAUGHT_UP] = 2733,
-        [PLANT_OLD_VIEWS] = 14425,          [PLANT_NO_ROOM] = 33128,
+        [PLANT_EMPTY_IS_COMMITTED] = 119037, [PLANT_ONE_MAJORITY] = 9208,
+        [PLANT_MOVED_UNSYNCED] = 6116,       [PLANT_NOT_CAUGHT_UP] = 2733,
+        [PLANT_OLD_VIEWS] = 47409,           [PLANT_NO_ROOM] = 37213,
         [PLANT_NOT_REFUSED] = 65686,
     };
     for (int plant = PLANT_NONE + 1; plant < PLANTS; plant++) {

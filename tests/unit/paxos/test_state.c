@@ -25,6 +25,7 @@ static void a_clock_that_was_wrong_is_not_followed(void **state)
     assert_int_equal(ballot_next_us(NOW, year_2100, 0, true), NOW); // it is right again
     assert_int_equal(ballot_next_us(NOW, 0, year_2100, false), NOW);
     assert_int_equal(ballot_next_us(NOW, 0, year_2100, true), year_2100 + 1);
+    assert_int_equal(ballot_next_us(NOW, 0, INT64_MAX, true), NOW);
 }
 
 int main(void)
