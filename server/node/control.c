@@ -542,6 +542,7 @@ void control_settle(struct control *c)
     keep_generation(c);
     trust_settle(c);
     changes_settle(c);
+    moves_settle(c);
     send_gossip(c); /* what was announced meanwhile */
 }
 

@@ -153,6 +153,8 @@ struct control {
     /* This node is about to leave: the driver lets its clients go. Back to false: it takes them
      * again. */
     bool lets_go;
+    /* Not 0: it is no member any more, and waits until then at most for the others to know. */
+    struct mono_us farewell_by;
     /* It has left, and takes part in nothing any more. */
     bool left;
     /* How often a control_ask() was over, and the last outcome. */

@@ -242,9 +242,7 @@ static bool is_holder(const struct metadata_state *s, const struct metadata_memb
     return x == NULL || x->kind == CHANGE_LEAVE;
 }
 
-/* Members other than this one that do not say that they serve the epoch; those that are down count
- * where all holders must. */
-static uint32_t missing(const struct control *c, uint64_t epoch, bool all)
+uint32_t changes_missing(const struct control *c, uint64_t epoch, bool all)
 {
     const struct metadata_state *s = metadata_current(c->metadata);
     uint32_t n = 0;
@@ -291,7 +289,7 @@ static bool settle(struct control *c, struct control_change *x)
     if (!x->decided || c->served_epoch < x->epoch)
         return false;
     struct message_change *m = x->m;
-    uint32_t n = missing(c, x->epoch, m->truncate);
+    uint32_t n = changes_missing(c, x->epoch, m->truncate);
     if (m->about_roles && (n == 0 || c->now.mono.us >= x->until.us))
         warn_of_absent(c, m);
     if (n == 0) {

@@ -22,6 +22,7 @@
 
 enum {
     APART_US = 5 * 1000 * 1000,
+    FAREWELL_US = 2 * 1000 * 1000,
     LOOK_US = 1000 * 1000,
     SHORT_US = 3 * 1000 * 1000,
     PASS_OVER_US = 30 * 1000 * 1000,
@@ -481,8 +482,18 @@ void moves_left(struct control *c)
         buf_put_str(&c->failed, left_text);
         return;
     }
-    c->left = true;
     c->lets_go = true;
+    c->farewell_by.us = c->now.mono.us + FAREWELL_US;
+}
+
+/* A member that took it for down, and did not know yet that it has left, would lack a replica. */
+void moves_settle(struct control *c)
+{
+    if (c->farewell_by.us == 0 || c->left ||
+        (c->now.mono.us < c->farewell_by.us &&
+         changes_missing(c, metadata_current(c->metadata)->epoch + 1, false) > 0))
+        return;
+    c->left = true;
     buf_put_str(&c->notes, "this node has left the cluster: it can be stopped\n");
     gossip_shut_down(c->gossip, c->now);
 }

@@ -15,6 +15,9 @@ void change_outcome(struct control *c, const struct metadata_event *e);
 /* Answers the changes that are served everywhere, or whose time is over. Is called when something
  * was published, or heard of the members. */
 void changes_settle(struct control *c);
+/* Returns how many members other than this one do not say that they serve the epoch; those that are
+ * down count where all holders must. */
+uint32_t changes_missing(const struct control *c, uint64_t epoch, bool all);
 struct mono_us changes_deadline(const struct control *c);
 
 /* --- control_found.c: a node that knows no cluster -------------------------------------------- */
@@ -47,6 +50,8 @@ void moves_take(struct control *c, const struct message_moved *m);
 void moves_asked(struct control *c, const struct metadata_event *e);
 /* The log has this node as a member no more, as it was to leave. */
 void moves_left(struct control *c);
+/* Has such a node say farewell, once the others know that it has left. */
+void moves_settle(struct control *c);
 /* ERR_CONFIG with a message: this directory is that of a node which has left. */
 err_t moves_check_left(struct control *c, struct fail *fail) MUST_USE;
 /* True if this node is declared dead, and its part is being given to others. */

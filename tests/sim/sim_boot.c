@@ -487,7 +487,7 @@ void sim_node_kill(struct sim_node *n, bool power)
     n->life++; /* turns that are set are void */
     n->kills++;
     n->killed_us = s->now_us;
-    n->has_left = n->machines.control.left;
+    n->has_left = n->machines.control.farewell_by.us != 0;
     s->counts.kills++;
     close_sessions(n);
     lay_ghost(n, power);

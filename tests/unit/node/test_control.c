@@ -669,6 +669,29 @@ static void test_two_leave_at_once(void **state)
     end(c);
 }
 
+/* Else it is a replica that is down for them, and requests fail. */
+static void test_who_leaves_stays_up_until_all_know(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 5);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+    c->far_us = 100 * 1000;
+    control_ask(&c->nodes[0].control, c->now, METADATA_CHANGE,
+                &(struct change){.kind = CHANGE_LEAVE, .member = seen(c, 0, 4)->number});
+    carry(c, 0);
+    for (int ms = 0; ms < 20000 && !c->nodes[4].control.left; ms++) {
+        do_parts(c);
+        step(c, 1000);
+    }
+    assert_true(c->nodes[4].control.left);
+    assert_true(c->now.mono.us < c->nodes[4].control.farewell_by.us); /* they have told it */
+    for (size_t i = 0; i < 4; i++)
+        assert_int_equal(c->nodes[i].control.view->members_count, 4);
+    end(c);
+}
+
 /* A node is down that has ranges which move as another leaves: new replication of a keyspace in the
  * other datacenter does not wait for it. */
 static void test_changes_go_on_apart(void **state)
@@ -1267,6 +1290,7 @@ int main(void)
         cmocka_unit_test(test_a_silent_node_is_down_in_ten_seconds),
         cmocka_unit_test(test_a_node_joins_where_there_is_data),
         cmocka_unit_test(test_two_leave_at_once),
+        cmocka_unit_test(test_who_leaves_stays_up_until_all_know),
         cmocka_unit_test(test_changes_go_on_apart),
         cmocka_unit_test(test_a_member_is_passed_over),
         cmocka_unit_test(test_who_is_passed_over_is_needed_after_all),
