@@ -11,7 +11,9 @@ enum {
     RUN_US_MAX = 90000000, /* where nearly everything times out the rest tells nothing new */
     QUIET_US = 20000000,
     QUIET_CLUSTER_US = 40000000,
-    JOINED_US_MAX = 500000000, /* nodes that join are members so long after all is well */
+    /* Nodes that join are members so long after all is well; who asked to, and was given a new
+     * directory meanwhile, is given up after ten minutes. */
+    JOINED_US_MAX = 700000000,
     /* After a node has gone the hints for it wait for 30 s, and become a batch that is due in 4 s
      * and looked for every 10 s. */
     GONE_US = 50000000,
