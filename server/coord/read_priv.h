@@ -80,7 +80,7 @@ struct repair_write {
  *
  * A unit that is READY is consumed, and then READ again or gone. One that a replica refuses, as its
  * view is too old, is replaced by new ones for what it has not given yet. REST stands for what is
- * to be planned when all before it is done. */
+ * to be planned later. */
 enum unit_phase { UNIT_FIND, UNIT_READ, UNIT_FULL, UNIT_REPAIR, UNIT_READY, UNIT_REST };
 
 /* One key, or one piece of the ring whose replicas are the same everywhere; read chunk by chunk.

@@ -221,7 +221,8 @@ static void release(struct replicated *r, struct unit *u)
     r->free_units = u;
 }
 
-/* What of u's range lies behind `after`. It is planned when all before it is done. */
+/* What of u's range lies behind `after`. It is planned when there is room for it, or all before it
+ * is done. */
 static struct unit *rest_unit(struct replicated *r, const struct unit *u, struct token after)
 {
     struct unit *rest = unit_new(r);
@@ -293,8 +294,9 @@ static void maybe_widen(struct replicated *r)
 
 static void plan(struct replicated *r, struct message_queue *out)
 {
-    if (r->units && r->units->phase == UNIT_REST)
-        replicated_plan_anew(r, r->units, out);
+    for (struct unit **at = &r->units; *at && !r->stopped; at = &(*at)->next)
+        if ((*at)->phase == UNIT_REST && (at == &r->units || r->units_count < r->concurrency))
+            replicated_plan_anew(r, *at, out);
     while (!r->stopped && !r->planned_all && r->units_count < r->concurrency) {
         bool first = !r->started;
         if (r->o.command->is_range)
