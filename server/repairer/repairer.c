@@ -482,6 +482,8 @@ static void drain(struct part *p)
     repairer_serve_waiting(r);
     serve_rested(r);
     commands_drain(r);
+    /* Also those that were cancelled before, and wait for the time of another attempt. */
+    list_for_each(it, &r->sessions) container_of(it, struct repair_run, item)->due = true;
 }
 
 static void metrics(const struct part *p, struct shard_metrics *out)
