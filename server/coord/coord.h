@@ -69,6 +69,7 @@ struct coord_write {
     struct alone *alone;
     struct spread *spread;     /* in a cluster, and of a logged batch; else NULL */
     struct counting *counting; /* of updates of counters; else NULL */
+    struct schema *schema;     /* NULL, or a reference: coord_write_keep_schema() */
 };
 
 /* Checks the level for every mutation, then sends them. ERR_UNAVAILABLE and ERR_INVALID
@@ -105,6 +106,9 @@ err_t coord_write_err(const struct coord_write *w, struct fail *fail) MUST_USE;
 /* True if a logged batch, or its replay, has come so far that the batchlog may let it go: see
  * batchlog.c. */
 bool coord_write_is_settled(struct coord_write *w);
+/* Has a write that has started hold the schema of its tables until its end, for a caller that does
+ * not: the write goes on under newer views, which may have other tables. */
+void coord_write_keep_schema(struct coord_write *w, struct schema *s);
 /* Lets go of what the write holds. Nothing may be out. */
 void coord_write_end(struct coord_write *w);
 

@@ -163,9 +163,17 @@ err_t coord_write_err(const struct coord_write *w, struct fail *fail)
     return spread_err(w->spread, fail);
 }
 
+void coord_write_keep_schema(struct coord_write *w, struct schema *s)
+{
+    w->schema = schema_ref(s);
+}
+
 void coord_write_end(struct coord_write *w)
 {
     ensure(w->pending == 0);
+    if (w->schema)
+        schema_unref(w->schema);
+    w->schema = NULL;
     if (w->spread)
         view_unref(w->spread->view);
     w->spread = NULL;

@@ -685,6 +685,7 @@ static void replay(struct hinter *h, struct bytes id, struct bytes body)
     };
     err_t err = coord_write_start(&h->write, &o, &h->shard->out, NULL);
     ensure(err == OK);
+    coord_write_keep_schema(&h->write, e->view->schema);
     h->writing = true;
     if (h->write.pending == 0)
         end_replay(h);

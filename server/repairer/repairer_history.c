@@ -87,6 +87,7 @@ static void write_waiting(struct repair_history *h)
             .sender = &h->sender};
         if (one->table == NULL || coord_write_start(&h->write, &o, &r->shard->out, NULL) != OK)
             continue;
+        coord_write_keep_schema(&h->write, e->view->schema);
         h->writing = true;
         if (h->write.pending == 0)
             written(h);

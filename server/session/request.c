@@ -277,7 +277,7 @@ void request_done(struct request *r)
         coord_read_end(r->read);
     for (struct kept_read *k = r->older_reads; k; k = k->next)
         coord_read_end(k->read);
-    if (r->write.spread)
+    if (r->write.spread || r->write.schema)
         coord_write_end(&r->write);
     if (r->cas)
         execute_cas_end(r);

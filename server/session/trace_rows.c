@@ -142,10 +142,12 @@ static void send(struct request *w, struct bytes session_id, const struct buf *m
                                     .arena = &w->arena,
                                     .sender = &w->sender};
     /* A trace that cannot be written is lost; nobody waits for it. */
-    if (coord_write_start(&w->write, &o, h->out, NULL) != OK || w->write.pending == 0)
+    if (coord_write_start(&w->write, &o, h->out, NULL) != OK || w->write.pending == 0) {
         request_done(w);
-    else
-        w->refs = w->write.pending;
+        return;
+    }
+    coord_write_keep_schema(&w->write, h->schema);
+    w->refs = w->write.pending;
 }
 
 /* --- The session's row ------------------------------------------------------------------------ */

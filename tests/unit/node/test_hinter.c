@@ -600,6 +600,44 @@ static void test_replay(void **state)
     world_stop(&w);
 }
 
+/* Shows the neighbour in a view that shares no table with those before it. */
+static void show_anew(struct world *w, uint64_t epochs_later)
+{
+    const struct view *v = w->machines.control.view;
+    struct buf b = buf_in(&w->arena);
+    struct schema *s;
+    schema_encode(v->schema, &b);
+    assert_int_equal(schema_decode(buf_bytes(&b), &s, NULL), OK);
+    world_show(w, world_neighbour(w, true, s, v->epoch + epochs_later));
+    schema_unref(s);
+}
+
+/* It goes on under a newer view, and still looks at its tables: the sanitizer sees if they went. */
+static void test_replay_outlasts_its_view(void **state)
+{
+    (void)state;
+    struct world w;
+    struct client c;
+    struct neighbour n;
+    begin(&w, &c, &n);
+    show_anew(&w, 1);
+    advance(&w, 11 * SECOND);
+    leave_batch(&w, "t");
+    n.hold = true;
+    advance(&w, 18 * SECOND);
+    assert_int_equal(n.held_count, 2);
+    show_anew(&w, 2);
+    message_reply(&w.queue, n.held[--n.held_count], ERR_STALE_EPOCH);
+    world_pump(&w);
+    n.answer = ERR_TIMED_OUT;
+    let_go(&w, &n);
+    n.answer = OK;
+    advance(&w, 60 * SECOND);
+    assert_int_equal(n.distinct, 2);
+    client_close(&c);
+    world_stop(&w);
+}
+
 /* A keeper does not give a batch up on the word of a replica whose clock is ahead. */
 static void test_replay_to_a_clock_ahead(void **state)
 {
@@ -760,6 +798,7 @@ int main(void)
         cmocka_unit_test(test_late_hints_are_dropped),
         cmocka_unit_test(test_receiver_refuses),
         cmocka_unit_test(test_replay),
+        cmocka_unit_test(test_replay_outlasts_its_view),
         cmocka_unit_test(test_hints_are_synced),
         cmocka_unit_test(test_alone_all_or_nothing),
         cmocka_unit_test(test_kept_meanwhile),
