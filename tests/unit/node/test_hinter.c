@@ -460,10 +460,11 @@ static void test_own_clock_was_ahead(void **state)
     world_show_neighbour(&w, true);
     advance(&w, 5 * SECOND);
     assert_int_equal(n.held_count, 1);
-    keep_writes(&w, kept);
+    for (int i = 0; i < 3; i++, w.now.wall.us++)
+        keep_writes(&w, kept);
     let_go(&w, &n);
     advance(&w, 10 * SECOND);
-    assert_int_equal(n.distinct, 1 + WORLD_SHARDS);
+    assert_int_equal(n.distinct, 1 + 3 * WORLD_SHARDS);
     world_stop(&w);
 }
 
