@@ -1,8 +1,7 @@
 # The build of Helenus.
 #
 # One folder is one static library, and a library links only the libraries whose headers its folder
-# may include: the linker holds the layers that tests/structure/ checks in the sources. A folder
-# that has no source yet builds as an empty library, so the build works while the tree grows.
+# may include: the linker holds the layers that tests/structure/ checks in the sources.
 cmake_minimum_required(VERSION 3.25)
 project(helenus VERSION 0.1.0 LANGUAGES C)
 
@@ -16,6 +15,8 @@ option(HELENUS_WERROR "Treat warnings as errors" ON)
 option(HELENUS_FUZZ "Build the fuzz targets with libFuzzer (clang only)" OFF)
 option(HELENUS_TESTS "Build the tests, if their library (libcmocka-dev) is there" ON)
 set(HELENUS_SANITIZE "" CACHE STRING "Sanitizers to build with, as -fsanitize= takes them")
+set(HELENUS_DEBUG_INFO 1 CACHE STRING
+    "1: functions and lines, for stacks and profiles; 2: variables too, for a fifth more time")
 
 include(GNUInstallDirs)
 
@@ -23,14 +24,15 @@ if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "" FORCE)
 endif()
 # Assertions that guard data (ensure) do not depend on NDEBUG, which is never set.
-set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g")
-set(CMAKE_C_FLAGS_DEBUG "-O1 -g")
+set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g${HELENUS_DEBUG_INFO}")
+set(CMAKE_C_FLAGS_DEBUG "-Og -g${HELENUS_DEBUG_INFO}")
 # Half of the compiler's time; what is measured and installed is RelWithDebInfo.
 set(CMAKE_C_FLAGS_QUICK "-O1")
 
 find_program(CCACHE ccache)
 if(CCACHE AND NOT CMAKE_C_COMPILER_LAUNCHER)
-    set(CMAKE_C_COMPILER_LAUNCHER ${CCACHE})
+    # What is not cached yet is then preprocessed once, not twice.
+    set(CMAKE_C_COMPILER_LAUNCHER env CCACHE_DEPEND=1 ${CCACHE})
 endif()
 
 # Who only installs needs neither the tests nor their library.

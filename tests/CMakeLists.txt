@@ -9,6 +9,7 @@ helenus_fuzz_targets(tests/fuzz)
 if(HELENUS_FUZZ)
     return()
 endif()
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 foreach(library base types func schema data access lang wire plan storage repair cluster coord internode session
                 node admin run connection client_io format edit copy shell stress migrate

@@ -11,8 +11,7 @@ set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq
     needs_check access_drop_role access_add_role change_outcome)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources} ${CMAKE_SOURCE_DIR}/server/run/alive.c)
-target_link_libraries(helenus-sim PRIVATE repairer connection)
-target_link_options(helenus-sim PRIVATE ${HELENUS_LTO_SKIP})
+target_link_libraries(helenus-sim PRIVATE repairer connection helenus_quick_link)
 foreach(name ${wraps})
     target_link_options(helenus-sim PRIVATE -Wl,--wrap=${name})
 endforeach()
@@ -26,17 +25,19 @@ endif()
 # Shorter stacks of allocations than other tests keep (a failing seed is repeated with whole ones), and none kept after their function: the
 # same code runs in the unit tests with these.
 list(TRANSFORM HELENUS_TEST_ENVIRONMENT REPLACE "^ASAN_OPTIONS=detect_stack_use_after_return=1"
-    "ASAN_OPTIONS=malloc_context_size=5:quarantine_size_mb=64" OUTPUT_VARIABLE environment)
-add_test(NAME sim COMMAND helenus-sim --seed 1 --seeds ${seeds} --jobs 2)
-add_test(NAME sim_indexes COMMAND helenus-sim --indexes --seed 1 --seeds 12 --jobs 2)
-add_test(NAME sim_sloppy COMMAND helenus-sim --sloppy --seed 1 --seeds 24 --jobs 2)
-add_test(NAME sim_changes COMMAND helenus-sim --changes --seed 1 --seeds 20 --jobs 2)
-add_test(NAME sim_access COMMAND helenus-sim --access --seed 1 --seeds 24 --jobs 2)
-set_tests_properties(sim sim_indexes sim_sloppy sim_changes sim_access PROPERTIES LABELS sim TIMEOUT 900 PROCESSORS 2
-    ENVIRONMENT "${environment}")
+    "ASAN_OPTIONS=malloc_context_size=5:quarantine_size_mb=64")
+
+function(simulate name)
+    helenus_test(${name} sim COMMAND helenus-sim ${ARGN} --seed 1 --jobs 2 NEEDS helenus-sim)
+    set_tests_properties(${name} PROPERTIES PROCESSORS 2)
+endfunction()
+simulate(sim --seeds ${seeds})
+simulate(sim_indexes --indexes --seeds 12)
+simulate(sim_sloppy --sloppy --seeds 24)
+simulate(sim_changes --changes --seeds 20)
+simulate(sim_access --access --seeds 24)
 if(NOT HELENUS_SANITIZE)
-    find_package(Python3 REQUIRED COMPONENTS Interpreter)
-    add_test(NAME sim_plants COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/plants.py
-        $<TARGET_FILE:helenus-sim> --seeds 500 --jobs 2)
-    set_tests_properties(sim_plants PROPERTIES LABELS sim TIMEOUT 900 PROCESSORS 2)
+    helenus_test(sim_plants sim NEEDS helenus-sim COMMAND ${Python3_EXECUTABLE}
+        ${CMAKE_CURRENT_SOURCE_DIR}/plants.py $<TARGET_FILE:helenus-sim> --seeds 500 --jobs 2)
+    set_tests_properties(sim_plants PROPERTIES PROCESSORS 2)
 endif()

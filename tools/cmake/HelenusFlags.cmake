@@ -47,7 +47,6 @@ endif()
 option(HELENUS_LTO "Optimise the programs across their libraries" ON)
 set(HELENUS_LTO_COMPILE "")
 set(HELENUS_LTO_LINK "")
-set(HELENUS_LTO_SKIP "")
 if(HELENUS_LTO AND CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo
    AND NOT HELENUS_SANITIZE)
     set(HELENUS_LTO_COMPILE -flto=auto)
@@ -60,7 +59,15 @@ if(HELENUS_LTO AND CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_BUILD_TYPE STREQUA
     endif()
     # The warning comes of a size that an assertion has ruled out.
     set(HELENUS_LTO_LINK -flto=auto -O2 -Wno-alloc-size-larger-than)
-    set(HELENUS_LTO_SKIP -fno-lto)
+endif()
+
+# How tests and the programs that they try are linked: without optimising again, and by mold if it
+# is there, which takes a tenth of ld's time.
+add_library(helenus_quick_link INTERFACE)
+target_link_options(helenus_quick_link INTERFACE -fno-lto)
+find_program(MOLD mold)
+if(MOLD)
+    target_link_options(helenus_quick_link INTERFACE -fuse-ld=mold)
 endif()
 
 # Optimisation by what the programs did when tools/train ran them: 9 % fewer instructions an

@@ -2,10 +2,6 @@
 include_guard()
 
 set(GENERATED ${CMAKE_BINARY_DIR}/generated)
-set(EMPTY_SOURCE ${GENERATED}/empty.c)
-if(NOT EXISTS ${EMPTY_SOURCE})
-    file(WRITE ${EMPTY_SOURCE} "/* a folder without sources yet */\n")
-endif()
 set_property(GLOBAL PROPERTY HELENUS_LIBRARIES "")
 
 # helenus_generate(<folder> <sources_out>): runs re2c on its *.re and lemon on its *.y.
@@ -72,9 +68,6 @@ function(helenus_library target folder)
     helenus_generate(${folder} generated)
     helenus_embed(${folder} embedded)
     list(APPEND sources ${generated} ${embedded})
-    if(NOT sources)
-        set(sources ${EMPTY_SOURCE})
-    endif()
     add_library(${target} STATIC ${sources})
     target_link_libraries(${target} PUBLIC helenus_flags ${arg_LAYERS} ${arg_LIBRARIES})
     target_compile_options(${target} PRIVATE ${HELENUS_LTO_COMPILE})
@@ -84,35 +77,66 @@ function(helenus_library target folder)
     set_property(GLOBAL PROPERTY HELENUS_FOLDER_${folder} ${target})
 endfunction()
 
-# helenus_program(<target> <main file> <libraries>...): built as soon as its main file exists.
+# helenus_program(<target> <main file> <libraries>...): bin/<target>. Beside tests also
+# plain/<target>: the same objects without link-time optimisation, which takes a minute after each
+# change. The target plain is all of those.
 function(helenus_program target main)
-    file(GLOB found CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${main})
-    if(found AND NOT HELENUS_FUZZ)
-        add_executable(${target} ${found})
-        target_link_libraries(${target} PRIVATE ${ARGN})
-        target_compile_options(${target} PRIVATE ${HELENUS_LTO_COMPILE})
-        target_link_options(${target} PRIVATE ${HELENUS_LTO_LINK})
-        set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
+    if(HELENUS_FUZZ)
+        return()
+    endif()
+    add_library(${target}-main OBJECT ${main})
+    target_link_libraries(${target}-main PUBLIC ${ARGN})
+    target_compile_options(${target}-main PRIVATE ${HELENUS_LTO_COMPILE})
+    add_executable(${target})
+    target_link_libraries(${target} PRIVATE ${target}-main)
+    target_link_options(${target} PRIVATE ${HELENUS_LTO_LINK})
+    set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
+    if(HELENUS_TESTS)
+        add_executable(${target}-plain EXCLUDE_FROM_ALL)
+        target_link_libraries(${target}-plain PRIVATE ${target}-main helenus_quick_link)
+        set_target_properties(${target}-plain PROPERTIES OUTPUT_NAME ${target}
+            RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/plain)
+        add_dependencies(plain ${target}-plain)
+    endif()
+endfunction()
+add_custom_target(plain)
+
+# helenus_test(<name> <label> COMMAND <word>... [NEEDS <target>...]): one ctest. tools/test builds
+# the target of its name before it runs it; a test that is no program of its own gets one here.
+function(helenus_test name label)
+    cmake_parse_arguments(PARSE_ARGV 2 arg "" "" "COMMAND;NEEDS")
+    add_test(NAME ${name} COMMAND ${arg_COMMAND})
+    set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 600
+        ENVIRONMENT "${HELENUS_TEST_ENVIRONMENT}")
+    if(NOT TARGET ${name})
+        add_custom_target(${name} DEPENDS ${arg_NEEDS})
     endif()
 endfunction()
 
 # helenus_tests(<folder of tests> <prefix> <label> <libraries>...)
 # Each test_<x>.c of the folder is one cmocka program <prefix>_<x> and one ctest; any other *.c
 # there is a helper, linked into each of them. TEST_FOLDER is the folder, for a test's data.
+# Tests spend their time in the libraries: their own code is hardly optimised.
 function(helenus_tests folder prefix label)
     file(GLOB tests CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${folder}/test_*.c)
     file(GLOB helpers CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${folder}/*.c)
     list(FILTER helpers EXCLUDE REGEX "/test_[^/]*\\.c$")
+    set(shared ${prefix}-shared)
+    add_library(${shared} INTERFACE)
+    target_link_libraries(${shared} INTERFACE ${ARGN} cmocka m helenus_quick_link)
+    target_compile_definitions(${shared} INTERFACE TEST_FOLDER="${CMAKE_SOURCE_DIR}/${folder}")
+    target_compile_options(${shared} INTERFACE -Og)
+    if(helpers)
+        add_library(${prefix}-helpers OBJECT ${helpers})
+        target_link_libraries(${prefix}-helpers PRIVATE ${shared})
+        set(helpers $<TARGET_OBJECTS:${prefix}-helpers>)
+    endif()
     foreach(source ${tests})
         get_filename_component(name ${source} NAME_WE)
         string(REGEX REPLACE "^test_" "${prefix}_" name ${name})
         add_executable(${name} ${source} ${helpers})
-        target_link_libraries(${name} PRIVATE ${ARGN} cmocka m)
-        target_link_options(${name} PRIVATE ${HELENUS_LTO_SKIP})
-        target_compile_definitions(${name} PRIVATE TEST_FOLDER="${CMAKE_SOURCE_DIR}/${folder}")
-        add_test(NAME ${name} COMMAND ${name} WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
-        set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 300
-            ENVIRONMENT "${HELENUS_TEST_ENVIRONMENT}")
+        target_link_libraries(${name} PRIVATE ${shared})
+        helenus_test(${name} ${label} COMMAND ${name})
     endforeach()
 endfunction()
 
@@ -138,12 +162,9 @@ function(helenus_fuzz_targets folder)
             target_link_options(${name} PRIVATE -fsanitize=fuzzer)
         else()
             add_executable(${name} ${source} ${CMAKE_SOURCE_DIR}/${folder}/replay.c)
-            add_test(NAME ${name} COMMAND ${name} ${CMAKE_SOURCE_DIR}/${folder}/corpus/${short})
-            set_tests_properties(${name} PROPERTIES LABELS fuzz TIMEOUT 300
-                ENVIRONMENT "${HELENUS_TEST_ENVIRONMENT}")
+            helenus_test(${name} fuzz COMMAND ${name} ${CMAKE_SOURCE_DIR}/${folder}/corpus/${short})
         endif()
-        target_link_libraries(${name} PRIVATE ${libraries} helenus_flags)
-        target_link_options(${name} PRIVATE ${HELENUS_LTO_SKIP})
+        target_link_libraries(${name} PRIVATE ${libraries} helenus_flags helenus_quick_link)
         set_target_properties(${name} PROPERTIES
             RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/fuzz)
         # libFuzzer's entry points have no header of their own.
