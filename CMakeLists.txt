@@ -25,7 +25,7 @@ if(NOT CMAKE_BUILD_TYPE)
 endif()
 # Assertions that guard data (ensure) do not depend on NDEBUG, which is never set.
 set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g${HELENUS_DEBUG_INFO}")
-set(CMAKE_C_FLAGS_DEBUG "-Og -g${HELENUS_DEBUG_INFO}")
+set(CMAKE_C_FLAGS_DEBUG "-O1 -g${HELENUS_DEBUG_INFO}")
 # Half of the compiler's time; what is measured and installed is RelWithDebInfo.
 set(CMAKE_C_FLAGS_QUICK "-O1")
 

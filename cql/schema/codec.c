@@ -1149,7 +1149,7 @@ static err_t read_schema(struct reader *r, const struct schema *initial, struct 
 
 err_t schema_decode(struct bytes b, struct schema **out, struct fail *fail)
 {
-    struct schema *initial = schema_new_initial(), *s = schema_clone(initial);
+    struct schema *initial = schema_initial(), *s = schema_clone(initial);
     struct reader r = {.s = s, .fail = fail};
     err_t err = read_schema(&r, initial, b);
     schema_unref(initial);

@@ -745,10 +745,19 @@ void schema_finish(struct schema *s)
     s->version = uuid_of_name(bytes_of(content, sizeof content));
 }
 
-struct schema *schema_new_initial(void)
+struct schema *schema_initial(void)
 {
-    struct schema *s = schema_new_empty();
-    schema_add_builtin(s);
-    schema_finish(s);
-    return s;
+    /* Made by the first thread that asks, and kept: it takes a millisecond. */
+    static struct schema *kept;
+    struct schema *s = __atomic_load_n(&kept, __ATOMIC_ACQUIRE);
+    if (s == NULL) {
+        struct schema *made = schema_new_empty();
+        schema_add_builtin(made);
+        schema_finish(made);
+        if (__atomic_compare_exchange_n(&kept, &s, made, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE))
+            s = made;
+        else
+            schema_unref(made);
+    }
+    return schema_ref(s);
 }

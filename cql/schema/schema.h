@@ -316,9 +316,10 @@ struct schema {
     struct schema_edit *edits, **edits_end;
 };
 
-/* Returns a schema of Cassandra's system and virtual keyspaces (system, system_schema, system_auth,
- * system_distributed, system_traces, system_virtual_schema, system_views), with one reference. */
-struct schema *schema_new_initial(void);
+/* Returns a reference to the schema of Cassandra's system and virtual keyspaces alone: system,
+ * system_schema, system_auth, system_distributed, system_traces, system_virtual_schema and
+ * system_views. */
+struct schema *schema_initial(void);
 struct schema *schema_ref(struct schema *s);
 void schema_unref(struct schema *s);
 

@@ -75,7 +75,7 @@ static err_t apply_found(struct metadata_state *s, struct cur *c, struct fail *f
     s->members_count = 1;
     s->next_number = 2;
     if (cur_at_end(c)) {
-        s->schema = schema_new_initial();
+        s->schema = schema_initial();
         return OK;
     }
     return schema_decode(cur_take(c, cur_left(c)), &s->schema, fail);

@@ -229,7 +229,7 @@ static struct view *new_view(struct control *c, struct arena *a)
     if (s == NULL) {
         /* Many views come before there is a cluster: of all peers that are found. */
         bool same = c->view && c->view->epoch == 0;
-        struct schema *none = same ? schema_ref(c->view->schema) : schema_new_initial();
+        struct schema *none = same ? schema_ref(c->view->schema) : schema_initial();
         struct view_input in = {.self = c->node->host_id, .before = c->view, .schema = none};
         err_t err = view_new(&in, &v, NULL);
         ensure(err == OK);

@@ -27,8 +27,10 @@ static void content(uint32_t shard, uint64_t seq, struct buf *out)
     prng_init(&r, shard * 1000003ull + seq);
     uint64_t n = prng_below(&r, 10) == 0 ? prng_below(&r, 3 * SEGMENT / 2) : prng_below(&r, 1500);
     out->n = 0;
-    for (uint64_t i = 0; i < n; i++)
-        buf_u8(out, (uint8_t)prng_u64(&r));
+    uint8_t *p = buf_extend(out, n + sizeof(uint64_t));
+    for (uint64_t i = 0; i < n; i += sizeof(uint64_t))
+        store_be64(p + i, prng_u64(&r));
+    out->n = n;
 }
 
 /* What the world knows of the log. */

@@ -50,7 +50,7 @@ static void prepare(void)
     }
     for (int i = 0; i < 2; i++) {
         struct view_input in = {.epoch = 5,
-                                .schema = schema_new_initial(),
+                                .schema = schema_initial(),
                                 .cluster_id = {{1}},
                                 .self = members[i].host_id,
                                 .members = members,

@@ -33,7 +33,7 @@ static void make_host(void)
     static const uint32_t one = 1;
     struct member self = {
         .number = 1, .host_id = {{1}}, .dc = bytes_str("dc"), .rack = bytes_str("r")};
-    struct schema *schema = schema_new_initial();
+    struct schema *schema = schema_initial();
     struct view_input in = {.epoch = 1,
                             .schema = schema,
                             .self = self.host_id,

@@ -26,7 +26,7 @@ static const uint16_t participants[] = {1, 2};
 static void prepare(void)
 {
     if (schema == NULL)
-        schema = schema_new_initial();
+        schema = schema_initial();
     table = schema_table(schema, bytes_str("system_distributed"), bytes_str("repair_history"));
     require(table != NULL);
     now = (struct now){{1000000}, {1700000000000000}};

@@ -129,17 +129,21 @@ static struct rows read_rows(struct world *w, const struct read_command *cmd, st
     struct rows out = {0};
     check_ok(node_read(&w->node, cmd, 1 + (uint32_t)prng_below(&w->random, 20), &result), NULL,
              "read");
-    out.items = arena_array(a, struct found_row, result.n / 4 + 1);
+    struct buf items = buf_in(a);
     struct result_iter it = result_iter(buf_bytes(&result));
     struct bytes pk;
     struct cur ops;
     while (result_next(&it, &pk, &ops)) {
         struct op op;
-        while (op_next(&ops, &op) == OK && op.kind != OP_END)
-            out.items[out.count++] = (struct found_row){
-                pk, op.kind == OP_ROW ? op.ck : bytes_str(""), op.body, op.kind == OP_STATIC_ROW};
+        while (op_next(&ops, &op) == OK && op.kind != OP_END) {
+            struct found_row row = {pk, op.kind == OP_ROW ? op.ck : bytes_str(""), op.body,
+                                    op.kind == OP_STATIC_ROW};
+            buf_put(&items, &row, sizeof row);
+            out.count++;
+        }
         result_leave(&it, &ops);
     }
+    out.items = (struct found_row *)(void *)items.p;
     assert_true(cur_at_end(&it.cur) && cur_ok(&it.cur));
     return out;
 }

@@ -227,7 +227,7 @@ static struct schema *changed(struct sim *s, struct schema *before, struct sim_n
 
 struct schema *sim_oracle_schema(struct sim *s)
 {
-    struct schema *schema = schema_new_initial();
+    struct schema *schema = schema_initial();
     sim_moves_start(s);
     for (uint32_t w = 0; sim_workload_at(w); w++) {
         char text[SIM_TEXT_MAX];

@@ -34,6 +34,10 @@ if(HELENUS_SANITIZE)
     target_compile_options(helenus_flags INTERFACE
         -fsanitize=${HELENUS_SANITIZE} -fno-sanitize-recover=all -Wno-maybe-uninitialized)
     target_link_options(helenus_flags INTERFACE -fsanitize=${HELENUS_SANITIZE})
+    if(CMAKE_C_COMPILER_ID STREQUAL GNU)
+        # As clang has it. The shared one spends a tenth of a test looking for its thread's data.
+        target_link_options(helenus_flags INTERFACE -static-libasan -static-libubsan)
+    endif()
     target_compile_definitions(helenus_flags INTERFACE HELENUS_SANITIZED=1)
 elseif(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo)
     target_compile_options(helenus_flags INTERFACE -D_FORTIFY_SOURCE=2 -fstack-protector-strong)

@@ -48,9 +48,12 @@ foreach(pair dashboard:grafana-dashboard.json alerts:prometheus-alerts.yml)
     list(APPEND watching ${CMAKE_BINARY_DIR}/watching/${file})
 endforeach()
 install(FILES ${watching} DESTINATION ${CMAKE_INSTALL_DATADIR}/helenus)
+add_custom_target(watching_files DEPENDS ${watching})
+add_dependencies(plain watching_files)
 
 # All that is installed, and nothing else: cmake --build build/release --target programs
-add_custom_target(programs ALL DEPENDS ${pages} ${watching})
+add_custom_target(programs ALL DEPENDS ${pages})
+add_dependencies(programs watching_files)
 
 install(TARGETS ${INSTALLED} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES LICENSE README.md server/run/helenus.yaml DESTINATION ${CMAKE_INSTALL_DOCDIR})

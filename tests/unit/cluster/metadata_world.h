@@ -21,7 +21,7 @@ struct machine {
     struct cluster *w;
     int index;
     struct uuid id;
-    struct address address;
+    struct address address, replaces;
     struct bytes dc, rack;
     struct metadata *m; /* NULL: down */
     struct disk disk;

@@ -29,7 +29,7 @@ static struct metadata_state *make_state(void)
                                                  .tokens = &tokens[i],
                                                  .tokens_count = 1};
     }
-    s->schema = schema_new_initial();
+    s->schema = schema_initial();
     return s;
 }
 

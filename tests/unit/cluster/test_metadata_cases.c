@@ -608,6 +608,31 @@ static void test_says_why_it_waits(void **state)
     end();
 }
 
+/* At the address of a member that has just died, before anybody has noticed. */
+static void test_replacing_at_once(void **state)
+{
+    (void)state;
+    make_all_but_last(4);
+    struct machine *dead = &w.machines[2], *x = &w.machines[3];
+    x->replaces = dead->address;
+    check_refused(x, "Cannot replace a live node");
+    machine_kill(x);
+    machine_kill(dead);
+    w.with_gossip = x->was_refused = false;
+    dead->address = x->address;
+    x->address = x->replaces;
+    machine_start(x);
+    machine_join(x);
+    cluster_run(&w, 10 * SECOND, NULL);
+    assert_false(x->was_refused || x->joined);
+    assert_non_null(strstr(x->told_text, "is not known as down yet"));
+    for (int i = 0; i < 2; i++)
+        metadata_set_address(w.machines[i].m, &dead->id, x->address, false);
+    cluster_run(&w, 10 * SECOND, NULL);
+    assert_true(x->joined);
+    end();
+}
+
 /* The only one of its datacenter has 40 GiB, so it would get 20. */
 static void test_joining_with_a_small_disk(void **state)
 {
@@ -1272,6 +1297,7 @@ int main(void)
         cmocka_unit_test(test_dead_voter),
         cmocka_unit_test(test_joining_with_data),
         cmocka_unit_test(test_says_why_it_waits),
+        cmocka_unit_test(test_replacing_at_once),
         cmocka_unit_test(test_joining_with_a_small_disk),
         cmocka_unit_test(test_leaving_others_with_small_disks),
         cmocka_unit_test(test_more_replicas_on_small_disks),

@@ -33,7 +33,7 @@ static struct schema *make_schema(void)
                                    .pk_count = 1};
     struct schema_change keyspace = {0}, table = {0};
     struct fail fail = {.arena = &arena};
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     assert_int_equal(schema_create_keyspace(s, ks, false, &with, &env, &keyspace, &fail), OK);
     assert_int_equal(schema_create_table(keyspace.schema, &def, &env, &table, &fail), OK);
     schema_unref(s);

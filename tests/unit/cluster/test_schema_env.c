@@ -14,7 +14,7 @@ static void test_datacenters_of_a_view(void **state)
     struct arena a;
     struct six six;
     struct buf warnings = {0};
-    struct schema *schema = schema_new_initial();
+    struct schema *schema = schema_initial();
     arena_init(&a, 0);
     six_init(&six);
     six.members[3].up = false; // counts nevertheless

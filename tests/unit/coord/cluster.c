@@ -55,7 +55,7 @@ static struct schema *make_keyspace(struct cluster *c, const char *replication)
     struct schema_properties with = {&property, 1};
     struct schema_change change = {0};
     struct fail fail = {.arena = &c->arena};
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     assert_int_equal(schema_create_keyspace(s, bytes_str("ks"), false, &with, &env, &change, &fail),
                      OK);
     schema_unref(s);

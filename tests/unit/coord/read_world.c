@@ -64,7 +64,7 @@ void world_init(struct world *w, uint64_t seed)
     arena_init(&w->arena, 0);
     w->topology =
         (struct topology){.shards = SHARDS, .ignore_msb = 12, .local_dc = bytes_str("here")};
-    w->schema = schema_new_initial();
+    w->schema = schema_initial();
     bool two_dcs = below(w, 2);
     w->nodes_count = 2 + below(w, NODES_MAX - 1);
     w->ks.name = bytes_str("ks");

@@ -777,7 +777,7 @@ static void test_schema_changes_under_a_read(void **state)
     world_run(&w, 2000);
     assert_non_null(w.nodes[1].serving.head);
     schema_unref(w.schema);
-    w.schema = schema_new_initial();
+    w.schema = schema_initial();
     world_set_views(&w, 6, 3, ALL);
     w.faults.answer = 0;
     world_run(&w, 2000);

@@ -26,7 +26,7 @@ void world_init(struct world *w, uint64_t seed, int nodes, const struct lane_opt
     w->topology = (struct topology){.shards = SHARDS, .ignore_msb = 8};
     prng_init(&w->random, seed);
     list_init(&w->pipes);
-    w->schema = schema_new_initial();
+    w->schema = schema_initial();
     for (int i = 0; i < nodes; i++) {
         struct world_node *n = &w->nodes[i];
         n->self = (struct link_identity){.cluster_name = bytes_str("test"),

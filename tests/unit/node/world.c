@@ -198,8 +198,10 @@ void world_advance(struct world *w, int64_t us)
 {
     w->now.mono.us += us;
     w->now.wall.us += us;
-    turn_begin(&w->turns[0], w->now);
-    turn_tick(&w->turns[0]);
+    for (struct turn *t = w->turns; t < w->turns + WORLD_THREADS; t++) {
+        turn_begin(t, w->now);
+        turn_tick(t);
+    }
     world_pump(w);
 }
 

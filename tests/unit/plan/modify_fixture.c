@@ -32,7 +32,7 @@ void fixture_ddl(struct fixture *f, const char *cql)
 
 void fixture_open(struct fixture *f, const char *const *ddl)
 {
-    *f = (struct fixture){.schema = schema_new_initial(), .version = 5};
+    *f = (struct fixture){.schema = schema_initial(), .version = 5};
     arena_init(&f->arena, 0);
     prng_init(&f->random, 1);
     f->timeuuid.clock_seq_node = UINT64_C(0x8123456789abcdef);

@@ -23,7 +23,7 @@ struct fixture {
 static void restart(struct fixture *f)
 {
     schema_unref(f->schema);
-    f->schema = schema_new_initial();
+    f->schema = schema_initial();
 }
 
 static int setup(void **state)

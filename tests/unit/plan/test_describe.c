@@ -33,7 +33,7 @@ static int setup(void **state)
 {
     (void)state;
     arena_init(&arena, 0);
-    schema = schema_new_initial();
+    schema = schema_initial();
     ddl("CREATE KEYSPACE d WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': "
         "1}");
     ddl("CREATE TYPE d.person (name text, home frozen<map<int, text>>)");

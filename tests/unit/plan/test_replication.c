@@ -17,7 +17,7 @@ static int setup(void **state)
 {
     (void)state;
     arena_init(&arena, 0);
-    schema = schema_new_initial();
+    schema = schema_initial();
     return 0;
 }
 
@@ -74,7 +74,7 @@ static const char *answer(const char *text, const char *ks)
 static void create(const char *replication, const char *wanted)
 {
     schema_unref(schema);
-    schema = schema_new_initial();
+    schema = schema_initial();
     const char *text = arena_cstr(
         &arena, arena_printf(&arena, "CREATE KEYSPACE k WITH replication = {%s}", replication));
     assert_string_equal(answer(text, "k"), wanted);

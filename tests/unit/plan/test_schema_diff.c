@@ -78,7 +78,7 @@ static const char *base[] = {
 /* first: NULL, or a statement that counts among those of base. */
 static void check(const char *first, const char *const *steps, const char *expected)
 {
-    struct schema *before = schema_new_initial();
+    struct schema *before = schema_initial();
     for (size_t i = 0; i < sizeof base / sizeof *base; i++)
         before = apply(before, base[i]);
     if (first)

@@ -1043,7 +1043,7 @@ static void make_table(struct cluster *w)
         .name = bytes_str("replication"), .is_map = true, .map = {pairs, 2}};
     struct schema_properties with = {&property, 1};
     struct schema_change change = {0};
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     assert_int_equal(schema_create_keyspace(s, bytes_str("ks"), false, &with, &env, &change, &f),
                      OK);
     schema_unref(s);

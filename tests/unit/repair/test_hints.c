@@ -285,7 +285,7 @@ static void test_hint_rows(void **state)
     (void)state;
     struct arena a;
     arena_init(&a, 0);
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     const struct table *hints = local_hints_table(s);
     struct wall_us now = {1700000000ll * 1000000};
     struct bytes inner = a_mutation(&a, hints, "0123456789abcdef", now);
@@ -339,7 +339,7 @@ static void test_batch_rows(void **state)
     (void)state;
     struct arena a;
     arena_init(&a, 0);
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     const struct table *batches = local_batches_table(s), *hints = local_hints_table(s);
     struct wall_us now = {1700000000ll * 1000000 + 123456};
     enum { COUNT = 300 };
@@ -385,7 +385,7 @@ static void test_a_hint_fits_into_a_batch(void **state)
     (void)state;
     struct arena a;
     arena_init(&a, 0);
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     struct wall_us now = {1700000000ll * 1000000 + 123456};
     struct bytes m = a_mutation(&a, local_hints_table(s), "key", now);
     uint8_t id[16];
@@ -404,7 +404,7 @@ static void test_useless(void **state)
     (void)state;
     struct arena a;
     arena_init(&a, 0);
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     const struct table *t = schema_table(s, bytes_str("system_traces"), bytes_str("sessions"));
     struct table lasting = *t, newer = *t, unknown = *t;
     int64_t grace = t->options.gc_grace_seconds;

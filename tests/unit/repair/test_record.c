@@ -28,7 +28,7 @@ struct world {
 
 static void world_init(struct world *w, uint64_t seed)
 {
-    *w = (struct world){.schema = schema_new_initial(), .now = {1700000000ll * 1000000}};
+    *w = (struct world){.schema = schema_initial(), .now = {1700000000ll * 1000000}};
     prng_init(&w->random, seed);
     w->records = repair_records_table(w->schema);
     assert_non_null(w->records);

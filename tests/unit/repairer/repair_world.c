@@ -189,11 +189,22 @@ static void pump(struct repair_world *r)
     }
 }
 
+/* Whole steps until some node has something to do, as its threads would sleep. */
+static int64_t idle_us(const struct repair_world *r, int64_t us_max)
+{
+    int64_t us = us_max;
+    for (const struct world *w = r->nodes; w < r->nodes + REPAIR_NODES; w++)
+        for (const struct turn *t = w->turns; t < w->turns + WORLD_THREADS; t++)
+            if (t->due.us - w->now.mono.us < us)
+                us = t->due.us - w->now.mono.us;
+    return us <= STEP_US ? STEP_US : us / STEP_US * STEP_US;
+}
+
 void repair_world_advance(struct repair_world *r, int64_t us)
 {
-    for (; us > 0; us -= STEP_US) {
+    for (int64_t step_us = STEP_US; us > 0; us -= step_us, step_us = idle_us(r, us)) {
         for (int i = 0; i < REPAIR_NODES; i++)
-            world_advance(&r->nodes[i], STEP_US);
+            world_advance(&r->nodes[i], step_us);
         pump(r);
     }
 }

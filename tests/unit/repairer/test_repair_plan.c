@@ -64,7 +64,7 @@ static void fixture_init(struct fixture *f)
     *f = (struct fixture){0};
     six_init(&f->six);
     arena_init(&f->arena, 0);
-    f->schema = schema_new_initial();
+    f->schema = schema_initial();
     add_keyspace(f, "simple", "SimpleStrategy", "replication_factor", "3", NULL, NULL);
     add_keyspace(f, "all", "NetworkTopologyStrategy", "us-east", "3", "eu-west", "3");
     add_keyspace(f, "two", "NetworkTopologyStrategy", "us-east", "2", "eu-west", "1");

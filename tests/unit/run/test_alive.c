@@ -35,7 +35,7 @@ static void test_file(void **state)
 static void test_stale(void **state)
 {
     (void)state;
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     struct keyspace *ks = schema_keyspace(s, bytes_str("system_auth"));
     struct table *roles = schema_table(s, ks->name, bytes_str("roles")),
                  *members = schema_table(s, ks->name, bytes_str("role_members"));

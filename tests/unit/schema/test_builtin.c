@@ -23,7 +23,7 @@ static void test_every_builtin_table_is_there(void **state)
                     {"system_traces", 2, false},
                     {"system_views", 45, true},
                     {"system_virtual_schema", 3, true}};
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     const struct keyspace *ks;
     const struct table *t;
     size_t i = 0;
@@ -53,7 +53,7 @@ static void test_every_builtin_table_is_there(void **state)
 static void test_ids_of_system_tables(void **state)
 {
     (void)state;
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     static const char *const known[][3] = {
         {"system", "local", "7ad54392-bcdd-35a6-8417-4e047860b377"},
         {"system", "IndexInfo", "9f5c6374-d485-3229-9a0a-5094af9ad1e3"},
@@ -72,7 +72,7 @@ static void test_ids_of_system_tables(void **state)
 static void test_columns_are_in_order(void **state)
 {
     (void)state;
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     const struct table *t = schema_table(s, bytes_str("system_schema"), bytes_str("columns"));
     static const char *const names[] = {
         "keyspace_name",     "table_name", "column_name", "clustering_order",
@@ -93,7 +93,7 @@ static void test_columns_are_in_order(void **state)
 static void test_references(void **state)
 {
     (void)state;
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     struct schema *other = schema_ref(s);
     schema_unref(s);
     assert_non_null(schema_keyspace(other, bytes_str("system")));
@@ -104,7 +104,7 @@ static void test_references(void **state)
 static void test_describe_of_a_system_table(void **state)
 {
     (void)state;
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     struct buf out = {0};
     describe_table(schema_table(s, bytes_str("system_views"), bytes_str("clients")), false, &out);
     assert_true(bytes_equal_str(
@@ -188,7 +188,7 @@ static void test_rows_of_the_schema_tables(void **state)
                     {"system_schema", "column_masks", 0},
                     {"system_virtual_schema", "keyspaces", 2},
                     {"system_virtual_schema", "tables", 48}};
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     for (size_t i = 0; i < sizeof expected / sizeof *expected; i++) {
         struct counted c = count_rows(s, expected[i].keyspace, expected[i].table, BYTES_NULL);
         assert_int_equal(c.rows, expected[i].rows);

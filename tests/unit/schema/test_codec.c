@@ -35,7 +35,7 @@ static struct schema *make_schema(void)
         .name = bytes_str("replication"), .is_map = true, .map = replication};
     struct schema_properties with = {&property, 1};
     struct bytes ks = bytes_str("ks");
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     s = applied(s, schema_create_keyspace(s, ks, false, &with, &env, &change, &fail), &change);
 
     struct bytes fields[] = {bytes_str("street"), bytes_str("zip")};
@@ -248,7 +248,7 @@ static void test_fields_of_a_newer_version(void **state)
 static void test_version_is_of_the_content(void **state)
 {
     (void)state;
-    struct schema *s = make_schema(), *same = make_schema(), *empty = schema_new_initial();
+    struct schema *s = make_schema(), *same = make_schema(), *empty = schema_initial();
     assert_memory_equal(&s->version, &same->version, sizeof s->version);
     assert_memory_not_equal(&s->version, &empty->version, sizeof s->version);
     const struct table *t = schema_table(s, bytes_str("ks"), bytes_str("t"));
@@ -267,7 +267,7 @@ static void test_version_is_of_the_content(void **state)
 static void test_a_truncated_table_stays_so(void **state)
 {
     (void)state;
-    struct schema *s = schema_new_initial(), *truncated, *read;
+    struct schema *s = schema_initial(), *truncated, *read;
     const struct table *t = schema_table(s, bytes_str("system_traces"), bytes_str("sessions"));
     struct buf whole = {0}, patch = {0};
     assert_int_equal(schema_truncate_table(s, &t->id, &truncated, NULL), OK);

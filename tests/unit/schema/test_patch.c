@@ -151,7 +151,7 @@ static void test_a_follower_has_the_same_bytes(void **state)
     (void)state;
     struct prng r;
     prng_init(&r, 1);
-    struct schema *leader = schema_new_initial(), *follower = schema_ref(leader);
+    struct schema *leader = schema_initial(), *follower = schema_ref(leader);
     int changes = 0;
     for (int i = 0; i < 600; i++) {
         struct schema *next = changed(leader, &r), *followed;
@@ -189,7 +189,7 @@ static void test_a_small_change_is_small(void **state)
     prng_init(&r, 2);
     struct fail fail = {.arena = &arena};
     struct schema_change change = {0};
-    struct schema *s = schema_new_initial(), *last = NULL;
+    struct schema *s = schema_initial(), *last = NULL;
     struct schema_properties with = with_factor("1");
     struct bytes ks = bytes_str("ks");
     assert_int_equal(schema_create_keyspace(s, ks, false, &with, &env, &change, &fail), OK);
@@ -247,7 +247,7 @@ static void test_a_change_costs_what_it_changes(void **state)
     prng_init(&r, 4);
     struct fail fail = {.arena = &arena};
     struct schema_change change = {0};
-    struct schema *s = schema_new_initial(), *next, *follower;
+    struct schema *s = schema_initial(), *next, *follower;
     struct schema_properties with = with_factor("1");
     struct bytes ks = bytes_str("ks");
     assert_int_equal(schema_create_keyspace(s, ks, false, &with, &env, &change, &fail), OK);
@@ -287,7 +287,7 @@ static void test_version_of_text(void **state)
     (void)state;
     struct fail fail = {.arena = &arena};
     struct schema_change change = {0};
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     struct schema_properties with = with_factor("2");
     struct bytes ks = bytes_str("ks"), pk = bytes_str("k");
     struct uuid version = schema_version_of_text(s);
@@ -326,7 +326,7 @@ static void test_damaged(void **state)
     (void)state;
     struct prng r;
     prng_init(&r, 3);
-    struct schema *s = schema_new_initial(), *next;
+    struct schema *s = schema_initial(), *next;
     for (int i = 0; i < 60; i++)
         if ((next = changed(s, &r))) {
             schema_unref(s);
@@ -381,7 +381,7 @@ static void test_too_many_tables(void **state)
     struct fail fail = {.arena = &arena};
     struct schema_change change = {0};
     struct schema_properties with = with_factor("1");
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     struct bytes ks = bytes_str("many");
     struct prng r;
     (void)state;

@@ -37,9 +37,9 @@ static int setup(void **state)
     (void)state;
     arena_init(&arena, 0);
     six_init(&six);
-    struct schema *s = change(schema_new_initial(), "CREATE KEYSPACE ks WITH replication = "
-                                                    "{'class': 'SimpleStrategy', "
-                                                    "'replication_factor': 1}");
+    struct schema *s = change(schema_initial(), "CREATE KEYSPACE ks WITH replication = "
+                                                "{'class': 'SimpleStrategy', "
+                                                "'replication_factor': 1}");
     s = change(s, "CREATE TABLE ks.t (k int PRIMARY KEY, v int)");
     struct view *v = six_view(&six, s, SIX);
     assert_non_null(v);

@@ -27,7 +27,7 @@ static int setup(void **state)
     (void)state;
     arena_init(&arena, 0);
     six_init(&six);
-    struct schema *schema = schema_new_initial();
+    struct schema *schema = schema_initial();
     struct view *v = six_view(&six, schema, SIX);
     assert_non_null(v);
     describe = (struct describe_env){.cluster_name = bytes_str("c"),
@@ -197,7 +197,7 @@ static void test_only_those_who_registered(void **state)
 static void test_view_is_exchanged(void **state)
 {
     (void)state;
-    struct schema *schema = schema_new_initial();
+    struct schema *schema = schema_initial();
     struct view *v = six_view(&six, schema, 3);
     assert_int_equal(host.coord.view->members_count, SIX);
     session_view_changed(&host, v, NULL, 0);

@@ -28,7 +28,7 @@ static struct access *roles;
 
 static struct view *view_with(struct access *a)
 {
-    struct schema *schema = schema_new_initial();
+    struct schema *schema = schema_initial();
     struct view *v = six_view(&six, schema, SIX);
     assert_non_null(v);
     v->access = a ? access_ref(a) : NULL;

@@ -116,7 +116,7 @@ UNUSED static void node_init(struct node *n, size_t memtable_bytes_max)
         .name = bytes_str("replication"), .is_map = true, .map = replication};
     struct schema_properties with = {&property, 1};
     struct schema_change change = {0};
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     check_ok(schema_create_keyspace(s, bytes_str("ks"), false, &with, &env, &change, &f), &f,
              "keyspace");
     schema_unref(s);

@@ -60,7 +60,7 @@ static void test_modes(void **state)
     assert_true(horizon_at(h, &t, some, now_s) == now_s - GRACE_S);
     t = table_of(&local, TOMBSTONE_GC_REPAIR);
     assert_true(horizon_at(h, &t, some, now_s) == now_s - GRACE_S);
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     const struct table *events = schema_table(s, bytes_str("system_traces"), bytes_str("events"));
     assert_true(horizon_at(h, events, some, now_s) == now_s);
     schema_unref(s);
@@ -187,7 +187,7 @@ static void test_forget(void **state)
 {
     (void)state;
     struct horizons *h = horizons_new();
-    struct schema *s = schema_new_initial();
+    struct schema *s = schema_initial();
     struct table *t = schema_table(s, bytes_str("system_auth"), bytes_str("roles"));
     struct table replica = *t;
     replica.ks = &replicated;
