@@ -174,6 +174,10 @@ static err_t find_replaced(struct metadata *m, const struct metadata_request *r,
         const struct change *c = change_of_member(&m->state->changes, member->number);
         if (!address_equal(h->last_address, r->replaces) || (c && c->kind != CHANGE_LEAVE))
             continue;
+        /* Who has its address shows that it is dead, which gossip is about to find, too. */
+        if (h->up && address_equal(r->address, r->replaces))
+            return fail_set(fail, ERR_BUSY, "the member that was at %s is not known as down yet",
+                            text);
         if (h->up || member->number == metadata_self(m))
             return fail_set(fail, ERR_INVALID, "Cannot replace a live node: %s is up", text);
         *out = member;
