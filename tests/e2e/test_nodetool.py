@@ -107,7 +107,8 @@ def test_binary_is_off_and_on(three):
     session.cluster.shutdown()
     with pytest.raises(NoHostAvailable):
         three.session(first)
-    assert 'Total connected clients: 0\n' in nodetool(first, 'clientstats')
+    # A connection is closed when its client has taken the last answer, which is looked at in turns.
+    clusters.eventually(lambda: 'Total connected clients: 0\n' in nodetool(first, 'clientstats'))
     nodetool(first, 'enablebinary')
     for _ in range(10):  # who was told can connect at once
         socket.create_connection((first, 9042), 10).close()
