@@ -13,8 +13,8 @@ import helenus  # noqa: E402
 
 
 def pytest_configure(config):
-    config.addinivalue_line('markers', 'long: takes minutes; left out of the quick tier (-m "not '
-                                       'long")')
+    config.addinivalue_line('markers', 'slow: takes many seconds; tools/test --tier rest')
+    config.addinivalue_line('markers', 'long: takes minutes; tools/test --tier long')
 
 
 @pytest.fixture(scope='session')

@@ -30,14 +30,13 @@ START_LIMIT_S = 30
 
 
 def binary():
-    """The helenusd to test: $HELENUSD, or the newest release build, or the newest other one."""
+    """The helenusd to test: $HELENUSD, or the newest of the release build, or of another one."""
     named = os.environ.get('HELENUSD')
     if named:
         if not os.access(named, os.X_OK):
             raise FileNotFoundError(f'HELENUSD={named} is not a program')
         return pathlib.Path(named)
-    for pattern in ('build/release/bin/helenusd', 'build/release/**/helenusd',
-                    'build/*/**/helenusd'):
+    for pattern in ('build/release/*/helenusd', 'build/*/*/helenusd'):
         found = [p for p in ROOT.glob(pattern) if p.is_file() and os.access(p, os.X_OK)]
         if found:
             return max(found, key=lambda p: p.stat().st_mtime)

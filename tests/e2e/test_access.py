@@ -42,6 +42,7 @@ FEATURES = ('--dynamic-data-masking-enabled', 'true', '--user-defined-functions-
 
 
 @pytest.mark.parametrize('parts', [('cells', 'texts'), ('masks',)], ids='-'.join)
+@pytest.mark.slow
 def test_the_matrix(make_node, parts):
     """Every cell as Cassandra answered it."""
     node = make_node(*PASSWORDS, *FEATURES).start()
@@ -123,6 +124,7 @@ def test_an_open_node_has_no_roles_for_strangers(make_node):
     closed(s)
 
 
+@pytest.mark.slow
 def test_tools_log_in(make_node, tmp_path):
     node = make_node(*PASSWORDS).start()
     environment = {**os.environ, 'HOME': str(tmp_path)}
@@ -336,6 +338,7 @@ def test_datacenters(make_cluster):
 
 
 @pytest.mark.parametrize('count', [3, pytest.param(6, marks=pytest.mark.long)])
+@pytest.mark.slow
 def test_from_open_to_closed_under_load(make_cluster, count):
     """The way that the README describes: roles by the owner's socket, names for the applications,
     then the nodes one by one. No request fails."""

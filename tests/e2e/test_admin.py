@@ -286,6 +286,7 @@ def test_health_and_metrics_of_a_cluster(make_cluster):
     clusters.eventually(lambda: health()['status'] == 'ok', 30, 'good health again')
 
 
+@pytest.mark.slow
 def test_the_page_in_a_browser(make_cluster, tmp_path):
     assert shutil.which('chromedriver'), 'no Chromium: tools/setup installs it'
     cluster = make_cluster({'dc1': 2, 'dc2': 1})

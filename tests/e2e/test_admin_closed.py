@@ -204,6 +204,7 @@ def test_nodetool(node, tmp_path):
 
 
 @pytest.mark.skipif(not shutil.which("prometheus"), reason="there is no prometheus")
+@pytest.mark.slow
 def test_prometheus(node, tmp_path):
     """It scrapes with the lines of the manual."""
     manual = (helenus.ROOT / "server/security.md").read_text()

@@ -132,6 +132,7 @@ def overlapping(sessions):
             or b.started_at < a.finished_at]
 
 
+@pytest.mark.slow
 def test_what_is_due_is_repaired_unasked(cluster):
     cluster.table('ks.due', 'AND gc_grace_seconds = 20')
     cluster.table('ks.never', "AND gc_grace_seconds = 20 AND auto_repair = {'enabled': 'false'}")
@@ -165,6 +166,7 @@ def starts(cluster, table):
     return sum(u['sessions'] for u in cluster.units(table).values())
 
 
+@pytest.mark.slow
 def test_pause_resume_and_force(cluster):
     cluster.table('ks.p', 'AND gc_grace_seconds = 20')
     first = eventually(lambda: cluster.history('ks.p'), FIRST_S, 'the first repair')[0].coordinator

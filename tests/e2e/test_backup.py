@@ -61,6 +61,7 @@ def content(session):
             sorted((r.k, r.c, hash(r.v)) for r in session.execute('SELECT k, c, v FROM ks.big')))
 
 
+@pytest.mark.slow
 def test_into_a_cluster_of_another_size(make_cluster, tmp_path):
     # A backup reads what it meets, however many tombstones that are.
     three = make_cluster({'dc1': 3}, 'tombstone_failure_threshold=80')
@@ -155,6 +156,7 @@ def test_the_whole_schema_returns(make_cluster, tmp_path):
     assert everything() == before
 
 
+@pytest.mark.slow
 def test_a_schema_that_changes_meanwhile(make_cluster, tmp_path):
     cluster = make_cluster({'dc1': 1})
     node = cluster.nodes[0]
@@ -212,6 +214,7 @@ def test_what_is_refused(make_cluster, tmp_path):
     assert clusters.eventually(lambda: session.execute('SELECT v FROM ks.t').one()[0] == 1)
 
 
+@pytest.mark.slow
 def test_files_that_hang_hold_up_nobody(make_cluster, tmp_path):
     """A pipe that nobody writes into takes as long to open as a file on a mount that hangs."""
     cluster = make_cluster({'dc1': 2})

@@ -42,6 +42,7 @@ def processes_of(path):
     return found
 
 
+@pytest.mark.slow
 def test_quick(tmp_path):
     done = subprocess.run(command(tmp_path, '--quick'), capture_output=True, text=True, timeout=300)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -62,6 +63,7 @@ def test_quick(tmp_path):
     assert list((tmp_path / 'data').iterdir()) == [] and processes_of(tmp_path) == []
 
 
+@pytest.mark.slow
 def test_large_in_small(tmp_path):
     done = subprocess.run(command(tmp_path, '--large', '--rows', '20000', '--minutes', '0',
                                   '--seconds', '1', '--only', 'helenus-durable'),
@@ -73,6 +75,7 @@ def test_large_in_small(tmp_path):
     assert 'bytes written to disk a row' in done.stdout
 
 
+@pytest.mark.slow
 def test_interrupted(tmp_path):
     process = subprocess.Popen(command(tmp_path), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
                                text=True)

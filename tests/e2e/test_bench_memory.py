@@ -37,6 +37,7 @@ def group_or_skip(memory):
         pytest.skip(f"no control groups here: {e}")
 
 
+@pytest.mark.slow
 def test_each_server_has_so_much_memory(tmp_path):
     """Helenus sees the limit, its memtables follow, and it does not grow beyond."""
     if not STRESS.exists() or helenus.valgrind():

@@ -67,6 +67,7 @@ def test_missed_writes_arrive(make_cluster):
         f'110 hints were delivered {time.monotonic() - started:.2f} s after the start of the node')
 
 
+@pytest.mark.slow
 def test_without_hints_nothing_arrives(make_cluster):
     """The test above can fail: what a node holds is not filled in by anything else."""
     cluster, session = make(make_cluster, 'hinted_handoff_enabled=false')
@@ -95,6 +96,7 @@ def test_hints_outlive_the_coordinator(make_cluster):
                         'the delivery of hints', pause_s=0.2)
 
 
+@pytest.mark.slow
 def test_any_is_a_hint_when_no_replica_lives(make_cluster):
     """At ANY a hint counts: the write is acknowledged with no replica alive, cannot be read, and
     arrives."""
@@ -117,6 +119,7 @@ def test_any_is_a_hint_when_no_replica_lives(make_cluster):
                         'the delivery of hints', pause_s=0.2)
 
 
+@pytest.mark.slow
 def test_hints_to_the_other_datacenter(make_cluster):
     cluster, session = make(make_cluster, datacenters=clusters.TWO_DATACENTERS)
     victims = cluster.of('eu-west')
@@ -129,6 +132,7 @@ def test_hints_to_the_other_datacenter(make_cluster):
                             'the delivery of hints', pause_s=0.2)
 
 
+@pytest.mark.slow
 def test_after_the_window_no_hints(make_cluster):
     """A node that is away for longer than max_hint_window gets none of what is written later."""
     cluster, session = make(make_cluster, 'max_hint_window=2s')
@@ -144,6 +148,7 @@ def test_after_the_window_no_hints(make_cluster):
     assert set(holds(cluster, victim)) == set(range(20))
 
 
+@pytest.mark.slow
 def test_dropped_table_ends_its_hints(make_cluster):
     """Hints of a table that is gone, or was emptied, are dropped and do not hold up others."""
     cluster, session = make(make_cluster)

@@ -74,6 +74,7 @@ def is_member_of(cluster, others):
     return lambda: all(len(cluster.peers_of(n)) == others for n in cluster.nodes[:others + 1])
 
 
+@pytest.mark.slow
 def test_two_join_at_once_under_load(three_of_five):
     cluster, session = three_of_five
     load = Load(session, ROWS)
@@ -88,6 +89,7 @@ def test_two_join_at_once_under_load(three_of_five):
         check_rows(cluster.session(node), written)
 
 
+@pytest.mark.slow
 def test_a_node_is_killed_while_it_joins(three_of_five):
     cluster, session = three_of_five
     load = Load(session, ROWS)
@@ -122,6 +124,7 @@ def delete_and_forget(cluster, session, keys):
         nodetool(node, 'garbagecollect')
 
 
+@pytest.mark.slow
 def test_ranges_come_back(three_of_five):
     """What a node gave up to one that joined does not return with the ranges, though it was deleted
     since, and the deletion forgotten; not either if the node is killed meanwhile."""
@@ -144,6 +147,7 @@ def test_ranges_come_back(three_of_five):
         assert rows('ONE') <= expected
 
 
+@pytest.mark.slow
 def test_cleanup(three_of_five):
     """It drops at once what ALTER KEYSPACE has taken from the node, which goes by itself else."""
     cluster, session = three_of_five

@@ -128,6 +128,7 @@ def run(cluster, level, rounds, seed, at_once=1):
     assert load.writes > 50 and load.reads > 20
 
 
+@pytest.mark.slow
 def test_quorum_survives_kills(make_cluster):
     run(make_cluster({'dc1': 3}), 'QUORUM', rounds=6, seed=1)
 
@@ -136,6 +137,7 @@ def test_quorum_survives_kills_in_two_datacenters(cluster):
     run(cluster, 'QUORUM', rounds=4, seed=2, at_once=2)
 
 
+@pytest.mark.slow
 def test_the_checker_finds_stale_reads(make_cluster):
     """At ONE and without hints reads do go back in time: the load notices."""
     cluster = make_cluster({'dc1': 3}, 'hinted_handoff_enabled=false')

@@ -88,6 +88,7 @@ def test_large_hints_are_handed_over(make_cluster):
     assert {k: len(v) for k, v in found} == sizes
 
 
+@pytest.mark.slow
 def test_removenode(make_cluster):
     cluster = make_cluster({'dc1': 4}, 'num_tokens=8')
     *staying, dead = cluster.nodes

@@ -33,6 +33,7 @@ def test_one_datacenter(make_cluster):
     assert run.checks == 3 * 18 and len(run.refused) == 8
 
 
+@pytest.mark.slow
 def test_two_datacenters(cluster):
     run = run_table(cluster)
     # 9 sets of nodes leave coordinators in both datacenters, 3 + 3 in one only.
@@ -117,6 +118,7 @@ def test_batches_and_scans_at_levels(make_cluster):
                                                                fetch_size=7)))) == 20
 
 
+@pytest.mark.slow
 def test_silent_replicas_time_out(make_cluster):
     """A frozen node is up until its silence is noticed: what needs it is sent and times out with
     the number of answers."""

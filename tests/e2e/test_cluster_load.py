@@ -81,6 +81,7 @@ def test_large_rows_make_short_pages(shared, factor):
     assert len(list(s.execute(f'SELECT k, count(v) FROM {table} GROUP BY k'))) == keys
 
 
+@pytest.mark.slow
 def test_more_than_fits(make_cluster):
     """Uploads of four times what requests may take, and schema changes, all at once: they wait, on
     the connections that they came by."""
@@ -104,6 +105,7 @@ def test_more_than_fits(make_cluster):
                      for i in range(100)]) == {0: 100}
 
 
+@pytest.mark.slow
 def test_a_node_dies_meanwhile(make_cluster):
     """With replicas left nobody notices: whatever was asked of the dead node is asked of others."""
     cluster = make_cluster({'dc': 3})
@@ -128,6 +130,7 @@ def test_a_node_dies_meanwhile(make_cluster):
     assert outcomes(writes) == {0: 1500}
 
 
+@pytest.mark.slow
 def test_held_scans_are_counted(shared):
     cluster, s = shared
     held = [lambda name=name: sum(total(metrics(n, 7199), name) for n in cluster.nodes)

@@ -115,6 +115,7 @@ def make(make_cluster, nodes=3, *options):
     return cluster
 
 
+@pytest.mark.slow
 def test_one_order_while_nodes_are_killed(make_cluster):
     cluster = make(make_cluster)
     history = History(cluster, 6)
@@ -150,6 +151,7 @@ def test_a_failed_condition_on_statics_shows_the_first_row(make_cluster):
     assert answer.rows == [[b'\0', int4(2), None, int4(8), None]]
 
 
+@pytest.mark.slow
 def test_one_order_while_replicas_go_and_come(make_cluster):
     """Three replicas vote, one alone judges without votes, and three vote again."""
     cluster = make(make_cluster)
@@ -184,6 +186,7 @@ def test_what_was_truncated_stays_away(make_cluster):
     assert c.query('SELECT k, n, l FROM ks.t', cl='ALL').rows == [[int4(1), int4(2), None]]
 
 
+@pytest.mark.slow
 def test_ranges_with_one_replica_move(make_cluster):
     """Each value is what was written as often as it was raised, while a node joins and one goes:
     meanwhile two replicas vote, and nobody did before."""
@@ -355,6 +358,7 @@ def test_many_clients_on_one_partition(make_cluster):
     assert sorted(numbers) == [n * 100 + i for n in range(64) for i in range(5)]
 
 
+@pytest.mark.slow
 def test_a_leader_that_stops_costs_little(make_cluster):
     """The node that leads for all is frozen, and later killed: others go on, and nothing that was
     acknowledged is lost or there twice."""
@@ -390,6 +394,7 @@ def test_a_leader_that_stops_costs_little(make_cluster):
 
 
 @pytest.mark.parametrize('nodes', [1, 3])
+@pytest.mark.slow
 def test_a_serial_read_shows_one_moment(make_cluster, nodes):
     """A partition of more rows than one answer of a replica has, whose first and last row always
     change together: also where a page or an aggregate needs all of them."""
@@ -515,6 +520,7 @@ def votes_bytes(node):
     return total(metrics(node, 7199), 'helenus_table_bytes', keyspace='ks', table='helenus_rounds')
 
 
+@pytest.mark.slow
 def test_nothing_is_kept_of_keys_that_never_were(make_cluster):
     """However often they are looked for, and also when the nodes have begun anew."""
     cluster = make(make_cluster)
@@ -541,6 +547,7 @@ def test_nothing_is_kept_of_keys_that_never_were(make_cluster):
         cluster.start()
 
 
+@pytest.mark.slow
 def test_large_updates_reach_a_replica_that_missed_one(make_cluster):
     """It gets two at once, each nearly as large as a write may be half, of a partition with a long
     key."""
@@ -569,6 +576,7 @@ def test_large_updates_reach_a_replica_that_missed_one(make_cluster):
         [int4(2), b'\2' * value]]
 
 
+@pytest.mark.slow
 def test_a_disk_is_lost_of_two_replicas(make_cluster):
     """The votes of the other one are enough for a node that takes the dead one's place, and nothing
     that was decided is lost."""
@@ -594,6 +602,7 @@ def test_a_disk_is_lost_of_two_replicas(make_cluster):
 
 
 @pytest.mark.parametrize('nodes', [1, 3])
+@pytest.mark.slow
 def test_serial_reads_give_what_others_do(make_cluster, nodes):
     """Whatever is selected, and in pages of any size."""
     cluster = make_cluster({'dc1': nodes})

@@ -60,6 +60,7 @@ def test_minority_is_cut_off(make_machines):
                         == table.OK, 30, 'all up again')
 
 
+@pytest.mark.slow
 def test_datacenters_are_cut_apart(make_machines):
     """Each goes on at LOCAL_QUORUM; EACH_QUORUM and ALL are refused; afterwards both have
     everything, the newest of each row."""
@@ -91,6 +92,7 @@ def test_datacenters_are_cut_apart(make_machines):
     clusters.eventually(converged, 60, 'all nodes having all', pause_s=0.3)
 
 
+@pytest.mark.slow
 def test_one_way_cut(make_machines):
     """What one node sends to another is lost, and not the other way: no acknowledged quorum write
     is missed by a quorum read meanwhile."""

@@ -82,6 +82,7 @@ def test_read_mends_the_replicas_it_asks(three, level):
         assert set(map(tuple, on_each(three, text).values())) == {tuple(new)}
 
 
+@pytest.mark.slow
 def test_repair_keeps_the_timestamps(three):
     """What read repair writes is as old as the write was: a later write with a timestamp in between
     wins over it."""
@@ -147,6 +148,7 @@ def test_none_repairs_nothing(three):
                                                                 third: []}
 
 
+@pytest.mark.slow
 def test_scan_repairs_and_is_not_short(three):
     """A paged scan at ALL over replicas that differ in thousands of places: all rows once, in ring
     order; then each replica has all. Rows that one replica has and another knows as deleted must

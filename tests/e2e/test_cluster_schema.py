@@ -21,6 +21,7 @@ def tables(cluster, node, keyspace='ks'):
         c.close()
 
 
+@pytest.mark.slow
 def test_change_is_seen_everywhere(cluster):
     """As soon as the answer is there, whichever node is asked next."""
     sessions = {n: cluster.session(n) for n in cluster.nodes}
@@ -36,6 +37,7 @@ def test_change_is_seen_everywhere(cluster):
             for n in cluster.nodes} == {frozenset(f't{i}' for i in range(6))}
 
 
+@pytest.mark.slow
 def test_concurrent_changes_do_not_fork(cluster):
     """All nodes create and drop at the same time, the same names and others: one of each CREATE
     succeeds, and all nodes agree afterwards."""

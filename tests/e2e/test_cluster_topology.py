@@ -211,6 +211,7 @@ class Events:
             self.refused.append(address)
 
 
+@pytest.mark.slow
 def test_events_of_nodes(make_cluster):
     """STATUS_CHANGE DOWN when a node dies, UP when it is back; each once, from a node that lives.
     """

@@ -663,6 +663,7 @@ def test_the_server_dies_in_a_pause(node, tmp_path):
     assert b'cannot be reached' in err, err
 
 
+@pytest.mark.slow
 def test_the_server_dies(shell, node, tmp_path):
     process = start_on_its_own_node(node, tmp_path, 100000, 1000,
                                     'INGESTRATE=20000 AND MAXATTEMPTS=2 AND MAXINSERTERRORS=-1')
@@ -686,6 +687,7 @@ def test_the_server_dies(shell, node, tmp_path):
     assert shell('COPY c.big (k) TO STDOUT', on=node).out.count(b'\r\n') == 100000
 
 
+@pytest.mark.slow
 def test_the_server_restarts(shell, node, tmp_path):
     """Connections are opened again, statements prepared again, and nothing is lost."""
     node.start()

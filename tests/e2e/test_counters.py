@@ -172,6 +172,7 @@ def kill_under_load(make_cluster, mode, rounds):
         assert low <= found.get(k, 0) <= high, (k, found, load.acknowledged, load.unknown)
 
 
+@pytest.mark.slow
 def test_kill_in_group_mode(make_cluster):
     kill_under_load(make_cluster, 'group', 3)
 

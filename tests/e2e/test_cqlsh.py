@@ -31,6 +31,7 @@ def cqlsh(server, tmp_path):
     return run
 
 
+@pytest.mark.slow
 def test_show(cqlsh):
     out = cqlsh('-e', 'SHOW VERSION')
     assert re.search(r'\[cqlsh 6\.2\.\d+ \| Cassandra 5\.0\.\d+ \| CQL spec 3\.4\.7 \| Native '
@@ -39,6 +40,7 @@ def test_show(cqlsh):
     assert 'Connected to' in cqlsh('-e', 'SHOW HOST')
 
 
+@pytest.mark.slow
 def test_statements_and_their_output(cqlsh, keyspace):
     out = cqlsh('-k', keyspace, '-e', "CREATE TABLE t (k int, c text, v double, s set<text>, m "
                                       "map<text, int>, b blob, "
@@ -69,6 +71,7 @@ def test_conditional_updates(cqlsh, keyspace):
                            '[applied]', '-----------', 'True']
 
 
+@pytest.mark.slow
 def test_errors(cqlsh, keyspace):
     assert 'SyntaxException' in cqlsh('-e', 'SELEC * FROM t', status=2)
     assert 'table nosuch does not exist' in cqlsh('-k', keyspace, '-e', 'SELECT * FROM nosuch',
@@ -78,6 +81,7 @@ def test_errors(cqlsh, keyspace):
                                     "'replication_factor': 1}", status=2)
 
 
+@pytest.mark.slow
 def test_file_and_stdin(cqlsh, keyspace, tmp_path):
     path = tmp_path / 'x.cql'
     path.write_text(f"USE {keyspace};\n-- a comment\nCREATE TABLE f (k int PRIMARY KEY, v text);\n"
@@ -90,6 +94,7 @@ def test_file_and_stdin(cqlsh, keyspace, tmp_path):
     assert '(4 rows)' in out
 
 
+@pytest.mark.slow
 def test_describe(cqlsh, keyspace):
     cqlsh('-k', keyspace, '-e', 'CREATE TYPE addr (street text, zip int); CREATE TABLE t (p int, '
                                 'c text, a frozen<addr>, '
@@ -122,6 +127,7 @@ def test_describe(cqlsh, keyspace):
     assert cqlsh('-e', f'DESCRIBE KEYSPACE {keyspace}') == text
 
 
+@pytest.mark.slow
 def test_paging_and_tracing_off(cqlsh, keyspace):
     inserts = ''.join(f'INSERT INTO {keyspace}.t (k) VALUES ({i});' for i in range(250))
     cqlsh(text=f'CREATE TABLE {keyspace}.t (k int PRIMARY KEY);' + inserts)
@@ -135,6 +141,7 @@ def test_protocol_versions(cqlsh, version):
                                                   'SHOW VERSION')
 
 
+@pytest.mark.slow
 def test_copy_of_every_type(cqlsh, keyspace, tmp_path):
     """Of each that cqlsh's COPY FROM can read (a duration and a user type it cannot)."""
     cqlsh('-k', keyspace, '-e', 'CREATE TABLE t (k int PRIMARY KEY, a ascii, b bigint, c blob, '
@@ -176,6 +183,7 @@ def cities():
 
 
 @pytest.mark.timeout(900)
+@pytest.mark.slow
 def test_copy_of_the_cities(cqlsh, keyspace, server, tmp_path):
     """Loaded with COPY FROM, queried by country with the most populous first, unloaded with COPY
     TO: the same lines."""

@@ -88,6 +88,7 @@ def test_what_is_refused(cluster):
     assert refusal(s, "SELECT * FROM k.t") is None
 
 
+@pytest.mark.slow
 def test_a_list_that_cannot_be_read_holds_on(cluster):
     first, second = cluster.nodes
     s = cluster.session(first)

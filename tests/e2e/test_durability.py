@@ -305,6 +305,7 @@ def rests(node, most=12e6):
     return node.rss_bytes()
 
 
+@pytest.mark.slow
 def test_start_times_and_size(make_node):
     """Launch to first answered query: 60 ms empty, 200 ms after a kill with 100,000 rows; 12 MB
     resident when idle.
@@ -343,6 +344,7 @@ def test_start_times_and_size(make_node):
         assert rss <= 12e6
 
 
+@pytest.mark.slow
 def test_memory_is_bounded_under_writes(make_node):
     """Half a gigabyte of writes does not stay in memory."""
     node = make_node()

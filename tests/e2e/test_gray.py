@@ -4,6 +4,8 @@
 import re
 import urllib.request
 
+import pytest
+
 from clusters import eventually, statement
 from faults import Faults
 from test_cluster_hints import write
@@ -38,6 +40,7 @@ def generation(cluster, node):
                           'big')
 
 
+@pytest.mark.slow
 def test_hints_wait_for_a_clock_that_is_ahead(make_cluster, tmp_path):
     cluster = make_cluster({'dc1': 3})
     first, second, wrong = cluster.nodes
@@ -82,6 +85,7 @@ def test_one_start_years_ahead(make_cluster, tmp_path):
         assert before < generation(cluster, wrong) < before + 3600
 
 
+@pytest.mark.slow
 def test_a_batch_outlives_its_coordinator(make_cluster):
     """Of one of its rows the coordinator is the only replica that is up."""
     cluster = make_cluster({'dc1': 5}, 'num_tokens=8')

@@ -99,6 +99,7 @@ def test_as_a_scan(make_node):
     assert twins.c.query('SELECT * FROM k.t WHERE v = 3').rows == []
 
 
+@pytest.mark.slow
 def test_replicas_that_differ(make_cluster):
     """What a quorum holds is found, and nothing that one replica has of before."""
     cluster = make_cluster({'dc1': 3}, 'hinted_handoff_enabled=false', 'dynamic_snitch=false')

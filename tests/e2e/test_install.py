@@ -35,10 +35,9 @@ def build():
     if not helenus.binary() or helenus.sanitized(helenus.binary()):
         pytest.skip('needs a plain build')
     directory = helenus.binary().parent.parent
-    if not (directory / 'CPackConfig.cmake').exists() or not (
-        directory / 'man/helenusd.8').exists():
-        pytest.skip(f'{directory} was built without what is installed: cmake --build {directory} '
-                    f'--target programs')
+    if not (directory / 'CPackConfig.cmake').exists():
+        pytest.skip(f'{directory} is no build directory')
+    subprocess.run(['cmake', '--build', directory, '--target', 'programs'], check=True)
     return directory
 
 
@@ -79,6 +78,7 @@ def wait_for(condition, what, limit_s=30):
         time.sleep(0.02)
 
 
+@pytest.mark.slow
 def test_package_serves_as_its_own_user(machine, packages):
     install(machine, packages[1])
     assert machine.shell('stat -c %U:%a /var/lib/helenus').strip() == 'helenus:750'
@@ -104,6 +104,7 @@ def test_package_serves_as_its_own_user(machine, packages):
     assert f'RestartPreventExitStatus={status}\n' in unit
 
 
+@pytest.mark.slow
 def test_package_lives_and_goes_as_debian_users_expect(machine, packages):
     old, new = packages
     install(machine, old)
@@ -192,6 +193,7 @@ def test_from_a_clone_to_a_query(tmp_path):
     assert 'try: 6 of 6 nodes up' in said and '\n local\n' in said and said.count('\nUN ') == 6
 
 
+@pytest.mark.slow
 def test_manual_and_completion_say_what_the_programs_say(build):
     for program, section in PAGES.items():
         page = (build / f'man/{program}.{section}').read_text().replace('\\-', '-')
@@ -237,6 +239,7 @@ def image(build, tmp_path_factory):
     shutil.rmtree(directory, ignore_errors=True)
 
 
+@pytest.mark.slow
 def test_image_serves_and_stops(image, tmp_path):
     root, config = image
     environment = dict(line.split('=', 1) for line in config['Env'])
@@ -269,6 +272,7 @@ def test_image_serves_and_stops(image, tmp_path):
     assert 'CASSANDRA_START_RPC' in said and 'drained and closed' in said
 
 
+@pytest.mark.slow
 def test_image_runs_other_programs_and_names_what_has_no_effect(image, tmp_path):
     root, config = image
     environment = dict(line.split('=', 1) for line in config['Env'])

@@ -370,6 +370,7 @@ def test_interrupted_create_ends_its_nodes(launcher, tmp_path):
     clusters.eventually(lambda: not any(map(alive, pids)), 5, 'the end of the nodes')
 
 
+@pytest.mark.slow
 def test_never_kills_another_process(launcher):
     launcher.create('--dc', 'dc1')
     address, pid = launcher.node('default')

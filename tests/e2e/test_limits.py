@@ -72,6 +72,7 @@ def test_ten_thousand_idle_connections(make_node):
 
 
 @pytest.mark.parametrize('rows, row_bytes, requests', [(1000, 1024, 250), (20, 1 << 20, 100)])
+@pytest.mark.slow
 def test_slow_reader_does_not_grow_the_server(make_node, rows, row_bytes, requests):
     """Clients that ask for gigabytes of answers and read nothing are held back or closed; others
     are served."""

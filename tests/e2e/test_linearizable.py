@@ -209,6 +209,7 @@ def judge(make_machines, directory, seconds, clients, members_change):
     assert clients.returncode == 0 and said.endswith("ok\n"), said
 
 
+@pytest.mark.slow
 def test_one_order_fits_all_answers(make_machines, tmp_path):
     judge(make_machines, tmp_path, 6, "24", members_change=False)
 

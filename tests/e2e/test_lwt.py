@@ -118,6 +118,7 @@ def test_unset_and_null_values(server, keyspace):
     assert c.execute(p, [None]).rows == [[b'\1']]
 
 
+@pytest.mark.slow
 def test_all_compete_and_each_value_has_one_successor(cql):
     """Many clients raise a counter by conditions, on one key and on others of its partition."""
     cql.execute('CREATE TABLE t (k int, c int, v int, PRIMARY KEY (k, c))')

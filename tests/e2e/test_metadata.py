@@ -24,6 +24,7 @@ def has_table(cluster, node, table):
         c.close()
 
 
+@pytest.mark.slow
 def test_recover(make_cluster):
     cluster = make_cluster({'dc1': 5})
     *dead, survivor, other = cluster.nodes
@@ -126,6 +127,7 @@ def test_rolled_back(make_cluster, tmp_path):
     cluster.start(node)  # it is not held for rolled back again
 
 
+@pytest.mark.slow
 def test_rolled_back_and_rebuilt(make_cluster, tmp_path):
     """Its rows go before they meet those of others, who have forgotten what was deleted: it does
     not come back."""

@@ -103,6 +103,7 @@ def rows(session, table, columns):
     return sorted(map(repr, session.execute(f'SELECT {timed} FROM {table}')))
 
 
+@pytest.mark.slow
 def test_every_type_there_and_back(pair, sessions, ks):
     source, target = sessions
     keyspace(source, ks)
@@ -199,6 +200,7 @@ def fill(session, count):
     execute_concurrent_with_args(session, add, [(i, i) for i in range(count)])
 
 
+@pytest.mark.slow
 def test_killed_and_started_again(pair, sessions, ks):
     """Neither counters nor elements of lists come twice, whoever dies."""
     source, _ = sessions
@@ -223,6 +225,7 @@ def test_killed_and_started_again(pair, sessions, ks):
     pair.run('--verify', ks)
 
 
+@pytest.mark.slow
 def test_interrupted(pair, sessions, ks):
     source, target = sessions
     keyspace(source, ks)

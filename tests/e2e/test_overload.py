@@ -84,6 +84,7 @@ def test_ten_times_what_it_can_serve(make_node, command):
     assert stress(node, 'read', *keys, '-n', 20_000, '--verify')['verify_failures'] == 0
 
 
+@pytest.mark.slow
 def test_memory_stays_under_its_bounds(make_node):
     """Writes faster than flushes can be: memtables stop growing, whatever arrives."""
     memtables, requests = 48 * MIB, 32 * MIB

@@ -230,6 +230,7 @@ def test_page_sizes_that_are_none(server, keyspace, version):
     assert len(c.query(select).rows) == 11
 
 
+@pytest.mark.slow
 def test_driver_pages(cql):
     cql.execute('CREATE TABLE t (p int, c int, v text, PRIMARY KEY (p, c))')
     insert = cql.prepare('INSERT INTO t (p, c, v) VALUES (?, ?, ?)')

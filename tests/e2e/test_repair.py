@@ -150,6 +150,7 @@ def test_a_node_that_was_away_is_brought_level(make_cluster, size):
     assert sorted(p.options['incremental'] for p in parents) == ['false', 'false', 'true']
 
 
+@pytest.mark.slow
 def test_a_range_and_nothing_else(make_cluster):
     cluster = make_cluster({'dc1': 3}, 'hinted_handoff_enabled=false', 'dynamic_snitch=false',
                            'auto_repair.enabled=false')
@@ -214,6 +215,7 @@ def test_preview_and_refusals(make_cluster):
                                                                              refused['command']]
 
 
+@pytest.mark.slow
 def test_a_repair_whose_participant_dies(make_cluster):
     cluster = make_cluster({'dc1': 3}, 'hinted_handoff_enabled=false', 'dynamic_snitch=false',
                            'auto_repair.enabled=false', 'stream_throughput_outbound=1MiB/s')
@@ -275,6 +277,7 @@ def flip_in_files(cluster, node, needle):
     return flipped
 
 
+@pytest.mark.slow
 def test_values_damaged_on_the_disk_are_healed(make_cluster):
     cluster = make_cluster({'dc1': 3}, 'hinted_handoff_enabled=false', 'dynamic_snitch=false',
                            'auto_repair.enabled=false')
@@ -357,6 +360,7 @@ class Reader(threading.Thread):
 
 @pytest.mark.parametrize('damage, shards', [(spoil_pages, '0*[1-9]'), (cut_file, '0*[1-9]'),
                                             (spoil_pages, '000')])
+@pytest.mark.slow
 def test_a_damaged_file_is_rebuilt_by_itself(make_cluster, damage, shards):
     # Nothing here but the rebuilding repairs: not even the scheduler.
     cluster = make_cluster({'dc1': 3}, 'hinted_handoff_enabled=false', 'dynamic_snitch=false',

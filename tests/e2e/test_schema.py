@@ -3,6 +3,8 @@
 import concurrent.futures
 import itertools
 
+import pytest
+
 from test_stress import stress
 
 TYPES = ('ascii', 'bigint', 'blob', 'boolean', 'date', 'decimal', 'double', 'duration', 'float',
@@ -90,6 +92,7 @@ def test_altered_schema_is_read_back(driver, keyspace):
         assert t.options['comment'] == 'new'
 
 
+@pytest.mark.slow
 def test_many_tables(driver, keyspace):
     """A schema of a few hundred tables is read back whole."""
     session = driver(schema_event_refresh_window=-1)
@@ -100,6 +103,7 @@ def test_many_tables(driver, keyspace):
     assert all(f'v{i}' in meta.tables[f't{i}'].columns for i in range(150))
 
 
+@pytest.mark.slow
 def test_reads_go_on_while_the_schema_changes(make_node):
     """What the node writes of itself meanwhile disturbs no read of a shard's file."""
     node = make_node()

@@ -135,6 +135,7 @@ def fill_in_go(cluster, node, name, carts):
 @pytest.mark.parametrize('fill', [
     fill_in_python, pytest.param(fill_in_java, marks=pytest.mark.long),
     pytest.param(fill_in_go, marks=pytest.mark.long)])
+@pytest.mark.slow
 def test_a_cart_in_two_datacenters_that_are_cut_off(make_cluster, fill):
     """What goes into it on either side while nothing gets through is in it after the merge."""
     cluster = make_cluster({'us-east': 1, 'eu-west': 1})

@@ -117,6 +117,7 @@ def test_a_lost_node_is_made_anew_of_a_snapshot(make_node):
     assert content(fresh.start().connect()) == before
 
 
+@pytest.mark.slow
 def test_what_is_dropped_is_kept(make_node):
     node = make_node('--auto-snapshot-ttl', '1d').start()
     c = node.connect()
@@ -164,6 +165,7 @@ def test_what_is_dropped_is_kept(make_node):
     assert 'There are no snapshots' in nodetool(node, 'listsnapshots')
 
 
+@pytest.mark.slow
 def test_every_node_keeps_its_part(make_cluster):
     """TRUNCATE on three replicas; taken back on one of them, a read of all has it, and a repair
     brings it to the others."""

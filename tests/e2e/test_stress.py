@@ -188,6 +188,7 @@ def test_server_clock_and_memory(make_node):
     assert r['client_cpu_s'] > 0
 
 
+@pytest.mark.slow
 def test_killed_server(make_node):
     """Losing the server ends the run with its errors, soon; a restart within the time-out goes on.
     """

@@ -84,17 +84,20 @@ def passes(process, count):
     assert process.returncode == 0 and f'{count} passed' in said, said
 
 
+@pytest.mark.slow
 def test_each_test_has_an_empty_keyspace(suite):
     passes(suite(TESTS), 4)
     assert not list(suite.directory.glob('helenus-test.*'))
 
 
 @pytest.mark.parametrize('options', [(), ('-n', '2')], ids=['alone', 'side by side'])
+@pytest.mark.slow
 def test_each_test_finds_the_schema_as_it_was_loaded(suite, options):
     passes(suite(SCHEMA_TESTS, *options, ini='helenus_schema = schema.cql\n'), 4)
     assert not list(suite.directory.glob('helenus-test.*'))
 
 
+@pytest.mark.slow
 def test_the_settings_of_the_users_cqlsh_are_for_other_servers(suite):
     folder = suite.directory / '.cassandra'
     folder.mkdir()
@@ -102,6 +105,7 @@ def test_the_settings_of_the_users_cqlsh_are_for_other_servers(suite):
     passes(suite(SCHEMA_TESTS, ini='helenus_schema = schema.cql\n'), 4)
 
 
+@pytest.mark.slow
 def test_several_datacenters(suite):
     passes(suite(CLUSTER), 1)
 

@@ -81,6 +81,7 @@ def test_a_driver(make_node):
         node.connect()
 
 
+@pytest.mark.slow
 def test_cqlsh(make_node, tmp_path):
     node = make_node(*options()).start()
     for program in (CQLSH, helenus.binary().with_name('cqlsh')):
@@ -184,6 +185,7 @@ def test_changed_files(make_node, tmp_path):
     s.cluster.shutdown()
 
 
+@pytest.mark.slow
 def test_changed_files_under_load(make_node, tmp_path):
     """Who is connected goes on, and whoever comes meets the old certificate or the new one."""
     keystore = tmp_path / 'keystore.pem'

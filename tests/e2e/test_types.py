@@ -145,6 +145,7 @@ def test_values_as_keys(cql, t):
         assert row.v == i and plain(row.k) == plain(v)
 
 
+@pytest.mark.slow
 def test_numbers_come_back_in_their_order(cql):
     """Random numbers of each numeric type come back in the order of mathematics."""
     rng = random.Random(1)

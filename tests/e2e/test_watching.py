@@ -56,6 +56,7 @@ def test_every_name_is_there(families):
     assert len(items) > 20 and items['disk_full'] == '0'
 
 
+@pytest.mark.slow
 def test_each_alert_fires(tmp_path):
     alerts = file('prometheus-alerts.yml')
     promtool('check', 'rules', alerts)
