@@ -1,6 +1,6 @@
 /* Delivering hints to one node: what to read next, how fast, what has arrived, when to try again. A
- * machine: the driver (server/node/hinter.h) reads rows of system.hints, sends their mutations, and
- * takes out what this says has been delivered.
+ * machine: the driver (server/parts/hinter.h) reads rows of system.hints, sends their mutations,
+ * and takes out what this says has been delivered.
  *
  *   IDLE ──may_read()──▶ a batch is read, each hint of it sent ──all answered──▶ the ones up to the first that failed are taken out
  *    ▲                      │ while it is on its way: the next                     │

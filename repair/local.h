@@ -1,7 +1,7 @@
 /* Rows of the node's own tables system.hints and system.batches: how a hint and a batch are
  * written, read and taken out again. Both are ordinary rows in an ordinary store, so they are as
  * durable as any write; what is special is only who writes them (coordinators) and who reads them
- * (server/node/hinter.h). Pure functions; a: scratch. */
+ * (server/parts/hinter.h). Pure functions; a: scratch. */
 #ifndef REPAIR_LOCAL_H
 #define REPAIR_LOCAL_H
 

@@ -13,7 +13,7 @@
 
 #include "cql/data/read.h"
 #include "cql/data/result_diff.h"
-#include "storage/level.h"
+#include "storage/level/level.h"
 
 #include <stdlib.h>
 

@@ -7,7 +7,7 @@
 #ifndef STORAGE_CATALOGUE_H
 #define STORAGE_CATALOGUE_H
 
-#include "storage/level.h"
+#include "storage/level/level.h"
 #include "storage/store.h"
 
 /* The schema's slots are below this. */

@@ -5,8 +5,8 @@
 #include "storage/repair_view.h"
 
 #include "cql/data/reconcile.h"
-#include "storage/entry_scan.h"
-#include "storage/hash_tree.h"
+#include "storage/level/entry_scan.h"
+#include "storage/level/hash_tree.h"
 #include "storage/store_priv.h"
 
 #define XXH_INLINE_ALL

@@ -2,7 +2,7 @@
  * and how close some lie tells how many there are. */
 #include "storage/sample.h"
 
-#include "storage/entry_scan.h"
+#include "storage/level/entry_scan.h"
 #include "storage/store_priv.h"
 
 enum { PARTITIONS_WALKED = 64 };

@@ -13,8 +13,8 @@
 #define STORAGE_SOURCE_H
 
 #include "cql/data/read.h"
-#include "storage/level.h"
-#include "storage/memtable.h"
+#include "storage/level/level.h"
+#include "storage/memory/memtable.h"
 
 struct source {
     const struct read_command *cmd;

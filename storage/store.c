@@ -1,7 +1,7 @@
 /* One shard's storage put together; store.h says how it is used. */
 #include "storage/store_priv.h"
 
-#include "storage/log_record.h"
+#include "storage/log/log_record.h"
 
 #include <stdlib.h>
 

@@ -4,12 +4,12 @@
 
 #include "storage/catalogue.h"
 #include "storage/horizon.h"
-#include "storage/large.h"
-#include "storage/memtable.h"
-#include "storage/memtable_pool.h"
+#include "storage/index/vectors.h"
+#include "storage/jobs/large.h"
+#include "storage/memory/memtable.h"
+#include "storage/memory/memtable_pool.h"
 #include "storage/store.h"
 #include "storage/token_map.h"
-#include "storage/vectors.h"
 
 /* Buffers that reads reuse. */
 struct read_scratch {

@@ -11,16 +11,17 @@ if(HELENUS_FUZZ)
 endif()
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
-foreach(library base types func schema data access lang wire plan storage repair cluster coord internode session
-                node admin run connection client_io format edit copy shell stress migrate
-                launcher)
+foreach(library base types func schema data access lang wire plan storage repair cluster coord
+                internode session node admin os config run connection client_io format edit copy
+                shell stress migrate launcher)
     helenus_tests(tests/unit/${library} test_${library} unit ${library})
 endforeach()
-# Whole nodes in one thread, with repair or conditional updates in them.
+# Whole nodes in one thread.
 add_library(test_world STATIC unit/node/world.c)
 target_link_libraries(test_world PRIVATE node cmocka)
-helenus_tests(tests/unit/paxos test_paxos unit paxos test_world)
-helenus_tests(tests/unit/repairer test_repairer unit repairer test_world)
+foreach(library shard control parts views paxos repairer)
+    helenus_tests(tests/unit/${library} test_${library} unit test_world ${library})
+endforeach()
 helenus_tests(tests/unit/nodetool test_nodetool unit nodetool_lib)
 helenus_tests(tests/model test_model model storage plan coord)
 helenus_tests(tests/fault test_fault fault storage plan)

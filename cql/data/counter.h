@@ -8,7 +8,7 @@
  *
  * `c = c + n` makes a *delta*: a cell with the 8 bytes of n in place of entries. Deltas add up, so
  * they must never be written, hinted or sent again: only an *update* holds them, a mutation that is
- * sent once, to the leader, which makes entries of its deltas (server/node/counters.h). */
+ * sent once, to the leader, which makes entries of its deltas (server/parts/counters.h). */
 #ifndef CQL_DATA_COUNTER_H
 #define CQL_DATA_COUNTER_H
 

@@ -3,7 +3,7 @@
 #include "server/admin/hour.h"
 #include "server/admin/login.h"
 #include "server/admin/route_tools.h"
-#include "server/node/admin_settings.h"
+#include "server/shard/admin_settings.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* The admin interface's machine: one request from its command and arguments to its answer. On
  * control's thread, so a route reads control's gossip, metadata and view directly; what the shards
- * know it asks for with VERB_ADMIN (server/node/admin_call.h).
+ * know it asks for with VERB_ADMIN (server/shard/admin_call.h).
  *
  * How a command is added: a row in routes.def and its function in a file of its domain here. The
  * function either answers at once (admin_answer(), admin_refuse()), or asks (admin_ask_shards() and
@@ -19,8 +19,8 @@
 #ifndef SERVER_ADMIN_ADMIN_H
 #define SERVER_ADMIN_ADMIN_H
 
-#include "server/node/admin_call.h"
-#include "server/node/control.h"
+#include "server/control/control.h"
+#include "server/shard/admin_call.h"
 
 struct admin_request;
 

@@ -9,7 +9,7 @@
 #include "cql/schema/rounds.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
-#include "server/node/admin_metrics.h"
+#include "server/shard/admin_metrics.h"
 
 /* A shard's file has room for some more tables than there may be in the schema: the oldest are let
  * go. */

@@ -22,7 +22,7 @@ static const char *const failure_labels[FAILURE_CLASSES] = {
 
 static const char *const verb_labels[VERB_COUNT] = {
 #define X(name, text) [VERB_##name] = #name,
-#include "server/coord/verbs.def"
+#include "server/message/verbs.def"
 #undef X
 };
 

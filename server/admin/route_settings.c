@@ -4,7 +4,7 @@
 #include "server/admin/route_tools.h"
 
 /* {"binary", "gossip", "drained": bool, "logging": [{"name", "level"}]}, and the settings of
- * server/node/settings.def */
+ * server/shard/settings.def */
 void route_settings(struct admin_request *r)
 {
     const struct admin *a = r->admin;
@@ -62,7 +62,7 @@ static void set_amount(struct admin_request *r, const char *setting, const char 
     {                                                \
         set_amount(r, #name, argument, most, times); \
     }
-#include "server/node/settings.def"
+#include "server/shard/settings.def"
 
 /* The datacenters without hints, with or without one more. */
 static void change_dcs(struct admin_request *r, bool disabled)
@@ -113,7 +113,7 @@ static const char *timeout_key(struct admin_request *r)
 {
     static const char *const known[][2] = {
 #define TIMEOUT(type, name) {#type, #name},
-#include "server/node/settings.def"
+#include "server/shard/settings.def"
     };
     static const char *const others[] = {"counterwrite", "cascontention", "internodeconnect",
                                          "internodeuser", "internodestreaminguser"};

@@ -1,5 +1,5 @@
 /* Snapshots: taken, listed, cleared, taken back. Files are the driver's (server/run/snapshots.h),
- * copies the shards' (server/node/upkeep.h).
+ * copies the shards' (server/parts/upkeep.h).
  *
  *   snapshot: flush all shards ─▶ begin ─▶ shard 0 copies its part of the tables ─▶ … ─▶ the last ─▶ end: from now on it is listed
  *

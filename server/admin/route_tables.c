@@ -1,7 +1,7 @@
 /* What tables hold, how they are used, where they lie. */
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
-#include "server/node/admin_metrics.h"
+#include "server/shard/admin_metrics.h"
 
 #include <stdlib.h>
 

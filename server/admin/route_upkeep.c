@@ -1,5 +1,5 @@
 /* What is done to the shards' files on demand: rewritten, checked, put right. The shards' side is
- * server/node/upkeep.h. */
+ * server/parts/upkeep.h. */
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
 

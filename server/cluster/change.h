@@ -17,7 +17,7 @@
  * waits until it is back and has it gain them as anybody does.
  *
  * Pure functions of the queue: what an entry of the log makes of it, and who owns tokens. What a
- * step waits for is decided in server/node/control_moves.c. */
+ * step waits for is decided in server/control/control_moves.c. */
 #ifndef SERVER_CLUSTER_CHANGE_H
 #define SERVER_CLUSTER_CHANGE_H
 

@@ -7,8 +7,8 @@
 #include "cql/base/list.h"
 #include "cql/schema/schema.h"
 #include "server/coord/coord_read.h"
-#include "server/coord/message.h"
 #include "server/coord/replicas.h"
+#include "server/message/message.h"
 
 /* Judges the level of a request that a node which is alone serves. ERR_UNAVAILABLE if one replica
  * is too few; ERR_INVALID or ERR_PROTOCOL if the level is not for a read, or for a write, at

@@ -8,8 +8,8 @@
 #ifndef SERVER_COORD_COORD_READ_H
 #define SERVER_COORD_COORD_READ_H
 
-#include "server/coord/message.h"
 #include "server/coord/replicas.h"
+#include "server/message/message.h"
 
 /* What takes the ordered answer: plan's select run behind three functions, so that this folder
  * needs nothing of plan. */

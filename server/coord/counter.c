@@ -3,7 +3,7 @@
  *   start: levels checked ──▶ each update to a leader of its partition (VERB_COUNTER) ──▶ decided
  *
  * The leader is this node, if it is a replica, or else the nearest one. It makes entries of the
- * deltas, writes them to all replicas and says how that ended (server/node/counters.c). An update
+ * deltas, writes them to all replicas and says how that ended (server/parts/counters.c). An update
  * that was applied once must not be sent again: another leader is tried only after an answer that
  * proves that nothing was done. When an answer is lost or late nobody knows, and the client is told
  * of a timeout. */

@@ -37,7 +37,7 @@ void latency_sample(struct latency *l, member_number node, int64_t us);
 int64_t latency_percentile_us(struct latency *l, double percentile);
 
 /* What the configuration says of coordinators. Some of it can be changed while the node runs:
- * server/node/settings.def. */
+ * server/shard/settings.def. */
 struct coord_limits {
     bool hinted_handoff_enabled;
     /* Datacenters whose nodes get no hints. */

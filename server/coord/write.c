@@ -7,21 +7,6 @@
 
 #include <stdlib.h>
 
-void message_free(struct message *m)
-{
-    free(m);
-}
-
-struct write_loss *write_loss_new(const struct row_loss *row, struct bytes won)
-{
-    struct write_loss *loss = malloc(sizeof *loss + won.n);
-    ensure(loss != NULL);
-    *loss = (struct write_loss){.row = *row, .won_bytes = won.n};
-    if (won.n)
-        memcpy(loss->won, won.p, won.n);
-    return loss;
-}
-
 static int64_t ticks_now(const struct coord_env *e)
 {
     return e->now.wall.us * 10 + INT64_C(0x01B21DD213814000);
@@ -177,11 +162,4 @@ void coord_write_end(struct coord_write *w)
     if (w->spread)
         view_unref(w->spread->view);
     w->spread = NULL;
-}
-
-void message_bytes_free(struct message_bytes *m)
-{
-    buf_free(&m->request);
-    buf_free(&m->reply);
-    free(m);
 }

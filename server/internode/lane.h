@@ -25,9 +25,9 @@
 #ifndef SERVER_INTERNODE_LANE_H
 #define SERVER_INTERNODE_LANE_H
 
-#include "server/coord/message.h"
 #include "server/coord/replicas.h"
 #include "server/internode/link.h"
+#include "server/message/message.h"
 
 enum { LANE_RECEIVED_MIN = 2 * LINK_REQUEST_MAX + 4 * LINK_FRAME_MAX };
 enum lane_compress { LANE_COMPRESS_DC, LANE_COMPRESS_NONE, LANE_COMPRESS_ALL };

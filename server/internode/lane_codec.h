@@ -21,7 +21,7 @@
 #ifndef SERVER_INTERNODE_LANE_CODEC_H
 #define SERVER_INTERNODE_LANE_CODEC_H
 
-#include "server/coord/message.h"
+#include "server/message/message.h"
 
 /* The reply to a traced request has notes before its body (trace_wire.h). */
 enum wire_kind {

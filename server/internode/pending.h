@@ -10,7 +10,7 @@
 #ifndef SERVER_INTERNODE_PENDING_H
 #define SERVER_INTERNODE_PENDING_H
 
-#include "server/coord/message.h"
+#include "server/message/message.h"
 
 enum { PENDING_BUCKETS = 4096, PENDING_TICK_BITS = 10 };
 

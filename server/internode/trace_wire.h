@@ -1,6 +1,6 @@
 /* What a node notes of a traced request of a peer, as it goes back with the answer:
  *
- *   notes = count u8, each: step u8 (its place in server/coord/steps.def), endpoint be16,
+ *   notes = count u8, each: step u8 (its place in server/message/steps.def), endpoint be16,
  *   microseconds since the request came varint, a varint, b varint
  *
  * The last one is the answer's own: it says how long the request was there. Clocks of two nodes are
@@ -10,7 +10,7 @@
 #define SERVER_INTERNODE_TRACE_WIRE_H
 
 #include "cql/base/buf.h"
-#include "server/coord/message.h"
+#include "server/message/message.h"
 
 /* Makes the notes of a request that came then, from that member. They lie in the arena, which must
  * outlive the message. Returns NULL for verbs other than WRITE, READ and SCAN, which have none. */

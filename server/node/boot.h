@@ -12,13 +12,13 @@
 #define SERVER_NODE_BOOT_H
 
 #include "repair/hints.h"
+#include "server/control/control.h"
 #include "server/internode/link.h"
-#include "server/node/control.h"
 #include "server/node/jobs.h"
 #include "server/node/log_writer.h"
 #include "server/node/passwords.h"
 #include "server/node/replay.h"
-#include "server/node/shard.h"
+#include "server/shard/shard.h"
 
 struct machines {
     /* The driver fills these in, and keeps what they point to for as long as the machines live.

@@ -1,9 +1,9 @@
 /* See jobs.h. */
 #include "server/node/jobs.h"
 
-#include "server/node/node.h"
-#include "storage/copy_job.h"
-#include "storage/emptying.h"
+#include "server/shard/node.h"
+#include "storage/jobs/copy_job.h"
+#include "storage/jobs/emptying.h"
 
 enum {
     FLUSH_BUDGET_US = 32 * 1000,

@@ -4,9 +4,10 @@
  * It also syncs the commit log where nobody waits for that (SYNC_PERIODIC), so that the log's
  * thread can go on writing.
  *
- * Flushes go one after the other, as each frees memory when it is done (storage/memtable_pool.h);
- * what else there is takes turns, a step each, between theirs. A job whose step fails ends, also
- * on a full disk: its shard begins another one, with the schema of then.
+ * Flushes go one after the other, as each frees memory when it is done
+ * (storage/memory/memtable_pool.h); what else there is takes turns, a step each, between theirs. A
+ * job whose step fails ends, also on a full disk: its shard begins another one, with the schema of
+ * then.
  *
  * A step is one LMDB transaction. While no flush is urgent the thread rests after each as long as
  * it took, so that the loops on the same processors, and the log on the same disk, have half of the
@@ -15,7 +16,7 @@
 #ifndef SERVER_NODE_JOBS_H
 #define SERVER_NODE_JOBS_H
 
-#include "server/node/node.h"
+#include "server/shard/node.h"
 
 struct jobs {
     struct message_queue out, flushes, others;

@@ -5,7 +5,7 @@
 #ifndef SERVER_NODE_LOG_WRITER_H
 #define SERVER_NODE_LOG_WRITER_H
 
-#include "server/node/node.h"
+#include "server/shard/node.h"
 
 struct log_writer {
     const struct node *node;

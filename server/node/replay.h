@@ -5,7 +5,7 @@
 #ifndef SERVER_NODE_REPLAY_H
 #define SERVER_NODE_REPLAY_H
 
-#include "storage/commitlog.h"
+#include "storage/log/commitlog.h"
 #include "storage/store.h"
 
 /* The records of some of the shards. */

@@ -1,8 +1,8 @@
 /* See turn.h. */
 #include "server/node/turn.h"
 
-#include "server/node/admin_call.h"
-#include "server/node/admin_metrics.h"
+#include "server/shard/admin_call.h"
+#include "server/shard/admin_metrics.h"
 
 #include <stdlib.h>
 

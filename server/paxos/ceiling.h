@@ -4,8 +4,8 @@
 #ifndef SERVER_PAXOS_CEILING_H
 #define SERVER_PAXOS_CEILING_H
 
-#include "server/node/shard.h"
 #include "server/paxos/state.h"
+#include "server/shard/shard.h"
 
 struct ceiling {
     struct shard *shard;

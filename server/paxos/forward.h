@@ -4,8 +4,8 @@
 #ifndef SERVER_PAXOS_FORWARD_H
 #define SERVER_PAXOS_FORWARD_H
 
-#include "server/node/shard.h"
 #include "server/session/cas.h"
+#include "server/shard/shard.h"
 
 struct forwards;
 /* take() gets each operation that is to be judged here: another node's, or one that comes back

@@ -2,7 +2,7 @@
 #ifndef SERVER_PAXOS_MISSED_H
 #define SERVER_PAXOS_MISSED_H
 
-#include "server/node/shard.h"
+#include "server/shard/shard.h"
 
 /* The writes of a shard that see to it. */
 struct missed {

@@ -2,7 +2,7 @@
 #ifndef SERVER_PAXOS_OPERATIONS_H
 #define SERVER_PAXOS_OPERATIONS_H
 
-#include "server/node/shard.h"
+#include "server/shard/shard.h"
 
 /* Makes the part and adds it to the shard, which owns it. */
 struct operations;

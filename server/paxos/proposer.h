@@ -5,9 +5,9 @@
 #ifndef SERVER_PAXOS_PROPOSER_H
 #define SERVER_PAXOS_PROPOSER_H
 
-#include "server/node/shard.h"
 #include "server/paxos/forward.h"
 #include "server/session/cas.h"
+#include "server/shard/shard.h"
 
 struct proposer;
 struct proposer *proposer_new(struct shard *s, struct forwards *f);

@@ -4,7 +4,7 @@
 #ifndef SERVER_PAXOS_VOTER_H
 #define SERVER_PAXOS_VOTER_H
 
-#include "server/node/shard.h"
+#include "server/shard/shard.h"
 
 struct voter;
 struct voter *voter_new(struct shard *s);

@@ -1,7 +1,7 @@
 /* When what was last repaired with all replicas, for the admin interface: out of this node's own
  * records. */
-#include "server/node/shard.h"
 #include "server/repairer/auto_repair.h"
+#include "server/shard/shard.h"
 #include "storage/horizon.h"
 
 #include <stdio.h>

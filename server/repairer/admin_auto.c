@@ -1,6 +1,6 @@
 /* Automatic repair for the admin interface: what it does, its settings, pausing and forcing. */
-#include "server/node/shard.h"
 #include "server/repairer/auto_repair.h"
+#include "server/shard/shard.h"
 
 enum { UNITS_MAX = 4096 };
 

@@ -6,10 +6,10 @@
 #include "server/repairer/auto_repair.h"
 
 #include "server/cluster/change.h"
-#include "server/node/admin_metrics.h"
-#include "server/node/shard.h"
 #include "server/repairer/client_latency.h"
 #include "server/repairer/repairer.h"
+#include "server/shard/admin_metrics.h"
+#include "server/shard/shard.h"
 #include "storage/horizon.h"
 
 #include <stdlib.h>

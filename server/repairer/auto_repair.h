@@ -11,7 +11,7 @@
 
 #include "repair/schedule.h"
 #include "repair/session.h"
-#include "server/node/admin_call.h"
+#include "server/shard/admin_call.h"
 
 struct shard;
 struct repairer;

@@ -1,8 +1,8 @@
 /* See client_latency.h. */
 #include "server/repairer/client_latency.h"
 
-#include "server/node/admin_call.h"
-#include "server/node/shard.h"
+#include "server/shard/admin_call.h"
+#include "server/shard/shard.h"
 
 #include <stdlib.h>
 

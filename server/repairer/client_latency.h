@@ -4,8 +4,8 @@
 #ifndef SERVER_REPAIRER_CLIENT_LATENCY_H
 #define SERVER_REPAIRER_CLIENT_LATENCY_H
 
-#include "server/coord/message.h"
 #include "server/coord/metrics.h"
+#include "server/message/message.h"
 
 struct shard;
 

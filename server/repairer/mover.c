@@ -4,9 +4,9 @@
 #include "server/cluster/change.h"
 #include "server/coord/coord.h"
 #include "server/coord/moves.h"
-#include "server/node/admin_call.h"
-#include "server/node/shard.h"
 #include "server/repairer/move_progress.h"
+#include "server/shard/admin_call.h"
+#include "server/shard/shard.h"
 
 #include <stdlib.h>
 

@@ -1,4 +1,4 @@
-/* All that repair has in a node, as parts of its shards (server/node/part.h). */
+/* All that repair has in a node, as parts of its shards (server/shard/part.h). */
 #ifndef SERVER_REPAIRER_PARTS_H
 #define SERVER_REPAIRER_PARTS_H
 

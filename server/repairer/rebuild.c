@@ -3,10 +3,10 @@
 
 #include "cql/types/value.h"
 #include "server/coord/replicas.h"
-#include "server/node/admin_metrics.h"
-#include "server/node/shard.h"
 #include "server/repairer/auto_repair.h"
 #include "server/repairer/repairer.h"
+#include "server/shard/admin_metrics.h"
+#include "server/shard/shard.h"
 #include "storage/horizon.h"
 
 #include <stdio.h>

@@ -18,7 +18,7 @@
 #ifndef SERVER_REPAIRER_REBUILD_H
 #define SERVER_REPAIRER_REBUILD_H
 
-#include "server/coord/message.h"
+#include "server/message/message.h"
 
 struct shard;
 struct repairer;

@@ -2,9 +2,9 @@
 #include "server/repairer/repair_shard.h"
 
 #include "repair/record.h"
-#include "server/node/counters.h"
-#include "server/node/shard.h"
+#include "server/parts/counters.h"
 #include "server/repairer/rebuild.h"
+#include "server/shard/shard.h"
 #include "storage/horizon.h"
 
 #include <stdlib.h>

@@ -9,7 +9,7 @@
 
 #include "repair/replica.h"
 #include "server/coord/replicas.h"
-#include "server/node/node.h"
+#include "server/shard/node.h"
 
 struct shard;
 

@@ -15,7 +15,7 @@
 
 #include "repair/options.h"
 #include "repair/replica.h"
-#include "server/coord/message.h"
+#include "server/message/message.h"
 #include "server/repairer/move_plan.h"
 
 struct repair_plan;

@@ -8,12 +8,12 @@
 #include "cql/base/list.h"
 #include "repair/pace.h"
 #include "server/coord/coord.h"
-#include "server/node/admin_call.h"
-#include "server/node/admin_metrics.h"
-#include "server/node/shard.h"
 #include "server/repairer/repair_plan.h"
 #include "server/repairer/repair_shard.h"
 #include "server/repairer/repairer.h"
+#include "server/shard/admin_call.h"
+#include "server/shard/admin_metrics.h"
+#include "server/shard/shard.h"
 
 struct repair_history;
 

@@ -1,7 +1,7 @@
 /* system_views.auto_repair, repairs, repair_participates, repair_sessions, repair_jobs. What has
  * ended is in system_distributed.repair_history. */
-#include "server/node/vtables_make.h"
 #include "server/repairer/repairer_priv.h"
+#include "server/views/vtables_make.h"
 
 #include <stdlib.h>
 

@@ -8,8 +8,8 @@
 
 #include "cql/base/list.h"
 #include "server/admin/http.h"
-#include "server/run/config_address.h"
-#include "server/run/log.h"
+#include "server/config/config_address.h"
+#include "server/os/log.h"
 #include "server/run/socket_address.h"
 #include "server/run/stream.h"
 

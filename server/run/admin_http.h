@@ -3,7 +3,7 @@
 #define SERVER_RUN_ADMIN_HTTP_H
 
 #include "server/admin/admin.h"
-#include "server/run/config.h"
+#include "server/config/config.h"
 
 struct ev_loop;
 struct admin_http;

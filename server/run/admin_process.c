@@ -1,7 +1,7 @@
 /* What the system says of this process: for metrics and health. See admin_http.h. */
 #include "server/run/admin_http.h"
 
-#include "server/run/machine.h"
+#include "server/config/machine.h"
 
 #include <dirent.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #ifndef SERVER_RUN_ASIDE_H
 #define SERVER_RUN_ASIDE_H
 
-#include "server/coord/message.h"
+#include "server/message/message.h"
 
 struct thread;
 

@@ -3,7 +3,7 @@
 #include "server/run/audit_archive.h"
 
 #include "cql/base/buf.h"
-#include "server/run/log.h"
+#include "server/os/log.h"
 #include "server/run/thread.h"
 
 #include <dirent.h>

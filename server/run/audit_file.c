@@ -1,7 +1,7 @@
 /* See audit_file.h. */
 #include "server/run/audit_file.h"
 
-#include "server/run/log.h"
+#include "server/os/log.h"
 #include "server/run/thread.h"
 
 #include <dirent.h>

@@ -3,24 +3,11 @@
 #ifndef SERVER_RUN_AUDIT_FILE_H
 #define SERVER_RUN_AUDIT_FILE_H
 
-#include "server/session/audit.h"
+#include "server/config/config.h"
 
 #include <dirent.h>
 
 struct thread;
-
-enum audit_cycle { AUDIT_MINUTELY, AUDIT_HOURLY, AUDIT_DAILY };
-
-/* audit_logging_options, as config_audit.c reads them. */
-struct audit_options {
-    bool enabled;
-    struct session_audit session;
-    const char *directory; /* relative to the data directory, or absolute */
-    enum audit_cycle cycle;
-    int64_t bytes_max; /* of all files; the oldest go first, but with an archive_command */
-    const char *archive_command; /* see audit_archive.h; NULL or empty: none */
-    int64_t archive_retries_max;
-};
 
 enum { AUDIT_PATH_BYTES = 4096, AUDIT_NAME_BYTES = 300 };
 

@@ -3,7 +3,7 @@
 
 #include "cql/base/map.h"
 #include "cql/base/sha256.h"
-#include "server/run/whole_file.h"
+#include "server/os/whole_file.h"
 
 #include <dirent.h>
 #include <errno.h>

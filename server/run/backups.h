@@ -3,7 +3,7 @@
  *   <directory>/<tag>/manifest.json    when and of what; the pieces of each table, in order
  *                     schema.cql       what makes the keyspaces, types and tables again
  *                     schema           the schema of then (schema_encode())
- *   <directory>/pieces/<2 digits>/<SHA-256>     rows (server/node/backup.h)
+ *   <directory>/pieces/<2 digits>/<SHA-256>     rows (server/parts/backup.h)
  *
  * A piece has the digest of its bytes as its name, and never changes: what two backups have in
  * common is there once. A backup gets its tag when all of it is synced. Functions run

@@ -1,5 +1,5 @@
 /* Sockets: listening, accepting, reading into sessions, writing what they have to say. */
-#include "server/run/log.h"
+#include "server/os/log.h"
 #include "server/run/owner_socket.h"
 #include "server/run/socket_address.h"
 #include "server/run/stream.h"

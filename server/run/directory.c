@@ -1,7 +1,7 @@
 /* The data directory: see directory.h. */
 #include "server/run/directory.h"
 
-#include "server/run/whole_file.h"
+#include "server/os/whole_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,8 +2,8 @@
 #include "server/run/internode.h"
 
 #include "cql/base/list.h"
+#include "server/os/log.h"
 #include "server/run/internode_keys.h"
-#include "server/run/log.h"
 #include "server/run/newcomers.h"
 #include "server/run/socket_address.h"
 #include "server/run/stream.h"

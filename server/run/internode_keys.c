@@ -4,7 +4,7 @@
 #include "server/run/internode_keys.h"
 
 #include "cql/tls/node_key.h"
-#include "server/run/log.h"
+#include "server/os/log.h"
 
 #include <errno.h>
 #include <ev.h>

@@ -12,7 +12,7 @@
 #define SERVER_RUN_INTERNODE_KEYS_H
 
 #include "cql/base/err.h"
-#include "server/node/control.h"
+#include "server/control/control.h"
 
 struct ev_loop;
 struct ssl_ctx_st;

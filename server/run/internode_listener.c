@@ -1,8 +1,8 @@
 /* Connections that come from other nodes: accepted on control's thread, looked at until the hello
  * has said which lane it is for, and given away. The bytes stay in the socket: only a copy of them
  * is read here. See internode.h. */
+#include "server/os/log.h"
 #include "server/run/internode.h"
-#include "server/run/log.h"
 #include "server/run/newcomers.h"
 #include "server/run/socket_address.h"
 

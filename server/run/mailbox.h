@@ -3,7 +3,7 @@
 #ifndef SERVER_RUN_MAILBOX_H
 #define SERVER_RUN_MAILBOX_H
 
-#include "server/coord/message.h"
+#include "server/message/message.h"
 
 struct mailbox {
     _Alignas(64) struct message *head; /* atomic; newest first */

@@ -1,5 +1,5 @@
 /* helenusd: reads the configuration, serves until SIGTERM or SIGINT, drains, exits. */
-#include "server/run/log.h"
+#include "server/os/log.h"
 #include "server/run/notify.h"
 #include "server/run/server.h"
 

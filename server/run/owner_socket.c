@@ -1,7 +1,7 @@
 /* See owner_socket.h. */
 #include "server/run/owner_socket.h"
 
-#include "server/run/log.h"
+#include "server/os/log.h"
 #include "server/run/thread.h"
 
 #include <errno.h>

@@ -1,8 +1,8 @@
 /* See rolled_back.h. Each step may be done twice: the note goes last. */
 #include "server/run/rolled_back.h"
 
-#include "server/node/counters.h"
-#include "server/run/log.h"
+#include "server/os/log.h"
+#include "server/parts/counters.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -11,9 +11,8 @@
 #ifndef SERVER_RUN_ROLLED_BACK_H
 #define SERVER_RUN_ROLLED_BACK_H
 
+#include "server/config/config.h"
 #include "storage/store.h"
-
-enum rolled_back_start { ROLLED_BACK_REFUSE, ROLLED_BACK_REBUILD, ROLLED_BACK_ALLOW };
 
 /* Leaves the note, with the mark that the others know, in seconds. False if it cannot be written:
  * the next start finds out anew. */

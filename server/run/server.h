@@ -2,7 +2,7 @@
 #ifndef SERVER_RUN_SERVER_H
 #define SERVER_RUN_SERVER_H
 
-#include "server/run/config.h"
+#include "server/config/config.h"
 #include "server/run/thread.h"
 
 /* Opens everything and begins to serve. If it cannot, fail says why in one line. */

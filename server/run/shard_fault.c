@@ -2,9 +2,9 @@
  * any time: files are exchanged while the node runs. It makes system calls only. */
 #include "server/run/shard_fault.h"
 
-#include "server/run/log.h"
-#include "storage/kv.h"
-#include "storage/level.h"
+#include "server/os/log.h"
+#include "storage/level/kv.h"
+#include "storage/level/level.h"
 
 #include <errno.h>
 #include <fcntl.h>

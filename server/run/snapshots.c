@@ -1,8 +1,8 @@
 /* See snapshots.h. */
 #include "server/run/snapshots.h"
 
-#include "server/run/log.h"
-#include "server/run/whole_file.h"
+#include "server/os/log.h"
+#include "server/os/whole_file.h"
 
 #include <dirent.h>
 #include <errno.h>

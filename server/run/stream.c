@@ -4,7 +4,7 @@
 #include "server/run/stream.h"
 
 #include "cql/base/buf.h"
-#include "server/run/log.h"
+#include "server/os/log.h"
 #include "server/run/socket_address.h"
 
 #include <errno.h>

@@ -1,12 +1,12 @@
 /* Threads and turns: see thread.h. */
 #include "server/run/thread.h"
 
+#include "server/os/log.h"
 #include "server/run/admin_http.h"
 #include "server/run/alive.h"
 #include "server/run/at_rest.h"
 #include "server/run/internode.h"
 #include "server/run/internode_keys.h"
-#include "server/run/log.h"
 #include "server/run/rolled_back.h"
 
 #include <signal.h>

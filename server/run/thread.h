@@ -8,12 +8,13 @@
 #define SERVER_RUN_THREAD_H
 
 #include "server/admin/admin.h"
+#include "server/config/config.h"
 #include "server/node/turn.h"
 #include "server/run/audit_file.h"
-#include "server/run/config.h"
 #include "server/run/mailbox.h"
+#include "server/run/tls_files.h"
 #include "server/session/rates.h"
-#include "storage/disk.h"
+#include "storage/log/disk.h"
 
 #include <ev.h>
 #include <pthread.h>

@@ -3,7 +3,7 @@
 #include "server/run/tls_files.h"
 
 #include "cql/base/buf.h"
-#include "server/run/log.h"
+#include "server/os/log.h"
 
 #include <errno.h>
 #include <ev.h>

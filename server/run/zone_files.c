@@ -1,7 +1,7 @@
 #include "server/run/zone_files.h"
 
 #include "cql/base/map.h"
-#include "server/run/log.h"
+#include "server/os/log.h"
 
 #include <errno.h>
 #include <fcntl.h>

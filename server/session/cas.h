@@ -7,8 +7,8 @@
 #include "cql/plan/cas.h"
 #include "server/cluster/features.h"
 #include "server/coord/coord_read.h"
-#include "server/coord/message.h"
 #include "server/coord/replicas.h"
+#include "server/message/message.h"
 
 /* How far an operation had come when it failed, which decides what its client is told. */
 enum cas_stage {

@@ -8,7 +8,7 @@
 #ifndef SERVER_SESSION_LOGIN_H
 #define SERVER_SESSION_LOGIN_H
 
-#include "server/coord/message.h"
+#include "server/message/message.h"
 
 /* How a node checks its clients; the same for all of its shards. */
 struct session_audit;

@@ -23,7 +23,7 @@
 #include "server/session/timestamp.h"
 
 /* Bounds and time limits, which come from the configuration. Some can be changed while the node
- * runs: server/node/settings.def. */
+ * runs: server/shard/settings.def. */
 struct session_limits {
     uint32_t frame_bytes_max;  /* native_transport_max_frame_size: body of one envelope */
     uint32_t output_bytes_max; /* unsent output above which a session is not read from */

@@ -2,12 +2,12 @@
  * system_traces.events as Cassandra writes it.
  *
  * A traced request has a struct trace in its arena; all others have NULL there, and every call
- * below stands behind that test. Steps are noted as numbers (server/coord/steps.def): the session's
- * own with trace_step(), those of the shards and of control in a struct message_trace that goes out
- * and comes back with the message. The session's row is written when the request begins, its
- * duration and the events when it ends: ordinary mutations that the client's answer does not wait
- * for, as in Cassandra; who looks early finds no duration yet and looks again. A trace that finds
- * no room is not recorded.
+ * below stands behind that test. Steps are noted as numbers (server/message/steps.def): the
+ * session's own with trace_step(), those of the shards and of control in a struct message_trace
+ * that goes out and comes back with the message. The session's row is written when the request
+ * begins, its duration and the events when it ends: ordinary mutations that the client's answer
+ * does not wait for, as in Cassandra; who looks early finds no duration yet and looks again. A
+ * trace that finds no room is not recorded.
  *
  * Bounds of one trace: TRACE_MARKS_MAX events, TRACE_PARTS_MAX messages noted at a time, texts cut
  * at TRACE_TEXT_MAX. */

@@ -8,7 +8,7 @@
 
 static const char *const step_texts[] = {
 #define X(name, text) text,
-#include "server/coord/steps.def"
+#include "server/message/steps.def"
 #undef X
 };
 

@@ -2,9 +2,9 @@
  * was synced comes back, byte for byte; nothing comes back that was not written; what comes back of
  * each shard has no hole. */
 #include "cql/base/prng.h"
-#include "storage/commitlog.h"
-#include "storage/disk.h"
-#include "storage/log_record.h"
+#include "storage/log/commitlog.h"
+#include "storage/log/disk.h"
+#include "storage/log/log_record.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,7 +2,7 @@
 // laid out (else the fuzzer would never get past them), and the same bytes as they are. Nothing may
 // be read past the segment, and what a scan accepts it accepts again.
 #include "cql/base/hash.h"
-#include "storage/log_record.h"
+#include "storage/log/log_record.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* A hostile helenus.yaml: it is refused with a line for each of its first mistakes, or taken; what
  * was taken prints as a configuration that gives the same values. */
-#include "server/run/config_values.h"
+#include "server/config/config_values.h"
 
 #include <stdlib.h>
 

@@ -6,7 +6,7 @@
 #include "cql/data/mutation.h"
 #include "cql/data/read.h"
 #include "cql/data/reconcile.h"
-#include "storage/memtable.h"
+#include "storage/memory/memtable.h"
 
 #include <stdlib.h>
 

@@ -11,7 +11,7 @@
 #include "cql/base/prng.h"
 #include "cql/data/read.h"
 #include "cql/data/reconcile.h"
-#include "storage/memtable.h"
+#include "storage/memory/memtable.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

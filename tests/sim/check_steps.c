@@ -1,7 +1,7 @@
 /* A step of a flush that ends is further than it began. Partitions are too small here for a real
  * step to end inside one, so in every other run the linker's wrapper has each merged in pieces of a
  * few entries, and looks at the position after each. */
-#include "storage/merge.h"
+#include "storage/jobs/merge.h"
 #include "tests/sim/sim.h"
 
 enum { PIECE_WORK_MAX = 4 };

@@ -1,7 +1,7 @@
 /* Planted bugs of roles and permissions: see plant.c. */
 #include "cql/access/access.h"
 #include "cql/plan/needs.h"
-#include "server/node/control.h"
+#include "server/control/control.h"
 #include "tests/sim/sim.h"
 
 #include <stdio.h>

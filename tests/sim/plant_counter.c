@@ -1,5 +1,5 @@
 /* Planted bugs of counters: see plant.c. */
-#include "server/node/shard.h"
+#include "server/shard/shard.h"
 #include "tests/sim/sim.h"
 
 /* --- A shard goes on under its old id, though it lost what it had counted --------------------- */

@@ -1,6 +1,6 @@
 /* More planted bugs, of indexes: see plant.c. */
 #include "cql/data/resolve.h"
-#include "storage/entries.h"
+#include "storage/index/entries.h"
 #include "tests/sim/sim.h"
 
 struct unit;

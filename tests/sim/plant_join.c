@@ -1,7 +1,7 @@
 /* Planted bugs of nodes that come and go while there is data: see plant.c. */
 #include "repair/local.h"
 #include "server/repairer/move_plan.h"
-#include "storage/emptying.h"
+#include "storage/jobs/emptying.h"
 #include "tests/sim/sim.h"
 
 /* --- Old and new replicas are not made equal -------------------------------------------------- */

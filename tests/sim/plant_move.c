@@ -3,8 +3,8 @@
 #include "server/cluster/change.h"
 #include "server/repairer/move_plan.h"
 #include "server/repairer/rebuild.h"
-#include "storage/emptying.h"
 #include "storage/horizon.h"
+#include "storage/jobs/emptying.h"
 #include "tests/sim/sim.h"
 
 /* --- Who has lost a file counts as if it had everything --------------------------------------- */

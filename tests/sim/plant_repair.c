@@ -2,7 +2,7 @@
 #include "cql/data/reconcile.h"
 #include "repair/session.h"
 #include "storage/horizon.h"
-#include "storage/merge.h"
+#include "storage/jobs/merge.h"
 #include "tests/sim/sim.h"
 
 /* --- Purged before a repair has taken it everywhere ------------------------------------------- */

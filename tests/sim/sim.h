@@ -25,7 +25,7 @@
 #include "cql/base/time.h"
 #include "cql/data/consistency.h"
 #include "server/node/turn.h"
-#include "storage/disk.h"
+#include "storage/log/disk.h"
 
 enum {
     SIM_NODES_MAX = 7,

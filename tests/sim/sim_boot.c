@@ -1,11 +1,11 @@
 /* The life of a node: made, started from its disks as server/run/server.c does, killed. Its commit
  * log lies on a simulated disk that can lose what was not synced; its level is real LMDB in a
  * directory (in memory), of which a kill leaves the last commit. */
-#include "server/node/hinter.h"
+#include "server/parts/hinter.h"
 #include "server/repairer/auto_repair.h"
 #include "server/repairer/parts.h"
 #include "server/run/alive.h"
-#include "storage/memtable_pool.h"
+#include "storage/memory/memtable_pool.h"
 #include "tests/sim/sim.h"
 
 #include <ftw.h>

@@ -2,7 +2,7 @@
  * or once nothing can be committed to it. What a failed commit leaves is what was there before. Nor
  * does a process that is gone write its state any more. The linker puts this in front of the real
  * functions, as it does with planted bugs (plant.c). */
-#include "storage/kv.h"
+#include "storage/level/kv.h"
 #include "storage/store.h"
 #include "tests/sim/sim.h"
 

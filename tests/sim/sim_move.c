@@ -8,7 +8,7 @@
  * the fence, and that each message has the epoch of the view that judges it. */
 #include "cql/base/map.h"
 #include "cql/data/resolve.h"
-#include "server/node/hinter.h"
+#include "server/parts/hinter.h"
 #include "tests/sim/sim.h"
 
 enum { LOOK_US = 50000, HASTE_US = 500, HEAR_US_MAX = 100000, COPIES_MAX = 2 * 5 * SIM_DCS_MAX };

@@ -24,17 +24,25 @@ WIRE = TYPES + ["cql/wire"]
 TLS = BASE + ["cql/tls"]
 ACCESS = SCHEMA + ["cql/access"]
 PLAN = DATA + ["cql/access", "cql/func", "cql/lang", "cql/plan"]
-STORAGE = DATA + ["storage"]
+LOG, MEMORY, LEVEL = (DATA + [f"storage/{name}"] for name in ("log", "memory", "level"))
+STORAGE = LOG + MEMORY + LEVEL + ["storage"]
 REPAIR = STORAGE + ["repair"]
 CLUSTER = DATA + ["cql/access", "server/cluster"]
-COORD = CLUSTER + ["repair", "server/coord"]
-SESSION = PLAN + ["cql/wire", "server/cluster", "server/coord", "server/session"]
+MESSAGE = CLUSTER + ["server/message"]
+COORD = MESSAGE + ["repair", "server/coord"]
+SESSION = PLAN + MESSAGE + ["cql/wire", "server/coord", "server/session"]
 INTERNODE = COORD + ["server/internode"]
-NODE = SESSION + ["storage", "repair", "server/internode", "server/node"]
+SHARD = SESSION + REPAIR + ["server/shard"]
+CONTROL = SHARD + ["server/control"]
+PARTS = SHARD + ["server/parts"]
+VIEWS = SHARD + ["server/views"]
+NODE = CONTROL + PARTS + VIEWS + ["server/internode", "server/node"]
 PAXOS = NODE + ["server/paxos"]
 REPAIRER = PAXOS + ["server/repairer"]
 ADMIN = NODE + ["server/admin"]
-RUN = ADMIN + ["server/repairer", "server/run", "cql/tls"]
+OS = BASE + ["server/os"]
+CONFIG = REPAIRER + OS + ["server/config"]
+RUN = ADMIN + OS + ["server/repairer", "server/config", "server/run", "cql/tls"]
 CONNECTION = WIRE + ["client/connection"]
 CLIENT_IO = CONNECTION + ["client/io"]
 FORMAT = DATA + ["cql/wire", "client/format"]
@@ -54,16 +62,26 @@ ALLOWED = {
     "cql/tls": TLS,
     "cql/access": ACCESS,
     "cql/plan": PLAN,
-    "storage": STORAGE,
+    "storage/log": LOG,
+    "storage/memory": MEMORY,
+    "storage/level": LEVEL,
+    "storage": STORAGE,  # with jobs/ and index/, which are parts of the store
     "repair": REPAIR,
     "server/cluster": CLUSTER,
+    "server/message": MESSAGE,
     "server/coord": COORD,
     "server/internode": INTERNODE,
     "server/session": SESSION,
+    "server/shard": SHARD,
+    "server/control": CONTROL,
+    "server/parts": PARTS,
+    "server/views": VIEWS,
     "server/node": NODE,
     "server/paxos": PAXOS,
     "server/repairer": REPAIRER,
     "server/admin": ADMIN,
+    "server/os": OS,
+    "server/config": CONFIG,
     "server/run": RUN,
     "client/connection": CONNECTION,
     "client/io": CLIENT_IO,
@@ -78,7 +96,8 @@ ALLOWED = {
 ANYONE = {"cql/lang/keywords.def", "server/admin/metrics.def", "server/admin/health.def"}
 
 # system header → the only files that may include it (regular expressions over paths)
-IO = r"^(server/run/|client/io/|client/shell/|tools/)"
+IO = r"^(server/(run|config|os)/|client/io/|client/shell/|tools/)"
+FILES = IO + r"|^storage/(log/disk|level/kv)"
 SYSTEM = {
     "ev.h": IO,
     "pthread.h": IO,
@@ -90,11 +109,11 @@ SYSTEM = {
     "poll.h": IO,
     "signal.h": IO,
     "openssl/ssl.h": IO,
-    "lmdb.h": r"^storage/kv",
-    "fcntl.h": r"^(server/run/|client/io/|client/shell/|tools/|storage/disk|storage/kv)",
-    "unistd.h": r"^(server/run/|client/io/|client/shell/|tools/|storage/disk|storage/kv)",
-    "sys/stat.h": r"^(server/run/|client/io/|client/shell/|tools/|storage/disk|storage/kv)",
-    "sys/mman.h": r"^(server/run/|storage/disk|storage/kv|cql/base/)",
+    "lmdb.h": r"^storage/level/kv",
+    "fcntl.h": FILES,
+    "unistd.h": FILES,
+    "sys/stat.h": FILES,
+    "sys/mman.h": r"^(server/run/|storage/(log/disk|level/kv)|cql/base/)",
     "sys/time.h": IO,
 }
 
@@ -133,7 +152,9 @@ def quoted_problem(root, path, target):
         return f'"{target}" is not a file of the tree; includes are written from the root'
     if target.endswith("_priv.h"):
         folder = os.path.dirname(target)
-        if os.path.dirname(path) not in (folder, "tests/unit/" + os.path.basename(folder)):
+        tests = ["tests/unit/" + name for name in folder.split("/")]
+        is_inside = os.path.dirname(path) == folder or layer(path) == layer(target) == "storage"
+        if not is_inside and os.path.dirname(path) not in tests:
             return f'"{target}" is private to {folder} and its unit tests'
     if path.startswith("tests/") or target in ANYONE:
         return None
@@ -176,6 +197,7 @@ PLANTED = {
     "cql/types/b.c": '#include "t.h"\n',                   # not from the root
     "cql/data/c.c": '  #  include "cql/types/x_priv.h"\n',  # private to another folder
     "server/coord/d.c": "#include <ev.h>\n",               # I/O in a machine
+    "storage/log/a.c": '#include "storage/s.h"\n',         # the log knows no store
     "storage/log.c": "#include <lmdb.h>\n",                # lmdb outside kv
 }
 PLANTED_FINE = {
@@ -183,11 +205,12 @@ PLANTED_FINE = {
     "cql/types/x_priv.h": "",
     "cql/base/b.h": "#include <stdint.h>\n",
     "cql/plan/p.h": '#include "cql/lang/grammar.h"\n',
+    "storage/s.h": "",
     "cql/lang/grammar.y": "",
     "cql/lang/keywords.def": "",
     "cql/schema/s.c": '#include "cql/lang/keywords.def"\n',
     "server/run/r.h": "#include <ev.h>\n",
-    "storage/kv_lmdb.c": "#include <lmdb.h>\n",
+    "storage/level/kv_lmdb.c": "#include <lmdb.h>\n",
     "tests/unit/types/test_x.c": '#include "cql/types/x_priv.h"\n',
 }
 

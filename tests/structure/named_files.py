@@ -48,7 +48,7 @@ def main() -> None:
                                         for part in p.relative_to(root).parts)]
     names = collections.Counter(p.name for p in files)
     planted = "/* See server/node/nowhere.c, shard.c and no_such_file.h. */"
-    if missing(root, root / "server/node/shard.c", planted,
+    if missing(root, root / "server/shard/shard.c", planted,
                names) != ["no_such_file.h", "server/node/nowhere.c"]:
         sys.exit("a comment that names files that are not there was not found")
     wrong = 0

@@ -56,7 +56,7 @@ add_custom_target(programs ALL DEPENDS ${pages})
 add_dependencies(programs watching_files)
 
 install(TARGETS ${INSTALLED} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
-install(FILES LICENSE README.md server/run/helenus.yaml DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES LICENSE README.md server/config/helenus.yaml DESTINATION ${CMAKE_INSTALL_DOCDIR})
 
 # bash looks for a file that is called as the command.
 foreach(program ${INSTALLED})
@@ -82,13 +82,13 @@ set(dynamic_user no)
 configure_file(tools/install/helenus.service.in ${debian}/helenus.service @ONLY)
 install(FILES ${debian}/helenus.service DESTINATION /lib/systemd/system COMPONENT debian EXCLUDE_FROM_ALL)
 
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS server/run/helenus.yaml)
-file(READ server/run/helenus.yaml yaml)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS server/config/helenus.yaml)
+file(READ server/config/helenus.yaml yaml)
 string(REPLACE "# directory: /var/lib/helenus\n"
     "# The service may write nowhere else: for another one also `systemctl edit helenus` and give it ReadWritePaths=.\ndirectory: /var/lib/helenus\n"
     package_yaml "${yaml}")
 if(package_yaml STREQUAL yaml)
-    message(FATAL_ERROR "server/run/helenus.yaml lacks the line '# directory: /var/lib/helenus' that the package sets")
+    message(FATAL_ERROR "server/config/helenus.yaml lacks the line '# directory: /var/lib/helenus' that the package sets")
 endif()
 file(CONFIGURE OUTPUT ${debian}/helenus.yaml CONTENT "${package_yaml}" @ONLY)
 install(FILES ${debian}/helenus.yaml DESTINATION /etc/helenus COMPONENT debian EXCLUDE_FROM_ALL)

@@ -6,7 +6,7 @@
 
 #include "server/admin/admin.h"
 #include "server/admin/http.h"
-#include "server/node/admin_metrics.h"
+#include "server/shard/admin_metrics.h"
 
 #include <stdlib.h>
 

@@ -6,7 +6,7 @@
 #include "cql/base/prng.h"
 #include "server/coord/coord.h"
 #include "server/coord/scan.h"
-#include "storage/memtable.h"
+#include "storage/memory/memtable.h"
 
 enum {
     NODES_MAX = 6,

@@ -3,8 +3,8 @@
 // made beside.
 #include "server/node/log_writer.h"
 
-#include "storage/disk.h"
-#include "storage/log_record.h"
+#include "storage/log/disk.h"
+#include "storage/log/log_record.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

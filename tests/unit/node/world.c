@@ -391,3 +391,9 @@ uint32_t answer_rows(const struct answer *a)
     }
     return cur_be32(&c);
 }
+
+/* Tests of the layers above have their own. */
+__attribute__((weak)) void world_add_parts(struct shard *s)
+{
+    (void)s;
+}

@@ -6,7 +6,7 @@
 
 #include "cql/wire/envelope.h"
 #include "server/node/turn.h"
-#include "storage/disk.h"
+#include "storage/log/disk.h"
 
 enum { WORLD_SHARDS = 4, WORLD_THREADS = 1 + TURN_SERVICES };
 

@@ -2,7 +2,7 @@
 #include "cql/schema/rounds.h"
 #include "server/cluster/features.h"
 #include "server/paxos/ask.h"
-#include "storage/kv.h"
+#include "storage/level/kv.h"
 #include "tests/unit/node/world.h"
 
 #include <setjmp.h>

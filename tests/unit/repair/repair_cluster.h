@@ -9,7 +9,7 @@
 #include "cql/base/prng.h"
 #include "cql/data/read.h"
 #include "repair/replica.h"
-#include "storage/level.h"
+#include "storage/level/level.h"
 
 enum { CLUSTER_REPLICAS = 5, CLUSTER_SESSIONS = 4, CLUSTER_GC_GRACE_S = 6400 };
 

@@ -3,7 +3,7 @@
 #include "repair/record.h"
 
 #include "cql/base/prng.h"
-#include "storage/memtable.h"
+#include "storage/memory/memtable.h"
 #include "storage/store.h"
 
 #include <setjmp.h>

@@ -2,7 +2,7 @@
  * level without anyone asking. (When and in which order: tests/unit/repair/test_schedule.c.) */
 #include "server/repairer/auto_repair.h"
 
-#include "server/node/shard.h"
+#include "server/shard/shard.h"
 #include "tests/unit/repairer/repair_world.h"
 
 #include <setjmp.h>

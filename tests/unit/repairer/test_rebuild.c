@@ -2,10 +2,10 @@
  * not say that there is nothing before. */
 #include "server/repairer/rebuild.h"
 
-#include "server/node/admin_metrics.h"
-#include "server/node/shard.h"
 #include "server/repairer/parts.h"
-#include "storage/kv.h"
+#include "server/shard/admin_metrics.h"
+#include "server/shard/shard.h"
+#include "storage/level/kv.h"
 #include "tests/unit/repairer/repair_world.h"
 
 #include <setjmp.h>

@@ -3,7 +3,7 @@
 #include "tests/unit/storage/fixture.h"
 
 #include "server/run/shard_fault.h"
-#include "storage/kv.h"
+#include "storage/level/kv.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

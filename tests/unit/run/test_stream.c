@@ -3,7 +3,7 @@
 
 #include "cql/tls/node_key.h"
 #include "server/cluster/view.h"
-#include "server/run/log.h"
+#include "server/os/log.h"
 
 #include <errno.h>
 #include <openssl/ssl.h>

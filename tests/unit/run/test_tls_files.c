@@ -2,7 +2,7 @@
 #include "server/run/tls_files.h"
 
 #include "cql/tls/node_key.h"
-#include "server/run/log.h"
+#include "server/os/log.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -5,8 +5,8 @@
 
 #include "cql/base/prng.h"
 #include "cql/schema/change.h"
-#include "storage/level.h"
-#include "storage/log_record.h"
+#include "storage/level/level.h"
+#include "storage/log/log_record.h"
 #include "storage/store.h"
 
 #include <dirent.h>

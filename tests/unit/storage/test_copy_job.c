@@ -1,7 +1,7 @@
 /* Compacting and snapshots: the same content, less of file, whatever happens in between. */
 #include "tests/unit/storage/fixture.h"
 
-#include "storage/copy_job.h"
+#include "storage/jobs/copy_job.h"
 
 #include <sys/stat.h>
 

@@ -2,7 +2,7 @@
  * else is touched, and the hash tree is that of what stays. */
 #include "tests/unit/storage/fixture.h"
 
-#include "storage/emptying.h"
+#include "storage/jobs/emptying.h"
 #include "storage/repair_view.h"
 
 enum { KEYS = 200 };

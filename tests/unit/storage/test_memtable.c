@@ -2,7 +2,7 @@
 // promises: memory does not grow when a row is written again, tables and incarnations are apart,
 // cut ops do no harm.
 #include "cql/base/prng.h"
-#include "storage/memtable.h"
+#include "storage/memory/memtable.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

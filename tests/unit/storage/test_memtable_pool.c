@@ -1,5 +1,5 @@
 /* Who is flushed when shards share the memory of their memtables, and when writes are let in. */
-#include "storage/memtable_pool.h"
+#include "storage/memory/memtable_pool.h"
 #include "tests/unit/storage/fixture.h"
 
 enum { MAX = 800 };

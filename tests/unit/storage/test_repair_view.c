@@ -2,7 +2,7 @@
  * for; damage. */
 #include "tests/unit/storage/fixture.h"
 
-#include "storage/level.h"
+#include "storage/level/level.h"
 #include "storage/repair_view.h"
 
 static struct tree_sum sum_of(struct node *n, const struct table *t, struct token after,

@@ -2,9 +2,9 @@
  * columns have other ids. */
 #include "tests/unit/storage/fixture.h"
 
-#include "storage/copy_job.h"
-#include "storage/restore.h"
-#include "storage/restore_map.h"
+#include "storage/jobs/copy_job.h"
+#include "storage/jobs/restore.h"
+#include "storage/jobs/restore_map.h"
 
 enum { PARTITIONS = 300, ROWS = 20 };
 

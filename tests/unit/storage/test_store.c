@@ -2,7 +2,7 @@
  * emptied, state kept, memory bounded. */
 #include "tests/unit/storage/fixture.h"
 
-#include "storage/level.h"
+#include "storage/level/level.h"
 
 static struct read_command whole(const struct table *t, const struct node *n)
 {

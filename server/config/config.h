@@ -1,0 +1,124 @@
+/* The configuration: the defaults, below helenus.yaml, below the command line. An option is a row
+ * of options.def, which also names the field that it sets here. */
+#ifndef SERVER_CONFIG_CONFIG_H
+#define SERVER_CONFIG_CONFIG_H
+
+#include "server/control/control.h"
+#include "server/internode/lane.h"
+#include "server/os/log.h"
+#include "server/parts/denier.h"
+#include "server/repairer/auto_repair.h"
+#include "server/session/audit.h"
+
+enum snitch { SNITCH_SIMPLE, SNITCH_GOSSIPING_PROPERTY_FILE };
+
+/* client_encryption_options, as config_tls.c reads them. */
+struct tls_options {
+    bool enabled;
+    /* Clients without TLS are served too; a connection's first byte tells. */
+    bool optional;
+    /* It is optional only because there is a keystore, as in Cassandra. When that cannot be read
+     * there is no TLS, and the log says why. */
+    bool implied;
+    /* A file of PEM or PKCS#12, and its password, which may be NULL. */
+    const char *keystore, *keystore_password, *truststore, *truststore_password;
+    /* The texts that files of PEM would have; NULL: the files count. */
+    const char *private_key, *trusted_certificates;
+    /* Names of IANA's ("TLS_…") or OpenSSL's; none: all that have forward secrecy. */
+    const struct bytes *cipher_suites;
+    size_t cipher_suites_count;
+    int version_least, version_most; /* 0x0303: TLS 1.2, 0x0304: TLS 1.3 */
+    bool require_client_auth;
+    /* A client's certificate must name the address that he comes from. */
+    bool require_endpoint_verification;
+};
+
+enum audit_cycle { AUDIT_MINUTELY, AUDIT_HOURLY, AUDIT_DAILY };
+
+/* audit_logging_options, as config_audit.c reads them. */
+struct audit_options {
+    bool enabled;
+    struct session_audit session;
+    const char *directory; /* relative to the data directory, or absolute */
+    enum audit_cycle cycle;
+    int64_t bytes_max; /* of all files; the oldest go first, but with an archive_command */
+    const char *archive_command; /* see audit_archive.h; NULL or empty: none */
+    int64_t archive_retries_max;
+};
+
+/* What a node does whose directory was put back: see server/run/rolled_back.h. */
+enum rolled_back_start { ROLLED_BACK_REFUSE, ROLLED_BACK_REBUILD, ROLLED_BACK_ALLOW };
+
+struct config {
+    const char *directory;
+    const char *cluster_name, *data_center, *rack;
+    /* Addresses are numbers, as text. Nodes and clients are told the broadcast ones, which are
+     * never wildcards. */
+    const char *listen_address, *rpc_address;
+    const char *broadcast_address, *broadcast_rpc_address;
+    const char *admin_address;
+    /* Further names by which clients may call the admin interface. */
+    const struct bytes *admin_hosts;
+    size_t admin_hosts_count;
+    /* What nodes and clients are told, with the ports. */
+    struct address internode_address, native_address;
+    uint16_t native_transport_port, storage_port;
+    /* NULL: the data directory's. */
+    const char *internode_key_file;
+    bool internode_optional;
+    /* 0: there is no such port. */
+    uint16_t native_shard_aware_transport_port, admin_port;
+    struct session_access access;
+    /* Of the first superuser; the last two may be NULL. */
+    const char *superuser_name, *superuser_hash, *superuser_password_file;
+    struct audit_options audit;
+    /* With clients. */
+    struct tls_options tls;
+
+    /* For a new directory. */
+    uint32_t shards, shards_ignore_msb;
+    enum snitch snitch;
+
+    /* What the node's machines go by, as far as an operator says it. The memory of requests is
+     * request_memory_bytes, of which each shard has a part. */
+    struct control_options control;
+    struct lane_options lane;
+    struct commitlog_options log;
+    struct session_limits limits;
+    struct coord_limits coord_limits;
+    struct auto_repair_settings auto_repair;
+    struct denier_options denier;
+    /* 0: there is no bound. */
+    int64_t stream_bytes_per_s, hints_bytes_per_s;
+    size_t request_memory_bytes;
+
+    /* The number of event loops. */
+    uint32_t loops;
+    bool allow_open_access, allow_stale_start;
+    enum rolled_back_start rolled_back_start;
+    /* Of the whole node; each shard has a part. */
+    size_t memtable_bytes;
+    size_t vector_index_bytes;
+    /* The address space of each shard's LMDB. */
+    size_t level_map_bytes;
+    enum sync_mode commitlog_sync;
+    int64_t commitlog_sync_period_us, commitlog_lag_block_us;
+    /* Of clients. 0: there is no bound. */
+    uint32_t connections_max, connections_per_ip_max;
+    bool auto_snapshot;
+    /* 0: such a snapshot is kept until it is cleared. */
+    int64_t auto_snapshot_ttl_us;
+    enum log_level log_level;
+    /* Every option with its value in force, for system_views.settings. */
+    const struct setting *settings;
+    size_t settings_count;
+};
+
+/* Reads the command line, and below it the file that it names. The strings of *out live in a. Sets
+ * *exit_now if --help, --version or --print-config was served on stdout. ERR_CONFIG comes with a
+ * line for each mistake: file, line, option, what is allowed. Also sets the log's level and node,
+ * and warns there of options that are accepted without effect. */
+err_t config_load(int argc, char **argv, struct arena *a, struct config *out, bool *exit_now,
+                  struct fail *fail) MUST_USE;
+
+#endif

@@ -1,0 +1,296 @@
+/* The configuration of a node among others: where it stands (snitch, cassandra-rackdc.properties),
+ * whom it asks (seeds), its tokens, hints, and what goes between nodes. */
+#include "server/config/config.h"
+
+#include "server/config/config_address.h"
+#include "server/config/config_rackdc.h"
+#include "server/config/config_values.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+static err_t wrong_printf(struct config_values *v, const char *name, struct bytes text)
+{
+    return config_wrong(v, name, arena_cstr(v->a, text));
+}
+
+/* --- Where it stands -------------------------------------------------------------------------- */
+
+/* cassandra-rackdc.properties in the directory of the configuration's file. */
+static const char *rackdc_path(struct config_values *v)
+{
+    const char *slash = v->file ? strrchr(v->file, '/') : NULL;
+    if (slash == NULL)
+        return RACKDC_FILE;
+    return arena_cstr(v->a,
+                      arena_printf(v->a, "%.*s/" RACKDC_FILE, (int)(slash - v->file), v->file));
+}
+
+static bool is_given(const struct config_values *v, const char *name)
+{
+    return config_value(v, name)->where != NULL;
+}
+
+/* data_center and rack that are given stand above the file's. */
+static err_t place_of_file(struct config_values *v)
+{
+    bool needed = !is_given(v, "data_center") || !is_given(v, "rack");
+    if (v->file == NULL && needed)
+        return config_wrong(v, "endpoint_snitch",
+                            "GossipingPropertyFileSnitch reads " RACKDC_FILE
+                            " beside the file of --config: that, or data_center and rack must be "
+                            "given");
+    if (v->file == NULL)
+        return OK;
+    struct rackdc place;
+    err_t err = rackdc_read(rackdc_path(v), v->a, &place, v->fail);
+    if (err == ERR_NOT_FOUND && !needed)
+        return OK;
+    if (err != OK)
+        return ERR_CONFIG;
+    if (place.prefer_local)
+        log_warn("config",
+                 "%s: prefer_local is accepted without effect: a node is spoken to at its "
+                 "broadcast_address",
+                 rackdc_path(v));
+    if (!is_given(v, "data_center"))
+        config_force(v, "data_center", place.dc, rackdc_path(v));
+    if (!is_given(v, "rack"))
+        config_force(v, "rack", place.rack, rackdc_path(v));
+    return OK;
+}
+
+err_t config_set_place(struct config_values *v, struct config *c)
+{
+    enum {
+        SNITCHES = 2
+    }; /* the words of the option: by their short names, then by the long ones */
+    c->snitch = (enum snitch)(config_number(v, "endpoint_snitch") % SNITCHES);
+    if (c->snitch == SNITCH_GOSSIPING_PROPERTY_FILE)
+        TRY(place_of_file(v));
+    c->data_center = config_text(v, "data_center");
+    c->rack = config_text(v, "rack");
+    if (*c->data_center == 0)
+        return config_wrong(v, "data_center", "it must not be empty");
+    if (*c->rack == 0)
+        return config_wrong(v, "rack", "it must not be empty");
+    return OK;
+}
+
+/* --- Whom it asks ----------------------------------------------------------------------------- */
+
+enum { SEEDS_MAX = 1000 };
+
+/* The next part of a text set apart by commas, without the spaces around it. False: there is
+ * none. */
+static bool next_part(struct bytes *text, struct bytes *part)
+{
+    if (text->p == NULL)
+        return false;
+    const uint8_t *comma = text->n ? memchr(text->p, ',', text->n) : NULL;
+    *part = bytes_of(text->p, comma ? (size_t)(comma - text->p) : text->n);
+    *text = comma ? bytes_skip(*text, part->n + 1) : BYTES_NULL;
+    while (part->n && part->p[0] == ' ')
+        *part = bytes_skip(*part, 1);
+    while (part->n && part->p[part->n - 1] == ' ')
+        part->n--;
+    return true;
+}
+
+static void add_seed(struct config *c, struct address *seeds, struct address a)
+{
+    for (size_t i = 0; i < c->control.seeds_count; i++)
+        if (address_equal(seeds[i], a))
+            return;
+    seeds[c->control.seeds_count++] = a;
+}
+
+/* A name that is not known is passed over, as in Cassandra: it may come to be. But one must be. */
+static err_t take_seeds(struct config_values *v, struct config *c, const char *option,
+                        const char *text)
+{
+    struct address *seeds = arena_array(v->a, struct address, SEEDS_MAX);
+    struct bytes rest = bytes_str(text), part;
+    while (next_part(&rest, &part)) {
+        struct address a;
+        if (part.n == 0)
+            continue;
+        const char *seed = arena_cstr(v->a, part);
+        err_t err = address_of_endpoint(seed, c->storage_port, v->a, &a);
+        if (err == ERR_INVALID)
+            return wrong_printf(
+                v, option,
+                arena_printf(v->a, "\"%s\" is not of the form ADDRESS or ADDRESS:PORT", seed));
+        if (err != OK)
+            log_warn("config",
+                     "%s: \"%s\" is not an address and not the name of a host: passed over", option,
+                     seed);
+        else if (c->control.seeds_count == SEEDS_MAX)
+            return wrong_printf(v, option, arena_printf(v->a, "at most %d are allowed", SEEDS_MAX));
+        else
+            add_seed(c, seeds, a);
+    }
+    if (c->control.seeds_count == 0)
+        return wrong_printf(
+            v, option, arena_printf(v->a, "\"%s\": no address of a node is among these", text));
+    c->control.seeds = seeds;
+    return OK;
+}
+
+static bool is_of_command_line(const struct option_value *v)
+{
+    return v->where && !strncmp(v->where, "--", 2);
+}
+
+/* SimpleSeedProvider is the only one. */
+static err_t seeds_of_provider(struct config_values *v, const char **out)
+{
+    static const char parameters[] = "seed_provider.parameters";
+    const char *class = config_text(v, "seed_provider.class_name"), *other;
+    const char *name = class ? strrchr(class, '.') : NULL;
+    *out = NULL;
+    if (class && *class && strcmp(name ? name + 1 : class, "SimpleSeedProvider") != 0)
+        return wrong_printf(
+            v, "seed_provider.class_name",
+            arena_printf(v->a, "\"%s\" is not built; allowed: SimpleSeedProvider", class));
+    const struct option_value *map = config_value(v, parameters);
+    if (map->text == NULL)
+        return OK;
+    static const char each[] = "resolve_multiple_ip_addresses_per_dns_record";
+    *out = config_yaml_field(map, "seeds", each, v->a, &other);
+    if (other)
+        return wrong_printf(v, parameters,
+                            arena_printf(v->a, "\"%s\" is not known; allowed: seeds", other));
+    const char *all = config_yaml_field(map, each, NULL, v->a, NULL);
+    if (all && strcmp(all, "false") != 0)
+        return wrong_printf(v, parameters, arena_printf(v->a, "%s is not built yet", each));
+    return OK;
+}
+
+static err_t set_seeds(struct config_values *v, struct config *c)
+{
+    const char *option = "seeds", *text = config_text(v, option), *provided;
+    TRY(seeds_of_provider(v, &provided));
+    const struct option_value *own = config_value(v, option),
+                              *map = config_value(v, "seed_provider.parameters");
+    if (text && provided && is_of_command_line(own) == is_of_command_line(map))
+        return config_wrong(v, option, "seed_provider gives seeds too: only one may");
+    if (provided && (text == NULL || is_of_command_line(map))) {
+        option = "seed_provider.parameters";
+        text = provided;
+    }
+    if (text)
+        return take_seeds(v, c, option, text);
+    c->control.seeds = &c->internode_address; /* it founds a cluster of its own */
+    c->control.seeds_count = 1;
+    return OK;
+}
+
+/* --- Tokens ----------------------------------------------------------------------------------- */
+
+static int token_order(const void *a, const void *b)
+{
+    const struct token *x = a, *y = b;
+    return (x->value > y->value) - (x->value < y->value);
+}
+
+static bool parse_token(struct bytes text, struct arena *a, struct token *out)
+{
+    char *s = arena_cstr(a, text), *end;
+    size_t sign = *s == '-' || *s == '+';
+    if (s[sign] < '0' || s[sign] > '9')
+        return false;
+    char again[24];
+    out->value = strtoll(s, &end, 10);
+    if (*end || end != s + text.n || text.n >= sizeof again)
+        return false;
+    /* What is out of range comes back as the end of the range, and so differs from what was
+     * read. */
+    const char *digits = s + sign;
+    while (*digits == '0' && digits[1])
+        digits++;
+    struct bytes back = arena_printf(a, "%lld", (long long)out->value);
+    if (back.p[0] == '-')
+        back = bytes_skip(back, 1);
+    return bytes_equal_str(back, digits);
+}
+
+static err_t set_initial_tokens(struct config_values *v, struct config *c, const char *text)
+{
+    static const char name[] = "initial_token";
+    size_t count = 1, n = 0;
+    for (const char *p = text; *p; p++)
+        count += *p == ',';
+    struct token *tokens = arena_array(v->a, struct token, count);
+    struct bytes rest = bytes_str(text), part;
+    while (next_part(&rest, &part))
+        if (!parse_token(part, v->a, &tokens[n++]))
+            return wrong_printf(v, name,
+                                arena_printf(v->a,
+                                             "\"%.*s\" is not a token; allowed: whole numbers from "
+                                             "-2^63 to 2^63-1, set apart by commas",
+                                             BYTES_FMT(part)));
+    if (!is_given(v, "num_tokens")) {
+        if (count != 1)
+            return config_wrong(v, name, "initial_token was set but num_tokens is not!");
+        c->control.num_tokens = 1;
+        config_force(v, "num_tokens", "1", config_value(v, name)->where);
+    }
+    if (count != c->control.num_tokens)
+        return wrong_printf(v, name,
+                            arena_printf(v->a,
+                                         "The number of initial tokens (by initial_token) "
+                                         "specified (%zu) is different from num_tokens value (%u)",
+                                         count, c->control.num_tokens));
+    qsort(tokens, count, sizeof *tokens, token_order);
+    for (size_t i = 1; i < count; i++)
+        if (tokens[i].value == tokens[i - 1].value)
+            return wrong_printf(
+                v, name,
+                arena_printf(v->a, "token %lld is given twice", (long long)tokens[i].value));
+    c->control.initial_tokens = tokens;
+    c->control.initial_tokens_count = c->control.num_tokens;
+    return OK;
+}
+
+static err_t set_tokens(struct config_values *v, struct config *c)
+{
+    const char *text = config_text(v, "initial_token");
+    return text ? set_initial_tokens(v, c, text) : OK;
+}
+
+/* --- Hints, and replicas to read from --------------------------------------------------------- */
+
+static void set_coordinator(struct config_values *v, struct coord_limits *l)
+{
+    l->hints_disabled_dcs = config_yaml_list(config_value(v, "hinted_handoff_disabled_datacenters"),
+                                             v->a, &l->hints_disabled_dcs_count);
+    if (!config_number(v, "dynamic_snitch"))
+        l->dynamic_badness_threshold = HUGE_VAL;
+}
+
+static err_t set_replaced(struct config_values *v, struct config *c)
+{
+    static const char name[] = "replace_address_first_boot";
+    const char *text = config_text(v, name);
+    if (text && *text &&
+        address_of_endpoint(text, c->storage_port, v->a, &c->control.replaces) != OK)
+        return wrong_printf(v, name,
+                            arena_printf(v->a, "\"%s\" is not the address of a node", text));
+    return OK;
+}
+
+err_t config_set_cluster(struct config_values *v, struct config *c)
+{
+    c->internode_address = address_of_text(c->broadcast_address, c->storage_port);
+    c->native_address = address_of_text(c->broadcast_rpc_address, c->native_transport_port);
+    if (c->storage_port == c->native_transport_port && !strcmp(c->listen_address, c->rpc_address))
+        return config_wrong(v, "storage_port", "it is the same as native_transport_port");
+    const char *key = config_text(v, "internode_key_file");
+    c->internode_key_file = key && *key ? key : NULL;
+    TRY(set_seeds(v, c));
+    TRY(set_tokens(v, c));
+    TRY(set_replaced(v, c));
+    set_coordinator(v, &c->coord_limits);
+    return OK;
+}

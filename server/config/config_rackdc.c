@@ -1,0 +1,151 @@
+/* cassandra-rackdc.properties: see config_rackdc.h. The form is that of java.util.Properties:
+ * comments begin with # or !, a name ends at =, : or white space, a line that ends with a backslash
+ * goes on in the next, a backslash takes away the meaning of what follows. */
+#include "server/config/config_rackdc.h"
+
+#include "cql/base/buf.h"
+#include "server/os/log.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { FILE_BYTES_MAX = 64 << 10 };
+
+static bool is_blank(uint8_t c)
+{
+    return c == ' ' || c == '\t' || c == '\f' || c == '\r';
+}
+
+/* Takes one logical line off text: its bytes, continued lines joined, escapes kept as pairs. Counts
+ * lines. */
+static struct bytes take_line(struct bytes *text, struct arena *a, unsigned *line)
+{
+    struct buf b = buf_in(a);
+    bool more = true;
+    while (more && text->n) {
+        while (text->n && is_blank(text->p[0]))
+            *text = bytes_skip(*text, 1);
+        more = false;
+        bool comment = b.n == 0 && text->n && (text->p[0] == '#' || text->p[0] == '!');
+        for (; text->n && text->p[0] != '\n' && !more; *text = bytes_skip(*text, 1)) {
+            bool ends = text->p[0] == '\\' && !comment;
+            size_t next = ends && text->n > 1 && text->p[1] == '\r' ? 2 : 1;
+            if (ends && (text->n == next || text->p[next] == '\n')) {
+                more = true;
+                *text = bytes_skip(*text, next - 1);
+                continue;
+            }
+            buf_u8(&b, text->p[0]);
+            if (ends && text->n > 1) {
+                *text = bytes_skip(*text, 1);
+                buf_u8(&b, text->p[0]);
+            }
+        }
+        if (text->n)
+            *text = bytes_skip(*text, 1);
+        ++*line;
+        if (comment)
+            b.n = 0;
+    }
+    return buf_bytes(&b);
+}
+
+/* The bytes of raw with escapes taken for what they stand for. */
+static const char *unescaped(struct bytes raw, struct arena *a)
+{
+    static const char letters[] = "tnrf", meanings[] = "\t\n\r\f";
+    struct buf b = buf_in(a);
+    for (size_t i = 0; i < raw.n; i++) {
+        uint8_t c = raw.p[i];
+        if (c == '\\' && i + 1 < raw.n) {
+            c = raw.p[++i];
+            const char *letter = c ? strchr(letters, c) : NULL;
+            c = letter ? (uint8_t)meanings[letter - letters] : c;
+        }
+        buf_u8(&b, c);
+    }
+    return arena_cstr(a, buf_bytes(&b));
+}
+
+static void split(struct bytes line, struct arena *a, const char **name, const char **value)
+{
+    size_t n = 0;
+    while (n < line.n && !is_blank(line.p[n]) && line.p[n] != '=' && line.p[n] != ':')
+        n += line.p[n] == '\\' && n + 1 < line.n ? 2 : 1;
+    *name = unescaped(bytes_of(line.p, n), a);
+    while (n < line.n && is_blank(line.p[n]))
+        n++;
+    if (n < line.n && (line.p[n] == '=' || line.p[n] == ':'))
+        n++;
+    while (n < line.n && is_blank(line.p[n]))
+        n++;
+    while (line.n > n && is_blank(line.p[line.n - 1]))
+        line.n--;
+    *value = unescaped(bytes_skip(line, n), a);
+}
+
+static bool is_clean(const char *text)
+{
+    for (const char *p = text; *p; p++)
+        if ((uint8_t)*p < ' ' || *p == 0x7f)
+            return false;
+    return *text != 0;
+}
+
+static err_t take_value(const char *file, unsigned line, const char *name, const char *value,
+                        struct rackdc *out, struct fail *fail)
+{
+    bool dc = !strcmp(name, "dc"), rack = !strcmp(name, "rack");
+    if ((dc || rack) && !is_clean(value))
+        return fail_set(fail, ERR_CONFIG, "%s:%u: %s: a name is expected", file, line, name);
+    if (dc)
+        out->dc = value;
+    else if (rack)
+        out->rack = value;
+    else if (!strcmp(name, "prefer_local"))
+        out->prefer_local = bytes_equal_nocase(bytes_str(value), bytes_str("true"));
+    else
+        log_warn("config", "%s:%u: a property without effect; known are dc, rack and prefer_local",
+                 file, line);
+    return OK;
+}
+
+err_t rackdc_parse(const char *file, struct bytes text, struct arena *a, struct rackdc *out,
+                   struct fail *fail)
+{
+    *out = (struct rackdc){0};
+    unsigned line = 0;
+    while (text.n) {
+        unsigned at = line + 1;
+        struct bytes l = take_line(&text, a, &line);
+        const char *name, *value;
+        if (l.n == 0)
+            continue;
+        if (memchr(l.p, 0, l.n))
+            return fail_set(fail, ERR_CONFIG, "%s:%u: not a text", file, at);
+        split(l, a, &name, &value);
+        TRY(take_value(file, at, name, value, out, fail));
+    }
+    if (out->dc == NULL || out->rack == NULL)
+        return fail_set(
+            fail, ERR_CONFIG,
+            "DC or rack not found in snitch properties, check your configuration in: %s", file);
+    return OK;
+}
+
+err_t rackdc_read(const char *path, struct arena *a, struct rackdc *out, struct fail *fail)
+{
+    FILE *f = fopen(path, "re");
+    if (f == NULL)
+        return fail_set(fail, errno == ENOENT ? ERR_NOT_FOUND : ERR_CONFIG, "cannot read %s: %s",
+                        path, strerror(errno));
+    uint8_t *text = arena_alloc(a, FILE_BYTES_MAX + 1);
+    size_t n = fread(text, 1, FILE_BYTES_MAX + 1, f);
+    bool bad = ferror(f) != 0;
+    fclose(f);
+    if (bad || n > FILE_BYTES_MAX)
+        return fail_set(fail, ERR_CONFIG, "cannot read %s: %s", path,
+                        bad ? "an error of input" : "it is too large");
+    return rackdc_parse(path, bytes_of(text, n), a, out, fail);
+}

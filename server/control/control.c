@@ -1,0 +1,750 @@
+/* See control.h. */
+#include "server/control/control_priv.h"
+
+#include <stdlib.h>
+
+enum {
+    METADATA_REQUEST_US = 2 * 1000 * 1000,
+    CLOCK_WINDOW_US = 30 * 1000 * 1000,
+    CLOCK_KNOWN_US = 600 * 1000 * 1000,
+    /* a member that not all peers answer serves after so long with what it knows */
+    ALONE_US = 2 * 1000 * 1000,
+    BEHIND_US = 1000 * 1000, /* between two looks at who is ahead */
+};
+
+/* A request about the log, on its way. */
+struct question {
+    uint64_t id;
+    struct message_bytes message;
+};
+
+/* One that a peer asked, answered later. */
+struct later {
+    struct list link;
+    uint64_t id;
+    struct message_bytes *m;
+};
+
+bool control_is_self(const struct control *c, const struct uuid *host_id)
+{
+    return memcmp(host_id, &c->node->host_id, sizeof *host_id) == 0;
+}
+
+uint64_t control_peer_epoch(const struct control *c, const struct uuid *host_id)
+{
+    struct bytes v = gossip_value(c->gossip, host_id, GOSSIP_EPOCH);
+    return v.n == 8 ? load_be64(v.p) : 0;
+}
+
+static bool is_alone(const struct control *c)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    return s && s->members_count == 1;
+}
+
+/* --- Start ------------------------------------------------------------------------------------ */
+
+static void announce_address(struct control *c, enum gossip_key key, struct address a)
+{
+    struct buf b = {0};
+    gossip_put_address(&b, a);
+    gossip_announce(c->gossip, key, buf_bytes(&b));
+    buf_free(&b);
+}
+
+static void announce_status(struct control *c)
+{
+    gossip_announce(c->gossip, GOSSIP_STATUS, bytes_str(c->ready ? "NORMAL" : "JOINING"));
+    gossip_announce(c->gossip, GOSSIP_RPC_READY, bytes_str(c->serves ? "1" : "0"));
+}
+
+static void announce_features(struct control *c)
+{
+    uint8_t value[2];
+    store_be16(value, FEATURES_KNOWN);
+    gossip_announce(c->gossip, GOSSIP_FEATURES, bytes_of(value, sizeof value));
+}
+
+static void announce_bytes(struct control *c, enum gossip_key key, uint64_t bytes)
+{
+    uint8_t value[8];
+    store_be64(value, bytes);
+    gossip_announce(c->gossip, key, bytes_of(value, sizeof value));
+}
+
+static void start_gossip(struct control *c, struct now now)
+{
+    const struct node *n = c->node;
+    struct address *last = calloc(c->peers_count + 1, sizeof *last);
+    ensure(last != NULL);
+    for (uint32_t i = 0; i < c->peers_count; i++)
+        last[i] = c->peers[i].internode;
+    struct gossip_options o = {
+        .host_id = n->host_id,
+        .generation = c->options.generation,
+        .address = n->internode,
+        .seeds = c->options.seeds,
+        .seeds_count = c->options.seeds_count,
+        .last = last,
+        .last_count = c->peers_count,
+        .interval_us = c->options.gossip_interval_us,
+        .phi_threshold = c->options.phi_threshold,
+        .silent_us_max = 10 * 1000 * 1000,
+        .seed = prng_u64(&c->random),
+    };
+    c->gossip = gossip_new(&o, now);
+    free(last);
+    announce_address(c, GOSSIP_NATIVE_ADDRESS, n->native);
+    gossip_announce(c->gossip, GOSSIP_DC, n->data_center);
+    gossip_announce(c->gossip, GOSSIP_RACK, n->rack);
+    gossip_announce(c->gossip, GOSSIP_RELEASE_VERSION, n->release_version);
+    gossip_announce(c->gossip, GOSSIP_CLUSTER_NAME, n->cluster_name);
+    announce_bytes(c, GOSSIP_ROOM, c->options.free_bytes);
+    announce_features(c);
+    trust_announce(c);
+    announce_status(c);
+}
+
+static err_t start_metadata(struct control *c, struct schema *schema, struct fail *fail)
+{
+    struct metadata_options o = {
+        .host_id = c->node->host_id,
+        .cluster_name = c->node->cluster_name,
+        .seed = prng_u64(&c->random),
+        .attempt_us = 1000 * 1000,
+        .proposal_us = 10 * 1000 * 1000,
+        .voter_down_us = 600ll * 1000 * 1000,
+        .persist = c->options.persist,
+        .persist_ctx = c->options.ctx,
+        .features = FEATURES_KNOWN,
+        .keep_features = c->options.keep_features,
+    };
+    return metadata_open(&o, c->options.load, c->options.ctx, schema, &c->metadata, fail);
+}
+
+/* Replicas were placed by what it said when it joined. */
+static err_t check_place(const struct control *c, struct fail *fail)
+{
+    const struct node *n = c->node;
+    const struct metadata_member *m =
+        metadata_state_member_by_id(metadata_current(c->metadata), &n->host_id);
+    if (!bytes_equal(m->dc, n->data_center))
+        return fail_set(fail, ERR_CONFIG,
+                        "the data center of this node, \"%.*s\", is not the one that it joined "
+                        "with, \"%.*s\"",
+                        BYTES_FMT(n->data_center), BYTES_FMT(m->dc));
+    if (!bytes_equal(m->rack, n->rack))
+        return fail_set(fail, ERR_CONFIG,
+                        "the rack of this node, \"%.*s\", is not the one that it joined with, "
+                        "\"%.*s\"",
+                        BYTES_FMT(n->rack), BYTES_FMT(m->rack));
+    return OK;
+}
+
+static err_t enter_cluster(struct control *c, bool has_schema, struct fail *fail)
+{
+    c->is_back = metadata_current(c->metadata) != NULL && metadata_self(c->metadata) != MEMBER_NONE;
+    return c->is_back ? check_place(c, fail) : found_or_join(c, has_schema, fail);
+}
+
+static void handle_machines(struct control *c);
+
+err_t control_init(struct control *c, const struct control_options *o, struct schema *schema,
+                   struct now now, struct fail *fail)
+{
+    *c = (struct control){.node = o->node, .options = *o, .started = now.mono, .now = now};
+    c->truncate_timeout_us = o->node->limits.truncate_timeout_us;
+    c->trust = o->trust;
+    list_init(&c->changes);
+    list_init(&c->answers);
+    list_init(&c->room_questions);
+    prng_init(&c->random, o->seed);
+    c->timeuuid.clock_seq_node = (prng_u64(&c->random) & 0x3fffffffffffffff) | 0x8000010000000000;
+    TRY(moves_check_left(c, fail));
+    TRY(start_metadata(c, schema, fail));
+    peers_load(c);
+    start_gossip(c, now);
+    c->messages = calloc((size_t)o->node->topology.shards + o->lanes, sizeof *c->messages);
+    ensure(c->messages != NULL);
+    TRY(enter_cluster(c, schema != NULL, fail));
+    handle_machines(c);
+    control_make_view(c);
+    c->served_epoch = c->view->epoch; /* shards and lanes begin with it */
+    control_settle(c);
+    return OK;
+}
+
+void control_free(struct control *c)
+{
+    superuser_free(c); /* the only change that no client waits for */
+    room_free(c);
+    ensure(list_empty(&c->changes) && c->pending == 0);
+    list_for_each_safe(it, tmp, &c->answers) free(container_of(it, struct later, link));
+    metadata_free(c->metadata);
+    gossip_free(c->gossip);
+    if (c->told)
+        view_unref(c->told);
+    if (c->view)
+        view_unref(c->view);
+    buf_free(&c->failed);
+    buf_free(&c->notes);
+    buf_free(&c->recovery_text);
+    buf_free(&c->asked_text);
+    free(c->events);
+    free(c->keeps);
+    free(c->lacks);
+    free(c->clocks);
+    free(c->peers);
+    free(c->messages);
+}
+
+/* --- Publishing ------------------------------------------------------------------------------- */
+
+static void send_view(struct control *c, uint32_t i, uint16_t to)
+{
+    c->messages[i] = (struct message_view){
+        .head = {.from = ENDPOINT_CONTROL, .to = to, .verb = VERB_VIEW, .needs_reply = true},
+        .view = c->view,
+        .events = c->events,
+        .events_count = c->events_count,
+    };
+    message_push(&c->out, &c->messages[i].head);
+}
+
+/* Somebody has something to do before the shards lose what the schema has lost. */
+static bool is_held(struct control *c)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    if (c->before_schema && s && s->epoch > c->before_epoch && !c->held) {
+        c->before_epoch = s->epoch;
+        c->held = c->view->schema != s->schema &&
+                  c->before_schema(c->before_ctx, c->now, c->view->schema, s->schema);
+    }
+    return c->held;
+}
+
+void control_go_on(struct control *c, struct now now)
+{
+    c->now = now;
+    c->held = false;
+    control_settle(c);
+}
+
+static void maybe_publish(struct control *c)
+{
+    if (!c->view_is_old || c->pending || is_held(c))
+        return;
+    control_make_view(c);
+    uint32_t shards = c->node->topology.shards, n = 0;
+    for (uint32_t i = 0; i < c->options.lanes; i++) /* lanes first: they check epochs */
+        send_view(c, n++, (uint16_t)(ENDPOINT_LANE + i));
+    for (uint32_t i = 0; i < shards; i++)
+        send_view(c, n++, (uint16_t)i);
+    c->pending = n;
+}
+
+static void announce_served(struct control *c)
+{
+    uint8_t epoch[8];
+    store_be64(epoch, c->served_epoch);
+    gossip_announce(c->gossip, GOSSIP_EPOCH, bytes_of(epoch, 8));
+    c->announced_schema = *view_schema_version(c->view);
+    gossip_announce(c->gossip, GOSSIP_SCHEMA, bytes_of(c->announced_schema.b, 16));
+}
+
+static void handle_view_reply(struct control *c)
+{
+    ensure(c->pending > 0);
+    if (--c->pending)
+        return;
+    bool fresh = c->served_epoch != c->view->epoch ||
+                 memcmp(&c->announced_schema, view_schema_version(c->view), 16) != 0;
+    c->served_epoch = c->view->epoch;
+    if (fresh)
+        announce_served(c);
+}
+
+/* --- Readiness -------------------------------------------------------------------------------- */
+
+/* Every living member's epoch is served here too. *wait: there is none besides this one, or one of
+ * them will be heard from in a moment. */
+static bool has_caught_up(const struct control *c, bool *wait)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    bool anyone = false, awaited = false;
+    for (uint32_t i = 0; i < s->members_count; i++) {
+        const struct uuid *id = &s->members[i].host_id;
+        if (control_is_self(c, id) || !gossip_is_up(c->gossip, id))
+            continue;
+        anyone = true;
+        awaited |= gossip_is_awaited(c->gossip, id);
+        if (control_peer_epoch(c, id) > c->served_epoch)
+            return false;
+    }
+    *wait = !anyone || awaited;
+    return true;
+}
+
+static bool is_joining(const struct control *c)
+{
+    return !change_counts_before(&metadata_current(c->metadata)->changes,
+                                 metadata_self(c->metadata));
+}
+
+static void maybe_ready(struct control *c)
+{
+    if (c->ready || metadata_current(c->metadata) == NULL ||
+        metadata_self(c->metadata) == MEMBER_NONE || view_self(c->view) == NULL || c->pending ||
+        c->view_is_old || is_joining(c) || superuser_is_awaited(c))
+        return;
+    bool wait;
+    if (!is_alone(c) &&
+        (!has_caught_up(c, &wait) || (wait && c->now.mono.us < c->started.us + ALONE_US)))
+        return;
+    if (!metadata_marks_are_checked(c->metadata))
+        return;
+    if (moves_is_removed(c))
+        return; /* it stops as soon as the others confirm it */
+    c->ready = true;
+    announce_status(c);
+    announce_served(c);
+}
+
+/* An operator has declared this node dead, and its living peers say the same. */
+static void maybe_give_up(struct control *c)
+{
+    bool wait;
+    if (c->failed.n || c->pending || !moves_is_removed(c) || !has_caught_up(c, &wait) || wait)
+        return;
+    buf_put_str(&c->failed, "this node is being removed from the cluster, as it was taken for "
+                            "dead: give it an empty directory to let it join again");
+}
+
+/* --- What the machines say -------------------------------------------------------------------- */
+
+static void send_gossip(struct control *c)
+{
+    struct gossip_send s;
+    while (gossip_next_send(c->gossip, &s)) {
+        struct message_bytes *m = calloc(1, sizeof *m);
+        ensure(m != NULL);
+        m->head = (struct message){.from = ENDPOINT_CONTROL,
+                                   .to = ENDPOINT_CONTROL,
+                                   .node = NODE_BY_ADDRESS,
+                                   .verb = VERB_GOSSIP,
+                                   .deadline = {c->now.mono.us + METADATA_REQUEST_US}};
+        m->to_address = s.to;
+        buf_be64(&m->request, (uint64_t)c->now.wall.us);
+        buf_put_bytes(&m->request, s.message);
+        message_push(&c->out, &m->head);
+    }
+}
+
+static void send_questions(struct control *c)
+{
+    struct metadata_send s;
+    while (metadata_next_send(c->metadata, &s)) {
+        struct question *q = calloc(1, sizeof *q);
+        ensure(q != NULL);
+        q->id = s.id;
+        q->message.head = (struct message){.from = ENDPOINT_CONTROL,
+                                           .to = ENDPOINT_CONTROL,
+                                           .node = NODE_BY_ADDRESS,
+                                           .verb = VERB_METADATA,
+                                           .needs_reply = true,
+                                           .deadline = s.deadline};
+        q->message.to_address = s.to;
+        buf_put_bytes(&q->message.request, s.request);
+        message_push(&c->out, &q->message.head);
+    }
+}
+
+static uint64_t bytes_told(const struct control *c, const struct uuid *id, enum gossip_key key)
+{
+    struct bytes b = gossip_value(c->gossip, id, key);
+    return b.n == 8 ? load_be64(b.p) : 0;
+}
+
+static void tell_room(struct control *c, const struct uuid *id)
+{
+    metadata_set_room(c->metadata, id, bytes_told(c, id, GOSSIP_LOAD),
+                      bytes_told(c, id, GOSSIP_ROOM));
+}
+
+void control_tell_room(struct control *c, uint64_t stored_bytes, uint64_t free_bytes)
+{
+    announce_bytes(c, GOSSIP_LOAD, stored_bytes);
+    announce_bytes(c, GOSSIP_ROOM, free_bytes);
+    metadata_set_room(c->metadata, &c->node->host_id, stored_bytes, free_bytes);
+}
+
+void control_tell_disk(struct control *c, enum disk_usage usage)
+{
+    uint8_t value = (uint8_t)usage;
+    if (c->disk == usage)
+        return;
+    c->disk = usage;
+    c->view_is_old = true;
+    gossip_announce(c->gossip, GOSSIP_DISK, bytes_of(&value, 1));
+}
+
+static void tell_metadata(struct control *c, const struct uuid *id)
+{
+    struct address a = gossip_address(c->gossip, id);
+    if (address_is_none(a))
+        return;
+    struct bytes features = gossip_value(c->gossip, id, GOSSIP_FEATURES);
+    metadata_set_address(c->metadata, id, a, gossip_is_up(c->gossip, id));
+    metadata_set_features(c->metadata, id, features.n == 2 ? load_be16(features.p) : FEATURE_NONE);
+    tell_room(c, id);
+}
+
+static void maybe_catch_up(struct control *c, const struct uuid *id)
+{
+    uint64_t epoch = control_peer_epoch(c, id);
+    const struct metadata_state *s = metadata_current(c->metadata);
+    if (s && epoch > s->epoch)
+        metadata_catch_up(c->metadata, c->now, gossip_address(c->gossip, id), epoch);
+}
+
+/* What others have decided is told once. It may not have come, or have found no room here. */
+static void look_behind(struct control *c)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    if (s == NULL || c->now.mono.us < c->behind_due.us)
+        return;
+    c->behind_due.us = c->now.mono.us + BEHIND_US;
+    for (uint32_t i = 0; i < s->members_count; i++)
+        if (gossip_is_up(c->gossip, &s->members[i].host_id))
+            maybe_catch_up(c, &s->members[i].host_id);
+}
+
+static bool handle_gossip_events(struct control *c)
+{
+    struct gossip_event e;
+    bool any = false;
+    while (gossip_next_event(c->gossip, &e)) {
+        any = true;
+        if (e.kind == GOSSIP_CONFLICT) {
+            if (control_is_self(c, &e.host_id))
+                buf_put_str(&c->failed, "another process uses this node's host id, from another "
+                                        "address: is the directory a copy?");
+            continue;
+        }
+        if (e.kind == GOSSIP_CHANGED && e.key == GOSSIP_EPOCH)
+            maybe_catch_up(c, &e.host_id);
+        else if (e.kind == GOSSIP_CHANGED && e.key == GOSSIP_MOVES)
+            moves_look_soon(c);
+        else if (e.kind == GOSSIP_CHANGED && (e.key == GOSSIP_LOAD || e.key == GOSSIP_ROOM))
+            tell_room(c, &e.host_id);
+        else
+            c->view_is_old = true;
+        if (e.kind != GOSSIP_CHANGED || e.key == GOSSIP_ADDRESS || e.key == GOSSIP_FEATURES)
+            tell_metadata(c, &e.host_id);
+    }
+    return any;
+}
+
+static void answer_later(struct control *c, const struct metadata_event *e)
+{
+    list_for_each_safe(it, tmp, &c->answers)
+    {
+        struct later *l = container_of(it, struct later, link);
+        if (l->id != e->later)
+            continue;
+        buf_put_bytes(&l->m->reply, e->answer);
+        list_remove(&l->link);
+        message_reply(&c->out, &l->m->head, OK);
+        free(l);
+        return;
+    }
+}
+
+static void recovered(struct control *c, const struct metadata_event *e)
+{
+    c->recoveries++;
+    c->recovery_err = e->err;
+    c->recovery_text.n = 0;
+    buf_put_bytes(&c->recovery_text, e->message);
+    buf_printf(&c->notes, "%.*s\n", BYTES_FMT(e->message));
+}
+
+static bool handle_metadata_events(struct control *c)
+{
+    struct metadata_event e;
+    bool any = false;
+    while (metadata_next_event(c->metadata, &e)) {
+        any = true;
+        switch (e.kind) {
+        case METADATA_APPLIED:
+        case METADATA_JOINED: c->view_is_old = true; break;
+        case METADATA_OUTCOME:
+            if (e.tag)
+                change_outcome(c, &e);
+            else
+                moves_asked(c, &e);
+            break;
+        case METADATA_ANSWER: answer_later(c, &e); break;
+        case METADATA_LEFT: moves_left(c); break;
+        case METADATA_FAILED: buf_put_bytes(&c->failed, e.message); break;
+        case METADATA_ROLLED_BACK:
+            c->rolled_back_mark = e.mark;
+            buf_put_bytes(&c->failed, e.message);
+            break;
+        case METADATA_RECOVERED: recovered(c, &e); break;
+        case METADATA_TOLD: buf_printf(&c->notes, "%.*s\n", BYTES_FMT(e.message)); break;
+        }
+    }
+    return any;
+}
+
+/* Others may remember a later life of this node than its disk does. */
+static void keep_generation(struct control *c)
+{
+    if (gossip_generation(c->gossip) == c->options.generation)
+        return;
+    uint8_t value[4];
+    c->options.generation = gossip_generation(c->gossip);
+    store_be32(value, c->options.generation);
+    err_t err = c->options.persist(c->options.ctx, bytes_str("generation"), bytes_of(value, 4));
+    (void)err; /* not written: the next start learns it again from the others */
+}
+
+/* Before anything else is said: a new node that hears this one and of no cluster founds another. */
+static void announce_cluster(struct control *c)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    if (s)
+        gossip_announce(c->gossip, GOSSIP_CLUSTER_ID, bytes_of(s->cluster_id.b, 16));
+}
+
+static void handle_machines(struct control *c)
+{
+    for (bool any = true; any;) {
+        any = handle_metadata_events(c);
+        any |= handle_gossip_events(c);
+        announce_cluster(c);
+        send_questions(c);
+        send_gossip(c);
+    }
+}
+
+/* After anything that may have moved a machine. */
+void control_settle(struct control *c)
+{
+    handle_machines(c);
+    found_settle(c);
+    handle_machines(c);
+    maybe_publish(c);
+    superuser_tick(c);
+    maybe_ready(c);
+    maybe_give_up(c);
+    keep_generation(c);
+    trust_settle(c);
+    changes_settle(c);
+    moves_settle(c);
+    send_gossip(c); /* what was announced meanwhile */
+}
+
+/* --- What comes in ---------------------------------------------------------------------------- */
+
+static void handle_metadata_request(struct control *c, struct message *m)
+{
+    struct message_bytes *b = container_of(m, struct message_bytes, head);
+    uint64_t later = 0;
+    err_t err = metadata_request(c->metadata, c->now, buf_bytes(&b->request), &b->reply, &later);
+    if (err != OK || later == 0) {
+        message_reply(&c->out, m, err);
+        return;
+    }
+    struct later *l = calloc(1, sizeof *l);
+    ensure(l != NULL);
+    l->id = later;
+    l->m = b;
+    list_push_back(&c->answers, &l->link);
+}
+
+static struct control_clock *clock_of(struct control *c, struct address peer)
+{
+    for (uint32_t i = 0; i < c->clocks_count; i++)
+        if (address_equal(c->clocks[i].peer, peer))
+            return &c->clocks[i];
+    if (c->clocks_count == MEMBERS_MAX) /* who moves about so much needs no clock */
+        return NULL;
+    if (c->clocks_count == c->clocks_cap) {
+        c->clocks_cap = c->clocks_cap ? 2 * c->clocks_cap : 8;
+        c->clocks = realloc(c->clocks, c->clocks_cap * sizeof *c->clocks);
+        ensure(c->clocks != NULL);
+    }
+    struct control_clock *k = &c->clocks[c->clocks_count++];
+    *k = (struct control_clock){
+        .peer = peer, .behind_us = INT64_MAX, .behind_before_us = INT64_MAX, .window = c->now.mono};
+    return k;
+}
+
+static void hear_clock(struct control *c, struct address peer, uint64_t departure_us)
+{
+    struct control_clock *k = clock_of(c, peer);
+    int64_t behind_us;
+    /* A clock may say anything. */
+    if (k == NULL || departure_us > INT64_MAX ||
+        __builtin_sub_overflow(c->now.wall.us, (int64_t)departure_us, &behind_us))
+        return;
+    if (c->now.mono.us - k->window.us > CLOCK_WINDOW_US) {
+        k->behind_before_us =
+            c->now.mono.us - k->window.us > 2 * CLOCK_WINDOW_US ? INT64_MAX : k->behind_us;
+        k->behind_us = INT64_MAX;
+        k->window = c->now.mono;
+    }
+    if (behind_us < k->behind_us)
+        k->behind_us = behind_us;
+    k->heard = c->now.mono;
+}
+
+bool control_clock_behind_us(const struct control *c, struct address peer, int64_t *out)
+{
+    for (uint32_t i = 0; i < c->clocks_count; i++) {
+        const struct control_clock *k = &c->clocks[i];
+        if (!address_equal(k->peer, peer) || c->now.mono.us - k->heard.us > CLOCK_KNOWN_US)
+            continue;
+        *out = k->behind_us < k->behind_before_us ? k->behind_us : k->behind_before_us;
+        return *out != INT64_MAX;
+    }
+    return false;
+}
+
+/* When it left (the sender's wall clock, be64 microseconds), then gossip's own message. */
+static void handle_gossip(struct control *c, struct message *m)
+{
+    struct message_bytes *b = container_of(m, struct message_bytes, head);
+    struct cur in = cur_of(buf_bytes(&b->request));
+    uint64_t departure_us = cur_be64(&in);
+    /* Of a peer that speaks nonsense nothing is taken; its link has told all that can be known of
+     * it. */
+    if (cur_ok(&in) &&
+        gossip_receive(c->gossip, c->now, b->from_address, bytes_of(in.p, cur_left(&in))) == OK)
+        hear_clock(c, b->from_address, departure_us);
+    message_bytes_free(b);
+}
+
+static void handle_answer(struct control *c, struct message *m)
+{
+    struct question *q =
+        container_of(container_of(m, struct message_bytes, head), struct question, message);
+    metadata_reply(c->metadata, c->now, q->id, m->err, buf_bytes(&q->message.reply));
+    buf_free(&q->message.request);
+    buf_free(&q->message.reply);
+    free(q);
+}
+
+static void handle_behind(struct control *c, struct message *m)
+{
+    struct message_behind *b = container_of(m, struct message_behind, head);
+    metadata_catch_up(c->metadata, c->now, b->peer, b->epoch);
+    message_free(m);
+}
+
+void control_message(struct control *c, struct now now, struct message *m)
+{
+    c->now = now;
+    switch (m->verb) {
+    case VERB_CHANGE:
+        if (m->is_reply)
+            superuser_reply(c, m);
+        else
+            change_begin(c, container_of(m, struct message_change, head));
+        break;
+    case VERB_PASSWORD: superuser_reply(c, m); break;
+    case VERB_VIEW: handle_view_reply(c); break;
+    case VERB_GOSSIP: handle_gossip(c, m); break;
+    case VERB_METADATA:
+        if (m->is_reply)
+            handle_answer(c, m);
+        else
+            handle_metadata_request(c, m);
+        break;
+    case VERB_BEHIND: handle_behind(c, m); break;
+    case VERB_PROGRESS:
+        progress_take(c, container_of(m, struct message_progress, head));
+        message_free(m);
+        break;
+    case VERB_MOVED:
+        moves_take(c, container_of(m, struct message_moved, head));
+        message_reply(&c->out, m, OK);
+        break;
+    case VERB_LACKS:
+        lacks_take(c, container_of(m, struct message_lacks, head));
+        message_free(m);
+        break;
+    case VERB_KEEPS:
+        keeps_take(c, container_of(m, struct message_keeps, head));
+        message_reply(&c->out, m, OK);
+        break;
+    case VERB_ADMIN:
+        if (m->is_reply)
+            room_reply(c, m);
+        else
+            control_admin(c, m);
+        break;
+    default: ensure(!"a verb that control does not serve");
+    }
+    control_settle(c);
+}
+
+void control_refused(struct control *c, struct now now, struct address peer)
+{
+    c->now = now;
+    gossip_refused(c->gossip, now, peer);
+    found_refused(c, peer);
+    control_settle(c);
+}
+
+void control_tick(struct control *c, struct now now)
+{
+    c->now = now;
+    gossip_tick(c->gossip, now);
+    metadata_tick(c->metadata, now);
+    look_behind(c);
+    moves_tick(c);
+    control_settle(c);
+}
+
+struct mono_us control_deadline(const struct control *c)
+{
+    struct mono_us d = gossip_deadline(c->gossip), m = metadata_deadline(c->metadata),
+                   x = changes_deadline(c), y = moves_deadline(c);
+    if (m.us < d.us)
+        d = m;
+    if (x.us < d.us)
+        d = x;
+    if (y.us < d.us)
+        d = y;
+    if (c->founds_by.us && c->founds_by.us < d.us)
+        d = c->founds_by;
+    if (!c->ready && c->started.us + ALONE_US > c->now.mono.us && c->started.us + ALONE_US < d.us)
+        d.us = c->started.us + ALONE_US;
+    return d;
+}
+
+void control_recover(struct control *c, struct now now, bool force)
+{
+    c->now = now;
+    metadata_recover(c->metadata, now, force);
+    control_settle(c);
+}
+
+void control_serve(struct control *c, struct now now, bool open)
+{
+    c->now = now;
+    c->serves = open;
+    c->view_is_old = true;
+    announce_status(c);
+    control_settle(c);
+}
+
+void control_shut_down(struct control *c, struct now now)
+{
+    c->now = now;
+    gossip_shut_down(c->gossip, now);
+    send_gossip(c);
+}

@@ -1,0 +1,278 @@
+/* The node's control endpoint (ENDPOINT_CONTROL): what the node has to do with its cluster. On a
+ * thread of its own, so that no scan makes it miss a heartbeat.
+ *
+ *   gossip ──up, down, addresses──▶             ┌▶ every shard
+ *                                    view ──VERB_VIEW
+ *   metadata log ──members, schema──▶           └▶ every lane
+ *
+ * It runs the two machines of server/cluster, makes a new view when either has news, and gives it
+ * to all shards and lanes; one view is on its way at a time. A client's schema change (VERB_CHANGE)
+ * is proposed to the log, and answered when this node's shards serve it and every live member says
+ * so too (within a limit), so that whoever is asked next, anywhere, knows the table.
+ *
+ * Start: a directory that knows no cluster founds one when this node is the first of its seeds,
+ * else joins. Clients are taken (control.ready) once this node is a member and has seen what its
+ * living peers serve. */
+#ifndef SERVER_CONTROL_CONTROL_H
+#define SERVER_CONTROL_CONTROL_H
+
+#include "cql/base/list.h"
+#include "server/cluster/gossip.h"
+#include "server/cluster/metadata.h"
+#include "server/shard/node.h"
+
+/* How a node takes others, and dials them. */
+enum internode_trust {
+    INTERNODE_OPEN,   /* without TLS, as it has no key */
+    INTERNODE_EITHER, /* with or without; it dials by TLS first */
+    INTERNODE_CLOSED, /* by TLS only, and who proves to have the key */
+};
+/* What the node's state has once all members had a key. */
+#define CONTROL_TRUST_KEY "internode/closed"
+
+struct control_options {
+    const struct node *node;
+    /* They live as long as control. A node without seeds is alone. */
+    const struct address *seeds;
+    size_t seeds_count;
+    /* The node wants so many tokens. The cluster chooses them, unless initial_tokens are given, for
+     * the replication factor local_factor (allocate_tokens_for_local_replication_factor). */
+    uint32_t num_tokens, local_factor;
+    const struct token *initial_tokens;
+    uint32_t initial_tokens_count;
+    /* The dead member whose place this node takes when it first joins; or none. */
+    struct address replaces;
+    /* user_defined_functions_enabled. */
+    bool functions_enabled;
+    /* materialized_views_enabled. */
+    bool views_enabled;
+    /* dynamic_data_masking_enabled. */
+    bool masks_enabled;
+    /* Changes of membership go on without a member that has been down for so long; 0: 30 s. */
+    int64_t pass_over_us;
+    /* Free on the disk at the start, for who lets this node join. 0: not known. */
+    uint64_t free_bytes;
+    /* Drawn at each start, for secrets that control makes. */
+    uint8_t secret[32];
+    /* The failure detector's: phi_convict_threshold. */
+    double phi_threshold;
+    /* What CREATE INDEX makes without USING; NULL: what Cassandra does by default. */
+    const char *index_class;
+    /* False, beside an index_class: a statement must say what it wants. */
+    bool index_class_optional;
+    bool sasi_enabled;
+
+    /* At the start, and whether EITHER becomes CLOSED when all members have the key. */
+    enum internode_trust trust;
+    bool trust_settles;
+    /* Nodes that show the same key have the same; 0: there is none. */
+    uint32_t key_mark;
+    /* Clients must log in: the superuser to be made if there is no role, with its password in clear
+     * or hashed. A null name: none is made. */
+    struct bytes superuser_name, superuser_password, superuser_hash;
+
+    /* boot.c sets these. */
+    /* Gossip's: above that of the node's last start. */
+    uint32_t generation;
+    int64_t gossip_interval_us;
+    /* The number of the node's lanes. Control's own is the last. */
+    uint16_t lanes;
+    uint64_t seed;
+    /* Keep what control must know at the next start. A value is durable when persist() returns;
+     * load() gives it in the arena, or BYTES_NULL. */
+    err_t (*persist)(void *ctx, struct bytes key, struct bytes value);
+    err_t (*load)(void *ctx, struct bytes key, struct arena *a, struct bytes *value);
+    /* As metadata_options has it; may be NULL. */
+    err_t (*keep_features)(void *ctx, uint32_t features);
+    void *ctx;
+};
+
+struct control_change;
+
+/* How a peer's wall clock stands to ours: each gossip message says when it left, and the one that
+ * was fastest on its way tells best. */
+struct control_clock {
+    struct address peer;
+    /* The least of (arrival here - departure there) in this window, and in the one before. Both are
+     * more than the truth by what the message's way took. */
+    int64_t behind_us, behind_before_us;
+    /* When the window began, and when the peer was last heard. */
+    struct mono_us window, heard;
+};
+
+/* Where a member was last. */
+struct control_peer {
+    struct uuid host_id;
+    struct address internode, native;
+};
+
+struct control {
+    const struct node *node;
+    struct control_options options;
+    struct gossip *gossip;
+    struct metadata *metadata;
+    /* A reference to the view that shards and lanes have, or are being given. */
+    struct view *view;
+    struct message_queue out;
+    /* Clients may be taken; the driver notes in ready_told that it has heard so. */
+    bool ready, ready_told;
+    /* Clients are taken: see control_serve(). */
+    bool serves;
+    /* Something has changed since the view was made. */
+    bool view_is_old;
+    /* So many receivers of the view have not taken it over. */
+    uint32_t pending;
+    struct message_view *messages;
+    struct view_event *events;
+    uint32_t events_count, events_cap;
+    /* A reference to the view before, as events name things of it. */
+    struct view *told;
+    /* All shards and lanes have this epoch. */
+    uint64_t served_epoch;
+    struct uuid announced_schema;
+    /* The version of the schema that older programs compute, and the epoch that it was computed
+     * at. */
+    struct uuid text_version;
+    uint64_t text_epoch;
+    /* When control_moves.c looks again, and when it last saw all up that a sync needs. */
+    struct mono_us moves_due, moves_could_sync;
+    /* When it looks again whether others are ahead. */
+    struct mono_us behind_due;
+    /* When it looks again for changes that can go on without the others. */
+    struct mono_us moves_apart;
+    /* The epoch of the step in which it said for whom it waits. */
+    uint64_t moves_waited;
+    struct change_passed moves_passed; /* of whom the log was told that they are passed over */
+    /* The last step of which shard 0 has done this node's part, and what that has moved. */
+    struct {
+        uint64_t step_epoch, bytes;
+    } moved;
+    /* So many shards have handed over, in that step, what a node that leaves keeps for others. */
+    uint64_t handed_epoch;
+    uint32_t handed_shards;
+    /* This node is about to leave: the driver lets its clients go. Back to false: it takes them
+     * again. */
+    bool lets_go;
+    /* Not 0: it is no member any more, and waits until then at most for the others to know. */
+    struct mono_us farewell_by;
+    /* It has left, and takes part in nothing any more. */
+    bool left;
+    /* How often a control_ask() was over, and the last outcome. */
+    uint32_t asked;
+    err_t asked_err;
+    struct buf asked_text;
+    /* What each shard has said with VERB_KEEPS; NULL until one has. */
+    struct message_keeps *keeps;
+    /* … and with VERB_LACKS. */
+    uint8_t *lacks;
+    struct list changes;
+    /* Requests about the metadata log that are answered later. */
+    struct list answers;
+    /* Where members were last, and where the next look begins. */
+    struct control_peer *peers;
+    uint32_t peers_count, peers_next;
+    enum disk_usage disk; /* of this node, as it was told last */
+    /* True if they are not on disk yet. */
+    bool peers_changed;
+    struct control_clock *clocks;
+    uint32_t clocks_count, clocks_cap;
+    struct mono_us started;
+    /* True if it was a member before, and may lack what was written since it stopped. */
+    bool is_back;
+    /* It founds a cluster at that time, unless a seed tells of one; 0: it does not. And which seeds
+     * do not run. */
+    struct mono_us founds_by;
+    uint64_t seeds_refused;
+    struct mono_us silence_told; /* when it last said that no seed answers */
+    struct now now;
+    struct prng random;
+    struct timeuuid_gen timeuuid;
+    /* The node's, until nodetool settimeout changes it. */
+    int64_t truncate_timeout_us;
+    /* Says why the node cannot be a member, in which case the driver stops it. */
+    struct buf failed;
+    /* That of METADATA_ROLLED_BACK if this is why it failed, else 0. */
+    uint64_t rolled_back_mark;
+    /* Lines for the log. The driver empties it. */
+    struct buf notes;
+    /* Unless it is NULL, it is told of a new schema before the shards are. If it returns true, they
+     * get the schema when control_go_on() is called. */
+    bool (*before_schema)(void *ctx, struct now now, struct schema *was, struct schema *is);
+    void *before_ctx;
+    /* Returns the manifests of this node's snapshots as a new JSON array. NULL: there are none. */
+    struct json_t *(*snapshots)(void *ctx);
+    /* The epoch of the last schema that it was told of, and whether that is held. */
+    uint64_t before_epoch;
+    bool held;
+    /* The driver goes by it from its next turn on. */
+    enum internode_trust trust;
+    struct list room_questions;     /* control_room.c */
+    struct mono_us elsewhere_since; /* a seed is of another cluster; 0: none was */
+    /* The first superuser while it is being made: control_superuser.c. */
+    struct first_superuser *superuser;
+    /* How often a control_recover() was over, and the last outcome. */
+    uint32_t recoveries;
+    err_t recovery_err;
+    struct buf recovery_text;
+};
+
+/* Opens what the directory knows of the cluster, and founds one at once if this node is to. Shards
+ * and lanes start with c->view. schema is that of a directory made before there was a metadata log,
+ * else NULL; a reference is taken. */
+err_t control_init(struct control *c, const struct control_options *o, struct schema *schema,
+                   struct now now, struct fail *fail) MUST_USE;
+/* Frees what control has, also after control_init() has failed. Nothing may be lent out any
+ * more. */
+void control_free(struct control *c);
+/* Takes a request to ENDPOINT_CONTROL, or the reply to one of control's own. */
+void control_message(struct control *c, struct now now, struct message *m);
+/* Is told that a link of control's lane to that address was refused or reset. */
+void control_refused(struct control *c, struct now now, struct address peer);
+/* Is told that the node at that address is of another cluster of the same name. */
+void control_elsewhere(struct control *c, struct now now, struct address peer);
+/* Does what is due by now. */
+void control_tick(struct control *c, struct now now);
+/* Returns when control_tick() must be called at the latest. */
+struct mono_us control_deadline(const struct control *c);
+/* Finds out how far the wall clock of the peer at that address is behind this node's: negative if
+ * it is ahead, and too much by what the fastest message took. False if the peer was not heard
+ * lately. */
+bool control_clock_behind_us(const struct control *c, struct address peer, int64_t *out);
+/* Returns a new reference to what gossip knows: {"nodes": [{"address": "ip:port", "host_id", "up",
+ * "generation", "heartbeat", "values": [{"name", "version", "value"}]}]}. */
+struct json_t;
+struct json_t *control_gossip_json(const struct control *c, struct now now);
+/* Returns a member (with only_up one that is up) whose trust is below `least`, or NULL. */
+const struct metadata_member *control_least_trusted(const struct control *c, bool only_up,
+                                                    enum internode_trust least);
+/* Returns the epoch that a member says it serves, or 0 before it has said any. */
+uint64_t control_peer_epoch(const struct control *c, const struct uuid *host_id);
+/* What a member says of its part of the present step of a change: how many tables of ranges it is
+ * to get, how many it has, and the bytes so far. False: it has not said anything. */
+struct control_progress {
+    uint32_t files, files_done;
+    uint64_t bytes;
+};
+bool control_progress(const struct control *c, const struct uuid *host_id,
+                      struct control_progress *out);
+/* True if that change, be it the only one, would wait for a member, which is written to *out
+ * without its strings. */
+bool control_waits_for(struct control *c, const struct change *x, struct member *out);
+/* Begins metadata_recover(). The outcome is in c->recovery_* once c->recoveries has moved. */
+void control_recover(struct control *c, struct now now, bool force);
+/* Begins metadata_propose_asked(). The outcome is in c->asked_* once c->asked has moved. */
+void control_ask(struct control *c, struct now now, enum metadata_kind kind,
+                 const struct change *x);
+/* Publishes the schema that before_schema() held. */
+void control_go_on(struct control *c, struct now now);
+/* Tells them and this node's clients how full its disk is. */
+void control_tell_disk(struct control *c, enum disk_usage usage);
+/* Tells the peers how much this node stores, and how much is free on its disk; 0: not known. */
+void control_tell_room(struct control *c, uint64_t stored_bytes, uint64_t free_bytes);
+/* Tells the peers, which tell their clients, that this node's port for clients is open, or is about
+ * to be closed. */
+void control_serve(struct control *c, struct now now, bool open);
+/* Tells the peers that this node goes. */
+void control_shut_down(struct control *c, struct now now);
+
+#endif

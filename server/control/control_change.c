@@ -1,0 +1,417 @@
+/* A client's change to the schema: see control.h.
+ *
+ *   VERB_CHANGE ─▶ proposed ──decided──▶ applied by this node's shards ─▶ by every live member, or out of time ─▶ answered
+ *                     └──refused, no majority──▶ answered
+ *
+ * The statement is compiled against the state that it is decided on, again if another entry came
+ * first. TRUNCATE must reach every replica: it is refused while a member is down, and fails when
+ * one did not take it over in time. */
+#include "cql/base/sha256.h"
+#include "cql/plan/access_change.h"
+#include "cql/plan/ddl.h"
+#include "cql/schema/change.h"
+#include "server/cluster/schema_env.h"
+#include "server/control/control_priv.h"
+
+#include <stdlib.h>
+
+enum { AGREEMENT_US = 10 * 1000 * 1000 };
+/* The level has so many slots on every shard; some are kept for built-in tables and for tables that
+ * are being emptied. */
+enum { TABLES_MAX = 15000 };
+
+struct control_change {
+    struct list link;
+    struct control *control;
+    struct message_change *m;
+    bool decided;
+    uint64_t epoch; /* to be served by everybody */
+    struct mono_us until;
+};
+
+static void trace(struct control *c, struct message_change *m, enum trace_step step, uint64_t a)
+{
+    if (m->head.trace == NULL)
+        return;
+    struct now now = c->node->clock ? c->node->clock() : c->now;
+    message_trace_mark(m->head.trace, now.mono, step, a, 0);
+}
+
+/* --- Compiling -------------------------------------------------------------------------------- */
+
+/* A fresh time UUID for a table's id. */
+static struct uuid new_table_id(struct control *c)
+{
+    int64_t ticks = c->now.wall.us * 10 + 0x01B21DD213814000;
+    if (ticks <= c->timeuuid.last_ticks)
+        ticks = c->timeuuid.last_ticks + 1;
+    c->timeuuid.last_ticks = ticks;
+    struct uuid id;
+    uuid_of_ticks(ticks, c->timeuuid.clock_seq_node, id.b);
+    return id;
+}
+
+/* TRUNCATE is a change of the table's incarnation: taken over by every shard like any other, but no
+ * event to clients. */
+static err_t truncate_table(struct message_change *m, const struct statement *s,
+                            struct schema *base, struct schema **out)
+{
+    const struct table *t;
+    TRY(plan_truncate_table(s->ast, base, m->keyspace, &t, &m->fail));
+    return schema_truncate_table(base, &t->id, out, &m->fail);
+}
+
+static err_t check_tables_count(const struct schema *s, struct fail *fail)
+{
+    if (s->by_id.count <= TABLES_MAX)
+        return OK;
+    return fail_set(fail, ERR_INVALID, "A node holds at most %d tables", TABLES_MAX);
+}
+
+/* While nodes join, a range has the replicas before and after it, for which there must be room. */
+static err_t check_replicas(const struct control *c, const struct schema *s, struct fail *fail)
+{
+    enum { MOST = REPLICAS_MAX / 2 };
+    if (metadata_current(c->metadata)->changes.count == 0)
+        return OK;
+    const struct keyspace *ks;
+    for (size_t i = 0; (ks = schema_next_keyspace(s, &i));)
+        if (replication_factor_total(&ks->replication) > MOST)
+            return fail_set(fail, ERR_INVALID,
+                            "Keyspace %.*s cannot have more than %d replicas while nodes join",
+                            BYTES_FMT(ks->name), MOST);
+    return OK;
+}
+
+/* A keyspace that holds tables gets another replication when its data is where that says; the log
+ * sees to it (server/cluster/change.h). Not while an older program is up, which knows no way to do
+ * that, or if this node has everything. bytes: what it takes on this node. */
+static err_t place_later(struct control *c, struct schema *base, struct schema_change *change,
+                         uint64_t bytes, struct fail *fail)
+{
+    struct bytes name = change->event.keyspace;
+    const struct metadata_state *s = metadata_current(c->metadata);
+    const struct keyspace *was = schema_keyspace(base, name),
+                          *is = schema_keyspace(change->schema, name);
+    size_t i = 0;
+    if (was == NULL || is == NULL || replication_is_same(&was->replication, &is->replication) ||
+        schema_next_table(base, was, &i) == NULL || s->members_count == 1 ||
+        !metadata_can_use(c->metadata, FEATURE_MOVES))
+        return OK;
+    int before = replication_factor_total(&was->replication),
+        after = replication_factor_total(&is->replication);
+    if (before + after > REPLICAS_MAX && s->members_count > REPLICAS_MAX)
+        return fail_set(fail, ERR_INVALID,
+                        "Keyspace %.*s cannot go from %d replicas to %d: both count for a while, "
+                        "and a range has at most %d",
+                        BYTES_FMT(name), before, after, REPLICAS_MAX);
+    TRY(metadata_check_room_placed(c->metadata, was, &is->replication, bytes, fail));
+    struct schema *next = schema_ask_replication(base, change->schema, name);
+    schema_unref(change->schema);
+    change->schema = next;
+    return OK;
+}
+
+static err_t change_schema(struct control *c, struct message_change *m, const struct statement *s,
+                           struct schema *base, struct schema **out)
+{
+    struct schema_env env = {
+        .now = c->now.wall,
+        .new_table_id = new_table_id(c),
+        .index_class = c->options.index_class ? bytes_str(c->options.index_class) : BYTES_NULL,
+        .index_class_required = c->options.index_class != NULL && !c->options.index_class_optional,
+        .sasi_enabled = c->options.sasi_enabled,
+        .warnings = &m->warnings,
+        .functions_enabled = c->options.functions_enabled,
+        .views_enabled = c->options.views_enabled,
+        .views_have_entries = metadata_can_use(c->metadata, FEATURE_SEARCHES),
+        .masks_enabled = c->options.masks_enabled};
+    schema_env_from_view(c->view, m->arena, &env);
+    uint8_t secret[SHA256_BYTES];
+    hmac_sha256(bytes_of(c->options.secret, sizeof c->options.secret),
+                bytes_of(env.new_table_id.b, sizeof env.new_table_id.b), secret);
+    memcpy(env.new_seal_key, secret, sizeof env.new_seal_key);
+    struct schema_change change = {0};
+    TRY(plan_ddl(s->ast, base, m->keyspace, &env, m->arena, &change, &m->fail));
+    if (change.schema == NULL)
+        return OK;
+    err_t err = check_tables_count(change.schema, &m->fail);
+    if (err == OK)
+        err = check_replicas(c, change.schema, &m->fail);
+    if (err == OK)
+        err = place_later(c, base, &change, m->places_bytes, &m->fail);
+    if (err != OK) {
+        schema_unref(change.schema);
+        return err;
+    }
+    *out = change.schema;
+    m->event = change.event;
+    m->event.keyspace = arena_dup(m->arena, change.event.keyspace);
+    m->event.name = arena_dup(m->arena, change.event.name);
+    struct bytes *args = arena_array(m->arena, struct bytes, change.event.args_count);
+    for (uint16_t i = 0; i < change.event.args_count; i++)
+        args[i] = arena_dup(m->arena, change.event.args[i]);
+    m->event.args = args;
+    return OK;
+}
+
+/* metadata_proposal.change */
+static err_t make_change(void *tag, struct schema *base, struct now now, struct schema **out)
+{
+    struct control_change *x = tag;
+    struct control *c = x->control;
+    struct message_change *m = x->m;
+    c->now = now;
+    m->warnings.n = 0;
+    m->fail = (struct fail){.arena = m->fail.arena};
+    *out = NULL;
+    struct statement *s;
+    TRY(statement_compile(m->text, base, m->keyspace, NULL, &s, &m->fail));
+    err_t err = m->truncate ? truncate_table(m, s, base, out) : change_schema(c, m, s, base, out);
+    if (err != OK) { /* names that the failure tells may be the statement's */
+        m->fail.keyspace = arena_dup(m->arena, m->fail.keyspace);
+        m->fail.name = arena_dup(m->arena, m->fail.name);
+    }
+    statement_unref(s);
+    return err;
+}
+
+/* metadata_proposal.change_access: as make_change(), where it counts who asks. Roles and
+ * permissions are judged by the state that the change meets, not by the one that the session knew.
+ * */
+static err_t make_by_role(void *tag, const struct metadata_state *base, struct now now,
+                          struct schema **schema, struct access **access)
+{
+    struct control_change *x = tag;
+    struct control *c = x->control;
+    struct message_change *m = x->m;
+    struct asker who = {.access = base->access,
+                        .role = m->author,
+                        .checks_permissions = m->checks_permissions,
+                        .keyspace = m->keyspace};
+    c->now = now;
+    m->warnings.n = 0;
+    m->fail = (struct fail){.arena = m->fail.arena};
+    *schema = NULL;
+    *access = NULL;
+    if (m->author != ROLE_OWNER && access_role(base->access, m->author) == NULL)
+        return fail_set(&m->fail, ERR_UNAUTHORIZED, "The role that you logged in with is gone");
+    struct statement *s;
+    TRY(statement_compile(m->text, base->schema, m->keyspace, NULL, &s, &m->fail));
+    err_t err = needs_check(s, &who, &m->fail);
+    if (err == OK && m->about_roles) {
+        struct schema_env env = {.now = c->now.wall, .warnings = &m->warnings};
+        schema_env_from_view(c->view, m->arena, &env);
+        err = plan_access_change(s->ast, base->schema, &who, &env, access, &m->fail);
+    } else if (err == OK) {
+        err = m->truncate ? truncate_table(m, s, base->schema, schema)
+                          : change_schema(c, m, s, base->schema, schema);
+    }
+    if (err != OK) {
+        m->fail.keyspace = arena_dup(m->arena, m->fail.keyspace);
+        m->fail.name = arena_dup(m->arena, m->fail.name);
+    }
+    statement_unref(s);
+    return err;
+}
+
+/* Whoever takes nodes without TLS takes those that would make themselves superusers. */
+static err_t check_trust(struct control *c, struct message_change *m)
+{
+    const struct metadata_member *open =
+        m->about_roles ? control_least_trusted(c, true, INTERNODE_CLOSED) : NULL;
+    if (open == NULL)
+        return OK;
+    char address[ADDRESS_TEXT_MAX] = "a node";
+    const struct member *known = view_member(c->view, open->number);
+    if (known)
+        address_format(known->internode, address);
+    return fail_set(&m->fail, ERR_INVALID,
+                    "Roles need all nodes to take each other by TLS only, and %s does not: see "
+                    "nodetool health",
+                    address);
+}
+
+/* --- Agreement -------------------------------------------------------------------------------- */
+
+/* True if a member holds rows that others may read: not if it joins, as it takes over no row that
+ * is gone, nor if it is declared dead. */
+static bool is_holder(const struct metadata_state *s, const struct metadata_member *m)
+{
+    const struct change *x = change_of_member(&s->changes, m->number);
+    return x == NULL || x->kind == CHANGE_LEAVE;
+}
+
+uint32_t changes_missing(const struct control *c, uint64_t epoch, bool all)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < s->members_count; i++) {
+        const struct metadata_member *m = &s->members[i];
+        bool must = all && is_holder(s, m);
+        if (control_is_self(c, &m->host_id) || (!must && !gossip_is_up(c->gossip, &m->host_id)))
+            continue;
+        n += control_peer_epoch(c, &m->host_id) < epoch;
+    }
+    return n;
+}
+
+static void answer(struct control *c, struct control_change *x, err_t err)
+{
+    trace(c, x->m, STEP_PUBLISHED, c->node->topology.shards);
+    list_remove(&x->link);
+    message_reply(&c->out, &x->m->head, err);
+    free(x);
+}
+
+/* Who was cut off goes by the roles that it last knew until it is back. */
+static void warn_of_absent(struct control *c, struct message_change *m)
+{
+    const struct view *v = c->view;
+    struct buf names = buf_in(m->arena);
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        char address[ADDRESS_TEXT_MAX];
+        if (v->members[i].up || i == v->self)
+            continue;
+        address_format(v->members[i].internode, address);
+        buf_printf(&names, "%s%s", names.n ? ", " : "", address);
+    }
+    if (names.n)
+        value_put(&m->warnings,
+                  arena_printf(m->arena,
+                               "%.*s cannot be reached: if it runs, it goes by the roles of before "
+                               "until it is back",
+                               BYTES_FMT(buf_bytes(&names))));
+}
+
+static bool settle(struct control *c, struct control_change *x)
+{
+    if (!x->decided || c->served_epoch < x->epoch)
+        return false;
+    struct message_change *m = x->m;
+    uint32_t n = changes_missing(c, x->epoch, m->truncate);
+    if (m->about_roles && (n == 0 || c->now.mono.us >= x->until.us))
+        warn_of_absent(c, m);
+    if (n == 0) {
+        answer(c, x, OK);
+        return true;
+    }
+    if (c->now.mono.us < x->until.us)
+        return false;
+    if (!m->truncate) { /* decided all the same: who comes later follows the log */
+        answer(c, x, OK);
+        return true;
+    }
+    uint32_t members = metadata_current(c->metadata)->members_count;
+    answer(c, x,
+           fail_set(&m->fail, ERR_TRUNCATE, "Truncate timed out - received only %u responses",
+                    members - n));
+    return true;
+}
+
+void change_forget(struct control *c, const struct message_change *m)
+{
+    list_for_each_safe(it, tmp, &c->changes)
+    {
+        struct control_change *x = container_of(it, struct control_change, link);
+        if (x->m != m)
+            continue;
+        list_remove(&x->link);
+        free(x);
+    }
+}
+
+void changes_settle(struct control *c)
+{
+    list_for_each_safe(it, tmp, &c->changes)
+    {
+        settle(c, container_of(it, struct control_change, link));
+    }
+}
+
+struct mono_us changes_deadline(const struct control *c)
+{
+    struct mono_us d = MONO_NEVER;
+    list_for_each(it, &c->changes)
+    {
+        const struct control_change *x = container_of(it, struct control_change, link);
+        if (x->decided && x->until.us < d.us)
+            d = x->until;
+    }
+    return d;
+}
+
+/* --- Beginning and end ------------------------------------------------------------------------ */
+
+/* A member that is down would keep what was to go. */
+static err_t check_truncate(struct control *c, struct message_change *m)
+{
+    const struct metadata_state *state = metadata_current(c->metadata);
+    if (!m->truncate)
+        return OK;
+    int32_t alive = 0, all = 0;
+    for (uint32_t i = 0; i < state->members_count; i++) {
+        const struct metadata_member *x = &state->members[i];
+        if (!is_holder(state, x))
+            continue;
+        all++;
+        alive += control_is_self(c, &x->host_id) || gossip_is_up(c->gossip, &x->host_id);
+    }
+    if (alive == all)
+        return OK;
+    fail_set(&m->fail, ERR_UNAVAILABLE, "Cannot achieve consistency level ALL");
+    m->fail.consistency = CL_ALL;
+    m->fail.required = all;
+    m->fail.alive = alive;
+    return ERR_UNAVAILABLE;
+}
+
+void change_begin(struct control *c, struct message_change *m)
+{
+    trace(c, m, STEP_CHANGE, 0);
+    if (metadata_current(c->metadata) == NULL) {
+        message_reply(&c->out, &m->head,
+                      fail_set(&m->fail, ERR_SERVER, "This node is not a member of a cluster yet"));
+        return;
+    }
+    err_t err = check_trust(c, m);
+    if (err == OK)
+        err = check_truncate(c, m);
+    if (err != OK) {
+        message_reply(&c->out, &m->head, err);
+        return;
+    }
+    if (room_ask(c, m))
+        return;
+    struct control_change *x = calloc(1, sizeof *x);
+    ensure(x != NULL);
+    x->control = c;
+    x->m = m;
+    list_push_back(&c->changes, &x->link);
+    struct metadata_proposal p = {.tag = x, .change = make_change, .author = m->author};
+    if (m->about_roles || (m->author != ROLE_NOBODY && m->author != ROLE_OWNER))
+        p.change_access = make_by_role;
+    metadata_propose(c->metadata, c->now, p);
+}
+
+void change_outcome(struct control *c, const struct metadata_event *e)
+{
+    struct control_change *x = e->tag;
+    struct message_change *m = x->m;
+    m->changed = e->err == OK && e->changed;
+    if (!m->changed) {
+        if (e->err != OK && m->fail.err == OK) {
+            fail_set(&m->fail, e->err, "%.*s", BYTES_FMT(e->message));
+            m->fail.consistency = CL_QUORUM; /* of the voters, in the terms that drivers know */
+            m->fail.received = m->fail.alive = e->answered;
+            m->fail.required = e->required;
+            m->fail.write_type = "SIMPLE";
+        }
+        answer(c, x, e->err);
+        return;
+    }
+    trace(c, m, STEP_PERSISTED, c->node->topology.shards);
+    x->decided = true;
+    x->epoch = metadata_current(c->metadata)->epoch;
+    x->until.us = c->now.mono.us + (m->truncate ? c->truncate_timeout_us : AGREEMENT_US);
+}

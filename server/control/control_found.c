@@ -1,0 +1,211 @@
+/* A directory that knows no cluster: its node founds one if it is the first of its seeds, else it
+ * joins. The first seed may have lost its disk while its cluster goes on: so it asks the other
+ * seeds first, and founds a cluster when all have said that they know of none or do not run, or
+ * after ASK_US.
+ *
+ * New nodes that are started together may each have itself as the first seed. They tell each other
+ * that they are about to found (GOSSIP_FOUNDS), and the one with the lowest address does.
+ *
+ * Where the network was cut at that moment there are two clusters of one name. The new one gives
+ * way as soon as a seed tells of the other, as long as it is one node without users' tables. If
+ * both are new the one with the lower address stays: it waits for GIVES_WAY_US whether the other
+ * goes. */
+#include "server/control/control_priv.h"
+
+enum {
+    /* Who has taken a connection may be slow to answer where all nodes start at once. */
+    ASK_US = 10 * 1000 * 1000,
+    GIVES_WAY_US = 10 * 1000 * 1000,
+    SEEDS_MAX = 64,
+    SILENCE_US = 5 * 1000 * 1000, /* after which it says that no seed answers */
+    SILENCE_AGAIN_US = 60 * 1000 * 1000,
+};
+
+static bool is_founder(const struct control *c)
+{
+    return c->options.seeds_count == 0 || address_equal(c->options.seeds[0], c->node->internode);
+}
+
+/* Waits until then whether it hears of a cluster; 0: it has decided. */
+static void wait_until(struct control *c, int64_t us)
+{
+    if (us || c->founds_by.us)
+        gossip_announce(c->gossip, GOSSIP_FOUNDS, bytes_str(us ? "1" : ""));
+    c->founds_by.us = us;
+}
+
+static err_t found(struct control *c, struct fail *fail)
+{
+    const struct node *n = c->node;
+    const struct control_options *o = &c->options;
+    bool own = o->initial_tokens_count > 0;
+    wait_until(c, 0);
+    return metadata_found(c->metadata, c->now, n->data_center, n->rack,
+                          own ? o->initial_tokens : n->own_tokens,
+                          own ? o->initial_tokens_count : n->own_tokens_count, fail);
+}
+
+static void join(struct control *c)
+{
+    const struct node *n = c->node;
+    struct metadata_join j = {
+        .dc = n->data_center,
+        .rack = n->rack,
+        .num_tokens = c->options.initial_tokens_count ? c->options.initial_tokens_count
+                                                      : c->options.num_tokens,
+        .initial_tokens = c->options.initial_tokens,
+        .local_factor = c->options.local_factor,
+        .address = n->internode,
+        .replaces = c->options.replaces,
+        .seeds = c->options.seeds,
+        .seeds_count = c->options.seeds_count,
+    };
+    wait_until(c, 0);
+    metadata_join(c->metadata, c->now, &j);
+}
+
+err_t found_or_join(struct control *c, bool has_schema, struct fail *fail)
+{
+    bool knows = metadata_current(c->metadata) != NULL;
+    if (knows || !is_founder(c) || !address_is_none(c->options.replaces))
+        join(c);
+    else if (has_schema || c->options.seeds_count < 2)
+        return found(c, fail);
+    else
+        wait_until(c, c->now.mono.us + ASK_US);
+    return OK;
+}
+
+/* --- Asking the other seeds ------------------------------------------------------------------- */
+
+static size_t seed_at(const struct control *c, struct address a)
+{
+    size_t i = 0;
+    while (i < c->options.seeds_count && !address_equal(c->options.seeds[i], a))
+        i++;
+    return i;
+}
+
+static bool is_of_cluster(const struct control *c, const struct uuid *host_id)
+{
+    static const struct uuid none;
+    struct bytes id = gossip_value(c->gossip, host_id, GOSSIP_CLUSTER_ID);
+    return id.n == sizeof none && memcmp(id.p, &none, sizeof none) != 0;
+}
+
+static bool is_lower(struct address a, struct address b)
+{
+    int order = a.ip_bytes != b.ip_bytes ? a.ip_bytes - b.ip_bytes : memcmp(a.ip, b.ip, a.ip_bytes);
+    return order ? order < 0 : a.port < b.port;
+}
+
+/* Somebody else is about to found a cluster, and comes first. */
+static bool is_before(const struct control *c, const struct gossip_node *n)
+{
+    return n->up && bytes_equal_str(gossip_value(c->gossip, &n->host_id, GOSSIP_FOUNDS), "1") &&
+           is_lower(gossip_address(c->gossip, &n->host_id), c->node->internode);
+}
+
+/* *cluster: somebody is of one, or is about to found it. True if all other seeds are heard, or do
+ * not run. */
+static bool have_answered(const struct control *c, bool *cluster)
+{
+    uint64_t answered = c->seeds_refused | 1;
+    size_t count = c->options.seeds_count < SEEDS_MAX ? c->options.seeds_count : SEEDS_MAX;
+    *cluster = false;
+    for (size_t i = 0; i < gossip_nodes_count(c->gossip); i++) {
+        struct gossip_node n = gossip_node_at(c->gossip, i, c->now);
+        size_t seed = seed_at(c, gossip_address(c->gossip, &n.host_id));
+        if (n.is_self)
+            continue;
+        *cluster |= is_of_cluster(c, &n.host_id) || is_before(c, &n);
+        if (seed < count && n.up)
+            answered |= UINT64_C(1) << seed;
+    }
+    for (size_t i = 1; i < count; i++)
+        if (!(answered >> i & 1) && !address_equal(c->options.seeds[i], c->node->internode))
+            return false;
+    return true;
+}
+
+static bool hears_others(const struct control *c)
+{
+    for (size_t i = 0; i < gossip_nodes_count(c->gossip); i++) {
+        struct gossip_node n = gossip_node_at(c->gossip, i, c->now);
+        if (!n.is_self && n.up)
+            return true;
+    }
+    return false;
+}
+
+/* A node that is to join waits for as long as it takes: whoever looks why is told. */
+static void tell_silence(struct control *c)
+{
+    int64_t due =
+        c->silence_told.us ? c->silence_told.us + SILENCE_AGAIN_US : c->started.us + SILENCE_US;
+    if (metadata_current(c->metadata) || c->now.mono.us < due || hears_others(c))
+        return;
+    c->silence_told = c->now.mono;
+    buf_put_str(&c->notes, "this node waits to join the cluster: none of its seeds answers (");
+    for (size_t i = 0, told = 0; i < c->options.seeds_count; i++) {
+        char address[ADDRESS_TEXT_MAX];
+        address_format(c->options.seeds[i], address);
+        if (!address_equal(c->options.seeds[i], c->node->internode))
+            buf_printf(&c->notes, "%s%s", told++ ? ", " : "", address);
+    }
+    buf_put_str(&c->notes, "). Start one, or name nodes that run as seeds\n");
+}
+
+void found_settle(struct control *c)
+{
+    bool cluster;
+    if (c->founds_by.us == 0) {
+        tell_silence(c);
+        return;
+    }
+    bool all = have_answered(c, &cluster);
+    if (cluster) {
+        buf_put_str(&c->notes, "another seed has founded the cluster, or is about to: this node "
+                               "joins it\n");
+        join(c);
+        return;
+    }
+    if (!all && c->now.mono.us < c->founds_by.us)
+        return;
+    struct arena a;
+    arena_init(&a, 0);
+    struct fail fail = {.arena = &a};
+    if (found(c, &fail) != OK)
+        buf_put_bytes(&c->failed, fail.message);
+    arena_free(&a);
+}
+
+void found_refused(struct control *c, struct address peer)
+{
+    size_t seed = seed_at(c, peer);
+    if (seed < c->options.seeds_count && seed < SEEDS_MAX)
+        c->seeds_refused |= UINT64_C(1) << seed;
+}
+
+/* --- Two clusters of one name ----------------------------------------------------------------- */
+
+void control_elsewhere(struct control *c, struct now now, struct address peer)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    char address[ADDRESS_TEXT_MAX];
+    c->now = now;
+    if (c->failed.n || s == NULL || s->members_count != 1 || metadata_state_holds_data(s) ||
+        seed_at(c, peer) == c->options.seeds_count)
+        return;
+    if (c->elsewhere_since.us == 0)
+        c->elsewhere_since = now.mono;
+    if (is_lower(c->node->internode, peer) && now.mono.us - c->elsewhere_since.us < GIVES_WAY_US)
+        return;
+    address_format(peer, address);
+    buf_printf(
+        &c->failed,
+        "the seed %s is of another cluster of the same name, while this node has founded one "
+        "of its own, which holds no tables: give it an empty directory to let it join that "
+        "one",
+        address);
+}

@@ -1,0 +1,106 @@
+/* Shared by the control*.c files. */
+#ifndef SERVER_CONTROL_CONTROL_PRIV_H
+#define SERVER_CONTROL_CONTROL_PRIV_H
+
+#include "cql/base/list.h"
+#include "server/control/control.h"
+
+/* --- control_change.c: clients' changes to the schema ----------------------------------------- */
+
+void change_begin(struct control *c, struct message_change *m);
+/* Lets go of a change that is not answered yet. */
+void change_forget(struct control *c, const struct message_change *m);
+/* Takes the metadata log's decision on a change. */
+void change_outcome(struct control *c, const struct metadata_event *e);
+/* Answers the changes that are served everywhere, or whose time is over. Is called when something
+ * was published, or heard of the members. */
+void changes_settle(struct control *c);
+/* Returns how many members other than this one do not say that they serve the epoch; those that are
+ * down count where all holders must. */
+uint32_t changes_missing(const struct control *c, uint64_t epoch, bool all);
+struct mono_us changes_deadline(const struct control *c);
+
+/* --- control_found.c: a node that knows no cluster -------------------------------------------- */
+
+/* has_schema: the directory was made before there was a metadata log. */
+err_t found_or_join(struct control *c, bool has_schema, struct fail *fail) MUST_USE;
+/* Founds a cluster or joins one, when it is known whether there is one. */
+void found_settle(struct control *c);
+/* Takes note that nobody listens there. */
+void found_refused(struct control *c, struct address peer);
+
+/* --- The other files -------------------------------------------------------------------------- */
+
+/* True if that is this node's host id. */
+bool control_is_self(const struct control *c, const struct uuid *host_id);
+
+/* Runs the machines, publishes a new view, answers: after anything that may have moved them. */
+void control_settle(struct control *c);
+
+/* Takes the next step of a change of membership, if it is due and can be taken. */
+void moves_tick(struct control *c);
+struct mono_us moves_deadline(const struct control *c);
+/* Has the next tick look whether a step can be taken: something was heard that may allow it. */
+void moves_look_soon(struct control *c);
+/* Tells the operator when a step was taken. */
+void moves_note(struct control *c, const struct view *was, const struct view *is);
+/* Takes note that a shard has done its part of a step, and announces when the node has. */
+void moves_take(struct control *c, const struct message_moved *m);
+/* Takes the outcome of control_ask(). */
+void moves_asked(struct control *c, const struct metadata_event *e);
+/* The log has this node as a member no more, as it was to leave. */
+void moves_left(struct control *c);
+/* Has such a node say farewell, once the others know that it has left. */
+void moves_settle(struct control *c);
+/* ERR_CONFIG with a message: this directory is that of a node which has left. */
+err_t moves_check_left(struct control *c, struct fail *fail) MUST_USE;
+/* True if this node is declared dead, and its part is being given to others. */
+bool moves_is_removed(const struct control *c);
+
+/* Announces how far this node's shard 0 is. */
+void progress_take(struct control *c, const struct message_progress *m);
+
+/* control_trust.c: tells the others how this node takes nodes; and takes them by TLS only once that
+ * can be. */
+void trust_announce(struct control *c);
+void trust_settle(struct control *c);
+
+/* control_superuser.c: makes the first superuser where clients must log in. */
+bool superuser_is_awaited(const struct control *c);
+void superuser_tick(struct control *c);
+void superuser_reply(struct control *c, struct message *m);
+void superuser_free(struct control *c);
+
+/* Answers a shard's VERB_ADMIN, whatever its call, with what gossip knows. */
+void control_admin(struct control *c, struct message *m);
+
+/* Reads where members were last, from the node's state. */
+void peers_load(struct control *c);
+/* Writes down what has changed of that. */
+void peers_save(struct control *c);
+/* Forgets those that were members, have left and say no more. */
+void peers_forget(struct control *c);
+/* Notes where a member is. One of which gossip knows nothing is given its last addresses. */
+void peers_note(struct control *c, struct member *m);
+
+/* control_room.c: asks the shards what the keyspace takes that a change places anew, and begins the
+ * change when they have answered. False: there is nothing to ask. */
+bool room_ask(struct control *c, struct message_change *m);
+void room_reply(struct control *c, struct message *m);
+void room_free(struct control *c);
+
+/* Takes for whom a shard keeps hints. */
+void keeps_take(struct control *c, const struct message_keeps *m);
+/* Takes what a shard of this node has lost, and tells the others. */
+void lacks_take(struct control *c, const struct message_lacks *m);
+/* Marks those of the members for which any of them keeps hints, and those that have lost rows. */
+void keeps_mark(const struct control *c, struct member *members, size_t count);
+
+/* Returns the view as it would be if the planned changes of q were in the step BOTH, with one
+ * reference; NULL: a range would have too many replicas. */
+struct view *control_view_with(struct control *c, const struct changes *q);
+
+/* Makes the view anew from gossip and log, and events of what has changed since the last one. */
+void control_make_view(struct control *c);
+
+#endif

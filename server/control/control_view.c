@@ -1,0 +1,274 @@
+/* From what gossip and the metadata log know to the next view, and to what clients are told of the
+ * difference. */
+#include "cql/schema/diff.h"
+#include "server/control/control_priv.h"
+
+#include <stdlib.h>
+
+static struct address known_address(const struct control *c, const struct uuid *id,
+                                    enum gossip_key key)
+{
+    struct address a = {0};
+    struct bytes v = gossip_value(c->gossip, id, key);
+    if (v.n && gossip_get_address(v, &a) != OK)
+        a = (struct address){0};
+    return a;
+}
+
+/* Older programs do not say how many features they know. Who was not heard of yet may be one. */
+static bool has_old_member(const struct control *c, const struct metadata_state *s)
+{
+    for (uint32_t i = 0; i < s->members_count; i++)
+        if (!control_is_self(c, &s->members[i].host_id) &&
+            gossip_value(c->gossip, &s->members[i].host_id, GOSSIP_FEATURES).n == 0)
+            return true;
+    return false;
+}
+
+/* The version of the schema as the whole cluster shows it: drivers wait until all nodes have the
+ * same. */
+static struct uuid shown_version(struct control *c)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    if (!has_old_member(c, s))
+        return s->schema->version;
+    if (c->text_epoch != s->epoch) {
+        c->text_epoch = s->epoch;
+        c->text_version = schema_version_of_text(s->schema);
+    }
+    return c->text_version;
+}
+
+static struct member make_member(struct control *c, const struct metadata_member *m)
+{
+    const struct change *x = change_of_member(&metadata_current(c->metadata)->changes, m->number);
+    bool is_dead = x && change_dead(x) == m->number;
+    struct member out = {.number = m->number,
+                         .host_id = m->host_id,
+                         .dc = m->dc,
+                         .rack = m->rack,
+                         .is_joining = x && change_has_new(x) && x->member == m->number,
+                         .is_leaving = x && x->kind == CHANGE_LEAVE,
+                         .is_dead = is_dead,
+                         .is_lost = is_dead && x->loss_accepted};
+    if (control_is_self(c, &m->host_id)) {
+        out.internode = c->node->internode;
+        out.native = c->node->native;
+        out.release_version = c->node->release_version;
+        out.schema_version = shown_version(c);
+        out.up = out.told = true;
+        out.takes_clients = c->serves;
+        out.disk = c->disk;
+        if (c->is_back && c->now.mono.us - c->started.us < MEMBER_BACK_US)
+            out.up_since = c->started;
+        return out;
+    }
+    out.internode = known_address(c, &m->host_id, GOSSIP_ADDRESS);
+    out.native = known_address(c, &m->host_id, GOSSIP_NATIVE_ADDRESS);
+    out.release_version = gossip_value(c->gossip, &m->host_id, GOSSIP_RELEASE_VERSION);
+    struct bytes version = gossip_value(c->gossip, &m->host_id, GOSSIP_SCHEMA);
+    if (version.n == sizeof out.schema_version)
+        memcpy(&out.schema_version, version.p, version.n);
+    /* Equal epochs have equal schemas. It may show the version in the other way for a moment, when
+     * the last older program is gone. */
+    if (control_peer_epoch(c, &m->host_id) == metadata_current(c->metadata)->epoch)
+        out.schema_version = shown_version(c);
+    struct bytes features = gossip_value(c->gossip, &m->host_id, GOSSIP_FEATURES);
+    out.features = features.n == 2 ? load_be16(features.p) : FEATURE_NONE;
+    out.up =
+        !out.is_dead && !address_is_none(out.internode) && gossip_is_up(c->gossip, &m->host_id);
+    peers_note(c, &out);
+    const struct member *before = c->view ? view_member(c->view, m->number) : NULL;
+    if (out.up && before && !before->up)
+        out.up_since = c->now.mono;
+    else if (out.up && before && c->now.mono.us - before->up_since.us < MEMBER_BACK_US)
+        out.up_since = before->up_since;
+    if (!out.up)
+        out.down_since = before && !before->up ? before->down_since : c->now.mono;
+    struct bytes disk = gossip_value(c->gossip, &m->host_id, GOSSIP_DISK);
+    out.disk = disk.n == 1 && *disk.p <= DISK_FULL ? (enum disk_usage) * disk.p : DISK_UNKNOWN;
+    struct bytes open = gossip_value(c->gossip, &m->host_id, GOSSIP_RPC_READY);
+    out.takes_clients = out.up && bytes_equal_str(open, "1");
+    out.told =
+        out.takes_clients || (before && before->told && address_equal(before->native, out.native));
+    return out;
+}
+
+/* --- Events ----------------------------------------------------------------------------------- */
+
+static void add_event(struct control *c, const struct view_event *e)
+{
+    if (c->events_count == c->events_cap) {
+        c->events_cap = c->events_cap ? 2 * c->events_cap : 16;
+        c->events = realloc(c->events, c->events_cap * sizeof *c->events);
+        ensure(c->events != NULL);
+    }
+    c->events[c->events_count++] = *e;
+}
+
+static void add_schema_event(void *ctx, const struct schema_event *e)
+{
+    add_event(ctx, &(struct view_event){.kind = VIEW_SCHEMA, .schema = *e});
+}
+
+static void add_node_event(struct control *c, enum view_event_kind kind, struct address native)
+{
+    if (!address_is_none(native))
+        add_event(c, &(struct view_event){.kind = kind, .native = native});
+}
+
+/* Clients are told of a node, or of its new address, when they can connect to it. UP and DOWN say
+ * whether it takes clients, not whether it is alive. Of this node its clients only hear that it is
+ * about to let them go. */
+static void member_events(struct control *c, const struct view *was, const struct member *m)
+{
+    const struct member *before = was ? view_member(was, m->number) : NULL;
+    if (control_is_self(c, &m->host_id)) {
+        if (before && before->takes_clients && !m->takes_clients)
+            add_node_event(c, VIEW_DOWN, m->native);
+        return;
+    }
+    bool known = before && before->told;
+    if (known && !address_equal(before->native, m->native)) {
+        add_node_event(c, VIEW_REMOVED_NODE, before->native);
+        known = false;
+    }
+    if (m->takes_clients && !known)
+        add_node_event(c, VIEW_NEW_NODE, m->native);
+    if (m->takes_clients && !(known && before->takes_clients))
+        add_node_event(c, VIEW_UP, m->native);
+    else if (!m->takes_clients && known && before->takes_clients)
+        add_node_event(c, VIEW_DOWN, m->native);
+}
+
+static void make_events(struct control *c, const struct view *was, const struct view *is)
+{
+    c->events_count = 0;
+    /* First those who are gone: another may be at the same address now. */
+    for (uint32_t i = 0; was && i < was->members_count; i++)
+        if (was->members[i].told && view_member(is, was->members[i].number) == NULL)
+            add_node_event(c, VIEW_REMOVED_NODE, was->members[i].native);
+    for (uint32_t i = 0; i < is->members_count; i++)
+        member_events(c, was, &is->members[i]);
+    if (was && was->schema != is->schema)
+        schema_diff(was->schema, is->schema, add_schema_event, c);
+}
+
+/* --- The view --------------------------------------------------------------------------------- */
+
+/* The members that a view has: those that own tokens, and with `both` those that will after the
+ * plan, too. */
+struct listed {
+    struct member *members;
+    const struct token **tokens, **next;
+    uint32_t *tokens_count, *next_count;
+    size_t count;
+};
+
+static struct listed list_members(struct control *c, const struct changes *q, bool both,
+                                  struct arena *a)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    struct listed l = {.members = arena_array(a, struct member, s->members_count),
+                       .tokens = arena_array(a, const struct token *, s->members_count),
+                       .next = arena_array(a, const struct token *, s->members_count),
+                       .tokens_count = arena_array(a, uint32_t, s->members_count),
+                       .next_count = arena_array(a, uint32_t, s->members_count)};
+    for (uint32_t i = 0; i < s->members_count; i++) {
+        const struct metadata_member *m = &s->members[i];
+        bool before = change_counts_before(q, m->number);
+        bool after = change_counts_after(q, m->number);
+        if (!before && !(both && after))
+            continue;
+        l.members[l.count] = make_member(c, m);
+        l.members[l.count].is_passed = change_passes_over(&q->passed, m->number);
+        l.tokens[l.count] = l.next[l.count] = m->tokens;
+        l.tokens_count[l.count] = before ? m->tokens_count : 0;
+        l.next_count[l.count++] = after ? m->tokens_count : 0;
+    }
+    keeps_mark(c, l.members, l.count);
+    return l;
+}
+
+/* By that queue. both: old and new replicas count. NULL: a range would have too many of them. */
+static struct view *view_of(struct control *c, const struct changes *q, bool both,
+                            const struct view *before, struct arena *a)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    struct listed l = list_members(c, q, both, a);
+    struct view_input in = {.self = c->node->host_id,
+                            .before = before,
+                            .epoch = s->epoch,
+                            .schema = s->schema,
+                            .access = s->access,
+                            .cluster_id = s->cluster_id,
+                            .features = s->features,
+                            .members = l.members,
+                            .tokens = l.tokens,
+                            .tokens_count = l.tokens_count,
+                            .members_count = l.count,
+                            .missed = s->missed,
+                            .changes = {.step = (uint8_t)q->step,
+                                        .step_epoch = q->step_epoch,
+                                        .since_epoch = q->since_epoch,
+                                        .since_s = q->since_s}};
+    if (both) {
+        in.next_tokens = l.next;
+        in.next_tokens_count = l.next_count;
+        const struct change *place = change_of_keyspaces(q);
+        in.places = place && place->is_planned;
+    }
+    struct view *v;
+    return view_new(&in, &v, NULL) == OK ? v : NULL;
+}
+
+static struct view *new_view(struct control *c, struct arena *a)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    struct view *v;
+    if (s == NULL) {
+        /* Many views come before there is a cluster: of all peers that are found. */
+        bool same = c->view && c->view->epoch == 0;
+        struct schema *none = same ? schema_ref(c->view->schema) : schema_initial();
+        struct view_input in = {.self = c->node->host_id, .before = c->view, .schema = none};
+        err_t err = view_new(&in, &v, NULL);
+        ensure(err == OK);
+        schema_unref(none);
+        return v;
+    }
+    v = view_of(c, &s->changes, s->changes.step == CHANGE_BOTH, c->view, a);
+    /* A plan without room is never begun, but who wrote the log may have been another program: the
+     * replicas before it count until there is a better one. */
+    if (v == NULL)
+        v = view_of(c, &s->changes, false, c->view, a);
+    ensure(v != NULL); /* the log admits no ring that is not one */
+    if (s->changes.step == CHANGE_COPY)
+        v->next = view_of(c, &s->changes, true, c->view ? c->view->next : NULL, a);
+    return v;
+}
+
+struct view *control_view_with(struct control *c, const struct changes *q)
+{
+    struct arena a;
+    arena_init(&a, 4096);
+    struct view *v = view_of(c, q, true, c->view->next ? c->view->next : c->view, &a);
+    arena_free(&a);
+    return v;
+}
+
+void control_make_view(struct control *c)
+{
+    struct arena a;
+    arena_init(&a, 4096);
+    struct view *v = new_view(c, &a);
+    arena_free(&a);
+    make_events(c, c->view, v);
+    moves_note(c, c->view, v);
+    if (c->told)
+        view_unref(c->told);
+    c->told = c->view;
+    c->view = v;
+    c->view_is_old = false;
+    peers_forget(c);
+    peers_save(c);
+}

@@ -1,0 +1,113 @@
+/* The server's own log: see log.h. */
+#include "server/os/log.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+static int log_level = LOG_LEVEL_INFO;
+static const char *log_node = "-";
+/* Components with a level of their own. A name is written once and stays; count says how many are
+ * whole. Set by one thread (control's), read by all. */
+static struct {
+    char name[LOG_NAME_MAX + 1];
+    int level; /* atomic */
+} components[LOG_COMPONENTS_MAX];
+static size_t components_count; /* atomic */
+static const char *const names[] = {"OFF", "ERROR", "WARN", "INFO", "DEBUG"};
+
+void log_set_level(enum log_level level)
+{
+    __atomic_store_n(&log_level, (int)level, __ATOMIC_RELAXED);
+}
+
+int log_get_level(void)
+{
+    return __atomic_load_n(&log_level, __ATOMIC_RELAXED);
+}
+
+const char *log_level_name(int level)
+{
+    return level >= LOG_OFF && level <= LOG_LEVEL_DEBUG ? names[level + 1] : "";
+}
+
+static size_t find_component(const char *name)
+{
+    size_t n = __atomic_load_n(&components_count, __ATOMIC_ACQUIRE), i = 0;
+    while (i < n && strcmp(components[i].name, name) != 0)
+        i++;
+    return i;
+}
+
+bool log_set_component(const char *component, int level)
+{
+    size_t i = find_component(component), n = __atomic_load_n(&components_count, __ATOMIC_ACQUIRE);
+    if (i == n) {
+        if (level == LOG_AS_ALL)
+            return true;
+        if (n == LOG_COMPONENTS_MAX || strlen(component) > LOG_NAME_MAX)
+            return false;
+        snprintf(components[i].name, sizeof components[i].name, "%s", component);
+    }
+    __atomic_store_n(&components[i].level, level, __ATOMIC_RELAXED);
+    if (i == n)
+        __atomic_store_n(&components_count, n + 1, __ATOMIC_RELEASE);
+    return true;
+}
+
+int log_get_component(size_t i, char *name)
+{
+    size_t seen = 0, n = __atomic_load_n(&components_count, __ATOMIC_ACQUIRE);
+    for (size_t k = 0; k < n; k++) {
+        int level = __atomic_load_n(&components[k].level, __ATOMIC_RELAXED);
+        if (level == LOG_AS_ALL || seen++ != i)
+            continue;
+        snprintf(name, LOG_NAME_MAX + 1, "%s", components[k].name);
+        return level;
+    }
+    return LOG_AS_ALL;
+}
+
+static bool is_told(enum log_level level, const char *component)
+{
+    size_t i = find_component(component);
+    int own = i < __atomic_load_n(&components_count, __ATOMIC_ACQUIRE)
+                  ? __atomic_load_n(&components[i].level, __ATOMIC_RELAXED)
+                  : LOG_AS_ALL;
+    return (int)level <= (own == LOG_AS_ALL ? log_get_level() : own);
+}
+
+void log_set_node(const char *node)
+{
+    __atomic_store_n(&log_node, node, __ATOMIC_RELAXED);
+}
+
+void log_line(enum log_level level, const char *component, const char *fmt, ...)
+{
+    if (!is_told(level, component))
+        return;
+    struct timespec t;
+    struct tm tm;
+    clock_gettime(CLOCK_REALTIME, &t);
+    gmtime_r(&t.tv_sec, &tm);
+    char line[2048];
+    int n = snprintf(
+        line, sizeof line, "%04d-%02d-%02dT%02d:%02d:%02d.%03ldZ %-5s %s %s: ", tm.tm_year + 1900,
+        tm.tm_mon + 1, tm.tm_mday, tm.tm_hour, tm.tm_min, tm.tm_sec, t.tv_nsec / 1000000,
+        names[level + 1], __atomic_load_n(&log_node, __ATOMIC_RELAXED), component);
+    va_list args;
+    va_start(args, fmt);
+    int m = vsnprintf(line + n, sizeof line - (size_t)n, fmt, args);
+    va_end(args);
+    n += m;
+    if (n >= (int)sizeof line)
+        n = (int)sizeof line - 1;
+    for (int i = 0; i < n; i++) /* one line, whatever the text brings along */
+        if ((unsigned char)line[i] < ' ')
+            line[i] = ' ';
+    line[n++] = '\n';
+    ssize_t written = write(STDERR_FILENO, line, (size_t)n);
+    (void)written;
+}

@@ -1,0 +1,79 @@
+/* See whole_file.h. */
+#include "server/os/whole_file.h"
+
+#include "cql/base/arena.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static err_t io(struct fail *fail, const char *what, const char *path)
+{
+    return fail_set(fail, errno == ENOSPC || errno == EDQUOT ? ERR_DISK_FULL : ERR_IO,
+                    "cannot %s %s: %s", what, path, strerror(errno));
+}
+
+/* False: errno says why. */
+static bool put(int fd, struct bytes b)
+{
+    while (b.n) {
+        ssize_t n = write(fd, b.p, b.n);
+        if (n < 0 && errno != EINTR)
+            return false;
+        if (n > 0)
+            b = bytes_skip(b, (size_t)n);
+    }
+    return fsync(fd) == 0;
+}
+
+/* What an earlier try has left may have other permissions, or be open elsewhere. */
+static int create(const struct whole_file *f, const char *fresh)
+{
+    if (unlink(fresh) != 0 && errno != ENOENT)
+        return -1;
+    return open(fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, f->mode);
+}
+
+static const char *name_of_new(const struct whole_file *f, struct arena *a)
+{
+    uint64_t own;
+    if (!f->is_shared)
+        return arena_cstr(a, arena_printf(a, "%s.new", f->path));
+    ensure(getentropy(&own, sizeof own) == 0);
+    return arena_cstr(a, arena_printf(a, "%s.new%016llx", f->path, (unsigned long long)own));
+}
+
+err_t whole_file_write(const struct whole_file *f, struct bytes b, struct fail *fail)
+{
+    const char *fresh = name_of_new(f, fail->arena);
+    int fd = create(f, fresh);
+    if (fd < 0)
+        return io(fail, "create", fresh);
+    err_t err = put(fd, b) ? OK : io(fail, "write", f->path);
+    close(fd);
+    if (err == OK && rename(fresh, f->path) != 0)
+        err = io(fail, "replace", f->path);
+    if (err != OK) {
+        unlink(fresh);
+        return err;
+    }
+    const char *slash = strrchr(f->path, '/');
+    if (f->syncs_later)
+        return OK;
+    return whole_file_sync_directory(
+        slash ? arena_cstr(fail->arena, bytes_of(f->path, (size_t)(slash - f->path) + 1)) : ".",
+        fail);
+}
+
+err_t whole_file_sync_directory(const char *path, struct fail *fail)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    err_t err = fd >= 0 && fsync(fd) == 0 ? OK : io(fail, "sync", path);
+    if (fd >= 0)
+        close(fd);
+    return err;
+}

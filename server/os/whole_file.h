@@ -1,0 +1,26 @@
+/* Files that are replaced: whoever looks, also after a crash, finds the old text or the new one. */
+#ifndef SERVER_OS_WHOLE_FILE_H
+#define SERVER_OS_WHOLE_FILE_H
+
+#include "cql/base/err.h"
+
+#include <sys/types.h>
+
+struct whole_file {
+    const char *path;
+    mode_t mode;
+    /* Another process may write the same file at the same time. If the process ends meanwhile,
+     * path.new and 16 digits stay, and are the caller's to remove. */
+    bool is_shared;
+    /* The caller syncs the directory once for many files. */
+    bool syncs_later;
+};
+
+/* Gives the file these bytes. When it returns OK they are on the disk, by that name. Else the file
+ * is as it was, or the new one, which a crash may take back: ERR_DISK_FULL or ERR_IO, with a
+ * message. */
+err_t whole_file_write(const struct whole_file *f, struct bytes b, struct fail *fail) MUST_USE;
+/* Has the disk keep the names in a directory. */
+err_t whole_file_sync_directory(const char *path, struct fail *fail) MUST_USE;
+
+#endif

@@ -1,0 +1,507 @@
+/* See backup.h. Each question is a task, which owns all memory that is lent for it. It is answered
+ * once, and lives until every message of it is back. */
+#include "server/parts/backup.h"
+
+#include "cql/base/list.h"
+#include "server/cluster/features.h"
+#include "server/coord/outcome.h"
+#include "server/shard/shard.h"
+#include "storage/jobs/restore_map.h"
+
+#include <stdlib.h>
+
+enum {
+    PIECE_BYTES = 1024 * 1024,
+    PIECE_BYTES_MAX = 8 * 1024 * 1024,
+    ROWS_A_CHUNK = 2000,
+    BATCH_BYTES = 256 * 1024,
+    BATCH_MUTATIONS = 1000,
+    TRIES_MAX = 5,
+    WAIT_US = 20 * 1000 * 1000
+};
+
+struct task {
+    struct sender sender;
+    struct list item;
+    struct backup *b;
+    struct message_admin *ask; /* NULL once it is answered */
+    const struct table *table;
+    struct view *view; /* keeps the table */
+    struct arena arena;
+    /* READ */
+    struct backup_read *piece;
+    struct coord_read *read;
+    struct read_command command;
+    struct read_position position;
+    struct buf body;
+    bool is_open, is_full; /* a partition is begun; the piece is at its end */
+    bool has_rows;         /* the piece is not empty */
+    /* WRITE */
+    struct backup_write *source;
+    struct restore_map map;
+    struct coord_write write;
+    struct arena batch;
+    size_t at, next; /* in the rows: where the batch begins, and ends */
+    uint64_t rows;   /* in it */
+    uint32_t tries;
+    /* SCHEMA */
+    struct message_change change;
+};
+
+struct backup {
+    struct part part;
+    struct shard *shard;
+    struct list tasks;
+    bool is_drained;
+};
+
+void backup_read_free(struct backup_read *x)
+{
+    buf_free(&x->pk);
+    buf_free(&x->ck);
+    buf_free(&x->rows);
+}
+
+static struct coord_env *env_of(const struct task *t)
+{
+    return &t->b->shard->host.coord;
+}
+
+static void answer(struct task *t, err_t err)
+{
+    struct message_admin *m = t->ask;
+    t->ask = NULL;
+    if (err == OK)
+        m->result = json_object();
+    message_reply(&t->b->shard->out, &m->head, err);
+}
+
+static void task_free(struct task *t)
+{
+    ensure(t->ask == NULL);
+    list_remove(&t->item);
+    restore_map_free(&t->map);
+    buf_free(&t->body);
+    arena_free(&t->arena);
+    arena_free(&t->batch);
+    if (t->view)
+        view_unref(t->view);
+    free(t);
+}
+
+/* What went wrong, in words. */
+static err_t tell(struct task *t, uint16_t cl, const char *write_type, err_t err)
+{
+    return outcome_alone(env_of(t), cl, write_type, t->table, err, &t->ask->fail);
+}
+
+/* --- Reading ---------------------------------------------------------------------------------- */
+
+/* The row with its own time as the base, so that equal rows are equal bytes. */
+static err_t put_canonical(struct task *t, struct bytes body)
+{
+    struct row row;
+    struct cell c;
+    struct row_builder b;
+    TRY(row_decode(body, &row));
+    int64_t base = row.marker.timestamp;
+    struct cell_iter first = row_cells(&row), it = first;
+    if (base == TIMESTAMP_NONE && cell_next(&first, &c))
+        base = c.timestamp;
+    t->body.n = 0;
+    row_begin(&b, &t->body, base, row.marker, DELETION_NONE);
+    while (cell_next(&it, &c))
+        row_put_cell(&b, &c);
+    return it.cur.bad ? ERR_CORRUPT : OK;
+}
+
+static void set_bytes(struct buf *b, struct bytes v)
+{
+    b->n = 0;
+    buf_put_bytes(b, v);
+}
+
+/* Every eighth partition may end a piece, always the same ones: behind a change the pieces are soon
+ * those of before. */
+static bool ends_behind(const struct backup_read *x)
+{
+    return x->rows.n >= PIECE_BYTES && token_of_key(buf_bytes(&x->pk)).value % 8 == 0;
+}
+
+static void end_piece(struct task *t, bool partition_done, bool *want_more)
+{
+    t->piece->partition_done = partition_done;
+    t->is_full = true;
+    *want_more = false;
+}
+
+static void begin_partition(struct task *t, struct bytes pk)
+{
+    struct backup_read *x = t->piece;
+    if (t->is_open)
+        op_put_end(&x->rows);
+    t->is_open = true;
+    result_begin_partition(&x->rows, pk);
+    set_bytes(&x->pk, pk);
+    x->ck.n = 0;
+    x->begun = true;
+    x->rows_begun = false;
+}
+
+static err_t take_ops(struct task *t, struct cur *ops, bool *want_more)
+{
+    struct backup_read *x = t->piece;
+    struct op op;
+    for (;;) {
+        TRY(op_next(ops, &op));
+        if (op.kind == OP_END)
+            return OK;
+        if (op.kind != OP_ROW && op.kind != OP_STATIC_ROW)
+            continue;
+        TRY(put_canonical(t, op.body));
+        /* A partition in it is to fit into one mutation; static rows cannot come later. */
+        if (op.kind == OP_ROW && t->has_rows && x->rows.n + t->body.n > PIECE_BYTES_MAX) {
+            end_piece(t, false, want_more);
+            return OK;
+        }
+        t->has_rows = true;
+        if (op.kind == OP_STATIC_ROW) {
+            op_put_static_row(&x->rows, buf_bytes(&t->body));
+            continue;
+        }
+        op_put_row(&x->rows, op.ck, buf_bytes(&t->body));
+        set_bytes(&x->ck, op.ck);
+        x->rows_begun = true;
+        x->rows_count++;
+    }
+}
+
+static err_t consume(void *ctx, struct bytes result, bool more, bool *want_more)
+{
+    struct task *t = ctx;
+    struct result_iter it = result_iter(result);
+    struct bytes pk;
+    struct cur ops;
+    (void)more;
+    while (!t->is_full && result_next(&it, &pk, &ops)) {
+        bool same = t->is_open && bytes_equal(pk, buf_bytes(&t->piece->pk));
+        if (!same && t->is_open && ends_behind(t->piece)) {
+            end_piece(t, true, want_more);
+            return OK;
+        }
+        if (!same)
+            begin_partition(t, pk);
+        TRY(take_ops(t, &ops, want_more));
+        result_leave(&it, &ops);
+    }
+    return it.cur.bad ? ERR_CORRUPT : OK;
+}
+
+static uint32_t rows_wanted(void *ctx)
+{
+    (void)ctx;
+    return ROWS_A_CHUNK;
+}
+
+static void read_moved(struct task *t, enum coord_progress progress)
+{
+    if (progress == COORD_WAIT)
+        return;
+    if (t->ask) {
+        err_t err = coord_read_err(t->read, &t->ask->fail);
+        if (err == OK && t->is_open)
+            op_put_end(&t->piece->rows);
+        t->piece->more = t->is_full;
+        answer(t, err == OK ? OK : tell(t, t->piece->cl, NULL, err));
+    }
+    if (progress != COORD_ENDED)
+        return;
+    coord_read_end(t->read);
+    task_free(t);
+}
+
+static void begin_read(struct task *t)
+{
+    struct shard *s = t->b->shard;
+    struct backup_read *x = t->piece;
+    x->rows.n = 0;
+    x->rows_count = 0;
+    x->more = false;
+    t->command = read_command_of_table(t->table, wall_s(s->host.now.wall));
+    t->command.want_static = true;
+    t->position = (struct read_position){.set = x->begun,
+                                         .pk = arena_dup(&t->arena, buf_bytes(&x->pk)),
+                                         .partition_done = x->partition_done,
+                                         .rows_begun = x->rows_begun,
+                                         .ck = arena_dup(&t->arena, buf_bytes(&x->ck))};
+    err_t err = coord_read_is_local(env_of(t), t->table)
+                    ? coord_check(x->cl, t->table->ks, s->host.topology, false, &t->ask->fail)
+                    : OK;
+    if (err != OK) {
+        answer(t, err);
+        task_free(t);
+        return;
+    }
+    struct coord_read_options o = {.env = env_of(t),
+                                   .cl = x->cl,
+                                   .any_tombstones = true,
+                                   .command = &t->command,
+                                   .position = &t->position,
+                                   .sink = {t, consume, rows_wanted, false},
+                                   .deadline = {s->host.now.mono.us + WAIT_US},
+                                   .arena = &t->arena,
+                                   .sender = &t->sender,
+                                   .spares = &s->host.spares};
+    t->read = coord_read_start(&o, &s->out);
+    read_moved(t, coord_read_progress(t->read));
+}
+
+/* --- Writing ---------------------------------------------------------------------------------- */
+
+/* The mutations of the next partitions. */
+static err_t make_batch(struct task *t, struct coord_mutation **out, size_t *count)
+{
+    struct result_iter it = result_iter(bytes_skip(t->source->rows, t->at));
+    struct coord_mutation *all = arena_array(&t->batch, struct coord_mutation, BATCH_MUTATIONS);
+    const uint8_t *start = it.cur.p;
+    struct bytes pk;
+    struct cur ops;
+    *out = all;
+    *count = 0;
+    t->rows = 0;
+    while (*count < BATCH_MUTATIONS && it.cur.p - start < BATCH_BYTES &&
+           result_next(&it, &pk, &ops)) {
+        struct buf m = buf_in(&t->batch);
+        TRY(restore_map_put(&t->map, t->table, t->b->shard->host.now.wall, pk, &ops, &m, &t->rows));
+        result_leave(&it, &ops);
+        TRY(mutation_validate(buf_bytes(&m)));
+        all[(*count)++] = (struct coord_mutation){t->table, token_of_key(pk), buf_bytes(&m)};
+    }
+    t->next = t->at + (size_t)(it.cur.p - start);
+    return it.cur.bad ? ERR_CORRUPT : OK;
+}
+
+static void end_write(struct task *t, err_t err)
+{
+    if (t->ask)
+        answer(t, err);
+    task_free(t);
+}
+
+static void write_moved(struct task *t, enum coord_progress progress);
+
+static void write_batch(struct task *t)
+{
+    struct shard *s = t->b->shard;
+    struct coord_mutation *mutations;
+    size_t count;
+    arena_reset(&t->batch);
+    err_t err = make_batch(t, &mutations, &count);
+    if (err != OK || count == 0) {
+        if (err != OK)
+            fail_set(&t->ask->fail, err, "A piece of %s is damaged", t->source->table);
+        end_write(t, err);
+        return;
+    }
+    struct coord_write_options o = {.env = env_of(t),
+                                    .cl = t->source->cl,
+                                    .type = "UNLOGGED_BATCH",
+                                    .kind = WRITE_REPAIR,
+                                    .mutations = mutations,
+                                    .count = count,
+                                    .deadline = {s->host.now.mono.us + WAIT_US},
+                                    .arena = &t->batch,
+                                    .sender = &t->sender};
+    err = coord_write_start(&t->write, &o, &s->out, &t->ask->fail);
+    if (err != OK)
+        end_write(t, err);
+    else
+        write_moved(t, coord_write_progress(&t->write));
+}
+
+/* The next batch begins when all replicas have answered. Writing one again changes nothing. */
+static void write_moved(struct task *t, enum coord_progress progress)
+{
+    if (progress != COORD_ENDED)
+        return;
+    struct fail fail = {.arena = &t->arena};
+    err_t err = coord_write_err(&t->write, &fail);
+    coord_write_end(&t->write);
+    if (t->ask == NULL) {
+        task_free(t);
+    } else if (err == OK) {
+        t->source->rows_count += t->rows;
+        t->at = t->next;
+        t->tries = 0;
+        write_batch(t);
+    } else if (++t->tries < TRIES_MAX) {
+        write_batch(t);
+    } else {
+        if (fail.err == err)
+            fail_set(&t->ask->fail, err, "%.*s", BYTES_FMT(fail.message));
+        end_write(t, tell(t, t->source->cl, "UNLOGGED_BATCH", err));
+    }
+}
+
+static void begin_write(struct task *t)
+{
+    err_t err = restore_map_init(&t->map, t->source->was, t->table, &t->ask->fail);
+    t->map.drops_forms = t->b->shard->host.coord.view->features < FEATURE_KEY_FORMS;
+    t->source->rows_count = 0;
+    if (err != OK)
+        end_write(t, err);
+    else
+        write_batch(t);
+}
+
+/* --- Schema ----------------------------------------------------------------------------------- */
+
+static void begin_change(struct task *t)
+{
+    const struct backup_schema *x = (const void *)t->ask->data.p;
+    t->change = (struct message_change){.head = {.sender = &t->sender,
+                                                 .from = t->b->shard->id,
+                                                 .to = ENDPOINT_CONTROL,
+                                                 .verb = VERB_CHANGE,
+                                                 .needs_reply = true},
+                                        .text = x->statement,
+                                        .keyspace = BYTES_NULL,
+                                        .arena = &t->arena,
+                                        .fail = {.arena = &t->arena},
+                                        .warnings = buf_in(&t->arena)};
+    message_push(&t->b->shard->out, &t->change.head);
+}
+
+static void change_reply(struct task *t, err_t err)
+{
+    if (err != OK && t->ask)
+        fail_set(&t->ask->fail, err, "%.*s", BYTES_FMT(t->change.fail.message));
+    end_write(t, err);
+}
+
+/* --- A part of the shard ---------------------------------------------------------------------- */
+
+static struct backup *of_part(const struct part *p)
+{
+    return container_of(p, struct backup, part);
+}
+
+static void reply(struct sender *sender, struct message *m)
+{
+    struct task *t = container_of(sender, struct task, sender);
+    struct message_queue *out = &t->b->shard->out;
+    if (m == &t->change.head) {
+        change_reply(t, m->err);
+    } else if (t->read) {
+        /* A piece may lie behind any number of tombstones: each answer gets the time, not all. */
+        coord_read_extend(t->read, (struct mono_us){t->b->shard->host.now.mono.us + WAIT_US});
+        read_moved(t, coord_read_reply(t->read, m, out));
+    } else {
+        write_moved(t, coord_write_reply(&t->write, m, out));
+    }
+}
+
+static err_t find_table(struct task *t, const char *name)
+{
+    const char *dot = strchr(name, '.');
+    t->view = view_ref(env_of(t)->view);
+    t->table = dot ? schema_table(t->view->schema, bytes_of(name, (size_t)(dot - name)),
+                                  bytes_str(dot + 1))
+                   : NULL;
+    return t->table ? OK : fail_set(&t->ask->fail, ERR_NOT_FOUND, "table %s does not exist", name);
+}
+
+static void begin(struct backup *b, struct message_admin *m)
+{
+    struct task *t = calloc(1, sizeof *t);
+    ensure(t != NULL);
+    t->sender.reply = reply;
+    t->b = b;
+    t->ask = m;
+    arena_init(&t->arena, 0);
+    arena_init(&t->batch, 0);
+    list_push_back(&b->tasks, &t->item);
+    err_t err = b->is_drained ? ERR_CANCELLED : OK;
+    if (m->call == ADMIN_BACKUP_READ)
+        t->piece = (void *)(uintptr_t)m->data.p;
+    else if (m->call == ADMIN_BACKUP_WRITE)
+        t->source = (void *)(uintptr_t)m->data.p;
+    if (err == OK && m->call != ADMIN_BACKUP_SCHEMA)
+        err = find_table(t, t->piece ? t->piece->table : t->source->table);
+    if (err != OK)
+        end_write(t, err);
+    else if (t->piece)
+        begin_read(t);
+    else if (t->source)
+        begin_write(t);
+    else
+        begin_change(t);
+}
+
+static bool message(struct part *p, struct message *m)
+{
+    struct message_admin *x = container_of(m, struct message_admin, head);
+    if (m->verb != VERB_ADMIN || (x->call != ADMIN_BACKUP_READ && x->call != ADMIN_BACKUP_WRITE &&
+                                  x->call != ADMIN_BACKUP_SCHEMA))
+        return false;
+    begin(of_part(p), x);
+    return true;
+}
+
+/* A few times a second is enough: nobody waits for one piece. */
+static void tick(struct part *p)
+{
+    struct backup *b = of_part(p);
+    list_for_each_safe(it, tmp, &b->tasks)
+    {
+        struct task *t = container_of(it, struct task, item);
+        if (t->read && coord_read_deadline(t->read).us <= b->shard->host.now.mono.us)
+            read_moved(t, coord_read_tick(t->read, &b->shard->out));
+    }
+}
+
+static void drain(struct part *p)
+{
+    struct backup *b = of_part(p);
+    b->is_drained = true;
+    list_for_each_safe(it, tmp, &b->tasks)
+    {
+        struct task *t = container_of(it, struct task, item);
+        if (t->ask)
+            answer(t, ERR_CANCELLED);
+        if (t->read == NULL)
+            continue;
+        coord_read_cancel(t->read);
+        read_moved(t, coord_read_progress(t->read));
+    }
+}
+
+static bool is_idle(const struct part *p)
+{
+    return list_empty(&of_part(p)->tasks);
+}
+
+static void free_part(struct part *p)
+{
+    ensure(is_idle(p));
+    free(of_part(p));
+}
+
+static const struct part_calls calls = {
+    .message = message,
+    .tick = tick,
+    .drain = drain,
+    .is_idle = is_idle,
+    .free = free_part,
+};
+
+struct backup *backup_new(struct shard *s)
+{
+    struct backup *b = calloc(1, sizeof *b);
+    ensure(b != NULL);
+    b->part.calls = &calls;
+    b->shard = s;
+    list_init(&b->tasks);
+    shard_add_part(s, &b->part);
+    return b;
+}

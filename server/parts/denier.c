@@ -1,0 +1,334 @@
+/* See denier.h. A list that is read takes the place of the one before as a whole. What cannot be
+ * read leaves it as it is. */
+#include "server/parts/denier.h"
+
+#include "cql/data/mutation.h"
+#include "cql/types/type.h"
+#include "server/coord/outcome.h"
+#include "server/session/denylist.h"
+#include "server/shard/admin_call.h"
+#include "server/shard/shard.h"
+
+#include <stdlib.h>
+
+enum { ROWS_A_CHUNK = 1000, WAIT_US = 10 * 1000 * 1000, SAY_AGAIN_US = 60 * 1000 * 1000 };
+
+struct denier {
+    struct part part;
+    struct sender sender;
+    struct shard *shard;
+    struct denier_options o;
+    bool is_drained, was_read;
+    struct mono_us due, say_again;
+    struct message_queue asked;   /* who wants it read now: not by the read under way */
+    struct message_queue waiting; /* for the one under way */
+    /* The read, while there is one. */
+    struct coord_read *read;
+    struct view *view; /* keeps the table */
+    const struct table *table;
+    struct read_command command;
+    struct arena arena;
+    struct denylist *made;
+    struct bytes pk;   /* the partition that rows came of last: a table's */
+    uint32_t of_table; /* keys of it */
+    uint32_t keys;
+    bool has_too_many;
+    bool is_decided;
+    /* Lent to the shards, one each. */
+    struct message_denylist *messages;
+    uint16_t out;
+};
+
+static void say(struct denier *d, struct buf *text)
+{
+    struct buf line = {0};
+    buf_put_str(&line, "partition deny list: ");
+    buf_put_bytes(&line, buf_bytes(text));
+    buf_free(text);
+    shard_say(d->shard, true, &line);
+}
+
+/* --- The rows --------------------------------------------------------------------------------- */
+
+static void tell_too_many(struct denier *d, const struct bytes *names)
+{
+    struct buf text = {0};
+    bool of_all = d->keys == d->o.keys_max;
+    if (d->has_too_many)
+        return;
+    d->has_too_many = true;
+    buf_printf(&text, "%.*s.%.*s has more keys than %s allows (%u): the others are not refused",
+               BYTES_FMT(names[0]), BYTES_FMT(names[1]),
+               of_all ? "denylist_max_keys_total" : "denylist_max_keys_per_table",
+               of_all ? d->o.keys_max : d->o.table_keys_max);
+    say(d, &text);
+}
+
+/* The table has a partition for each table, and a row for each key. */
+static err_t take_rows(struct denier *d, struct bytes pk, struct cur *ops)
+{
+    const struct column *column = &d->table->columns[d->table->pk_count];
+    struct bytes names[2], key;
+    struct op op;
+    if (!pk_decode(pk, 2, names))
+        return ERR_CORRUPT;
+    if (!bytes_equal(pk, d->pk)) {
+        d->pk = arena_dup(&d->arena, pk);
+        d->of_table = 0;
+    }
+    for (;;) {
+        TRY(op_next(ops, &op));
+        if (op.kind == OP_END)
+            return OK;
+        if (op.kind != OP_ROW)
+            continue;
+        if (d->keys == d->o.keys_max || d->of_table == d->o.table_keys_max) {
+            tell_too_many(d, names);
+            continue;
+        }
+        struct cur ck = cur_of(op.ck);
+        TRY(type_key_decode(column->type, column->desc, &ck, &d->arena, &key));
+        denylist_add(d->made, names[0], names[1], key);
+        d->keys++;
+        d->of_table++;
+    }
+}
+
+static err_t consume(void *ctx, struct bytes result, bool more, bool *want_more)
+{
+    struct denier *d = ctx;
+    struct result_iter it = result_iter(result);
+    struct bytes pk;
+    struct cur ops;
+    (void)more;
+    (void)want_more;
+    while (result_next(&it, &pk, &ops)) {
+        TRY(take_rows(d, pk, &ops));
+        result_leave(&it, &ops);
+    }
+    return it.cur.bad ? ERR_CORRUPT : OK;
+}
+
+static uint32_t rows_wanted(void *ctx)
+{
+    (void)ctx;
+    return ROWS_A_CHUNK;
+}
+
+/* --- What becomes of them --------------------------------------------------------------------- */
+
+static void answer(struct denier *d, err_t err, struct bytes why)
+{
+    for (struct message *m; (m = message_pop(&d->waiting));) {
+        struct message_admin *x = container_of(m, struct message_admin, head);
+        if (err == OK)
+            x->result = json_pack("{s:i}", "keys", (int)d->keys);
+        else
+            fail_set(&x->fail, err, "%.*s", BYTES_FMT(why));
+        message_reply(&d->shard->out, m, err);
+    }
+}
+
+/* All shards look at one list. An empty one would cost each request a look at nothing. */
+static void share(struct denier *d)
+{
+    uint16_t shards = (uint16_t)d->shard->node->topology.shards;
+    denylist_settle(d->made);
+    for (uint16_t i = 0; i < shards; i++) {
+        struct message_denylist *m = &d->messages[i];
+        m->head = (struct message){.sender = &d->sender,
+                                   .from = d->shard->id,
+                                   .to = i,
+                                   .verb = VERB_DENYLIST,
+                                   .needs_reply = true};
+        m->list = d->keys ? denylist_ref(d->made) : NULL;
+        message_push(&d->shard->out, &m->head);
+    }
+    d->out = shards;
+}
+
+/* fail has what is known of the reason. */
+static void read_failed(struct denier *d, err_t err, struct fail *fail)
+{
+    struct now now = d->shard->host.now;
+    err = outcome_alone(&d->shard->host.coord, d->o.cl, NULL, d->table, err, fail);
+    struct bytes why = fail->message.p ? fail->message : bytes_str(err_name(err));
+    answer(d, err, why);
+    d->due.us = now.mono.us + (d->was_read ? d->o.refresh_us : d->o.retry_us);
+    if (d->is_drained || now.mono.us < d->say_again.us)
+        return;
+    struct buf text = {0};
+    d->say_again.us = now.mono.us + SAY_AGAIN_US;
+    buf_printf(&text, "it could not be read, %s: %.*s",
+               d->was_read ? "the one of before holds on" : "nothing is refused yet",
+               BYTES_FMT(why));
+    say(d, &text);
+}
+
+static void decided(struct denier *d)
+{
+    struct fail fail = {.arena = &d->arena};
+    err_t err = coord_read_err(d->read, &fail);
+    d->is_decided = true;
+    if (err != OK) {
+        read_failed(d, err, &fail);
+        return;
+    }
+    d->was_read = true;
+    d->due.us = d->shard->host.now.mono.us + d->o.refresh_us;
+    share(d);
+}
+
+static void end_read(struct denier *d)
+{
+    if (d->read)
+        coord_read_end(d->read);
+    d->read = NULL;
+    denylist_unref(d->made);
+    d->made = NULL;
+    view_unref(d->view);
+    d->view = NULL;
+}
+
+static void moved(struct denier *d, enum coord_progress progress)
+{
+    if (progress != COORD_WAIT && !d->is_decided)
+        decided(d);
+    if (progress == COORD_ENDED)
+        end_read(d);
+}
+
+static void begin_read(struct denier *d)
+{
+    static const struct read_position start;
+    struct shard *s = d->shard;
+    struct fail fail = {.arena = &d->arena};
+    arena_reset(&d->arena);
+    d->waiting = d->asked;
+    d->asked = (struct message_queue){0};
+    d->view = view_ref(s->host.coord.view);
+    d->table = schema_table(d->view->schema, bytes_str("system_distributed"),
+                            bytes_str("partition_denylist"));
+    ensure(d->table != NULL); /* every schema has it */
+    d->made = denylist_new();
+    d->made->reads = d->o.reads;
+    d->made->writes = d->o.writes;
+    d->made->ranges = d->o.ranges;
+    d->pk = BYTES_NULL;
+    d->keys = d->of_table = 0;
+    d->is_decided = d->has_too_many = false;
+    d->command = read_command_of_table(d->table, wall_s(s->host.now.wall));
+    d->command.partition_limit = d->o.table_keys_max + 1;
+    if (coord_read_is_local(&s->host.coord, d->table)) {
+        err_t err = coord_check(d->o.cl, d->table->ks, s->host.topology, false, &fail);
+        if (err != OK) {
+            read_failed(d, err, &fail);
+            end_read(d);
+            return;
+        }
+    }
+    struct coord_read_options o = {.env = &s->host.coord,
+                                   .cl = d->o.cl,
+                                   .command = &d->command,
+                                   .position = &start,
+                                   .sink = {d, consume, rows_wanted, false},
+                                   .deadline = {s->host.now.mono.us + WAIT_US},
+                                   .arena = &d->arena,
+                                   .sender = &d->sender,
+                                   .spares = &s->host.spares};
+    d->read = coord_read_start(&o, &s->out);
+    moved(d, coord_read_progress(d->read));
+}
+
+/* --- A part of the shard ---------------------------------------------------------------------- */
+
+static struct denier *of_part(const struct part *p)
+{
+    return container_of(p, struct denier, part);
+}
+
+static void reply(struct sender *sender, struct message *m)
+{
+    struct denier *d = container_of(sender, struct denier, sender);
+    if (m->verb != VERB_DENYLIST)
+        moved(d, coord_read_reply(d->read, m, &d->shard->out));
+    else if (--d->out == 0)
+        answer(d, OK, BYTES_NULL);
+}
+
+static bool message(struct part *p, struct message *m)
+{
+    struct denier *d = of_part(p);
+    struct message_admin *x = container_of(m, struct message_admin, head);
+    if (m->verb != VERB_ADMIN || x->call != ADMIN_DENYLIST_LOAD)
+        return false;
+    if (d->o.enabled && !d->is_drained) {
+        message_push(&d->asked, m);
+        return true;
+    }
+    err_t err = d->is_drained ? ERR_CANCELLED : ERR_INVALID;
+    fail_set(&x->fail, err, "partition_denylist_enabled is false");
+    message_reply(&d->shard->out, m, err);
+    return true;
+}
+
+static void tick(struct part *p)
+{
+    struct denier *d = of_part(p);
+    struct mono_us now = d->shard->host.now.mono;
+    if (d->read && coord_read_deadline(d->read).us <= now.us)
+        moved(d, coord_read_tick(d->read, &d->shard->out));
+    if (d->o.enabled && !d->is_drained && d->view == NULL && d->out == 0 &&
+        (d->due.us <= now.us || d->asked.head))
+        begin_read(d);
+}
+
+static void drain(struct part *p)
+{
+    struct denier *d = of_part(p);
+    d->is_drained = true;
+    answer(d, ERR_CANCELLED, bytes_str("the node stops"));
+    d->waiting = d->asked;
+    d->asked = (struct message_queue){0};
+    answer(d, ERR_CANCELLED, bytes_str("the node stops"));
+    if (d->read == NULL)
+        return;
+    coord_read_cancel(d->read);
+    moved(d, coord_read_progress(d->read));
+}
+
+static bool is_idle(const struct part *p)
+{
+    const struct denier *d = of_part(p);
+    return d->view == NULL && d->out == 0;
+}
+
+static void free_part(struct part *p)
+{
+    struct denier *d = of_part(p);
+    arena_free(&d->arena);
+    free(d->messages);
+    free(d);
+}
+
+static const struct part_calls calls = {
+    .message = message,
+    .tick = tick,
+    .drain = drain,
+    .is_idle = is_idle,
+    .free = free_part,
+};
+
+void denier_new(struct shard *s, const struct denier_options *o)
+{
+    struct denier *d = calloc(1, sizeof *d);
+    ensure(d != NULL);
+    d->part.calls = &calls;
+    d->sender.reply = reply;
+    d->shard = s;
+    d->o = *o;
+    d->messages = calloc(s->node->topology.shards, sizeof *d->messages);
+    ensure(d->messages != NULL);
+    arena_init(&d->arena, 0);
+    shard_add_part(s, &d->part);
+}

@@ -1,0 +1,91 @@
+/* See guards.h. */
+#include "server/parts/guards.h"
+
+#include "cql/data/mutation.h"
+#include "cql/types/type.h"
+#include "server/session/guardrails.h"
+#include "server/shard/admin_call.h"
+#include "server/shard/admin_settings.h"
+#include "server/shard/shard.h"
+
+/* --- Partitions ------------------------------------------------------------------------------- */
+
+static uint64_t least(const struct guardrail_thresholds *t)
+{
+    int64_t n = t->warn > 0 && (t->fail <= 0 || t->warn < t->fail) ? t->warn : t->fail;
+    return n > 0 ? (uint64_t)n : 0;
+}
+
+void guards_watch(struct shard *s)
+{
+    const struct guardrails *g = s->host.access->guardrails;
+    struct partition_extent bounds = {0};
+    if (g) {
+        bounds.bytes = least(&g->bounds[GUARD_PARTITION_SIZE]);
+        bounds.tombstones = least(&g->bounds[GUARD_PARTITION_TOMBSTONES]);
+    }
+    store_watch_partitions(s->store, bounds);
+}
+
+/* "keyspace.table:key in shard 3"; the parts of a key are set apart by colons. */
+static struct bytes name_of(const struct shard *s, const struct table *t, struct bytes pk,
+                            struct arena *a)
+{
+    struct bytes *parts = arena_array(a, struct bytes, t->pk_count);
+    struct buf out = buf_in(a);
+    buf_printf(&out, "%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+    if (pk_decode(pk, t->pk_count, parts))
+        for (uint16_t i = 0; i < t->pk_count; i++) {
+            buf_u8(&out, ':');
+            type_to_text(t->columns[i].type, parts[i], &out);
+        }
+    buf_printf(&out, " in shard %u", s->id);
+    return buf_bytes(&out);
+}
+
+static void tell(struct shard *s, enum guardrail_bound bound, struct bytes name, uint64_t value,
+                 struct arena *a)
+{
+    bool fails;
+    struct buf line = {0};
+    struct bytes text = guardrails_excess(s->host.access->guardrails, bound, name, (int64_t)value,
+                                          s->host.now.wall, a, &fails);
+    if (bytes_is_null(text))
+        return;
+    buf_put_bytes(&line, text);
+    shard_say(s, fails, &line);
+}
+
+void guards_tell(struct shard *s)
+{
+    struct large_partition p;
+    struct arena a;
+    arena_init(&a, 1024);
+    while (store_next_large(s->store, &a, &p)) {
+        const struct table *t = schema_table_by_id(s->host.schema, &p.table_id);
+        if (t == NULL || s->host.access->guardrails == NULL)
+            continue;
+        struct bytes name = name_of(s, t, p.pk, &a);
+        tell(s, GUARD_PARTITION_SIZE, name, p.extent.bytes, &a);
+        tell(s, GUARD_PARTITION_TOMBSTONES, name, p.extent.tombstones, &a);
+    }
+    arena_free(&a);
+}
+
+/* --- Other ones ------------------------------------------------------------------------------- */
+
+/* data: struct guardrails, lent with the question. No result. */
+void admin_guardrails(struct shard *s, struct message_admin *m)
+{
+    struct guardrails *g;
+    arena_reset(&s->guards);
+    g = guardrails_copy((const struct guardrails *)(const void *)m->data.p, &s->guards);
+    s->access = s->node->access;
+    guardrails_settle(g);
+    s->access.guardrails = g;
+    s->host.access = &s->access;
+    session_guardrails_changed(&s->host);
+    guards_watch(s);
+    shard_show_settings(s);
+    message_reply(&s->out, &m->head, OK);
+}

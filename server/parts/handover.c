@@ -1,0 +1,392 @@
+/* See handover.h. A chunk of rows is on its way at a time. */
+#include "server/parts/handover.h"
+
+#include "repair/local.h"
+#include "server/cluster/change.h"
+#include "server/shard/shard.h"
+
+#include <stdlib.h>
+
+enum {
+    QUIET_US = 200 * 1000, /* without clients before it begins: one may just be connecting */
+    AGAIN_US = 500 * 1000, /* after a chunk that nobody took */
+    ROWS_MAX = 64,
+    BYTES_MAX = 128 * 1024,
+    TOGETHER_MAX = 1024 * 1024, /* of mutations; a chunk's last row may be as large as any */
+    SCANNED_MAX = 2000,
+};
+
+static const struct slice whole[] = {{{(const uint8_t *)"", 0}, {(const uint8_t *)"\xff", 1}}};
+
+struct handover {
+    struct part part;
+    struct sender sender;
+    struct shard *shard;
+    uint64_t step_epoch; /* of the step in which it hands over; 0: it does not */
+    struct mono_us due;
+    /* The walk over the hints, then over the batches, until one finds nothing. */
+    bool of_batches, found;
+    struct read_position at;
+    struct arena position[2]; /* the next is made in one while the last lives in the other */
+    uint8_t side;
+    /* The chunk on its way, and what takes its rows out here: mutations with their lengths. */
+    struct arena chunk;
+    struct buf removals;
+    struct message_write message;
+    struct message_moved told;
+    bool is_out, is_telling, has_told, drained;
+};
+
+static struct handover *of_part(const struct part *p)
+{
+    return container_of(p, struct handover, part);
+}
+
+static struct mono_us after_us(const struct handover *h, int64_t us)
+{
+    return (struct mono_us){h->shard->host.now.mono.us + us};
+}
+
+/* --- A chunk ---------------------------------------------------------------------------------- */
+
+/* Reads from the position `from`, which is not in position[side]. */
+static err_t read_chunk(struct handover *h, const struct table *t, const struct read_position *from,
+                        uint32_t rows_max, struct buf *out, bool *more)
+{
+    struct read_command c = {.table = t,
+                             .now_s = wall_s(h->shard->host.now.wall),
+                             .is_range = true,
+                             .start = {INT64_MIN},
+                             .start_inclusive = true,
+                             .end = {INT64_MAX},
+                             .slices = whole,
+                             .slices_count = 1};
+    struct read_budget budget = {
+        .rows_max = rows_max, .bytes_max = BYTES_MAX, .scanned_max = SCANNED_MAX};
+    uint64_t seq;
+    h->at = *from;
+    arena_reset(&h->position[h->side]);
+    return store_read(h->shard->store, &c, &h->at, &budget, &h->position[h->side], out, more, &seq);
+}
+
+static void remove_later(struct handover *h, struct buf *removal)
+{
+    buf_lstr(&h->removals, buf_bytes(removal));
+}
+
+/* Appends the mutation of each hint of one target, and takes note of how they are taken out. */
+static err_t take_hints(struct handover *h, const struct table *t, struct bytes pk, struct cur *ops,
+                        struct buf *mutations)
+{
+    struct bytes first = BYTES_NULL, last = BYTES_NULL;
+    struct uuid target;
+    int64_t newest = INT64_MIN;
+    if (pk.n != sizeof target)
+        return ERR_CORRUPT;
+    memcpy(&target, pk.p, pk.n);
+    for (struct op op;;) {
+        TRY(op_next(ops, &op));
+        if (op.kind == OP_END)
+            break;
+        struct bytes mutation;
+        int64_t timestamp;
+        if (op.kind != OP_ROW || hint_of_row(t, op.body, &mutation, &timestamp) != OK)
+            continue;
+        buf_put(mutations, &mutation, sizeof mutation);
+        newest = timestamp > newest ? timestamp : newest;
+        first = first.p ? first : op.ck;
+        last = op.ck;
+    }
+    if (first.p == NULL)
+        return OK;
+    struct buf removal = buf_in(&h->chunk);
+    hint_put_removal(&removal, t, &target, first, last, newest, h->shard->host.now.wall, &h->chunk);
+    remove_later(h, &removal);
+    return OK;
+}
+
+static err_t take_batch(struct handover *h, const struct table *t, struct bytes pk, struct cur *ops,
+                        struct buf *mutations)
+{
+    for (struct op op;;) {
+        TRY(op_next(ops, &op));
+        if (op.kind == OP_END)
+            break;
+        if (op.kind == OP_ROW && batch_of_row(t, op.body, mutations) != OK)
+            continue; /* nobody can read it, now or later */
+    }
+    if (pk.n != 16)
+        return ERR_CORRUPT;
+    struct buf removal = buf_in(&h->chunk);
+    batch_put_removal(&removal, t, pk.p, h->shard->host.now.wall);
+    remove_later(h, &removal);
+    return OK;
+}
+
+static err_t take_rows(struct handover *h, const struct table *t, struct bytes rows,
+                       struct buf *mutations)
+{
+    struct result_iter it = result_iter(rows);
+    struct bytes pk;
+    struct cur ops;
+    while (result_next(&it, &pk, &ops)) {
+        TRY(h->of_batches ? take_batch(h, t, pk, &ops, mutations)
+                          : take_hints(h, t, pk, &ops, mutations));
+        result_leave(&it, &ops);
+    }
+    return it.cur.bad ? ERR_CORRUPT : OK;
+}
+
+/* --- Who keeps it ----------------------------------------------------------------------------- */
+
+/* Any member that stays; one of this datacenter if there is one. NULL: none is up. */
+static const struct member *choose_keeper(const struct handover *h)
+{
+    const struct view *v = h->shard->host.coord.view;
+    const struct member *found = NULL;
+    size_t count = 0;
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        const struct member *m = &v->members[i];
+        if (i == v->self || !m->up || m->is_leaving || m->is_joining ||
+            (found && found->is_local_dc && !m->is_local_dc))
+            continue;
+        if (found && !found->is_local_dc && m->is_local_dc)
+            count = 0;
+        if (prng_below(h->shard->host.coord.random, ++count) == 0)
+            found = m;
+    }
+    return found;
+}
+
+static void send(struct handover *h, const struct member *to, const struct buf *mutations)
+{
+    struct shard *s = h->shard;
+    struct coord_env *e = &s->host.coord;
+    uint8_t id[16];
+    struct buf b = buf_in(&h->chunk);
+    coord_timeuuid(e, id);
+    batch_put(&b, local_batches_table(e->view->schema), id,
+              (const struct bytes *)(void *)mutations->p, mutations->n / sizeof(struct bytes),
+              e->now.wall, &h->chunk);
+    h->message =
+        (struct message_write){.head = {.sender = &h->sender,
+                                        .from = e->self,
+                                        .to = ENDPOINT_TOKEN,
+                                        .verb = VERB_WRITE,
+                                        .needs_reply = true,
+                                        .node = to->number,
+                                        .deadline = after_us(h, s->host.limits->write_timeout_us),
+                                        .epoch = e->view->epoch},
+                               .mutation = buf_bytes(&b),
+                               .token = token_of_key(bytes_of(id, sizeof id)),
+                               .log = true,
+                               .kind = WRITE_LOCAL};
+    h->is_out = true;
+    message_push(&s->out, &h->message.head);
+}
+
+static void remove_rows(struct handover *h)
+{
+    struct cur c = cur_of(buf_bytes(&h->removals));
+    while (!cur_at_end(&c)) {
+        uint64_t seq;
+        err_t err = store_write(h->shard->store, cur_lstr(&c), true, &seq);
+        (void)err; /* found again by the next walk */
+    }
+}
+
+/* --- The walk --------------------------------------------------------------------------------- */
+
+static void begin_walk(struct handover *h)
+{
+    h->at = (struct read_position){0};
+    h->of_batches = h->found = false;
+}
+
+static void tell(struct handover *h)
+{
+    h->told = (struct message_moved){.head = {.sender = &h->sender,
+                                              .from = h->shard->id,
+                                              .to = ENDPOINT_CONTROL,
+                                              .verb = VERB_MOVED,
+                                              .needs_reply = true},
+                                     .step_epoch = h->step_epoch,
+                                     .is_handed_over = true};
+    h->is_telling = true;
+    message_push(&h->shard->out, &h->told.head);
+}
+
+static void end_table(struct handover *h)
+{
+    h->at = (struct read_position){0};
+    if (!h->of_batches)
+        h->of_batches = true;
+    else if (h->found)
+        begin_walk(h);
+    else
+        tell(h);
+}
+
+static size_t bytes_of_all(const struct buf *mutations)
+{
+    const struct bytes *all = (const struct bytes *)(void *)mutations->p;
+    size_t n = 0;
+    for (size_t i = 0; i < mutations->n / sizeof *all; i++)
+        n += all[i].n;
+    return n;
+}
+
+/* The next rows that can go as one batch: it is a mutation, whose size is limited. A row alone
+ * always fits, as what it holds takes no more in a batch than where it is. */
+static err_t take_chunk(struct handover *h, const struct table *t, struct buf *mutations,
+                        bool *more)
+{
+    struct read_position from = h->at;
+    err_t err = OK;
+    h->side ^= 1;
+    for (uint32_t rows_max = ROWS_MAX; err == OK; rows_max = 1) {
+        arena_reset(&h->chunk);
+        h->removals.n = 0;
+        *mutations = buf_in(&h->chunk);
+        struct buf rows = buf_in(&h->chunk);
+        err = read_chunk(h, t, &from, rows_max, &rows, more);
+        if (err == OK)
+            err = take_rows(h, t, buf_bytes(&rows), mutations);
+        if (rows_max == 1 || bytes_of_all(mutations) <= TOGETHER_MAX)
+            break;
+    }
+    return err;
+}
+
+static void step(struct handover *h)
+{
+    const struct schema *schema = h->shard->host.coord.view->schema;
+    const struct table *t = h->of_batches ? local_batches_table(schema) : local_hints_table(schema);
+    const struct member *keeper = choose_keeper(h);
+    struct read_position before = h->at;
+    bool more = false;
+    struct buf mutations = {0};
+    err_t err = keeper ? take_chunk(h, t, &mutations, &more) : ERR_UNAVAILABLE;
+    if (err != OK) {
+        h->at = before.set ? (struct read_position){0} : before;
+        h->due = after_us(h, AGAIN_US);
+        return;
+    }
+    h->found |= mutations.n != 0;
+    if (mutations.n)
+        send(h, keeper, &mutations);
+    else
+        remove_rows(h);
+    if (!more)
+        end_table(h);
+}
+
+static void reply(struct sender *sender, struct message *m)
+{
+    struct handover *h = container_of(sender, struct handover, sender);
+    if (m == &h->told.head) {
+        h->is_telling = false;
+        h->has_told = m->err == OK && h->told.step_epoch == h->step_epoch;
+        return;
+    }
+    h->is_out = false;
+    if (m->err == OK) {
+        remove_rows(h);
+        return;
+    }
+    begin_walk(h);
+    h->found = true;
+    h->due = after_us(h, AGAIN_US);
+}
+
+/* --- The part --------------------------------------------------------------------------------- */
+
+/* Clients bring new hints, also those whose requests have been answered. */
+static bool has_clients(const struct shard *s)
+{
+    const struct session_host *host = &s->host;
+    return view_self(host->coord.view)->takes_clients || host->sessions_count ||
+           host->requests_count || host->coord.hints_in_progress;
+}
+
+static void look(struct handover *h)
+{
+    const struct view *v = h->shard->host.coord.view;
+    const struct member *self = view_self(v);
+    uint64_t step =
+        self && self->is_leaving && v->changes.step == CHANGE_BOTH ? v->changes.step_epoch : 0;
+    if (step == h->step_epoch)
+        return;
+    h->step_epoch = step;
+    h->has_told = false;
+    h->due = after_us(h, 0);
+    begin_walk(h);
+}
+
+static bool has_work(const struct handover *h)
+{
+    return h->step_epoch && !h->drained && !h->is_out && !h->is_telling && !h->has_told;
+}
+
+static void tick(struct part *p)
+{
+    struct handover *h = of_part(p);
+    if (!has_work(h))
+        return;
+    if (has_clients(h->shard))
+        h->due = after_us(h, QUIET_US);
+    else if (h->due.us <= h->shard->host.now.mono.us)
+        step(h);
+}
+
+static struct mono_us deadline(const struct part *p)
+{
+    return has_work(of_part(p)) ? of_part(p)->due : MONO_NEVER;
+}
+
+static void view_changed(struct part *p)
+{
+    look(of_part(p));
+}
+
+static void drain(struct part *p)
+{
+    of_part(p)->drained = true;
+}
+
+static bool is_idle(const struct part *p)
+{
+    return !of_part(p)->is_out && !of_part(p)->is_telling;
+}
+
+static void free_part(struct part *p)
+{
+    struct handover *h = of_part(p);
+    ensure(is_idle(p));
+    arena_free(&h->position[0]);
+    arena_free(&h->position[1]);
+    arena_free(&h->chunk);
+    buf_free(&h->removals);
+    free(h);
+}
+
+static const struct part_calls calls = {.view_changed = view_changed,
+                                        .tick = tick,
+                                        .deadline = deadline,
+                                        .drain = drain,
+                                        .is_idle = is_idle,
+                                        .free = free_part};
+
+void handover_new(struct shard *s)
+{
+    struct handover *h = calloc(1, sizeof *h);
+    ensure(h != NULL);
+    h->part.calls = &calls;
+    h->sender.reply = reply;
+    h->shard = s;
+    arena_init(&h->position[0], 0);
+    arena_init(&h->position[1], 0);
+    arena_init(&h->chunk, 0);
+    look(h);
+    shard_add_part(s, &h->part);
+}

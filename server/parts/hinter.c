@@ -1,0 +1,960 @@
+/* Hints and batches of a shard: see hinter.h. */
+#include "server/parts/hinter.h"
+
+#include "repair/hints.h"
+#include "repair/local.h"
+#include "server/shard/shard.h"
+
+#include <stdlib.h>
+
+enum {
+    SCAN_US = 2 * 1000 * 1000, /* between two looks for nodes with hints, where some were stored */
+    REPLAY_US = 10 * 1000 * 1000,        /* between two walks over the batchlog, as Cassandra */
+    REMOVED_AFTER_US = 30 * 1000 * 1000, /* a node is missing so long before others get its hints */
+    SCANNED_MAX = 2000,
+    TARGETS_MAX = 4096,
+    READ_BYTES_MAX = 128 * 1024,
+    BATCHES_A_LOOK = 64,
+    LOOK_US = 50 * 1000, /* between two looks at everything */
+    IDLE_LOOK_US = 300 * 1000,
+    BEHIND_US = 5 * 1000 * 1000, /* who has not had its hints for so long is behind */
+    PENDING_MAX = 5000,          /* hints counted for whoever asks how many wait */
+    /* Of hints on their way from this shard. Beyond it a node has one batch at a time. */
+    ON_WAY_BYTES_MAX = 8 * 1024 * 1024,
+};
+
+static const struct slice whole[] = {{{(const uint8_t *)"", 0}, {(const uint8_t *)"\xff", 1}}};
+
+/* A node that this shard has hints for. */
+struct target {
+    struct target *next;
+    struct uuid id;
+    struct mono_us since;         /* when it was found that there are hints for it, or before */
+    struct mono_us missing_since; /* no member of the view; 0: it is one */
+    bool was_up;
+    bool at_end;          /* all there was is read */
+    bool paced;           /* counted in the node's pace, … */
+    member_number number; /* … as this member */
+    struct hints_delivery delivery;
+    struct list batches; /* struct batch on their way, in the order in which they were read */
+    struct buf after;    /* clustering key of the last one read; empty: from the beginning */
+    /* Where it goes on when a batch has failed and all are back. */
+    bool goes_back;
+    uint64_t goes_back_batch;
+    struct buf back;
+    uint64_t batches_count;
+};
+
+/* Hints on their way together. */
+struct batch {
+    struct list item;
+    struct target *target;
+    uint64_t number;
+    struct bytes before; /* clustering key of the hint before its first */
+    struct hints_batch hints;
+    struct arena arena;
+};
+
+/* A hint under way. */
+struct hint_send {
+    struct batch *batch;
+    uint32_t slot;
+    struct message_write message;
+};
+
+struct hinter {
+    struct part part;
+    struct sender sender;
+    struct shard *shard;
+    struct hinter_options o;
+    bool paused, drained;
+    struct hints_pace *pace; /* the node's */
+    struct target *targets;
+    uint32_t targets_count;
+    uint32_t live_count; /* members that are up */
+    size_t on_way_bytes;
+    struct mono_us next_look;
+    /* When the pace lets some target go on. */
+    struct mono_us next_batch;
+    /* The look for targets. */
+    struct mono_us scan_due;
+    uint64_t stored_seen;  /* env's hints_stored when it began */
+    struct wall_us looked; /* when look() was last called */
+    bool scanned, scanning;
+    struct read_position scan_at;
+    /* a chunk's position lives in one while the next is made in the other */
+    struct arena scan_arena[2];
+    uint8_t scan_side;
+    /* The walk over the batchlog. */
+    struct mono_us replay_due;
+    bool replayed_once, walking, writing;
+    struct read_position walk_at;
+    struct arena walk_arena[2];
+    uint8_t walk_side;
+    struct coord_write write; /* of the batch being replayed */
+    struct arena write_arena;
+    uint8_t batch_id[16];
+    struct hinter_stats stats;
+    /* What control was told last of members that are behind, or is being told. */
+    struct sender keeps_sender;
+    struct message_keeps keeps;
+    bool tells_keeps;
+};
+
+static const struct part_calls hinter_calls;
+static void reply(struct sender *sender, struct message *m);
+static void keeps_told(struct sender *sender, struct message *m);
+
+struct hinter *hinter_new(struct shard *s, const struct hinter_options *o)
+{
+    struct hinter *h = calloc(1, sizeof *h);
+    ensure(h != NULL);
+    h->part.calls = &hinter_calls;
+    h->sender.reply = reply;
+    h->keeps_sender.reply = keeps_told;
+    h->shard = s;
+    h->o = *o;
+    h->pace = s->node->hints_pace;
+    h->next_batch = MONO_NEVER;
+    for (int i = 0; i < 2; i++) {
+        arena_init(&h->scan_arena[i], 0);
+        arena_init(&h->walk_arena[i], 0);
+    }
+    arena_init(&h->write_arena, 0);
+    shard_add_part(s, &h->part);
+    return h;
+}
+
+static void leave_pace(struct hinter *h, struct target *t)
+{
+    if (t->paced)
+        hints_pace_leave(h->pace, t->number);
+    t->paced = false;
+}
+
+static void target_free(struct hinter *h, struct target *t)
+{
+    leave_pace(h, t);
+    buf_free(&t->after);
+    buf_free(&t->back);
+    h->targets_count--;
+    free(t);
+}
+
+static void hinter_free(struct part *p)
+{
+    struct hinter *h = container_of(p, struct hinter, part);
+    ensure(!h->writing);
+    for (struct target *t = h->targets, *next; t; t = next) {
+        next = t->next;
+        ensure(list_empty(&t->batches));
+        target_free(h, t);
+    }
+    for (int i = 0; i < 2; i++) {
+        arena_free(&h->scan_arena[i]);
+        arena_free(&h->walk_arena[i]);
+    }
+    arena_free(&h->write_arena);
+    free(h);
+}
+
+void hinter_pause(struct hinter *h, bool paused)
+{
+    h->paused = paused;
+    h->next_look.us = 0;
+}
+
+void hinter_set_options(struct hinter *h, const struct hinter_options *o)
+{
+    h->o = *o;
+}
+
+static struct coord_env *env_of(struct hinter *h)
+{
+    return &h->shard->host.coord;
+}
+
+/* Takes rows out of a local table. When it fails (no room) they are found again later: everything
+ * here may be done twice. */
+static void remove_rows(struct hinter *h, const struct buf *mutation)
+{
+    uint64_t seq;
+    err_t err = store_write(h->shard->store, buf_bytes(mutation), true, &seq);
+    (void)err;
+}
+
+/* --- Delivering hints ------------------------------------------------------------------------- */
+
+static const struct hints_options options = {.batch_count = 64,
+                                             .batch_bytes = READ_BYTES_MAX,
+                                             .backoff_us_min = 500 * 1000,
+                                             .backoff_us_max = 30 * 1000 * 1000};
+
+static void keep(struct buf *to, struct bytes b)
+{
+    to->n = 0;
+    buf_put_bytes(to, b);
+}
+
+static struct batch *batch_new(struct target *t)
+{
+    struct batch *b = calloc(1, sizeof *b);
+    ensure(b != NULL);
+    arena_init(&b->arena, 0);
+    b->target = t;
+    b->number = ++t->batches_count;
+    b->before = arena_dup(&b->arena, buf_bytes(&t->after));
+    list_push_back(&t->batches, &b->item);
+    return b;
+}
+
+static void batch_free(struct batch *b)
+{
+    list_remove(&b->item);
+    arena_free(&b->arena);
+    free(b);
+}
+
+static void send_hint(struct hinter *h, struct batch *b, const struct member *to, uint32_t slot,
+                      const struct mutation *m, struct bytes mutation)
+{
+    struct coord_env *e = env_of(h);
+    struct hint_send *x = arena_new(&b->arena, struct hint_send);
+    x->batch = b;
+    x->slot = slot;
+    const struct table *table = schema_table_by_id(e->view->schema, &m->table_id);
+    x->message = (struct message_write){
+        .head = {.sender = &h->sender,
+                 .from = e->self,
+                 .to = ENDPOINT_TOKEN,
+                 .verb = VERB_WRITE,
+                 .needs_reply = true,
+                 .node = to->number,
+                 .deadline = {e->now.mono.us + h->shard->host.limits->write_timeout_us},
+                 .epoch = e->view->epoch},
+        .mutation = mutation,
+        .token = m->token,
+        .log = table == NULL || table->ks->durable_writes,
+        .kind = WRITE_HINT,
+    };
+    message_push(&h->shard->out, &x->message.head);
+}
+
+/* True if the target still is to have what it missed: it has that token before and after any change
+ * of the replicas. */
+static bool is_for(const struct hinter *h, const struct target *t, const struct mutation *m)
+{
+    const struct coord_env *e = &h->shard->host.coord;
+    const struct table *table = schema_table_by_id(e->view->schema, &m->table_id);
+    struct replicas all;
+    replicas_of(e, table->ks, m->token, &all);
+    for (uint16_t i = 0; i < all.count; i++)
+        if (memcmp(&e->view->members[all.nodes[i]].host_id, &t->id, sizeof t->id) == 0)
+            return all.before & all.after & UINT32_C(1) << i;
+    return false;
+}
+
+/* Hints that are for all who are replicas now. */
+struct spread_hints {
+    struct buf mutations; /* struct bytes each */
+    uint32_t slots[HINTS_BATCH_MAX], count;
+};
+
+static void spread_later(struct spread_hints *s, uint32_t slot, struct bytes mutation)
+{
+    buf_put(&s->mutations, &mutation, sizeof mutation);
+    s->slots[s->count++] = slot;
+}
+
+/* Makes them a logged batch of this shard, whose replay writes them to all replicas. */
+static void spread(struct hinter *h, struct batch *b, const struct spread_hints *s)
+{
+    struct coord_env *e = env_of(h);
+    struct buf row = buf_in(&b->arena);
+    uint8_t id[16];
+    uint64_t seq;
+    if (s->count == 0)
+        return;
+    coord_timeuuid(e, id);
+    batch_put(&row, local_batches_table(e->view->schema), id,
+              (const struct bytes *)(void *)s->mutations.p, s->count, e->now.wall, &b->arena);
+    err_t err = store_write(h->shard->store, buf_bytes(&row), true, &seq);
+    for (uint32_t i = 0; i < s->count; i++)
+        hints_answer(&b->target->delivery, &b->hints, s->slots[i],
+                     err == OK ? HINT_DELIVERED : HINT_FAILED);
+}
+
+/* Reading goes on behind that row. So do hints that are new: else they would not be found, or be
+ * taken out as some of those that are on their way. */
+static void read_up_to(struct hinter *h, struct target *t, const struct table *hints,
+                       struct bytes ck)
+{
+    uint8_t id[16];
+    keep(&t->after, ck);
+    if (hint_id_of_row(hints, ck, id) == OK)
+        coord_hint_read(env_of(h), id);
+}
+
+/* Reads hints after the last one read into the batch's arena. */
+static err_t read_hints(struct hinter *h, struct batch *b, const struct table *hints,
+                        struct buf *out, bool *more)
+{
+    struct target *t = b->target;
+    struct now now = env_of(h)->now;
+    struct bytes key = bytes_of(t->id.b, sizeof t->id.b);
+    struct read_command c = {.table = hints,
+                             .now_s = wall_s(now.wall),
+                             .keys = &key,
+                             .keys_count = 1,
+                             .slices = whole,
+                             .slices_count = 1};
+    struct read_position at = {0};
+    if (t->after.n)
+        at = (struct read_position){
+            .set = true, .pk = key, .rows_begun = true, .ck = buf_bytes(&t->after)};
+    struct read_budget budget = {
+        .rows_max = 64, .bytes_max = READ_BYTES_MAX, .scanned_max = SCANNED_MAX};
+    struct arena scratch;
+    arena_init(&scratch, 0);
+    uint64_t seq;
+    err_t err = store_read(h->shard->store, &c, &at, &budget, &scratch, out, more, &seq);
+    /* Nothing but dead rows: go on behind them. */
+    if (err == OK && *more && at.set && at.rows_begun && out->n == 0)
+        read_up_to(h, t, hints, at.ck);
+    arena_free(&scratch);
+    return err;
+}
+
+/* Adds the rows to the batch, as many as it takes, and sends what is worth it; to: NULL if the
+ * target is no member any more. *all: none was left over. */
+static err_t take_rows(struct hinter *h, struct batch *b, const struct member *to,
+                       const struct table *hints, struct bytes result, struct spread_hints *others,
+                       bool *all)
+{
+    struct target *t = b->target;
+    struct coord_env *e = env_of(h);
+    struct result_iter it = result_iter(result);
+    struct bytes pk;
+    struct cur ops;
+    *all = false;
+    while (result_next(&it, &pk, &ops)) {
+        struct op op;
+        for (;;) {
+            TRY(op_next(&ops, &op));
+            if (op.kind == OP_END)
+                break;
+            if (op.kind != OP_ROW)
+                continue;
+            struct bytes mutation;
+            int64_t timestamp = INT64_MAX;
+            struct mutation m;
+            bool good = hint_of_row(hints, op.body, &mutation, &timestamp) == OK &&
+                        mutation_decode(mutation, &m) == OK;
+            size_t bytes = good ? mutation.n : op.body.n;
+            if (!hints_fits(&b->hints, &options, bytes))
+                return OK;
+            uint32_t slot = hints_add(&b->hints, op.ck, timestamp, bytes);
+            if (!good || hint_is_useless(e->view->schema, mutation, e->now.wall))
+                hints_answer(&t->delivery, &b->hints, slot, HINT_DROPPED);
+            else if (to && is_for(h, t, &m))
+                send_hint(h, b, to, slot, &m, mutation);
+            else if (mutation_validate(mutation) != OK) /* the others would be lost with it */
+                hints_answer(&t->delivery, &b->hints, slot, HINT_DROPPED);
+            else
+                spread_later(others, slot, mutation);
+        }
+        result_leave(&it, &ops);
+    }
+    *all = true;
+    return it.cur.bad ? ERR_CORRUPT : OK;
+}
+
+static err_t send_rows(struct hinter *h, struct batch *b, const struct member *to,
+                       const struct table *hints, struct bytes result, bool *all)
+{
+    struct spread_hints others = {.mutations = buf_in(&b->arena)};
+    err_t err = take_rows(h, b, to, hints, result, &others, all);
+    spread(h, b, &others);
+    return err;
+}
+
+/* Takes out the first `count` hints of a batch: a range for each run of those that are not put
+ * off. */
+static void take_out(struct hinter *h, struct batch *b, uint32_t count, int64_t timestamp)
+{
+    const struct coord_env *e = env_of(h);
+    const struct hint_slot *slots = b->hints.slots;
+    for (uint32_t first = 0, end; first < count; first = end + 1) {
+        for (end = first; end < count && !slots[end].is_put_off; end++) {
+        }
+        if (end == first)
+            continue;
+        struct buf removal = buf_in(&b->arena);
+        hint_put_removal(&removal, local_hints_table(e->view->schema), &b->target->id,
+                         slots[first].ck, slots[end - 1].ck, timestamp, e->now.wall, &b->arena);
+        remove_rows(h, &removal);
+    }
+}
+
+/* The target's hints are read once more, later, from the beginning. */
+static void begin_again(struct hinter *h, struct target *t)
+{
+    t->after.n = 0;
+    t->at_end = t->delivery.has_put_off = false;
+    t->delivery.due.us = env_of(h)->now.mono.us + SCAN_US;
+}
+
+/* What was delivered of a batch is taken out; the rest is read again. */
+static void end_batch(struct hinter *h, struct batch *b)
+{
+    struct target *t = b->target;
+    struct now now = env_of(h)->now;
+    int64_t timestamp;
+    uint32_t good = hints_end(&t->delivery, &options, now, &b->hints, &timestamp);
+    if (good < b->hints.count && (!t->goes_back || b->number < t->goes_back_batch)) {
+        t->goes_back = true;
+        t->goes_back_batch = b->number;
+        keep(&t->back, good ? b->hints.slots[good - 1].ck : b->before);
+    }
+    take_out(h, b, good, timestamp);
+    h->on_way_bytes -= b->hints.bytes;
+    batch_free(b);
+    if (t->goes_back && t->delivery.on_way == 0) {
+        keep(&t->after, buf_bytes(&t->back));
+        t->goes_back = t->at_end = false;
+    }
+}
+
+/* The node's shards share the time of the way there. */
+static struct mono_us take_time(struct hinter *h, struct target *t, const struct member *to,
+                                size_t bytes)
+{
+    if (t->paced && t->number != to->number)
+        leave_pace(h, t);
+    if (!t->paced)
+        hints_pace_join(h->pace, to->number);
+    t->paced = true;
+    t->number = to->number;
+    return hints_pace_take(h->pace, to->number, env_of(h)->now, bytes, h->o.bytes_per_s,
+                           h->live_count);
+}
+
+/* Reads the next batch and sends it. False: there is nothing more to be read now. */
+static bool deliver(struct hinter *h, struct target *t, const struct member *to)
+{
+    const struct table *hints = local_hints_table(env_of(h)->view->schema);
+    struct batch *b = batch_new(t);
+    struct buf rows = buf_in(&b->arena);
+    bool more = false, all = true;
+    err_t err = hints ? read_hints(h, b, hints, &rows, &more) : ERR_NOT_FOUND;
+    if (err == OK)
+        err = send_rows(h, b, to, hints, buf_bytes(&rows), &all);
+    t->at_end = err == OK && !more && all;
+    if (b->hints.count == 0) {
+        batch_free(b);
+        if (err == OK)
+            return more;
+        begin_again(h, t); /* it cannot be read now */
+        return false;
+    }
+    read_up_to(h, t, hints, b->hints.slots[b->hints.count - 1].ck);
+    h->on_way_bytes += b->hints.bytes;
+    hints_sent(&t->delivery, to ? take_time(h, t, to, b->hints.bytes) : env_of(h)->now.mono);
+    if (hints_all_answered(&b->hints))
+        end_batch(h, b);
+    return !t->at_end;
+}
+
+static bool may_read(const struct hinter *h, const struct target *t, struct now now)
+{
+    return !h->paused && !t->at_end && hints_may_read(&t->delivery, now) &&
+           (t->delivery.on_way == 0 || h->on_way_bytes < ON_WAY_BYTES_MAX);
+}
+
+/* False: all its hints are gone. When all have been tried, those that were put off are left. */
+static bool has_more(struct hinter *h, struct target *t)
+{
+    if (t->at_end && t->delivery.on_way == 0 && t->delivery.has_put_off)
+        begin_again(h, t);
+    return !t->at_end || t->delivery.on_way > 0;
+}
+
+/* The hints of a node that is no member any more are for those who took its place. */
+static bool tend_removed(struct hinter *h, struct target *t)
+{
+    struct now now = env_of(h)->now;
+    if (t->missing_since.us == 0)
+        t->missing_since = now.mono;
+    if (view_self(env_of(h)->view) == NULL || now.mono.us - t->missing_since.us < REMOVED_AFTER_US)
+        return true;
+    if (may_read(h, t, now))
+        deliver(h, t, NULL);
+    return has_more(h, t);
+}
+
+/* Looks after one target. False: it has nothing left. */
+static bool tend(struct hinter *h, struct target *t)
+{
+    struct coord_env *e = env_of(h);
+    struct now now = e->now;
+    const struct member *m = view_member_by_id(e->view, &t->id);
+    if (m == NULL)
+        return tend_removed(h, t);
+    t->missing_since.us = 0;
+    if (m->up && !t->was_up) {
+        t->delivery.due.us = 0;
+        t->delivery.backoff_us = 0;
+    }
+    t->was_up = m->up;
+    if (!m->up) {
+        leave_pace(h, t);
+        return true;
+    }
+    while (may_read(h, t, now) && deliver(h, t, m)) {
+    }
+    /* Held back by the pace alone: it goes on as soon as that lets it. */
+    if (!h->paused && !t->at_end && !t->delivery.failing && t->delivery.due.us > now.mono.us &&
+        t->delivery.due.us < h->next_batch.us)
+        h->next_batch = t->delivery.due;
+    return has_more(h, t);
+}
+
+static void tend_all(struct hinter *h)
+{
+    h->next_batch = MONO_NEVER;
+    for (struct target **at = &h->targets; *at;) {
+        struct target *t = *at;
+        if (tend(h, t)) {
+            at = &t->next;
+            continue;
+        }
+        h->stats.hints_delivered += t->delivery.delivered;
+        h->stats.hints_dropped += t->delivery.dropped;
+        h->stats.hints_failed += t->delivery.failures;
+        *at = t->next;
+        target_free(h, t);
+    }
+}
+
+/* --- Looking for nodes with hints ------------------------------------------------------------- */
+
+static void target_add(struct hinter *h, struct bytes id)
+{
+    if (id.n != sizeof(struct uuid) || h->targets_count >= TARGETS_MAX)
+        return;
+    for (struct target *t = h->targets; t; t = t->next)
+        if (memcmp(t->id.b, id.p, id.n) == 0) {
+            t->at_end = false; /* there may be new ones behind those that are on their way */
+            return;
+        }
+    struct target *t = calloc(1, sizeof *t);
+    ensure(t != NULL);
+    memcpy(t->id.b, id.p, id.n);
+    list_init(&t->batches);
+    /* What is found first, after a start, waits since before it. */
+    t->since.us = env_of(h)->now.mono.us - (h->scanned ? 0 : BEHIND_US);
+    t->next = h->targets;
+    h->targets = t;
+    h->targets_count++;
+}
+
+/* A chunk of a walk over a table, its position going from one arena to the other. */
+static err_t walk(struct hinter *h, const struct table *t, struct read_position *at,
+                  struct arena *arenas, uint8_t *side, uint32_t rows, bool bodies, struct buf *out,
+                  bool *more)
+{
+    struct read_command c = {.table = t,
+                             .now_s = wall_s(env_of(h)->now.wall),
+                             .is_range = true,
+                             .start = {INT64_MIN},
+                             .start_inclusive = true,
+                             .end = {INT64_MAX},
+                             .slices = whole,
+                             .slices_count = 1,
+                             .bodies_unneeded = !bodies,
+                             .partition_limit = 1};
+    struct read_budget budget = {
+        .rows_max = rows, .bytes_max = READ_BYTES_MAX, .scanned_max = SCANNED_MAX};
+    *side ^= 1;
+    arena_reset(&arenas[*side]);
+    uint64_t seq;
+    return store_read(h->shard->store, &c, at, &budget, &arenas[*side], out, more, &seq);
+}
+
+static void scan(struct hinter *h)
+{
+    struct coord_env *e = env_of(h);
+    const struct table *hints = local_hints_table(e->view->schema);
+    if (!h->scanning) {
+        h->scanning = true;
+        h->stored_seen = e->hints_stored;
+        h->scan_at = (struct read_position){0};
+    }
+    struct buf out = {0};
+    bool more = false;
+    err_t err =
+        hints ? walk(h, hints, &h->scan_at, h->scan_arena, &h->scan_side, 64, false, &out, &more)
+              : OK;
+    struct result_iter it = result_iter(buf_bytes(&out));
+    struct bytes pk;
+    struct cur ops;
+    while (err == OK && result_next(&it, &pk, &ops)) {
+        target_add(h, pk);
+        err = result_skip(&it, &ops);
+    }
+    buf_free(&out);
+    if (err == OK && more)
+        return;
+    h->scanning = false;
+    h->scanned = err == OK;
+    h->scan_due.us = e->now.mono.us + SCAN_US;
+}
+
+static bool scan_wanted(const struct hinter *h)
+{
+    return h->scanning || !h->scanned || h->shard->host.coord.hints_stored != h->stored_seen;
+}
+
+/* --- Replaying batches ------------------------------------------------------------------------ */
+
+static void batch_done(struct hinter *h)
+{
+    struct coord_env *e = env_of(h);
+    struct buf b = {0};
+    batch_put_removal(&b, local_batches_table(e->view->schema), h->batch_id, e->now.wall);
+    remove_rows(h, &b);
+    buf_free(&b);
+    h->stats.batches_replayed++;
+}
+
+/* False: the batch stays, for the next walk. */
+static bool end_replay(struct hinter *h)
+{
+    bool is_settled = coord_write_is_settled(&h->write);
+    h->writing = false;
+    if (is_settled)
+        batch_done(h);
+    coord_write_end(&h->write);
+    return is_settled;
+}
+
+/* Its mutations that are still of use, as the coordinator takes them. */
+static size_t useful(struct hinter *h, const struct buf *list, struct coord_mutation *out)
+{
+    struct coord_env *e = env_of(h);
+    const struct bytes *all = (const struct bytes *)(const void *)list->p;
+    size_t count = 0;
+    for (size_t i = 0; i < list->n / sizeof *all; i++) {
+        struct mutation m;
+        if (hint_is_useless(e->view->schema, all[i], e->now.wall) ||
+            mutation_decode(all[i], &m) != OK)
+            continue;
+        out[count++] =
+            (struct coord_mutation){.table = schema_table_by_id(e->view->schema, &m.table_id),
+                                    .token = m.token,
+                                    .bytes = arena_dup(&h->write_arena, all[i])};
+    }
+    return count;
+}
+
+static void replay(struct hinter *h, struct bytes id, struct bytes body)
+{
+    struct coord_env *e = env_of(h);
+    memcpy(h->batch_id, id.p, sizeof h->batch_id);
+    arena_reset(&h->write_arena);
+    struct buf list = buf_in(&h->write_arena);
+    /* What does not decode is of no use to anybody, now or later. */
+    if (batch_of_row(local_batches_table(e->view->schema), body, &list) != OK)
+        list.n = 0;
+    struct coord_mutation *mutations =
+        arena_alloc(&h->write_arena, sizeof *mutations * (list.n / sizeof(struct bytes) + 1));
+    size_t count = useful(h, &list, mutations);
+    if (count == 0) {
+        batch_done(h);
+        return;
+    }
+    struct coord_write_options o = {
+        .env = e,
+        .type = "BATCH",
+        .mutations = mutations,
+        .count = count,
+        .deadline = {e->now.mono.us + h->shard->host.limits->write_timeout_us},
+        .arena = &h->write_arena,
+        .sender = &h->sender,
+        .replay = true,
+    };
+    err_t err = coord_write_start(&h->write, &o, &h->shard->out, NULL);
+    ensure(err == OK);
+    coord_write_keep_schema(&h->write, e->view->schema);
+    h->writing = true;
+    if (h->write.pending == 0)
+        end_replay(h);
+}
+
+/* Left by a coordinator that could not settle it, or died: of a node that is alone the one that was
+ * it before this start. How old a batch of the future is nobody knows, as a clock was wrong: to
+ * replay it too early does no harm. */
+static bool is_due(struct hinter *h, struct bytes id)
+{
+    struct coord_env *e = env_of(h);
+    if (!h->replayed_once && view_is_alone(e->view))
+        return true;
+    int64_t age_us = e->now.wall.us - local_id_time(id.p).us,
+            least_us = 2 * h->shard->host.limits->write_timeout_us;
+    return age_us >= least_us || age_us <= -least_us;
+}
+
+/* One batch further. False: the walk has to wait, as one is written or there were only dead ones,
+ * or is over. */
+static bool walk_batches(struct hinter *h)
+{
+    struct coord_env *e = env_of(h);
+    const struct table *batches = local_batches_table(e->view->schema);
+    struct buf out = {0};
+    bool more = false;
+    if (!h->walking)
+        h->walk_at = (struct read_position){0};
+    h->walking = true;
+    err_t err = walk(h, batches, &h->walk_at, h->walk_arena, &h->walk_side, 1, true, &out, &more);
+    struct result_iter it = result_iter(buf_bytes(&out));
+    struct bytes pk;
+    struct cur ops;
+    bool found = err == OK && result_next(&it, &pk, &ops);
+    if (found) {
+        struct op op;
+        do
+            err = op_next(&ops, &op);
+        while (err == OK && op.kind != OP_END && op.kind != OP_ROW);
+        if (err == OK && op.kind == OP_ROW && pk.n == sizeof h->batch_id && is_due(h, pk))
+            replay(h, pk, op.body);
+    }
+    buf_free(&out);
+    if (err == OK && more)
+        return found && !h->writing;
+    h->walking = false;
+    h->replayed_once = true;
+    h->replay_due.us = e->now.mono.us + REPLAY_US;
+    return false;
+}
+
+static void walk_on(struct hinter *h)
+{
+    for (int i = 0; i < BATCHES_A_LOOK && walk_batches(h); i++) {
+    }
+}
+
+/* --- Members that are behind ------------------------------------------------------------------ */
+
+static void keeps_told(struct sender *sender, struct message *m)
+{
+    (void)m;
+    container_of(sender, struct hinter, keeps_sender)->tells_keeps = false;
+}
+
+/* Tells control when there are others than before for whom hints have waited for long. */
+static void tell_keeps(struct hinter *h)
+{
+    const struct coord_env *e = env_of(h);
+    struct message_keeps now = {.count = 0};
+    for (const struct target *t = h->targets; t && now.count < KEEPS_MAX; t = t->next) {
+        const struct member *m = view_member_by_id(e->view, &t->id);
+        if (m && e->now.mono.us - t->since.us >= BEHIND_US)
+            now.members[now.count++] = m->number;
+    }
+    if (h->tells_keeps || (now.count == h->keeps.count &&
+                           memcmp(now.members, h->keeps.members, sizeof now.members) == 0))
+        return;
+    h->keeps = now;
+    h->keeps.head = (struct message){.sender = &h->keeps_sender,
+                                     .from = h->shard->id,
+                                     .to = ENDPOINT_CONTROL,
+                                     .verb = VERB_KEEPS,
+                                     .needs_reply = true};
+    h->tells_keeps = true;
+    message_push(&h->shard->out, &h->keeps.head);
+}
+
+/* --- In time ---------------------------------------------------------------------------------- */
+
+static uint32_t count_live(const struct view *v)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < v->members_count; i++)
+        n += v->members[i].up;
+    return n;
+}
+
+static void look(struct hinter *h)
+{
+    struct coord_env *e = env_of(h);
+    struct mono_us now = e->now.mono;
+    bool busy = h->targets || h->scanning || h->walking;
+    h->next_look.us = now.us + (busy ? LOOK_US : IDLE_LOOK_US);
+    /* Knows nobody's replicas yet; begins nothing any more */
+    if (view_self(e->view) == NULL || h->drained)
+        return;
+    /* What had expired by a clock that was ahead is there again. */
+    h->scanned &= e->now.wall.us >= h->looked.us;
+    h->looked = e->now.wall;
+    if (now.us >= h->scan_due.us && scan_wanted(h))
+        scan(h);
+    if (h->targets) {
+        h->live_count = count_live(e->view);
+        tend_all(h);
+    }
+    tell_keeps(h);
+    if (now.us >= h->replay_due.us && !h->writing)
+        walk_on(h);
+}
+
+static void hinter_tick(struct part *p)
+{
+    struct hinter *h = container_of(p, struct hinter, part);
+    struct mono_us now = env_of(h)->now.mono;
+    if (now.us >= h->next_look.us)
+        look(h);
+    else if (now.us >= h->next_batch.us && !h->drained)
+        tend_all(h);
+}
+
+static struct mono_us hinter_deadline(const struct part *p)
+{
+    const struct hinter *h = container_of(p, const struct hinter, part);
+    return h->drained ? MONO_NEVER : h->next_batch;
+}
+
+/* Members came, went, woke. */
+static void hinter_view_changed(struct part *p)
+{
+    look(container_of(p, struct hinter, part));
+}
+
+static void hinter_drain(struct part *p)
+{
+    container_of(p, struct hinter, part)->drained = true;
+}
+
+/* Of a batch some writes may wait for a later view. Hints are on their way to others. */
+static bool hinter_is_idle(const struct part *p)
+{
+    const struct hinter *h = container_of(p, const struct hinter, part);
+    return !h->writing && !h->tells_keeps;
+}
+
+static const struct part_calls hinter_calls = {.view_changed = hinter_view_changed,
+                                               .drain = hinter_drain,
+                                               .is_idle = hinter_is_idle,
+                                               .tick = hinter_tick,
+                                               .deadline = hinter_deadline,
+                                               .free = hinter_free};
+
+static void reply(struct sender *sender, struct message *m)
+{
+    struct hinter *h = container_of(sender, struct hinter, sender);
+    struct message_write *w = container_of(m, struct message_write, head);
+    if (w->kind == WRITE_HINT) {
+        struct hint_send *x = container_of(w, struct hint_send, message);
+        struct batch *b = x->batch;
+        hints_answer(&b->target->delivery, &b->hints, x->slot, hint_outcome_of(m->err));
+        if (!hints_all_answered(&b->hints))
+            return;
+        end_batch(h, b);
+        if (!h->drained)
+            tend_all(h);
+        return;
+    }
+    if (coord_write_reply(&h->write, m, &h->shard->out) != COORD_ENDED)
+        return;
+    /* While replicas are down coordinators leave batches as fast as clients send them. */
+    if (end_replay(h) && h->walking && !h->drained)
+        walk_on(h);
+}
+
+void hinter_stats(const struct hinter *h, struct hinter_stats *out)
+{
+    *out = h->stats;
+    out->targets = h->targets_count;
+    for (const struct target *t = h->targets; t; t = t->next) {
+        out->hints_delivered += t->delivery.delivered;
+        out->hints_dropped += t->delivery.dropped;
+        out->hints_failed += t->delivery.failures;
+    }
+}
+
+/* --- What waits ------------------------------------------------------------------------------- */
+
+/* A chunk of the hints of one node from *at on. */
+static err_t read_pending(struct hinter *h, const struct uuid *target, uint32_t rows, bool bodies,
+                          struct read_position *at, struct arena *a, struct buf *out, bool *more)
+{
+    struct bytes key = bytes_of(target->b, sizeof target->b);
+    struct read_command c = {.table = local_hints_table(env_of(h)->view->schema),
+                             .now_s = wall_s(env_of(h)->now.wall),
+                             .keys = &key,
+                             .keys_count = 1,
+                             .slices = whole,
+                             .slices_count = 1,
+                             .bodies_unneeded = !bodies};
+    struct read_budget budget = {
+        .rows_max = rows, .bytes_max = READ_BYTES_MAX, .scanned_max = SCANNED_MAX};
+    uint64_t seq;
+    if (c.table == NULL)
+        return ERR_NOT_FOUND;
+    return store_read(h->shard->store, &c, at, &budget, a, out, more, &seq);
+}
+
+/* Rows in a chunk; oldest (may be NULL): when the first was written. */
+static uint32_t count_pending(const struct hinter *h, struct bytes chunk, struct wall_us *oldest)
+{
+    const struct table *hints = local_hints_table(h->shard->host.coord.view->schema);
+    struct result_iter it = result_iter(chunk);
+    struct bytes pk, mutation;
+    struct cur ops;
+    uint32_t n = 0;
+    while (result_next(&it, &pk, &ops)) {
+        struct op op;
+        while (op_next(&ops, &op) == OK && op.kind != OP_END) {
+            if (op.kind == OP_ROW && n++ == 0 && oldest &&
+                hint_of_row(hints, op.body, &mutation, &oldest->us) != OK)
+                oldest->us = 0;
+        }
+        result_leave(&it, &ops);
+    }
+    return n;
+}
+
+/* Reads until there is no more, or so many were counted; true: the first read, of one row with its
+ * body, told when it was written. */
+static bool count_target(struct hinter *h, struct hinter_pending *p, uint64_t count_max)
+{
+    struct arena a;
+    struct buf chunk = {0};
+    struct read_position at = {0};
+    bool more = true;
+    arena_init(&a, 0);
+    err_t err = OK;
+    for (int reads = 0; err == OK && more && p->count < count_max && reads < 64; reads++) {
+        bool first = p->count == 0;
+        chunk.n = 0;
+        err = read_pending(h, &p->target, first ? 1 : 1000, first, &at, &a, &chunk, &more);
+        if (err == OK)
+            p->count += count_pending(h, buf_bytes(&chunk), first ? &p->oldest : NULL);
+    }
+    p->more = more && err == OK;
+    buf_free(&chunk);
+    arena_free(&a);
+    return p->count > 0;
+}
+
+void hinter_each_pending(struct hinter *h, void (*each)(void *ctx, const struct hinter_pending *p),
+                         void *ctx)
+{
+    uint64_t left = PENDING_MAX;
+    for (struct target *t = h->targets; t; t = t->next) {
+        struct hinter_pending p = {.target = t->id};
+        if (!count_target(h, &p, left > 100 ? left : 100))
+            continue;
+        each(ctx, &p);
+        left -= p.count < left ? p.count : left;
+    }
+}

@@ -1,0 +1,584 @@
+/* See upkeep.h. */
+#include "server/parts/upkeep.h"
+
+#include "repair/replica.h"
+#include "server/parts/counters.h"
+#include "server/parts/giver.h"
+#include "server/shard/shard.h"
+#include "storage/jobs/copy_job.h"
+#include "storage/jobs/restore.h"
+
+#include <stdlib.h>
+
+enum { DROP_CHUNK_BYTES = 32 * 1024 };
+
+struct upkeep {
+    struct part part;
+    struct sender sender;
+    struct shard *shard;
+    struct message_queue asks; /* the first one is under way */
+    bool begun, drained;
+    size_t next;              /* of the ask's tables: the one under way, or to begin with */
+    struct message_copy copy; /* … */
+    bool copy_out;
+    struct message_repair check; /* … */
+    struct repair_ask check_ask;
+    struct repair_range check_range;
+    bool check_out;
+    bool dropping; /* the damaged entries of the table that was checked: from drop_at on */
+    struct tree_position drop_at;
+    uint64_t dropped;
+    struct restore *restore; /* … */
+    uint64_t restore_seq;
+    bool restore_full; /* the memtables were full */
+};
+
+static const struct part_calls upkeep_calls;
+static void reply(struct sender *sender, struct message *m);
+
+struct upkeep *upkeep_new(struct shard *s)
+{
+    struct upkeep *u = calloc(1, sizeof *u);
+    ensure(u != NULL);
+    u->part.calls = &upkeep_calls;
+    u->sender.reply = reply;
+    u->shard = s;
+    shard_add_part(s, &u->part);
+    return u;
+}
+
+static struct upkeep *upkeep_of(const struct part *p)
+{
+    return container_of(p, struct upkeep, part);
+}
+
+static bool upkeep_is_idle(const struct part *p)
+{
+    return upkeep_of(p)->asks.head == NULL;
+}
+
+static void upkeep_free(struct part *p)
+{
+    ensure(upkeep_is_idle(p));
+    free(upkeep_of(p));
+}
+
+static struct message_admin *ask_of(const struct upkeep *u)
+{
+    return container_of(u->asks.head, struct message_admin, head);
+}
+
+/* The ask under way is answered, when the log is synced up to seq. */
+static void answer(struct upkeep *u, err_t err, uint64_t seq)
+{
+    struct message *m = message_pop(&u->asks);
+    store_restore_end(u->restore);
+    u->restore = NULL;
+    tree_position_free(&u->drop_at);
+    u->drop_at = (struct tree_position){0};
+    u->begun = u->dropping = false;
+    u->next = 0;
+    if (err == OK)
+        shard_answer_synced(u->shard, m, seq);
+    else
+        message_reply(&u->shard->out, m, err);
+}
+
+/* "keyspace.table" of the schema; NULL with fail when it is not there. */
+static const struct table *find_table(const struct schema *s, const char *name, struct fail *fail)
+{
+    const char *dot = name ? strchr(name, '.') : NULL;
+    const struct table *t =
+        dot ? schema_table(s, bytes_of(name, (size_t)(dot - name)), bytes_str(dot + 1)) : NULL;
+    if (t == NULL)
+        fail_set(fail, ERR_NOT_FOUND, "table %s does not exist", name ? name : "?");
+    return t;
+}
+
+static const char *text(const json_t *o, const char *key)
+{
+    return json_string_value(json_object_get(o, key));
+}
+
+/* --- Copies ----------------------------------------------------------------------------------- */
+
+static void send_copy(struct upkeep *u, struct copy_job *job)
+{
+    struct message_admin *m = ask_of(u);
+    u->copy = (struct message_copy){.head = {.sender = &u->sender,
+                                             .from = u->shard->id,
+                                             .to = ENDPOINT_JOBS,
+                                             .verb = VERB_COPY,
+                                             .needs_reply = true},
+                                    .job = job,
+                                    .fail = &m->fail};
+    u->copy_out = true;
+    u->shard->file_jobs++;
+    message_push(&u->shard->out, &u->copy.head);
+}
+
+/* What came of a begin without a job: busy is tried again at the end of another turn. */
+static void not_begun(struct upkeep *u, struct fail *fail)
+{
+    if (fail->err != ERR_BUSY)
+        answer(u, fail->err, 0);
+    else
+        *fail = (struct fail){.arena = fail->arena};
+}
+
+static bool file_is_free(const struct upkeep *u)
+{
+    const struct shard *s = u->shard;
+    return !s->flush_out && !s->purge_out && !s->file_jobs;
+}
+
+static void begin_compact(struct upkeep *u)
+{
+    struct fail *fail = &ask_of(u)->fail;
+    struct copy_job *j = store_compact_begin(u->shard->store, fail);
+    if (j)
+        send_copy(u, j);
+    else
+        not_begun(u, fail);
+}
+
+/* The next table of which something is stored here; the ask is answered after the last. */
+static void begin_table_copy(struct upkeep *u)
+{
+    struct message_admin *m = ask_of(u);
+    const json_t *tables = json_object_get(m->args, "tables");
+    if (store_is_rebuilding(u->shard->store)) {
+        answer(u,
+               fail_set(&m->fail, ERR_UNAVAILABLE,
+                        "shard %u is being rebuilt: it lacks rows until a full repair has ended",
+                        (unsigned)u->shard->id),
+               0);
+        return;
+    }
+    for (; u->next < json_array_size(tables); u->next++) {
+        const char *name = json_string_value(json_array_get(tables, u->next)),
+                   *dot = strchr(name, '.');
+        const struct table *t = find_table(u->shard->host.schema, name, &m->fail);
+        if (t == NULL) {
+            answer(u, ERR_NOT_FOUND, 0);
+            return;
+        }
+        struct bytes path = arena_printf(&m->arena, "%s/%.*s/%s/%03u", text(m->args, "directory"),
+                                         (int)(dot - name), name, dot + 1, (unsigned)u->shard->id);
+        struct copy_job *j =
+            store_table_copy_begin(u->shard->store, t, arena_cstr(&m->arena, path), &m->fail);
+        if (j) {
+            send_copy(u, j);
+            return;
+        }
+        if (m->fail.err != ERR_NOT_FOUND) {
+            not_begun(u, &m->fail);
+            return;
+        }
+        m->fail = (struct fail){.arena = &m->arena};
+    }
+    answer(u, OK, 0);
+}
+
+static void copy_ended(struct upkeep *u, err_t job_err)
+{
+    struct message_admin *m = ask_of(u);
+    struct copy_result result;
+    struct fail ended = {.arena = &m->arena};
+    err_t err = store_copy_end(u->shard->store, u->copy.job, &result, &ended);
+    u->copy.job = NULL;
+    u->copy_out = false;
+    u->shard->file_jobs--;
+    if (job_err != OK || u->drained) {
+        answer(u, job_err != OK ? job_err : ERR_CANCELLED, 0);
+    } else if (err == ERR_BUSY) {
+        return; /* an entry was healed meanwhile: once more */
+    } else if (err != OK) {
+        m->fail = ended;
+        answer(u, err, 0);
+    } else if (m->call == ADMIN_COMPACT) {
+        m->result = json_pack("{s:I,s:I}", "bytes_before", (json_int_t)result.bytes_before,
+                              "bytes_after", (json_int_t)result.bytes_after);
+        answer(u, OK, 0);
+    } else {
+        const char *name =
+            json_string_value(json_array_get(json_object_get(m->args, "tables"), u->next++));
+        json_object_set_new(m->result, name, json_integer((json_int_t)result.bytes_after));
+    }
+}
+
+/* --- Checks ----------------------------------------------------------------------------------- */
+
+static void begin_check(struct upkeep *u)
+{
+    struct message_admin *m = ask_of(u);
+    const struct table *t = find_table(u->shard->host.schema, text(m->args, "table"), &m->fail);
+    if (t == NULL) {
+        answer(u, ERR_NOT_FOUND, 0);
+        return;
+    }
+    u->check_range = (struct repair_range){TOKEN_MIN, TOKEN_MAX};
+    u->check_ask = (struct repair_ask){.kind = ASK_CHECK,
+                                       .table_id = t->id,
+                                       .incarnation = t->incarnation,
+                                       .ranges = &u->check_range,
+                                       .ranges_count = 1};
+    u->check =
+        (struct message_repair){.head = {.sender = &u->sender,
+                                         .from = u->shard->id,
+                                         .to = u->shard->id,
+                                         .verb = VERB_REPAIR_ASK,
+                                         .needs_reply = true},
+                                .ask = &u->check_ask,
+                                .only_look = !json_is_true(json_object_get(m->args, "heal"))};
+    u->check_out = true;
+    message_push(&u->shard->out, &u->check.head);
+}
+
+static void answer_check(struct upkeep *u, err_t err)
+{
+    const struct check_result *r = &u->check.result;
+    ask_of(u)->result =
+        json_pack("{s:I,s:I,s:I,s:I,s:I,s:I}", "entries", (json_int_t)r->entries, "damaged",
+                  (json_int_t)r->damaged, "leaves", (json_int_t)r->leaves, "leaves_wrong",
+                  (json_int_t)r->leaves_wrong, "bytes", (json_int_t)r->bytes, "dropped",
+                  (json_int_t)u->dropped);
+    answer(u, err, 0);
+}
+
+/* The damaged ones among a chunk of entries. What was written since into one of them stays. */
+static err_t drop_damaged(struct upkeep *u, const struct table *t, struct bytes chunk)
+{
+    struct tree_entry_iter it = {.cur = cur_of(chunk)};
+    struct tree_entry e, *damaged = NULL;
+    size_t count = 0;
+    while (tree_entry_next(&it, &e)) {
+        if (!e.damaged)
+            continue;
+        damaged = realloc(damaged, (count + 1) * sizeof *damaged);
+        ensure(damaged != NULL);
+        damaged[count++] = e;
+    }
+    err_t err = count ? counters_heal(u->shard->counters, t, damaged, count) : OK;
+    u->dropped += count;
+    free(damaged);
+    return err;
+}
+
+static void drop_some(struct upkeep *u)
+{
+    const struct table *t = schema_table_by_id(u->shard->host.schema, &u->check_ask.table_id);
+    struct buf chunk = {0};
+    bool more = false;
+    err_t err = t ? store_tree_entries(u->shard->store, t, TOKEN_MIN, TOKEN_MAX, INT64_MIN,
+                                       DROP_CHUNK_BYTES, &u->drop_at, &chunk, &more)
+                  : ERR_NOT_FOUND;
+    if (err == OK)
+        err = drop_damaged(u, t, buf_bytes(&chunk));
+    buf_free(&chunk);
+    if (err != OK || !more)
+        answer_check(u, err);
+}
+
+static void check_ended(struct upkeep *u, err_t err)
+{
+    u->check_out = false;
+    u->dropped = 0;
+    u->dropping = err == OK && u->check.result.damaged && !u->drained &&
+                  json_is_true(json_object_get(ask_of(u)->args, "drop_damaged"));
+    if (!u->dropping)
+        answer_check(u, err);
+}
+
+/* --- Rows taken back -------------------------------------------------------------------------- */
+
+static bool has_shard(const json_t *entry, uint16_t shard)
+{
+    size_t i;
+    json_t *v;
+    json_array_foreach(json_object_get(entry, "shards"), i, v)
+    {
+        if (json_integer_value(v) == shard)
+            return true;
+    }
+    return false;
+}
+
+static int nibble(char c)
+{
+    return c <= '9' ? c - '0' : c - 'a' + 10;
+}
+
+static err_t decode_schema(struct message_admin *m, struct schema **out)
+{
+    const char *hex = text(m->args, "schema");
+    size_t n = strlen(hex) / 2;
+    uint8_t *b = arena_alloc(&m->arena, n + 1);
+    for (size_t i = 0; i < n; i++)
+        b[i] = (uint8_t)(nibble(hex[2 * i]) << 4 | nibble(hex[2 * i + 1]));
+    return schema_decode(bytes_of(b, n), out, &m->fail);
+}
+
+static err_t open_copy(struct upkeep *u, const json_t *entry)
+{
+    struct message_admin *m = ask_of(u);
+    struct schema *was;
+    const char *name = text(entry, "table"), *dot = strchr(name, '.');
+    const struct table *t = find_table(u->shard->host.schema, name, &m->fail);
+    if (t == NULL)
+        return ERR_NOT_FOUND;
+    TRY(decode_schema(m, &was));
+    const struct table *from = find_table(was, name, &m->fail);
+    err_t err = from ? OK : ERR_NOT_FOUND;
+    if (from) {
+        const char *directory = text(entry, "directory"), *path = NULL;
+        if (directory)
+            path = arena_cstr(&m->arena, arena_printf(&m->arena, "%s/%.*s/%s/%03u", directory,
+                                                      (int)(dot - name), name, dot + 1,
+                                                      (unsigned)u->shard->id));
+        err = store_restore_begin(u->shard->store, path, was, from, t, &u->restore, &m->fail);
+    }
+    schema_unref(was);
+    return err;
+}
+
+static void table_restored(struct upkeep *u)
+{
+    struct message_admin *m = ask_of(u);
+    json_int_t rows = json_integer_value(json_object_get(m->result, "rows"));
+    json_object_set_new(m->result, "rows",
+                        json_integer(rows + (json_int_t)store_restore_rows(u->restore)));
+    store_restore_end(u->restore);
+    u->restore = NULL;
+    u->next++;
+}
+
+/* A chunk of the table under way, or the next one's beginning. */
+static void restore_some(struct upkeep *u)
+{
+    struct message_admin *m = ask_of(u);
+    const json_t *tables = json_object_get(m->args, "tables");
+    bool done = false;
+    u->restore_full = false;
+    while (!u->restore && u->next < json_array_size(tables)) {
+        const json_t *entry = json_array_get(tables, u->next);
+        err_t err = has_shard(entry, u->shard->id) ? open_copy(u, entry) : OK;
+        if (err != OK) {
+            answer(u, err, 0);
+            return;
+        }
+        u->next += u->restore == NULL;
+    }
+    if (!u->restore) {
+        answer(u, OK, u->restore_seq);
+        return;
+    }
+    err_t err = store_restore_step(u->restore, u->shard->host.now, &u->restore_seq, &done);
+    if (err == ERR_OVERLOADED)
+        u->restore_full = true;
+    else if (err != OK)
+        answer(u, err, 0);
+    else if (done)
+        table_restored(u);
+}
+
+/* --- Turns ------------------------------------------------------------------------------------ */
+
+/* One chunk at a time is on its way to the log, and none while ranges are being emptied. */
+static bool may_restore(const struct upkeep *u)
+{
+    return u->restore_seq <= u->shard->written_seq && !giver_is_wary(u->shard->giver);
+}
+
+static bool is_restoring(const struct upkeep *u)
+{
+    return u->asks.head && ask_of(u)->call == ADMIN_RESTORE;
+}
+
+static void upkeep_end_turn(struct part *p)
+{
+    struct upkeep *u = upkeep_of(p);
+    if (u->copy_out && store_is_filling(u->shard->store))
+        __atomic_store_n(&u->copy.urgent, true, __ATOMIC_RELAXED);
+    if (u->asks.head == NULL || u->copy_out || u->check_out)
+        return;
+    if (u->dropping) {
+        drop_some(u);
+        return;
+    }
+    enum admin_call_kind call = ask_of(u)->call;
+    if (!u->begun && (call == ADMIN_COPY || call == ADMIN_RESTORE))
+        ask_of(u)->result = json_object();
+    u->begun = true;
+    if (call == ADMIN_CHECK)
+        begin_check(u);
+    else if (call == ADMIN_RESTORE && may_restore(u))
+        restore_some(u);
+    else if (call == ADMIN_COMPACT && file_is_free(u))
+        begin_compact(u);
+    else if (call == ADMIN_COPY && file_is_free(u))
+        begin_table_copy(u);
+}
+
+static struct mono_us upkeep_deadline(const struct part *p)
+{
+    const struct upkeep *u = upkeep_of(p);
+    bool has_work = u->dropping || (is_restoring(u) && may_restore(u) && !u->restore_full);
+    return has_work ? u->shard->host.now.mono : MONO_NEVER;
+}
+
+static void reply(struct sender *sender, struct message *m)
+{
+    struct upkeep *u = container_of(sender, struct upkeep, sender);
+    if (m == &u->copy.head)
+        copy_ended(u, m->err);
+    else
+        check_ended(u, m->err);
+}
+
+static void upkeep_drain(struct part *p)
+{
+    struct upkeep *u = upkeep_of(p);
+    struct message *running = u->copy_out || u->check_out ? message_pop(&u->asks) : NULL;
+    u->drained = true;
+    __atomic_store_n(&u->copy.given_up, true, __ATOMIC_RELAXED);
+    while (u->asks.head)
+        answer(u, ERR_CANCELLED, 0);
+    if (running)
+        message_push(&u->asks, running);
+}
+
+static const struct part_calls upkeep_calls = {.deadline = upkeep_deadline,
+                                               .end_turn = upkeep_end_turn,
+                                               .drain = upkeep_drain,
+                                               .is_idle = upkeep_is_idle,
+                                               .free = upkeep_free};
+
+/* --- Asks: see admin_calls.def ---------------------------------------------------------------- */
+
+static void ask(struct shard *s, struct message_admin *m)
+{
+    if (s->upkeep->drained)
+        message_reply(&s->out, &m->head, ERR_CANCELLED);
+    else
+        message_push(&s->upkeep->asks, &m->head);
+}
+
+/* {"bytes_before", "bytes_after"} of the shard's file */
+void admin_compact(struct shard *s, struct message_admin *m)
+{
+    ask(s, m);
+}
+
+/* {"table": "keyspace.table", "heal": put right what can be, "drop_damaged": entries that cannot be
+ * read} → {"entries", "damaged", "leaves", "leaves_wrong", "bytes", "dropped"} */
+void admin_check(struct shard *s, struct message_admin *m)
+{
+    ask(s, m);
+}
+
+/* {"directory", "tables": ["keyspace.table"]}: copies each into directory/keyspace/table/<shard>,
+ * whose parent is there → {"keyspace.table": bytes} of those of which something is stored. What is
+ * in memory only is left out. */
+void admin_copy(struct shard *s, struct message_admin *m)
+{
+    ask(s, m);
+}
+
+/* {"schema": of the copies, as hex, "tables": [{"table": "keyspace.table", "directory": as of the
+ * copy, or none: the store keeps it, "shards": [those that have one]}]} → {"rows"} written */
+void admin_restore(struct shard *s, struct message_admin *m)
+{
+    ask(s, m);
+}
+
+/* "e5ba8f8e-fb2a-11f1-af36-9f2cfed17841" */
+static struct uuid uuid_of(const char *s)
+{
+    struct uuid id = {{0}};
+    for (size_t digits = 0; s && *s && digits < 32; s++)
+        if (*s != '-') {
+            id.b[digits / 2] = (uint8_t)(id.b[digits / 2] << 4 | (nibble(*s) & 15));
+            digits++;
+        }
+    return id;
+}
+
+void upkeep_keep(struct store *store, const json_t *manifests)
+{
+    struct kept_table *tables = NULL;
+    size_t count = 0, i, k;
+    json_t *m, *t;
+    json_array_foreach((json_t *)manifests, i, m)
+    {
+        if (!json_is_true(json_object_get(m, "kept")))
+            continue;
+        json_array_foreach(json_object_get(m, "tables"), k, t)
+        {
+            tables = realloc(tables, (count + 1) * sizeof *tables);
+            ensure(tables != NULL);
+            tables[count++] = (struct kept_table){
+                .id = uuid_of(text(t, "id")),
+                .incarnation = (uint64_t)json_integer_value(json_object_get(t, "incarnation"))};
+        }
+    }
+    store_keep(store, tables, count);
+    free(tables);
+}
+
+/* {"manifests"}: see upkeep_keep(); they take the place of those before. No result. */
+void admin_keep(struct shard *s, struct message_admin *m)
+{
+    upkeep_keep(s->store, json_object_get(m->args, "manifests"));
+    message_reply(&s->out, &m->head, OK);
+}
+
+/* {"tables": ["keyspace.table"]} → {"memory", "level": is something of any of them there} */
+void admin_holds(struct shard *s, struct message_admin *m)
+{
+    bool memory = false, level = false;
+    size_t i;
+    json_t *v;
+    json_array_foreach(json_object_get(m->args, "tables"), i, v)
+    {
+        bool in_memory = false, in_level = false;
+        struct fail ignored = {.arena = &m->arena};
+        const struct table *t = find_table(s->host.schema, json_string_value(v), &ignored);
+        if (t)
+            store_holds(s->store, t, &in_memory, &in_level);
+        memory |= in_memory;
+        level |= in_level;
+    }
+    m->result = json_pack("{s:b,s:b}", "memory", (int)memory, "level", (int)level);
+    message_reply(&s->out, &m->head, OK);
+}
+
+static json_t *progress(const char *kind, const char *table, uint64_t completed, uint64_t total,
+                        const char *unit)
+{
+    return json_pack("{s:s,s:s,s:I,s:I,s:s}", "kind", kind, "table", table ? table : "",
+                     "completed", (json_int_t)completed, "total", (json_int_t)total, "unit", unit);
+}
+
+/* What is under way: {"kind": "Compaction", "Snapshot", "Verify", "Scrub" or "Restore", "table":
+ * "keyspace.table" or "", "completed", "total": 0 when unknown, "unit"}; nothing: null */
+void admin_upkeep(struct shard *s, struct message_admin *m)
+{
+    const struct upkeep *u = s->upkeep;
+    const json_t *args = u->asks.head ? ask_of(u)->args : NULL;
+    const json_t *entry = json_array_get(json_object_get(args, "tables"), u->next);
+    size_t bytes, total;
+    if (u->copy_out) {
+        copy_job_progress(u->copy.job, &bytes, &total);
+        m->result = progress(entry ? "Snapshot" : "Compaction", json_string_value(entry), bytes,
+                             total, "bytes");
+    } else if (u->check_out) {
+        uint64_t leaf = u->check.after.value == INT64_MIN ? 0 : tree_leaf(u->check.after) + 1;
+        m->result = progress(u->check.only_look ? "Verify" : "Scrub", text(args, "table"), leaf,
+                             TREE_LEAVES, "ranges");
+    } else if (u->restore) {
+        m->result =
+            progress("Restore", text(entry, "table"), store_restore_rows(u->restore), 0, "rows");
+    }
+    message_reply(&s->out, &m->head, OK);
+}

@@ -1,0 +1,131 @@
+/* `nodetool viewbuildstatus`: each member is asked for the first entry of the view
+ * (server/coord/listing.c), which it gives only when it has the entries of all its rows. */
+#include "server/cluster/features.h"
+#include "server/shard/admin_call.h"
+#include "server/shard/shard.h"
+
+#include "cql/schema/index.h"
+
+#include <stdlib.h>
+
+enum { ANSWER_US = 5 * 1000 * 1000 };
+
+struct view_status {
+    struct sender sender;
+    struct shard *shard;
+    struct message_admin *asked;
+    struct view *view; /* a reference */
+    struct read_command command;
+    struct find find;
+    struct bytes key;
+    struct slice all;
+    uint32_t out;
+    struct message_read reads[]; /* by member */
+};
+
+static const char *text_of(err_t err)
+{
+    return err == OK ? "SUCCESS" : err == ERR_UNINDEXED ? "STARTED" : "UNKNOWN";
+}
+
+static void add(json_t *to, const struct member *m, const char *status)
+{
+    char address[ADDRESS_TEXT_MAX];
+    address_format(m->internode, address);
+    json_array_append_new(to, json_pack("{s:s,s:s}", "address", address, "status", status));
+}
+
+static void answer(struct view_status *x)
+{
+    json_t *nodes = json_array();
+    for (uint32_t i = 0; i < x->view->members_count; i++) {
+        add(nodes, &x->view->members[i], text_of(x->reads[i].head.err));
+        buf_free(&x->reads[i].result);
+        arena_free(&x->reads[i].arena);
+    }
+    x->asked->result = json_pack("{s:o}", "nodes", nodes);
+    message_reply(&x->shard->out, &x->asked->head, OK);
+    view_unref(x->view);
+    free(x);
+}
+
+static void reply(struct sender *sender, struct message *m)
+{
+    struct view_status *x = container_of(sender, struct view_status, sender);
+    (void)m;
+    if (--x->out == 0)
+        answer(x);
+}
+
+static void ask(struct view_status *x, uint32_t i)
+{
+    struct shard *s = x->shard;
+    const struct member *member = &x->view->members[i];
+    struct message_read *r = &x->reads[i];
+    arena_init(&r->arena, 0);
+    r->head.err = ERR_UNAVAILABLE;
+    if (!member->up || (i != x->view->self && member->features < FEATURE_SEARCHES))
+        return;
+    r->head = (struct message){.sender = &x->sender,
+                               .from = s->id,
+                               .to = i == x->view->self ? s->id : ENDPOINT_TOKEN,
+                               .node = i == x->view->self ? MEMBER_NONE : member->number,
+                               .verb = VERB_SCAN,
+                               .needs_reply = true,
+                               .epoch = x->view->epoch,
+                               .deadline = {s->host.now.mono.us + ANSWER_US}};
+    r->command = &x->command;
+    r->budget = (struct read_budget){.rows_max = 1, .bytes_max = 1 << 16, .scanned_max = 1000};
+    r->horizon_s = INT64_MIN;
+    x->out++;
+    message_push(&s->out, &r->head);
+}
+
+/* Of a view without entries there is nothing to build. */
+static void answer_at_once(struct shard *s, struct message_admin *m, const char *status)
+{
+    const struct view *v = s->host.coord.view;
+    json_t *nodes = json_array();
+    for (uint32_t i = 0; i < v->members_count; i++)
+        add(nodes, &v->members[i], status);
+    m->result = json_pack("{s:o}", "nodes", nodes);
+    message_reply(&s->out, &m->head, OK);
+}
+
+/* {"keyspace", "view"} → {"nodes": [{"address", "status": SUCCESS, STARTED or UNKNOWN}]} */
+void admin_view_status(struct shard *s, struct message_admin *m)
+{
+    static const uint8_t top = 0xFF;
+    struct view *v = s->host.coord.view;
+    struct bytes keyspace = bytes_str(json_string_value(json_object_get(m->args, "keyspace"))),
+                 name = bytes_str(json_string_value(json_object_get(m->args, "view")));
+    const struct mview *of = schema_view(v->schema, keyspace, name);
+    const struct table *base = of ? schema_table(v->schema, keyspace, of->base) : NULL;
+    const struct index *x = base ? table_view_entries(base, name) : NULL;
+    if (x == NULL) {
+        answer_at_once(s, m, of ? "SUCCESS" : "UNKNOWN");
+        return;
+    }
+    struct view_status *all =
+        calloc(1, sizeof *all + v->members_count * sizeof(struct message_read));
+    ensure(all != NULL);
+    all->sender.reply = reply;
+    all->shard = s;
+    all->asked = m;
+    all->view = view_ref(v);
+    all->key = bytes_str("");
+    all->all = (struct slice){bytes_str(""), bytes_of(&top, 1)};
+    all->find = (struct find){.slot = x->slot, .term = bytes_str(""), .or_fail = true};
+    all->command = (struct read_command){.table = x->entries,
+                                         .find = &all->find,
+                                         .now_s = wall_s(s->host.now.wall),
+                                         .keys = &all->key,
+                                         .keys_count = 1,
+                                         .slices = &all->all,
+                                         .slices_count = 1};
+    all->out = 1; /* until all are asked */
+    for (uint32_t i = 0; i < v->members_count; i++)
+        ask(all, i);
+    if (--all->out == 0)
+        answer(all);
+}

@@ -1,0 +1,342 @@
+/* See view_teller.h. One write is under way at a time, and one that fails is tried again. What was
+ * written is not remembered over a restart: each start writes SUCCESS anew. */
+#include "server/parts/view_teller.h"
+
+#include "cql/data/consistency.h"
+#include "cql/data/mutation.h"
+#include "server/shard/admin_call.h"
+#include "server/shard/shard.h"
+
+#include <stdlib.h>
+
+enum { ASK_US_MIN = 10 * 1000, ASK_US_MAX = 1000 * 1000, RETRY_US = 1000 * 1000 };
+
+enum status { STATUS_NONE, STATUS_STARTED, STATUS_SUCCESS };
+
+/* Of a view's name. */
+struct status_row {
+    struct list link;
+    struct buf pk;
+    struct uuid view_id;
+    enum status is, told;
+    bool is_asked; /* the question under way is about it */
+    bool is_seen;  /* while the schema is gone through */
+};
+
+struct view_teller {
+    struct part part;
+    struct sender sender;
+    struct shard *shard;
+    struct schema *schema; /* a reference: what the rows are of */
+    struct list rows;
+    bool is_drained;
+    struct mono_us due; /* of the next tick that has something to do */
+    /* The question to the shards, one message each. */
+    struct message_admin *messages;
+    uint16_t out;
+    bool is_built;
+    int64_t ask_us;
+    struct mono_us ask_due;
+    /* The write. */
+    struct status_row *writing; /* NULL: there is none */
+    enum status written;
+    struct view *view; /* keeps the table */
+    struct coord_write write;
+    struct arena arena;
+    struct mono_us write_due;
+};
+
+/* --- Which views there are -------------------------------------------------------------------- */
+
+static struct status_row *row_of(struct view_teller *t, const struct mview *v)
+{
+    struct buf pk = {0};
+    pk_encode(&pk, (struct bytes[]){v->keyspace, v->name}, 2);
+    list_for_each(it, &t->rows)
+    {
+        struct status_row *row = container_of(it, struct status_row, link);
+        if (bytes_equal(buf_bytes(&row->pk), buf_bytes(&pk))) {
+            buf_free(&pk);
+            return row;
+        }
+    }
+    struct status_row *row = calloc(1, sizeof *row);
+    ensure(row != NULL);
+    row->pk = pk;
+    /* A view that is there at the start has its row: SUCCESS is not taken back meanwhile. */
+    row->told = t->schema ? STATUS_NONE : STATUS_STARTED;
+    list_push_back(&t->rows, &row->link);
+    return row;
+}
+
+static void row_free(struct status_row *row)
+{
+    list_remove(&row->link);
+    buf_free(&row->pk);
+    free(row);
+}
+
+static void see_view(struct view_teller *t, const struct mview *v)
+{
+    struct status_row *row = row_of(t, v);
+    row->is_seen = true;
+    if (row->is != STATUS_NONE && memcmp(&row->view_id, &v->id, sizeof v->id) == 0)
+        return;
+    row->view_id = v->id;
+    row->is = STATUS_STARTED;
+    row->is_asked = false;
+    t->ask_us = ASK_US_MIN;
+    t->ask_due.us = 0;
+}
+
+static void see_schema(struct view_teller *t, struct schema *s)
+{
+    const struct keyspace *ks;
+    const struct mview *v;
+    for (size_t i = 0; s->marks & SCHEMA_HAS_VIEWS && (ks = schema_next_keyspace(s, &i));)
+        for (size_t k = 0; (v = schema_next_view(s, ks, &k));)
+            see_view(t, v);
+    list_for_each_safe(it, tmp, &t->rows)
+    {
+        struct status_row *row = container_of(it, struct status_row, link);
+        if (!row->is_seen)
+            row->is = STATUS_NONE;
+        row->is_seen = false;
+        if (row->is == STATUS_NONE && row->told == STATUS_NONE && row != t->writing)
+            row_free(row);
+    }
+    if (t->schema)
+        schema_unref(t->schema);
+    t->schema = schema_ref(s);
+}
+
+/* --- Whether they are built ------------------------------------------------------------------- */
+
+/* {"epoch": of the asker's view} → ERR_UNINDEXED while the shard is behind it, or makes entries. */
+void admin_view_built(struct shard *s, struct message_admin *m)
+{
+    uint64_t epoch = (uint64_t)json_integer_value(json_object_get(m->args, "epoch"));
+    bool is_built = s->host.coord.view->epoch >= epoch && !store_builds_indexes(s->store);
+    message_reply(&s->out, &m->head, is_built ? OK : ERR_UNINDEXED);
+}
+
+static void ask(struct view_teller *t)
+{
+    struct shard *s = t->shard;
+    list_for_each(it, &t->rows) container_of(it, struct status_row, link)->is_asked = true;
+    t->is_built = true;
+    for (t->out = 0; t->out < s->node->topology.shards; t->out++) {
+        t->messages[t->out] = (struct message_admin){
+            .head = {.sender = &t->sender,
+                     .from = s->id,
+                     .to = t->out,
+                     .verb = VERB_ADMIN,
+                     .needs_reply = true},
+            .call = ADMIN_VIEW_BUILT,
+            .args = json_pack("{s:I}", "epoch", (json_int_t)s->host.coord.view->epoch)};
+        message_push(&s->out, &t->messages[t->out].head);
+    }
+}
+
+static void answered(struct view_teller *t, struct message_admin *m)
+{
+    json_decref(m->args);
+    t->is_built &= m->head.err == OK;
+    if (--t->out)
+        return;
+    list_for_each(it, &t->rows)
+    {
+        struct status_row *row = container_of(it, struct status_row, link);
+        if (t->is_built && row->is_asked && row->is == STATUS_STARTED)
+            row->is = STATUS_SUCCESS;
+    }
+    t->ask_due.us = t->shard->host.now.mono.us + t->ask_us;
+    t->ask_us = 2 * t->ask_us < ASK_US_MAX ? 2 * t->ask_us : ASK_US_MAX;
+}
+
+/* --- The table -------------------------------------------------------------------------------- */
+
+static struct bytes mutation_of(struct view_teller *t, const struct table *table,
+                                const struct status_row *row)
+{
+    struct session_host *h = &t->shard->host;
+    struct buf ck = buf_in(&t->arena), body = buf_in(&t->arena), m = buf_in(&t->arena);
+    int64_t us = timestamps_next(&h->timestamps, h->now);
+    struct row_builder b;
+    type_key_encode(table_ck(table, 0)->type, bytes_of(t->shard->node->host_id.b, 16), false, &ck);
+    if (row->is == STATUS_NONE) {
+        row_begin(&b, &body, us, LIVENESS_NONE, (struct deletion){us, wall_s(h->now.wall)});
+    } else {
+        row_begin(&b, &body, us, (struct liveness){us, 0, LOCAL_DELETION_NEVER, NULL},
+                  DELETION_NONE);
+        row_put_cell(&b, &(struct cell){
+                             .column_id = table_column(table, bytes_str("status"))->id,
+                             .timestamp = us,
+                             .value = bytes_str(row->is == STATUS_SUCCESS ? "SUCCESS" : "STARTED"),
+                         });
+    }
+    mutation_begin(&m, table, h->now.wall, buf_bytes(&row->pk));
+    op_put_row(&m, buf_bytes(&ck), buf_bytes(&body));
+    return buf_bytes(&m);
+}
+
+static void write_ended(struct view_teller *t, err_t err)
+{
+    struct status_row *row = t->writing;
+    t->writing = NULL;
+    view_unref(t->view);
+    if (err == OK)
+        row->told = t->written;
+    else
+        t->write_due.us = t->shard->host.now.mono.us + RETRY_US;
+    if (row->is == STATUS_NONE && row->told == STATUS_NONE)
+        row_free(row);
+}
+
+static void write_moved(struct view_teller *t, enum coord_progress progress)
+{
+    if (progress != COORD_ENDED)
+        return;
+    struct fail fail = {.arena = &t->arena};
+    err_t err = coord_write_err(&t->write, &fail);
+    coord_write_end(&t->write);
+    write_ended(t, err);
+}
+
+static void write_row(struct view_teller *t, struct status_row *row)
+{
+    struct session_host *h = &t->shard->host;
+    arena_reset(&t->arena);
+    t->view = view_ref(h->coord.view);
+    t->writing = row;
+    t->written = row->is;
+    struct coord_mutation *one = arena_new(&t->arena, struct coord_mutation);
+    one->table = schema_table(t->view->schema, bytes_str("system_distributed"),
+                              bytes_str("view_build_status"));
+    ensure(one->table != NULL); /* every schema has it */
+    one->token = token_of_key(buf_bytes(&row->pk));
+    one->bytes = mutation_of(t, one->table, row);
+    struct coord_write_options o = {.env = &h->coord,
+                                    .cl = CL_ONE,
+                                    .type = "SIMPLE",
+                                    .mutations = one,
+                                    .count = 1,
+                                    .deadline = {h->now.mono.us + h->limits->write_timeout_us},
+                                    .arena = &t->arena,
+                                    .sender = &t->sender};
+    err_t err = coord_write_start(&t->write, &o, &t->shard->out, NULL);
+    if (err != OK)
+        write_ended(t, err);
+    else
+        write_moved(t, coord_write_progress(&t->write));
+}
+
+/* --- A part of the shard ---------------------------------------------------------------------- */
+
+static struct view_teller *of_part(const struct part *p)
+{
+    return container_of(p, struct view_teller, part);
+}
+
+/* What is to be done once it is due: *untold is a row to write or NULL, *asks true if the shards
+ * are to be asked. */
+static void find_work(struct view_teller *t, struct status_row **untold, bool *asks)
+{
+    *untold = NULL;
+    *asks = false;
+    if (t->is_drained || list_empty(&t->rows) || view_self(t->shard->host.coord.view) == NULL)
+        return;
+    list_for_each(it, &t->rows)
+    {
+        struct status_row *row = container_of(it, struct status_row, link);
+        if (row->is != row->told && t->writing == NULL && *untold == NULL)
+            *untold = row;
+        *asks |= row->is == STATUS_STARTED && t->out == 0;
+    }
+}
+
+static void tick(struct part *p)
+{
+    struct view_teller *t = of_part(p);
+    struct mono_us now = t->shard->host.now.mono;
+    struct status_row *untold;
+    bool asks;
+    find_work(t, &untold, &asks);
+    if (asks && t->ask_due.us <= now.us)
+        ask(t);
+    if (untold && t->write_due.us <= now.us)
+        write_row(t, untold);
+    find_work(t, &untold, &asks);
+    t->due = asks ? t->ask_due : MONO_NEVER;
+    if (untold && t->write_due.us < t->due.us)
+        t->due = t->write_due;
+}
+
+static struct mono_us deadline(const struct part *p)
+{
+    return of_part(p)->due;
+}
+
+static void view_changed(struct part *p)
+{
+    struct view_teller *t = of_part(p);
+    if (t->schema != t->shard->host.schema)
+        see_schema(t, t->shard->host.schema);
+    tick(p);
+}
+
+static void reply(struct sender *sender, struct message *m)
+{
+    struct view_teller *t = container_of(sender, struct view_teller, sender);
+    if (m->verb == VERB_ADMIN)
+        answered(t, container_of(m, struct message_admin, head));
+    else
+        write_moved(t, coord_write_reply(&t->write, m, &t->shard->out));
+    tick(&t->part);
+}
+
+static void drain(struct part *p)
+{
+    of_part(p)->is_drained = true;
+    of_part(p)->due = MONO_NEVER;
+}
+
+static bool is_idle(const struct part *p)
+{
+    return of_part(p)->writing == NULL && of_part(p)->out == 0;
+}
+
+static void free_part(struct part *p)
+{
+    struct view_teller *t = of_part(p);
+    list_for_each_safe(it, tmp, &t->rows) row_free(container_of(it, struct status_row, link));
+    schema_unref(t->schema);
+    arena_free(&t->arena);
+    free(t->messages);
+    free(t);
+}
+
+static const struct part_calls calls = {
+    .view_changed = view_changed,
+    .tick = tick,
+    .deadline = deadline,
+    .drain = drain,
+    .is_idle = is_idle,
+    .free = free_part,
+};
+
+void view_teller_new(struct shard *s)
+{
+    struct view_teller *t = calloc(1, sizeof *t);
+    ensure(t != NULL);
+    t->part.calls = &calls;
+    t->sender.reply = reply;
+    t->shard = s;
+    t->messages = calloc(s->node->topology.shards, sizeof *t->messages);
+    ensure(t->messages != NULL);
+    list_init(&t->rows);
+    arena_init(&t->arena, 0);
+    see_schema(t, s->host.schema);
+    t->due = list_empty(&t->rows) ? MONO_NEVER : (struct mono_us){0};
+    shard_add_part(s, &t->part);
+}

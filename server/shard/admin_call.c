@@ -1,0 +1,69 @@
+/* See admin_call.h. The calls that take a few lines are here. */
+#include "server/shard/admin_call.h"
+
+#include "server/shard/shard.h"
+
+void shard_admin(struct shard *s, struct message_admin *m)
+{
+    static admin_function *const functions[ADMIN_CALLS] = {
+#define X(name, text, function) [ADMIN_##name] = function,
+#define PART(name, text)
+#include "server/shard/admin_calls.def"
+#undef PART
+#undef X
+    };
+    ensure(m->call < ADMIN_CALLS);
+    if (functions[m->call])
+        functions[m->call](s, m);
+    else if (!shard_ask_parts(s, &m->head))
+        message_reply(&s->out, &m->head,
+                      fail_set(&m->fail, ERR_INVALID, "Shard %u has no part that answers this",
+                               (unsigned)s->id));
+}
+
+void admin_store(struct shard *s, struct message_admin *m)
+{
+    struct store_stats t;
+    store_stats(s->store, &t);
+    m->result = json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:I}", "memtable_bytes",
+                          (json_int_t)t.memtable_bytes, "frozen_bytes", (json_int_t)t.frozen_bytes,
+                          "level_bytes", (json_int_t)t.level_bytes, "writes", (json_int_t)t.writes,
+                          "reads", (json_int_t)t.reads, "flushes", (json_int_t)t.flushes,
+                          "corrupt_values", (json_int_t)t.corrupt_values);
+    message_reply(&s->out, &m->head, m->result ? OK : ERR_SERVER);
+}
+
+/* {"flushes": so many ended, "flushes_active", "purges_active"} */
+void admin_counters(struct shard *s, struct message_admin *m)
+{
+    struct store_stats store;
+    store_stats(s->store, &store);
+    m->result = json_pack("{s:I,s:i,s:i}", "flushes", (json_int_t)store.flushes, "flushes_active",
+                          (int)s->flush_out, "purges_active", (int)s->purge_out);
+    message_reply(&s->out, &m->head, m->result ? OK : ERR_SERVER);
+}
+
+/* `nodetool acceptloss`: what a damaged file held of tables without another replica is given up, so
+ * that they are read again (rebuild.h). {} */
+void admin_accept_loss(struct shard *s, struct message_admin *m)
+{
+    m->result = json_object();
+    message_reply(&s->out, &m->head, store_accept_loss(s->store));
+}
+
+/* `nodetool garbagecollect`: {} once a walk over the level, begun after the question, has purged
+ * what the shard's horizons let go. */
+void admin_purge(struct shard *s, struct message_admin *m)
+{
+    m->result = json_object();
+    shard_purge(s, &m->head);
+}
+
+/* `nodetool rebuild_index`: {"slots": of the indexes} → {} once a walk has made them anew. */
+void admin_rebuild_index(struct shard *s, struct message_admin *m)
+{
+    const json_t *slots = json_object_get(m->args, "slots");
+    for (size_t i = 0; i < json_array_size(slots); i++)
+        store_rebuild_index(s->store, (uint32_t)json_integer_value(json_array_get(slots, i)));
+    admin_purge(s, m);
+}

@@ -1,0 +1,54 @@
+/* VERB_ADMIN: what the admin interface (server/admin) asks of a shard, or a shard of another, in
+ * the node. Arguments and results are JSON, so that a new call is one row of admin_calls.def and
+ * one function. What a part of the shard answers has no function there. The reply may come at once
+ * or later. Not for hot paths.
+ *
+ * Lent like every message: the sender makes args and owns everything; the receiver makes result,
+ * which the sender frees (json_decref()). Only one side at a time touches the objects, so jansson's
+ * plain reference counts serve. */
+#ifndef SERVER_SHARD_ADMIN_CALL_H
+#define SERVER_SHARD_ADMIN_CALL_H
+
+#include "server/message/message.h"
+
+#include <jansson.h>
+
+enum admin_call_kind {
+#define X(name, text, function) ADMIN_##name,
+#define PART(name, text)        ADMIN_##name,
+#include "server/shard/admin_calls.def"
+#undef PART
+#undef X
+    ADMIN_CALLS
+};
+
+struct message_admin {
+    struct message head;
+    enum admin_call_kind call;
+    /* The sender's own. */
+    void *owner;
+    /* An object, or NULL. */
+    json_t *args;
+    /* Reply: any value, or NULL. */
+    json_t *result;
+    /* Reply of calls that answer with a struct of their own, in the arena. Of a backup's: the
+     * asker's struct, lent with the question. */
+    struct bytes data;
+    struct arena arena;
+    /* Reply: what went wrong, if err is not OK. Its strings are in the arena. */
+    struct fail fail;
+};
+
+struct shard;
+/* A function of admin_calls.def answers now (message_reply(&s->out, &m->head, err)), or keeps m
+ * until it can. */
+typedef void admin_function(struct shard *s, struct message_admin *m);
+#define X(name, text, function) admin_function function;
+#define PART(name, text)
+#include "server/shard/admin_calls.def"
+#undef PART
+#undef X
+/* Has the question answered by its function, or by a part of the shard. */
+void shard_admin(struct shard *s, struct message_admin *m);
+
+#endif

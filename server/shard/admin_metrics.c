@@ -1,0 +1,213 @@
+/* See admin_metrics.h. Both calls are answered at once; neither reads more than a few thousand
+ * rows. */
+#include "server/shard/admin_metrics.h"
+
+#include "cql/types/value.h"
+#include "server/shard/admin_call.h"
+#include "server/shard/shard.h"
+#include "storage/horizon.h"
+#include "storage/sample.h"
+
+#include <stdio.h>
+
+enum {
+    PERIOD_US = 150 * 1000 * 1000
+}; /* two of them are the five minutes that tablestats speaks of */
+
+void shard_metrics_take(struct shard *s, struct shard_metrics *x)
+{
+    if (s->host.now.mono.us >= s->period_due.us) {
+        store_begin_period(s->store);
+        latency_begin_period(s->host.coord.latency);
+        tables_metrics_begin_period(&s->host.coord.tables, s->host.now.mono,
+                                    s->writes_count + s->host.coord.metrics.notes_count == 0);
+        s->period_due.us = s->host.now.mono.us + PERIOD_US;
+    }
+    const struct session_host *h = &s->host;
+    *x = (struct shard_metrics){
+        .coord = h->coord.metrics,
+        .hints_stored = h->coord.hints_stored,
+        .batches_stored = h->coord.batches_stored,
+        .requests = h->counters.requests,
+        .errors = h->counters.errors,
+        .overloaded = h->counters.overloaded,
+        .timeouts = h->counters.timeouts,
+        .sessions = h->sessions_count,
+        .requests_in_flight = h->requests_count,
+        .sessions_held = h->starved_count,
+        .sessions_held_total = h->counters.held,
+        .prepared = h->prepared.count,
+        .prepared_executed = h->counters.prepared_executed,
+        .regular_executed = h->counters.regular_executed,
+        .prepared_evicted = h->counters.prepared_evicted,
+        .batches = {h->counters.batches[0], h->counters.batches[1], h->counters.batches[2]},
+        .requests_bytes = h->requests_bytes,
+        .sessions_bytes = h->sessions_bytes,
+        .hints_in_progress = h->coord.hints_in_progress,
+        .straggler = latency_straggler(h->coord.latency, h->coord.view),
+        .scans_active = s->scans.count,
+        .scans_held = s->scans.waiting_count,
+        .scans_waited = s->scans.waited,
+        .flushes_active = s->flush_out,
+        .purges_active = s->purge_out,
+    };
+    for (uint32_t i = 0; i < s->writes_count; i++)
+        x->writes_waiting += s->writes[(s->writes_first + i) % SHARD_WRITES].count;
+    for (const struct message *w = s->parked.head; w; w = w->next)
+        x->writes_held++;
+    store_stats(s->store, &x->store);
+    hinter_stats(s->hinter, &x->hints);
+    const struct table *lost;
+    for (size_t i = 0; store_next_lost(s->store, &i, &lost);)
+        x->tables_lost++;
+    shard_each_part(p, s, metrics) p->calls->metrics(p, x);
+}
+
+/* data: struct shard_metrics. */
+void admin_metrics(struct shard *s, struct message_admin *m)
+{
+    struct shard_metrics *x = arena_new(&m->arena, struct shard_metrics);
+    shard_metrics_take(s, x);
+    m->data = bytes_of(x, sizeof *x);
+    message_reply(&s->out, &m->head, OK);
+}
+
+void shard_metrics_add(struct shard_metrics *into, const struct shard_metrics *from)
+{
+    if (from->schedule.units || from->repair.commands) {
+        into->repair = from->repair;
+        into->schedule = from->schedule;
+    }
+    metrics_add(&into->coord, &from->coord);
+    into->store.memtable_bytes += from->store.memtable_bytes;
+    into->store.frozen_bytes += from->store.frozen_bytes;
+    into->store.level_bytes += from->store.level_bytes;
+    into->store.vectors_bytes += from->store.vectors_bytes;
+    into->store.writes += from->store.writes;
+    into->store.reads += from->store.reads;
+    into->store.rows_read += from->store.rows_read;
+    into->store.tombstones_read += from->store.tombstones_read;
+    into->store.corrupt_values += from->store.corrupt_values;
+    into->store.flushes += from->store.flushes;
+    into->store.disk_full |= from->store.disk_full;
+    into->hints.hints_delivered += from->hints.hints_delivered;
+    into->hints.hints_dropped += from->hints.hints_dropped;
+    into->hints.hints_failed += from->hints.hints_failed;
+    into->hints.batches_replayed += from->hints.batches_replayed;
+    into->hints.targets += from->hints.targets;
+    into->hints_stored += from->hints_stored;
+    into->batches_stored += from->batches_stored;
+    into->requests += from->requests;
+    into->errors += from->errors;
+    into->overloaded += from->overloaded;
+    into->timeouts += from->timeouts;
+    into->sessions += from->sessions;
+    into->requests_in_flight += from->requests_in_flight;
+    into->prepared += from->prepared;
+    into->prepared_executed += from->prepared_executed;
+    into->regular_executed += from->regular_executed;
+    into->prepared_evicted += from->prepared_evicted;
+    for (int i = 0; i < 3; i++)
+        histogram_add(&into->batches[i], &from->batches[i]);
+    into->sessions_held += from->sessions_held;
+    into->sessions_held_total += from->sessions_held_total;
+    into->requests_bytes += from->requests_bytes;
+    into->sessions_bytes += from->sessions_bytes;
+    into->writes_held += from->writes_held;
+    into->writes_waiting += from->writes_waiting;
+    into->scans_active += from->scans_active;
+    into->scans_held += from->scans_held;
+    into->scans_waited += from->scans_waited;
+    into->flushes_active += from->flushes_active;
+    into->purges_active += from->purges_active;
+    into->hints_in_progress += from->hints_in_progress;
+    into->tables_lost += from->tables_lost;
+    if (from->straggler.us > into->straggler.us)
+        into->straggler = from->straggler;
+    if (from->rebuild.shards)
+        into->rebuild = from->rebuild;
+}
+
+/* data: a struct histogram of all kinds of requests together, since the start. */
+void admin_latency(struct shard *s, struct message_admin *m)
+{
+    struct histogram *all = arena_new(&m->arena, struct histogram);
+    *all = (struct histogram){0};
+    for (int kind = 0; kind < COORDINATED; kind++)
+        histogram_add(all, &s->host.coord.metrics.latency[kind]);
+    m->data = bytes_of(all, sizeof *all);
+    message_reply(&s->out, &m->head, OK);
+}
+
+/* --- Tables ----------------------------------------------------------------------------------- */
+
+void table_stats_add(struct store_table_stats *into, const struct store_table_stats *from)
+{
+    into->reads += from->reads;
+    into->writes += from->writes;
+    into->rows_read += from->rows_read;
+    into->recent_reads += from->recent_reads;
+    into->recent_rows += from->recent_rows;
+    into->recent_tombstones += from->recent_tombstones;
+    into->rows_written += from->rows_written;
+    into->tombstones_read += from->tombstones_read;
+    into->atoms_purged += from->atoms_purged;
+    into->conflicts += from->conflicts;
+    into->level_rows += from->level_rows;
+    into->level_static_rows += from->level_static_rows;
+    into->level_partition_deletions += from->level_partition_deletions;
+    into->level_range_tombstones += from->level_range_tombstones;
+    if (from->rows_max > into->rows_max)
+        into->rows_max = from->rows_max;
+    if (from->tombstones_max > into->tombstones_max)
+        into->tombstones_max = from->tombstones_max;
+}
+
+static bool is_counted(const struct table *t)
+{
+    return !table_is_made(t) && !table_is_local(t);
+}
+
+/* data: struct table_counts of each table of users, in the order of the schema. */
+void admin_tables(struct shard *s, struct message_admin *m)
+{
+    const struct schema *schema = s->host.schema;
+    size_t n = 0;
+    const struct table *t;
+    struct table_counts *all = arena_array(&m->arena, struct table_counts, schema->by_id.count);
+    for (size_t i = 0; (t = schema_next_table(schema, NULL, &i));) {
+        if (!is_counted(t))
+            continue;
+        all[n].id = t->id;
+        store_table_stats(s->store, t, &all[n].store);
+        const struct table_metrics *x = table_metrics_find(&s->host.coord.tables, t->slot);
+        if (x) {
+            all[n].lost_writes = x->lost_writes;
+            all[n].lost_timed = x->lost_timed;
+        }
+        all[n++].disk_bytes = store_table_bytes(s->store, t);
+    }
+    m->data = bytes_of(all, n * sizeof *all);
+    message_reply(&s->out, &m->head, OK);
+}
+
+/* --- Hints ------------------------------------------------------------------------------------ */
+
+static void put_pending(void *ctx, const struct hinter_pending *p)
+{
+    struct buf id = {0};
+    uuid_print(p->target.b, &id);
+    json_array_append_new(ctx, json_pack("{s:s%,s:I,s:b,s:I}", "host_id", (const char *)id.p, id.n,
+                                         "count", (json_int_t)p->count, "more", (int)p->more,
+                                         "oldest_us", (json_int_t)p->oldest.us));
+    buf_free(&id);
+}
+
+/* [{"host_id": uuid, "count": hints waiting, "more": true when there are more than were counted,
+ * "oldest_us": when the first was written, wall clock}] */
+void admin_pending_hints(struct shard *s, struct message_admin *m)
+{
+    m->result = json_array();
+    hinter_each_pending(s->hinter, put_pending, m->result);
+    message_reply(&s->out, &m->head, m->result ? OK : ERR_SERVER);
+}

@@ -1,0 +1,109 @@
+/* What a shard counts, copied for whoever reports it: the answer to ADMIN_METRICS is
+ * message_admin.data, a struct shard_metrics. */
+#ifndef SERVER_SHARD_ADMIN_METRICS_H
+#define SERVER_SHARD_ADMIN_METRICS_H
+
+#include "repair/schedule.h"
+#include "repair/session.h"
+#include "server/coord/latency.h"
+#include "server/coord/metrics.h"
+#include "server/coord/table_metrics.h"
+#include "server/internode/lane.h"
+#include "server/parts/hinter.h"
+#include "storage/sample.h"
+
+struct shard;
+
+struct repairer_stats {
+    uint64_t commands, commands_failed, sessions, sessions_failed;
+    uint32_t commands_active, sessions_active;
+    /* By all sessions since the start. */
+    struct repair_progress moved;
+};
+
+/* Of shards whose damaged files were set aside. */
+struct rebuild_stats {
+    /* The number of shards that are rebuilding. */
+    uint32_t shards;
+    /* So many of the node's units of repair are still missing. */
+    size_t missing, units;
+    /* Says why it does not go on; empty if it does. */
+    char waits_for[96];
+};
+
+struct shard_metrics {
+    struct coord_metrics coord;
+    struct store_stats store;
+    struct hinter_stats hints;
+    uint64_t hints_stored, batches_stored;
+    /* Of clients. */
+    uint64_t requests, errors, overloaded, timeouts;
+    uint64_t sessions, requests_in_flight, prepared;
+    uint64_t prepared_executed, regular_executed, prepared_evicted;
+    /* Partitions of logged batches, and of unlogged ones. */
+    struct histogram batches[3];
+    /* Sessions that are not read for want of memory, now and ever. */
+    uint64_t sessions_held, sessions_held_total;
+    uint64_t requests_bytes, sessions_bytes;
+    /* Writes that wait until a flush ends, and those that wait for the log. */
+    uint64_t writes_held, writes_waiting;
+    /* Scans that run, that wait until others end, and that ever did. */
+    uint64_t scans_active, scans_held, scans_waited;
+    uint64_t flushes_active, purges_active;
+    uint64_t hints_in_progress;
+    /* The worst that a shard knows. */
+    struct straggler straggler;
+    /* Tables that store_next_lost() tells of; each shard counts its own. */
+    uint32_t tables_lost;
+    /* Of parts that only shard 0 has. */
+    struct repairer_stats repair;
+    /* Of automatic repair. Zeros while this node is no member. */
+    struct schedule_stats schedule;
+    struct rebuild_stats rebuild;
+};
+
+/* What a thread counts that drives a lane, the log or the jobs. The answer to ADMIN_METRICS is
+ * likewise one of these. */
+struct thread_metrics {
+    /* The sum of its shards, which lives as long as the answer; NULL if it has none. */
+    const struct shard_metrics *shards;
+    /* Zeros if the thread has none. */
+    struct lane_stats lane;
+    /* Messages from other threads, in all and at once. */
+    uint64_t mailbox_total, mailbox_most;
+    /* The size of the commit log, from its thread. */
+    uint64_t log_bytes;
+};
+
+/* What a shard counts of one table. The answer to ADMIN_TABLES is likewise an array of these, of
+ * all tables but local ones. */
+struct table_counts {
+    struct uuid id;
+    struct store_table_stats store;
+    uint64_t disk_bytes;
+    uint64_t lost_writes, lost_timed; /* see struct table_metrics */
+};
+
+/* What a shard knows of one table. The answer to ADMIN_TABLE_STATS is message_admin.data, one of
+ * these for each table asked for, in that order. */
+struct table_figures {
+    struct store_table_stats store;
+    /* Reads and writes as a replica, and the microseconds that all of them took. */
+    uint64_t reads, read_us, writes, write_us;
+    uint64_t speculative_retries;
+    /* The shard's, whose tables are flushed together. */
+    uint64_t flushes, flushes_active;
+    struct table_sample sample;
+    /* Only with "histograms", and NULL if nothing was measured. */
+    const struct histogram *read, *write;
+};
+
+/* Writes what a shard counts, on its thread and in its turn. Somebody asks every ten seconds
+ * (server/admin/hour.h), so that periods begin here. */
+void shard_metrics_take(struct shard *s, struct shard_metrics *out);
+/* Adds up what shards count. What only one of them has (repair) is taken as it is. */
+void shard_metrics_add(struct shard_metrics *into, const struct shard_metrics *from);
+/* Adds up what shards count of a table. Of what is the most of one answer, the most is kept. */
+void table_stats_add(struct store_table_stats *into, const struct store_table_stats *from);
+
+#endif

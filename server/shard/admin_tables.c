@@ -1,0 +1,77 @@
+/* What a shard knows of each table, for nodetool's tablestats and tablehistograms; and what a
+ * keyspace takes. */
+#include "server/shard/admin_call.h"
+#include "server/shard/admin_metrics.h"
+#include "server/shard/shard.h"
+
+/* Of each shard: a node has a dozen of them. All tables at once are looked at more lightly than
+ * one. */
+enum { SAMPLE_PARTITIONS = 8, SAMPLE_ENTRIES = 512, HISTOGRAM_PARTITIONS = 64 };
+
+static const struct histogram *copy_latency(const struct histogram *h, struct arena *a)
+{
+    return h ? (const void *)arena_dup(a, bytes_of(h, sizeof *h)).p : NULL;
+}
+
+static err_t take_figures(struct shard *s, const struct table *t, bool histograms, struct arena *a,
+                          struct table_figures *out)
+{
+    const struct table_metrics *m = table_metrics_find(&s->host.coord.tables, t->slot);
+    struct sample_options options = {.partitions_max =
+                                         histograms ? HISTOGRAM_PARTITIONS : SAMPLE_PARTITIONS,
+                                     .entries_max = SAMPLE_ENTRIES * (histograms ? 16 : 1),
+                                     .now_s = wall_s(s->host.now.wall),
+                                     .owner = shard_owner(s)};
+    struct store_stats store;
+    store_stats(s->store, &store);
+    out->flushes = store.flushes;
+    out->flushes_active = s->flush_out;
+    store_table_stats(s->store, t, &out->store);
+    if (m) {
+        const struct histogram *read = m->latencies[TABLE_READ], *write = m->latencies[TABLE_WRITE];
+        out->reads = read ? read->count : 0;
+        out->read_us = read ? read->sum_us : 0;
+        out->writes = write ? write->count : 0;
+        out->write_us = write ? write->sum_us : 0;
+        out->speculative_retries = m->speculative_retries;
+        out->read = histograms ? copy_latency(read, a) : NULL;
+        out->write = histograms ? copy_latency(write, a) : NULL;
+    }
+    return store_sample(s->store, t, &options, a, &out->sample);
+}
+
+/* args: {"tables": ["keyspace.table"], "histograms": bool} → data: struct table_figures of each;
+ * zeros of one that is not there (any more) */
+void admin_table_stats(struct shard *s, struct message_admin *m)
+{
+    const json_t *names = json_object_get(m->args, "tables");
+    bool histograms = json_is_true(json_object_get(m->args, "histograms"));
+    size_t count = json_array_size(names);
+    struct table_figures *all = arena_zalloc(&m->arena, count + 1, sizeof *all);
+    err_t err = OK;
+    for (size_t i = 0; err == OK && i < count; i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        const char *dot = name ? strchr(name, '.') : NULL;
+        const struct table *t =
+            dot ? schema_table(s->host.schema, bytes_of(name, (size_t)(dot - name)),
+                               bytes_str(dot + 1))
+                : NULL;
+        if (t)
+            err = take_figures(s, t, histograms, &m->arena, &all[i]);
+    }
+    m->data = bytes_of(all, count * sizeof *all);
+    message_reply(&s->out, &m->head, err);
+}
+
+/* args: {"keyspace"} → bytes in the shard's file */
+void admin_keyspace_bytes(struct shard *s, struct message_admin *m)
+{
+    const char *name = json_string_value(json_object_get(m->args, "keyspace"));
+    const struct keyspace *ks = name ? schema_keyspace(s->host.schema, bytes_str(name)) : NULL;
+    const struct table *t;
+    uint64_t bytes = 0;
+    for (size_t i = 0; ks && (t = schema_next_table(s->host.schema, ks, &i));)
+        bytes += store_table_bytes(s->store, t);
+    m->result = json_integer((json_int_t)bytes);
+    message_reply(&s->out, &m->head, OK);
+}

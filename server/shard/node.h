@@ -1,0 +1,167 @@
+/* What all parts of a node share: fixed at start, read by every thread. And the messages between
+ * shards and the node's services. */
+#ifndef SERVER_SHARD_NODE_H
+#define SERVER_SHARD_NODE_H
+
+#include "server/parts/denier.h"
+#include "server/session/login.h"
+#include "server/session/session.h"
+#include "storage/log/commitlog.h"
+#include "storage/repair_view.h"
+#include "storage/store.h"
+
+enum sync_mode { SYNC_GROUP, SYNC_PERIODIC, SYNC_BATCH };
+
+/* One row of system_views.settings. */
+struct setting {
+    struct bytes name, value;
+};
+
+struct node {
+    struct topology topology;
+    struct session_limits limits;
+    struct coord_limits coord_limits;
+    /* NULL stands for what holds without a configuration. */
+    const struct auto_repair_settings *auto_repair;
+    const struct denier_options *denier;
+    /* The rows that repair moves, and the hints that a node may get of all others together. Both
+     * are bounds to begin with; 0 stands for none. */
+    int64_t stream_bytes_per_s, hints_bytes_per_s;
+    /* Is shared by the hints of all shards. boot_shards() sets it. */
+    struct hints_pace *hints_pace;
+    struct uuid host_id;
+    struct bytes cluster_name, data_center, rack, release_version, product_version, snitch;
+    /* 4 or 16 bytes each, as inet values are serialised. */
+    struct bytes listen_address, broadcast_address, rpc_address;
+    uint16_t native_port, shard_aware_port, storage_port;
+    /* In ascending order. */
+    const struct token *own_tokens;
+    uint32_t own_tokens_count;
+    /* The addresses that the node announces. */
+    struct address internode, native;
+    int32_t gossip_generation;
+    struct describe_env describe;
+    struct session_access access;
+    /* The machine's time zones. NULL stands for UTC. */
+    const struct zones *zones;
+    enum sync_mode sync_mode;
+    /* Of SYNC_PERIODIC: the time between two syncs, and how long ago the last one may have begun
+     * before writes wait for the next. */
+    int64_t sync_period_us, sync_lag_us;
+    /* The time between two purge walks of a shard. */
+    int64_t purge_period_us;
+    /* How old may be what a walk of the purge leaves, so as not to ask for a flush. */
+    int64_t purge_lag_s;
+    /* Health tells of these two. The node was down for longer than a table with tombstone_gc
+     * timeout allows, or its directory was put back from an older copy, and it was told to go on
+     * regardless. */
+    bool stale, rolled_back;
+    const struct setting *settings;
+    size_t settings_count;
+    /* Gives traces the time: see struct session_host. If it is NULL they have the turn's. */
+    struct now (*clock)(void);
+};
+
+/* VERB_LOG_APPEND, shard → log. The reply says that the batch is written, and, if `sync` is set,
+ * that it is synced. */
+struct message_log {
+    struct message head;
+    /* Is malloc'ed, and freed by the shard when the reply is back. */
+    struct buf batch;
+    uint64_t last_seq;
+    bool sync;
+    /* Reply. */
+    bool synced;
+    /* The log's own: how many syncs had begun when it was appended, and when that was, or 0. */
+    uint32_t syncs_begun;
+    struct mono_us appended_at;
+};
+
+/* VERB_LOG_SYNC, log → jobs and back: to sync the log, or to make its next segment ready (the other
+ * one is NULL). Whoever has it last frees it. */
+struct commitlog_sync;
+struct commitlog_next;
+struct message_sync {
+    struct message head;
+    struct commitlog_sync *sync;
+    struct commitlog_next *next;
+};
+
+/* VERB_LOG_TRIM, shard → log, one way: the shard's level has all records up to flushed_seq. */
+struct message_trim {
+    struct message head;
+    uint16_t shard;
+    uint64_t flushed_seq;
+};
+
+/* VERB_FLUSH, shard → jobs with a job; or log → shard without one, one way: the shard is to flush
+ * now, as the log is too long. */
+struct message_flush {
+    struct message head;
+    struct flush_job *job;
+    /* The flush is not to spare the clients. The shard may set this while the message is lent
+     * (atomic). */
+    bool urgent;
+};
+
+/* VERB_PURGE, shard → jobs: one step of a purge walk, or of one that empties ranges. */
+struct emptying;
+struct message_purge {
+    struct message head;
+    struct purge_job *job;
+    /* NULL: it is a purge. */
+    struct emptying *emptying;
+    /* Reply: the walk is at its end. Else it goes on when the shard has begun it again. */
+    bool done;
+};
+
+/* VERB_COPY, shard → jobs: a copy of the shard's file or tables, answered when it is done. */
+struct copy_job;
+struct message_copy {
+    struct message head;
+    struct copy_job *job;
+    /* The shard may set these while the message is lent (atomic): writes wait for the copy's end,
+     * as of a flush; nobody wants it any more, and it is answered ERR_CANCELLED. */
+    bool urgent, given_up;
+    /* Says why it failed. Lent with the message. */
+    struct fail *fail;
+};
+
+/* VERB_REPAIR_ASK, to a shard: what a session of a repair, or an operator's check of a table, wants
+ * of it. */
+struct repair_ask;
+struct message_repair {
+    struct message head;
+    /* The asker's, lent with the message. */
+    const struct repair_ask *ask;
+    /* CHECK: nothing is put right. */
+    bool only_look;
+    /* Reply to SUMS: added to, in the asker's memory, which has room for bounds_count - 1. */
+    struct tree_sum *sums;
+    /* Reply to ENTRIES and ROWS, and where ENTRIES go on if there are more: malloc'ed by the shard,
+     * freed by the asker. */
+    struct buf bytes, position;
+    bool more;
+    /* Reply to ROWS: so many of the keys were looked up. */
+    size_t done;
+    /* Reply to HOLD: the shard has lost rows of the ranges. */
+    bool lacks;
+    /* Reply to CHECK. */
+    struct check_result result;
+    /* The shard's own: how far it is; of a CHECK in this range, behind `after`, with so many leaves
+     * in the next part. */
+    struct tree_position at;
+    size_t range;
+    struct token after;
+    uint32_t leaves;
+};
+
+/* VERB_CHECK, shard → jobs: a check of a part of the level, answered when it is done. */
+struct message_check {
+    struct message head;
+    struct check_job *job;
+};
+
+/* VERB_DRAIN, run → shard, has no more than a head: the shard flushes everything, then replies. */
+
+#endif

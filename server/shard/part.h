@@ -1,0 +1,44 @@
+/* A part of a shard: what lives in it beside its sessions and its data, such as the delivery of
+ * hints, upkeep and repair. The shard calls all of its parts alike and knows nothing else of them.
+ * Whoever boots a node adds those of the layers above (shard_add_part()).
+ *
+ * Each is called on the shard's thread, in the order in which it was added, but drained and freed
+ * in the reverse order: a part may use those that were added before it. */
+#ifndef SERVER_SHARD_PART_H
+#define SERVER_SHARD_PART_H
+
+#include "server/message/message.h"
+
+struct part;
+struct shard_metrics;
+
+/* A part leaves out (NULL) what does not concern it. */
+struct part_calls {
+    /* Takes a request that the shard does not serve itself, to answer it now or later. False if it
+     * is not for this part either. */
+    bool (*message)(struct part *p, struct message *m);
+    /* The shard has a new view. */
+    void (*view_changed)(struct part *p);
+    /* Is called a few times a second, and when the part's deadline has come. */
+    void (*tick)(struct part *p);
+    /* Returns when tick() or another turn is wanted: any time that has passed means at once. */
+    struct mono_us (*deadline)(const struct part *p);
+    /* Is called once a turn, when all that came in it was taken. */
+    void (*end_turn)(struct part *p);
+    /* The node stops: the part gives back what waits and begins nothing new. */
+    void (*drain)(struct part *p);
+    /* True if the part waits for nothing and nobody waits for it. A node that stops waits until all
+     * are idle. */
+    bool (*is_idle)(const struct part *p);
+    /* Writes what the part counts into its own fields of *out. */
+    void (*metrics)(const struct part *p, struct shard_metrics *out);
+    /* Frees the part, which is idle. */
+    void (*free)(struct part *p);
+};
+
+/* A member of the part's own struct. */
+struct part {
+    const struct part_calls *calls;
+};
+
+#endif

@@ -1,0 +1,199 @@
+/* One shard: its sessions, its part of the data, the machine that joins them. Everything that
+ * reaches it is a call here, everything it wants is a message in `out` or output of a session; the
+ * driver (server/run, or a simulator) carries them.
+ *
+ * A turn of the driver: shard_begin_turn(now); session_receive() and shard_message() as things
+ * arrive, delivering what is in `out` for this thread's own shards meanwhile; shard_end_turn();
+ * shard_send_log(), which hands the log what was written; then the outputs are written to
+ * sockets. */
+#ifndef SERVER_SHARD_SHARD_H
+#define SERVER_SHARD_SHARD_H
+
+#include "server/coord/scan.h"
+#include "server/shard/node.h"
+#include "server/shard/part.h"
+
+struct vtables;
+struct hinter;
+struct horizons;
+struct repair_records;
+struct upkeep;
+struct giver;
+
+enum { SHARD_WRITES = 32, SHARD_PARTS_MAX = 16 };
+
+struct shard {
+    struct sender log_sender, flush_sender, purge_sender;
+    const struct node *node;
+    uint16_t id;
+    struct store *store;
+    struct session_host host;
+    struct message_queue out;
+    /* One batch is with the log at a time; what comes meanwhile is the next group. If there was no
+     * space for it (log_failed) it is kept, and tried again at log_retry. */
+    struct message_log log;
+    /* Asks that what is written be synced (periodic mode), while batches go on. */
+    struct message_log log_sync;
+    /* Which of the two are out: see shard.c. */
+    uint8_t log_out;
+    /* In turn.log_line or turn.log_out, or alone. */
+    struct list log_item;
+    bool log_failed;
+    struct mono_us log_retry;
+    /* The log is to be synced up to sync_seq, whatever the mode; written_seq was given to the
+     * system. */
+    uint64_t sync_seq, written_seq;
+    /* Lent messages that are answered when their seq is safe: see safe_seq(). */
+    struct message_queue waiting;
+    /* Writes that found both memtables full. They are applied as a flush makes room. */
+    struct message_queue parked;
+    /* Messages of a later epoch than the shard's view. They wait for that. */
+    struct message_queue early;
+    struct message_flush flush;
+    /* A flush has begun (flush_out), and waits for the log to be synced up to its freeze
+     * (flush_held). */
+    bool flush_out, flush_held;
+    bool flush_of_copied; /* it writes what was copied, and nothing that others wait for */
+    /* Somebody waits for the next flush, which does not spare clients then. */
+    bool flush_now;
+    /* No flush begins before this time, as the last one failed. */
+    struct mono_us flush_retry;
+    struct message_purge purge;
+    bool purge_out;
+    struct mono_us purge_due;
+    /* A purge walk has begun and is not over. */
+    bool purge_walking;
+    /* Messages that wait for the next walk, and for this one. */
+    struct message_queue purge_asks, purge_asked;
+    /* The VERB_DRAIN, which is answered when nothing is left to flush. */
+    struct message *draining;
+    /* Say what may be purged; the store reads them. They come from the records, which are
+     * durable. */
+    struct horizons *horizons;
+    struct repair_records *records;
+    struct vtables *vtables;
+    struct hinter *hinter;
+    struct upkeep *upkeep;
+    struct giver *giver;
+    struct counters *counters;
+    /* The epoch of the view, by which most requests are judged. 0: each must be looked at. */
+    uint64_t plain_epoch;
+    /* The three parts above and all others, up to a NULL. */
+    struct part *parts[SHARD_PARTS_MAX + 1];
+    /* The number of checks and copies of the shard's file that its parts have under way. No flush
+     * or purge begins meanwhile. */
+    uint32_t file_jobs;
+    /* The node's, until they are changed: see settings.def. */
+    int64_t stream_bytes_per_s, hints_bytes_per_s;
+    /* Serve VERB_SCAN. */
+    struct scans scans;
+    /* Writes that wait for the log, those of a turn together, for their latency: a ring, whose
+     * newest element takes what comes when it is full. */
+    struct shard_writes {
+        struct mono_us since;
+        /* Of the last of them. */
+        uint64_t seq;
+        uint32_t count;
+        /* Of their table. */
+        struct histogram *also;
+    } writes[SHARD_WRITES];
+    uint32_t writes_first, writes_count;
+    /* When the batch that is with the log was sent. */
+    struct mono_us log_since;
+    /* When the store begins its next period: see admin_metrics.c. */
+    struct mono_us period_due;
+    /* Holds what system_views.settings shows once some were changed. */
+    struct arena shown;
+    /* Its own limits, once some were changed. */
+    struct session_limits limits;
+    struct coord_limits coord_limits;
+    /* Likewise guardrails, and what they are in. */
+    struct session_access access;
+    struct arena guards;
+    /* Messages of shard_flush(), each answered when flush number `seq` has ended. */
+    struct message_queue flushing;
+    uint64_t flushes_begun, flushes_ended;
+    /* Lines for the node's log, which the driver takes: 'E' (an error) or 'I', the text, NUL. */
+    struct buf said;
+    /* The driver's: something reached the shard in this turn. */
+    bool awake;
+};
+
+/* Makes a shard, in zeroed memory, of a store that is open and replayed, and which it owns from now
+ * on. What an idle shard has no use for, its histograms above all, stays untouched, and so takes no
+ * memory. It takes a reference to the view. seed: randomness. */
+void shard_init(struct shard *s, const struct node *node, uint16_t id, struct store *store,
+                struct view *view, uint64_t seed);
+/* Frees the shard and its parts, and closes the store. Nothing of them may be lent out any more. */
+void shard_free(struct shard *s);
+
+/* --- Parts: see part.h ------------------------------------------------------------------------ */
+
+/* True if m was sent under a later view than the shard has, or while ranges that the node has again
+ * are being emptied: then the shard keeps it, and takes it again when that is over. */
+bool shard_keeps_early(struct shard *s, struct message *m);
+/* Takes the requests that waited for ranges to be emptied, if there are any. */
+void shard_open_again(struct shard *s);
+/* Adds a part to a shard that has not begun its first turn. The shard owns it from now on. */
+void shard_add_part(struct shard *s, struct part *p);
+/* Returns the part that has these calls, or NULL. */
+struct part *shard_part(const struct shard *s, const struct part_calls *calls);
+/* Offers a request to the parts. False if none takes it. */
+bool shard_ask_parts(struct shard *s, struct message *m);
+/* Drains all parts, as VERB_DRAIN does. */
+void shard_drain_parts(struct shard *s);
+bool shard_parts_are_idle(const struct shard *s);
+/* Goes through the parts of *shard that have this call. */
+#define shard_each_part(p, shard, call)                                                    \
+    for (struct part *const *p##_at = (shard)->parts, *p; (p = *p##_at) != NULL; p##_at++) \
+        if (p->calls->call)
+
+/* --- Turns ------------------------------------------------------------------------------------ */
+
+void shard_begin_turn(struct shard *s, struct now now);
+/* Takes a request to this shard, or the reply to one of its own. */
+void shard_message(struct shard *s, struct message *m);
+void shard_end_turn(struct shard *s);
+/* True if there is something for the log, which has nothing of the shard's now. */
+bool shard_wants_log(const struct shard *s);
+/* Hands it over, once shard_wants_log() says so. */
+void shard_send_log(struct shard *s);
+/* Does what is due by now. */
+void shard_tick(struct shard *s);
+/* Returns when shard_tick() must be called at the latest. */
+struct mono_us shard_deadline(const struct shard *s);
+
+/* --- For what lives in it --------------------------------------------------------------------- */
+
+/* Returns which tokens the shard owns. */
+static inline struct token_owner shard_owner(const struct shard *s)
+{
+    return (struct token_owner){s->id, s->node->topology.shards, s->node->topology.ignore_msb};
+}
+/* Records in the store, then in the horizons, that ranges were repaired with all replicas. The
+ * facts are durable when the log is synced up to *seq; 0: they were known. ERR_OVERLOADED,
+ * ERR_DISK_FULL, …: this fact and those behind it are not recorded. */
+struct repair_fact;
+err_t shard_record_repaired(struct shard *s, const struct repair_fact *facts, size_t count,
+                            uint64_t *seq) MUST_USE;
+/* True if what is written to that table outlives the machine's power once it is acknowledged. */
+bool shard_syncs(const struct shard *s, const struct table *t);
+/* Counts a read or write that a part has made of its store, as a replica, among those of the table.
+ * A write lasts until the log is synced up to seq. */
+void shard_count_read(struct shard *s, const struct table *t);
+void shard_count_write(struct shard *s, const struct table *t, uint64_t seq);
+/* Applies a VERB_WRITE of a part's own in this turn. It comes back as any write does; one that was
+ * refused has no seq then. False if there is no room until a flush has gone on: then nothing is
+ * done. */
+bool shard_write(struct shard *s, struct message *m) MUST_USE;
+/* Says a line in the node's log, and frees the text. */
+void shard_say(struct shard *s, bool is_error, struct buf *text);
+/* Answers a lent message when a purge walk that begins from now on is over. */
+void shard_purge(struct shard *s, struct message *m);
+/* Answers a lent message when the log is synced up to seq, whatever the sync mode. */
+void shard_answer_synced(struct shard *s, struct message *m, uint64_t seq);
+/* Answers a lent message when all that was written before is in the level, or a flush has failed.
+ * Set flush_now for one that does not spare clients. */
+void shard_flush(struct shard *s, struct message *m);
+
+#endif

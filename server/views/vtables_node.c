@@ -1,0 +1,298 @@
+/* What this node does and has counted, as rows of system_views. */
+#include "server/shard/admin_call.h"
+#include "server/shard/admin_metrics.h"
+#include "server/shard/shard.h"
+#include "server/views/vtables_make.h"
+
+#include <stdio.h>
+
+/* The sum of the shards' answers to ADMIN_METRICS. */
+static void sum_metrics(const struct asked_answers *a, struct shard_metrics *out)
+{
+    *out = (struct shard_metrics){0};
+    for (size_t i = 0; i < a->data_count; i++)
+        shard_metrics_add(out, (const struct shard_metrics *)(void *)a->data[i].p);
+}
+
+/* --- thread_pools ----------------------------------------------------------------------------- */
+
+static void put_pool(struct maker *mk, const struct table *t, const char *name, size_t limit,
+                     uint64_t active, uint64_t pending, uint64_t completed, uint64_t refused)
+{
+    struct made_row r = row_new(t, &mk->arena);
+    set_str(&r, "name", name);
+    set_int(&r, "active_tasks", (int32_t)active);
+    set_int(&r, "active_tasks_limit", (int32_t)limit);
+    set_int(&r, "pending_tasks", (int32_t)pending);
+    set(&r, "completed_tasks", value_of_i64(r.a, (int64_t)completed));
+    set(&r, "blocked_tasks", value_of_i64(r.a, 0));
+    set(&r, "blocked_tasks_all_time", value_of_i64(r.a, (int64_t)refused));
+    vtables_put_row(mk, t, r.values);
+}
+
+/* Cassandra's names, where something like its pool is there, with the figures of nodetool tpstats.
+ * Shards do the work of all but the flushes, one task at a time each. */
+static void make_pools(struct maker *mk, const struct table *t, const struct view *v,
+                       const struct asked_table *table, const struct asked_answers *a)
+{
+    struct shard_metrics x;
+    const struct histogram *h = x.coord.latency;
+    size_t shards = a->data_count;
+    (void)v;
+    (void)table;
+    sum_metrics(a, &x);
+    put_pool(mk, t, "Native-Transport-Requests", shards, x.requests_in_flight, x.sessions_held,
+             x.requests, x.overloaded);
+    put_pool(mk, t, "ReadStage", shards, x.scans_active, x.scans_held,
+             h[LATENCY_REPLICA_READ].count + h[LATENCY_REPLICA_RANGE].count, 0);
+    put_pool(mk, t, "MutationStage", shards, x.writes_waiting, x.writes_held,
+             h[LATENCY_REPLICA_WRITE].count, 0);
+    put_pool(mk, t, "CounterMutationStage", shards, 0, 0, h[LATENCY_REPLICA_COUNTER].count, 0);
+    put_pool(mk, t, "MemtableFlushWriter", 1, x.flushes_active, 0, x.store.flushes, 0);
+    put_pool(mk, t, "HintsDispatcher", shards, x.hints.targets, 0, x.hints.hints_delivered, 0);
+}
+
+/* --- cql_metrics ------------------------------------------------------------------------------ */
+
+static void put_metric(struct maker *mk, const struct table *t, const char *name, double value)
+{
+    struct made_row r = row_new(t, &mk->arena);
+    set_str(&r, "name", name);
+    set(&r, "value", value_of_double(r.a, value));
+    vtables_put_row(mk, t, r.values);
+}
+
+static void make_cql_metrics(struct maker *mk, const struct table *t, const struct view *v,
+                             const struct asked_table *table, const struct asked_answers *a)
+{
+    struct shard_metrics x;
+    (void)v;
+    (void)table;
+    sum_metrics(a, &x);
+    double shards = a->data_count ? (double)a->data_count : 1,
+           all = (double)(x.prepared_executed + x.regular_executed);
+    /* Every shard has all of them. */
+    put_metric(mk, t, "prepared_statements_count", (double)x.prepared / shards);
+    put_metric(mk, t, "prepared_statements_evicted", (double)x.prepared_evicted / shards);
+    put_metric(mk, t, "prepared_statements_executed", (double)x.prepared_executed);
+    put_metric(mk, t, "prepared_statements_ratio", all > 0 ? (double)x.prepared_executed / all : 0);
+    put_metric(mk, t, "regular_statements_executed", (double)x.regular_executed);
+}
+
+/* --- batch_metrics ---------------------------------------------------------------------------- */
+
+static void put_batches(struct maker *mk, const struct table *t, const char *name,
+                        const struct histogram *h)
+{
+    struct made_row r = row_new(t, &mk->arena);
+    set_str(&r, "name", name);
+    set(&r, "p50th", value_of_double(r.a, (double)histogram_quantile_us(h, 0.5)));
+    set(&r, "p99th", value_of_double(r.a, (double)histogram_quantile_us(h, 0.99)));
+    set(&r, "p999th", value_of_double(r.a, (double)histogram_quantile_us(h, 0.999)));
+    set(&r, "max", value_of_i64(r.a, (int64_t)histogram_quantile_us(h, 1)));
+    vtables_put_row(mk, t, r.values);
+}
+
+static void make_batches(struct maker *mk, const struct table *t, const struct view *v,
+                         const struct asked_table *table, const struct asked_answers *a)
+{
+    struct shard_metrics x;
+    (void)v;
+    (void)table;
+    sum_metrics(a, &x);
+    put_batches(mk, t, "partitions_per_logged_batch", &x.batches[0]);
+    put_batches(mk, t, "partitions_per_unlogged_batch", &x.batches[1]);
+    put_batches(mk, t, "partitions_per_counter_batch", &x.batches[2]);
+}
+
+/* --- queries ---------------------------------------------------------------------------------- */
+
+struct running {
+    json_t *list;
+    struct shard *shard;
+};
+
+static void add_running(void *ctx, const struct session_running *i)
+{
+    struct running *x = ctx;
+    json_t *o = json_pack("{s:o,s:I,s:s%}", "id",
+                          json_sprintf("shard-%u-session-%llu-stream-%d", (unsigned)x->shard->id,
+                                       (unsigned long long)i->session, i->stream),
+                          "us", (json_int_t)(x->shard->host.now.mono.us - i->started.us), "task",
+                          (const char *)i->task.p, i->task.n);
+    json_array_append_new(x->list, o);
+}
+
+/* [{"id": of the request, "us": it has run for, "task"}] */
+void admin_queries(struct shard *s, struct message_admin *m)
+{
+    struct running x = {json_array(), s};
+    session_list_running(&s->host, add_running, &x);
+    m->result = x.list;
+    message_reply(&s->out, &m->head, OK);
+}
+
+static void make_queries(struct maker *mk, const struct table *t, const struct view *v,
+                         const json_t *answers)
+{
+    json_t *answer, *one;
+    size_t i, k;
+    (void)v;
+    json_array_foreach((json_t *)answers, i, answer) json_array_foreach(answer, k, one)
+    {
+        struct made_row r = row_new(t, &mk->arena);
+        set_str(&r, "thread_id", json_string_value(json_object_get(one, "id")));
+        set(&r, "queued_micros", value_of_i64(r.a, 0));
+        set(&r, "running_micros",
+            value_of_i64(r.a, json_integer_value(json_object_get(one, "us"))));
+        set_str(&r, "task", json_string_value(json_object_get(one, "task")));
+        vtables_put_row(mk, t, r.values);
+    }
+}
+
+/* --- lost_writes ------------------------------------------------------------------------------ */
+
+static json_t *text_of(struct bytes text)
+{
+    return json_stringn((const char *)text.p, text.n);
+}
+
+static void add_lost(void *ctx, const struct session_lost *x)
+{
+    json_t *o = json_pack("{s:I,s:I,s:I,s:I,s:s}", "number", (json_int_t)x->number, "us",
+                          (json_int_t)x->at.us, "lost_us", (json_int_t)x->lost_us, "won_us",
+                          (json_int_t)x->won_us, "reason", x->reason);
+    const struct {
+        const char *name;
+        struct bytes text;
+    } texts[] = {{"keyspace", x->keyspace}, {"table", x->table},   {"key", x->key},
+                 {"lost", x->lost_value},   {"won", x->won_value}, {"node", x->node},
+                 {"client", x->client},     {"driver", x->driver}};
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        if (texts[i].text.p)
+            json_object_set_new(o, texts[i].name, text_of(texts[i].text));
+    json_array_append_new(ctx, o);
+}
+
+/* [{"number", "us": when, wall clock, "keyspace", "table", "key", "lost", "won": the values,
+ * "lost_us", "won_us": their timestamps, "reason", "node", "client", "driver"}] */
+void admin_lost_writes(struct shard *s, struct message_admin *m)
+{
+    m->result = json_array();
+    session_list_lost(&s->host, add_lost, m->result);
+    message_reply(&s->out, &m->head, OK);
+}
+
+static void make_lost_writes(struct maker *mk, const struct table *t, const struct view *v,
+                             const json_t *answers)
+{
+    static const struct {
+        const char *column, *name;
+    } texts[] = {{"keyspace_name", "keyspace"}, {"table_name", "table"}, {"key", "key"},
+                 {"lost_value", "lost"},        {"won_value", "won"},    {"node", "node"},
+                 {"client", "client"},          {"driver", "driver"},    {"reason", "reason"}};
+    json_t *answer, *one;
+    size_t i, k;
+    (void)v;
+    json_array_foreach((json_t *)answers, i, answer) json_array_foreach(answer, k, one)
+    {
+        struct made_row r = row_new(t, &mk->arena);
+        for (size_t n = 0; n < sizeof texts / sizeof *texts; n++) {
+            const char *text = json_string_value(json_object_get(one, texts[n].name));
+            set(&r, texts[n].column, text ? arena_dup(r.a, bytes_str(text)) : BYTES_NULL);
+        }
+        /* Shards number theirs alike. */
+        json_int_t number = json_integer_value(json_object_get(one, "number"));
+        set(&r, "number", value_of_i64(r.a, number * 256 + (json_int_t)i));
+        set(&r, "lost_at",
+            value_of_i64(r.a, json_integer_value(json_object_get(one, "us")) / 1000));
+        set(&r, "lost_timestamp",
+            value_of_i64(r.a, json_integer_value(json_object_get(one, "lost_us"))));
+        set(&r, "won_timestamp",
+            value_of_i64(r.a, json_integer_value(json_object_get(one, "won_us"))));
+        vtables_put_row(mk, t, r.values);
+    }
+}
+
+/* --- sstable_tasks ---------------------------------------------------------------------------- */
+
+/* What shards do with their files: one thing at a time each, so its number makes the task's id. */
+static void make_tasks(struct maker *mk, const struct table *t, const struct view *v,
+                       const json_t *answers)
+{
+    json_t *one;
+    size_t i;
+    (void)v;
+    json_array_foreach((json_t *)answers, i, one)
+    {
+        if (!json_is_object(one))
+            continue;
+        struct made_row r = row_new(t, &mk->arena);
+        const char *table = json_string_value(json_object_get(one, "table")),
+                   *dot = strchr(table, '.');
+        json_int_t done = json_integer_value(json_object_get(one, "completed")),
+                   total = json_integer_value(json_object_get(one, "total"));
+        uint8_t *id = arena_alloc(r.a, 16);
+        uuid_of_ticks((int64_t)i, 0x8000010000000000, id);
+        set(&r, "keyspace_name", dot ? bytes_of(table, (size_t)(dot - table)) : bytes_str("*"));
+        set(&r, "table_name", bytes_str(dot ? dot + 1 : "*"));
+        set(&r, "task_id", bytes_of(id, 16));
+        set(&r, "completion_ratio", value_of_double(r.a, total ? (double)done / (double)total : 1));
+        set_str(&r, "kind", json_string_value(json_object_get(one, "kind")));
+        set(&r, "progress", value_of_i64(r.a, done));
+        set(&r, "total", value_of_i64(r.a, total));
+        set_str(&r, "unit", json_string_value(json_object_get(one, "unit")));
+        vtables_put_row(mk, t, r.values);
+    }
+}
+
+/* --- snapshots -------------------------------------------------------------------------------- */
+
+static void put_snapshot(struct maker *mk, const struct table *t, const json_t *manifest,
+                         const json_t *of)
+{
+    struct made_row r = row_new(t, &mk->arena);
+    const char *name = json_string_value(json_object_get(of, "table")), *dot = strchr(name, '.');
+    const json_t *created = json_object_get(manifest, "created_ms"),
+                 *expires = json_object_get(manifest, "expires_ms");
+    struct bytes size = value_of_i64(r.a, json_integer_value(json_object_get(of, "bytes")));
+    if (dot == NULL)
+        return;
+    set_str(&r, "name", json_string_value(json_object_get(manifest, "tag")));
+    set(&r, "keyspace_name", bytes_of(name, (size_t)(dot - name)));
+    set_str(&r, "table_name", dot + 1);
+    /* A copy shares nothing with what is live. */
+    set(&r, "size_on_disk", size);
+    set(&r, "true_size", size);
+    set(&r, "created_at", value_of_i64(r.a, json_integer_value(created)));
+    if (expires)
+        set(&r, "expires_at", value_of_i64(r.a, json_integer_value(expires)));
+    set(&r, "ephemeral", value_of_bool(r.a, false));
+    vtables_put_row(mk, t, r.values);
+}
+
+static void make_snapshots(struct maker *mk, const struct table *t, const struct view *v,
+                           const json_t *answers)
+{
+    json_t *manifest, *of;
+    size_t i, k;
+    (void)v;
+    json_array_foreach(json_array_get(answers, 0), i, manifest)
+        json_array_foreach(json_object_get(manifest, "tables"), k, of)
+            put_snapshot(mk, t, manifest, of);
+}
+
+static const struct asked_table tables[] = {
+    {"thread_pools", ADMIN_METRICS, .all = true, .make_of = make_pools},
+    {"batch_metrics", ADMIN_METRICS, .all = true, .make_of = make_batches},
+    {"cql_metrics", ADMIN_METRICS, .all = true, .make_of = make_cql_metrics},
+    {"queries", ADMIN_QUERIES, .all = true, .make = make_queries},
+    {"lost_writes", ADMIN_LOST_WRITES, .all = true, .make = make_lost_writes},
+    {"snapshots", ADMIN_SNAPSHOTS, ENDPOINT_CONTROL, .make = make_snapshots},
+    {"sstable_tasks", ADMIN_UPKEEP, .all = true, .make = make_tasks},
+};
+
+void vtables_add_node(struct vtables *v)
+{
+    vtables_add(v, tables, sizeof tables / sizeof *tables);
+}

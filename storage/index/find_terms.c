@@ -1,0 +1,303 @@
+/* The entries that an index has under many terms, in the order of rows (see find.h).
+ *
+ * They lie by terms, so all of them are looked at, and the first ones in the order of rows are
+ * kept. Where so many match that reading the rows from the first on finds enough sooner, the search
+ * is given up: it costs m looks, and a scan of n rows finds w of them after w * n / m. Some rows
+ * are read first, as m may be so large that no look is worth it. */
+#include "storage/index/find.h"
+
+#include "storage/catalogue.h"
+
+#include <stdlib.h>
+
+/* Bounds of what is looked at and kept at a time. A row that is scanned costs about 1.5 looks. */
+enum { LOOKS_MIN = 1024, LOOKS_MAX = 32768, ROWS_AT_ONCE = 1024, KEPT_BYTES_MAX = 4 << 20 };
+/* Rows that tell how many looks there are, and how many of them one partition may have. */
+enum { SAMPLE_ROWS = 128, SAMPLE_BYTES = 256 << 10, SAMPLE_OF_PARTITION = 4 };
+/* Fewer tell nothing. */
+enum { SAMPLE_ROWS_MIN = 64, SAMPLE_FOUND_MIN = 4 };
+
+struct place {
+    size_t at;
+    uint32_t n;
+};
+
+/* What stands behind the terms of the entries that are kept. */
+struct kept {
+    struct buf bytes, other;
+    struct place *places;
+    size_t count, cap;
+    size_t most;
+    /* Some were left out: all behind the last of the first `most`. */
+    bool cut;
+};
+
+static struct bytes bytes_at(const struct buf *b, const struct place *p)
+{
+    return bytes_of(b->p + p->at, p->n);
+}
+
+static int compare(const void *a, const void *b, void *bytes)
+{
+    return bytes_compare(bytes_at(bytes, a), bytes_at(bytes, b));
+}
+
+/* Sorts them, and leaves out what is there twice or not needed. */
+static void shrink(struct kept *k)
+{
+    struct buf swap = k->bytes;
+    size_t count = 0;
+    if (k->count > 1)
+        qsort_r(k->places, k->count, sizeof *k->places, compare, &k->bytes);
+    k->other.n = 0;
+    for (size_t i = 0; i < k->count; i++) {
+        struct bytes b = bytes_at(&k->bytes, &k->places[i]);
+        if (count && bytes_equal(b, bytes_at(&k->other, &k->places[count - 1])))
+            continue;
+        if (count == k->most || (count && k->other.n + b.n > KEPT_BYTES_MAX)) {
+            k->cut = true;
+            k->most = count;
+            break;
+        }
+        k->places[count++] = (struct place){k->other.n, (uint32_t)b.n};
+        buf_put_bytes(&k->other, b);
+    }
+    k->count = count;
+    k->bytes = k->other;
+    k->other = swap;
+}
+
+static void keep(struct kept *k, struct bytes rest)
+{
+    if (k->cut && bytes_compare(rest, bytes_at(&k->bytes, &k->places[k->most - 1])) >= 0)
+        return;
+    if (k->count == k->cap) {
+        k->cap = k->cap ? 2 * k->cap : 64;
+        k->places = realloc(k->places, k->cap * sizeof *k->places);
+        ensure(k->places != NULL);
+    }
+    k->places[k->count++] = (struct place){k->bytes.n, (uint32_t)rest.n};
+    buf_put_bytes(&k->bytes, rest);
+    if (k->count >= 2 * k->most || k->bytes.n > 2 * KEPT_BYTES_MAX)
+        shrink(k);
+}
+
+/* A term that was cut may go on with anything. */
+static bool has_part(struct bytes term, struct bytes part)
+{
+    return part.n == 0 || term.n >= TERM_BYTES_MAX ||
+           memmem(term.p, term.n, part.p, part.n) != NULL;
+}
+
+static uint64_t root(uint64_t n)
+{
+    uint64_t low = 0, high = UINT32_MAX;
+    while (low < high) {
+        uint64_t middle = (low + high + 1) / 2;
+        if (middle * middle <= n)
+            low = middle;
+        else
+            high = middle - 1;
+    }
+    return low;
+}
+
+uint64_t store_count_rows(const struct store *s, const struct table *t)
+{
+    const struct level_table *stored = catalogue_find(&s->tables, t->slot);
+    return (stored ? stored->rows : 0) + memtable_entries(s->active) +
+           (s->frozen ? memtable_entries(s->frozen) : 0);
+}
+
+/* How many may match, for a search to cost less than a scan. */
+static uint64_t looks_max(uint64_t rows, size_t wanted)
+{
+    uint64_t most = root(rows * wanted + rows * wanted / 2);
+    return most < LOOKS_MIN ? LOOKS_MIN : most > LOOKS_MAX ? LOOKS_MAX : most;
+}
+
+/* --- A sample --------------------------------------------------------------------------------- */
+
+/* True if the row has an entry that is to be looked at. */
+static bool is_looked_at(const struct find *f, const struct terms *terms)
+{
+    for (size_t i = 0; i < terms->count; i++)
+        for (size_t k = 0; k < f->ranges_count; k++)
+            if (bytes_compare(f->ranges[k].lower, terms->items[i]) <= 0 &&
+                bytes_compare(terms->items[i], f->ranges[k].upper) < 0)
+                return true;
+    return false;
+}
+
+/* How many of the rows from x->from on have such entries, of how many. */
+static err_t sample(const struct terms_search *x, struct arena *a, struct buf *page,
+                    uint64_t *found, uint64_t *of)
+{
+    static const struct slice all = {{(const uint8_t *)"", 0}, {(const uint8_t *)"\xFF", 1}};
+    struct level_view view;
+    struct read_sources sources = {0};
+    struct read_command cmd = {.table = x->table,
+                               .now_s = x->now_s,
+                               .is_range = true,
+                               .start_inclusive = true,
+                               .start = token_load(x->from.p),
+                               .end = {INT64_MAX},
+                               .slices = &all,
+                               .slices_count = 1,
+                               .want_static = true,
+                               .partition_limit = SAMPLE_OF_PARTITION};
+    struct read_budget budget = {
+        .rows_max = SAMPLE_ROWS, .bytes_max = SAMPLE_BYTES, .scanned_max = 4 * SAMPLE_ROWS};
+    struct read_position pos = {0};
+    struct bytes pk;
+    struct cur ops;
+    uint64_t seq;
+    bool more;
+    page->n = 0;
+    *found = *of = 0;
+    TRY(find_sources(x->store, x->table, &view, &sources));
+    TRY(read_sources(&sources, &cmd, &pos, &budget, a, page, &more, &seq));
+    struct result_iter it = result_iter(buf_bytes(page));
+    while (result_next(&it, &pk, &ops)) {
+        struct op op;
+        do {
+            struct terms terms;
+            TRY(op_next(&ops, &op));
+            if (op.kind != OP_ROW && op.kind != OP_STATIC_ROW)
+                continue;
+            bool is_static = op.kind == OP_STATIC_ROW;
+            TRY(terms_of_row(x->table, x->index, pk, is_static, is_static ? bytes_str("") : op.ck,
+                             op.body, a, &terms));
+            *found += is_looked_at(x->find, &terms);
+            ++*of;
+        } while (op.kind != OP_END);
+        result_leave(&it, &ops);
+    }
+    return it.cur.bad ? ERR_CORRUPT : OK;
+}
+
+/* --- The search ------------------------------------------------------------------------------- */
+
+/* Takes the entries of an answer of read_sources(). */
+static err_t take(const struct terms_search *x, const struct buf *page, struct kept *k)
+{
+    struct result_iter it = result_iter(buf_bytes(page));
+    struct bytes key;
+    struct cur ops;
+    struct op op;
+    while (result_next(&it, &key, &ops)) {
+        for (;;) {
+            TRY(op_next(&ops, &op));
+            if (op.kind == OP_END)
+                break;
+            size_t n = term_bytes(x->table, x->index, op.ck);
+            struct bytes rest = bytes_skip(op.ck, n);
+            if (bytes_compare(rest, x->from) >= 0 && bytes_compare(rest, x->to) < 0 &&
+                has_part(bytes_of(op.ck.p, n), x->find->part))
+                keep(k, rest);
+        }
+        result_leave(&it, &ops);
+    }
+    return it.cur.bad ? ERR_CORRUPT : OK;
+}
+
+static err_t look(const struct terms_search *x, struct arena *a, struct buf *page, struct kept *k)
+{
+    struct level_view view;
+    struct read_sources sources = {0};
+    struct bytes key = bytes_str("");
+    struct read_command cmd = {.table = x->index->entries,
+                               .now_s = x->now_s,
+                               .keys = &key,
+                               .keys_count = 1,
+                               .slices = x->find->ranges,
+                               .slices_count = x->find->ranges_count,
+                               .bodies_unneeded = true};
+    struct read_budget budget = {
+        .rows_max = ROWS_AT_ONCE, .bytes_max = SIZE_MAX, .scanned_max = UINT32_MAX};
+    struct read_position pos = {0};
+    uint64_t seq, rows = store_count_rows(x->store, x->table), most = looks_max(rows, k->most),
+                  found, of;
+    bool more = true;
+    if (rows > 2 * most) {
+        if (sample(x, a, page, &found, &of) != OK) /* a row is damaged, not the index */
+            return ERR_UNINDEXED;
+        if (of >= SAMPLE_ROWS_MIN && found >= SAMPLE_FOUND_MIN && found * rows > 2 * most * of)
+            return ERR_UNINDEXED;
+    }
+    TRY(find_sources(x->store, cmd.table, &view, &sources));
+    while (more) {
+        page->n = 0;
+        TRY(read_sources(&sources, &cmd, &pos, &budget, a, page, &more, &seq));
+        TRY(take(x, page, k));
+        if (more && sources.rows_read + sources.tombstones_read > most)
+            return ERR_UNINDEXED;
+    }
+    return OK;
+}
+
+err_t find_terms(const struct terms_search *x, size_t wanted, struct buf *out, bool *more)
+{
+    struct kept k = {.most = wanted};
+    struct arena a;
+    arena_init(&a, 0);
+    err_t err = look(x, &a, out, &k);
+    out->n = 0;
+    if (err == OK) {
+        shrink(&k);
+        result_begin_partition(out, bytes_str(""));
+        for (size_t i = 0; i < k.count; i++)
+            op_put_row(out, bytes_at(&k.bytes, &k.places[i]), bytes_str(""));
+        op_put_end(out);
+        *more = k.cut;
+    }
+    buf_free(&k.bytes);
+    buf_free(&k.other);
+    free(k.places);
+    arena_free(&a);
+    return err;
+}
+
+uint32_t store_count_found(struct store *s, const struct table *t, const struct find *f,
+                           uint32_t most)
+{
+    const struct index *index = find_index(s, t, f->slot);
+    struct arena a;
+    struct buf page = {0};
+    struct level_view view;
+    struct read_sources sources = {0};
+    struct bytes key = bytes_str("");
+    struct slice one = {0};
+    struct read_budget budget = {.rows_max = most, .bytes_max = SIZE_MAX, .scanned_max = 2 * most};
+    struct read_position pos = {0};
+    uint64_t seq;
+    bool more;
+    if (index == NULL || most == 0)
+        return most;
+    arena_init(&a, 0);
+    if (f->ranges_count == 0)
+        one = terms_alike(f->term, &a);
+    struct read_command cmd = {.table = index->entries,
+                               .keys = &key,
+                               .keys_count = 1,
+                               .slices = f->ranges_count ? f->ranges : &one,
+                               .slices_count = f->ranges_count ? f->ranges_count : 1,
+                               .bodies_unneeded = true};
+    err_t err = find_sources(s, cmd.table, &view, &sources);
+    if (err == OK)
+        err = read_sources(&sources, &cmd, &pos, &budget, &a, &page, &more, &seq);
+    if (s->writers > 0 || err != OK)
+        store_reader_reset(s);
+    buf_free(&page);
+    arena_free(&a);
+    return err != OK || more || sources.rows_read > most ? most : (uint32_t)sources.rows_read;
+}
+
+bool store_has_entries(struct store *s, const struct read_command *cmd)
+{
+    const struct table *base = cmd->table->base;
+    const struct index *x = find_index(s, base, cmd->find->slot);
+    struct find any = {.slot = cmd->find->slot, .term = TERM_ANY};
+    return x && x->engine == INDEX_VIEW && x->slot == cmd->table->slot && !store_lacks(s, base) &&
+           store_count_found(s, base, &any, 1) == 0;
+}

@@ -1,0 +1,169 @@
+/* Entries that are not true any more, as their rows have changed in memory. A search that meets one
+ * notes it as dead, so that the next ones pass over it; a flush makes all of them true. Without
+ * that whoever polls for what is to be done would look at all that was done since the last
+ * flush. */
+#include "storage/index/entries.h"
+#include "storage/index/find.h"
+
+/* So many dead ones are noted until a flush, which is asked for then. */
+enum { DEAD_MAX = 100000 };
+
+bool store_has_dead_entries(const struct store *s)
+{
+    return s->dead_entries >= DEAD_MAX;
+}
+
+static bool may_bury(const struct store *s, const struct table *t)
+{
+    return (store_memtable_holds(s->active, t) || store_memtable_holds(s->frozen, t)) &&
+           !store_has_dead_entries(s) && !store_is_filling(s);
+}
+
+/* Whether the row has the term as long as nothing of it is purged, whatever has expired. */
+static err_t is_true(struct store *s, const struct table *t, const struct index *x,
+                     struct bytes term, struct bytes pk, struct bytes ck, struct arena *a,
+                     bool *out)
+{
+    struct level_view view;
+    struct read_sources sources = {0};
+    struct buf result = buf_in(a), behind = buf_in(a);
+    struct read_position pos = {0};
+    struct read_budget budget = {.rows_max = 1, .bytes_max = SIZE_MAX, .scanned_max = UINT32_MAX};
+    uint64_t seq;
+    bool more;
+    buf_put_bytes(&behind, ck);
+    buf_u8(&behind, t->ck_count ? 0 : 0xFF);
+    struct slice slice = {ck, buf_bytes(&behind)};
+    struct read_command cmd = {.table = t,
+                               .keys = &pk,
+                               .keys_count = 1,
+                               .slices = &slice,
+                               .slices_count = 1,
+                               .with_tombstones = true};
+    *out = false;
+    TRY(find_sources(s, t, &view, &sources));
+    TRY(read_sources(&sources, &cmd, &pos, &budget, a, &result, &more, &seq));
+    struct result_iter it = result_iter(buf_bytes(&result));
+    struct bytes key;
+    struct cur ops;
+    struct op op = {.kind = OP_END};
+    while (result_next(&it, &key, &ops)) {
+        do {
+            struct terms terms;
+            TRY(op_next(&ops, &op));
+            if (op.kind != OP_ROW)
+                continue;
+            TRY(terms_of_row(t, x, pk, false, op.ck, op.body, a, &terms));
+            *out |= terms_have(&terms, term) || terms_have(&terms, TERM_ANY);
+        } while (op.kind != OP_END);
+        result_leave(&it, &ops);
+    }
+    return it.cur.bad ? ERR_CORRUPT : OK;
+}
+
+static err_t bury(struct store *s, const struct table *t, const struct index *x, struct bytes term,
+                  struct bytes pk, struct bytes ck, struct arena *a, bool *buried)
+{
+    bool stays;
+    TRY(is_true(s, t, x, term, pk, ck, a, &stays));
+    *buried = !stays;
+    if (stays || !may_bury(s, t))
+        return OK;
+    s->dead_entries++;
+    return entries_bury(s->active, x, term, pk, ck, &s->entries_clock);
+}
+
+/* --- Of an index ------------------------------------------------------------------------------ */
+
+/* The row that an answer has next, if its clustering key is ck, and whether it has the term. */
+static err_t take_row(const struct table *t, const struct index *x, struct bytes term,
+                      struct bytes pk, struct bytes ck, struct cur *ops, struct arena *a,
+                      bool *has_term)
+{
+    struct cur next = *ops;
+    struct op op;
+    struct terms terms;
+    *has_term = false;
+    do
+        TRY(op_next(&next, &op));
+    while (op.kind != OP_ROW && op.kind != OP_END);
+    if (op.kind == OP_END || !bytes_equal(op.ck, ck))
+        return OK;
+    *ops = next;
+    TRY(terms_of_row(t, x, pk, false, ck, op.body, a, &terms));
+    *has_term = terms_have(&terms, term);
+    return OK;
+}
+
+err_t find_bury(struct store *s, const struct table *t, const struct index *x, struct bytes term,
+                const struct bytes *cks, size_t count, struct bytes pk, struct bytes answer,
+                struct arena *a)
+{
+    struct result_iter it = result_iter(answer);
+    struct bytes key;
+    struct cur ops = {0};
+    bool has_term, buried, any = may_bury(s, t) && result_next(&it, &key, &ops);
+    if (!may_bury(s, t))
+        return OK;
+    for (size_t i = 0; i < count; i++) {
+        has_term = false;
+        if (any)
+            TRY(take_row(t, x, term, pk, cks[i], &ops, a, &has_term));
+        if (!has_term)
+            TRY(bury(s, t, x, term, pk, cks[i], a, &buried));
+    }
+    return OK;
+}
+
+/* --- Of a view -------------------------------------------------------------------------------- */
+
+/* Leaves the entries of an answer that are true. */
+static err_t keep_true(struct store *s, const struct table *t, const struct index *x,
+                       struct bytes answer, struct arena *a, struct buf *out)
+{
+    struct result_iter it = result_iter(answer);
+    struct bytes key;
+    struct cur ops;
+    struct op op;
+    size_t begin = out->n;
+    while (result_next(&it, &key, &ops)) {
+        for (;;) {
+            struct bytes pk, ck;
+            bool buried;
+            TRY(op_next(&ops, &op));
+            if (op.kind == OP_END)
+                break;
+            TRY(view_entry_row(t, x, op.ck, a, &pk, &ck));
+            TRY(bury(s, t, x, op.ck, pk, ck, a, &buried));
+            if (buried)
+                continue;
+            if (out->n == begin)
+                result_begin_partition(out, key);
+            op_put_row(out, op.ck, op.body);
+        }
+        result_leave(&it, &ops);
+    }
+    if (out->n > begin)
+        op_put_end(out);
+    return it.cur.bad ? ERR_CORRUPT : OK;
+}
+
+err_t store_keep_true(struct store *s, const struct read_command *cmd, struct buf *out,
+                      size_t begin)
+{
+    const struct table *t = cmd->table->base;
+    const struct index *x = find_index(s, t, cmd->find->slot);
+    struct arena a;
+    struct buf kept = {0};
+    if (x == NULL || out->n == begin || !may_bury(s, t))
+        return OK;
+    arena_init(&a, 0);
+    err_t err = keep_true(s, t, x, bytes_of(out->p + begin, out->n - begin), &a, &kept);
+    if (err == OK) {
+        out->n = begin;
+        buf_put_bytes(out, buf_bytes(&kept));
+    }
+    buf_free(&kept);
+    arena_free(&a);
+    return err;
+}

@@ -1,0 +1,286 @@
+/* Checks of a level against itself, and healing. See repair_view.h; leaf_check.h does the work. */
+#include "storage/jobs/leaf_check.h"
+#include "storage/store_priv.h"
+
+#include <stdlib.h>
+
+enum { ENTRY_US = 2, WORK_MIN = 256, HEAL_ENTRIES_MAX = 20000 };
+
+struct check_job {
+    struct store *store;
+    struct schema *schema;
+    const struct table *table;
+    struct leaf_check walk;
+    uint64_t heals; /* of the store, when the leaf in hand was begun */
+    bool only_looks;
+};
+
+static void take_turn(struct store *s)
+{
+    s->checking = true;
+    s->writers++;
+    store_reader_reset(s);
+}
+
+static err_t give_turn(struct store *s)
+{
+    s->checking = false;
+    s->writers--;
+    store_reader_reset(s);
+    return store_tables_load(s); /* how many leaves a tree has may have changed */
+}
+
+static bool is_busy(const struct store *s)
+{
+    return s->job || s->checking || store_purge_running(s);
+}
+
+struct check_job *store_check_begin(struct store *s, const struct table *t, struct token after,
+                                    struct token to, struct now now)
+{
+    (void)now;
+    const struct table *own = s->schema ? schema_table_by_id(s->schema, &t->id) : NULL;
+    if (is_busy(s) || !own)
+        return NULL;
+    struct check_job *j = calloc(1, sizeof *j);
+    ensure(j != NULL);
+    j->store = s;
+    j->schema = schema_ref(s->schema);
+    j->table = own;
+    if (after.value < to.value) {
+        j->walk.leaf = tree_leaf((struct token){after.value + 1});
+        j->walk.to = tree_leaf(to) + 1;
+    }
+    take_turn(s);
+    return j;
+}
+
+static err_t record_of(struct kv_txn *txn, const struct table *t, struct level_table *out)
+{
+    struct bytes value;
+    uint8_t key[5] = {'t'};
+    store_be32(key + 1, t->slot);
+    TRY(kv_get(txn, LEVEL_META_SLOT, bytes_of(key, sizeof key), &value));
+    TRY(level_table_decode(bytes_of(key, sizeof key), value, out));
+    return out->incarnation == t->incarnation && memcmp(&out->id, &t->id, sizeof t->id) == 0
+               ? OK
+               : ERR_NOT_FOUND;
+}
+
+static err_t check_some(struct check_job *j, struct kv_txn *txn, uint64_t work_max)
+{
+    struct level_table record;
+    struct level_writer w = {0};
+    err_t err = record_of(txn, j->table, &record);
+    if (err == ERR_NOT_FOUND) {
+        j->walk.leaf = j->walk.to; /* nothing is stored */
+        return OK;
+    }
+    TRY(err);
+    /* The transaction keeps others from healing. */
+    uint64_t heals = __atomic_load_n(&j->store->heals, __ATOMIC_RELAXED);
+    if (heals != j->heals)
+        leaf_check_restart(&j->walk);
+    j->heals = heals;
+    err = level_writer_begin(&w, txn, &record, j->store->hash_seed);
+    if (err == OK)
+        err = leaf_check_some(&j->walk, &w, j->table, work_max);
+    level_writer_end(&w);
+    return err == OK ? level_table_put(txn, &record) : err;
+}
+
+err_t check_job_step(struct check_job *j, int64_t budget_us, bool *done, struct fail *fail)
+{
+    uint64_t work_max = (uint64_t)(budget_us > 0 ? budget_us : 0) / ENTRY_US;
+    struct kv_txn *txn;
+    uint64_t puts = j->walk.puts;
+    err_t err = store_write_begin(j->store, &txn);
+    if (err == OK) {
+        err = check_some(j, txn, work_max < WORK_MIN ? WORK_MIN : work_max);
+        /* Nothing is to be synced */
+        if (err != OK || j->only_looks || j->walk.puts == puts)
+            kv_write_abort(txn);
+        else
+            err = kv_write_commit(txn);
+    }
+    *done = j->walk.leaf >= j->walk.to;
+    if (err != OK)
+        return fail_set(fail, err, "check of shard %u: %s: %s", j->store->options.shard,
+                        err_name(err), kv_error_text(j->store->env));
+    return OK;
+}
+
+void check_job_only_look(struct check_job *j)
+{
+    j->only_looks = true;
+}
+
+err_t store_check_end(struct store *s, struct check_job *j, struct check_result *out)
+{
+    err_t err = give_turn(s);
+    leaf_check_restart(&j->walk);
+    if (out)
+        *out = j->walk.result;
+    leaf_check_free(&j->walk);
+    schema_unref(j->schema);
+    free(j);
+    return err;
+}
+
+bool store_tree_wanted(struct store *s, const struct table **out)
+{
+    for (uint32_t i = 0; s->schema && i < s->tables.cap; i++) {
+        const struct level_table *t = s->tables.by_slot[i];
+        const struct table *table = t ? schema_table_by_id(s->schema, &t->id) : NULL;
+        if (table && table->slot == t->slot && table->incarnation == t->incarnation &&
+            table->base == NULL &&
+            (t->tree_leaves < TREE_LEAVES ||
+             t->tree_shift != bucket_shift_of_gc_grace(table->options.gc_grace_seconds))) {
+            *out = table;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* --- Healing ---------------------------------------------------------------------------------- */
+
+/* What a damaged entry has collected since it was marked; empty: nothing that can be kept. */
+static err_t collected(struct level_writer *w, const struct level_prefix *p,
+                       const struct tree_entry *key, struct buf *out)
+{
+    struct bytes payload = BYTES_NULL;
+    struct level_header h = {.deletion = DELETION_NONE};
+    struct range_tombstone r;
+    struct row row;
+    err_t err = level_get_damaged(&w->view, p, (enum level_kind)key->kind, key->ck, &payload);
+    if (err != OK && err != ERR_NOT_FOUND)
+        return err;
+    bool good = err == OK;
+    switch ((enum level_kind)key->kind) {
+    case LEVEL_HEADER:
+        good = good && level_header_decode(payload, &h) == OK;
+        /* A long key stands in its header only. */
+        if (p->is_long && (!good || !bytes_equal(h.pk, key->pk))) {
+            buf_u8(out, 2);
+            buf_lstr(out, key->pk);
+            return OK;
+        }
+        break;
+    case LEVEL_RANGE: good = good && level_range_decode(key->ck, payload, &r) == OK; break;
+    case LEVEL_STATIC:
+    case LEVEL_ROW: good = good && row_decode(payload, &row) == OK; break;
+    }
+    if (good)
+        buf_put_bytes(out, payload);
+    return OK;
+}
+
+/* All damaged chunks of the group that a long key belongs to: their rows stand beside them, or
+ * nobody has them. */
+static err_t heal_chunks(struct level_writer *w, const struct level_prefix *p,
+                         const struct tree_entry *key)
+{
+    struct level_key group;
+    struct bytes found, value, payload;
+    level_key_make(&group, p, (enum level_kind)key->kind, key->ck);
+    err_t err = kv_seek(w->view.cursor, level_key_bytes(&group), &found, &value);
+    while (err == OK && found.n >= group.n && memcmp(found.p, group.b, group.n) == 0) {
+        struct level_entry *entries = NULL;
+        size_t count = 0, cap = 0;
+        bool good =
+            found.n == group.n || (level_value_decode(found, value, &payload) == OK &&
+                                   level_chunk_parse(payload, &entries, &count, &cap) == OK);
+        free(entries);
+        struct level_key at = {.n = found.n};
+        memcpy(at.b, found.p, found.n);
+        if (!good)
+            TRY(kv_del(w->view.txn, w->table->kv_slot, level_key_bytes(&at)));
+        err = kv_seek(w->view.cursor, level_key_bytes(&at), &found, &value);
+        if (err == OK && bytes_equal(found, level_key_bytes(&at)))
+            err = kv_next(w->view.cursor, &found, &value);
+    }
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+/* The table's counts stay as they are, as a job at work has its own: too high they only cost a
+ * look. */
+static err_t heal_one(struct level_writer *w, const struct tree_entry *key)
+{
+    struct level_prefix p;
+    struct bytes payload;
+    bool found;
+    struct buf kept = {0};
+    err_t err = level_prefix_find(&w->view, key->token, key->pk, &p, &found);
+    if (err != OK && !(err == ERR_CORRUPT && p.is_long && key->kind == LEVEL_HEADER))
+        return err == ERR_CORRUPT ? OK : err; /* its header comes first */
+    if (level_ck_is_long(&p, key->ck))
+        return heal_chunks(w, &p, key);
+    err = level_get(&w->view, &p, (enum level_kind)key->kind, key->ck, &payload);
+    if (err != ERR_CORRUPT)
+        return err == ERR_NOT_FOUND ? OK : err;
+    err = collected(w, &p, key, &kept);
+    if (err == OK) {
+        struct level_key k;
+        level_key_make(&k, &p, (enum level_kind)key->kind, key->ck);
+        w->value.n = 0;
+        level_value_encode(&w->value, level_key_bytes(&k), buf_bytes(&kept), false);
+        err = kept.n ? kv_put(w->view.txn, w->table->kv_slot, level_key_bytes(&k),
+                              buf_bytes(&w->value))
+                     : kv_del(w->view.txn, w->table->kv_slot, level_key_bytes(&k));
+    }
+    buf_free(&kept);
+    return err;
+}
+
+/* The leaves of what was healed are computed anew, unless they are large: then they stay untrusted
+ * until the next check. */
+static err_t heal_leaves(struct level_writer *w, const struct table *t,
+                         const struct tree_entry *keys, size_t count)
+{
+    uint32_t done = UINT32_MAX;
+    for (size_t i = 0; i < count; i++) {
+        uint32_t leaf = tree_leaf(keys[i].token);
+        struct leaf_check c = {.leaf = leaf, .to = leaf + 1};
+        if (leaf == done || leaf >= w->table->tree_leaves)
+            continue;
+        done = leaf;
+        err_t err = leaf_check_some(&c, w, t, HEAL_ENTRIES_MAX);
+        if (err == OK && c.leaf == leaf) {
+            bool trusted;
+            err = hash_tree_get(w->view.txn, t->slot, leaf, &c.stored, &trusted);
+            if (err == OK)
+                err = hash_tree_put(w->view.txn, t->slot, leaf, &c.stored, false);
+        }
+        leaf_check_free(&c);
+        TRY(err);
+    }
+    return OK;
+}
+
+err_t store_heal(struct store *s, const struct table *t, const struct tree_entry *keys,
+                 size_t count)
+{
+    struct kv_txn *txn;
+    struct level_table record;
+    struct level_writer w = {0};
+    TRY(store_write_begin(s, &txn));
+    __atomic_add_fetch(&s->heals, 1, __ATOMIC_RELAXED);
+    err_t err = record_of(txn, t, &record);
+    if (err != OK) {
+        kv_write_abort(txn);
+        return err == ERR_NOT_FOUND ? OK : err;
+    }
+    err = level_writer_begin(&w, txn, &record, s->hash_seed);
+    for (size_t i = 0; i < count && err == OK; i++)
+        err = heal_one(&w, &keys[i]);
+    /* With another gc_grace than the tree was made with, it is to be built anew anyway. */
+    if (err == OK && record.tree_shift == bucket_shift_of_gc_grace(t->options.gc_grace_seconds))
+        err = heal_leaves(&w, t, keys, count);
+    level_writer_end(&w);
+    store_reader_reset(s);
+    if (err == OK)
+        return kv_write_commit(txn);
+    kv_write_abort(txn);
+    return err;
+}

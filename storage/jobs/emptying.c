@@ -1,0 +1,299 @@
+/* See emptying.h. A partition goes by the merge that purges (merge.h), so the hash tree and the
+ * table's counts stay what the entries give. */
+#include "storage/jobs/emptying.h"
+
+#include "cql/data/bucket.h"
+#include "storage/jobs/merge.h"
+#include "storage/level/hash_tree.h"
+#include "storage/store_priv.h"
+
+#include <stdlib.h>
+
+/* As of a purge (flush.c). A step looks at so many tables where nothing has to go. */
+enum { ENTRY_US = 4, WORK_MIN = 64, TABLES_MAX = 64 };
+
+struct emptying {
+    struct store *store;
+    /* Copies, while it has the turn. */
+    struct schema *schema;
+    struct catalogue tables;
+    struct token_map tokens;
+    bool has_turn;
+    /* The table in hand: its slot and id. */
+    uint32_t at;
+    struct uuid table_id;
+    /* The partition in hand, or the last one done. */
+    bool has_position, in_partition;
+    struct token token;
+    struct buf pk;
+    struct merge_position position;
+    uint64_t partitions, purged;
+};
+
+struct emptying *emptying_new(struct store *s)
+{
+    struct emptying *e = calloc(1, sizeof *e);
+    ensure(e != NULL);
+    e->store = s;
+    return e;
+}
+
+void emptying_free(struct emptying *e)
+{
+    if (e == NULL)
+        return;
+    ensure(!e->has_turn);
+    buf_free(&e->pk);
+    buf_free(&e->position.ck);
+    free(e);
+}
+
+bool emptying_begin(struct emptying *e, const struct token_map *tokens)
+{
+    struct store *s = e->store;
+    if (s->job || !s->schema || s->checking || store_purge_running(s))
+        return false;
+    e->has_turn = s->checking = true;
+    e->schema = schema_ref(s->schema);
+    e->tokens = token_map_copy(tokens);
+    catalogue_copy(&e->tables, &s->tables);
+    s->writers++;
+    store_reader_reset(s);
+    return true;
+}
+
+err_t emptying_end(struct emptying *e)
+{
+    struct store *s = e->store;
+    ensure(e->has_turn);
+    e->has_turn = s->checking = false;
+    s->writers--;
+    schema_unref(e->schema);
+    token_map_free(&e->tokens);
+    catalogue_free(&e->tables);
+    return store_tables_load(s); /* its counts have changed */
+}
+
+uint64_t emptying_partitions(const struct emptying *e)
+{
+    return e->partitions;
+}
+
+/* --- What has to go --------------------------------------------------------------------------- */
+
+/* Goes on from a partition to the first one, it or behind it, with one of these tokens. */
+static err_t first_of(const struct level_view *v, const struct token_set *tokens,
+                      struct level_partition *p)
+{
+    struct token_span span;
+    while (p->token.value > INT64_MIN &&
+           token_set_next(tokens, (struct token){p->token.value - 1}, &span)) {
+        if (span.after.value < p->token.value)
+            return OK;
+        TRY(level_partition_seek(v, (struct token){span.after.value + 1}, p));
+    }
+    return ERR_NOT_FOUND;
+}
+
+static err_t next_partition(const struct emptying *e, const struct level_view *v,
+                            const struct token_set *tokens, struct level_partition *p)
+{
+    if (e->has_position)
+        TRY(level_partition_after(v, e->token, buf_bytes(&e->pk), p));
+    else
+        TRY(level_partition_seek(v, TOKEN_MIN, p));
+    return first_of(v, tokens, p);
+}
+
+static bool memtable_has(const struct memtable *m, const struct table *t,
+                         const struct token_set *tokens)
+{
+    struct memtable_table found;
+    struct memtable_cursor c;
+    struct memtable_partition p;
+    struct token_span span;
+    if (m == NULL || !memtable_table_find(m, t->slot, &found) ||
+        found.incarnation != t->incarnation)
+        return false;
+    for (struct token from = TOKEN_MIN; token_set_next(tokens, from, &span);) {
+        memtable_seek(m, t->slot, (struct token){span.after.value + 1}, &c);
+        if (!memtable_next(&c, &p))
+            return false;
+        if (p.token.value <= span.to.value)
+            return true;
+        from.value = p.token.value - 1;
+    }
+    return false;
+}
+
+static bool level_has(struct store *s, const struct table *t, const struct token_set *tokens)
+{
+    struct level_view v;
+    struct level_partition p;
+    bool has;
+    err_t err = store_level_view(s, t, &v, &has);
+    if (err == OK && !has)
+        return false;
+    if (err == OK)
+        err = level_partition_seek(&v, TOKEN_MIN, &p);
+    if (err == OK)
+        err = first_of(&v, tokens, &p);
+    return err != ERR_NOT_FOUND;
+}
+
+bool store_has_tokens(struct store *s, const struct token_map *tokens, bool *in_memory)
+{
+    bool stored = false;
+    *in_memory = false;
+    store_reader_reset(s);
+    for (size_t i = 0; i < tokens->count; i++) {
+        const struct token_set *of = &tokens->entries[i].tokens;
+        const struct keyspace *ks = schema_keyspace(s->schema, tokens->entries[i].keyspace);
+        const struct table *t;
+        for (size_t k = 0; ks && (t = schema_next_table(s->schema, ks, &k));) {
+            *in_memory |= memtable_has(s->active, t, of) || memtable_has(s->frozen, t, of) ||
+                          store_copied_has(s, t, of);
+            stored = stored || level_has(s, t, of);
+        }
+    }
+    store_reader_reset(s);
+    return stored || *in_memory;
+}
+
+/* --- Steps ------------------------------------------------------------------------------------ */
+
+static void forget_position(struct emptying *e)
+{
+    e->has_position = e->in_partition = false;
+}
+
+/* The table to go on with; NULL: there is none left. */
+static struct level_table *next_table(struct emptying *e, const struct table **table,
+                                      const struct token_set **tokens)
+{
+    for (; e->at < e->tables.cap; e->at++) {
+        struct level_table *t = e->tables.by_slot[e->at];
+        const struct table *found = t ? schema_table_by_id(e->schema, &t->id) : NULL;
+        if (found == NULL || found->slot != t->slot || found->incarnation != t->incarnation ||
+            found->base)
+            continue; /* a flush empties it; or it has the entries of another */
+        *tokens = token_map_find(&e->tokens, found->ks->name);
+        if (*tokens == NULL)
+            continue;
+        if (memcmp(&e->table_id, &t->id, sizeof t->id) != 0)
+            forget_position(e);
+        e->table_id = t->id;
+        *table = found;
+        return t;
+    }
+    return NULL;
+}
+
+static err_t take_partition(struct emptying *e, const struct level_view *v,
+                            const struct token_set *tokens)
+{
+    struct level_partition p;
+    TRY(next_partition(e, v, tokens, &p));
+    e->token = p.token;
+    e->pk.n = 0;
+    buf_put_bytes(&e->pk, p.pk);
+    e->has_position = e->in_partition = true;
+    e->position.phase = MERGE_BEGIN;
+    return OK;
+}
+
+/* *changed: something has gone. */
+static err_t empty_some(struct emptying *e, struct level_writer *w, const struct merge_rules *rules,
+                        const struct token_set *tokens, uint64_t work_max, bool *table_done,
+                        bool *changed)
+{
+    uint64_t work = 0;
+    if (e->in_partition && !token_set_has(tokens, e->token))
+        e->in_partition = false; /* this node is a replica of it again */
+    kv_cursor_walks(w->view.cursor);
+    while (merge_has_room(w, work, work_max)) {
+        err_t err = e->in_partition ? OK : take_partition(e, &w->view, tokens);
+        if (err == ERR_NOT_FOUND) {
+            *table_done = true;
+            return OK;
+        }
+        TRY(err);
+        struct level_partition p = {.token = e->token, .pk = buf_bytes(&e->pk)};
+        bool done;
+        *changed = true;
+        TRY(purge_partition(w, rules, &p, &e->position, work_max, &work, &done));
+        e->in_partition = !done;
+        e->partitions += done;
+    }
+    return OK;
+}
+
+static err_t empty_in(struct emptying *e, struct kv_txn *txn, struct level_table *t,
+                      const struct table *table, const struct token_set *tokens, uint64_t work_max,
+                      bool *table_done, bool *changed)
+{
+    struct merge_rules rules = {.table = table,
+                                .horizon_s = INT64_MAX,
+                                .bucket_shift =
+                                    bucket_shift_of_gc_grace(table->options.gc_grace_seconds),
+                                .purged = &e->purged,
+                                .drops_all = true};
+    struct level_writer w = {0};
+    struct hash_tree_writer tree;
+    struct entries_writer entries;
+    TRY(kv_slot_create(txn, t->kv_slot));
+    if (table->lists_count) {
+        TRY(entries_open(&entries, txn, &e->tables, table, e->store->hash_seed, NULL));
+        rules.entries = &entries;
+    }
+    err_t err = hash_tree_begin(&tree, txn, t, rules.bucket_shift);
+    if (err == OK)
+        err = level_writer_begin(&w, txn, t, e->store->hash_seed);
+    w.tree = &tree;
+    if (err == OK)
+        err = empty_some(e, &w, &rules, tokens, work_max, table_done, changed);
+    level_writer_end(&w);
+    err = hash_tree_end(&tree, err);
+    if (rules.entries)
+        err = entries_close(&entries, err);
+    return err == OK ? level_table_put(txn, t) : err;
+}
+
+static err_t step(struct emptying *e, uint64_t work_max, bool *done)
+{
+    bool changed = false;
+    *done = false;
+    for (int i = 0; i < TABLES_MAX && !changed; i++) {
+        const struct table *table;
+        const struct token_set *tokens;
+        struct level_table *t = next_table(e, &table, &tokens);
+        *done = t == NULL;
+        if (*done)
+            return OK;
+        struct kv_txn *txn;
+        bool table_done = false;
+        TRY(kv_write_begin(e->store->env, &txn));
+        err_t err = empty_in(e, txn, t, table, tokens, work_max, &table_done, &changed);
+        if (err != OK || !changed)
+            kv_write_abort(txn);
+        else
+            err = kv_write_commit(txn);
+        TRY(err);
+        if (table_done) {
+            e->at++;
+            forget_position(e);
+        }
+    }
+    return OK;
+}
+
+err_t emptying_step(struct emptying *e, int64_t budget_us, bool *done, struct fail *fail)
+{
+    uint64_t work_max = (uint64_t)(budget_us > 0 ? budget_us : 0) / ENTRY_US;
+    err_t err = step(e, work_max < WORK_MIN ? WORK_MIN : work_max, done);
+    if (err == OK)
+        return OK;
+    forget_position(e); /* nothing of this step is stored */
+    return fail_set(fail, err, "emptying ranges of shard %u: %s: %s", e->store->options.shard,
+                    err_name(err), kv_error_text(e->store->env));
+}

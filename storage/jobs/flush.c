@@ -1,0 +1,616 @@
+/* Flushes: jobs that write into the level, one LMDB transaction a step (store.h has the contract,
+ * merge.h the merge itself). A flush of a frozen memtable:
+ *
+ *   TABLES ──▶ COPIED ──▶ MERGE (each table, each partition, in order) ──▶ DONE
+ *   drops and truncations       the last step also records the freeze position
+ *
+ * What was copied from other replicas goes into the level as it came. It is first, as tombstones of
+ * the memtable, which may be purged at once, must find it there. When there is much of it a job
+ * writes that alone.
+ *
+ * A step works on a copy of the job's progress and of the tables' records, which replace the job's
+ * own after the commit: after a failed step the job stands where it stood, and the step can be
+ * tried again in a smaller way. What a crash or a failed job leaves is a level with some of the
+ * memtable merged; the log still has all of it, and merging again changes nothing. */
+#include "storage/jobs/flush_priv.h"
+
+#include "cql/data/bucket.h"
+#include "storage/jobs/large.h"
+#include "storage/level/hash_tree.h"
+
+#include <stdlib.h>
+
+/* Of a table that is emptied in pieces: so much that the list of the freed pages fits into one. */
+enum { PIECE_BYTES = 512 << 10 };
+
+enum flush_phase { FLUSH_TABLES, FLUSH_COPIED, FLUSH_MERGE, FLUSH_DONE };
+
+struct progress {
+    enum flush_phase phase;
+    size_t copied_at; /* bytes of the job's `copied` that are done */
+    size_t tables_at; /* iteration of the memtable's tables: the next */
+    bool in_table;
+    struct memtable_table table;
+    struct memtable_cursor cursor; /* the next partition of the table */
+    bool in_partition;
+    struct memtable_partition partition;
+    struct merge_position position;
+    struct catalogue tables; /* records of the level as this job has changed them */
+};
+
+struct flush_job {
+    struct store *store;
+    struct kv_env *env;
+    uint64_t hash_seed;
+    const struct memtable *memtable; /* NULL: what was copied alone */
+    struct buf copied;               /* see struct store */
+    struct schema *schema;
+    struct horizons *horizons; /* of its own, as of the begin */
+    struct kept_list keep;     /* likewise */
+    struct table_counters counters;
+    uint64_t freeze_seq;
+    int64_t now_s;
+    struct progress progress;
+    struct large_list large;
+    uint64_t corrupt_values,
+        work_scale; /* a transaction that was too big halves the next: 1, 2, 4 … */
+    bool in_pieces; /* there was no room to empty a table at once */
+};
+
+static void progress_copy(struct progress *to, const struct progress *from)
+{
+    struct merge_position position = to->position;
+    struct catalogue tables = to->tables;
+    *to = *from;
+    to->position = position;
+    merge_position_copy(&to->position, &from->position);
+    to->tables = tables;
+    catalogue_copy(&to->tables, &from->tables);
+}
+
+static void progress_free(struct progress *p)
+{
+    catalogue_free(&p->tables);
+    buf_free(&p->position.ck);
+}
+
+const struct table *flush_live_table(const struct schema *schema, const struct level_table *t)
+{
+    const struct table *found = schema_table_by_id(schema, &t->id);
+    return found && found->slot == t->slot ? found : NULL;
+}
+
+static bool needs_emptying(const struct schema *schema, const struct level_table *t)
+{
+    const struct table *table = flush_live_table(schema, t);
+    /* A lower one than stored: the change that truncated the table was lost with its generation of
+     * the metadata log. */
+    return !table || table->incarnation != t->incarnation;
+}
+
+bool store_slot_needs_emptying(const struct store *s, uint32_t slot)
+{
+    const struct level_table *t = catalogue_find(&s->tables, slot);
+    return t && needs_emptying(s->schema, t);
+}
+
+bool store_tables_to_empty(const struct store *s)
+{
+    if (!s->schema)
+        return false;
+    for (uint32_t i = 0; i < s->tables.cap; i++)
+        if (s->tables.by_slot[i] && needs_emptying(s->schema, s->tables.by_slot[i]))
+            return true;
+    for (uint32_t i = 0; i < s->tables.kept_count; i++)
+        if (!kept_list_has(&s->keep, &s->tables.kept[i]))
+            return true;
+    return false;
+}
+
+uint8_t flush_tree_shift(const struct table *t)
+{
+    return bucket_shift_of_gc_grace(t->options.gc_grace_seconds);
+}
+
+err_t store_table_empty(struct kv_txn *txn, struct level_table *t, const struct table *table)
+{
+    TRY(kv_slot_empty(txn, t->kv_slot));
+    TRY(hash_tree_drop(txn, t->slot));
+    *t = (struct level_table){.slot = t->slot,
+                              .kv_slot = t->kv_slot,
+                              .id = t->id,
+                              .incarnation = table->incarnation,
+                              .tree_shift = flush_tree_shift(table),
+                              .tree_leaves = TREE_LEAVES};
+    return level_table_put(txn, t);
+}
+
+/* A table leaves its place with its kv slot, which stays as it is. */
+static err_t keep_one(struct progress *p, struct kv_txn *txn, uint32_t slot)
+{
+    struct level_table t = *catalogue_find(&p->tables, slot);
+    TRY(hash_tree_drop(txn, slot));
+    t.tree_leaves = 0;
+    catalogue_remove(&p->tables, slot);
+    catalogue_keep(&p->tables, &t);
+    TRY(level_table_del(txn, slot));
+    return level_kept_put(txn, &t);
+}
+
+/* To free a table's pages at once LMDB needs room for their list, in one place. Where that lacks
+ * the table goes piece by piece first; *is_small once the rest may go at once. */
+static err_t cut_one(const struct flush_job *j, struct kv_txn *txn, const struct level_table *t,
+                     bool *is_small)
+{
+    *is_small = !j->in_pieces || kv_slot_bytes(txn, t->kv_slot) <= PIECE_BYTES;
+    return *is_small ? OK : kv_slot_cut(txn, t->kv_slot, PIECE_BYTES);
+}
+
+/* Empties one that was kept, and is not wanted any more; its kv slot stays taken until the job
+ * ends. */
+static err_t release_one(struct flush_job *j, struct progress *p, struct kv_txn *txn)
+{
+    bool is_small;
+    for (uint32_t i = 0; i < p->tables.kept_count; i++) {
+        struct level_table t = p->tables.kept[i];
+        if (kept_list_has(&j->keep, &t))
+            continue;
+        TRY(cut_one(j, txn, &t, &is_small));
+        if (!is_small)
+            return OK;
+        p->tables.kept[i] = p->tables.kept[--p->tables.kept_count];
+        TRY(kv_slot_empty(txn, t.kv_slot));
+        return level_kept_del(txn, &t);
+    }
+    p->phase = FLUSH_COPIED;
+    return OK;
+}
+
+/* Empties one dropped or truncated table, unless it is to be kept. The phase ends when there is
+ * none left. */
+static err_t empty_one(struct flush_job *j, struct progress *p, struct kv_txn *txn)
+{
+    bool is_small;
+    for (uint32_t i = 0; i < p->tables.cap; i++) {
+        struct level_table *t = p->tables.by_slot[i];
+        if (!t || !needs_emptying(j->schema, t))
+            continue;
+        const struct table *table = flush_live_table(j->schema, t);
+        if (kept_list_has(&j->keep, t)) {
+            TRY(keep_one(p, txn, t->slot));
+            continue;
+        }
+        TRY(cut_one(j, txn, t, &is_small));
+        if (!is_small)
+            return OK;
+        if (table)
+            return store_table_empty(txn, t, table);
+        TRY(kv_slot_empty(txn, t->kv_slot));
+        TRY(hash_tree_drop(txn, t->slot));
+        /* Its kv slot stays taken until the job ends: readers may still look into it. */
+        uint32_t kv_slot = t->kv_slot, slot = t->slot;
+        catalogue_remove(&p->tables, slot);
+        catalogue_take(&p->tables, kv_slot);
+        return level_table_del(txn, slot);
+    }
+    return release_one(j, p, txn);
+}
+
+static err_t table_for_write(struct progress *p, struct kv_txn *txn, const struct table *table,
+                             struct level_table **out)
+{
+    struct level_table *t = catalogue_find(&p->tables, table->slot);
+    if (!t) {
+        struct level_table fresh = {.slot = table->slot,
+                                    .id = table->id,
+                                    .incarnation = table->incarnation,
+                                    .tree_shift = flush_tree_shift(table),
+                                    .tree_leaves = TREE_LEAVES};
+        if (!catalogue_find_room(&p->tables, &fresh.kv_slot))
+            return ERR_FULL;
+        catalogue_set(&p->tables, &fresh);
+        t = catalogue_find(&p->tables, table->slot);
+    }
+    *out = t;
+    return kv_slot_create(txn, t->kv_slot);
+}
+
+void flush_counters_take(struct store *s, struct table_counters *c)
+{
+    for (size_t i = 0; i < c->cap; i++)
+        if (c->by_slot[i] && c->by_slot[i]->atoms_purged)
+            table_counters_of(&s->counters, (uint32_t)i)->atoms_purged +=
+                c->by_slot[i]->atoms_purged;
+    table_counters_free(c);
+}
+
+struct horizons *flush_horizons(const struct store *s)
+{
+    return s->horizons ? horizons_copy(s->horizons) : horizons_new();
+}
+
+struct merge_rules flush_rules(const struct table *t, int64_t now_s,
+                               struct table_counters *counters)
+{
+    return (struct merge_rules){.table = t,
+                                .now_s = now_s,
+                                .horizon_s = INT64_MIN,
+                                .purged = &table_counters_of(counters, t->slot)->atoms_purged,
+                                .bucket_shift = flush_tree_shift(t)};
+}
+
+/* The partitions whose pages the system is reading already. */
+struct ahead {
+    struct kv_ahead pages;
+    struct memtable_cursor cursor;
+    uint64_t hash_seed;
+    size_t count;
+};
+
+/* Of a table larger than memory nearly each partition's page must be read first: a disk reads many
+ * at once in little more time than one. */
+enum { AHEAD_MAX = 256 };
+
+static void ask_ahead(struct ahead *a)
+{
+    struct memtable_partition p;
+    if (a->pages.map == NULL || a->count > AHEAD_MAX / 2)
+        return;
+    while (a->count < AHEAD_MAX && memtable_next(&a->cursor, &p)) {
+        level_ask(&a->pages, a->hash_seed, p.token, p.pk);
+        a->count++;
+    }
+}
+
+static err_t merge_partitions(struct flush_job *j, struct progress *p, struct level_writer *w,
+                              struct merge_rules *rules, uint64_t work_max, uint64_t *work)
+{
+    err_t err = OK;
+    struct ahead ahead = {.cursor = p->cursor, .hash_seed = j->hash_seed};
+    kv_ahead_begin(w->view.txn, w->table->kv_slot, &ahead.pages);
+    while (err == OK && merge_has_room(w, *work, work_max)) {
+        ask_ahead(&ahead);
+        if (!p->in_partition) {
+            if (!memtable_next(&p->cursor, &p->partition)) {
+                p->in_table = false;
+                break;
+            }
+            p->in_partition = true;
+            p->position.phase = MERGE_BEGIN;
+            ahead.count -= ahead.count > 0;
+        }
+        bool done;
+        rules->horizon_s =
+            horizon_for_purge(j->horizons, rules->table, p->partition.token, j->now_s);
+        err = merge_partition(w, rules, &p->partition, &p->position, work_max, work,
+                              &j->corrupt_values, &done);
+        if (err == OK && done) {
+            p->in_partition = false;
+            large_note(&j->large, rules->table, p->partition.pk, &p->position.extent);
+        }
+    }
+    kv_ahead_end(w->view.txn);
+    return err;
+}
+
+/* Reads the next mutation that was copied; false at their end. *after: behind it. */
+static bool next_copied(const struct flush_job *j, size_t at, struct mutation *out, size_t *after)
+{
+    struct cur c = cur_of(bytes_skip(buf_bytes(&j->copied), at));
+    if (cur_at_end(&c))
+        return false;
+    struct bytes one = cur_take(&c, cur_be32(&c));
+    ensure(cur_ok(&c) && mutation_decode(one, out) == OK); /* store_write_copied() has seen it */
+    *after = j->copied.n - cur_left(&c);
+    return true;
+}
+
+/* Those of the same table that follow each other. */
+static err_t merge_mutations(struct flush_job *j, struct progress *p, struct level_writer *w,
+                             struct merge_rules *rules, uint64_t work_max, uint64_t *work)
+{
+    struct mutation m;
+    size_t after;
+    while (merge_has_room(w, *work, work_max) && next_copied(j, p->copied_at, &m, &after) &&
+           memcmp(&m.table_id, &rules->table->id, sizeof m.table_id) == 0 &&
+           m.incarnation == rules->table->incarnation) {
+        TRY(merge_copied(w, rules, &m, work, &j->corrupt_values));
+        p->copied_at = after;
+    }
+    return OK;
+}
+
+/* Goes on with the table in hand: partitions of the memtable, or what was copied. */
+static err_t merge_table(struct flush_job *j, struct progress *p, struct kv_txn *txn,
+                         const struct table *table, uint64_t work_max, uint64_t *work)
+{
+    struct level_table *stored;
+    struct entries_writer entries;
+    bool is_fresh = catalogue_find(&p->tables, table->slot) == NULL;
+    TRY(table_for_write(p, txn, table, &stored));
+    ensure(stored->incarnation == table->incarnation); /* others were emptied first */
+    struct level_writer w = {0};
+    struct hash_tree_writer tree;
+    struct merge_rules rules = flush_rules(table, j->now_s, &j->counters);
+    if (table->lists_count) {
+        TRY(entries_open(&entries, txn, &p->tables, table, j->hash_seed, &is_fresh));
+        rules.entries = &entries;
+    }
+    rules.measures = large_is_watched(&j->large);
+    err_t err = hash_tree_begin(&tree, txn, stored, rules.bucket_shift);
+    if (err == OK)
+        err = level_writer_begin(&w, txn, stored, j->hash_seed);
+    w.tree = &tree;
+    if (err == OK)
+        err = p->phase == FLUSH_COPIED ? merge_mutations(j, p, &w, &rules, work_max, work)
+                                       : merge_partitions(j, p, &w, &rules, work_max, work);
+    level_writer_end(&w);
+    err = hash_tree_end(&tree, err);
+    if (rules.entries)
+        err = entries_close(&entries, err);
+    return err == OK ? level_table_put(txn, stored) : err;
+}
+
+static err_t merge_some(struct flush_job *j, struct progress *p, struct kv_txn *txn,
+                        uint64_t work_max)
+{
+    uint64_t work = 0;
+    while (work < work_max) {
+        if (!p->in_table) {
+            if (!memtable_table_next(j->memtable, &p->tables_at, &p->table)) {
+                p->phase = FLUSH_DONE;
+                return OK;
+            }
+            p->in_table = true;
+            memtable_seek(j->memtable, p->table.slot, TOKEN_MIN, &p->cursor);
+        }
+        const struct table *table = schema_table_by_id(j->schema, &p->table.table_id);
+        if (!table || table->slot != p->table.slot || table->incarnation != p->table.incarnation ||
+            table->base) {
+            p->in_table =
+                false; /* dropped or truncated since; or entries, which follow from rows */
+            continue;
+        }
+        TRY(merge_table(j, p, txn, table, work_max, &work));
+        /* There is no room any more */
+        if (p->in_table)
+            break;
+    }
+    return OK;
+}
+
+/* Does the schema still have the table, and its rows of then. */
+static const struct table *table_of_copied(const struct flush_job *j, const struct mutation *m)
+{
+    const struct table *t = schema_table_by_id(j->schema, &m->table_id);
+    return t && t->incarnation == m->incarnation && t->base == NULL ? t : NULL;
+}
+
+static err_t copied_some(struct flush_job *j, struct progress *p, struct kv_txn *txn,
+                         uint64_t work_max)
+{
+    uint64_t work = 0;
+    struct mutation m;
+    size_t after;
+    while (next_copied(j, p->copied_at, &m, &after)) {
+        const struct table *table = table_of_copied(j, &m);
+        size_t before = p->copied_at;
+        if (table)
+            TRY(merge_table(j, p, txn, table, work_max, &work));
+        else
+            p->copied_at = after;
+        if (p->copied_at == before || work >= work_max)
+            return OK;
+    }
+    p->phase = j->memtable ? FLUSH_MERGE : FLUSH_DONE;
+    return OK;
+}
+
+static err_t flush_some(struct flush_job *j, struct progress *p, uint64_t work_max)
+{
+    struct kv_txn *txn;
+    TRY(store_write_begin(j->store, &txn));
+    err_t err = OK;
+    if (p->phase == FLUSH_TABLES)
+        err = empty_one(j, p, txn);
+    if (err == OK && p->phase == FLUSH_COPIED)
+        err = copied_some(j, p, txn, work_max);
+    if (err == OK && p->phase == FLUSH_MERGE)
+        err = merge_some(j, p, txn, work_max);
+    if (err == OK && p->phase == FLUSH_DONE && j->memtable) {
+        uint8_t seq[8];
+        store_be64(seq, j->freeze_seq);
+        err = level_meta_put(txn, bytes_str(STORE_KEY_FLUSHED), bytes_of(seq, sizeof seq));
+    }
+    if (err != OK) {
+        kv_write_abort(txn);
+        return err;
+    }
+    return kv_write_commit(txn);
+}
+
+err_t flush_job_step(struct flush_job *j, int64_t budget_us, bool *done, struct fail *fail)
+{
+    struct progress p = {0};
+    size_t large = j->large.count;
+    err_t err;
+    bool again;
+    do {
+        uint64_t work_max = (uint64_t)(budget_us > 0 ? budget_us : 0) / ENTRY_US / j->work_scale;
+        if (work_max < WORK_MIN)
+            work_max = WORK_MIN;
+        progress_copy(&p, &j->progress);
+        err = flush_some(j, &p, work_max);
+        if (err != OK)
+            large_cut(&j->large, large);
+        again = true;
+        if (err == ERR_FULL && work_max > WORK_MIN)
+            j->work_scale *= 2;
+        else if (err == ERR_DISK_FULL && p.phase == FLUSH_TABLES && !j->in_pieces)
+            j->in_pieces = true;
+        else
+            again = false;
+    } while (again);
+    if (err == ERR_FULL)
+        err = ERR_IO;
+    if (err == OK) {
+        if (j->memtable)
+            memtable_pool_written(j->store->pool, j->store->member, p.position.entries,
+                                  memtable_entries(j->memtable));
+        struct progress old = j->progress;
+        j->progress = p;
+        p = old;
+        *done = j->progress.phase == FLUSH_DONE;
+    }
+    progress_free(&p);
+    if (err != OK)
+        return fail_set(fail, err, "flush of shard %u: %s: %s", j->store->options.shard,
+                        err_name(err), kv_error_text(j->env));
+    return OK;
+}
+
+bool flush_job_is_urgent(const struct flush_job *j)
+{
+    return memtable_pool_is_filling(j->store->pool, j->store->member);
+}
+
+uint64_t flush_job_freeze_seq(const struct flush_job *j)
+{
+    return j->freeze_seq;
+}
+
+static bool unlogged_or_newer(const struct store *s)
+{
+    return !memtable_is_empty(s->active) || s->seq > s->flushed_seq || s->to_empty || s->copied.n;
+}
+
+/* Takes what was copied, and the turn. now_s: what has expired by then has. */
+static struct flush_job *job_begin(struct store *s, int64_t now_s)
+{
+    struct flush_job *j = calloc(1, sizeof *j);
+    ensure(j != NULL);
+    j->store = s;
+    j->env = s->env;
+    j->hash_seed = s->hash_seed;
+    j->schema = schema_ref(s->schema);
+    j->horizons = flush_horizons(s);
+    j->keep = kept_list_copy(&s->keep);
+    j->now_s = now_s;
+    j->work_scale = 1;
+    j->large.bounds = s->large.bounds;
+    j->copied = s->copied;
+    s->copying = buf_bytes(&j->copied);
+    s->copied = s->copied_spare;
+    s->copied_spare = (struct buf){0};
+    struct progress first = {.phase = FLUSH_TABLES, .tables = s->tables};
+    progress_copy(&j->progress, &first);
+    s->job = j;
+    s->writers++;
+    store_reader_reset(s);
+    return j;
+}
+
+struct flush_job *store_flush_copied(struct store *s, struct now now)
+{
+    if (s->copied.n < s->options.copied_bytes || s->job || !s->schema || s->checking ||
+        store_purge_running(s))
+        return NULL;
+    return job_begin(s, wall_s(now.wall));
+}
+
+struct flush_job *store_flush_begin(struct store *s, struct now now)
+{
+    if (s->job || !s->schema || s->checking || store_purge_running(s))
+        return NULL;
+    if (!s->frozen) {
+        if (!unlogged_or_newer(s))
+            return NULL;
+        memtable_pool_freeze(s->pool, s->member);
+        s->frozen = s->active;
+        s->frozen_seq = s->seq;
+        s->frozen_s = wall_s(now.wall);
+        s->purge_waits = false;
+        s->active = memtable_new();
+        memtable_take_huge(s->active, s->options.take_huge);
+        s->active_seen = false;
+        s->period_tables = 0;
+        store_indexes_frozen(s);
+    }
+    /* What came since could be older than what is purged. */
+    struct flush_job *j = job_begin(s, s->frozen_s);
+    j->memtable = s->frozen;
+    j->freeze_seq = s->frozen_seq;
+    memtable_pool_flush(s->pool, s->member);
+    return j;
+}
+
+/* An index that was made since they came may have been searched without these rows. */
+static void forget_vectors(struct store *s, const struct flush_job *j)
+{
+    struct mutation m;
+    for (size_t at = 0; s->vectors.count && next_copied(j, at, &m, &at);) {
+        const struct table *t = schema_table_by_id(s->schema, &m.table_id);
+        for (size_t i = 0; t && i < t->lists_count; i++)
+            vectors_forget(&s->vectors, t->indexes[i].slot);
+    }
+}
+
+/* What a job that failed has not written goes before what came meanwhile. */
+static void copied_end(struct store *s, struct flush_job *j)
+{
+    struct bytes left = bytes_skip(buf_bytes(&j->copied), j->progress.copied_at);
+    forget_vectors(s, j);
+    s->copying = BYTES_NULL;
+    if (left.n) {
+        struct buf all = {0};
+        buf_put_bytes(&all, left);
+        buf_put_bytes(&all, buf_bytes(&s->copied));
+        buf_free(&s->copied);
+        s->copied = all;
+    }
+    if (j->memtable == NULL && s->copied_spare.cap == 0) {
+        s->copied_spare = j->copied; /* there is more to come */
+        s->copied_spare.n = 0;
+    } else {
+        buf_free(&j->copied);
+    }
+    if (j->memtable)
+        buf_free(&s->copied_spare);
+}
+
+void store_flush_end(struct store *s, struct flush_job *j, err_t err)
+{
+    ensure(s->job == j);
+    s->job = NULL;
+    s->writers--;
+    store_reader_reset(s);
+    s->corrupt_values += j->corrupt_values;
+    flush_counters_take(s, &j->counters);
+    large_move(&s->large, &j->large);
+    /* Steps that were committed changed the level, whatever became of the rest. */
+    catalogue_free(&s->tables);
+    s->tables = j->progress.tables;
+    j->progress.tables = (struct catalogue){0};
+    catalogue_count_slots(&s->tables);
+    s->to_empty = store_tables_to_empty(s);
+    store_indexes_look(s);
+    bool done = err == OK && j->progress.phase == FLUSH_DONE;
+    if (done || err == ERR_DISK_FULL)
+        s->disk_full = !done;
+    copied_end(s, j);
+    if (j->memtable)
+        memtable_pool_flushed(s->pool, s->member, done);
+    if (done && j->memtable) {
+        memtable_free(s->frozen);
+        s->frozen = NULL;
+        s->flushed_seq = j->freeze_seq;
+        s->merged_s = s->frozen_s;
+        s->flushes++;
+        store_indexes_flushed(s);
+    }
+    schema_unref(j->schema);
+    horizons_free(j->horizons);
+    free(j->keep.tables);
+    progress_free(&j->progress);
+    free(j);
+}

@@ -1,0 +1,26 @@
+/* What flushes and purges share: both are jobs that change the level step by step. */
+#ifndef STORAGE_JOBS_FLUSH_PRIV_H
+#define STORAGE_JOBS_FLUSH_PRIV_H
+
+#include "storage/jobs/merge.h"
+#include "storage/store_priv.h"
+
+/* One entry is taken to cost this much of a step's budget: searching and writing it, and its share
+ * of the commit (20,000 to 180,000 entries a second were measured, by the size of the batch).
+ * Storage has no clock to look at. */
+enum { ENTRY_US = 4, WORK_MIN = 64 };
+
+/* Returns the table if the schema still has what the level stores for this record, or NULL. */
+const struct table *flush_live_table(const struct schema *schema, const struct level_table *t);
+/* Returns log2 of the width of the buckets that the table's hash tree is to have. */
+uint8_t flush_tree_shift(const struct table *t);
+/* Returns a copy of the store's horizons, for a job to free. */
+struct horizons *flush_horizons(const struct store *s);
+/* Returns the rules of a merge into the table; horizon_s is set for each partition. */
+struct merge_rules flush_rules(const struct table *t, int64_t now_s,
+                               struct table_counters *counters);
+/* Adds what a job has purged, as its thread could not, and frees c. What a step that failed had
+ * counted is counted again. */
+void flush_counters_take(struct store *s, struct table_counters *c);
+
+#endif

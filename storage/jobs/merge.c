@@ -1,0 +1,734 @@
+/* See merge.h. */
+#include "storage/jobs/merge.h"
+
+#include "cql/data/bucket.h"
+#include "storage/level/hash_tree.h"
+#include "storage/store_priv.h"
+
+#include <stdlib.h>
+
+enum { RANGES_AT_ONCE = 1024 };
+
+static const uint8_t top[1] = {0xFF};
+#define TOP    bytes_of(top, 1)
+#define BOTTOM bytes_of("", 0)
+
+/* Covers all that there can be, and can be forgotten at any horizon. */
+static const struct deletion of_all = {INT64_MAX, 0};
+
+bool merge_has_room(const struct level_writer *w, uint64_t work, uint64_t work_max)
+{
+    return work + w->put_bytes / WORK_BYTES < work_max &&
+           kv_write_pages(w->view.txn) < TXN_PAGES_MAX;
+}
+
+void merge_position_copy(struct merge_position *to, const struct merge_position *from)
+{
+    struct buf ck = to->ck;
+    ck.n = 0;
+    buf_put_bytes(&ck, buf_bytes(&from->ck));
+    *to = *from;
+    to->ck = ck;
+}
+
+static void position_set_ck(struct merge_position *pos, struct bytes ck)
+{
+    pos->has_ck = true;
+    pos->ck.n = 0;
+    buf_put_bytes(&pos->ck, ck);
+}
+
+/* What the merge of one partition needs at hand; made anew by each call. */
+struct merge {
+    struct level_writer *w;
+    const struct merge_rules *rules;
+    const struct memtable_partition *mem; /* NULL when purging */
+    struct level_prefix prefix;
+    struct level_header header; /* as stored */
+    bool has_header, header_damaged;
+    struct deletion deletion; /* of the partition: stored or new, whichever is stronger */
+    bool walk_all;            /* the new one is: every stored row must be looked at */
+    bool is_copied;           /* rows that came from another replica are merged in */
+    struct buf merged, cleaned;
+    uint64_t work, *corrupt;
+    struct partition_extent *extent; /* NULL: it is not counted */
+};
+
+/* What is damaged cannot be taken out of the leaf's sums. */
+static void met_damage(struct merge *m)
+{
+    ++*m->corrupt;
+    hash_tree_distrust(m->w->tree);
+}
+
+static void measure_body(struct merge *m, struct bytes ck, struct bytes body)
+{
+    struct row_census census;
+    if (m->extent == NULL)
+        return;
+    m->extent->bytes += ck.n + body.n;
+    if (row_take_census(body, m->rules->now_s, 0, &census) != OK)
+        met_damage(m);
+    m->extent->tombstones += census.dead;
+}
+
+/* As Cassandra counts: a range tombstone has two ends. */
+static void measure_deletions(struct merge *m, uint64_t tombstones)
+{
+    if (m->extent)
+        m->extent->tombstones += tombstones;
+}
+
+static bool covers(struct deletion d, struct deletion other)
+{
+    return !deletion_is_none(d) && other.timestamp <= d.timestamp;
+}
+
+static bool is_purged(const struct merge_rules *r, struct deletion d)
+{
+    return !deletion_is_none(d) &&
+           bucket_is_purgeable(d.local_deletion_s, 0, r->bucket_shift, r->horizon_s);
+}
+
+static err_t merge_init(struct merge *m, struct token token, struct bytes pk)
+{
+    struct level_table *t = m->w->table;
+    m->deletion = DELETION_NONE;
+    m->header.deletion = DELETION_NONE;
+    bool found;
+    err_t err = level_prefix_find(&m->w->view, token, pk, &m->prefix, &found);
+    if (err == ERR_CORRUPT) {
+        /* The header of a long key: taken for ours, and kept damaged. */
+        m->header_damaged = m->has_header = true;
+        met_damage(m);
+        err = OK;
+    } else if (err == OK && (m->prefix.is_long || t->deletions > 0)) {
+        err = level_header_get(&m->w->view, &m->prefix, &m->header);
+        if (err == OK)
+            m->has_header = true;
+        if (err == ERR_CORRUPT) {
+            m->header_damaged = m->has_header = true;
+            met_damage(m);
+        }
+        if (err == ERR_NOT_FOUND || err == ERR_CORRUPT)
+            err = OK;
+    }
+    TRY(err);
+    if (m->header_damaged)
+        m->header = (struct level_header){.deletion = DELETION_NONE, .pk = pk};
+    m->deletion = m->header.deletion;
+    if (m->mem && !deletion_is_none(m->mem->deletion)) {
+        m->walk_all = m->mem->deletion.timestamp > m->header.deletion.timestamp;
+        m->deletion = deletion_max(m->mem->deletion, m->header.deletion);
+    }
+    if (m->rules->drops_all)
+        m->deletion = of_all;
+    return OK;
+}
+
+static void merge_free(struct merge *m)
+{
+    buf_free(&m->merged);
+    buf_free(&m->cleaned);
+}
+
+static struct row_filter filter_of(const struct merge_rules *r)
+{
+    return (struct row_filter){.now_s = r->now_s,
+                               .horizon_s = r->horizon_s,
+                               .bucket_shift = r->bucket_shift,
+                               .dropped = r->purged,
+                               .keep = r->table->dropped_count ? store_keep_cell : NULL,
+                               .ctx = r->table};
+}
+
+static err_t note_entries(struct merge *m, enum level_kind kind, struct bytes ck,
+                          struct bytes stored, struct bytes body)
+{
+    struct entries_writer *e = m->rules->entries;
+    if (e == NULL)
+        return OK;
+    return m->rules->checks_entries && bytes_equal(stored, body)
+               ? entries_check(e, kind, ck, body)
+               : entries_note(e, kind, ck, stored, body);
+}
+
+/* Writes what is left of a stored and a new body under a covering deletion. The stored one (NULL
+ * when is_new) may point into the transaction. */
+static err_t put_body(struct merge *m, enum level_kind kind, struct bytes ck, struct bytes stored,
+                      struct bytes added, bool is_new, bool damaged, struct deletion covering)
+{
+    bool empty = false;
+    struct bytes body;
+    if (is_new && !damaged && deletion_is_none(covering) && m->rules->table->dropped_count == 0 &&
+        row_is_plain(added)) { /* the usual one: it is stored as it is */
+        TRY(note_entries(m, kind, ck, BYTES_NULL, added));
+        hash_tree_body(m->w->tree, kind, ck, added, false);
+        measure_body(m, ck, added);
+        return level_put(m->w, &m->prefix, kind, ck, added, true, false);
+    }
+    m->merged.n = m->cleaned.n = 0;
+    TRY(row_merge(stored, added, covering, &m->merged, &empty));
+    if (!empty) {
+        struct row_filter f = filter_of(m->rules);
+        TRY(row_clean(buf_bytes(&m->merged), &f, &m->cleaned, &empty));
+    }
+    /* stored points into the transaction: it is hashed before anything is put. */
+    body = buf_bytes(&m->cleaned);
+    TRY(note_entries(m, kind, ck, stored, empty ? BYTES_NULL : body));
+    if (!empty)
+        measure_body(m, ck, body);
+    if (!damaged && (empty || is_new || !bytes_equal(body, stored))) {
+        if (!is_new)
+            hash_tree_body(m->w->tree, kind, ck, stored, true);
+        if (!empty)
+            hash_tree_body(m->w->tree, kind, ck, body, false);
+    }
+    if (damaged)
+        return level_put(m->w, &m->prefix, kind, ck, empty ? BOTTOM : buf_bytes(&m->cleaned), false,
+                         true);
+    if (empty)
+        return is_new ? OK : level_del(m->w, &m->prefix, kind, ck);
+    if (!is_new && bytes_equal(body, stored))
+        return OK;
+    return level_put(m->w, &m->prefix, kind, ck, body, is_new, false);
+}
+
+/* Does that, and the same for the entries of indexes. */
+static err_t write_body(struct merge *m, enum level_kind kind, struct bytes ck, struct bytes stored,
+                        struct bytes added, bool is_new, bool damaged, struct deletion covering)
+{
+    struct entries_writer *e = m->rules->entries;
+    TRY(put_body(m, kind, ck, stored, added, is_new, damaged, covering));
+    if (e == NULL)
+        return OK;
+    m->work += e->changes_count;
+    return entries_write(e);
+}
+
+/* The stored body of kind at ck. */
+static err_t stored_body(struct merge *m, enum level_kind kind, struct bytes ck, struct bytes *body,
+                         bool *is_new, bool *damaged)
+{
+    *body = BYTES_NULL;
+    *is_new = *damaged = false;
+    err_t err = level_get(&m->w->view, &m->prefix, kind, ck, body);
+    if (err == ERR_NOT_FOUND) {
+        *is_new = true;
+        return OK;
+    }
+    if (err != ERR_CORRUPT)
+        return err;
+    met_damage(m);
+    *body = BYTES_NULL;
+    if (ck.n > KV_KEY_MAX - m->prefix.n - 1u - 8u) {
+        /* A damaged chunk stays as it is; the new row goes beside it. */
+        *is_new = true;
+        return OK;
+    }
+    *damaged = true;
+    err = level_get_damaged(&m->w->view, &m->prefix, kind, ck, body);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+static err_t merge_static(struct merge *m)
+{
+    struct bytes added = m->mem ? m->mem->static_row : BYTES_NULL;
+    if (added.n == 0 && (m->w->table->statics == 0 || (m->mem && !m->walk_all)))
+        return OK;
+    struct bytes stored = BYTES_NULL;
+    bool is_new = true, damaged = false;
+    if (m->w->table->statics > 0)
+        TRY(stored_body(m, LEVEL_STATIC, BYTES_NULL, &stored, &is_new, &damaged));
+    if (is_new && added.n == 0)
+        return OK;
+    m->work++;
+    return write_body(m, LEVEL_STATIC, BYTES_NULL, stored, added, is_new, damaged, m->deletion);
+}
+
+/* --- Rows ----------------------------------------------------------------------------------- */
+
+static struct deletion mem_range_at(const struct merge *m, struct bytes ck)
+{
+    return m->mem && m->mem->ranges->count ? range_list_at(m->mem->ranges, ck) : DELETION_NONE;
+}
+
+/* The memtable's range tombstones that end behind the position. */
+static struct range_walk new_ranges(const struct merge *m, const struct merge_position *pos)
+{
+    return range_walk_between(m->mem->ranges, pos->has_ck ? buf_bytes(&pos->ck) : BOTTOM,
+                              BYTES_NULL, false);
+}
+
+static err_t covering_of(struct merge *m, struct bytes ck, struct deletion *out)
+{
+    struct deletion stored;
+    if (!m->mem && !m->is_copied) {
+        /* The level is canonical: what it stores is not covered by what it stores. */
+        *out = m->rules->drops_all ? of_all : DELETION_NONE;
+        return OK;
+    }
+    err_t err = level_range_at(&m->w->view, &m->prefix, ck, &stored);
+    if (err == ERR_CORRUPT) {
+        /* Whoever reads there is told, and the tombstone comes again when it is healed. */
+        met_damage(m);
+        stored = DELETION_NONE;
+        err = OK;
+    }
+    TRY(err);
+    *out = deletion_max(deletion_max(m->deletion, mem_range_at(m, ck)), stored);
+    return OK;
+}
+
+/* The stored row that a walk over the partition has come to. */
+struct walked {
+    /* False once there is no further one. */
+    bool goes_on;
+    /* True if ck is of a row that is still to be done. */
+    bool has_row;
+    /* True if the row is to be cleaned: body is what is stored. Else it is only passed. */
+    bool is_wanted;
+    struct buf ck, body;
+};
+
+/* True if every stored row is to be looked at, not only those under new range tombstones. */
+static bool walks_all(const struct merge *m)
+{
+    return !m->mem || m->walk_all;
+}
+
+/* Goes to the first stored row from lower on that is behind the position. One that is damaged, or
+ * that no new tombstone covers, is not wanted, but the position moves to it all the same.
+ * ERR_CORRUPT: a damaged chunk keeps the search from finding its place. */
+static err_t seek_walked(struct merge *m, const struct merge_position *pos, struct bytes lower,
+                         struct walked *w)
+{
+    struct bytes after = pos->has_ck ? buf_bytes(&pos->ck) : BOTTOM;
+    struct level_iter it = {0};
+    struct level_entry e;
+    err_t err;
+    level_iter_begin(&it, &m->w->view, m->w->view.cursor, &m->prefix, LEVEL_ROW,
+                     bytes_compare(lower, after) > 0 ? lower : after, TOP, false, NULL);
+    do {
+        e.ck = BYTES_NULL; /* as it stays at the end, and for a damaged chunk */
+        err = level_iter_next(&it, &e);
+        m->work++;
+        w->goes_on = !bytes_is_null(e.ck) && !(pos->has_ck && bytes_equal(e.ck, after));
+        if (err == ERR_CORRUPT && (w->goes_on || bytes_is_null(e.ck)))
+            met_damage(m); /* it stays as it is */
+    } while (!w->goes_on && (err == OK || (err == ERR_CORRUPT && !it.done)));
+    if (w->goes_on) {
+        w->has_row = true;
+        w->is_wanted = err == OK && (walks_all(m) || !deletion_is_none(mem_range_at(m, e.ck)));
+        w->ck.n = w->body.n = 0;
+        buf_put_bytes(&w->ck, e.ck);
+        if (w->is_wanted)
+            buf_put_bytes(&w->body, e.payload);
+    }
+    level_iter_end(&it);
+    return w->goes_on || err == ERR_NOT_FOUND ? OK : err;
+}
+
+/* Goes to the next stored row that a new tombstone may cover, by one search in the list and one in
+ * the level: the former passes over rows between range tombstones, the latter over range tombstones
+ * between rows. */
+static err_t next_walked(struct merge *m, const struct merge_position *pos, struct walked *w)
+{
+    err_t err = ERR_CORRUPT;
+    w->goes_on = false;
+    if (walks_all(m)) {
+        err = seek_walked(m, pos, BOTTOM, w);
+    } else {
+        struct range_walk ranges = new_ranges(m, pos);
+        for (const struct range_tombstone *r; err == ERR_CORRUPT && (r = range_walk_next(&ranges));)
+            err = seek_walked(m, pos, r->lower, w);
+    }
+    return err == ERR_CORRUPT ? OK : err;
+}
+
+/* Writes what becomes of one row. stored: null if it is still to be looked up. */
+static err_t merge_row(struct merge *m, struct bytes ck, struct bytes stored, struct bytes added)
+{
+    bool is_new = bytes_is_null(stored) && m->w->table->rows == 0, damaged = false;
+    struct deletion covering;
+    TRY(covering_of(m, ck, &covering));
+    if (bytes_is_null(stored) && !is_new)
+        TRY(stored_body(m, LEVEL_ROW, ck, &stored, &is_new, &damaged));
+    return write_body(m, LEVEL_ROW, ck, stored, added, is_new, damaged, covering);
+}
+
+static err_t merge_rows(struct merge *m, struct merge_position *pos, uint64_t work_max, bool *done)
+{
+    struct memtable_rows rows;
+    struct memtable_row row = {0};
+    struct walked w = {.goes_on =
+                           (walks_all(m) || m->mem->ranges->count > 0) && m->w->table->rows > 0};
+    bool has_row = false;
+    err_t err = OK;
+    if (m->mem) {
+        memtable_rows_begin(m->mem, pos->has_ck ? buf_bytes(&pos->ck) : BOTTOM, TOP, false, &rows);
+        has_row = memtable_rows_next(&rows, &row);
+        if (has_row && pos->has_ck && bytes_equal(row.ck, buf_bytes(&pos->ck)))
+            has_row = memtable_rows_next(&rows, &row);
+    }
+    /* The bounds above point into pos->ck, which changes: they are only looked at by the calls
+     * before this line, as the upper bound, which memtable_rows_next() compares with, is TOP. */
+    while (merge_has_room(m->w, m->work, work_max)) {
+        if (w.goes_on && !w.has_row)
+            err = next_walked(m, pos, &w);
+        if (err != OK || (!w.has_row && !has_row))
+            break;
+        int order = !has_row ? 1 : !w.has_row ? -1 : bytes_compare(row.ck, buf_bytes(&w.ck));
+        struct bytes ck = order <= 0 ? row.ck : buf_bytes(&w.ck);
+        bool is_wanted = order >= 0 && w.is_wanted;
+        if (order <= 0 || is_wanted)
+            err = merge_row(m, ck, is_wanted ? buf_bytes(&w.body) : BYTES_NULL,
+                            order <= 0 ? row.body : BYTES_NULL);
+        if (err != OK)
+            break;
+        m->work++;
+        position_set_ck(pos, ck);
+        if (order >= 0)
+            w.has_row = false;
+        if (order <= 0) {
+            has_row = memtable_rows_next(&rows, &row);
+            pos->entries++;
+        }
+    }
+    *done = !has_row && !w.goes_on;
+    buf_free(&w.ck);
+    buf_free(&w.body);
+    return err;
+}
+
+/* --- Range tombstones ----------------------------------------------------------------------- */
+
+/* Deletes stored range tombstones from pos on that the partition's deletion covers or that are
+ * purged. */
+static err_t clean_ranges(struct merge *m, struct merge_position *pos, uint64_t work_max,
+                          bool *done)
+{
+    *done = !walks_all(m) || m->w->table->ranges == 0;
+    while (!*done && merge_has_room(m->w, m->work, work_max)) {
+        struct level_iter it = {0};
+        struct level_entry e;
+        struct range_tombstone r;
+        level_iter_begin(&it, &m->w->view, m->w->view.cursor, &m->prefix, LEVEL_RANGE,
+                         pos->has_ck ? buf_bytes(&pos->ck) : BOTTOM, TOP, false, NULL);
+        err_t err = level_iter_next(&it, &e);
+        if (err == OK && pos->has_ck && bytes_equal(e.ck, buf_bytes(&pos->ck)))
+            err = level_iter_next(&it, &e);
+        if (err == OK)
+            err = level_range_decode(e.ck, e.payload, &r);
+        m->work++;
+        if (err == OK) {
+            position_set_ck(pos, e.ck);
+            bool purged = is_purged(m->rules, r.deletion);
+            *m->rules->purged += purged;
+            if (covers(m->deletion, r.deletion) || purged) {
+                hash_tree_deletion(m->w->tree, LEVEL_RANGE, r.lower, r.deletion, r.upper, true);
+                err = level_del(m->w, &m->prefix, LEVEL_RANGE, buf_bytes(&pos->ck));
+            } else {
+                measure_deletions(m, 2);
+            }
+        } else if (err == ERR_NOT_FOUND) {
+            *done = true;
+            err = OK;
+        } else if (err == ERR_CORRUPT) {
+            /* Stays as it is, and everything read through it says so. */
+            met_damage(m);
+            *done = true;
+            err = OK;
+        }
+        level_iter_end(&it);
+        TRY(err);
+    }
+    return OK;
+}
+
+/* Stored runs taken out of the level to be merged. */
+struct taken {
+    struct arena arena;
+    struct range_list runs;
+    struct bytes *lowers; /* their keys */
+    size_t count, cap;
+    bool damaged; /* there are some that cannot be read */
+};
+
+static void take_range(struct merge *m, struct taken *t, const struct range_tombstone *r)
+{
+    hash_tree_deletion(m->w->tree, LEVEL_RANGE, r->lower, r->deletion, r->upper, true);
+    if (t->count == t->cap) {
+        t->cap = t->cap ? t->cap * 2 : 16;
+        t->lowers = realloc(t->lowers, t->cap * sizeof *t->lowers);
+        ensure(t->lowers != NULL);
+    }
+    t->lowers[t->count++] = arena_dup(&t->arena, r->lower);
+    range_list_add(&t->runs, &t->arena, *r);
+}
+
+/* Collects stored runs that touch [lower, *end], at most RANGES_AT_ONCE; *end is lowered to where
+ * the first one left out begins. */
+static err_t take_ranges(struct merge *m, struct taken *t, struct bytes lower, struct bytes *end)
+{
+    struct level_iter it = {0};
+    struct level_entry e;
+    struct range_tombstone r;
+    if (m->w->table->ranges == 0)
+        return OK;
+    /* The one before may reach to lower or over it. */
+    level_iter_begin(&it, &m->w->view, m->w->view.cursor, &m->prefix, LEVEL_RANGE, BOTTOM, lower,
+                     true, NULL);
+    err_t err = level_iter_next(&it, &e);
+    if (err == OK)
+        err = level_range_decode(e.ck, e.payload, &r);
+    if (err == OK && bytes_compare(r.upper, lower) >= 0)
+        take_range(m, t, &r);
+    t->damaged = err == ERR_CORRUPT;
+    if (t->damaged)
+        hash_tree_distrust(m->w->tree);
+    if (err != OK && err != ERR_NOT_FOUND && err != ERR_CORRUPT)
+        goto out;
+    level_iter_begin(&it, &m->w->view, m->w->view.cursor, &m->prefix, LEVEL_RANGE, lower, TOP,
+                     false, NULL);
+    for (;;) {
+        err = level_iter_next(&it, &e);
+        if (err == OK)
+            err = level_range_decode(e.ck, e.payload, &r);
+        if (err == ERR_CORRUPT && !it.done) {
+            t->damaged = true;
+            hash_tree_distrust(m->w->tree);
+            continue;
+        }
+        if (err != OK || bytes_compare(r.lower, *end) > 0)
+            break;
+        if (t->count >= RANGES_AT_ONCE && bytes_compare(r.lower, *end) < 0) {
+            *end = arena_dup(&t->arena, r.lower);
+            break;
+        }
+        m->work++;
+        take_range(m, t, &r);
+    }
+out:
+    level_iter_end(&it);
+    if (err == ERR_CORRUPT) {
+        t->damaged = true;
+        hash_tree_distrust(m->w->tree);
+    }
+    return err == ERR_NOT_FOUND || err == ERR_CORRUPT ? OK : err;
+}
+
+static err_t put_range(struct merge *m, const struct range_tombstone *r, bool look)
+{
+    struct bytes payload;
+    bool damaged =
+        look && level_get(&m->w->view, &m->prefix, LEVEL_RANGE, r->lower, &payload) == ERR_CORRUPT;
+    if (damaged)
+        met_damage(m);
+    else
+        hash_tree_deletion(m->w->tree, LEVEL_RANGE, r->lower, r->deletion, r->upper, false);
+    return level_range_put(m->w, &m->prefix, r, damaged);
+}
+
+/* Merges one new range tombstone, from pos->ck on, with the stored runs around it: all of it, or as
+ * far as pos->ck says then. */
+static err_t merge_range(struct merge *m, const struct range_tombstone *r,
+                         struct merge_position *pos)
+{
+    struct taken t = {0};
+    arena_init(&t.arena, 0);
+    struct bytes lower = r->lower, end = r->upper;
+    if (pos->has_ck && bytes_compare(buf_bytes(&pos->ck), lower) > 0)
+        lower = arena_dup(&t.arena, buf_bytes(&pos->ck));
+    err_t err = take_ranges(m, &t, lower, &end);
+    if (err == OK && !covers(m->deletion, r->deletion))
+        range_list_add(&t.runs, &t.arena, (struct range_tombstone){lower, end, r->deletion});
+    for (size_t i = 0; i < t.count && err == OK; i++)
+        err = level_del(m->w, &m->prefix, LEVEL_RANGE, t.lowers[i]);
+    struct range_walk runs = range_walk_all(&t.runs);
+    for (const struct range_tombstone *run; err == OK && (run = range_walk_next(&runs));) {
+        if (covers(m->deletion, run->deletion))
+            continue;
+        if (is_purged(m->rules, run->deletion))
+            ++*m->rules->purged;
+        else
+            err = put_range(m, run, t.damaged);
+    }
+    measure_deletions(m, 2);
+    m->work++;
+    pos->entries += bytes_equal(end, r->upper);
+    position_set_ck(pos, end);
+    free(t.lowers);
+    arena_free(&t.arena);
+    return err;
+}
+
+static err_t merge_ranges(struct merge *m, struct merge_position *pos, uint64_t work_max,
+                          bool *done)
+{
+    *done = !m->mem || m->mem->ranges->count == 0;
+    while (!*done) {
+        struct range_walk w = new_ranges(m, pos);
+        const struct range_tombstone *r = range_walk_next(&w);
+        *done = r == NULL;
+        if (*done || !merge_has_room(m->w, m->work, work_max))
+            break;
+        TRY(merge_range(m, r, pos));
+    }
+    return OK;
+}
+
+/* --- The partition -------------------------------------------------------------------------- */
+
+static err_t merge_header(struct merge *m, struct bytes pk)
+{
+    struct level_header h = {.deletion = m->deletion, .pk = m->prefix.is_long ? pk : BYTES_NULL};
+    if (is_purged(m->rules, h.deletion)) {
+        ++*m->rules->purged;
+        h.deletion = DELETION_NONE;
+    }
+    if (m->header_damaged)
+        return level_header_put(m->w, &m->prefix, &h, &m->header, true);
+    bool empty = deletion_is_none(h.deletion);
+    measure_deletions(m, !empty);
+    if (empty && m->prefix.is_long)
+        TRY(level_partition_is_empty(&m->w->view, &m->prefix, &empty));
+    if (empty && !m->has_header)
+        return OK;
+    if (m->has_header && !empty && h.deletion.timestamp == m->header.deletion.timestamp &&
+        h.deletion.local_deletion_s == m->header.deletion.local_deletion_s)
+        return OK;
+    hash_tree_deletion(m->w->tree, LEVEL_HEADER, BYTES_NULL, m->header.deletion, BYTES_NULL, true);
+    hash_tree_deletion(m->w->tree, LEVEL_HEADER, BYTES_NULL, h.deletion, BYTES_NULL, false);
+    if (empty)
+        return level_header_del(m->w, &m->prefix, &m->header);
+    return level_header_put(m->w, &m->prefix, &h, m->has_header ? &m->header : NULL, false);
+}
+
+static err_t enter(struct merge *m, struct token token, struct bytes pk)
+{
+    TRY(hash_tree_partition(m->w->tree, token, pk));
+    if (m->rules->entries)
+        entries_partition(m->rules->entries, token, pk);
+    return merge_init(m, token, pk);
+}
+
+/* A long key is found by its header, so that comes first. */
+static err_t put_long_key(struct merge *m, struct bytes pk)
+{
+    if (!m->prefix.is_long || m->has_header)
+        return OK;
+    struct level_header h = {.deletion = DELETION_NONE, .pk = pk};
+    TRY(level_header_put(m->w, &m->prefix, &h, NULL, false));
+    m->header = h;
+    m->has_header = true;
+    return OK;
+}
+
+static err_t merge_run(struct merge *m, struct token token, struct bytes pk,
+                       struct merge_position *pos, uint64_t work_max, bool *done)
+{
+    bool phase_done = false;
+    *done = false;
+    TRY(enter(m, token, pk));
+    if (m->rules->measures)
+        m->extent = &pos->extent;
+    if (pos->phase == MERGE_BEGIN) {
+        pos->extent = (struct partition_extent){.bytes = pk.n};
+        TRY(put_long_key(m, pk));
+        pos->phase = MERGE_ROWS;
+        pos->has_ck = false;
+    }
+    if (pos->phase == MERGE_ROWS) {
+        TRY(merge_rows(m, pos, work_max, &phase_done));
+        if (!phase_done)
+            return OK;
+        pos->phase = MERGE_STORED_RANGES;
+        pos->has_ck = false;
+    }
+    if (pos->phase == MERGE_STORED_RANGES) {
+        TRY(clean_ranges(m, pos, work_max, &phase_done));
+        if (!phase_done)
+            return OK;
+        pos->phase = MERGE_NEW_RANGES;
+        pos->has_ck = false;
+    }
+    if (pos->phase == MERGE_NEW_RANGES) {
+        TRY(merge_ranges(m, pos, work_max, &phase_done));
+        if (!phase_done)
+            return OK;
+        pos->phase = MERGE_END;
+    }
+    TRY(merge_static(m));
+    /* The header's pk may have pointed into what this transaction has changed since. */
+    if (m->prefix.is_long)
+        m->header.pk = pk;
+    TRY(merge_header(m, pk));
+    pos->entries++;
+    *done = true;
+    return OK;
+}
+
+err_t merge_partition(struct level_writer *w, const struct merge_rules *rules,
+                      const struct memtable_partition *p, struct merge_position *pos,
+                      uint64_t work_max, uint64_t *work, uint64_t *corrupt_count, bool *done)
+{
+    struct merge m = {.w = w, .rules = rules, .mem = p, .work = *work, .corrupt = corrupt_count};
+    err_t err = merge_run(&m, p->token, p->pk, pos, work_max, done);
+    *work = m.work + 1;
+    merge_free(&m);
+    return err;
+}
+
+/* Most are new here, and plain: one search puts them. */
+static err_t merge_copied_row(struct merge *m, const struct op *op, bool is_bare)
+{
+    enum level_kind kind = op->kind == OP_ROW ? LEVEL_ROW : LEVEL_STATIC;
+    struct bytes ck = op->kind == OP_ROW ? op->ck : BYTES_NULL, stored;
+    struct deletion covering = m->deletion;
+    bool is_new, damaged, added = false;
+    m->work++;
+    if (is_bare && row_is_plain(op->body))
+        TRY(level_add(m->w, &m->prefix, kind, ck, op->body, &added));
+    if (added) {
+        hash_tree_body(m->w->tree, kind, ck, op->body, false);
+        return OK;
+    }
+    if (kind == LEVEL_ROW)
+        TRY(covering_of(m, ck, &covering));
+    TRY(stored_body(m, kind, ck, &stored, &is_new, &damaged));
+    return write_body(m, kind, ck, stored, op->body, is_new, damaged, covering);
+}
+
+err_t merge_copied(struct level_writer *w, const struct merge_rules *rules,
+                   const struct mutation *x, uint64_t *work, uint64_t *corrupt_count)
+{
+    struct merge m = {
+        .w = w, .rules = rules, .is_copied = true, .work = *work, .corrupt = corrupt_count};
+    struct op op = {.kind = OP_END};
+    err_t err = enter(&m, x->token, x->pk);
+    if (err == OK)
+        err = put_long_key(&m, x->pk);
+    bool is_bare = !rules->entries && rules->table->dropped_count == 0 && w->table->ranges == 0 &&
+                   deletion_is_none(m.deletion) && !m.header_damaged;
+    for (struct cur c = cur_of(x->ops); err == OK && !cur_at_end(&c);) {
+        err = op_next(&c, &op);
+        if (err == OK && (op.kind == OP_ROW || op.kind == OP_STATIC_ROW))
+            err = merge_copied_row(&m, &op, is_bare);
+    }
+    *work = m.work + 1;
+    merge_free(&m);
+    return err;
+}
+
+err_t purge_partition(struct level_writer *w, const struct merge_rules *rules,
+                      const struct level_partition *p, struct merge_position *pos,
+                      uint64_t work_max, uint64_t *work, bool *done)
+{
+    uint64_t corrupt = 0;
+    struct merge m = {.w = w, .rules = rules, .mem = NULL, .work = *work, .corrupt = &corrupt};
+    err_t err = merge_run(&m, p->token, p->pk, pos, work_max, done);
+    *work = m.work + 1;
+    merge_free(&m);
+    return err;
+}

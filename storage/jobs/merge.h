@@ -1,0 +1,81 @@
+/* Merging one partition of a frozen memtable into the level, and purging one of the level, a few
+ * rows at a time. These, and the same for rows that come from other replicas, are the only ways in
+ * which the level's content changes, but for whole tables being emptied.
+ *
+ * The level stays canonical: nothing stored is covered by a stored tombstone. So rows are cleaned
+ * first, and the tombstone that covers them is stored last: in between, the frozen memtable still
+ * has it for readers, and the log for a crash.
+ *
+ * A call that has room ends further than it began: the position moves with all that is looked at,
+ * whether that changes or not. */
+#ifndef STORAGE_JOBS_MERGE_H
+#define STORAGE_JOBS_MERGE_H
+
+#include "storage/index/entries.h"
+#include "storage/level/level.h"
+#include "storage/memory/memtable.h"
+#include "storage/store.h"
+
+/* What a merge does besides merging. */
+struct merge_rules {
+    const struct table *table;
+    /* NULL, or what keeps the entries of the table's indexes current. */
+    struct entries_writer *entries;
+    int64_t now_s;
+    /* Of the partition's token; INT64_MIN: nothing is purged. */
+    int64_t horizon_s;
+    uint8_t bucket_shift;
+    /* The extent of each partition is to be counted: merge_position.extent. */
+    bool measures;
+    /* Raised by each tombstone and expired atom that is purged. */
+    uint64_t *purged;
+    /* True for purge_partition() alone: all of the partition goes, whatever it is, but for what is
+     * damaged. horizon_s is INT64_MAX then. */
+    bool drops_all;
+    /* True for purge_partition() alone: rows that stay as they are must have their entries. */
+    bool checks_entries;
+};
+
+enum merge_phase { MERGE_BEGIN, MERGE_ROWS, MERGE_STORED_RANGES, MERGE_NEW_RANGES, MERGE_END };
+/* How far a partition has come. It is zeroed before the first partition, and phase is set to
+ * MERGE_BEGIN for each. The owner frees ck. */
+struct merge_position {
+    enum merge_phase phase;
+    /* True if what the phase is about is done up to ck: with it, but for new range tombstones. */
+    bool has_ck;
+    /* What of memtable_entries() was merged so far, in all partitions. */
+    size_t entries;
+    /* Of the partition so far, if rules ask for it: what a merge wrote, or a purge left. */
+    struct partition_extent extent;
+    struct buf ck;
+};
+/* Copies a position into one that has its own ck. */
+void merge_position_copy(struct merge_position *to, const struct merge_position *from);
+
+/* Bounds of a transaction: bytes put that count as one entry looked at, and pages. The latter
+ * bounds what LMDB's memory grows to: 4 MiB a shard. */
+enum { WORK_BYTES = 200, TXN_PAGES_MAX = 1024 };
+/* False if the transaction is to end with the partition or row in hand: it has used up work_max, in
+ * entries looked at and bytes put, or its pages. */
+bool merge_has_room(const struct level_writer *w, uint64_t work, uint64_t work_max);
+
+/* Merges p into the level. It stops when there is no room any more; then *done is false, and pos
+ * says where to go on. *work is raised by the entries looked at, *corrupt_count by the damaged
+ * ones. */
+err_t merge_partition(struct level_writer *w, const struct merge_rules *rules,
+                      const struct memtable_partition *p, struct merge_position *pos,
+                      uint64_t work_max, uint64_t *work, uint64_t *corrupt_count,
+                      bool *done) MUST_USE;
+
+/* Merges in the rows of a mutation, as another replica stores them. It deletes no partition and no
+ * range. */
+err_t merge_copied(struct level_writer *w, const struct merge_rules *rules,
+                   const struct mutation *x, uint64_t *work, uint64_t *corrupt_count) MUST_USE;
+
+/* Purges a stored partition of what the rules let go: expired tombstones and cells, and cells of
+ * dropped columns. It stops and goes on as merge_partition(). */
+err_t purge_partition(struct level_writer *w, const struct merge_rules *rules,
+                      const struct level_partition *p, struct merge_position *pos,
+                      uint64_t work_max, uint64_t *work, bool *done) MUST_USE;
+
+#endif

@@ -1,0 +1,403 @@
+/* The purge: a slow walk over the level, one LMDB transaction a step (store.h has the contract,
+ * merge.h the purge of a partition). On its way it makes what tables lack: entries of indexes, and
+ * hash trees. */
+#include "storage/jobs/flush_priv.h"
+
+#include "storage/jobs/large.h"
+#include "storage/jobs/leaf_check.h"
+
+#include <stdlib.h>
+
+/* Of a step that builds an index, as each has to be synced. */
+enum { BUILD_SCALE = 4 };
+
+/* Nothing tells that an index lacks an entry, as of a page that the disk has lost. So each walk
+ * looks whether some of the rows have theirs, and after so many all have been looked at. */
+enum { WALKS_OF_CHECK = 64 };
+
+/* A walk over much data takes hours, longer than some processes live. So its place outlives them,
+ * as of at most so long ago, and the next process begins there. What a short walk does is done
+ * again instead: nothing is written for it. Versions that do not know the place begin at the first
+ * table. */
+enum { PLACE_KEPT_US = 300 * 1000000, PLACE_BYTES = 16 };
+#define PLACE_KEY "purge/place"
+
+struct purge_job {
+    struct store *store;
+    struct schema *schema;     /* while running */
+    struct horizons *horizons; /* likewise */
+    struct table_counters counters;
+    bool running, finished;
+    int64_t now_s;
+    struct catalogue tables; /* copies */
+    /* Where it began: it goes to the last table, and from the first one on to there. */
+    struct purge_place from;
+    bool in_second_part;
+    bool has_begun; /* with some table */
+    uint32_t at;    /* slot */
+    bool has_position;
+    struct token token;
+    struct buf pk; /* of the partition in hand, or the last one done */
+    bool in_partition;
+    struct merge_position position;
+    uint64_t changed;
+    struct leaf_check build; /* of a tree that is not there */
+    uint64_t heals;          /* of the store, when its leaf in hand was begun */
+    struct large_list large;
+    struct entries_build entries;
+    uint32_t rebuild; /* slot of an index that is to be made anew; 0: none */
+    bool rebuild_done;
+    uint32_t walk;    /* how often a walk was at the last table */
+    uint32_t lacking; /* slot of an index that lacks entries; 0: none was met */
+    struct mono_us now, place_kept;
+};
+
+/* Where the process before was, if it told; a place that makes no sense is none. */
+static struct purge_place place_load(struct store *s)
+{
+    struct purge_place p = {.token = TOKEN_MIN};
+    struct arena a;
+    struct bytes value;
+    arena_init(&a, 0);
+    if (store_state_get(s, bytes_str(PLACE_KEY), &a, &value) == OK && value.n == PLACE_BYTES)
+        p = (struct purge_place){.walk = load_be32(value.p),
+                                 .slot = load_be32(value.p + 4),
+                                 .token = {(int64_t)load_be64(value.p + 8)}};
+    arena_free(&a);
+    return p;
+}
+
+/* The token from which on the table in hand is still to be gone over. */
+static struct token token_at(const struct purge_job *j)
+{
+    if (j->has_position)
+        return j->token;
+    return !j->in_second_part && j->at == j->from.slot ? j->from.token : TOKEN_MIN;
+}
+
+static err_t place_keep(const struct purge_job *j, struct kv_txn *txn)
+{
+    uint8_t value[PLACE_BYTES];
+    store_be32(value, j->walk);
+    store_be32(value + 4, j->at);
+    store_be64(value + 8, (uint64_t)token_at(j).value);
+    return store_state_put_in(txn, bytes_str(PLACE_KEY), bytes_of(value, sizeof value));
+}
+
+struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag_s)
+{
+    struct purge_job *j = s->purge;
+    if (s->job || !s->schema || s->checking || (j && j->running))
+        return NULL;
+    if (!j) {
+        s->purge = j = calloc(1, sizeof *j);
+        ensure(j != NULL);
+        j->store = s;
+        if (!s->purge_place_known)
+            s->purge_place = place_load(s);
+        s->purge_place_known = true;
+        j->from = s->purge_place;
+        j->at = j->from.slot;
+        j->walk = j->from.walk;
+        j->place_kept = now.mono;
+    }
+    j->running = true;
+    j->now = now.mono;
+    j->large.bounds = s->large.bounds;
+    j->schema = schema_ref(s->schema);
+    j->rebuild = s->rebuilds_count ? s->rebuilds[0] : 0;
+    j->rebuild_done = false;
+    j->lacking = 0;
+    j->horizons = flush_horizons(s);
+    /* A tombstone may cover what is in the memtable only: those that could be purged when all older
+     * writes had been merged may go. What came since and is older still was refused (DESIGN: purge
+     * horizon). */
+    bool merged = memtable_is_empty(s->active) && !s->frozen && s->copied.n == 0;
+    j->now_s = merged ? wall_s(now.wall) : s->merged_s;
+    if (!merged && !j->has_begun && s->merged_s <= wall_s(now.wall) - lag_s)
+        s->purge_waits = true; /* one flush a walk, between its steps */
+    catalogue_copy(&j->tables, &s->tables);
+    s->writers++;
+    store_reader_reset(s);
+    return j;
+}
+
+bool store_purge_running(const struct store *s)
+{
+    return s->purge && s->purge->running;
+}
+
+bool purge_job_keeps_turn(const struct purge_job *j)
+{
+    return j->build.in_leaf;
+}
+
+void purge_job_free(struct purge_job *j)
+{
+    if (!j)
+        return;
+    if (j->running) {
+        schema_unref(j->schema);
+        horizons_free(j->horizons);
+    }
+    table_counters_free(&j->counters);
+    large_cut(&j->large, 0);
+    catalogue_free(&j->tables);
+    leaf_check_free(&j->build);
+    buf_free(&j->pk);
+    buf_free(&j->position.ck);
+    entries_build_free(&j->entries);
+    free(j);
+}
+
+err_t store_purge_end(struct store *s, struct purge_job *j)
+{
+    ensure(s->purge == j && j->running);
+    bool rebuilt = j->rebuild_done;
+    uint32_t lacking = j->lacking;
+    j->running = false;
+    s->writers--;
+    store_reader_reset(s);
+    flush_counters_take(s, &j->counters);
+    large_move(&s->large, &j->large);
+    schema_unref(j->schema);
+    horizons_free(j->horizons);
+    catalogue_free(&j->tables);
+    leaf_check_restart(&j->build);
+    if (j->finished) {
+        s->purge_place.walk = j->walk;
+        purge_job_free(j);
+        s->purge = NULL;
+    }
+    if (rebuilt)
+        memmove(s->rebuilds, s->rebuilds + 1, --s->rebuilds_count * sizeof *s->rebuilds);
+    if (lacking)
+        store_rebuild_index(s, lacking);
+    /* Counts as committed, whatever the last step did. */
+    err_t err = store_tables_load(s);
+    store_indexes_look(s);
+    return err;
+}
+
+/* The partition to go on with. ERR_NOT_FOUND: the table is done. */
+static err_t purge_next(struct purge_job *j, const struct level_view *v,
+                        struct level_partition *out)
+{
+    if (j->in_partition || j->has_position) {
+        if (j->in_partition) {
+            bool found;
+            out->token = j->token;
+            out->pk = buf_bytes(&j->pk);
+            return level_prefix_find(v, j->token, out->pk, &out->prefix, &found);
+        }
+        return level_partition_after(v, j->token, buf_bytes(&j->pk), out);
+    }
+    return level_partition_seek(v, token_at(j), out);
+}
+
+/* True if the walk is back where it began, with this partition of the table at hand. */
+static bool is_round(const struct purge_job *j, struct token next)
+{
+    return j->in_second_part &&
+           (j->at > j->from.slot || (j->at == j->from.slot && next.value >= j->from.token.value));
+}
+
+static err_t purge_table(struct purge_job *j, struct level_writer *w, const struct table *table,
+                         struct entries_writer *entries, uint64_t work_max, bool *table_done)
+{
+    struct merge_rules rules = flush_rules(table, j->now_s, &j->counters);
+    rules.entries = entries;
+    rules.measures = large_is_watched(&j->large);
+    uint64_t work = 0;
+    *table_done = false;
+    kv_cursor_walks(w->view.cursor);
+    while (merge_has_room(w, work, work_max)) {
+        struct level_partition p;
+        err_t err = purge_next(j, &w->view, &p);
+        if (err == ERR_NOT_FOUND || (err == OK && !j->in_partition && is_round(j, p.token))) {
+            *table_done = true;
+            return OK;
+        }
+        TRY(err);
+        if (!j->in_partition) {
+            j->token = p.token;
+            j->pk.n = 0;
+            buf_put_bytes(&j->pk, p.pk);
+            j->in_partition = j->has_position = true;
+            j->position.phase = MERGE_BEGIN;
+        }
+        p.pk = buf_bytes(&j->pk);
+        bool done;
+        rules.horizon_s = horizon_for_purge(j->horizons, table, p.token, j->now_s);
+        rules.checks_entries = tree_leaf(p.token) % WALKS_OF_CHECK == j->walk % WALKS_OF_CHECK;
+        TRY(purge_partition(w, &rules, &p, &j->position, work_max, &work, &done));
+        if (done) {
+            j->in_partition = false;
+            large_note(&j->large, table, p.pk, &j->position.extent);
+        }
+    }
+    return OK;
+}
+
+static bool has_tree(const struct level_table *t, const struct table *table)
+{
+    return t->tree_leaves == TREE_LEAVES && t->tree_shift == flush_tree_shift(table);
+}
+
+/* Before it is purged a table gets a hash tree, if it is of a directory of before or its
+ * gc_grace_seconds was changed. */
+static err_t build_tree(struct purge_job *j, struct level_writer *w, const struct table *table,
+                        uint64_t work_max)
+{
+    struct leaf_check *c = &j->build;
+    uint64_t puts = c->puts, heals = __atomic_load_n(&j->store->heals, __ATOMIC_RELAXED);
+    if (!c->in_leaf || heals != j->heals) {
+        leaf_check_restart(c);
+        c->leaf = w->table->tree_shift == flush_tree_shift(table) ? w->table->tree_leaves : 0;
+        j->heals = heals;
+    }
+    c->to =
+        c->in_leaf ? c->leaf + 1 : TREE_LEAVES; /* a turn ends with the leaf that it was kept for */
+    err_t err = leaf_check_some(c, w, table, work_max);
+    j->changed += c->puts - puts;
+    return err;
+}
+
+/* Goes on with a table, in a transaction. */
+static err_t purge_in(struct purge_job *j, struct kv_txn *txn, struct level_table *t,
+                      const struct table *table, uint64_t work_max, bool *table_done)
+{
+    struct level_writer w = {0};
+    struct hash_tree_writer tree;
+    struct entries_writer entries, *changes = NULL;
+    bool builds = !has_tree(t, table);
+    if (table->lists_count) {
+        TRY(entries_open(&entries, txn, &j->tables, table, j->store->hash_seed, NULL));
+        changes = &entries;
+    }
+    err_t err = hash_tree_begin(&tree, txn, t, flush_tree_shift(table));
+    if (err == OK)
+        err = level_writer_begin(&w, txn, t, j->store->hash_seed);
+    w.tree = &tree;
+    if (err == OK && builds)
+        err = build_tree(j, &w, table, work_max);
+    else if (err == OK)
+        err = purge_table(j, &w, table, changes, work_max, table_done);
+    level_writer_end(&w);
+    err = hash_tree_end(&tree, err);
+    if (changes && entries.lacking)
+        j->lacking = entries.lacking;
+    if (changes)
+        err = entries_close(changes, err);
+    TRY(err);
+    j->changed += w.puts + tree.puts;
+    return level_table_put(txn, t);
+}
+
+/* Rows that an index does not know yet come first: queries wait for them. */
+static err_t build_entries(struct purge_job *j, const struct table *t, uint64_t work_max)
+{
+    struct kv_txn *txn;
+    TRY(store_write_begin(j->store, &txn));
+    err_t err = entries_build(&j->entries, txn, &j->tables, t, j->store->hash_seed, work_max);
+    if (err == OK)
+        err = kv_write_commit(txn);
+    else
+        kv_write_abort(txn);
+    if (err != OK)
+        j->entries.in_leaf = false;
+    return err;
+}
+
+/* Drops what is stored of an index, whose building begins anew then. */
+static err_t drop_entries(struct purge_job *j)
+{
+    struct level_table *t = catalogue_find(&j->tables, j->rebuild);
+    const struct table *entries = t ? flush_live_table(j->schema, t) : NULL;
+    struct kv_txn *txn;
+    j->rebuild_done = entries == NULL || entries->base == NULL;
+    if (j->rebuild_done)
+        return OK;
+    TRY(store_write_begin(j->store, &txn));
+    err_t err = store_table_empty(txn, t, entries);
+    t->tree_leaves = 0;
+    if (err == OK)
+        err = level_table_put(txn, t);
+    if (err == OK)
+        err = kv_write_commit(txn);
+    else
+        kv_write_abort(txn);
+    j->entries.in_leaf = false;
+    j->rebuild_done = err == OK;
+    return err;
+}
+
+/* The table to go on with, from the one in hand on; NULL: there is none in this part of the
+ * walk. */
+static const struct table *next_table(struct purge_job *j, struct level_table **stored)
+{
+    for (; j->at < j->tables.cap && !is_round(j, TOKEN_MIN); j->at++) {
+        struct level_table *t = *stored = j->tables.by_slot[j->at];
+        const struct table *table = t ? flush_live_table(j->schema, t) : NULL;
+        if (table && table->incarnation == t->incarnation && table->base == NULL)
+            return table;
+    }
+    return NULL;
+}
+
+static err_t purge_step(struct purge_job *j, uint64_t work_max, bool *done)
+{
+    struct level_table *t = NULL;
+    const struct table *table = NULL;
+    *done = false;
+    if (j->rebuild && !j->rebuild_done)
+        return drop_entries(j);
+    if (j->schema->marks & SCHEMA_HAS_INDEXES &&
+        (table = entries_find_unbuilt(&j->tables, j->schema)) != NULL)
+        return build_entries(j, table, BUILD_SCALE * work_max);
+    table = next_table(j, &t);
+    if (table == NULL && !j->in_second_part) {
+        j->in_second_part = true;
+        j->at = 0;
+        j->walk++;
+        table = next_table(j, &t);
+    }
+    *done = j->finished = table == NULL;
+    if (*done)
+        return OK;
+    j->has_begun = true;
+    struct kv_txn *txn;
+    TRY(kv_write_begin(j->store->env, &txn));
+    bool table_done = false;
+    uint64_t before = j->changed;
+    err_t err = kv_slot_create(txn, t->kv_slot);
+    if (err == OK)
+        err = purge_in(j, txn, t, table, work_max, &table_done);
+    if (err == OK && table_done) {
+        j->at++;
+        j->has_position = j->in_partition = false;
+    }
+    bool keeps_place = j->now.us - j->place_kept.us >= PLACE_KEPT_US;
+    if (err == OK && keeps_place)
+        err = place_keep(j, txn);
+    if (err == OK && keeps_place)
+        j->place_kept = j->now;
+    /* Nothing is to be synced */
+    if (err != OK || (j->changed == before && !keeps_place))
+        kv_write_abort(txn);
+    else
+        err = kv_write_commit(txn);
+    return err;
+}
+
+err_t purge_job_step(struct purge_job *j, int64_t budget_us, bool *done, struct fail *fail)
+{
+    uint64_t work_max = (uint64_t)(budget_us > 0 ? budget_us : 0) / ENTRY_US;
+    /* A failed step has changed nothing in the level but may have moved the position: then some is
+     * purged by the next walk. */
+    err_t err = purge_step(j, work_max < WORK_MIN ? WORK_MIN : work_max, done);
+    if (err != OK)
+        return fail_set(fail, err, "purge of shard %u: %s: %s", j->store->options.shard,
+                        err_name(err), kv_error_text(j->store->env));
+    return OK;
+}

@@ -1,0 +1,123 @@
+/* See restore.h. */
+#include "storage/jobs/restore.h"
+
+#include "storage/jobs/restore_map.h"
+#include "storage/store_priv.h"
+
+#include <stdlib.h>
+
+enum { CHUNK_BYTES = 64 * 1024, CHUNK_ROWS = 1000 };
+
+struct restore {
+    struct store *to, *from;
+    const struct table *was;
+    struct uuid id; /* of the table of now */
+    uint64_t incarnation;
+    struct restore_map map;
+    struct read_position position;
+    struct arena arenas[2]; /* the position's bytes: the last one's, the next one's */
+    unsigned arena;
+    struct buf chunk, mutation;
+    size_t written; /* of the chunk */
+    bool more;
+    uint64_t rows;
+};
+
+/* Writes what of the chunk is left, a partition at a time. */
+static err_t write_chunk(struct restore *r, const struct table *t, struct now now, uint64_t *seq)
+{
+    struct result_iter it = result_iter(bytes_skip(buf_bytes(&r->chunk), r->written));
+    struct bytes pk;
+    struct cur ops;
+    while (result_next(&it, &pk, &ops)) {
+        uint64_t rows = 0;
+        r->mutation.n = 0;
+        TRY(restore_map_put(&r->map, t, now.wall, pk, &ops, &r->mutation, &rows));
+        result_leave(&it, &ops);
+        TRY(store_write_again(r->to, buf_bytes(&r->mutation), true, seq));
+        r->written = (size_t)(it.cur.p - r->chunk.p);
+        r->rows += rows;
+    }
+    return it.cur.bad ? ERR_CORRUPT : OK;
+}
+
+static err_t read_chunk(struct restore *r, struct now now)
+{
+    static const uint8_t top = 0xFF;
+    struct slice all = {bytes_str(""), bytes_of(&top, 1)};
+    struct read_command c = {.table = r->was,
+                             .now_s = wall_s(now.wall),
+                             .is_range = true,
+                             .start_inclusive = true,
+                             .start = TOKEN_MIN,
+                             .end = TOKEN_MAX,
+                             .slices = &all,
+                             .slices_count = 1,
+                             .want_static = true,
+                             .with_tombstones = true};
+    struct read_budget budget = {
+        .rows_max = CHUNK_ROWS, .bytes_max = CHUNK_BYTES, .scanned_max = 2 * CHUNK_ROWS};
+    uint64_t seq;
+    r->chunk.n = r->written = 0;
+    r->arena ^= 1;
+    arena_reset(&r->arenas[r->arena]);
+    return store_read(r->from, &c, &r->position, &budget, &r->arenas[r->arena], &r->chunk, &r->more,
+                      &seq);
+}
+
+err_t store_restore_step(struct restore *r, struct now now, uint64_t *seq, bool *done)
+{
+    const struct table *t = schema_table_by_id(r->to->schema, &r->id);
+    *done = false;
+    if (t == NULL || t->incarnation != r->incarnation)
+        return ERR_NOT_FOUND;
+    if (r->written == r->chunk.n && r->more)
+        TRY(read_chunk(r, now));
+    TRY(write_chunk(r, t, now, seq));
+    *done = !r->more;
+    return OK;
+}
+
+uint64_t store_restore_rows(const struct restore *r)
+{
+    return r->rows;
+}
+
+err_t store_restore_begin(struct store *s, const char *directory, struct schema *was,
+                          const struct table *from, const struct table *t, struct restore **out,
+                          struct fail *fail)
+{
+    struct restore *r = calloc(1, sizeof *r);
+    ensure(r != NULL);
+    *r = (struct restore){
+        .to = s, .was = from, .id = t->id, .incarnation = t->incarnation, .more = true};
+    arena_init(&r->arenas[0], 0);
+    arena_init(&r->arenas[1], 0);
+    struct store_options o = {.shard = s->options.shard,
+                              .directory = directory,
+                              .map_bytes = s->options.map_bytes,
+                              .memtable_bytes_max = CHUNK_BYTES};
+    err_t err = restore_map_init(&r->map, from, t, fail);
+    if (err == OK)
+        err = directory ? store_open(&o, &r->from, fail) : store_open_kept(s, from, &r->from, fail);
+    if (err != OK) {
+        store_restore_end(r);
+        return err;
+    }
+    store_set_schema(r->from, was);
+    *out = r;
+    return OK;
+}
+
+void store_restore_end(struct restore *r)
+{
+    if (r == NULL)
+        return;
+    store_close(r->from);
+    arena_free(&r->arenas[0]);
+    arena_free(&r->arenas[1]);
+    buf_free(&r->chunk);
+    buf_free(&r->mutation);
+    restore_map_free(&r->map);
+    free(r);
+}

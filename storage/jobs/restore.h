@@ -1,0 +1,31 @@
+/* Writes a table's rows out of a copy (store_table_copy_begin()) back into a store, with the
+ * timestamps that they had. So what was written or deleted since stays as it is, and an emptied
+ * table becomes what it was.
+ *
+ * The table may have another id than then, and other columns: those of the same name, kind and type
+ * are filled, cells of others are left out. Everything is for the shard's thread: begin, steps,
+ * end. */
+#ifndef STORAGE_JOBS_RESTORE_H
+#define STORAGE_JOBS_RESTORE_H
+
+#include "storage/store.h"
+
+struct restore;
+
+/* Begins to restore the table `from` of the schema `was`, which is that of the copy, into t, which
+ * is looked up by its id at each step. A reference to `was` is kept until the end. directory is the
+ * copy's; NULL: the store itself keeps the table (store_keep()). Returns ERR_INVALID with a message
+ * when the table has another primary key now, or a column another type; ERR_IO, ERR_CORRUPT. */
+err_t store_restore_begin(struct store *s, const char *directory, struct schema *was,
+                          const struct table *from, const struct table *t, struct restore **out,
+                          struct fail *fail) MUST_USE;
+/* Writes a chunk. *seq is the log's sequence number of the last write. *done is set at the end.
+ *   ERR_OVERLOADED  the memtables are full: go on after a flush
+ *   ERR_NOT_FOUND   the table is gone, or was emptied meanwhile
+ *   ERR_CORRUPT     a value of the copy is damaged; what stands before it was written */
+err_t store_restore_step(struct restore *r, struct now now, uint64_t *seq, bool *done) MUST_USE;
+/* Returns the number of partitions and rows written so far. */
+uint64_t store_restore_rows(const struct restore *r);
+void store_restore_end(struct restore *r);
+
+#endif

@@ -1,0 +1,160 @@
+/* See restore_map.h. */
+#include "storage/jobs/restore_map.h"
+
+#include "cql/schema/compact.h"
+
+#include <stdlib.h>
+
+/* --- Columns ---------------------------------------------------------------------------------- */
+
+/* Also one that statements cannot name. */
+static const struct column *find_column(const struct table *t, struct bytes name)
+{
+    for (uint16_t i = 0; i < t->columns_count; i++)
+        if (bytes_equal(t->columns[i].name, name))
+            return &t->columns[i];
+    return NULL;
+}
+
+/* The table has dropped COMPACT STORAGE since: what was in its rows is static now
+ * (cql/schema/compact.h). */
+static bool is_static_now(const struct restore_map *m, const struct table *t)
+{
+    return table_is_static_compact(m->was) && !t->is_compact && t->ck_count > 0;
+}
+
+static err_t map_column(struct restore_map *m, const struct column *was, const struct table *t,
+                        struct fail *fail)
+{
+    const struct column *is = find_column(t, was->name);
+    enum column_kind kind =
+        was->kind == COLUMN_REGULAR && is_static_now(m, t) ? COLUMN_STATIC : was->kind;
+    bool is_key = was->kind == COLUMN_PARTITION_KEY || was->kind == COLUMN_CLUSTERING;
+    if (is_key && (!is || is->kind != was->kind || is->position != was->position ||
+                   is->desc != was->desc || !type_equal(is->type, was->type)))
+        return fail_set(fail, ERR_INVALID,
+                        "%.*s.%.*s has another primary key than the snapshot's table",
+                        BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+    if (!is) {
+        m->same_columns = false;
+        return OK;
+    }
+    if (is->kind != kind || !type_equal(is->type, was->type))
+        return fail_set(fail, ERR_INVALID,
+                        "column %.*s of %.*s.%.*s is of another type than in the snapshot",
+                        BYTES_FMT(was->name), BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+    m->columns[was->id] = is->id;
+    m->same_columns &= is->id == was->id;
+    return OK;
+}
+
+err_t restore_map_init(struct restore_map *m, const struct table *was, const struct table *t,
+                       struct fail *fail)
+{
+    *m = (struct restore_map){.was = was};
+    m->columns = calloc(was->next_column_id + 1, sizeof *m->columns);
+    ensure(m->columns != NULL);
+    /* Cells of a column that had been dropped may still be stored. */
+    m->same_columns = was->dropped_count == 0;
+    m->rows_to_static = is_static_now(m, t);
+    if (was->pk_count != t->pk_count || (was->ck_count != t->ck_count && !m->rows_to_static) ||
+        was->is_counter != t->is_counter)
+        return fail_set(fail, ERR_INVALID,
+                        "%.*s.%.*s has another primary key than the snapshot's table",
+                        BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+    for (uint16_t i = 0; i < was->columns_count; i++)
+        TRY(map_column(m, &was->columns[i], t, fail));
+    return OK;
+}
+
+/* By column, in the order that they had. */
+static int compare_cells(const void *a, const void *b)
+{
+    const struct cell *x = a, *y = b;
+    if (x->column_id != y->column_id)
+        return x->column_id < y->column_id ? -1 : 1;
+    bool x_first = x->flags & CELL_COMPLEX_DELETION, y_first = y->flags & CELL_COMPLEX_DELETION;
+    return x_first != y_first ? (x_first ? -1 : 1) : bytes_compare(x->path, y->path);
+}
+
+/* The body with the ids of now, in m->body. */
+static err_t translate(struct restore_map *m, struct bytes body)
+{
+    struct row row;
+    struct cell c;
+    size_t count = 0;
+    TRY(row_decode(body, &row));
+    struct cell_iter it = row_cells(&row);
+    while (cell_next(&it, &c)) {
+        uint32_t id = c.column_id < m->was->next_column_id ? m->columns[c.column_id] : 0;
+        if (id == 0)
+            continue;
+        if (count == m->cells_cap) {
+            m->cells_cap = count ? 2 * count : 16;
+            m->cells = realloc(m->cells, m->cells_cap * sizeof *m->cells);
+            ensure(m->cells != NULL);
+        }
+        c.column_id = id;
+        if (m->drops_forms)
+            c.flags &= (uint8_t)~CELL_FORM;
+        m->cells[count++] = c;
+    }
+    if (it.cur.bad)
+        return ERR_CORRUPT;
+    if (count)
+        qsort(m->cells, count, sizeof *m->cells, compare_cells);
+    struct row_builder b;
+    m->body.n = 0;
+    if (m->drops_forms)
+        row.marker.form = NULL;
+    row_begin(&b, &m->body, row.base_timestamp, row.marker, row.deletion);
+    for (size_t i = 0; i < count; i++)
+        row_put_cell(&b, &m->cells[i]);
+    return OK;
+}
+
+/* --- Rows ------------------------------------------------------------------------------------- */
+
+static err_t put_op(struct restore_map *m, const struct op *op, struct buf *out)
+{
+    struct bytes body = op->body;
+    bool is_row = op->kind == OP_ROW || op->kind == OP_STATIC_ROW;
+    if (is_row && (!m->same_columns || m->drops_forms)) {
+        TRY(translate(m, body));
+        body = buf_bytes(&m->body);
+    }
+    switch (op->kind) {
+    case OP_PARTITION_DELETION: op_put_partition_deletion(out, op->deletion); break;
+    case OP_RANGE_TOMBSTONE: op_put_range_tombstone(out, op->lower, op->upper, op->deletion); break;
+    case OP_STATIC_ROW: op_put_static_row(out, body); break;
+    case OP_ROW:
+        if (m->rows_to_static)
+            op_put_static_row(out, body);
+        else
+            op_put_row(out, op->ck, body);
+        break;
+    case OP_END: break;
+    }
+    return OK;
+}
+
+void restore_map_free(struct restore_map *m)
+{
+    buf_free(&m->body);
+    free(m->columns);
+    free(m->cells);
+    *m = (struct restore_map){0};
+}
+
+err_t restore_map_put(struct restore_map *m, const struct table *t, struct wall_us now,
+                      struct bytes pk, struct cur *ops, struct buf *out, uint64_t *rows)
+{
+    struct op op;
+    mutation_begin(out, t, now, pk);
+    do {
+        TRY(op_next(ops, &op));
+        TRY(put_op(m, &op, out));
+        *rows += op.kind == OP_ROW;
+    } while (op.kind != OP_END);
+    return OK;
+}

@@ -1,0 +1,33 @@
+/* Rows of a table as it was, written into the table as it is now: it may have another id and other
+ * columns. Those of the same name, kind and type are filled, cells of others are left out. */
+#ifndef STORAGE_JOBS_RESTORE_MAP_H
+#define STORAGE_JOBS_RESTORE_MAP_H
+
+#include "cql/data/read.h"
+
+struct restore_map {
+    const struct table *was;
+    uint32_t *columns; /* by id of then: id of now, 0: left out */
+    bool same_columns; /* bodies can stay as they are */
+    bool rows_to_static;
+    /* Set by who restores into a cluster of which some nodes do not know forms of keys
+     * (cql/types/key_form.h): they are left out. */
+    bool drops_forms;
+    struct buf body;
+    struct cell *cells;
+    size_t cells_cap;
+};
+
+/* Makes the map from `was`, which must outlive it, to t. Returns ERR_INVALID with a message if the
+ * table has another primary key now, or a column another type. restore_map_free() is needed after
+ * an error too. */
+err_t restore_map_init(struct restore_map *m, const struct table *was, const struct table *t,
+                       struct fail *fail) MUST_USE;
+void restore_map_free(struct restore_map *m);
+/* Appends the mutation of t that writes a partition of an answer, whose operations ops stands
+ * before; it is behind OP_END then. *rows is raised by their number. Returns ERR_CORRUPT if they
+ * are malformed. */
+err_t restore_map_put(struct restore_map *m, const struct table *t, struct wall_us now,
+                      struct bytes pk, struct cur *ops, struct buf *out, uint64_t *rows) MUST_USE;
+
+#endif

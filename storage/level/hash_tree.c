@@ -1,0 +1,224 @@
+/* See hash_tree.h. */
+#include "storage/level/hash_tree.h"
+
+enum { KEY_BYTES = 6, RECORD_UNTRUSTED = 1, SUM_BYTES = 16 };
+
+static struct bytes key_make(uint8_t out[KEY_BYTES], uint32_t table_slot, uint32_t leaf)
+{
+    store_be32(out, table_slot);
+    store_be16(out + 4, (uint16_t)leaf);
+    return bytes_of(out, KEY_BYTES);
+}
+
+static struct tree_sum sum_get(struct cur *c)
+{
+    struct tree_sum s;
+    s.high = cur_be64(c);
+    s.low = cur_be64(c);
+    return s;
+}
+
+static void sum_put(uint8_t *out, struct tree_sum s)
+{
+    store_be64(out, s.high);
+    store_be64(out + 8, s.low);
+}
+
+static void decode(struct bytes key, struct bytes value, struct bucket_sums *out, bool *trusted)
+{
+    struct bytes payload;
+    bucket_sums_clear(out);
+    *trusted = false;
+    if (level_value_decode(key, value, &payload) != OK)
+        return;
+    struct cur c = cur_of(payload);
+    uint8_t flags = cur_u8(&c);
+    out->undying = sum_get(&c);
+    while (!cur_at_end(&c)) {
+        int64_t end_s = (int64_t)cur_be64(&c);
+        struct tree_sum sum = sum_get(&c);
+        if (cur_ok(&c))
+            *bucket_sums_at(out, end_s) = sum;
+    }
+    *trusted = cur_ok(&c) && flags == 0;
+    if (!cur_ok(&c) || flags > RECORD_UNTRUSTED)
+        bucket_sums_clear(out);
+}
+
+err_t hash_tree_get(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf, struct bucket_sums *out,
+                    bool *trusted)
+{
+    uint8_t k[KEY_BYTES];
+    struct bytes key = key_make(k, table_slot, leaf), value;
+    bucket_sums_clear(out);
+    *trusted = true;
+    err_t err = kv_get(txn, LEVEL_TREE_SLOT, key, &value);
+    if (err == ERR_NOT_FOUND)
+        return OK;
+    TRY(err);
+    decode(key, value, out, trusted);
+    return OK;
+}
+
+err_t hash_tree_put(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf,
+                    struct bucket_sums *sums, bool trusted)
+{
+    uint8_t k[KEY_BYTES];
+    struct bytes key = key_make(k, table_slot, leaf);
+    bucket_sums_trim(sums);
+    if (trusted && sums->count == 0 && tree_sum_is_zero(sums->undying)) {
+        err_t err = kv_del(txn, LEVEL_TREE_SLOT, key);
+        return err == ERR_NOT_FOUND ? OK : err;
+    }
+    struct buf payload = {0}, value = {0};
+    uint8_t *p = buf_extend(&payload, 1 + SUM_BYTES + sums->count * (8 + SUM_BYTES));
+    *p++ = trusted ? 0 : RECORD_UNTRUSTED;
+    sum_put(p, sums->undying);
+    p += SUM_BYTES;
+    for (size_t i = 0; i < sums->count; i++, p += 8 + SUM_BYTES) {
+        store_be64(p, (uint64_t)sums->items[i].end_s);
+        sum_put(p + 8, sums->items[i].sum);
+    }
+    level_value_encode(&value, key, buf_bytes(&payload), false);
+    err_t err = kv_put(txn, LEVEL_TREE_SLOT, key, buf_bytes(&value));
+    buf_free(&payload);
+    buf_free(&value);
+    return err;
+}
+
+static bool of_table(struct bytes key, uint32_t table_slot)
+{
+    return key.n == KEY_BYTES && load_be32(key.p) == table_slot;
+}
+
+err_t hash_tree_drop(struct kv_txn *txn, uint32_t table_slot)
+{
+    struct kv_cursor *c;
+    struct bytes key, value;
+    err_t err = kv_cursor_new(txn, LEVEL_TREE_SLOT, &c);
+    if (err == ERR_NOT_FOUND)
+        return OK;
+    TRY(err);
+    uint8_t k[KEY_BYTES];
+    while ((err = kv_seek(c, key_make(k, table_slot, 0), &key, &value)) == OK &&
+           of_table(key, table_slot)) {
+        uint8_t copy[KEY_BYTES];
+        memcpy(copy, key.p, KEY_BYTES);
+        err = kv_del(txn, LEVEL_TREE_SLOT, bytes_of(copy, KEY_BYTES));
+        if (err != OK)
+            break;
+    }
+    kv_cursor_free(c);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+static err_t met(err_t err, struct bytes key, struct bytes value, uint32_t table_slot,
+                 uint32_t *found, struct bucket_sums *out, bool *trusted)
+{
+    TRY(err);
+    if (!of_table(key, table_slot))
+        return ERR_NOT_FOUND;
+    *found = load_be16(key.p + 4);
+    decode(key, value, out, trusted);
+    return OK;
+}
+
+err_t hash_tree_seek(struct kv_cursor *cursor, uint32_t table_slot, uint32_t leaf, uint32_t *found,
+                     struct bucket_sums *out, bool *trusted)
+{
+    uint8_t k[KEY_BYTES];
+    struct bytes key = BYTES_NULL, value = BYTES_NULL;
+    err_t err = kv_seek(cursor, key_make(k, table_slot, leaf), &key, &value);
+    return met(err, key, value, table_slot, found, out, trusted);
+}
+
+err_t hash_tree_next(struct kv_cursor *cursor, uint32_t table_slot, uint32_t *found,
+                     struct bucket_sums *out, bool *trusted)
+{
+    struct bytes key = BYTES_NULL, value = BYTES_NULL;
+    err_t err = kv_next(cursor, &key, &value);
+    return met(err, key, value, table_slot, found, out, trusted);
+}
+
+/* --- The writer ------------------------------------------------------------------------------- */
+
+err_t hash_tree_begin(struct hash_tree_writer *w, struct kv_txn *txn, struct level_table *table,
+                      uint8_t shift)
+{
+    if (table->tree_shift != shift || table->tree_leaves == 0) {
+        table->tree_shift = shift;
+        table->tree_leaves = 0;
+    }
+    *w = (struct hash_tree_writer){.txn = txn, .table = table};
+    w->delta.shift = w->stored.shift = shift;
+    return kv_slot_create(txn, LEVEL_TREE_SLOT);
+}
+
+static err_t leave(struct hash_tree_writer *w)
+{
+    bool changed = w->has_leaf && w->changed, untrusted = w->untrusted, trusted;
+    w->has_leaf = w->changed = w->untrusted = false;
+    if (!changed)
+        return OK;
+    TRY(hash_tree_get(w->txn, w->table->slot, w->leaf, &w->stored, &trusted));
+    bucket_sums_trim(&w->delta);
+    if ((!trusted || !untrusted) && w->delta.count == 0 && tree_sum_is_zero(w->delta.undying)) {
+        bucket_sums_clear(&w->delta);
+        return OK; /* as it was */
+    }
+    bucket_sums_add_all(&w->stored, &w->delta);
+    bucket_sums_clear(&w->delta);
+    w->puts++;
+    return hash_tree_put(w->txn, w->table->slot, w->leaf, &w->stored, trusted && !untrusted);
+}
+
+err_t hash_tree_partition(struct hash_tree_writer *w, struct token token, struct bytes pk)
+{
+    if (!w)
+        return OK;
+    uint32_t leaf = tree_leaf(token);
+    if (!w->has_leaf || leaf != w->leaf)
+        TRY(leave(w));
+    w->leaf = leaf;
+    w->has_leaf = true;
+    w->active = leaf < w->table->tree_leaves;
+    if (w->active)
+        w->partition = atom_partition_of(&w->table->id, pk);
+    return OK;
+}
+
+void hash_tree_body(struct hash_tree_writer *w, enum level_kind kind, struct bytes ck,
+                    struct bytes body, bool subtract)
+{
+    if (!w || !w->active)
+        return;
+    struct atom_entry e = atom_entry_of(&w->partition, (uint8_t)kind, ck);
+    w->changed = true;
+    if (atom_sum_body(&w->delta, &e, body, subtract, NULL, NULL) != OK)
+        w->untrusted = true;
+}
+
+void hash_tree_deletion(struct hash_tree_writer *w, enum level_kind kind, struct bytes ck,
+                        struct deletion d, struct bytes upper, bool subtract)
+{
+    if (!w || !w->active || deletion_is_none(d))
+        return;
+    struct atom_entry e = atom_entry_of(&w->partition, (uint8_t)kind, ck);
+    w->changed = true;
+    atom_sum_deletion(&w->delta, &e, d, upper, subtract);
+}
+
+void hash_tree_distrust(struct hash_tree_writer *w)
+{
+    if (w && w->active)
+        w->changed = w->untrusted = true;
+}
+
+err_t hash_tree_end(struct hash_tree_writer *w, err_t err)
+{
+    if (err == OK)
+        err = leave(w);
+    bucket_sums_free(&w->delta);
+    bucket_sums_free(&w->stored);
+    return err;
+}

@@ -1,0 +1,70 @@
+/* The stored hash trees of a shard, and the writer by which flush and purge keep them current in
+ * their own transactions. For each table and leaf of the token space there is one record with the
+ * sums of its atoms' hashes (cql/data/atom_hash.h). FORMAT.md specifies the bytes.
+ *
+ * The table's record (struct level_table) says with which width of buckets its tree was made, and
+ * how many leaves, from the first one on, are there: all, or fewer while it is being built. A leaf
+ * of which something could not be subtracted, or that holds what cannot be read, is *untrusted*: it
+ * differs from every other node's until a check has recomputed it.
+ *
+ * The thread is that of the transaction. Errors are ERR_IO, and those of kv_put(). */
+#ifndef STORAGE_LEVEL_HASH_TREE_H
+#define STORAGE_LEVEL_HASH_TREE_H
+
+#include "cql/data/atom_hash.h"
+#include "storage/level/leaves.h"
+#include "storage/level/level.h"
+
+/* Replaces what out has, but for its shift, by the sums of a leaf's record. A leaf without a record
+ * gives empty sums and is trusted; one with a damaged record gives empty sums and is not. */
+err_t hash_tree_get(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf, struct bucket_sums *out,
+                    bool *trusted) MUST_USE;
+/* Stores a leaf's record, or deletes it when the sums are empty and trusted. Buckets whose sum is
+ * zero are dropped from sums. */
+err_t hash_tree_put(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf,
+                    struct bucket_sums *sums, bool trusted) MUST_USE;
+/* Deletes all records of a table. */
+err_t hash_tree_drop(struct kv_txn *txn, uint32_t table_slot) MUST_USE;
+
+/* Returns the table's first record at or behind a leaf, or ERR_NOT_FOUND. cursor is one over
+ * LEVEL_TREE_SLOT. */
+err_t hash_tree_seek(struct kv_cursor *cursor, uint32_t table_slot, uint32_t leaf, uint32_t *found,
+                     struct bucket_sums *out, bool *trusted) MUST_USE;
+/* Returns the record behind the one that the cursor stands on, or ERR_NOT_FOUND. */
+err_t hash_tree_next(struct kv_cursor *cursor, uint32_t table_slot, uint32_t *found,
+                     struct bucket_sums *out, bool *trusted) MUST_USE;
+
+/* Collects what changes, one leaf at a time. hash_tree_partition(), _body() and _deletion() take a
+ * NULL writer, and do nothing then. */
+struct hash_tree_writer {
+    struct kv_txn *txn;
+    struct level_table *table;
+    uint32_t leaf;
+    /* active: the leaf in hand is one that the tree has. */
+    bool has_leaf, active;
+    bool untrusted, changed;
+    /* How many records were written. */
+    uint64_t puts;
+    struct bucket_sums delta, stored;
+    struct atom_partition partition;
+};
+/* Begins to write the tree of a table. shift is the present width of the table's buckets: a tree
+ * that was made with another counts as not there, and is built anew. */
+err_t hash_tree_begin(struct hash_tree_writer *w, struct kv_txn *txn, struct level_table *table,
+                      uint8_t shift) MUST_USE;
+/* Says of which partition the following changes are. It is cheap when partitions come in the order
+ * of their tokens. */
+err_t hash_tree_partition(struct hash_tree_writer *w, struct token token, struct bytes pk) MUST_USE;
+/* Subtracts a row or static row as it was read, or adds it as it is written. */
+void hash_tree_body(struct hash_tree_writer *w, enum level_kind kind, struct bytes ck,
+                    struct bytes body, bool subtract);
+/* Does the same for a partition's deletion, with ck and upper null, or a range tombstone. */
+void hash_tree_deletion(struct hash_tree_writer *w, enum level_kind kind, struct bytes ck,
+                        struct deletion d, struct bytes upper, bool subtract);
+/* Notes that something in the leaf in hand cannot be read. */
+void hash_tree_distrust(struct hash_tree_writer *w);
+/* Writes the leaf in hand and frees what the writer holds. If err is an error already, nothing is
+ * written and err is returned. */
+err_t hash_tree_end(struct hash_tree_writer *w, err_t err) MUST_USE;
+
+#endif

@@ -1,0 +1,169 @@
+/* LMDB behind a narrow door: ordered byte maps ("slots") in one environment a shard, with one
+ * writer, and readers on snapshots.
+ *
+ * Rules kept here: fully synced; no MDB_WRITEMAP, no MDB_NOSYNC; MDB_NOTLS, so that a reader
+ * belongs to its object and not to a thread; the map is reserved once and never grown; slots are
+ * opened by the writer, numbered, reused and never closed; a full disk is told from a broken one;
+ * an environment is opened once (the lock file holds whoever else tries).
+ *
+ * Keys have 1 … KV_KEY_MAX bytes and are compared as memcmp does. Memory that a get or a cursor
+ * returns belongs to the transaction, and is valid until its next write, reset or end. Any thread
+ * may use an environment; a write transaction stays on the thread that began it; a reader is used
+ * by one thread at a time. Every function may return ERR_IO; ERR_NOT_FOUND where something is
+ * looked up. */
+#ifndef STORAGE_LEVEL_KV_H
+#define STORAGE_LEVEL_KV_H
+
+#include "cql/base/buf.h"
+
+#define KV_KEY_MAX 511
+
+struct kv_env;
+/* A reader or the writer. */
+struct kv_txn;
+struct kv_cursor;
+
+struct kv_options {
+    /* It is created when missing. */
+    const char *directory;
+    /* What the pages of all slots may take. 0: 64 GiB, or 1 GiB under a sanitizer. The address
+     * space, and so what the file can grow to, is larger by a reserve of 16 MiB and a 256th: to
+     * free pages takes some. */
+    size_t map_bytes;
+    /* Slots are 0 … slots_max - 1. */
+    uint32_t slots_max;
+    /* How many of them there can be at once; 0: all. */
+    uint32_t open_max;
+};
+
+/* Opens an environment. ERR_CORRUPT: the file is none, or of another version. ERR_IO: somebody else
+ * has it open, or a system call failed. */
+err_t kv_open(const struct kv_options *o, struct kv_env **out, struct fail *fail) MUST_USE;
+void kv_close(struct kv_env *e);
+/* Returns what the last failure was, for messages; a static text. */
+const char *kv_error_text(const struct kv_env *e);
+/* Returns the bytes of the file's used part. */
+size_t kv_bytes(const struct kv_env *e);
+
+/* --- A copy without free pages --- */
+
+/* A copy of a snapshot of the environment, made in pieces while nobody else commits to it. Any one
+ * thread may work on it, but for kv_copy_swap(). */
+struct kv_copy;
+/* Begins a copy into the directory `to`, which is made and must have no data.mdb; NULL: into one
+ * inside the environment's own, for kv_copy_swap(). */
+err_t kv_copy_begin(struct kv_env *e, const char *to, struct kv_copy **out,
+                    struct fail *fail) MUST_USE;
+/* Limits the copy to this slot. To be called before the first step. */
+void kv_copy_only(struct kv_copy *c, uint32_t slot);
+/* Returns the copy itself, for what is to be put into it besides, between steps. */
+struct kv_env *kv_copy_env(const struct kv_copy *c);
+/* Copies about bytes_max, durably. After ERR_DISK_FULL the copy is to be ended. */
+err_t kv_copy_step(struct kv_copy *c, size_t bytes_max, bool *done) MUST_USE;
+/* Returns the bytes of the copy so far. */
+size_t kv_copy_bytes(const struct kv_copy *c);
+/* Copies a slot anew, as it is now, after the last step. */
+err_t kv_copy_slot_again(struct kv_copy *c, uint32_t slot) MUST_USE;
+/* Puts the copy in the place of the original, which is closed, after the last step of a copy with
+ * `to` NULL. All readers and cursors of *e must be freed. A crash leaves the one or the other, both
+ * whole; an error leaves *e as it was. */
+err_t kv_copy_swap(struct kv_copy *c, struct kv_env **e) MUST_USE;
+/* Frees the copy in any case. What was not finished or swapped is removed. */
+void kv_copy_end(struct kv_copy *c);
+/* Removes what a copy inside the directory has left there when the process was killed. */
+void kv_copy_remove_rests(const char *directory);
+
+/* --- Damaged files --- */
+
+/* LMDB believes what it reads of pages, and faults on damaged ones. Then a handler of SIGSEGV and
+ * SIGBUS (server/run), or kv_fault_note(), leaves a note of this name in the environment's
+ * directory. The next start lets a child process kv_examine() the file, and sets it aside when that
+ * fails. */
+#define KV_FAULT_NOTE "faulted"
+bool kv_fault_is_noted(const char *directory);
+err_t kv_fault_forget(const char *directory, struct fail *fail) MUST_USE;
+void kv_fault_note(const struct kv_env *e);
+/* Opens the environment and reads every byte. Where the file is damaged it returns ERR_CORRUPT, or
+ * faults. */
+err_t kv_examine(const struct kv_options *o, struct fail *fail) MUST_USE;
+/* Moves data.mdb to data.mdb.damaged-<n> and marks the environment as rebuilding, durably: it lacks
+ * what others have. now_s, the wall clock, is kept as the mark's time of modification. */
+err_t kv_set_aside(const char *directory, int64_t now_s, struct fail *fail) MUST_USE;
+/* Makes the same mark for an environment whose file stays. */
+err_t kv_set_rebuilding(const struct kv_env *e, int64_t now_s) MUST_USE;
+/* True if the mark is there; *since_s is the now_s that it was made with. */
+bool kv_is_rebuilding(const char *directory, int64_t *since_s);
+/* Removes the mark, durably. */
+err_t kv_rebuilt(const struct kv_env *e) MUST_USE;
+/* True if this process has met an error that only a damaged page causes. Any thread may ask. */
+bool kv_is_damaged(const struct kv_env *e);
+
+/* --- Transactions --- */
+
+/* Makes a reader. It begins as reset: renew it before use. */
+err_t kv_reader_new(struct kv_env *e, struct kv_txn **out) MUST_USE;
+/* Lets the reader see the newest commit. */
+err_t kv_reader_renew(struct kv_txn *t) MUST_USE;
+/* Lets go of what the reader sees, so that its pages can be used again. */
+void kv_reader_reset(struct kv_txn *t);
+void kv_reader_free(struct kv_txn *t);
+
+/* Begins to write. Waits for another writer to end. */
+err_t kv_write_begin(struct kv_env *e, struct kv_txn **out) MUST_USE;
+/* Makes what was written durable, and ends the transaction in any case. Returns ERR_DISK_FULL, also
+ * where the slots would grow beyond map_bytes; or ERR_IO, which is final: the environment must not
+ * be written again. */
+err_t kv_write_commit(struct kv_txn *t) MUST_USE;
+void kv_write_abort(struct kv_txn *t);
+/* Makes the slot exist, if it does not. Readers see it from their next renew on. ERR_FULL: there is
+ * no such number. */
+err_t kv_slot_create(struct kv_txn *t, uint32_t slot) MUST_USE;
+/* Deletes all entries of the slot, which may not exist. */
+err_t kv_slot_empty(struct kv_txn *t, uint32_t slot) MUST_USE;
+/* Deletes the first entries of a slot, of about so many bytes. However large the slot is, that
+ * needs a few free pages only, wherever they lie. */
+err_t kv_slot_cut(struct kv_txn *t, uint32_t slot, size_t bytes) MUST_USE;
+
+/* Returns the bytes of the slot's pages; 0: there is no such slot. O(1). */
+size_t kv_slot_bytes(struct kv_txn *t, uint32_t slot);
+
+/* --- Entries --- */
+
+/* Returns a value, or ERR_NOT_FOUND, also when the slot does not exist. */
+err_t kv_get(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes *value) MUST_USE;
+/* Adds or replaces an entry. ERR_DISK_FULL: the map is full. ERR_FULL: the transaction is too big;
+ * abort it and do less. */
+err_t kv_put(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value) MUST_USE;
+/* Does what kv_put() does if the key is not there, and nothing if it is. */
+err_t kv_add(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value,
+             bool *is_there) MUST_USE;
+/* Returns about how many pages the writer has put into so far, where keys come in order. LMDB keeps
+ * the memory of each of a transaction's pages for later ones, so an environment costs from then on
+ * what its largest transaction did. */
+uint64_t kv_write_pages(const struct kv_txn *t);
+/* Does what kv_put() does, faster, for a key behind all others of the slot. */
+err_t kv_append(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value) MUST_USE;
+/* Deletes an entry, or returns ERR_NOT_FOUND. */
+err_t kv_del(struct kv_txn *t, uint32_t slot, struct bytes key) MUST_USE;
+
+/* Makes a cursor over a slot, or returns ERR_NOT_FOUND if there is no such slot. It is to be freed
+ * before the transaction ends. In a reader it survives reset and renew, and stands nowhere then. */
+err_t kv_cursor_new(struct kv_txn *t, uint32_t slot, struct kv_cursor **out) MUST_USE;
+void kv_cursor_free(struct kv_cursor *c);
+/* Says that a writer's cursor goes over entries in order, by steps or by seeking one after the
+ * other: pages to come are read before it is there, as they are for readers that step forward. */
+void kv_cursor_walks(struct kv_cursor *c);
+/* Moves to the first entry >= key. */
+err_t kv_seek(struct kv_cursor *c, struct bytes key, struct bytes *key_out,
+              struct bytes *value_out) MUST_USE;
+/* Moves to the last entry of all. */
+err_t kv_last(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out) MUST_USE;
+/* Return the entry that the cursor stands on after a successful call, or move on from there. */
+err_t kv_current(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out) MUST_USE;
+err_t kv_next(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out) MUST_USE;
+err_t kv_prev(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out) MUST_USE;
+/* Moves to the last entry < key. */
+err_t kv_seek_before(struct kv_cursor *c, struct bytes key, struct bytes *key_out,
+                     struct bytes *value_out) MUST_USE;
+
+#endif

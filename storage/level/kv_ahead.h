@@ -1,0 +1,40 @@
+/* Pages asked for before they are read, where a file is larger than memory. A page of LMDB that is
+ * not in memory is read when somebody touches it, and the thread waits for the disk; who knows
+ * which keys come next can have many of them read at once instead.
+ *
+ * The system reads much around each page that it waits for. That is good after a start, as all will
+ * soon be in memory, and bad when it throws out what was needed: once a file's flushes have read
+ * more than all of it, nothing is read around any more, and what comes next is asked for. */
+#ifndef STORAGE_LEVEL_KV_AHEAD_H
+#define STORAGE_LEVEL_KV_AHEAD_H
+
+#include "storage/level/kv.h"
+
+/* How a slot's tree was at the last commit before the transaction began. Valid until that ends. */
+struct kv_ahead {
+    /* NULL: there is nothing to ask for. */
+    const uint8_t *map;
+    size_t page_bytes;
+    uint64_t pages, root, last;
+    uint16_t depth;
+};
+
+/* Looks the slot up, for a writer. If asking is not worth its price, as what was touched lately was
+ * in memory, then kv_ahead_ask() does nothing with *out. */
+void kv_ahead_begin(struct kv_txn *t, uint32_t slot, struct kv_ahead *out);
+/* Counts what the thread has waited for since the begin, which decides what later ones do. */
+void kv_ahead_end(struct kv_txn *t);
+/* Has the system read the page in which the key is or belongs, without waiting for it; but for the
+ * pages that lead there, which are few. */
+void kv_ahead_ask(struct kv_ahead *a, struct bytes key);
+
+/* Of a cursor that has come to the page of the key, and goes on from there: has the system read the
+ * pages that follow. Returns how many are in memory now, or being read. */
+uint32_t kv_ahead_scan(struct kv_txn *t, uint32_t slot, struct bytes key);
+
+/* For tests: does what kv_ahead_begin() does, whatever is in memory. */
+void kv_ahead_open(struct kv_txn *t, uint32_t slot, struct kv_ahead *out);
+/* Returns that page, or NULL if it cannot be told. */
+const uint8_t *kv_ahead_page(const struct kv_ahead *a, struct bytes key);
+
+#endif

@@ -1,0 +1,237 @@
+/* The level: the rows of a shard that are flushed, in LMDB. Each table has a database of ordered
+ * entries there. FORMAT.md specifies keys, values and chunks; this is the code that knows them.
+ *
+ * An entry is (partition, kind, clustering key) → payload. Short clustering keys are part of an
+ * LMDB key of their own; entries whose clustering keys are too long for that share chunks of about
+ * 32 KiB. Iterators and get, put and del hide the difference.
+ *
+ * Every stored value carries a checksum over key and value. All functions that read return
+ * ERR_CORRUPT for a wrong one, never ERR_NOT_FOUND; and ERR_IO when LMDB fails. What they return
+ * points into the transaction, and is valid as kv.h says.
+ *
+ * Everything here is for the thread of the transaction that the view or writer has. */
+#ifndef STORAGE_LEVEL_LEVEL_H
+#define STORAGE_LEVEL_LEVEL_H
+
+#include "cql/data/mutation.h"
+#include "cql/data/reconcile.h"
+#include "storage/level/kv_ahead.h"
+
+/* Where in the LMDB key a short partition key stands: behind token and length. */
+#define LEVEL_PK_AT 10
+/* The longest partition key that is stored in the LMDB key as it is. */
+#define LEVEL_PK_INLINE_MAX 255
+/* Of a longer one its first bytes are, with a 128-bit hash and a number among equal hashes. */
+#define LEVEL_PK_PREFIX   128
+#define LEVEL_CHUNK_BYTES (32 << 10)
+/* The database of tables' records, the flushed position and the node's state. */
+#define LEVEL_META_SLOT 0
+#define LEVEL_SLOTS_MAX 16384
+/* The database of hash trees (hash_tree.h). */
+#define LEVEL_TREE_SLOT 4095
+/* True for the databases that tables may have. */
+static inline bool level_is_slot_of_table(uint32_t kv_slot)
+{
+    return kv_slot > LEVEL_META_SLOT && kv_slot < LEVEL_SLOTS_MAX && kv_slot != LEVEL_TREE_SLOT;
+}
+
+enum level_kind { LEVEL_HEADER = 1, LEVEL_STATIC, LEVEL_RANGE, LEVEL_ROW };
+
+/* The LMDB key of a partition, without kind. */
+struct level_prefix {
+    uint16_t n;
+    bool is_long;
+    uint8_t b[8 + 2 + LEVEL_PK_INLINE_MAX + 1];
+};
+
+/* What the level knows of one table: its record in the meta slot. The counts let a read skip what
+ * cannot be there. */
+struct level_table {
+    /* The table's slot in the schema, and its database. */
+    uint32_t slot;
+    uint32_t kv_slot;
+    struct uuid id;
+    uint64_t incarnation;
+    /* deletions: of partitions. */
+    uint64_t rows, statics, deletions, ranges, long_pks;
+    /* log2 of the width of its hash tree's buckets. */
+    uint8_t tree_shift;
+    /* How many leaves the tree has, from the first one on; the others are not counted yet. */
+    uint32_t tree_leaves;
+};
+
+/* Where entries are read: a transaction with two cursors over the table's database. */
+struct level_view {
+    struct kv_txn *txn;
+    const struct level_table *table;
+    /* Of rows and partitions. */
+    struct kv_cursor *cursor;
+    /* Of point look-ups in chunks, and of range tombstones. */
+    struct kv_cursor *cursor2;
+    uint64_t hash_seed;
+};
+
+/* --- One partition --- */
+
+/* Makes the prefix of a partition. A long key is looked up among those that hash alike. *found (may
+ * be NULL) is false if nothing of it is stored; for short keys it is always true, as only a look at
+ * the entries would tell. */
+err_t level_prefix_find(const struct level_view *v, struct token token, struct bytes pk,
+                        struct level_prefix *out, bool *found) MUST_USE;
+
+/* Has the page of the partition's first row read, if that is worth it: see kv_ahead.h. */
+void level_ask(struct kv_ahead *a, uint64_t hash_seed, struct token token, struct bytes pk);
+
+/* The header entry of a partition: its deletion, and its whole key when that is long. */
+struct level_header {
+    struct deletion deletion;
+    /* BYTES_NULL unless the key is long. */
+    struct bytes pk;
+};
+/* Returns the header, or ERR_NOT_FOUND. */
+err_t level_header_get(const struct level_view *v, const struct level_prefix *p,
+                       struct level_header *out) MUST_USE;
+/* Returns the payload of one entry (a body, or a range tombstone's), or ERR_NOT_FOUND. */
+err_t level_get(const struct level_view *v, const struct level_prefix *p, enum level_kind kind,
+                struct bytes ck, struct bytes *payload) MUST_USE;
+
+/* --- Partitions in the order of partition_compare() --- */
+
+struct level_partition {
+    struct level_prefix prefix;
+    struct token token;
+    /* Of a short key it points into prefix. */
+    struct bytes pk;
+    /* Of its first entry: the kinds before it are not there. LEVEL_HEADER when that is not
+     * known. */
+    enum level_kind first_kind;
+    /* True if v->cursor stands on that first entry; then key and value are the entry. */
+    bool at_cursor;
+    struct bytes key, value;
+};
+/* Returns the first partition with token >= from, or ERR_NOT_FOUND at the end. */
+err_t level_partition_seek(const struct level_view *v, struct token from,
+                           struct level_partition *out) MUST_USE;
+/* Returns the partition whose first entry v->cursor stands on; key and value are that entry. */
+err_t level_partition_here(const struct level_view *v, struct bytes key, struct bytes value,
+                           struct level_partition *out) MUST_USE;
+/* Returns the row of a partition that holds nothing else, for a table without clustering columns:
+ * there a partition whose first entry is a row is that row. ERR_NOT_FOUND: the partition is of
+ * another kind, or the cursor does not stand on it. */
+err_t level_partition_lone_row(const struct level_partition *p, struct bytes *body) MUST_USE;
+/* Returns the partition behind one that level_partition_lone_row() returned OK for, if v->cursor
+ * was not moved since; or ERR_NOT_FOUND at the end. */
+err_t level_partition_next(const struct level_view *v, struct level_partition *out) MUST_USE;
+/* Returns the partition behind (token, pk), which need not be stored, or ERR_NOT_FOUND at the end.
+ * pk may point into *out. */
+err_t level_partition_after(const struct level_view *v, struct token token, struct bytes pk,
+                            struct level_partition *out) MUST_USE;
+
+/* --- Entries of one partition and kind --- */
+
+struct level_entry {
+    struct bytes ck, payload;
+};
+/* A walk over the entries with lower <= ck < upper, ascending or descending. */
+struct level_iter {
+    const struct level_view *view;
+    struct kv_cursor *cursor;
+    const struct level_prefix *prefix;
+    enum level_kind kind;
+    struct bytes lower, upper;
+    bool reversed, begun, done;
+    /* The cursor stands on the partition's first entry, which saves a search. */
+    bool at_first;
+    /* The chunk in hand, and how many of its entries were returned. */
+    struct level_entry *chunk;
+    size_t chunk_count, chunk_cap;
+    size_t chunk_at;
+    /* At the end of an ascending walk: the entry behind the kind's last one, if it was met; else
+     * beyond.n is 0. */
+    struct bytes beyond, beyond_value;
+};
+/* Begins a walk. *it is zeroed, or was used before. lower, upper and p must outlive the walk. at:
+ * NULL, or the partition with at_cursor set. */
+void level_iter_begin(struct level_iter *it, const struct level_view *v, struct kv_cursor *cursor,
+                      const struct level_prefix *p, enum level_kind kind, struct bytes lower,
+                      struct bytes upper, bool reversed, const struct level_partition *at);
+/* Returns the next entry, or ERR_NOT_FOUND at the end. After ERR_CORRUPT the next call goes on
+ * behind the damaged entry or chunk. */
+err_t level_iter_next(struct level_iter *it, struct level_entry *out) MUST_USE;
+/* Frees what the walk holds. */
+void level_iter_end(struct level_iter *it);
+
+/* Decodes the payload of a LEVEL_RANGE entry, whose key is its lower bound. */
+err_t level_range_decode(struct bytes lower, struct bytes payload,
+                         struct range_tombstone *out) MUST_USE;
+/* Returns the deletion of the range tombstone that covers ck, or DELETION_NONE. */
+err_t level_range_at(const struct level_view *v, const struct level_prefix *p, struct bytes ck,
+                     struct deletion *out) MUST_USE;
+
+/* --- Writing --- */
+
+/* Changes entries of one table in a write transaction, and the counts of its record, which the
+ * caller stores by level_table_put(). */
+struct level_writer {
+    struct level_view view;
+    struct level_table *table;
+    struct buf value, chunk;
+    /* Work done, for budgets. */
+    uint64_t puts, put_bytes;
+    /* Told of every change by who makes it (merge.c); NULL: none. */
+    struct hash_tree_writer *tree;
+};
+err_t level_writer_begin(struct level_writer *w, struct kv_txn *txn, struct level_table *t,
+                         uint64_t hash_seed) MUST_USE;
+/* Frees what the writer holds; the transaction goes on. */
+void level_writer_end(struct level_writer *w);
+/* Adds an entry or replaces it. is_new: the caller has looked, and it is not there. damaged: what
+ * was there could not be read; readers go on getting ERR_CORRUPT for the entry while it collects
+ * what is written since. */
+err_t level_put(struct level_writer *w, const struct level_prefix *p, enum level_kind kind,
+                struct bytes ck, struct bytes payload, bool is_new, bool damaged) MUST_USE;
+/* Adds an entry in one search if nothing is there. *added is false, and nothing was done, if
+ * something is, or if only a look at a chunk would tell. */
+err_t level_add(struct level_writer *w, const struct level_prefix *p, enum level_kind kind,
+                struct bytes ck, struct bytes payload, bool *added) MUST_USE;
+/* Deletes an entry, which must be there. */
+err_t level_del(struct level_writer *w, const struct level_prefix *p, enum level_kind kind,
+                struct bytes ck) MUST_USE;
+/* Stores a header. old: the one that is there, or NULL. damaged as in level_put(). */
+err_t level_header_put(struct level_writer *w, const struct level_prefix *p,
+                       const struct level_header *h, const struct level_header *old,
+                       bool damaged) MUST_USE;
+/* Deletes the header. old: the one that is there. */
+err_t level_header_del(struct level_writer *w, const struct level_prefix *p,
+                       const struct level_header *old) MUST_USE;
+/* Adds a range tombstone. No entry with its lower bound is there, or, if damaged, one that cannot
+ * be read. */
+err_t level_range_put(struct level_writer *w, const struct level_prefix *p,
+                      const struct range_tombstone *r, bool damaged) MUST_USE;
+/* Returns what a damaged entry has collected since. ERR_NOT_FOUND: it is not marked as damaged, so
+ * nothing of it can be trusted. Not for entries in chunks. */
+err_t level_get_damaged(const struct level_view *v, const struct level_prefix *p,
+                        enum level_kind kind, struct bytes ck, struct bytes *payload) MUST_USE;
+/* *out is true if the partition has no entry but its header. */
+err_t level_partition_is_empty(const struct level_view *v, const struct level_prefix *p,
+                               bool *out) MUST_USE;
+
+/* --- Records in the meta slot --- */
+
+err_t level_table_put(struct kv_txn *t, const struct level_table *table) MUST_USE;
+err_t level_table_del(struct kv_txn *t, uint32_t slot) MUST_USE;
+/* The same for a table that is kept though the schema has it no more. */
+err_t level_kept_put(struct kv_txn *t, const struct level_table *table) MUST_USE;
+err_t level_kept_del(struct kv_txn *t, const struct level_table *table) MUST_USE;
+/* Decodes either record. */
+err_t level_table_decode(struct bytes key, struct bytes value, struct level_table *out) MUST_USE;
+err_t level_meta_put(struct kv_txn *t, struct bytes key, struct bytes payload) MUST_USE;
+/* Returns the payload, or ERR_NOT_FOUND. */
+err_t level_meta_get(struct kv_txn *t, struct bytes key, struct bytes *payload) MUST_USE;
+
+/* Makes of a payload the value that is stored under key: checksum, flags, payload. */
+void level_value_encode(struct buf *out, struct bytes key, struct bytes payload, bool damaged);
+/* Returns the payload, or ERR_CORRUPT when the value is damaged or marked as such. */
+err_t level_value_decode(struct bytes key, struct bytes value, struct bytes *payload) MUST_USE;
+
+#endif

@@ -1,0 +1,856 @@
+/* The commit log over disk.h. The bytes are log_record.h's, the contract is commitlog.h's.
+ *
+ *   commitlog-<number, 20 digits>.log   segments, numbers contiguous; only the newest is written
+ *   commitlog-spare-<number>.log        segments no longer needed, kept to be written again
+ *   commitlog-new.tmp                   a segment being made; not yet part of the log
+ *
+ * A segment enters the log by rename after its header was synced, and mostly when all of the one
+ * before it is synced: so only the newest segment can have a torn tail. Every open starts a new
+ * segment, so what a crash left behind the end is never appended to; the new header's previous_end
+ * says for ever where that end was. The newest segment is never removed, so numbers never come
+ * back.
+ *
+ * Nobody is to wait when a segment is full. A file for the next one is made ready before
+ * (commitlog_next.h), and enters the log while the one before is not synced yet (its header says
+ * so). Until the next sync has closed that one, both are the tail: if the first has lost its end,
+ * the second is lost too. */
+#include "storage/log/commitlog.h"
+
+#include "storage/log/commitlog_next.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { PATH_BYTES = LOG_PATH_BYTES - 64, SPARES_MAX = 4, SEGMENT_BYTES_DEFAULT = 32 << 20 };
+enum { WRITE_BYTES_MAX = 1 << 20 }; /* of several batches together */
+enum { SYNCS_OF_SEGMENT = 8 };      /* in the background, at least */
+enum { PART_BEFORE_NEXT = 4 };      /* of a segment that is full: the next one is made ready */
+/* Blocks that were only allocated become written ones with the first write to them, and every sync
+ * of such writes would have to store that too. So a write that reaches them goes on with this many
+ * zeros: the syncs after it store data alone. */
+enum { FILL_BYTES = 128 << 10 };
+/* Of a page that is written in part the system reads the rest first, from the disk where a segment
+ * is written again that memory has forgotten. So the first write to a page goes on to its end. */
+enum { PAGE_BYTES = 4096 };
+/* The kernel writes whole pages (up to 64 KiB), and a write that failed may have spoilt what was
+ * synced in the same one. */
+enum { REWRITE_ALIGN = 64 << 10 };
+
+struct segment {
+    uint64_t number, bytes, end;
+    uint64_t filled; /* up to where the file's blocks have been written once, see FILL_BYTES */
+    struct log_segment_header header;
+    uint64_t *last_seq; /* one a shard; 0: no record of it here */
+};
+
+/* What a sync does, on whatever thread. */
+struct commitlog_sync {
+    struct disk *disk;
+    const char *directory;
+    struct disk_file *file, *closing;
+    /* Of `file`, which has it written anew when `closing` is synced. */
+    struct log_segment_header header;
+    uint64_t end;
+    bool done;
+    err_t err;
+};
+
+struct commitlog {
+    struct disk *disk;
+    struct commitlog_options options;
+    char directory[PATH_BYTES];
+    struct segment *segments; /* oldest first */
+    size_t segments_count;
+    uint64_t *spares; /* numbers in their names */
+    size_t spares_count;
+    bool has_tmp;
+    struct disk_file *current; /* the newest segment, NULL until the first append */
+    struct disk_file *closing; /* the one before, until it is closed; else NULL */
+    struct commitlog_next next;
+    bool next_lent;       /* another thread was asked to work at it */
+    uint64_t next_failed; /* for the segment of this number none could be made */
+    uint64_t synced_end, marked_end;
+    struct commitlog_sync sync; /* the one in the background; without a file: none */
+    struct buf write;
+    bool replayed, failed;
+};
+
+static const char *disk_text(const struct commitlog *l)
+{
+    return strerror(l->disk->error);
+}
+
+static err_t final_error(struct commitlog *l, struct fail *fail, const char *what)
+{
+    l->failed = true;
+    return fail_set(fail, ERR_IO, "commit log in %s: %s: %s", l->directory, what, disk_text(l));
+}
+
+static err_t no_space(const struct commitlog *l, struct fail *fail)
+{
+    return fail_set(fail, ERR_DISK_FULL, "commit log in %s: no space for a new segment: %s",
+                    l->directory, disk_text(l));
+}
+
+static err_t corrupt(const struct commitlog *l, struct fail *fail, uint64_t number, const char *why,
+                     uint64_t at)
+{
+    return fail_set(fail, ERR_CORRUPT, "commit log in %s: segment %llu: %s (at byte %llu)",
+                    l->directory, (unsigned long long)number, why, (unsigned long long)at);
+}
+
+static void segment_path(const struct commitlog *l, uint64_t number, char *out)
+{
+    snprintf(out, LOG_PATH_BYTES, "%s/commitlog-%020llu.log", l->directory,
+             (unsigned long long)number);
+}
+
+static void spare_path(const struct commitlog *l, uint64_t number, char *out)
+{
+    snprintf(out, LOG_PATH_BYTES, "%s/commitlog-spare-%020llu.log", l->directory,
+             (unsigned long long)number);
+}
+
+static void tmp_path(const struct commitlog *l, char *out)
+{
+    snprintf(out, LOG_PATH_BYTES, "%s/commitlog-new.tmp", l->directory);
+}
+
+static struct segment *segment_add(struct commitlog *l, uint64_t number)
+{
+    struct segment *p = realloc(l->segments, (l->segments_count + 1) * sizeof *p);
+    ensure(p != NULL);
+    l->segments = p;
+    struct segment *s = &p[l->segments_count++];
+    *s = (struct segment){.number = number, .end = LOG_HEADER_BYTES};
+    s->last_seq = calloc(l->options.shards, sizeof *s->last_seq);
+    ensure(s->last_seq != NULL);
+    return s;
+}
+
+static void spare_add(struct commitlog *l, uint64_t number)
+{
+    uint64_t *p = realloc(l->spares, (l->spares_count + 1) * sizeof *p);
+    ensure(p != NULL);
+    l->spares = p;
+    p[l->spares_count++] = number;
+}
+
+/* "<prefix><20 digits>.log" */
+static bool parse_name(const char *name, const char *prefix, uint64_t *number)
+{
+    size_t n = strlen(prefix);
+    if (strncmp(name, prefix, n) != 0 || strlen(name) != n + 24 ||
+        strcmp(name + n + 20, ".log") != 0)
+        return false;
+    uint64_t v = 0;
+    for (size_t i = 0; i < 20; i++) {
+        unsigned digit = (unsigned)(name[n + i] - '0');
+        if (digit > 9 || v > (UINT64_MAX - digit) / 10)
+            return false;
+        v = v * 10 + digit;
+    }
+    *number = v;
+    return true;
+}
+
+static void found_name(void *ctx, const char *name)
+{
+    struct commitlog *l = ctx;
+    uint64_t number;
+    if (parse_name(name, "commitlog-", &number))
+        segment_add(l, number);
+    else if (parse_name(name, "commitlog-spare-", &number))
+        spare_add(l, number);
+    else if (strcmp(name, "commitlog-new.tmp") == 0)
+        l->has_tmp = true;
+}
+
+static int by_number(const void *a, const void *b)
+{
+    uint64_t x = ((const struct segment *)a)->number, y = ((const struct segment *)b)->number;
+    return (x > y) - (x < y);
+}
+
+static err_t read_header(struct commitlog *l, struct segment *s, struct fail *fail)
+{
+    char path[LOG_PATH_BYTES];
+    segment_path(l, s->number, path);
+    struct disk_file *f;
+    if (l->disk->ops->open(l->disk, path, false, &f) != OK)
+        return fail_set(fail, ERR_IO, "%s: %s", path, disk_text(l));
+    uint8_t header[LOG_HEADER_BYTES];
+    size_t got = 0;
+    err_t err = l->disk->ops->read(f, 0, header, sizeof header, &got);
+    if (err == OK)
+        err = l->disk->ops->size(f, &s->bytes);
+    l->disk->ops->close(f);
+    if (err != OK)
+        return fail_set(fail, ERR_IO, "%s: %s", path, disk_text(l));
+    const char *why = NULL;
+    if (log_header_load(bytes_of(header, got), &s->header, &why) != OK)
+        return corrupt(l, fail, s->number, why, 0);
+    if (s->header.number != s->number)
+        return corrupt(l, fail, s->number, "its header has another number than its name", 16);
+    if (memcmp(&s->header.directory_id, &l->options.directory_id, 16) != 0)
+        return corrupt(l, fail, s->number, "it belongs to another data directory", 24);
+    return OK;
+}
+
+static err_t open_existing(struct commitlog *l, struct fail *fail)
+{
+    if (l->disk->ops->make_directory(l->disk, l->directory) != OK ||
+        l->disk->ops->list(l->disk, l->directory, found_name, l) != OK)
+        return fail_set(fail, ERR_IO, "commit log in %s: %s", l->directory, disk_text(l));
+    if (l->has_tmp) {
+        char path[LOG_PATH_BYTES];
+        tmp_path(l, path);
+        if (l->disk->ops->unlink(l->disk, path) != OK)
+            return fail_set(fail, ERR_IO, "%s: %s", path, disk_text(l));
+    }
+    if (l->segments_count)
+        qsort(l->segments, l->segments_count, sizeof *l->segments, by_number);
+    for (size_t i = 0; i < l->segments_count; i++) {
+        if (i > 0 && l->segments[i].number != l->segments[i - 1].number + 1)
+            return corrupt(l, fail, l->segments[i - 1].number + 1, "it is missing", 0);
+        TRY(read_header(l, &l->segments[i], fail));
+    }
+    return OK;
+}
+
+err_t commitlog_open(struct disk *disk, const struct commitlog_options *o, struct commitlog **out,
+                     struct fail *fail)
+{
+    size_t n = strlen(o->directory);
+    if (n >= PATH_BYTES)
+        return fail_set(fail, ERR_IO, "%s: the path is too long", o->directory);
+    ensure(o->shards >= 1 && o->shards <= 65536);
+    struct commitlog *l = calloc(1, sizeof *l);
+    ensure(l != NULL);
+    l->disk = disk;
+    l->options = *o;
+    if (l->options.segment_bytes == 0)
+        l->options.segment_bytes = SEGMENT_BYTES_DEFAULT;
+    if (l->options.segment_bytes < 2 * LOG_HEADER_BYTES)
+        l->options.segment_bytes = 2 * LOG_HEADER_BYTES;
+    memcpy(l->directory, o->directory, n + 1);
+    err_t err = open_existing(l, fail);
+    if (err != OK) {
+        commitlog_close(l);
+        return err;
+    }
+    *out = l;
+    return OK;
+}
+
+void commitlog_close(struct commitlog *l)
+{
+    if (!l)
+        return;
+    if (l->current)
+        l->disk->ops->close(l->current);
+    if (l->closing)
+        l->disk->ops->close(l->closing);
+    if (l->next.file)
+        l->disk->ops->close(l->next.file);
+    for (size_t i = 0; i < l->segments_count; i++)
+        free(l->segments[i].last_seq);
+    free(l->segments);
+    free(l->spares);
+    buf_free(&l->write);
+    free(l);
+}
+
+struct replay {
+    struct commitlog *log;
+    struct segment *segment;
+    uint64_t *last_seq; /* one a shard, over all segments; 0: none yet */
+    err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutation);
+    void *ctx;
+    const char *why;
+};
+
+static err_t replay_record(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutation)
+{
+    struct replay *r = ctx;
+    if (shard >= r->log->options.shards) {
+        r->why = "a record is of a shard that this node does not have";
+        return ERR_CORRUPT;
+    }
+    if (seq == 0 || (r->last_seq[shard] != 0 && seq != r->last_seq[shard] + 1)) {
+        r->why = "records of a shard are not contiguous";
+        return ERR_CORRUPT;
+    }
+    r->last_seq[shard] = r->segment->last_seq[shard] = seq;
+    return r->apply(r->ctx, shard, seq, mutation);
+}
+
+static err_t read_segment(struct commitlog *l, const struct segment *s, struct buf *out,
+                          struct fail *fail)
+{
+    char path[LOG_PATH_BYTES];
+    segment_path(l, s->number, path);
+    struct disk_file *f;
+    if (l->disk->ops->open(l->disk, path, false, &f) != OK)
+        return fail_set(fail, ERR_IO, "%s: %s", path, disk_text(l));
+    out->n = 0;
+    uint64_t n; /* no record and no mark is in the zeros that a preallocated segment ends with */
+    err_t err = l->disk->ops->data_end(f, &n);
+    if (err == OK) {
+        uint8_t *p = buf_extend(out, (size_t)n);
+        err = l->disk->ops->read(f, 0, p, (size_t)n, &out->n);
+    }
+    l->disk->ops->close(f);
+    return err == OK ? OK : fail_set(fail, ERR_IO, "%s: %s", path, disk_text(l));
+}
+
+/* Makes durable what was read behind the last mark of the newest segment. The process that wrote it
+ * may have been killed before it synced that, or its sync failed: then the page cache still has the
+ * bytes, calls them clean, and another sync would say OK without writing them. So they are written
+ * again, from what was read, and synced: they are about to be shown to clients, and the next
+ * segment's header will tell of them. A log that was finished has nothing but a mark there, which
+ * is left out. Where there is no mark yet the header is written again, too, and the segment's name
+ * may not be on the disk. */
+static err_t rewrite_tail(struct commitlog *l, struct segment *s, struct bytes content,
+                          const struct log_extent *extent, struct fail *fail)
+{
+    if (extent->mutation_end <= extent->synced && extent->synced > LOG_HEADER_BYTES) {
+        s->end = extent->synced;
+        return OK;
+    }
+    s->end = extent->mutation_end;
+    char path[LOG_PATH_BYTES];
+    segment_path(l, s->number, path);
+    struct disk_file *f;
+    err_t err = l->disk->ops->open(l->disk, path, false, &f);
+    if (err == OK) {
+        uint64_t from = extent->synced - extent->synced % REWRITE_ALIGN;
+        err = l->disk->ops->write(f, from, bytes_of(content.p + from, (size_t)(s->end - from)));
+        if (err == OK)
+            err = l->disk->ops->sync(f);
+        l->disk->ops->close(f);
+    }
+    if (err == OK)
+        err = l->disk->ops->sync_directory(l->disk, l->directory);
+    return err == OK ? OK : fail_set(fail, ERR_IO, "%s: %s", path, disk_text(l));
+}
+
+/* The segment before the newest one ends at s->end, and is synced up to there. If that is less than
+ * it had, what the newest one holds is taken from it: it came later. */
+static err_t close_before(struct commitlog *l, const struct segment *s, struct segment *newest,
+                          bool whole, struct fail *fail)
+{
+    static const uint8_t nothing[LOG_HEADER_BYTES];
+    char path[LOG_PATH_BYTES];
+    segment_path(l, newest->number, path);
+    newest->header.previous_end = s->end;
+    newest->header.is_early = false;
+    struct disk_file *f;
+    err_t err = l->disk->ops->open(l->disk, path, false, &f);
+    if (err == OK) {
+        if (!whole)
+            err = l->disk->ops->write(f, LOG_HEADER_BYTES, bytes_of(nothing, sizeof nothing));
+        if (err == OK && !whole)
+            err = l->disk->ops->sync(f);
+        if (err == OK)
+            err = commitlog_write_header(l->disk, f, &newest->header);
+        l->disk->ops->close(f);
+    }
+    return err == OK ? OK : fail_set(fail, ERR_IO, "%s: %s", path, disk_text(l));
+}
+
+err_t commitlog_replay(struct commitlog *l,
+                       err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq,
+                                      struct bytes mutation),
+                       void *ctx, struct fail *fail)
+{
+    return commitlog_replay_segments(l, apply, NULL, ctx, fail);
+}
+
+err_t commitlog_replay_segments(struct commitlog *l,
+                                err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq,
+                                               struct bytes mutation),
+                                err_t (*segment_end)(void *ctx), void *ctx, struct fail *fail)
+{
+    ensure(!l->replayed);
+    struct replay r = {.log = l, .apply = apply, .ctx = ctx};
+    r.last_seq = calloc(l->options.shards, sizeof *r.last_seq);
+    ensure(r.last_seq != NULL);
+    struct buf content = {0};
+    err_t err = OK;
+    for (size_t i = 0; i < l->segments_count && err == OK; i++) {
+        struct segment *s = r.segment = &l->segments[i];
+        bool last = i + 1 == l->segments_count, open = !last && s[1].header.is_early;
+        err = read_segment(l, s, &content, fail);
+        if (err != OK)
+            break;
+        const char *why = NULL;
+        struct log_extent extent;
+        r.why = NULL;
+        err = log_scan(buf_bytes(&content), &s->header, last || open ? 0 : s[1].header.previous_end,
+                       replay_record, &r, &extent, &why);
+        s->end = extent.end;
+        if (err == OK && segment_end)
+            err = segment_end(ctx);
+        if (err == ERR_CORRUPT && (why || r.why))
+            err = corrupt(l, fail, s->number, why ? why : r.why, s->end);
+        else if (err != OK && fail && !fail->message.p)
+            fail_set(fail, err, "commit log in %s: replay stopped: %s", l->directory,
+                     err_name(err));
+        if (err == OK && (last || open))
+            err = rewrite_tail(l, s, buf_bytes(&content), &extent, fail);
+        if (err == OK && open) {
+            bool whole = extent.end == s[1].header.previous_end;
+            err = close_before(l, s, &s[1], whole, fail);
+            if (!whole)
+                break;
+        }
+    }
+    buf_free(&content);
+    free(r.last_seq);
+    l->replayed = err == OK;
+    return err;
+}
+
+/* A file for a segment of at least `bytes`, under a name that is not part of the log; sets bytes
+ * and filled of s. */
+static err_t new_file(struct commitlog *l, uint64_t bytes, struct disk_file **out,
+                      struct segment *s, char *path)
+{
+    const struct disk_ops *ops = l->disk->ops;
+    while (l->spares_count > 0 && bytes <= l->options.segment_bytes) {
+        spare_path(l, l->spares[--l->spares_count], path);
+        if (ops->open(l->disk, path, false, out) != OK)
+            continue;
+        if (ops->size(*out, &s->bytes) == OK && s->bytes == l->options.segment_bytes) {
+            s->filled = s->bytes;
+            return OK;
+        }
+        ops->close(*out);
+        (void)!ops->unlink(l->disk, path);
+    }
+    tmp_path(l, path);
+    TRY(ops->open(l->disk, path, true, out));
+    s->bytes = bytes > l->options.segment_bytes ? bytes : l->options.segment_bytes;
+    s->filled = 0;
+    err_t err = ops->preallocate(*out, s->bytes);
+    if (err != OK) {
+        ops->close(*out);
+        (void)!ops->unlink(l->disk, path);
+    }
+    return err;
+}
+
+/* The file is now a segment of the log, and the current one. */
+static err_t enter(struct commitlog *l, struct commitlog_next *x,
+                   const struct log_segment_header *h, struct fail *fail)
+{
+    char to[LOG_PATH_BYTES];
+    segment_path(l, h->number, to);
+    if (l->disk->ops->rename(l->disk, x->path, to) != OK) {
+        l->disk->ops->close(x->file);
+        x->file = NULL;
+        return final_error(l, fail, "a new segment");
+    }
+    l->current = x->file;
+    x->file = NULL;
+    l->synced_end = l->marked_end = LOG_HEADER_BYTES;
+    struct segment *s = segment_add(l, h->number);
+    s->header = *h;
+    s->bytes = x->bytes;
+    s->filled = x->filled;
+    return OK;
+}
+
+/* Makes the next segment, with room for content_bytes, the current one. ERR_DISK_FULL leaves all as
+ * it was. */
+static err_t next_segment(struct commitlog *l, size_t content_bytes, struct fail *fail)
+{
+    const struct disk_ops *ops = l->disk->ops;
+    if (l->current)
+        TRY(commitlog_sync(l, fail));
+    commitlog_next_discard(&l->next); /* it was too small */
+    const struct segment *last = l->segments_count ? &l->segments[l->segments_count - 1] : NULL;
+    struct log_segment_header h = {.directory_id = l->options.directory_id,
+                                   .number = last ? last->number + 1 : 1,
+                                   .previous_end = last ? last->end : 0};
+    struct commitlog_next x = {.disk = l->disk};
+    struct segment made;
+    err_t err = new_file(l, LOG_HEADER_BYTES + content_bytes, &x.file, &made, x.path);
+    if (err == OK) {
+        err = commitlog_write_header(l->disk, x.file, &h);
+        if (err != OK)
+            commitlog_next_discard(&x);
+    }
+    if (err == ERR_DISK_FULL)
+        return no_space(l, fail);
+    if (err != OK)
+        return final_error(l, fail, "a new segment");
+    struct disk_file *before = l->current;
+    x.bytes = made.bytes;
+    x.filled = made.filled;
+    TRY(enter(l, &x, &h, fail));
+    if (before)
+        ops->close(before);
+    return ops->sync_directory(l->disk, l->directory) == OK ? OK
+                                                            : final_error(l, fail, "a new segment");
+}
+
+/* True while another thread works at the file. If it has not begun it will not, and the spare that
+ * it was to open is one again. */
+static bool next_is_busy(struct commitlog *l)
+{
+    enum next_state asked = NEXT_ASKED;
+    if (!__atomic_compare_exchange_n(&l->next.state, &asked, NEXT_IDLE, false, __ATOMIC_ACQ_REL,
+                                     __ATOMIC_ACQUIRE))
+        return asked == NEXT_RUNS;
+    if (!l->next.file && !l->next.is_new)
+        spare_add(l, l->next.spare);
+    return false;
+}
+
+/* Goes on in the file that is ready, without a sync. False if there is none, or the segment before
+ * is still being closed. */
+static bool can_go_on(const struct commitlog *l, size_t content_bytes)
+{
+    return l->next.file && !l->closing && l->next.bytes >= LOG_HEADER_BYTES + content_bytes;
+}
+
+/* ERR_DISK_FULL leaves all as it was. */
+static err_t go_on(struct commitlog *l, struct fail *fail)
+{
+    struct log_segment_header h = {.directory_id = l->options.directory_id,
+                                   .number = l->segments[l->segments_count - 1].number + 1,
+                                   .previous_end = l->segments[l->segments_count - 1].end,
+                                   .is_early = true};
+    struct disk_file *before = l->current;
+    uint8_t header[LOG_HEADER_BYTES];
+    log_header_store(header, &h);
+    err_t err = l->disk->ops->write(l->next.file, 0, bytes_of(header, sizeof header));
+    if (err == ERR_DISK_FULL)
+        return no_space(l, fail);
+    if (err != OK)
+        return final_error(l, fail, "a new segment");
+    TRY(enter(l, &l->next, &h, fail));
+    l->closing = before;
+    return OK;
+}
+
+/* How many of the batches go into the log with the next write: as many as the segment has room for,
+ * up to WRITE_BYTES_MAX unless one is larger. 0: the first needs another segment. */
+static size_t count_of_write(const struct segment *s, const struct commitlog_batch *batches,
+                             size_t count)
+{
+    size_t n = 0, bytes = LOG_MARK_BYTES;
+    while (n < count && s->bytes - s->end >= bytes + batches[n].bytes.n &&
+           (n == 0 || bytes + batches[n].bytes.n <= WRITE_BYTES_MAX))
+        bytes += batches[n++].bytes.n;
+    return n;
+}
+
+/* Zeros behind what is written at the segment's end. */
+static void fill(const struct segment *s, struct buf *write)
+{
+    uint64_t end = s->end + write->n, room = s->bytes - end;
+    bool enters_page = (end - 1) / PAGE_BYTES != (s->end - 1) / PAGE_BYTES;
+    uint64_t n = end > s->filled ? FILL_BYTES : enters_page ? -end % PAGE_BYTES : 0;
+    n = n < room ? n : room;
+    memset(buf_extend(write, (size_t)n), 0, (size_t)n);
+}
+
+static err_t write_batches(struct commitlog *l, const struct commitlog_batch *batches, size_t count,
+                           struct fail *fail)
+{
+    struct segment *s = &l->segments[l->segments_count - 1];
+    l->write.n = 0;
+    uint64_t synced = l->synced_end;
+    if (synced > l->marked_end)
+        log_mark_put(&l->write, synced);
+    for (size_t i = 0; i < count; i++) {
+        ensure(batches[i].shard < l->options.shards);
+        buf_put_bytes(&l->write, batches[i].bytes);
+    }
+    ensure(log_batch_seal(l->write.p, l->write.n, &s->header, s->end));
+    uint64_t end = s->end + l->write.n;
+    fill(s, &l->write);
+    err_t err = l->disk->ops->write(l->current, s->end, buf_bytes(&l->write));
+    if (err == ERR_DISK_FULL)
+        return fail_set(fail, ERR_DISK_FULL, "commit log in %s: %s", l->directory, disk_text(l));
+    if (err != OK)
+        return final_error(l, fail, "a write");
+    l->marked_end = synced;
+    if (end > s->filled)
+        s->filled = s->end + l->write.n;
+    s->end = end;
+    for (size_t i = 0; i < count; i++)
+        s->last_seq[batches[i].shard] = batches[i].last_seq;
+    return OK;
+}
+
+err_t commitlog_append_all(struct commitlog *l, const struct commitlog_batch *batches, size_t count,
+                           size_t *appended, struct fail *fail)
+{
+    *appended = 0;
+    ensure(l->replayed);
+    if (l->failed)
+        return fail_set(fail, ERR_IO, "commit log in %s: stopped after an error", l->directory);
+    while (*appended < count) {
+        const struct commitlog_batch *next = batches + *appended;
+        size_t n = 0;
+        if (l->current)
+            n = count_of_write(&l->segments[l->segments_count - 1], next, count - *appended);
+        if (n == 0) {
+            size_t bytes = LOG_MARK_BYTES + next->bytes.n;
+            if (next_is_busy(l))
+                return ERR_BUSY;
+            if (can_go_on(l, bytes))
+                TRY(go_on(l, fail));
+            else if (l->sync.file)
+                return ERR_BUSY;
+            else
+                TRY(next_segment(l, bytes, fail));
+            continue;
+        }
+        TRY(write_batches(l, next, n, fail));
+        *appended += n;
+    }
+    return OK;
+}
+
+err_t commitlog_append(struct commitlog *l, uint32_t shard, struct bytes batch, uint64_t last_seq,
+                       struct fail *fail)
+{
+    size_t appended;
+    return commitlog_append_all(l, &(struct commitlog_batch){shard, batch, last_seq},
+                                batch.n ? 1 : 0, &appended, fail);
+}
+
+/* --- Syncs ------------------------------------------------------------------------------------ */
+
+/* What there is to be synced. False: nothing. */
+static bool describe_sync(const struct commitlog *l, struct commitlog_sync *out)
+{
+    if (!l->current)
+        return false;
+    const struct segment *s = &l->segments[l->segments_count - 1];
+    *out = (struct commitlog_sync){.disk = l->disk,
+                                   .directory = l->directory,
+                                   .file = l->current,
+                                   .closing = l->closing,
+                                   .header = s->header,
+                                   .end = s->end};
+    out->header.is_early = false;
+    return l->closing || s->end != l->synced_end;
+}
+
+static err_t sync_files(const struct commitlog_sync *s)
+{
+    const struct disk_ops *ops = s->disk->ops;
+    if (!s->closing)
+        return ops->sync(s->file);
+    TRY(ops->sync(s->closing));
+    TRY(commitlog_write_header(s->disk, s->file, &s->header)); /* which syncs the rest, too */
+    return ops->sync_directory(s->disk, s->directory);
+}
+
+static err_t take_sync(struct commitlog *l, const struct commitlog_sync *s, struct fail *fail)
+{
+    struct segment *newest = &l->segments[l->segments_count - 1];
+    if (s->err != OK)
+        return final_error(l, fail, "fdatasync");
+    if (s->closing) {
+        l->disk->ops->close(l->closing);
+        l->closing = NULL;
+        newest->header = s->header;
+    }
+    /* Meanwhile the log may have gone on in another segment. */
+    if (s->file == l->current)
+        l->synced_end = s->end;
+    return OK;
+}
+
+err_t commitlog_sync(struct commitlog *l, struct fail *fail)
+{
+    ensure(l->sync.file == NULL);
+    if (l->failed)
+        return fail_set(fail, ERR_IO, "commit log in %s: stopped after an error", l->directory);
+    if (l->closing) {
+        struct commitlog_sync s;
+        describe_sync(l, &s);
+        s.err = sync_files(&s);
+        return take_sync(l, &s, fail);
+    }
+    if (!l->current)
+        return OK;
+    const struct segment *newest = &l->segments[l->segments_count - 1];
+    if (newest->end == l->synced_end)
+        return OK;
+    if (l->disk->ops->sync(l->current) != OK)
+        return final_error(l, fail, "fdatasync");
+    l->synced_end = newest->end;
+    return OK;
+}
+
+struct commitlog_sync *commitlog_sync_begin(struct commitlog *l)
+{
+    ensure(l->sync.file == NULL);
+    if (l->failed || !describe_sync(l, &l->sync)) {
+        l->sync.file = NULL;
+        return NULL;
+    }
+    return &l->sync;
+}
+
+void commitlog_sync_run(struct commitlog_sync *s)
+{
+    s->err = sync_files(s);
+    s->done = true;
+}
+
+err_t commitlog_sync_end(struct commitlog *l, struct fail *fail)
+{
+    struct commitlog_sync s = l->sync;
+    l->sync.file = NULL;
+    if (!s.file || !s.done)
+        return OK;
+    return take_sync(l, &s, fail);
+}
+
+bool commitlog_wants_sync(const struct commitlog *l)
+{
+    return l->current && (l->closing || l->segments[l->segments_count - 1].end - l->synced_end >
+                                            l->options.segment_bytes / SYNCS_OF_SEGMENT);
+}
+
+/* --- The next segment ------------------------------------------------------------------------- */
+
+struct commitlog_next *commitlog_next_begin(struct commitlog *l)
+{
+    if (l->failed || l->next_lent || !l->current)
+        return NULL;
+    const struct segment *newest = &l->segments[l->segments_count - 1];
+    struct commitlog_next *n = &l->next;
+    if (n->file ? n->filled == n->bytes
+                : newest->end <= l->options.segment_bytes / PART_BEFORE_NEXT ||
+                      l->next_failed == newest->number + 1)
+        return NULL;
+    l->next_lent = true;
+    __atomic_store_n(&n->state, NEXT_ASKED, __ATOMIC_RELEASE);
+    if (n->file)
+        return n;
+    n->disk = l->disk;
+    n->bytes = l->options.segment_bytes;
+    n->header = (struct log_segment_header){
+        .directory_id = l->options.directory_id, .number = newest->number + 1, .is_early = true};
+    n->is_new = l->spares_count == 0;
+    if (n->is_new) {
+        tmp_path(l, n->path);
+    } else {
+        n->spare = l->spares[--l->spares_count];
+        spare_path(l, n->spare, n->path);
+    }
+    return n;
+}
+
+void commitlog_next_end(struct commitlog *l)
+{
+    l->next_lent = false;
+    __atomic_store_n(&l->next.state, NEXT_IDLE, __ATOMIC_RELEASE);
+    if (!l->next.file && l->next.is_new)
+        l->next_failed = l->next.header.number;
+}
+
+err_t commitlog_finish(struct commitlog *l, struct fail *fail)
+{
+    /* One that was under way when the threads ended. */
+    TRY(commitlog_sync_end(l, fail));
+    TRY(commitlog_sync(l, fail));
+    struct segment *s = l->current ? &l->segments[l->segments_count - 1] : NULL;
+    if (!s || l->synced_end == l->marked_end || s->bytes - s->end < LOG_MARK_BYTES)
+        return OK;
+    l->write.n = 0;
+    log_mark_put(&l->write, l->synced_end);
+    ensure(log_batch_seal(l->write.p, l->write.n, &s->header, s->end));
+    if (l->disk->ops->write(l->current, s->end, buf_bytes(&l->write)) != OK)
+        return final_error(l, fail, "a write");
+    l->marked_end = l->synced_end;
+    s->end += l->write.n;
+    return OK;
+}
+
+static bool segment_flushed(const struct commitlog *l, const struct segment *s,
+                            const uint64_t *flushed_seq)
+{
+    for (uint32_t i = 0; i < l->options.shards; i++)
+        if (s->last_seq[i] > flushed_seq[i])
+            return false;
+    return true;
+}
+
+static bool can_drop_oldest(const struct commitlog *l, const uint64_t *flushed_seq)
+{
+    return l->segments_count > 1 + (l->closing != NULL) &&
+           segment_flushed(l, &l->segments[0], flushed_seq);
+}
+
+static err_t drop_oldest(struct commitlog *l, struct fail *fail)
+{
+    struct segment *s = &l->segments[0];
+    char path[LOG_PATH_BYTES], spare[LOG_PATH_BYTES];
+    segment_path(l, s->number, path);
+    bool keep = l->spares_count < SPARES_MAX && s->bytes == l->options.segment_bytes;
+    err_t err;
+    if (keep) {
+        spare_path(l, s->number, spare);
+        err = l->disk->ops->rename(l->disk, path, spare);
+    } else {
+        err = l->disk->ops->unlink(l->disk, path);
+    }
+    /* One by one: were two removals reordered by a power loss, the log would have a hole. */
+    if (err != OK || l->disk->ops->sync_directory(l->disk, l->directory) != OK)
+        return final_error(l, fail, "removing a segment");
+    if (keep)
+        spare_add(l, s->number);
+    free(s->last_seq);
+    l->segments_count--;
+    memmove(s, s + 1, l->segments_count * sizeof *s);
+    return OK;
+}
+
+err_t commitlog_trim(struct commitlog *l, const uint64_t *flushed_seq, struct fail *fail)
+{
+    ensure(l->replayed);
+    if (l->failed)
+        return fail_set(fail, ERR_IO, "commit log in %s: stopped after an error", l->directory);
+    while (can_drop_oldest(l, flushed_seq))
+        TRY(drop_oldest(l, fail));
+    return OK;
+}
+
+bool commitlog_wants_trim(const struct commitlog *l, const uint64_t *flushed_seq)
+{
+    return commitlog_bytes(l) > l->options.total_bytes_max && can_drop_oldest(l, flushed_seq);
+}
+
+int commitlog_pressure(const struct commitlog *l, const uint64_t *flushed_seq)
+{
+    if (l->segments_count < 2 || commitlog_bytes(l) <= l->options.total_bytes_max)
+        return -1;
+    for (uint32_t i = 0; i < l->options.shards; i++)
+        if (l->segments[0].last_seq[i] > flushed_seq[i])
+            return (int)i;
+    return -1;
+}
+
+size_t commitlog_segments(const struct commitlog *l)
+{
+    return l->segments_count;
+}
+
+size_t commitlog_bytes(const struct commitlog *l)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < l->segments_count; i++)
+        n += (size_t)l->segments[i].bytes;
+    return n;
+}

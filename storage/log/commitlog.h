@@ -1,0 +1,107 @@
+/* The node's one commit log: segments of records of all shards, written by one thread.
+ *
+ * A record is a shard's mutation with its sequence number and a checksum; FORMAT.md specifies the
+ * bytes. Segments are allocated before they are written, so that a sync writes no metadata. A
+ * record that was cut short by a crash ends the replay of the last segment; damage before data that
+ * was synced is ERR_CORRUPT.
+ *
+ * After commitlog_open() and the replay everything is for one thread, the log's. There are no
+ * locks. */
+#ifndef STORAGE_LOG_COMMITLOG_H
+#define STORAGE_LOG_COMMITLOG_H
+
+#include "cql/base/buf.h"
+#include "cql/schema/schema.h"
+
+struct commitlog;
+struct disk;
+
+struct commitlog_options {
+    const char *directory;
+    size_t segment_bytes;
+    /* Above this commitlog_pressure() names a shard that should flush. */
+    size_t total_bytes_max;
+    /* Replay refuses records of shards from this number on. */
+    uint32_t shards;
+    /* Of the node's data directory: segments of another are refused. */
+    struct uuid directory_id;
+};
+
+/* Opens the log, or creates it, without a replay. disk makes the system calls (disk.h) and outlives
+ * the log. Returns ERR_IO or ERR_CORRUPT with a message. */
+err_t commitlog_open(struct disk *disk, const struct commitlog_options *o, struct commitlog **out,
+                     struct fail *fail) MUST_USE;
+void commitlog_close(struct commitlog *l);
+
+/* Calls apply for every record that is found, those of a shard in their order. It is to be called
+ * once, before the first append. An error of apply ends it and is returned. When it returns OK, all
+ * that apply was given is on the disk, whatever became of the syncs of the process before; when the
+ * disk refuses that, ERR_IO. */
+err_t commitlog_replay(struct commitlog *l,
+                       err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq,
+                                      struct bytes mutation),
+                       void *ctx, struct fail *fail) MUST_USE;
+
+/* Does the same for a caller that applies later: it calls segment_end after the last record of each
+ * segment, and what apply was given stays valid until that has returned. */
+err_t commitlog_replay_segments(struct commitlog *l,
+                                err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq,
+                                               struct bytes mutation),
+                                err_t (*segment_end)(void *ctx), void *ctx,
+                                struct fail *fail) MUST_USE;
+
+/* One shard's records as made by store_log_take(). */
+struct commitlog_batch {
+    uint32_t shard;
+    struct bytes bytes;
+    uint64_t last_seq;
+};
+/* Writes batches to the log in their order, without a sync. *appended: how many of them are in the
+ * log. After ERR_DISK_FULL and ERR_BUSY the others may be appended again; any other error is
+ * final. */
+err_t commitlog_append_all(struct commitlog *l, const struct commitlog_batch *batches, size_t count,
+                           size_t *appended, struct fail *fail) MUST_USE;
+/* Does the same with one batch. */
+err_t commitlog_append(struct commitlog *l, uint32_t shard, struct bytes batch, uint64_t last_seq,
+                       struct fail *fail) MUST_USE;
+/* Syncs everything appended. A failure is final: the node must stop, as nobody knows what of it is
+ * on the disk. */
+err_t commitlog_sync(struct commitlog *l, struct fail *fail) MUST_USE;
+/* A sync in the background: commitlog_sync_begin() returns what is to be synced, or NULL if nothing
+ * is. Another thread calls commitlog_sync_run() with it, once, while this one goes on appending;
+ * then commitlog_sync_end() takes the result, with errors as commitlog_sync(). In between
+ * commitlog_append_all() returns ERR_BUSY for batches that have to wait for the end: those that
+ * need a second new segment. */
+struct commitlog_sync;
+struct commitlog_sync *commitlog_sync_begin(struct commitlog *l);
+void commitlog_sync_run(struct commitlog_sync *s);
+err_t commitlog_sync_end(struct commitlog *l, struct fail *fail) MUST_USE;
+/* True if so much has been appended since the last sync that the next segment would have to wait
+ * for it. */
+bool commitlog_wants_sync(const struct commitlog *l);
+/* The next segment is made ready in the background, a step at a time: commitlog_next_begin()
+ * returns it, or NULL if there is nothing to do now. Another thread calls commitlog_next_run() with
+ * it, then this one commitlog_next_end(). While the other is at it commitlog_append_all() returns
+ * ERR_BUSY for batches that need another segment. */
+struct commitlog_next;
+struct commitlog_next *commitlog_next_begin(struct commitlog *l);
+void commitlog_next_run(struct commitlog_next *n);
+void commitlog_next_end(struct commitlog *l);
+/* Syncs, and notes in the log that it did, so that the next replay has nothing to write. It is the
+ * last call of a process that ends in order. */
+err_t commitlog_finish(struct commitlog *l, struct fail *fail) MUST_USE;
+/* Deletes segments, or keeps them to be written again, all of whose records are in the level:
+ * flushed_seq[shard] says up to where. */
+err_t commitlog_trim(struct commitlog *l, const uint64_t *flushed_seq, struct fail *fail) MUST_USE;
+/* True if the log is above total_bytes_max, and commitlog_trim() would make it smaller: the oldest
+ * segment was the newest one when its last record was flushed, and had to stay. */
+bool commitlog_wants_trim(const struct commitlog *l, const uint64_t *flushed_seq);
+/* Returns the shard that holds back the oldest segment while the log is above total_bytes_max, and
+ * should flush; -1: none. */
+int commitlog_pressure(const struct commitlog *l, const uint64_t *flushed_seq);
+/* Returns the size of all segments. */
+size_t commitlog_bytes(const struct commitlog *l);
+/* Returns how many there are. */
+size_t commitlog_segments(const struct commitlog *l);
+
+#endif

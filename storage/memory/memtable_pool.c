@@ -1,0 +1,120 @@
+/* See memtable_pool.h. All numbers are atomics without order: they only say how much memory is
+ * taken, about. */
+#include "storage/memory/memtable_pool.h"
+
+#include <stdlib.h>
+
+struct memtable_pool {
+    size_t bytes_max;
+    uint32_t count;
+    size_t used;       /* by active and frozen memtables */
+    size_t left;       /* of the frozen ones: not written yet */
+    uint32_t flushing; /* flushes under way */
+    struct member {
+        size_t active, frozen, left;
+    } members[];
+};
+
+static size_t load_size(const size_t *x)
+{
+    return __atomic_load_n(x, __ATOMIC_RELAXED);
+}
+
+/* Makes *x, which one thread writes, n, and the sum of all such follow. */
+static void set(size_t *x, size_t n, size_t *sum)
+{
+    __atomic_fetch_add(sum, n - *x, __ATOMIC_RELAXED);
+    __atomic_store_n(x, n, __ATOMIC_RELAXED);
+}
+
+struct memtable_pool *memtable_pool_new(size_t bytes_max, uint32_t members)
+{
+    struct memtable_pool *p = calloc(1, sizeof *p + members * sizeof p->members[0]);
+    ensure(p != NULL);
+    p->bytes_max = bytes_max;
+    p->count = members;
+    return p;
+}
+
+void memtable_pool_free(struct memtable_pool *p)
+{
+    free(p);
+}
+
+void memtable_pool_set(struct memtable_pool *p, uint32_t member, size_t bytes)
+{
+    struct member *m = &p->members[member];
+    if (__builtin_expect(m->active != bytes, 0))
+        set(&m->active, bytes, &p->used);
+}
+
+void memtable_pool_freeze(struct memtable_pool *p, uint32_t member)
+{
+    struct member *m = &p->members[member];
+    ensure(m->frozen == 0);
+    m->frozen = m->active;
+    __atomic_store_n(&m->active, 0, __ATOMIC_RELAXED);
+}
+
+void memtable_pool_flush(struct memtable_pool *p, uint32_t member)
+{
+    struct member *m = &p->members[member];
+    set(&m->left, m->frozen, &p->left);
+    __atomic_fetch_add(&p->flushing, 1, __ATOMIC_RELAXED);
+}
+
+void memtable_pool_written(struct memtable_pool *p, uint32_t member, size_t done, size_t all)
+{
+    struct member *m = &p->members[member];
+    double part = all > done ? (double)(all - done) / (double)all : 0;
+    set(&m->left, (size_t)((double)m->frozen * part), &p->left);
+}
+
+void memtable_pool_flushed(struct memtable_pool *p, uint32_t member, bool freed)
+{
+    struct member *m = &p->members[member];
+    set(&m->left, 0, &p->left);
+    if (freed)
+        set(&m->frozen, 0, &p->used);
+    __atomic_fetch_sub(&p->flushing, 1, __ATOMIC_RELAXED);
+}
+
+/* What is taken if `more` bytes of the active memtables were frozen. What is left of them counts as
+ * the next flush's need, which is no larger than an eighth while several shards are written: when
+ * all are frozen at once there must be room from the beginning on. */
+static size_t taken(const struct memtable_pool *p, size_t more)
+{
+    size_t left = load_size(&p->left) + more, most = p->bytes_max / 8;
+    return load_size(&p->used) + (left < most ? left : most);
+}
+
+bool memtable_pool_is_full(const struct memtable_pool *p, uint32_t member)
+{
+    const struct member *m = &p->members[member];
+    return load_size(&m->active) + load_size(&m->left) >= p->bytes_max / 4 ||
+           taken(p, 0) >= p->bytes_max;
+}
+
+bool memtable_pool_is_filling(const struct memtable_pool *p, uint32_t member)
+{
+    const struct member *m = &p->members[member];
+    return load_size(&m->active) + load_size(&m->left) >= p->bytes_max / 16 * 3 ||
+           taken(p, 0) >= p->bytes_max / 8 * 7;
+}
+
+bool memtable_pool_is_flushing(const struct memtable_pool *p)
+{
+    return __atomic_load_n(&p->flushing, __ATOMIC_RELAXED) > 0;
+}
+
+bool memtable_pool_wants(const struct memtable_pool *p, uint32_t member)
+{
+    size_t own = load_size(&p->members[member].active);
+    bool needed = own >= p->bytes_max / 8 || taken(p, own) >= p->bytes_max / 16 * 13;
+    if (!needed || memtable_pool_is_flushing(p))
+        return false;
+    for (uint32_t i = 0; i < p->count; i++)
+        if (load_size(&p->members[i].active) > own)
+            return false;
+    return true;
+}

@@ -1,0 +1,1316 @@
+/* Several nodes' controls in one thread, without shards: each view is taken over at once, and
+ * messages between nodes arrive after a millisecond of virtual time, or not at all. Founding,
+ * joining, schema changes from several nodes at once, deaths and returns; and two datacenters that
+ * are far apart. */
+#include "server/control/control.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+enum { NODES_MAX = 6, SHARDS = 2, KEYS_MAX = 600, LATENCY_US = 1000 };
+
+struct kept {
+    struct bytes key, value;
+};
+
+struct member_node {
+    struct node node;
+    struct control control;
+    bool running, silent; /* silent: hangs; nothing reaches or leaves it */
+    bool full;            /* its disk is */
+    struct kept kept[KEYS_MAX];
+    size_t kept_count;
+    struct token tokens[4];
+    uint64_t views;
+    char told[400]; /* events of nodes, as its clients get them */
+    enum internode_trust trust;
+    uint32_t key_mark;
+    const char *superuser; /* a hash: it wants one */
+    uint8_t disks;         /* that it has lost: each time it is another node */
+};
+
+/* On its way to another node, or back. */
+struct flight {
+    struct flight *next;
+    struct mono_us at;
+    size_t to;
+    struct message_bytes *original; /* of a request and of its answer */
+    struct message_bytes copy;      /* what the receiver is given */
+    size_t from;
+};
+
+struct cluster {
+    struct arena arena;
+    struct member_node nodes[NODES_MAX];
+    size_t count;
+    struct now now;
+    struct flight *flights; /* in the order of their arrival */
+    int64_t far_us; /* one way to the other datacenter, which every second node is of; 0: one */
+    uint64_t generation;
+    size_t seeds_count; /* 0: one */
+    bool own_first;     /* each seed has itself as the first one */
+};
+
+/* --- Disks ------------------------------------------------------------------------------------ */
+
+static struct bytes bytes_copy(struct bytes b)
+{
+    uint8_t *p = malloc(b.n + 1);
+    if (b.n)
+        memcpy(p, b.p, b.n);
+    return bytes_of(p, b.n);
+}
+
+static err_t persist(void *ctx, struct bytes key, struct bytes value)
+{
+    struct member_node *n = ctx;
+    size_t i = 0;
+    if (n->full)
+        return ERR_DISK_FULL;
+    while (i < n->kept_count && !bytes_equal(n->kept[i].key, key))
+        i++;
+    if (i == n->kept_count) {
+        assert_true(i < KEYS_MAX);
+        n->kept[n->kept_count++].key = bytes_copy(key);
+    } else {
+        free((void *)n->kept[i].value.p);
+    }
+    n->kept[i].value = bytes_copy(value);
+    return OK;
+}
+
+static err_t load(void *ctx, struct bytes key, struct arena *a, struct bytes *value)
+{
+    struct member_node *n = ctx;
+    for (size_t i = 0; i < n->kept_count; i++)
+        if (bytes_equal(n->kept[i].key, key)) {
+            *value = arena_dup(a, n->kept[i].value);
+            return OK;
+        }
+    *value = BYTES_NULL;
+    return OK;
+}
+
+/* --- Network ---------------------------------------------------------------------------------- */
+
+static size_t node_at(const struct cluster *c, struct address a)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (address_equal(c->nodes[i].node.internode, a))
+            return i;
+    fail_msg("nobody lives there");
+    return 0;
+}
+
+static void launch(struct cluster *c, struct flight *f)
+{
+    bool is_far = f->from % 2 != f->to % 2;
+    f->at.us = c->now.mono.us + LATENCY_US + (is_far ? c->far_us : 0);
+    struct flight **p = &c->flights;
+    while (*p && (*p)->at.us <= f->at.us)
+        p = &(*p)->next;
+    f->next = *p;
+    *p = f;
+}
+
+/* What a client of this node that registered for events of nodes is told. */
+static void hear(struct member_node *n, const struct message_view *v)
+{
+    static const char *const names[] = {[VIEW_UP] = "UP",
+                                        [VIEW_DOWN] = "DOWN",
+                                        [VIEW_NEW_NODE] = "NEW_NODE",
+                                        [VIEW_REMOVED_NODE] = "REMOVED_NODE"};
+    size_t used = strlen(n->told);
+    for (uint32_t i = 0; i < v->events_count; i++) {
+        const struct view_event *e = &v->events[i];
+        if (e->kind != VIEW_SCHEMA)
+            used += (size_t)snprintf(n->told + used, sizeof n->told - used, "%s %d; ",
+                                     names[e->kind], e->native.ip[3]);
+        assert_true(used < sizeof n->told);
+    }
+}
+
+static void carry(struct cluster *c, size_t from)
+{
+    struct member_node *n = &c->nodes[from];
+    for (struct message *m; (m = message_pop(&n->control.out));) {
+        if (m->verb == VERB_VIEW) {
+            n->views++;
+            if (m->to == 0)
+                hear(n, container_of(m, struct message_view, head));
+            struct message_queue back = {0};
+            message_reply(&back, m, OK);
+            control_message(&n->control, c->now, m);
+            continue;
+        }
+        if (m->verb == VERB_MOVED)
+            continue;
+        /* Answered: the test looks at it, or control has asked itself */
+        if (m->verb == VERB_CHANGE) {
+            if (m->to == ENDPOINT_CONTROL)
+                control_message(&n->control, c->now, m);
+            continue;
+        }
+        struct message_bytes *b = container_of(m, struct message_bytes, head);
+        if (m->is_reply) {
+            struct flight *f = container_of(b, struct flight, copy);
+            size_t to = f->from;
+            f->from = from;
+            f->to = to;
+            launch(c, f);
+            continue;
+        }
+        struct flight *f = calloc(1, sizeof *f);
+        f->from = from;
+        f->to = node_at(c, b->to_address);
+        f->original = m->needs_reply ? b : NULL;
+        f->copy.head = *m;
+        f->copy.head.node = MEMBER_NONE;
+        f->copy.from_address = n->node.internode;
+        buf_put_bytes(&f->copy.request, buf_bytes(&b->request));
+        if (!m->needs_reply)
+            message_bytes_free(b);
+        launch(c, f);
+    }
+}
+
+static void give_up(struct cluster *c, struct flight *f, size_t asker, err_t err)
+{
+    struct message_bytes *b = f->original;
+    struct member_node *n = &c->nodes[asker];
+    buf_free(&f->copy.request);
+    buf_free(&f->copy.reply);
+    free(f);
+    if (b == NULL)
+        return;
+    struct message_queue back = {0};
+    message_reply(&back, &b->head, err);
+    control_message(&n->control, c->now, &b->head);
+    carry(c, asker);
+}
+
+static void arrive(struct cluster *c, struct flight *f)
+{
+    struct member_node *to = &c->nodes[f->to];
+    bool is_reply = f->copy.head.is_reply;
+    size_t asker = is_reply ? f->to : f->from;
+    if (!to->running) { /* asked, and nobody is there */
+        control_refused(&c->nodes[asker].control, c->now, to->node.internode);
+        give_up(c, f, asker, ERR_LOST);
+        return;
+    }
+    if (to->silent || c->nodes[f->from].silent) {
+        give_up(c, f, asker, ERR_TIMED_OUT);
+        return;
+    }
+    if (is_reply) {
+        buf_put_bytes(&f->original->reply, buf_bytes(&f->copy.reply));
+        give_up(c, f, asker, f->copy.head.err);
+        return;
+    }
+    if (f->copy.head.verb == VERB_GOSSIP) {
+        struct message_bytes *b = calloc(1, sizeof *b); /* the receiver frees it */
+        *b = f->copy;
+        free(f);
+        control_message(&to->control, c->now, &b->head);
+    } else {
+        control_message(&to->control, c->now, &f->copy.head);
+    }
+    carry(c, (size_t)(to - c->nodes));
+}
+
+static void step(struct cluster *c, int64_t us)
+{
+    struct mono_us until = {c->now.mono.us + us};
+    while (c->now.mono.us < until.us) {
+        c->now.mono.us += 500;
+        c->now.wall.us += 500;
+        while (c->flights && c->flights->at.us <= c->now.mono.us) {
+            struct flight *f = c->flights;
+            c->flights = f->next;
+            arrive(c, f);
+        }
+        for (size_t i = 0; i < c->count; i++) {
+            struct member_node *n = &c->nodes[i];
+            if (!n->running || n->silent || control_deadline(&n->control).us > c->now.mono.us)
+                continue;
+            control_tick(&n->control, c->now);
+            carry(c, i);
+        }
+    }
+}
+
+/* --- Nodes ------------------------------------------------------------------------------------ */
+
+static struct address address_of(size_t i)
+{
+    return (struct address){.ip = {127, 0, 0, (uint8_t)(i + 1)}, .ip_bytes = 4, .port = 7000};
+}
+
+static const struct address *seeds(void)
+{
+    static struct address a[2];
+    a[0] = address_of(0);
+    a[1] = address_of(1);
+    return a;
+}
+
+static void start(struct cluster *c, size_t i)
+{
+    struct member_node *n = &c->nodes[i];
+    struct bytes dc = bytes_str(c->far_us && i % 2 ? "dc2" : "dc1");
+    n->node = (struct node){
+        .topology = {.shards = SHARDS, .ignore_msb = 8, .local_dc = dc},
+        .limits = {.truncate_timeout_us = 5000000},
+        .cluster_name = bytes_str("test"),
+        .data_center = dc,
+        .rack = bytes_str("rack1"),
+        .release_version = bytes_str("5.0.0"),
+        .internode = address_of(i),
+        .native = address_of(i),
+        .own_tokens = n->tokens,
+        .own_tokens_count = 4,
+    };
+    n->node.native.port = 9042;
+    n->node.host_id.b[0] = (uint8_t)(i + 1);
+    n->node.host_id.b[1] = n->disks;
+    for (int k = 0; k < 4; k++)
+        n->tokens[k].value = (k - 2) * (INT64_C(1) << 61) + 12345;
+    static const struct address turned[] = {{{127, 0, 0, 2}, 4, 0, 7000},
+                                            {{127, 0, 0, 1}, 4, 0, 7000}};
+    struct control_options o = {
+        .node = &n->node,
+        .seeds = c->own_first && i == 1 ? turned : seeds(),
+        .seeds_count = c->seeds_count ? c->seeds_count : 1,
+        .generation = (uint32_t)++c->generation,
+        .num_tokens = 4,
+        .gossip_interval_us = 500000,
+        .phi_threshold = 8,
+        .lanes = 1,
+        .trust = n->trust,
+        .key_mark = n->key_mark,
+        .trust_settles = true,
+        .superuser_name = n->superuser ? bytes_str("root") : BYTES_NULL,
+        .superuser_hash = n->superuser ? bytes_str(n->superuser) : BYTES_NULL,
+        .seed = 77 * c->generation + i,
+        .persist = persist,
+        .load = load,
+        .ctx = n,
+    };
+    struct fail fail = {.arena = &c->arena};
+    n->silent = false;
+    assert_int_equal(control_init(&n->control, &o, NULL, c->now, &fail), OK);
+    if (n->superuser && n->control.ready) /* its shards would begin with this view */
+        assert_non_null(n->control.view->access);
+    n->running = true;
+    if (i >= c->count)
+        c->count = i + 1;
+    carry(c, i);
+}
+
+static struct flight *flight_of(struct cluster *c, size_t i)
+{
+    for (struct flight **p = &c->flights; *p; p = &(*p)->next) {
+        struct flight *f = *p;
+        bool asked = f->copy.head.is_reply ? f->to == i : f->from == i;
+        bool serving = !f->copy.head.is_reply && f->to == i;
+        if (!asked && !serving)
+            continue;
+        *p = f->next;
+        return f;
+    }
+    return NULL;
+}
+
+/* The process is gone: what it was asked and had not answered is lost, and what it asked comes back
+ * to nobody. */
+static void kill_node(struct cluster *c, size_t i)
+{
+    struct member_node *n = &c->nodes[i];
+    struct flight *f;
+    carry(c, i);
+    while ((f = flight_of(c, i)))
+        give_up(c, f, f->copy.head.is_reply ? f->to : f->from, ERR_LOST);
+    n->running = false;
+    control_free(&n->control);
+}
+
+static void lose_disk(struct member_node *n)
+{
+    for (; n->kept_count; n->kept_count--) {
+        free((void *)n->kept[n->kept_count - 1].key.p);
+        free((void *)n->kept[n->kept_count - 1].value.p);
+    }
+    n->disks++;
+}
+
+static bool all_ready(const struct cluster *c)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (c->nodes[i].running && !c->nodes[i].control.ready)
+            return false;
+    return true;
+}
+
+static bool all_up(const struct cluster *c)
+{
+    for (size_t i = 0; i < c->count; i++) {
+        const struct view *v = c->nodes[i].control.view;
+        for (uint32_t k = 0; k < v->members_count; k++)
+            if (!v->members[k].up)
+                return false;
+    }
+    return true;
+}
+
+static bool all_agree(const struct cluster *c)
+{
+    const struct view *first = NULL;
+    for (size_t i = 0; i < c->count; i++) {
+        const struct member_node *n = &c->nodes[i];
+        if (!n->running || n->silent)
+            continue;
+        if (first == NULL)
+            first = n->control.view;
+        if (n->control.view->epoch != first->epoch ||
+            memcmp(&n->control.view->schema->version, &first->schema->version, 16) != 0)
+            return false;
+    }
+    return true;
+}
+
+#define UNTIL(c, condition, limit_s)                             \
+    do {                                                         \
+        int64_t until_ = (c)->now.mono.us + (limit_s)*1000000ll; \
+        while (!(condition) && (c)->now.mono.us < until_)        \
+            step(c, 1000);                                       \
+        assert_true(condition);                                  \
+    } while (0)
+
+static void begin_apart(struct cluster *c, size_t count, int64_t far_us)
+{
+    *c = (struct cluster){
+        .now = {{1000000}, {1700000000000000}}, .generation = 1000, .far_us = far_us};
+    arena_init(&c->arena, 0);
+    for (size_t i = 0; i < count; i++)
+        start(c, i);
+    UNTIL(c, all_ready(c) && all_agree(c) && all_up(c), far_us ? 20 : 2);
+    for (size_t i = 0; i < count; i++)
+        assert_int_equal(c->nodes[i].control.view->members_count, count);
+}
+
+static void begin(struct cluster *c, size_t count)
+{
+    begin_apart(c, count, 0);
+}
+
+/* Two nodes that are not there yet, both of them seeds. */
+static void begin_with_two_seeds(struct cluster *c)
+{
+    *c = (struct cluster){
+        .now = {{1000000}, {1700000000000000}}, .generation = 1000, .seeds_count = 2, .count = 2};
+    arena_init(&c->arena, 0);
+    for (size_t i = 0; i < 2; i++)
+        c->nodes[i].node.internode = address_of(i);
+}
+
+struct asked_change {
+    struct message_change m;
+    struct arena arena;
+    bool sent;
+};
+
+static void change_send(struct cluster *c, size_t node, struct asked_change *x, const char *text)
+{
+    *x = (struct asked_change){.sent = true};
+    arena_init(&x->arena, 0);
+    x->m = (struct message_change){
+        .head = {.from = 0, .to = ENDPOINT_CONTROL, .verb = VERB_CHANGE, .needs_reply = true},
+        .text = bytes_str(text),
+        .truncate = strncmp(text, "TRUNCATE", 8) == 0,
+        .arena = &x->arena,
+        .fail = {.arena = &x->arena},
+    };
+    x->m.warnings = buf_in(&x->arena);
+    control_message(&c->nodes[node].control, c->now, &x->m.head);
+    carry(c, node);
+}
+
+static err_t change_wait(struct cluster *c, struct asked_change *x, int limit_s)
+{
+    UNTIL(c, x->m.head.is_reply, limit_s);
+    arena_free(&x->arena);
+    return x->m.head.err;
+}
+
+static err_t change(struct cluster *c, size_t node, const char *text)
+{
+    struct asked_change x;
+    change_send(c, node, &x, text);
+    return change_wait(c, &x, 20);
+}
+
+static void end(struct cluster *c)
+{
+    /* What is on its way comes back, so that nothing is lent out. */
+    for (size_t i = 0; i < c->count; i++)
+        c->nodes[i].silent = false;
+    for (size_t i = 0; i < c->count; i++)
+        if (c->nodes[i].running)
+            kill_node(c, i);
+    for (size_t i = 0; i < c->count; i++) {
+        for (size_t k = 0; k < c->nodes[i].kept_count; k++) {
+            free((void *)c->nodes[i].kept[k].key.p);
+            free((void *)c->nodes[i].kept[k].value.p);
+        }
+    }
+    arena_free(&c->arena);
+}
+
+#define KEYSPACE \
+    "CREATE KEYSPACE k WITH replication = {'class': 'NetworkTopologyStrategy', 'dc1': 3}"
+
+/* What one node's view says of another. */
+static const struct member *seen(const struct cluster *c, size_t by, size_t node)
+{
+    return view_member_by_id(c->nodes[by].control.view, &c->nodes[node].node.host_id);
+}
+
+static bool has_table(const struct cluster *c, size_t node, const char *name)
+{
+    return schema_table(c->nodes[node].control.view->schema, bytes_str("k"), bytes_str(name));
+}
+
+static struct cluster cluster;
+
+static void test_six_nodes_at_once(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 6);
+    const struct view *v = c->nodes[3].control.view;
+    for (size_t i = 0; i < 6; i++) {
+        assert_true(v->members[i].up);
+        assert_int_equal(v->members[i].native.port, 9042);
+        assert_int_equal(v->ring->nodes[i].tokens_count, 4);
+    }
+    end(c);
+}
+
+static void test_a_change_is_everywhere_when_it_is_answered(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 3);
+    assert_int_equal(change(c, 1, KEYSPACE), OK);
+    assert_int_equal(change(c, 2, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+    for (size_t i = 0; i < 3; i++)
+        assert_true(has_table(c, i, "t"));
+    assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), ERR_ALREADY_EXISTS);
+    end(c);
+}
+
+static void test_changes_of_two_nodes_do_not_fork(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 3);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    struct asked_change x[2];
+    int made = 0;
+    for (size_t i = 0; i < 2; i++)
+        change_send(c, i, &x[i], "CREATE TABLE k.t (a int PRIMARY KEY)");
+    for (size_t i = 0; i < 2; i++) {
+        err_t err = change_wait(c, &x[i], 20);
+        assert_true(err == OK || err == ERR_ALREADY_EXISTS);
+        made += err == OK;
+    }
+    assert_int_equal(made, 1);
+    change_send(c, 1, &x[0], "CREATE TABLE k.one (a int PRIMARY KEY)");
+    change_send(c, 2, &x[1], "CREATE TABLE k.two (a int PRIMARY KEY)");
+    assert_int_equal(change_wait(c, &x[0], 20), OK);
+    assert_int_equal(change_wait(c, &x[1], 20), OK);
+    UNTIL(c, all_agree(c), 5);
+    assert_true(has_table(c, 0, "one") && has_table(c, 0, "two"));
+    end(c);
+}
+
+static void test_a_minority_changes_nothing(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 3);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    kill_node(c, 0);
+    kill_node(c, 1);
+    err_t err = change(c, 2, "CREATE TABLE k.t (a int PRIMARY KEY)");
+    assert_true(err == ERR_UNAVAILABLE || err == ERR_WRITE_TIMEOUT);
+    assert_false(has_table(c, 2, "t"));
+    end(c);
+}
+
+static void test_who_was_away_catches_up_before_it_serves(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 3);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    kill_node(c, 2);
+    /* Each gossips with one of the others a second. */
+    UNTIL(c, !seen(c, 0, 2)->up, 5);
+    assert_int_equal(change(c, 1, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+    assert_int_equal(change(c, 0, "TRUNCATE k.t"), ERR_UNAVAILABLE);
+    start(c, 2);
+    assert_false(c->nodes[2].control.ready);
+    UNTIL(c, c->nodes[2].control.ready, 5);
+    assert_true(has_table(c, 2, "t"));
+    UNTIL(c, all_agree(c), 5);
+    assert_int_equal(change(c, 0, "TRUNCATE k.t"), OK);
+    end(c);
+}
+
+/* Nothing else changes afterwards of which it would hear. */
+static void test_a_full_disk_catches_up_when_there_is_room(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 3);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    c->nodes[2].full = true;
+    assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+    step(c, 5000000);
+    assert_false(has_table(c, 2, "t"));
+    c->nodes[2].full = false;
+    UNTIL(c, has_table(c, 2, "t"), 3);
+    end(c);
+}
+
+static void test_a_silent_node_is_down_in_ten_seconds(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 3);
+    step(c, 20000000);
+    c->nodes[1].silent = true;
+    UNTIL(c, !seen(c, 0, 1)->up, 10);
+    c->nodes[1].silent = false;
+    UNTIL(c, seen(c, 0, 1)->up, 10);
+    end(c);
+}
+
+/* It is a member when it has its part of the data, which nobody copies here. */
+static void test_a_node_joins_where_there_is_data(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 2);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+    start(c, 2);
+    UNTIL(c, c->nodes[0].control.view->changes.step == CHANGE_COPY, 10);
+    step(c, 5000000);
+    const struct view *v = c->nodes[0].control.view;
+    assert_int_equal(v->changes.step, CHANGE_COPY);
+    assert_int_equal(v->members_count, 2);
+    assert_non_null(view_member(v, 3));
+    assert_false(c->nodes[2].control.ready);
+    assert_int_equal(c->nodes[2].control.failed.n, 0);
+    end(c);
+}
+
+static void say_moved(struct cluster *c, size_t node, uint64_t step_epoch, bool is_handed_over)
+{
+    struct message_moved m = {
+        .head = {.to = ENDPOINT_CONTROL, .verb = VERB_MOVED, .needs_reply = true},
+        .step_epoch = step_epoch,
+        .is_handed_over = is_handed_over};
+    control_message(&c->nodes[node].control, c->now, &m.head);
+    carry(c, node);
+}
+
+/* What shards do in a step of a change: here there is nothing to be moved. Who leaves hands over
+ * what it has when its clients are gone. */
+static void do_parts(struct cluster *c)
+{
+    for (size_t i = 0; i < c->count; i++) {
+        const struct control *x = &c->nodes[i].control;
+        uint64_t step = x->view->changes.step_epoch;
+        if (step == 0 || x->left)
+            continue;
+        if (x->moved.step_epoch != step)
+            say_moved(c, i, step, false);
+        bool hands_over = x->lets_go && x->handed_epoch != step;
+        for (int k = 0; hands_over && k < SHARDS; k++)
+            say_moved(c, i, step, true);
+    }
+}
+
+static void test_two_leave_at_once(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 5);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+    for (size_t i = 3; i < 5; i++)
+        control_ask(&c->nodes[0].control, c->now, METADATA_CHANGE,
+                    &(struct change){.kind = CHANGE_LEAVE, .member = seen(c, 0, i)->number});
+    carry(c, 0);
+    for (int ms = 0; ms < 20000 && !(c->nodes[3].control.left && c->nodes[4].control.left); ms++) {
+        do_parts(c);
+        step(c, 1000);
+    }
+    assert_true(c->nodes[3].control.left && c->nodes[4].control.left);
+    assert_int_equal(c->nodes[0].control.view->members_count, 3);
+    end(c);
+}
+
+/* Else it is a replica that is down for them, and requests fail. */
+static void test_who_leaves_stays_up_until_all_know(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 5);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+    c->far_us = 100 * 1000;
+    control_ask(&c->nodes[0].control, c->now, METADATA_CHANGE,
+                &(struct change){.kind = CHANGE_LEAVE, .member = seen(c, 0, 4)->number});
+    carry(c, 0);
+    for (int ms = 0; ms < 20000 && !c->nodes[4].control.left; ms++) {
+        do_parts(c);
+        step(c, 1000);
+    }
+    assert_true(c->nodes[4].control.left);
+    assert_true(c->now.mono.us < c->nodes[4].control.farewell_by.us); /* they have told it */
+    for (size_t i = 0; i < 4; i++)
+        assert_int_equal(c->nodes[i].control.view->members_count, 4);
+    end(c);
+}
+
+/* A node is down that has ranges which move as another leaves: new replication of a keyspace in the
+ * other datacenter does not wait for it. */
+static void test_changes_go_on_apart(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    struct member absent;
+    begin_apart(c, 6, 20000);
+    assert_int_equal(change(c, 0,
+                            "CREATE KEYSPACE k WITH replication = {'class': "
+                            "'NetworkTopologyStrategy', 'dc1': 1}"),
+                     OK);
+    assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+    c->nodes[5].silent = true;
+    UNTIL(c, !seen(c, 0, 5)->up, 20);
+    control_ask(&c->nodes[0].control, c->now, METADATA_CHANGE,
+                &(struct change){.kind = CHANGE_LEAVE, .member = seen(c, 0, 3)->number});
+    carry(c, 0);
+    const struct metadata *m = c->nodes[0].control.metadata;
+    UNTIL(c, metadata_current(m)->changes.step == CHANGE_COPY, 10);
+    assert_true(
+        control_waits_for(&c->nodes[0].control, &metadata_current(m)->changes.items[0], &absent));
+    assert_int_equal(absent.number, seen(c, 0, 5)->number);
+    assert_int_equal(change(c, 0,
+                            "ALTER KEYSPACE k WITH replication = {'class': "
+                            "'NetworkTopologyStrategy', 'dc1': 2}"),
+                     OK);
+    assert_int_equal(metadata_current(m)->changes.count, 2);
+    for (int ms = 0; ms < 60000 && metadata_current(m)->changes.count == 2; ms++) {
+        do_parts(c);
+        step(c, 1000);
+    }
+    assert_int_equal(metadata_current(m)->changes.count, 1);
+    assert_int_equal(metadata_current(m)->changes.items[0].kind, CHANGE_LEAVE);
+    end(c);
+}
+
+/* A member is down that would gain ranges: the others go on without it when it has been down for
+ * long, if enough replicas are left; and it gets them when it is back. */
+static void test_a_member_is_passed_over(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    struct member absent;
+    for (int factor = 2; factor < 4; factor++) {
+        char text[200];
+        begin(c, 5);
+        snprintf(text, sizeof text,
+                 "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+                 "'replication_factor': %d}",
+                 factor);
+        assert_int_equal(change(c, 0, text), OK);
+        assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+        const struct metadata *m = c->nodes[0].control.metadata;
+        c->nodes[4].silent = true;
+        UNTIL(c, !seen(c, 0, 4)->up, 20);
+        control_ask(&c->nodes[0].control, c->now, METADATA_CHANGE,
+                    &(struct change){.kind = CHANGE_LEAVE, .member = seen(c, 0, 3)->number});
+        carry(c, 0);
+        for (int ms = 0; ms < 20000; ms++) {
+            do_parts(c);
+            step(c, 1000);
+        }
+        assert_int_equal(metadata_current(m)->members_count, 5);
+        assert_true(control_waits_for(&c->nodes[0].control, &metadata_current(m)->changes.items[0],
+                                      &absent));
+        assert_int_equal(absent.number, seen(c, 0, 4)->number);
+        for (int ms = 0; ms < 40000 && metadata_current(m)->members_count == 5; ms++) {
+            do_parts(c);
+            step(c, 1000);
+        }
+        assert_int_equal(metadata_current(m)->members_count, factor == 2 ? 5 : 4);
+        if (factor == 3)
+            assert_non_null(change_of_missed(&metadata_current(m)->changes));
+        c->nodes[4].silent = false;
+        for (int ms = 0; ms < 40000 && metadata_current(m)->changes.count; ms++) {
+            do_parts(c);
+            step(c, 1000);
+        }
+        assert_true(metadata_current(m)->members_count == 4 &&
+                    metadata_current(m)->missed.count == 0);
+        end(c);
+    }
+}
+
+static void leave(struct cluster *c, size_t node)
+{
+    control_ask(&c->nodes[0].control, c->now, METADATA_CHANGE,
+                &(struct change){.kind = CHANGE_LEAVE, .member = seen(c, 0, node)->number});
+    carry(c, 0);
+}
+
+static uint8_t step_of(const struct cluster *c)
+{
+    return metadata_current(c->nodes[0].control.metadata)->changes.step;
+}
+
+/* Those who were asked for first can do without one that is down, those who are asked for now
+ * cannot: it would be the only one. */
+static void test_who_is_passed_over_is_needed_after_all(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin_apart(c, 6, 20000);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+    const struct metadata *m = c->nodes[0].control.metadata;
+    c->nodes[5].silent = true;
+    UNTIL(c, !seen(c, 0, 5)->up, 20);
+    assert_int_equal(change(c, 0,
+                            "ALTER KEYSPACE k WITH replication = {'class': "
+                            "'NetworkTopologyStrategy', 'dc1': 3, 'dc2': 3}"),
+                     OK);
+    UNTIL(c, metadata_current(m)->changes.passed.count, 60);
+    assert_int_equal(change(c, 0,
+                            "ALTER KEYSPACE k WITH replication = {'class': "
+                            "'NetworkTopologyStrategy', 'dc2': 1}"),
+                     OK);
+    for (int back = 0; back < 2; back++) {
+        for (int ms = 0; ms < 30000 && metadata_current(m)->changes.count; ms++) {
+            do_parts(c);
+            step(c, 1000);
+        }
+        const struct schema *s = metadata_current(m)->schema;
+        assert_int_equal(replication_factor_total(&schema_keyspace(s, bytes_str("k"))->replication),
+                         back ? 1 : 3);
+        struct member absent;
+        if (!back) {
+            assert_true(control_waits_for(&c->nodes[0].control,
+                                          &metadata_current(m)->changes.items[0], &absent));
+            assert_int_equal(absent.number, seen(c, 0, 5)->number);
+        }
+        c->nodes[5].silent = false;
+    }
+    assert_int_equal(metadata_current(m)->missed.count, 0);
+    end(c);
+}
+
+/* Who must take part dies when both sets of replicas count already: requests do not go on needing
+ * him. */
+static void test_one_set_counts_again(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 4);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+    leave(c, 3);
+    for (int ms = 0; ms < 20000 && step_of(c) != CHANGE_BOTH; ms++) {
+        if (step_of(c) == CHANGE_COPY)
+            do_parts(c);
+        step(c, 1000);
+    }
+    assert_int_equal(step_of(c), CHANGE_BOTH);
+    c->nodes[3].silent = true;
+    UNTIL(c, !seen(c, 0, 3)->up, 20);
+    UNTIL(c, step_of(c) == CHANGE_COPY, 6);
+    step(c, 10000000);
+    assert_int_equal(step_of(c), CHANGE_COPY);
+    c->nodes[3].silent = false;
+    for (int ms = 0; ms < 20000 && !c->nodes[3].control.left; ms++) {
+        do_parts(c);
+        step(c, 1000);
+    }
+    assert_true(c->nodes[3].control.left);
+    end(c);
+}
+
+/* A machine that was to join is given up, and nobody says so: no deletion could be forgotten. */
+static void test_who_stays_away_joins_no_more(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 2);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+    start(c, 2);
+    UNTIL(c, step_of(c) == CHANGE_COPY, 10);
+    kill_node(c, 2);
+    step(c, 500000000);
+    const struct metadata *m = c->nodes[0].control.metadata;
+    assert_int_equal(metadata_current(m)->changes.count, 1);
+    step(c, 150000000);
+    assert_true(metadata_current(m)->changes.count == 0 && metadata_current(m)->members_count == 2);
+    end(c);
+}
+
+/* By the replication in force levels are judged and deletions forgotten: it is the old one until
+ * the new replicas are made equal. */
+static void test_fewer_replicas_in_force(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 3);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+    assert_int_equal(change(c, 0,
+                            "ALTER KEYSPACE k WITH replication = {'class': "
+                            "'NetworkTopologyStrategy', 'dc1': 1}"),
+                     OK);
+    for (int ms = 0; ms < 20000 && step_of(c) != CHANGE_BOTH; ms++) {
+        if (step_of(c) == CHANGE_COPY)
+            do_parts(c);
+        step(c, 1000);
+    }
+    for (int done = 0; done < 2; done++) {
+        const struct keyspace *ks =
+            schema_keyspace(c->nodes[1].control.view->schema, bytes_str("k"));
+        assert_int_equal(replication_factor_total(&ks->replication), done ? 1 : 3);
+        assert_int_equal(replication_factor_total(keyspace_shown_replication(ks)), 1);
+        for (int ms = 0; ms < 20000 && step_of(c) != CHANGE_WAITING; ms++) {
+            do_parts(c);
+            step(c, 1000);
+        }
+        UNTIL(c, all_agree(c), 5);
+    }
+    end(c);
+}
+
+/* Its cluster has gone on without it. */
+static void test_the_first_seed_has_lost_its_disk(void **state)
+{
+    (void)state;
+    static struct cluster c;
+    begin_with_two_seeds(&c);
+    start(&c, 0);
+    UNTIL(&c, c.nodes[0].control.ready, 3); /* it need not wait for who does not run */
+    for (size_t i = 1; i < 4; i++)
+        start(&c, i);
+    UNTIL(&c, all_ready(&c) && all_agree(&c) && all_up(&c), 3);
+    kill_node(&c, 0);
+    lose_disk(&c.nodes[0]);
+    start(&c, 0);
+    UNTIL(&c, all_ready(&c) && all_agree(&c), 20);
+    assert_memory_equal(&c.nodes[0].control.view->cluster_id, &c.nodes[1].control.view->cluster_id,
+                        16);
+    assert_int_equal(c.nodes[0].control.view->members_count, 5); /* its former self is one */
+    end(&c);
+}
+
+/* Others hear of the cluster at once, not only when the founder's shards have its view: a new node
+ * that hears of none founds another. */
+static void test_a_founder_says_so_at_once(void **state)
+{
+    (void)state;
+    static struct cluster c;
+    begin_with_two_seeds(&c);
+    start(&c, 0);
+    struct control *x = &c.nodes[0].control;
+    assert_null(metadata_current(x->metadata));
+    control_refused(x, c.now, address_of(1));
+    assert_non_null(metadata_current(x->metadata));
+    assert_true(x->pending > 0);
+    assert_int_equal(gossip_value(x->gossip, &c.nodes[0].node.host_id, GOSSIP_CLUSTER_ID).n, 16);
+    end(&c);
+}
+
+/* Its seed has left, or never was: it says so, and joins when there is one. */
+static void test_no_seed_answers(void **state)
+{
+    (void)state;
+    static struct cluster c;
+    begin_with_two_seeds(&c);
+    c.seeds_count = 1;
+    start(&c, 1);
+    struct buf *notes = &c.nodes[1].control.notes;
+    UNTIL(&c, notes->n > 0, 7);
+    buf_u8(notes, 0);
+    assert_non_null(strstr((const char *)notes->p, "none of its seeds answers (127.0.0.1:"));
+    notes->n = 0;
+    start(&c, 0);
+    UNTIL(&c, all_ready(&c) && all_agree(&c), 20);
+    assert_null(memmem(notes->p, notes->n, "seeds", 5));
+    end(&c);
+}
+
+/* Nodes that know no cluster yet are no reason to wait for one. */
+static void test_seeds_start_together(void **state)
+{
+    (void)state;
+    static struct cluster c;
+    begin_with_two_seeds(&c);
+    for (size_t i = 4; i-- > 0;) {
+        start(&c, i);
+        step(&c, 20000);
+    }
+    UNTIL(&c, all_ready(&c) && all_agree(&c) && all_up(&c), 3);
+    assert_int_equal(c.nodes[3].control.view->members_count, 4);
+    end(&c);
+}
+
+/* Whoever is started first, and however long the other one takes. */
+static void test_two_are_their_own_first_seeds(void **state)
+{
+    (void)state;
+    static struct cluster c;
+    static const int64_t apart_us[] = {0, 100, 1000, 1500, 3000, 50000, 999000, 1500000};
+    for (size_t i = 0; i < 2 * sizeof apart_us / sizeof *apart_us; i++) {
+        begin_with_two_seeds(&c);
+        c.own_first = true;
+        start(&c, i % 2);
+        step(&c, apart_us[i / 2]);
+        start(&c, 1 - i % 2);
+        start(&c, 2);
+        UNTIL(&c, all_ready(&c) && all_agree(&c) && all_up(&c), 5);
+        assert_int_equal(c.nodes[2].control.view->members_count, 3);
+        assert_int_equal(c.nodes[0].control.failed.n + c.nodes[1].control.failed.n, 0);
+        end(&c);
+    }
+}
+
+/* Of two that could not hear each other, and then can, one stays. */
+static void test_one_of_two_founders_gives_way(void **state)
+{
+    (void)state;
+    static struct cluster c;
+    begin_with_two_seeds(&c);
+    c.own_first = true;
+    start(&c, 0);
+    start(&c, 1);
+    c.nodes[0].silent = c.nodes[1].silent = true;
+    for (size_t i = 0; i < 2; i++) { /* each hears nobody until its time is over */
+        c.now.mono.us += 10100000;
+        control_tick(&c.nodes[i].control, c.now);
+        carry(&c, i);
+        assert_int_equal(c.nodes[i].control.view->members_count, 1);
+    }
+    control_elsewhere(&c.nodes[0].control, c.now, address_of(1));
+    control_elsewhere(&c.nodes[1].control, c.now, address_of(0));
+    assert_int_equal(c.nodes[0].control.failed.n, 0);
+    assert_true(c.nodes[1].control.failed.n > 0);
+    end(&c);
+}
+
+static void test_a_founder_gives_way(void **state)
+{
+    (void)state;
+    static struct cluster c;
+    begin_with_two_seeds(&c);
+    start(&c, 1);
+    c.nodes[1].silent = true;
+    start(&c, 0);
+    step(&c, 9900000);
+    assert_null(metadata_current(c.nodes[0].control.metadata));
+    step(&c, 200000);
+    assert_int_equal(c.nodes[0].control.view->members_count, 1);
+    control_elsewhere(&c.nodes[0].control, c.now, address_of(2)); /* no seed */
+    assert_int_equal(c.nodes[0].control.failed.n, 0);
+    control_elsewhere(&c.nodes[0].control, c.now, address_of(1)); /* as new, perhaps */
+    assert_int_equal(c.nodes[0].control.failed.n, 0);
+    step(&c, 10000000);
+    control_elsewhere(&c.nodes[0].control, c.now, address_of(1));
+    assert_non_null(memmem(c.nodes[0].control.failed.p, c.nodes[0].control.failed.n,
+                           "127.0.0.2:7000 is of another cluster", 36));
+    end(&c);
+}
+
+static void test_a_member_stays_where_it_joined(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 2);
+    kill_node(c, 1);
+    struct member_node *n = &c->nodes[1];
+    struct control_options o = {.node = &n->node,
+                                .seeds = seeds(),
+                                .seeds_count = 1,
+                                .generation = (uint32_t)++c->generation,
+                                .num_tokens = 4,
+                                .gossip_interval_us = 500000,
+                                .phi_threshold = 8,
+                                .lanes = 1,
+                                .persist = persist,
+                                .load = load,
+                                .ctx = n};
+    struct fail fail = {.arena = &c->arena};
+    n->node.rack = bytes_str("rack2");
+    assert_int_equal(control_init(&n->control, &o, NULL, c->now, &fail), ERR_CONFIG);
+    assert_non_null(memmem(fail.message.p, fail.message.n, "\"rack1\"", 7));
+    control_free(&n->control);
+    end(c);
+}
+
+/* Takes what the clients of a node were told since the last time. */
+static const char *told(struct cluster *c, size_t node)
+{
+    static char text[sizeof c->nodes[0].told];
+    memcpy(text, c->nodes[node].told, sizeof text);
+    c->nodes[node].told[0] = 0;
+    return text;
+}
+
+static void serve(struct cluster *c, size_t node, bool open)
+{
+    control_serve(&c->nodes[node].control, c->now, open);
+    carry(c, node);
+}
+
+static void test_clients_are_told_who_takes_them(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 3);
+    step(c, 3000000);
+    /* Members, up, and no port is open yet */
+    assert_string_equal(told(c, 0), "");
+    serve(c, 2, true);
+    step(c, 2000000);
+    assert_string_equal(told(c, 0), "NEW_NODE 3; UP 3; ");
+    assert_string_equal(told(c, 1), "NEW_NODE 3; UP 3; ");
+    /* nodetool disablebinary: it goes on as a replica */
+    serve(c, 2, false);
+    step(c, 2000000);
+    assert_string_equal(told(c, 0), "DOWN 3; ");
+    assert_string_equal(told(c, 2), "DOWN 3; ");
+    assert_true(seen(c, 0, 2)->up);
+    serve(c, 2, true);
+    step(c, 2000000);
+    assert_string_equal(told(c, 0), "UP 3; ");
+    /* Once it has gone, only an open port counts again, not the process. */
+    kill_node(c, 2);
+    UNTIL(c, !seen(c, 0, 2)->up, 15);
+    assert_string_equal(told(c, 0), "DOWN 3; ");
+    start(c, 2);
+    UNTIL(c, all_ready(c) && all_up(c), 15);
+    step(c, 2000000);
+    assert_string_equal(told(c, 0), "");
+    serve(c, 2, true);
+    step(c, 2000000);
+    assert_string_equal(told(c, 0), "UP 3; ");
+    assert_string_equal(told(c, 2), "");
+    end(c);
+}
+
+enum { FAR_US = 150 * 1000 };
+
+/* A change costs one round trip between the datacenters, from whichever it comes: three of the five
+ * voters are in the first. */
+static void test_a_change_costs_one_round_trip(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin_apart(c, 6, FAR_US);
+    step(c, 5000000);
+    assert_int_equal(metadata_current(c->nodes[0].control.metadata)->voters_count, 5);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    for (size_t i = 0; i < 6; i++) {
+        char text[64];
+        snprintf(text, sizeof text, "CREATE TABLE k.t%zu (a int PRIMARY KEY)", i);
+        int64_t begun = c->now.mono.us;
+        assert_int_equal(change(c, i, text), OK);
+        int64_t took = c->now.mono.us - begun;
+        print_message("a change from dc%zu: %lld ms\n", i % 2 + 1, (long long)took / 1000);
+        assert_in_range(took, FAR_US, 2 * FAR_US + 50000);
+        /* What is refused is refused by the newest schema. */
+        assert_int_equal(change(c, 5 - i, text), ERR_ALREADY_EXISTS);
+    }
+    end(c);
+}
+
+/* Who is far from the voters has his turn, however busy those are that are near. */
+static void test_changes_take_turns(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin_apart(c, 6, FAR_US);
+    assert_int_equal(change(c, 0, KEYSPACE), OK);
+    struct asked_change busy[2], far;
+    char texts[2][64];
+    int made[2] = {0};
+    for (int round = 0; round < 5; round++) {
+        int64_t begun = c->now.mono.us;
+        char text[64];
+        snprintf(text, sizeof text, "CREATE TABLE k.far%d (a int PRIMARY KEY)", round);
+        change_send(c, 3, &far, text);
+        while (!far.m.head.is_reply) {
+            for (size_t i = 0; i < 2; i++) {
+                if (made[i] && !busy[i].m.head.is_reply)
+                    continue;
+                if (made[i])
+                    arena_free(&busy[i].arena);
+                snprintf(texts[i], sizeof texts[i], "CREATE TABLE k.near%zu_%d (a int PRIMARY KEY)",
+                         i, made[i]++);
+                change_send(c, 2 * i, &busy[i], texts[i]);
+            }
+            step(c, 1000);
+            assert_true(c->now.mono.us < begun + 5000000);
+        }
+        assert_int_equal(far.m.head.err, OK);
+        arena_free(&far.arena);
+    }
+    assert_true(made[0] > 2 && made[1] > 2);
+    for (size_t i = 0; i < 2; i++)
+        assert_int_equal(change_wait(c, &busy[i], 20), OK);
+    end(c);
+}
+
+static void restart(struct cluster *c, size_t i, uint32_t key_mark)
+{
+    kill_node(c, i);
+    c->nodes[i].trust = INTERNODE_EITHER;
+    c->nodes[i].key_mark = key_mark;
+    start(c, i);
+    UNTIL(c, all_ready(c) && all_up(c) && all_agree(c), 10);
+}
+
+/* Each node of an older cluster has drawn a key, as it was started as the first of its own seeds:
+ * if both wanted TLS now, neither would take the other. */
+static void test_two_keys_shut_nobody_out(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 2);
+    restart(c, 0, 1);
+    restart(c, 1, 2);
+    step(c, 20000000);
+    assert_int_equal(c->nodes[0].control.trust, INTERNODE_EITHER);
+    assert_int_equal(c->nodes[1].control.trust, INTERNODE_EITHER);
+    restart(c, 1, 1);
+    UNTIL(c, c->nodes[0].control.trust == INTERNODE_CLOSED, 10);
+    UNTIL(c, c->nodes[1].control.trust == INTERNODE_CLOSED, 10);
+    end(c);
+}
+
+/* History 18. The last node to get the key wants clients to log in: a role can be made as soon as
+ * all have heard of that key, and not before. */
+static void test_a_superuser_waits_for_the_keys(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 2);
+    c->nodes[1].superuser = "$2a$10$N9qo8uLOickgx2ZMRZoMyeIjZAgcfl7p92ldGxad68LJZdL17lhWy";
+    restart(c, 0, 1);
+    restart(c, 1, 1);
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(c->nodes[i].control.trust, INTERNODE_CLOSED);
+        assert_non_null(access_role_named(c->nodes[i].control.view->access, bytes_str("root")));
+    }
+    end(c);
+}
+
+/* A node that is alone makes the role in one step, and takes clients once its shards know it. */
+static void test_the_first_client_finds_the_superuser(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    *c = (struct cluster){.now = {{1000000}, {1700000000000000}}, .generation = 1000};
+    arena_init(&c->arena, 0);
+    c->nodes[0].trust = INTERNODE_CLOSED;
+    c->nodes[0].superuser = "$2a$10$N9qo8uLOickgx2ZMRZoMyeIjZAgcfl7p92ldGxad68LJZdL17lhWy";
+    start(c, 0);
+    UNTIL(c, c->nodes[0].control.ready, 1);
+    assert_non_null(access_role_named(c->nodes[0].control.view->access, bytes_str("root")));
+    end(c);
+}
+
+/* Nodes that start together are never taken for down, however far apart they are. */
+static void test_no_false_alarm_at_the_first_start(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    *c = (struct cluster){
+        .now = {{1000000}, {1700000000000000}}, .generation = 1000, .far_us = FAR_US};
+    arena_init(&c->arena, 0);
+    for (size_t i = 0; i < 6; i++) {
+        start(c, i);
+        step(c, 30000);
+    }
+    bool was_up[6][6] = {{false}};
+    for (int64_t begun = c->now.mono.us; c->now.mono.us < begun + 40000000; step(c, 10000))
+        for (size_t i = 0; i < 6; i++) {
+            const struct view *v = c->nodes[i].control.view;
+            for (size_t k = 0; k < 6; k++) {
+                const struct member *m = seen(c, i, k);
+                if (m == NULL)
+                    continue;
+                if (was_up[i][k] || c->nodes[i].control.ready)
+                    assert_true(m->up);
+                was_up[i][k] |= m->up;
+            }
+            assert_true(c->now.mono.us < begun + 10000000 || v->members_count == 6);
+        }
+    end(c);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_clients_are_told_who_takes_them),
+        cmocka_unit_test(test_six_nodes_at_once),
+        cmocka_unit_test(test_a_change_is_everywhere_when_it_is_answered),
+        cmocka_unit_test(test_changes_of_two_nodes_do_not_fork),
+        cmocka_unit_test(test_a_minority_changes_nothing),
+        cmocka_unit_test(test_who_was_away_catches_up_before_it_serves),
+        cmocka_unit_test(test_a_full_disk_catches_up_when_there_is_room),
+        cmocka_unit_test(test_a_silent_node_is_down_in_ten_seconds),
+        cmocka_unit_test(test_a_node_joins_where_there_is_data),
+        cmocka_unit_test(test_two_leave_at_once),
+        cmocka_unit_test(test_who_leaves_stays_up_until_all_know),
+        cmocka_unit_test(test_changes_go_on_apart),
+        cmocka_unit_test(test_a_member_is_passed_over),
+        cmocka_unit_test(test_who_is_passed_over_is_needed_after_all),
+        cmocka_unit_test(test_one_set_counts_again),
+        cmocka_unit_test(test_who_stays_away_joins_no_more),
+        cmocka_unit_test(test_fewer_replicas_in_force),
+        cmocka_unit_test(test_the_first_seed_has_lost_its_disk),
+        cmocka_unit_test(test_no_seed_answers),
+        cmocka_unit_test(test_seeds_start_together),
+        cmocka_unit_test(test_two_are_their_own_first_seeds),
+        cmocka_unit_test(test_a_founder_says_so_at_once),
+        cmocka_unit_test(test_one_of_two_founders_gives_way),
+        cmocka_unit_test(test_a_founder_gives_way),
+        cmocka_unit_test(test_a_member_stays_where_it_joined),
+        cmocka_unit_test(test_a_change_costs_one_round_trip),
+        cmocka_unit_test(test_changes_take_turns),
+        cmocka_unit_test(test_two_keys_shut_nobody_out),
+        cmocka_unit_test(test_a_superuser_waits_for_the_keys),
+        cmocka_unit_test(test_the_first_client_finds_the_superuser),
+        cmocka_unit_test(test_no_false_alarm_at_the_first_start),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
