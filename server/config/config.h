@@ -6,7 +6,7 @@
 #include "server/control/control.h"
 #include "server/internode/lane.h"
 #include "server/os/log.h"
-#include "server/parts/denier.h"
+#include "server/parts/partition_denylist.h"
 #include "server/repairer/auto_repair.h"
 #include "server/session/audit.h"
 
@@ -87,7 +87,7 @@ struct config {
     struct session_limits limits;
     struct coord_limits coord_limits;
     struct auto_repair_settings auto_repair;
-    struct denier_options denier;
+    struct denylist_options denylist;
     /* 0: there is no bound. */
     int64_t stream_bytes_per_s, hints_bytes_per_s;
     size_t request_memory_bytes;

@@ -3,7 +3,7 @@
 
 #include "repair/replica.h"
 #include "server/parts/counters.h"
-#include "server/parts/giver.h"
+#include "server/parts/ranges_given_up.h"
 #include "server/shard/shard.h"
 #include "storage/jobs/copy_job.h"
 #include "storage/jobs/restore.h"
@@ -387,7 +387,8 @@ static void restore_some(struct upkeep *u)
 /* One chunk at a time is on its way to the log, and none while ranges are being emptied. */
 static bool may_restore(const struct upkeep *u)
 {
-    return u->restore_seq <= u->shard->written_seq && !giver_is_wary(u->shard->giver);
+    return u->restore_seq <= u->shard->written_seq &&
+           !ranges_given_up_is_wary(u->shard->ranges_given_up);
 }
 
 static bool is_restoring(const struct upkeep *u)

@@ -277,7 +277,7 @@ static void fill_node(struct server *s, const struct directory *d)
         .limits = c->limits,
         .coord_limits = c->coord_limits,
         .auto_repair = &c->auto_repair,
-        .denier = &c->denier,
+        .denylist = &c->denylist,
         .stream_bytes_per_s = c->stream_bytes_per_s,
         .hints_bytes_per_s = c->hints_bytes_per_s,
         .cluster_name = bytes_str(c->cluster_name),

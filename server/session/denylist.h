@@ -1,7 +1,7 @@
 /* Partitions that clients may not use, for a while: a hot one, or one that nobody can read in time.
  * The rows of system_distributed.partition_denylist name them, as in Cassandra, and
- * server/parts/denier.h reads these. They hold for all clients, superusers too, and of the tables
- * of users only. */
+ * server/parts/partition_denylist.h reads these. They hold for all clients, superusers too, and of
+ * the tables of users only. */
 #ifndef SERVER_SESSION_DENYLIST_H
 #define SERVER_SESSION_DENYLIST_H
 

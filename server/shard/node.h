@@ -3,7 +3,7 @@
 #ifndef SERVER_SHARD_NODE_H
 #define SERVER_SHARD_NODE_H
 
-#include "server/parts/denier.h"
+#include "server/parts/partition_denylist.h"
 #include "server/session/login.h"
 #include "server/session/session.h"
 #include "storage/log/commitlog.h"
@@ -23,7 +23,7 @@ struct node {
     struct coord_limits coord_limits;
     /* NULL stands for what holds without a configuration. */
     const struct auto_repair_settings *auto_repair;
-    const struct denier_options *denier;
+    const struct denylist_options *denylist;
     /* The rows that repair moves, and the hints that a node may get of all others together. Both
      * are bounds to begin with; 0 stands for none. */
     int64_t stream_bytes_per_s, hints_bytes_per_s;

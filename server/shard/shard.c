@@ -7,17 +7,17 @@
 #include "repair/record.h"
 #include "server/parts/backup.h"
 #include "server/parts/counters.h"
-#include "server/parts/denier.h"
-#include "server/parts/giver.h"
 #include "server/parts/guards.h"
 #include "server/parts/handover.h"
 #include "server/parts/hinter.h"
-#include "server/parts/learner.h"
+#include "server/parts/partition_denylist.h"
+#include "server/parts/ranges_given_up.h"
 #include "server/parts/upkeep.h"
+#include "server/parts/vectors_ahead.h"
 #include "server/parts/view_teller.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_settings.h"
-#include "server/shard/keeper.h"
+#include "server/shard/writes_for_others.h"
 #include "server/views/vtables.h"
 #include "storage/horizon.h"
 
@@ -201,7 +201,7 @@ bool shard_parts_are_idle(const struct shard *s)
 
 static void set_plain_epoch(struct shard *s)
 {
-    s->plain_epoch = giver_is_wary(s->giver) ? 0 : s->host.coord.view->epoch;
+    s->plain_epoch = ranges_given_up_is_wary(s->ranges_given_up) ? 0 : s->host.coord.view->epoch;
 }
 
 static void log_reply(struct sender *sender, struct message *m);
@@ -262,15 +262,15 @@ void shard_init(struct shard *s, const struct node *node, uint16_t id, struct st
     arena_init(&s->shown, 0);
     s->hinter = hinter_new(s, &(struct hinter_options){.bytes_per_s = s->hints_bytes_per_s});
     s->upkeep = upkeep_new(s);
-    s->giver = giver_new(s);
-    learner_new(s);
+    s->ranges_given_up = ranges_given_up_new(s);
+    vectors_ahead_new(s);
     handover_new(s);
     s->counters = counters_new(s);
     backup_new(s);
     if (id == 0)
         view_teller_new(s);
-    if (id == 0 && node->denier)
-        denier_new(s, node->denier);
+    if (id == 0 && node->denylist)
+        partition_denylist_new(s, node->denylist);
     set_plain_epoch(s);
 }
 
@@ -391,7 +391,7 @@ static err_t write_of(struct shard *s, struct message_write *w, uint64_t *seq)
 {
     struct row_loss loss;
     if (__builtin_expect(w->kind == WRITE_KEEP, 0))
-        return keeper_write(s, w, seq);
+        return write_for_others(s, w, seq);
     if (w->kind == WRITE_REPAIR)
         return store_write_again(s->store, w->mutation, w->log, seq);
     if (w->kind != WRITE_CLIENT && w->kind != WRITE_BATCH)
@@ -445,21 +445,22 @@ static const struct uuid *table_id_of(struct message *m, struct mutation *w)
 }
 
 /* True if m is for a range that this node has again, and that is still being emptied. */
-static bool waits_for_giver(const struct shard *s, struct message *m)
+static bool waits_for_emptying(const struct shard *s, struct message *m)
 {
     struct mutation w;
     if (m->verb == VERB_WRITE) {
         const struct table *t = NULL;
         if (mutation_decode(container_of(m, struct message_write, head)->mutation, &w) == OK)
             t = schema_table_by_id(s->host.schema, &w.table_id);
-        return t && giver_keeps_waiting(s->giver, t->ks->name, &w.token);
+        return t && ranges_given_up_keeps_waiting(s->ranges_given_up, t->ks->name, &w.token);
     }
     const struct read_command *c = container_of(m, struct message_read, head)->command;
     struct token token = TOKEN_MIN;
     bool has_one = !c->is_range && c->keys_count == 1 && c->table->base == NULL;
     if (has_one)
         token = token_of_key(c->keys[0]);
-    return giver_keeps_waiting(s->giver, c->table->ks->name, has_one ? &token : NULL);
+    return ranges_given_up_keeps_waiting(s->ranges_given_up, c->table->ks->name,
+                                         has_one ? &token : NULL);
 }
 
 /* False: m waits for a later view, or was refused. */
@@ -473,7 +474,7 @@ static bool passes_another_epoch(struct shard *s, struct message *m)
         message_push(&s->early, m);
         return false;
     }
-    if (s->plain_epoch == 0 && waits_for_giver(s, m)) {
+    if (s->plain_epoch == 0 && waits_for_emptying(s, m)) {
         if (s->draining)
             message_reply(&s->out, m, ERR_TIMED_OUT);
         else
@@ -498,7 +499,7 @@ static inline bool passes_fence(struct shard *s, struct message *m)
 
 bool shard_keeps_early(struct shard *s, struct message *m)
 {
-    bool waits = m->epoch && giver_is_wary(s->giver) && !s->draining;
+    bool waits = m->epoch && ranges_given_up_is_wary(s->ranges_given_up) && !s->draining;
     if (m->epoch <= s->host.coord.view->epoch && !waits)
         return false;
     message_push(&s->early, m);

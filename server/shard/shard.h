@@ -18,7 +18,7 @@ struct hinter;
 struct horizons;
 struct repair_records;
 struct upkeep;
-struct giver;
+struct ranges_given_up;
 
 enum { SHARD_WRITES = 32, SHARD_PARTS_MAX = 16 };
 
@@ -74,7 +74,7 @@ struct shard {
     struct vtables *vtables;
     struct hinter *hinter;
     struct upkeep *upkeep;
-    struct giver *giver;
+    struct ranges_given_up *ranges_given_up;
     struct counters *counters;
     /* The epoch of the view, by which most requests are judged. 0: each must be looked at. */
     uint64_t plain_epoch;

@@ -1,5 +1,5 @@
-/* See learner.h. */
-#include "server/parts/learner.h"
+/* See vectors_ahead.h. */
+#include "server/parts/vectors_ahead.h"
 
 #include "cql/schema/index.h"
 #include "server/shard/shard.h"
@@ -12,7 +12,7 @@ enum { STEP_US = 8 * 1000, PASS_US = 60 * 1000 * 1000 };
 /* Of a read: known rows are passed over, and the first ones that are not are read. */
 enum { STEP_WORK = 2000 };
 
-struct learner {
+struct vectors_ahead {
     struct part part;
     struct shard *shard;
     struct mono_us due;
@@ -27,13 +27,13 @@ struct learner {
     struct arena arena;
 };
 
-static struct learner *learner_of(const struct part *p)
+static struct vectors_ahead *vectors_ahead_of(const struct part *p)
 {
-    return container_of(p, struct learner, part);
+    return container_of(p, struct vectors_ahead, part);
 }
 
 /* Leads to the next index of vectors. False: there is none. */
-static bool find_index(struct learner *l)
+static bool find_index(struct vectors_ahead *l)
 {
     for (;;) {
         for (; l->table && l->index < l->table->indexes_count; l->index++)
@@ -47,7 +47,7 @@ static bool find_index(struct learner *l)
 }
 
 /* Reads some rows that are not known yet. *more: there may be others. */
-static err_t learn(struct learner *l, bool *more)
+static err_t learn(struct vectors_ahead *l, bool *more)
 {
     static const uint8_t top[1] = {0xFF};
     const struct slice all = {bytes_str(""), bytes_of(top, 1)};
@@ -78,7 +78,7 @@ static err_t learn(struct learner *l, bool *more)
     return err;
 }
 
-static void keep_position(struct learner *l)
+static void keep_position(struct vectors_ahead *l)
 {
     l->pk.n = l->ck.n = 0;
     buf_put_bytes(&l->pk, l->position.pk);
@@ -90,7 +90,7 @@ static void keep_position(struct learner *l)
 
 static void tick(struct part *p)
 {
-    struct learner *l = learner_of(p);
+    struct vectors_ahead *l = vectors_ahead_of(p);
     struct mono_us now = l->shard->host.now.mono;
     bool more = false;
     if (l->schema == NULL || now.us < l->due.us)
@@ -112,7 +112,7 @@ static void tick(struct part *p)
 
 static void view_changed(struct part *p)
 {
-    struct learner *l = learner_of(p);
+    struct vectors_ahead *l = vectors_ahead_of(p);
     if (l->schema == l->shard->host.schema)
         return;
     l->schema = l->shard->host.schema;
@@ -124,7 +124,7 @@ static void view_changed(struct part *p)
 
 static struct mono_us deadline(const struct part *p)
 {
-    const struct learner *l = learner_of(p);
+    const struct vectors_ahead *l = vectors_ahead_of(p);
     return l->schema ? l->due : MONO_NEVER;
 }
 
@@ -136,12 +136,12 @@ static bool is_idle(const struct part *p)
 
 static void drain(struct part *p)
 {
-    learner_of(p)->schema = NULL;
+    vectors_ahead_of(p)->schema = NULL;
 }
 
-static void learner_free(struct part *p)
+static void vectors_ahead_free(struct part *p)
 {
-    struct learner *l = learner_of(p);
+    struct vectors_ahead *l = vectors_ahead_of(p);
     buf_free(&l->pk);
     buf_free(&l->ck);
     arena_free(&l->arena);
@@ -153,11 +153,11 @@ static const struct part_calls calls = {.view_changed = view_changed,
                                         .deadline = deadline,
                                         .drain = drain,
                                         .is_idle = is_idle,
-                                        .free = learner_free};
+                                        .free = vectors_ahead_free};
 
-void learner_new(struct shard *s)
+void vectors_ahead_new(struct shard *s)
 {
-    struct learner *l = calloc(1, sizeof *l);
+    struct vectors_ahead *l = calloc(1, sizeof *l);
     ensure(l != NULL);
     l->part.calls = &calls;
     l->shard = s;

@@ -1,6 +1,6 @@
-/* See denier.h. A list that is read takes the place of the one before as a whole. What cannot be
- * read leaves it as it is. */
-#include "server/parts/denier.h"
+/* See partition_denylist.h. A list that is read takes the place of the one before as a whole. What
+ * cannot be read leaves it as it is. */
+#include "server/parts/partition_denylist.h"
 
 #include "cql/data/mutation.h"
 #include "cql/types/type.h"
@@ -13,11 +13,11 @@
 
 enum { ROWS_A_CHUNK = 1000, WAIT_US = 10 * 1000 * 1000, SAY_AGAIN_US = 60 * 1000 * 1000 };
 
-struct denier {
+struct partition_denylist {
     struct part part;
     struct sender sender;
     struct shard *shard;
-    struct denier_options o;
+    struct denylist_options o;
     bool is_drained, was_read;
     struct mono_us due, say_again;
     struct message_queue asked;   /* who wants it read now: not by the read under way */
@@ -39,7 +39,7 @@ struct denier {
     uint16_t out;
 };
 
-static void say(struct denier *d, struct buf *text)
+static void say(struct partition_denylist *d, struct buf *text)
 {
     struct buf line = {0};
     buf_put_str(&line, "partition deny list: ");
@@ -50,7 +50,7 @@ static void say(struct denier *d, struct buf *text)
 
 /* --- The rows --------------------------------------------------------------------------------- */
 
-static void tell_too_many(struct denier *d, const struct bytes *names)
+static void tell_too_many(struct partition_denylist *d, const struct bytes *names)
 {
     struct buf text = {0};
     bool of_all = d->keys == d->o.keys_max;
@@ -65,7 +65,7 @@ static void tell_too_many(struct denier *d, const struct bytes *names)
 }
 
 /* The table has a partition for each table, and a row for each key. */
-static err_t take_rows(struct denier *d, struct bytes pk, struct cur *ops)
+static err_t take_rows(struct partition_denylist *d, struct bytes pk, struct cur *ops)
 {
     const struct column *column = &d->table->columns[d->table->pk_count];
     struct bytes names[2], key;
@@ -96,7 +96,7 @@ static err_t take_rows(struct denier *d, struct bytes pk, struct cur *ops)
 
 static err_t consume(void *ctx, struct bytes result, bool more, bool *want_more)
 {
-    struct denier *d = ctx;
+    struct partition_denylist *d = ctx;
     struct result_iter it = result_iter(result);
     struct bytes pk;
     struct cur ops;
@@ -117,7 +117,7 @@ static uint32_t rows_wanted(void *ctx)
 
 /* --- What becomes of them --------------------------------------------------------------------- */
 
-static void answer(struct denier *d, err_t err, struct bytes why)
+static void answer(struct partition_denylist *d, err_t err, struct bytes why)
 {
     for (struct message *m; (m = message_pop(&d->waiting));) {
         struct message_admin *x = container_of(m, struct message_admin, head);
@@ -130,7 +130,7 @@ static void answer(struct denier *d, err_t err, struct bytes why)
 }
 
 /* All shards look at one list. An empty one would cost each request a look at nothing. */
-static void share(struct denier *d)
+static void share(struct partition_denylist *d)
 {
     uint16_t shards = (uint16_t)d->shard->node->topology.shards;
     denylist_settle(d->made);
@@ -148,7 +148,7 @@ static void share(struct denier *d)
 }
 
 /* fail has what is known of the reason. */
-static void read_failed(struct denier *d, err_t err, struct fail *fail)
+static void read_failed(struct partition_denylist *d, err_t err, struct fail *fail)
 {
     struct now now = d->shard->host.now;
     err = outcome_alone(&d->shard->host.coord, d->o.cl, NULL, d->table, err, fail);
@@ -165,7 +165,7 @@ static void read_failed(struct denier *d, err_t err, struct fail *fail)
     say(d, &text);
 }
 
-static void decided(struct denier *d)
+static void decided(struct partition_denylist *d)
 {
     struct fail fail = {.arena = &d->arena};
     err_t err = coord_read_err(d->read, &fail);
@@ -179,7 +179,7 @@ static void decided(struct denier *d)
     share(d);
 }
 
-static void end_read(struct denier *d)
+static void end_read(struct partition_denylist *d)
 {
     if (d->read)
         coord_read_end(d->read);
@@ -190,7 +190,7 @@ static void end_read(struct denier *d)
     d->view = NULL;
 }
 
-static void moved(struct denier *d, enum coord_progress progress)
+static void moved(struct partition_denylist *d, enum coord_progress progress)
 {
     if (progress != COORD_WAIT && !d->is_decided)
         decided(d);
@@ -198,7 +198,7 @@ static void moved(struct denier *d, enum coord_progress progress)
         end_read(d);
 }
 
-static void begin_read(struct denier *d)
+static void begin_read(struct partition_denylist *d)
 {
     static const struct read_position start;
     struct shard *s = d->shard;
@@ -242,14 +242,14 @@ static void begin_read(struct denier *d)
 
 /* --- A part of the shard ---------------------------------------------------------------------- */
 
-static struct denier *of_part(const struct part *p)
+static struct partition_denylist *of_part(const struct part *p)
 {
-    return container_of(p, struct denier, part);
+    return container_of(p, struct partition_denylist, part);
 }
 
 static void reply(struct sender *sender, struct message *m)
 {
-    struct denier *d = container_of(sender, struct denier, sender);
+    struct partition_denylist *d = container_of(sender, struct partition_denylist, sender);
     if (m->verb != VERB_DENYLIST)
         moved(d, coord_read_reply(d->read, m, &d->shard->out));
     else if (--d->out == 0)
@@ -258,7 +258,7 @@ static void reply(struct sender *sender, struct message *m)
 
 static bool message(struct part *p, struct message *m)
 {
-    struct denier *d = of_part(p);
+    struct partition_denylist *d = of_part(p);
     struct message_admin *x = container_of(m, struct message_admin, head);
     if (m->verb != VERB_ADMIN || x->call != ADMIN_DENYLIST_LOAD)
         return false;
@@ -274,7 +274,7 @@ static bool message(struct part *p, struct message *m)
 
 static void tick(struct part *p)
 {
-    struct denier *d = of_part(p);
+    struct partition_denylist *d = of_part(p);
     struct mono_us now = d->shard->host.now.mono;
     if (d->read && coord_read_deadline(d->read).us <= now.us)
         moved(d, coord_read_tick(d->read, &d->shard->out));
@@ -285,7 +285,7 @@ static void tick(struct part *p)
 
 static void drain(struct part *p)
 {
-    struct denier *d = of_part(p);
+    struct partition_denylist *d = of_part(p);
     d->is_drained = true;
     answer(d, ERR_CANCELLED, bytes_str("the node stops"));
     d->waiting = d->asked;
@@ -299,13 +299,13 @@ static void drain(struct part *p)
 
 static bool is_idle(const struct part *p)
 {
-    const struct denier *d = of_part(p);
+    const struct partition_denylist *d = of_part(p);
     return d->view == NULL && d->out == 0;
 }
 
 static void free_part(struct part *p)
 {
-    struct denier *d = of_part(p);
+    struct partition_denylist *d = of_part(p);
     arena_free(&d->arena);
     free(d->messages);
     free(d);
@@ -319,9 +319,9 @@ static const struct part_calls calls = {
     .free = free_part,
 };
 
-void denier_new(struct shard *s, const struct denier_options *o)
+void partition_denylist_new(struct shard *s, const struct denylist_options *o)
 {
-    struct denier *d = calloc(1, sizeof *d);
+    struct partition_denylist *d = calloc(1, sizeof *d);
     ensure(d != NULL);
     d->part.calls = &calls;
     d->sender.reply = reply;

@@ -1,12 +1,12 @@
 /* Reads tables with indexes of vectors, a millisecond at a time, so that the first search for the
  * nearest ones finds what it needs in memory (storage/index/vectors.h): after a start, after an
  * index was made, and once a minute for what was written since. */
-#ifndef SERVER_PARTS_LEARNER_H
-#define SERVER_PARTS_LEARNER_H
+#ifndef SERVER_PARTS_VECTORS_AHEAD_H
+#define SERVER_PARTS_VECTORS_AHEAD_H
 
 struct shard;
 
-/* Makes the learner of a shard, and adds it to the shard's parts. */
-void learner_new(struct shard *s);
+/* Adds the part to a shard. */
+void vectors_ahead_new(struct shard *s);
 
 #endif

@@ -1,9 +1,9 @@
-/* See giver.h. What is noted is one value of the store's state:
+/* See ranges_given_up.h. What is noted is one value of the store's state:
  *
  *     given up (map), step epoch, since epoch, leaving (map), coming (map)
  *
  * Numbers are varints; storage/token_map.c has the maps. */
-#include "server/parts/giver.h"
+#include "server/parts/ranges_given_up.h"
 
 #include "server/cluster/change.h"
 #include "server/coord/moves.h"
@@ -26,7 +26,7 @@ struct leaving {
     struct token_map tokens;
 };
 
-struct giver {
+struct ranges_given_up {
     struct part part;
     struct sender sender;
     struct shard *shard;
@@ -52,22 +52,23 @@ struct giver {
     struct mono_us due;
 };
 
-static struct giver *giver_of(const struct part *p)
+static struct ranges_given_up *ranges_given_up_of(const struct part *p)
 {
-    return container_of(p, struct giver, part);
+    return container_of(p, struct ranges_given_up, part);
 }
 
-static struct mono_us after_us(const struct giver *g, int64_t us)
+static struct mono_us after_us(const struct ranges_given_up *g, int64_t us)
 {
     return (struct mono_us){g->shard->host.now.mono.us + us};
 }
 
-bool giver_is_wary(const struct giver *g)
+bool ranges_given_up_is_wary(const struct ranges_given_up *g)
 {
     return g->back.count || g->unsaved;
 }
 
-bool giver_keeps_waiting(const struct giver *g, struct bytes keyspace, const struct token *token)
+bool ranges_given_up_keeps_waiting(const struct ranges_given_up *g, struct bytes keyspace,
+                                   const struct token *token)
 {
     const struct token_set *tokens = token_map_find(&g->back, keyspace);
     return tokens && (token == NULL || token_set_has(tokens, *token));
@@ -81,7 +82,7 @@ static void forget_leaving(struct leaving *l)
     *l = (struct leaving){0};
 }
 
-static bool save(struct giver *g)
+static bool save(struct ranges_given_up *g)
 {
     const struct leaving *l = &g->leaving;
     struct buf b = {0};
@@ -96,7 +97,7 @@ static bool save(struct giver *g)
     return err == OK;
 }
 
-static bool read_noted(struct giver *g, struct bytes noted)
+static bool read_noted(struct ranges_given_up *g, struct bytes noted)
 {
     struct cur c = cur_of(noted);
     struct leaving *l = &g->leaving;
@@ -113,7 +114,7 @@ static bool read_noted(struct giver *g, struct bytes noted)
     return false;
 }
 
-static void load(struct giver *g)
+static void load(struct ranges_given_up *g)
 {
     struct arena a;
     struct bytes noted;
@@ -221,7 +222,7 @@ static bool is_both(const struct view *v)
 
 /* Of a change that was altered on the way, only those ranges are given up that were leaving all the
  * time. */
-static void note_leaving(struct giver *g, const struct view *v)
+static void note_leaving(struct ranges_given_up *g, const struct view *v)
 {
     struct leaving *l = &g->leaving;
     struct token_map tokens = moving_tokens(v, TOKENS_LEAVING);
@@ -234,7 +235,8 @@ static void note_leaving(struct giver *g, const struct view *v)
 }
 
 /* Gives up those of the tokens that this node does not have now. */
-static void give_up_all_but_own(struct giver *g, const struct view *v, const struct token_map *of)
+static void give_up_all_but_own(struct ranges_given_up *g, const struct view *v,
+                                const struct token_map *of)
 {
     struct token_map kept = {0};
     for (size_t i = 0; i < of->count; i++)
@@ -248,7 +250,7 @@ static void give_up_all_but_own(struct giver *g, const struct view *v, const str
 /* What was copied stays while changes are under way, be it part of the plan or not. Afterwards it
  * is given up unless this node has it now: deletions may be forgotten that the copy has not
  * seen. */
-static void note_coming(struct giver *g, const struct view *v)
+static void note_coming(struct ranges_given_up *g, const struct view *v)
 {
     if (g->coming_since != v->changes.since_epoch) {
         give_up_all_but_own(g, v, &g->coming);
@@ -268,7 +270,7 @@ static bool is_same(const struct view *a, const struct view *b)
 }
 
 /* False: nothing of the view matters here, or it is as the last one was. */
-static bool is_news(struct giver *g, struct view *v)
+static bool is_news(struct ranges_given_up *g, struct view *v)
 {
     bool matters = g->given.count || g->leaving.step_epoch || g->coming.count || moves_view(v);
     if (matters && g->seen && is_same(g->seen, v))
@@ -281,7 +283,7 @@ static bool is_news(struct giver *g, struct view *v)
 
 /* What this node has again is as any other range once nothing of before is stored there, but for
  * damaged entries, which nobody can read. */
-static bool take_back(struct giver *g)
+static bool take_back(struct ranges_given_up *g)
 {
     bool in_memory;
     if (store_has_tokens(g->shard->store, &g->back, &in_memory) && (in_memory || !g->emptied))
@@ -297,7 +299,7 @@ static bool take_back(struct giver *g)
     return true;
 }
 
-static void look(struct giver *g)
+static void look(struct ranges_given_up *g)
 {
     struct view *v = g->shard->host.coord.view;
     struct leaving *l = &g->leaving;
@@ -333,12 +335,13 @@ static void look(struct giver *g)
 
 /* --- Emptying --------------------------------------------------------------------------------- */
 
-static bool is_awaited(const struct giver *g)
+static bool is_awaited(const struct ranges_given_up *g)
 {
     return g->back.count || g->asks.head || g->asked.head;
 }
 
-static void answer(struct giver *g, struct message_queue *asks, err_t err, uint64_t partitions)
+static void answer(struct ranges_given_up *g, struct message_queue *asks, err_t err,
+                   uint64_t partitions)
 {
     for (struct message *m; (m = message_pop(asks));) {
         if (err == OK)
@@ -348,7 +351,7 @@ static void answer(struct giver *g, struct message_queue *asks, err_t err, uint6
     }
 }
 
-static void forget_walk(struct giver *g)
+static void forget_walk(struct ranges_given_up *g)
 {
     emptying_free(g->walk);
     g->walk = NULL;
@@ -356,14 +359,14 @@ static void forget_walk(struct giver *g)
 }
 
 /* Whoever waits for it waits for the next one. */
-static void give_up_walk(struct giver *g)
+static void give_up_walk(struct ranges_given_up *g)
 {
     for (struct message *m; (m = message_pop(&g->asked));)
         message_push(&g->asks, m);
     forget_walk(g);
 }
 
-static void end_walk(struct giver *g)
+static void end_walk(struct ranges_given_up *g)
 {
     g->emptied = g->is_back;
     answer(g, &g->asked, OK, emptying_partitions(g->walk));
@@ -372,7 +375,7 @@ static void end_walk(struct giver *g)
 }
 
 /* What is in memory goes to the level first if somebody waits; else a later walk finds it. */
-static bool waits_for_flush(struct giver *g, const struct token_map *tokens)
+static bool waits_for_flush(struct ranges_given_up *g, const struct token_map *tokens)
 {
     struct shard *s = g->shard;
     bool in_memory;
@@ -386,7 +389,7 @@ static bool waits_for_flush(struct giver *g, const struct token_map *tokens)
     return true;
 }
 
-static void begin_walk(struct giver *g)
+static void begin_walk(struct ranges_given_up *g)
 {
     g->is_back = g->back.count != 0;
     g->walk = emptying_new(g->shard->store);
@@ -397,7 +400,7 @@ static void begin_walk(struct giver *g)
 }
 
 /* It has the store's turn for one step at a time, as a purge has: flushes come in between. */
-static void begin_step(struct giver *g, const struct token_map *tokens)
+static void begin_step(struct ranges_given_up *g, const struct token_map *tokens)
 {
     struct shard *s = g->shard;
     if (s->flush_out || s->purge_out || s->file_jobs || !emptying_begin(g->walk, tokens)) {
@@ -417,7 +420,7 @@ static void begin_step(struct giver *g, const struct token_map *tokens)
     message_push(&s->out, &g->step.head);
 }
 
-static void step_ended(struct giver *g, err_t err)
+static void step_ended(struct ranges_given_up *g, err_t err)
 {
     g->step_out = false;
     g->shard->file_jobs--;
@@ -432,7 +435,7 @@ static void step_ended(struct giver *g, err_t err)
 
 static void reply(struct sender *sender, struct message *m)
 {
-    struct giver *g = container_of(sender, struct giver, sender);
+    struct ranges_given_up *g = container_of(sender, struct ranges_given_up, sender);
     if (m == &g->step.head) {
         step_ended(g, m->err);
         return;
@@ -444,7 +447,7 @@ static void reply(struct sender *sender, struct message *m)
 
 /* --- The part --------------------------------------------------------------------------------- */
 
-static bool has_work(const struct giver *g)
+static bool has_work(const struct ranges_given_up *g)
 {
     return !g->drained && !g->step_out && !g->flush_out &&
            (g->unsaved || g->given.count || g->walk || g->asks.head);
@@ -452,14 +455,14 @@ static bool has_work(const struct giver *g)
 
 static void tick(struct part *p)
 {
-    struct giver *g = giver_of(p);
+    struct ranges_given_up *g = ranges_given_up_of(p);
     if (!has_work(g) || g->shard->host.now.mono.us < g->due.us)
         return;
     if ((g->unsaved && !save(g)) || (g->back.count && !take_back(g) && g->unsaved)) {
         g->due = after_us(g, FAILED_US);
         return;
     }
-    if (!giver_is_wary(g))
+    if (!ranges_given_up_is_wary(g))
         shard_open_again(g->shard);
     if (!has_work(g))
         return;
@@ -475,17 +478,17 @@ static void tick(struct part *p)
 
 static struct mono_us deadline(const struct part *p)
 {
-    return has_work(giver_of(p)) ? giver_of(p)->due : MONO_NEVER;
+    return has_work(ranges_given_up_of(p)) ? ranges_given_up_of(p)->due : MONO_NEVER;
 }
 
 static void view_changed(struct part *p)
 {
-    look(giver_of(p));
+    look(ranges_given_up_of(p));
 }
 
 static void drain(struct part *p)
 {
-    struct giver *g = giver_of(p);
+    struct ranges_given_up *g = ranges_given_up_of(p);
     g->drained = true;
     answer(g, &g->asks, ERR_CANCELLED, 0);
     answer(g, &g->asked, ERR_CANCELLED, 0);
@@ -493,12 +496,12 @@ static void drain(struct part *p)
 
 static bool is_idle(const struct part *p)
 {
-    return !giver_of(p)->step_out && !giver_of(p)->flush_out;
+    return !ranges_given_up_of(p)->step_out && !ranges_given_up_of(p)->flush_out;
 }
 
 static void free_part(struct part *p)
 {
-    struct giver *g = giver_of(p);
+    struct ranges_given_up *g = ranges_given_up_of(p);
     ensure(is_idle(p));
     emptying_free(g->walk);
     forget_leaving(&g->leaving);
@@ -517,9 +520,9 @@ static const struct part_calls calls = {.view_changed = view_changed,
                                         .is_idle = is_idle,
                                         .free = free_part};
 
-struct giver *giver_new(struct shard *s)
+struct ranges_given_up *ranges_given_up_new(struct shard *s)
 {
-    struct giver *g = calloc(1, sizeof *g);
+    struct ranges_given_up *g = calloc(1, sizeof *g);
     ensure(g != NULL);
     g->part.calls = &calls;
     g->sender.reply = reply;
@@ -536,7 +539,7 @@ void admin_cleanup(struct shard *s, struct message_admin *m)
 {
     static struct token_span whole[] = {{{INT64_MIN}, {INT64_MAX}}};
     static const struct token_set all = {whole, 1, 1};
-    struct giver *g = s->giver;
+    struct ranges_given_up *g = s->ranges_given_up;
     const struct view *v = s->host.coord.view;
     const char *only = json_string_value(json_object_get(m->args, "keyspace"));
     const struct keyspace *ks;

@@ -2,30 +2,31 @@
  * are still there, and would come back, though deleted and purged meanwhile, if the node were given
  * such a range again, by ALTER KEYSPACE for example.
  *
- *   COPY   the giver notes which ranges are coming. If they are not this node's when the changes end,
+ *   COPY   it notes which ranges are coming. If they are not this node's when the changes end,
  *          they are given up
  *   BOTH   it notes which ranges are leaving this node
- *   DONE   they are given up. All replicas were made equal, so nothing is lost with them: the giver
+ *   DONE   they are given up. All replicas were made equal, so nothing is lost with them: it
  *          empties them, and again from time to time, as late hints may come
  *   back   this node is a replica again: the ranges are emptied once more, and until then requests
  *          for them wait. From then on they are as any other
  *
  * All that is noted is durable before anything relies on it, so a node may be killed at any time.
  * What it holds of other ranges, `nodetool cleanup` gives up. */
-#ifndef SERVER_PARTS_GIVER_H
-#define SERVER_PARTS_GIVER_H
+#ifndef SERVER_PARTS_RANGES_GIVEN_UP_H
+#define SERVER_PARTS_RANGES_GIVEN_UP_H
 
 #include "cql/data/token.h"
 
 struct shard;
-struct giver;
+struct ranges_given_up;
 
-/* Makes the giver of a shard, which has its view, and adds it to the shard's parts. */
-struct giver *giver_new(struct shard *s);
+/* Adds the part to a shard that has its view. */
+struct ranges_given_up *ranges_given_up_new(struct shard *s);
 /* True while some requests have to wait, so that each must be looked at. */
-bool giver_is_wary(const struct giver *g);
+bool ranges_given_up_is_wary(const struct ranges_given_up *g);
 /* True if a request for that token waits, as its range is being emptied; with NULL, a request for
  * any tokens of the keyspace. */
-bool giver_keeps_waiting(const struct giver *g, struct bytes keyspace, const struct token *token);
+bool ranges_given_up_keeps_waiting(const struct ranges_given_up *g, struct bytes keyspace,
+                                   const struct token *token);
 
 #endif

@@ -1,12 +1,12 @@
 /* Reads system_distributed.partition_denylist now and then, on shard 0, and tells all shards of the
  * node what they are to refuse (server/session/denylist.h). */
-#ifndef SERVER_PARTS_DENIER_H
-#define SERVER_PARTS_DENIER_H
+#ifndef SERVER_PARTS_PARTITION_DENYLIST_H
+#define SERVER_PARTS_PARTITION_DENYLIST_H
 
 #include "cql/base/bytes.h"
 
 /* partition_denylist_enabled and the options denylist_… */
-struct denier_options {
+struct denylist_options {
     bool enabled;
     /* What is refused. */
     bool reads, writes, ranges;
@@ -20,6 +20,6 @@ struct denier_options {
 
 struct shard;
 /* Adds the part to shard 0. */
-void denier_new(struct shard *s, const struct denier_options *o);
+void partition_denylist_new(struct shard *s, const struct denylist_options *o);
 
 #endif

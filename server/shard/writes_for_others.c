@@ -1,10 +1,10 @@
-/* See keeper.h. */
-#include "server/shard/keeper.h"
+/* See writes_for_others.h. */
+#include "server/shard/writes_for_others.h"
 
 #include "repair/local.h"
 #include "server/shard/shard.h"
 
-err_t keeper_write(struct shard *s, const struct message_write *w, uint64_t *seq)
+err_t write_for_others(struct shard *s, const struct message_write *w, uint64_t *seq)
 {
     struct coord_env *e = &s->host.coord;
     const struct table *hints = local_hints_table(e->view->schema), *t = NULL;

@@ -1,7 +1,7 @@
 /* Ranges that a node gave up as another one joined: what it held of them does not return with them,
  * whatever happens in between; what comes later stays. */
 #include "server/cluster/change.h"
-#include "server/parts/giver.h"
+#include "server/parts/ranges_given_up.h"
 #include "tests/unit/node/world.h"
 
 #include <setjmp.h>
@@ -97,7 +97,7 @@ static bool is_wary(const struct world *w)
 {
     bool wary = false;
     for (int i = 0; i < WORLD_SHARDS; i++)
-        wary |= giver_is_wary(w->shards[i].giver);
+        wary |= ranges_given_up_is_wary(w->shards[i].ranges_given_up);
     return wary;
 }
 
