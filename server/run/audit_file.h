@@ -3,7 +3,7 @@
 #ifndef SERVER_RUN_AUDIT_FILE_H
 #define SERVER_RUN_AUDIT_FILE_H
 
-#include "server/config/config.h"
+#include "server/config/config_types.h"
 
 #include <dirent.h>
 

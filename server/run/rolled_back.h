@@ -11,7 +11,7 @@
 #ifndef SERVER_RUN_ROLLED_BACK_H
 #define SERVER_RUN_ROLLED_BACK_H
 
-#include "server/config/config.h"
+#include "server/config/config_types.h"
 #include "storage/store.h"
 
 /* Leaves the note, with the mark that the others know, in seconds. False if it cannot be written:

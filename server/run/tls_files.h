@@ -4,7 +4,7 @@
 #ifndef SERVER_RUN_TLS_FILES_H
 #define SERVER_RUN_TLS_FILES_H
 
-#include "server/config/config.h"
+#include "server/config/config_types.h"
 
 #include <time.h>
 

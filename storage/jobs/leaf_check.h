@@ -5,6 +5,7 @@
 
 #include "storage/level/entry_scan.h"
 #include "storage/level/hash_tree.h"
+#include "storage/repair_view.h"
 
 /* How far a check has come. Zeroed at first, but for leaf and to. */
 struct leaf_check {
