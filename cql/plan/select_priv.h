@@ -1,21 +1,4 @@
-/* A compiled SELECT and an execution of it: what the files of select share.
- *
- *   select_compile.c   the statement: checks in Cassandra's order, GROUP BY, ORDER BY, DISTINCT
- *   selector.c         the select clause, compiled;  selector_check.c: its names and calls looked up
- *   select_begin.c     limits, keys or token range, slices, filters: everything that depends on
- *                      bound values
- *   select_run.c       chunks of read rows → result rows, groups, pages
- *   select_row.c       one row taken apart: columns by index, collections put together
- *   select_view.c      materialized views;  view_search.c: which rows their pages are made of
- *   select_project.c   the usual row of the usual select, by the shard that has it
- *   select_value.c     selectors evaluated on a row
- *   select_json.c      SELECT JSON
- *   select_filter.c    ALLOW FILTERING, conditions on indexed columns
- *   select_find.c      which conditions an index finds the rows of
- *   select_rank.c      ORDER BY … ANN OF
- *   context.c          siblings, and what names them
- *   select_text.c      the read as a statement, for warnings
- *   select_page.c      the paging state */
+/* A compiled SELECT and an execution of it: what the files of select share. */
 #ifndef CQL_PLAN_SELECT_PRIV_H
 #define CQL_PLAN_SELECT_PRIV_H
 

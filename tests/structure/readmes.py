@@ -4,8 +4,9 @@ that no link in a README leads to a file that is not there.
 
     readmes.py ROOT
 
-A file counts as named when its name, or its stem (x.h and x.c share a line; so do x.c and x_y.c),
-stands in the text. Folders of tests need a README each, but not a line for every test.
+A file counts as named when its whole name stands in the text (x.h stands for x.c too), and each file
+that begins a row of a table must be there.
+Folders of tests need a README each, but not a line for every test.
 """
 import os
 import re
@@ -17,14 +18,16 @@ SOURCE = re.compile(r"\.(c|h|re|y|def|py)$")
 PART_OF_PARENT = re.compile(r"^tests/(unit|e2e|golden|fuzz)/.")
 
 
-def stems(name):
-    """Longest first: a_b_c, a_b, a."""
-    parts = os.path.splitext(name)[0].split("_")
-    return ["_".join(parts[:n]) for n in range(len(parts), 0, -1)]
-
-
 def named(text, name):
-    return name in text or any(re.search(rf"\b{re.escape(s)}\b", text) for s in stems(name))
+    names = {name, re.sub(r"\.c$", ".h", name)}
+    return name == "__init__.py" or not names.isdisjoint(re.findall(r"[\w-]+\.\w+", text))
+
+
+def strangers(root, folder, text):
+    """The files that begin rows of a README's tables, and are not there."""
+    cells = re.findall(r"^\| (`[^|]*)\|", text, re.MULTILINE)
+    names = [n for cell in cells for n in re.findall(r"`([\w./-]+)`", cell) if SOURCE.search(n)]
+    return [n for n in names if not any(os.path.exists(os.path.join(f, n)) for f in (folder, root))]
 
 
 def problems(root):
@@ -44,6 +47,8 @@ def problems(root):
                 text = f.read()
             if len(text) < 200:
                 found.append(f"{path}/README.md: says almost nothing")
+            found += [f"{path}/README.md: has a row for {n}, which is not there"
+                      for n in strangers(root, folder, text)]
             if not path.startswith("tests"):
                 found += [f"{path}/README.md: does not mention {n}" for n in sorted(names)
                           if not named(text, n)]
@@ -71,7 +76,8 @@ def links(root):
 def main():
     if not dead_links("x", "/", "[a](no/such) [b](https://b) [c](#d)"):
         sys.exit("a planted dead link was not found")
-    if named("| `bytes.h` | strings |", "arena.c") or not named("- map: hash map", "map_iter.c"):
+    row = "| `hash_map.h`, `map.c` | maps |"
+    if named(row, "map.h") or not named(row, "map.c") or len(strangers("/", "/", row)) != 2:
         sys.exit("the check itself is wrong")
     found = problems(sys.argv[1]) + links(sys.argv[1])
     for line in found:
