@@ -435,14 +435,6 @@ void repair_put_command_failed(struct buf *out, uint32_t command, struct bytes w
     buf_printf(out, "Repair command #%" PRIu32 " failed with error %.*s", command, BYTES_FMT(why));
 }
 
-void repair_put_job_failed(struct buf *out, struct bytes why)
-{
-    buf_printf(out,
-               "Repair job has failed with the error message: %.*s. Check the logs on the repair "
-               "participants for further details",
-               BYTES_FMT(why));
-}
-
 void repair_put_unreplicated(struct buf *out, struct bytes keyspace)
 {
     buf_printf(out, "Replication factor is 1. No repair is needed for keyspace '%.*s'",

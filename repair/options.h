@@ -85,8 +85,6 @@ void repair_put_preview(struct buf *out, const struct repair_options *o, bool in
  * repair_put_command_failed(). */
 void repair_put_command_ended(struct buf *out, uint32_t command, int64_t took_s, bool failed);
 void repair_put_command_failed(struct buf *out, uint32_t command, struct bytes why);
-/* What nodetool itself says at the end: "Repair job has failed with the error message: …". */
-void repair_put_job_failed(struct buf *out, struct bytes why);
 
 /* Where there is nothing to do. */
 void repair_put_unreplicated(struct buf *out, struct bytes keyspace);

@@ -178,20 +178,6 @@ void repair_session_outcome(const struct repair_session *s, struct repair_outcom
                  (unsigned long long)s->lost);
 }
 
-const char *repair_session_said(struct repair_session *s, bool *changed)
-{
-    const struct repair_progress *p = &s->progress;
-    int n = snprintf(s->said, sizeof s->said, "%s", phase_names[s->phase]);
-    if (s->phase >= PHASE_ROWS && s->phase < PHASE_END)
-        snprintf(s->said + n, sizeof s->said - (size_t)n,
-                 " (%llu of %llu leaves differ; %llu rows differ, %llu moved)",
-                 (unsigned long long)p->leaves_differed, (unsigned long long)p->leaves_compared,
-                 (unsigned long long)p->rows_differed, (unsigned long long)p->rows_moved);
-    *changed = strcmp(s->said, s->said_before) != 0;
-    memcpy(s->said_before, s->said, sizeof s->said);
-    return s->said;
-}
-
 /* --- Ending ----------------------------------------------------------------------------------- */
 
 void repair_session_fail(struct repair_session *s, size_t part, err_t err, const char *text)

@@ -104,8 +104,5 @@ struct repair_outcome {
 };
 void repair_session_progress(const struct repair_session *s, struct repair_progress *out);
 void repair_session_outcome(const struct repair_session *s, struct repair_outcome *out);
-/* One line on what it is doing now, as `nodetool repair` prints while it runs; changed: since the
- * last call. */
-const char *repair_session_said(struct repair_session *s, bool *changed);
 
 #endif

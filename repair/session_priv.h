@@ -227,7 +227,6 @@ struct repair_session {
     /* What it says. */
     struct repair_progress progress;
     struct repair_outcome outcome;
-    char said[160], said_before[160];
 };
 
 /* session.c */

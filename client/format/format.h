@@ -67,14 +67,6 @@ const char *format_reset(const struct format_options *o);
 uint32_t format_append(const struct format_options *o, const struct type *t, struct bytes v,
                        struct buf *out);
 
-/* The same in an arena. */
-struct formatted {
-    struct bytes text;
-    uint32_t width;
-};
-void format_value(const struct format_options *o, const struct type *t, struct bytes v,
-                  struct arena *a, struct formatted *out);
-
 /* Columns that UTF-8 text takes on the screen, as wcwidth's wcswidth() counts them; control
  * characters count nothing. */
 uint32_t format_width(struct bytes text);

@@ -391,11 +391,3 @@ uint32_t format_append(const struct format_options *o, const struct type *t, str
     }
     return columns;
 }
-
-void format_value(const struct format_options *o, const struct type *t, struct bytes v,
-                  struct arena *a, struct formatted *out)
-{
-    struct buf b = buf_in(a);
-    out->width = format_append(o, t, v, &b);
-    out->text = buf_bytes(&b);
-}

@@ -552,11 +552,6 @@ static void run(struct copy_job *j, struct bytes text)
         copy_to(j);
 }
 
-bool copy_is(struct bytes text)
-{
-    return copy_statement_is(text);
-}
-
 bool copy_run(const struct copy_context *c, struct bytes text)
 {
     struct copy_job *j = calloc(1, sizeof *j);

@@ -27,8 +27,6 @@ struct copy_context {
     bool (*read_line)(void *context, struct buf *line);
 };
 
-/* Is text (a statement without its semicolon) a COPY? */
-bool copy_is(struct bytes text);
 /* Runs it. False when it failed or rows were lost (the shell's exit code is then 2 in batch mode,
  * as cqlsh's); the messages have been printed. */
 bool copy_run(const struct copy_context *c, struct bytes text);

@@ -78,16 +78,6 @@ err_t func_resolve(struct bytes keyspace, struct bytes name, const struct type *
                    const struct type *const *pk_types, uint16_t pk_count, struct arena *a,
                    const struct func **out, struct fail *fail) MUST_USE;
 
-/* CAST(x AS to); a cast to the same type gives what it gets. ERR_INVALID "%s cannot be cast to
- * %s". */
-err_t func_resolve_cast(const struct type *from, const struct type *to, struct arena *a,
-                        const struct func **out, struct fail *fail) MUST_USE;
-
-/* Arithmetic: op as in func_operator_name(); types may be NULL (unknown). */
-err_t func_resolve_operator(char op, const struct type *left, const struct type *right,
-                            const struct type *receiver, struct arena *a, const struct func **out,
-                            struct fail *fail) MUST_USE;
-
 /* What an argument position may receive, for naming and typing bind markers inside calls:
  * "arg0(system.func)". */
 struct bytes func_arg_name(const struct func *f, uint16_t index, struct arena *a);

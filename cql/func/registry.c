@@ -450,30 +450,3 @@ static err_t call_same(const struct func *f, struct func_env *env, const struct 
     *out = args[0];
     return OK;
 }
-
-err_t func_resolve_cast(const struct type *from, const struct type *to, struct arena *a,
-                        const struct func **out, struct fail *fail)
-{
-    struct bytes to_name = type_name(to, a), from_name = type_name(from, a);
-    struct bytes name = arena_printf(a, "cast_as_%.*s", BYTES_FMT(to_name));
-    if (type_equal(from, to)) {
-        struct func *f = new_func(a, name, to, 1, &from);
-        f->call = call_same;
-        *out = f;
-        return OK;
-    }
-    TRY(func_resolve(BYTES_NULL, name, &from, 1, NULL, NULL, 0, a, out, fail));
-    if (*out == NULL)
-        return fail_set(fail, ERR_INVALID, "%.*s cannot be cast to %.*s", BYTES_FMT(from_name),
-                        BYTES_FMT(to_name));
-    return OK;
-}
-
-err_t func_resolve_operator(char op, const struct type *left, const struct type *right,
-                            const struct type *receiver, struct arena *a, const struct func **out,
-                            struct fail *fail)
-{
-    const struct type *types[] = {left, right};
-    return func_resolve(BYTES_NULL, func_operator_name(op), types, op == 'n' ? 1 : 2, receiver,
-                        NULL, 0, a, out, fail);
-}

@@ -92,9 +92,6 @@ err_t term_guess_type(struct compile *c, const struct ast_term *t,
 /* Appends the text of t as Cassandra's messages and result columns show it: 'a', 1, [1, 2], {a: 1},
  * ?, f(1). */
 void term_print(const struct ast_term *t, struct buf *out);
-/* Does the same for a selector, where operators and calls look as result columns are named: "v +
- * 1", "system.abs(v)". */
-void selector_print(const struct ast_term *t, struct buf *out);
 /* Returns the text of t, as a term or a selector, whichever c is compiling, in its arena. */
 struct bytes compile_text(const struct compile *c, const struct ast_term *t);
 struct bytes term_text(const struct ast_term *t, struct arena *a);

@@ -185,11 +185,6 @@ void term_print(const struct ast_term *t, struct buf *out)
     print(t, false, out);
 }
 
-void selector_print(const struct ast_term *t, struct buf *out)
-{
-    print(t, true, out);
-}
-
 struct bytes compile_text(const struct compile *c, const struct ast_term *t)
 {
     struct buf out = buf_in(c->arena);

@@ -315,11 +315,6 @@ void replication_warn(struct arena *a, const struct replication *r, struct bytes
         }
 }
 
-struct bytes replication_class_name(enum replication_class class)
-{
-    return bytes_str(class_names[class]);
-}
-
 int replication_factor_total(const struct replication *r)
 {
     int total = r->factor;

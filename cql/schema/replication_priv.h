@@ -20,7 +20,5 @@ void replication_keep_votes(struct arena *a, const struct replication *before,
 /* Warns where a factor is higher than the number of nodes. a is for the call only. */
 void replication_warn(struct arena *a, const struct replication *r, struct bytes keyspace,
                       const struct schema_env *env);
-/* Returns the full name, such as "org.apache.cassandra.locator.SimpleStrategy". */
-struct bytes replication_class_name(enum replication_class class);
 
 #endif

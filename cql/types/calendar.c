@@ -58,15 +58,6 @@ int64_t days_plus_months(int64_t days, int64_t months)
     return days_of_civil(c);
 }
 
-/* As SimpleDateSerializer.timeInMillisToDay: whole seconds rounded down, then whole days toward
- * zero, so the last second before 1970 is still 1970-01-01. */
-bool date_of_ms(int64_t ms, uint32_t *date)
-{
-    int64_t days = floor_div(ms, 1000) / 86400;
-    *date = (uint32_t)days + DATE_EPOCH;
-    return days >= INT32_MIN && days <= INT32_MAX;
-}
-
 /* A year in at least four digits, more than four with a sign. */
 static void print_year(int64_t year, struct buf *out)
 {

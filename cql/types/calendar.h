@@ -38,9 +38,7 @@ static inline int64_t floor_mod(int64_t x, int64_t y)
     return r != 0 && (r < 0) != (y < 0) ? r + y : r;
 }
 
-/* A date's serialised 32 bits from milliseconds, and back to its midnight. False when out of a
- * date's range. */
-bool date_of_ms(int64_t ms, uint32_t *date);
+/* The midnight of a date's serialised 32 bits, in milliseconds. */
 static inline int64_t date_ms(uint32_t date)
 {
     return ((int64_t)date - (int64_t)DATE_EPOCH) * MS_PER_DAY;

@@ -379,18 +379,6 @@ void decimal_strip(struct decimal *d)
     mpz_clear(five);
 }
 
-struct bytes decimal_strip_zeros(struct arena *a, struct bytes v)
-{
-    struct decimal d;
-    struct bytes out = v;
-    decimal_init(&d, v);
-    decimal_strip(&d);
-    if (decimal_serialize(&d, a, &out, NULL) != OK)
-        out = v;
-    decimal_clear(&d);
-    return out;
-}
-
 /* --- the type --------------------------------------------------------------------------------- */
 
 err_t decimal_validate(const struct type *t, struct bytes v, struct fail *fail)

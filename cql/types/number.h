@@ -116,6 +116,5 @@ MUST_USE err_t decimal_divide(struct bytes x, struct bytes y, int32_t scale, enu
                               struct arena *a, struct bytes *out, struct fail *fail);
 MUST_USE err_t decimal_set_scale(struct bytes v, int32_t scale, enum rounding mode, struct arena *a,
                                  struct bytes *out, struct fail *fail);
-struct bytes decimal_strip_zeros(struct arena *a, struct bytes v);
 
 #endif

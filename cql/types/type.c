@@ -102,16 +102,6 @@ const struct type *type_freeze(struct arena *a, const struct type *t)
     return out;
 }
 
-const struct type *type_unfreeze(struct arena *a, const struct type *t)
-{
-    if (!t->frozen || !(type_is_collection(t) || t->id == TYPE_UDT))
-        return t;
-    struct type *out = arena_new(a, struct type);
-    *out = *t;
-    out->frozen = false;
-    return out;
-}
-
 const struct type *type_copy(struct arena *a, const struct type *t)
 {
     if (t == &natives[t->id])

@@ -49,8 +49,6 @@ const struct type *type_udt(struct arena *a, struct bytes keyspace, struct bytes
                             uint16_t count, bool frozen);
 /* t with frozen set, nested collections and UDTs too (as frozen<> does). */
 const struct type *type_freeze(struct arena *a, const struct type *t);
-/* t with only its own frozen flag cleared. */
-const struct type *type_unfreeze(struct arena *a, const struct type *t);
 /* A deep copy into a. */
 const struct type *type_copy(struct arena *a, const struct type *t);
 

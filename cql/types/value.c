@@ -133,21 +133,6 @@ struct bytes vector_next(const struct type *t, struct cur *c)
     return cur_take(c, (size_t)n);
 }
 
-struct bytes vector_element(const struct type *t, struct bytes v, uint32_t index)
-{
-    if (index >= t->dimension || v.p == NULL)
-        return BYTES_NULL;
-    int length = type_fixed_length(t->params[0]);
-    if (length >= 0) {
-        uint64_t at = (uint64_t)length * index;
-        return at + (uint64_t)length <= v.n ? bytes_of(v.p + at, (size_t)length) : BYTES_NULL;
-    }
-    struct cur c = cur_of(v);
-    for (uint32_t i = 0; i < index && !c.bad; i++)
-        vector_next(t, &c);
-    return c.bad ? BYTES_NULL : vector_next(t, &c);
-}
-
 void vector_put_element(const struct type *t, struct buf *b, struct bytes elem)
 {
     if (type_fixed_length(t->params[0]) < 0)

@@ -45,8 +45,6 @@ static inline void value_put(struct buf *b, struct bytes v)
 
 /* Fields of a serialised tuple or UDT; missing trailing fields read as null. */
 struct bytes tuple_field(struct bytes v, uint32_t index);
-/* Element index of a vector; null when out of range or malformed. */
-struct bytes vector_element(const struct type *t, struct bytes v, uint32_t index);
 /* The next element of a vector read from its start; c->bad when there are fewer. */
 struct bytes vector_next(const struct type *t, struct cur *c);
 /* Appends one element of a vector (variable-length elements carry an unsigned vint length, as

@@ -97,7 +97,7 @@ err_t replay_log(struct commitlog *log, struct store **stores, uint32_t shards,
     ensure(r.shares && r.lists);
     for (uint32_t i = 0; i < shares_count; i++)
         r.shares[i] = (struct replay_share){.replay = &r, .first = i};
-    err_t err = commitlog_replay_segments(log, collect, apply_collected, &r, fail);
+    err_t err = commitlog_replay(log, collect, apply_collected, &r, fail);
     for (uint32_t i = 0; i < shards; i++)
         free(r.lists[i].records);
     free(r.lists);

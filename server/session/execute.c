@@ -853,15 +853,3 @@ void session_tick(struct session_host *h)
         session_touch_output(s);
     }
 }
-
-struct mono_us session_deadline(const struct session_host *h)
-{
-    struct mono_us d = h->reads_due;
-    list_for_each(it, &((struct session_host *)h)->requests)
-    {
-        const struct request *r = container_of(it, struct request, link);
-        if (!r->answered && r->deadline.us < d.us)
-            d = r->deadline;
-    }
-    return d;
-}

@@ -177,8 +177,6 @@ void session_view_changed(struct session_host *h, struct view *view,
                           const struct view_event *events, uint32_t events_count);
 /* Gives up on requests that are past their time. */
 void session_tick(struct session_host *h);
-/* Returns when the next tick is due. */
-struct mono_us session_deadline(const struct session_host *h);
 
 /* Calls row for each session: they are the rows of system_views.clients. */
 struct session_info {

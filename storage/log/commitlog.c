@@ -362,15 +362,7 @@ static err_t close_before(struct commitlog *l, const struct segment *s, struct s
 err_t commitlog_replay(struct commitlog *l,
                        err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq,
                                       struct bytes mutation),
-                       void *ctx, struct fail *fail)
-{
-    return commitlog_replay_segments(l, apply, NULL, ctx, fail);
-}
-
-err_t commitlog_replay_segments(struct commitlog *l,
-                                err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq,
-                                               struct bytes mutation),
-                                err_t (*segment_end)(void *ctx), void *ctx, struct fail *fail)
+                       err_t (*segment_end)(void *ctx), void *ctx, struct fail *fail)
 {
     ensure(!l->replayed);
     struct replay r = {.log = l, .apply = apply, .ctx = ctx};
@@ -615,14 +607,6 @@ err_t commitlog_append_all(struct commitlog *l, const struct commitlog_batch *ba
         *appended += n;
     }
     return OK;
-}
-
-err_t commitlog_append(struct commitlog *l, uint32_t shard, struct bytes batch, uint64_t last_seq,
-                       struct fail *fail)
-{
-    size_t appended;
-    return commitlog_append_all(l, &(struct commitlog_batch){shard, batch, last_seq},
-                                batch.n ? 1 : 0, &appended, fail);
 }
 
 /* --- Syncs ------------------------------------------------------------------------------------ */

@@ -36,19 +36,12 @@ void commitlog_close(struct commitlog *l);
 /* Calls apply for every record that is found, those of a shard in their order. It is to be called
  * once, before the first append. An error of apply ends it and is returned. When it returns OK, all
  * that apply was given is on the disk, whatever became of the syncs of the process before; when the
- * disk refuses that, ERR_IO. */
+ * disk refuses that, ERR_IO. segment_end, unless it is NULL, is called after the last record of
+ * each segment, and what apply was given stays valid until that has returned. */
 err_t commitlog_replay(struct commitlog *l,
                        err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq,
                                       struct bytes mutation),
-                       void *ctx, struct fail *fail) MUST_USE;
-
-/* Does the same for a caller that applies later: it calls segment_end after the last record of each
- * segment, and what apply was given stays valid until that has returned. */
-err_t commitlog_replay_segments(struct commitlog *l,
-                                err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq,
-                                               struct bytes mutation),
-                                err_t (*segment_end)(void *ctx), void *ctx,
-                                struct fail *fail) MUST_USE;
+                       err_t (*segment_end)(void *ctx), void *ctx, struct fail *fail) MUST_USE;
 
 /* One shard's records as made by store_log_take(). */
 struct commitlog_batch {
@@ -61,9 +54,6 @@ struct commitlog_batch {
  * final. */
 err_t commitlog_append_all(struct commitlog *l, const struct commitlog_batch *batches, size_t count,
                            size_t *appended, struct fail *fail) MUST_USE;
-/* Does the same with one batch. */
-err_t commitlog_append(struct commitlog *l, uint32_t shard, struct bytes batch, uint64_t last_seq,
-                       struct fail *fail) MUST_USE;
 /* Syncs everything appended. A failure is final: the node must stop, as nobody knows what of it is
  * on the disk. */
 err_t commitlog_sync(struct commitlog *l, struct fail *fail) MUST_USE;

@@ -33,6 +33,14 @@ static void content(uint32_t shard, uint64_t seq, struct buf *out)
     out->n = n;
 }
 
+static err_t append_one(struct commitlog *l, uint32_t shard, struct bytes batch, uint64_t last_seq,
+                        struct fail *fail)
+{
+    size_t appended;
+    return commitlog_append_all(l, &(struct commitlog_batch){shard, batch, last_seq},
+                                batch.n ? 1 : 0, &appended, fail);
+}
+
 /* What the world knows of the log. */
 struct world {
     uint64_t issued[SHARDS], acked[SHARDS], flushed[SHARDS];
@@ -83,7 +91,7 @@ static struct commitlog *recover(struct disk_sim *image, const struct world *w, 
     struct commitlog *l = NULL;
     check_error(commitlog_open(disk_sim_disk(image), &options, &l, &f), &f);
     *seen = (struct seen){0};
-    check_error(commitlog_replay(l, see, seen, &f), &f);
+    check_error(commitlog_replay(l, see, NULL, seen, &f), &f);
     check_seen(seen, w);
     buf_free(&seen->expected);
     return l;
@@ -114,7 +122,7 @@ static void check_images(struct disk_sim *s, const struct world *w, struct prng 
                 seen.last[shard] > w->flushed[shard] ? seen.last[shard] : w->flushed[shard];
             struct buf batch = {0};
             append_some(r, &batch, shard, &after.issued[shard]);
-            check_error(commitlog_append(l, shard, buf_bytes(&batch), after.issued[shard], &f), &f);
+            check_error(append_one(l, shard, buf_bytes(&batch), after.issued[shard], &f), &f);
             after.acked[shard] = after.issued[shard];
             buf_free(&batch);
         }
@@ -225,7 +233,7 @@ static void live(struct disk_sim *s, uint64_t seed, struct world *w, int images)
     if (commitlog_open(disk_sim_disk(s), &options, &l, &f) != OK)
         return;
     struct seen seen = {0};
-    err_t err = commitlog_replay(l, see, &seen, &f);
+    err_t err = commitlog_replay(l, see, NULL, &seen, &f);
     buf_free(&seen.expected);
     if (err != OK) {
         commitlog_close(l);
@@ -357,7 +365,7 @@ static void test_finished(void **state)
         struct commitlog *l = recover(s, &w, &seen);
         struct buf batch = {0};
         append_some(&r, &batch, 2, &w.issued[2]);
-        check_error(commitlog_append(l, 2, buf_bytes(&batch), w.issued[2], &f), &f);
+        check_error(append_one(l, 2, buf_bytes(&batch), w.issued[2], &f), &f);
         buf_free(&batch);
         check_error(commitlog_finish(l, &f), &f);
         w.acked[2] = w.issued[2];
@@ -381,7 +389,7 @@ static void test_disk_full(void **state)
     struct commitlog *l = NULL;
     check_error(commitlog_open(disk_sim_disk(s), &options, &l, &f), &f);
     struct seen seen = {0};
-    check_error(commitlog_replay(l, see, &seen, &f), &f);
+    check_error(commitlog_replay(l, see, NULL, &seen, &f), &f);
     struct world w = {0};
     struct prng r;
     prng_init(&r, 5);
@@ -390,7 +398,7 @@ static void test_disk_full(void **state)
     do {
         batch.n = 0;
         append_some(&r, &batch, 0, &w.issued[0]);
-        err = commitlog_append(l, 0, buf_bytes(&batch), w.issued[0], &f);
+        err = append_one(l, 0, buf_bytes(&batch), w.issued[0], &f);
         if (err == OK) {
             check_error(commitlog_sync(l, &f), &f);
             w.acked[0] = w.issued[0];
@@ -398,10 +406,10 @@ static void test_disk_full(void **state)
     } while (err == OK);
     assert_int_equal(err, ERR_DISK_FULL);
     assert_true(w.acked[0] > 5);
-    assert_int_equal(commitlog_append(l, 0, buf_bytes(&batch), w.issued[0], &f), ERR_DISK_FULL);
+    assert_int_equal(append_one(l, 0, buf_bytes(&batch), w.issued[0], &f), ERR_DISK_FULL);
     check_images(s, &(struct world){{w.issued[0]}, {w.acked[0]}, {w.acked[0]}}, &r, 0);
     disk_sim_set_capacity(s, UINT64_MAX);
-    check_error(commitlog_append(l, 0, buf_bytes(&batch), w.issued[0], &f), &f);
+    check_error(append_one(l, 0, buf_bytes(&batch), w.issued[0], &f), &f);
     check_error(commitlog_sync(l, &f), &f);
     w.acked[0] = w.issued[0];
     check_images(s, &w, &r, 3);
@@ -426,9 +434,9 @@ static void test_disk_full_at_each_append(void **state)
         struct buf batch = {0};
         append_some(&r, &batch, 0, &w.issued[0]);
         disk_sim_fail_at(s, disk_sim_operations(s), ERR_DISK_FULL, true);
-        assert_int_equal(commitlog_append(l, 0, buf_bytes(&batch), w.issued[0], &f), ERR_DISK_FULL);
+        assert_int_equal(append_one(l, 0, buf_bytes(&batch), w.issued[0], &f), ERR_DISK_FULL);
         disk_sim_fail_at(s, UINT64_MAX, OK, false);
-        check_error(commitlog_append(l, 0, buf_bytes(&batch), w.issued[0], &f), &f);
+        check_error(append_one(l, 0, buf_bytes(&batch), w.issued[0], &f), &f);
         check_error(commitlog_sync(l, &f), &f);
         w.acked[0] = w.issued[0];
         buf_free(&batch);
@@ -449,7 +457,7 @@ static err_t replay_of(struct disk_sim *s, const struct commitlog_options *o, st
     struct commitlog *l = NULL;
     *seen = (struct seen){0};
     TRY(commitlog_open(disk_sim_disk(s), o, &l, &f));
-    err_t err = commitlog_replay(l, see, seen, &f);
+    err_t err = commitlog_replay(l, see, NULL, seen, &f);
     buf_free(&seen->expected);
     commitlog_close(l);
     return err;
@@ -466,7 +474,7 @@ static void test_damage(void **state)
     struct commitlog *l = NULL;
     check_error(commitlog_open(disk_sim_disk(s), &options, &l, &f), &f);
     struct seen seen = {0};
-    check_error(commitlog_replay(l, see, &seen, &f), &f);
+    check_error(commitlog_replay(l, see, NULL, &seen, &f), &f);
     struct buf batch = {0}, one = {0};
     uint64_t synced_end = 0, end = LOG_HEADER_BYTES;
     for (uint64_t seq = 1; seq <= 4; seq++) {
@@ -474,7 +482,7 @@ static void test_damage(void **state)
         content(0, seq, &one);
         assert_true(one.n < 2000);
         log_record_put(&batch, 0, seq, buf_bytes(&one));
-        check_error(commitlog_append(l, 0, buf_bytes(&batch), seq, &f), &f);
+        check_error(append_one(l, 0, buf_bytes(&batch), seq, &f), &f);
         end += batch.n + (seq > 1 && seq < 4 ? LOG_MARK_BYTES : 0);
         if (seq <= 2) {
             check_error(commitlog_sync(l, &f), &f);
@@ -534,7 +542,7 @@ static void test_killed_then_power_loss(void **state)
         for (int i = 0; i < 3; i++) {
             batch.n = 0;
             append_some(&r, &batch, 0, &w.issued[0]);
-            check_error(commitlog_append(l, 0, buf_bytes(&batch), w.issued[0], &f), &f);
+            check_error(append_one(l, 0, buf_bytes(&batch), w.issued[0], &f), &f);
         }
         commitlog_close(l);
         l = recover(s, &w, &seen);
@@ -542,7 +550,7 @@ static void test_killed_then_power_loss(void **state)
         w.acked[0] = w.issued[0];
         batch.n = 0;
         append_some(&r, &batch, 1, &w.issued[1]);
-        check_error(commitlog_append(l, 1, buf_bytes(&batch), w.issued[1], &f), &f);
+        check_error(append_one(l, 1, buf_bytes(&batch), w.issued[1], &f), &f);
         check_images(s, &w, &r, 10);
         buf_free(&batch);
         commitlog_close(l);
@@ -561,14 +569,14 @@ static void test_missing_segment(void **state)
     struct commitlog *l = NULL;
     check_error(commitlog_open(d, &options, &l, &f), &f);
     struct seen seen = {0};
-    check_error(commitlog_replay(l, see, &seen, &f), &f);
+    check_error(commitlog_replay(l, see, NULL, &seen, &f), &f);
     struct prng r;
     prng_init(&r, 1);
     uint64_t seq = 0;
     for (int i = 0; i < 60; i++) {
         struct buf batch = {0};
         append_some(&r, &batch, 0, &seq);
-        check_error(commitlog_append(l, 0, buf_bytes(&batch), seq, &f), &f);
+        check_error(append_one(l, 0, buf_bytes(&batch), seq, &f), &f);
         buf_free(&batch);
     }
     check_error(commitlog_sync(l, &f), &f);
@@ -595,11 +603,11 @@ static void test_recycled(void **state)
     struct commitlog *l = NULL;
     check_error(commitlog_open(disk_sim_disk(s), &options, &l, &f), &f);
     struct seen seen = {0};
-    check_error(commitlog_replay(l, see, &seen, &f), &f);
+    check_error(commitlog_replay(l, see, NULL, &seen, &f), &f);
     for (int i = 0; i < 400; i++) {
         struct buf batch = {0};
         append_some(&r, &batch, 1, &w.issued[1]);
-        check_error(commitlog_append(l, 1, buf_bytes(&batch), w.issued[1], &f), &f);
+        check_error(append_one(l, 1, buf_bytes(&batch), w.issued[1], &f), &f);
         buf_free(&batch);
         check_error(commitlog_sync(l, &f), &f);
         w.acked[1] = w.issued[1];
@@ -646,7 +654,7 @@ static void test_writes_end_with_pages(void **state)
     for (int i = 0; i < 400; i++) {
         struct buf batch = {0};
         append_some(&r, &batch, 1, &w.issued[1]);
-        check_error(commitlog_append(l, 1, buf_bytes(&batch), w.issued[1], &f), &f);
+        check_error(append_one(l, 1, buf_bytes(&batch), w.issued[1], &f), &f);
         buf_free(&batch);
         check_error(commitlog_sync(l, &f), &f);
         w.flushed[1] = w.acked[1] = w.issued[1];
@@ -680,7 +688,7 @@ static void test_next_comes_too_late(void **state)
         struct buf batch = {0};
         size_t segments = commitlog_segments(l), files = 0;
         append_some(&r, &batch, 1, &w.issued[1]);
-        check_error(commitlog_append(l, 1, buf_bytes(&batch), w.issued[1], &f), &f);
+        check_error(append_one(l, 1, buf_bytes(&batch), w.issued[1], &f), &f);
         buf_free(&batch);
         check_error(commitlog_sync(l, &f), &f);
         w.acked[1] = w.issued[1];

@@ -141,7 +141,6 @@ static void answers(struct cur in)
 {
     struct repair_session *s = session_new(cur_u8(&in));
     struct repair_request q;
-    bool changed;
     for (int i = 0; i < STEPS_MAX && !repair_session_is_over(s); i++) {
         if (cur_at_end(&in))
             repair_session_cancel(s);
@@ -150,7 +149,6 @@ static void answers(struct cur in)
             err_t err = errs[cur_u8(&in) % 7];
             repair_session_reply(s, now, q.slot, err, take(&in));
         }
-        (void)repair_session_said(s, &changed);
         now.mono.us += 500000;
     }
     require(repair_session_is_over(s));

@@ -146,6 +146,19 @@ static struct format_options shell_options(const struct recorded *r)
     return o;
 }
 
+struct formatted {
+    struct bytes text;
+    uint32_t width;
+};
+
+static void format_value(const struct format_options *o, const struct type *t, struct bytes v,
+                         struct arena *a, struct formatted *out)
+{
+    struct buf b = buf_in(a);
+    out->width = format_append(o, t, v, &b);
+    out->text = buf_bytes(&b);
+}
+
 /* Bytes that are no value of the type: cut, or changed. Only the sanitizers judge. */
 static void check_damaged(struct recorded *r, struct bytes v)
 {

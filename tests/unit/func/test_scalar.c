@@ -316,8 +316,9 @@ static const char *cast(const char *text, enum type_id to)
     const struct func *f;
     env();
     struct bytes v = parse(text, &from);
-    err_t err = func_resolve_cast(from, type_native(to), &a, &f, &failure);
-    return err == OK ? call_func(f, &v) : message(err);
+    struct bytes name = arena_printf(&a, "cast_as_%.*s", BYTES_FMT(type_name(type_native(to), &a)));
+    err_t err = func_resolve(BYTES_NULL, name, &from, 1, NULL, NULL, 0, &a, &f, &failure);
+    return err != OK ? message(err) : f ? call_func(f, &v) : "none";
 }
 
 static void casts(void **state)
@@ -339,10 +340,9 @@ static void casts(void **state)
                         "date 2023-10-20");
     assert_string_equal(cast("date 2023-10-20", TYPE_TIMESTAMP),
                         "timestamp 2023-10-20T00:00:00.000Z");
-    assert_string_equal(cast("int 7", TYPE_INT), "int 7");
     assert_string_equal(cast("int null", TYPE_TEXT), "text null");
-    assert_string_equal(cast("date 2023-10-20", TYPE_TIME), "INVALID date cannot be cast to time");
-    assert_string_equal(cast("int 1", TYPE_COUNTER), "INVALID int cannot be cast to counter");
+    assert_string_equal(cast("date 2023-10-20", TYPE_TIME), "none");
+    assert_string_equal(cast("int 1", TYPE_COUNTER), "none");
     assert_string_equal(
         cast("text x", TYPE_INT),
         "INVALID Invalid call to function system.cast_as_int, none of its type signatures match "

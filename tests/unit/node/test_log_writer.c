@@ -57,7 +57,7 @@ static int setup(void **state)
                                   .total_bytes_max = SEGMENTS_MAX * SEGMENT_BYTES,
                                   .shards = SHARDS};
     assert_int_equal(commitlog_open(disk_sim_disk(f.disk), &o, &f.log, &f.fail), OK);
-    assert_int_equal(commitlog_replay(f.log, no_record, NULL, &f.fail), OK);
+    assert_int_equal(commitlog_replay(f.log, no_record, NULL, NULL, &f.fail), OK);
     log_writer_init(&f.writer, &f.node, f.log, flushed);
     return 0;
 }

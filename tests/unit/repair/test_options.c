@@ -209,9 +209,6 @@ static void lines_are_those_of_cassandra(void **state)
     expect_line(&b, "Endpoint not alive: /127.0.0.23:7000");
     repair_put_command_failed(&b, 5, bytes_str("Endpoint not alive: /127.0.0.23:7000"));
     expect_line(&b, "Repair command #5 failed with error Endpoint not alive: /127.0.0.23:7000");
-    repair_put_job_failed(&b, bytes_str("X"));
-    expect_line(&b, "Repair job has failed with the error message: X. Check the logs on the repair "
-                    "participants for further details");
     repair_put_unreplicated(&b, bytes_str("sample"));
     expect_line(&b, "Replication factor is 1. No repair is needed for keyspace 'sample'");
     buf_free(&b);

@@ -75,7 +75,6 @@ static void decimals(void **state)
     assert_int_equal(
         decimal_divide(decimal("7"), decimal("2"), 0, ROUND_HALF_EVEN, &arena, &v, &failure), OK);
     assert_text(TYPE_DECIMAL, v, "4");
-    assert_text(TYPE_DECIMAL, decimal_strip_zeros(&arena, decimal("1200")), "1.2E+3");
     assert_int_equal(decimal_precision(decimal("1200")), 4);
     assert_int_equal(decimal_compare(decimal("1.0"), decimal("1.000")), 0);
     assert_int_equal(decimal_compare(decimal("1e1000000000"), decimal("9e999999999")), 1);

@@ -82,7 +82,6 @@ static void descriptions(void **state)
     assert_false(type_equal(list, frozen));
     assert_true(type_equal_ignoring_frozen(list, frozen));
     assert_true(type_equal(frozen, find("frozen<list<int>>")));
-    assert_true(type_equal(type_unfreeze(&arena, frozen), list));
     struct arena other;
     arena_init(&other, 0);
     for (int i = 0; i < cases.count; i++)
@@ -156,10 +155,13 @@ static void tuples_and_vectors(void **state)
     vector_put_element(texts, &b, bytes_str("ab"));
     vector_put_element(texts, &b, bytes_of(long_text, 300));
     v = buf_bytes(&b);
-    assert_true(bytes_equal_str(vector_element(texts, v, 0), "ab"));
-    assert_int_equal(vector_element(texts, v, 1).n, 300);
-    assert_true(bytes_is_null(vector_element(texts, v, 2)));
-    assert_true(bytes_is_null(vector_element(texts, bytes_of(v.p, 10), 1)));
+    struct cur c = cur_of(v), cut = cur_of(bytes_of(v.p, 10));
+    assert_true(bytes_equal_str(vector_next(texts, &c), "ab"));
+    assert_int_equal(vector_next(texts, &c).n, 300);
+    assert_true(cur_ok(&c) && cur_at_end(&c));
+    vector_next(texts, &cut);
+    vector_next(texts, &cut);
+    assert_false(cur_ok(&cut));
 }
 
 static void durations_and_uuids(void **state)
@@ -193,10 +195,6 @@ static void calendar(void **state)
                      days_of_civil((struct civil){2024, 2, 29}));
     assert_int_equal(days_plus_months(days_of_civil((struct civil){2024, 3, 31}), -13),
                      days_of_civil((struct civil){2023, 2, 28}));
-    uint32_t date;
-    assert_true(date_of_ms(-1, &date) && date == DATE_EPOCH); /* Cassandra's rounding */
-    assert_true(date_of_ms(-MS_PER_DAY, &date) && date == DATE_EPOCH - 1);
-    assert_false(date_of_ms(INT64_MAX, &date));
 }
 
 /* No length of bytes does harm, whatever the type: run with sanitizers. */
