@@ -4,9 +4,9 @@ that no link in a README leads to a file that is not there.
 
     readmes.py ROOT
 
-A file counts as named when its whole name stands in the text (x.h stands for x.c too), and each file
-that begins a row of a table must be there.
-Folders of tests need a README each, but not a line for every test.
+A file counts as named when its whole name stands in the text; x.h stands for x.c too. Each file
+that begins a row of a table must be there. Folders of tests need a README each, but not a line for
+every test.
 """
 import os
 import re
