@@ -300,6 +300,7 @@ def test_all_come_back_at_once(make_node):
         connection.close()
 
 
+@pytest.mark.slow
 def test_a_node_that_joins_brings_no_roles(make_cluster):
     """History 10: the default superuser stays dropped."""
     cluster = make_cluster({'dc1': 2}, 'authenticator=PasswordAuthenticator', start=False)

@@ -249,6 +249,7 @@ def test_every_metric_is_there_and_explained(one):
                 assert counts == sorted(counts) and len(counts) > 10
 
 
+@pytest.mark.slow
 def test_health_and_metrics_of_a_cluster(make_cluster):
     cluster = make_cluster({'dc1': 3})
     address, other = cluster.nodes[0], cluster.nodes[2]

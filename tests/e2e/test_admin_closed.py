@@ -136,6 +136,7 @@ def node(make_machines, tmp_path):
     return n
 
 
+@pytest.mark.slow
 def test_from_another_machine(node):
     # Monitoring.
     assert node.ask("/metrics")[0] == 401 and node.challenge.startswith("Basic realm=")

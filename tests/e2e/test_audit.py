@@ -152,6 +152,7 @@ def test_a_file_that_is_not_taken(make_node, tmp_path):
 
 
 @pytest.mark.parametrize('block', ['true', 'false'])
+@pytest.mark.slow
 def test_nothing_can_be_written(make_node, tmp_path, block):
     """With block nobody is answered but the owner, who can put it right."""
     (tmp_path / 'file').touch()

@@ -103,6 +103,7 @@ def test_into_a_cluster_of_another_size(make_cluster, tmp_path):
     assert pieces(directory) == first
 
 
+@pytest.mark.slow
 def test_a_row_beyond_one_write(make_cluster, tmp_path):
     """Many writes have made it larger than one may be."""
     cluster = make_cluster({'dc1': 1}, 'write_request_timeout=60s')

@@ -92,6 +92,7 @@ def test_interrupted(tmp_path):
     assert not (tmp_path / 'result.json').exists()
 
 
+@pytest.mark.slow
 def test_refusals(tmp_path):
     for arguments, word in ((['--large', '--quick'], 'not both'), (['--rows', '5'], '--rows'),
                             (['--only', 'mysql'], 'mysql'), (['--short'], '--large')):
@@ -121,6 +122,7 @@ def test_warm_means_that_nothing_grows_and_compilers_rest():
     assert warm_up(lambda t: 1000, lambda t: 0.4, limit_s=240) == (240, False)
 
 
+@pytest.mark.slow
 def test_compilers_are_seen(tmp_path):
     """A Java process that compiles as it starts; one that is no Java has no compilers."""
     if not shutil.which('java'):

@@ -148,6 +148,7 @@ def test_sizes():
     ]
 
 
+@pytest.mark.slow
 def test_refusals():
     for arguments, word in (
         (["--memory", "3G"], "go with --large"),

@@ -50,6 +50,7 @@ def write(session, keys, level='QUORUM', text='INSERT INTO ks.t (v, k) VALUES (?
         assert good, result
 
 
+@pytest.mark.slow
 def test_missed_writes_arrive(make_cluster):
     cluster, session = make(make_cluster)
     victim = cluster.nodes[2]

@@ -133,6 +133,7 @@ def test_quorum_survives_kills(make_cluster):
     run(make_cluster({'dc1': 3}), 'QUORUM', rounds=6, seed=1)
 
 
+@pytest.mark.slow
 def test_quorum_survives_kills_in_two_datacenters(cluster):
     run(cluster, 'QUORUM', rounds=4, seed=2, at_once=2)
 
@@ -161,6 +162,7 @@ def test_killed_all_at_once(make_cluster):
     final_check(cluster, load)
 
 
+@pytest.mark.slow
 def test_frozen_node_under_load(make_cluster):
     """A node that hangs and wakes up later has missed writes; quorum reads never show what it
     holds."""

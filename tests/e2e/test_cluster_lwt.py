@@ -264,6 +264,7 @@ def test_too_few_alive_is_told_before_anything_is_done(make_cluster):
             assert (e.code, e.message) == (0x1000, 'Cannot achieve consistency level SERIAL')
 
 
+@pytest.mark.slow
 def test_a_retry_policy_is_told_that_it_was_a_conditional_update(make_cluster):
     """Two of three replicas are frozen, and nobody knows it yet: no majority answers in time.
     Policies do not try that again by themselves. Nothing of it is left behind."""
@@ -289,6 +290,7 @@ def test_a_retry_policy_is_told_that_it_was_a_conditional_update(make_cluster):
     assert clusters.eventually(lambda: session.execute(update.format(3, 1))).was_applied
 
 
+@pytest.mark.slow
 def test_fewer_nodes_than_replicas_and_one_that_is_left(make_cluster):
     """All that there are decide; who is alone again goes on by the votes that there were."""
     cluster = make_cluster({'dc1': 2})
@@ -494,6 +496,7 @@ def test_the_first_updates_of_a_keyspace(make_cluster):
     assert seen >= {0, 1, 2}
 
 
+@pytest.mark.slow
 def test_deletions_outlast_what_is_written_again(make_cluster):
     """Who has started anew does not know whether it has written the last decision, and writes it
     again: the row was deleted meanwhile, in a table that forgets deletions at once."""

@@ -59,6 +59,7 @@ def on_each(cluster, text):
 
 
 @pytest.mark.parametrize('level', ['QUORUM', 'ALL'])
+@pytest.mark.slow
 def test_read_mends_the_replicas_it_asks(three, level):
     table(three, 't', 'k int PRIMARY KEY, v int')
     table(three, 'w', 'k int PRIMARY KEY, v int')
@@ -100,6 +101,7 @@ def test_repair_keeps_the_timestamps(three):
     assert on_each(three, 'SELECT v FROM ks.t WHERE k = 1') == {n: [(2,)] for n in three.nodes}
 
 
+@pytest.mark.slow
 def test_each_replica_has_a_part(three):
     """Cells, collections, deletions of rows and slices that no replica has all of: the answer is
     the merge, and afterwards each has it."""
@@ -181,6 +183,7 @@ def test_scan_repairs_and_is_not_short(three):
                 w for w in wanted if w[0] == k}, (n, k)
 
 
+@pytest.mark.slow
 def test_quorum_is_monotonic_without_hints(three):
     """W + R > N: whoever coordinates, a value written at QUORUM is read at QUORUM, with any one
     node down at either time."""

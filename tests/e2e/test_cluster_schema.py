@@ -88,6 +88,7 @@ def test_concurrent_changes_do_not_fork(cluster):
     assert len(shapes) == 2, 'nodes have different tables'
 
 
+@pytest.mark.slow
 def test_minority_cannot_change_but_serves(make_cluster):
     cluster = make_cluster({'dc1': 3})
     first, second, third = cluster.nodes
@@ -117,6 +118,7 @@ def test_minority_cannot_change_but_serves(make_cluster):
         assert tables(cluster, n) >= {'t', 'later'}
 
 
+@pytest.mark.slow
 def test_node_that_was_away_catches_up(cluster):
     """Before it serves: what it is asked first is answered under the new schema."""
     session = cluster.session(cluster.nodes[0])
@@ -155,6 +157,7 @@ def test_restarts_keep_the_schema(make_cluster):
                                                                              'ALL'))) == [(1,)]
 
 
+@pytest.mark.slow
 def test_truncate_reaches_all_or_fails(make_cluster):
     cluster = make_cluster({'dc1': 3})
     session = cluster.session(cluster.nodes[0])

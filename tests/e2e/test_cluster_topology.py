@@ -109,6 +109,7 @@ def test_driver_knows_the_ring(cluster):
                       for r in replicas) == ['eu-west', 'us-east', 'us-east']
 
 
+@pytest.mark.slow
 def test_an_evenly_spread_ring(make_cluster):
     """Its first token is the least there is, which also stands for both ends of the ring."""
     cluster = make_cluster({'dc1': 3}, 'num_tokens=1', start=False)
@@ -311,6 +312,7 @@ def test_restart_with_a_new_address(make_cluster):
         clusters.terminate(process)
 
 
+@pytest.mark.slow
 def test_strangers_are_refused(make_cluster, tmp_path):
     """A node of another cluster name that is given our seeds and key does not get in, and says
     why."""

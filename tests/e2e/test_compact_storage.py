@@ -160,6 +160,7 @@ def write_twins(c, rng, numbers, compact, level='ONE'):
 
 
 @pytest.mark.parametrize('seed', range(3))
+@pytest.mark.slow
 def test_dropped_columns_are_static(make_node, seed):
     """Whatever part of the data lies in memtable, log and level, and whenever it was written."""
     rng = random.Random(seed)
@@ -190,6 +191,7 @@ def test_dropped_columns_are_static(make_node, seed):
 
 
 @pytest.mark.parametrize('by', ['reads', 'repair'])
+@pytest.mark.slow
 def test_replicas_agree_about_dropped_columns(make_cluster, by):
     """A replica that was away gets what it missed."""
     rng = random.Random(7)

@@ -130,6 +130,7 @@ LOSSY = {3, 11, 13, 16, 22}
 
 
 @pytest.mark.parametrize('options', OPTIONS)
+@pytest.mark.slow
 def test_what_is_written_is_what_cqlsh_writes(shell, all_types, options):
     command = f'COPY {all_types} TO STDOUT {options}'
     mine, theirs = shell(command), real(shell, command)
@@ -185,6 +186,7 @@ def test_texts_come_back(shell, cql, keyspace, table, tmp_path, options):
     assert rows(cql, table='x') == before
 
 
+@pytest.mark.slow
 def test_cqlsh_reads_what_is_written(shell, cql, table):
     # it takes empty texts for nulls, and hangs at a line break in quotes
     texts = [t for t in TEXTS if t and '\n' not in t]
@@ -198,6 +200,7 @@ def test_cqlsh_reads_what_is_written(shell, cql, table):
     assert done.imported == len(texts) and rows(cql) == before, done
 
 
+@pytest.mark.slow
 def test_what_cqlsh_writes_is_read(shell, cql, table):
     """Its escapes inside of texts are only undone when asked: nothing tells them from backslashes
     that were there."""
@@ -621,6 +624,7 @@ def wait_for_rows(cql, table, least):
         assert time.monotonic() < deadline
 
 
+@pytest.mark.slow
 def test_interrupted_and_continued(shell, cql, keyspace, server, tmp_path):
     cql.execute('CREATE TABLE big (k bigint PRIMARY KEY, v text)')
     make_big(tmp_path / 'big.csv', 100000)

@@ -177,11 +177,13 @@ def test_kill_in_group_mode(make_cluster):
     kill_under_load(make_cluster, 'group', 3)
 
 
+@pytest.mark.slow
 def test_kill_in_periodic_mode(make_cluster):
     kill_under_load(make_cluster, 'periodic', 3)
 
 
 @pytest.mark.parametrize('way', ['hints', 'repair', 'replacement'])
+@pytest.mark.slow
 def test_a_replica_that_missed_updates_gets_them_once(make_cluster, way):
     """Then every level shows the same through every node."""
     cluster = make_cluster({'dc1': 3}, 'dynamic_snitch=false', 'auto_repair.enabled=false',
@@ -227,6 +229,7 @@ def test_a_replica_that_missed_updates_gets_them_once(make_cluster, way):
             assert shown(node, level) == wanted, (node, level)
 
 
+@pytest.mark.slow
 def test_a_damaged_file_leads_nothing_until_it_is_rebuilt(make_cluster):
     """The node's own entries are gone with its file: it counts on under new ids, and what the
     others have of the old ones comes back."""

@@ -70,6 +70,7 @@ class Twins:
         return found
 
 
+@pytest.mark.slow
 def test_as_a_scan(make_node):
     """In memory, flushed, over a kill, with indexes that were made before, between and after."""
     node = make_node()

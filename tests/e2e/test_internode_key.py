@@ -67,6 +67,7 @@ def test_who_lacks_the_key_stays_out(make_cluster, tmp_path):
 
 
 @pytest.mark.parametrize('count', [3, pytest.param(6, marks=pytest.mark.long)])
+@pytest.mark.slow
 def test_from_clear_to_tls_under_load(make_cluster, count):
     """Nodes without a key get it one by one; no request fails, and in the end nobody is taken
     without TLS."""

@@ -13,6 +13,7 @@ import helenus
 from cqlwire import OP
 
 
+@pytest.mark.slow
 def test_ten_thousand_idle_connections(make_node):
     """Held at once, each answers; memory per connection stays small, and all of it comes back."""
     n = 10_000

@@ -59,6 +59,7 @@ def test_a_client_hears_that_its_write_lost(driver, keyspace):
         fast.execute("ALTER TABLE t WITH lost_writes = 'shout'")
 
 
+@pytest.mark.slow
 def test_a_loss_counts_once(make_cluster):
     """However many replicas tell of it, also one that hears of the write later."""
     cluster = make_cluster({'dc1': 3})

@@ -130,6 +130,7 @@ def test_gossip_off_is_seen_by_others(three):
     assert 'STATUS:' in nodetool(second, 'gossipinfo')
 
 
+@pytest.mark.slow
 def test_hints_wait_while_paused(three):
     first, second, _ = three.nodes
     session = three.session(first)

@@ -55,6 +55,7 @@ def plain(node):
 
 
 @pytest.mark.parametrize('command', ['read', 'overwrite'])
+@pytest.mark.slow
 def test_ten_times_what_it_can_serve(make_node, command):
     limit = 32 * MIB
     node = make_node('--native-transport-max-request-data-in-flight', f'{limit // MIB}MiB')

@@ -69,6 +69,7 @@ def test_orders_are_taken(make_cluster):
                            'USING CONSISTENCY STRICT_QUORUM')[0][0].v == 1)
 
 
+@pytest.mark.slow
 def test_votes_of_the_home_region(make_cluster):
     cluster = make_cluster({'us-east': 3, 'eu-west': 3})
     home, far = cluster.of('us-east'), cluster.of('eu-west')

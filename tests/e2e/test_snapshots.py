@@ -259,6 +259,7 @@ def test_unflushed_rows_are_left_out_when_asked(make_node):
     assert listed(node)['all', 'ks', 't'][0] != '0 bytes'
 
 
+@pytest.mark.slow
 def test_an_expired_snapshot_goes_by_itself(make_node):
     node = make_node().start()
     fill(node.connect(), rows=20)
@@ -311,6 +312,7 @@ def flip(node, needle):
     return flipped
 
 
+@pytest.mark.slow
 def test_damage_is_found(make_node):
     node = make_node().start()
     c = node.connect()
@@ -346,6 +348,7 @@ def test_damage_is_found(make_node):
     assert content(c) == before
 
 
+@pytest.mark.slow
 def test_compact_gives_free_pages_back(make_node):
     node = make_node().start()
     c = node.connect()

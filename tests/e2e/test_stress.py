@@ -135,6 +135,7 @@ def test_verify_finds_what_is_wrong(server, ks):
     assert stress(server, 'read', *table, '-d', 'sequential', '-n', 100)['operations'] == 100
 
 
+@pytest.mark.slow
 def test_rate_is_held(server, ks):
     """An open loop starts what it promised, no more and no less, after a warm-up that does not
     count."""
@@ -152,6 +153,7 @@ def test_rate_is_held(server, ks):
     assert r['operations'] == 500
 
 
+@pytest.mark.slow
 def test_stall_is_charged_to_all_that_fell_due(make_node):
     """The server stands still for a second of three: a third of the operations waited, not just
     those in flight."""
@@ -175,6 +177,7 @@ def test_stall_is_charged_to_all_that_fell_due(make_node):
     assert r['service_us']['p95'] < 0.5 * SECOND      # what a closed loop would have said
 
 
+@pytest.mark.slow
 def test_server_clock_and_memory(make_node):
     node = make_node()
     node.start()

@@ -161,6 +161,7 @@ def number(value):
     return int.from_bytes(value, 'big', signed=True)
 
 
+@pytest.mark.slow
 def test_what_is_told_of_a_table(make_node):
     node = make_node()
     node.start()
@@ -199,6 +200,7 @@ def test_what_is_told_of_a_table(make_node):
 
 
 @pytest.mark.parametrize('flushed', [False, True])
+@pytest.mark.slow
 def test_estimates_tell_how_to_split_a_table(make_node, flushed):
     """Spark, Presto and Beam divide the ring by these rows: together they are all of it."""
     node = make_node()

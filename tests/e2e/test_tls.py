@@ -58,6 +58,7 @@ def test_keystores(make_node, keystore):
     assert peer(node) == ('TLSv1.3', 'server')
 
 
+@pytest.mark.slow
 def test_a_driver(make_node):
     node = make_node(*options(), '--write-request-timeout', '60s').start()
     for newest, version in ((ssl.TLSVersion.TLSv1_3, 5), (ssl.TLSVersion.TLSv1_2, 4)):

@@ -169,6 +169,7 @@ def test_every_protocol_version(server, keyspace, version):
 
 
 @pytest.mark.skipif(not CQLSH.exists(), reason=f'{CQLSH} is not installed')
+@pytest.mark.slow
 def test_cqlsh(server, keyspace, tmp_path):
     done = subprocess.run([CQLSH, '--no-color', '-k', keyspace, '--request-timeout=60', server.host,
                            str(server.port)],

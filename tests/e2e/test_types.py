@@ -205,6 +205,7 @@ def test_user_types(driver, keyspace):
     assert row.zip == 5
 
 
+@pytest.mark.slow
 def test_literals_of_the_driver(cql):
     """Values that the driver writes into the text of a statement (a decimal not: it rounds it)."""
     for t in ('ascii', 'bigint', 'blob', 'boolean', 'date', 'double', 'inet', 'int', 'text', 'time',

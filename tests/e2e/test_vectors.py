@@ -6,6 +6,8 @@ import re
 import struct
 import urllib.request
 
+import pytest
+
 import admin
 import clusters
 
@@ -63,6 +65,7 @@ def known_bytes(node):
     return float(re.search(r'^helenus_vector_index_bytes (.*)', text, re.M)[1])
 
 
+@pytest.mark.slow
 def test_as_sorted_rows(make_node):
     node = make_node()
     node.start()

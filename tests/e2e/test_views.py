@@ -32,6 +32,7 @@ def paged(c, text, page_size):
             return [tuple(map(number, row)) for row in rows]
 
 
+@pytest.mark.slow
 def test_views_equal_their_base(make_node):
     node = make_node(*ON).start()
     c = node.connect()
