@@ -1,6 +1,6 @@
-/* How fast rows are moved between nodes behind the clients' backs: faster by and by while clients'
- * requests take about as long as in quiet times, at half the pace whenever they take much longer,
- * and never slower than a floor, so that what is begun also ends. */
+/* The pace at which rows are moved between nodes, so that clients do not suffer. It rises by and by
+ * while their requests take about as long as in quiet times. It is halved whenever they take much
+ * longer. It never falls below a floor, so that what is begun also ends. */
 #ifndef REPAIR_PACE_H
 #define REPAIR_PACE_H
 

@@ -69,8 +69,8 @@ bool access_is_superuser(const struct access *a, uint32_t id);
 bool access_permits(const struct access *a, uint32_t id, enum permission p, struct bytes resource);
 /* True if the role may use nodes of that datacenter. */
 bool access_has_datacenter(const struct access *a, uint32_t id, struct bytes datacenter);
-/* True if a holds what the first programs with roles do not know: limits of roles, and permissions
- * on single functions and views. */
+/* True if a holds what nodes without FEATURE_MASKS cannot read: limits of roles, and permissions on
+ * single functions and views. */
 bool access_is_detailed(const struct access *a, const struct schema *s);
 /* True of the keyspaces that every node has. */
 bool access_is_system_keyspace(struct bytes name);

@@ -304,7 +304,7 @@ struct schema {
     struct shared_list items;
     struct table_index by_id;
     uint32_t next_slot;
-    /* Equal content, as users see it, has equal versions. Nodes of the first programs have
+    /* Equal content, as users see it, has equal versions. Old versions of Helenus have
      * schema_version_of_text() instead. */
     struct uuid version;
     /* Every change raises it. */

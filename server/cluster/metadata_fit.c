@@ -1,7 +1,10 @@
-/* What a plan of changes makes of the replicas of each range, by placements as a view makes them:
- * whether those before and those after have room there (PLACEMENT_SETS_MAX), so that both can count
- * for a while, which mostly the replication says at once; and what members miss that the plan goes
- * on without. */
+/* Two questions about a plan of changes. Both are answered by the placements that a view would
+ * make.
+ *
+ * Does it fit? For a while the old and the new replicas of a range both count, and together they
+ * may be PLACEMENT_SETS_MAX at most. Mostly the replication alone tells that they are fewer.
+ *
+ * Which ranges does a member miss if the plan goes on without it? */
 #include "server/cluster/metadata_priv.h"
 
 struct fit {

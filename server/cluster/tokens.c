@@ -1,12 +1,12 @@
-/* Tokens for a new node. What a node owns of a keyspace is settled by the ranges before its tokens,
- * its own and those of the nodes that it replicates; where each datacenter places replicas by
- * itself, only the tokens of one datacenter count, and where it has as many racks as replicas (each
- * rack then holds one of everything) only those of one rack.
+/* Tokens for a new node. A node owns the ranges before its own tokens, and those of the nodes that
+ * it replicates. Each datacenter places its replicas by itself, so only the nodes of the new one's
+ * datacenter count. If that has as many racks as replicas, each rack holds one copy of everything,
+ * and only the nodes of the new one's rack count.
  *
- * Among these nodes the new one should own what its number of tokens is of all. It takes that from
- * those that own more than they will be due, by cutting the largest of their ranges: the front part
- * of a range goes to the new token. Several such choices are drawn, and the one is kept after which
- * replicas are spread most evenly. */
+ * Among these nodes the new one is due the same share of the ring as it has of the tokens. It takes
+ * that from those that own more than they will be due, by cutting the largest of their ranges: the
+ * front of a range goes to the new token. Several such choices are drawn, and the one that spreads
+ * replicas most evenly is kept. */
 #include "server/cluster/metadata_priv.h"
 #include "server/cluster/ring.h"
 

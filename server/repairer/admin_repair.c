@@ -76,8 +76,8 @@ static err_t read_options(const json_t *args, struct repair_options *o, struct f
 
 /* args: {"keyspace": text, "tables": [text] (optional), "options": {name: value} as Cassandra's
  * RepairOption (optional)} → {"command": number, "id": uuid}, or {"command": 0, "message": why
- * there is nothing to do}. A command whose replicas are not all alive is one too: it has
- *   failed, and its lines say with what. */
+ * there is nothing to do}. If some replicas are not alive there is a command all the same: it has
+ * failed, and its lines say why. */
 static void start(struct repairer *r, struct message_admin *m)
 {
     struct repair_options o;
