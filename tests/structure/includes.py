@@ -89,7 +89,11 @@ ALLOWED = {
     "client/edit": EDIT,
     "client/copy": COPY,
     "client/shell": CLIENT + ["client/shell"],
-    "tools": CLIENT + ["client/shell", "tools", "cql/tls"],
+    "tools/cluster": CLIENT_IO + DATA + TLS + ["tools/cluster"],
+    "tools/migrate": CLIENT + ["client/shell", "tools/migrate"],
+    "tools/nodetool": BASE + ["tools/nodetool"],
+    "tools/stress": CLIENT_IO + DATA + ["tools/stress"],
+    "tools/watching": ["tools/watching"],
 }
 # Lists that are data, not code: whoever prints names (DESCRIBE) quotes by the keywords, and what
 # watches nodes is made of what they tell.
