@@ -331,9 +331,7 @@ static err_t check_built(const struct planner *p)
     if (p->o->trace)
         return fail_set(p->fail, ERR_INVALID, "Tracing of repairs is not built yet");
     if (p->o->paxos_only)
-        return fail_set(p->fail, ERR_INVALID,
-                        "There is no Paxos state of tables to be repaired: lightweight "
-                        "transactions are not built yet");
+        return fail_set(p->fail, ERR_INVALID, "Repair of the Paxos state alone is not built yet");
     return OK;
 }
 
