@@ -45,7 +45,7 @@ KINDS = {kind: re.compile(f"(?:{names})$") for kind, names in KINDS.items()}
 
 PURE = ["base", "types", "func", "schema", "data", "lang", "wire", "plan", "storage", "repair",
         "cluster", "message", "coord", "session", "shard", "control", "parts", "views", "node",
-        "repairer", "admin", "connection", "format", "edit", "copy"]
+        "internode", "paxos", "repairer", "admin", "connection", "format", "edit", "copy"]
 # (library, object name) → the kinds of call that are its purpose
 EXEMPT = [
     # ensure() says what broke before it aborts.
