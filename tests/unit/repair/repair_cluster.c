@@ -443,7 +443,17 @@ static struct tree_sum range_sum(struct cluster *w, struct cluster_replica *r, s
                                  struct token to, int64_t horizon_s)
 {
     struct tree_sum sum = {0};
+    size_t next = lower_bound(r, after, bytes_of("", 0));
     while (after.value < to.value) {
+        while (next < r->count && r->parts[next].token.value <= after.value)
+            next++;
+        /* Empty leaves add nothing, and most are empty. */
+        if (r->leaf_wrong == NULL) {
+            if (next == r->count || r->parts[next].token.value > to.value)
+                break;
+            struct token before = tree_leaf_after(tree_leaf(r->parts[next].token));
+            after = before.value > after.value ? before : after;
+        }
         uint32_t leaf = tree_leaf((struct token){after.value + 1});
         struct token last = tree_leaf_last(leaf);
         if (after.value == tree_leaf_after(leaf).value && last.value <= to.value) {
