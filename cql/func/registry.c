@@ -442,11 +442,3 @@ err_t func_resolve(struct bytes keyspace, struct bytes name, const struct type *
     };
     return func_find(&call, a, out, fail);
 }
-
-static err_t call_same(const struct func *f, struct func_env *env, const struct bytes *args,
-                       struct bytes *out)
-{
-    (void)f, (void)env;
-    *out = args[0];
-    return OK;
-}
