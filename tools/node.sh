@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Starting and stopping one helenusd: sourced by tools/test.
 
 # node_free_port FIRST: the first port from FIRST on that nobody listens on, on loopback.

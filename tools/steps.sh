@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # The steps of a test run: their logs, how far they are, and the verdict. Sourced by tools/test.
 #
 # A step tells its result through files, so it may run in the background. steps_begin sets `logs`
