@@ -1,6 +1,8 @@
 /* One option: see option.h. */
 #include "server/config/option.h"
 
+#include "cql/base/amount.h"
+
 #include <math.h>
 #include <stdlib.h>
 
@@ -129,28 +131,9 @@ const char *option_nearest(struct bytes name)
 
 /* --- Units ------------------------------------------------------------------------------------ */
 
-struct unit {
-    const char *name;
-    int64_t factor;
-};
-
-/* Smallest first. Nanoseconds are known, but counted in microseconds. */
-static const struct unit durations[] = {
-    {"ns", 0},       {"us", 1},         {"ms", 1000},       {"s", 1000000},
-    {"m", 60000000}, {"h", 3600000000}, {"d", 86400000000}, {0},
-};
-static const struct unit sizes[] = {
-    {"B", 1}, {"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {0}};
-static const struct unit rates[] = {{"B/s", 1}, {"KiB/s", 1 << 10}, {"MiB/s", 1 << 20}, {0}};
-
-static const struct unit *units_of(enum option_type type)
-{
-    return type == OPTION_DURATION ? durations : type == OPTION_SIZE ? sizes : rates;
-}
-
 /* The column "allowed" of a number: [unit] [bare] [least..most]. */
 struct allowed {
-    const struct unit *units; /* from the smallest allowed one on; NULL: no unit */
+    const struct amount_unit *units; /* from the smallest allowed one on; NULL: no unit */
     bool bare;
     int64_t least, most; /* in the smallest unit */
 };
@@ -162,26 +145,11 @@ static struct allowed allowed_of(const struct option *o)
         x.least = o->type == OPTION_INT ? INT32_MIN : INT64_MIN;
         x.most = o->type == OPTION_INT ? INT32_MAX : INT64_MAX;
     } else {
-        x.units = units_of(o->type);
+        x.units = amount_unit(o->allowed);
+        ensure(x.units != NULL);
     }
-    for (const char *p = o->allowed; *p;) {
-        size_t n = strcspn(p, " ");
-        struct bytes word = bytes_of(p, n);
-        const char *dots = strstr(p, "..");
-        if (bytes_equal_str(word, "bare")) {
-            x.bare = true;
-        } else if (dots && dots < p + n) {
-            x.least = strtoll(p, NULL, 10);
-            if (dots + 2 < p + n)
-                x.most = strtoll(dots + 2, NULL, 10);
-        } else {
-            while (!bytes_equal_str(word, x.units->name)) {
-                x.units++;
-                ensure(x.units->name != NULL);
-            }
-        }
-        p += n + strspn(p + n, " ");
-    }
+    x.bare = strstr(o->allowed, "bare") != NULL;
+    amount_bounds(o->allowed, &x.least, &x.most);
     return x;
 }
 
@@ -222,7 +190,7 @@ const char *option_allowed(const struct option *o, struct arena *a)
     case OPTION_RATE: {
         struct allowed x = allowed_of(o);
         buf_put_str(&b, "a whole number");
-        for (const struct unit *u = x.units; u && u->name; u++)
+        for (const struct amount_unit *u = x.units; u && u->name; u++)
             buf_printf(&b, "%s%s",
                        u == x.units ? " with a unit: "
                        : u[1].name  ? ", "
@@ -244,45 +212,13 @@ const char *option_allowed(const struct option *o, struct arena *a)
 
 /* --- Values ----------------------------------------------------------------------------------- */
 
-/* The leading digits of text, with a sign where signs are allowed; what follows them in *rest. */
-static bool take_number(struct bytes text, bool sign, int64_t *out, struct bytes *rest)
-{
-    bool negative = sign && text.n && text.p[0] == '-';
-    size_t i = negative, start = negative;
-    int64_t v = 0;
-    for (; i < text.n && text.p[i] >= '0' && text.p[i] <= '9'; i++) {
-        int digit = text.p[i] - '0';
-        if (__builtin_mul_overflow(v, 10, &v) || __builtin_sub_overflow(v, digit, &v))
-            return false;
-    }
-    if (i == start || (!negative && v == INT64_MIN))
-        return false;
-    *out = negative ? v : -v; /* counted below zero, where there is one more */
-    *rest = bytes_skip(text, i);
-    return true;
-}
-
 static bool parse_number(const struct option *o, struct bytes text, int64_t *out)
 {
     struct allowed x = allowed_of(o);
-    struct bytes rest;
-    int64_t n;
-    if (!take_number(text, x.units == NULL, &n, &rest))
-        return false;
-    if (x.units == NULL) {
-        *out = n;
-        return rest.n == 0 && n >= x.least && n <= x.most;
-    }
-    if (x.bare && rest.n == 0)
-        rest = bytes_str("s");
-    const struct unit *u = x.units;
-    while (u->name && !bytes_equal_str(rest, u->name))
-        u++;
-    if (u->name == NULL)
-        return false;
-    if (u->factor == 0)
-        *out = n / 1000;
-    else if (__builtin_mul_overflow(n, u->factor, out))
+    if (x.units == NULL)
+        return amount_take_number(&text, true, out) && text.n == 0 && *out >= x.least &&
+               *out <= x.most;
+    if (!amount_parse(text, x.units, x.bare ? "s" : NULL, 1, out))
         return false;
     int64_t factor = x.units->factor ? x.units->factor : 1, most;
     if (__builtin_mul_overflow(x.most, factor, &most))
@@ -414,14 +350,14 @@ err_t option_alias_text(const struct option_alias *alias, struct bytes text, str
         *out = arena_cstr(a, text);
         return OK;
     }
-    int64_t n;
-    struct bytes rest;
-    bool good = take_number(text, true, &n, &rest) && n >= -1 &&
+    int64_t n = 0;
+    struct bytes rest = text;
+    bool good = amount_take_number(&rest, true, &n) && n >= -1 &&
                 (rest.n == 0 || bytes_equal_str(rest, ".0"));
     struct bytes given =
         bytes_str(arena_cstr(a, arena_printf(a, "%lld%s", (long long)n, alias->unit)));
     if (good && !strcmp(alias->unit, "Mbit/s")) {
-        good = !__builtin_mul_overflow(n, 125000, &n);
+        good = !__builtin_mul_overflow(n, amount_unit(alias->unit)->factor, &n);
         given = arena_printf(a, "%lldB/s", (long long)n);
     }
     if (!good)
@@ -434,17 +370,11 @@ err_t option_alias_text(const struct option_alias *alias, struct bytes text, str
 struct bytes option_alias_shown(const struct option_alias *alias, const struct option_value *v,
                                 struct arena *a)
 {
-    const struct option *o = &options[option_index(alias->option)];
     if (v->shown == NULL)
         return BYTES_NULL;
     if (*alias->unit == 0)
         return bytes_str(v->shown);
-    if (!strcmp(alias->unit, "Mbit/s"))
-        return arena_printf(a, "%lld", (long long)(v->number / 125000));
-    for (const struct unit *u = units_of(o->type); u->name; u++)
-        if (!strcmp(u->name, alias->unit))
-            return arena_printf(a, "%lld", (long long)(v->number / u->factor));
-    ensure(!"an alias has a unit of its option's type");
+    return arena_printf(a, "%lld", (long long)(v->number / amount_unit(alias->unit)->factor));
 }
 
 /* --- YAML scalars ----------------------------------------------------------------------------- */

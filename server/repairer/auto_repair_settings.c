@@ -1,6 +1,8 @@
 /* The settings of automatic repair by name: see auto_repair_settings.def. */
 #include "server/repairer/auto_repair.h"
 
+#include "cql/base/amount.h"
+
 #include <stddef.h>
 
 enum setting_kind { BOOL, NUMBER, DURATION, BYTES, TENTHS, DCS, WINDOWS };
@@ -63,45 +65,15 @@ static const struct setting_kind_of *find_setting(struct bytes name)
     return NULL;
 }
 
-/* Digits, and what stands behind them. */
-static bool take_digits(struct bytes *b, int64_t *out)
-{
-    size_t i = 0;
-    for (*out = 0; i < b->n && i < 18 && b->p[i] >= '0' && b->p[i] <= '9'; i++)
-        *out = *out * 10 + (b->p[i] - '0');
-    *b = bytes_skip(*b, i);
-    return i > 0;
-}
-
-struct unit_name {
-    const char *name;
-    int64_t times;
-};
-static const struct unit_name durations[] = {{"s", 1},    {"", 1},      {"m", 60},
-                                             {"h", 3600}, {"d", 86400}, {NULL, 0}};
-static const struct unit_name sizes[] = {{"B", 1},         {"", 1},          {"KiB", 1 << 10},
-                                         {"MiB", 1 << 20}, {"GiB", 1 << 30}, {NULL, 0}};
-
-static bool read_in_units(struct bytes v, const struct unit_name *units, int64_t *out)
-{
-    int64_t n;
-    if (!take_digits(&v, &n))
-        return false;
-    for (; units->name; units++)
-        if (bytes_equal_str(v, units->name))
-            return !__builtin_mul_overflow(n, units->times, out);
-    return false;
-}
-
 static bool read_tenths(struct bytes v, int64_t *out)
 {
     int64_t whole, tenth = 0;
-    if (!take_digits(&v, &whole) || whole > 1000000)
+    if (!amount_take_number(&v, false, &whole) || whole > 1000000)
         return false;
     if (v.n && v.p[0] == '.') {
         v = bytes_skip(v, 1);
         size_t digits = v.n;
-        if (!take_digits(&v, &tenth) || digits != 1)
+        if (!amount_take_number(&v, false, &tenth) || digits != 1)
             return false;
     }
     *out = whole * 10 + tenth;
@@ -114,9 +86,9 @@ static bool read_number(enum setting_kind kind, struct bytes v, int64_t *out)
     case BOOL:
         *out = bytes_equal_nocase(v, bytes_str("true"));
         return *out || bytes_equal_nocase(v, bytes_str("false"));
-    case NUMBER: return take_digits(&v, out) && v.n == 0;
-    case DURATION: return read_in_units(v, durations, out);
-    case BYTES: return read_in_units(v, sizes, out);
+    case NUMBER: return amount_take_number(&v, false, out) && v.n == 0;
+    case DURATION: return amount_parse(v, amount_unit("s"), "s", 1000000, out);
+    case BYTES: return amount_parse(v, amount_unit("B"), "B", 1, out);
     default: return read_tenths(v, out);
     }
 }
@@ -201,13 +173,10 @@ err_t auto_repair_setting_set(struct auto_repair_settings *s, struct bytes name,
 
 /* --- Showing ---------------------------------------------------------------------------------- */
 
-static void put_in_units(struct buf *out, int64_t n, const struct unit_name *units)
+static void put_in_units(struct buf *out, int64_t n, const char *unit)
 {
-    const struct unit_name *best = units;
-    for (const struct unit_name *u = units; u->name; u++)
-        if (u->times > best->times && n && n % u->times == 0)
-            best = u;
-    buf_printf(out, "%lld%s", (long long)(n / best->times), best->name);
+    unit = amount_shorten(&n, amount_unit(unit));
+    buf_printf(out, "%lld%s", (long long)n, unit);
 }
 
 bool auto_repair_setting_show(const struct auto_repair_settings *s, size_t i, const char **name,
@@ -225,8 +194,8 @@ bool auto_repair_setting_show(const struct auto_repair_settings *s, size_t i, co
     switch (k->kind) {
     case BOOL: buf_put_str(value, n ? "true" : "false"); break;
     case NUMBER: buf_printf(value, "%lld", (long long)n); break;
-    case DURATION: put_in_units(value, n, durations); break;
-    case BYTES: put_in_units(value, n, sizes); break;
+    case DURATION: put_in_units(value, n, "s"); break;
+    case BYTES: put_in_units(value, n, "B"); break;
     case TENTHS: buf_printf(value, "%lld.%lld", (long long)n / 10, (long long)n % 10); break;
     default: buf_put_str(value, at);
     }

@@ -1,10 +1,9 @@
 /* Guardrails that are changed while the node runs, by the names and in the words of Cassandra's
  * `nodetool setguardrailsconfig`: see guardrails.h. */
+#include "cql/base/amount.h"
 #include "cql/data/consistency.h"
 #include "server/session/guardrails.h"
 #include "server/session/session_priv.h"
-
-#include <stdlib.h>
 
 static const char *const flags[GUARD_FLAGS] = {
 #define FLAG(id, option, ...) [GUARD_##id] = #option,
@@ -76,15 +75,6 @@ void guardrails_settle(struct guardrails *g)
 
 /* --- Numbers ---------------------------------------------------------------------------------- */
 
-struct unit {
-    const char *name;
-    int64_t factor;
-};
-static const struct unit sizes[] = {{"B", 1}, {"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}};
-static const struct unit times[] = {
-    {"us", 1}, {"ms", 1000}, {"s", 1000000}, {"m", 60000000}, {"h", 3600000000}, {"d", 86400000000},
-};
-
 const char *guardrails_unit(enum guardrail_bound bound)
 {
     switch (bound) {
@@ -105,25 +95,15 @@ static err_t number_of(struct bytes text, const char *unit, struct arena *a, int
                        struct fail *fail)
 {
     const char *s = arena_cstr(a, text);
-    char *end;
     *out = -1;
     if (strcmp(s, "null") == 0 || (unit && *s == 0))
         return OK;
-    long long n = strtoll(s, &end, 10);
-    bool is_number = end != s && *s != '+' && *s != ' ';
-    if (unit == NULL) {
-        if (!is_number || *end || n > INT32_MAX || n < INT32_MIN)
-            return fail_set(fail, ERR_INVALID, "For input string: \"%s\"", s);
-        *out = n;
+    if (unit == NULL)
+        return amount_take_number(&text, true, out) && text.n == 0 && *out == (int32_t)*out
+                   ? OK
+                   : fail_set(fail, ERR_INVALID, "For input string: \"%s\"", s);
+    if (amount_parse(text, amount_unit(unit), NULL, 1, out))
         return OK;
-    }
-    const struct unit *u = *unit == 'B' ? sizes : times;
-    size_t count = *unit == 'B' ? sizeof sizes / sizeof *sizes : sizeof times / sizeof *times;
-    for (size_t i = 0; i < count; i++)
-        if (is_number && n >= 0 && strcmp(end, u[i].name) == 0 && n <= INT64_MAX / u[i].factor) {
-            *out = n * u[i].factor;
-            return OK;
-        }
     return fail_set(fail, ERR_INVALID,
                     "Invalid %s: %s Accepted units:[%s] where case matters and only non-negative "
                     "values are accepted",

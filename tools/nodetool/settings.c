@@ -1,6 +1,8 @@
 /* Commands that show or change how the node works, until its next start. */
 #include "tools/nodetool/commands.h"
 
+#include "cql/base/amount.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -292,27 +294,14 @@ static bool put_guardrail(struct nodetool *n, struct table *t, const char *name,
 }
 
 /* As Cassandra writes sizes and durations: in the largest unit that needs no fraction. */
-static void put_amount(char *out, size_t n, long long amount, const char *unit)
+static void put_amount(char *out, size_t n, int64_t amount, const char *unit)
 {
-    static const struct {
-        const char *name;
-        long long factor;
-    } sizes[] = {{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}, {"B", 1}},
-      times[] = {{"d", 86400000000}, {"h", 3600000000}, {"m", 60000000},
-                 {"s", 1000000},     {"ms", 1000},      {"us", 1}};
-    bool is_size = strcmp(unit, "B") == 0;
-    if (amount < 0) {
+    const struct amount_unit *least = amount_unit(unit);
+    const char *name = least && least->factor ? amount_shorten(&amount, least) : "";
+    if (amount < 0)
         snprintf(out, n, unit[0] ? "null" : "-1");
-        return;
-    }
-    for (size_t i = 0; *unit && i < (is_size ? 4 : 6); i++) {
-        long long factor = is_size ? sizes[i].factor : times[i].factor;
-        if (amount % factor == 0) {
-            snprintf(out, n, "%lld%s", amount / factor, is_size ? sizes[i].name : times[i].name);
-            return;
-        }
-    }
-    snprintf(out, n, "%lld", amount);
+    else
+        snprintf(out, n, "%lld%s", (long long)amount, name);
 }
 
 /* "tables": {"warn": 1, "fail": 2} as "tables_threshold [2, 1]", or expanded as two rows. */
@@ -322,8 +311,7 @@ static bool put_threshold(struct nodetool *n, struct table *t, const char *name,
     char full[96], value[64], amounts[2][24];
     const char *wanted = nodetool_word(n, 0), *unit = json_text(v, "unit");
     for (int i = 0; i < 2; i++)
-        put_amount(amounts[i], sizeof amounts[i], (long long)json_int(v, ends[i]),
-                   unit ? unit : "");
+        put_amount(amounts[i], sizeof amounts[i], json_int(v, ends[i]), unit ? unit : "");
     snprintf(full, sizeof full, "%s_threshold", name);
     snprintf(value, sizeof value, "[%s, %s]", amounts[0], amounts[1]);
     if (!nodetool_has(n, "--expand"))

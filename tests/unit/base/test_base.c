@@ -1,4 +1,5 @@
 /* The base library: buffers and cursors on hostile bytes, arena, map, checksums, generator. */
+#include "cql/base/amount.h"
 #include "cql/base/arena.h"
 #include "cql/base/buf.h"
 #include "cql/base/hash.h"
@@ -257,9 +258,28 @@ static void test_hmac_sha256(void **state)
     assert_digest(digest, "60e431591ee0b67f0d8a26aacbf5b77f8e0bc6213728c5140546040f0ee37f54");
 }
 
+static void test_amounts(void **state)
+{
+    (void)state;
+    const struct amount_unit *s = amount_unit("s 1..60");
+    int64_t n, least = 0, most = 9;
+    assert_true(amount_parse(bytes_str("2h"), s, NULL, 1, &n) && n == 7200000000);
+    assert_true(amount_parse(bytes_str("120"), s, "s", s->factor, &n) && n == 120);
+    assert_string_equal(amount_shorten(&n, s), "m");
+    assert_int_equal(n, 2);
+    assert_true(amount_parse(bytes_str("2500ns"), amount_unit("ns"), NULL, 1, &n) && n == 2);
+    static const char *const wrong[] = {"", "s", "1", "-1s", "1ms", "1B", "1s ", "999999999d"};
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
+        assert_false(amount_parse(bytes_str(wrong[i]), s, NULL, 1, &n));
+    assert_null(amount_unit("1..60"));
+    amount_bounds("ms -1..", &least, &most);
+    assert_true(least == -1 && most == 9);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_amounts),
         cmocka_unit_test(test_md5),
         cmocka_unit_test(test_sha256),
         cmocka_unit_test(test_hmac_sha256),
