@@ -3,35 +3,41 @@
 #include "server/config/config.h"
 #include "server/config/config_values.h"
 
+/* Returns the value as `nodetool setautorepairconfig` would be given it. */
+static struct bytes text_of(struct config_values *v, const char *option, enum option_type type)
+{
+    const struct option_value *value = config_value(v, option);
+    if (type == OPTION_INT)
+        return arena_printf(v->a, "%lld", (long long)value->number);
+    if (type == OPTION_DOUBLE) {
+        int tenths = (int)(value->real * 10 + 0.5);
+        return arena_printf(v->a, "%d.%d", tenths / 10, tenths % 10);
+    }
+    if (type != OPTION_LIST)
+        return bytes_str(value->text ? value->text : "");
+    size_t count;
+    struct bytes *dcs = config_yaml_list(value, v->a, &count);
+    struct buf b = buf_in(v->a);
+    for (size_t i = 0; i < count; i++)
+        buf_printf(&b, "%s%.*s", i ? "," : "", BYTES_FMT(dcs[i]));
+    return buf_bytes(&b);
+}
+
 /* What cannot be a setting is refused where it was given. */
-static err_t set_text(struct config_values *v, struct config *c, const char *option,
-                      const char *setting, struct bytes value)
+static err_t set(struct config_values *v, struct config *c, const char *option,
+                 enum option_type type)
 {
     struct fail fail = {.arena = v->a};
-    if (auto_repair_setting_set(&c->auto_repair, bytes_str(setting), value, NULL, &fail) == OK)
+    struct bytes name = bytes_str(strrchr(option, '.') + 1);
+    if (auto_repair_setting_set(&c->auto_repair, name, text_of(v, option, type), NULL, &fail) == OK)
         return OK;
     return config_wrong(v, option, arena_cstr(v->a, fail.message));
 }
 
-static err_t set_ignored_dcs(struct config_values *v, struct config *c)
-{
-    const char *name = "auto_repair.global_settings.ignore_dcs";
-    size_t count;
-    struct bytes *dcs = config_yaml_list(config_value(v, name), v->a, &count);
-    struct buf b = buf_in(v->a);
-    for (size_t i = 0; i < count; i++)
-        buf_printf(&b, "%s%.*s", i ? "," : "", BYTES_FMT(dcs[i]));
-    return set_text(v, c, name, "ignore_dcs", buf_bytes(&b));
-}
-
 err_t config_set_auto_repair(struct config_values *v, struct config *c)
 {
-    struct auto_repair_settings *s = &c->auto_repair;
-    s->enabled = config_number(v, "auto_repair.enabled") &&
-                 config_number(v, "auto_repair.global_settings.enabled");
-    s->latency_factor_tenths =
-        (int64_t)(config_value(v, "auto_repair.repair_latency_factor")->real * 10 + 0.5);
-    TRY(set_ignored_dcs(v, c));
-    const char *windows = "auto_repair.repair_windows", *text = config_text(v, windows);
-    return set_text(v, c, windows, "repair_windows", bytes_str(text ? text : ""));
+#define REPAIR(name, type, ...) TRY(set(v, c, #name, OPTION_##type));
+#include "server/config/options.def"
+    c->auto_repair.enabled &= config_number(v, "auto_repair.global_settings.enabled");
+    return OK;
 }

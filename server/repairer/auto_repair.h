@@ -19,13 +19,13 @@ struct auto_repair;
 
 enum { AUTO_REPAIR_REQUEST = 0x80, AUTO_REPAIR_TEXT_MAX = 512 };
 
-/* Has the fields of server/repairer/auto_repair_settings.def. */
+/* What the rows REPAIR of server/config/options.def set. */
 struct auto_repair_settings {
-#define X(field, ...)    int64_t field;
-#define TEXT(field, ...) char field[AUTO_REPAIR_TEXT_MAX];
-#include "server/repairer/auto_repair_settings.def"
-#undef TEXT
-#undef X
+    int64_t enabled, threads, parallel_count, parallel_percent, max_retries;
+    int64_t check_interval_s, task_min_s, min_interval_s, start_delay_s, session_timeout_s,
+        retry_backoff_s;
+    int64_t throughput, latency_factor_tenths;
+    char ignore_dcs[AUTO_REPAIR_TEXT_MAX], windows[AUTO_REPAIR_TEXT_MAX];
 };
 /* Sets all to what holds without a configuration. */
 void auto_repair_settings_init(struct auto_repair_settings *s);

@@ -1,28 +1,29 @@
-/* The settings of automatic repair by name: see auto_repair_settings.def. */
+/* The settings of automatic repair by name: the rows REPAIR of server/config/options.def. */
 #include "server/repairer/auto_repair.h"
 
 #include "cql/base/amount.h"
 
 #include <stddef.h>
 
-enum setting_kind { BOOL, NUMBER, DURATION, BYTES, TENTHS, DCS, WINDOWS };
+/* A DURATION is kept in seconds, a DOUBLE in tenths. The LIST has datacenters, the STRING
+ * windows. */
+enum setting_kind { BOOL, INT, DURATION, SIZE, DOUBLE, LIST, STRING };
 
 static const struct setting_kind_of {
-    const char *name;
+    const char *option;
     enum setting_kind kind;
-    int64_t least, most, initial;
-    const char *text, *aliases, *help;
+    const char *allowed, *initial, *alias, *help;
     size_t offset;
 } kinds[] = {
-#define X(field, name, kind, least, most, initial, aliases, help) \
-    {name,    kind,    least,                                     \
-     most,    initial, NULL,                                      \
-     aliases, help,    offsetof(struct auto_repair_settings, field)},
-#define TEXT(field, name, check, initial, aliases, help) \
-    {name, check, 0, 0, 0, initial, aliases, help, offsetof(struct auto_repair_settings, field)},
-#include "server/repairer/auto_repair_settings.def"
-#undef TEXT
-#undef X
+#define REPAIR(name, type, allowed, initial, field, help, place, alias, told) \
+    [place] = {#name,                                                         \
+               type,                                                          \
+               allowed,                                                       \
+               initial,                                                       \
+               alias,                                                         \
+               told ? told : help,                                            \
+               offsetof(struct auto_repair_settings, field)},
+#include "server/config/options.def"
 };
 enum { KINDS = sizeof kinds / sizeof *kinds };
 
@@ -36,32 +37,18 @@ static char *text_of(struct auto_repair_settings *s, const struct setting_kind_o
     return (char *)s + k->offset;
 }
 
-void auto_repair_settings_init(struct auto_repair_settings *s)
+static const char *name_of(const struct setting_kind_of *k)
 {
-    *s = (struct auto_repair_settings){0};
-    for (size_t i = 0; i < KINDS; i++)
-        if (kinds[i].text == NULL)
-            *number_of(s, &kinds[i]) = kinds[i].initial;
+    return strrchr(k->option, '.') + 1;
 }
 
 /* --- Reading ---------------------------------------------------------------------------------- */
 
-static bool has_word(const char *words, struct bytes word)
-{
-    while (*words) {
-        size_t n = strcspn(words, " ");
-        if (bytes_equal(bytes_of(words, n), word))
-            return true;
-        words += n + (words[n] == ' ');
-    }
-    return false;
-}
-
 static const struct setting_kind_of *find_setting(struct bytes name)
 {
-    for (size_t i = 0; i < KINDS; i++)
-        if (bytes_equal_str(name, kinds[i].name) || has_word(kinds[i].aliases, name))
-            return &kinds[i];
+    for (const struct setting_kind_of *k = kinds; name.n && k < kinds + KINDS; k++)
+        if (bytes_equal_str(name, name_of(k)) || bytes_equal_str(name, k->alias))
+            return k;
     return NULL;
 }
 
@@ -86,21 +73,27 @@ static bool read_number(enum setting_kind kind, struct bytes v, int64_t *out)
     case BOOL:
         *out = bytes_equal_nocase(v, bytes_str("true"));
         return *out || bytes_equal_nocase(v, bytes_str("false"));
-    case NUMBER: return amount_take_number(&v, false, out) && v.n == 0;
+    case INT: return amount_take_number(&v, false, out) && v.n == 0;
     case DURATION: return amount_parse(v, amount_unit("s"), "s", 1000000, out);
-    case BYTES: return amount_parse(v, amount_unit("B"), "B", 1, out);
+    case SIZE: return amount_parse(v, amount_unit("B"), "B", 1, out);
     default: return read_tenths(v, out);
     }
 }
 
+void auto_repair_settings_init(struct auto_repair_settings *s)
+{
+    *s = (struct auto_repair_settings){0};
+    for (const struct setting_kind_of *k = kinds; k < kinds + KINDS; k++)
+        if (k->kind < LIST)
+            ensure(read_number(k->kind, bytes_str(k->initial), number_of(s, k)));
+}
+
 static const char *const expected[] = {
     [BOOL] = "true or false",
-    [NUMBER] = "a number",
+    [INT] = "a number",
     [DURATION] = "a duration such as 90s, 5m, 3h or 10d",
-    [BYTES] = "a size such as 512KiB or 8MiB",
-    [TENTHS] = "a number such as 2 or 1.5",
-    [DCS] = "names set apart by commas",
-    [WINDOWS] = "windows of the week",
+    [SIZE] = "a size such as 512KiB or 8MiB",
+    [DOUBLE] = "a number such as 2 or 1.5",
 };
 
 static err_t set_text(struct auto_repair_settings *s, const struct setting_kind_of *k,
@@ -110,8 +103,8 @@ static err_t set_text(struct auto_repair_settings *s, const struct setting_kind_
     if (value.n >= AUTO_REPAIR_TEXT_MAX || memchr(value.p, '\n', value.n) ||
         memchr(value.p, 0, value.n))
         return fail_set(fail, ERR_INVALID, "%s: at most %d characters of one line are expected",
-                        k->name, AUTO_REPAIR_TEXT_MAX - 1);
-    if (k->kind == WINDOWS)
+                        name_of(k), AUTO_REPAIR_TEXT_MAX - 1);
+    if (k->kind == STRING)
         TRY(windows_parse(value, &w, fail));
     memcpy(text_of(s, k), value.p, value.n);
     text_of(s, k)[value.n] = 0;
@@ -156,16 +149,19 @@ err_t auto_repair_setting_set(struct auto_repair_settings *s, struct bytes name,
                               const char **name_out, struct fail *fail)
 {
     const struct setting_kind_of *k = find_setting(name);
-    int64_t n = 0;
+    int64_t n = 0, least = 0, most = INT64_MAX;
     if (k == NULL)
         return fail_unknown(name, fail);
     if (name_out)
-        *name_out = k->name;
-    if (k->text)
+        *name_out = name_of(k);
+    if (k->kind >= LIST)
         return set_text(s, k, value, fail);
-    if (!read_number(k->kind, value, &n) || n < k->least || n > k->most)
-        return fail_set(fail, ERR_INVALID, "%s: %s is expected%s, not \"%.*s\"", k->name,
-                        expected[k->kind], n < k->least || n > k->most ? " within its bounds" : "",
+    amount_bounds(k->allowed, &least, &most);
+    if (k->kind == DOUBLE)
+        least *= 10, most *= 10;
+    if (!read_number(k->kind, value, &n) || n < least || n > most)
+        return fail_set(fail, ERR_INVALID, "%s: %s is expected%s, not \"%.*s\"", name_of(k),
+                        expected[k->kind], n < least || n > most ? " within its bounds" : "",
                         BYTES_FMT(value));
     *number_of(s, k) = n;
     return OK;
@@ -187,16 +183,16 @@ bool auto_repair_setting_show(const struct auto_repair_settings *s, size_t i, co
     const struct setting_kind_of *k = &kinds[i];
     const char *at = (const char *)s + k->offset;
     int64_t n = 0;
-    *name = k->name;
+    *name = name_of(k);
     *help = k->help;
-    if (k->text == NULL)
+    if (k->kind < LIST)
         memcpy(&n, at, sizeof n);
     switch (k->kind) {
     case BOOL: buf_put_str(value, n ? "true" : "false"); break;
-    case NUMBER: buf_printf(value, "%lld", (long long)n); break;
+    case INT: buf_printf(value, "%lld", (long long)n); break;
     case DURATION: put_in_units(value, n, "s"); break;
-    case BYTES: put_in_units(value, n, "B"); break;
-    case TENTHS: buf_printf(value, "%lld.%lld", (long long)n / 10, (long long)n % 10); break;
+    case SIZE: put_in_units(value, n, "B"); break;
+    case DOUBLE: buf_printf(value, "%lld.%lld", (long long)n / 10, (long long)n % 10); break;
     default: buf_put_str(value, at);
     }
     return true;
