@@ -17,6 +17,9 @@ static const struct route {
 #define X(command, method, function) {command, ADMIN_METHOD_##method, function},
 #include "server/admin/routes.def"
 #undef X
+#define SWITCH(command, ...) {#command, ADMIN_METHOD_POST, route_##command},
+#define AMOUNT               SWITCH
+#include "server/shard/settings.def"
 };
 
 void admin_init(struct admin *a, const struct admin_options *o, struct now now)

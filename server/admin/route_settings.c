@@ -57,12 +57,18 @@ static void set_amount(struct admin_request *r, const char *setting, const char 
     {                                                  \
         tell_shards(r, json_pack("{s:b}", #name, on)); \
     }
-#define AMOUNT(command, name, argument, most, times) \
-    void route_##command(struct admin_request *r)    \
-    {                                                \
-        set_amount(r, #name, argument, most, times); \
+#define AMOUNT(command, name, word, argument, times)      \
+    void route_##command(struct admin_request *r)         \
+    {                                                     \
+        set_amount(r, #name, argument, INT32_MAX, times); \
     }
 #include "server/shard/settings.def"
+
+/* bytes=: in a second; 0 is no bound */
+void route_setstreamthroughput(struct admin_request *r)
+{
+    set_amount(r, "stream_throughput_bytes", "bytes", INT64_MAX, 1);
+}
 
 /* The datacenters without hints, with or without one more. */
 static void change_dcs(struct admin_request *r, bool disabled)
@@ -111,16 +117,14 @@ void route_settraceprobability(struct admin_request *r)
 /* The setting of a type of timeout; NULL after a refusal. */
 static const char *timeout_key(struct admin_request *r)
 {
-    static const char *const known[][2] = {
-#define TIMEOUT(type, name) {#type, #name},
-#include "server/shard/settings.def"
-    };
-    static const char *const others[] = {"counterwrite", "cascontention", "internodeconnect",
-                                         "internodeuser", "internodestreaminguser"};
+    static const char *const known[] = {"read",         "range",    "write",
+                                        "counterwrite", "truncate", "misc"};
+    static const char *const others[] = {"cascontention", "internodeconnect", "internodeuser",
+                                         "internodestreaminguser"};
     const char *type = admin_text(r, "type");
     for (size_t i = 0; type && i < sizeof known / sizeof *known; i++)
-        if (strcmp(type, known[i][0]) == 0)
-            return known[i][1];
+        if (strcmp(type, known[i]) == 0)
+            return arena_cstr(&r->arena, arena_printf(&r->arena, "%s_ms", type));
     for (size_t i = 0; type && i < sizeof others / sizeof *others; i++)
         if (strcmp(type, others[i]) == 0) {
             admin_refuse(r, 501, "the timeout %s cannot be changed while the node runs", type);

@@ -11,6 +11,9 @@
 #define X(command, method, function) admin_route function;
 #include "server/admin/routes.def"
 #undef X
+#define SWITCH(command, ...) admin_route route_##command;
+#define AMOUNT               SWITCH
+#include "server/shard/settings.def"
 
 /* Returns a string: the name of a datacenter, a version and so on. What is not UTF-8 is shown as
  * "?", and null bytes are null. */

@@ -7,29 +7,19 @@
 #include "server/shard/admin_call.h"
 #include "server/views/vtables.h"
 
+#include "cql/base/amount.h"
+
 #include <stdlib.h>
 
 /* --- Settings --------------------------------------------------------------------------------- */
 
-static json_t *tell_ms(int64_t us)
-{
-    return json_integer(us / 1000);
-}
-
-static json_t *tell_number(int64_t n)
-{
-    return json_integer(n);
-}
-
-static json_t *tell_flag(bool on)
-{
-    return json_boolean(on);
-}
-
-static json_t *tell_share(double share)
-{
-    return json_real(share);
-}
+/* A value by the type of its setting. */
+#define tell_BOOL(on)     json_boolean(on)
+#define tell_DOUBLE(x)    json_real(x)
+#define tell_DURATION(us) json_integer((us) / 1000)
+#define tell_INT(n)       json_integer(n)
+#define tell_SIZE         tell_INT
+#define tell_RATE         tell_INT
 
 static json_t *text(struct bytes b)
 {
@@ -48,36 +38,19 @@ static json_t *tell_list(const struct bytes *list, size_t count)
 json_t *settings_of_node(const struct node *n)
 {
     json_t *o = json_object();
-#define SETTING(name, kind, field) json_object_set_new(o, #name, tell_##kind(n->field));
+#define SETTING(name, type, field) json_object_set_new(o, #name, tell_##type(n->field));
 #define LIST(name, field)          json_object_set_new(o, #name, tell_list(n->field, n->field##_count));
 #include "server/shard/settings.def"
     return o;
 }
 
-/* What is not there, or of another kind, changes nothing. */
-static void take_ms(const json_t *v, int64_t *us)
-{
-    if (json_is_integer(v))
-        *us = json_integer_value(v) * 1000;
-}
-
-static void take_number(const json_t *v, int64_t *n)
-{
-    if (json_is_integer(v))
-        *n = json_integer_value(v);
-}
-
-static void take_flag(const json_t *v, bool *on)
-{
-    if (json_is_boolean(v))
-        *on = json_is_true(v);
-}
-
-static void take_share(const json_t *v, double *share)
-{
-    if (json_is_number(v))
-        *share = json_number_value(v);
-}
+/* What is not there, or of another type, changes nothing. */
+#define take_BOOL(v, on)     (json_is_boolean(v) ? json_is_true(v) : (on))
+#define take_DOUBLE(v, x)    (json_is_number(v) ? json_number_value(v) : (x))
+#define take_DURATION(v, us) (json_is_integer(v) ? json_integer_value(v) * 1000 : (us))
+#define take_INT(v, n)       (json_is_integer(v) ? json_integer_value(v) : (int64_t)(n))
+#define take_SIZE            take_INT
+#define take_RATE            take_INT
 
 /* The shard's own lists are one block each: the texts lie behind their array. */
 static void free_list(const struct bytes *list, const struct bytes *of_node)
@@ -126,6 +99,26 @@ static void show(struct setting *all, size_t count, const char *option, struct b
     for (size_t i = 0; i < count; i++)
         if (bytes_equal_str(all[i].name, option))
             all[i].value = value;
+}
+
+/* An option that was changed: in the smallest unit that it allows, and under its older names. */
+static void show_changed(struct setting *all, size_t count, struct arena *a, const char *option,
+                         bool is_flag, const char *allowed, long long n)
+{
+    static const char *const older[][3] = {
+#define ALIAS(old, new, unit) {#old, #new, unit},
+#include "server/config/options.def"
+    };
+    const struct amount_unit *u = amount_unit(allowed);
+    struct bytes value = is_flag ? bytes_str(n ? "true" : "false")
+                         : u     ? arena_printf(a, "%lld%s", n / u->factor, u->name)
+                                 : arena_printf(a, "%lld", n);
+    show(all, count, option, value);
+    for (size_t i = 0; i < sizeof older / sizeof *older; i++)
+        if (strcmp(older[i][1], option) == 0) {
+            u = amount_unit(older[i][2]);
+            show(all, count, older[i][0], u ? arena_printf(a, "%lld", n / u->factor) : value);
+        }
 }
 
 /* One that is not as the configuration has it. */
@@ -181,12 +174,10 @@ void shard_show_settings(struct shard *s)
     struct setting *all = arena_array(a, struct setting, n->settings_count + 1);
     for (size_t i = 0; i < n->settings_count; i++)
         all[i] = n->settings[i];
-#define SHOWN(option, field, format, unit)                                                 \
-    if (s->field != n->field)                                                              \
-        show(all, n->settings_count, #option,                                              \
-             (unit) ? arena_printf(a, format, (long long)s->field / ((unit) ? (unit) : 1)) \
-                    : bytes_str(s->field ? "true" : "false"));
-#include "server/shard/settings.def"
+#define LIVE(option, type, allowed, default, field, ...) \
+    if (s->field != n->field)                            \
+        show_changed(all, n->settings_count, a, #option, !strcmp(#type, "BOOL"), allowed, s->field);
+#include "server/config/options.def"
     if (s->host.access == &s->access)
         show_guardrails(all, n->settings_count, a, guardrails_copy(s->access.guardrails, a),
                         guardrails_copy(n->access.guardrails, a));
@@ -203,7 +194,8 @@ void admin_settings(struct shard *s, struct message_admin *m)
         s->host.limits = &s->limits;
         s->host.coord.limits = &s->coord_limits;
     }
-#define SETTING(name, kind, field) take_##kind(json_object_get(m->args, #name), &s->field);
+#define SETTING(name, type, field) \
+    s->field = take_##type(json_object_get(m->args, #name), s->field);
 #define LIST(name, field) \
     take_list(json_object_get(m->args, #name), &s->field, &s->field##_count, s->node->field);
 #include "server/shard/settings.def"

@@ -78,26 +78,6 @@ int command_enablegossip(struct nodetool *n)
     return nodetool_post(n, "enablegossip", NULL);
 }
 
-int command_disablehandoff(struct nodetool *n)
-{
-    return nodetool_post(n, "disablehandoff", NULL);
-}
-
-int command_enablehandoff(struct nodetool *n)
-{
-    return nodetool_post(n, "enablehandoff", NULL);
-}
-
-int command_pausehandoff(struct nodetool *n)
-{
-    return nodetool_post(n, "pausehandoff", NULL);
-}
-
-int command_resumehandoff(struct nodetool *n)
-{
-    return nodetool_post(n, "resumehandoff", NULL);
-}
-
 int command_reloadssl(struct nodetool *n)
 {
     return nodetool_post(n, "reloadssl", NULL);
@@ -143,6 +123,22 @@ static bool number(struct nodetool *n, uint32_t i, const char *what, int64_t lea
     return true;
 }
 
+/* The commands that do nothing but change one setting. */
+#define SWITCH(command, name, on)                \
+    int command_##command(struct nodetool *n)    \
+    {                                            \
+        return nodetool_post(n, #command, NULL); \
+    }
+#define AMOUNT(command, name, word, argument, times)                                    \
+    int command_##command(struct nodetool *n)                                           \
+    {                                                                                   \
+        int64_t v;                                                                      \
+        if (!number(n, 0, word, 0, INT32_MAX, &v))                                      \
+            return n->status;                                                           \
+        return nodetool_post(n, #command, json_pack("{s:I}", argument, (json_int_t)v)); \
+    }
+#include "server/shard/settings.def"
+
 int command_getmaxhintwindow(struct nodetool *n)
 {
     json_t *a = settings(n);
@@ -152,23 +148,6 @@ int command_getmaxhintwindow(struct nodetool *n)
                (long long)json_int(a, "max_hint_window_ms"));
     json_decref(a);
     return EXIT_FINE;
-}
-
-int command_setmaxhintwindow(struct nodetool *n)
-{
-    int64_t ms;
-    if (!number(n, 0, "value_in_ms", 0, INT32_MAX, &ms))
-        return n->status;
-    return nodetool_post(n, "setmaxhintwindow", json_pack("{s:I}", "ms", (json_int_t)ms));
-}
-
-int command_sethintedhandoffthrottlekb(struct nodetool *n)
-{
-    int64_t kib;
-    if (!number(n, 0, "value_in_kb_per_sec", 0, INT32_MAX, &kib))
-        return n->status;
-    return nodetool_post(n, "sethintedhandoffthrottlekb",
-                         json_pack("{s:I}", "kib", (json_int_t)kib));
 }
 
 /* GET gettimeout?type=: {"ms"} */

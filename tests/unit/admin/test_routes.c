@@ -19,6 +19,9 @@ static const struct {
 #define X(command, method, function) {command, ADMIN_METHOD_##method},
 #include "server/admin/routes.def"
 #undef X
+#define SWITCH(command, ...) {#command, ADMIN_METHOD_POST},
+#define AMOUNT               SWITCH
+#include "server/shard/settings.def"
 };
 enum { ROUTES = sizeof routes / sizeof *routes };
 
