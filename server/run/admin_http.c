@@ -10,7 +10,7 @@
 #include "server/admin/http.h"
 #include "server/config/config_address.h"
 #include "server/os/log.h"
-#include "server/run/socket_address.h"
+#include "server/run/listener.h"
 #include "server/run/stream.h"
 
 #include <errno.h>
@@ -26,7 +26,7 @@ enum {
     ACCEPT_MAX = 16,
     TOKEN_BYTES = 32,
 };
-static const double again_s = 0.1, linger_s = 1;
+static const double linger_s = 1;
 
 struct admin_http {
     struct http_server server;
@@ -34,10 +34,7 @@ struct admin_http {
     const struct now *now;
     void (*flush)(void *ctx);
     void *ctx;
-    int fd;
-    struct ev_loop *ev;
-    ev_io io;
-    ev_timer again;          /* after EMFILE */
+    struct listener listener;
     struct list connections; /* the one that did something last is the last */
     uint32_t connections_count;
     /* The certificates are those for clients of CQL, but nobody needs one of his own here. NULL:
@@ -88,8 +85,8 @@ static err_t write_token(struct admin_http *h, const char *directory, struct are
 
 static void connection_end(struct admin_connection *c)
 {
-    ev_io_stop(c->h->ev, &c->io);
-    ev_timer_stop(c->h->ev, &c->timer);
+    ev_io_stop(c->h->listener.ev, &c->io);
+    ev_timer_stop(c->h->listener.ev, &c->timer);
     list_remove(&c->item);
     c->h->connections_count--;
     stream_free(c->stream);
@@ -103,18 +100,18 @@ static void watch(struct admin_connection *c)
     int events = (http_output(c->http).n || (c->stream && stream_waits(c->stream)) ? EV_WRITE : 0) |
                  (http_wants_input(c->http) ? EV_READ : 0);
     if ((c->io.events & (EV_READ | EV_WRITE)) != events) {
-        ev_io_stop(c->h->ev, &c->io);
+        ev_io_stop(c->h->listener.ev, &c->io);
         ev_io_set(&c->io, c->fd, events);
     }
     if (events)
-        ev_io_start(c->h->ev, &c->io);
-    ev_timer_stop(c->h->ev, &c->timer);
+        ev_io_start(c->h->listener.ev, &c->io);
+    ev_timer_stop(c->h->listener.ev, &c->timer);
     struct mono_us deadline = http_deadline(c->http);
     if (deadline.us == MONO_NEVER.us)
         return;
     int64_t left = deadline.us - c->h->now->mono.us;
     ev_timer_set(&c->timer, left > 0 ? (double)left / 1e6 : 0.0, 0.0);
-    ev_timer_start(c->h->ev, &c->timer);
+    ev_timer_start(c->h->listener.ev, &c->timer);
 }
 
 static void linger(struct admin_connection *c)
@@ -125,12 +122,12 @@ static void linger(struct admin_connection *c)
     stream_free(c->stream);
     c->stream = NULL;
     shutdown(c->fd, SHUT_WR);
-    ev_io_stop(c->h->ev, &c->io);
+    ev_io_stop(c->h->listener.ev, &c->io);
     ev_io_set(&c->io, c->fd, EV_READ);
-    ev_io_start(c->h->ev, &c->io);
-    ev_timer_stop(c->h->ev, &c->timer);
+    ev_io_start(c->h->listener.ev, &c->io);
+    ev_timer_stop(c->h->listener.ev, &c->timer);
     ev_timer_set(&c->timer, linger_s, 0.0);
-    ev_timer_start(c->h->ev, &c->timer);
+    ev_timer_start(c->h->listener.ev, &c->timer);
 }
 
 /* The client speaks TLS, or not: the first byte tells. */
@@ -280,8 +277,9 @@ static bool make_room(struct admin_http *h)
     return stranger != NULL;
 }
 
-static void accept_client(struct admin_http *h, int fd, const struct sockaddr_storage *from)
+static void accept_client(struct listener *l, int fd, const struct sockaddr_storage *from)
 {
+    struct admin_http *h = container_of(l, struct admin_http, listener);
     if (!make_room(h)) {
         close(fd);
         return;
@@ -309,46 +307,12 @@ static void accept_client(struct admin_http *h, int fd, const struct sockaddr_st
     watch(c);
 }
 
-static void on_accept(struct ev_loop *ev, ev_io *w, int events)
-{
-    (void)events;
-    struct admin_http *h = w->data;
-    for (int i = 0; i < ACCEPT_MAX; i++) {
-        struct sockaddr_storage from = {0};
-        socklen_t size = sizeof from;
-        int fd = accept4(h->fd, (struct sockaddr *)&from, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
-        if (fd >= 0) {
-            accept_client(h, fd, &from);
-            continue;
-        }
-        if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS) {
-            log_warn("admin", "cannot accept a connection: %s", strerror(errno));
-            ev_io_stop(ev, w);
-            ev_timer_set(&h->again, again_s, 0.0);
-            ev_timer_start(ev, &h->again);
-        }
-        return;
-    }
-}
-
-static void on_accept_again(struct ev_loop *ev, ev_timer *w, int events)
-{
-    (void)events;
-    struct admin_http *h = w->data;
-    ev_io_start(ev, &h->io);
-}
-
 /* --- Listening -------------------------------------------------------------------------------- */
 
 static err_t listen_at(struct admin_http *h, const struct config *c, struct fail *fail)
 {
-    struct sockaddr_storage a;
-    socklen_t size = socket_address(address_of_text(c->admin_address, c->admin_port), &a);
-    int one = 1;
-    h->fd = size ? socket(a.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0) : -1;
-    if (h->fd >= 0)
-        setsockopt(h->fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
-    if (h->fd >= 0 && bind(h->fd, (struct sockaddr *)&a, size) == 0 && listen(h->fd, 64) == 0)
+    if (listener_bind(&h->listener, address_of_text(c->admin_address, c->admin_port)) &&
+        listen(h->listener.fd, 64) == 0)
         return OK;
     return fail_set(fail, ERR_IO,
                     "cannot listen on %s:%u (for nodetool and metrics): %s; --admin-port sets "
@@ -401,7 +365,8 @@ err_t admin_http_open(const struct config *c, struct admin *admin, const struct 
         return OK;
     struct admin_http *h = calloc(1, sizeof *h);
     ensure(h != NULL);
-    h->fd = -1;
+    h->listener = (struct listener){
+        .component = "admin", .accepts_max = ACCEPT_MAX, .take = accept_client, .fd = -1};
     h->now = now;
     h->flush = flush;
     h->ctx = ctx;
@@ -409,7 +374,6 @@ err_t admin_http_open(const struct config *c, struct admin *admin, const struct 
     h->server.token = h->token;
     h->server.port = c->admin_port;
     list_init(&h->connections);
-    ev_timer_init(&h->again, on_accept_again, 0, 0);
     name_hosts(h, c, arena);
     h->server.asks_readers = c->access.authenticates && !c->allow_open_access;
     err_t err = open_tls(h, c, fail);
@@ -421,16 +385,13 @@ err_t admin_http_open(const struct config *c, struct admin *admin, const struct 
         admin_http_free(h);
         return err;
     }
-    ev_io_init(&h->io, on_accept, h->fd, EV_READ);
-    h->io.data = h->again.data = h;
     *out = h;
     return OK;
 }
 
 void admin_http_start(struct admin_http *h, struct ev_loop *ev)
 {
-    h->ev = ev;
-    ev_io_start(ev, &h->io);
+    listener_start(&h->listener, ev);
     if (h->tls)
         tls_files_watch(h->tls, ev);
 }
@@ -442,16 +403,11 @@ err_t admin_http_reload_tls(struct admin_http *h, struct fail *fail)
 
 void admin_http_stop(struct admin_http *h)
 {
-    if (h == NULL || h->fd < 0)
+    if (h == NULL)
         return;
-    if (h->ev) {
-        list_for_each_safe(it, tmp, &h->connections)
-            connection_end(container_of(it, struct admin_connection, item));
-        ev_io_stop(h->ev, &h->io);
-        ev_timer_stop(h->ev, &h->again);
-    }
-    close(h->fd);
-    h->fd = -1;
+    list_for_each_safe(it, tmp, &h->connections)
+        connection_end(container_of(it, struct admin_connection, item));
+    listener_close(&h->listener);
 }
 
 void admin_http_free(struct admin_http *h)

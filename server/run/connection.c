@@ -1,7 +1,8 @@
 /* Sockets: listening, accepting, reading into sessions, writing what they have to say. */
+#include "server/config/config_address.h"
 #include "server/os/log.h"
+#include "server/run/listener.h"
 #include "server/run/owner_socket.h"
-#include "server/run/socket_address.h"
 #include "server/run/stream.h"
 #include "server/run/thread.h"
 
@@ -32,13 +33,11 @@ struct peer {
     struct address address;
 };
 
-struct listener {
+struct client_port {
+    struct listener listener;
     struct server *server;
-    int fd;
     bool shard_aware; /* the client's source port chooses the shard */
-    ev_io io;
-    ev_timer again; /* after EMFILE */
-    /* Of the first listener, for all: address_client() → struct peer; empty without a bound */
+    /* Of the first port, for all: address_client() → struct peer; empty without a bound */
     struct map peers;
     size_t peers_sweep_at;
 };
@@ -408,7 +407,7 @@ static uint16_t choose_shard(struct server *s, bool shard_aware, uint16_t source
 }
 
 /* Frees those without a connection, when there are twice as many as were left the last time. */
-static void sweep_peers(struct listener *l)
+static void sweep_peers(struct client_port *l)
 {
     if (l->peers.count < l->peers_sweep_at)
         return;
@@ -423,7 +422,7 @@ static void sweep_peers(struct listener *l)
     l->peers_sweep_at = l->peers.count < PEERS_SWEEP_MIN / 2 ? PEERS_SWEEP_MIN : 2 * l->peers.count;
 }
 
-static struct peer *find_peer(struct listener *l, const struct sockaddr_storage *from)
+static struct peer *find_peer(struct client_port *l, const struct sockaddr_storage *from)
 {
     struct address address = address_of_socket(from);
     struct peer *p = map_get(&l->peers, address_client(&address));
@@ -479,8 +478,9 @@ void connections_take_owner(struct server *s, int fd)
     send_accepted(s, &accepted->m, choose_shard(s, false, 0));
 }
 
-static void hand_over(struct listener *l, int fd, const struct sockaddr_storage *from)
+static void hand_over(struct listener *listener, int fd, const struct sockaddr_storage *from)
 {
+    struct client_port *l = container_of(listener, struct client_port, listener);
     struct server *s = l->server;
     struct peer *peer;
     if (!admit(s, from, &peer)) {
@@ -509,72 +509,24 @@ static void hand_over(struct listener *l, int fd, const struct sockaddr_storage 
     send_accepted(s, m, choose_shard(s, l->shard_aware, m->port));
 }
 
-static void on_accept(struct ev_loop *ev, ev_io *w, int events)
-{
-    (void)events;
-    struct listener *l = w->data;
-    for (int i = 0; i < ACCEPT_MAX; i++) {
-        struct sockaddr_storage from;
-        socklen_t n = sizeof from;
-        int fd = accept4(l->fd, (struct sockaddr *)&from, &n, SOCK_NONBLOCK | SOCK_CLOEXEC);
-        if (fd >= 0) {
-            hand_over(l, fd, &from);
-            continue;
-        }
-        if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS) {
-            /* The listening socket stays readable: do not spin on it. */
-            log_warn("transport", "cannot accept a connection: %s", strerror(errno));
-            ev_io_stop(ev, w);
-            ev_timer_set(&l->again, 0.1, 0.0);
-            ev_timer_start(ev, &l->again);
-        }
-        return;
-    }
-}
-
-static void on_accept_again(struct ev_loop *ev, ev_timer *w, int events)
-{
-    (void)events;
-    struct listener *l = w->data;
-    ev_io_start(ev, &l->io);
-}
-
-static err_t listen_on(struct server *s, struct listener *l, const char *address, uint16_t port,
+static err_t listen_on(struct server *s, struct client_port *l, const char *address, uint16_t port,
                        struct fail *fail)
 {
-    struct sockaddr_storage a = {0};
-    struct sockaddr_in *v4 = (void *)&a;
-    struct sockaddr_in6 *v6 = (void *)&a;
-    socklen_t n;
-    if (inet_pton(AF_INET, address, &v4->sin_addr) == 1) {
-        v4->sin_family = AF_INET;
-        v4->sin_port = htons(port);
-        n = sizeof *v4;
-    } else if (inet_pton(AF_INET6, address, &v6->sin6_addr) == 1) {
-        v6->sin6_family = AF_INET6;
-        v6->sin6_port = htons(port);
-        n = sizeof *v6;
-    } else {
+    struct address at = address_of_text(address, port);
+    if (address_is_none(at))
         return fail_set(fail, ERR_CONFIG, "rpc_address: \"%s\" is not an IPv4 or IPv6 address",
                         address);
-    }
     l->server = s;
-    l->fd = socket(a.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    int one = 1;
-    if (l->fd < 0)
-        return fail_set(fail, ERR_IO, "cannot make a socket: %s", strerror(errno));
-    setsockopt(l->fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
-    if (bind(l->fd, (struct sockaddr *)&a, n) != 0) {
-        err_t err =
-            fail_set(fail, ERR_IO, "cannot listen on %s:%u: %s", address, port, strerror(errno));
-        close(l->fd);
-        l->fd = -1;
-        return err;
-    }
-    ev_io_init(&l->io, on_accept, l->fd, EV_READ);
-    ev_timer_init(&l->again, on_accept_again, 0, 0);
-    l->io.data = l->again.data = l;
-    return OK;
+    l->listener =
+        (struct listener){.component = "transport", .accepts_max = ACCEPT_MAX, .take = hand_over};
+    if (listener_bind(&l->listener, at))
+        return OK;
+    err_t err =
+        l->listener.fd < 0
+            ? fail_set(fail, ERR_IO, "cannot make a socket: %s", strerror(errno))
+            : fail_set(fail, ERR_IO, "cannot listen on %s:%u: %s", address, port, strerror(errno));
+    listener_close(&l->listener);
+    return err;
 }
 
 err_t listeners_open(struct server *s, struct fail *fail)
@@ -600,9 +552,9 @@ void listeners_start(struct server *s)
 {
     for (size_t i = 0; i < s->listeners_count; i++) {
         /* Another process may have bound it too, while neither listened. */
-        if (listen(s->listeners[i].fd, LISTEN_BACKLOG) != 0)
+        if (listen(s->listeners[i].listener.fd, LISTEN_BACKLOG) != 0)
             server_die("start", "cannot listen for clients: the port was taken meanwhile");
-        ev_io_start(s->threads[0].ev, &s->listeners[i].io);
+        listener_start(&s->listeners[i].listener, s->threads[0].ev);
     }
 }
 
@@ -612,22 +564,20 @@ static void listeners_pause(struct server *s)
 {
     listeners_stop(s);
     for (size_t i = 0; i < s->listeners_count; i++)
-        if (shutdown(s->listeners[i].fd, SHUT_RD) != 0)
+        if (shutdown(s->listeners[i].listener.fd, SHUT_RD) != 0)
             log_warn("transport", "cannot stop listening: %s", strerror(errno));
 }
 
 void listeners_stop(struct server *s)
 {
-    for (size_t i = 0; i < s->listeners_count; i++) {
-        ev_io_stop(s->threads[0].ev, &s->listeners[i].io);
-        ev_timer_stop(s->threads[0].ev, &s->listeners[i].again);
-    }
+    for (size_t i = 0; i < s->listeners_count; i++)
+        listener_stop(&s->listeners[i].listener);
 }
 
 void listeners_close(struct server *s)
 {
     for (size_t i = 0; i < s->listeners_count; i++)
-        close(s->listeners[i].fd);
+        listener_close(&s->listeners[i].listener);
     struct map_slot *slot;
     for (size_t i = 0; (slot = map_next(&s->listeners[0].peers, &i));)
         free(slot->value);

@@ -86,7 +86,7 @@ struct server {
     struct internode_keys *keys;
     struct owner_socket *owner_socket;
     bool audit_is_cut; /* atomic: see audit_file.c */
-    struct listener *listeners;
+    struct client_port *listeners;
     size_t listeners_count;
     struct internode_listener *internode_listener;
     uint32_t drained;           /* atomic: shards that have drained */
@@ -119,7 +119,6 @@ struct now thread_clocks(void);
 void thread_wake(struct thread *t);
 
 /* connection.c: what loops do with clients' sockets. */
-struct listener;
 /* Takes over the socket that a VERB_CONNECTION brings. */
 void connections_accept_fd(struct thread *t, struct message *m);
 /* Takes over the socket of somebody who owns the node. It is called on loop 0's thread. */
