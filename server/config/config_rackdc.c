@@ -5,6 +5,7 @@
 
 #include "cql/base/buf.h"
 #include "server/os/log.h"
+#include "server/os/whole_file.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -136,16 +137,13 @@ err_t rackdc_parse(const char *file, struct bytes text, struct arena *a, struct 
 
 err_t rackdc_read(const char *path, struct arena *a, struct rackdc *out, struct fail *fail)
 {
-    FILE *f = fopen(path, "re");
-    if (f == NULL)
+    struct buf text = buf_in(a);
+    err_t err = whole_file_read(path, FILE_BYTES_MAX + 1, &text);
+    if (err == ERR_NOT_FOUND)
         return fail_set(fail, errno == ENOENT ? ERR_NOT_FOUND : ERR_CONFIG, "cannot read %s: %s",
                         path, strerror(errno));
-    uint8_t *text = arena_alloc(a, FILE_BYTES_MAX + 1);
-    size_t n = fread(text, 1, FILE_BYTES_MAX + 1, f);
-    bool bad = ferror(f) != 0;
-    fclose(f);
-    if (bad || n > FILE_BYTES_MAX)
+    if (err != OK || text.n > FILE_BYTES_MAX)
         return fail_set(fail, ERR_CONFIG, "cannot read %s: %s", path,
-                        bad ? "an error of input" : "it is too large");
-    return rackdc_parse(path, bytes_of(text, n), a, out, fail);
+                        err != OK ? "an error of input" : "it is too large");
+    return rackdc_parse(path, buf_bytes(&text), a, out, fail);
 }

@@ -8,6 +8,7 @@
  * taken once. libyaml's time grows with the square of open brackets, so those are counted before it
  * sees the text. */
 #include "server/config/config_values.h"
+#include "server/os/whole_file.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -388,17 +389,11 @@ err_t config_yaml_value(struct config_values *v, int index, struct bytes text, c
 
 err_t config_file(struct config_values *v, const char *path)
 {
-    FILE *f = fopen(path, "re");
-    if (f == NULL)
-        return fail_set(v->fail, ERR_CONFIG, "cannot read %s: %s", path, strerror(errno));
-    char *text = malloc(FILE_BYTES_MAX + 1);
-    ensure(text != NULL);
-    size_t n = fread(text, 1, FILE_BYTES_MAX + 1, f);
-    err_t err = ferror(f)
+    struct buf text = {0};
+    err_t err = whole_file_read(path, FILE_BYTES_MAX + 1, &text) != OK
                     ? fail_set(v->fail, ERR_CONFIG, "cannot read %s: %s", path, strerror(errno))
-                    : config_yaml(v, path, bytes_of(text, n));
-    free(text);
-    fclose(f);
+                    : config_yaml(v, path, buf_bytes(&text));
+    buf_free(&text);
     return err;
 }
 

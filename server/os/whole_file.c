@@ -77,3 +77,22 @@ err_t whole_file_sync_directory(const char *path, struct fail *fail)
         close(fd);
     return err;
 }
+
+err_t whole_file_read(const char *path, size_t bytes_max, struct buf *out)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return ERR_NOT_FOUND;
+    ssize_t n;
+    do {
+        buf_reserve(out, 4096);
+        size_t room = (out->cap <= bytes_max ? out->cap - 1 : bytes_max) - out->n;
+        n = read(fd, out->p + out->n, room);
+        out->n += n > 0 ? (size_t)n : 0;
+    } while (n > 0 || (n < 0 && errno == EINTR));
+    int error = errno;
+    out->p[out->n] = 0;
+    close(fd);
+    errno = error;
+    return n < 0 ? ERR_IO : OK;
+}

@@ -1,8 +1,9 @@
-/* Files that are replaced: whoever looks, also after a crash, finds the old text or the new one. */
+/* Files that are read and replaced as a whole: whoever looks, also after a crash, finds the old
+ * text or the new one. */
 #ifndef SERVER_OS_WHOLE_FILE_H
 #define SERVER_OS_WHOLE_FILE_H
 
-#include "cql/base/err.h"
+#include "cql/base/buf.h"
 
 #include <sys/types.h>
 
@@ -22,5 +23,8 @@ struct whole_file {
 err_t whole_file_write(const struct whole_file *f, struct bytes b, struct fail *fail) MUST_USE;
 /* Has the disk keep the names in a directory. */
 err_t whole_file_sync_directory(const char *path, struct fail *fail) MUST_USE;
+/* Appends the file to *out until that has bytes_max, and a 0 behind it that is not counted.
+ * ERR_NOT_FOUND: it cannot be opened; ERR_IO: it cannot be read. errno says why. */
+err_t whole_file_read(const char *path, size_t bytes_max, struct buf *out) MUST_USE;
 
 #endif

@@ -10,12 +10,12 @@
 #include "server/admin/http.h"
 #include "server/config/config_address.h"
 #include "server/os/log.h"
+#include "server/os/whole_file.h"
 #include "server/run/listener.h"
 #include "server/run/stream.h"
 
 #include <errno.h>
 #include <ev.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -59,7 +59,8 @@ struct admin_connection {
 
 /* --- The token -------------------------------------------------------------------------------- */
 
-/* A new one at each start: whoever could read the last one's file cannot use it for ever. */
+/* A new one at each start: whoever could read the last one's file cannot use it for ever. So its
+ * name need not survive a crash. */
 static err_t write_token(struct admin_http *h, const char *directory, struct arena *a,
                          struct fail *fail)
 {
@@ -69,16 +70,8 @@ static err_t write_token(struct admin_http *h, const char *directory, struct are
     for (size_t i = 0; i < TOKEN_BYTES; i++)
         snprintf(h->token + 2 * i, 3, "%02x", random[i]);
     const char *path = arena_cstr(a, arena_printf(a, "%s/admin.token", directory));
-    const char *fresh = arena_cstr(a, arena_printf(a, "%s.new", path));
-    if (unlink(fresh) != 0 && errno != ENOENT)
-        return fail_set(fail, ERR_IO, "cannot remove %s: %s", fresh, strerror(errno));
-    int fd = open(fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    bool ok = fd >= 0 && fchmod(fd, 0600) == 0 && dprintf(fd, "%s\n", h->token) > 0;
-    if (fd >= 0)
-        ok = close(fd) == 0 && ok;
-    if (!ok || rename(fresh, path) != 0)
-        return fail_set(fail, ERR_IO, "cannot write %s: %s", path, strerror(errno));
-    return OK;
+    struct whole_file f = {.path = path, .mode = 0600, .syncs_later = true};
+    return whole_file_write(&f, arena_printf(a, "%s\n", h->token), fail);
 }
 
 /* --- Connections ------------------------------------------------------------------------------ */

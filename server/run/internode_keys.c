@@ -5,6 +5,7 @@
 
 #include "cql/tls/node_key.h"
 #include "server/os/log.h"
+#include "server/os/whole_file.h"
 
 #include <errno.h>
 #include <ev.h>
@@ -132,19 +133,9 @@ static struct material *material_of(struct bytes text)
 
 static err_t read_file(struct internode_keys *k, struct buf *out, struct fail *fail)
 {
-    struct stat s = {0};
-    int fd = open(k->path, O_RDONLY | O_CLOEXEC);
-    ssize_t n = fd < 0 || fstat(fd, &s) != 0 ? -1 : 1;
-    while (n > 0 && out->n < FILE_BYTES_MAX) {
-        buf_reserve(out, 4096);
-        n = read(fd, out->p + out->n, 4096);
-        out->n += n > 0 ? (size_t)n : 0;
-    }
-    int error = errno;
-    if (fd >= 0)
-        close(fd);
-    if (n < 0)
-        return fail_set(fail, ERR_CONFIG, "cannot read %s: %s", k->path, strerror(error));
+    struct stat s; /* taken first: a file that is replaced meanwhile is read once more */
+    if (stat(k->path, &s) != 0 || whole_file_read(k->path, FILE_BYTES_MAX, out) != OK)
+        return fail_set(fail, ERR_CONFIG, "cannot read %s: %s", k->path, strerror(errno));
     if (s.st_mode & S_IROTH)
         log_warn("internode",
                  "%s can be read by everybody on this machine, and who has read it can be a node "

@@ -2,10 +2,10 @@
 #include "server/run/rolled_back.h"
 
 #include "server/os/log.h"
+#include "server/os/whole_file.h"
 #include "server/parts/counters.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -18,39 +18,28 @@ static bool path_of(char out[PATH_BYTES_MAX], const char *directory, const char 
     return n > 0 && n < PATH_BYTES_MAX;
 }
 
-static bool sync_directory(const char *directory)
+bool rolled_back_note(const char *directory, uint64_t mark)
 {
-    int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool ok = fd >= 0 && fsync(fd) == 0;
-    if (fd >= 0)
-        close(fd);
+    char path[PATH_BYTES_MAX];
+    struct arena a;
+    arena_init(&a, 0);
+    bool ok = path_of(path, directory, "rolled-back") &&
+              whole_file_write(&(struct whole_file){.path = path, .mode = 0640},
+                               arena_printf(&a, "%llu\n", (unsigned long long)mark),
+                               &(struct fail){.arena = &a}) == OK;
+    arena_free(&a);
     return ok;
 }
 
-bool rolled_back_note(const char *directory, uint64_t mark)
-{
-    char path[PATH_BYTES_MAX], text[TEXT_BYTES_MAX];
-    int n = snprintf(text, sizeof text, "%llu\n", (unsigned long long)mark);
-    if (!path_of(path, directory, "rolled-back"))
-        return false;
-    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
-    if (fd < 0)
-        return false;
-    bool ok = write(fd, text, (size_t)n) == n && fsync(fd) == 0;
-    return close(fd) == 0 && ok && sync_directory(directory);
-}
-
 /* 0: no note. One that is cut off counts as the least. */
-static uint64_t read_note(const char *directory)
+static uint64_t read_note(const char *directory, struct arena *a)
 {
-    char path[PATH_BYTES_MAX], text[TEXT_BYTES_MAX];
-    int fd = path_of(path, directory, "rolled-back") ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-    if (fd < 0)
+    char path[PATH_BYTES_MAX];
+    struct buf text = buf_in(a);
+    if (!path_of(path, directory, "rolled-back") ||
+        whole_file_read(path, TEXT_BYTES_MAX, &text) == ERR_NOT_FOUND)
         return 0;
-    ssize_t n = read(fd, text, sizeof text - 1);
-    close(fd);
-    text[n > 0 ? n : 0] = 0;
-    uint64_t mark = strtoull(text, NULL, 10);
+    uint64_t mark = strtoull((const char *)text.p, NULL, 10);
     return mark ? mark : 1;
 }
 
@@ -67,7 +56,7 @@ static err_t refuse(struct fail *fail)
 err_t rolled_back_check(const char *directory, enum rolled_back_start what, struct store *state,
                         struct now now, bool *noted, struct fail *fail)
 {
-    uint64_t mark = read_note(directory), now_s = (uint64_t)wall_s(now.wall);
+    uint64_t mark = read_note(directory, fail->arena), now_s = (uint64_t)wall_s(now.wall);
     uint8_t value[8];
     *noted = mark != 0;
     if (mark == 0)

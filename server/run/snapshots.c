@@ -268,19 +268,10 @@ json_t *snapshots_list(const char *data_directory)
 err_t snapshots_schema(const char *directory, struct arena *a, struct bytes *out, struct fail *fail)
 {
     const char *path = join(fail->arena, directory, "schema");
-    FILE *f = fopen(path, "re");
-    struct stat st;
-    if (f == NULL)
+    struct buf b = buf_in(a);
+    err_t err = whole_file_read(path, FILE_BYTES_MAX, &b);
+    *out = buf_bytes(&b);
+    if (err == ERR_NOT_FOUND)
         return io(fail, "open", path);
-    err_t err =
-        fstat(fileno(f), &st) == 0 && st.st_size < FILE_BYTES_MAX ? OK : io(fail, "read", path);
-    if (err == OK) {
-        uint8_t *b = arena_alloc(a, (size_t)st.st_size + 1);
-        size_t n = fread(b, 1, (size_t)st.st_size, f);
-        *out = bytes_of(b, n);
-        if (n != (size_t)st.st_size)
-            err = fail_set(fail, ERR_IO, "cannot read %s", path);
-    }
-    fclose(f);
-    return err;
+    return err == OK && b.n < FILE_BYTES_MAX ? OK : fail_set(fail, ERR_IO, "cannot read %s", path);
 }

@@ -4,10 +4,10 @@
 
 #include "cql/base/buf.h"
 #include "server/os/log.h"
+#include "server/os/whole_file.h"
 
 #include <errno.h>
 #include <ev.h>
-#include <fcntl.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/pkcs12.h>
@@ -16,7 +16,6 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 enum { FILE_BYTES_MAX = 4 << 20 };
 static const double period_s = 60;
@@ -59,21 +58,6 @@ static const char *reason(void)
 }
 
 /* --- Reading ---------------------------------------------------------------------------------- */
-
-static err_t read_file(const char *path, struct buf *out, struct fail *fail)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t n = fd < 0 ? -1 : 1;
-    while (n > 0 && out->n < FILE_BYTES_MAX) {
-        buf_reserve(out, 4096);
-        n = read(fd, out->p + out->n, 4096);
-        out->n += n > 0 ? (size_t)n : 0;
-    }
-    int error = errno;
-    if (fd >= 0)
-        close(fd);
-    return n < 0 ? fail_set(fail, ERR_CONFIG, "cannot read %s: %s", path, strerror(error)) : OK;
-}
 
 /* OpenSSL would ask on the terminal. */
 static int give_password(char *out, int size, int writes, void *password)
@@ -133,7 +117,9 @@ static err_t read_material(const char *path, const char *text, const char *passw
                            struct material *m, struct fail *fail)
 {
     struct buf file = {0};
-    err_t err = text ? OK : read_file(path, &file, fail);
+    err_t err = text || whole_file_read(path, FILE_BYTES_MAX, &file) == OK
+                    ? OK
+                    : fail_set(fail, ERR_CONFIG, "cannot read %s: %s", path, strerror(errno));
     struct bytes b = text ? bytes_str(text) : buf_bytes(&file);
     uint32_t magic = b.n >= 4 ? load_be32(b.p) : 0;
     bool is_java = magic == 0xfeedfeed || magic == 0xcececece; /* JKS, JCEKS */

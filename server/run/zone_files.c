@@ -2,9 +2,9 @@
 
 #include "cql/base/map.h"
 #include "server/os/log.h"
+#include "server/os/whole_file.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,25 +23,6 @@ struct zone_files {
     struct map known; /* id → const struct zone */
 };
 
-/* The whole file, in a. BYTES_NULL with errno when it cannot be read. */
-static struct bytes read_whole(const char *path, struct arena *a)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return BYTES_NULL;
-    uint8_t *p = arena_alloc(a, ZONE_BYTES_MAX);
-    size_t n = 0;
-    ssize_t got = 1;
-    while (n < ZONE_BYTES_MAX && got != 0) {
-        got = read(fd, p + n, ZONE_BYTES_MAX - n);
-        if (got < 0 && errno != EINTR)
-            break;
-        n += got > 0 ? (size_t)got : 0;
-    }
-    close(fd);
-    return got < 0 ? BYTES_NULL : bytes_of(p, n);
-}
-
 /* NULL when there is no such file (errno tells why) or, said in the log, when it is damaged. */
 static const struct zone *read_zone(const char *path, struct arena *a)
 {
@@ -49,9 +30,10 @@ static const struct zone *read_zone(const char *path, struct arena *a)
     arena_init(&scratch, 0);
     struct fail fail = {.arena = &scratch};
     const struct zone *z = NULL;
-    struct bytes file = read_whole(path, &scratch);
+    struct buf file = buf_in(&scratch);
+    err_t err = whole_file_read(path, ZONE_BYTES_MAX, &file);
     int error = errno;
-    if (!bytes_is_null(file) && zone_of_file(file, a, &z, &fail) != OK) {
+    if (err == OK && zone_of_file(buf_bytes(&file), a, &z, &fail) != OK) {
         log_warn("start", "%s is no time zone for timestamps: %.*s", path, BYTES_FMT(fail.message));
         error = 0;
         z = NULL;

@@ -4,6 +4,7 @@
 
 #include "cql/base/arena.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
 #include <setjmp.h>
@@ -126,6 +127,24 @@ static void test_cut_off(void **state)
     assert_null(text_of("a.new"));
 }
 
+static void test_read(void **state)
+{
+    (void)state;
+    struct whole_file f = {.path = inside("a"), .mode = 0600};
+    struct bytes text = arena_printf(&arena, "%10000d", 7);
+    struct buf b = buf_in(&arena);
+    assert_true(whole_file_read(f.path, 9, &b) == ERR_NOT_FOUND && errno == ENOENT);
+    assert_true(whole_file_read(base, 9, &b) == ERR_IO && errno == EISDIR);
+    assert_int_equal(whole_file_write(&f, text, &fail), OK);
+    static const size_t bounds[] = {0, 9, 4095, 4096, 8192, 10000, 10001};
+    for (size_t i = 0; i < sizeof bounds / sizeof *bounds; i++) {
+        b = buf_in(&arena);
+        assert_int_equal(whole_file_read(f.path, bounds[i], &b), OK);
+        assert_int_equal(b.n, bounds[i] < text.n ? bounds[i] : text.n);
+        assert_true(bytes_starts_with(text, buf_bytes(&b)) && b.p[b.n] == 0);
+    }
+}
+
 // A manifest must not name tables that are gone, also after a crash.
 static void test_a_snapshot_loses_a_table(void **state)
 {
@@ -143,6 +162,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_order, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_read, setup, teardown),
         cmocka_unit_test_setup_teardown(test_cut_off, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_snapshot_loses_a_table, setup, teardown),
     };
