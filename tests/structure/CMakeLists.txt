@@ -10,7 +10,7 @@ function(check_structure name)
     helenus_test(structure_${name} structure
         COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py ${ARGN})
 endfunction()
-foreach(name includes readmes named_files width)
+foreach(name includes readmes named_files options width)
     check_structure(${name} ${CMAKE_SOURCE_DIR})
 endforeach()
 check_structure(headers ${CMAKE_SOURCE_DIR} ${GENERATED} ${CMAKE_C_COMPILER} NEEDS lang)
