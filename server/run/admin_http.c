@@ -9,7 +9,6 @@
 #include "cql/base/list.h"
 #include "server/admin/http.h"
 #include "server/config/config_address.h"
-#include "server/os/log.h"
 #include "server/os/whole_file.h"
 #include "server/run/listener.h"
 #include "server/run/stream.h"
