@@ -1,6 +1,8 @@
 /* Commands that show or change how the node works, until its next start. */
 #include "tools/nodetool/commands.h"
 
+#include "cql/base/amount.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -76,26 +78,6 @@ int command_enablegossip(struct nodetool *n)
     return nodetool_post(n, "enablegossip", NULL);
 }
 
-int command_disablehandoff(struct nodetool *n)
-{
-    return nodetool_post(n, "disablehandoff", NULL);
-}
-
-int command_enablehandoff(struct nodetool *n)
-{
-    return nodetool_post(n, "enablehandoff", NULL);
-}
-
-int command_pausehandoff(struct nodetool *n)
-{
-    return nodetool_post(n, "pausehandoff", NULL);
-}
-
-int command_resumehandoff(struct nodetool *n)
-{
-    return nodetool_post(n, "resumehandoff", NULL);
-}
-
 int command_reloadssl(struct nodetool *n)
 {
     return nodetool_post(n, "reloadssl", NULL);
@@ -141,6 +123,22 @@ static bool number(struct nodetool *n, uint32_t i, const char *what, int64_t lea
     return true;
 }
 
+/* The commands that do nothing but change one setting. */
+#define SWITCH(command, name, on)                \
+    int command_##command(struct nodetool *n)    \
+    {                                            \
+        return nodetool_post(n, #command, NULL); \
+    }
+#define AMOUNT(command, name, word, argument, times)                                    \
+    int command_##command(struct nodetool *n)                                           \
+    {                                                                                   \
+        int64_t v;                                                                      \
+        if (!number(n, 0, word, 0, INT32_MAX, &v))                                      \
+            return n->status;                                                           \
+        return nodetool_post(n, #command, json_pack("{s:I}", argument, (json_int_t)v)); \
+    }
+#include "server/shard/settings.def"
+
 int command_getmaxhintwindow(struct nodetool *n)
 {
     json_t *a = settings(n);
@@ -150,23 +148,6 @@ int command_getmaxhintwindow(struct nodetool *n)
                (long long)json_int(a, "max_hint_window_ms"));
     json_decref(a);
     return EXIT_FINE;
-}
-
-int command_setmaxhintwindow(struct nodetool *n)
-{
-    int64_t ms;
-    if (!number(n, 0, "value_in_ms", 0, INT32_MAX, &ms))
-        return n->status;
-    return nodetool_post(n, "setmaxhintwindow", json_pack("{s:I}", "ms", (json_int_t)ms));
-}
-
-int command_sethintedhandoffthrottlekb(struct nodetool *n)
-{
-    int64_t kib;
-    if (!number(n, 0, "value_in_kb_per_sec", 0, INT32_MAX, &kib))
-        return n->status;
-    return nodetool_post(n, "sethintedhandoffthrottlekb",
-                         json_pack("{s:I}", "kib", (json_int_t)kib));
 }
 
 /* GET gettimeout?type=: {"ms"} */
@@ -292,27 +273,14 @@ static bool put_guardrail(struct nodetool *n, struct table *t, const char *name,
 }
 
 /* As Cassandra writes sizes and durations: in the largest unit that needs no fraction. */
-static void put_amount(char *out, size_t n, long long amount, const char *unit)
+static void put_amount(char *out, size_t n, int64_t amount, const char *unit)
 {
-    static const struct {
-        const char *name;
-        long long factor;
-    } sizes[] = {{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}, {"B", 1}},
-      times[] = {{"d", 86400000000}, {"h", 3600000000}, {"m", 60000000},
-                 {"s", 1000000},     {"ms", 1000},      {"us", 1}};
-    bool is_size = strcmp(unit, "B") == 0;
-    if (amount < 0) {
+    const struct amount_unit *least = amount_unit(unit);
+    const char *name = least && least->factor ? amount_shorten(&amount, least) : "";
+    if (amount < 0)
         snprintf(out, n, unit[0] ? "null" : "-1");
-        return;
-    }
-    for (size_t i = 0; *unit && i < (is_size ? 4 : 6); i++) {
-        long long factor = is_size ? sizes[i].factor : times[i].factor;
-        if (amount % factor == 0) {
-            snprintf(out, n, "%lld%s", amount / factor, is_size ? sizes[i].name : times[i].name);
-            return;
-        }
-    }
-    snprintf(out, n, "%lld", amount);
+    else
+        snprintf(out, n, "%lld%s", (long long)amount, name);
 }
 
 /* "tables": {"warn": 1, "fail": 2} as "tables_threshold [2, 1]", or expanded as two rows. */
@@ -322,8 +290,7 @@ static bool put_threshold(struct nodetool *n, struct table *t, const char *name,
     char full[96], value[64], amounts[2][24];
     const char *wanted = nodetool_word(n, 0), *unit = json_text(v, "unit");
     for (int i = 0; i < 2; i++)
-        put_amount(amounts[i], sizeof amounts[i], (long long)json_int(v, ends[i]),
-                   unit ? unit : "");
+        put_amount(amounts[i], sizeof amounts[i], json_int(v, ends[i]), unit ? unit : "");
     snprintf(full, sizeof full, "%s_threshold", name);
     snprintf(value, sizeof value, "[%s, %s]", amounts[0], amounts[1]);
     if (!nodetool_has(n, "--expand"))
