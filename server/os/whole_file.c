@@ -27,7 +27,7 @@ static bool put(int fd, struct bytes b)
         if (n > 0)
             b = bytes_skip(b, (size_t)n);
     }
-    return fsync(fd) == 0;
+    return true;
 }
 
 /* What an earlier try has left may have other permissions, or be open elsewhere. */
@@ -53,7 +53,7 @@ err_t whole_file_write(const struct whole_file *f, struct bytes b, struct fail *
     int fd = create(f, fresh);
     if (fd < 0)
         return io(fail, "create", fresh);
-    err_t err = put(fd, b) ? OK : io(fail, "write", f->path);
+    err_t err = put(fd, b) && (f->is_fleeting || fsync(fd) == 0) ? OK : io(fail, "write", f->path);
     close(fd);
     if (err == OK && rename(fresh, f->path) != 0)
         err = io(fail, "replace", f->path);
@@ -62,7 +62,7 @@ err_t whole_file_write(const struct whole_file *f, struct bytes b, struct fail *
         return err;
     }
     const char *slash = strrchr(f->path, '/');
-    if (f->syncs_later)
+    if (f->syncs_later || f->is_fleeting)
         return OK;
     return whole_file_sync_directory(
         slash ? arena_cstr(fail->arena, bytes_of(f->path, (size_t)(slash - f->path) + 1)) : ".",

@@ -15,6 +15,8 @@ struct whole_file {
     bool is_shared;
     /* The caller syncs the directory once for many files. */
     bool syncs_later;
+    /* It is of no use after a crash, so nothing is synced. */
+    bool is_fleeting;
 };
 
 /* Gives the file these bytes. When it returns OK they are on the disk, by that name. Else the file

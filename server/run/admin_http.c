@@ -58,8 +58,7 @@ struct admin_connection {
 
 /* --- The token -------------------------------------------------------------------------------- */
 
-/* A new one at each start: whoever could read the last one's file cannot use it for ever. So its
- * name need not survive a crash. */
+/* A new one at each start: whoever could read the last one's file cannot use it for ever. */
 static err_t write_token(struct admin_http *h, const char *directory, struct arena *a,
                          struct fail *fail)
 {
@@ -69,7 +68,7 @@ static err_t write_token(struct admin_http *h, const char *directory, struct are
     for (size_t i = 0; i < TOKEN_BYTES; i++)
         snprintf(h->token + 2 * i, 3, "%02x", random[i]);
     const char *path = arena_cstr(a, arena_printf(a, "%s/admin.token", directory));
-    struct whole_file f = {.path = path, .mode = 0600, .syncs_later = true};
+    struct whole_file f = {.path = path, .mode = 0600, .is_fleeting = true};
     return whole_file_write(&f, arena_printf(a, "%s\n", h->token), fail);
 }
 
