@@ -36,8 +36,7 @@ static bool clip(struct range_tombstone *t, struct slice span)
 static void keep(struct read_ranges *w, struct range_tombstone t)
 {
     struct range_tombstone *last = w->found->n ? found_at(w, found_count(w) - 1) : NULL;
-    bool is_alike = last && last->deletion.timestamp == t.deletion.timestamp &&
-                    last->deletion.local_deletion_s == t.deletion.local_deletion_s;
+    bool is_alike = last && deletion_equal(last->deletion, t.deletion);
     t.lower = arena_dup(w->arena, t.lower);
     t.upper = arena_dup(w->arena, t.upper);
     if (is_alike && bytes_equal(last->upper, t.lower))

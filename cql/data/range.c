@@ -185,11 +185,6 @@ void range_list_cover(struct range_list *l, struct deletion d)
     runs_remove(l, to, l->count - kept);
 }
 
-static bool deletion_equal(struct deletion a, struct deletion b)
-{
-    return a.timestamp == b.timestamp && a.local_deletion_s == b.local_deletion_s;
-}
-
 struct pieces {
     struct range_tombstone *items;
     size_t count;

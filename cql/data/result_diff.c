@@ -35,11 +35,6 @@ struct diff {
     struct buf body;
 };
 
-static bool deletion_equal(struct deletion a, struct deletion b)
-{
-    return a.timestamp == b.timestamp && a.local_deletion_s == b.local_deletion_s;
-}
-
 static err_t head_next(struct head *h)
 {
     if (!h->has)

@@ -74,6 +74,10 @@ static inline bool deletion_is_none(struct deletion d)
 {
     return d.timestamp == TIMESTAMP_NONE;
 }
+static inline bool deletion_equal(struct deletion a, struct deletion b)
+{
+    return a.timestamp == b.timestamp && a.local_deletion_s == b.local_deletion_s;
+}
 /* True if a is strictly stronger than b, and so is kept beside it. */
 static inline bool deletion_supersedes(struct deletion a, struct deletion b)
 {

@@ -595,8 +595,7 @@ static err_t merge_header(struct merge *m, struct bytes pk)
         TRY(level_partition_is_empty(&m->w->view, &m->prefix, &empty));
     if (empty && !m->has_header)
         return OK;
-    if (m->has_header && !empty && h.deletion.timestamp == m->header.deletion.timestamp &&
-        h.deletion.local_deletion_s == m->header.deletion.local_deletion_s)
+    if (m->has_header && !empty && deletion_equal(h.deletion, m->header.deletion))
         return OK;
     hash_tree_deletion(m->w->tree, LEVEL_HEADER, BYTES_NULL, m->header.deletion, BYTES_NULL, true);
     hash_tree_deletion(m->w->tree, LEVEL_HEADER, BYTES_NULL, h.deletion, BYTES_NULL, false);
