@@ -3,21 +3,23 @@
  * a peer has its own link, so no lock stands between them and a long scan's answer never holds up a
  * heartbeat.
  *
- *   hello, dialler → acceptor   magic "HELN" be32, version u8 (1), flags u8 (1: wants LZ4), lane
- *                               be16 (which of the acceptor's lanes it is for), length be16, body,
- *                               crc32c be32 over all before
- *     body: cluster name lstr, cluster id 16 (zeros: none yet), host id 16, generation be32, member
- *     number be16, internode address
- *           (bytes of ip u8, ip, port be16)
- *   answer                      magic, version, status u8 (0 welcome, else a LINK_REFUSED_*),
- *                               length be16, body (host id 16, text lstr), crc32c
- *   frame                       flags u8, length be24 of the payload (≤ LINK_FRAME_MAX), crc32c
- *                               be32 of these four, crc32c be32 that goes on from it over the
- *                               payload, payload. The header has its own checksum so that a damaged
- *                               length is seen at once, not when so many bytes have come
- *     payload (flag 1: LZ4, after the raw length be32) = messages, each: length be32, bytes: many
- *     small messages share a frame flag 2: the first part of one message that no frame holds: total
- *     length be32, bytes; flag 4: its next part. Never LZ4
+ *   hello     from the dialler: magic "HELN" be32, version u8 (1), flags u8 (1: wants LZ4),
+ *             lane be16 (which of the acceptor's lanes it is for), length be16, body,
+ *             crc32c be32 over all before
+ *     body    cluster name lstr, cluster id 16 (zeros: none yet), host id 16, generation be32,
+ *             member number be16, internode address (bytes of ip u8, ip, port be16)
+ *   answer    magic, version, status u8 (0 welcome, else a LINK_REFUSED_*), length be16,
+ *             body (host id 16, text lstr), crc32c
+ *   frame     flags u8, length be24 of the payload (≤ LINK_FRAME_MAX), crc32c be32 of these four,
+ *             crc32c be32 that goes on from it over the payload, payload
+ *
+ * A frame's header has its own checksum so that a damaged length is seen at once, not when so many
+ * bytes have come. Its flags say what the payload is:
+ *
+ *   0         messages, each: length be32, bytes. Many small messages share a frame
+ *   1         the raw length be32, then the same in LZ4
+ *   2         the first part of one message that no frame holds: total length be32, bytes
+ *   4         the next part of that message. Parts are never in LZ4
  *
  * What does not decode or fails its checksum closes the link: nothing after it can be trusted. TLS
  * is a layer between the driver's socket and link_receive()/link_output(): a link sees only bytes.
@@ -26,7 +28,9 @@
  *
  * A link is in one of these states:
  *
- *   IDLE ──something to send──▶ DIAL ──connected──▶ HELLO ──welcome──▶ OPEN ──broken──▶ WAIT (jittered back-off, doubling to its maximum) ──due──▶ IDLE
+ *   IDLE ──something to send──▶ DIAL ──connected──▶ HELLO ──welcome──▶ OPEN
+ *     ▲                                                                  │
+ *     └──due── WAIT (jittered back-off, doubling to its maximum) ◀──broken
  *
  * An accepted link begins in HELLO; one that was refused or broken is CLOSED: its driver sends what
  * output is left and closes.
