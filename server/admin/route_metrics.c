@@ -23,7 +23,6 @@ static const char *const failure_labels[FAILURE_CLASSES] = {
 static const char *const verb_labels[VERB_COUNT] = {
 #define X(name, text) [VERB_##name] = #name,
 #include "server/message/verbs.def"
-#undef X
 };
 
 /* A family with one sample. */

@@ -69,11 +69,10 @@ static json_t *dropped_messages(const struct snapshot *s)
     static const struct {
         const char *name;
         enum verb verb;
-    } kinds[] = {{"READ_REQ", VERB_READ},        {"RANGE_REQ", VERB_SCAN},
-                 {"MUTATION_REQ", VERB_WRITE},   {"COUNTER_MUTATION_REQ", VERB_COUNTER},
-                 {"PAXOS_REQ", VERB_PAXOS},      {"PAXOS_FORWARD_REQ", VERB_JUDGE},
-                 {"REPAIR_REQ", VERB_REPAIR},    {"GOSSIP_REQ", VERB_GOSSIP},
-                 {"METADATA_REQ", VERB_METADATA}};
+    } kinds[] = {
+#define WIRE(name, number, body, to, shown) {shown, VERB_##name},
+#include "server/message/verbs.def"
+    };
     json_t *list = json_array();
     for (size_t k = 0; k < sizeof kinds / sizeof *kinds; k++) {
         json_int_t dropped = 0;

@@ -208,7 +208,7 @@ static struct peer *peer_of_member(struct lane *l, member_number number)
 
 static void free_one_way(struct message *m)
 {
-    if (m->verb == VERB_GOSSIP || m->verb == VERB_METADATA)
+    if (wire_verbs[m->verb].body == BODY_ONE_WAY || wire_verbs[m->verb].body == BODY_BYTES)
         message_bytes_free(container_of(m, struct message_bytes, head));
     else
         message_free(m);
@@ -240,7 +240,7 @@ static void put_request_head(struct lane *l, struct now now, struct buf *b, cons
                              struct mono_us deadline, uint64_t id)
 {
     buf_u8(b, !m->needs_reply ? WIRE_ONE_WAY : m->trace ? WIRE_TRACED_REQUEST : WIRE_REQUEST);
-    buf_u8(b, wire_verb(m->verb));
+    buf_u8(b, wire_verbs[m->verb].number);
     buf_varint(b, m->epoch ? m->epoch : lane_epoch(l));
     if (!m->needs_reply)
         return;
@@ -293,7 +293,7 @@ static err_t send_on(struct lane *l, struct now now, struct peer *p, struct mess
     uint64_t forward_ids[FORWARDS_MAX], id = 0;
     const struct message_write *w =
         m->verb == VERB_WRITE ? container_of(m, struct message_write, head) : NULL;
-    ensure(wire_verb(m->verb) && (!w || w->forward_count <= FORWARDS_MAX));
+    ensure(wire_verbs[m->verb].number && (!w || w->forward_count <= FORWARDS_MAX));
     if (pending_is_late(deadline, now))
         return ERR_TIMED_OUT;
     if (l->shut || link_state(p->link) == LINK_WAIT || link_state(p->link) == LINK_CLOSED)
@@ -307,7 +307,7 @@ static err_t send_on(struct lane *l, struct now now, struct peer *p, struct mess
     if (w) {
         add_forwards(l, now, p, w, deadline, forward_ids);
         wire_put_write(b, w, forward_ids);
-    } else if (m->verb == VERB_READ || m->verb == VERB_SCAN) {
+    } else if (wire_verbs[m->verb].body == BODY_READ) {
         wire_put_read(b, container_of(m, struct message_read, head));
     } else {
         buf_put_bytes(b, buf_bytes(&container_of(m, struct message_bytes, head)->request));
@@ -405,15 +405,10 @@ static err_t read_write_reply(struct message_write *w, struct bytes body)
 
 static err_t read_reply_body(struct message *m, struct bytes body)
 {
-    switch (m->verb) {
-    case VERB_READ:
-    case VERB_SCAN: return wire_get_read_reply(body, container_of(m, struct message_read, head));
-    case VERB_WRITE: return read_write_reply(container_of(m, struct message_write, head), body);
-    case VERB_METADATA:
-    case VERB_PAXOS:
-    case VERB_JUDGE:
-    case VERB_REPAIR:
-    case VERB_COUNTER:
+    switch (wire_verbs[m->verb].body) {
+    case BODY_READ: return wire_get_read_reply(body, container_of(m, struct message_read, head));
+    case BODY_WRITE: return read_write_reply(container_of(m, struct message_write, head), body);
+    case BODY_BYTES:
         buf_put_bytes(&container_of(m, struct message_bytes, head)->reply, body);
         return OK;
     default: return body.n == 0 ? OK : ERR_CORRUPT;

@@ -15,27 +15,19 @@ enum {
 /* What a peer may ask of us at once: an answer may always be shorter than what was asked for. */
 enum { WRITE_KINDS = 6, READ_BYTES_MAX = 32 * 1024 * 1024 };
 
-static const struct {
-    uint8_t verb, wire;
-} verbs[] = {
-    {VERB_WRITE, 1},  {VERB_READ, 2},  {VERB_SCAN, 3},    {VERB_GOSSIP, 4}, {VERB_METADATA, 5},
-    {VERB_REPAIR, 6}, {VERB_PAXOS, 7}, {VERB_COUNTER, 8}, {VERB_JUDGE, 11},
+const struct wire_verb wire_verbs[VERB_COUNT] = {
+#define WIRE(name, number, body, to, shown) [VERB_##name] = {number, BODY_##body, TO_##to},
+#include "server/message/verbs.def"
 };
 
-uint8_t wire_verb(uint8_t verb)
+uint8_t wire_verb_decode(uint8_t number)
 {
-    for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
-        if (verbs[i].verb == verb)
-            return verbs[i].wire;
-    return 0;
-}
-
-uint8_t wire_verb_decode(uint8_t wire)
-{
-    for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
-        if (verbs[i].wire == wire)
-            return verbs[i].verb;
-    return VERB_COUNT;
+    static const uint8_t verbs[UINT8_MAX + 1] = {
+#define WIRE(name, number, body, to, shown) [number] = VERB_##name,
+#include "server/message/verbs.def"
+    };
+    /* An unknown number finds verb 0, which has another one. */
+    return wire_verbs[verbs[number]].number == number ? verbs[number] : VERB_COUNT;
 }
 
 static const struct {
@@ -99,13 +91,12 @@ static size_t command_bytes(const struct read_command *c)
 
 size_t wire_request_bytes(const struct message *m)
 {
-    switch (m->verb) {
-    case VERB_WRITE: {
+    switch (wire_verbs[m->verb].body) {
+    case BODY_WRITE: {
         const struct message_write *w = container_of(m, struct message_write, head);
         return SMALL + w->mutation.n + (size_t)w->forward_count * FORWARD_BYTES;
     }
-    case VERB_READ:
-    case VERB_SCAN: {
+    case BODY_READ: {
         const struct message_read *r = container_of(m, struct message_read, head);
         return SMALL + r->position.pk.n + r->position.ck.n + command_bytes(r->command);
     }
@@ -115,18 +106,13 @@ size_t wire_request_bytes(const struct message *m)
 
 size_t wire_reply_bytes(const struct message *m)
 {
-    switch (m->verb) {
-    case VERB_READ:
-    case VERB_SCAN: {
+    switch (wire_verbs[m->verb].body) {
+    case BODY_READ: {
         const struct message_read *r = container_of(m, struct message_read, head);
         return SMALL + r->position.pk.n + r->position.ck.n + r->result.n;
     }
-    case VERB_METADATA:
-    case VERB_PAXOS:
-    case VERB_JUDGE:
-    case VERB_REPAIR:
-    case VERB_COUNTER: return SMALL + container_of(m, struct message_bytes, head)->reply.n;
-    case VERB_WRITE: {
+    case BODY_BYTES: return SMALL + container_of(m, struct message_bytes, head)->reply.n;
+    case BODY_WRITE: {
         const struct write_loss *loss = container_of(m, struct message_write, head)->loss;
         return SMALL + (loss ? loss->won_bytes : 0);
     }

@@ -1,20 +1,17 @@
-/* The bodies of messages between nodes, by verb; lane.h has what stands before them.
+/* The bodies of messages between nodes, by the kind that verbs.def gives a verb; lane.h has what
+ * stands before them.
  *
  *   WRITE     request: kind u8, log u8, forward count varint, (member number be16, id be64) *,
  *             [member number be16: for whom it is kept, of WRITE_KEEP], mutation
  *             reply: empty; or, to who knows it (FEATURE_LOSSES), what the write lost to: reason
  *             u8, its timestamp zigzag, that of what won zigzag, the cells that have won as a body
- *   READ,     request: flags u8 (1: digest wanted, 2: marks wanted, 4: a horizon), [horizon
+ *   READ      request: flags u8 (1: digest wanted, 2: marks wanted, 4: a horizon), [horizon
  *             zigzag], position, budget, command (cql/data/read_wire.h)
- *   SCAN      reply: flags u8 (1: more, 2: a digest, 4: a horizon, 8: tombstones), [horizon
+ *             reply: flags u8 (1: more, 2: a digest, 4: a horizon, 8: tombstones), [horizon
  *             zigzag], [tombstones varint], position, digest (16 bytes) or result. Marks are made
  *             anew from the result: they are offsets, which no peer is believed
- *   GOSSIP    one-way: the controls' own bytes
- *   METADATA  request and reply: the controls' own bytes
- *   REPAIR    request and reply: the repairers' own bytes
- *   PAXOS     request: token be64, then the voters' own bytes; reply: likewise
- *   COUNTER   request and reply: see message.h
- *   JUDGE     request and reply: server/session/cas_wire.h
+ *   BYTES     request and reply: what the two ends have put there (struct message_bytes)
+ *   ONE_WAY   the same without a reply
  *
  * Numbers of verbs and errors on the wire are of their own: those in the program follow the order
  * of lists that grow. */
@@ -34,10 +31,17 @@ enum wire_kind {
 
 enum { FORWARDS_MAX = 64, FORWARD_BYTES = 10 };
 
-/* Returns the number of a verb on the wire, or 0 if it does not go between nodes. */
-uint8_t wire_verb(uint8_t verb);
+/* What verbs.def says of a verb. It is all zero if the verb does not go between nodes. */
+enum wire_body { BODY_NONE, BODY_WRITE, BODY_READ, BODY_BYTES, BODY_ONE_WAY };
+enum wire_to { TO_CONTROL, TO_MUTATION, TO_READER, TO_COUNTER, TO_TOKEN, TO_REPAIRER };
+struct wire_verb {
+    uint8_t number;
+    uint8_t body; /* enum wire_body */
+    uint8_t to;   /* enum wire_to */
+};
+extern const struct wire_verb wire_verbs[VERB_COUNT];
 /* Returns the verb of that number, or VERB_COUNT if there is none. */
-uint8_t wire_verb_decode(uint8_t wire);
+uint8_t wire_verb_decode(uint8_t number);
 /* Convert errors to their numbers on the wire and back. Those without a number become
  * ERR_SERVER. */
 uint8_t wire_err(err_t err);

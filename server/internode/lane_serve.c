@@ -140,18 +140,13 @@ static bool knows_losses(const struct lane *l, const struct peer *p)
 
 static void put_reply_body(const struct lane *l, struct buf *out, const struct served *s)
 {
-    switch (s->head.verb) {
-    case VERB_WRITE:
+    switch (wire_verbs[s->head.verb].body) {
+    case BODY_WRITE:
         if (s->write.loss && knows_losses(l, s->in->peer))
             wire_put_loss(out, s->write.loss);
         return;
-    case VERB_READ:
-    case VERB_SCAN: wire_put_read_reply(out, &s->read); return;
-    case VERB_METADATA:
-    case VERB_PAXOS:
-    case VERB_JUDGE:
-    case VERB_REPAIR:
-    case VERB_COUNTER: buf_put_bytes(out, buf_bytes(&s->bytes.reply)); return;
+    case BODY_READ: wire_put_read_reply(out, &s->read); return;
+    case BODY_BYTES: buf_put_bytes(out, buf_bytes(&s->bytes.reply)); return;
     default: return;
     }
 }
@@ -173,7 +168,7 @@ static void put_reply(struct lane *l, struct now now, struct served *s, err_t er
     }
     struct message_trace *trace = s->head.trace && s->head.trace->count ? s->head.trace : NULL;
     buf_u8(out, trace ? WIRE_TRACED_REPLY : WIRE_REPLY);
-    buf_u8(out, wire_verb(in->verb));
+    buf_u8(out, wire_verbs[in->verb].number);
     buf_varint(out, lane_epoch(l));
     buf_be64(out, s->id);
     buf_u8(out, wire_err(err));
@@ -191,18 +186,13 @@ static void put_reply(struct lane *l, struct now now, struct served *s, err_t er
 /* Takes back what the endpoint gave, for the next one. */
 static void keep_memory(struct inbound *in)
 {
-    switch (in->verb) {
-    case VERB_READ:
-    case VERB_SCAN:
+    switch (wire_verbs[in->verb].body) {
+    case BODY_READ:
         in->result = in->own.read.result;
         in->marks = in->own.read.marks;
         in->position_arena = in->own.read.arena;
         break;
-    case VERB_METADATA:
-    case VERB_PAXOS:
-    case VERB_JUDGE:
-    case VERB_REPAIR:
-    case VERB_COUNTER:
+    case BODY_BYTES:
         in->bytes = in->own.bytes.request;
         buf_free(&in->own.bytes.reply);
         break;
@@ -315,12 +305,13 @@ static err_t serve_read(struct lane *l, struct inbound *in, struct message_queue
     return OK;
 }
 
-static err_t serve_metadata(struct lane *l, struct inbound *in, struct message_queue *out)
+static err_t lend_bytes(struct lane *l, struct inbound *in, uint16_t to, member_number from,
+                        struct message_queue *out)
 {
-    in->own.bytes =
-        (struct message_bytes){.request = in->bytes, .from_address = link_peer(in->peer->link)};
+    in->own.bytes = (struct message_bytes){
+        .request = in->bytes, .from_address = link_peer(in->peer->link), .from_member = from};
     buf_put_bytes(&in->own.bytes.request, buf_bytes(&in->body));
-    lend(l, &in->own, ENDPOINT_CONTROL, out);
+    lend(l, &in->own, to, out);
     return OK;
 }
 
@@ -332,10 +323,7 @@ static err_t serve_counter(struct lane *l, struct inbound *in, struct message_qu
     TRY(mutation_decode(update, &m));
     if (is_stale(l, in->epoch, &m.table_id))
         return ERR_STALE_EPOCH;
-    in->own.bytes = (struct message_bytes){.request = in->bytes};
-    buf_put_bytes(&in->own.bytes.request, buf_bytes(&in->body));
-    lend(l, &in->own, topology_shard(l->o.topology, m.token), out);
-    return OK;
+    return lend_bytes(l, in, topology_shard(l->o.topology, m.token), MEMBER_NONE, out);
 }
 
 /* The repairer of a node is on its shard 0, whichever thread the link is of. Who asks must be a
@@ -346,18 +334,11 @@ static err_t serve_repair(struct lane *l, struct inbound *in, struct message_que
         return ERR_BOOTSTRAPPING;
     struct uuid id = link_peer_id(in->peer->link);
     const struct member *from = view_member_by_id(l->view, &id);
-    if (from == NULL)
-        return ERR_INVALID;
-    in->own.bytes = (struct message_bytes){.request = in->bytes,
-                                           .from_address = link_peer(in->peer->link),
-                                           .from_member = from->number};
-    buf_put_bytes(&in->own.bytes.request, buf_bytes(&in->body));
-    lend(l, &in->own, 0, out);
-    return OK;
+    return from ? lend_bytes(l, in, 0, from->number, out) : ERR_INVALID;
 }
 
 /* The shard that owns the token looks at all else. */
-static err_t serve_paxos(struct lane *l, struct inbound *in, struct message_queue *out)
+static err_t serve_by_token(struct lane *l, struct inbound *in, struct message_queue *out)
 {
     struct cur c = cur_of(buf_bytes(&in->body));
     struct token token = {(int64_t)cur_be64(&c)};
@@ -365,10 +346,7 @@ static err_t serve_paxos(struct lane *l, struct inbound *in, struct message_queu
         return ERR_BOOTSTRAPPING;
     if (!cur_ok(&c))
         return ERR_CORRUPT;
-    in->own.bytes = (struct message_bytes){.request = in->bytes};
-    buf_put_bytes(&in->own.bytes.request, buf_bytes(&in->body));
-    lend(l, &in->own, topology_shard(l->o.topology, token), out);
-    return OK;
+    return lend_bytes(l, in, topology_shard(l->o.topology, token), MEMBER_NONE, out);
 }
 
 /* An inbound whose epoch has come. */
@@ -381,15 +359,13 @@ static void serve(struct lane *l, struct now now, struct inbound *in, struct mes
         inbound_release(l, in);
         return;
     }
-    switch (in->verb) {
-    case VERB_WRITE: err = serve_write(l, now, in, out); break;
-    case VERB_READ:
-    case VERB_SCAN: err = serve_read(l, in, out); break;
-    case VERB_REPAIR: err = serve_repair(l, in, out); break;
-    case VERB_PAXOS:
-    case VERB_JUDGE: err = serve_paxos(l, in, out); break;
-    case VERB_COUNTER: err = serve_counter(l, in, out); break;
-    default: err = serve_metadata(l, in, out); break;
+    switch (wire_verbs[in->verb].to) {
+    case TO_MUTATION: err = serve_write(l, now, in, out); break;
+    case TO_READER: err = serve_read(l, in, out); break;
+    case TO_REPAIRER: err = serve_repair(l, in, out); break;
+    case TO_TOKEN: err = serve_by_token(l, in, out); break;
+    case TO_COUNTER: err = serve_counter(l, in, out); break;
+    default: err = lend_bytes(l, in, ENDPOINT_CONTROL, MEMBER_NONE, out); break;
     }
     if (err == OK)
         return;
@@ -409,7 +385,7 @@ bool serve_request(struct lane *l, struct now now, struct peer *p, uint8_t verb,
                    bool traced, struct cur *c, struct message_queue *out)
 {
     uint64_t id = cur_be64(c), timeout_ms = cur_varint(c);
-    if (!cur_ok(c) || verb == VERB_GOSSIP)
+    if (!cur_ok(c) || wire_verbs[verb].body == BODY_ONE_WAY)
         return false;
     if (timeout_ms > TIMEOUT_MS_MAX)
         timeout_ms = TIMEOUT_MS_MAX;
@@ -477,11 +453,11 @@ bool serve_one_way(struct lane *l, struct peer *p, uint8_t verb, struct cur *c,
                    struct message_queue *out)
 {
     (void)l;
-    if (verb != VERB_GOSSIP)
+    if (wire_verbs[verb].body != BODY_ONE_WAY)
         return false;
     struct message_bytes *m = calloc(1, sizeof *m);
     ensure(m != NULL);
-    m->head = (struct message){.to = ENDPOINT_CONTROL, .verb = VERB_GOSSIP};
+    m->head = (struct message){.to = ENDPOINT_CONTROL, .verb = verb};
     m->from_address = link_peer(p->link);
     buf_put_bytes(&m->request, cur_take(c, cur_left(c)));
     message_push(out, &m->head);

@@ -19,7 +19,6 @@
 enum verb {
 #define X(name, text) VERB_##name,
 #include "server/message/verbs.def"
-#undef X
     VERB_COUNT
 };
 

@@ -201,13 +201,11 @@ void trace_write_begin(struct request *r, const char *name,
 /* As Cassandra names them. */
 static const char *verb_text(uint64_t verb)
 {
-    switch (verb) {
-    case VERB_WRITE: return "MUTATION_REQ";
-    case VERB_COUNTER: return "COUNTER_MUTATION_REQ";
-    case VERB_READ: return "READ_REQ";
-    case VERB_SCAN: return "RANGE_REQ";
-    default: return "A";
-    }
+    static const char *const names[VERB_COUNT] = {
+#define WIRE(name, number, body, to, shown) [VERB_##name] = shown,
+#include "server/message/verbs.def"
+    };
+    return verb < VERB_COUNT && names[verb] ? names[verb] : "A";
 }
 
 static void put_member(const struct view *v, uint64_t number, struct buf *out)
