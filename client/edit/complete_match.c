@@ -38,6 +38,13 @@ struct graph {
 
 /* --- The rules as a graph --------------------------------------------------------------------- */
 
+/* "| ANY | ONE …": but for its first bar the body of a rule. */
+static const char level_choices[] =
+#define X(name, number) "| " #name " "
+#include "cql/data/consistency.def"
+#undef X
+    ;
+
 static const struct rule {
     const char *name, *body;
 } rules[] = {

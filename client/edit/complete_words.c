@@ -255,27 +255,17 @@ static void offer_things(struct request *r, enum complete_names what, const char
  * unasked. */
 static void offer_functions(struct request *r, bool unasked)
 {
-    static const char natives[] =
-        "abs( avg( collection_avg( collection_count( collection_max( collection_min( "
-        "collection_sum( "
-        "current_date( current_time( current_timestamp( current_timeuuid( exp( from_json( log( "
-        "log10( "
-        "map_keys( map_values( mask_default( mask_hash( mask_inner( mask_null( mask_outer( "
-        "mask_replace( "
-        "max( max_timeuuid( min( min_timeuuid( now( round( similarity_cosine( "
-        "similarity_dot_product( "
-        "similarity_euclidean( sum( to_date( to_json( to_timestamp( to_unix_timestamp( uuid(";
+    static const char *const natives[] = {
+#define X(name) #name "(",
+#include "cql/func/names.def"
+#undef X
+    };
     if (unasked || r->partial.n) {
         offer_things(r, COMPLETE_FUNCTIONS, "(");
         offer_things(r, COMPLETE_AGGREGATES, "(");
     }
-    if (r->partial.n == 0)
-        return;
-    for (const char *p = natives; *p; p += strcspn(p, " ") + (p[strcspn(p, " ")] == ' ')) {
-        struct bytes name = bytes_of(p, strcspn(p, " "));
-        if (r->quoted == TOKEN_WORD && starts_nocase(name, r->partial))
-            offer_bytes(r, name);
-    }
+    for (size_t i = 0; r->partial.n && i < sizeof natives / sizeof *natives; i++)
+        offer_text(r, natives[i]);
 }
 
 /* --- Columns ---------------------------------------------------------------------------------- */

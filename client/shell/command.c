@@ -122,8 +122,10 @@ static bool parse_describe(struct walk *w, struct command *out)
 static bool parse_levels(struct walk *w, struct command *out, bool serial)
 {
     static const char *const levels[] = {
-        "ANY",         "ONE",    "TWO",          "THREE",     "QUORUM",     "ALL", "LOCAL_QUORUM",
-        "EACH_QUORUM", "SERIAL", "LOCAL_SERIAL", "LOCAL_ONE", "NODE_LOCAL", NULL};
+#define X(name, number) #name,
+#include "cql/data/consistency.def"
+#undef X
+        NULL};
     static const char *const serial_levels[] = {"SERIAL", "LOCAL_SERIAL", NULL};
     out->kind = serial ? COMMAND_SERIAL : COMMAND_CONSISTENCY;
     if (serial && !take_word(w, "consistency"))

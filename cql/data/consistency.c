@@ -2,18 +2,9 @@
 #include "cql/data/consistency.h"
 
 static const char *const names[] = {
-    [CL_ANY] = "ANY",
-    [CL_ONE] = "ONE",
-    [CL_TWO] = "TWO",
-    [CL_THREE] = "THREE",
-    [CL_QUORUM] = "QUORUM",
-    [CL_ALL] = "ALL",
-    [CL_LOCAL_QUORUM] = "LOCAL_QUORUM",
-    [CL_EACH_QUORUM] = "EACH_QUORUM",
-    [CL_SERIAL] = "SERIAL",
-    [CL_LOCAL_SERIAL] = "LOCAL_SERIAL",
-    [CL_LOCAL_ONE] = "LOCAL_ONE",
-    [CL_NODE_LOCAL] = "NODE_LOCAL",
+#define X(name, number) [number] = #name,
+#include "cql/data/consistency.def"
+#undef X
 };
 
 const char *consistency_name(enum consistency cl)

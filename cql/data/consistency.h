@@ -5,20 +5,11 @@
 
 #include "cql/base/bytes.h"
 
-/* Protocol numbers (native_protocol_v5.spec section 3, [consistency]). */
 enum consistency {
-    CL_ANY = 0,
-    CL_ONE = 1,
-    CL_TWO = 2,
-    CL_THREE = 3,
-    CL_QUORUM = 4,
-    CL_ALL = 5,
-    CL_LOCAL_QUORUM = 6,
-    CL_EACH_QUORUM = 7,
-    CL_SERIAL = 8,
-    CL_LOCAL_SERIAL = 9,
-    CL_LOCAL_ONE = 10,
-    CL_NODE_LOCAL = 11,
+#define X(name, number) CL_##name = number,
+#include "cql/data/consistency.def"
+#undef X
+    CL_COUNT,
     CL_UNSET = 0xFFFF,
 };
 /* Returns the name as it is written in CQL, such as "LOCAL_QUORUM". */

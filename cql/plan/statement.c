@@ -120,7 +120,7 @@ err_t statement_compile_using(struct compile *c, const struct table *t,
         s->consistency = CL_QUORUM;
     } else if (ast_name_present(using->consistency) && !consistency_parse(name, &s->consistency)) {
         struct buf allowed = buf_in(c->arena);
-        for (int cl = CL_ANY; cl <= CL_NODE_LOCAL; cl++)
+        for (int cl = CL_ANY; cl < CL_COUNT; cl++)
             buf_printf(&allowed, "%s%s", cl ? ", " : "", consistency_name((enum consistency)cl));
         buf_put_str(&allowed, ", STRICT_QUORUM");
         return fail_set(c->fail, ERR_INVALID, "Unknown consistency level %.*s; allowed are %.*s",

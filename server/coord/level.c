@@ -357,7 +357,7 @@ bool replicas_can_wait_for(const struct replicas *all, uint32_t some)
 /* Whether the level is for a read, or a write, at all. */
 static err_t check_kind(uint16_t cl, bool write, struct fail *fail)
 {
-    if (cl > CL_NODE_LOCAL)
+    if (cl >= CL_COUNT)
         return fail_set(fail, ERR_PROTOCOL, "Unknown code %u for a consistency level", cl);
     if (cl == CL_ANY && !write)
         return fail_set(fail, ERR_INVALID, "ANY ConsistencyLevel is only supported for writes");

@@ -14,6 +14,7 @@
 
 #include "cql/base/err.h"
 #include "cql/base/time.h"
+#include "cql/data/consistency.h"
 
 enum {
     HISTOGRAM_FINE_BITS = 3,
@@ -68,7 +69,7 @@ enum failure_class {
 enum failure_class failure_class_of(err_t err);
 
 /* Requests are counted by enum consistency; those of levels above these are not. */
-enum { METRIC_LEVELS = 12, LATENCY_NOTES = 128 };
+enum { METRIC_LEVELS = CL_COUNT, LATENCY_NOTES = 128 };
 
 struct coord_metrics {
     struct histogram latency[LATENCIES];

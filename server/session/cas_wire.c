@@ -131,9 +131,8 @@ err_t cas_take(struct session_host *h, struct bytes b, struct message_cas *c)
     uint64_t incarnation = cur_varint(&in);
     c->key = cur_lstr(&in);
     if (!cur_ok(&in) || flags > (IS_READ | IS_MASKED) || version < PROTOCOL_VERSION_MIN ||
-        version > PROTOCOL_VERSION_MAX || !level_is_serial(c->serial) ||
-        c->commit > CL_NODE_LOCAL || c->key.n == 0 || c->key.n > MUTATION_PK_MAX ||
-        token_of_key(c->key).value != c->token.value)
+        version > PROTOCOL_VERSION_MAX || !level_is_serial(c->serial) || c->commit >= CL_COUNT ||
+        c->key.n == 0 || c->key.n > MUTATION_PK_MAX || token_of_key(c->key).value != c->token.value)
         return ERR_CORRUPT;
     struct uuid table_id;
     memcpy(table_id.b, id.p, sizeof table_id.b);

@@ -327,7 +327,7 @@ void report_answer(struct request *r)
     uint32_t repaired = 0;
     struct buf out = buf_in(&r->arena);
     /* Neither read nor write, or nobody wants to know. */
-    if (r->measured == COORDINATED || r->consistency > CL_NODE_LOCAL ||
+    if (r->measured == COORDINATED || r->consistency >= CL_COUNT ||
         (!x->is_asked && !x->is_sloppy)) {
         r->report = NULL;
         return;

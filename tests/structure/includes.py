@@ -91,9 +91,10 @@ ALLOWED = {
     "client/shell": CLIENT + ["client/shell"],
     "tools": CLIENT + ["client/shell", "tools", "cql/tls"],
 }
-# Lists that are data, not code: whoever prints names (DESCRIBE) quotes by the keywords, and what
-# watches nodes is made of what they tell.
-ANYONE = {"cql/lang/keywords.def", "server/admin/metrics.def", "server/admin/health.def"}
+# Lists that are data, not code: whoever prints names (DESCRIBE) quotes by the keywords, what
+# watches nodes is made of what they tell, and completion offers levels and functions.
+ANYONE = {"cql/lang/keywords.def", "server/admin/metrics.def", "server/admin/health.def",
+          "cql/data/consistency.def", "cql/func/names.def"}
 
 # system header → the only files that may include it (regular expressions over paths)
 IO = r"^(server/(run|config|os)/|client/io/|client/shell/|tools/)"

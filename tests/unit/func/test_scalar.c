@@ -507,6 +507,23 @@ static void names(void **state)
     assert_false(f->is_pure);
 }
 
+// Without arguments a function that exists is found, or says what it lacks.
+static void offered_names_exist(void **state)
+{
+    (void)state;
+    static const char *const offered[] = {
+#define X(name) #name,
+#include "cql/func/names.def"
+#undef X
+    };
+    for (size_t i = 0; i < sizeof offered / sizeof *offered; i++) {
+        const struct func *f;
+        struct func_call call = {.name = bytes_str(offered[i])};
+        if (func_find(&call, &a, &f, env().fail) == OK && f == NULL)
+            fail_msg("there is no function %s", offered[i]);
+    }
+}
+
 static int open_arena(void **state)
 {
     (void)state;
@@ -537,6 +554,7 @@ int main(void)
         cmocka_unit_test(vectors),
         cmocka_unit_test(tokens),
         cmocka_unit_test(names),
+        cmocka_unit_test(offered_names_exist),
     };
     return cmocka_run_group_tests(tests, open_arena, close_arena);
 }
