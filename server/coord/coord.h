@@ -99,9 +99,7 @@ enum coord_progress coord_write_reply(struct coord_write *w, struct message *m,
 /* Ends the time in which the level may be reached: what is still out counts as not answered.
  * Replies are awaited nevertheless. */
 void coord_write_timeout(struct coord_write *w);
-/* Returns OK, or how a write has failed that is decided. In a cluster that is ERR_WRITE_TIMEOUT or
- * ERR_WRITE_FAILURE with all that the client is told in fail; on a node that is alone it is the
- * error of its storage, which outcome_alone() words. */
+/* Returns OK, or how a write has failed that is decided. All that the client is told is in fail. */
 err_t coord_write_err(const struct coord_write *w, struct fail *fail) MUST_USE;
 /* True if a logged batch, or its replay, has come so far that the batchlog may let it go: see
  * batchlog.c. */

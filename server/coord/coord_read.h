@@ -101,9 +101,10 @@ struct coord_read_options {
     uint64_t epoch;
 };
 
-/* True if a read of that table stays on this node: because the node is alone, or because every node
- * has such a table for itself. Then coord_check() judges its level, else coord_read_start(). */
-bool coord_read_is_local(const struct coord_env *e, const struct table *t);
+/* Is called before a read whose level a user has chosen. It refuses (ERR_UNAVAILABLE, ERR_INVALID)
+ * what can be refused without a key; where that takes the key's replicas, the read does it. */
+err_t coord_read_check(const struct coord_env *e, uint16_t cl, const struct table *t,
+                       struct fail *fail) MUST_USE;
 /* Starts a read. If it fails at once (ERR_UNAVAILABLE, ERR_INVALID for the level) coord_read_err()
  * says so. */
 struct coord_read *coord_read_start(const struct coord_read_options *o, struct message_queue *out);
@@ -135,9 +136,8 @@ void coord_read_extend(struct coord_read *r, struct mono_us deadline);
  * are slow, and lets ranges begin that wait for their turn. */
 struct mono_us coord_read_deadline(const struct coord_read *r);
 enum coord_progress coord_read_tick(struct coord_read *r, struct message_queue *out);
-/* Returns OK, or how a read has failed that is decided. In a cluster all that the client is told is
- * in fail; on this node alone it is the error of its storage, or ERR_TOMBSTONES, which
- * outcome_alone() words. */
+/* Returns OK, or how a read has failed that is decided. All that the client is told is in fail.
+ * Without fail it is the error as a shard or the sink gave it. */
 err_t coord_read_err(const struct coord_read *r, struct fail *fail) MUST_USE;
 /* Returns how many bytes the chunks take that have come: they are held until they are consumed, or
  * for the next ones. */

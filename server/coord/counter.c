@@ -272,7 +272,7 @@ static void try_another(struct coord_write *w, struct counter_part *p, err_t err
         return;
     }
     give_up_part(n, p,
-                 outcome_alone(n->o.env, n->o.cl, n->o.type, p->mutation->table, err, &n->fail));
+                 outcome_of_shard(n->o.env, n->o.cl, n->o.type, p->mutation->table, err, &n->fail));
 }
 
 /* Its leader does not know this node's view, or knows a later one. */

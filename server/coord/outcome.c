@@ -133,7 +133,7 @@ err_t outcome_unavailable(uint16_t cl, struct bytes dc, int32_t required, int32_
                     consistency_name(cl), BYTES_FMT(dc));
 }
 
-/* --- Requests that this node serves alone ----------------------------------------------------- */
+/* --- Requests that end in other ways ---------------------------------------------------------- */
 
 err_t outcome_silence(uint16_t cl, const char *write_type, struct fail *fail)
 {
@@ -152,8 +152,8 @@ err_t outcome_placement_changed(struct fail *fail)
                     "The placement of the keyspace changed while it was read; try again");
 }
 
-err_t outcome_alone(const struct coord_env *e, uint16_t cl, const char *write_type,
-                    const struct table *table, err_t err, struct fail *fail)
+err_t outcome_of_shard(const struct coord_env *e, uint16_t cl, const char *write_type,
+                       const struct table *table, err_t err, struct fail *fail)
 {
     struct outcome o = {.cl = cl, .write_type = write_type, .required = 1};
     const struct member *self = view_self(e->view);

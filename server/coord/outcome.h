@@ -16,11 +16,11 @@ err_t outcome_unavailable(uint16_t cl, struct bytes dc, int32_t required, int32_
 /* Time is up, and no replica has answered. write_type: "SIMPLE", "BATCH", … of a write; NULL of a
  * read. */
 err_t outcome_silence(uint16_t cl, const char *write_type, struct fail *fail) MUST_USE;
-/* A request that this node served alone has ended with err. An error of its storage becomes what a
- * client is told when a replica fails; any other one is returned as it is. table: what was read, or
- * NULL of a write. */
-err_t outcome_alone(const struct coord_env *e, uint16_t cl, const char *write_type,
-                    const struct table *table, err_t err, struct fail *fail) MUST_USE;
+/* One shard has ended a request with err. An error of its storage becomes what a client is told
+ * when a replica fails; any other one, and one that fail has words for, is returned as it is.
+ * coord_read_err() and coord_write_err() have done this. table: what was read, or NULL. */
+err_t outcome_of_shard(const struct coord_env *e, uint16_t cl, const char *write_type,
+                       const struct table *table, err_t err, struct fail *fail) MUST_USE;
 /* The table was dropped or truncated while a request for it was under way. */
 err_t outcome_table_is_gone(bool is_write, struct fail *fail) MUST_USE;
 /* A read cannot go on where other nodes have its rows now. */

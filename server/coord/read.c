@@ -193,10 +193,17 @@ static void start_keys(struct coord_read *r, const struct read_position *positio
         send_key(r, r->next_key++, out);
 }
 
-bool coord_read_is_local(const struct coord_env *e, const struct table *t)
+/* True if the node is alone, or every node has such a table for itself. */
+static bool is_local(const struct coord_env *e, const struct table *t)
 {
     return view_is_alone(e->view) || t->ks->is_virtual || t->ks->is_access ||
            t->ks->replication.class == REPLICATION_LOCAL;
+}
+
+err_t coord_read_check(const struct coord_env *e, uint16_t cl, const struct table *t,
+                       struct fail *fail)
+{
+    return is_local(e, t) ? coord_check(cl, t->ks, e->topology, false, fail) : OK;
 }
 
 void coord_read_set_replicated(struct coord_read *read, struct replicated *r)
@@ -240,14 +247,16 @@ struct coord_read *read_start_local(const struct coord_read_options *o, struct m
 
 struct coord_read *coord_read_start(const struct coord_read_options *o, struct message_queue *out)
 {
-    if (o->local_only || coord_read_is_local(o->env, o->command->table))
+    if (o->local_only || is_local(o->env, o->command->table))
         return read_start_local(o, out);
     struct coord_read *r = arena_new(o->arena, struct coord_read);
     r->o.spares = o->spares;
-    if (o->command->table->base)
+    if (o->command->table->base) {
+        r->o = *o;
         r->listing = listing_start(r, o, true, out);
-    else
+    } else {
         replicated_start(r, o, out);
+    }
     return r;
 }
 
@@ -485,7 +494,7 @@ static bool judge_anew(struct coord_read *r, struct stream *s, struct message_qu
         return true;
     }
     r->epoch = v->epoch;
-    r->moved = !r->o.local_only && !coord_read_is_local(r->o.env, r->o.command->table);
+    r->moved = !r->o.local_only && !is_local(r->o.env, r->o.command->table);
     if (!r->moved)
         send_stream(r, s, r->o.command->is_range ? shard_of(r, s) : owner(r, s->command.keys[0]),
                     out);
@@ -580,16 +589,19 @@ size_t coord_read_bytes(const struct coord_read *r)
 
 err_t coord_read_err(const struct coord_read *r, struct fail *fail)
 {
-    if (r->listing)
-        return listing_err(r->listing);
-    if (r->replicated == NULL)
-        return r->err == ERR_STALE_EPOCH && fail ? outcome_placement_changed(fail) : r->err;
-    if (r->replicated->fail.err == r->replicated->err && r->replicated->err != OK) {
+    const struct replicated *x = r->replicated;
+    err_t err = x ? x->err : r->listing ? listing_err(r->listing) : r->err;
+    if (err == OK || fail == NULL)
+        return err;
+    if (r->err == ERR_STALE_EPOCH && x == NULL)
+        return outcome_placement_changed(fail);
+    if (x && x->fail.err == err) {
         struct arena *arena = fail->arena;
-        *fail = r->replicated->fail;
+        *fail = x->fail;
         fail->arena = arena;
     }
-    return r->replicated->err;
+    const struct coord_read_options *o = x ? &x->o : &r->o;
+    return outcome_of_shard(o->env, o->cl, NULL, o->command->table, err, fail);
 }
 
 void coord_read_cancel(struct coord_read *r)

@@ -4,6 +4,7 @@
 #include "server/coord/write_priv.h"
 
 #include "cql/types/value.h"
+#include "server/coord/outcome.h"
 
 #include <stdlib.h>
 
@@ -143,9 +144,12 @@ err_t coord_write_err(const struct coord_write *w, struct fail *fail)
 {
     if (__builtin_expect(w->counting != NULL, 0))
         return counting_err(w, fail);
-    if (w->spread == NULL || (w->err != OK && view_is_alone(w->spread->view)))
-        return w->err;
-    return spread_err(w->spread, fail);
+    if (w->spread && (w->err == OK || !view_is_alone(w->spread->view)))
+        return spread_err(w->spread, fail);
+    if (w->err == OK)
+        return OK;
+    const struct coord_write_options *o = w->spread ? &w->spread->o : &w->alone->o;
+    return outcome_of_shard(o->env, o->cl, o->type, NULL, w->err, fail);
 }
 
 void coord_write_keep_schema(struct coord_write *w, struct schema *s)

@@ -4,7 +4,6 @@
 
 #include "cql/base/list.h"
 #include "server/cluster/features.h"
-#include "server/coord/outcome.h"
 #include "server/shard/shard.h"
 #include "storage/jobs/restore_map.h"
 
@@ -87,12 +86,6 @@ static void task_free(struct task *t)
     if (t->view)
         view_unref(t->view);
     free(t);
-}
-
-/* What went wrong, in words. */
-static err_t tell(struct task *t, uint16_t cl, const char *write_type, err_t err)
-{
-    return outcome_alone(env_of(t), cl, write_type, t->table, err, &t->ask->fail);
 }
 
 /* --- Reading ---------------------------------------------------------------------------------- */
@@ -212,7 +205,7 @@ static void read_moved(struct task *t, enum coord_progress progress)
         if (err == OK && t->is_open)
             op_put_end(&t->piece->rows);
         t->piece->more = t->is_full;
-        answer(t, err == OK ? OK : tell(t, t->piece->cl, NULL, err));
+        answer(t, err);
     }
     if (progress != COORD_ENDED)
         return;
@@ -234,9 +227,7 @@ static void begin_read(struct task *t)
                                          .partition_done = x->partition_done,
                                          .rows_begun = x->rows_begun,
                                          .ck = arena_dup(&t->arena, buf_bytes(&x->ck))};
-    err_t err = coord_read_is_local(env_of(t), t->table)
-                    ? coord_check(x->cl, t->table->ks, s->host.topology, false, &t->ask->fail)
-                    : OK;
+    err_t err = coord_read_check(env_of(t), x->cl, t->table, &t->ask->fail);
     if (err != OK) {
         answer(t, err);
         task_free(t);
@@ -339,7 +330,7 @@ static void write_moved(struct task *t, enum coord_progress progress)
     } else {
         if (fail.err == err)
             fail_set(&t->ask->fail, err, "%.*s", BYTES_FMT(fail.message));
-        end_write(t, tell(t, t->source->cl, "UNLOGGED_BATCH", err));
+        end_write(t, err);
     }
 }
 

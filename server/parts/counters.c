@@ -278,7 +278,8 @@ static void answer(struct update *u, err_t err)
 /* It was applied here, but its level was not reached. */
 static void answer_failure(struct update *u, err_t err, struct fail *fail)
 {
-    err = outcome_alone(&u->c->shard->host.coord, u->cl, "COUNTER", u->mutation.table, err, fail);
+    err =
+        outcome_of_shard(&u->c->shard->host.coord, u->cl, "COUNTER", u->mutation.table, err, fail);
     if (fail->err != err)
         fail_set(fail, err, "%s", err_text(err));
     counter_put_outcome(&u->ask->reply, fail);

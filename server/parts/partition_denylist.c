@@ -4,7 +4,6 @@
 
 #include "cql/data/mutation.h"
 #include "cql/types/type.h"
-#include "server/coord/outcome.h"
 #include "server/session/denylist.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
@@ -151,7 +150,6 @@ static void share(struct partition_denylist *d)
 static void read_failed(struct partition_denylist *d, err_t err, struct fail *fail)
 {
     struct now now = d->shard->host.now;
-    err = outcome_alone(&d->shard->host.coord, d->o.cl, NULL, d->table, err, fail);
     struct bytes why = fail->message.p ? fail->message : bytes_str(err_name(err));
     answer(d, err, why);
     d->due.us = now.mono.us + (d->was_read ? d->o.refresh_us : d->o.retry_us);
@@ -219,13 +217,11 @@ static void begin_read(struct partition_denylist *d)
     d->is_decided = d->has_too_many = false;
     d->command = read_command_of_table(d->table, wall_s(s->host.now.wall));
     d->command.partition_limit = d->o.table_keys_max + 1;
-    if (coord_read_is_local(&s->host.coord, d->table)) {
-        err_t err = coord_check(d->o.cl, d->table->ks, s->host.topology, false, &fail);
-        if (err != OK) {
-            read_failed(d, err, &fail);
-            end_read(d);
-            return;
-        }
+    err_t err = coord_read_check(&s->host.coord, d->o.cl, d->table, &fail);
+    if (err != OK) {
+        read_failed(d, err, &fail);
+        end_read(d);
+        return;
     }
     struct coord_read_options o = {.env = &s->host.coord,
                                    .cl = d->o.cl,

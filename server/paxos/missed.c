@@ -7,7 +7,6 @@ struct missed_one {
     struct sender sender;
     struct missed *missed;
     struct arena arena;
-    struct schema *schema; /* of the table that the mutation is of */
     struct coord_mutation mutation;
     struct coord_write write;
 };
@@ -18,7 +17,6 @@ static void end_if_over(struct missed_one *x)
         return;
     coord_write_end(&x->write);
     x->missed->writes--;
-    schema_unref(x->schema);
     arena_free(&x->arena);
     free(x);
 }
@@ -42,7 +40,6 @@ void missed_write(struct missed *m, const struct uuid *table_id, struct token to
     arena_init(&x->arena, 0);
     x->sender.reply = take_reply;
     x->missed = m;
-    x->schema = schema_ref(h->schema);
     x->mutation = (struct coord_mutation){t, token, arena_dup(&x->arena, mutation)};
     struct coord_write_options o = {
         .env = &h->coord,
@@ -58,5 +55,6 @@ void missed_write(struct missed *m, const struct uuid *table_id, struct token to
     m->writes++;
     if (coord_write_start(&x->write, &o, &m->shard->out, &fail) != OK)
         x->write.pending = 0;
+    coord_write_keep_schema(&x->write, h->schema);
     end_if_over(x);
 }

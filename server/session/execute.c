@@ -218,8 +218,7 @@ static err_t select_start(struct request *r, const struct query_params *p)
     const struct statement *s = r->statement;
     r->consistency = (uint16_t)statement_consistency(s, p->consistency);
     TRY(execute_set_deadline(r, h->limits->read_timeout_us));
-    if (coord_read_is_local(&h->coord, s->table))
-        TRY(coord_check(r->consistency, s->table->ks, h->topology, false, &r->fail));
+    TRY(coord_read_check(&h->coord, r->consistency, s->table, &r->fail));
     struct select_options o = {
         .page_size = p->page_size, .paging_state = p->paging_state, .page_bytes = PAGE_BYTES_MAX};
     if (__builtin_expect(s->table->is_virtual, 0))
@@ -373,7 +372,7 @@ static void select_execute(struct request *r, const struct query_params *p)
 void execute_read_failure(struct request *r, err_t err)
 {
     const struct table *t = r->statement ? r->statement->table : NULL;
-    err = outcome_alone(&r->host->coord, r->consistency, NULL, t, err, &r->fail);
+    err = outcome_of_shard(&r->host->coord, r->consistency, NULL, t, err, &r->fail);
     r->host->counters.timeouts += err == ERR_READ_TIMEOUT;
     guardrails_tell_of_bytes(r);
     request_fail(r, err);

@@ -305,8 +305,8 @@ void execute_cas_reply(struct request *r, struct message *m)
         if (is_told)
             r->fail = c->fail;
         request_fail(r, m->err == ERR_TIMED_OUT ? tell_late(r, c->stage)
-                                                : outcome_alone(&r->host->coord, r->consistency,
-                                                                "CAS", NULL, m->err, &r->fail));
+                                                : outcome_of_shard(&r->host->coord, r->consistency,
+                                                                   "CAS", NULL, m->err, &r->fail));
     }
     execute_finish(r);
 }

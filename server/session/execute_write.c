@@ -123,7 +123,6 @@ static err_t modify_advance(struct request *r)
 
 static void write_failure(struct request *r, err_t err)
 {
-    err = outcome_alone(&r->host->coord, r->consistency, r->write_type, NULL, err, &r->fail);
     r->host->counters.timeouts += err == ERR_WRITE_TIMEOUT;
     r->host->counters.overloaded += err == ERR_OVERLOADED;
     request_fail(r, err);

@@ -399,9 +399,8 @@ static void never_lies_when_things_go_wrong(void **state)
                 assert_true(w.failures > 0);
                 assert_true(fail.received < fail.required || err == ERR_READ_FAILURE);
                 assert_true(fail.message.n > 0 && fail.consistency == cl[1]);
-            } else if (err != ERR_UNAVAILABLE) {
-                /* A damaged answer of the only replica that was asked goes through to the sink. */
-                assert_int_equal(err, ERR_CORRUPT);
+            } else {
+                assert_int_equal(err, ERR_UNAVAILABLE);
             }
         }
         note(&w, &s);

@@ -873,7 +873,8 @@ static void test_alone(void **state)
         m->err = i == 4 ? ERR_DISK_FULL : i == 9 ? ERR_IO : OK;
         assert_int_equal(coord_write_reply(&w, m, &out), i == COUNT - 1 ? COORD_ENDED : COORD_WAIT);
     }
-    assert_int_equal(coord_write_err(&w, &fail), ERR_DISK_FULL);
+    assert_int_equal(coord_write_err(&w, &fail), ERR_WRITE_FAILURE);
+    assert_non_null(strstr(arena_cstr(&c.arena, fail.message), err_text(ERR_DISK_FULL)));
     assert_int_equal(w.failed, 2);
     coord_write_end(&w);
     cluster_free(&c);
