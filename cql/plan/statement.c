@@ -247,6 +247,7 @@ static err_t compile(struct statement *s, struct bytes text, struct bytes keyspa
     struct ast_statement *ast;
     TRY(cql_parse(text, &s->arena, &ast, fail));
     s->ast = ast;
+    s->keyspace = arena_dup(&s->arena, keyspace);
     s->is_qualified = is_qualified(ast);
     if (ast->markers_count > BINDS_MAX)
         return fail_set(fail, ERR_INVALID,
@@ -255,7 +256,7 @@ static err_t compile(struct statement *s, struct bytes text, struct bytes keyspa
     struct compile c = {
         .arena = &s->arena,
         .schema = s->schema,
-        .keyspace = arena_dup(&s->arena, keyspace),
+        .keyspace = s->keyspace,
         .zones = zones,
         .binds = arena_array(&s->arena, struct column_spec, ast->markers_count),
         .binds_count = (uint16_t)ast->markers_count,

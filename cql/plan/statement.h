@@ -72,6 +72,7 @@ struct statement {
     bool has_masks;               /* it shows, or may show, columns that are masked */
     /* Lives in arena (DDL, DESCRIBE, USE, TRUNCATE work from it) */
     const struct ast_statement *ast;
+    struct bytes keyspace;     /* in which ast->text is read; null: in none */
     struct bytes use_keyspace; /* USE */
     /* Each of its tables is written with its keyspace: the text means the same in every session.
      * False for what names no table. */

@@ -120,7 +120,7 @@ static void avoid(struct forwards *f, member_number member)
 
 bool forwards_can(const struct forwards *f, const struct message_cas *c, const struct member *m)
 {
-    return !c->stays && c->portable.n && m->up && m->features >= FEATURE_JUDGES &&
+    return !c->stays && c->env && m->up && m->features >= FEATURE_JUDGES &&
            !is_avoided(f, m->number);
 }
 
@@ -278,7 +278,7 @@ void forwards_send(struct forwards *f, struct message_cas *c, const struct membe
     x->member = m->number;
     x->began = s->host.now.mono;
     x->slow_at.us = x->began.us + slow_us(f, m->number);
-    buf_put_bytes(&x->message.request, c->portable);
+    cas_put(&x->message.request, c, s->host.topology->local_dc);
     peer_clock_put_limit(&x->message.request, clock_of(f, m->number), c->head.deadline,
                          s->host.now.mono);
     x->message.head = (struct message){.sender = &x->sender,
@@ -353,7 +353,9 @@ static void begin_race(struct sent *rival)
     struct message_cas *c = rival->cas;
     struct served *x = served_new(f, &c->head, answer_twin);
     rival->cas = NULL;
-    if (cas_take(&f->shard->host, c->portable, &x->cas) != OK) {
+    struct buf copy = buf_in(&c->memory);
+    cas_put(&copy, c, f->shard->host.topology->local_dc);
+    if (cas_take(&f->shard->host, buf_bytes(&copy), &x->cas) != OK) {
         served_free(x);
         lead_here(f, c);
         return;

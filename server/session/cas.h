@@ -32,8 +32,12 @@ struct message_cas {
     struct cas_run *run; /* NULL: a SERIAL read follows, which must see all that was decided */
     struct arena memory, answer;
     struct fail fail;
-    /* In a cluster: the operation as bytes for another node (cas_wire.h), in `memory`. */
-    struct bytes portable;
+    /* What cas_put() makes bytes of, if another node is to judge it. Only this node's own clients
+     * in a cluster give an env; a read has no parts. The receiver only reads them. */
+    const struct exec_env *env;
+    const struct modify_part *parts;
+    size_t parts_count;
+    enum modify_batch batch;
     /* No other node is asked to judge it, or not again. */
     bool stays;
     /* Of another node's client: the datacenter that LOCAL levels mean, the protocol version of the

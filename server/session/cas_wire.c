@@ -26,16 +26,16 @@ static struct bytes get_value(struct cur *c)
     return kind == VALUE_NULL ? BYTES_NULL : cur_take(c, kind - VALUE_BYTES);
 }
 
-void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc,
-             const struct modify_part *parts, const struct cas_source *sources, size_t count,
-             enum modify_batch batch, const struct exec_env *env)
+void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc)
 {
+    const struct modify_part *parts = c->parts;
+    const struct exec_env *env = c->env;
     buf_be64(out, (uint64_t)c->token.value);
     buf_u8(out, (uint8_t)((parts ? 0 : IS_READ) | (env->masks ? IS_MASKED : 0)));
     buf_u8(out, (uint8_t)c->serial);
     buf_u8(out, (uint8_t)c->commit);
     buf_u8(out, env->protocol_version);
-    buf_u8(out, (uint8_t)batch);
+    buf_u8(out, (uint8_t)c->batch);
     buf_lstr(out, dc);
     buf_put(out, c->table->id.b, sizeof c->table->id.b);
     buf_varint(out, c->table->incarnation);
@@ -44,10 +44,10 @@ void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc,
         return;
     buf_zigzag(out, env->now_s);
     buf_zigzag(out, env->timestamp_us);
-    buf_varint(out, count);
-    for (size_t i = 0; i < count; i++) {
-        put_value(out, sources[i].keyspace);
-        buf_lstr(out, sources[i].text);
+    buf_varint(out, c->parts_count);
+    for (size_t i = 0; i < c->parts_count; i++) {
+        put_value(out, parts[i].statement->keyspace);
+        buf_lstr(out, parts[i].statement->ast->text);
         buf_varint(out, parts[i].values_count);
         for (uint16_t k = 0; k < parts[i].values_count; k++)
             put_value(out, parts[i].values[k]);
@@ -55,14 +55,14 @@ void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc,
 }
 
 /* Drivers prepare their statements on every node, so it is mostly there. */
-static err_t find_statement(struct session_host *h, const struct cas_source *s,
+static err_t find_statement(struct session_host *h, struct bytes keyspace, struct bytes text,
                             struct message_cas *c, struct statement **out)
 {
     uint8_t id[16];
-    prepared_id(s->keyspace, s->text, id);
+    prepared_id(keyspace, text, id);
     struct prepared *p = map_get(&h->prepared, bytes_of(id, sizeof id));
-    if (p == NULL || !bytes_equal(p->text, s->text) || !prepared_refresh(h, p))
-        return statement_compile(s->text, h->schema, s->keyspace, h->zones, out, &c->fail) == OK
+    if (p == NULL || !bytes_equal(p->text, text) || !prepared_refresh(h, p))
+        return statement_compile(text, h->schema, keyspace, h->zones, out, &c->fail) == OK
                    ? OK
                    : ERR_NOT_FOUND; /* it was compiled elsewhere, with another schema */
     *out = statement_ref(p->statement);
@@ -72,14 +72,13 @@ static err_t find_statement(struct session_host *h, const struct cas_source *s,
 static err_t take_part(struct session_host *h, struct cur *in, enum modify_batch batch,
                        struct message_cas *c, struct modify_part *part)
 {
-    struct cas_source source = {.keyspace = get_value(in)};
+    struct bytes keyspace = get_value(in);
+    struct bytes text = cur_lstr(in);
     struct statement *s;
-    source.text = cur_lstr(in);
     uint64_t count = cur_varint(in);
-    if (!cur_ok(in) || count > UINT16_MAX || count > cur_left(in) ||
-        bytes_is_unset(source.keyspace))
+    if (!cur_ok(in) || count > UINT16_MAX || count > cur_left(in) || bytes_is_unset(keyspace))
         return ERR_CORRUPT;
-    TRY(find_statement(h, &source, c, &s));
+    TRY(find_statement(h, keyspace, text, c, &s));
     c->statements[c->statements_count++] = s;
     bool is_part =
         s->kind == STATEMENT_MODIFY || (s->kind == STATEMENT_BATCH && batch == MODIFY_ALONE);

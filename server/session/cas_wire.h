@@ -14,15 +14,8 @@
 #include "server/session/cas.h"
 #include "server/session/session.h"
 
-/* The text of a part of an update, and the keyspace in which it is read; null: it names its own. */
-struct cas_source {
-    struct bytes text, keyspace;
-};
-
-/* Appends an operation; parts and sources are NULL of a read. */
-void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc,
-             const struct modify_part *parts, const struct cas_source *sources, size_t count,
-             enum modify_batch batch, const struct exec_env *env);
+/* Appends an operation of a client of this node, which is in that datacenter. */
+void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc);
 /* Makes the operation of another node's client, whose bytes may be hostile, by this node's schema.
  * *out was zeroed, and its memory is made here; cas_forget() frees it, also after an error. Returns
  * ERR_CORRUPT, or ERR_NOT_FOUND when the statements do not mean the same here: the table is another

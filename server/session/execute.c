@@ -520,7 +520,7 @@ static void execute(struct request *r, const struct query_params *p, struct byte
     switch (r->statement->kind) {
     case STATEMENT_SELECT: select_execute(r, p); return;
     case STATEMENT_MODIFY:
-    case STATEMENT_BATCH: execute_modify(r, p, (struct cas_source){text, keyspace}); return;
+    case STATEMENT_BATCH: execute_modify(r, p); return;
     case STATEMENT_USE: use_execute(r); return;
     case STATEMENT_TRUNCATE:
     case STATEMENT_DDL: execute_change(r, guardrails_rewrite(r, text), keyspace); return;
@@ -683,6 +683,8 @@ static void prepare(struct request *r)
         return;
     }
     f->statement = r->statement;
+    if (r->statement->is_qualified) /* other nodes, too, find it by its text alone */
+        r->statement->keyspace = BYTES_NULL;
     f->keyspace = r->statement->is_qualified ? BYTES_NULL : p->keyspace;
     choose_id(r->session, p->keyspace, f);
     prepared_metadata_id(r->statement, f->metadata_id);

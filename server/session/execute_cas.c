@@ -146,23 +146,12 @@ static struct message_cas *new_message(struct request *r, uint16_t serial)
     c->fail.arena = &c->memory;
     c->serial = serial == 0xFFFF ? CL_SERIAL : serial;
     c->commit = r->consistency;
+    c->env = view_is_alone(r->host->coord.view) ? NULL : &r->env;
     return c;
 }
 
-/* Another node may have to judge it. */
-static void make_portable(struct request *r, const struct modify_part *parts,
-                          const struct cas_source *sources, size_t count, enum modify_batch batch)
-{
-    struct buf b = buf_in(&r->cas->memory);
-    if (view_is_alone(r->host->coord.view))
-        return;
-    cas_put(&b, r->cas, r->host->topology->local_dc, parts, sources, count, batch, &r->env);
-    r->cas->portable = buf_bytes(&b);
-}
-
-static err_t begin(struct request *r, const struct modify_part *parts,
-                   const struct cas_source *sources, size_t count, enum modify_batch batch,
-                   uint16_t serial)
+static err_t begin(struct request *r, const struct modify_part *parts, size_t count,
+                   enum modify_batch batch, uint16_t serial)
 {
     struct message_cas *c = new_message(r, serial);
     struct exec_env env = r->env;
@@ -180,7 +169,10 @@ static err_t begin(struct request *r, const struct modify_part *parts,
     if (__builtin_expect(r->host->denylist != NULL, 0))
         TRY(denylist_cas(r, c->table, c->key));
     TRY(check_levels(r, c));
-    make_portable(r, parts, sources, count, batch);
+    c->parts =
+        memcpy(arena_array(&c->memory, struct modify_part, count), parts, count * sizeof *parts);
+    c->parts_count = count;
+    c->batch = batch;
     send_or_prepare(r);
     return OK;
 }
@@ -198,7 +190,6 @@ static void new_look(struct request *r, const struct read_command *c)
     m->table = c->table;
     m->key = c->keys[0];
     m->token = token_of_key(m->key);
-    make_portable(r, NULL, NULL, 0, MODIFY_ALONE);
 }
 
 err_t execute_barrier(struct request *r, const struct read_command *c)
@@ -238,13 +229,12 @@ struct coord_whole execute_whole(struct request *r, const struct read_command *c
         .decided = r->cas ? r->cas->decided : COORD_NOTHING_DECIDED};
 }
 
-void execute_cas(struct request *r, const struct modify_part *parts,
-                 const struct cas_source *sources, size_t count, enum modify_batch batch,
-                 uint16_t serial)
+void execute_cas(struct request *r, const struct modify_part *parts, size_t count,
+                 enum modify_batch batch, uint16_t serial)
 {
     r->kind = REQUEST_CAS;
     r->measured = LATENCY_CAS_WRITE;
-    err_t err = begin(r, parts, sources, count, batch, serial);
+    err_t err = begin(r, parts, count, batch, serial);
     if (err != OK)
         execute_fail(r, err);
 }

@@ -288,20 +288,6 @@ static err_t batch_parts(struct request *r, const struct request_batch *b,
     return OK;
 }
 
-/* The texts of a batch, whose statements were found a moment ago. */
-static const struct cas_source *batch_sources(struct request *r, const struct request_batch *b,
-                                              struct bytes keyspace)
-{
-    struct cas_source *all = arena_array(&r->arena, struct cas_source, b->count);
-    for (uint16_t i = 0; i < b->count; i++) {
-        const struct batch_item *item = &b->items[i];
-        const struct prepared *p = item->prepared ? prepared_find(r->host, item->text_or_id) : NULL;
-        all[i] = p ? (struct cas_source){p->text, p->keyspace}
-                   : (struct cas_source){item->text_or_id, keyspace};
-    }
-    return all;
-}
-
 void execute_batch(struct request *r, const struct request_batch *b)
 {
     struct session_host *h = r->host;
@@ -325,14 +311,13 @@ void execute_batch(struct request *r, const struct request_batch *b)
         execute_fail(r, err);
     else if (__builtin_expect(cas_is_wanted(parts, b->count), 0)) {
         if (!is_refused(r, b->params.serial_consistency))
-            execute_cas(r, parts, batch_sources(r, b, keyspace), b->count, kind,
-                        b->params.serial_consistency);
+            execute_cas(r, parts, b->count, kind, b->params.serial_consistency);
     } else {
         modify_execute(r, parts, b->count, kind, b->params.serial_consistency);
     }
 }
 
-void execute_modify(struct request *r, const struct query_params *p, struct cas_source source)
+void execute_modify(struct request *r, const struct query_params *p)
 {
     const struct statement *s = r->statement;
     r->consistency = (uint16_t)statement_consistency(s, p->consistency);
@@ -354,7 +339,7 @@ void execute_modify(struct request *r, const struct query_params *p, struct cas_
     r->env.request_id = r->request_id;
     if (__builtin_expect(cas_is_wanted(&part, 1), 0)) {
         if (!is_refused(r, p->serial_consistency))
-            execute_cas(r, &part, &source, 1, MODIFY_ALONE, p->serial_consistency);
+            execute_cas(r, &part, 1, MODIFY_ALONE, p->serial_consistency);
     } else {
         modify_execute(r, &part, 1, MODIFY_ALONE, p->serial_consistency);
     }

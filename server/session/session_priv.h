@@ -5,8 +5,9 @@
 #include "cql/wire/frame.h"
 #include "cql/wire/request.h"
 #include "cql/wire/response.h"
-#include "server/session/cas_wire.h"
+#include "server/session/cas.h"
 #include "server/session/guardrails.h"
+#include "server/session/session.h"
 
 enum { EVENT_TOPOLOGY = 1, EVENT_STATUS = 2, EVENT_SCHEMA = 4 };
 /* A session's buffers keep so much room when they are empty, and so much input is read behind what
@@ -339,7 +340,7 @@ void execute_read_failure(struct request *r, err_t err);
 
 /* execute_write.c */
 void execute_batch(struct request *r, const struct request_batch *b);
-void execute_modify(struct request *r, const struct query_params *p, struct cas_source source);
+void execute_modify(struct request *r, const struct query_params *p);
 /* Goes on with an update when a read that it needs first has moved on. */
 void execute_write_read(struct request *r, struct coord_read *read, enum coord_progress progress);
 void execute_read_due(struct request *r);
@@ -366,9 +367,8 @@ void execute_view_reply(struct request *r, struct message *m);
 
 /* execute_cas.c */
 /* Executes parts of which any has an IF. serial is as the protocol has it. */
-void execute_cas(struct request *r, const struct modify_part *parts,
-                 const struct cas_source *sources, size_t count, enum modify_batch batch,
-                 uint16_t serial);
+void execute_cas(struct request *r, const struct modify_part *parts, size_t count,
+                 enum modify_batch batch, uint16_t serial);
 void execute_cas_reply(struct request *r, struct message *m);
 /* True if a SERIAL read may have to wait for what was decided. */
 bool execute_needs_barrier(const struct request *r, const struct read_command *c);

@@ -2,6 +2,7 @@
 // would send harm nobody.
 #include "cql/lang/parse.h"
 #include "cql/plan/ddl.h"
+#include "server/session/cas_wire.h"
 #include "server/session/session_priv.h"
 #include "tests/unit/cluster/six_members.h"
 
@@ -82,14 +83,14 @@ static struct bytes sent(void)
     assert_int_equal(
         statement_compile(bytes_str(text), host.schema, bytes_str("ks"), NULL, &s, &fail), OK);
     struct modify_part part = {s, values, 3};
-    struct message_cas c = {.serial = CL_SERIAL, .commit = CL_QUORUM};
+    struct message_cas c = {
+        .serial = CL_SERIAL, .commit = CL_QUORUM, .env = &env, .parts = &part, .parts_count = 1};
     assert_int_equal(cas_begin(&part, 1, MODIFY_ALONE, &env, &c.run), OK);
     c.table = cas_table(c.run);
     c.key = cas_key(c.run);
     c.token = token_of_key(c.key);
-    struct cas_source source = {bytes_str(text), bytes_str("ks")};
     struct buf b = buf_in(&arena);
-    cas_put(&b, &c, bytes_str("eu-west"), &part, &source, 1, MODIFY_ALONE, &env);
+    cas_put(&b, &c, bytes_str("eu-west"));
     statement_unref(s);
     return buf_bytes(&b);
 }
