@@ -120,7 +120,7 @@ err_t statement_compile_using(struct compile *c, const struct table *t,
         s->consistency = CL_QUORUM;
     } else if (ast_name_present(using->consistency) && !consistency_parse(name, &s->consistency)) {
         struct buf allowed = buf_in(c->arena);
-        for (int cl = CL_ANY; cl <= CL_NODE_LOCAL; cl++)
+        for (int cl = CL_ANY; cl < CL_COUNT; cl++)
             buf_printf(&allowed, "%s%s", cl ? ", " : "", consistency_name((enum consistency)cl));
         buf_put_str(&allowed, ", STRICT_QUORUM");
         return fail_set(c->fail, ERR_INVALID, "Unknown consistency level %.*s; allowed are %.*s",
@@ -247,6 +247,7 @@ static err_t compile(struct statement *s, struct bytes text, struct bytes keyspa
     struct ast_statement *ast;
     TRY(cql_parse(text, &s->arena, &ast, fail));
     s->ast = ast;
+    s->keyspace = arena_dup(&s->arena, keyspace);
     s->is_qualified = is_qualified(ast);
     if (ast->markers_count > BINDS_MAX)
         return fail_set(fail, ERR_INVALID,
@@ -255,7 +256,7 @@ static err_t compile(struct statement *s, struct bytes text, struct bytes keyspa
     struct compile c = {
         .arena = &s->arena,
         .schema = s->schema,
-        .keyspace = arena_dup(&s->arena, keyspace),
+        .keyspace = s->keyspace,
         .zones = zones,
         .binds = arena_array(&s->arena, struct column_spec, ast->markers_count),
         .binds_count = (uint16_t)ast->markers_count,

@@ -96,9 +96,11 @@ ALLOWED = {
     "tools/watching": ["tools/watching"],
 }
 # Lists that are data, not code: whoever prints names (DESCRIBE) quotes by the keywords, what
-# watches nodes is made of what they tell, and what changes an option is made of its row.
+# watches nodes is made of what they tell, what changes an option is made of its row, and
+# completion offers levels and functions.
 ANYONE = {"cql/lang/keywords.def", "server/admin/metrics.def", "server/admin/health.def",
-          "server/config/options.def", "server/shard/settings.def"}
+          "server/config/options.def", "server/shard/settings.def", "cql/data/consistency.def",
+          "cql/func/names.def"}
 
 # system header → the only files that may include it (regular expressions over paths)
 IO = r"^(server/(run|config|os)/|client/io/|client/shell/|tools/)"
