@@ -103,13 +103,6 @@ uint32_t hints_end(struct hints_delivery *d, const struct hints_options *o, stru
     return good;
 }
 
-/* At no mode is a tombstone purged within gc_grace_seconds, but for immediate, where any may be. */
-int64_t hint_life_us(const struct table *t)
-{
-    bool is_immediate = t->options.tombstone_gc.mode == TOMBSTONE_GC_IMMEDIATE;
-    return is_immediate ? 0 : (int64_t)t->options.gc_grace_seconds * 1000000;
-}
-
 bool hint_is_useless(const struct schema *s, struct bytes mutation, struct wall_us now)
 {
     struct mutation m;
@@ -118,7 +111,8 @@ bool hint_is_useless(const struct schema *s, struct bytes mutation, struct wall_
     const struct table *t = schema_table_by_id(s, &m.table_id);
     if (t == NULL || m.incarnation < t->incarnation)
         return true;
-    return now.us - m.created.us > hint_life_us(t);
+    int64_t age_us = now.us - m.created.us;
+    return age_us > table_grace_us(t) || age_us > (int64_t)t->options.gc_grace_seconds * 1000000;
 }
 
 /* --- Pace ------------------------------------------------------------------------------------- */

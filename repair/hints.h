@@ -75,12 +75,8 @@ bool hints_all_answered(const struct hints_batch *b);
 uint32_t hints_end(struct hints_delivery *d, const struct hints_options *o, struct now now,
                    const struct hints_batch *b, int64_t *timestamp);
 
-/* Returns for how long after it was made a mutation of the table may be written as a hint, or by
- * the replay of a batch. Later it could bring back what was deleted, and purged, meanwhile. */
-struct table;
-int64_t hint_life_us(const struct table *t);
 /* True if a hint needs not be sent at all: the table is gone or was truncated since, or the
- * mutation has outlived hint_life_us(). */
+ * mutation is older than table_grace_us(), or than gc_grace_seconds, with which hints expire. */
 struct schema;
 bool hint_is_useless(const struct schema *s, struct bytes mutation, struct wall_us now);
 

@@ -54,14 +54,6 @@ static err_t eval_id(const struct statement *s, struct exec_env *env, const stru
     return OK;
 }
 
-/* Deletions may be forgotten after so long, as the shards see it too. INT64_MAX: they never are. */
-static int64_t grace_s(const struct table *t)
-{
-    if (t->options.tombstone_gc.mode == TOMBSTONE_GC_DISABLED)
-        return INT64_MAX;
-    return t->options.tombstone_gc.mode == TOMBSTONE_GC_IMMEDIATE ? 0 : t->options.gc_grace_seconds;
-}
-
 /* list - [values] removes those that were written before the id's time, however often it is tried:
  * its tombstones have that time. But which element l[0] is, and what a number is to be added to,
  * may be another one by the next attempt. */
@@ -79,18 +71,18 @@ static bool can_repeat(const struct modify_ops *ops)
 static err_t check_modify(const struct modify *m, int64_t age_us, struct exec_env *env)
 {
     const struct table *t = m->table;
-    int64_t grace = grace_s(t);
     if (t->is_counter)
         return fail_set(env->fail, ERR_INVALID, "REQUEST_ID for counters is not implemented yet");
     if (!can_repeat(&m->regular) || !can_repeat(&m->statics))
         return fail_set(env->fail, ERR_INVALID,
                         "REQUEST_ID for list[index], and for column + value of text and numbers, "
                         "is not implemented yet");
-    if (grace < INT64_MAX / 1000000 && age_us > grace * 1000000)
+    if (age_us > table_grace_us(t))
         return fail_set(env->fail, ERR_INVALID,
                         "The request id is older than gc_grace_seconds of %.*s.%.*s (%lld): what "
                         "it wrote may have been deleted since, and that forgotten",
-                        BYTES_FMT(t->keyspace), BYTES_FMT(t->name), (long long)grace);
+                        BYTES_FMT(t->keyspace), BYTES_FMT(t->name),
+                        (long long)table_grace_us(t) / 1000000);
     return OK;
 }
 

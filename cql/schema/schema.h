@@ -405,6 +405,16 @@ static inline bool table_is_made(const struct table *t)
 {
     return table_is_local(t) && !t->is_stored;
 }
+/* Returns for how long a tombstone of the table is kept at least, by its mode of tombstone_gc;
+ * INT64_MAX: for ever. A write that is older could bring back what was deleted and purged. */
+static inline int64_t table_grace_us(const struct table *t)
+{
+    switch (t->options.tombstone_gc.mode) {
+    case TOMBSTONE_GC_DISABLED: return INT64_MAX;
+    case TOMBSTONE_GC_IMMEDIATE: return 0;
+    default: return (int64_t)t->options.gc_grace_seconds * 1000000;
+    }
+}
 static inline const struct column *table_pk(const struct table *t, uint16_t i)
 {
     return &t->columns[i];

@@ -264,14 +264,10 @@ static err_t write_decision(struct vote *x, const struct proposal *p)
 static bool is_too_old(const struct vote *x, const struct proposal *p)
 {
     struct mutation m;
-    const struct table_options *o = &x->table->options;
     if (p->mutation.n == 0 || mutation_decode(p->mutation, &m) != OK)
         return true;
-    if (o->tombstone_gc.mode == TOMBSTONE_GC_DISABLED)
-        return false;
-    int64_t grace_s = o->tombstone_gc.mode == TOMBSTONE_GC_IMMEDIATE ? 0 : o->gc_grace_seconds;
-    grace_s = grace_s < ROUNDS_AGAIN_S ? ROUNDS_AGAIN_S : grace_s;
-    return x->voter->shard->host.now.wall.us - m.created.us > grace_s * 1000000;
+    int64_t age_us = x->voter->shard->host.now.wall.us - m.created.us;
+    return age_us > table_grace_us(x->table) && age_us > (int64_t)ROUNDS_AGAIN_S * 1000000;
 }
 
 static err_t write_committed(struct vote *x)

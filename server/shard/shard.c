@@ -3,7 +3,6 @@
 #include "server/shard/shard.h"
 
 #include "cql/schema/rounds.h"
-#include "repair/hints.h"
 #include "repair/record.h"
 #include "server/parts/backup.h"
 #include "server/parts/counters.h"
@@ -552,9 +551,7 @@ static bool is_too_late(const struct shard *s, const struct message_write *w)
     if ((w->kind != WRITE_HINT && w->kind != WRITE_BATCH) || mutation_decode(w->mutation, &m) != OK)
         return false;
     const struct table *t = schema_table_by_id(s->host.schema, &m.table_id);
-    if (t == NULL || t->options.tombstone_gc.mode == TOMBSTONE_GC_DISABLED)
-        return false;
-    return s->host.now.wall.us - m.created.us > hint_life_us(t);
+    return t && s->host.now.wall.us - m.created.us > table_grace_us(t);
 }
 
 /* Hints, batches and facts of repairs are spoken of when they are synced, in every mode. */
