@@ -4,6 +4,7 @@
 #define SERVER_ADMIN_SNAPSHOT_H
 
 #include "server/admin/admin.h"
+#include "server/node/turn.h"
 #include "server/shard/admin_metrics.h"
 
 /* The hints that wait for one node. */

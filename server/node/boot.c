@@ -1,6 +1,18 @@
 /* See boot.h. */
 #include "server/node/boot.h"
 
+#include "server/parts/backup.h"
+#include "server/parts/counters.h"
+#include "server/parts/guards.h"
+#include "server/parts/handover.h"
+#include "server/parts/hinter.h"
+#include "server/parts/partition_denylist.h"
+#include "server/parts/ranges_given_up.h"
+#include "server/parts/upkeep.h"
+#include "server/parts/vectors_ahead.h"
+#include "server/parts/view_teller.h"
+#include "server/views/vtables.h"
+
 #include <stdlib.h>
 
 enum { GOSSIP_INTERVAL_US = 500 * 1000 };
@@ -113,6 +125,23 @@ err_t boot_log(struct machines *m, struct store **stores, struct schema *schema,
     return replay_log(m->log, stores, shards, m->loops_count, apply_all, records, fail);
 }
 
+void boot_add_parts(struct shard *s)
+{
+    guards_new(s);
+    vtables_new(s);
+    hinter_new(s);
+    upkeep_new(s);
+    ranges_given_up_new(s);
+    vectors_ahead_new(s);
+    handover_new(s);
+    counters_new(s);
+    backup_new(s);
+    if (s->id == 0)
+        view_teller_new(s);
+    if (s->id == 0 && s->node->denylist)
+        partition_denylist_new(s, s->node->denylist);
+}
+
 void boot_shards(struct machines *m, struct store **stores, struct view *view,
                  void (*add_parts)(struct shard *s))
 {
@@ -124,6 +153,7 @@ void boot_shards(struct machines *m, struct store **stores, struct view *view,
     ensure(m->shards && flushed);
     for (uint32_t i = 0; i < shards; i++) {
         shard_init(&m->shards[i], n, (uint16_t)i, stores[i], view, m->random(m->ctx));
+        boot_add_parts(&m->shards[i]);
         add_parts(&m->shards[i]);
         flushed[i] = store_flushed_seq(stores[i]);
     }

@@ -59,6 +59,8 @@ err_t boot_control(struct machines *m, const struct control_options *o, struct n
 err_t boot_log(struct machines *m, struct store **stores, struct schema *schema, struct disk *disk,
                const struct commitlog_options *o, replay_apply_all *apply_all, uint64_t *records,
                struct fail *fail) MUST_USE;
+/* Adds the parts of server/parts and server/views to a new shard, as boot_shards() does. */
+void boot_add_parts(struct shard *s);
 /* Makes all other machines. The shards own the stores from now on. add_parts() adds to a new shard
  * the parts of the layers above. */
 void boot_shards(struct machines *m, struct store **stores, struct view *view,

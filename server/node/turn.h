@@ -26,6 +26,19 @@ enum turn_kind { TURN_LOOP, TURN_CONTROL, TURN_LOG, TURN_JOBS, TURN_PASSWORDS };
 /* The threads behind the loops: one for each kind up to JOBS, then machines.passwords_count. */
 enum { TURN_SERVICES = 3 };
 
+/* What a thread counts that drives a lane, the log or the jobs. The answer to ADMIN_METRICS is
+ * one of these. */
+struct thread_metrics {
+    /* The sum of its shards, which lives as long as the answer; NULL if it has none. */
+    const struct shard_metrics *shards;
+    /* Zeros if the thread has none. */
+    struct lane_stats lane;
+    /* Messages from other threads, in all and at once. */
+    uint64_t mailbox_total, mailbox_most;
+    /* The size of the commit log, from its thread. */
+    uint64_t log_bytes;
+};
+
 struct turn {
     struct machines *machines;
     enum turn_kind kind;

@@ -438,13 +438,12 @@ static void begin(struct backup *b, struct message_admin *m)
         begin_change(t);
 }
 
-static bool message(struct part *p, struct message *m)
+static bool admin(struct part *p, struct message_admin *m)
 {
-    struct message_admin *x = container_of(m, struct message_admin, head);
-    if (m->verb != VERB_ADMIN || (x->call != ADMIN_BACKUP_READ && x->call != ADMIN_BACKUP_WRITE &&
-                                  x->call != ADMIN_BACKUP_SCHEMA))
+    if (m->call != ADMIN_BACKUP_READ && m->call != ADMIN_BACKUP_WRITE &&
+        m->call != ADMIN_BACKUP_SCHEMA)
         return false;
-    begin(of_part(p), x);
+    begin(of_part(p), m);
     return true;
 }
 
@@ -488,14 +487,14 @@ static void free_part(struct part *p)
 }
 
 static const struct part_calls calls = {
-    .message = message,
+    .admin = admin,
     .tick = tick,
     .drain = drain,
     .is_idle = is_idle,
     .free = free_part,
 };
 
-struct backup *backup_new(struct shard *s)
+void backup_new(struct shard *s)
 {
     struct backup *b = calloc(1, sizeof *b);
     ensure(b != NULL);
@@ -503,5 +502,4 @@ struct backup *backup_new(struct shard *s)
     b->shard = s;
     list_init(&b->tasks);
     shard_add_part(s, &b->part);
-    return b;
 }

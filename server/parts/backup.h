@@ -12,10 +12,9 @@
 #include "server/shard/admin_call.h"
 
 struct shard;
-struct backup;
 
 /* Makes the part of a shard that answers these questions, and adds it. */
-struct backup *backup_new(struct shard *s);
+void backup_new(struct shard *s);
 
 /* ADMIN_BACKUP_READ: the next piece. A zeroed one begins with the table. */
 struct backup_read {

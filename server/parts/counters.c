@@ -73,6 +73,8 @@ struct counters {
     struct buf existing; /* kept from one update to the next */
 };
 
+static const struct part_calls calls;
+
 static struct counters *of_part(const struct part *p)
 {
     return container_of(p, struct counters, part);
@@ -142,14 +144,15 @@ err_t counters_forget(struct store *s)
     return forget(s, passing_key);
 }
 
-err_t counters_heal(struct counters *c, const struct table *t, const struct tree_entry *keys,
+err_t counters_heal(struct shard *s, const struct table *t, const struct tree_entry *keys,
                     size_t count)
 {
     if (t->is_counter) {
+        struct counters *c = of_part(shard_part(s, &calls));
         c->lasting.is_known = c->passing.is_known = false;
-        TRY(counters_forget(c->shard->store));
+        TRY(counters_forget(s->store));
     }
-    return store_heal(c->shard->store, t, keys, count);
+    return store_heal(s->store, t, keys, count);
 }
 
 /* --- Placements ----------------------------------------------------------------------------------
@@ -643,8 +646,11 @@ static bool deletes_at_large(struct bytes ops)
     return false;
 }
 
-bool counters_lead(struct counters *c, struct message *m)
+/* The update comes back when it is decided. One that deletes a partition or a range looks at that
+ * first, a piece a turn. */
+static bool lead_counter(struct part *p, struct message *m)
 {
+    struct counters *c = of_part(p);
     struct request r;
     if (!accept(c, container_of(m, struct message_bytes, head), &r))
         return true;
@@ -716,6 +722,7 @@ static void view_changed(struct part *p)
 }
 
 static const struct part_calls calls = {
+    .lead_counter = lead_counter,
     .view_changed = view_changed,
     .deadline = deadline,
     .end_turn = end_turn,
@@ -724,7 +731,7 @@ static const struct part_calls calls = {
     .free = free_part,
 };
 
-struct counters *counters_new(struct shard *s)
+void counters_new(struct shard *s)
 {
     struct counters *c = calloc(1, sizeof *c);
     ensure(c != NULL);
@@ -735,5 +742,4 @@ struct counters *counters_new(struct shard *s)
         ensure(counters_forget(s->store) == OK);
     learn_placed(c);
     shard_add_part(s, &c->part);
-    return c;
 }

@@ -19,20 +19,15 @@
 
 struct shard;
 struct store;
-struct counters;
 struct tree_entry;
 
-/* Makes the counters of a shard, and adds them to the shard's parts. */
-struct counters *counters_new(struct shard *s);
-/* Leads the update of a VERB_COUNTER, which comes back when it is decided. One that deletes a
- * partition or a range looks at that first, a piece a turn. False if there is no
- * room until a flush has gone on: then nothing is done. */
-bool counters_lead(struct counters *c, struct message *m) MUST_USE;
+/* Adds the part to a shard. */
+void counters_new(struct shard *s);
 /* Has the shard of a store, when it is made, count under other ids than before: the store may lack
  * entries that others have. Returns ERR_IO, ERR_DISK_FULL, … */
 err_t counters_forget(struct store *s) MUST_USE;
 /* Does store_heal(), which may drop what this shard has counted. */
-err_t counters_heal(struct counters *c, const struct table *t, const struct tree_entry *keys,
+err_t counters_heal(struct shard *s, const struct table *t, const struct tree_entry *keys,
                     size_t count) MUST_USE;
 
 #endif

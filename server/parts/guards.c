@@ -8,6 +8,13 @@
 #include "server/shard/admin_settings.h"
 #include "server/shard/shard.h"
 
+#include <stdlib.h>
+
+struct guards {
+    struct part part;
+    struct shard *shard;
+};
+
 /* --- Partitions ------------------------------------------------------------------------------- */
 
 static uint64_t least(const struct guardrail_thresholds *t)
@@ -16,7 +23,8 @@ static uint64_t least(const struct guardrail_thresholds *t)
     return n > 0 ? (uint64_t)n : 0;
 }
 
-void guards_watch(struct shard *s)
+/* Has the store note partitions by the guardrails in force. */
+static void watch_partitions(struct shard *s)
 {
     const struct guardrails *g = s->host.access->guardrails;
     struct partition_extent bounds = {0};
@@ -56,8 +64,10 @@ static void tell(struct shard *s, enum guardrail_bound bound, struct bytes name,
     shard_say(s, fails, &line);
 }
 
-void guards_tell(struct shard *s)
+/* Puts lines into the log about those that the flush or purge has noted. */
+static void flushed(struct part *part)
 {
+    struct shard *s = container_of(part, struct guards, part)->shard;
     struct large_partition p;
     struct arena a;
     arena_init(&a, 1024);
@@ -74,10 +84,13 @@ void guards_tell(struct shard *s)
 
 /* --- Other ones ------------------------------------------------------------------------------- */
 
-/* data: struct guardrails, lent with the question. No result. */
-void admin_guardrails(struct shard *s, struct message_admin *m)
+/* ADMIN_GUARDRAILS. data: struct guardrails, lent with the question. No result. */
+static bool admin(struct part *p, struct message_admin *m)
 {
+    struct shard *s = container_of(p, struct guards, part)->shard;
     struct guardrails *g;
+    if (m->call != ADMIN_GUARDRAILS)
+        return false;
     arena_reset(&s->guards);
     g = guardrails_copy((const struct guardrails *)(const void *)m->data.p, &s->guards);
     s->access = s->node->access;
@@ -85,7 +98,23 @@ void admin_guardrails(struct shard *s, struct message_admin *m)
     s->access.guardrails = g;
     s->host.access = &s->access;
     session_guardrails_changed(&s->host);
-    guards_watch(s);
+    watch_partitions(s);
     shard_show_settings(s);
     message_reply(&s->out, &m->head, OK);
+    return true;
+}
+
+static void free_part(struct part *p)
+{
+    free(container_of(p, struct guards, part));
+}
+
+void guards_new(struct shard *s)
+{
+    static const struct part_calls calls = {.admin = admin, .flushed = flushed, .free = free_part};
+    struct guards *g = malloc(sizeof *g);
+    ensure(g != NULL);
+    *g = (struct guards){{&calls}, s};
+    watch_partitions(s);
+    shard_add_part(s, &g->part);
 }

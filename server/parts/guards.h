@@ -5,9 +5,7 @@
 
 struct shard;
 
-/* Has the store note partitions by the guardrails in force. */
-void guards_watch(struct shard *s);
-/* Puts lines into the log about those that the last flush or purge has noted. */
-void guards_tell(struct shard *s);
+/* Adds the part to a shard. */
+void guards_new(struct shard *s);
 
 #endif

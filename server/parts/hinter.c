@@ -1,8 +1,11 @@
 /* Hints and batches of a shard: see hinter.h. */
 #include "server/parts/hinter.h"
 
+#include "cql/types/value.h"
 #include "repair/hints.h"
 #include "repair/local.h"
+#include "server/shard/admin_call.h"
+#include "server/shard/admin_metrics.h"
 #include "server/shard/shard.h"
 
 #include <stdlib.h>
@@ -66,7 +69,6 @@ struct hinter {
     struct part part;
     struct sender sender;
     struct shard *shard;
-    struct hinter_options o;
     bool paused, drained;
     struct hints_pace *pace; /* the node's */
     struct target *targets;
@@ -105,7 +107,7 @@ static const struct part_calls hinter_calls;
 static void reply(struct sender *sender, struct message *m);
 static void keeps_told(struct sender *sender, struct message *m);
 
-struct hinter *hinter_new(struct shard *s, const struct hinter_options *o)
+void hinter_new(struct shard *s)
 {
     struct hinter *h = calloc(1, sizeof *h);
     ensure(h != NULL);
@@ -113,7 +115,6 @@ struct hinter *hinter_new(struct shard *s, const struct hinter_options *o)
     h->sender.reply = reply;
     h->keeps_sender.reply = keeps_told;
     h->shard = s;
-    h->o = *o;
     h->pace = s->node->hints_pace;
     h->next_batch = MONO_NEVER;
     for (int i = 0; i < 2; i++) {
@@ -122,7 +123,11 @@ struct hinter *hinter_new(struct shard *s, const struct hinter_options *o)
     }
     arena_init(&h->write_arena, 0);
     shard_add_part(s, &h->part);
-    return h;
+}
+
+static struct hinter *hinter_of(const struct shard *s)
+{
+    return container_of(shard_part(s, &hinter_calls), struct hinter, part);
 }
 
 static void leave_pace(struct hinter *h, struct target *t)
@@ -158,15 +163,18 @@ static void hinter_free(struct part *p)
     free(h);
 }
 
-void hinter_pause(struct hinter *h, bool paused)
+void hinter_pause(struct shard *s, bool paused)
 {
+    struct hinter *h = hinter_of(s);
     h->paused = paused;
     h->next_look.us = 0;
 }
 
-void hinter_set_options(struct hinter *h, const struct hinter_options *o)
+static void hinter_settings_changed(struct part *p, const struct setting *shown)
 {
-    h->o = *o;
+    struct shard *s = container_of(p, struct hinter, part)->shard;
+    (void)shown;
+    hinter_pause(s, s->host.coord.limits->hints_paused);
 }
 
 static struct coord_env *env_of(struct hinter *h)
@@ -435,7 +443,7 @@ static struct mono_us take_time(struct hinter *h, struct target *t, const struct
         hints_pace_join(h->pace, to->number);
     t->paced = true;
     t->number = to->number;
-    return hints_pace_take(h->pace, to->number, env_of(h)->now, bytes, h->o.bytes_per_s,
+    return hints_pace_take(h->pace, to->number, env_of(h)->now, bytes, h->shard->hints_bytes_per_s,
                            h->live_count);
 }
 
@@ -841,13 +849,6 @@ static bool hinter_is_idle(const struct part *p)
     return !h->writing && !h->tells_keeps;
 }
 
-static const struct part_calls hinter_calls = {.view_changed = hinter_view_changed,
-                                               .drain = hinter_drain,
-                                               .is_idle = hinter_is_idle,
-                                               .tick = hinter_tick,
-                                               .deadline = hinter_deadline,
-                                               .free = hinter_free};
-
 static void reply(struct sender *sender, struct message *m)
 {
     struct hinter *h = container_of(sender, struct hinter, sender);
@@ -870,8 +871,10 @@ static void reply(struct sender *sender, struct message *m)
         walk_on(h);
 }
 
-void hinter_stats(const struct hinter *h, struct hinter_stats *out)
+static void hinter_metrics(const struct part *p, struct shard_metrics *all)
 {
+    const struct hinter *h = container_of(p, const struct hinter, part);
+    struct hinter_stats *out = &all->hints;
     *out = h->stats;
     out->targets = h->targets_count;
     for (const struct target *t = h->targets; t; t = t->next) {
@@ -946,9 +949,10 @@ static bool count_target(struct hinter *h, struct hinter_pending *p, uint64_t co
     return p->count > 0;
 }
 
-void hinter_each_pending(struct hinter *h, void (*each)(void *ctx, const struct hinter_pending *p),
+void hinter_each_pending(struct shard *s, void (*each)(void *ctx, const struct hinter_pending *p),
                          void *ctx)
 {
+    struct hinter *h = hinter_of(s);
     uint64_t left = PENDING_MAX;
     for (struct target *t = h->targets; t; t = t->next) {
         struct hinter_pending p = {.target = t->id};
@@ -958,3 +962,36 @@ void hinter_each_pending(struct hinter *h, void (*each)(void *ctx, const struct 
         left -= p.count < left ? p.count : left;
     }
 }
+
+static void put_pending(void *ctx, const struct hinter_pending *p)
+{
+    struct buf id = {0};
+    uuid_print(p->target.b, &id);
+    json_array_append_new(ctx, json_pack("{s:s%,s:I,s:b,s:I}", "host_id", (const char *)id.p, id.n,
+                                         "count", (json_int_t)p->count, "more", (int)p->more,
+                                         "oldest_us", (json_int_t)p->oldest.us));
+    buf_free(&id);
+}
+
+/* ADMIN_PENDING_HINTS: [{"host_id": uuid, "count": hints waiting, "more": true when there are more
+ * than were counted, "oldest_us": when the first was written, wall clock}] */
+static bool hinter_admin(struct part *p, struct message_admin *m)
+{
+    struct shard *s = container_of(p, struct hinter, part)->shard;
+    if (m->call != ADMIN_PENDING_HINTS)
+        return false;
+    m->result = json_array();
+    hinter_each_pending(s, put_pending, m->result);
+    message_reply(&s->out, &m->head, m->result ? OK : ERR_SERVER);
+    return true;
+}
+
+static const struct part_calls hinter_calls = {.admin = hinter_admin,
+                                               .view_changed = hinter_view_changed,
+                                               .settings_changed = hinter_settings_changed,
+                                               .metrics = hinter_metrics,
+                                               .drain = hinter_drain,
+                                               .is_idle = hinter_is_idle,
+                                               .tick = hinter_tick,
+                                               .deadline = hinter_deadline,
+                                               .free = hinter_free};

@@ -12,26 +12,12 @@
 #include "server/coord/coord.h"
 
 struct shard;
-struct hinter;
 
-struct hinter_options {
-    /* What a node may get of all who have hints for it, hinted_handoff_throttle times
-     * max_hints_delivery_threads: this node's shards share its part. 0: no bound. */
-    int64_t bytes_per_s;
-};
-
-/* Makes the hinter of a shard, and adds it to the shard's parts. */
-struct hinter *hinter_new(struct shard *s, const struct hinter_options *o);
+/* Adds the part to a shard. */
+void hinter_new(struct shard *s);
 /* Delivers nothing new until it is called with false: nodetool pausehandoff. What waits stays. */
-void hinter_pause(struct hinter *h, bool paused);
-void hinter_set_options(struct hinter *h, const struct hinter_options *o);
+void hinter_pause(struct shard *s, bool paused);
 
-struct hinter_stats {
-    uint64_t hints_delivered, hints_dropped, hints_failed, batches_replayed;
-    /* The number of nodes that hints wait for. */
-    uint32_t targets;
-};
-void hinter_stats(const struct hinter *h, struct hinter_stats *out);
 /* The hints that wait for one node on this shard. */
 struct hinter_pending {
     struct uuid target;
@@ -43,7 +29,7 @@ struct hinter_pending {
 };
 /* Calls `each` for all nodes that hints wait for. They are counted by reading them, up to a few
  * thousand for all nodes together. */
-void hinter_each_pending(struct hinter *h, void (*each)(void *ctx, const struct hinter_pending *p),
+void hinter_each_pending(struct shard *s, void (*each)(void *ctx, const struct hinter_pending *p),
                          void *ctx);
 
 #endif

@@ -256,19 +256,18 @@ static void reply(struct sender *sender, struct message *m)
         answer(d, OK, BYTES_NULL);
 }
 
-static bool message(struct part *p, struct message *m)
+static bool admin(struct part *p, struct message_admin *m)
 {
     struct partition_denylist *d = of_part(p);
-    struct message_admin *x = container_of(m, struct message_admin, head);
-    if (m->verb != VERB_ADMIN || x->call != ADMIN_DENYLIST_LOAD)
+    if (m->call != ADMIN_DENYLIST_LOAD)
         return false;
     if (d->o.enabled && !d->is_drained) {
-        message_push(&d->asked, m);
+        message_push(&d->asked, &m->head);
         return true;
     }
     err_t err = d->is_drained ? ERR_CANCELLED : ERR_INVALID;
-    fail_set(&x->fail, err, "partition_denylist_enabled is false");
-    message_reply(&d->shard->out, m, err);
+    fail_set(&m->fail, err, "partition_denylist_enabled is false");
+    message_reply(&d->shard->out, &m->head, err);
     return true;
 }
 
@@ -312,7 +311,7 @@ static void free_part(struct part *p)
 }
 
 static const struct part_calls calls = {
-    .message = message,
+    .admin = admin,
     .tick = tick,
     .drain = drain,
     .is_idle = is_idle,

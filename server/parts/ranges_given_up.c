@@ -62,16 +62,37 @@ static struct mono_us after_us(const struct ranges_given_up *g, int64_t us)
     return (struct mono_us){g->shard->host.now.mono.us + us};
 }
 
-bool ranges_given_up_is_wary(const struct ranges_given_up *g)
+/* True while some requests have to wait, so that each must be looked at. */
+static bool is_wary(const struct ranges_given_up *g)
 {
     return g->back.count || g->unsaved;
 }
 
-bool ranges_given_up_keeps_waiting(const struct ranges_given_up *g, struct bytes keyspace,
-                                   const struct token *token)
+/* token NULL: any of the keyspace. */
+static bool is_being_emptied(const struct ranges_given_up *g, const struct table *t,
+                             const struct token *token)
 {
-    const struct token_set *tokens = token_map_find(&g->back, keyspace);
+    const struct token_set *tokens = token_map_find(&g->back, t->ks->name);
     return tokens && (token == NULL || token_set_has(tokens, *token));
+}
+
+static bool fence(const struct part *p, struct message *m)
+{
+    const struct ranges_given_up *g = ranges_given_up_of(p);
+    if (m == NULL)
+        return is_wary(g);
+    if (m->verb == VERB_WRITE) {
+        struct mutation w;
+        const struct table *t = NULL;
+        if (mutation_decode(container_of(m, struct message_write, head)->mutation, &w) == OK)
+            t = schema_table_by_id(g->shard->host.schema, &w.table_id);
+        return t && is_being_emptied(g, t, &w.token);
+    }
+    const struct read_command *c = container_of(m, struct message_read, head)->command;
+    if (c->is_range || c->keys_count != 1 || c->table->base)
+        return is_being_emptied(g, c->table, NULL);
+    struct token token = token_of_key(c->keys[0]);
+    return is_being_emptied(g, c->table, &token);
 }
 
 /* --- What is noted ---------------------------------------------------------------------------- */
@@ -462,7 +483,7 @@ static void tick(struct part *p)
         g->due = after_us(g, FAILED_US);
         return;
     }
-    if (!ranges_given_up_is_wary(g))
+    if (!is_wary(g))
         shard_open_again(g->shard);
     if (!has_work(g))
         return;
@@ -513,33 +534,13 @@ static void free_part(struct part *p)
     free(g);
 }
 
-static const struct part_calls calls = {.view_changed = view_changed,
-                                        .tick = tick,
-                                        .deadline = deadline,
-                                        .drain = drain,
-                                        .is_idle = is_idle,
-                                        .free = free_part};
-
-struct ranges_given_up *ranges_given_up_new(struct shard *s)
-{
-    struct ranges_given_up *g = calloc(1, sizeof *g);
-    ensure(g != NULL);
-    g->part.calls = &calls;
-    g->sender.reply = reply;
-    g->shard = s;
-    load(g);
-    look(g);
-    shard_add_part(s, &g->part);
-    return g;
-}
-
 /* `nodetool cleanup`: {"keyspace": only this one, or none for all} → {"partitions": so many gone},
  * when nothing is left of what this node is no replica of. */
-void admin_cleanup(struct shard *s, struct message_admin *m)
+static void admin_cleanup(struct ranges_given_up *g, struct message_admin *m)
 {
     static struct token_span whole[] = {{{INT64_MIN}, {INT64_MAX}}};
     static const struct token_set all = {whole, 1, 1};
-    struct ranges_given_up *g = s->ranges_given_up;
+    struct shard *s = g->shard;
     const struct view *v = s->host.coord.view;
     const char *only = json_string_value(json_object_get(m->args, "keyspace"));
     const struct keyspace *ks;
@@ -567,4 +568,33 @@ void admin_cleanup(struct shard *s, struct message_admin *m)
     }
     message_push(&g->asks, &m->head);
     g->due = after_us(g, 0);
+}
+
+static bool admin(struct part *p, struct message_admin *m)
+{
+    if (m->call != ADMIN_CLEANUP)
+        return false;
+    admin_cleanup(ranges_given_up_of(p), m);
+    return true;
+}
+
+static const struct part_calls calls = {.admin = admin,
+                                        .fence = fence,
+                                        .view_changed = view_changed,
+                                        .tick = tick,
+                                        .deadline = deadline,
+                                        .drain = drain,
+                                        .is_idle = is_idle,
+                                        .free = free_part};
+
+void ranges_given_up_new(struct shard *s)
+{
+    struct ranges_given_up *g = calloc(1, sizeof *g);
+    ensure(g != NULL);
+    g->part.calls = &calls;
+    g->sender.reply = reply;
+    g->shard = s;
+    load(g);
+    look(g);
+    shard_add_part(s, &g->part);
 }

@@ -15,18 +15,9 @@
 #ifndef SERVER_PARTS_RANGES_GIVEN_UP_H
 #define SERVER_PARTS_RANGES_GIVEN_UP_H
 
-#include "cql/data/token.h"
-
 struct shard;
-struct ranges_given_up;
 
 /* Adds the part to a shard that has its view. */
-struct ranges_given_up *ranges_given_up_new(struct shard *s);
-/* True while some requests have to wait, so that each must be looked at. */
-bool ranges_given_up_is_wary(const struct ranges_given_up *g);
-/* True if a request for that token waits, as its range is being emptied; with NULL, a request for
- * any tokens of the keyspace. */
-bool ranges_given_up_keeps_waiting(const struct ranges_given_up *g, struct bytes keyspace,
-                                   const struct token *token);
+void ranges_given_up_new(struct shard *s);
 
 #endif

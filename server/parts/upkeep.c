@@ -3,7 +3,6 @@
 
 #include "repair/replica.h"
 #include "server/parts/counters.h"
-#include "server/parts/ranges_given_up.h"
 #include "server/shard/shard.h"
 #include "storage/jobs/copy_job.h"
 #include "storage/jobs/restore.h"
@@ -36,7 +35,7 @@ struct upkeep {
 static const struct part_calls upkeep_calls;
 static void reply(struct sender *sender, struct message *m);
 
-struct upkeep *upkeep_new(struct shard *s)
+void upkeep_new(struct shard *s)
 {
     struct upkeep *u = calloc(1, sizeof *u);
     ensure(u != NULL);
@@ -44,7 +43,6 @@ struct upkeep *upkeep_new(struct shard *s)
     u->sender.reply = reply;
     u->shard = s;
     shard_add_part(s, &u->part);
-    return u;
 }
 
 static struct upkeep *upkeep_of(const struct part *p)
@@ -259,7 +257,7 @@ static err_t drop_damaged(struct upkeep *u, const struct table *t, struct bytes 
         ensure(damaged != NULL);
         damaged[count++] = e;
     }
-    err_t err = count ? counters_heal(u->shard->counters, t, damaged, count) : OK;
+    err_t err = count ? counters_heal(u->shard, t, damaged, count) : OK;
     u->dropped += count;
     free(damaged);
     return err;
@@ -387,8 +385,7 @@ static void restore_some(struct upkeep *u)
 /* One chunk at a time is on its way to the log, and none while ranges are being emptied. */
 static bool may_restore(const struct upkeep *u)
 {
-    return u->restore_seq <= u->shard->written_seq &&
-           !ranges_given_up_is_wary(u->shard->ranges_given_up);
+    return u->restore_seq <= u->shard->written_seq && !shard_is_fenced(u->shard);
 }
 
 static bool is_restoring(const struct upkeep *u)
@@ -449,48 +446,26 @@ static void upkeep_drain(struct part *p)
         message_push(&u->asks, running);
 }
 
-static const struct part_calls upkeep_calls = {.deadline = upkeep_deadline,
-                                               .end_turn = upkeep_end_turn,
-                                               .drain = upkeep_drain,
-                                               .is_idle = upkeep_is_idle,
-                                               .free = upkeep_free};
-
 /* --- Asks: see admin_calls.def ---------------------------------------------------------------- */
 
-static void ask(struct shard *s, struct message_admin *m)
+/* Those that wait for their turn:
+ *
+ *   COMPACT  → {"bytes_before", "bytes_after"} of the shard's file
+ *   CHECK    {"table": "keyspace.table", "heal": put right what can be, "drop_damaged": entries
+ *            that cannot be read} → {"entries", "damaged", "leaves", "leaves_wrong", "bytes",
+ *            "dropped"}
+ *   COPY     {"directory", "tables": ["keyspace.table"]}: copies each into
+ *            directory/keyspace/table/<shard>, whose parent is there → {"keyspace.table": bytes}
+ *            of those of which something is stored. What is in memory only is left out
+ *   RESTORE  {"schema": of the copies, as hex, "tables": [{"table": "keyspace.table", "directory":
+ *            as of the copy, or none: the store keeps it, "shards": [those that have one]}]}
+ *            → {"rows"} written */
+static void queue_ask(struct upkeep *u, struct message_admin *m)
 {
-    if (s->upkeep->drained)
-        message_reply(&s->out, &m->head, ERR_CANCELLED);
+    if (u->drained)
+        message_reply(&u->shard->out, &m->head, ERR_CANCELLED);
     else
-        message_push(&s->upkeep->asks, &m->head);
-}
-
-/* {"bytes_before", "bytes_after"} of the shard's file */
-void admin_compact(struct shard *s, struct message_admin *m)
-{
-    ask(s, m);
-}
-
-/* {"table": "keyspace.table", "heal": put right what can be, "drop_damaged": entries that cannot be
- * read} → {"entries", "damaged", "leaves", "leaves_wrong", "bytes", "dropped"} */
-void admin_check(struct shard *s, struct message_admin *m)
-{
-    ask(s, m);
-}
-
-/* {"directory", "tables": ["keyspace.table"]}: copies each into directory/keyspace/table/<shard>,
- * whose parent is there → {"keyspace.table": bytes} of those of which something is stored. What is
- * in memory only is left out. */
-void admin_copy(struct shard *s, struct message_admin *m)
-{
-    ask(s, m);
-}
-
-/* {"schema": of the copies, as hex, "tables": [{"table": "keyspace.table", "directory": as of the
- * copy, or none: the store keeps it, "shards": [those that have one]}]} → {"rows"} written */
-void admin_restore(struct shard *s, struct message_admin *m)
-{
-    ask(s, m);
+        message_push(&u->asks, &m->head);
 }
 
 /* "e5ba8f8e-fb2a-11f1-af36-9f2cfed17841" */
@@ -528,14 +503,14 @@ void upkeep_keep(struct store *store, const json_t *manifests)
 }
 
 /* {"manifests"}: see upkeep_keep(); they take the place of those before. No result. */
-void admin_keep(struct shard *s, struct message_admin *m)
+static void admin_keep(struct shard *s, struct message_admin *m)
 {
     upkeep_keep(s->store, json_object_get(m->args, "manifests"));
     message_reply(&s->out, &m->head, OK);
 }
 
 /* {"tables": ["keyspace.table"]} → {"memory", "level": is something of any of them there} */
-void admin_holds(struct shard *s, struct message_admin *m)
+static void admin_holds(struct shard *s, struct message_admin *m)
 {
     bool memory = false, level = false;
     size_t i;
@@ -563,9 +538,8 @@ static json_t *progress(const char *kind, const char *table, uint64_t completed,
 
 /* What is under way: {"kind": "Compaction", "Snapshot", "Verify", "Scrub" or "Restore", "table":
  * "keyspace.table" or "", "completed", "total": 0 when unknown, "unit"}; nothing: null */
-void admin_upkeep(struct shard *s, struct message_admin *m)
+static void admin_upkeep(const struct upkeep *u, struct message_admin *m)
 {
-    const struct upkeep *u = s->upkeep;
     const json_t *args = u->asks.head ? ask_of(u)->args : NULL;
     const json_t *entry = json_array_get(json_object_get(args, "tables"), u->next);
     size_t bytes, total;
@@ -581,5 +555,27 @@ void admin_upkeep(struct shard *s, struct message_admin *m)
         m->result =
             progress("Restore", text(entry, "table"), store_restore_rows(u->restore), 0, "rows");
     }
-    message_reply(&s->out, &m->head, OK);
+    message_reply(&u->shard->out, &m->head, OK);
 }
+
+static bool upkeep_admin(struct part *p, struct message_admin *m)
+{
+    struct upkeep *u = upkeep_of(p);
+    switch (m->call) {
+    case ADMIN_COMPACT:
+    case ADMIN_CHECK:
+    case ADMIN_COPY:
+    case ADMIN_RESTORE: queue_ask(u, m); return true;
+    case ADMIN_KEEP: admin_keep(u->shard, m); return true;
+    case ADMIN_HOLDS: admin_holds(u->shard, m); return true;
+    case ADMIN_UPKEEP: admin_upkeep(u, m); return true;
+    default: return false;
+    }
+}
+
+static const struct part_calls upkeep_calls = {.admin = upkeep_admin,
+                                               .deadline = upkeep_deadline,
+                                               .end_turn = upkeep_end_turn,
+                                               .drain = upkeep_drain,
+                                               .is_idle = upkeep_is_idle,
+                                               .free = upkeep_free};

@@ -15,10 +15,9 @@
 #include "server/shard/node.h"
 
 struct shard;
-struct upkeep;
 
-/* Makes the upkeep of a shard, and adds it to the shard's parts. */
-struct upkeep *upkeep_new(struct shard *s);
+/* Adds the part to a shard. */
+void upkeep_new(struct shard *s);
 /* Makes the store keep those tables from now on that these manifests of snapshots
  * (server/run/snapshots.h) say are kept. */
 void upkeep_keep(struct store *store, const json_t *manifests);

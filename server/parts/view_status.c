@@ -1,7 +1,7 @@
 /* `nodetool viewbuildstatus`: each member is asked for the first entry of the view
  * (server/coord/listing.c), which it gives only when it has the entries of all its rows. */
 #include "server/cluster/features.h"
-#include "server/shard/admin_call.h"
+#include "server/parts/view_teller.h"
 #include "server/shard/shard.h"
 
 #include "cql/schema/index.h"

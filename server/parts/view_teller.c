@@ -4,7 +4,6 @@
 
 #include "cql/data/consistency.h"
 #include "cql/data/mutation.h"
-#include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
 
 #include <stdlib.h>
@@ -111,14 +110,6 @@ static void see_schema(struct view_teller *t, struct schema *s)
 }
 
 /* --- Whether they are built ------------------------------------------------------------------- */
-
-/* {"epoch": of the asker's view} → ERR_UNINDEXED while the shard is behind it, or makes entries. */
-void admin_view_built(struct shard *s, struct message_admin *m)
-{
-    uint64_t epoch = (uint64_t)json_integer_value(json_object_get(m->args, "epoch"));
-    bool is_built = s->host.coord.view->epoch >= epoch && !store_builds_indexes(s->store);
-    message_reply(&s->out, &m->head, is_built ? OK : ERR_UNINDEXED);
-}
 
 static void ask(struct view_teller *t)
 {
@@ -316,7 +307,16 @@ static void free_part(struct part *p)
     free(t);
 }
 
+static bool admin(struct part *p, struct message_admin *m)
+{
+    if (m->call != ADMIN_VIEW_STATUS)
+        return false;
+    admin_view_status(of_part(p)->shard, m);
+    return true;
+}
+
 static const struct part_calls calls = {
+    .admin = admin,
     .view_changed = view_changed,
     .tick = tick,
     .deadline = deadline,

@@ -4,8 +4,11 @@
 #ifndef SERVER_PARTS_VIEW_TELLER_H
 #define SERVER_PARTS_VIEW_TELLER_H
 
-struct shard;
+#include "server/shard/admin_call.h"
+
 /* Adds the part to shard 0. */
 void view_teller_new(struct shard *s);
+/* view_status.c: answers ADMIN_VIEW_STATUS for it. */
+admin_function admin_view_status;
 
 #endif

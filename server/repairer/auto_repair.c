@@ -479,8 +479,6 @@ static void permit_reply(struct sender *sender, struct message *m)
 static bool message(struct part *p, struct message *m)
 {
     struct auto_repair *a = of_part(p);
-    if (m->verb == VERB_ADMIN)
-        return auto_repair_admin(a, a->shard, container_of(m, struct message_admin, head));
     if (m->verb != VERB_REPAIR || !auto_repair_serves(m))
         return false;
     struct message_bytes *b = container_of(m, struct message_bytes, head);
@@ -599,7 +597,13 @@ static void free_part(struct part *p)
     free(a);
 }
 
+static bool admin(struct part *p, struct message_admin *m)
+{
+    return auto_repair_admin(of_part(p), of_part(p)->shard, m);
+}
+
 static const struct part_calls auto_repair_calls = {.message = message,
+                                                    .admin = admin,
                                                     .view_changed = view_changed,
                                                     .tick = tick,
                                                     .deadline = deadline,

@@ -250,13 +250,12 @@ static void tick(struct part *p)
         say(m);
 }
 
-static bool message(struct part *p, struct message *x)
+static bool admin(struct part *p, struct message_admin *m)
 {
-    struct message_admin *a = container_of(x, struct message_admin, head);
-    if (x->verb != VERB_ADMIN || a->call != ADMIN_MOVES)
+    if (m->call != ADMIN_MOVES)
         return false;
-    a->result = progress_json(of_part(p));
-    message_reply(&of_part(p)->shard->out, x, OK);
+    m->result = progress_json(of_part(p));
+    message_reply(&of_part(p)->shard->out, &m->head, OK);
     return true;
 }
 
@@ -298,7 +297,7 @@ static void free_part(struct part *p)
     free(m);
 }
 
-static const struct part_calls calls = {.message = message,
+static const struct part_calls calls = {.admin = admin,
                                         .view_changed = view_changed,
                                         .tick = tick,
                                         .deadline = deadline,

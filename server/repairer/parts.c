@@ -10,7 +10,7 @@
 
 void repairer_add_parts(struct shard *s)
 {
-    vtables_add_repairs(s->vtables);
+    vtables_add_repairs(s);
     repair_shard_new(s);
     operations_new(s);
     if (s->id != 0)

@@ -481,7 +481,7 @@ static void check_reply(struct sender *sender, struct message *m)
 static err_t heal(struct repair_shard *r, const struct repair_ask *a)
 {
     const struct table *t = table_of(r, a);
-    return t ? counters_heal(r->shard->counters, t, a->keys, a->keys_count) : ERR_NOT_FOUND;
+    return t ? counters_heal(r->shard, t, a->keys, a->keys_count) : ERR_NOT_FOUND;
 }
 
 /* True if all that there is of the table is in the level, and no job writes that began before now:

@@ -159,8 +159,6 @@ static struct mono_us waiting_due(const struct repairer *r)
 static bool message(struct part *p, struct message *m)
 {
     struct repairer *r = of_part(p);
-    if (m->verb == VERB_ADMIN)
-        return repairer_admin(r, container_of(m, struct message_admin, head));
     if (m->verb != VERB_REPAIR || auto_repair_serves(m))
         return false;
     if (shard_keeps_early(r->shard, m))
@@ -494,7 +492,13 @@ static void metrics(const struct part *p, struct shard_metrics *out)
     out->repair.sessions_active = r->sessions_count;
 }
 
+static bool admin(struct part *p, struct message_admin *m)
+{
+    return repairer_admin(of_part(p), m);
+}
+
 static const struct part_calls repairer_calls = {.message = message,
+                                                 .admin = admin,
                                                  .view_changed = view_changed,
                                                  .tick = tick,
                                                  .deadline = deadline,

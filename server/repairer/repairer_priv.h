@@ -96,7 +96,7 @@ void repair_run_cancel(struct repair_run *x, const char *why);
 bool repairer_admin(struct repairer *r, struct message_admin *m);
 
 /* vtables_repair.c: adds the tables of system_views that tell of repairs. */
-void vtables_add_repairs(struct vtables *v);
+void vtables_add_repairs(struct shard *s);
 
 /* repairer_gather.c: puts an ask to the shards that it concerns, and when all have answered sends
  * the merged answer to `to`; the replica machine is told instead if that is NULL. The ask is

@@ -294,7 +294,7 @@ static const struct asked_table tables[] = {
     {"repair_jobs", ADMIN_REPAIR_LIST, .make = make_sessions},
 };
 
-void vtables_add_repairs(struct vtables *v)
+void vtables_add_repairs(struct shard *s)
 {
-    vtables_add(v, tables, sizeof tables / sizeof *tables);
+    vtables_add(s, tables, sizeof tables / sizeof *tables);
 }

@@ -13,12 +13,18 @@ void shard_admin(struct shard *s, struct message_admin *m)
 #undef X
     };
     ensure(m->call < ADMIN_CALLS);
-    if (functions[m->call])
+    if (functions[m->call]) {
         functions[m->call](s, m);
-    else if (!shard_ask_parts(s, &m->head))
-        message_reply(&s->out, &m->head,
-                      fail_set(&m->fail, ERR_INVALID, "Shard %u has no part that answers this",
-                               (unsigned)s->id));
+        return;
+    }
+    shard_each_part(p, s, admin)
+    {
+        if (p->calls->admin(p, m))
+            return;
+    }
+    message_reply(
+        &s->out, &m->head,
+        fail_set(&m->fail, ERR_INVALID, "Shard %u has no part that answers this", (unsigned)s->id));
 }
 
 void admin_store(struct shard *s, struct message_admin *m)
@@ -66,4 +72,12 @@ void admin_rebuild_index(struct shard *s, struct message_admin *m)
     for (size_t i = 0; i < json_array_size(slots); i++)
         store_rebuild_index(s->store, (uint32_t)json_integer_value(json_array_get(slots, i)));
     admin_purge(s, m);
+}
+
+/* {"epoch": of the asker's view} → ERR_UNINDEXED while the shard is behind it, or makes entries. */
+void admin_view_built(struct shard *s, struct message_admin *m)
+{
+    uint64_t epoch = (uint64_t)json_integer_value(json_object_get(m->args, "epoch"));
+    bool is_built = s->host.coord.view->epoch >= epoch && !store_builds_indexes(s->store);
+    message_reply(&s->out, &m->head, is_built ? OK : ERR_UNINDEXED);
 }

@@ -1,8 +1,6 @@
-/* See admin_metrics.h. Both calls are answered at once; neither reads more than a few thousand
- * rows. */
+/* See admin_metrics.h. All calls are answered at once. */
 #include "server/shard/admin_metrics.h"
 
-#include "cql/types/value.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
 #include "storage/horizon.h"
@@ -56,7 +54,6 @@ void shard_metrics_take(struct shard *s, struct shard_metrics *x)
     for (const struct message *w = s->parked.head; w; w = w->next)
         x->writes_held++;
     store_stats(s->store, &x->store);
-    hinter_stats(s->hinter, &x->hints);
     const struct table *lost;
     for (size_t i = 0; store_next_lost(s->store, &i, &lost);)
         x->tables_lost++;
@@ -189,25 +186,4 @@ void admin_tables(struct shard *s, struct message_admin *m)
     }
     m->data = bytes_of(all, n * sizeof *all);
     message_reply(&s->out, &m->head, OK);
-}
-
-/* --- Hints ------------------------------------------------------------------------------------ */
-
-static void put_pending(void *ctx, const struct hinter_pending *p)
-{
-    struct buf id = {0};
-    uuid_print(p->target.b, &id);
-    json_array_append_new(ctx, json_pack("{s:s%,s:I,s:b,s:I}", "host_id", (const char *)id.p, id.n,
-                                         "count", (json_int_t)p->count, "more", (int)p->more,
-                                         "oldest_us", (json_int_t)p->oldest.us));
-    buf_free(&id);
-}
-
-/* [{"host_id": uuid, "count": hints waiting, "more": true when there are more than were counted,
- * "oldest_us": when the first was written, wall clock}] */
-void admin_pending_hints(struct shard *s, struct message_admin *m)
-{
-    m->result = json_array();
-    hinter_each_pending(s->hinter, put_pending, m->result);
-    message_reply(&s->out, &m->head, m->result ? OK : ERR_SERVER);
 }

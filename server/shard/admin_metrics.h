@@ -8,11 +8,15 @@
 #include "server/coord/latency.h"
 #include "server/coord/metrics.h"
 #include "server/coord/table_metrics.h"
-#include "server/internode/lane.h"
-#include "server/parts/hinter.h"
 #include "storage/sample.h"
 
 struct shard;
+
+struct hinter_stats {
+    uint64_t hints_delivered, hints_dropped, hints_failed, batches_replayed;
+    /* The number of nodes that hints wait for. */
+    uint32_t targets;
+};
 
 struct repairer_stats {
     uint64_t commands, commands_failed, sessions, sessions_failed;
@@ -60,19 +64,6 @@ struct shard_metrics {
     /* Of automatic repair. Zeros while this node is no member. */
     struct schedule_stats schedule;
     struct rebuild_stats rebuild;
-};
-
-/* What a thread counts that drives a lane, the log or the jobs. The answer to ADMIN_METRICS is
- * likewise one of these. */
-struct thread_metrics {
-    /* The sum of its shards, which lives as long as the answer; NULL if it has none. */
-    const struct shard_metrics *shards;
-    /* Zeros if the thread has none. */
-    struct lane_stats lane;
-    /* Messages from other threads, in all and at once. */
-    uint64_t mailbox_total, mailbox_most;
-    /* The size of the commit log, from its thread. */
-    uint64_t log_bytes;
 };
 
 /* What a shard counts of one table. The answer to ADMIN_TABLES is likewise an array of these, of

@@ -2,10 +2,8 @@
  * tell its clients. Settings last until the node's next start. */
 #include "server/shard/admin_settings.h"
 
-#include "server/parts/hinter.h"
 #include "server/session/guardrails.h"
 #include "server/shard/admin_call.h"
-#include "server/views/vtables.h"
 
 #include <stdlib.h>
 
@@ -190,7 +188,7 @@ void shard_show_settings(struct shard *s)
     if (s->host.access == &s->access)
         show_guardrails(all, n->settings_count, a, guardrails_copy(s->access.guardrails, a),
                         guardrails_copy(n->access.guardrails, a));
-    vtables_show_settings(s->vtables, all);
+    shard_each_part(p, s, settings_changed) p->calls->settings_changed(p, all);
 }
 
 /* args: any of the settings of settings.def; checked by who sends them. From now on the shard goes
@@ -207,8 +205,6 @@ void admin_settings(struct shard *s, struct message_admin *m)
 #define LIST(name, field) \
     take_list(json_object_get(m->args, #name), &s->field, &s->field##_count, s->node->field);
 #include "server/shard/settings.def"
-    hinter_pause(s->hinter, s->coord_limits.hints_paused);
-    hinter_set_options(s->hinter, &(struct hinter_options){.bytes_per_s = s->hints_bytes_per_s});
     session_host_trace(&s->host, s->limits.trace_share);
     shard_show_settings(s);
     message_reply(&s->out, &m->head, OK);

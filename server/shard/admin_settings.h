@@ -8,7 +8,7 @@
 
 /* Returns what the node begins with, as ADMIN_SETTINGS takes it: an object, a new reference. */
 json_t *settings_of_node(const struct node *n);
-/* Has system_views.settings show what was changed since the start. */
+/* Tells the parts that settings were changed, and what system_views.settings is to show. */
 void shard_show_settings(struct shard *s);
 /* Frees what the shard was given instead of its node's settings. */
 void shard_settings_free(struct shard *s);

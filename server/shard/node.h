@@ -3,7 +3,6 @@
 #ifndef SERVER_SHARD_NODE_H
 #define SERVER_SHARD_NODE_H
 
-#include "server/parts/partition_denylist.h"
 #include "server/session/login.h"
 #include "server/session/session.h"
 #include "storage/log/commitlog.h"

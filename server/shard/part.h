@@ -1,6 +1,6 @@
 /* A part of a shard: what lives in it beside its sessions and its data, such as the delivery of
- * hints, upkeep and repair. The shard calls all of its parts alike and knows nothing else of them.
- * Whoever boots a node adds those of the layers above (shard_add_part()).
+ * hints, made tables and repair. The shard calls all of its parts alike and knows nothing else of
+ * them. Whoever boots a node adds them (shard_add_part()).
  *
  * Each is called on the shard's thread, in the order in which it was added, but drained and freed
  * in the reverse order: a part may use those that were added before it. */
@@ -9,7 +9,9 @@
 
 #include "server/message/message.h"
 
+struct message_admin;
 struct part;
+struct setting;
 struct shard_metrics;
 
 /* A part leaves out (NULL) what does not concern it. */
@@ -17,8 +19,24 @@ struct part_calls {
     /* Takes a request that the shard does not serve itself, to answer it now or later. False if it
      * is not for this part either. */
     bool (*message)(struct part *p, struct message *m);
+    /* Likewise, a question of a row PART of admin_calls.def. */
+    bool (*admin)(struct part *p, struct message_admin *m);
+    /* Answers the read of a made table (table_is_made()), now or later. One part has this call. */
+    void (*read_made)(struct part *p, struct message_read *r);
+    /* Takes a VERB_COUNTER, in its place among the shard's writes. False if there is no room until
+     * a flush has gone on: then nothing is done. One part has this call. */
+    bool (*lead_counter)(struct part *p, struct message *m);
+    /* True if the read, scan or write m has to wait; with NULL, if any may have to. The shard asks
+     * the latter with each view, and only after a yes shows its requests, until
+     * shard_open_again(). */
+    bool (*fence)(const struct part *p, struct message *m);
     /* The shard has a new view. */
     void (*view_changed)(struct part *p);
+    /* The shard has other settings or guardrails. shown: as many as the node has, for
+     * system_views.settings; they live until others come. */
+    void (*settings_changed)(struct part *p, const struct setting *shown);
+    /* A flush, or a step of a purge, has ended. */
+    void (*flushed)(struct part *p);
     /* Is called a few times a second, and when the part's deadline has come. */
     void (*tick)(struct part *p);
     /* Returns when tick() or another turn is wanted: any time that has passed means at once. */

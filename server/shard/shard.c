@@ -4,20 +4,9 @@
 
 #include "cql/schema/rounds.h"
 #include "repair/record.h"
-#include "server/parts/backup.h"
-#include "server/parts/counters.h"
-#include "server/parts/guards.h"
-#include "server/parts/handover.h"
-#include "server/parts/hinter.h"
-#include "server/parts/partition_denylist.h"
-#include "server/parts/ranges_given_up.h"
-#include "server/parts/upkeep.h"
-#include "server/parts/vectors_ahead.h"
-#include "server/parts/view_teller.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_settings.h"
 #include "server/shard/writes_for_others.h"
-#include "server/views/vtables.h"
 #include "storage/horizon.h"
 
 #include <stdlib.h>
@@ -146,19 +135,42 @@ static void stand_or_go_on(struct shard *s, const struct view *v)
 
 /* --- Parts ------------------------------------------------------------------------------------ */
 
-static uint32_t parts_count(const struct shard *s)
+static uint32_t parts_count(struct part *const *list)
 {
     uint32_t n = 0;
-    while (s->parts[n])
+    while (list[n])
         n++;
     return n;
 }
 
+static bool parts_fence(const struct shard *s, struct message *m)
+{
+    shard_each_part(p, s, fence)
+    {
+        if (p->calls->fence(p, m))
+            return true;
+    }
+    return false;
+}
+
+bool shard_is_fenced(const struct shard *s)
+{
+    return parts_fence(s, NULL);
+}
+
+static void set_plain_epoch(struct shard *s)
+{
+    s->plain_epoch = shard_is_fenced(s) ? 0 : s->host.coord.view->epoch;
+}
+
 void shard_add_part(struct shard *s, struct part *p)
 {
-    uint32_t n = parts_count(s);
+    uint32_t n = parts_count(s->parts);
     ensure(n < SHARD_PARTS_MAX);
     s->parts[n] = p;
+    if (p->calls->end_turn || p->calls->deadline)
+        s->turn_parts[parts_count(s->turn_parts)] = p;
+    set_plain_epoch(s);
 }
 
 struct part *shard_part(const struct shard *s, const struct part_calls *calls)
@@ -169,7 +181,7 @@ struct part *shard_part(const struct shard *s, const struct part_calls *calls)
     return *at;
 }
 
-bool shard_ask_parts(struct shard *s, struct message *m)
+static bool ask_parts(struct shard *s, struct message *m)
 {
     shard_each_part(p, s, message)
     {
@@ -181,7 +193,7 @@ bool shard_ask_parts(struct shard *s, struct message *m)
 
 void shard_drain_parts(struct shard *s)
 {
-    for (uint32_t i = parts_count(s); i--;)
+    for (uint32_t i = parts_count(s->parts); i--;)
         if (s->parts[i]->calls->drain)
             s->parts[i]->calls->drain(s->parts[i]);
 }
@@ -197,11 +209,6 @@ bool shard_parts_are_idle(const struct shard *s)
 }
 
 /* --- Its beginning and end -------------------------------------------------------------------- */
-
-static void set_plain_epoch(struct shard *s)
-{
-    s->plain_epoch = ranges_given_up_is_wary(s->ranges_given_up) ? 0 : s->host.coord.view->epoch;
-}
 
 static void log_reply(struct sender *sender, struct message *m);
 static void flush_reply(struct sender *sender, struct message *m);
@@ -254,34 +261,19 @@ void shard_init(struct shard *s, const struct node *node, uint16_t id, struct st
     s->host.coord.horizon_ctx = s->horizons;
     load_records(s, view->schema);
     stand_or_go_on(s, view);
-    guards_watch(s);
-    s->vtables = vtables_new(s);
     s->stream_bytes_per_s = node->stream_bytes_per_s;
     s->hints_bytes_per_s = node->hints_bytes_per_s;
     arena_init(&s->shown, 0);
-    s->hinter = hinter_new(s, &(struct hinter_options){.bytes_per_s = s->hints_bytes_per_s});
-    s->upkeep = upkeep_new(s);
-    s->ranges_given_up = ranges_given_up_new(s);
-    vectors_ahead_new(s);
-    handover_new(s);
-    s->counters = counters_new(s);
-    backup_new(s);
-    if (id == 0)
-        view_teller_new(s);
-    if (id == 0 && node->denylist)
-        partition_denylist_new(s, node->denylist);
-    set_plain_epoch(s);
 }
 
 void shard_free(struct shard *s)
 {
     ensure(!s->log_out && !s->flush_out);
-    for (uint32_t i = parts_count(s); i--;)
+    for (uint32_t i = parts_count(s->parts); i--;)
         s->parts[i]->calls->free(s->parts[i]);
     scans_free(&s->scans);
     session_host_free(&s->host);
     shard_settings_free(s);
-    vtables_free(s->vtables);
     buf_free(&s->log.batch);
     buf_free(&s->said);
     store_close(s->store);
@@ -443,25 +435,6 @@ static const struct uuid *table_id_of(struct message *m, struct mutation *w)
                : NULL;
 }
 
-/* True if m is for a range that this node has again, and that is still being emptied. */
-static bool waits_for_emptying(const struct shard *s, struct message *m)
-{
-    struct mutation w;
-    if (m->verb == VERB_WRITE) {
-        const struct table *t = NULL;
-        if (mutation_decode(container_of(m, struct message_write, head)->mutation, &w) == OK)
-            t = schema_table_by_id(s->host.schema, &w.table_id);
-        return t && ranges_given_up_keeps_waiting(s->ranges_given_up, t->ks->name, &w.token);
-    }
-    const struct read_command *c = container_of(m, struct message_read, head)->command;
-    struct token token = TOKEN_MIN;
-    bool has_one = !c->is_range && c->keys_count == 1 && c->table->base == NULL;
-    if (has_one)
-        token = token_of_key(c->keys[0]);
-    return ranges_given_up_keeps_waiting(s->ranges_given_up, c->table->ks->name,
-                                         has_one ? &token : NULL);
-}
-
 /* False: m waits for a later view, or was refused. */
 static bool passes_another_epoch(struct shard *s, struct message *m)
 {
@@ -473,7 +446,7 @@ static bool passes_another_epoch(struct shard *s, struct message *m)
         message_push(&s->early, m);
         return false;
     }
-    if (s->plain_epoch == 0 && waits_for_emptying(s, m)) {
+    if (s->plain_epoch == 0 && parts_fence(s, m)) {
         if (s->draining)
             message_reply(&s->out, m, ERR_TIMED_OUT);
         else
@@ -498,7 +471,7 @@ static inline bool passes_fence(struct shard *s, struct message *m)
 
 bool shard_keeps_early(struct shard *s, struct message *m)
 {
-    bool waits = m->epoch && ranges_given_up_is_wary(s->ranges_given_up) && !s->draining;
+    bool waits = m->epoch && s->plain_epoch == 0 && shard_is_fenced(s) && !s->draining;
     if (m->epoch <= s->host.coord.view->epoch && !waits)
         return false;
     message_push(&s->early, m);
@@ -624,18 +597,24 @@ bool shard_write(struct shard *s, struct message *m)
     return try_write(s, m);
 }
 
+static bool try_counter(struct shard *s, struct message *m)
+{
+    shard_each_part(p, s, lead_counter) return p->calls->lead_counter(p, m);
+    return false;
+}
+
 /* Reads and writes in one turn: nothing else may come between. */
 static void handle_counter(struct shard *s, struct message *m)
 {
     if (shard_keeps_early(s, m))
         return;
-    if (s->parked.head || !counters_lead(s->counters, m))
+    if (s->parked.head || !try_counter(s, m))
         message_push(&s->parked, m);
 }
 
 static bool try_parked(struct shard *s, struct message *m)
 {
-    return m->verb == VERB_COUNTER ? counters_lead(s->counters, m) : try_write(s, m);
+    return m->verb == VERB_COUNTER ? try_counter(s, m) : try_write(s, m);
 }
 
 static void unpark(struct shard *s)
@@ -680,7 +659,7 @@ static void handle_read(struct shard *s, struct message *m)
     if (!passes_fence(s, m))
         return;
     if (table_is_made(r->command->table)) {
-        vtables_read(s->vtables, s, r);
+        shard_each_part(p, s, read_made) p->calls->read_made(p, r);
         return;
     }
     uint64_t seq = 0, tombstones = store_tombstones_read(s->store);
@@ -875,7 +854,7 @@ static void flush_reply(struct sender *sender, struct message *m)
     store_flush_end(s->store, s->flush.job, m->err);
     s->flush.job = NULL;
     s->flush_out = false;
-    guards_tell(s);
+    shard_each_part(p, s, flushed) p->calls->flushed(p);
     if (!s->flush_of_copied || m->err != OK)
         answer_flushes(s, m->err);
     if (m->err != OK)
@@ -953,7 +932,7 @@ static void purge_reply(struct sender *sender, struct message *m)
     err_t err = store_purge_end(s->store, s->purge.job);
     (void)err;
     s->purge.job = NULL;
-    guards_tell(s);
+    shard_each_part(p, s, flushed) p->calls->flushed(p);
 }
 
 static void maybe_end_drain(struct shard *s)
@@ -1001,7 +980,6 @@ void shard_message(struct shard *s, struct message *m)
             forget_records(s, x->view->schema);
         }
         stand_or_go_on(s, x->view);
-        vtables_forget(s->vtables);
         session_view_changed(&s->host, x->view, x->events, x->events_count);
         shard_each_part(p, s, view_changed) p->calls->view_changed(p);
         set_plain_epoch(s);
@@ -1010,7 +988,6 @@ void shard_message(struct shard *s, struct message *m)
         return;
     }
     case VERB_AWAIT: handle_await(s, m); return;
-    case VERB_CLIENTS: vtables_clients_answer(s, m); return;
     case VERB_ADMIN: shard_admin(s, container_of(m, struct message_admin, head)); return;
     case VERB_FLUSH:
         s->flush_now = true;
@@ -1027,7 +1004,7 @@ void shard_message(struct shard *s, struct message *m)
             take_early(s); /* nobody empties what they wait for */
         return;
     default: {
-        bool taken = shard_ask_parts(s, m);
+        bool taken = ask_parts(s, m);
         ensure(taken); /* or it is a verb that shards do not serve */
     }
     }
@@ -1041,7 +1018,7 @@ void shard_end_turn(struct shard *s)
         maybe_ask_sync(s);
     maybe_send_flush(s);
     maybe_hurry_flush(s);
-    shard_each_part(p, s, end_turn) p->calls->end_turn(p);
+    parts_each(p, s->turn_parts, end_turn) p->calls->end_turn(p);
     maybe_begin_purge(s);
     maybe_end_drain(s);
 }
@@ -1071,7 +1048,7 @@ struct mono_us shard_deadline(const struct shard *s)
         d = s->host.look_due;
     if (s->parked.head && s->host.now.mono.us + PARKED_US < d.us)
         d.us = s->host.now.mono.us + PARKED_US;
-    shard_each_part(p, s, deadline)
+    parts_each(p, s->turn_parts, deadline)
     {
         struct mono_us own = p->calls->deadline(p);
         if (own.us < d.us)

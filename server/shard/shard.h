@@ -13,14 +13,10 @@
 #include "server/shard/node.h"
 #include "server/shard/part.h"
 
-struct vtables;
-struct hinter;
 struct horizons;
 struct repair_records;
-struct upkeep;
-struct ranges_given_up;
 
-enum { SHARD_WRITES = 32, SHARD_PARTS_MAX = 16 };
+enum { SHARD_WRITES = 32, SHARD_PARTS_MAX = 24 };
 
 struct shard {
     struct sender log_sender, flush_sender, purge_sender;
@@ -71,15 +67,11 @@ struct shard {
      * durable. */
     struct horizons *horizons;
     struct repair_records *records;
-    struct vtables *vtables;
-    struct hinter *hinter;
-    struct upkeep *upkeep;
-    struct ranges_given_up *ranges_given_up;
-    struct counters *counters;
     /* The epoch of the view, by which most requests are judged. 0: each must be looked at. */
     uint64_t plain_epoch;
-    /* The three parts above and all others, up to a NULL. */
-    struct part *parts[SHARD_PARTS_MAX + 1];
+    /* All parts, and those of them that have end_turn() or deadline(), which each turn asks for.
+     * Both end with a NULL. */
+    struct part *parts[SHARD_PARTS_MAX + 1], *turn_parts[SHARD_PARTS_MAX + 1];
     /* The number of checks and copies of the shard's file that its parts have under way. No flush
      * or purge begins meanwhile. */
     uint32_t file_jobs;
@@ -121,7 +113,7 @@ struct shard {
 
 /* Makes a shard, in zeroed memory, of a store that is open and replayed, and which it owns from now
  * on. What an idle shard has no use for, its histograms above all, stays untouched, and so takes no
- * memory. It takes a reference to the view. seed: randomness. */
+ * memory. It takes a reference to the view, and has no parts yet. seed: randomness. */
 void shard_init(struct shard *s, const struct node *node, uint16_t id, struct store *store,
                 struct view *view, uint64_t seed);
 /* Frees the shard and its parts, and closes the store. Nothing of them may be lent out any more. */
@@ -129,24 +121,26 @@ void shard_free(struct shard *s);
 
 /* --- Parts: see part.h ------------------------------------------------------------------------ */
 
-/* True if m was sent under a later view than the shard has, or while ranges that the node has again
- * are being emptied: then the shard keeps it, and takes it again when that is over. */
+/* True while the fence() of a part has some requests wait, as ranges that the node has again are
+ * being emptied. */
+bool shard_is_fenced(const struct shard *s);
+/* True if m was sent under a later view than the shard has, or while it is fenced: then the shard
+ * keeps it, and takes it again when that is over. */
 bool shard_keeps_early(struct shard *s, struct message *m);
-/* Takes the requests that waited for ranges to be emptied, if there are any. */
+/* Takes the requests that waited at the fence, if there are any. */
 void shard_open_again(struct shard *s);
 /* Adds a part to a shard that has not begun its first turn. The shard owns it from now on. */
 void shard_add_part(struct shard *s, struct part *p);
 /* Returns the part that has these calls, or NULL. */
 struct part *shard_part(const struct shard *s, const struct part_calls *calls);
-/* Offers a request to the parts. False if none takes it. */
-bool shard_ask_parts(struct shard *s, struct message *m);
 /* Drains all parts, as VERB_DRAIN does. */
 void shard_drain_parts(struct shard *s);
 bool shard_parts_are_idle(const struct shard *s);
-/* Goes through the parts of *shard that have this call. */
-#define shard_each_part(p, shard, call)                                                    \
-    for (struct part *const *p##_at = (shard)->parts, *p; (p = *p##_at) != NULL; p##_at++) \
+/* Go through the parts of a list, or of *shard, that have this call. */
+#define parts_each(p, list, call)                                                  \
+    for (struct part *const *p##_at = (list), *p; (p = *p##_at) != NULL; p##_at++) \
         if (p->calls->call)
+#define shard_each_part(p, shard, call) parts_each(p, (shard)->parts, call)
 
 /* --- Turns ------------------------------------------------------------------------------------ */
 

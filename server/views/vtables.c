@@ -39,6 +39,7 @@ struct asked_kind {
 };
 
 struct vtables {
+    struct part part;
     struct sender clients_sender, asked_sender;
     struct shard *shard;
     const struct node *node;
@@ -61,24 +62,32 @@ struct message_clients {
 static void clients_reply(struct sender *sender, struct message *m);
 static void asked_reply(struct sender *sender, struct message *m);
 static const struct asked_table asked_tables[2];
+static const struct part_calls calls;
 
-struct vtables *vtables_new(struct shard *s)
+static struct vtables *of_part(const struct part *p)
+{
+    return container_of(p, struct vtables, part);
+}
+
+void vtables_new(struct shard *s)
 {
     struct vtables *v = calloc(1, sizeof *v);
     ensure(v != NULL);
+    v->part.calls = &calls;
     v->clients_sender.reply = clients_reply;
     v->asked_sender.reply = asked_reply;
     v->shard = s;
     v->node = s->node;
     v->settings = s->node->settings;
-    vtables_add(v, asked_tables, sizeof asked_tables / sizeof *asked_tables);
-    vtables_add_tables(v);
-    vtables_add_node(v);
-    return v;
+    shard_add_part(s, &v->part);
+    vtables_add(s, asked_tables, sizeof asked_tables / sizeof *asked_tables);
+    vtables_add_tables(s);
+    vtables_add_node(s);
 }
 
-void vtables_add(struct vtables *v, const struct asked_table *tables, size_t count)
+void vtables_add(struct shard *s, const struct asked_table *tables, size_t count)
 {
+    struct vtables *v = of_part(shard_part(s, &calls));
     for (size_t i = 0; i < count; i++) {
         struct asked_kind *x = calloc(1, sizeof *x);
         ensure(x != NULL);
@@ -87,20 +96,21 @@ void vtables_add(struct vtables *v, const struct asked_table *tables, size_t cou
     }
 }
 
-void vtables_show_settings(struct vtables *v, const struct setting *settings)
+static void forget_made(struct part *p)
 {
-    v->settings = settings;
-    vtables_forget(v);
-}
-
-void vtables_forget(struct vtables *v)
-{
+    struct vtables *v = of_part(p);
     for (struct made *m = v->made, *next; m; m = next) {
         next = m->next;
         memtable_free(m->rows);
         free(m);
     }
     v->made = NULL;
+}
+
+static void settings_changed(struct part *p, const struct setting *shown)
+{
+    of_part(p)->settings = shown;
+    forget_made(p);
 }
 
 static void forget_answers(struct asked *x)
@@ -124,8 +134,9 @@ static void asked_free(struct asked *x)
     free(x);
 }
 
-void vtables_free(struct vtables *v)
+static void free_part(struct part *p)
 {
+    struct vtables *v = of_part(p);
     if (v->clients_rows)
         memtable_free(v->clients_rows);
     for (struct asked *x; (x = v->asked);) {
@@ -134,7 +145,7 @@ void vtables_free(struct vtables *v)
     }
     for (struct asked_kind *k; (k = v->kinds); free(k))
         v->kinds = k->next;
-    vtables_forget(v);
+    forget_made(p);
     free(v);
 }
 
@@ -545,10 +556,15 @@ static void clients_begin(struct vtables *v, struct shard *s, struct message_rea
         clients_done(v, s);
 }
 
-void vtables_clients_answer(struct shard *s, struct message *m)
+/* By VERB_CLIENTS another shard asks for this one's connections. */
+static bool answer_clients(struct part *p, struct message *m)
 {
+    struct shard *s = of_part(p)->shard;
+    if (m->verb != VERB_CLIENTS)
+        return false;
     encode_clients(s, &container_of(m, struct message_clients, head)->rows);
     message_reply(&s->out, m, OK);
+    return true;
 }
 
 static void clients_reply(struct sender *sender, struct message *m)
@@ -682,11 +698,12 @@ static json_t *text_or_null(const struct buf *b)
     return b->cap ? json_stringn((const char *)b->p, b->n) : json_null();
 }
 
-static void ask_other(struct shard *s, struct asked *x, uint16_t to)
+static void ask_other(struct vtables *v, struct asked *x, uint16_t to)
 {
+    struct shard *s = v->shard;
     struct message_admin *m = calloc(1, sizeof *m);
     ensure(m != NULL);
-    m->head = (struct message){.sender = &s->vtables->asked_sender,
+    m->head = (struct message){.sender = &v->asked_sender,
                                .from = s->id,
                                .to = to,
                                .verb = VERB_ADMIN,
@@ -701,7 +718,7 @@ static void ask_other(struct shard *s, struct asked *x, uint16_t to)
     x->pending++;
 }
 
-static void asked_begin(struct vtables *v, struct shard *s, struct asked *x, struct message_read *r)
+static void asked_begin(struct vtables *v, struct asked *x, struct message_read *r)
 {
     message_push(&x->waiting, &r->head);
     /* The answers under way serve this read too */
@@ -710,9 +727,9 @@ static void asked_begin(struct vtables *v, struct shard *s, struct asked *x, str
     forget_answers(x);
     x->results = json_array();
     if (!x->table->all)
-        ask_other(s, x, x->table->to);
+        ask_other(v, x, x->table->to);
     for (uint16_t i = 0; x->table->all && i < v->node->topology.shards; i++)
-        ask_other(s, x, i);
+        ask_other(v, x, i);
 }
 
 static void take_answer(struct asked *x, struct message_admin *a)
@@ -859,8 +876,10 @@ static struct asked *asked_of(struct vtables *v, const struct asked_table *table
     return x;
 }
 
-void vtables_read(struct vtables *v, struct shard *s, struct message_read *r)
+static void read_made(struct part *p, struct message_read *r)
 {
+    struct vtables *v = of_part(p);
+    struct shard *s = v->shard;
     const struct table *t = r->command->table;
     if (t->is_virtual && bytes_equal_str(t->keyspace, "system_views") &&
         bytes_equal_str(t->name, "clients")) {
@@ -874,7 +893,7 @@ void vtables_read(struct vtables *v, struct shard *s, struct message_read *r)
     if (kind) {
         struct asked *x = asked_of(v, kind, r->command);
         if (!r->position.set || x->rows == NULL || x->pending)
-            asked_begin(v, s, x, r);
+            asked_begin(v, x, r);
         else if (!answer(s, r, x->rows))
             forget_rows(x);
         return;
@@ -883,3 +902,22 @@ void vtables_read(struct vtables *v, struct shard *s, struct message_read *r)
         return;
     answer(s, r, made_rows(v, s->host.coord.view, t));
 }
+
+static bool admin(struct part *p, struct message_admin *m)
+{
+    struct shard *s = of_part(p)->shard;
+    switch (m->call) {
+    case ADMIN_TABLE_NUMBERS: admin_table_numbers(s, m); return true;
+    case ADMIN_ESTIMATES: admin_estimates(s, m); return true;
+    case ADMIN_QUERIES: admin_queries(s, m); return true;
+    case ADMIN_LOST_WRITES: admin_lost_writes(s, m); return true;
+    default: return false;
+    }
+}
+
+static const struct part_calls calls = {.message = answer_clients,
+                                        .admin = admin,
+                                        .read_made = read_made,
+                                        .view_changed = forget_made,
+                                        .settings_changed = settings_changed,
+                                        .free = free_part};

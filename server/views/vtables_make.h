@@ -3,6 +3,7 @@
 #define SERVER_VIEWS_VTABLES_MAKE_H
 
 #include "server/shard/admin_call.h"
+#include "server/shard/node.h"
 #include "server/views/vtables.h"
 #include "storage/memory/memtable.h"
 
@@ -83,9 +84,11 @@ struct asked_table {
 struct access;
 void vtables_make_access(struct maker *mk, const struct table *t, const struct access *all);
 /* Adds such tables to the shard's made tables. They must live as long as the shard. */
-void vtables_add(struct vtables *v, const struct asked_table *tables, size_t count);
+void vtables_add(struct shard *s, const struct asked_table *tables, size_t count);
 /* Add what is told of tables (vtables_tables.c) and of the node itself (vtables_node.c). */
-void vtables_add_tables(struct vtables *v);
-void vtables_add_node(struct vtables *v);
+void vtables_add_tables(struct shard *s);
+void vtables_add_node(struct shard *s);
+/* What a shard answers to those who make them. */
+admin_function admin_table_numbers, admin_estimates, admin_queries, admin_lost_writes;
 
 #endif

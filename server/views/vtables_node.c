@@ -292,7 +292,7 @@ static const struct asked_table tables[] = {
     {"sstable_tasks", ADMIN_UPKEEP, .all = true, .make = make_tasks},
 };
 
-void vtables_add_node(struct vtables *v)
+void vtables_add_node(struct shard *s)
 {
-    vtables_add(v, tables, sizeof tables / sizeof *tables);
+    vtables_add(s, tables, sizeof tables / sizeof *tables);
 }

@@ -488,7 +488,7 @@ static const struct asked_table tables[] = {
     NUMBERS("max_partition_size", WHAT_PARTITION),
 };
 
-void vtables_add_tables(struct vtables *v)
+void vtables_add_tables(struct shard *s)
 {
-    vtables_add(v, tables, sizeof tables / sizeof *tables);
+    vtables_add(s, tables, sizeof tables / sizeof *tables);
 }

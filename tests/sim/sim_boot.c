@@ -443,7 +443,7 @@ static void lay_ghost(struct sim_node *n, bool power)
 void sim_hold_hints(struct sim_node *n, bool holds)
 {
     for (uint32_t i = 0; i < n->node.topology.shards; i++)
-        hinter_pause(n->machines.shards[i].hinter, holds);
+        hinter_pause(&n->machines.shards[i], holds);
 }
 
 static void halt(struct sim_node *n)

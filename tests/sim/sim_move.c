@@ -222,7 +222,7 @@ static bool hints_wait(const struct sim *s)
     bool any = false;
     for (uint32_t i = 0; i < s->options.nodes_count && !any; i++)
         for (uint16_t k = 0; k < s->nodes[i].node.topology.shards && !any; k++)
-            hinter_each_pending(s->nodes[i].machines.shards[k].hinter, note_hint, &any);
+            hinter_each_pending(&s->nodes[i].machines.shards[k], note_hint, &any);
     return any;
 }
 

@@ -6,6 +6,7 @@
 
 #include "server/admin/admin.h"
 #include "server/admin/http.h"
+#include "server/node/turn.h"
 #include "server/shard/admin_metrics.h"
 
 #include <stdlib.h>

@@ -251,7 +251,7 @@ static void healed_tables_have_new_ids(void **state)
     for (int i = 0; i < WORLD_SHARDS; i++) {
         struct shard *s = &w.shards[i];
         const struct table *t = schema_table(s->host.schema, bytes_str("k"), bytes_str("t"));
-        assert_int_equal(counters_heal(s->counters, t, NULL, 0), OK);
+        assert_int_equal(counters_heal(s, t, NULL, 0), OK);
     }
     count(&w, 1);
     assert_new_id(&w, &before);

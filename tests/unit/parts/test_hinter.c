@@ -6,6 +6,7 @@
 #include "repair/local.h"
 #include "server/cluster/change.h"
 #include "server/parts/hinter.h"
+#include "server/shard/admin_metrics.h"
 #include "tests/unit/node/world.h"
 
 #include <setjmp.h>
@@ -112,8 +113,9 @@ static struct hinter_stats stats_of(struct world *w)
 {
     struct hinter_stats all = {0};
     for (int i = 0; i < WORLD_SHARDS; i++) {
-        struct hinter_stats s;
-        hinter_stats(w->shards[i].hinter, &s);
+        struct shard_metrics metrics;
+        shard_metrics_take(&w->shards[i], &metrics);
+        struct hinter_stats s = metrics.hints;
         all.hints_delivered += s.hints_delivered;
         all.hints_dropped += s.hints_dropped;
         all.batches_replayed += s.batches_replayed;

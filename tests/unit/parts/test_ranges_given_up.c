@@ -97,7 +97,7 @@ static bool is_wary(const struct world *w)
 {
     bool wary = false;
     for (int i = 0; i < WORLD_SHARDS; i++)
-        wary |= ranges_given_up_is_wary(w->shards[i].ranges_given_up);
+        wary |= shard_is_fenced(&w->shards[i]);
     return wary;
 }
 

@@ -36,6 +36,9 @@ static struct part **rebuilder(struct repair_world *r)
 static void restart_rebuilder(struct repair_world *r)
 {
     struct part **at = rebuilder(r);
+    for (struct part **in_turn = shard_of(r, 0)->turn_parts; *in_turn; in_turn++)
+        if (*in_turn == *at)
+            *in_turn = NULL;
     (*at)->calls->free(*at);
     *at = NULL;
     rebuilder_new(shard_of(r, 0), repairer_of(shard_of(r, 0)));
@@ -70,6 +73,7 @@ static void restart_shard(struct repair_world *r, bool damaged)
         assert_int_equal(kv_set_aside(o.directory, wall_s(w->now.wall), &fail), OK);
     assert_int_equal(store_open(&o, &store, &fail), OK);
     shard_init(s, &w->node, SHARD, store, v, 4711);
+    boot_add_parts(s);
     repairer_add_parts(s);
     view_unref(v);
     restart_rebuilder(r);

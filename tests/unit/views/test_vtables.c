@@ -1,6 +1,5 @@
 // What system.local, system.peers and system.peers_v2 tell drivers of a cluster of six nodes.
 #include "cql/wire/response.h"
-#include "server/views/vtables.h"
 #include "tests/unit/cluster/six_members.h"
 #include "tests/unit/node/world.h"
 
@@ -44,7 +43,7 @@ static void show(size_t members)
     struct view *v = six_view(&six, s->host.schema, members);
     assert_non_null(v);
     session_view_changed(&s->host, v, NULL, 0);
-    vtables_forget(s->vtables);
+    shard_each_part(p, s, read_made) p->calls->view_changed(p);
     view_unref(v);
 }
 
