@@ -266,8 +266,8 @@ static void request_put(const struct ask *a, struct buf *out)
 }
 
 /* To this node itself at once, to another one as a request to be carried. */
-static void ask(struct permits *p, struct permit *w, struct now now, uint16_t to, uint8_t kind,
-                uint16_t slot)
+static void ask_lender(struct permits *p, struct permit *w, struct now now, uint16_t to,
+                       uint8_t kind, uint16_t slot)
 {
     struct vote *v = vote_of(w, to);
     if (to == p->o.self) {
@@ -315,7 +315,7 @@ static void give_back(struct permits *p, struct permit *w, struct now now)
         struct vote *v = &w->votes[i];
         const struct member_entry *m = member_of(p, v->member);
         if (v->asked && m && (m->m.up || v->member == p->o.self))
-            ask(p, w, now, v->member, GIVE_BACK, w->slot);
+            ask_lender(p, w, now, v->member, GIVE_BACK, w->slot);
         *v = (struct vote){.member = v->member, .granted_us = INT64_MIN};
     }
     draw_id(p, w); /* what still comes for the old one does not count */
@@ -355,7 +355,7 @@ static void begin_attempt(struct permits *p, struct permit *w, struct now now)
     }
     w->phase = ASKING_FIRST;
     w->slot = ANY_SLOT;
-    ask(p, w, now, first->m.number, ASK, ANY_SLOT);
+    ask_lender(p, w, now, first->m.number, ASK, ANY_SLOT);
 }
 
 /* All that are up and have not lent it yet; those that have as well when it is renewed. */
@@ -370,10 +370,10 @@ static void ask_all(struct permits *p, struct permit *w, struct now now)
         if (v->member == p->o.self)
             own = true;
         else if (m && m->m.up)
-            ask(p, w, now, v->member, ASK, w->slot);
+            ask_lender(p, w, now, v->member, ASK, w->slot);
     }
     if (own) /* last: its vote is counted at once */
-        ask(p, w, now, p->o.self, ASK, w->slot);
+        ask_lender(p, w, now, p->o.self, ASK, w->slot);
 }
 
 static int newest_first(const void *a, const void *b)

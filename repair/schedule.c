@@ -452,7 +452,7 @@ static int64_t next_look_us(const struct schedule *s, struct now now)
     return now.mono.us + (at < 1 ? 1 : at);
 }
 
-static bool look(struct schedule *s, struct now now, struct schedule_action *out)
+static bool look_for_action(struct schedule *s, struct now now, struct schedule_action *out)
 {
     size_t startable = 0;
     struct unit *best = may_begin(s) ? best_unit(s, now, is_open(s, now), &startable) : NULL;
@@ -496,7 +496,7 @@ bool schedule_next(struct schedule *s, struct now now, struct schedule_action *o
         permits_moved |= permits_state(s->permits, s->wants[i]) != PERMIT_WANTED;
     if (!s->moved && !permits_moved && now.mono.us < s->look_us)
         return false;
-    return look(s, now, out);
+    return look_for_action(s, now, out);
 }
 
 struct mono_us schedule_deadline(const struct schedule *s)

@@ -121,7 +121,7 @@ static bool may_bridge(const struct repair_session *s, struct token after, struc
     return r && to.value <= r->to.value;
 }
 
-static void ask(struct repair_session *s, uint32_t index)
+static void ask_for_sums(struct repair_session *s, uint32_t index)
 {
     struct sums_batch *b = &s->batches[index];
     struct token bounds[REPAIR_SUMS_MAX + 1];
@@ -187,7 +187,7 @@ void sums_pump(struct repair_session *s)
         bool busy = false;
         for (uint32_t i = 0; i < SUMS_WINDOW; i++) {
             if (!s->batches[i].used && s->sums_out < SUMS_OUT_MAX && next_part(s, &part, true))
-                ask(s, i);
+                ask_for_sums(s, i);
             busy |= s->batches[i].used;
         }
         if (busy)

@@ -82,7 +82,7 @@ static err_t merge_window(struct read_ranges *w, struct slice *span, struct aren
     return OK;
 }
 
-static err_t look(struct read_ranges *w)
+static err_t look_at_window(struct read_ranges *w)
 {
     struct slice span = w->rest;
     struct arena scratch;
@@ -125,7 +125,7 @@ err_t read_ranges_pass(struct read_ranges *w, struct bytes ck, struct ranges_ste
 {
     *step = (struct ranges_step){0};
     if (w->window_passed)
-        TRY(look(w));
+        TRY(look_at_window(w));
     if (w->passed < found_count(w)) {
         const struct range_tombstone *t = found_at(w, w->passed);
         if (comes_before(w, t->lower, ck)) {

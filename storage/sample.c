@@ -57,8 +57,8 @@ static void add_entry(struct sampling *x, const struct scan_entry *e, struct sam
 
 /* The partitions of (after, to], as many and as far as that: the last one may lack what comes
  * behind entries_max; *cut then. */
-static err_t look(struct sampling *x, const struct level_view *v, struct token after,
-                  uint64_t entries_max, uint32_t partitions_max, bool *cut)
+static err_t sample_partitions(struct sampling *x, const struct level_view *v, struct token after,
+                               uint64_t entries_max, uint32_t partitions_max, bool *cut)
 {
     struct entry_scan scan = {0};
     struct scan_entry e;
@@ -154,11 +154,11 @@ static err_t sample_level(struct sampling *x, const struct level_view *v)
         TRY(count_partitions(v, &o->owner, TOKEN_MIN, TOKEN_MAX, &partitions));
     out->partitions = partitions;
     if (partitions <= o->partitions_max && entries <= o->entries_max)
-        return look(x, v, TOKEN_MIN, o->entries_max, o->partitions_max, &cut);
+        return sample_partitions(x, v, TOKEN_MIN, o->entries_max, o->partitions_max, &cut);
     for (uint32_t i = 0; i < o->partitions_max && x->entries < o->entries_max; i++) {
         int64_t at = (int64_t)((uint64_t)INT64_MIN + UINT64_MAX / o->partitions_max * i);
         uint32_t before = out->count;
-        TRY(look(x, v, (struct token){at}, o->entries_max / 4, 1, &cut));
+        TRY(sample_partitions(x, v, (struct token){at}, o->entries_max / 4, 1, &cut));
         if (!cut || out->count == before)
             continue;
         /* Too large to be read: as large as they are on average, if that is more. */

@@ -106,8 +106,8 @@ static void offer_list(struct request *r, const char *words, bool strings)
 
 /* --- What the schema and the statement say ---------------------------------------------------- */
 
-static struct edit_candidates ask(struct request *r, enum complete_names what,
-                                  struct bytes keyspace, struct bytes table)
+static struct edit_candidates ask_names(struct request *r, enum complete_names what,
+                                        struct bytes keyspace, struct bytes table)
 {
     struct edit_candidates names = {.arena = r->arena};
     if (r->schema && r->schema->names)
@@ -235,7 +235,7 @@ static void offer_keyspaces(struct request *r, enum slot slot)
                           ? sizeof fixed / sizeof fixed[0]
                           : 0;
     bool dot = slot == SLOT_of_keyspace || slot == SLOT_of_user_keyspace;
-    struct edit_candidates names = ask(r, COMPLETE_KEYSPACES, BYTES_NULL, BYTES_NULL);
+    struct edit_candidates names = ask_names(r, COMPLETE_KEYSPACES, BYTES_NULL, BYTES_NULL);
     for (size_t i = 0; i < names.count; i++)
         if (!is_in(fixed, left_out, names.items[i]))
             offer_name(r, names.items[i], dot ? "." : " ");
@@ -246,7 +246,7 @@ static void offer_keyspaces(struct request *r, enum slot slot)
 static void offer_things(struct request *r, enum complete_names what, const char *end)
 {
     struct bytes keyspace = keyspace_before(r, r->tokens_count);
-    struct edit_candidates names = ask(r, what, keyspace, BYTES_NULL);
+    struct edit_candidates names = ask_names(r, what, keyspace, BYTES_NULL);
     for (size_t i = 0; i < names.count; i++)
         offer_name(r, names.items[i], end);
 }
@@ -276,16 +276,16 @@ struct table_names {
 
 static struct table_names ask_table(struct request *r, struct place p)
 {
-    return (struct table_names){ask(r, COMPLETE_COLUMNS, p.keyspace, p.name),
-                                ask(r, COMPLETE_PARTITION_KEY, p.keyspace, p.name),
-                                ask(r, COMPLETE_CLUSTERING, p.keyspace, p.name)};
+    return (struct table_names){ask_names(r, COMPLETE_COLUMNS, p.keyspace, p.name),
+                                ask_names(r, COMPLETE_PARTITION_KEY, p.keyspace, p.name),
+                                ask_names(r, COMPLETE_CLUSTERING, p.keyspace, p.name)};
 }
 
 /* Key columns in their order: each once those before it are there; and what has an index. */
 static void offer_where(struct request *r, const struct bound *b, struct place p)
 {
     struct table_names t = ask_table(r, p);
-    struct edit_candidates indexed = ask(r, COMPLETE_INDEXED_COLUMNS, p.keyspace, p.name);
+    struct edit_candidates indexed = ask_names(r, COMPLETE_INDEXED_COLUMNS, p.keyspace, p.name);
     const struct edit_candidates *keys[] = {&t.key, &t.clustering};
     for (int k = 0; k < 2; k++)
         for (size_t i = 0; i < keys[k]->count; i++) {
@@ -344,10 +344,10 @@ static void offer_columns(struct request *r, enum slot slot, const struct bound 
     enum complete_names what = slot == SLOT_token_column || slot == SLOT_selected_key
                                    ? COMPLETE_PARTITION_KEY
                                    : COMPLETE_COLUMNS;
-    struct edit_candidates names = ask(r, what, p.keyspace, p.name);
+    struct edit_candidates names = ask_names(r, what, p.keyspace, p.name);
     struct edit_candidates indexed = {0};
     if (slot == SLOT_index_column)
-        indexed = ask(r, COMPLETE_INDEXED_COLUMNS, p.keyspace, p.name);
+        indexed = ask_names(r, COMPLETE_INDEXED_COLUMNS, p.keyspace, p.name);
     for (size_t i = 0; i < names.count; i++) {
         bool used = slot == SLOT_copy_column && is_used(r, b, slot, names.items[i]);
         if (!used && !has(&indexed, names.items[i]))
@@ -372,8 +372,8 @@ static void offer_declared(struct request *r, const struct bound *bound)
 
 static struct bytes column_type(struct request *r, struct place p, struct bytes column)
 {
-    struct edit_candidates names = ask(r, COMPLETE_COLUMNS, p.keyspace, p.name);
-    struct edit_candidates types = ask(r, COMPLETE_COLUMN_TYPES, p.keyspace, p.name);
+    struct edit_candidates names = ask_names(r, COMPLETE_COLUMNS, p.keyspace, p.name);
+    struct edit_candidates types = ask_names(r, COMPLETE_COLUMN_TYPES, p.keyspace, p.name);
     for (size_t i = 0; i < names.count && i < types.count; i++)
         if (bytes_equal(names.items[i], column))
             return types.items[i];
@@ -576,7 +576,7 @@ static void offer_map_key(struct request *r, const struct bound *b)
     } else if (bytes_equal_str(property, "compaction")) {
         offer_compaction_key(r, b, class);
     } else if (bytes_equal_str(class, "NetworkTopologyStrategy")) {
-        struct edit_candidates dcs = ask(r, COMPLETE_DATACENTERS, BYTES_NULL, BYTES_NULL);
+        struct edit_candidates dcs = ask_names(r, COMPLETE_DATACENTERS, BYTES_NULL, BYTES_NULL);
         r->open = true;
         for (size_t i = 0; i < dcs.count; i++) {
             bool there;
@@ -627,7 +627,7 @@ static void offer_files(struct request *r)
         offer_text(r, "'");
         return;
     }
-    struct edit_candidates names = ask(r, COMPLETE_FILES, BYTES_NULL, r->partial);
+    struct edit_candidates names = ask_names(r, COMPLETE_FILES, BYTES_NULL, r->partial);
     for (size_t i = 0; i < names.count; i++) {
         struct buf b = buf_in(r->arena);
         put_quoted(&b, '\'', names.items[i]);
@@ -698,7 +698,7 @@ static void offer_in_table(struct request *r, enum slot slot, const struct bound
     case SLOT_set_hint:
     case SLOT_counter_hint: offer_set_value(r, b, p, slot == SLOT_counter_hint); break;
     case SLOT_field: {
-        struct edit_candidates fields = ask(r, COMPLETE_FIELDS, p.keyspace, p.name);
+        struct edit_candidates fields = ask_names(r, COMPLETE_FIELDS, p.keyspace, p.name);
         for (size_t i = 0; i < fields.count; i++)
             offer_name(r, fields.items[i], " ");
         break;

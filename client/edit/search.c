@@ -38,7 +38,7 @@ static void show_prompt(struct edit *e)
 
 /* Looks from entry `from` on (the count: the text that was there before), in the direction of the
  * search; skips texts that are the one shown already. */
-static void look(struct edit *e, size_t from, bool skip_same)
+static void search_history(struct edit *e, size_t from, bool skip_same)
 {
     size_t count = edit_history_count(e);
     struct bytes pattern = buf_bytes(&e->search);
@@ -112,7 +112,7 @@ static void search_again(struct edit *e, bool forward)
     if (e->search.n == 0) {
         buf_put_bytes(&e->search, buf_bytes(&e->search_last));
         if (e->search.n)
-            look(e, e->search_entry, false);
+            search_history(e, e->search_entry, false);
         return;
     }
     size_t step = forward ? 1 : (size_t)-1;
@@ -120,7 +120,7 @@ static void search_again(struct edit *e, bool forward)
     if (e->search_failed && !turned)
         edit_beep(e);
     else if (e->search_entry + step <= count)
-        look(e, e->search_entry + step, true);
+        search_history(e, e->search_entry + step, true);
     else {
         e->search_failed = true;
         edit_beep(e);
@@ -138,7 +138,7 @@ static void search_shorter(struct edit *e)
     e->search_entry = e->search_saved_entry;
     e->search_failed = false;
     if (e->search.n)
-        look(e, e->search_entry, false);
+        search_history(e, e->search_entry, false);
 }
 
 bool search_key(struct edit *e, struct key k)
@@ -148,7 +148,7 @@ bool search_key(struct edit *e, struct key k)
         if (text && e->search.n < 1024) {
             buf_u8(&e->search, (uint8_t)k.code);
             if (!e->search_failed)
-                look(e, e->search_entry, false);
+                search_history(e, e->search_entry, false);
             show_prompt(e);
             return true;
         }

@@ -250,7 +250,7 @@ static void put_literal(struct bytes text, struct buf *out)
     type_to_literal(type_native(TYPE_TEXT), text, out);
 }
 
-static bool ask(struct copy_job *j, struct buf *text, struct response *out)
+static bool ask_server(struct copy_job *j, struct buf *text, struct response *out)
 {
     struct fail fail = {.arena = &j->arena};
     struct query_params p = query_params_of(0x0001); /* ONE */
@@ -274,7 +274,7 @@ static bool load_columns(struct copy_job *j, const char *schema)
     put_literal(j->keyspace, &text);
     buf_put_str(&text, " AND table_name = ");
     put_literal(j->table, &text);
-    if (!ask(j, &text, &r))
+    if (!ask_server(j, &text, &r))
         return false;
     if (r.opcode != OPCODE_RESULT || r.kind != RESULT_ROWS)
         return true;
@@ -297,7 +297,7 @@ static bool leave_hidden_out(struct copy_job *j)
     put_literal(j->keyspace, &text);
     buf_put_str(&text, " AND table_name = ");
     put_literal(j->table, &text);
-    if (!ask(j, &text, &r))
+    if (!ask_server(j, &text, &r))
         return false;
     if (r.opcode != OPCODE_RESULT || r.kind != RESULT_ROWS || r.metadata.columns_count != 1 ||
         !row_next(&r.rows, 1, &flags))
@@ -340,7 +340,7 @@ static bool keyspace_exists(struct copy_job *j, bool *exists)
         buf_printf(&text,
                    "SELECT keyspace_name FROM %s.keyspaces WHERE keyspace_name = ", schemas[i]);
         put_literal(j->keyspace, &text);
-        if (!ask(j, &text, &r))
+        if (!ask_server(j, &text, &r))
             return false;
         *exists = r.opcode == OPCODE_RESULT && r.kind == RESULT_ROWS && r.rows_count > 0;
     }

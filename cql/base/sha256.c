@@ -58,7 +58,7 @@ static void begin(struct hash *h)
                                  0x9b05688c, 0x1f83d9ab, 0x5be0cd19}};
 }
 
-static void take(struct hash *h, struct bytes b)
+static void take_bytes(struct hash *h, struct bytes b)
 {
     h->bytes += b.n;
     while (b.n) {
@@ -79,8 +79,8 @@ static void end(struct hash *h, uint8_t out[SHA256_BYTES])
     uint8_t bits[8];
     store_be64(bits, h->bytes * 8);
     size_t used = h->rest_bytes, n = used < BLOCK_BYTES - 8 ? BLOCK_BYTES : 2 * BLOCK_BYTES;
-    take(h, bytes_of(filling, n - 8 - used));
-    take(h, bytes_of(bits, sizeof bits));
+    take_bytes(h, bytes_of(filling, n - 8 - used));
+    take_bytes(h, bytes_of(bits, sizeof bits));
     for (size_t i = 0; i < 8; i++)
         store_be32(out + 4 * i, h->state[i]);
 }
@@ -89,7 +89,7 @@ void sha256(struct bytes b, uint8_t out[SHA256_BYTES])
 {
     struct hash h;
     begin(&h);
-    take(&h, b);
+    take_bytes(&h, b);
     end(&h, out);
 }
 
@@ -104,13 +104,13 @@ void hmac_sha256(struct bytes key, struct bytes message, uint8_t out[SHA256_BYTE
     for (size_t i = 0; i < sizeof padded; i++)
         padded[i] ^= 0x36;
     begin(&h);
-    take(&h, bytes_of(padded, sizeof padded));
-    take(&h, message);
+    take_bytes(&h, bytes_of(padded, sizeof padded));
+    take_bytes(&h, message);
     end(&h, out);
     for (size_t i = 0; i < sizeof padded; i++)
         padded[i] ^= 0x36 ^ 0x5c;
     begin(&h);
-    take(&h, bytes_of(padded, sizeof padded));
-    take(&h, bytes_of(out, SHA256_BYTES));
+    take_bytes(&h, bytes_of(padded, sizeof padded));
+    take_bytes(&h, bytes_of(out, SHA256_BYTES));
     end(&h, out);
 }

@@ -202,8 +202,8 @@ struct seen {
 
 /* What a reader sees of a partition, up to `rows_max` rows (0: all); to: NULL, or where to append
  * it. */
-static err_t look(struct resolver *r, struct bytes slice, uint32_t rows_max, struct buf *to,
-                  struct seen *seen)
+static err_t look_at_partition(struct resolver *r, struct bytes slice, uint32_t rows_max,
+                               struct buf *to, struct seen *seen)
 {
     struct result_iter it = result_iter(slice);
     struct bytes pk;
@@ -286,7 +286,7 @@ static err_t find_bound(struct resolver *r, struct bytes pk, struct read_positio
         struct seen seen;
         if (!s->chosen)
             continue;
-        TRY(look(r, s->slice, 0, NULL, &seen));
+        TRY(look_at_partition(r, s->slice, 0, NULL, &seen));
         if (!reaches_limit(r, r->cmd, pk, &seen))
             continue;
         struct read_position p = {
@@ -339,7 +339,7 @@ static err_t count_lost(struct resolver *r, const struct seen *merged)
     uint32_t shown = merged->rows + merged->static_is_live, most = shown;
     for (size_t i = 0; i < r->count; i++) {
         struct seen seen;
-        TRY(look(r, r->slices[i], 0, NULL, &seen));
+        TRY(look_at_partition(r, r->slices[i], 0, NULL, &seen));
         if (seen.rows + seen.static_is_live > most)
             most = seen.rows + seen.static_is_live;
     }
@@ -382,7 +382,11 @@ static err_t resolve_partition(struct resolver *r, struct bytes pk, bool *stoppe
     uint32_t before = rows_before(r, pk), limit = limit_of(r->reader);
     /* A limit that was reached before leaves nothing to be seen. */
     bool full = limit && before >= limit;
-    TRY(look(r, merged, full ? 0 : limit ? limit - before : 0, full ? NULL : &r->out->live, &seen));
+    TRY(look_at_partition(r, merged,
+                          full    ? 0
+                          : limit ? limit - before
+                                  : 0,
+                          full ? NULL : &r->out->live, &seen));
     bool has_enough = full || reaches_limit(r, r->reader, pk, &seen);
     if (!same && !has_enough)
         TRY(count_lost(r, &seen));

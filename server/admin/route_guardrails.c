@@ -46,7 +46,7 @@ void route_guardrails(struct admin_request *r)
 
 /* --- Others ----------------------------------------------------------------------------------- */
 
-static void take(struct admin *a, const struct guardrails *g)
+static void take_guardrails(struct admin *a, const struct guardrails *g)
 {
     struct arena fresh;
     arena_init(&fresh, 1024);
@@ -58,7 +58,7 @@ static void take(struct admin *a, const struct guardrails *g)
 void admin_begin_guardrails(struct admin *a)
 {
     arena_init(&a->guardrails_in, 0);
-    take(a, a->node->access.guardrails);
+    take_guardrails(a, a->node->access.guardrails);
 }
 
 static void told(struct admin_request *r)
@@ -84,7 +84,7 @@ void route_setguardrails(struct admin_request *r)
         return;
     }
     guardrails_settle(g);
-    take(r->admin, g);
+    take_guardrails(r->admin, g);
     r->admin->load_due = r->admin->now.mono; /* disks are looked at by the new ones */
     admin_ask_shards(r, ADMIN_GUARDRAILS, NULL, told);
     for (uint32_t i = 0; i < r->answers_count; i++)

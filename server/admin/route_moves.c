@@ -96,8 +96,8 @@ static const struct metadata_state *state_of(struct admin_request *r)
 }
 
 /* Answers {"asked": as GET moves tells before this one is over, "host_id": of whom it is about}. */
-static void ask(struct admin_request *r, enum metadata_kind kind, const struct change *x,
-                const struct metadata_member *m)
+static void ask_for_change(struct admin_request *r, enum metadata_kind kind, const struct change *x,
+                           const struct metadata_member *m)
 {
     struct control *c = r->admin->control;
     uint32_t before = c->asked;
@@ -173,7 +173,8 @@ void route_decommission(struct admin_request *r)
         (!check_factors(r, s, self->dc) ||
          !check_room(r, self, " Perform a forceful decommission to ignore.")))
         return;
-    ask(r, METADATA_CHANGE, &(struct change){.kind = CHANGE_LEAVE, .member = self->number}, self);
+    ask_for_change(r, METADATA_CHANGE,
+                   &(struct change){.kind = CHANGE_LEAVE, .member = self->number}, self);
 }
 
 static bool is_alive(const struct control *c, const struct metadata_member *m)
@@ -188,11 +189,11 @@ static void remove_member(struct admin_request *r, const struct metadata_state *
     struct change remove = {
         .kind = CHANGE_REMOVE, .member = m->number, .loss_accepted = accept_loss};
     if (x && change_has_new(x) && x->member == m->number) /* it never got in */
-        ask(r, METADATA_CANCEL, x, m);
+        ask_for_change(r, METADATA_CANCEL, x, m);
     else if (x && change_dead(x) == m->number && accept_loss && !x->loss_accepted)
-        ask(r, METADATA_ACCEPT_LOSS, x, m);
+        ask_for_change(r, METADATA_ACCEPT_LOSS, x, m);
     else
-        ask(r, METADATA_CHANGE, &remove, m);
+        ask_for_change(r, METADATA_CHANGE, &remove, m);
 }
 
 /* host_id=: the member, which must be dead */
@@ -234,7 +235,7 @@ void route_removenode_force(struct admin_request *r)
         const struct change *x = &s->changes.items[i];
         if (change_dead(x) == MEMBER_NONE || x->loss_accepted)
             continue;
-        ask(r, METADATA_ACCEPT_LOSS, x, metadata_state_member(s, change_dead(x)));
+        ask_for_change(r, METADATA_ACCEPT_LOSS, x, metadata_state_member(s, change_dead(x)));
         return;
     }
     if (s)
@@ -295,7 +296,7 @@ static void cancel(struct admin_request *r, bool joining)
         text ? find(c, s, text) : metadata_state_member(s, metadata_self(c->metadata));
     const struct change *x = m ? change_of_member(&s->changes, m->number) : NULL;
     if (x && x->member == m->number && (joining ? change_has_new(x) : x->kind == CHANGE_LEAVE))
-        ask(r, METADATA_CANCEL, x, m);
+        ask_for_change(r, METADATA_CANCEL, x, m);
     else
         admin_refuse(r, 409, "%s is not %s the cluster", text ? text : "This node",
                      joining ? "joining" : "leaving");

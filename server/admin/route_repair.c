@@ -20,7 +20,7 @@ static json_t *with_numbers(struct admin_request *r)
     return args;
 }
 
-static void ask(struct admin_request *r, enum admin_call_kind call)
+static void ask_repairer(struct admin_request *r, enum admin_call_kind call)
 {
     json_t *args = with_numbers(r);
     if (args)
@@ -31,13 +31,13 @@ static void ask(struct admin_request *r, enum admin_call_kind call)
  * is asked for with repair_status. */
 void route_repair(struct admin_request *r)
 {
-    ask(r, ADMIN_REPAIR_START);
+    ask_repairer(r, ADMIN_REPAIR_START);
 }
 
 /* ?command=N&since=LINE: admin_repair_status(). */
 void route_repair_status(struct admin_request *r)
 {
-    ask(r, ADMIN_REPAIR_STATUS);
+    ask_repairer(r, ADMIN_REPAIR_STATUS);
 }
 
 static void listed(struct admin_request *r)
@@ -58,5 +58,5 @@ void route_repair_list(struct admin_request *r)
 /* POST {"command": N}, {"id": uuid} or {"all": true}: admin_repair_cancel(). */
 void route_repair_cancel(struct admin_request *r)
 {
-    ask(r, ADMIN_REPAIR_CANCEL);
+    ask_repairer(r, ADMIN_REPAIR_CANCEL);
 }

@@ -363,7 +363,7 @@ static err_t next_round(struct metadata *m)
     return OK;
 }
 
-static void ask(struct metadata *m, uint8_t voter)
+static void ask_voter(struct metadata *m, uint8_t voter)
 {
     struct attempt *t = &m->attempt;
     bool is_prepare = t->phase == PHASE_PREPARE;
@@ -408,7 +408,7 @@ static void ask_all(struct metadata *m, enum phase phase)
     memset(t->told, 0, sizeof t->told);
     memset(t->has_answered, 0, sizeof t->has_answered);
     for (uint8_t i = 0; i < m->state->voters_count; i++)
-        ask(m, i);
+        ask_voter(m, i);
 }
 
 void metadata_attempt_ask_again(struct metadata *m, uint8_t voter)
@@ -417,7 +417,7 @@ void metadata_attempt_ask_again(struct metadata *m, uint8_t voter)
     if ((t->phase == PHASE_PREPARE || t->phase == PHASE_ACCEPT) &&
         t->epoch == m->state->epoch + 1 && voter < m->state->voters_count &&
         t->said[voter] == SAID_NOTHING)
-        ask(m, voter);
+        ask_voter(m, voter);
 }
 
 static void take_promise(struct attempt *t, const struct metadata_answer *w)

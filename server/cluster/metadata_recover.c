@@ -32,8 +32,8 @@ bool metadata_is_recovering(const struct metadata *m)
 
 /* --- Asking ---------------------------------------------------------------------------------- */
 
-static struct pending *ask(struct metadata *m, enum request_kind kind, enum send_purpose purpose,
-                           struct address to)
+static struct pending *ask_member(struct metadata *m, enum request_kind kind,
+                                  enum send_purpose purpose, struct address to)
 {
     struct metadata_request r = {.kind = kind,
                                  .cluster_id = m->state->cluster_id,
@@ -92,7 +92,7 @@ static void survey(struct metadata *m)
         if (member->number == metadata_self(m))
             continue;
         struct pending *p =
-            ask(m, REQ_SURVEY, FOR_SURVEY, metadata_member_address(m, &member->host_id));
+            ask_member(m, REQ_SURVEY, FOR_SURVEY, metadata_member_address(m, &member->host_id));
         if (p)
             p->host_id = member->host_id;
         r->waiting += p != NULL;
@@ -253,7 +253,7 @@ static void decide(struct metadata *m)
 {
     struct recovery *r = &m->recovery;
     if (r->best_epoch > m->state->epoch) {
-        if (ask(m, REQ_FETCH, FOR_SURVEY_NEWS, r->best_from) == NULL)
+        if (ask_member(m, REQ_FETCH, FOR_SURVEY_NEWS, r->best_from) == NULL)
             finish(m, ERR_OVERLOADED, "too many requests about the metadata log are under way");
         return;
     }

@@ -71,7 +71,7 @@ static err_t choose(struct listing *l)
     return OK;
 }
 
-static void ask(struct listing *l, uint32_t i, struct message_queue *out)
+static void ask_for_entries(struct listing *l, uint32_t i, struct message_queue *out)
 {
     struct asked *a = &l->asked[i];
     struct message_read *m = &a->message;
@@ -127,7 +127,7 @@ struct listing *listing_start(struct coord_read *read, const struct coord_read_o
         l->asked = arena_array(o->arena, struct asked, l->count);
     }
     for (uint32_t i = 0; i < l->count; i++)
-        ask(l, i, out);
+        ask_for_entries(l, i, out);
     return l;
 }
 
@@ -139,7 +139,7 @@ struct entries {
 };
 
 /* Appends those of an answer. */
-static err_t take(const struct message_read *m, struct entries *e)
+static err_t take_listed(const struct message_read *m, struct entries *e)
 {
     struct result_iter it = result_iter(buf_bytes(&m->result));
     struct bytes key;
@@ -209,7 +209,7 @@ static void ask_again(struct listing *l, const struct read_position *end, struct
                                       .ck = arena_dup(l->o.arena, end->ck)};
     for (uint32_t i = 0; i < l->count; i++) {
         read_give_back(l->o.spares, &l->asked[i].message);
-        ask(l, i, out);
+        ask_for_entries(l, i, out);
     }
 }
 
@@ -223,7 +223,7 @@ static err_t merge(struct listing *l, struct message_queue *queue, bool *again)
     err_t err = OK;
     *again = false;
     for (uint32_t i = 0; i < l->count && err == OK; i++)
-        err = take(&l->asked[i].message, &e);
+        err = take_listed(&l->asked[i].message, &e);
     if (err == OK) {
         put(l, &e, &out, &end);
         *again = out.n == 0 && end;

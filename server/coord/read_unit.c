@@ -75,7 +75,7 @@ static struct read_position position_in(struct arena *a, const struct read_posit
     return copy;
 }
 
-static void ask(struct unit *u, uint16_t replica, bool digest, struct message_queue *out)
+static void ask_replica(struct unit *u, uint16_t replica, bool digest, struct message_queue *out)
 {
     struct replicated *r = u->r;
     struct contact *c = contact_take(r);
@@ -161,7 +161,7 @@ static bool data_has_come(const struct unit *u)
 static void ask_another(struct unit *u, uint16_t replica, bool is_slow, struct message_queue *out)
 {
     bool data = is_slow ? data_has_come(u) : data_is_coming(u);
-    ask(u, replica, u->phase == UNIT_READ && !u->lone && data, out);
+    ask_replica(u, replica, u->phase == UNIT_READ && !u->lone && data, out);
 }
 
 /* --- Sources ---------------------------------------------------------------------------------- */
@@ -276,7 +276,7 @@ static void plan_speculation(struct unit *u, struct message_queue *out)
         return;
     if (p->kind == RETRY_ALWAYS) {
         count_speculation(r);
-        ask(u, u->spare, false, out);
+        ask_replica(u, u->spare, false, out);
         return;
     }
     int64_t timeout_us = r->o.deadline.us - r->o.env->now.mono.us;
@@ -318,7 +318,7 @@ void unit_read(struct unit *u, struct message_queue *out)
                                             u->command.now_s);
     set_budget(u);
     for (uint8_t i = 0; i < contacts.count; i++)
-        ask(u, contacts.replicas[i], u->keyed && i > 0, out);
+        ask_replica(u, contacts.replicas[i], u->keyed && i > 0, out);
     plan_speculation(u, out);
 }
 
@@ -685,7 +685,7 @@ static void begin_full(struct unit *u, struct message_queue *out)
     }
     for (uint16_t i = 0; i < count; i++)
         if (!(u->asked & bit(ask_again[i])))
-            ask(u, ask_again[i], false, out);
+            ask_replica(u, ask_again[i], false, out);
     u->spare = another(u);
     if (u->command.table->options.speculative.kind != RETRY_ALWAYS)
         plan_speculation(u, out);

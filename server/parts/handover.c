@@ -309,7 +309,7 @@ static bool has_clients(const struct shard *s)
            host->requests_count || host->coord.hints_in_progress;
 }
 
-static void look(struct handover *h)
+static void look_at_leaving(struct handover *h)
 {
     const struct view *v = h->shard->host.coord.view;
     const struct member *self = view_self(v);
@@ -346,7 +346,7 @@ static struct mono_us deadline(const struct part *p)
 
 static void view_changed(struct part *p)
 {
-    look(of_part(p));
+    look_at_leaving(of_part(p));
 }
 
 static void drain(struct part *p)
@@ -387,6 +387,6 @@ void handover_new(struct shard *s)
     arena_init(&h->position[0], 0);
     arena_init(&h->position[1], 0);
     arena_init(&h->chunk, 0);
-    look(h);
+    look_at_leaving(h);
     shard_add_part(s, &h->part);
 }

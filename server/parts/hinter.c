@@ -81,7 +81,7 @@ struct hinter {
     /* The look for targets. */
     struct mono_us scan_due;
     uint64_t stored_seen;  /* env's hints_stored when it began */
-    struct wall_us looked; /* when look() was last called */
+    struct wall_us looked; /* when look_for_hints() was last called */
     bool scanned, scanning;
     struct read_position scan_at;
     /* a chunk's position lives in one while the next is made in the other */
@@ -792,7 +792,7 @@ static uint32_t count_live(const struct view *v)
     return n;
 }
 
-static void look(struct hinter *h)
+static void look_for_hints(struct hinter *h)
 {
     struct coord_env *e = env_of(h);
     struct mono_us now = e->now.mono;
@@ -820,7 +820,7 @@ static void hinter_tick(struct part *p)
     struct hinter *h = container_of(p, struct hinter, part);
     struct mono_us now = env_of(h)->now.mono;
     if (now.us >= h->next_look.us)
-        look(h);
+        look_for_hints(h);
     else if (now.us >= h->next_batch.us && !h->drained)
         tend_all(h);
 }
@@ -834,7 +834,7 @@ static struct mono_us hinter_deadline(const struct part *p)
 /* Members came, went, woke. */
 static void hinter_view_changed(struct part *p)
 {
-    look(container_of(p, struct hinter, part));
+    look_for_hints(container_of(p, struct hinter, part));
 }
 
 static void hinter_drain(struct part *p)

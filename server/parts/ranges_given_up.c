@@ -320,7 +320,7 @@ static bool take_back(struct ranges_given_up *g)
     return true;
 }
 
-static void look(struct ranges_given_up *g)
+static void look_at_view(struct ranges_given_up *g)
 {
     struct view *v = g->shard->host.coord.view;
     struct leaving *l = &g->leaving;
@@ -504,7 +504,7 @@ static struct mono_us deadline(const struct part *p)
 
 static void view_changed(struct part *p)
 {
-    look(ranges_given_up_of(p));
+    look_at_view(ranges_given_up_of(p));
 }
 
 static void drain(struct part *p)
@@ -595,6 +595,6 @@ void ranges_given_up_new(struct shard *s)
     g->sender.reply = reply;
     g->shard = s;
     load(g);
-    look(g);
+    look_at_view(g);
     shard_add_part(s, &g->part);
 }

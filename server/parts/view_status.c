@@ -57,7 +57,7 @@ static void reply(struct sender *sender, struct message *m)
         answer(x);
 }
 
-static void ask(struct view_status *x, uint32_t i)
+static void ask_whether_built(struct view_status *x, uint32_t i)
 {
     struct shard *s = x->shard;
     const struct member *member = &x->view->members[i];
@@ -125,7 +125,7 @@ void admin_view_status(struct shard *s, struct message_admin *m)
                                          .slices_count = 1};
     all->out = 1; /* until all are asked */
     for (uint32_t i = 0; i < v->members_count; i++)
-        ask(all, i);
+        ask_whether_built(all, i);
     if (--all->out == 0)
         answer(all);
 }

@@ -111,7 +111,7 @@ static void see_schema(struct view_teller *t, struct schema *s)
 
 /* --- Whether they are built ------------------------------------------------------------------- */
 
-static void ask(struct view_teller *t)
+static void ask_all_shards(struct view_teller *t)
 {
     struct shard *s = t->shard;
     list_for_each(it, &t->rows) container_of(it, struct status_row, link)->is_asked = true;
@@ -254,7 +254,7 @@ static void tick(struct part *p)
     bool asks;
     find_work(t, &untold, &asks);
     if (asks && t->ask_due.us <= now.us)
-        ask(t);
+        ask_all_shards(t);
     if (untold && t->write_due.us <= now.us)
         write_row(t, untold);
     find_work(t, &untold, &asks);

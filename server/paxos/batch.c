@@ -122,7 +122,7 @@ static void note_decision(struct batch *b)
     buf_put_bytes(&b->decided, r->proposal.mutation);
 }
 
-static void ask(struct round *r, enum round_ask what, uint32_t voters)
+static void ask_these_voters(struct round *r, enum round_ask what, uint32_t voters)
 {
     struct batch *b = of_round(r);
     struct ask a = {.what = (uint8_t)what,
@@ -329,8 +329,8 @@ static bool can_carry(struct round *r)
            mutation_decode(r->open.mutation, &m) == OK && m.incarnation == of_round(r)->incarnation;
 }
 
-static const struct round_calls calls = {ask,       is_majority, is_written, next_ballot,
-                                         can_carry, can_refuse,  judge};
+static const struct round_calls calls = {ask_these_voters, is_majority, is_written, next_ballot,
+                                         can_carry,        can_refuse,  judge};
 
 /* --- Answers ---------------------------------------------------------------------------------- */
 

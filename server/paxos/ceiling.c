@@ -27,7 +27,7 @@ static void raise_floor(struct ceiling *c, int64_t us)
     c->floor = ballot_max(c->floor, (struct ballot){us, UINT64_MAX});
 }
 
-static err_t take(void *ctx, const struct cell *cell)
+static err_t take_ceiling_cell(void *ctx, const struct cell *cell)
 {
     struct ceiling *c = ctx;
     const struct column *column = table_column(table_of(c), bytes_str("in_progress_ballot"));
@@ -106,7 +106,7 @@ err_t ceiling_floor(struct ceiling *c, struct ballot *floor)
     arena_init(&a, 0);
     err_t err = store_read(c->shard->store, &command, &position, &budget, &a, &rows, &more, &seq);
     if (err == OK)
-        err = cells_read(buf_bytes(&rows), take, c);
+        err = cells_read(buf_bytes(&rows), take_ceiling_cell, c);
     if (err == OK)
         err = take_lost(c, &a);
     buf_free(&rows);

@@ -26,7 +26,7 @@ static void prepare(struct round *r)
     ask_first(r, ROUND_PREPARE, r->first ? r->first : r->voters);
 }
 
-static void look(struct round *r)
+static void begin_look(struct round *r)
 {
     begin_attempt(r, AT_LOOK);
     ask_first(r, ROUND_LOOK, r->voters);
@@ -35,7 +35,7 @@ static void look(struct round *r)
 void round_begin(struct round *r)
 {
     if (r->is_read)
-        look(r);
+        begin_look(r);
     else
         prepare(r);
 }
@@ -58,7 +58,7 @@ void round_again(struct round *r)
     if (r->outcome != ROUND_GOES_ON)
         return;
     if (round_looks_again(r))
-        look(r);
+        begin_look(r);
     else
         prepare(r);
 }
@@ -304,7 +304,7 @@ static void looked_for_mine(struct round *r)
         r->mine_count = 0;
         yield(r);
     } else if (sees_progress(r)) {
-        look(r);
+        begin_look(r);
     } else {
         prepare(r);
     }
@@ -319,18 +319,18 @@ static void looked(struct round *r)
     else if (passes_newer(r) || wait_for_others(r))
         return;
     else if (may_be_nothing(r) && !refuse_it(r) && r->calls->can_refuse(r))
-        look(r);
+        begin_look(r);
     else if (r->yields)
         yield(r);
     else if (sees_progress(r))
-        look(r);
+        begin_look(r);
     else
         prepare(r);
 }
 
 /* --- Answers ---------------------------------------------------------------------------------- */
 
-static void take(struct round *r, uint32_t voter, const struct round_reply *a)
+static void take_reply_of_voter(struct round *r, uint32_t voter, const struct round_reply *a)
 {
     r->commits[voter] = a->committed.ballot;
     r->promised = ballot_max(r->promised, a->promised);
@@ -387,7 +387,7 @@ void round_answer(struct round *r, uint32_t attempt, uint32_t voter, const struc
     } else {
         r->yes |= bit;
         if (r->step == AT_LOOK || r->step == AT_PREPARE)
-            take(r, voter, a);
+            take_reply_of_voter(r, voter, a);
     }
     if (r->waits && !r->no && r->yes != r->everybody)
         return;

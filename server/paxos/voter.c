@@ -292,7 +292,7 @@ static void tell(const struct vote *x, struct round_reply *r)
         r->accepted = *open;
 }
 
-static err_t look(struct vote *x, struct round_reply *r)
+static err_t look_at_vote(struct vote *x, struct round_reply *r)
 {
     struct read_command command;
     tell(x, r);
@@ -371,7 +371,7 @@ static err_t answer(struct vote *x, struct round_reply *r)
     TRY(write_committed(x));
     TRY(recall_promises(x));
     const struct round_state before = x->state;
-    TRY(look(x, r));
+    TRY(look_at_vote(x, r));
     r->bound = round_state_bound(&x->state);
     return ballot_compare(before.promised, x->state.promised) == 0 ? OK : keep_promise(x, &before);
 }

@@ -318,7 +318,7 @@ static err_t take_chunk(struct repair_shard *r, struct message_repair *m, size_t
 }
 
 /* It is answered when the store has taken all: who has it written flushes before relying on it. */
-static void take(struct repair_shard *r)
+static void take_copied_rows(struct repair_shard *r)
 {
     size_t rows = 0;
     while (r->takes.head && rows < TAKE_ROWS && r->takes_due.us <= r->shard->host.now.mono.us) {
@@ -552,7 +552,7 @@ static void tick(struct part *p)
 
 static void end_turn(struct part *p)
 {
-    take(of_part(p));
+    take_copied_rows(of_part(p));
     work(of_part(p));
     maybe_begin_check(of_part(p));
 }

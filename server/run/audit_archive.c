@@ -88,7 +88,7 @@ static const char *path_of(const struct archive *a, const struct file *f, char *
     return out;
 }
 
-static void take(struct archive *a, struct file *f)
+static void archive_file(struct archive *a, struct file *f)
 {
     char path[AUDIT_PATH_BYTES + AUDIT_NAME_BYTES];
     int status = run(a->command, path_of(a, f, path, sizeof path));
@@ -110,7 +110,7 @@ static void take(struct archive *a, struct file *f)
 }
 
 /* What is known of a file stays with it as long as it is there. */
-static void look(struct archive *a)
+static void look_at_files(struct archive *a)
 {
     char now[AUDIT_NAME_BYTES];
     struct dirent **names;
@@ -165,10 +165,10 @@ static void *work(void *archive)
 {
     struct archive *a = archive;
     for (;; sleep(LOOK_S)) {
-        look(a);
+        look_at_files(a);
         for (size_t i = 0; i < a->count; i++)
             if (!a->files[i].is_done && a->files[i].due_us <= thread_clocks().mono.us)
-                take(a, &a->files[i]);
+                archive_file(a, &a->files[i]);
         count_failed(a);
     }
     return NULL;

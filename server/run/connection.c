@@ -122,7 +122,7 @@ static ssize_t take_tls(struct connection *c)
 }
 
 /* As recv(2), into the thread's buffer. */
-static ssize_t take(struct connection *c)
+static ssize_t receive_from_client(struct connection *c)
 {
     if (__builtin_expect(c->stream != NULL, 0)) {
         if (!stream_is_plain(c->stream))
@@ -295,7 +295,7 @@ static void on_readable(struct ev_loop *ev, ev_io *w, int events)
     struct shard *s = shard_of(c);
     turn_awake(&t->turn, s);
     for (int i = 0; i < READS_MAX; i++) {
-        ssize_t n = take(c);
+        ssize_t n = receive_from_client(c);
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0 && errno == EAGAIN)

@@ -265,7 +265,7 @@ static ssize_t take_tls(struct connection *c)
     return got;
 }
 
-static ssize_t take(struct connection *c)
+static ssize_t receive_from_node(struct connection *c)
 {
     return c->stream ? take_tls(c) : recv(c->fd, c->n->read_buffer, READ_BYTES, MSG_DONTWAIT);
 }
@@ -278,7 +278,7 @@ static void on_readable(struct ev_loop *ev, ev_io *w, int events)
     struct message_queue q = {0};
     bool sound = true;
     for (int i = 0; i < READS_MAX && sound; i++) {
-        ssize_t got = take(c);
+        ssize_t got = receive_from_node(c);
         if (got < 0 && errno == EINTR)
             continue;
         if (got < 0 && errno == EAGAIN)

@@ -139,7 +139,7 @@ static void serve(struct thread *t, struct message *m)
 }
 
 /* What concerns sockets and the process, not the node's machines. */
-static void take(struct turn *turn, struct message *m)
+static void take_own_message(struct turn *turn, struct message *m)
 {
     struct thread *t = container_of(turn, struct thread, turn);
     switch (m->verb) {
@@ -390,7 +390,7 @@ static void on_idle(struct ev_loop *ev, ev_idle *w, int events)
 void thread_init(struct thread *t, struct server *s, uint32_t index)
 {
     t->server = s;
-    turn_init(&t->turn, &s->machines, index, thread_clocks(), read_clock, take);
+    turn_init(&t->turn, &s->machines, index, thread_clocks(), read_clock, take_own_message);
     t->timer_at = MONO_NEVER;
     t->ev = ev_loop_new(EVFLAG_NOENV | EVBACKEND_EPOLL);
     if (t->ev == NULL)

@@ -328,7 +328,7 @@ static bool is_out(const struct request *r, enum coord_progress progress)
 }
 
 /* The read wants to know what was decided. Nothing is while the keyspace still has no votes. */
-static void look(struct request *r, enum coord_progress *progress)
+static void look_at_decided(struct request *r, enum coord_progress *progress)
 {
     if (r->cas || execute_needs_barrier(r, select_command(r->run))) {
         execute_look_again(r);
@@ -344,7 +344,7 @@ static void select_progress(struct request *r, enum coord_progress progress)
     r->refs = is_out(r, progress);
     if (__builtin_expect(r->is_whole, 0) && !r->is_looking && !r->answered &&
         coord_read_asks(r->read))
-        look(r, &progress);
+        look_at_decided(r, &progress);
     execute_read_due(r);
     if (r->is_watched)
         request_sent(r);

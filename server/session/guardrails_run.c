@@ -245,7 +245,7 @@ static err_t check_disks(struct request *r, const struct table *t, struct token 
 }
 
 /* exec_env.guard */
-static err_t look(void *ctx, const struct table *t, struct bytes mutation, bool is_timed)
+static err_t guard_mutation(void *ctx, const struct table *t, struct bytes mutation, bool is_timed)
 {
     struct request *r = ctx;
     struct mutation m;
@@ -300,7 +300,7 @@ err_t guardrails_write(struct request *r, uint16_t serial_consistency)
     }
     if (r->modify == NULL)
         return guardrails_hold(r) ? check_values(r) : OK;
-    r->env.guard = look;
+    r->env.guard = guard_mutation;
     r->env.guard_ctx = r;
     return OK;
 }

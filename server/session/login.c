@@ -131,7 +131,7 @@ void login_ask(struct request *r)
     message_push(h->out, &m->head);
 }
 
-static err_t ask(struct request *r, struct bytes token)
+static err_t ask_password_check(struct request *r, struct bytes token)
 {
     struct session_host *h = r->host;
     struct bytes role, password;
@@ -173,7 +173,7 @@ void login_handle(struct session *s, const struct envelope *e, struct bytes body
     r->deadline.us = r->started.us + LOGIN_US_MAX;
     struct bytes token = wire_bytes(&c);
     err_t err = !cur_ok(&c) ? fail_set(&r->fail, ERR_PROTOCOL, "Malformed AUTH_RESPONSE")
-                            : ask(r, bytes_is_null(token) ? bytes_str("") : token);
+                            : ask_password_check(r, bytes_is_null(token) ? bytes_str("") : token);
     if (err != OK) {
         wrong(r, err);
         request_done(r);

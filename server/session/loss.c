@@ -206,7 +206,7 @@ void loss_log_free(struct session_host *h)
 
 /* --- One that came ---------------------------------------------------------------------------- */
 
-static void take(struct request *r, const struct write_loss *loss)
+static void take_loss(struct request *r, const struct write_loss *loss)
 {
     struct session_host *h = r->host;
     struct mutation m;
@@ -232,6 +232,6 @@ static void take(struct request *r, const struct write_loss *loss)
 
 void loss_take(struct request *r, struct write_loss *loss)
 {
-    take(r, loss);
+    take_loss(r, loss);
     free(loss);
 }

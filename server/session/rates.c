@@ -86,7 +86,7 @@ void rates_follow(struct session *s)
 }
 
 /* Returns 0 and counts one, or for how long there is none. */
-static int64_t take(_Atomic int64_t *next_ns, uint32_t most, int64_t now_ns)
+static int64_t take_from_rate(_Atomic int64_t *next_ns, uint32_t most, int64_t now_ns)
 {
     int64_t due = atomic_load_explicit(next_ns, memory_order_relaxed), from;
     do {
@@ -103,11 +103,11 @@ int64_t rates_wait_us(struct session *s, uint32_t *most)
     int64_t now_ns = s->host->now.mono.us * 1000, wait = 0;
     uint32_t of_role = limit_of_role(s), of_node = a->requests_per_second_max;
     if (of_role)
-        wait = take(&s->use->next_ns, *most = of_role, now_ns);
+        wait = take_from_rate(&s->use->next_ns, *most = of_role, now_ns);
     if (wait || of_node == 0)
         return wait;
     /* Who has to wait for one limit takes nothing of the other: it is others' too. */
-    wait = take(&a->uses->next_ns, *most = of_node, now_ns);
+    wait = take_from_rate(&a->uses->next_ns, *most = of_node, now_ns);
     if (wait && of_role)
         atomic_fetch_sub(&s->use->next_ns, 1000000000 / of_role);
     return wait;

@@ -179,7 +179,7 @@ static err_t sample(const struct terms_search *x, struct arena *a, struct buf *p
 /* --- The search ------------------------------------------------------------------------------- */
 
 /* Takes the entries of an answer of read_sources(). */
-static err_t take(const struct terms_search *x, const struct buf *page, struct kept *k)
+static err_t take_entries(const struct terms_search *x, const struct buf *page, struct kept *k)
 {
     struct result_iter it = result_iter(buf_bytes(page));
     struct bytes key;
@@ -201,7 +201,8 @@ static err_t take(const struct terms_search *x, const struct buf *page, struct k
     return it.cur.bad ? ERR_CORRUPT : OK;
 }
 
-static err_t look(const struct terms_search *x, struct arena *a, struct buf *page, struct kept *k)
+static err_t look_up_entries(const struct terms_search *x, struct arena *a, struct buf *page,
+                             struct kept *k)
 {
     struct level_view view;
     struct read_sources sources = {0};
@@ -229,7 +230,7 @@ static err_t look(const struct terms_search *x, struct arena *a, struct buf *pag
     while (more) {
         page->n = 0;
         TRY(read_sources(&sources, &cmd, &pos, &budget, a, page, &more, &seq));
-        TRY(take(x, page, k));
+        TRY(take_entries(x, page, k));
         if (more && sources.rows_read + sources.tombstones_read > most)
             return ERR_UNINDEXED;
     }
@@ -241,7 +242,7 @@ err_t find_terms(const struct terms_search *x, size_t wanted, struct buf *out, b
     struct kept k = {.most = wanted};
     struct arena a;
     arena_init(&a, 0);
-    err_t err = look(x, &a, out, &k);
+    err_t err = look_up_entries(x, &a, out, &k);
     out->n = 0;
     if (err == OK) {
         shrink(&k);

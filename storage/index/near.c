@@ -334,7 +334,7 @@ static size_t pick(struct search *x, const struct vector_part *part, struct byte
 }
 
 /* Looks at rows of one partition: the first of the keys. *count: how many these were. */
-static err_t look(struct search *x, const struct bytes *keys, size_t *count)
+static err_t look_at_rows(struct search *x, const struct bytes *keys, size_t *count)
 {
     struct read_command cmd = *x->cmd;
     struct read_position from = {0};
@@ -395,7 +395,7 @@ static err_t search_part(struct search *x, const struct vector_part *part)
     err_t err = OK;
     while (err == OK && i < count && !(i && is_full(x))) {
         size_t n = count - i < LOOKS_AT_ONCE ? count - i : LOOKS_AT_ONCE;
-        err = look(x, keys + i, &n);
+        err = look_at_rows(x, keys + i, &n);
         i += n;
     }
     free(keys);

@@ -214,7 +214,7 @@ static uint64_t find_page(const struct kv_ahead *a, struct bytes key)
 }
 
 /* Where it fails, the pages are read when they are touched. */
-static void ask(const struct kv_ahead *a, uint64_t number, uint64_t count)
+static void ask_for_pages(const struct kv_ahead *a, uint64_t number, uint64_t count)
 {
     if (count)
         (void)!madvise((void *)(uintptr_t)(a->map + number * a->page_bytes), count * a->page_bytes,
@@ -252,13 +252,13 @@ uint32_t kv_ahead_scan(struct kv_txn *t, uint32_t slot, struct bytes key)
         if (page_at(&a, number) == NULL)
             continue;
         if (number != begin + count) {
-            ask(&a, begin, count);
+            ask_for_pages(&a, begin, count);
             begin = number;
             count = 0;
         }
         count++;
     }
-    ask(&a, begin, count);
+    ask_for_pages(&a, begin, count);
     return (uint32_t)(end - next);
 }
 
@@ -273,5 +273,5 @@ void kv_ahead_ask(struct kv_ahead *a, struct bytes key)
     if (page == 0 || page == a->last)
         return;
     a->last = page;
-    ask(a, page, 1);
+    ask_for_pages(a, page, 1);
 }

@@ -58,7 +58,7 @@ static err_t number(const char *option, const char *text, uint32_t max, uint32_t
     return OK;
 }
 
-static err_t take(struct parse *p, const struct option *o, const char *value)
+static err_t take_option(struct parse *p, const struct option *o, const char *value)
 {
     struct cluster_options *out = p->out;
     const char *name = o->name;
@@ -142,7 +142,7 @@ static err_t option(struct parse *p)
         value = *p->next++;
         p->left--;
     }
-    return take(p, o, value);
+    return take_option(p, o, value);
 }
 
 static err_t command(struct parse *p, const char *word)

@@ -69,8 +69,9 @@ static const struct option *find(const char *arg, const char **value, unsigned *
     return NULL;
 }
 
-static err_t take(const struct option *o, const char *value, unsigned sides, bool only,
-                  struct migrate_options *out, struct migrate_options *specific, struct fail *fail)
+static err_t take_option(const struct option *o, const char *value, unsigned sides, bool only,
+                         struct migrate_options *out, struct migrate_options *specific,
+                         struct fail *fail)
 {
     void *field = (char *)out + o->offset;
     long number;
@@ -150,7 +151,7 @@ err_t migrate_options_parse(int args_count, const char *const *args, struct aren
         if (o->what && !value)
             return fail_set(fail, ERR_CONFIG, "%s: a value is missing", name);
         struct fail why = {.arena = a};
-        if (take(o, value ? value : "", sides, only, out, &specific, &why) != OK)
+        if (take_option(o, value ? value : "", sides, only, out, &specific, &why) != OK)
             return fail_set(fail, ERR_CONFIG, "%s: %.*s", name, BYTES_FMT(why.message));
     }
     merge_logins(out, &specific);

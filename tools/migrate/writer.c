@@ -69,7 +69,7 @@ void writer_set_table(struct writer *w, const struct table *t, struct arena *a)
     w->prepared = arena_array(a, struct response *, table_statements(t));
 }
 
-static void look(struct ev_loop *loop, ev_timer *timer, int events)
+static void wake_writer(struct ev_loop *loop, ev_timer *timer, int events)
 {
     (void)loop;
     (void)timer;
@@ -81,7 +81,7 @@ static err_t wait_for(struct writer *w, uint32_t most, struct fail *fail)
 {
     if (w->in_flight > most) {
         ev_timer timer;
-        ev_timer_init(&timer, look, LOOK_S, LOOK_S);
+        ev_timer_init(&timer, wake_writer, LOOK_S, LOOK_S);
         ev_timer_start(net_loop(w->net), &timer);
         w->answered_ns = clock_mono_ns();
         net_flush(w->connection);

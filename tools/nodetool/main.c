@@ -193,8 +193,8 @@ static err_t ask_node(struct nodetool *n, enum nodetool_method method, const cha
     return err;
 }
 
-static err_t ask(struct nodetool *n, enum nodetool_method method, const char *command, json_t *args,
-                 json_t **out, struct fail *fail)
+static err_t ask_admin(struct nodetool *n, enum nodetool_method method, const char *command,
+                       json_t *args, json_t **out, struct fail *fail)
 {
     struct http_answer answer = {0};
     json_error_t error;
@@ -231,7 +231,7 @@ int main(int argc, char **argv)
                          .pause = pause_ms,
                          .now_ms = now_ms,
                          .name_of = name_of,
-                         .ask = ask};
+                         .ask = ask_admin};
     int status;
     if (nodetool_options_parse(argc - 1, argv + 1, &arena, &options, &fail) != OK)
         status = nodetool_refuse(&n, "%.*s", BYTES_FMT(fail.message));

@@ -94,7 +94,7 @@ static void wait_until(struct monitor *m, int64_t until_ns)
     }
 }
 
-static uint32_t look(struct monitor *m, const uint32_t *counter)
+static uint32_t read_counter(struct monitor *m, const uint32_t *counter)
 {
     pthread_mutex_lock(&m->run.lock);
     uint32_t n = *counter;
@@ -135,12 +135,12 @@ static void close_interval(struct monitor *m, int64_t now_ns)
 /* Has the workers publish and takes what they did. */
 static void end_interval(struct monitor *m)
 {
-    uint32_t before = look(m, &m->run.published);
+    uint32_t before = read_counter(m, &m->run.published);
     for (uint32_t i = 0; i < m->workers_count; i++)
         worker_ask(m->workers[i]);
     int64_t limit_ns = clock_ns() + 500000000;
-    while (look(m, &m->run.published) < before + m->workers_count && look(m, &m->run.done) == 0 &&
-           clock_ns() < limit_ns)
+    while (read_counter(m, &m->run.published) < before + m->workers_count &&
+           read_counter(m, &m->run.done) == 0 && clock_ns() < limit_ns)
         wait_until(m, limit_ns);
     close_interval(m, clock_ns());
 }
@@ -160,7 +160,7 @@ static void monitor_load(struct monitor *m)
     int64_t step_ns = m->o->interval ? m->o->interval : INT64_MAX / 4;
     m->interval_ns = s->start_ns;
     int64_t next_ns = s->start_ns + step_ns;
-    while (look(m, &m->run.done) < m->workers_count) {
+    while (read_counter(m, &m->run.done) < m->workers_count) {
         int64_t now_ns = clock_ns();
         if (!m->measuring && now_ns >= s->measure_ns) {
             if (m->o->warmup && m->o->interval) { /* the warm-up has lines of its own */
@@ -181,7 +181,7 @@ static void monitor_load(struct monitor *m)
 static void start(struct monitor *m)
 {
     const struct stress_options *o = m->o;
-    while (look(m, &m->run.ready) < o->threads && !schedule_stopped(&m->run.schedule))
+    while (read_counter(m, &m->run.ready) < o->threads && !schedule_stopped(&m->run.schedule))
         wait_until(m, INT64_MAX / 2);
     if (schedule_stopped(&m->run.schedule))
         return;
