@@ -101,7 +101,7 @@ report()
         $((SECONDS - $4)))"
     if [ "$3" -gt 0 ]; then
         echo "---- the end of $logs/$1.log"
-        tail -n 60 "$logs/$1.log"
+        grep -avE '\.\.\. +Passed |^ +Start +[0-9]+: |\] PASSED ' "$logs/$1.log" | tail -n 60
         echo "----"
     fi
 }
