@@ -218,14 +218,6 @@ static bool take_statement(struct lexer *l, struct copy_statement *out)
     return l->token.kind == TOKEN_END;
 }
 
-bool copy_statement_is(struct bytes text)
-{
-    struct lexer l = {.rest = text};
-    skip_space(&l);
-    return l.rest.n >= 4 && bytes_equal_nocase(bytes_of(l.rest.p, 4), bytes_str("COPY")) &&
-           (l.rest.n == 4 || !word_byte(l.rest.p[4], false));
-}
-
 err_t copy_statement_parse(struct bytes text, struct arena *a, struct copy_statement *out,
                            struct fail *fail)
 {

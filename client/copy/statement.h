@@ -20,8 +20,6 @@ struct copy_statement {
     struct copy_setting *settings;
     uint32_t settings_count;
 };
-/* Does text (without a semicolon) begin with the word COPY? */
-bool copy_statement_is(struct bytes text);
 /* Everything is in a. ERR_SYNTAX "Improper COPY command." */
 err_t copy_statement_parse(struct bytes text, struct arena *a, struct copy_statement *out,
                            struct fail *fail) MUST_USE;

@@ -25,9 +25,6 @@ static void statements_are_taken_apart(void **state)
 {
     (void)state;
     struct copy_statement s;
-    assert_true(copy_statement_is(bytes_str(" copy t to 'x'")));
-    assert_false(copy_statement_is(bytes_str("copyx")));
-    assert_false(copy_statement_is(bytes_str("COP")));
     assert_int_equal(
         copy_statement_parse(
             bytes_str("COPY Ks.\"Ta\"\"ble\" (A, \"B c\") -- comment\n FROM 'f''1.csv, *.x' "
