@@ -1,5 +1,5 @@
-/* What all parts of a node share: fixed at start, read by every thread. And the messages between
- * shards and the node's services. */
+/* What the threads of a node share: it is fixed at the start, and only read. And the messages
+ * between shards and the node's services. */
 #ifndef SERVER_SHARD_NODE_H
 #define SERVER_SHARD_NODE_H
 
