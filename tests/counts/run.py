@@ -134,8 +134,11 @@ def run(connection, bodies, in_flight):
     """Executes them all, so many at a time; every answer must be a RESULT."""
     for i in range(0, len(bodies), in_flight):
         chunk = bodies[i:i + in_flight]
+        # They arrive together: else the speed of the machine would say how many share a turn.
+        connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
         for stream, body in enumerate(chunk):
             connection.send(OP["EXECUTE"], body, stream)
+        connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 0)
         for _ in chunk:
             _, _, _, opcode, answer = connection.receive()
             if opcode != OP["RESULT"]:
