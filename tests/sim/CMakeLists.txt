@@ -29,7 +29,7 @@ list(TRANSFORM HELENUS_TEST_ENVIRONMENT REPLACE "^ASAN_OPTIONS=detect_stack_use_
 
 function(simulate name)
     helenus_test(${name} sim COMMAND helenus-sim ${ARGN} --seed 1 --jobs 2 NEEDS helenus-sim)
-    set_tests_properties(${name} PROPERTIES PROCESSORS 2)
+    set_tests_properties(${name} PROPERTIES TIMEOUT 900 PROCESSORS 2)
 endfunction()
 simulate(sim --seeds ${seeds})
 simulate(sim_indexes --indexes --seeds 12)
@@ -39,5 +39,5 @@ simulate(sim_access --access --seeds 24)
 if(NOT HELENUS_SANITIZE)
     helenus_test(sim_plants sim NEEDS helenus-sim COMMAND ${Python3_EXECUTABLE}
         ${CMAKE_CURRENT_SOURCE_DIR}/plants.py $<TARGET_FILE:helenus-sim> --seeds 500 --jobs 2)
-    set_tests_properties(sim_plants PROPERTIES PROCESSORS 2)
+    set_tests_properties(sim_plants PROPERTIES TIMEOUT 900 PROCESSORS 2)
 endif()

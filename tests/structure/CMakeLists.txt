@@ -9,6 +9,7 @@ endforeach()
 function(check_structure name)
     helenus_test(structure_${name} structure
         COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py ${ARGN})
+    set_tests_properties(structure_${name} PROPERTIES TIMEOUT 120)
 endfunction()
 foreach(name includes readmes named_files options width)
     check_structure(${name} ${CMAKE_SOURCE_DIR})

@@ -106,7 +106,7 @@ add_custom_target(plain)
 function(helenus_test name label)
     cmake_parse_arguments(PARSE_ARGV 2 arg "" "" "COMMAND;NEEDS")
     add_test(NAME ${name} COMMAND ${arg_COMMAND})
-    set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 600
+    set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 300
         ENVIRONMENT "${HELENUS_TEST_ENVIRONMENT}")
     if(NOT TARGET ${name})
         add_custom_target(${name} DEPENDS ${arg_NEEDS})
