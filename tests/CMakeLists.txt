@@ -12,11 +12,10 @@ endif()
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 foreach(library base types func schema data access lang wire plan storage repair cluster coord
-                internode session node admin os config run connection client_io format edit copy
+                internode session node admin config run connection client_io format edit copy
                 shell stress migrate launcher)
     helenus_tests(tests/unit/${library} test_${library} unit ${library})
 endforeach()
-target_link_libraries(test_os_whole_file PRIVATE run) # it watches a snapshot being changed, too
 # Whole nodes in one thread.
 add_library(test_world STATIC unit/node/world.c)
 target_link_libraries(test_world PRIVATE node cmocka)
