@@ -248,7 +248,7 @@ static void judge_logins(struct judge *j)
     if (access->authenticates && access->refuses_default && !has_tls)
         note(j, HEALTH_WARN, ITEM_passwords_in_clear,
              json_string("clients from other machines send their passwords without TLS"),
-             "Set client_encryption_options: README.md, Encrypt what clients say");
+             "Set client_encryption_options: the manual's security.md, Encrypt what clients say");
 }
 
 static void judge_clocks(struct judge *j)

@@ -208,7 +208,7 @@ def test_nodetool(node, tmp_path):
 @pytest.mark.slow
 def test_prometheus(node, tmp_path):
     """It scrapes with the lines of the manual."""
-    manual = (helenus.ROOT / "server/security.md").read_text()
+    manual = (helenus.ROOT / "tools/manual/security.md").read_text()
     config = textwrap.dedent(re.search(r"^    scrape_configs:.*?\n\n", manual, re.S | re.M)[0])
     password, file = tmp_path / "password", tmp_path / "prometheus.yml"
     password.write_text("p")

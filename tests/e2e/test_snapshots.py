@@ -97,7 +97,7 @@ def test_a_snapshot_is_taken_back(make_node):
 
 
 def test_a_lost_node_is_made_anew_of_a_snapshot(make_node):
-    """As storage/README.md says: an empty directory, the schema, the saved files, one command."""
+    """As the manual says: an empty directory, the schema, the saved files, one command."""
     lost, fresh = make_node(), make_node()
     c = lost.start().connect()
     fill(c)

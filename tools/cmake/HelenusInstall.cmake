@@ -56,7 +56,9 @@ add_custom_target(programs ALL DEPENDS ${pages})
 add_dependencies(programs watching_files)
 
 install(TARGETS ${INSTALLED} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
-install(FILES LICENSE README.md server/config/helenus.yaml DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES LICENSE server/config/helenus.yaml DESTINATION ${CMAKE_INSTALL_DOCDIR})
+# The manual's index is the README of an installation. Its pages link only to each other (tests/structure/manual.py).
+install(DIRECTORY tools/manual/ DESTINATION ${CMAKE_INSTALL_DOCDIR} FILES_MATCHING PATTERN "*.md" PATTERN __pycache__ EXCLUDE)
 
 # bash looks for a file that is called as the command.
 foreach(program ${INSTALLED})

@@ -1,0 +1,67 @@
+#!/usr/bin/env python3
+"""Checks that the manual is whole where it is installed, and says what the programs' lists say.
+
+    manual.py ROOT
+
+Rules: the index links every page. A page links only to pages beside it and headings that they have.
+The pages that are made of lists are up to date. A limit that names an option is that option's
+default. One violation of each rule on texts is planted first.
+"""
+import pathlib
+import re
+import subprocess
+import sys
+
+
+def anchors(text: str) -> set[str]:
+    return {re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-")
+            for title in re.findall(r"^#+ (.*)", text, re.M)}
+
+
+def links(text: str) -> list[tuple[str, str]]:
+    prose = re.sub(r"(?m)^    .*|`[^`\n]*`", "", text)
+    return re.findall(r"\]\((?!\w+://)([^)#\s]*)#?([^)\s]*)\)", prose)
+
+
+def problems(pages: dict[str, str]) -> list[str]:
+    linked = {"README.md", *(page for page, _ in links(pages["README.md"]))}
+    found = [f"README.md does not link {name}" for name in sorted(set(pages) - linked)]
+    for name, text in sorted(pages.items()):
+        for page, anchor in links(text):
+            if (page or name) not in pages:
+                found.append(f"{name} links {page}, which is not installed with it")
+            elif anchor and anchor not in anchors(pages[page or name]):
+                found.append(f"{name} links {page}#{anchor}, which is no heading")
+    defaults = dict(re.findall(r"^\| `(\S+)` \|[^|]*\| `(.*?)` \|", pages["options.md"], re.M))
+    return found + [f"limits.md: {option} is {defaults.get(option)}, not {value}"
+                    for value, option in re.findall(r"\| (\S+) \| `(\S+)` \|$", pages["limits.md"],
+                                                    re.M) if defaults.get(option) != value]
+
+
+def prove() -> None:
+    fine = {"README.md": "[a](options.md#1-its-name) [b](limits.md) [c](https://c)\n",
+            "options.md": "## 1. It's name\n| `size` | size | `1KiB` | a text |\n",
+            "limits.md": "# Top\n[up](#top)\n| a row | 1KiB | `size` |\n"}
+    if problems(fine):
+        sys.exit(f"good pages are refused: {problems(fine)}")
+    for name, text in (("alone.md", ""), ("limits.md", "[a](../README.md)"),
+                       ("limits.md", "[a](options.md#top)"),
+                       ("limits.md", "| a | 2KiB | `size` |")):
+        if len(problems({**fine, name: fine.get(name, "") + text})) != 1:
+            sys.exit(f"planted in {name} and not found: {text}")
+
+
+def main() -> None:
+    prove()
+    folder = pathlib.Path(sys.argv[1]) / "tools/manual"
+    pages = {path.name: path.read_text() for path in folder.glob("*.md")}
+    found = problems(pages)
+    for line in found:
+        print(line)
+    stale = subprocess.run([sys.executable, folder / "renew.py", "--check"], check=False).returncode
+    print(f"{len(pages)} pages, {len(found)} problems")
+    sys.exit(bool(found or stale))
+
+
+if __name__ == "__main__":
+    main()
