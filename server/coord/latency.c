@@ -1,7 +1,11 @@
 /* Latencies of reads: see replicas.h and latency.h. Of each node an exponentially weighted mean; of
  * all reads together a histogram whose buckets grow by an eighth of a power of two, and whose
- * counts are halved as they grow old. Nothing depends on a clock: time is counted in samples, so
- * what is not asked any more ages only while others are asked. */
+ * counts are halved as they grow old.
+ *
+ * Silence counts: a node is as slow as its oldest question is old. Who is passed over must get
+ * another chance. A mean below SILENT_US_MIN shrinks while others are asked, as it costs a client
+ * little to try that node again. A larger one does not: such a node gets probes, which nobody waits
+ * for, and the answer to one replaces its mean. */
 #include "server/coord/latency.h"
 
 #include <math.h>
@@ -14,6 +18,10 @@ enum {
     SAMPLES_MIN = 100,     /* fewer say nothing of a percentile */
     FORGIVEN_HALF = 1024,  /* samples of others after which a mean counts half */
     KNOWN_PART = 64,       /* of the samples: a percentile is found anew after so many more */
+    SILENT_US_MIN = 20 * 1000,
+    SILENT_TIMES = 4,
+    PROBE_US_MIN = 100 * 1000, /* between two probes: it doubles with each */
+    PROBE_US_MAX = 2000 * 1000,
     STRAGGLER_SAMPLES_MIN = 10,
     STRAGGLER_US = 20 * 1000, /* who is faster is none, */
     STRAGGLER_TIMES = 5,      /* nor who takes no longer than so many times what others do */
@@ -22,7 +30,11 @@ enum {
 
 struct latency_node {
     double mean_us;
-    uint64_t last; /* sample number; 0: none */
+    uint64_t last;         /* sample number; 0: none */
+    struct list questions; /* the oldest first */
+    bool has_timed_out;    /* and has answered nothing since */
+    struct mono_us asked;  /* the last time */
+    int64_t probe_us;      /* so long after that it gets a probe */
     /* Of this period, and of the one before. */
     struct latency_period {
         int64_t us;
@@ -31,18 +43,18 @@ struct latency_node {
 };
 
 struct latency {
-    struct latency_node *nodes; /* by member number */
+    struct latency_node **nodes; /* by member number; NULL: never asked */
     uint32_t nodes_count;
     uint64_t samples;
     uint32_t counted;
     uint32_t buckets[BUCKETS];
     /* What latency_percentile_us() said last, and the number of samples up to which it is near
-     * enough. */
+     * enough. Likewise the 99th, by which silence is judged. */
     struct latency_known {
         double percentile;
         int64_t us;
         uint64_t until;
-    } known;
+    } known, p99;
 };
 
 struct latency *latency_new(uint64_t seed)
@@ -57,6 +69,8 @@ void latency_free(struct latency *l)
 {
     if (l == NULL)
         return;
+    for (uint32_t i = 0; i < l->nodes_count; i++)
+        free(l->nodes[i]);
     free(l->nodes);
     free(l);
 }
@@ -88,6 +102,11 @@ static void halve(struct latency *l)
         l->counted += l->buckets[i] /= 2;
 }
 
+static struct latency_node *find_node(const struct latency *l, member_number node)
+{
+    return node < l->nodes_count ? l->nodes[node] : NULL;
+}
+
 static struct latency_node *node_of(struct latency *l, member_number node)
 {
     if (node >= l->nodes_count) {
@@ -97,7 +116,18 @@ static struct latency_node *node_of(struct latency *l, member_number node)
         memset(l->nodes + l->nodes_count, 0, (count - l->nodes_count) * sizeof *l->nodes);
         l->nodes_count = count;
     }
-    return &l->nodes[node];
+    if (l->nodes[node] == NULL) {
+        struct latency_node *n = l->nodes[node] = calloc(1, sizeof *n);
+        ensure(n != NULL);
+        list_init(&n->questions);
+    }
+    return l->nodes[node];
+}
+
+static void weigh(struct latency *l, struct latency_node *n, int64_t us)
+{
+    n->mean_us = n->last ? n->mean_us * (1 - WEIGHT_NEW) + (double)us * WEIGHT_NEW : (double)us;
+    n->last = ++l->samples;
 }
 
 void latency_sample(struct latency *l, member_number node, int64_t us)
@@ -105,8 +135,8 @@ void latency_sample(struct latency *l, member_number node, int64_t us)
     struct latency_node *n = node_of(l, node);
     if (us < 0)
         us = 0;
-    n->mean_us = n->last ? n->mean_us * (1 - WEIGHT_NEW) + (double)us * WEIGHT_NEW : (double)us;
-    n->last = ++l->samples;
+    weigh(l, n, us);
+    n->has_timed_out = false;
     n->now.us += us;
     n->now.count++;
     l->buckets[bucket_of(us)]++;
@@ -114,20 +144,61 @@ void latency_sample(struct latency *l, member_number node, int64_t us)
         halve(l);
 }
 
-double latency_score_us(const struct latency *l, member_number node)
+void latency_asked(struct latency *l, struct latency_question *q, member_number node, bool is_probe,
+                   struct mono_us now)
 {
-    if (node >= l->nodes_count || l->nodes[node].last == 0)
+    struct latency_node *n = node_of(l, node);
+    *q = (struct latency_question){.sent = now, .node = node, .is_probe = is_probe};
+    list_push_back(&n->questions, &q->link);
+    n->asked = now;
+    n->probe_us = !is_probe                        ? PROBE_US_MIN
+                  : n->probe_us < PROBE_US_MAX / 2 ? 2 * n->probe_us
+                                                   : PROBE_US_MAX;
+}
+
+/* Errors stay out of the percentiles: those say when to ask another replica. */
+void latency_answered(struct latency *l, struct latency_question *q, err_t err, struct mono_us now)
+{
+    struct latency_node *n = l->nodes[q->node];
+    int64_t us = now.us - q->sent.us;
+    list_remove(&q->link);
+    if (__builtin_expect(err != OK, 0)) {
+        n->has_timed_out |= err == ERR_TIMED_OUT && us >= SILENT_US_MIN;
+        if ((double)us > n->mean_us)
+            weigh(l, n, us);
+        return;
+    }
+    if (q->is_probe) {
+        n->last = 0;
+        n->probe_us = n->has_timed_out || 2 * us < n->mean_us ? PROBE_US_MIN : n->probe_us;
+    }
+    latency_sample(l, q->node, us);
+}
+
+static int64_t silence_us(const struct latency_node *n, struct mono_us now)
+{
+    if (list_empty(&n->questions))
         return 0;
-    double age = (double)(l->samples - l->nodes[node].last) / FORGIVEN_HALF;
-    return l->nodes[node].mean_us * exp2(-age);
+    return now.us - container_of(n->questions.next, struct latency_question, link)->sent.us;
+}
+
+double latency_score_us(const struct latency *l, member_number node, struct mono_us now)
+{
+    const struct latency_node *n = find_node(l, node);
+    if (n == NULL)
+        return 0;
+    double us = n->mean_us, silent_us = (double)silence_us(n, now);
+    if (us < SILENT_US_MIN)
+        us *= exp2(-(double)(l->samples - n->last) / FORGIVEN_HALF);
+    return us > silent_us ? us : silent_us;
 }
 
 /* What a read took of it on the average; -1: too few to say. */
 static int64_t recent_us(const struct latency *l, const struct member *m)
 {
-    if (!m->up || !m->is_local_dc || m->number >= l->nodes_count)
+    const struct latency_node *n = find_node(l, m->number);
+    if (!m->up || !m->is_local_dc || n == NULL)
         return -1;
-    const struct latency_node *n = &l->nodes[m->number];
     uint32_t count = n->now.count + n->before.count;
     return count < STRAGGLER_SAMPLES_MIN ? -1 : (n->now.us + n->before.us) / count;
 }
@@ -156,8 +227,11 @@ struct straggler latency_straggler(const struct latency *l, const struct view *v
 void latency_begin_period(struct latency *l)
 {
     for (uint32_t i = 0; i < l->nodes_count; i++) {
-        l->nodes[i].before = l->nodes[i].now;
-        l->nodes[i].now = (struct latency_period){0};
+        struct latency_node *n = l->nodes[i];
+        if (n == NULL)
+            continue;
+        n->before = n->now;
+        n->now = (struct latency_period){0};
     }
 }
 
@@ -173,13 +247,36 @@ static int64_t find_percentile_us(const struct latency *l, double percentile)
     return bucket_end_us(BUCKETS - 1);
 }
 
-int64_t latency_percentile_us(struct latency *l, double percentile)
+static int64_t percentile_us(const struct latency *l, struct latency_known *k, double percentile)
 {
     if (l->counted < SAMPLES_MIN)
         return -1;
-    if (l->samples >= l->known.until || l->known.percentile != percentile)
-        l->known = (struct latency_known){.percentile = percentile,
-                                          .us = find_percentile_us(l, percentile),
-                                          .until = l->samples + l->counted / KNOWN_PART};
-    return l->known.us;
+    if (l->samples >= k->until || k->percentile != percentile)
+        *k = (struct latency_known){.percentile = percentile,
+                                    .us = find_percentile_us(l, percentile),
+                                    .until = l->samples + l->counted / KNOWN_PART};
+    return k->us;
+}
+
+int64_t latency_percentile_us(struct latency *l, double percentile)
+{
+    return percentile_us(l, &l->known, percentile);
+}
+
+/* Its own mean counts, too: a node far away is not silent while its answer is on the way. */
+bool latency_is_silent(struct latency *l, member_number node, struct mono_us now)
+{
+    const struct latency_node *n = find_node(l, node);
+    if (n == NULL)
+        return false;
+    int64_t us = silence_us(n, now);
+    return n->has_timed_out || (us >= SILENT_US_MIN && (double)us >= SILENT_TIMES * n->mean_us &&
+                                us >= SILENT_TIMES * percentile_us(l, &l->p99, 99));
+}
+
+bool latency_wants_probe(struct latency *l, member_number node, struct mono_us now)
+{
+    const struct latency_node *n = find_node(l, node);
+    return n && now.us - n->asked.us >= n->probe_us &&
+           (n->mean_us >= SILENT_US_MIN || latency_is_silent(l, node, now));
 }

@@ -8,6 +8,7 @@
 #include "cql/data/digest.h"
 #include "cql/data/resolve.h"
 #include "server/coord/coord.h"
+#include "server/coord/latency.h"
 
 /* Bounds of one chunk. */
 enum { CHUNK_ROWS_MAX = 4096, CHUNK_BYTES_MAX = 512 * 1024, CHUNK_SCANNED_MAX = 32768 };
@@ -54,8 +55,7 @@ struct contact {
     uint32_t round;  /* of the unit. What comes of an older one is no longer wanted */
     uint8_t replica; /* index into unit->all */
     bool out, digest;
-    member_number number;
-    struct mono_us sent;
+    struct latency_question question;
     struct message_read message;
 };
 

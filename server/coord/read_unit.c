@@ -75,19 +75,22 @@ static struct read_position position_in(struct arena *a, const struct read_posit
     return copy;
 }
 
-static void ask_replica(struct unit *u, uint16_t replica, bool digest, struct message_queue *out)
+/* A probe is of no round: its answer says how fast the replica is, and nothing else. */
+static struct contact *send_read(struct unit *u, uint16_t replica, bool digest, bool is_probe,
+                                 struct message_queue *out)
 {
     struct replicated *r = u->r;
     struct contact *c = contact_take(r);
     uint16_t node = u->all.nodes[replica];
     struct message_read *m = &c->message;
     c->unit = u;
-    c->round = u->round;
+    c->round = u->round - is_probe;
     c->replica = (uint8_t)replica;
     c->digest = digest;
     c->out = true;
-    c->number = u->view->members[node].number;
-    c->sent = r->o.env->now.mono;
+    if (r->o.env->latency)
+        latency_asked(r->o.env->latency, &c->question, u->view->members[node].number, is_probe,
+                      r->o.env->now.mono);
     m->head = (struct message){.sender = r->o.sender,
                                .part = r->read,
                                .from = r->o.env->self,
@@ -110,15 +113,37 @@ static void ask_replica(struct unit *u, uint16_t replica, bool digest, struct me
     m->more = false;
     m->horizon_s = u->horizon_s;
     m->tombstones = 0;
-    struct contact **end = &u->contacts;
+    u->out++;
+    r->out++;
+    message_push(out, &m->head);
+    return c;
+}
+
+static void ask_replica(struct unit *u, uint16_t replica, bool digest, struct message_queue *out)
+{
+    struct contact *c = send_read(u, replica, digest, false, out), **end = &u->contacts;
     while (*end)
         end = &(*end)->next;
     c->next = NULL;
     *end = c;
     u->asked |= bit(replica);
-    u->out++;
-    r->out++;
-    message_push(out, &m->head);
+}
+
+/* Replicas that were passed over as slow or silent get a copy now and then. Not of a search, whose
+ * command changes as it goes on, nor of a read whose client is told who was asked. */
+static void probe(struct unit *u, struct message_queue *out)
+{
+    const struct coord_read_options *o = &u->r->o;
+    if (o->env->latency == NULL || o->command->find || o->sources)
+        return;
+    for (uint32_t left = replicas_all(&u->all) & ~u->asked; left; left &= left - 1) {
+        uint16_t replica = (uint16_t)__builtin_ctz(left);
+        const struct member *m = &u->view->members[u->all.nodes[replica]];
+        bool may_be_asked = m->is_local_dc || (!level_is_local(o->cl) && !u->lone);
+        if (m->up && may_be_asked &&
+            latency_wants_probe(o->env->latency, m->number, o->env->now.mono))
+            send_read(u, replica, u->keyed && !u->lone, true, out);
+    }
 }
 
 /* A live replica that may be asked besides those that were: while the level lacks votes one that
@@ -320,6 +345,7 @@ void unit_read(struct unit *u, struct message_queue *out)
     for (uint8_t i = 0; i < contacts.count; i++)
         ask_replica(u, contacts.replicas[i], u->keyed && i > 0, out);
     plan_speculation(u, out);
+    probe(u, out);
 }
 
 void unit_read_again(struct unit *u, struct message_queue *out)
@@ -839,8 +865,8 @@ void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
     bool is_view = c->message.head.verb == VERB_AWAIT;
     c->out = false;
     u->out--;
-    if (err == OK && r->o.env->latency && !is_view)
-        latency_sample(r->o.env->latency, c->number, r->o.env->now.mono.us - c->sent.us);
+    if (r->o.env->latency && !is_view)
+        latency_answered(r->o.env->latency, &c->question, err, r->o.env->now.mono);
     if (c->round != u->round) {
         contact_free(r, c);
         return;

@@ -114,7 +114,7 @@ static void prefer_fast(const struct coord_env *e, const struct replicas *all, s
     struct candidate fast[REPLICAS_MAX];
     for (uint16_t i = 0; i < count; i++) {
         member_number number = all->view->members[all->nodes[c[i].replica]].number;
-        c[i].score = latency_score_us(e->latency, number);
+        c[i].score = latency_score_us(e->latency, number, e->now.mono);
         fast[i] = c[i];
     }
     sort_candidates(fast, count, true);
@@ -126,18 +126,29 @@ static void prefer_fast(const struct coord_env *e, const struct replicas *all, s
         }
 }
 
-/* Who may lack writes is asked last; the order is the same otherwise. */
-static void put_behind_last(const struct coord_env *e, const struct replicas *all,
-                            struct candidate *c, uint16_t count)
+/* What speaks against asking a replica, the least first. It changes the order, never the count. */
+enum doubt { DOUBT_NONE, DOUBT_SILENT, DOUBT_BEHIND };
+
+static enum doubt doubt_of(const struct coord_env *e, const struct view *v, const struct member *m)
 {
-    struct candidate last[REPLICAS_MAX];
-    uint16_t first_count = 0, last_count = 0;
-    for (uint16_t i = 0; i < count; i++)
-        if (member_is_behind(&all->view->members[all->nodes[c[i].replica]], e->now.mono))
-            last[last_count++] = c[i];
-        else
-            c[first_count++] = c[i];
-    memcpy(c + first_count, last, last_count * sizeof *c);
+    if (v->has_behind && member_is_behind(m, e->now.mono))
+        return DOUBT_BEHIND;
+    if (e->latency && latency_is_silent(e->latency, m->number, e->now.mono))
+        return DOUBT_SILENT;
+    return DOUBT_NONE;
+}
+
+/* The order is the same otherwise. */
+static void put_doubted_last(const struct coord_env *e, const struct replicas *all,
+                             struct candidate *c, uint16_t count)
+{
+    bool any = false;
+    for (uint16_t i = 0; i < count; i++) {
+        c[i].score = doubt_of(e, all->view, &all->view->members[all->nodes[c[i].replica]]);
+        any |= c[i].score > DOUBT_NONE;
+    }
+    if (__builtin_expect(any, 0))
+        sort_candidates(c, count, true);
 }
 
 /* The replicas of `up` that a level may ask, best first. */
@@ -158,8 +169,7 @@ static uint16_t order_candidates(uint16_t cl, const struct coord_env *e, const s
     sort_candidates(out, count, false);
     if (e->latency && near > 1)
         prefer_fast(e, all, out, near);
-    if (__builtin_expect(v->has_behind, 0))
-        put_behind_last(e, all, out, count);
+    put_doubted_last(e, all, out, count);
     return count;
 }
 

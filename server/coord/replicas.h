@@ -207,8 +207,8 @@ struct contacts {
     uint16_t spare;
 };
 /* Chooses the first live replicas that satisfy the level but for those of `without`, in the order
- * of their distance: this node, its rack, its datacenter by latency, the others; who may lack
- * writes (member_is_behind()) comes last. While the range
+ * of their distance: this node, its rack, its datacenter by latency, the others; then who is
+ * silent, and who may lack writes (member_is_behind()). While the range
  * changes its replicas those that stay are asked first, as they count twice. Errors are those of
  * level_check(). */
 err_t read_contacts(uint16_t cl, const struct coord_env *e, const struct replicas *all,

@@ -50,8 +50,73 @@ static void test_straggler(void **state)
     cluster_free(&c);
 }
 
+static uint8_t first_of(struct cluster *c, int64_t now_us, uint32_t without)
+{
+    struct replicas all;
+    struct contacts contacts;
+    c->env.now.mono.us = now_us;
+    replicas_of(&c->env, c->table->ks, (struct token){500}, &all);
+    assert_int_equal(read_contacts(CL_ONE, &c->env, &all, without, &contacts, NULL), OK);
+    return (uint8_t)c->env.view->members[all.nodes[contacts.replicas[0]]].number;
+}
+
+static void test_silence_counts(void **state)
+{
+    (void)state;
+    enum { MS = 1000 };
+    struct cluster c;
+    struct latency_question q, probes[8];
+    cluster_init(&c, "dc1/r1 dc1/r1 dc1/r1", "SimpleStrategy replication_factor 3");
+    struct latency *l = c.env.latency = latency_new(1);
+    for (member_number node = 1; node <= 3; node++)
+        sample(&c, node, 500, 50);
+    assert_int_equal(first_of(&c, 1000 * MS, 0), 1);
+    latency_asked(l, &q, 1, false, c.env.now.mono);
+    assert_int_equal(first_of(&c, 1000 * MS + 900, 0), 1);
+    assert_int_not_equal(first_of(&c, 1005 * MS, 0), 1);
+    assert_false(latency_is_silent(l, 1, (struct mono_us){1019 * MS}));
+    assert_true(latency_is_silent(l, 1, (struct mono_us){1020 * MS}));
+    /* It is asked all the same where nobody else is left. */
+    assert_int_equal(first_of(&c, 1020 * MS, 6), 1);
+
+    static const int64_t probed_ms[] = {1100, 1300, 1700, 2500, 4100, 6100, 8100};
+    size_t n = 0;
+    for (struct mono_us now = {1020 * MS}; now.us <= 9000 * MS; now.us += 10 * MS) {
+        assert_false(latency_wants_probe(l, 2, now));
+        if (!latency_wants_probe(l, 1, now))
+            continue;
+        assert_true(n < 7);
+        assert_int_equal(now.us, probed_ms[n] * MS);
+        latency_asked(l, &probes[n++], 1, true, now);
+    }
+    assert_int_equal(n, 7);
+
+    /* Neither timeouts, nor errors that come at once, nor time make it seem faster. */
+    struct mono_us now = {14000 * MS};
+    latency_answered(l, &q, ERR_TIMED_OUT, now);
+    while (n)
+        latency_answered(l, &probes[--n], ERR_TIMED_OUT, now);
+    for (int i = 0; i < 100; i++) {
+        latency_asked(l, &q, 1, false, now);
+        latency_answered(l, &q, ERR_LOST, now);
+    }
+    sample(&c, 2, 500, 100000);
+    assert_true(latency_score_us(l, 1, now) > 1000 * MS);
+    assert_true(latency_is_silent(l, 1, now));
+    assert_true(latency_percentile_us(l, 100) < MS);
+
+    /* One answer to a probe brings it back. */
+    sample(&c, 3, 500, 1);
+    latency_asked(l, &q, 1, true, now);
+    latency_answered(l, &q, OK, (struct mono_us){now.us + 400});
+    assert_int_equal(first_of(&c, now.us + 400, 0), 1);
+    latency_free(l);
+    cluster_free(&c);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_straggler)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_straggler),
+                                       cmocka_unit_test(test_silence_counts)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

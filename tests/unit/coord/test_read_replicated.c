@@ -3,6 +3,7 @@
  * any order, late, or not at all. What the sink gets has to be what one node that saw everything
  * would give: wherever the level of the writes and that of the read overlap, and whatever gets lost
  * on the way. */
+#include "server/coord/latency.h"
 #include "tests/unit/coord/read_world.h"
 
 #include "cql/data/consistency.h"
@@ -729,6 +730,34 @@ static void says_that_only_the_data_is_missing(void **state)
     three_free(&w, made);
 }
 
+/* Who has not answered is passed over. It gets a copy now and then that nobody waits for, and
+ * whose answer counts for nothing but that it is back. */
+static void probes_who_is_silent(void **state)
+{
+    (void)state;
+    struct world w;
+    struct read_command c;
+    struct read_position from = {0};
+    struct latency_question unanswered;
+    three(&w, &c);
+    uint32_t made = nodes_made(&w);
+    w.table.options.speculative.kind = RETRY_NEVER;
+    latency_asked(w.env.latency, &unanswered, 1, false, w.env.now.mono);
+    w.env.now.mono.us += 100 * 1000;
+    struct coord_read *r = start(&w, CL_QUORUM, &c, &from);
+    fly(&w);
+    assert_int_equal(w.flying_count, 3);
+    assert_int_equal(w.flying[2]->node, 0);
+    assert_int_equal(answer(&w, r, OK), COORD_WAIT);
+    assert_int_equal(answer(&w, r, OK), COORD_DECIDED);
+    assert_int_equal(answer(&w, r, ERR_CORRUPT), COORD_ENDED);
+    assert_int_equal(coord_read_err(r, NULL), OK);
+    coord_read_end(r);
+    assert_false(latency_wants_probe(w.env.latency, 1, w.env.now.mono));
+    latency_answered(w.env.latency, &unanswered, OK, w.env.now.mono);
+    three_free(&w, made);
+}
+
 /* A replica with too many tombstones is replaced while there is another; with none left the client
  * hears why. */
 static void gives_up_on_tombstones(void **state)
@@ -991,6 +1020,7 @@ int main(void)
         cmocka_unit_test(asks_where_nobody_voted_yet),
         cmocka_unit_test(tells_how_it_failed),
         cmocka_unit_test(says_that_only_the_data_is_missing),
+        cmocka_unit_test(probes_who_is_silent),
         cmocka_unit_test(gives_up_on_tombstones),
         cmocka_unit_test(asks_again_under_a_newer_view),
         cmocka_unit_test(names_its_sources),
