@@ -113,6 +113,57 @@ static void judge_members(struct judge *j)
     }
 }
 
+static const struct {
+    enum health_item item;
+    enum health severity;
+    int64_t after_s; /* it is not worth telling before */
+    const char *action;
+} trouble_items[TROUBLES_COUNT] = {
+    [TROUBLE_SLOW] = {ITEM_node_slow, HEALTH_WARN, 30,
+                      "Look at its disk (iostat) and at what else runs there; other replicas are "
+                      "asked first meanwhile"},
+    [TROUBLE_STUCK] = {ITEM_node_stuck, HEALTH_WARN, 0,
+                       "Look at dmesg and iostat there; restart it if the disk is well, else "
+                       "replace it. Other replicas answer for it meanwhile"},
+    [TROUBLE_OVER] = {ITEM_node_overloaded, HEALTH_WARN, 0,
+                      "Spread the partitions of its busiest table, ask for less at once, or add "
+                      "nodes"},
+    [TROUBLE_FULL] = {ITEM_disk_full, HEALTH_ERROR, 0,
+                      "Make room there: its own nodetool health says how. It goes on by itself"},
+    [TROUBLE_CLOCK] = {ITEM_clock_wrong, HEALTH_WARN, 0,
+                       "Mend chrony or ntpd there; what it writes meanwhile has the time of the "
+                       "cluster"},
+};
+
+static void judge_troubles_of(struct judge *j, const struct uuid *host_id, struct address at)
+{
+    char address[ADDRESS_TEXT_MAX], since[32];
+    struct troubles t;
+    control_troubles_of(j->a->control, host_id, &t);
+    address_format(at, address);
+    bool is_self = address_equal(at, j->a->node->internode);
+    for (enum trouble i = 0; i < TROUBLES_COUNT; i++) {
+        if (!troubles_have(&t, i) || (i == TROUBLE_FULL && is_self)) /* see judge_disk() */
+            continue;
+        int64_t for_s = wall_s(j->a->now.wall) - t.of[i].since_s;
+        for_s = for_s > 0 ? for_s : 0;
+        if (for_s >= trouble_items[i].after_s)
+            note(j, trouble_items[i].severity, trouble_items[i].item,
+                 json_sprintf("%s has been %s for %s: %s", address, trouble_name(i),
+                              duration(for_s * 1000000, since, sizeof since), t.of[i].cause),
+                 trouble_items[i].action);
+    }
+}
+
+static void judge_troubles(struct judge *j)
+{
+    const struct view *v = j->a->control->view;
+    judge_troubles_of(j, &j->a->node->host_id, j->a->node->internode);
+    for (uint32_t i = 0; i < v->members_count; i++)
+        if (i != v->self)
+            judge_troubles_of(j, &v->members[i].host_id, v->members[i].internode);
+}
+
 /* It answers pings, and reads too, but late. */
 static void judge_straggler(struct judge *j)
 {
@@ -522,6 +573,7 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
     judge_disk(&j);
     judge_audit(&j);
     judge_members(&j);
+    judge_troubles(&j);
     judge_straggler(&j);
     judge_changes(&j);
     judge_clocks(&j);
@@ -558,12 +610,12 @@ static void health_answer(struct admin_request *r)
     enum health worst;
     json_t *answer = health_judge(r->admin, r->state, &worst, NULL);
     bool is_bad = admin_flag(r, "strict") && worst == HEALTH_ERROR;
-    admin_answer_status(r, is_bad || !c->ready || !c->serves ? 503 : 200, answer);
+    admin_answer_status(r, is_bad || !c->ready || !c->serves || c->repels ? 503 : 200, answer);
 }
 
 /* As health_judge(). Status 503 while this node takes no clients, and with ?strict while there is
  * any error; else 200. */
 void route_health(struct admin_request *r)
 {
-    snapshot_take(r, SNAPSHOT_HINTS | SNAPSHOT_REPAIR, health_answer);
+    snapshot_take_if_able(r, SNAPSHOT_HINTS | SNAPSHOT_REPAIR, health_answer);
 }

@@ -41,6 +41,17 @@ static json_t *missed_json(struct admin_request *r, const struct shown_member *x
     return json_of(buf_bytes(&text));
 }
 
+static json_t *troubles_json(const struct control *c, const struct uuid *id)
+{
+    json_t *o = json_object();
+    struct troubles t;
+    control_troubles_of(c, id, &t);
+    for (enum trouble i = 0; i < TROUBLES_COUNT; i++)
+        if (troubles_have(&t, i))
+            json_object_set_new(o, trouble_name(i), json_of(bytes_str(t.of[i].cause)));
+    return o;
+}
+
 static json_t *member_json(struct admin_request *r, const struct shown_member *x, bool with_tokens)
 {
     const struct member *m = &x->m;
@@ -51,6 +62,7 @@ static json_t *member_json(struct admin_request *r, const struct shown_member *x
         json_of_uuid(&m->host_id), "owns", x->owns < 0 ? json_null() : json_real(x->owns),
         "tokens_count", (int)x->tokens_count, "load_bytes", load_of(r->admin->control, &m->host_id),
         "missed", missed_json(r, x));
+    json_object_set_new(o, "troubles", troubles_json(r->admin->control, &m->host_id));
     if (!with_tokens)
         return o;
     json_t *tokens = json_array();
@@ -62,9 +74,9 @@ static json_t *member_json(struct admin_request *r, const struct shown_member *x
 
 /* ?keyspace=&tokens=: {"nodes": [{"address": "ip:port", "native_address", "dc", "rack", "up",
  * "state", "host_id", "owns": 0 … replicas, null for one that joins, "tokens_count", "load_bytes":
- * null when unknown, "missed": text if it has missed ranges, else null, "tokens": ["…"] when asked
- * for}], by datacenter; "effective": whether owns
- * counts the replicas of a keyspace, "note": why it does not} */
+ * null when unknown, "missed": text if it has missed ranges, else null, "troubles": {name: cause},
+ * "tokens": ["…"] when asked for}], by datacenter; "effective": whether owns counts the replicas of
+ * a keyspace, "note": why it does not} */
 void route_ring(struct admin_request *r)
 {
     const struct view *v = r->admin->control->view;

@@ -330,6 +330,32 @@ static void put_cluster(struct prometheus *p, struct admin *a)
     put_one(p, METRIC_helenus_ready, a->control->ready);
 }
 
+static void put_troubles(struct prometheus *p, const struct control *c)
+{
+    const struct view *v = c->view;
+    prometheus_family(p, METRIC_helenus_node_state);
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        char text[ADDRESS_TEXT_MAX];
+        struct troubles t;
+        address_format(v->members[i].internode, text);
+        control_troubles_of(c, &v->members[i].host_id, &t);
+        for (enum trouble k = 0; k < TROUBLES_COUNT; k++)
+            prometheus_put(p, troubles_have(&t, k), "address", text, "state", trouble_name(k),
+                           NULL);
+    }
+    prometheus_family(p, METRIC_helenus_pulse_seconds);
+    for (uint32_t i = 0; i < c->pulses.count; i++) {
+        char loop[16];
+        uint32_t left = c->pulses.count - i;
+        snprintf(loop, sizeof loop, "loop%u", i);
+        prometheus_put(p, (double)pulses_wait_us(&c->pulses, i) / 1e6, "thread",
+                       left == 1   ? "jobs"
+                       : left == 2 ? "log"
+                                   : loop,
+                       NULL);
+    }
+}
+
 static void put_health(struct prometheus *p, const struct admin *a, const struct snapshot *s)
 {
     static const char *const names[HEALTH_ITEMS] = {
@@ -363,28 +389,35 @@ static void put_process(struct prometheus *p, struct admin *a, const struct admi
     put_one(p, METRIC_helenus_disk_free_bytes, (double)x->disk_free_bytes);
 }
 
+static void put_counted(struct prometheus *p, struct admin_request *r, const struct snapshot *s)
+{
+    put_latencies(p, &s->shards.coord);
+    put_requests(p, r->admin, &s->shards.coord);
+    put_clients(p, &s->shards);
+    put_hints(p, r, s);
+    put_threads(p, s);
+    put_storage(p, s);
+    put_tables(p, s);
+    put_repair_work(p, &s->shards.repair);
+    put_schedule(p, &s->shards.schedule);
+    put_repair(p, r->admin, s->ages);
+}
+
 static void metrics_answer(struct admin_request *r)
 {
     const struct snapshot *s = r->state;
     struct prometheus p = {.out = &r->body};
     put_process(&p, r->admin, &s->process);
     put_cluster(&p, r->admin);
+    put_troubles(&p, r->admin->control);
     put_health(&p, r->admin, s);
-    put_latencies(&p, &s->shards.coord);
-    put_requests(&p, r->admin, &s->shards.coord);
-    put_clients(&p, &s->shards);
-    put_hints(&p, r, s);
-    put_threads(&p, s);
-    put_storage(&p, s);
-    put_tables(&p, s);
-    put_repair_work(&p, &s->shards.repair);
-    put_schedule(&p, &s->shards.schedule);
-    put_repair(&p, r->admin, s->ages);
+    if (s->threads_count)
+        put_counted(&p, r, s);
     admin_answer_text(r, 200, PROMETHEUS_CONTENT_TYPE);
 }
 
 /* Text, not JSON. */
 void route_metrics(struct admin_request *r)
 {
-    snapshot_take(r, SNAPSHOT_TABLES | SNAPSHOT_HINTS | SNAPSHOT_REPAIR, metrics_answer);
+    snapshot_take_if_able(r, SNAPSHOT_TABLES | SNAPSHOT_HINTS | SNAPSHOT_REPAIR, metrics_answer);
 }

@@ -163,6 +163,19 @@ void snapshot_take(struct admin_request *r, unsigned what, admin_route *then)
     admin_ask(r, endpoints, threads, ADMIN_METRICS, NULL, take_counters);
 }
 
+void snapshot_take_if_able(struct admin_request *r, unsigned what, admin_route *then)
+{
+    const struct admin_options *o = &r->admin->options;
+    if (!troubles_have(&r->admin->control->troubles, TROUBLE_STUCK)) {
+        snapshot_take(r, what, then);
+        return;
+    }
+    struct snapshot *s = r->state = arena_new(&r->arena, struct snapshot);
+    if (o->process)
+        o->process(o->ctx, &s->process);
+    then(r);
+}
+
 const char *snapshot_thread(const struct snapshot *s, uint32_t i, char text[16])
 {
     static const char *const others[] = {"control", "log", "jobs"};

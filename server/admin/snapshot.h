@@ -38,6 +38,9 @@ enum { SNAPSHOT_COUNTERS = 0, SNAPSHOT_TABLES = 1, SNAPSHOT_HINTS = 2, SNAPSHOT_
 /* Takes a snapshot and calls then() with r->state pointing to it; it lives as long as r. what says
  * which SNAPSHOT_* are wanted besides the counters. */
 void snapshot_take(struct admin_request *r, unsigned what, admin_route *then);
+/* The same, but a node that is stuck asks no thread: the snapshot has only `process` then, and
+ * threads_count is 0. */
+void snapshot_take_if_able(struct admin_request *r, unsigned what, admin_route *then);
 /* Returns the name of a thread: "loop0", "control", "log", "jobs". It may lie in text. */
 const char *snapshot_thread(const struct snapshot *s, uint32_t i, char text[16]);
 

@@ -9,6 +9,7 @@
 #include "cql/base/map.h"
 #include "cql/base/time.h"
 #include "server/cluster/owed.h"
+#include "server/cluster/trouble.h"
 
 /* An IP address and a port. Of equal ones the used bytes are equal. A zeroed one is none. */
 struct address {
@@ -64,6 +65,8 @@ struct member {
     bool told;
     /* It is in this node's datacenter. */
     bool is_local_dc;
+    /* While it is up: a bit for each enum trouble that it tells of. */
+    uint8_t troubles;
     /* Others keep hints for it that it should have had by now. */
     bool lacks_hints;
     /* What it had and has not got back. */
@@ -84,6 +87,15 @@ struct member {
     /* When this node found that it is back, or came back itself, if not long ago; else 0. */
     struct mono_us up_since;
 };
+static inline bool member_has(const struct member *m, enum trouble which)
+{
+    return m->troubles >> which & 1;
+}
+/* True if the member is slow or stuck: nobody should wait for it while another would do. */
+static inline bool member_lags(const struct member *m)
+{
+    return member_has(m, TROUBLE_SLOW) || member_has(m, TROUBLE_STUCK);
+}
 /* So long after it is back a member may lack writes of which nobody has told yet. */
 #define MEMBER_BACK_US (10 * 1000 * 1000)
 /* True if the member may lack acknowledged writes that its peers have. */
@@ -129,6 +141,8 @@ struct view {
     uint32_t members_count;
     /* Some member may be behind: see member_is_behind(). */
     bool has_behind;
+    /* Some member lags: see member_lags(). */
+    bool has_lagging;
     /* Some member is down. */
     bool has_down;
     /* Some member's disk is stuffed or full. */

@@ -52,10 +52,10 @@ static void announce_address(struct control *c, enum gossip_key key, struct addr
     buf_free(&b);
 }
 
-static void announce_status(struct control *c)
+void control_announce_status(struct control *c)
 {
     gossip_announce(c->gossip, GOSSIP_STATUS, bytes_str(c->ready ? "NORMAL" : "JOINING"));
-    gossip_announce(c->gossip, GOSSIP_RPC_READY, bytes_str(c->serves ? "1" : "0"));
+    gossip_announce(c->gossip, GOSSIP_RPC_READY, bytes_str(c->serves && !c->repels ? "1" : "0"));
 }
 
 static void announce_features(struct control *c)
@@ -102,7 +102,7 @@ static void start_gossip(struct control *c, struct now now)
     announce_bytes(c, GOSSIP_ROOM, c->options.free_bytes);
     announce_features(c);
     trust_announce(c);
-    announce_status(c);
+    control_announce_status(c);
 }
 
 static err_t start_metadata(struct control *c, struct schema *schema, struct fail *fail)
@@ -166,6 +166,8 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
     start_gossip(c, now);
     c->messages = calloc((size_t)o->node->topology.shards + o->lanes, sizeof *c->messages);
     ensure(c->messages != NULL);
+    if (o->sends_pulses)
+        pulses_init(&c->pulses, o->lanes - 1u, now.mono);
     TRY(enter_cluster(c, schema != NULL, fail));
     handle_machines(c);
     control_make_view(c);
@@ -188,6 +190,8 @@ void control_free(struct control *c)
         view_unref(c->view);
     buf_free(&c->failed);
     buf_free(&c->notes);
+    buf_free(&c->remarks);
+    pulses_free(&c->pulses);
     buf_free(&c->recovery_text);
     buf_free(&c->asked_text);
     free(c->events);
@@ -306,7 +310,7 @@ static void maybe_ready(struct control *c)
     if (moves_is_removed(c))
         return; /* it stops as soon as the others confirm it */
     c->ready = true;
-    announce_status(c);
+    control_announce_status(c);
     announce_served(c);
 }
 
@@ -654,6 +658,7 @@ void control_message(struct control *c, struct now now, struct message *m)
         else
             change_begin(c, container_of(m, struct message_change, head));
         break;
+    case VERB_PULSE: pulses_take_answer(&c->pulses, m); return; /* the next beat looks at it */
     case VERB_PASSWORD: superuser_reply(c, m); break;
     case VERB_VIEW: handle_view_reply(c); break;
     case VERB_GOSSIP: handle_gossip(c, m); break;
@@ -702,6 +707,10 @@ void control_refused(struct control *c, struct now now, struct address peer)
 void control_tick(struct control *c, struct now now)
 {
     c->now = now;
+    if (pulses_deadline(&c->pulses).us <= now.mono.us) {
+        pulses_beat(&c->pulses, now.mono, &c->out);
+        troubles_review(c);
+    }
     gossip_tick(c->gossip, now);
     metadata_tick(c->metadata, now);
     look_behind(c);
@@ -719,6 +728,8 @@ struct mono_us control_deadline(const struct control *c)
         d = x;
     if (y.us < d.us)
         d = y;
+    if (pulses_deadline(&c->pulses).us < d.us)
+        d = pulses_deadline(&c->pulses);
     if (c->founds_by.us && c->founds_by.us < d.us)
         d = c->founds_by;
     if (!c->ready && c->started.us + ALONE_US > c->now.mono.us && c->started.us + ALONE_US < d.us)
@@ -738,13 +749,14 @@ void control_serve(struct control *c, struct now now, bool open)
     c->now = now;
     c->serves = open;
     c->view_is_old = true;
-    announce_status(c);
+    control_announce_status(c);
     control_settle(c);
 }
 
 void control_shut_down(struct control *c, struct now now)
 {
     c->now = now;
+    c->pulses.due = MONO_NEVER; /* threads end one after another */
     gossip_shut_down(c->gossip, now);
     send_gossip(c);
 }

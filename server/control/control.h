@@ -19,6 +19,7 @@
 #include "cql/base/list.h"
 #include "server/cluster/gossip.h"
 #include "server/cluster/metadata.h"
+#include "server/control/pulse.h"
 #include "server/shard/node.h"
 
 /* How a node takes others, and dials them. */
@@ -50,6 +51,8 @@ struct control_options {
     bool masks_enabled;
     /* Changes of membership go on without a member that has been down for so long; 0: 30 s. */
     int64_t pass_over_us;
+    /* The threads get pulses. Without them the node knows of no trouble of theirs. */
+    bool sends_pulses;
     /* Free on the disk at the start, for who lets this node join. 0: not known. */
     uint64_t free_bytes;
     /* Drawn at each start, for secrets that control makes. */
@@ -193,8 +196,14 @@ struct control {
     struct buf failed;
     /* That of METADATA_ROLLED_BACK if this is why it failed, else 0. */
     uint64_t rolled_back_mark;
-    /* Lines for the log. The driver empties it. */
-    struct buf notes;
+    /* Lines for the log: warnings, and others. The driver empties them. */
+    struct buf notes, remarks;
+    struct pulses pulses;
+    /* This node's troubles as they were told last, when that was, and when each began. */
+    struct troubles troubles;
+    struct mono_us troubles_told, troubles_began[TROUBLES_COUNT];
+    /* It serves clients, but says that it does not: see pulses_repel(). */
+    bool repels;
     /* Unless it is NULL, it is told of a new schema before the shards are. If it returns true, they
      * get the schema when control_go_on() is called. */
     bool (*before_schema)(void *ctx, struct now now, struct schema *was, struct schema *is);
@@ -238,6 +247,9 @@ struct mono_us control_deadline(const struct control *c);
  * it is ahead, and too much by what the fastest message took. False if the peer was not heard
  * lately. */
 bool control_clock_behind_us(const struct control *c, struct address peer, int64_t *out);
+/* Finds what a node, which may be this one, says of its troubles; none if it is down. A node with a
+ * loop that is stuck gets no new views, but knows this. */
+void control_troubles_of(const struct control *c, const struct uuid *host_id, struct troubles *out);
 /* Returns a new reference to what gossip knows: {"nodes": [{"address": "ip:port", "host_id", "up",
  * "generation", "heartbeat", "values": [{"name", "version", "value"}]}]}. */
 struct json_t;

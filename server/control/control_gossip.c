@@ -43,6 +43,19 @@ static const char *gossip_name(enum gossip_key key)
     return "?";
 }
 
+static json_t *text_of_troubles(struct bytes value)
+{
+    struct troubles t;
+    struct buf b = {0};
+    troubles_get(value, &t);
+    for (enum trouble i = 0; i < TROUBLES_COUNT; i++)
+        if (troubles_have(&t, i))
+            buf_printf(&b, "%s%s", b.n ? ", " : "", trouble_name(i));
+    json_t *s = b.n ? text_of(buf_bytes(&b)) : json_string("well");
+    buf_free(&b);
+    return s;
+}
+
 static json_t *gossip_text(enum gossip_key key, struct bytes b)
 {
     struct address address;
@@ -68,6 +81,7 @@ static json_t *gossip_text(enum gossip_key key, struct bytes b)
                            : b.p[0] == DISK_STUFFED           ? "STUFFED"
                                                               : "FULL");
     case GOSSIP_RPC_READY: return json_string(bytes_equal_str(b, "1") ? "true" : "false");
+    case GOSSIP_PULSE: return text_of_troubles(b);
     case GOSSIP_KEEPS: return json_sprintf("%zu members", b.n / 2);
     case GOSSIP_LACKS:
         return json_string(b.n == 0 || b.p[0] == LACKS_NOTHING ? "nothing"

@@ -37,6 +37,12 @@ bool control_is_self(const struct control *c, const struct uuid *host_id);
 /* Runs the machines, publishes a new view, answers: after anything that may have moved them. */
 void control_settle(struct control *c);
 
+/* Tells the others whether this node is ready, and whether clients should come. */
+void control_announce_status(struct control *c);
+
+/* control_troubles.c: looks what troubles this node has now, and tells what has changed. */
+void troubles_review(struct control *c);
+
 /* Takes the next step of a change of membership, if it is due and can be taken. */
 void moves_tick(struct control *c);
 struct mono_us moves_deadline(const struct control *c);

@@ -59,6 +59,7 @@ static struct member make_member(struct control *c, const struct metadata_member
         out.up = out.told = true;
         out.takes_clients = c->serves;
         out.disk = c->disk;
+        out.troubles = c->troubles.set;
         if (c->is_back && c->now.mono.us - c->started.us < MEMBER_BACK_US)
             out.up_since = c->started;
         return out;
@@ -87,6 +88,9 @@ static struct member make_member(struct control *c, const struct metadata_member
         out.down_since = before && !before->up ? before->down_since : c->now.mono;
     struct bytes disk = gossip_value(c->gossip, &m->host_id, GOSSIP_DISK);
     out.disk = disk.n == 1 && *disk.p <= DISK_FULL ? (enum disk_usage) * disk.p : DISK_UNKNOWN;
+    struct troubles troubles;
+    control_troubles_of(c, &m->host_id, &troubles);
+    out.troubles = out.up ? troubles.set : 0;
     struct bytes open = gossip_value(c->gossip, &m->host_id, GOSSIP_RPC_READY);
     out.takes_clients = out.up && bytes_equal_str(open, "1");
     out.told =

@@ -127,15 +127,18 @@ static void prefer_fast(const struct coord_env *e, const struct replicas *all, s
 }
 
 /* What speaks against asking a replica, the least first. It changes the order, never the count. */
-enum doubt { DOUBT_NONE, DOUBT_SILENT, DOUBT_BEHIND };
+enum doubt { DOUBT_NONE, DOUBT_SLOW, DOUBT_SILENT, DOUBT_BEHIND, DOUBT_STUCK };
 
 static enum doubt doubt_of(const struct coord_env *e, const struct view *v, const struct member *m)
 {
+    if (member_has(m, TROUBLE_STUCK))
+        return DOUBT_STUCK;
     if (v->has_behind && member_is_behind(m, e->now.mono))
         return DOUBT_BEHIND;
     if (e->latency && latency_is_silent(e->latency, m->number, e->now.mono))
         return DOUBT_SILENT;
-    return DOUBT_NONE;
+    /* This node is not slow for itself: the request is here already. */
+    return member_has(m, TROUBLE_SLOW) && m != view_self(v) ? DOUBT_SLOW : DOUBT_NONE;
 }
 
 /* The order is the same otherwise. */

@@ -131,6 +131,17 @@ static void answer_admin(struct turn *t, struct message *m, struct message_queue
     message_reply(out, m, OK);
 }
 
+static void answer_pulse(struct turn *t, struct message *m, struct message_queue *out)
+{
+    const struct machines *all = t->machines;
+    struct message_pulse *p = container_of(m, struct message_pulse, head);
+    uint32_t shards = t->kind == TURN_LOOP ? all->node->topology.shards : 0;
+    for (uint32_t i = t->thread; i < shards; i += all->loops_count)
+        shard_tell_troubles(&all->shards[i], &p->troubles);
+    p->answered = t->clock(t);
+    message_reply(out, m, OK);
+}
+
 static void deliver_to_lane(struct turn *t, struct message *m)
 {
     struct message_queue out = {0};
@@ -140,6 +151,7 @@ static void deliver_to_lane(struct turn *t, struct message *m)
     }
     switch (m->verb) {
     case VERB_ADMIN: answer_admin(t, m, &out); break;
+    case VERB_PULSE: answer_pulse(t, m, &out); break;
     case VERB_VIEW:
         lane_set_view(t->lane, t->now, container_of(m, struct message_view, head)->view, &out);
         message_reply(&out, m, OK);
@@ -169,6 +181,9 @@ static void deliver_to_service(struct turn *t, struct message *m)
         deliver_to_control(t, m);
     } else if (m->verb == VERB_ADMIN) {
         answer_admin(t, m, &out);
+        turn_route(t, &out);
+    } else if (m->verb == VERB_PULSE) {
+        answer_pulse(t, m, &out);
         turn_route(t, &out);
     } else if (m->to == ENDPOINT_LOG) {
         log_writer_message(&t->machines->log_writer, m);

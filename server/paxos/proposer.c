@@ -97,7 +97,7 @@ static const struct member *leader_of(const struct proposer *p, const struct mes
     replicas_of(e, c->table->ks, c->token, &all);
     for (uint16_t i = 0; i < all.count; i++) {
         const struct member *m = &all.view->members[all.nodes[i]];
-        if (!is_settled(m))
+        if (!is_settled(m) || member_has(m, TROUBLE_STUCK))
             continue;
         if (all.nodes[i] == all.view->self)
             return NULL;

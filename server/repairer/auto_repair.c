@@ -267,8 +267,10 @@ static void tell_members(struct auto_repair *a)
     const struct view *v = env_of(a)->view;
     struct permits_member *all = calloc(v->members_count, sizeof *all);
     ensure(all != NULL);
-    for (uint32_t i = 0; i < v->members_count; i++)
-        all[i] = (struct permits_member){v->members[i].number, v->members[i].up};
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        const struct member *m = &v->members[i];
+        all[i] = (struct permits_member){m->number, m->up && !member_has(m, TROUBLE_STUCK)};
+    }
     schedule_set_members(a->schedule, all, v->members_count);
     free(all);
 }

@@ -51,7 +51,7 @@ struct accepted {
 };
 
 struct connection {
-    struct list link;
+    struct list link, socket; /* in thread.connections or thread.leaving; in thread.sockets */
     struct thread *thread;
     struct session *session;
     struct stream *stream; /* NULL: without TLS */
@@ -80,6 +80,9 @@ static void connection_close(struct connection *c)
     ev_io_stop(c->thread->ev, &c->out);
     session_close(c->session);
     stream_free(c->stream);
+    pthread_mutex_lock(&c->thread->sockets_lock);
+    list_remove(&c->socket);
+    pthread_mutex_unlock(&c->thread->sockets_lock);
     close(c->fd);
     if (c->is_owner)
         owner_socket_reserve(s->owner_socket);
@@ -355,6 +358,9 @@ void connections_accept_fd(struct thread *t, struct message *m)
     ev_io_init(&c->out, on_writable, c->fd, EV_WRITE);
     c->in.data = c->out.data = c;
     list_push_back(&t->connections, &c->link);
+    pthread_mutex_lock(&t->sockets_lock);
+    list_push_back(&t->sockets, &c->socket);
+    pthread_mutex_unlock(&t->sockets_lock);
     if (t->read_buffer == NULL) {
         t->read_buffer = malloc(READ_BYTES);
         ensure(t->read_buffer != NULL);
@@ -368,6 +374,24 @@ void connections_close_all(struct thread *t)
     connections_let_go(t);
     list_for_each_safe(it, tmp, &t->leaving)
         connection_close(container_of(it, struct connection, link));
+}
+
+/* The sockets stay the loop's, which closes them if it ever goes on. */
+void connections_give_up(struct thread *t, bool is_stuck)
+{
+    if (is_stuck == __atomic_load_n(&t->is_given_up, __ATOMIC_RELAXED) ||
+        pthread_mutex_trylock(&t->sockets_lock) != 0)
+        return;
+    __atomic_store_n(&t->is_given_up, is_stuck, __ATOMIC_RELAXED);
+    if (is_stuck) {
+        log_warn("transport", "loop-%u is stuck: its clients lose their connections",
+                 t->turn.thread);
+        list_for_each(it, &t->sockets)
+        {
+            (void)shutdown(container_of(it, struct connection, socket)->fd, SHUT_RDWR);
+        }
+    }
+    pthread_mutex_unlock(&t->sockets_lock);
 }
 
 void connections_serve(struct thread *t, bool on, bool force)
@@ -483,7 +507,9 @@ static void hand_over(struct listener *listener, int fd, const struct sockaddr_s
     struct client_port *l = container_of(listener, struct client_port, listener);
     struct server *s = l->server;
     struct peer *peer;
-    if (!admit(s, from, &peer)) {
+    uint16_t shard = choose_shard(s, l->shard_aware, address_of_socket(from).port);
+    if (__atomic_load_n(&server_thread_of(s, shard)->is_given_up, __ATOMIC_RELAXED) ||
+        !admit(s, from, &peer)) {
         close(fd);
         return;
     }
@@ -506,7 +532,7 @@ static void hand_over(struct listener *listener, int fd, const struct sockaddr_s
     int one = 1;
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
     setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &one, sizeof one);
-    send_accepted(s, m, choose_shard(s, l->shard_aware, m->port));
+    send_accepted(s, m, shard);
 }
 
 static err_t listen_on(struct server *s, struct client_port *l, const char *address, uint16_t port,

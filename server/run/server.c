@@ -537,6 +537,7 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
     struct admin_process process;
     admin_http_process(s->config->directory, &process);
     control.free_bytes = process.disk_free_bytes;
+    control.sends_pulses = true;
     control.trust_settles = !s->config->internode_optional;
     TRY(boot_control(&s->machines, &control, thread_clocks(), fail));
     TRY(check_access(s, fail));

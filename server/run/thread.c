@@ -259,12 +259,15 @@ static void note_alive(struct thread *t)
 }
 
 /* What the node's cluster machines have to say. */
-static void log_notes(struct buf *notes)
+static void log_notes(struct buf *notes, bool warns)
 {
     for (struct bytes left = buf_bytes(notes); left.n;) {
         const uint8_t *end = memchr(left.p, '\n', left.n);
         size_t n = end ? (size_t)(end - left.p) : left.n;
-        log_warn("cluster", "%.*s", (int)n, (const char *)left.p);
+        if (warns)
+            log_warn("cluster", "%.*s", (int)n, (const char *)left.p);
+        else
+            log_info("cluster", "%.*s", (int)n, (const char *)left.p);
         left = bytes_skip(left, end ? n + 1 : n);
     }
     notes->n = 0;
@@ -273,7 +276,11 @@ static void log_notes(struct buf *notes)
 static void end_turn_control(struct thread *t)
 {
     struct admin *a = &t->server->admin;
-    log_notes(&t->server->machines.control.notes);
+    log_notes(&t->server->machines.control.remarks, false);
+    log_notes(&t->server->machines.control.notes, true);
+    for (uint32_t i = 0; i < t->server->machines.loops_count; i++)
+        connections_give_up(&t->server->threads[i],
+                            pulses_give_up(&t->server->machines.control.pulses, i));
     if (internode_keys_trust(t->server->keys) != t->server->machines.control.trust)
         internode_keys_set_trust(t->server->keys, t->server->machines.control.trust);
     maybe_open(t);
@@ -397,6 +404,8 @@ void thread_init(struct thread *t, struct server *s, uint32_t index)
         server_die("start", "the system gives no event loop: too many open files?");
     list_init(&t->connections);
     list_init(&t->leaving);
+    list_init(&t->sockets);
+    pthread_mutex_init(&t->sockets_lock, NULL);
     ev_async_init(&t->wake, on_wake);
     ev_prepare_init(&t->prepare, on_prepare);
     ev_check_init(&t->check, on_check);
@@ -460,6 +469,7 @@ void thread_free(struct thread *t)
 {
     turn_free(&t->turn);
     free(t->read_buffer);
+    pthread_mutex_destroy(&t->sockets_lock);
     audit_file_close(&t->audit);
     ev_loop_destroy(t->ev);
 }

@@ -51,6 +51,11 @@ struct thread {
     struct list leaving;        /* … that are let go */
     struct mono_us leaving_due; /* when these are looked at next */
     struct message_queue stops; /* VERB_STOP of shards with requests in flight */
+    /* All its connections once more, for connections_give_up(). The loop takes the lock only when
+     * one opens or closes, and control never waits for it. */
+    struct list sockets;
+    pthread_mutex_t sockets_lock;
+    bool is_given_up; /* atomic */
     uint8_t *read_buffer;
     struct audit_file audit;
     /* The number of TLS handshakes in the loop's iteration `handshakes_turn`. */
@@ -129,6 +134,9 @@ void connections_write(struct thread *t);
 void connections_drop_answered(struct thread *t);
 /* Closes all connections, whatever is under way. */
 void connections_close_all(struct thread *t);
+/* Is called on control's thread, with whether that loop has been stuck for long. Then its clients
+ * lose their connections, and new ones get none, so that their drivers go elsewhere. */
+void connections_give_up(struct thread *t, bool is_stuck);
 /* Does what a VERB_SERVE says: takes clients again, or lets go those who are connected, at once if
  * force is set. */
 void connections_serve(struct thread *t, bool on, bool force);

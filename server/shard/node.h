@@ -161,6 +161,14 @@ struct message_check {
     struct check_job *job;
 };
 
+/* VERB_PULSE, control → the lane of a loop, the log or the jobs: the thread's turn answers it. */
+struct message_pulse {
+    struct message head;
+    /* Reply: when that was, and what shard_tell_troubles() has added. */
+    struct mono_us answered;
+    struct troubles troubles;
+};
+
 /* VERB_DRAIN, run → shard, has no more than a head: the shard flushes everything, then replies. */
 
 #endif

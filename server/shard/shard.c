@@ -1032,6 +1032,14 @@ void shard_tick(struct shard *s)
     shard_each_part(p, s, tick) p->calls->tick(p);
 }
 
+void shard_tell_troubles(const struct shard *s, struct troubles *out)
+{
+    struct store_stats stats;
+    store_stats(s->store, &stats);
+    if (stats.disk_full)
+        troubles_add(out, TROUBLE_FULL, "its disk is full, and it refuses writes");
+}
+
 struct mono_us shard_deadline(const struct shard *s)
 {
     struct mono_us d = MONO_NEVER;

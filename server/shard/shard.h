@@ -156,6 +156,9 @@ void shard_send_log(struct shard *s);
 void shard_tick(struct shard *s);
 /* Returns when shard_tick() must be called at the latest. */
 struct mono_us shard_deadline(const struct shard *s);
+/* Adds the troubles that the shard has now, which all nodes are to know of. It is called twice a
+ * second, outside of the shard's turns. */
+void shard_tell_troubles(const struct shard *s, struct troubles *out);
 
 /* --- For what lives in it --------------------------------------------------------------------- */
 

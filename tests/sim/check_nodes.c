@@ -69,6 +69,24 @@ void check_members(struct sim *s)
     }
 }
 
+void check_stuck(struct sim *s, const struct sim_node *n)
+{
+    for (uint32_t i = 0; i < s->options.nodes_count; i++) {
+        const struct view *v = s->nodes[i].machines.shards[0].host.coord.view;
+        const struct member *m = view_member_by_id(v, &n->node.host_id);
+        if (i != n->index && !(m->up && member_has(m, TROUBLE_STUCK)))
+            sim_fail(s, "node %u has node %u, which is stuck, as %s", i, n->index,
+                     m->up ? "not stuck" : "down");
+    }
+}
+
+void check_well(struct sim *s)
+{
+    for (uint32_t i = 0; i < s->options.nodes_count; i++)
+        if (s->nodes[i].machines.shards[0].host.coord.view->has_lagging)
+            sim_fail(s, "node %u has a node as slow or stuck, long after the cause", i);
+}
+
 bool sim_cluster_is_whole(const struct sim *s)
 {
     uint32_t count = s->options.nodes_count - (s->phase == SIM_SETUP ? s->options.late_nodes : 0);

@@ -23,6 +23,9 @@ err_t __wrap_view_new(const struct view_input *in, struct view **out, struct fai
         members[i].lacks_hints = members[i].lacks_lost_hints = false;
         members[i].up_since.us = 0;
     }
+    for (size_t i = 0; plant_is(PLANT_STUCK_IS_DOWN) && i < in->members_count; i++)
+        if (memcmp(&members[i].host_id, &in->self, sizeof in->self) != 0)
+            members[i].up &= !member_has(&members[i], TROUBLE_STUCK);
     struct view_input all = *in;
     if (plant_is(PLANT_MISSED_COUNTS))
         all.missed = (struct owed_list){0};

@@ -100,6 +100,11 @@ struct sim_options {
     /* That node is away likewise, and often starts with a clock that is wrong by hours or years,
      * while nothing is forgotten within a run. */
     bool steps_clock;
+    /* Nodes send their threads pulses. Others are as programs of before. */
+    bool pulses;
+    /* Mean time between two stops of one thread of the last node, whose others go on; 0: none.
+     * Nothing else goes wrong then. */
+    int64_t stick_us;
     /* There are counters: in a fifth of the runs, whose histories are their own. */
     bool counts;
     /* In periodic mode power takes what was not synced, one node's at a time. Only counters are
@@ -185,8 +190,9 @@ struct sim_thread {
     struct turn turn; /* while the node is up; its lane: sim_lane.c */
     struct message_queue inbox;
     size_t inbox_count;
-    int64_t turn_us; /* when its next turn is, SIM_NEVER: none is set */
-    bool syncing;    /* the log thread is in fdatasync until its next turn */
+    int64_t turn_us;     /* when its next turn is, SIM_NEVER: none is set */
+    bool syncing;        /* the log thread is in fdatasync until its next turn */
+    int64_t stuck_until; /* it takes no turn before */
     struct sim_link *links;
 };
 /* The tokens of all nodes, with the oracle. next: NULL, or those that they will have, while two
@@ -571,9 +577,13 @@ bool sim_cluster_is_whole(const struct sim *s);
 
 /* Memory and queues within their bounds: now and then in each run. */
 void check_bounds(struct sim *s);
-/* All nodes and shards have one schema; after quiet. */
 /* All nodes are members, and nobody joins any more. */
 void check_members(struct sim *s);
+/* All others have that node as up, and as stuck. */
+void check_stuck(struct sim *s, const struct sim_node *n);
+/* Nobody has any node as slow or stuck. */
+void check_well(struct sim *s);
+/* All nodes and shards have one schema; after quiet. */
 void check_schema_agreement(struct sim *s);
 /* The replicas of each key hold the same, but for what one of them may have purged. */
 void check_convergence(struct sim *s);

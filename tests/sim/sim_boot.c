@@ -185,6 +185,7 @@ static void start_control(struct sim_node *n, struct fail *fail)
         .num_tokens = n->node.own_tokens_count,
         .phi_threshold = 8,
         .pass_over_us = s->options.pass_over_us,
+        .sends_pulses = s->options.pulses,
     };
     if (n->replaces)
         o.replaces = n->node.internode;
@@ -332,7 +333,8 @@ static void ghost_log(struct sim_node *n, struct sim_thread *t)
             message_free(m);
             continue;
         }
-        container_of(m, struct message_log, head)->synced = true;
+        if (m->verb == VERB_LOG_APPEND)
+            container_of(m, struct message_log, head)->synced = true;
         message_reply(&out, m, OK);
     }
     sim_node_route(t, &n->machines.log_writer.out);

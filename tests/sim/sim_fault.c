@@ -183,6 +183,42 @@ static void pause_one(struct sim *s, void *ctx, uint64_t n)
     again(s, s->options.pause_us, pause_one, NULL);
 }
 
+static void look_at_stuck(struct sim *s, void *ctx, uint64_t n)
+{
+    (void)n;
+    if (s->phase == SIM_RUN)
+        check_stuck(s, ctx);
+}
+
+static void look_at_well(struct sim *s, void *ctx, uint64_t faults)
+{
+    (void)ctx;
+    if (faults == s->counts.faults)
+        check_well(s);
+}
+
+/* A loop, the log or the jobs wait for a disk, while control gossips on. */
+static void stick_one(struct sim *s, void *ctx, uint64_t ignored)
+{
+    (void)ctx;
+    (void)ignored;
+    if (s->phase != SIM_RUN)
+        return;
+    struct sim_node *n = &s->nodes[s->options.nodes_count - 1];
+    uint32_t loops = n->machines.loops_count, i = (uint32_t)prng_below(&s->faults, loops + 2);
+    struct sim_thread *t = &n->threads[i < loops ? i : i + 1];
+    int64_t us = sim_between(&s->faults, 100000, 14000000);
+    int64_t known_us = t->turn.kind == TURN_JOBS ? 12000000 : 4000000;
+    t->stuck_until = s->now_us + us;
+    s->counts.faults++;
+    sim_trace(s, "node %u: thread %u is stuck for %lld ms", n->index, t->turn.thread,
+              (long long)us / 1000);
+    if (us > known_us)
+        sim_in(s, known_us, look_at_stuck, n, 0);
+    sim_in(s, us + 15000000, look_at_well, NULL, s->counts.faults);
+    sim_in(s, us + sim_between(&s->faults, 1000000, 2 * s->options.stick_us), stick_one, NULL, 0);
+}
+
 static void jump_one(struct sim *s, void *ctx, uint64_t n)
 {
     (void)ctx;
@@ -452,6 +488,7 @@ void sim_faults_start(struct sim *s)
     again(s, o->kill_us, kill_one, NULL);
     again(s, o->away_us, o->steps_clock ? restart_with_clock : send_away, NULL);
     again(s, o->pause_us, pause_one, NULL);
+    again(s, o->stick_us, stick_one, NULL);
     again(s, o->jump_us, jump_one, NULL);
     again(s, o->slow_disk_us, slow_one, NULL);
     again(s, o->disk_error_us, break_disk, NULL);

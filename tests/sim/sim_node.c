@@ -22,6 +22,10 @@ static void run_thread(struct sim *s, void *ctx, uint64_t n)
         sim_thread_wake(t, node->paused_until);
         return;
     }
+    if (t->stuck_until > s->now_us) {
+        sim_thread_wake(t, t->stuck_until);
+        return;
+    }
     sim_hash_u64(s, (uint64_t)node->index << 8 | (uint64_t)(t - node->threads));
     sim_level_turn(node);
     sim_thread_turn(t);
@@ -212,7 +216,10 @@ static void see_to_control(struct sim_thread *t)
     if (c->notes.n)
         sim_trace(t->node->sim, "node %u says: %.*s", t->node->index, (int)c->notes.n - 1,
                   (const char *)c->notes.p);
-    c->notes.n = 0;
+    if (c->remarks.n)
+        sim_trace(t->node->sim, "node %u says: %.*s", t->node->index, (int)c->remarks.n - 1,
+                  (const char *)c->remarks.p);
+    c->notes.n = c->remarks.n = 0;
     if (c->ready && !c->ready_told) {
         c->ready_told = true;
         control_serve(c, t->turn.now, true);

@@ -218,6 +218,15 @@ static void draw_left_out(struct sim *s)
         o->think_us = 40000000ll * o->clients_count / o->operations;
 }
 
+static void spare_other_faults(struct sim_options *o)
+{
+    o->kill_us = o->pause_us = o->slow_disk_us = o->disk_error_us = o->disk_full_us = o->reset_us =
+        o->partition_us = o->clog_us = 0;
+    o->late_nodes = o->going = o->dying = 0;
+    o->alters = o->cancels = o->wrecks = o->leaves_out = false;
+    o->think_us = 25000000ll * o->clients_count / o->operations;
+}
+
 /* By numbers of its own, too. See steps_clock: that node neither coordinates nor leads, as what it
  * stamped would be of its time, and it is never the only replica, which purges by its clock. */
 static void draw_clocks(struct sim *s)
@@ -231,12 +240,24 @@ static void draw_clocks(struct sim *s)
         o->oracle || o->gc_grace_s || o->factor[0] + o->factor[1] + o->factor[2] < 2)
         return;
     o->steps_clock = o->hints = true;
-    o->kill_us = o->pause_us = o->slow_disk_us = o->disk_error_us = o->disk_full_us = o->reset_us =
-        o->partition_us = o->clog_us = 0;
-    o->late_nodes = o->going = o->dying = 0;
-    o->alters = o->cancels = o->wrecks = o->leaves_out = false;
+    spare_other_faults(o);
     o->away_us = sim_between(&r, 1000000, 6000000);
-    o->think_us = 25000000ll * o->clients_count / o->operations;
+}
+
+/* Likewise. Where disks are fast and nothing stops, pulses would only take time. */
+static void draw_pulses(struct sim *s)
+{
+    struct sim_options *o = &s->options;
+    struct prng r;
+    prng_init(&r, s->seed ^ 0x9015e);
+    bool sticks = plant_is_any() ? plant_is_sought(PLANT_STUCK_IS_DOWN) : sim_chance(&r, 10);
+    o->pulses = o->slow_disk_us && !plant_is_any();
+    if (!sticks || sim_changes || sim_sloppy || sim_access || o->oracle || o->gc_grace_s ||
+        o->steps_clock || o->forgets || o->nodes_count < 3)
+        return;
+    spare_other_faults(o);
+    o->pulses = true;
+    o->stick_us = sim_between(&r, 1000000, 10000000);
 }
 
 /* Likewise. */
@@ -401,10 +422,11 @@ void sim_options_draw(struct sim *s)
         end_access(o, &r);
     draw_left_out(s);
     draw_clocks(s);
+    draw_pulses(s);
     draw_orphans(s);
     make_smaller(s);
     plant_options(o);
     s->has_faults = o->kill_us || o->away_us || o->pause_us || o->jump_us || o->slow_disk_us ||
                     o->disk_error_us || o->disk_full_us || o->reset_us || o->partition_us ||
-                    o->clog_us || o->dying || o->leaves_out;
+                    o->clog_us || o->stick_us || o->dying || o->leaves_out;
 }

@@ -69,10 +69,22 @@ static void status_row(struct nodetool *n, struct table *t, const json_t *node)
     table_cell(t, "%s", json_text(node, "rack"));
 }
 
+/* Below the table, whose columns scripts know. */
+static void status_troubles(struct nodetool *n, const json_t *node)
+{
+    const char *name;
+    json_t *cause;
+    json_object_foreach(json_object_get(node, "troubles"), name, cause)
+    {
+        buf_printf(n->out, "Note: /%s is %s: %s\n", print_address(n, json_text(node, "address")),
+                   name, json_is_string(cause) ? json_string_value(cause) : "?");
+    }
+}
+
 /* GET ring?keyspace=&tokens=: {"nodes": [{"address": "ip:port", "dc", "rack", "up", "state":
  * "NORMAL", "load_bytes": null when unknown, "host_id", "owns": 0 … 1 or more, "tokens_count",
- * "missed": text or null, "tokens": ["…"] when asked for}], "effective": bool, "note": why not,
- * ""} */
+ * "missed": text or null, "troubles": {name: cause}, "tokens": ["…"] when asked for}], "effective":
+ * bool, "note": why not, ""} */
 int command_status(struct nodetool *n)
 {
     json_t *answer = nodetool_ask(n, NODETOOL_GET, "ring", keyspace_args(n, nodetool_word(n, 0)));
@@ -105,6 +117,7 @@ int command_status(struct nodetool *n)
                        node) if (json_is_string(json_object_get(node, "missed")))
         buf_printf(n->out, "Note: /%s has missed ranges: %s\n",
                    print_address(n, json_text(node, "address")), json_text(node, "missed"));
+    json_array_foreach((json_t *)nodes, i, node) status_troubles(n, node);
     json_decref(answer);
     return EXIT_FINE;
 }
