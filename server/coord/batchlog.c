@@ -4,6 +4,10 @@
  * but this one, of different racks and not of this node's where there are enough; of a datacenter
  * of one node that node itself.
  *
+ * No batch depends on one particular keeper. When one of the two is late or fails a spare is asked,
+ * and any two suffice. Nodes that lag or are full come last, behind this node itself: with it and
+ * one other a batch is as safe as where only one other is up.
+ *
  * The level does not say when a batch may go: at ONE a mutation can be on its coordinator alone, as
  * a row and as hints, and be lost with it while the others stay. It goes when each mutation is
  * *settled*, that is on all its replicas or on two nodes. What does not come so far is left to the
@@ -13,6 +17,9 @@
 #include "cql/data/consistency.h"
 #include "repair/local.h"
 #include "server/coord/outcome.h"
+
+/* The spare is asked after twice what keepers took lately, within these bounds. */
+enum { SPARE_US_MIN = 5 * 1000, SPARE_US_MAX = 100 * 1000 };
 
 /* Nodes that may keep it: indexes into the view's members. */
 struct keepers {
@@ -28,7 +35,8 @@ static struct bytes rack_of(const struct spread *s, uint16_t node)
 static void add_keeper(struct spread *s, uint16_t node)
 {
     const struct member *m = &s->view->members[node];
-    s->batch.nodes[s->batch.count++] = (struct batch_keeper){m->number, m->internode};
+    s->batch.nodes[s->batch.chosen++] =
+        (struct batch_keeper){.member = m->number, .address = m->internode};
 }
 
 static size_t below(struct spread *s, size_t n)
@@ -81,43 +89,95 @@ static void avoid_own_rack(struct spread *s, struct keepers *k)
     k->count = kept;
 }
 
+static bool is_fit(const struct spread *s, uint16_t node)
+{
+    const struct member *m = &s->view->members[node];
+    return !spread_avoids(s, m) && !member_has(m, TROUBLE_FULL);
+}
+
+/* Moves those that are not fit to the end, and returns them. If all are so, none is. */
+static struct keepers split_off_unfit(const struct spread *s, struct keepers *k)
+{
+    size_t fit = 0, all = k->count;
+    for (size_t i = 0; i < all; i++) {
+        uint16_t node = k->nodes[i];
+        if (!is_fit(s, node))
+            continue;
+        k->nodes[i] = k->nodes[fit];
+        k->nodes[fit++] = node;
+    }
+    k->count = fit ? fit : all;
+    return (struct keepers){k->nodes + k->count, all - k->count};
+}
+
+/* Makes the second one a node of another rack than the first, if there is any. */
+static void spread_over_racks(const struct spread *s, struct keepers *k)
+{
+    for (size_t i = 1; i < k->count; i++) {
+        uint16_t node = k->nodes[i];
+        if (bytes_equal(rack_of(s, node), rack_of(s, k->nodes[0])))
+            continue;
+        k->nodes[i] = k->nodes[1];
+        k->nodes[1] = node;
+        return;
+    }
+}
+
+static void add_keepers(struct spread *s, struct keepers k)
+{
+    for (size_t i = 0; i < k.count && s->batch.chosen <= s->batch.count; i++)
+        add_keeper(s, k.nodes[i]);
+}
+
 err_t batchlog_choose(struct spread *s, struct fail *fail)
 {
     size_t all;
+    uint16_t self = (uint16_t)s->view->self;
     struct keepers k = live_others(s, &all);
-    if (all <= 1 || (k.count == 0 && s->o.cl == CL_ANY)) {
-        add_keeper(s, (uint16_t)s->view->self);
+    bool is_own = all <= 1 || (k.count == 0 && s->o.cl == CL_ANY);
+    if (k.count == 0 && !is_own)
+        return outcome_unavailable(CL_ONE, BYTES_NULL, 1, 0, fail);
+    if (is_own || k.count == 1) {
+        s->batch.count = 1;
+        add_keeper(s, is_own ? self : k.nodes[0]);
         return OK;
     }
-    if (k.count == 0)
-        return outcome_unavailable(CL_ONE, BYTES_NULL, 1, 0, fail);
+    s->batch.count = 2;
+    struct keepers unfit = split_off_unfit(s, &k);
     if (k.count > 2)
         avoid_own_rack(s, &k);
     shuffle(s, &k);
-    add_keeper(s, k.nodes[0]);
-    if (k.count == 1)
-        return OK;
-    size_t second = 1;
-    while (second < k.count && bytes_equal(rack_of(s, k.nodes[second]), rack_of(s, k.nodes[0])))
-        second++;
-    add_keeper(s, k.nodes[second < k.count ? second : 1]);
+    spread_over_racks(s, &k);
+    add_keepers(s, k);
+    const struct member *here = view_self(s->view);
+    if (here && !here->is_joining && !here->is_leaving && is_fit(s, self))
+        add_keepers(s, (struct keepers){&self, 1});
+    add_keepers(s, unfit);
     return OK;
 }
 
-/* The same mutation of the batchlog to each of its nodes. */
-static void send_all(struct coord_write *w, enum spread_role role, struct bytes mutation,
-                     struct message_queue *out)
+/* Sends a mutation of the batchlog to one of its nodes. */
+static void send_to_keeper(struct coord_write *w, uint8_t which, enum spread_role role,
+                           struct bytes mutation, struct message_queue *out)
 {
     struct spread *s = w->spread;
-    struct token token = token_of_key(bytes_of(s->batch.id, sizeof s->batch.id));
-    struct spread_write *x = arena_array(s->o.arena, struct spread_write, s->batch.count);
-    for (uint8_t i = 0; i < s->batch.count; i++) {
-        x[i].role = (uint8_t)role;
-        x[i].member = i;
-        x[i].message = (struct message_write){
-            .mutation = mutation, .token = token, .log = true, .kind = WRITE_LOCAL};
-        spread_send(w, &x[i], s->batch.nodes[i].member, out);
-    }
+    struct spread_write *x = arena_new(s->o.arena, struct spread_write);
+    x->role = (uint8_t)role;
+    x->member = which;
+    x->message =
+        (struct message_write){.mutation = mutation,
+                               .token = token_of_key(bytes_of(s->batch.id, sizeof s->batch.id)),
+                               .log = true,
+                               .kind = WRITE_LOCAL};
+    spread_send(w, x, s->batch.nodes[which].member, out);
+}
+
+static void ask_next(struct coord_write *w, struct message_queue *out)
+{
+    struct spread *s = w->spread;
+    w->due.us = 0;
+    if (s->batch.asked < s->batch.chosen)
+        send_to_keeper(w, s->batch.asked++, ROLE_BATCH, s->batch.row, out);
 }
 
 void batchlog_store(struct coord_write *w, struct message_queue *out)
@@ -134,7 +194,42 @@ void batchlog_store(struct coord_write *w, struct message_queue *out)
     buf_reserve(&b, bytes);
     batch_put(&b, local_batches_table(s->view->schema), s->batch.id, mutations, s->o.count,
               s->o.env->now.wall, s->o.arena);
-    send_all(w, ROLE_BATCH, buf_bytes(&b), out);
+    s->batch.row = buf_bytes(&b);
+    while (s->batch.asked < s->batch.count)
+        ask_next(w, out);
+    int64_t us = SPARE_US_MIN + 2 * s->o.env->keeper_us;
+    s->asked_at = s->o.env->now.mono;
+    if (s->batch.chosen > s->batch.count)
+        w->due.us = s->asked_at.us + (s->o.env->keeper_us && us < SPARE_US_MAX ? us : SPARE_US_MAX);
+}
+
+void batchlog_ask_spare(struct coord_write *w, struct message_queue *out)
+{
+    const struct spread *s = w->spread;
+    if (s->batch.acked) /* else it may be this node that is late */
+        spread_note_overtaken(s, s->batch.nodes[s->batch.nodes[0].has_answered].member);
+    ask_next(w, out);
+}
+
+err_t batchlog_reply(struct coord_write *w, uint8_t which, err_t err, struct message_queue *out)
+{
+    struct spread *s = w->spread;
+    s->batch.nodes[which].has_answered = true;
+    s->batch.nodes[which].err = err;
+    if (s->batch.stored)
+        return ERR_BUSY;
+    s->batch.acked += err == OK;
+    s->batch.failed += err != OK;
+    if (s->decided) /* given up: what was stored of it will be replayed */
+        return ERR_BUSY;
+    if (err == OK && which < s->batch.count)
+        spread_note_trip(s, &s->o.env->keeper_us);
+    if (err == OK)
+        return s->batch.acked == s->batch.count ? OK : ERR_BUSY;
+    if (s->batch.chosen - s->batch.failed < s->batch.count)
+        return ERR_LOST;
+    ask_next(w, out);
+    return ERR_BUSY;
 }
 
 /* --- When it may go --------------------------------------------------------------------------- */
@@ -186,5 +281,6 @@ void batchlog_remove(struct coord_write *w, struct message_queue *out)
     s->batch.removed = true;
     struct buf b = buf_in(s->o.arena);
     batch_put_removal(&b, local_batches_table(s->view->schema), s->batch.id, s->o.env->now.wall);
-    send_all(w, ROLE_UNBATCH, buf_bytes(&b), out);
+    for (uint8_t i = 0; i < s->batch.asked; i++)
+        send_to_keeper(w, i, ROLE_UNBATCH, buf_bytes(&b), out);
 }

@@ -64,6 +64,9 @@ struct coord_write {
     uint32_t pending; /* messages that are out */
     bool is_sloppy;   /* stand-ins were asked to keep something of it */
     err_t err;        /* the first failure of a replica */
+    /* Not 0: coord_write_tick() is wanted then, as a node that is silent for so long is not waited
+     * for while another would do. */
+    struct mono_us due;
     /* On a node that is alone: how many mutations failed, and what it needs to begin again. */
     uint32_t failed;
     struct alone *alone;
@@ -96,6 +99,8 @@ static inline struct write_loss *coord_write_loss(struct message *m)
 /* Takes a reply. It returns COORD_DECIDED once, and COORD_ENDED when the reply was the last. */
 enum coord_progress coord_write_reply(struct coord_write *w, struct message *m,
                                       struct message_queue *out);
+/* Does what is due: w->due has come. It only sends. */
+void coord_write_tick(struct coord_write *w, struct message_queue *out);
 /* Ends the time in which the level may be reached: what is still out counts as not answered.
  * Replies are awaited nevertheless. */
 void coord_write_timeout(struct coord_write *w);

@@ -181,9 +181,9 @@ static err_t batchlog_err(const struct spread *s, struct fail *fail)
                         .write_type = "BATCH_LOG",
                         .required = s->batch.count,
                         .received = s->batch.acked};
-    for (uint8_t i = 0; i < s->batch.count; i++)
-        if (s->batch.errs[i] != OK)
-            add_failing(&o, s->batch.nodes[i].address, s->batch.errs[i]);
+    for (uint8_t i = 0; i < s->batch.asked; i++)
+        if (s->batch.nodes[i].err != OK)
+            add_failing(&o, s->batch.nodes[i].address, s->batch.nodes[i].err);
     return tell(&o, fail);
 }
 

@@ -290,15 +290,22 @@ static void count_speculation(const struct replicated *r)
     table_metrics_of(&r->o.env->tables, r->o.command->table->slot)->speculative_retries++;
 }
 
+enum { SCAN_SPARE_US_MIN = 100 * 1000 };
+
 /* When the table says that those who were asked are slow. Source:
  * AbstractReadExecutor.getReadExecutor(). */
 static void plan_speculation(struct unit *u, struct message_queue *out)
 {
     struct replicated *r = u->r;
     const struct retry_policy *p = &r->o.command->table->options.speculative;
-    if (r->o.command->is_range || u->spare == UINT16_MAX || p->kind == RETRY_NEVER ||
-        r->o.cl == CL_EACH_QUORUM)
+    if (u->spare == UINT16_MAX || p->kind == RETRY_NEVER || r->o.cl == CL_EACH_QUORUM)
         return;
+    if (r->o.command->is_range) { /* a chunk is too much work to be asked for twice lightly */
+        int64_t us = r->o.env->latency ? 4 * latency_percentile_us(r->o.env->latency, 99) : 0;
+        u->speculate_at.us =
+            r->o.env->now.mono.us + (us > SCAN_SPARE_US_MIN ? us : SCAN_SPARE_US_MIN);
+        return;
+    }
     if (p->kind == RETRY_ALWAYS) {
         count_speculation(r);
         ask_replica(u, u->spare, false, out);

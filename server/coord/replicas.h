@@ -78,6 +78,12 @@ struct coord_env {
     /* Hints that are being stored, and those that wait until they may be. */
     uint32_t hints_in_progress;
     struct spread_hint *hints_waiting, *hints_waiting_last;
+    /* How long keepers of batches, and nodes that pass a write on in a far datacenter, have lately
+     * taken at the most: see spread_note_trip(). 0: not known. */
+    int64_t keeper_us, forwarder_us;
+    /* The last of either for which another had to be asked, and until when others are preferred. */
+    member_number overtaken;
+    struct mono_us overtaken_until;
     /* Reads of ranges in a cluster: see read_replicated.c. */
     uint32_t ranges_running, ranges_waiting;
     uint64_t hints_stored, batches_stored;

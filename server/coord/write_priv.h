@@ -43,6 +43,8 @@ struct part {
     uint32_t hints_out;
     /* Of `failed`: a stand-in keeps the mutation for them, or is asked to. */
     uint32_t kept, keeping;
+    /* Were sent it by way of another replica; and were sent it once more, by a second one. */
+    uint32_t passed, twice;
     bool reached;
     err_t errs[REPLICAS_MAX];
 };
@@ -53,7 +55,8 @@ struct spread {
      * began with, until a replica refuses that. */
     struct view *view;
     struct part *parts;
-    size_t parts_left; /* those that have not reached the level */
+    size_t parts_left;       /* those that have not reached the level */
+    struct mono_us asked_at; /* the keepers, and then the far datacenters */
     bool decided, timed_out;
     /* A replica has refused the view, or may have gone, and a newer one is awaited. */
     bool awaits_view;
@@ -62,15 +65,19 @@ struct spread {
      * written. */
     const struct part *short_of;
     struct {
-        uint8_t count; /* of nodes. 0: the write needs no batchlog */
-        uint8_t acked, answered;
+        uint8_t count; /* so many nodes must keep it. 0: the write needs no batchlog */
+        /* So many of `nodes` are chosen, which may be one more than that, and were asked. */
+        uint8_t chosen, asked;
+        uint8_t acked, failed;
         bool stored, removed;
         size_t settled_count; /* so many of the first parts need the batchlog no more */
         struct batch_keeper {
             member_number member;
             struct address address;
-        } nodes[2];
-        err_t errs[2];
+            bool has_answered;
+            err_t err;
+        } nodes[3];
+        struct bytes row;
         uint8_t id[16];
     } batch;
 };
@@ -88,6 +95,14 @@ enum coord_progress spread_reply(struct coord_write *w, struct message *m,
 /* Queues one message to a member, be it this node or another one. */
 void spread_send(struct coord_write *w, struct spread_write *x, member_number member,
                  struct message_queue *out);
+
+/* Notes how long a keeper or a forwarder took since s->asked_at, in env's keeper_us or
+ * forwarder_us: that rises at once, and sinks slowly. */
+void spread_note_trip(const struct spread *s, int64_t *most_us);
+/* Notes that another node was asked in place of that one: others are preferred for some seconds. */
+void spread_note_overtaken(const struct spread *s, member_number member);
+/* True if a write should not depend on that member while another would do. */
+bool spread_avoids(const struct spread *s, const struct member *m);
 
 /* True if hints may be kept for that replica of p. */
 bool spread_may_hint(const struct spread *s, const struct part *p, const struct member *m);
@@ -119,6 +134,12 @@ err_t counting_err(const struct coord_write *w, struct fail *fail) MUST_USE;
 err_t batchlog_choose(struct spread *s, struct fail *fail) MUST_USE;
 /* Sends the batch to these nodes. */
 void batchlog_store(struct coord_write *w, struct message_queue *out);
+/* Sends it to the spare too, as one of them is late. */
+void batchlog_ask_spare(struct coord_write *w, struct message_queue *out);
+/* Takes the answer of one of batch.nodes. ERR_BUSY: others are awaited. OK, once: enough of them
+ * keep the batch. Any other error: they never will. */
+err_t batchlog_reply(struct coord_write *w, uint8_t which, err_t err,
+                     struct message_queue *out) MUST_USE;
 /* Lets them forget it. */
 void batchlog_remove(struct coord_write *w, struct message_queue *out);
 

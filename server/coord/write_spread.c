@@ -21,6 +21,13 @@
 #include "repair/local.h"
 #include "server/coord/outcome.h"
 
+enum {
+    OVERTAKEN_US = 5 * 1000 * 1000,
+    /* A second forwarder is asked after twice what they took lately, within these bounds. */
+    FORWARDER_US_MIN = 20 * 1000,
+    FORWARDER_US_MAX = 700 * 1000,
+};
+
 static uint32_t bit(uint16_t replica)
 {
     return UINT32_C(1) << replica;
@@ -67,6 +74,28 @@ void spread_send(struct coord_write *w, struct spread_write *x, member_number me
 {
     address_to(w, x, member);
     message_push(out, &x->message.head);
+}
+
+/* --- Nodes that keep a write waiting ---------------------------------------------------------- */
+
+void spread_note_trip(const struct spread *s, int64_t *most_us)
+{
+    int64_t us = s->o.env->now.mono.us - s->asked_at.us + 1;
+    *most_us -= *most_us / 16;
+    if (us > *most_us)
+        *most_us = us;
+}
+
+void spread_note_overtaken(const struct spread *s, member_number member)
+{
+    s->o.env->overtaken = member;
+    s->o.env->overtaken_until.us = s->o.env->now.mono.us + OVERTAKEN_US;
+}
+
+bool spread_avoids(const struct spread *s, const struct member *m)
+{
+    const struct coord_env *e = s->o.env;
+    return member_lags(m) || (m->number == e->overtaken && e->now.mono.us < e->overtaken_until.us);
 }
 
 /* --- Hints ------------------------------------------------------------------------------------ */
@@ -242,19 +271,37 @@ static void send_one(struct coord_write *w, struct part *p, uint16_t replica,
     spread_send(w, x, x->member, out);
 }
 
-/* One of these replicas, by lot: a settled one, if there is any, as what it was to pass on is lost
- * with it. */
+/* One of these replicas, by lot: a settled one that does not lag, if there is any, as what it was
+ * to pass on is lost with it. */
 static uint16_t pick_forwarder(struct spread *s, const struct part *p, uint32_t replicas)
 {
     uint32_t settled = replicas & replicas_settled(&p->all);
     if (settled)
         replicas = settled;
+    uint32_t prompt = replicas;
+    for (uint16_t i = 0; i < p->all.count; i++)
+        if ((replicas >> i & 1) && spread_avoids(s, member_of(p, i)))
+            prompt &= ~bit(i);
+    if (prompt)
+        replicas = prompt;
     uint32_t n = (uint32_t)__builtin_popcount(replicas);
     uint32_t nth = n > 1 && s->o.env->random ? (uint32_t)prng_below(s->o.env->random, n) : 0;
     uint16_t i = 0;
     for (;; i++)
         if ((replicas >> i & 1) && nth-- == 0)
             return i;
+}
+
+/* A write that needs no far replica does not wait for the forwarder: hints make up for it. */
+static void watch_forwarder(struct coord_write *w)
+{
+    struct spread *s = w->spread;
+    const struct coord_env *e = s->o.env;
+    int64_t us = FORWARDER_US_MIN + 2 * e->forwarder_us;
+    s->asked_at = e->now.mono;
+    if (!level_is_local(s->o.cl))
+        w->due.us =
+            e->now.mono.us + (e->forwarder_us && us < FORWARDER_US_MAX ? us : FORWARDER_US_MAX);
 }
 
 /* Replicas of a remote datacenter: one message to one of them, which takes the others' along. */
@@ -277,6 +324,8 @@ static void send_remote_dc(struct coord_write *w, struct part *p, uint32_t repli
             }
         x->message.forward = forward;
         x->message.forward_count = count;
+        p->passed |= others;
+        watch_forwarder(w);
     }
     spread_send(w, x, x->member, out);
 }
@@ -325,6 +374,32 @@ static void send_parts(struct coord_write *w, struct message_queue *out)
     /* Of ANY there may be nobody to write to. */
     for (size_t i = 0; i < s->o.count; i++)
         judge(w, &s->parts[i], out);
+}
+
+/* Replicas whose forwarder is silent are sent their copies by one of themselves. */
+static void pass_again(struct coord_write *w, struct part *p, struct message_queue *out)
+{
+    for (uint32_t left = p->passed & p->out & ~p->twice; left;) {
+        struct bytes name = member_of(p, (uint16_t)__builtin_ctz(left))->dc;
+        uint32_t dc = of_dc(p, left, name), silent = of_dc(p, p->out & ~p->passed, name);
+        left &= ~dc;
+        if (silent == 0)
+            continue;
+        spread_note_overtaken(w->spread, member_of(p, (uint16_t)__builtin_ctz(silent))->number);
+        p->twice |= dc;
+        send_remote_dc(w, p, dc, out);
+    }
+}
+
+void coord_write_tick(struct coord_write *w, struct message_queue *out)
+{
+    struct spread *s = w->spread;
+    if (!s->decided && s->batch.count && !s->batch.stored)
+        batchlog_ask_spare(w, out);
+    for (size_t i = 0; !s->decided && i < s->o.count; i++)
+        if (!s->parts[i].reached)
+            pass_again(w, &s->parts[i], out);
+    w->due.us = 0;
 }
 
 /* --- Start ------------------------------------------------------------------------------------ */
@@ -395,7 +470,7 @@ err_t spread_start(struct coord_write *w, const struct coord_write_options *o,
 static void move_sets(struct part *p, const struct part *was)
 {
     uint32_t absent = was->kept | was->keeping;
-    p->kept = p->keeping = 0;
+    p->kept = p->keeping = p->passed = p->twice = 0;
     p->out = p->acked = p->failed = p->answered = p->refused = p->hinted = 0;
     memset(p->errs, 0, sizeof p->errs);
     for (uint16_t i = 0; i < was->all.count; i++) {
@@ -408,6 +483,7 @@ static void move_sets(struct part *p, const struct part *was)
         p->answered |= (was->answered >> i & 1) << to;
         p->refused |= (was->refused >> i & 1) << to;
         p->hinted |= (was->hinted >> i & 1) << to;
+        p->twice |= (was->twice >> i & 1) << to;
         p->errs[to] = was->errs[i];
     }
 }
@@ -487,6 +563,15 @@ static void replica_reply(struct coord_write *w, struct spread_write *x, err_t e
     uint16_t replica = replica_of(p, x->member);
     if (replica == UINT16_MAX)
         return;
+    if (__builtin_expect(p->passed | p->twice, 0)) {
+        if (err == OK && x->message.forward_count && !p->twice)
+            spread_note_trip(w->spread, &w->spread->o.env->forwarder_us);
+        /* Of two answers a yes counts, else the last. */
+        if ((p->twice & bit(replica)) && (err != OK || (p->acked & bit(replica)))) {
+            p->twice &= ~bit(replica);
+            return;
+        }
+    }
     p->out &= ~bit(replica);
     if (err == ERR_STALE_EPOCH) {
         view_refused(w, p, x->message.head.epoch, out);
@@ -582,18 +667,13 @@ static void batch_reply(struct coord_write *w, struct spread_write *x, err_t err
                         struct message_queue *out)
 {
     struct spread *s = w->spread;
-    s->batch.errs[x->member] = err;
-    s->batch.answered++;
-    if (err == OK)
-        s->batch.acked++;
-    else if (w->err == OK)
+    if (w->err == OK)
         w->err = err;
-    /* Given up: what was stored of it will be replayed */
-    if (s->decided)
-        return;
-    if (err != OK) {
+    err = batchlog_reply(w, (uint8_t)x->member, err, out);
+    if (err != OK && err != ERR_BUSY) {
         decide(s, NULL);
-    } else if (s->batch.acked == s->batch.count) {
+    } else if (err == OK) {
+        w->due.us = 0;
         s->batch.stored = true;
         s->o.env->batches_stored++;
         send_parts(w, out);

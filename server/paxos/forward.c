@@ -21,7 +21,9 @@ enum {
     SLOW_US = 600 * 1000,
     SLOW_US_MAX = 1500 * 1000,
     TRIPS = 6,
+    /* Each time that it is silent again it is left alone for twice as long. */
     AVOIDED_US = 5 * 1000 * 1000,
+    AVOIDED_US_MAX = 60 * 1000 * 1000,
     AVOIDED_MAX = 8,
     CLOCKS = 64,
 };
@@ -36,6 +38,7 @@ struct forwards {
     struct avoided {
         member_number member;
         struct mono_us until;
+        int64_t for_us;
     } avoided[AVOIDED_MAX];
     struct known_clock {
         member_number member;
@@ -115,7 +118,13 @@ static void avoid(struct forwards *f, member_number member)
         if (a->until.us < oldest->until.us)
             oldest = a;
     }
-    *oldest = (struct avoided){member, {f->shard->host.now.mono.us + AVOIDED_US}};
+    int64_t now_us = f->shard->host.now.mono.us, us = AVOIDED_US;
+    if (oldest->member == member && oldest->until.us > now_us)
+        us = oldest->for_us;
+    else if (oldest->member == member && oldest->until.us &&
+             now_us - oldest->until.us < AVOIDED_US_MAX)
+        us = 2 * oldest->for_us < AVOIDED_US_MAX ? 2 * oldest->for_us : AVOIDED_US_MAX;
+    *oldest = (struct avoided){member, {now_us + us}, us};
 }
 
 bool forwards_can(const struct forwards *f, const struct message_cas *c, const struct member *m)

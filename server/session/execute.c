@@ -318,8 +318,8 @@ void execute_read_due(struct request *r)
     if (view_is_alone(r->host->coord.view))
         return;
     struct mono_us due = coord_read_deadline(r->read);
-    if (due.us < r->host->reads_due.us)
-        r->host->reads_due = due;
+    if (due.us < r->host->spares_due.us)
+        r->host->spares_due = due;
 }
 
 static bool is_out(const struct request *r, enum coord_progress progress)
@@ -808,15 +808,17 @@ static void time_out(struct request *r)
     execute_finish(r);
 }
 
-/* Reads that would ask one more replica by now. */
-static void tick_reads(struct session_host *h)
+/* Requests that would ask one more node by now. */
+static void tick_spares(struct session_host *h)
 {
-    if (h->reads_due.us > h->now.mono.us)
+    if (h->spares_due.us > h->now.mono.us)
         return;
-    h->reads_due = MONO_NEVER;
+    h->spares_due = MONO_NEVER;
     list_for_each_safe(it, tmp, &h->requests)
     {
         struct request *r = container_of(it, struct request, link);
+        if (r->kind == REQUEST_WRITE && r->write.due.us && !r->answered)
+            execute_write_tick(r);
         if (r->read == NULL || r->answered)
             continue;
         enum coord_progress progress = coord_read_tick(r->read, h->out);
@@ -838,7 +840,7 @@ void session_tick(struct session_host *h)
         if (!r->answered && r->deadline.us <= h->now.mono.us)
             time_out(r);
     }
-    tick_reads(h);
+    tick_spares(h);
     session_look(h);
     session_end_stalled(h);
     login_tick(h);

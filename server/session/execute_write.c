@@ -59,6 +59,21 @@ static err_t send_read(struct request *r, const struct read_command *command)
     return OK;
 }
 
+/* The write may want to be looked at sooner than the next tick. */
+static void note_due(struct request *r)
+{
+    if (__builtin_expect(r->write.due.us != 0, 0) && r->write.due.us < r->host->spares_due.us)
+        r->host->spares_due = r->write.due;
+}
+
+void execute_write_tick(struct request *r)
+{
+    if (r->write.due.us <= r->host->now.mono.us)
+        coord_write_tick(&r->write, r->host->out);
+    r->refs = r->write.pending + r->reads_out;
+    note_due(r);
+}
+
 /* Sends the next read the statement needs before it can be built, or builds and writes. */
 static err_t modify_advance(struct request *r)
 {
@@ -116,6 +131,7 @@ static err_t modify_advance(struct request *r)
                                     .counts = r->counts};
     TRY(coord_write_start(&r->write, &o, h->out, &r->fail));
     r->refs = r->write.pending + r->reads_out;
+    note_due(r);
     if (r->is_watched)
         request_sent(r);
     return OK;
@@ -252,6 +268,8 @@ void execute_write_reply(struct request *r, struct message *m)
         request_sent(r);
     if (progress != COORD_WAIT)
         answer_write(r);
+    else
+        note_due(r);
 }
 
 static err_t batch_parts(struct request *r, const struct request_batch *b,

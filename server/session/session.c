@@ -24,7 +24,7 @@ void session_host_init(struct session_host *h, uint16_t shard, const struct topo
     h->limits = limits;
     h->schema = view->schema;
     h->out = out;
-    h->reads_due = h->look_due = MONO_NEVER;
+    h->spares_due = h->look_due = MONO_NEVER;
     prng_init(&h->random, seed);
     h->coord.self = shard;
     h->coord.topology = t;

@@ -94,7 +94,7 @@ struct session_host {
     struct list prepared_lru;   /* least recently used first */
     uint64_t shapes;            /* shapes of prepared statements numbered so far, see prepared.c */
     struct coord_spares spares; /* of reads */
-    struct mono_us reads_due;   /* no read's coord_read_deadline() is earlier */
+    struct mono_us spares_due;  /* no request would ask one more node before */
     struct buf spare_rows[SESSION_SPARE_ROWS]; /* emptied results, for the next ones */
     uint32_t spare_rows_count;
     uint32_t sessions_count, requests_count, free_requests_count;

@@ -347,6 +347,8 @@ void execute_read_due(struct request *r);
 void execute_write_reply(struct request *r, struct message *m);
 /* Answers a write that is out of time. */
 void execute_write_timeout(struct request *r);
+/* Looks at a write that has a time at which it asks another node. */
+void execute_write_tick(struct request *r);
 
 /* What SELECTs from tables and views share. */
 struct read_command;

@@ -1050,8 +1050,8 @@ struct mono_us shard_deadline(const struct shard *s)
         if (tick < d.us)
             d.us = tick;
     }
-    if (s->host.reads_due.us < d.us)
-        d = s->host.reads_due;
+    if (s->host.spares_due.us < d.us)
+        d = s->host.spares_due;
     if (s->host.look_due.us < d.us)
         d = s->host.look_due;
     if (s->parked.head && s->host.now.mono.us + PARKED_US < d.us)
