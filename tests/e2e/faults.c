@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <sys/epoll.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
@@ -13,6 +14,7 @@
 
 struct faults {
     _Atomic int64_t clock_ahead_s; /* of the wall clock; negative: it is behind */
+    _Atomic int64_t stuck_thread;  /* the id of one that does not come back from its poll */
 };
 
 static const struct faults none;
@@ -34,6 +36,14 @@ int clock_gettime(clockid_t clock, struct timespec *t)
     int result = (int)syscall(SYS_clock_gettime, clock, t);
     if (result == 0 && (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE))
         t->tv_sec += faults->clock_ahead_s;
+    return result;
+}
+
+int epoll_wait(int fd, struct epoll_event *events, int count, int timeout_ms)
+{
+    int result = (int)syscall(SYS_epoll_pwait, fd, events, count, timeout_ms, NULL, 0);
+    while (faults->stuck_thread && faults->stuck_thread == syscall(SYS_gettid))
+        usleep(1000);
     return result;
 }
 

@@ -6,13 +6,15 @@
     faults.set(clock_ahead_s=0)
 """
 
+import contextlib
 import mmap
 import os
+import pathlib
 import subprocess
 
 import helenus
 
-NAMES = ['clock_ahead_s']  # the members of struct faults, 64 bits each
+NAMES = ['clock_ahead_s', 'stuck_thread']  # the members of struct faults, 64 bits each
 
 
 class Faults:
@@ -31,3 +33,13 @@ class Faults:
     def set(self, **faults):
         for name, value in faults.items():
             self.values[NAMES.index(name)] = value
+
+    @contextlib.contextmanager
+    def stuck(self, pid, name):
+        """That thread of the process stops meanwhile, and the others go on."""
+        self.set(stuck_thread=next(int(t.name) for t in pathlib.Path(f'/proc/{pid}/task').iterdir()
+                                   if (t / 'comm').read_text().strip() == name))
+        try:
+            yield
+        finally:
+            self.set(stuck_thread=0)

@@ -1,7 +1,11 @@
-"""Nodes that are neither well nor dead, and what was acknowledged: clocks that are wrong
-(faults.py), and a coordinator that is lost with most of a batch."""
+"""Nodes that are neither well nor dead, and what was acknowledged: threads that are stuck and clocks
+that are wrong (faults.py), links of one direction, and a coordinator that is lost with most of a
+batch."""
 
+import json
 import re
+import time
+import urllib.error
 import urllib.request
 
 import pytest
@@ -29,10 +33,122 @@ def ask(cluster, node, question):
         c.close()
 
 
-def pending_hints(node):
+def metric(node, name):
     with urllib.request.urlopen(f'http://{node}:7199/metrics', timeout=30) as answer:
         text = answer.read().decode()
-    return sum(map(float, re.findall(r'^helenus_hints_pending\S* (\S+)$', text, re.M)))
+    return sum(map(float, re.findall(rf'^{re.escape(name)}\S* (\S+)$', text, re.M)))
+
+
+def pending_hints(node):
+    return metric(node, 'helenus_hints_pending')
+
+
+def health(node, item):
+    """The texts of that item."""
+    try:
+        answer = urllib.request.urlopen(f'http://{node}:7199/health', timeout=30)
+    except urllib.error.HTTPError as e:  # it takes no clients
+        answer = e
+    with answer:
+        return ' '.join(i['text'] for i in json.load(answer)['items'] if i['name'] == item)
+
+
+def with_faults(make_cluster, tmp_path, count, *settings):
+    """A cluster, and the faults of its last node."""
+    cluster = make_cluster({'dc1': count}, 'num_tokens=4', *settings, start=False)
+    faults = Faults(tmp_path)
+    cluster.start(*cluster.nodes[:-1])
+    cluster.start(cluster.nodes[-1], env=faults.environment)
+    for node in cluster.nodes:
+        wait_until_seen('UN', node, *cluster.nodes)
+    return cluster, faults
+
+
+def status_events(session):
+    events = []
+    session.cluster.control_connection._connection.register_watcher(
+        'STATUS_CHANGE', lambda e: events.append((e['change_type'], e['address'][0])))
+    return events
+
+
+def requests():
+    """One of each kind that may go by way of any replica."""
+    for k in range(4):
+        yield f'INSERT INTO ks.t (k, v) VALUES ({k}, 1)'
+        yield f'SELECT v FROM ks.t WHERE k = {k}'
+        yield (f'BEGIN BATCH INSERT INTO ks.t (k) VALUES ({k}); '
+               f'INSERT INTO ks.t (k) VALUES ({k + 1}); APPLY BATCH')
+        yield f'UPDATE ks.t SET v = 2 WHERE k = {k} IF v = 1'
+    yield 'SELECT k FROM ks.t'
+
+
+def with_table(cluster, **factors):
+    session = cluster.session(cluster.nodes[0])
+    cluster.keyspace(session, 'ks', **factors)
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v int)')
+    for text in requests():
+        session.execute(statement(text, 'QUORUM'))
+    return session
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize('thread', ['loop-0', pytest.param('commitlog', marks=pytest.mark.long)])
+def test_a_thread_is_stuck(make_cluster, tmp_path, thread):
+    cluster, faults = with_faults(make_cluster, tmp_path, 3)
+    first, _, stuck = cluster.nodes
+    session = with_table(cluster)
+    cause = f'its thread {thread} does not answer'
+    with faults.stuck(cluster.pid(stuck), thread):
+        for text in requests():  # before anybody knows
+            session.execute(statement(text, 'QUORUM'))
+        eventually(lambda: f'Note: /{stuck} is stuck: {cause}' in nodetool(first, 'status'))
+        for node in cluster.nodes:
+            eventually(lambda n=node: cause in health(n, 'node_stuck'))
+            assert metric(node, f'helenus_node_state{{address="{stuck}:7000",state="stuck"') == 1
+        for text in requests():
+            session.execute(statement(text, 'QUORUM'))
+        needs_it = session.execute_async(statement('INSERT INTO ks.t (k) VALUES (9)', 'ALL'))
+    needs_it.result()
+    eventually(lambda: stuck not in health(first, 'node_stuck'))
+    eventually(lambda: 'this node is no longer stuck, after' in cluster.log_text(stuck))
+    assert f'this node is stuck: {cause}' in cluster.log_text(stuck)
+
+
+@pytest.mark.long
+def test_clients_leave_a_loop_that_is_stuck(make_cluster, tmp_path):
+    cluster, faults = with_faults(make_cluster, tmp_path, 3)
+    first, _, stuck = cluster.nodes
+    events = status_events(cluster.session(first))
+    client = cluster.wire(stuck)
+    with faults.stuck(cluster.pid(stuck), 'loop-0'):
+        began = time.monotonic()
+        eventually(lambda: events == [('DOWN', stuck)])
+        assert client.sock.recv(1) == b''
+        assert 9 < time.monotonic() - began < 20
+    eventually(lambda: events == [('DOWN', stuck), ('UP', stuck)])
+    assert ask(cluster, stuck, 'SELECT key FROM system.local')
+
+
+@pytest.mark.long
+@pytest.mark.parametrize('count', [3, 5])
+def test_nobody_waits_for_a_node_that_is_stuck(make_cluster, tmp_path, count):
+    cluster, faults = with_faults(make_cluster, tmp_path, count)
+    session = with_table(cluster, dc1=3)
+
+    def times(seconds):
+        until, found = time.monotonic() + seconds, []
+        while time.monotonic() < until:
+            for text in requests():
+                began = time.monotonic()
+                session.execute(statement(text, 'QUORUM'))
+                found.append(time.monotonic() - began)
+        return sorted(found)
+    well = times(4)
+    with faults.stuck(cluster.pid(cluster.nodes[-1]), 'loop-0'):
+        first, later = times(1), times(8)
+    p99 = [t[len(t) * 99 // 100] for t in (well, first, later)]
+    print('p99 when well, in the first second, later:', p99)
+    assert p99[1] < 0.1 + 2 * p99[0] and p99[2] < 2 * p99[0] + 0.005
 
 
 def generation(cluster, node):

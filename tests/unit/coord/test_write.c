@@ -524,6 +524,38 @@ static enum coord_progress answer_of(struct run *r, struct message *m, err_t err
     return progress;
 }
 
+/* The forwarder is silent: a second one gets the other copies. Each replica answers twice then, in
+ * any order, and only who has said no yes is left a hint. */
+static void test_second_forwarder(void **state)
+{
+    (void)state;
+    for (int fails_first = 0; fails_first < 2; fails_first++) {
+        struct run r;
+        assert_int_equal(start(&r, "dc1/r1 dc2/r1 dc2/r2 dc2/r3",
+                               "NetworkTopologyStrategy dc1 1 dc2 3", CL_QUORUM, 017),
+                         OK);
+        take_out(&r);
+        struct message *sent[6];
+        assert_true(r.w.due.us > r.c.env.now.mono.us);
+        coord_write_tick(&r.w, &r.out);
+        take_out(&r);
+        assert_int_equal(r.lent_count, 6);
+        memcpy(sent, r.lent, sizeof sent);
+        assert_true(sent[0]->node == 0 && sent[4]->node != sent[1]->node);
+        for (int i = 2; fails_first && i < 4; i++)
+            assert_int_equal(answer_of(&r, sent[i], ERR_LOST), COORD_WAIT);
+        assert_int_equal(answer_of(&r, sent[0], OK), COORD_WAIT);
+        assert_int_equal(answer_of(&r, sent[4], OK), COORD_WAIT);
+        assert_int_equal(answer_of(&r, sent[5], OK), COORD_DECIDED);
+        assert_int_equal(coord_write_err(&r.w, &r.fail), OK);
+        for (int i = 1; i < (fails_first ? 2 : 4); i++)
+            answer_of(&r, sent[i], ERR_TIMED_OUT);
+        assert_int_equal(r.hints, 1u << node_of(sent[1]));
+        assert_int_equal(answer_of(&r, r.lent[0], OK), COORD_ENDED);
+        end(&r);
+    }
+}
+
 /* A replica that refuses by epoch gets the write again under each newer view, until time is up. */
 static void test_stale_epoch(void **state)
 {
@@ -767,10 +799,12 @@ static void test_batchlog_lost(void **state)
         struct batch b;
         assert_int_equal(start_batch(&b, "dc1/r1 dc1/r2 dc1/r3", CL_ONE, 7), OK);
         struct message_write *stored[2] = {next_message(&b, true), next_message(&b, true)};
-        if (errs[i] != OK)
-            assert_int_equal(batch_answer(&b, stored[0], errs[i]), COORD_DECIDED);
-        else
+        if (errs[i] != OK) {
+            assert_int_equal(batch_answer(&b, stored[0], errs[i]), COORD_WAIT);
+            assert_int_equal(batch_answer(&b, next_message(&b, true), errs[i]), COORD_DECIDED);
+        } else {
             coord_write_timeout(&b.w);
+        }
         assert_int_equal(coord_write_err(&b.w, &b.fail),
                          errs[i] == ERR_IO ? ERR_WRITE_FAILURE : ERR_WRITE_TIMEOUT);
         assert_string_equal(b.fail.write_type, "BATCH_LOG");
@@ -783,6 +817,71 @@ static void test_batchlog_lost(void **state)
         assert_null(b.out.head);
         end_batch(&b);
     }
+}
+
+/* Begins another batch in the same cluster, whatever is out of the last. */
+static void start_next_batch(struct batch *b, uint16_t cl)
+{
+    struct coord_write_options o = {.env = &b->c.env,
+                                    .cl = cl,
+                                    .type = "BATCH",
+                                    .mutations = b->mutations,
+                                    .count = 2,
+                                    .arena = &b->c.arena,
+                                    .sender = &asker};
+    b->w.pending = 0;
+    b->out = (struct message_queue){0};
+    coord_write_end(&b->w);
+    assert_int_equal(coord_write_start(&b->w, &o, &b->out, &b->fail), OK);
+}
+
+/* One keeper is silent: a third is asked, all three forget the batch, and the next batches do not
+ * wait for the silent one. */
+static void test_spare_keeper(void **state)
+{
+    (void)state;
+    static const char *const clusters[] = {"dc1/r1 dc1/r1 dc1/r1", "dc1/r1 dc1/r1 dc1/r1 dc1/r1"};
+    for (int i = 0; i < 2; i++) {
+        struct batch b;
+        assert_int_equal(start_batch(&b, clusters[i], CL_ONE, i ? 017 : 7), OK);
+        struct message_write *silent = next_message(&b, true), *prompt = next_message(&b, true);
+        assert_int_equal(batch_answer(&b, prompt, OK), COORD_WAIT);
+        assert_in_range(b.w.due.us - b.c.env.now.mono.us, 1, 100000);
+        b.c.env.now.mono = b.w.due;
+        coord_write_tick(&b.w, &b.out);
+        struct message_write *spare = next_message(&b, true);
+        assert_int_equal(node_of(&spare->head),
+                         i ? 6 - node_of(&silent->head) - node_of(&prompt->head) : 0);
+        assert_int_equal(batch_answer(&b, spare, OK), COORD_WAIT);
+        assert_non_null(b.out.head);
+        assert_int_equal(batch_answer(&b, silent, ERR_TIMED_OUT), COORD_WAIT);
+        assert_int_equal(run_batch(&b, 0, OK, OK), 3);
+        assert_int_equal(coord_write_err(&b.w, &b.fail), OK);
+        for (int round = 0; round < 20; round++) {
+            start_next_batch(&b, CL_ONE);
+            assert_int_not_equal(next_message(&b, true)->head.node, silent->head.node);
+            assert_int_not_equal(next_message(&b, true)->head.node, silent->head.node);
+        }
+        b.w.pending = 0;
+        end_batch(&b);
+    }
+}
+
+static void test_troubled_nodes_keep_nothing(void **state)
+{
+    (void)state;
+    static const enum trouble troubles[] = {TROUBLE_SLOW, TROUBLE_STUCK, TROUBLE_FULL};
+    struct batch b;
+    assert_int_equal(start_batch(&b, "dc1/r1 dc1/r1 dc1/r2 dc1/r3", CL_ONE, 017), OK);
+    for (int round = 0; round < 30; round++) {
+        b.c.members[3].troubles = (uint8_t)(1 << troubles[round % 3]);
+        cluster_set_up(&b.c, 017);
+        start_next_batch(&b, CL_ONE);
+        uint32_t first = node_of(&next_message(&b, true)->head);
+        assert_int_equal(1u << first | 1u << node_of(&next_message(&b, true)->head), 006);
+    }
+    b.w.pending = 0;
+    end_batch(&b);
 }
 
 /* Which nodes keep a batch: bits of those that may, how many do. */
@@ -819,16 +918,7 @@ static void test_keepers(void **state)
             assert_int_equal(count, cases[i].count);
             assert_int_equal(__builtin_popcount(now), cases[i].count);
             seen |= now;
-            b.w.pending = 0;
-            coord_write_end(&b.w);
-            struct coord_write_options o = {.env = &b.c.env,
-                                            .cl = cases[i].cl,
-                                            .type = "BATCH",
-                                            .mutations = b.mutations,
-                                            .count = 2,
-                                            .arena = &b.c.arena,
-                                            .sender = &asker};
-            err = coord_write_start(&b.w, &o, &b.out, &b.fail);
+            start_next_batch(&b, cases[i].cl);
         }
         assert_int_equal(seen, cases[i].may); /* all of them, by and by */
         b.w.pending = 0;
@@ -894,6 +984,9 @@ int main(void)
         cmocka_unit_test(test_batch),
         cmocka_unit_test(test_batchlog_lost),
         cmocka_unit_test(test_keepers),
+        cmocka_unit_test(test_spare_keeper),
+        cmocka_unit_test(test_troubled_nodes_keep_nothing),
+        cmocka_unit_test(test_second_forwarder),
         cmocka_unit_test(test_alone),
         cmocka_unit_test(test_no_longer_alone),
         cmocka_unit_test(test_who_forwards),
