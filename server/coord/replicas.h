@@ -213,9 +213,9 @@ struct contacts {
     uint16_t spare;
 };
 /* Chooses the first live replicas that satisfy the level but for those of `without`, in the order
- * of their distance: this node, its rack, its datacenter by latency, the others; then who is slow, who
- * is silent, who may lack writes (member_is_behind()), and who is stuck. While the range changes
- * its replicas those that stay are asked first, as they count twice. Errors are those of
+ * of their distance: this node, its rack, its datacenter by latency, the others; then who is slow,
+ * who is silent, who may lack writes (member_is_behind()), and who is stuck. While the range
+ * changes its replicas those that stay are asked first, as they count twice. Errors are those of
  * level_check(). */
 err_t read_contacts(uint16_t cl, const struct coord_env *e, const struct replicas *all,
                     uint32_t without, struct contacts *out, struct fail *fail) MUST_USE;

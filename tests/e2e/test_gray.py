@@ -1,6 +1,6 @@
-"""Nodes that are neither well nor dead, and what was acknowledged: threads that are stuck and clocks
-that are wrong (faults.py), links of one direction, and a coordinator that is lost with most of a
-batch."""
+"""Nodes that are neither well nor dead, and what was acknowledged: threads that are stuck and
+clocks that are wrong (faults.py), links of one direction, and a coordinator that is lost with most
+of a batch."""
 
 import json
 import re
@@ -107,8 +107,7 @@ def test_a_thread_is_stuck(make_cluster, tmp_path, thread):
             assert metric(node, f'helenus_node_state{{address="{stuck}:7000",state="stuck"') == 1
         for text in requests():
             session.execute(statement(text, 'QUORUM'))
-        needs_it = session.execute_async(statement('INSERT INTO ks.t (k) VALUES (9)', 'ALL'))
-    needs_it.result()
+        wait_until_seen('UN', stuck, first)
     eventually(lambda: stuck not in health(first, 'node_stuck'))
     eventually(lambda: 'this node is no longer stuck, after' in cluster.log_text(stuck))
     assert f'this node is stuck: {cause}' in cluster.log_text(stuck)
