@@ -113,6 +113,24 @@ static void judge_members(struct judge *j)
     }
 }
 
+static void judge_unreached(struct judge *j)
+{
+    const struct view *v = j->a->control->view;
+    uint32_t counts[MEMBERS_MAX] = {0};
+    control_count_unreached(j->a->control, counts);
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        char address[ADDRESS_TEXT_MAX];
+        if (counts[i] == 0)
+            continue;
+        address_format(v->members[i].internode, address);
+        note(j, HEALTH_WARN, ITEM_not_reached,
+             json_sprintf("%u %s from %s and cannot connect to it", counts[i],
+                          counts[i] == 1 ? "node hears" : "nodes hear", address),
+             "Open that port in this direction, and see that its broadcast_address is where it "
+             "listens");
+    }
+}
+
 static const struct {
     enum health_item item;
     enum health severity;
@@ -573,6 +591,7 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
     judge_disk(&j);
     judge_audit(&j);
     judge_members(&j);
+    judge_unreached(&j);
     judge_troubles(&j);
     judge_straggler(&j);
     judge_changes(&j);

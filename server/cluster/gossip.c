@@ -19,6 +19,10 @@ enum {
     LONELY_INTERVALS = 60, /* so long after its start a node that knows nobody asks that often */
     LATELY_INTERVALS = 20, /* a node that is down for no longer is asked each round */
     GHOST_INTERVALS = 4,   /* a message of an earlier life can be late, but not so late */
+    /* A node cannot be reached though it lives if it did so long after the first failure, and so
+     * lately. */
+    ONE_WAY_AFTER_US = 1000 * 1000,
+    ONE_WAY_HEARD_US = 5 * 1000 * 1000,
 };
 
 /* --- Begin and end ---------------------------------------------------------------------------- */
@@ -155,13 +159,42 @@ void gossip_forget(struct gossip *g, const struct uuid *host_id)
         node_forget(g, n);
 }
 
-void gossip_refused(struct gossip *g, struct now now, struct address peer)
+static void miss(struct gossip *g, struct node *n)
+{
+    if (!address_equal(n->unreached, n->address))
+        n->unreached_at = g->now.mono;
+    n->unreached = n->address;
+    n->heartbeat_unreached = 0;
+    n->is_one_way = n->arrivals.any && !node_is_shutdown(n) &&
+                    n->arrivals.alive.us > n->unreached_at.us + ONE_WAY_AFTER_US &&
+                    arrivals_silence_us(&n->arrivals, g->now.mono) < ONE_WAY_HEARD_US;
+    if (n->up)
+        node_mark_down(g, n);
+}
+
+void gossip_unreached(struct gossip *g, struct now now, struct address peer)
 {
     g->now = now;
-    for (size_t i = 0; i < g->nodes_count && !g->quiet; i++) {
+    for (size_t i = 0; i < g->nodes_count && !g->quiet; i++)
+        if (g->nodes[i] != g->self && address_equal(g->nodes[i]->address, peer))
+            miss(g, g->nodes[i]);
+}
+
+void gossip_reached(struct gossip *g, struct now now, struct address peer,
+                    const struct uuid *host_id)
+{
+    g->now = now;
+    for (size_t i = 0; i < g->nodes_count; i++) {
         struct node *n = g->nodes[i];
-        if (n != g->self && n->up && address_equal(n->address, peer))
-            node_mark_down(g, n);
+        bool has_answered = uuid_equal(&n->host_id, host_id);
+        if (n != g->self && !has_answered && address_equal(n->address, peer))
+            miss(g, n);
+        if (!has_answered || !address_equal(n->unreached, peer))
+            continue;
+        n->unreached = (struct address){0};
+        n->is_one_way = false;
+        if (!n->forgotten && !g->quiet)
+            node_hear(g, n, n->heartbeat_unreached, 0, true);
     }
 }
 
@@ -436,6 +469,18 @@ bool gossip_is_up(const struct gossip *g, const struct uuid *host_id)
 {
     const struct node *n = node_find(g, host_id);
     return n && n->up;
+}
+
+bool gossip_is_one_way(const struct gossip *g, const struct uuid *host_id)
+{
+    const struct node *n = node_find(g, host_id);
+    return n && n->is_one_way;
+}
+
+struct mono_us gossip_steady_at(const struct gossip *g, const struct uuid *host_id)
+{
+    const struct node *n = node_find(g, host_id);
+    return n ? n->steady_at : (struct mono_us){0};
 }
 
 uint32_t gossip_generation(const struct gossip *g)

@@ -4,8 +4,8 @@
  * failure detector (Hayashibara et al. 2004).
  *
  * A machine: no clock, no socket. The driver (control) calls gossip_tick() at gossip_deadline(),
- * passes what peers send, tells of links that broke, and after every call takes what is to be sent
- * (gossip_next_send()) and what has changed (gossip_next_event()).
+ * passes what peers send, tells what came of dialling, and after every call takes what is to be
+ * sent (gossip_next_send()) and what has changed (gossip_next_event()).
  *
  * A node is known by its host id; addresses may change. A state is newer by (generation, version):
  * generation grows with each start of the process, version counts the node's own changes and
@@ -91,10 +91,15 @@ bool gossip_is_enabled(const struct gossip *g);
 enum { GOSSIP_BYTES_MAX = 64 * 1024 * 1024 };
 err_t gossip_receive(struct gossip *g, struct now now, struct address from,
                      struct bytes message) MUST_USE;
-/* Says that the link to a peer's address was refused or reset, as happens when its process is gone.
- * The node is down at once, until it is heard from itself with a newer heartbeat; through others is
- * not enough, as what it last said may still be going round. It is asked for some seconds. */
-void gossip_refused(struct gossip *g, struct now now, struct address peer);
+/* Says that a connection to a peer's address could not be made, as when its process is gone or a
+ * firewall is in the way. The node is down at once. It is up again when gossip_reached() is told of
+ * it, and it is heard from itself with a newer heartbeat: up means reachable in both directions. It
+ * is asked for some seconds. */
+void gossip_unreached(struct gossip *g, struct now now, struct address peer);
+/* Says that a connection to that address was made, and who has answered. Any other node that was
+ * thought to be there is down at once. */
+void gossip_reached(struct gossip *g, struct now now, struct address peer,
+                    const struct uuid *host_id);
 /* Announces STATUS shutdown to all nodes that seem alive, because this one stops. That must be sent
  * before the links are closed. After it gossip is silent for good. */
 void gossip_shut_down(struct gossip *g, struct now now);
@@ -119,6 +124,12 @@ bool gossip_next_event(struct gossip *g, struct gossip_event *out);
 /* --- What is known ---------------------------------------------------------------------------- */
 
 bool gossip_is_up(const struct gossip *g, const struct uuid *host_id);
+/* True if the node lives, as new heartbeats show, and connections to it fail nevertheless. */
+bool gossip_is_one_way(const struct gossip *g, const struct uuid *host_id);
+/* Returns from when on clients may be told that a node is up. That is at once the first time that
+ * it is back. While it falls again and again without a restart it is after 2 s, 4 s, up to 1
+ * min. */
+struct mono_us gossip_steady_at(const struct gossip *g, const struct uuid *host_id);
 /* Returns the generation that this node goes by. It is above that of the options when others
  * remembered a later life of the node; then it is to be persisted. */
 uint32_t gossip_generation(const struct gossip *g);

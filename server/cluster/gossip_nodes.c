@@ -3,7 +3,7 @@
  * Two rules keep everybody's knowledge going one way, whatever is lost, doubled or late on the
  * network: of a node only a higher generation, or a higher version within one, replaces what is
  * known; and a node is up only after it was itself heard from, with a heartbeat newer than those
- * that were known when it went down. */
+ * that were known when it went down, and never while dialling it fails. */
 #include "server/cluster/gossip_priv.h"
 
 #include <stdlib.h>
@@ -15,6 +15,8 @@
 #define LEAP_S_MAX (360 * 86400)
 /* Leaves room for all starts to come. */
 #define GENERATION_MAX (UINT32_MAX - YEAR_S)
+
+enum { FALLS_US = 600 * 1000 * 1000, STEADY_S_MAX = 60 };
 
 static struct bytes id_key(const struct uuid *host_id)
 {
@@ -56,7 +58,9 @@ static void clear_values(struct gossip *g, struct node *n)
         n->values[key] = (struct value){0};
     }
     n->address = (struct address){0};
-    n->version = n->heartbeat = n->heartbeat_down = 0;
+    n->version = n->heartbeat = n->heartbeat_down = n->heartbeat_unreached = 0;
+    n->falls = 0;
+    n->is_one_way = false;
     arrivals_free(&n->arrivals);
 }
 
@@ -153,6 +157,25 @@ void node_mark_down(struct gossip *g, struct node *n)
     n->heartbeat_down = n->heartbeat;
     n->down_at = g->now.mono;
     gossip_event(g, GOSSIP_DOWN, n, 0);
+    if (node_is_shutdown(n))
+        return;
+    n->falls = g->now.mono.us - n->fell_at.us < FALLS_US ? n->falls + 1 : 1;
+    n->fell_at = g->now.mono;
+}
+
+static void mark_up(struct gossip *g, struct node *n)
+{
+    int64_t wait_s = n->falls < 2 ? 0 : n->falls <= 6 ? 1 << (n->falls - 1) : STEADY_S_MAX;
+    n->up = true;
+    n->steady_at.us = wait_s ? g->now.mono.us + wait_s * 1000000 : 0;
+    gossip_event(g, GOSSIP_UP, n, 0);
+}
+
+/* Who had this node's own address before is gone. */
+static bool is_out_of_reach(const struct gossip *g, const struct node *n)
+{
+    return !address_is_none(n->address) &&
+           (address_equal(n->address, n->unreached) || address_equal(n->address, g->self->address));
 }
 
 void node_hear(struct gossip *g, struct node *n, uint64_t heartbeat, int64_t age_us, bool is_own)
@@ -168,21 +191,26 @@ void node_hear(struct gossip *g, struct node *n, uint64_t heartbeat, int64_t age
     }
     if (n->up || heartbeat <= n->heartbeat_down || node_is_shutdown(n))
         return;
+    if (is_own && is_out_of_reach(g, n)) {
+        n->heartbeat_unreached = heartbeat;
+        return;
+    }
     if (is_own) {
-        n->up = n->confirmed = true;
+        n->confirmed = true;
         n->probe_due = false;
-        gossip_event(g, GOSSIP_UP, n, 0);
+        mark_up(g, n);
         return;
     }
     if (!is_newer)
         return;
     n->probe_due = g->probes_due = true;
     /* Its own word takes a few times the way to it, which may be long. */
-    if (n->confirmed || n->was_trusted || age_us >= GOSSIP_TRUST_US || address_is_none(n->address))
+    if (n->confirmed || n->was_trusted || age_us >= GOSSIP_TRUST_US ||
+        address_is_none(n->address) || is_out_of_reach(g, n))
         return;
-    n->up = n->trusted = n->was_trusted = true;
+    n->trusted = n->was_trusted = true;
     n->trusted_at = g->now.mono;
-    gossip_event(g, GOSSIP_UP, n, 0);
+    mark_up(g, n);
 }
 
 void node_conflict(struct gossip *g, struct node *n, uint32_t generation)

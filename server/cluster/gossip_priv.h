@@ -46,6 +46,15 @@ struct node {
     /* While down: the last heartbeat before, and since when. */
     uint64_t heartbeat_down;
     struct mono_us down_at;
+    /* None, or the address at which dialling it has failed, ever since that time; and the newest
+     * heartbeat that it has said itself since the last failure. */
+    struct address unreached;
+    struct mono_us unreached_at;
+    uint64_t heartbeat_unreached;
+    bool is_one_way;
+    /* How often it went down in this generation, each time within 10 min of the last, and when. */
+    uint32_t falls;
+    struct mono_us fell_at, steady_at;
     struct mono_us probed;
     bool was_probed;
     bool probe_due;               /* heard of through others while down */

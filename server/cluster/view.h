@@ -59,7 +59,7 @@ struct member {
     uint32_t features;
     /* This node's failure detector thinks so. It is always true of this node itself. */
     bool up;
-    /* It is up, and says that its port for clients is open. */
+    /* It is up, not just for a moment, and says that its port for clients is open. */
     bool takes_clients;
     /* Clients of this node have heard of it at that address. */
     bool told;

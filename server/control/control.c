@@ -696,11 +696,20 @@ void control_message(struct control *c, struct now now, struct message *m)
     control_settle(c);
 }
 
-void control_refused(struct control *c, struct now now, struct address peer)
+void control_unreached(struct control *c, struct now now, struct address peer, bool is_refused)
 {
     c->now = now;
-    gossip_refused(c->gossip, now, peer);
-    found_refused(c, peer);
+    gossip_unreached(c->gossip, now, peer);
+    if (is_refused)
+        found_refused(c, peer);
+    control_settle(c);
+}
+
+void control_reached(struct control *c, struct now now, struct address peer,
+                     const struct uuid *host_id)
+{
+    c->now = now;
+    gossip_reached(c->gossip, now, peer, host_id);
     control_settle(c);
 }
 
@@ -710,9 +719,14 @@ void control_tick(struct control *c, struct now now)
     if (pulses_deadline(&c->pulses).us <= now.mono.us) {
         pulses_beat(&c->pulses, now.mono, &c->out);
         troubles_review(c);
+        unreached_review(c);
     }
     gossip_tick(c->gossip, now);
     metadata_tick(c->metadata, now);
+    if (c->view_due.us && c->view_due.us <= now.mono.us) {
+        c->view_due.us = 0;
+        c->view_is_old = true;
+    }
     look_behind(c);
     moves_tick(c);
     control_settle(c);

@@ -123,6 +123,8 @@ struct control {
     bool serves;
     /* Something has changed since the view was made. */
     bool view_is_old;
+    /* Not 0: it will be old then, as clients are to hear of a member that is up. */
+    struct mono_us view_due;
     /* So many receivers of the view have not taken it over. */
     uint32_t pending;
     struct message_view *messages;
@@ -235,8 +237,14 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
 void control_free(struct control *c);
 /* Takes a request to ENDPOINT_CONTROL, or the reply to one of control's own. */
 void control_message(struct control *c, struct now now, struct message *m);
-/* Is told that a link of control's lane to that address was refused or reset. */
-void control_refused(struct control *c, struct now now, struct address peer);
+/* Is told that control's lane could not connect to that address; is_refused: nobody listens. */
+void control_unreached(struct control *c, struct now now, struct address peer, bool is_refused);
+/* Is told that it could, and who has answered. */
+void control_reached(struct control *c, struct now now, struct address peer,
+                     const struct uuid *host_id);
+/* Adds to counts[i] how many living nodes, this one among them, hear of member i of the view and
+ * cannot connect to it. */
+void control_count_unreached(const struct control *c, uint32_t *counts);
 /* Is told that the node at that address is of another cluster of the same name. */
 void control_elsewhere(struct control *c, struct now now, struct address peer);
 /* Does what is due by now. */

@@ -42,6 +42,8 @@ void control_announce_status(struct control *c);
 
 /* control_troubles.c: looks what troubles this node has now, and tells what has changed. */
 void troubles_review(struct control *c);
+/* Likewise for the members that live and cannot be reached from here. */
+void unreached_review(struct control *c);
 
 /* Takes the next step of a change of membership, if it is due and can be taken. */
 void moves_tick(struct control *c);

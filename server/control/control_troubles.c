@@ -1,5 +1,5 @@
 /* This node's troubles (server/cluster/trouble.h): gathered at each beat, told to the others, and
- * to the log when one begins and ends. */
+ * to the log when one begins and ends. Likewise the members that it cannot connect to. */
 #include "server/control/control_priv.h"
 
 /* Each announcement makes a new view on all nodes: mere causes are told no more often. */
@@ -46,5 +46,53 @@ void troubles_review(struct control *c)
     struct buf value = {0};
     troubles_put(&value, &is);
     gossip_announce(c->gossip, GOSSIP_PULSE, value.n ? buf_bytes(&value) : bytes_str(""));
+    buf_free(&value);
+}
+
+/* --- Links of one direction ------------------------------------------------------------------- */
+
+static bool says_unreached(const struct control *c, const struct uuid *by, member_number member)
+{
+    struct bytes v = gossip_value(c->gossip, by, GOSSIP_UNREACHED);
+    for (size_t i = 0; i + 2 <= v.n; i += 2)
+        if (load_be16(v.p + i) == member)
+            return true;
+    return false;
+}
+
+void control_count_unreached(const struct control *c, uint32_t *counts)
+{
+    const struct view *v = c->view;
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        const struct uuid *by = &v->members[i].host_id;
+        if (!v->members[i].up || gossip_value(c->gossip, by, GOSSIP_UNREACHED).n == 0)
+            continue;
+        for (uint32_t k = 0; k < v->members_count; k++)
+            counts[k] += says_unreached(c, by, v->members[k].number);
+    }
+}
+
+void unreached_review(struct control *c)
+{
+    const struct uuid *self = &c->node->host_id;
+    struct buf value = {0};
+    for (uint32_t i = 0; i < c->view->members_count; i++) {
+        const struct member *m = &c->view->members[i];
+        char address[ADDRESS_TEXT_MAX];
+        bool is = gossip_is_one_way(c->gossip, &m->host_id);
+        if (is)
+            buf_be16(&value, m->number);
+        if (is == says_unreached(c, self, m->number))
+            continue;
+        address_format(m->internode, address);
+        if (is)
+            buf_printf(&c->notes, "%s is not reached: it lives, but connections to it fail\n",
+                       address);
+        else
+            buf_printf(&c->remarks, "%s is no longer a node that lives and is not reached\n",
+                       address);
+    }
+    if (value.n || gossip_value(c->gossip, self, GOSSIP_UNREACHED).n)
+        gossip_announce(c->gossip, GOSSIP_UNREACHED, value.n ? buf_bytes(&value) : bytes_str(""));
     buf_free(&value);
 }

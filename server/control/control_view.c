@@ -39,6 +39,16 @@ static struct uuid shown_version(struct control *c)
     return c->text_version;
 }
 
+static bool is_steady(struct control *c, const struct uuid *id)
+{
+    struct mono_us at = gossip_steady_at(c->gossip, id);
+    if (at.us <= c->now.mono.us)
+        return true;
+    if (c->view_due.us == 0 || at.us < c->view_due.us)
+        c->view_due = at;
+    return false;
+}
+
 static struct member make_member(struct control *c, const struct metadata_member *m)
 {
     const struct change *x = change_of_member(&metadata_current(c->metadata)->changes, m->number);
@@ -92,7 +102,7 @@ static struct member make_member(struct control *c, const struct metadata_member
     control_troubles_of(c, &m->host_id, &troubles);
     out.troubles = out.up ? troubles.set : 0;
     struct bytes open = gossip_value(c->gossip, &m->host_id, GOSSIP_RPC_READY);
-    out.takes_clients = out.up && bytes_equal_str(open, "1");
+    out.takes_clients = out.up && bytes_equal_str(open, "1") && is_steady(c, &m->host_id);
     out.told =
         out.takes_clients || (before && before->told && address_equal(before->native, out.native));
     return out;

@@ -89,8 +89,8 @@ static void peer_free(struct lane *l, struct peer *p)
         l->accepted_count--;
     else
         map_del(&l->by_address, bytes_of(&p->key, sizeof p->key));
-    if (p->refused)
-        l->refused_count--;
+    if (p->dialled.outcome)
+        l->dialled_count--;
     l->stats.links--;
     l->stats.bytes_sent += link_bytes_sent(p->link);
     link_free(p->link);
@@ -479,12 +479,25 @@ static void look_who_dialled(const struct lane *l, struct peer *p)
     p->is_stranger = l->view && view_self(l->view) && (m == NULL || m->is_dead);
 }
 
+static void note_dialled(struct lane *l, struct peer *p, enum dial_outcome outcome)
+{
+    if (!l->o.is_control)
+        return;
+    l->dialled_count += p->dialled.outcome == DIAL_NONE;
+    p->dialled = (struct lane_dialled){link_peer(p->link), outcome, link_peer_id(p->link)};
+}
+
 /* The handshake is done, or has failed. */
 static void state_changed(struct lane *l, struct peer *p)
 {
     lane_touch_output(l, p);
-    if (!p->accepted || link_state(p->link) != LINK_OPEN)
+    if (link_state(p->link) != LINK_OPEN)
         return;
+    if (!p->accepted) {
+        p->ends_well = true;
+        note_dialled(l, p, DIAL_OPENED);
+        return;
+    }
     look_who_dialled(l, p);
     /* Who dials us lives: do not wait to dial it. */
     struct peer *ours = find_peer(l, link_peer(p->link));
@@ -618,10 +631,9 @@ void lane_broke(struct lane *l, struct now now, struct link *link, bool refused,
         note_deadline(l, p);
         if (link_is_elsewhere(link))
             l->elsewhere = link_peer(link);
-        if (refused && !p->refused) {
-            p->refused = true;
-            l->refused_count++;
-        }
+        if (refused || !p->ends_well)
+            note_dialled(l, p, refused ? DIAL_REFUSED : DIAL_FAILED);
+        p->ends_well = false;
         for (struct message *m; (m = pending_take_of_link(&l->pending, &p->pending));)
             give_back(l, m, ERR_LOST, out);
     }
@@ -652,8 +664,10 @@ struct link *lane_next_output(struct lane *l)
 static void close_link(struct lane *l, struct now now, struct peer *p, const char *why,
                        struct message_queue *out)
 {
-    if (why)
+    if (why) {
         link_close(p->link, why);
+        p->ends_well = true;
+    }
     if (p->taken)
         lane_touch_output(l, p);
     else
@@ -686,18 +700,18 @@ struct mono_us lane_deadline(const struct lane *l)
     return earlier(earlier(pending_deadline(&l->pending), l->held_due), l->links_due);
 }
 
-bool lane_next_refused(struct lane *l, struct address *out)
+bool lane_next_dialled(struct lane *l, struct lane_dialled *out)
 {
-    if (l->refused_count == 0)
+    if (l->dialled_count == 0)
         return false;
     list_for_each(it, &l->peers)
     {
         struct peer *p = container_of(it, struct peer, all);
-        if (!p->refused)
+        if (p->dialled.outcome == DIAL_NONE)
             continue;
-        p->refused = false;
-        l->refused_count--;
-        *out = link_peer(p->link);
+        *out = p->dialled;
+        p->dialled.outcome = DIAL_NONE;
+        l->dialled_count--;
         return true;
     }
     return false;
@@ -745,7 +759,7 @@ static void review_peer(struct lane *l, struct now now, struct peer *p, const st
 {
     const struct member *m = p->member;
     enum link_state state = link_state(p->link);
-    if (m == NULL && state == LINK_IDLE && !p->taken && !p->probe && !p->refused) {
+    if (m == NULL && state == LINK_IDLE && !p->taken && !p->probe && !p->dialled.outcome) {
         peer_free(l, p);
         return;
     }

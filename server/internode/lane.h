@@ -125,9 +125,20 @@ void lane_tick(struct lane *l, struct now now, struct message_queue *out);
 /* Returns when lane_tick() is wanted, or somewhat earlier. */
 struct mono_us lane_deadline(const struct lane *l);
 
-/* Gives the next address whose links were refused or reset since it was last given; control's
- * failure detector wants to know. False if there is none. */
-bool lane_next_refused(struct lane *l, struct address *out);
+/* What came of dialling an address: control's failure detector wants to know. */
+struct lane_dialled {
+    struct address address;
+    enum dial_outcome {
+        DIAL_NONE,
+        DIAL_OPENED,  /* host_id has answered */
+        DIAL_REFUSED, /* nobody listens there */
+        DIAL_FAILED,  /* no answer came in time, or no welcome */
+    } outcome;
+    struct uuid host_id;
+};
+/* Gives the next address that control's lane has dialled since it was last given, with the last
+ * outcome. False if there is none. */
+bool lane_next_dialled(struct lane *l, struct lane_dialled *out);
 
 /* Gives the address of a node that has refused this one, as it is of another cluster of the same
  * name. False if there was none since the last call. */

@@ -24,8 +24,11 @@ struct peer {
     bool is_stranger;
     /* The driver was told to dial it, or brought it. */
     bool taken;
-    /* lane_next_refused() is to tell of it. */
-    bool refused;
+    /* What lane_next_dialled() is to tell of it. */
+    struct lane_dialled dialled;
+    /* The end of its connection says nothing of the peer: it was open, or is not wanted any
+     * more. */
+    bool ends_well;
     /* It is to be dialled again when its wait is over, to find out whether anybody is there. */
     bool probe;
     /* What this node has asked there. */
@@ -92,7 +95,7 @@ struct lane {
     struct peer **by_number;
     uint32_t by_number_count;
     struct address elsewhere; /* see lane_next_elsewhere() */
-    uint32_t accepted_count, refused_count;
+    uint32_t accepted_count, dialled_count;
     /* No link's deadline, and no held request's, is before these. */
     struct mono_us links_due, held_due;
     struct pending pending;

@@ -150,6 +150,30 @@ def test_nobody_waits_for_a_node_that_is_stuck(make_cluster, tmp_path, count):
     assert p99[1] < 0.1 + 2 * p99[0] and p99[2] < 2 * p99[0] + 0.005
 
 
+@pytest.mark.slow
+def test_a_link_of_one_direction(make_cluster):
+    """A node listens at another address than it tells: it reaches the others, and they not it."""
+    cluster = make_cluster({'dc1': 3}, 'num_tokens=4')
+    first, second, hidden = cluster.nodes
+    wait_until_seen('UN', hidden, first)
+    events = status_events(cluster.session(first))
+    path = cluster.directory / hidden / 'helenus.yaml'
+    was = path.read_text()
+    path.write_text(was.replace(f'listen_address: {hidden}',
+                                f'listen_address: {hidden}3\nbroadcast_address: {hidden}'))
+    cluster.stop(hidden)
+    cluster.run('start', '--timeout', '1', hidden, check=False)
+    for node in first, second:
+        eventually(lambda n=node: f'2 nodes hear from {hidden}:7000' in health(n, 'not_reached'))
+    assert ('UP', hidden) not in events and len(events) <= 1
+    assert f'{hidden}:7000 is not reached' in cluster.log_text(first)
+    cluster.stop(hidden)
+    path.write_text(was)
+    cluster.start(hidden)
+    eventually(lambda: ('UP', hidden) in events)
+    eventually(lambda: health(first, 'not_reached') == '')
+
+
 def generation(cluster, node):
     return int.from_bytes(ask(cluster, node, 'SELECT gossip_generation FROM system.local')[0][0],
                           'big')

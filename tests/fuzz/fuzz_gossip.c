@@ -166,7 +166,15 @@ static void step(struct world *w, struct cur *c)
     }
     case 1: w->now_us += cur_u8(c) * 100ll * MS; break;
     case 2: gossip_announce(g, 2 + 1 + cur_u8(c) % 20, cur_take(c, cur_u8(c) % 8u)); break;
-    case 3: gossip_refused(g, now_of(w), address(cur_u8(c))); break;
+    case 3: {
+        uint8_t where = cur_u8(c);
+        node = id(where % 8);
+        if (where & 0x80)
+            gossip_reached(g, now_of(w), address(where / 8 % 8), &node);
+        else
+            gossip_unreached(g, now_of(w), address(where));
+        break;
+    }
     case 4:
         node = id(cur_u8(c));
         gossip_forget(g, &node);

@@ -148,6 +148,7 @@ static void transmit(struct world *w, int from, const struct gossip_send *s)
         refuse(w, from, s->to);
     if (to < 0 || to == from || is_cut(w, from, to) || draw(w, w->loss_percent))
         return;
+    gossip_reached(w->processes[from].g, world_now(w), s->to, &w->processes[to].host_id);
     struct packet p = {.from = from, .to = to, .reply_to = w->processes[from].address};
     for (unsigned copies = 1 + draw(w, w->double_percent); copies > 0; copies--) {
         p.at_us = w->now_us + draw_delay(w);
@@ -283,7 +284,7 @@ static void deliver(struct world *w, struct packet p)
     }
     if (to->g && !to->paused) {
         if (p.is_refusal)
-            gossip_refused(to->g, world_now(w), p.reply_to);
+            gossip_unreached(to->g, world_now(w), p.reply_to);
         else
             ensure(gossip_receive(to->g, world_now(w), p.reply_to, p.message) == OK);
         world_drain(w, p.to);

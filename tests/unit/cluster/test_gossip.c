@@ -246,6 +246,72 @@ static void test_loss_convicts_nobody(void **state)
     check_nobody_convicted(40, 20, HOUR_S / 6);
 }
 
+static void refuse_from_0(struct world *w, int64_t us)
+{
+    for (int64_t end_us = w->now_us + us; w->now_us < end_us; world_run(w, 500 * MS)) {
+        gossip_unreached(machine(w, 0), world_now(w), w->processes[2].address);
+        world_drain(w, 0);
+    }
+}
+
+// Node 0 hears from 2 and cannot connect to it: down once, and up when it can again.
+static void test_one_direction(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w, 3, 4);
+    world_run(&w, 5 * SECOND);
+    const struct uuid *id = &w.processes[2].host_id;
+    int ups = w.processes[0].ups[id->b[15]];
+    w.processes[0].side = w.processes[1].side = 1;
+    w.partitioned = w.one_way = true;
+    refuse_from_0(&w, 60 * SECOND);
+    assert_int_equal(w.processes[0].ups[id->b[15]], ups);
+    assert_false(is_up(&w, 0, 2));
+    assert_true(gossip_is_one_way(machine(&w, 0), id));
+    w.partitioned = false;
+    assert_in_range(world_settle(&w, 5 * SECOND), 0, 3 * SECOND);
+    assert_false(gossip_is_one_way(machine(&w, 0), id));
+    world_kill(&w, 2, true); // the dead are not reached either, which is no news
+    refuse_from_0(&w, 3 * SECOND);
+    assert_false(gossip_is_one_way(machine(&w, 0), id));
+    world_free(&w);
+}
+
+static void test_who_falls_again_is_told_of_later(void **state)
+{
+    (void)state;
+    static const int64_t waits_s[] = {0, 2, 4, 8, 16, 32, 60, 60, 0};
+    struct world w;
+    begin(&w, 3, 4);
+    for (size_t i = 0; i < sizeof waits_s / sizeof *waits_s; i++) {
+        const struct uuid *id = &w.processes[2].host_id;
+        world_run(&w, (i == 8 ? 601 : 5) * (int64_t)SECOND);
+        refuse_from_0(&w, 1);
+        assert_true(world_settle(&w, 3 * SECOND) >= 0);
+        int64_t at_us = gossip_steady_at(machine(&w, 0), id).us;
+        assert_int_equal(at_us ? at_us - w.processes[0].up_at[id->b[15]] : 0, waits_s[i] * SECOND);
+    }
+    world_free(&w);
+}
+
+// Its machine has lost its power, and says nothing. Who takes its address is not taken for it.
+static void test_another_at_its_address(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w, 3, 4);
+    world_run(&w, 5 * SECOND);
+    struct uuid dead = w.processes[2].host_id;
+    world_kill(&w, 2, false);
+    int next = world_start(&w, 9, w.processes[2].address.ip[3], 1);
+    world_run(&w, SECOND);
+    assert_true(is_up(&w, 0, next) && is_up(&w, next, 0));
+    for (int i = 0; i <= next; i++)
+        assert_false(i != 2 && gossip_is_up(machine(&w, i), &dead));
+    world_free(&w);
+}
+
 // Heard of through others only, a node that was up stays so; one that was not up is not, as it
 // cannot be reached.
 static void test_heard_through_others(void **state)
@@ -254,7 +320,7 @@ static void test_heard_through_others(void **state)
     struct world w;
     begin(&w, 5, 4);
     world_run(&w, 5 * SECOND);
-    gossip_refused(machine(&w, 0), world_now(&w), w.processes[3].address);
+    gossip_unreached(machine(&w, 0), world_now(&w), w.processes[3].address);
     assert_false(is_up(&w, 0, 3));
     world_drain(&w, 0);
     // It lives: asked, it answers with its next heartbeat.
@@ -654,6 +720,9 @@ int main(void)
         cmocka_unit_test(test_silent),
         cmocka_unit_test(test_loss_convicts_nobody),
         cmocka_unit_test(test_heard_through_others),
+        cmocka_unit_test(test_one_direction),
+        cmocka_unit_test(test_who_falls_again_is_told_of_later),
+        cmocka_unit_test(test_another_at_its_address),
         cmocka_unit_test(test_shut_down),
         cmocka_unit_test(test_disabled_and_enabled),
         cmocka_unit_test(test_pause),

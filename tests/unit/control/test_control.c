@@ -18,6 +18,7 @@ struct kept {
 };
 
 struct member_node {
+    uint64_t unreached; /* a bit for each node that has refused it since it was last reached */
     struct node node;
     struct control control;
     bool running, silent; /* silent: hangs; nothing reaches or leaves it */
@@ -199,7 +200,8 @@ static void arrive(struct cluster *c, struct flight *f)
     bool is_reply = f->copy.head.is_reply;
     size_t asker = is_reply ? f->to : f->from;
     if (!to->running) { /* asked, and nobody is there */
-        control_refused(&c->nodes[asker].control, c->now, to->node.internode);
+        control_unreached(&c->nodes[asker].control, c->now, to->node.internode, true);
+        c->nodes[asker].unreached |= 1ull << f->to;
         give_up(c, f, asker, ERR_LOST);
         return;
     }
@@ -211,6 +213,12 @@ static void arrive(struct cluster *c, struct flight *f)
         buf_put_bytes(&f->original->reply, buf_bytes(&f->copy.reply));
         give_up(c, f, asker, f->copy.head.err);
         return;
+    }
+    struct member_node *from = &c->nodes[asker];
+    if (from->running && from->unreached >> f->to & 1) {
+        from->unreached &= ~(1ull << f->to);
+        control_reached(&from->control, c->now, to->node.internode, &to->node.host_id);
+        carry(c, asker);
     }
     if (f->copy.head.verb == VERB_GOSSIP) {
         struct message_bytes *b = calloc(1, sizeof *b); /* the receiver frees it */
@@ -942,7 +950,7 @@ static void test_a_founder_says_so_at_once(void **state)
     start(&c, 0);
     struct control *x = &c.nodes[0].control;
     assert_null(metadata_current(x->metadata));
-    control_refused(x, c.now, address_of(1));
+    control_unreached(x, c.now, address_of(1), true);
     assert_non_null(metadata_current(x->metadata));
     assert_true(x->pending > 0);
     assert_int_equal(gossip_value(x->gossip, &c.nodes[0].node.host_id, GOSSIP_CLUSTER_ID).n, 16);

@@ -232,13 +232,14 @@ static void test_refused(void **state)
     world_gossip(&w, 0, 1, "gossip");
     world_run(&w, 1000);
     assert_int_equal(w.nodes[1].gossip, 1);
+    assert_int_equal(w.nodes[0].dialled.outcome, DIAL_OPENED);
     /* Its process dies: the link breaks, and nobody gossips just now. It is told within a tenth of
      * a second nevertheless. */
     w.nodes[1].dead = true;
     world_break_all(&w);
     world_run(&w, 100000);
     assert_int_equal(w.nodes[0].refused_count, 1);
-    assert_true(address_equal(w.nodes[0].refused, world_address(1)));
+    assert_true(address_equal(w.nodes[0].dialled.address, world_address(1)));
     ask_metadata(&w, &a, 1, "anybody", SECOND);
     world_send(&w, 0, &a);
     world_run(&w, 2500000);

@@ -481,8 +481,8 @@ static void drive_node(struct world *w, int i)
             write_out(w, p, end_of(p, l));
         /* Once output was told of, there is none left but what the pipe did not take. */
     }
-    while (lane_next_refused(n->lane, &n->refused))
-        n->refused_count++;
+    while (lane_next_dialled(n->lane, &n->dialled))
+        n->refused_count += n->dialled.outcome == DIAL_REFUSED;
 }
 
 void world_step(struct world *w)

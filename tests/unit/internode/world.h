@@ -37,7 +37,7 @@ struct world_node {
     uint64_t pieces_count;
     uint64_t applied, behind, behind_epoch, gossip, metadata, scans_on;
     struct address gossip_from;
-    struct address refused;
+    struct lane_dialled dialled; /* the last one */
     uint32_t refused_count, refuses_calls;
 };
 

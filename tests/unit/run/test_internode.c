@@ -55,16 +55,17 @@ static void test_nobody_there(void **state)
 {
     (void)state;
     struct message_bytes m;
-    struct address told;
+    struct lane_dialled told;
     struct address gone = ends[1].self.address;
     internode_listener_free(ends[1].listener);
     ends[1].listener = NULL;
     ask(&m, gone, "hello");
     assert_ptr_equal(wait_for_reply(), &m.head);
     assert_int_equal(m.head.err, ERR_LOST);
-    assert_true(lane_next_refused(internode_lane(ends[0].internode), &told));
-    assert_true(address_equal(told, gone));
-    assert_false(lane_next_refused(internode_lane(ends[0].internode), &told));
+    assert_true(lane_next_dialled(internode_lane(ends[0].internode), &told));
+    assert_true(address_equal(told.address, gone));
+    assert_int_equal(told.outcome, DIAL_REFUSED);
+    assert_false(lane_next_dialled(internode_lane(ends[0].internode), &told));
     ask_free(&m);
 }
 
