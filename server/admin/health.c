@@ -320,14 +320,18 @@ static void judge_logins(struct judge *j)
              "Set client_encryption_options: the manual's security.md, Encrypt what clients say");
 }
 
+/* A clock that its node does not go by does no harm: that is clock_wrong. */
 static void judge_clocks(struct judge *j)
 {
-    const struct view *v = j->a->control->view;
+    const struct control *c = j->a->control;
+    const struct view *v = c->view;
     for (uint32_t i = 0; i < v->members_count; i++) {
         char address[ADDRESS_TEXT_MAX];
         int64_t us;
-        if (i == v->self || !control_clock_behind_us(j->a->control, v->members[i].internode, &us))
+        if (i == v->self || member_has(&v->members[i], TROUBLE_CLOCK) ||
+            !common_time_behind_us(&c->time, j->a->now.mono, v->members[i].internode, &us))
             continue;
+        us += c->time.offset_us - c->time.system_us;
         int64_t apart = us < 0 ? -us : us;
         if (apart < CLOCK_WARN_US)
             continue;

@@ -322,9 +322,12 @@ static void put_cluster(struct prometheus *p, struct admin *a)
         char text[ADDRESS_TEXT_MAX];
         int64_t us;
         address_format(v->members[i].internode, text);
-        if (i != v->self && control_clock_behind_us(a->control, v->members[i].internode, &us))
+        if (i != v->self &&
+            common_time_behind_us(&a->control->time, a->now.mono, v->members[i].internode, &us))
             prometheus_put(p, (double)us / 1e6, "address", text, NULL);
     }
+    put_one(p, METRIC_helenus_clock_offset_seconds,
+            (double)(a->control->time.offset_us - a->control->time.system_us) / 1e6);
     put_one(p, METRIC_helenus_schema_epoch, (double)v->epoch);
     put_one(p, METRIC_helenus_schema_agreement, agree);
     put_one(p, METRIC_helenus_ready, a->control->ready);

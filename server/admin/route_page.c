@@ -31,7 +31,7 @@ static json_t *member_json(const struct admin *a, const struct shown_member *x)
     const struct member *m = &x->m;
     bool self = m->number == metadata_self(a->control->metadata);
     int64_t us;
-    bool clock = !self && control_clock_behind_us(a->control, m->internode, &us);
+    bool clock = !self && common_time_behind_us(&a->control->time, a->now.mono, m->internode, &us);
     bool since = !m->up && m->down_since.us;
     struct buf progress = {0};
     if (x->joins || x->leaves || x->missed)

@@ -507,6 +507,14 @@ struct address gossip_address(const struct gossip *g, const struct uuid *host_id
     return n ? n->address : (struct address){0};
 }
 
+const struct uuid *gossip_host_at(const struct gossip *g, struct address a)
+{
+    for (size_t i = 0; i < g->nodes_count; i++)
+        if (g->nodes[i]->up && address_equal(g->nodes[i]->address, a))
+            return &g->nodes[i]->host_id;
+    return NULL;
+}
+
 size_t gossip_nodes_count(const struct gossip *g)
 {
     return g->nodes_count - g->forgotten_count;

@@ -141,6 +141,8 @@ uint64_t gossip_value_version(const struct gossip *g, const struct uuid *host_id
                               enum gossip_key key);
 /* Returns a node's ADDRESS, or none when it is not known. */
 struct address gossip_address(const struct gossip *g, const struct uuid *host_id);
+/* Returns the host id of the node that is up at that address, or NULL. */
+const struct uuid *gossip_host_at(const struct gossip *g, struct address a);
 /* What nodetool's gossipinfo and failuredetector show of a node. */
 struct gossip_node {
     struct uuid host_id;

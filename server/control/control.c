@@ -5,8 +5,7 @@
 
 enum {
     METADATA_REQUEST_US = 2 * 1000 * 1000,
-    CLOCK_WINDOW_US = 30 * 1000 * 1000,
-    CLOCK_KNOWN_US = 600 * 1000 * 1000,
+    TIME_US = 200 * 1000, /* between two judgements of the clocks */
     /* a member that not all peers answer serves after so long with what it knows */
     ALONE_US = 2 * 1000 * 1000,
     BEHIND_US = 1000 * 1000, /* between two looks at who is ahead */
@@ -155,6 +154,7 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
     *c = (struct control){.node = o->node, .options = *o, .started = now.mono, .now = now};
     c->truncate_timeout_us = o->node->limits.truncate_timeout_us;
     c->trust = o->trust;
+    common_time_init(&c->time, now);
     list_init(&c->changes);
     list_init(&c->answers);
     list_init(&c->room_questions);
@@ -197,7 +197,7 @@ void control_free(struct control *c)
     free(c->events);
     free(c->keeps);
     free(c->lacks);
-    free(c->clocks);
+    common_time_free(&c->time);
     free(c->peers);
     free(c->messages);
 }
@@ -301,9 +301,11 @@ static void maybe_ready(struct control *c)
         metadata_self(c->metadata) == MEMBER_NONE || view_self(c->view) == NULL || c->pending ||
         c->view_is_old || is_joining(c) || superuser_is_awaited(c))
         return;
-    bool wait;
-    if (!is_alone(c) &&
-        (!has_caught_up(c, &wait) || (wait && c->now.mono.us < c->started.us + ALONE_US)))
+    bool wait = false;
+    if (!is_alone(c) && !has_caught_up(c, &wait))
+        return;
+    wait |= common_time_is_disputed(&c->time, c->now.mono); /* more members may decide it */
+    if (wait && c->now.mono.us < c->started.us + ALONE_US)
         return;
     if (!metadata_marks_are_checked(c->metadata))
         return;
@@ -338,7 +340,7 @@ static void send_gossip(struct control *c)
                                    .verb = VERB_GOSSIP,
                                    .deadline = {c->now.mono.us + METADATA_REQUEST_US}};
         m->to_address = s.to;
-        buf_be64(&m->request, (uint64_t)c->now.wall.us);
+        buf_be64(&m->request, (uint64_t)(c->now.mono.us + c->time.system_us));
         buf_put_bytes(&m->request, s.message);
         message_push(&c->out, &m->head);
     }
@@ -568,56 +570,28 @@ static void handle_metadata_request(struct control *c, struct message *m)
     list_push_back(&c->answers, &l->link);
 }
 
-static struct control_clock *clock_of(struct control *c, struct address peer)
+void control_see_clocks(struct control *c, struct now system)
 {
-    for (uint32_t i = 0; i < c->clocks_count; i++)
-        if (address_equal(c->clocks[i].peer, peer))
-            return &c->clocks[i];
-    if (c->clocks_count == MEMBERS_MAX) /* who moves about so much needs no clock */
-        return NULL;
-    if (c->clocks_count == c->clocks_cap) {
-        c->clocks_cap = c->clocks_cap ? 2 * c->clocks_cap : 8;
-        c->clocks = realloc(c->clocks, c->clocks_cap * sizeof *c->clocks);
-        ensure(c->clocks != NULL);
-    }
-    struct control_clock *k = &c->clocks[c->clocks_count++];
-    *k = (struct control_clock){
-        .peer = peer, .behind_us = INT64_MAX, .behind_before_us = INT64_MAX, .window = c->now.mono};
-    return k;
+    common_time_see(&c->time, system);
+    bool starts = !c->ready_told;
+    if (!starts && system.mono.us < c->time_due.us)
+        return;
+    c->time_due.us = system.mono.us + TIME_US;
+    common_time_judge(&c->time, system.mono,
+                      (struct common_time_role){.members_count = c->view->members_count,
+                                                .starts = starts,
+                                                .is_new = starts && c->is_new});
 }
 
 static void hear_clock(struct control *c, struct address peer, uint64_t departure_us)
 {
-    struct control_clock *k = clock_of(c, peer);
-    int64_t behind_us;
-    /* A clock may say anything. */
-    if (k == NULL || departure_us > INT64_MAX ||
-        __builtin_sub_overflow(c->now.wall.us, (int64_t)departure_us, &behind_us))
-        return;
-    if (c->now.mono.us - k->window.us > CLOCK_WINDOW_US) {
-        k->behind_before_us =
-            c->now.mono.us - k->window.us > 2 * CLOCK_WINDOW_US ? INT64_MAX : k->behind_us;
-        k->behind_us = INT64_MAX;
-        k->window = c->now.mono;
-    }
-    if (behind_us < k->behind_us)
-        k->behind_us = behind_us;
-    k->heard = c->now.mono;
+    const struct uuid *id = gossip_host_at(c->gossip, peer);
+    bool is_member = id && gossip_value(c->gossip, id, GOSSIP_CLUSTER_ID).n > 0;
+    common_time_hear(&c->time, c->now.mono, peer, is_member, departure_us);
 }
 
-bool control_clock_behind_us(const struct control *c, struct address peer, int64_t *out)
-{
-    for (uint32_t i = 0; i < c->clocks_count; i++) {
-        const struct control_clock *k = &c->clocks[i];
-        if (!address_equal(k->peer, peer) || c->now.mono.us - k->heard.us > CLOCK_KNOWN_US)
-            continue;
-        *out = k->behind_us < k->behind_before_us ? k->behind_us : k->behind_before_us;
-        return *out != INT64_MAX;
-    }
-    return false;
-}
-
-/* When it left (the sender's wall clock, be64 microseconds), then gossip's own message. */
+/* When it left (by the clock of the sender's system, be64 microseconds), then gossip's own
+ * message. */
 static void handle_gossip(struct control *c, struct message *m)
 {
     struct message_bytes *b = container_of(m, struct message_bytes, head);

@@ -19,6 +19,7 @@
 #include "cql/base/list.h"
 #include "server/cluster/gossip.h"
 #include "server/cluster/metadata.h"
+#include "server/control/common_time.h"
 #include "server/control/pulse.h"
 #include "server/shard/node.h"
 
@@ -91,17 +92,6 @@ struct control_options {
 };
 
 struct control_change;
-
-/* How a peer's wall clock stands to ours: each gossip message says when it left, and the one that
- * was fastest on its way tells best. */
-struct control_clock {
-    struct address peer;
-    /* The least of (arrival here - departure there) in this window, and in the one before. Both are
-     * more than the truth by what the message's way took. */
-    int64_t behind_us, behind_before_us;
-    /* When the window began, and when the peer was last heard. */
-    struct mono_us window, heard;
-};
 
 /* Where a member was last. */
 struct control_peer {
@@ -179,11 +169,14 @@ struct control {
     enum disk_usage disk; /* of this node, as it was told last */
     /* True if they are not on disk yet. */
     bool peers_changed;
-    struct control_clock *clocks;
-    uint32_t clocks_count, clocks_cap;
+    /* The driver gives all machines the monotonic clock plus time.offset_us as their wall clock. */
+    struct common_time time;
+    struct mono_us time_due; /* when it is judged next */
     struct mono_us started;
     /* True if it was a member before, and may lack what was written since it stopped. */
     bool is_back;
+    /* True if it has asked to be let in since this start. */
+    bool is_new;
     /* It founds a cluster at that time, unless a seed tells of one; 0: it does not. And which seeds
      * do not run. */
     struct mono_us founds_by;
@@ -251,10 +244,9 @@ void control_elsewhere(struct control *c, struct now now, struct address peer);
 void control_tick(struct control *c, struct now now);
 /* Returns when control_tick() must be called at the latest. */
 struct mono_us control_deadline(const struct control *c);
-/* Finds out how far the wall clock of the peer at that address is behind this node's: negative if
- * it is ahead, and too much by what the fastest message took. False if the peer was not heard
- * lately. */
-bool control_clock_behind_us(const struct control *c, struct address peer, int64_t *out);
+/* Looks at the system's clocks, and decides time.offset_us. It is called at the end of each turn,
+ * before the driver lets clients in. */
+void control_see_clocks(struct control *c, struct now system);
 /* Finds what a node, which may be this one, says of its troubles; none if it is down. A node with a
  * loop that is stuck gets no new views, but knows this. */
 void control_troubles_of(const struct control *c, const struct uuid *host_id, struct troubles *out);

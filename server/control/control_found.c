@@ -60,6 +60,7 @@ static void join(struct control *c)
         .seeds = c->options.seeds,
         .seeds_count = c->options.seeds_count,
     };
+    c->is_new = true;
     wait_until(c, 0);
     metadata_join(c->metadata, c->now, &j);
 }

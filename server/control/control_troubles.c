@@ -2,6 +2,8 @@
  * to the log when one begins and ends. Likewise the members that it cannot connect to. */
 #include "server/control/control_priv.h"
 
+#include <stdlib.h>
+
 /* Each announcement makes a new view on all nodes: mere causes are told no more often. */
 enum { CAUSES_AGAIN_US = 10 * 1000 * 1000 };
 
@@ -27,10 +29,25 @@ static void follow(struct control *c, enum trouble which, struct troubles *is)
                    (double)(c->now.mono.us - c->troubles_began[which].us) / 1e6);
 }
 
+static void tell_clock(const struct common_time *t, struct troubles *out)
+{
+    double s = (double)llabs(t->system_us - t->offset_us) / 1e6;
+    if (s > 0)
+        troubles_add(out, TROUBLE_CLOCK, "its clock is %.1f %s %s, and it does not go by it",
+                     s < 7200     ? s
+                     : s < 172800 ? s / 3600
+                                  : s / 86400,
+                     s < 7200     ? "s"
+                     : s < 172800 ? "h"
+                                  : "days",
+                     t->system_us > t->offset_us ? "ahead" : "behind");
+}
+
 void troubles_review(struct control *c)
 {
     struct troubles is = {0};
     pulses_tell(&c->pulses, c->now.mono, &is);
+    tell_clock(&c->time, &is);
     if (c->repels != pulses_repel(&c->pulses, c->now.mono)) {
         c->repels = !c->repels;
         control_announce_status(c);

@@ -10,25 +10,54 @@
 #include "server/run/rolled_back.h"
 
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
+enum { FIRST_READINGS = 16, READINGS = 3 };
+
+/* The node's time less the monotonic clock, as control decides it; 0 before the first reading. */
+static _Atomic int64_t time_offset_us;
+
+static int64_t read_us(clockid_t clock)
+{
+    struct timespec t;
+    clock_gettime(clock, &t);
+    return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
+}
+
+/* Both clocks of the system at one moment: the reading that was interrupted least. */
+static struct now system_clocks(int readings)
+{
+    struct now best = {{0}, {0}};
+    int64_t least_us = INT64_MAX;
+    for (int64_t before = read_us(CLOCK_MONOTONIC); readings > 0; readings--) {
+        int64_t wall = read_us(CLOCK_REALTIME), after = read_us(CLOCK_MONOTONIC);
+        if (after - before < least_us) {
+            least_us = after - before;
+            best = (struct now){{before + least_us / 2}, {wall}};
+        }
+        before = after;
+    }
+    return best;
+}
+
 struct now thread_clocks(void)
 {
-    struct timespec m, w;
-    clock_gettime(CLOCK_MONOTONIC, &m);
-    clock_gettime(CLOCK_REALTIME, &w);
-    return (struct now){{(int64_t)m.tv_sec * 1000000 + m.tv_nsec / 1000},
-                        {(int64_t)w.tv_sec * 1000000 + w.tv_nsec / 1000}};
+    int64_t offset_us = atomic_load_explicit(&time_offset_us, memory_order_relaxed);
+    if (__builtin_expect(offset_us == 0, 0)) {
+        struct now system = system_clocks(FIRST_READINGS);
+        time_offset_us = offset_us = system.wall.us - system.mono.us;
+    }
+    int64_t us = read_us(CLOCK_MONOTONIC);
+    return (struct now){{us}, {us + offset_us}};
 }
 
 static struct mono_us read_clock(const struct turn *t)
 {
-    struct timespec now;
     (void)t;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (struct mono_us){(int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000};
+    return (struct mono_us){read_us(CLOCK_MONOTONIC)};
 }
 
 void thread_wake(struct thread *t)
@@ -273,6 +302,13 @@ static void log_notes(struct buf *notes, bool warns)
     notes->n = 0;
 }
 
+static void set_time(struct control *c)
+{
+    control_see_clocks(c, system_clocks(READINGS));
+    if (time_offset_us != c->time.offset_us)
+        time_offset_us = c->time.offset_us;
+}
+
 static void end_turn_control(struct thread *t)
 {
     struct admin *a = &t->server->admin;
@@ -283,6 +319,7 @@ static void end_turn_control(struct thread *t)
                             pulses_give_up(&t->server->machines.control.pulses, i));
     if (internode_keys_trust(t->server->keys) != t->server->machines.control.trust)
         internode_keys_set_trust(t->server->keys, t->server->machines.control.trust);
+    set_time(&t->server->machines.control);
     maybe_open(t);
     admin_see_to_clients(a, t->turn.now);
     note_alive(t);

@@ -118,7 +118,7 @@ void thread_start(struct thread *t);
 /* Waits until the thread has ended, if it was started. */
 void thread_join(struct thread *t);
 void thread_free(struct thread *t);
-/* Returns both clocks' time. */
+/* Returns the monotonic clock, and the node's time: see server/control/common_time.h. */
 struct now thread_clocks(void);
 /* Has the thread take a turn. Any thread may call it. */
 void thread_wake(struct thread *t);

@@ -833,7 +833,9 @@ static void tick_spares(struct session_host *h)
 
 void session_tick(struct session_host *h)
 {
-    timestamps_see(&h->timestamps, h->now);
+    const struct member *self = view_self(h->coord.view);
+    if (self && self->takes_clients) /* before, the node may still be finding out the time */
+        timestamps_see(&h->timestamps, h->now);
     list_for_each_safe(it, tmp, &h->requests)
     {
         struct request *r = container_of(it, struct request, link);

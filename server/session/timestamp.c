@@ -1,11 +1,13 @@
 /* See timestamp.h. */
 #include "server/session/timestamp.h"
 
+enum { BRIDGED_US = 60 * 1000 * 1000 };
+
 void timestamps_see(struct timestamps *t, struct now now)
 {
     int64_t passed = now.mono.us - t->seen.mono.us;
     int64_t least = t->seen.wall.us + passed - passed / 8;
-    if (t->seen.mono.us == 0 || now.wall.us > least)
+    if (t->seen.mono.us == 0 || now.wall.us > least || now.wall.us < least - BRIDGED_US)
         least = now.wall.us;
     t->seen = (struct now){.mono = now.mono, .wall = {least}};
 }

@@ -1,7 +1,8 @@
 /* A coordinator gives timestamps to writes whose clients give none. They ascend on a shard, and are
  * never behind what any shard of the node gave a moment ago, though the wall clock be set back.
  * While it is behind, timestamps go on at seven eighths of the true pace until it has caught up, so
- * that a mistake of the clock heals and does not last. */
+ * that a mistake of the clock heals and does not last. A step back by more than a minute is
+ * followed at once: then a timestamp is the greater of now and one more than the shard's last. */
 #ifndef SERVER_SESSION_TIMESTAMP_H
 #define SERVER_SESSION_TIMESTAMP_H
 

@@ -181,8 +181,9 @@ def generation(cluster, node):
 
 @pytest.mark.slow
 def test_hints_wait_for_a_clock_that_is_ahead(make_cluster, tmp_path):
-    cluster = make_cluster({'dc1': 3})
-    first, second, wrong = cluster.nodes
+    """One of two nodes goes by the clock that it starts with."""
+    cluster = make_cluster({'dc1': 2})
+    first, wrong = cluster.nodes
     session = cluster.session(first)
     cluster.keyspace(session, 'ks')
     for table, grace_s in ('t', 3600), ('patient', 864000):
@@ -202,11 +203,55 @@ def test_hints_wait_for_a_clock_that_is_ahead(make_cluster, tmp_path):
                what='the delivery of hints that are young by any clock')
     faults.set(clock_ahead_s=0)
     eventually(lambda: pending_hints(first) == 0, what='the delivery of the others')
-    cluster.kill(first, second)
+    cluster.kill(first)
     wait_until_seen('DN', first, wrong)
-    wait_until_seen('DN', second, wrong)
     for table in 't', 'patient':
         assert len(ask(cluster, wrong, f'SELECT k FROM ks.{table}')) == 200
+
+
+def stamps_rightly(cluster, node):
+    """Whether a write to which the node gives the timestamp has one of this moment."""
+    key, before = time.monotonic_ns() % 2**31, time.time()
+    ask(cluster, node, f'INSERT INTO ks.t (k, v) VALUES ({key}, 1)')
+    after = time.time()
+    rows = eventually(lambda: ask(cluster, node, f'SELECT writetime(v) FROM ks.t WHERE k = {key}'))
+    return before - 5 < int.from_bytes(rows[0][0], 'big') / 1e6 < after + 1
+
+
+@pytest.mark.parametrize('for_s', [pytest.param(0, marks=pytest.mark.slow),
+                                   pytest.param(20, marks=pytest.mark.long)])
+def test_a_clock_steps(make_cluster, tmp_path, for_s):
+    cluster, faults = with_faults(make_cluster, tmp_path, 3)
+    first, _, wrong = cluster.nodes
+    with_table(cluster)
+    faults.set(clock_ahead_s=7210)
+    until = time.monotonic() + for_s
+    assert stamps_rightly(cluster, wrong)
+    eventually(lambda: 'its clock is 2.0 h ahead' in health(first, 'clock_wrong'))
+    assert -7211 < metric(wrong, 'helenus_clock_offset_seconds') < -7209
+    while time.monotonic() < until:
+        assert stamps_rightly(cluster, wrong)
+        time.sleep(0.2)
+    faults.set(clock_ahead_s=0)
+    eventually(lambda: health(first, 'clock_wrong') == '')
+    assert stamps_rightly(cluster, wrong)
+
+
+@pytest.mark.slow
+def test_a_new_machine_is_years_behind(make_cluster, tmp_path):
+    cluster = make_cluster({'dc1': 2}, 'num_tokens=4', start=False)
+    first, new = cluster.nodes
+    cluster.start(first)
+    with_table(cluster, dc1=1)
+    faults = Faults(tmp_path)
+    faults.set(clock_ahead_s=-20 * YEAR_S)
+    cluster.start(new, env=faults.environment)
+    eventually(lambda: re.search('this node is mistimed: its clock is 7300.0 days behind',
+                                 cluster.log_text(new)))
+    assert stamps_rightly(cluster, new)
+    faults.set(clock_ahead_s=0)
+    eventually(lambda: 'no longer mistimed' in cluster.log_text(new))
+    wait_until_seen('UN', new, first)
 
 
 def test_one_start_years_ahead(make_cluster, tmp_path):

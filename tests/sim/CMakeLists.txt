@@ -7,7 +7,7 @@ set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq
     store_set_schema emptying_begin hint_put unit_found entries_note
     context_eval_selector modify_cells_push request_id_follow schema_patch_apply shard_syncs alive_stale_table batch_of_row kv_write_commit
     replicas_have view_new schema_ask_replication
-    round_state_promise proposal_has
+    round_state_promise proposal_has common_time_judge
     needs_check access_drop_role access_add_role change_outcome)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources} ${CMAKE_SOURCE_DIR}/server/run/alive.c)

@@ -100,6 +100,11 @@ struct sim_options {
     /* That node is away likewise, and often starts with a clock that is wrong by hours or years,
      * while nothing is forgotten within a run. */
     bool steps_clock;
+    /* Nodes agree on their time (server/control/common_time.h); else each has its system's. */
+    bool common_time;
+    /* Mean time between two steps, by hours or years, of the clock of any one running node; 0:
+     * none. Nothing else goes wrong then. */
+    int64_t leap_us;
     /* Nodes send their threads pulses. Others are as programs of before. */
     bool pulses;
     /* Mean time between two stops of one thread of the last node, whose others go on; 0: none.
@@ -230,7 +235,8 @@ struct sim_node {
     int64_t level_full_until; /* nothing can be committed to the level */
     bool level_fails;         /* the next commit does */
     int64_t mono_offset_us, skew_us, ghost_us;
-    int64_t step_us; /* by which its wall clock is wrong besides, see steps_clock */
+    int64_t time_offset_us; /* with common_time: what control has decided; 0: nothing yet */
+    int64_t step_us;        /* by which its wall clock is wrong besides, see steps_clock */
     struct disk_sim *disk;
     struct machines machines; /* while it is up */
     struct memtable_pool *memtables;
@@ -258,7 +264,9 @@ void sim_hold_hints(struct sim_node *n, bool holds);
 void sim_node_kill(struct sim_node *n, bool power);
 /* It takes no turn until then. */
 void sim_node_pause(struct sim_node *n, int64_t until_us);
+/* Return the node's time, and the clocks of its system. */
 struct now sim_node_now(const struct sim_node *n);
+struct now sim_system_now(const struct sim_node *n);
 /* A client's connection to a shard of the node; NULL: refused. Side 0 is the client's. */
 struct sim_conn *sim_node_connect(struct sim_node *n, struct sim_end client);
 /* sim_node.c, for sim_boot.c. */
@@ -581,6 +589,8 @@ void check_bounds(struct sim *s);
 void check_members(struct sim *s);
 /* All others have that node as up, and as stuck. */
 void check_stuck(struct sim *s, const struct sim_node *n);
+/* The node's time is as right as clocks are that have not stepped. */
+void check_time(struct sim *s, const struct sim_node *n);
 /* Nobody has any node as slow or stuck. */
 void check_well(struct sim *s);
 /* All nodes and shards have one schema; after quiet. */

@@ -494,7 +494,7 @@ void sim_node_kill(struct sim_node *n, bool power)
     close_sessions(n);
     lay_ghost(n, power);
     halt(n);
-    n->ghost_us = 0;
+    n->ghost_us = n->time_offset_us = 0;
     n->silent = power;
     if (after) {
         disk_sim_free(n->disk);

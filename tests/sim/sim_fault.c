@@ -130,21 +130,42 @@ static void set_clock_right(struct sim *s, void *ctx, uint64_t life)
     sim_trace(s, "node %u: its clock is right again", n->index);
 }
 
+static int64_t draw_step_us(struct sim *s, const struct sim_node *n)
+{
+    int64_t hours = sim_chance(&s->faults, 50) ? sim_between(&s->faults, 2, 12)
+                                               : sim_between(&s->faults, 1, 30) * 366 * 24;
+    hours = sim_chance(&s->faults, 75) ? hours : -hours;
+    sim_trace(s, "node %u: wall clock off by %lld h", n->index, (long long)hours);
+    return hours * 3600 * 1000000;
+}
+
 /* The clock with which a node that is down will start. Mostly it is put right after some seconds;
  * else before the next start. */
 static void step_clock(struct sim *s, struct sim_node *n, int64_t down_us)
 {
-    int64_t hours = sim_chance(&s->faults, 50) ? sim_between(&s->faults, 2, 12)
-                                               : sim_between(&s->faults, 1, 30) * 366 * 24;
     n->step_us = 0;
     if (sim_chance(&s->faults, 30))
         return;
-    n->step_us = (sim_chance(&s->faults, 75) ? hours : -hours) * 3600 * 1000000;
-    sim_trace(s, "node %u: wall clock off by %lld h", n->index,
-              (long long)(n->step_us / 1000000 / 3600));
+    n->step_us = draw_step_us(s, n);
     if (sim_chance(&s->faults, 60))
         sim_in(s, down_us + sim_between(&s->faults, 100000, 8000000), set_clock_right, n,
                n->life + 1);
+}
+
+/* The clock of a node that runs, and coordinates, is wrong for some seconds. The next one steps
+ * when all have heard that this one is right again. */
+static void leap_one(struct sim *s, void *ctx, uint64_t ignored)
+{
+    (void)ctx;
+    (void)ignored;
+    if (s->phase != SIM_RUN)
+        return;
+    struct sim_node *n = draw_node(s);
+    int64_t us = sim_between(&s->faults, 100000, 20000000);
+    n->step_us = draw_step_us(s, n);
+    s->counts.faults++;
+    sim_in(s, us, set_clock_right, n, n->life);
+    sim_in(s, us + 6000000 + sim_between(&s->faults, 0, s->options.leap_us), leap_one, NULL, 0);
 }
 
 /* A node whose clock is ahead takes its own hints and batches for too old. This one coordinates
@@ -488,6 +509,7 @@ void sim_faults_start(struct sim *s)
     again(s, o->kill_us, kill_one, NULL);
     again(s, o->away_us, o->steps_clock ? restart_with_clock : send_away, NULL);
     again(s, o->pause_us, pause_one, NULL);
+    again(s, o->leap_us, leap_one, NULL);
     again(s, o->stick_us, stick_one, NULL);
     again(s, o->jump_us, jump_one, NULL);
     again(s, o->slow_disk_us, slow_one, NULL);

@@ -220,6 +220,12 @@ static void see_to_control(struct sim_thread *t)
         sim_trace(t->node->sim, "node %u says: %.*s", t->node->index, (int)c->remarks.n - 1,
                   (const char *)c->remarks.p);
     c->notes.n = c->remarks.n = 0;
+    if (t->node->sim->options.common_time && !t->node->ghost) {
+        control_see_clocks(c, sim_system_now(t->node));
+        t->node->time_offset_us = c->time.offset_us;
+    }
+    if (t->node->sim->options.leap_us && !t->node->ghost)
+        check_time(t->node->sim, t->node);
     if (c->ready && !c->ready_told) {
         c->ready_told = true;
         control_serve(c, t->turn.now, true);

@@ -260,6 +260,21 @@ static void draw_pulses(struct sim *s)
     o->stick_us = sim_between(&r, 1000000, 10000000);
 }
 
+/* Likewise. Hints must also outlast a clock that is wrong and is believed, as by older programs. */
+static void draw_leaps(struct sim *s)
+{
+    struct sim_options *o = &s->options;
+    struct prng r;
+    prng_init(&r, s->seed ^ 0x1ea9);
+    bool leaps = plant_is_any() ? plant_is_sought(PLANT_STEP_BELIEVED) : sim_chance(&r, 10);
+    o->common_time = !o->oracle && !(o->steps_clock && (plant_is_any() || sim_chance(&r, 50)));
+    if (!leaps || sim_changes || sim_sloppy || sim_access || o->oracle || o->by_time ||
+        o->steps_clock || o->stick_us || o->forgets || o->nodes_count < 3)
+        return;
+    spare_other_faults(o);
+    o->leap_us = sim_between(&r, 1000000, 5000000);
+}
+
 /* Likewise. */
 static void draw_orphans(struct sim *s)
 {
@@ -423,6 +438,7 @@ void sim_options_draw(struct sim *s)
     draw_left_out(s);
     draw_clocks(s);
     draw_pulses(s);
+    draw_leaps(s);
     draw_orphans(s);
     make_smaller(s);
     plant_options(o);

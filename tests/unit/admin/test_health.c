@@ -231,23 +231,14 @@ static void test_clocks(void **state)
     (void)state;
     begin();
     show_neighbour(true, 0, true);
-    struct control_clock clock = {.peer = p.control.view->members[1].internode,
-                                  .behind_us = 100000,
-                                  .behind_before_us = 100000,
-                                  .window = p.now.mono,
-                                  .heard = p.now.mono};
-    struct control_clock *clocks = p.control.clocks;
-    uint32_t count = p.control.clocks_count;
-    p.control.clocks = &clock;
-    p.control.clocks_count = 1;
-    p.control.now = p.now;
-    check(NULL, NULL, NULL);
-    clock.behind_us = clock.behind_before_us = 2000000;
+    struct address peer = p.control.view->members[1].internode;
+    uint64_t now_us = (uint64_t)(p.now.mono.us + p.control.time.system_us);
+    common_time_hear(&p.control.time, p.now.mono, peer, true, now_us - 2000000);
     check("clock_skew", "warn", "127.0.0.2:7000 is 2.0 s behind");
-    clock.behind_us = clock.behind_before_us = -20000000;
+    common_time_hear(&p.control.time, p.now.mono, peer, true, now_us - 100000);
+    check(NULL, NULL, NULL);
+    common_time_hear(&p.control.time, p.now.mono, peer, true, now_us + 20000000);
     check("clock_skew", "error", "20.0 s ahead");
-    p.control.clocks = clocks;
-    p.control.clocks_count = count;
     pretended_end(&p);
 }
 

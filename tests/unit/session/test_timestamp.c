@@ -63,7 +63,10 @@ static void test_clock_set_forward(void **state)
     struct timestamps t = {0};
     timestamps_next(&t, at(S, 10 * S));
     assert_int_equal(timestamps_next(&t, at(2 * S, 500 * S)), 500 * S);
-    assert_int_equal(timestamps_next(&t, at(10 * S, 18 * S)), 500 * S + 7 * S);
+    assert_int_equal(timestamps_next(&t, at(10 * S, 480 * S)), 500 * S + 7 * S);
+    /* A large mistake lasts no longer than it was large. */
+    assert_int_equal(timestamps_next(&t, at(11 * S, 19 * S)), 507 * S + 1);
+    assert_int_equal(timestamps_next(&t, at(500 * S, 508 * S)), 508 * S);
 }
 
 int main(void)
