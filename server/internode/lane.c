@@ -87,7 +87,7 @@ static void peer_free(struct lane *l, struct peer *p)
     l->input_bytes -= p->input_bytes;
     if (p->accepted)
         l->accepted_count--;
-    else
+    else if (!p->is_retired)
         map_del(&l->by_address, bytes_of(&p->key, sizeof p->key));
     if (p->dialled.outcome)
         l->dialled_count--;
@@ -481,7 +481,7 @@ static void look_who_dialled(const struct lane *l, struct peer *p)
 
 static void note_dialled(struct lane *l, struct peer *p, enum dial_outcome outcome)
 {
-    if (!l->o.is_control)
+    if (!l->o.is_control || p->is_retired)
         return;
     l->dialled_count += p->dialled.outcome == DIAL_NONE;
     p->dialled = (struct lane_dialled){link_peer(p->link), outcome, link_peer_id(p->link)};
@@ -561,7 +561,8 @@ bool lane_receive(struct lane *l, struct now now, struct link *link, struct byte
 
 bool lane_wants_input(const struct lane *l, const struct link *link)
 {
-    return serve_wants_input(l, link_owner(link));
+    const struct peer *p = link_owner(link);
+    return !(p->is_retired && p->accepted) && serve_wants_input(l, p);
 }
 
 /* --- The driver's side ------------------------------------------------------------------------ */
@@ -619,13 +620,15 @@ void lane_broke(struct lane *l, struct now now, struct link *link, bool refused,
 {
     struct peer *p = link_owner(link);
     bool was_open = link_state(link) == LINK_OPEN;
-    struct peer *ours = p->accepted ? find_peer(l, link_peer(link)) : p;
+    struct peer *ours = p->accepted || p->is_retired ? find_peer(l, link_peer(link)) : p;
     p->driver = NULL;
     p->taken = false;
     list_remove(&p->output);
     list_remove(&p->dial);
     link_broke(link, now);
-    if (p->accepted) {
+    for (struct message *m; (m = pending_take_of_link(&l->pending, &p->pending));)
+        give_back(l, m, ERR_LOST, out);
+    if (p->accepted || p->is_retired) {
         peer_free(l, p);
     } else {
         note_deadline(l, p);
@@ -634,11 +637,31 @@ void lane_broke(struct lane *l, struct now now, struct link *link, bool refused,
         if (refused || !p->ends_well)
             note_dialled(l, p, refused ? DIAL_REFUSED : DIAL_FAILED);
         p->ends_well = false;
-        for (struct message *m; (m = pending_take_of_link(&l->pending, &p->pending));)
-            give_back(l, m, ERR_LOST, out);
     }
     if (was_open)
         probe_later(l, now, ours);
+}
+
+void lane_retire(struct lane *l, struct now now, struct link *link)
+{
+    struct peer *p = link_owner(link);
+    bool is_replaced = !p->accepted && !p->is_retired;
+    p->is_retired = true;
+    if (!is_replaced)
+        return;
+    map_del(&l->by_address, bytes_of(&p->key, sizeof p->key));
+    if (l->by_number_count)
+        memset(l->by_number, 0, l->by_number_count * sizeof *l->by_number);
+    struct peer *next = peer_at(l, link_peer(link));
+    if (next)
+        dial(l, now, next);
+}
+
+bool lane_is_done_with(const struct link *link)
+{
+    const struct peer *p = link_owner(link);
+    return p->is_retired && p->pending.first == 0 && list_empty(&p->serving) &&
+           link_queued_bytes(link) == 0;
 }
 
 void lane_set_driver(struct link *link, void *driver)

@@ -111,6 +111,11 @@ bool lane_receive(struct lane *l, struct now now, struct link *link, struct byte
 /* False while too much of that peer is being served. When there is room again, lane_next_output()
  * gives the link. */
 bool lane_wants_input(const struct lane *l, const struct link *link);
+/* Lets a link that has a connection come to its end without cutting a request. If it was dialled,
+ * what is sent from now on goes by a new one; else it wants no more input. */
+void lane_retire(struct lane *l, struct now now, struct link *link);
+/* True if such a link has had, or sent, its last answer: the driver is to close the connection. */
+bool lane_is_done_with(const struct link *link);
 /* Hangs on a link what the driver knows of it. */
 void lane_set_driver(struct link *link, void *driver);
 void *lane_driver(const struct link *link);

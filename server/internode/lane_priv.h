@@ -22,6 +22,8 @@ struct peer {
     bool accepted;
     /* Who dialled is no member, or is declared dead: only questions of membership are answered. */
     bool is_stranger;
+    /* See lane_retire(). A dialled one is not in lane.by_address any more. */
+    bool is_retired;
     /* The driver was told to dial it, or brought it. */
     bool taken;
     /* What lane_next_dialled() is to tell of it. */

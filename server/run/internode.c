@@ -35,6 +35,7 @@ struct internode {
     /* What was in force when links were looked at last. */
     const void *keys_seen;
     bool was_closed;
+    bool has_retired; /* some connection may be waiting for its last answer */
     uint32_t handshakes, handshakes_turn;
 };
 
@@ -52,7 +53,7 @@ struct connection {
     struct stream *stream; /* NULL: without TLS */
     int fd;
     enum progress progress;
-    bool tries_tls;
+    bool tries_tls, is_retired;
     struct newcomer newcomer;
     ev_io in, out;
 };
@@ -498,21 +499,45 @@ static bool is_outdated(const struct connection *c)
            !internode_keys_know(c->n->o.keys, stream_peer(c->stream));
 }
 
+static void retire(struct connection *c)
+{
+    struct internode *n = c->n;
+    c->is_retired = n->has_retired = true;
+    lane_retire(n->lane, now_of(n), c->link);
+    if (!lane_wants_input(n->lane, c->link))
+        watch(c, &c->in, false);
+}
+
+static void close_retired(struct internode *n)
+{
+    n->has_retired = false;
+    list_for_each_safe(it, tmp, &n->connections)
+    {
+        struct connection *c = container_of(it, struct connection, item);
+        if (lane_is_done_with(c->link) && !(c->stream && stream_waits(c->stream)))
+            connection_close(c, false);
+        else
+            n->has_retired |= c->is_retired;
+    }
+}
+
 /* After the key was changed, and once nobody is taken without TLS: whoever showed a certificate
- * that is good no more has to go, and who came in clear before. */
+ * that is good no more is not listened to any longer, nor who came in clear. This node's own
+ * connections are all made anew after a change, so that no peer will have to refuse them. */
 static void look_at_peers(struct internode *n)
 {
     const void *keys = n->o.keys ? internode_keys_context(n->o.keys) : NULL;
     bool closed = trust_of(n) == INTERNODE_CLOSED;
     if (keys == n->keys_seen && closed == n->was_closed)
         return;
+    bool has_changed = n->keys_seen && keys != n->keys_seen;
     n->keys_seen = keys;
     n->was_closed = closed;
     list_for_each_safe(it, tmp, &n->connections)
     {
         struct connection *c = container_of(it, struct connection, item);
-        if (is_outdated(c))
-            connection_close(c, false);
+        if (is_outdated(c) || (has_changed && c->tries_tls))
+            retire(c);
     }
 }
 
@@ -532,6 +557,8 @@ void internode_end_turn(struct internode *n)
     while ((link = lane_next_output(n->lane)))
         if (lane_driver(link))
             connection_write(lane_driver(link));
+    if (__builtin_expect(n->has_retired, 0))
+        close_retired(n);
     arm_timer(n);
 }
 

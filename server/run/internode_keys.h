@@ -4,7 +4,8 @@
  * To replace the key, add the new one to the file of every node, then put it first everywhere, then
  * drop the old one: the first key is the one that a node shows, and any certificate of the file is
  * good for a peer. A file that changes is read within a minute, or by nodetool reloadssl; links
- * whose peer showed a certificate that is gone are closed.
+ * are made anew then, and those whose peer showed a certificate that is gone take no more requests.
+ * Old links close when their last answer has gone, so that no request is cut.
  *
  * A cluster that was founded before nodes had keys goes on without TLS until all its members have
  * one. */

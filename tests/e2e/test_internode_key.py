@@ -12,6 +12,7 @@ from cassandra.policies import RetryPolicy
 import admin
 import clusters
 import helenus
+from test_nodetool import nodetool
 from test_old_directory import DIRECTORIES, extracted
 
 
@@ -120,6 +121,40 @@ def test_from_clear_to_tls_under_load(make_cluster, count):
     with socket.create_connection((first, 7000), 10) as s:
         s.sendall(b'HELN\x01\x00\xff\xff\x00\x00' + b'\x00' * 4)
         assert s.recv(100) == b''
+
+
+@pytest.mark.slow
+def test_a_replaced_key_cuts_no_request(make_cluster, make_node):
+    cluster = make_cluster({'dc1': 2}, 'num_tokens=4', 'write_request_timeout=30s')
+    old = key_of(cluster, cluster.nodes[0]).read_bytes()
+    new = (make_node().start().directory / 'internode.key').read_bytes()
+    session = cluster.session(cluster.nodes[0])
+    cluster.keyspace(session, 'ks')
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY)')
+    stop, failures, done = threading.Event(), [], [0]
+
+    def load():
+        while not stop.is_set():
+            for f in [session.execute_async(clusters.statement(
+                    f'INSERT INTO ks.t (k) VALUES ({k})', 'ALL')) for k in range(16)]:
+                try:
+                    f.result()
+                except Exception as e:
+                    failures.append(e)
+            done[0] += 1
+
+    thread = threading.Thread(target=load)
+    thread.start()
+    try:
+        for keys in old + new, new + old, new, new + old, old + new, old:
+            for node in cluster.nodes:
+                key_of(cluster, node).write_bytes(keys)
+                nodetool(node, 'reloadssl')
+                clusters.eventually(lambda then=done[0] + 2: done[0] >= then, 60, pause_s=0.005)
+    finally:
+        stop.set()
+        thread.join(60)
+    assert not failures, failures[:3]
 
 
 def test_a_directory_of_before_there_were_keys(make_node, tmp_path):
