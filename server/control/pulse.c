@@ -110,6 +110,11 @@ void pulses_tell(const struct pulses *p, struct mono_us now, struct troubles *ou
         troubles_add(out, TROUBLE_SLOW, "%s", p->slow_cause);
 }
 
+bool pulses_repel(const struct pulses *p, struct mono_us now)
+{
+    return now.us < p->repels_until.us;
+}
+
 bool pulses_give_up(const struct pulses *p, uint32_t loop)
 {
     return loop < p->count && p->threads[loop].beats_owed >= GIVEN_UP_BEATS;

@@ -51,10 +51,7 @@ void pulses_take_answer(struct pulses *p, struct message *m);
 void pulses_tell(const struct pulses *p, struct mono_us now, struct troubles *out);
 /* True from 5 s after a thread stopped answering (the jobs: 15 s) until 10 s after it went on:
  * clients had better go elsewhere. */
-static inline bool pulses_repel(const struct pulses *p, struct mono_us now)
-{
-    return now.us < p->repels_until.us;
-}
+bool pulses_repel(const struct pulses *p, struct mono_us now);
 /* True if that loop has not answered for 10 s: its clients wait in vain. */
 bool pulses_give_up(const struct pulses *p, uint32_t loop);
 /* Returns how long a thread took for its last pulse, or has owed one if that is longer. */

@@ -202,13 +202,13 @@ void world_drain(struct world *w, int process)
     struct process *p = &w->processes[process];
     struct gossip_event e;
     struct gossip_send s;
-    while (gossip_next_event(p->g, &e)) {
-        w->trace = w->trace * 31 + (uint64_t)e.kind * 7 + e.host_id.b[15] + (uint64_t)w->now_us;
-        note(w, p, &e);
-    }
     while (gossip_next_send(p->g, &s)) {
         w->trace = w->trace * 31 + s.message.n + s.to.ip[3];
         transmit(w, process, &s);
+    }
+    while (gossip_next_event(p->g, &e)) {
+        w->trace = w->trace * 31 + (uint64_t)e.kind * 7 + e.host_id.b[15] + (uint64_t)w->now_us;
+        note(w, p, &e);
     }
     for (int i = 0; i < w->count; i++) {
         struct uuid id = w->processes[i].host_id;
