@@ -142,7 +142,7 @@ def test_nobody_waits_for_a_node_that_is_stuck(make_cluster, tmp_path, count):
                 session.execute(statement(text, 'QUORUM'))
                 found.append(time.monotonic() - began)
         return sorted(found)
-    well = times(4)
+    well = times(11)  # nodes that have just come are asked last for 10 s
     with faults.stuck(cluster.pid(cluster.nodes[-1]), 'loop-0'):
         first, later = times(1), times(8)
     p99 = [t[len(t) * 99 // 100] for t in (well, first, later)]
@@ -192,8 +192,8 @@ def test_hints_wait_for_a_clock_that_is_ahead(make_cluster, tmp_path):
     cluster.agree()
     cluster.stop(wrong)
     wait_until_seen('DN', wrong, first)
-    write(session, range(200))
-    write(session, range(200), text='INSERT INTO ks.patient (v, k) VALUES (?, ?)')
+    write(session, range(200), 'ONE')
+    write(session, range(200), 'ONE', text='INSERT INTO ks.patient (v, k) VALUES (?, ?)')
     eventually(lambda: pending_hints(first) == 400, what='hints for all writes')
     faults = Faults(tmp_path)
     faults.set(clock_ahead_s=7200)

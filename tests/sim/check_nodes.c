@@ -80,6 +80,15 @@ void check_stuck(struct sim *s, const struct sim_node *n)
     }
 }
 
+void check_unreached(struct sim *s, const struct sim_node *n)
+{
+    for (uint32_t i = 0; i < s->options.nodes_count; i++) {
+        const struct view *v = s->nodes[i].machines.shards[0].host.coord.view;
+        if (i != n->index && view_member_by_id(v, &n->node.host_id)->up)
+            sim_fail(s, "node %u has node %u as up, and cannot connect to it", i, n->index);
+    }
+}
+
 void check_well(struct sim *s)
 {
     for (uint32_t i = 0; i < s->options.nodes_count; i++)

@@ -107,8 +107,8 @@ struct sim_options {
     int64_t leap_us;
     /* Nodes send their threads pulses. Others are as programs of before. */
     bool pulses;
-    /* Mean time between two stops of one thread of the last node, whose others go on; 0: none.
-     * Nothing else goes wrong then. */
+    /* Mean time between two faults of the last node, which gossips on: one of its threads stops, or
+     * it cannot be connected to. 0: none. Nothing else goes wrong then. */
     int64_t stick_us;
     /* There are counters: in a fifth of the runs, whose histories are their own. */
     bool counts;
@@ -233,6 +233,7 @@ struct sim_node {
     int64_t forgotten_us; /* the others have it as a member no more, since then */
     int64_t paused_until, slow_disk_until, kill_at;
     int64_t level_full_until; /* nothing can be committed to the level */
+    int64_t refuses_until;    /* connections of other nodes, while it makes its own */
     bool level_fails;         /* the next commit does */
     int64_t mono_offset_us, skew_us, ghost_us;
     int64_t time_offset_us; /* with common_time: what control has decided; 0: nothing yet */
@@ -589,6 +590,8 @@ void check_bounds(struct sim *s);
 void check_members(struct sim *s);
 /* All others have that node as up, and as stuck. */
 void check_stuck(struct sim *s, const struct sim_node *n);
+/* No other has that node as up. */
+void check_unreached(struct sim *s, const struct sim_node *n);
 /* The node's time is as right as clocks are that have not stepped. */
 void check_time(struct sim *s, const struct sim_node *n);
 /* Nobody has any node as slow or stuck. */

@@ -262,7 +262,9 @@ static void check_code(struct sim_client *c, const struct sim_answer *a)
     for (size_t i = 0; s->has_faults && i < sizeof expected / sizeof *expected; i++)
         if (a->code == expected[i])
             return;
-    if (is_far(c, a))
+    /* A statement is prepared on all shards of its node. */
+    bool is_stuck = s->options.stick_us && c->op.node + 1 == s->options.nodes_count;
+    if (is_far(c, a) || (is_stuck && strcmp(a->error, "Operation timed out") == 0))
         return;
     sim_fail(s, "an error that nothing explains: %04x %s for: %s", a->code, a->error, c->op.text);
 }

@@ -219,6 +219,41 @@ static void look_at_well(struct sim *s, void *ctx, uint64_t faults)
 }
 
 /* A loop, the log or the jobs wait for a disk, while control gossips on. */
+static void stop_thread(struct sim *s, struct sim_node *n, int64_t us)
+{
+    uint32_t loops = n->machines.loops_count, i = (uint32_t)prng_below(&s->faults, loops + 2);
+    struct sim_thread *t = &n->threads[i < loops ? i : i + 1];
+    int64_t known_us = t->turn.kind == TURN_JOBS ? 12000000 : 4000000;
+    t->stuck_until = s->now_us + us;
+    sim_trace(s, "node %u: thread %u is stuck for %lld ms", n->index, t->turn.thread,
+              (long long)us / 1000);
+    if (us > known_us)
+        sim_in(s, known_us, look_at_stuck, n, 0);
+}
+
+static void look_at_unreached(struct sim *s, void *ctx, uint64_t ignored)
+{
+    struct sim_node *n = ctx;
+    (void)ignored;
+    if (s->now_us >= n->refuses_until)
+        return;
+    check_unreached(s, n);
+    sim_in(s, 100000, look_at_unreached, n, 0);
+}
+
+/* A firewall lets connections out, and none in. Returns when all have found out that it is over. */
+static int64_t refuse_peers(struct sim *s, struct sim_node *n, int64_t us)
+{
+    n->refuses_until = s->now_us + us;
+    sim_trace(s, "node %u: refuses connections for %lld ms", n->index, (long long)us / 1000);
+    for (struct sim_conn *c = s->conns; c; c = c->next)
+        if (c->node[0] != SIM_CLIENT_NODE && c->node[1] == (int)n->index && !c->broken &&
+            !c->closed[0] && !c->closed[1])
+            sim_break(c);
+    sim_in(s, 3000000, look_at_unreached, n, 0);
+    return us + 6000000;
+}
+
 static void stick_one(struct sim *s, void *ctx, uint64_t ignored)
 {
     (void)ctx;
@@ -226,16 +261,12 @@ static void stick_one(struct sim *s, void *ctx, uint64_t ignored)
     if (s->phase != SIM_RUN)
         return;
     struct sim_node *n = &s->nodes[s->options.nodes_count - 1];
-    uint32_t loops = n->machines.loops_count, i = (uint32_t)prng_below(&s->faults, loops + 2);
-    struct sim_thread *t = &n->threads[i < loops ? i : i + 1];
     int64_t us = sim_between(&s->faults, 100000, 14000000);
-    int64_t known_us = t->turn.kind == TURN_JOBS ? 12000000 : 4000000;
-    t->stuck_until = s->now_us + us;
     s->counts.faults++;
-    sim_trace(s, "node %u: thread %u is stuck for %lld ms", n->index, t->turn.thread,
-              (long long)us / 1000);
-    if (us > known_us)
-        sim_in(s, known_us, look_at_stuck, n, 0);
+    if (sim_chance(&s->faults, 25))
+        us = refuse_peers(s, n, us);
+    else
+        stop_thread(s, n, us);
     sim_in(s, us + 15000000, look_at_well, NULL, s->counts.faults);
     sim_in(s, us + sim_between(&s->faults, 1000000, 2 * s->options.stick_us), stick_one, NULL, 0);
 }

@@ -149,7 +149,7 @@ static void dial_arrives(struct sim *s, void *ctx, uint64_t n)
         sim_in(s, DIAL_AGAIN_US, dial_arrives, x, 0);
         return;
     }
-    if (!to->up) {
+    if (!to->up || to->refuses_until > s->now_us) {
         x->refused = true;
     } else {
         struct sim_link *other = link_made(to, NULL, from);

@@ -403,6 +403,12 @@ static void test_contacts(void **state)
     check_contacts(&c, QUORUM, "2345", 0);
     c.env.now.mono.us += MEMBER_BACK_US;
     check_contacts(&c, LOCAL_QUORUM, "12", 0);
+    /* Who is slow comes before it, who is stuck behind; and both count. */
+    c.members[1].troubles = 1 << TROUBLE_STUCK;
+    c.members[2].troubles = 1 << TROUBLE_SLOW;
+    cluster_set_up(&c, 077);
+    check_contacts(&c, LOCAL_QUORUM, "20", 1);
+    check_contacts(&c, ALL, "345201", -1);
     cluster_free(&c);
 }
 
