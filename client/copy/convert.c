@@ -475,7 +475,7 @@ err_t convert_value(const struct conversion *c, const struct type *t, struct byt
     case TYPE_BOOLEAN: return convert_boolean(c, text, out);
     case TYPE_TEXT:
     case TYPE_ASCII: return convert_text(c, t, text, out);
-    case TYPE_BLOB: return convert_blob(c, text, out);
+    case TYPE_BLOB: return convert_blob(c, text_trim(text), out);
     case TYPE_UUID:
     case TYPE_TIMEUUID: return convert_uuid(c, text_trim(text), out);
     case TYPE_TIMESTAMP: return convert_timestamp(c, text, out);

@@ -249,6 +249,7 @@ err_t convert_composite(const struct conversion *c, const struct type *t, struct
                         struct buf *out)
 {
     struct parts parts;
+    text = text_trim(text);
     TRY(unwrap(c, &text));
     split(text, ',', c->scratch, &parts);
     struct buf built = buf_in(c->scratch);

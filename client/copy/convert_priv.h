@@ -19,6 +19,11 @@ err_t convert_composite(const struct conversion *c, const struct type *t, struct
 err_t convert_date(const struct conversion *c, struct bytes text, struct buf *out) MUST_USE;
 err_t convert_timestamp(const struct conversion *c, struct bytes text, struct buf *out) MUST_USE;
 
+/* These take an English name, whole or its first three letters, off the text. The month is from 1;
+ * 0: there is none. */
+int time_take_month(struct bytes *text);
+bool time_take_weekday(struct bytes *text);
+
 /* Trimmed, and without its single quotes when it has them on both sides (*quoted); '' inside is '.
  * May be in scratch. */
 struct bytes text_unquote(struct bytes text, struct arena *scratch, bool *quoted);

@@ -1,7 +1,7 @@
 /* Timestamps: a strptime format first, then the forms that CQL knows, then plain milliseconds.
  * Dates: YYYY-MM-DD, and for the years that have no such form a sign and all their digits
- * (+12345-01-31). The day numbers that cqlsh writes of those are not read: 20210704 would be one
- * too. */
+ * (+12345-01-31); then a midnight by the format. The day numbers that cqlsh writes of those are not
+ * read: 20210704 would be one too. */
 #include "client/copy/convert_priv.h"
 
 #include "cql/types/calendar.h"
@@ -54,6 +54,17 @@ static int take_name(struct bytes *text, const char *const *names, int count, bo
         if (take_word(text, names[i], brief ? 3 : strlen(names[i])))
             return i;
     return -1;
+}
+
+int time_take_month(struct bytes *text)
+{
+    int i = take_word(text, "Sept ", 5) ? 8 : take_name(text, months, 12, false);
+    return 1 + (i >= 0 ? i : take_name(text, months, 12, true));
+}
+
+bool time_take_weekday(struct bytes *text)
+{
+    return take_name(text, weekdays, 7, false) >= 0 || take_name(text, weekdays, 7, true) >= 0;
 }
 
 /* Z, UTC or GMT, +hh:mm, +hhmm or +hh, with seconds and a fraction of them that is dropped. */
@@ -329,9 +340,15 @@ static bool civil_date(struct bytes text, int64_t *days)
 err_t convert_date(const struct conversion *c, struct bytes text, struct buf *out)
 {
     int64_t days;
-    if (!civil_date(text, &days))
-        return fail_set(c->fail, ERR_INVALID,
-                        "time data '%.*s' does not match format '%%Y-%%m-%%d'", BYTES_FMT(text));
+    struct time_parts parts;
+    if (!civil_date(text, &days)) {
+        if (!strptime_parse(c->options->timestamp_format, text, &parts) ||
+            parts.local_ms % MS_PER_DAY)
+            return fail_set(c->fail, ERR_INVALID,
+                            "time data '%.*s' does not match format '%%Y-%%m-%%d'",
+                            BYTES_FMT(text));
+        days = parts.local_ms / MS_PER_DAY;
+    }
     if (days < INT32_MIN || days > INT32_MAX)
         return fail_set(c->fail, ERR_INVALID, "'%.*s' is too far from 1970 for a date",
                         BYTES_FMT(text));

@@ -1,8 +1,8 @@
 /* COPY FROM: which cell of a record goes to which column. A list of columns in the statement
- * decides; without one the header does, when all of its names are columns; else the order is the
- * table's, and whoever has written a header that says otherwise is told. Each file has a header of
- * its own: those after the first may have their cells in another order, but not other columns, as
- * the statement that inserts them is one. */
+ * decides; without one the header does. The order is the table's only where the header names no
+ * column at another place, and who has written it is told. Each file has a header of its own, which
+ * may stand below titles: those after the first may have their cells in another order, but not
+ * other columns, as the statement that inserts them is one. */
 #include "client/copy/header.h"
 #include "client/shell/copy_from_priv.h"
 
@@ -50,6 +50,7 @@ struct header {
     uint32_t count;
     uint32_t *column; /* of each cell: which one of the table's */
     bool *skip;
+    uint32_t known; /* how many cells are columns */
     uint32_t wrong; /* a cell that is no column or one again; count: none */
 };
 
@@ -69,6 +70,8 @@ static struct header match_header(struct import *im)
     for (uint32_t i = 0; i < h.count; i++)
         h.skip[i] |= h.column[i] != HEADER_NONE &&
                      is_skipped(j->options.text[COPY_SKIPCOLS], names[h.column[i]]);
+    for (uint32_t i = 0; i < h.count; i++)
+        h.known += h.column[i] != HEADER_NONE;
     h.wrong = header_wrong(h.column, h.skip, h.count);
     return h;
 }
@@ -78,32 +81,98 @@ static const char *delimiter_name(char c)
     return c == ';' ? "';'" : c == '\t' ? "'\\t'" : c == '|' ? "'|'" : "','";
 }
 
-/* The header, which is the record that was read last. If it names columns only when it is cut at
- * another delimiter, and none was asked for, the file is read with that one: nothing else could be
- * meant. */
-static struct header read_header(struct import *im, struct bytes raw)
+/* The record that was read last as a header. If it names columns only when it is cut at another
+ * delimiter, and none was asked for, that is *other_out: nothing else could be meant. Else 0. */
+static struct header match_anyhow(struct import *im, struct bytes raw, char *other_out)
+{
+    struct csv_reader *csv = &im->source.csv;
+    struct header h = match_header(im);
+    struct csv_char asked = csv->dialect.delimiter;
+    size_t used;
+    *other_out = 0;
+    if (h.count != 1 || h.wrong == 1 || im->j->options.given[COPY_DELIMITER])
+        return h;
+    char other = header_delimiter(&csv->dialect, raw, 0);
+    if (other == 0)
+        return h;
+    csv_reader_delimit(csv, (struct csv_char){{(uint8_t)other}, 1});
+    struct header cut = csv_read(csv, raw, true, &used) ? match_header(im) : h;
+    csv_reader_delimit(csv, asked);
+    if (cut.wrong < cut.count && cut.known < 2)
+        return h;
+    *other_out = other;
+    return cut;
+}
+
+/* How many cells of the record that was read last have something in them; none of a comment. */
+static uint32_t filled_cells(const struct csv_reader *csv)
+{
+    uint32_t filled = 0;
+    for (uint32_t i = 0; i < csv->fields_count; i++)
+        filled += text_trim(csv->fields[i]).n != 0;
+    return filled && bytes_starts_with(text_trim(csv->fields[0]), bytes_str("#")) ? 0 : filled;
+}
+
+/* A file's first record, h, is no plain header. Looks for a better one below it: the first that
+ * names more columns, and several, and has little else. Lines above it that are as full as it is
+ * may be a header with rows: then it is said that the file cannot be read, and *found_out is
+ * left. */
+static bool look_below(struct import *im, const struct header *h, struct bytes raw,
+                       struct copy_mark *found_out)
+{
+    enum { TITLES_MAX = 100 };
+    struct copy_source *s = &im->source;
+    const struct copy_mark first = *found_out;
+    uint32_t filled[TITLES_MAX] = {filled_cells(&s->csv)}, full = 0;
+    for (uint32_t n = 1; n < TITLES_MAX && copy_source_peek(s, first, &raw); n++) {
+        char other;
+        filled[n] = filled_cells(&s->csv);
+        struct header below = match_anyhow(im, raw, &other);
+        if (below.known <= h->known || 2 * below.known <= below.count ||
+            (below.known < 2 && (im->j->columns_count > 1 || n > 1)))
+            continue;
+        for (uint32_t i = 0; i < n; i++)
+            full += filled[i] == below.count;
+        if (full > 1) {
+            copy_fail(im->j,
+                      "%.*s was left out: line %llu names columns, but those above it look like "
+                      "rows\n",
+                      BYTES_FMT(copy_source_name(s)), (unsigned long long)s->line);
+            return false;
+        }
+        copy_warn(im->j, "the header of %.*s is in line %llu; what is above it was left out\n",
+                  BYTES_FMT(copy_source_name(s)), (unsigned long long)s->line);
+        *found_out = copy_source_mark(s, raw);
+        im->titles += n;
+        break;
+    }
+    return true;
+}
+
+/* Finds the header of the file whose first record was read last; it is then the record that was
+ * read last, and *raw. False: it was said why the file cannot be read. */
+static bool read_header(struct import *im, struct bytes *raw, struct header *out)
 {
     struct copy_job *j = im->j;
     struct copy_source *s = &im->source;
-    struct header h = match_header(im);
-    struct csv_char asked = s->csv.dialect.delimiter;
-    size_t used;
-    if (h.count != 1 || h.wrong == 1 || j->options.given[COPY_DELIMITER])
-        return h;
-    char other = header_delimiter(&s->csv.dialect, raw, 0);
-    if (other == 0)
-        return h;
-    csv_reader_delimit(&s->csv, (struct csv_char){{(uint8_t)other}, 1});
-    struct header cut = csv_read(&s->csv, raw, true, &used) ? match_header(im) : h;
-    if (cut.wrong < cut.count) {
-        csv_reader_delimit(&s->csv, asked);
-        return h;
+    struct copy_mark at = copy_source_mark(s, *raw);
+    char other;
+    *out = match_anyhow(im, *raw, &other);
+    if (out->wrong < out->count || (out->count == 1 && j->names_count > 1)) {
+        if (!look_below(im, out, *raw, &at))
+            return false;
+        copy_source_return(s, at, raw);
+        *out = match_anyhow(im, *raw, &other);
     }
-    s->delimited = true;
+    if (other) {
+        csv_reader_delimit(&s->csv, (struct csv_char){{(uint8_t)other}, 1});
+        s->delimited = true;
+        copy_warn(j, "%.*s has %s between its cells and was read so; WITH DELIMITER = %s says it\n",
+                  BYTES_FMT(copy_source_name(s)), delimiter_name(other), delimiter_name(other));
+    }
+    copy_source_return(s, at, raw);
     s->quotes_tell = !csv_quotes_needlessly(&s->csv, j->options.text[COPY_NULL]);
-    copy_warn(j, "%.*s has %s between its cells and was read so; WITH DELIMITER = %s says it\n",
-              BYTES_FMT(copy_source_name(s)), delimiter_name(other), delimiter_name(other));
-    return cut;
+    return true;
 }
 
 /* The list of columns was taken: is that what the header says? */
@@ -127,42 +196,57 @@ static void compare_with_list(struct import *im, const struct header *h)
     }
 }
 
+/* Whether each column that the header names stands where the table has it. */
+static bool is_in_order(const struct import *im, const struct header *h)
+{
+    for (uint32_t i = 0; i < h->count; i++)
+        if (h->column[i] != HEADER_NONE && h->column[i] != i)
+            return false;
+    return h->count <= im->j->columns_count || h->known == 0;
+}
+
 static void warn_of_header(struct import *im, const struct header *h)
 {
     struct copy_job *j = im->j;
-    bool again = h->column[h->wrong] != HEADER_NONE;
-    copy_warn(j, "the header of %.*s has '%.*s'%s; cells were taken in the table's order: %.*s\n",
+    copy_warn(j,
+              "the header of %.*s has '%.*s', which is no column; cells were taken in the table's "
+              "order: %.*s\n",
               BYTES_FMT(copy_source_name(&im->source)), BYTES_FMT(h->cells[h->wrong]),
-              again ? " twice" : ", which is no column",
               BYTES_FMT(joined(j, j->names, j->names_count)));
 }
 
-/* A header with more names than the table has columns cannot be in the table's order: what is no
- * column is left out. */
-static void leave_out_unknown(struct import *im, struct header *h)
+/* Of a header that cannot be in the table's order what is no column is left out. False: it names a
+ * column twice, which was said. */
+static bool leave_out_unknown(struct import *im, struct header *h)
 {
     struct copy_job *j = im->j;
     struct buf names = buf_in(&j->arena);
-    uint32_t known = 0;
-    for (uint32_t i = 0; i < h->count; i++)
-        known += h->column[i] != HEADER_NONE;
-    if (h->wrong == h->count || h->count <= j->columns_count || known == 0)
-        return;
+    if (h->wrong == h->count || is_in_order(im, h))
+        return true;
     for (uint32_t i = 0; i < h->count; i++)
         if (h->column[i] == HEADER_NONE && !h->skip[i]) {
             buf_printf(&names, "%s'%.*s'", names.n ? ", " : "", BYTES_FMT(h->cells[i]));
             h->skip[i] = true;
         }
     h->wrong = header_wrong(h->column, h->skip, h->count);
-    if (h->wrong == h->count)
-        copy_warn(j, "%.*s of %.*s is no column and was left out\n", BYTES_FMT(buf_bytes(&names)),
-                  BYTES_FMT(copy_source_name(&im->source)));
+    if (h->wrong < h->count) {
+        copy_fail(j,
+                  "%.*s was left out: its header has '%.*s' twice; a list of columns behind the "
+                  "table's name says which is which\n",
+                  BYTES_FMT(copy_source_name(&im->source)), BYTES_FMT(h->cells[h->wrong]));
+        return false;
+    }
+    copy_warn(j, "%.*s of %.*s is no column and was left out\n", BYTES_FMT(buf_bytes(&names)),
+              BYTES_FMT(copy_source_name(&im->source)));
+    return true;
 }
 
 bool columns_of_header(struct import *im, struct bytes raw)
 {
     struct copy_job *j = im->j;
-    struct header h = read_header(im, raw);
+    struct header h;
+    if (!read_header(im, &raw, &h))
+        return false;
     im->header = h.cells;
     im->header_count = h.count;
     im->header_names = h.wrong == h.count;
@@ -170,7 +254,8 @@ bool columns_of_header(struct import *im, struct bytes raw)
         compare_with_list(im, &h);
         return true;
     }
-    leave_out_unknown(im, &h);
+    if (!leave_out_unknown(im, &h))
+        return false;
     if (h.wrong == h.count) {
         for (uint32_t i = 0; i < h.count; i++)
             if (h.column[i] != HEADER_NONE)
@@ -221,16 +306,17 @@ static const char *cells_by_header(struct import *im, const struct header *h, st
 /* COPY TO with MAXOUTPUTSIZE writes a header into the first of its files only. */
 static bool is_row(const struct import *im, const struct header *h)
 {
-    uint32_t known = 0;
-    for (uint32_t i = 0; i < h->count; i++)
-        known += h->column[i] != HEADER_NONE;
-    return im->header_names && 2 * known < h->count;
+    return im->header_names && 2 * h->known < h->count;
 }
 
-bool columns_next_header(struct import *im, struct bytes raw)
+bool columns_next_header(struct import *im, struct bytes *raw)
 {
     struct copy_job *j = im->j;
-    struct header h = read_header(im, raw);
+    struct header h;
+    if (!read_header(im, raw, &h)) {
+        copy_source_skip_file(&im->source);
+        return true;
+    }
     im->cells_at = im->first_cells;
     im->rewrite = false;
     if (is_row(im, &h))
@@ -239,7 +325,10 @@ bool columns_next_header(struct import *im, struct bytes raw)
         compare_with_list(im, &h);
         return true;
     }
-    leave_out_unknown(im, &h);
+    if (!leave_out_unknown(im, &h)) {
+        copy_source_skip_file(&im->source);
+        return true;
+    }
     const char *why = "names what is no column, unlike that of the first file";
     if (h.wrong == h.count)
         why = cells_by_header(im, &h, &im->cells_at);

@@ -261,13 +261,16 @@ static void take_record(struct import *im, struct bytes raw)
     const bool *quoted;
     size_t start = c->values.n;
     arena_reset(&im->scratch);
+    bool is_custom = customs_note(im, &raw);
     uint32_t n = pick_cells(im, &cells, &quoted);
-    err_t err = im->prepared ? convert_row(&im->convert, im->columns, im->columns_count, cells,
-                                           quoted, n, &im->scratch, &c->values, &fail)
-                             : row_text(im, cells, quoted, n, &c->values, &fail);
-    if (err != OK) {
-        c->values.n = start;
-        if (!im->j->counter && static_row(im, cells, quoted, n, &c->values))
+    err_t err = is_custom && n == im->columns_count ? customs_read(im, &cells, &fail) : OK;
+    if (err == OK) {
+        err = im->prepared ? convert_row(&im->convert, im->columns, im->columns_count, cells,
+                                         quoted, n, &im->scratch, &c->values, &fail)
+                           : row_text(im, cells, quoted, n, &c->values, &fail);
+        if (err != OK)
+            c->values.n = start;
+        if (err != OK && !im->j->counter && static_row(im, cells, quoted, n, &c->values))
             err = OK;
     }
     if (err != OK) {
@@ -336,12 +339,12 @@ static void read_chunk(struct import *im)
             tally_file(im, buf_bytes(&why));
             continue;
         }
-        if (r == COPY_READ_HEADER && columns_next_header(im, raw))
+        if (r == COPY_READ_HEADER && columns_next_header(im, &raw))
             continue;
         if (im->source.first && !j->options.number[COPY_HEADER])
             columns_check_first(im);
         im->read++;
-        if (im->read <= skip) {
+        if (im->read + im->titles <= skip) {
             im->skipped++;
             im->taken++;
         } else {
@@ -710,7 +713,7 @@ static void say_end(struct import *im)
              BYTES_FMT(buf_bytes(&interval)), (long long)im->skipped);
     if (im->stop && im->taken > 0)
         copy_say(j, "Stopped after %lld records; SKIPROWS=%lld goes on behind them.\n",
-                 (long long)im->taken, (long long)im->taken);
+                 (long long)im->taken, (long long)(im->taken + im->titles));
 }
 
 /* With HEADER=true the first file's heading comes before all else: it may decide which columns

@@ -1,9 +1,11 @@
 /* One COPY FROM under way: what its files share. copy_from.c reads, converts and decides;
- * copy_columns.c knows which cell is whose; copy_flight.c sends, waits and counts. */
+ * copy_columns.c knows which cell is whose, copy_custom.c how a file writes numbers and dates;
+ * copy_flight.c sends, waits and counts. */
 #ifndef CLIENT_SHELL_COPY_FROM_PRIV_H
 #define CLIENT_SHELL_COPY_FROM_PRIV_H
 
 #include "client/copy/convert.h"
+#include "client/copy/custom.h"
 #include "client/copy/pending.h"
 #include "client/shell/copy_priv.h"
 #include "cql/data/token.h"
@@ -80,7 +82,11 @@ struct import {
     bool has_times, times_warned; /* columns of timestamps; see columns_check_times() */
     uint32_t hints_tried; /* records with too few or too many cells of which the cause was sought */
     struct bytes not_utf8; /* what is said of text that is no UTF-8; null: there was none */
-    uint32_t *key;         /* partition key columns, in order, among columns */
+    struct custom custom;  /* of the file whose number is custom_file */
+    uint32_t custom_file;
+    bool looked_ahead;
+    struct bytes *two_ways; /* what is said of each column with such cells; NULL: there was none */
+    uint32_t *key;          /* partition key columns, in order, among columns */
     uint32_t key_count;
     bool simple_key; /* the primary key is one column */
     bool prepared;
@@ -106,6 +112,9 @@ struct import {
     int64_t read;  /* records, skipped ones too */
     int64_t taken; /* of those, sent or failed */
     int64_t skipped;
+    /* Records between a file's first one and its header, that one too. They count for SKIPROWS, as
+     * who says it may mean them. */
+    int64_t titles;
     uint64_t parse_errors, insert_errors, rows_failed;
     bool exhausted, stop, reprepare;
     struct tally tallies[TALLIES];
@@ -118,9 +127,9 @@ struct import {
 /* With HEADER=true, before columns_choose(): the record that was read last, raw, is the first
  * file's header. False: the COPY cannot go on, it was said why. */
 bool columns_of_header(struct import *im, struct bytes raw);
-/* The same of the files after the first: false if the record is no header but a row. A file that
- * does not fit is left out. */
-bool columns_next_header(struct import *im, struct bytes raw);
+/* The same of the files after the first: false if the record is no header but a row, *raw. A file
+ * that does not fit is left out. */
+bool columns_next_header(struct import *im, struct bytes *raw);
 /* The columns to import; of counters the keys come last, as in their UPDATE. names: what is said of
  * them. False: it was said why not. */
 bool columns_choose(struct import *im, struct buf *names);
@@ -130,6 +139,11 @@ void columns_check_first(struct import *im);
 void columns_check_times(struct import *im, const struct bytes *cells);
 /* A record that has not as many cells as it should: says what may be the cause, once. */
 void columns_hint(struct import *im, struct bytes raw);
+
+/* Learns from the record that was read last, which *raw is anew afterwards. True: its cells need
+ * customs_read(), which gives them their plain form, in im->scratch, or fails with ERR_INVALID. */
+bool customs_note(struct import *im, struct bytes *raw);
+err_t customs_read(struct import *im, const struct bytes **cells, struct fail *fail) MUST_USE;
 
 /* Counts rows that failed with the same message; flight_say() prints all of them. */
 void flight_tally(struct import *im, struct bytes text, uint64_t rows);

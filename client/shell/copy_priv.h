@@ -104,6 +104,8 @@ struct copy_source {
     enum encoding encoding;
     struct buf coded; /* read, but not in UTF-8 yet */
     struct buf in;
+    bool peeks;        /* nothing of `in` may be dropped */
+    struct buf failed; /* why a peek got no further than `in` goes; empty: none did so */
     size_t at;
     uint32_t files;
     bool end_of_file;
@@ -117,6 +119,16 @@ void copy_source_close(struct copy_source *s);
  * raw its bytes; both valid until the next call. Blank lines are left out. ERROR: what (appended to
  * why) stops this file; go on calling. */
 enum copy_read copy_source_next(struct copy_source *s, struct bytes *raw, struct buf *why);
+/* To look ahead: a mark is at the record that was read last, whose bytes are raw. A peek reads the
+ * next record of the same file; false at its end, or some megabytes from the mark. A return makes
+ * a marked record the one that was read last again; marks end with copy_source_next(). */
+struct copy_mark {
+    size_t at;
+    uint64_t line;
+};
+struct copy_mark copy_source_mark(const struct copy_source *s, struct bytes raw);
+bool copy_source_peek(struct copy_source *s, struct copy_mark from, struct bytes *raw);
+void copy_source_return(struct copy_source *s, struct copy_mark to, struct bytes *raw);
 /* Leaves out what is left of the open file. */
 void copy_source_skip_file(struct copy_source *s);
 /* 'people.csv', as messages name the open file. In the job's arena. */

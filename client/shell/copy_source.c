@@ -15,6 +15,7 @@
 
 enum {
     READ_BYTES = 256 * 1024,
+    PEEK_BYTES_MAX = 8 * 1024 * 1024,
     RECORD_BYTES_MAX = 64 * 1024 * 1024, /* what no server takes as a row anyway */
 };
 
@@ -34,7 +35,7 @@ static void close_file(struct copy_source *s)
         close(s->fd);
     s->fd = -1;
     s->open = s->end_of_file = s->started = false;
-    s->in.n = s->at = s->coded.n = 0;
+    s->in.n = s->at = s->coded.n = s->failed.n = 0;
     s->path = NULL;
 }
 
@@ -44,6 +45,7 @@ void copy_source_close(struct copy_source *s)
     csv_reader_free(&s->csv);
     buf_free(&s->in);
     buf_free(&s->coded);
+    buf_free(&s->failed);
 }
 
 /* Is the one path another name of the other, there or not? */
@@ -134,7 +136,7 @@ static bool read_line(struct copy_source *s, struct buf *line, struct buf *into)
     line->n = 0;
     if (!s->job->c->read_line || copy_cancelled(s->job) ||
         !s->job->c->read_line(s->job->c->context, line) ||
-        (s->in.n == 0 && bytes_equal_str(buf_bytes(line), ".")))
+        (s->in.n == s->at && bytes_equal_str(buf_bytes(line), ".")))
         return false;
     buf_put_bytes(into, buf_bytes(line));
     if (line->n == 0 || line->p[line->n - 1] != '\n')
@@ -161,7 +163,7 @@ static bool may_close(const struct csv_dialect *d, struct bytes line)
 static void read_input(struct copy_source *s, struct buf *into)
 {
     struct buf line = {0};
-    bool is_open = s->in.n && s->csv.unclosed;
+    bool is_open = s->in.n > s->at && s->csv.unclosed;
     do
         s->end_of_file = !read_line(s, &line, into);
     while (is_open && !s->end_of_file && into->n <= RECORD_BYTES_MAX &&
@@ -242,7 +244,7 @@ static bool start(struct copy_source *s, struct buf *why)
 /* More bytes behind what is in the buffer. */
 static bool more(struct copy_source *s, struct buf *why)
 {
-    if (s->at) {
+    if (s->at && !s->peeks) {
         memmove(s->in.p, s->in.p + s->at, s->in.n - s->at);
         s->in.n -= s->at;
         s->at = 0;
@@ -263,12 +265,16 @@ static enum copy_read next_in_file(struct copy_source *s, struct bytes *raw, str
     for (;;) {
         size_t used;
         struct bytes left = bytes_of(s->in.p + s->at, s->in.n - s->at);
-        if (left.n && csv_read(&s->csv, left, s->end_of_file, &used)) {
+        if (left.n && csv_read(&s->csv, left, s->end_of_file && !s->failed.n, &used)) {
             *raw = bytes_of(left.p, used);
             s->at += used;
             s->line = s->next_line;
             s->next_line += s->csv.lines;
             return COPY_READ_RECORD;
+        }
+        if (s->failed.n) {
+            buf_put_bytes(why, buf_bytes(&s->failed));
+            return COPY_READ_ERROR;
         }
         if (s->end_of_file && left.n == 0)
             return COPY_READ_END;
@@ -320,6 +326,36 @@ static bool first_record(struct copy_source *s, struct bytes raw)
     s->at_start = false;
     s->quotes_tell = !csv_quotes_needlessly(&s->csv, s->job->options.text[COPY_NULL]);
     return true;
+}
+
+struct copy_mark copy_source_mark(const struct copy_source *s, struct bytes raw)
+{
+    return (struct copy_mark){.at = (size_t)(raw.p - s->in.p), .line = s->line};
+}
+
+bool copy_source_peek(struct copy_source *s, struct copy_mark from, struct bytes *raw)
+{
+    struct buf why = {0};
+    enum copy_read r = COPY_READ_END;
+    s->peeks = true;
+    while (s->at - from.at < PEEK_BYTES_MAX &&
+           (r = next_in_file(s, raw, &why)) == COPY_READ_RECORD && is_blank(s))
+        r = COPY_READ_END;
+    s->peeks = false;
+    if (s->failed.n == 0)
+        buf_put_bytes(&s->failed, buf_bytes(&why));
+    buf_free(&why);
+    return r == COPY_READ_RECORD;
+}
+
+void copy_source_return(struct copy_source *s, struct copy_mark to, struct bytes *raw)
+{
+    size_t used = 0;
+    csv_read(&s->csv, bytes_of(s->in.p + to.at, s->in.n - to.at), true, &used);
+    *raw = bytes_of(s->in.p + to.at, used);
+    s->at = to.at + used;
+    s->line = to.line;
+    s->next_line = to.line + s->csv.lines;
 }
 
 void copy_source_skip_file(struct copy_source *s)

@@ -241,6 +241,10 @@ PLAIN = 'a,b,c\n1,Ada,"She said ""yes"""\n2,Zoë,C:\\temp\n3,Grace,"two\nlines"\
     ('semicolons', PLAIN.replace(',', ';').encode(), "'x.csv' has ';' between its cells"),
     ('tabs', PLAIN.replace(',', '\t').encode('utf-16'), "'x.csv' has '\\t' between its cells"),
     ('named delimiter', b'sep=;\r\n' + PLAIN.replace(',', ';').encode(), ''),
+    ('a title', ('People,,\n,,\n' + PLAIN).encode(), "the header of 'x.csv' is in line 3"),
+    ('comments', ('# a, b and c\n#made,by,hand\nb\n' + PLAIN).encode(), 'is in line 4'),
+    ('a title and semicolons', ('People, all;;\n' + PLAIN.replace(',', ';')).encode('utf-16'),
+     'is in line 2'),
     ('another column', re.sub(r'([cp"])\n|(?<=Ann,)\n', r'\1,z\n', PLAIN).encode(),
      "'z' of 'x.csv' is no column and was left out"),
 ])
@@ -267,8 +271,7 @@ def test_other_encodings_are_named(shell, cql, table, tmp_path):
 @pytest.mark.parametrize('header, statement, expected, said', [
     ('a,c,b', '{t}', (1, 'y', 'x'), ''),
     ('b,a', '{t}', (2, '1', None), ''),
-    ('a,b,b', '{t}', (1, 'x', 'y'), "the header of 'x.csv' has 'b' twice; cells were taken in the "
-                                    "table's order: a, b, c"),
+    ('a,c,name', '{t}', (1, None, 'x'), "'name' of 'x.csv' is no column and was left out"),
     ('a,name,c', '{t}', (1, 'x', 'y'), "the header of 'x.csv' has 'name', which is no column; "
                                        "cells were taken in the table's order: a, b, c"),
     ('a,c,b', '{t} (a, b, c)', (1, 'x', 'y'), "'x.csv' has 'c' where the list of columns has 'b'; "
@@ -281,6 +284,44 @@ def test_headers_and_lists(shell, cql, table, tmp_path, header, statement, expec
     done = shell(f"COPY {statement.replace('{t}', table)} FROM 'x.csv' WITH HEADER=true")
     assert done.status == 0 and rows(cql) == [expected], done
     assert said in done.err.decode() and bool(said) == bool(done.err), done
+
+
+def test_headers_that_leave_doubt(shell, cql, table, tmp_path):
+    for text, said in (('a,b,b\n1,x,y\n', b"its header has 'b' twice"),
+                       ('i,j,k\n1,x,y\na,c,b\n2,x,y\n', b'those above it look like rows')):
+        (tmp_path / 'x.csv').write_text(text)
+        done = shell(f"COPY {table} FROM 'x.csv' WITH HEADER=true")
+        assert done.status == 2 and said in done.err and rows(cql) == [], done
+    # Who has passed over the header of a file with a title by SKIPROWS loses no row.
+    done = shell(f'COPY {table} FROM STDIN WITH HEADER=true AND SKIPROWS=1',
+                 text=b'People\na,c,b\n1,x,y\n.\n')
+    assert done.status == 0 and rows(cql) == [(1, 'y', 'x')], done
+
+
+def test_numbers_and_dates_of_other_countries(shell, cql, keyspace, tmp_path):
+    cql.execute('CREATE TABLE o (id int PRIMARY KEY, day date, sum decimal, tags set<text>)')
+
+    def load(text, options='', source="'x.csv'"):
+        (tmp_path / 'x.csv').write_text(text)
+        done = shell(f'TRUNCATE {keyspace}.o; COPY {keyspace}.o FROM {source} '
+                     f'WITH HEADER=true {options}', text=f'{text}.\n'.encode())
+        return done, sorted((r.id, str(r.day), str(r.sum)) for r in cql.execute('SELECT * FROM o'))
+
+    # The cell that decides comes last, and far behind.
+    filler = ''.join(f'3;;;{" " * 1000}{{}}\n' for _ in range(300))
+    text = f'id;day;sum;tags\n1;02/11/2026;1.250; {{}}\n{filler}2;14/03/2026;7,25;\n'
+    for source in "'x.csv'", 'STDIN':
+        done, got = load(text, source=source)
+        assert done.status == 0, done
+        assert got == [(1, '2026-11-02', '1250'), (2, '2026-03-14', '7.25'), (3, 'None', 'None')]
+
+    text = 'id,day,sum\n1,02/11/2026,1\n2,03/11/2026,2\n3,2026/01/02,"1,250"\n'
+    done, got = load(text)
+    assert done.status == 2 and got == [] and done.err.count(b'ParseError') == 2, done
+    assert re.search(rb"2 rows: .*Column 'day' .*line 2 .*DATETIMEFORMAT = '%d/%m/%Y'", done.err)
+    assert re.search(rb"1 rows: .*Column 'sum' .*line 4 .*THOUSANDSSEP = ','", done.err), done
+    done, got = load(text, "AND DATETIMEFORMAT='%m/%d/%Y' AND THOUSANDSSEP=','")
+    assert got == [(1, '2026-02-11', '1'), (2, '2026-03-11', '2'), (3, '2026-01-02', '1250')], done
 
 
 def test_headers_without_a_key_and_headers_taken_for_rows(shell, cql, keyspace, table, tmp_path):
