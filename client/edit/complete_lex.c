@@ -143,7 +143,8 @@ bool is_shell_command(struct bytes word)
     static const char *const commands[] = {
         "CAPTURE", "CLEAR",  "CLS",    "CONSISTENCY", "COPY",    "DESC",   "DESCRIBE",
         "EXIT",    "EXPAND", "HELP",   "HISTORY",     "LOGIN",   "PAGING", "QUIT",
-        "SERIAL",  "SHOW",   "SOURCE", "TRACING",     "UNICODE", "DEBUG",  "?",
+        "SERIAL",  "SHOW",   "SOURCE", "TRACING",     "UNICODE", "DEBUG",  "REPORT",
+        "TIMING",  "PAGER",  "OUTPUT", "?",
     };
     for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++)
         if (bytes_equal_nocase(word, bytes_str(commands[i])))

@@ -259,6 +259,8 @@ static void offer_functions(struct request *r, bool unasked)
 #define X(name) #name "(",
 #include "cql/func/names.def"
 #undef X
+        "siblings(",
+        "context(",
     };
     if (unasked || r->partial.n) {
         offer_things(r, COMPLETE_FUNCTIONS, "(");
@@ -466,7 +468,7 @@ static void offer_keyspace_property(struct request *r, const struct bound *b)
     for (; b; b = b->before)
         replicated |= b->slot == SLOT_keyspace_property &&
                       bytes_equal_str(token_value(r, b->token), "replication");
-    offer_list(r, replicated ? "durable_writes" : "replication", false);
+    offer_list(r, replicated ? "durable_writes quorum" : "replication", false);
 }
 
 static void offer_property_value(struct request *r, const struct bound *b)
@@ -486,6 +488,10 @@ static void offer_property_value(struct request *r, const struct bound *b)
         {"speculative_retry", NULL, "99p ALWAYS NEVER", NULL},
         {"additional_write_policy", NULL, "99p ALWAYS NEVER", NULL},
         {"memtable", NULL, "default", NULL},
+        {"lost_writes", NULL, "count log warn", NULL},
+        {"sloppy_quorum", "true false", NULL, NULL},
+        {"tombstone_gc", NULL, NULL, "{'mode': '"},
+        {"quorum", NULL, NULL, "{"},
     };
     struct bytes property = current_property(r, b);
     for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
@@ -561,6 +567,18 @@ static void offer_compaction_key(struct request *r, const struct bound *b, struc
             offer_map_keys(r, b, strategies[i].keys);
 }
 
+static void offer_datacenters(struct request *r, const struct bound *b)
+{
+    struct edit_candidates dcs = ask_names(r, COMPLETE_DATACENTERS, BYTES_NULL, BYTES_NULL);
+    r->open = true;
+    for (size_t i = 0; i < dcs.count; i++) {
+        bool there;
+        map_get(r, b, arena_cstr(r->arena, dcs.items[i]), &there);
+        if (!there)
+            offer_string(r, dcs.items[i]);
+    }
+}
+
 static void offer_map_key(struct request *r, const struct bound *b)
 {
     struct bytes property = current_property(r, b);
@@ -571,19 +589,16 @@ static void offer_map_key(struct request *r, const struct bound *b)
     } else if (bytes_equal_str(property, "compression")) {
         offer_map_keys(r, b,
                        "chunk_length_in_kb class enabled max_compressed_length min_compress_ratio");
+    } else if (bytes_equal_str(property, "tombstone_gc")) {
+        offer_map_keys(r, b, "mode propagation_delay_in_seconds");
+    } else if (bytes_equal_str(property, "quorum")) {
+        offer_datacenters(r, b);
     } else if (!classified) {
         offer_map_keys(r, b, "class");
     } else if (bytes_equal_str(property, "compaction")) {
         offer_compaction_key(r, b, class);
     } else if (bytes_equal_str(class, "NetworkTopologyStrategy")) {
-        struct edit_candidates dcs = ask_names(r, COMPLETE_DATACENTERS, BYTES_NULL, BYTES_NULL);
-        r->open = true;
-        for (size_t i = 0; i < dcs.count; i++) {
-            bool there;
-            map_get(r, b, arena_cstr(r->arena, dcs.items[i]), &there);
-            if (!there)
-                offer_string(r, dcs.items[i]);
-        }
+        offer_datacenters(r, b);
         offer_map_keys(r, b, "replication_factor");
     } else {
         offer_map_keys(r, b, "replication_factor");
@@ -605,6 +620,7 @@ static void offer_map_value(struct request *r, const struct bound *b)
         {"compression", "class",
          "DeflateCompressor LZ4Compressor NoopCompressor SnappyCompressor ZstdCompressor"},
         {"compression", "enabled", "false true"},
+        {"tombstone_gc", "mode", "disabled immediate repair timeout"},
         {"caching", "keys", "ALL NONE"},
         {"caching", "rows_per_partition", "ALL NONE"},
     };
@@ -620,6 +636,13 @@ static void offer_map_value(struct request *r, const struct bound *b)
 }
 
 /* --- Commands of the shell -------------------------------------------------------------------- */
+
+static const char help_topics[] =
+#define X(name, usage, text) #name " "
+#include "client/shell/help.def"
+#include "client/shell/help_cql.def"
+#undef X
+    ;
 
 static void offer_files(struct request *r)
 {
@@ -750,6 +773,7 @@ void offer_slot(struct request *r, enum slot slot, const struct bound *b)
     case SLOT_property_value: offer_property_value(r, b); break;
     case SLOT_map_key: offer_map_key(r, b); break;
     case SLOT_map_value: offer_map_value(r, b); break;
+    case SLOT_help_topic: offer_list(r, help_topics, false); break;
     case SLOT_file: offer_files(r); break;
     case SLOT_copy_option: offer_copy_option(r, b); break;
     case SLOT_copy_value: offer_copy_value(r, b); break;

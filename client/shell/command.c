@@ -232,6 +232,14 @@ static bool parse_arguments(struct walk *w, struct command *out)
         return parse_switch(w, out, COMMAND_TRACING);
     if (is_word(word, "report"))
         return parse_switch(w, out, COMMAND_REPORT);
+    if (is_word(word, "timing"))
+        return parse_switch(w, out, COMMAND_TIMING);
+    if (is_word(word, "pager"))
+        return parse_switch(w, out, COMMAND_PAGER);
+    if (is_word(word, "output"))
+        return plain(out, COMMAND_OUTPUT) &&
+               (at_end(w) || take_kind(w, TOKEN_IDENTIFIER, &out->argument) ||
+                take_kind(w, TOKEN_RESERVED, &out->argument));
     if (is_word(word, "expand"))
         return parse_switch(w, out, COMMAND_EXPAND);
     if (is_word(word, "paging"))

@@ -23,6 +23,9 @@ enum command_kind {
     COMMAND_HELP, /* tokens [topics, topics_end) */
     COMMAND_TRACING,
     COMMAND_REPORT,
+    COMMAND_TIMING,
+    COMMAND_PAGER,
+    COMMAND_OUTPUT, /* argument: the format, or null */
     COMMAND_EXPAND,
     COMMAND_PAGING,
     COMMAND_EXIT,

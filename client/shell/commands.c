@@ -6,6 +6,7 @@
 #include "cql/data/consistency.h"
 
 #include <errno.h>
+#include <stdarg.h>
 #include <unistd.h>
 
 void shell_show_host(struct shell *s)
@@ -57,17 +58,27 @@ static void show_version(struct shell *s)
         shell_show_version(s);
 }
 
+/* What a setting is, or has become. Where a script's output is for a program it is no part of
+ * it. */
+__attribute__((format(printf, 2, 3))) static void say(struct shell *s, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    vfprintf(s->session.output == OUTPUT_TABLE || s->input->tty ? stdout : stderr, format, args);
+    va_end(args);
+}
+
 static void set_level(struct shell *s, const struct command *c, bool serial)
 {
     uint16_t *level = serial ? &s->session.serial_consistency : &s->session.consistency;
     const char *what = serial ? "serial consistency" : "consistency";
     enum consistency parsed;
     if (c->argument.p == NULL) {
-        shell_print(s, "Current %s level is %s.\n", what, consistency_name(*level));
+        say(s, "Current %s level is %s.\n", what, consistency_name(*level));
     } else if (consistency_parse(c->argument, &parsed)) {
         *level = (uint16_t)parsed;
-        shell_print(s, "%s level set to %s.\n", serial ? "Serial consistency" : "Consistency",
-                    consistency_name(parsed));
+        say(s, "%s level set to %s.\n", serial ? "Serial consistency" : "Consistency",
+            consistency_name(parsed));
     } else {
         shell_error(s, "Unknown consistency level %.*s.", BYTES_FMT(c->argument));
     }
@@ -77,12 +88,12 @@ static void set_switch(struct shell *s, const char *name, struct bytes state, bo
 {
     bool on = bytes_equal_nocase(state, bytes_str("ON"));
     if (state.p == NULL) {
-        shell_print(s, "%s is %s\n", name, *value ? "ON" : "OFF");
+        say(s, "%s is %s\n", name, *value ? "ON" : "OFF");
     } else if (on == *value) {
-        shell_print(s, "%s is already %s\n", name, on ? "ON" : "OFF");
+        say(s, "%s is already %s\n", name, on ? "ON" : "OFF");
     } else {
         *value = on;
-        shell_print(s, "%s set to %s\n", name, on ? "ON" : "OFF");
+        say(s, "%s set to %s\n", name, on ? "ON" : "OFF");
     }
 }
 
@@ -101,9 +112,17 @@ static void set_paging(struct shell *s, const struct command *c)
         set_switch(s, "PAGING", c->argument, &session->paging);
     }
     if (session->paging)
-        shell_print(s, "Page size: %u\n", session->page_size);
+        say(s, "Page size: %u\n", session->page_size);
     else
         session->page_size = PAGE_SIZE_DEFAULT;
+}
+
+static void set_output(struct shell *s, const struct command *c)
+{
+    if (c->argument.p != NULL && !output_parse(c->argument, &s->session.output))
+        shell_error(s, "OUTPUT is TABLE, CSV or JSON, not %.*s.", BYTES_FMT(c->argument));
+    else if (c->argument.p == NULL || s->input->tty)
+        say(s, "OUTPUT is %s\n", output_name(s->session.output));
 }
 
 static bool file_io(struct shell *s)
@@ -284,6 +303,12 @@ static void settings_command(struct shell *s, const struct command *c)
     case COMMAND_SERIAL: set_level(s, c, true); break;
     case COMMAND_TRACING: set_switch(s, "TRACING", c->argument, &s->session.tracing); break;
     case COMMAND_REPORT: set_switch(s, "REPORT", c->argument, &s->session.report); break;
+    case COMMAND_TIMING: set_switch(s, "TIMING", c->argument, &s->session.timing); break;
+    case COMMAND_OUTPUT: set_output(s, c); break;
+    case COMMAND_PAGER:
+        if (file_io(s)) /* pagers open files and run commands */
+            set_switch(s, "PAGER", c->argument, &s->session.pager);
+        break;
     case COMMAND_EXPAND: set_switch(s, "EXPAND", c->argument, &s->session.expand); break;
     case COMMAND_PAGING: set_paging(s, c); break;
     case COMMAND_CAPTURE: capture(s, c); break;
@@ -306,7 +331,7 @@ void command_run(struct shell *s, const struct statement *st, const struct comma
     case COMMAND_COPY: shell_copy(s, c->text); break;
     case COMMAND_LOGIN: login(s, c); break;
     case COMMAND_HELP: help_topics(s, &s->input->splitter, c); break;
-    case COMMAND_UNICODE: help_unicode(s); break;
+    case COMMAND_UNICODE: help_unicode(); break;
     case COMMAND_CLEAR: shell_print(s, "\033[H\033[2J\033[3J"); break;
     case COMMAND_EXIT: s->input->stop = true; break;
     case COMMAND_DEBUG:

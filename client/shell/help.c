@@ -1,26 +1,22 @@
-/* HELP: the shell's commands are explained here (help.def), CQL on Cassandra's web page
- * (help_cql.def). */
+/* HELP: the shell's commands (help.def), and CQL (help_cql.def). */
 #include "client/shell/shell_priv.h"
 
-enum { HELP_WIDTH = 79, INDENT = 10 };
+enum { HELP_WIDTH = 79, USAGE_INDENT = 2, INDENT = 4 };
 
 static const struct topic {
     const char *name, *usage, *text;
-} commands[] = {
+} commands[] =
+    {
 #define X(name, usage, text) {#name, usage, text},
 #include "client/shell/help.def"
 #undef X
-};
-static const struct {
-    const char *name, *anchor;
-} statements[] = {
-#define X(name, anchor) {#name, anchor},
+},
+  statements[] = {
+#define X(name, usage, text) {#name, usage, text},
 #include "client/shell/help_cql.def"
 #undef X
 };
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
-static const char page[] =
-    "https://cassandra.apache.org/doc/latest/cassandra/cql/cql_singlefile.html";
 
 static void list(void)
 {
@@ -42,7 +38,12 @@ static void list(void)
 static void explain(const struct topic *t)
 {
     struct buf out = {0};
-    buf_printf(&out, "\n        %s\n", t->usage);
+    buf_u8(&out, '\n');
+    for (const char *p = t->usage; *p != 0;) {
+        int n = (int)strcspn(p, "\n");
+        buf_printf(&out, "%*s%.*s\n", n ? USAGE_INDENT : 0, "", n, p);
+        p += n + (p[n] == '\n');
+    }
     size_t column = HELP_WIDTH;
     for (const char *p = t->text; *p != 0;) {
         size_t n = strcspn(p, " ");
@@ -62,31 +63,48 @@ static void explain(const struct topic *t)
     buf_free(&out);
 }
 
-static void one_topic(struct shell *s, struct bytes name)
+static const struct topic *find(struct bytes name)
 {
     for (size_t i = 0; i < COUNT(commands); i++)
-        if (bytes_equal_nocase(name, bytes_str(commands[i].name))) {
-            explain(&commands[i]);
-            return;
-        }
+        if (bytes_equal_nocase(name, bytes_str(commands[i].name)))
+            return &commands[i];
     for (size_t i = 0; i < COUNT(statements); i++)
-        if (bytes_equal_nocase(name, bytes_str(statements[i].name))) {
-            shell_error(s, "*** No browser to display CQL help. URL for help topic %.*s : %s#%s",
-                        BYTES_FMT(name), page, statements[i].anchor);
-            return;
+        if (bytes_equal_nocase(name, bytes_str(statements[i].name)))
+            return statements[i].usage ? &statements[i] : find(bytes_str(statements[i].text));
+    return NULL;
+}
+
+/* The topic that most words from *at on name together, as CREATE TABLE; they are passed. */
+static const struct topic *take_topic(struct shell *s, const struct splitter *t, size_t *at,
+                                      size_t end)
+{
+    const struct topic *found = NULL;
+    struct buf name = buf_in(&s->arena);
+    const size_t first = (*at)++;
+    for (size_t i = first; i < end && i < first + 3; i++) {
+        buf_printf(&name, "%s%.*s", i > first ? "_" : "", BYTES_FMT(splitter_token(t, i)));
+        if (find(buf_bytes(&name)) != NULL) {
+            found = find(buf_bytes(&name));
+            *at = i + 1;
         }
-    shell_error(s, "*** No help on %.*s", BYTES_FMT(name));
+    }
+    return found;
 }
 
 void help_topics(struct shell *s, const struct splitter *t, const struct command *c)
 {
     if (c->topics == c->topics_end)
         list();
-    for (size_t i = c->topics; i < c->topics_end; i++)
-        one_topic(s, splitter_token(t, i));
+    for (size_t i = c->topics; i < c->topics_end;) {
+        const struct topic *topic = take_topic(s, t, &i, c->topics_end);
+        if (topic != NULL)
+            explain(topic);
+        else
+            shell_error(s, "*** No help on %.*s", BYTES_FMT(splitter_token(t, i - 1)));
+    }
 }
 
-void help_unicode(struct shell *s)
+void help_unicode(void)
 {
-    one_topic(s, bytes_str("UNICODE"));
+    explain(find(bytes_str("UNICODE")));
 }

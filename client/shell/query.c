@@ -3,6 +3,8 @@
 
 #include "cql/data/consistency.h"
 
+#include <time.h>
+
 /* A statement under way. */
 struct run {
     struct shell *s;
@@ -12,6 +14,7 @@ struct run {
     struct buf paging_state, warnings;
     bool more;
     uint64_t rows;
+    double waited_ms;     /* for the server */
     struct buf trace_ids; /* 16 bytes each */
     struct buf reports;
 };
@@ -107,7 +110,7 @@ bool query_rows(struct shell *s, struct bytes text, bool loud, query_row_fn *row
     }
 }
 
-static void show_page(struct run *run, const struct response *r, bool heading)
+static void format_table(struct run *run, const struct response *r, bool heading, struct buf *out)
 {
     struct shell *s = run->s;
     struct format_options options = shell_format(s);
@@ -122,11 +125,33 @@ static void show_page(struct run *run, const struct response *r, bool heading)
         .with_heading = heading,
         .tty = s->input->tty,
     };
+    format_page(&t, r->rows, r->rows_count, &run->page, out);
+}
+
+static void show_page(struct run *run, const struct response *r, bool first)
+{
+    struct shell *s = run->s;
     struct buf out = {0};
-    format_page(&t, r->rows, r->rows_count, &run->page, &out);
+    if (s->session.output == OUTPUT_CSV) {
+        rows_as_csv(r, first, &run->page, &out);
+    } else if (s->session.output == OUTPUT_JSON) {
+        rows_as_json(r, &run->page, &out);
+    } else {
+        buf_put_str(&out, first ? "\n" : "");
+        format_table(run, r, first || s->input->tty, &out);
+    }
+    if (first)
+        pager_begin(s, buf_bytes(&out), run->more);
     shell_put(s, buf_bytes(&out));
     buf_free(&out);
     run->rows += r->rows_count;
+}
+
+static double now_ms(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return (double)t.tv_sec * 1e3 + (double)t.tv_nsec / 1e6;
 }
 
 static void keep_warnings(struct run *run, const struct response *r)
@@ -174,8 +199,10 @@ static bool next_page(struct run *run, struct response *r)
     struct fail fail = {.arena = &s->arena};
     arena_reset(&run->page);
     unsigned asks = (run->traced ? NET_TRACE : 0u) | (s->session.report ? NET_REPORT : 0u);
+    double began_ms = now_ms();
     err_t err = net_query(s->connection, run->text, &p, asks, s->settings->request_timeout_s,
                           &terminal_cancelled, &run->page, r, &fail);
+    run->waited_ms += now_ms() - began_ms;
     if (err != OK) {
         query_print_failure(s, err, &fail);
         return false;
@@ -202,13 +229,14 @@ static bool show_result(struct run *run, struct response *r)
 {
     struct shell *s = run->s;
     bool tty = s->input->tty;
-    shell_put(s, bytes_str("\n"));
     for (bool first = true;; first = false) {
         if (r->rows_count > 0 || first)
-            show_page(run, r, first || tty);
+            show_page(run, r, first);
         if (!run->more)
             break;
-        if (tty && s->capture == NULL && s->terminal != NULL &&
+        if (s->pager != NULL && (fflush(s->pager) != 0 || ferror(s->pager)))
+            return false; /* the user has left it */
+        if (tty && s->pager == NULL && s->capture == NULL && s->terminal != NULL &&
             !terminal_more(s->terminal, "---MORE---")) {
             s->interrupted = true;
             return false;
@@ -219,7 +247,8 @@ static bool show_result(struct run *run, struct response *r)
             break;
     }
     struct buf count = buf_in(&s->arena);
-    format_row_count(run->rows, tty, &count);
+    if (s->session.output == OUTPUT_TABLE)
+        format_row_count(run->rows, tty, &count);
     shell_put(s, buf_bytes(&count));
     return true;
 }
@@ -241,10 +270,8 @@ static bool show_answer(struct run *run, struct response *r)
         return true;
     if (starts_with_word(run->text, "select") || starts_with_word(run->text, "list"))
         return show_result(run, r);
-    if (r->rows_count > 0) { /* of a conditional statement */
-        shell_put(s, bytes_str("\n"));
+    if (r->rows_count > 0) /* of a conditional statement */
         show_page(run, r, true);
-    }
     return true;
 }
 
@@ -257,14 +284,17 @@ void query_run(struct shell *s, struct bytes text, bool traced)
     arena_init(&run.page, 0);
     terminal_cancelled = false;
     bool ok = next_page(&run, &r) && show_answer(&run, &r);
+    pager_end(s);
     if (ok && run.warnings.n > 0) {
-        shell_put(s, bytes_str("\nWarnings :\n"));
-        shell_put(s, buf_bytes(&run.warnings));
+        shell_put_aside(s, bytes_str("\nWarnings :\n"));
+        shell_put_aside(s, buf_bytes(&run.warnings));
     }
     if (run.reports.n > 0) { /* of an error, too */
-        shell_put(s, bytes_str("\nReport :\n"));
-        shell_put(s, buf_bytes(&run.reports));
+        shell_put_aside(s, bytes_str("\nReport :\n"));
+        shell_put_aside(s, buf_bytes(&run.reports));
     }
+    if (s->session.timing)
+        shell_put_aside(s, arena_printf(&s->arena, "Time: %.3f ms\n", run.waited_ms));
     size_t traces = run.trace_ids.n / 16;
     if (ok && traces > 0) {
         struct bytes *ids = arena_array(&s->arena, struct bytes, traces);

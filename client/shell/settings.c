@@ -366,7 +366,7 @@ err_t settings_load(const struct arguments *arguments, struct arena *a, struct s
     struct loader l = {.arguments = arguments, .a = a, .s = out};
     load_cqlshrc(&l);
     if (!l.failed && arguments->browser != NULL)
-        fail_usage(&l, "argument --browser: not supported; HELP prints the address of a topic", "");
+        fail_usage(&l, "argument --browser: not supported; HELP prints its topics itself", "");
     if (!l.failed && arguments->coverage != NULL)
         fail_usage(
             &l, "argument --coverage: not supported; it measures the shell written in Python", "");
@@ -376,6 +376,9 @@ err_t settings_load(const struct arguments *arguments, struct arena *a, struct s
     load_tls(&l);
     load_level(&l, arguments->consistency_level, false, &out->consistency);
     load_level(&l, arguments->serial_consistency_level, true, &out->serial_consistency);
+    if (arguments->output != NULL && !output_parse(bytes_str(arguments->output), &out->output))
+        fail_usage(&l, "argument --output: '@' is not table, csv or json", arguments->output);
+    out->pager = config(&l, "ui", "pager");
     out->debug = arguments->debug != NULL;
     out->no_file_io = arguments->no_file_io != NULL;
     out->history_disabled =

@@ -5,6 +5,7 @@
 
 #include "client/shell/ini.h"
 #include "client/shell/options.h"
+#include "client/shell/rows.h"
 
 struct settings {
     struct ini cqlshrc;
@@ -20,6 +21,8 @@ struct settings {
     const char *tls_ca_file, *tls_cert_file, *tls_key_file;
     bool color, tty, debug, history_disabled, no_file_io;
     const char *timestamp_format; /* NULL: the default */
+    const char *pager;            /* NULL: cqlshrc names none */
+    enum output output;
     int float_precision, double_precision;
     uint16_t consistency, serial_consistency;
 };

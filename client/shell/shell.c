@@ -25,10 +25,20 @@ static void check_written(void)
 
 void shell_put(struct shell *s, struct bytes text)
 {
-    FILE *to = s->capture != NULL ? s->capture : stdout;
+    FILE *to = s->capture != NULL ? s->capture : s->pager != NULL ? s->pager : stdout;
     if (text.n > 0 && fwrite(text.p, 1, text.n, to) != text.n && s->capture != NULL)
         s->capture_error = errno;
     check_written();
+}
+
+void shell_put_aside(struct shell *s, struct bytes text)
+{
+    if (s->session.output == OUTPUT_TABLE) {
+        shell_put(s, text);
+        return;
+    }
+    fflush(stdout);
+    fprintf(stderr, "%.*s", BYTES_FMT(text));
 }
 
 /* What a statement had for CAPTURE must be in its file when the next one runs. */
@@ -76,6 +86,7 @@ struct format_options shell_format(const struct shell *s)
 
 void shell_error(struct shell *s, const char *format, ...)
 {
+    pager_end(s);
     s->error_seen = true;
     struct buf text = {0};
     struct format_options o = shell_format(s);
@@ -521,7 +532,10 @@ static int run(const struct settings *settings, struct arena *a)
                       .session = {.consistency = settings->consistency,
                                   .serial_consistency = settings->serial_consistency,
                                   .page_size = PAGE_SIZE_DEFAULT,
-                                  .paging = true},
+                                  .paging = true,
+                                  .pager = settings->pager != NULL && *settings->pager != 0 &&
+                                           !settings->no_file_io,
+                                  .output = settings->output},
                       .history_shown = HISTORY_SHOWN_DEFAULT};
     arena_init(&s.arena, 0);
     arena_init(&s.names.arena, 0);

@@ -37,7 +37,8 @@ struct session {
     bool has_keyspace;
     uint16_t consistency, serial_consistency;
     uint32_t page_size;
-    bool paging, tracing, report, expand;
+    bool paging, tracing, report, expand, timing, pager;
+    enum output output;
 };
 
 struct shell {
@@ -55,6 +56,7 @@ struct shell {
     struct names names;
     struct format_options format;
 
+    FILE *pager;   /* takes the result that is being shown; NULL: none does */
     FILE *capture; /* NULL: results go to standard output */
     struct buf capture_name;
     int capture_error; /* errno of what it could not take */
@@ -65,8 +67,10 @@ struct shell {
 
 /* --- output (shell.c) --- */
 
-/* To the results: standard output, or the file that CAPTURE names. */
+/* To the results: standard output, the pager, or the file that CAPTURE names. */
 void shell_put(struct shell *s, struct bytes text);
+/* What is told beside a result: where that goes, but to standard error unless OUTPUT is TABLE. */
+void shell_put_aside(struct shell *s, struct bytes text);
 /* To standard output, whatever CAPTURE says. */
 void shell_print(struct shell *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void shell_print_bytes(struct bytes text);
@@ -91,6 +95,13 @@ static inline void buf_set(struct buf *b, struct bytes v)
     b->n = 0;
     buf_put_bytes(b, v);
 }
+
+/* --- pager.c --- */
+
+/* Sets s->pager if PAGER is on, and the result that begins so is too large for the screen. */
+void pager_begin(struct shell *s, struct bytes first_page, bool more);
+/* Waits until the user has left the pager, if there is one. */
+void pager_end(struct shell *s);
 
 /* --- connection (connect.c) --- */
 
@@ -133,7 +144,7 @@ void command_run(struct shell *s, const struct statement *st,
 void describe_run(struct shell *s, const struct command *c);  /* describe.c */
 void replicas_show(struct shell *s, const struct command *c); /* replicas.c */
 void help_topics(struct shell *s, const struct splitter *t, const struct command *c); /* help.c */
-void help_unicode(struct shell *s);
+void help_unicode(void);
 void shell_copy(struct shell *s, struct bytes text); /* commands.c */
 void shell_show_host(struct shell *s);
 void shell_show_version(struct shell *s);

@@ -9,9 +9,9 @@
 #include <stdlib.h>
 
 static const char *const newline_commands[] = {
-    "help",   "?",       "consistency", "serial", "describe", "desc",    "show",
-    "source", "capture", "login",       "debug",  "tracing",  "report",  "expand",
-    "paging", "exit",    "quit",        "clear",  "cls",      "history", "unicode",
+    "help",    "?",     "consistency", "serial",  "describe", "desc",   "show",   "source",
+    "capture", "login", "debug",       "tracing", "report",   "expand", "paging", "exit",
+    "quit",    "clear", "cls",         "history", "unicode",  "output", "pager",  "timing",
 };
 static const char *const reserved[] = {
     "add",      "allow",    "alter",        "and",          "apply",  "asc",         "authorize",

@@ -4,7 +4,10 @@ keys of a terminal.
 Output byte by byte is tests/golden/cqlsh's. The program is $CQLSH, or stands beside helenusd."""
 
 import contextlib
+import csv
 import fcntl
+import io
+import json
 import os
 import pathlib
 import pty
@@ -79,6 +82,7 @@ def test_command_line(tmp_path):
                             (['--connect-timeout', 'x'], '"x" is not a valid connect timeout.'),
                             (['--encoding', 'latin-1'], 'unknown encoding: latin-1'),
                             (['--browser', 'x'], '--browser'),
+                            (['--output', 'xml'], 'is not table, csv or json'),
                             (['--coverage'], '--coverage'),
                             (['--cqlversion', '2'], "'2.0.0' is not a supported CQL version."),
                             (['--protocol-version', '9'], '--protocol-version'),
@@ -551,6 +555,54 @@ def test_terminal_session(terminal, keyspace, tmp_path):
     t.expect('cqlsh> ')
     t.run('EXIT', '\n')
     assert t.end() == 0
+
+
+def test_results_for_programs(shell, keyspace):
+    text = 'a, "b"\n\\'
+    shell('-k', keyspace, '-e', f"""CREATE TABLE t (k int, c int, "A b" text, m map<text, double>,
+        PRIMARY KEY (k, c)); INSERT INTO t (k, c) VALUES (1, 1);
+        INSERT INTO t (k, c, "A b", m) VALUES (1, 2, '{text}', {{'x': 0.123456789}})""")
+    # Pages, warnings, times and settings leave no trace in them.
+    done = shell('-k', keyspace, '--output', 'csv', '-e', 'PAGING 1; TIMING ON; SELECT * FROM t')
+    assert list(csv.reader(io.StringIO(done.out))) == [
+        ['k', 'c', 'A b', 'm'], ['1', '1', '', ''], ['1', '2', text, "{'x': 0.123456789}"]]
+    assert re.search(r'^Time: \d+\.\d{3} ms$', done.err, re.M)
+    done = shell('-k', keyspace, text='OUTPUT json\nSELECT * FROM t;\nSELECT count(*) FROM t;\n')
+    assert [json.loads(line) for line in done.out.splitlines()] == [
+        {'k': 1, 'c': 1, 'A b': None, 'm': None},
+        {'k': 1, 'c': 2, 'A b': text, 'm': {'x': 0.123456789}}, {'count': 2}]
+    assert 'Aggregation query' in done.err
+    done = shell('-k', keyspace, '--output=csv', '-e', 'OUTPUT TABLE; TIMING ON; SELECT c FROM t')
+    assert re.search(r'\(2 rows\)\nTime: .* ms\n$', done.out)
+    assert 'not xml' in shell('-e', 'OUTPUT xml', status=2).err
+
+
+def test_help_has_every_topic_that_it_lists(shell):
+    topics = re.findall(r'\b[A-Z_]{3,}\b', shell('-e', 'HELP').out.replace('CQL help', ''))
+    assert {'TIMING', 'SIBLINGS', 'SELECT'} < set(topics) and len(topics) > 80
+    done = shell(text=''.join(f'HELP {topic}\n' for topic in topics))
+    assert done.err == ''
+    assert set(re.findall(r'HELP ([A-Z_]+)\b', done.out)) < {*topics, 'CREATE'}
+    assert '[PER PARTITION LIMIT <n>]' in shell('-e', 'HELP SELECT').out
+    assert shell('-e', 'help create table').out == shell('-e', 'HELP CREATE_COLUMNFAMILY').out
+
+
+def test_a_pager_gets_what_does_not_fit(terminal, shell, tmp_path):
+    (tmp_path / '.cassandra').mkdir(exist_ok=True)
+    (tmp_path / '.cassandra/cqlshrc').write_text(f'[ui]\npager = cat >>{tmp_path}/paged\n')
+    t = terminal()
+    t.expect('cqlsh> ')
+    t.run('SELECT key FROM system.local;', '(1 rows)')
+    assert not (tmp_path / 'paged').exists()
+    t.run('SELECT table_name FROM system_schema.columns LIMIT 101; SHOW HOST', 'Connected to')
+    assert '(101 rows)' in (tmp_path / 'paged').read_text()
+    t.run('PAGER OFF', 'PAGER set to OFF')
+    t.run('SELECT table_name FROM system_schema.columns;', '---MORE---')
+    (tmp_path / '.cassandra/cqlshrc').write_text('[ui]\npager = no-such-pager\n')
+    t = terminal()
+    t.expect('cqlsh> ')
+    t.run('SELECT table_name FROM system_schema.columns;', "Could not run the pager 'no-such")
+    assert 'No file I/O' in shell('--no-file-io', '-e', 'PAGER ON', status=2).err
 
 
 @pytest.mark.parametrize('paste', [True, False])

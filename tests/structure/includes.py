@@ -97,10 +97,10 @@ ALLOWED = {
 }
 # Lists that are data, not code: whoever prints names (DESCRIBE) quotes by the keywords, what
 # watches nodes is made of what they tell, what changes an option is made of its row, and
-# completion offers levels and functions.
+# completion offers levels, functions and the topics of HELP.
 ANYONE = {"cql/lang/keywords.def", "server/admin/metrics.def", "server/admin/health.def",
           "server/config/options.def", "server/shard/settings.def", "cql/data/consistency.def",
-          "cql/func/names.def"}
+          "cql/func/names.def", "client/shell/help.def", "client/shell/help_cql.def"}
 
 # system header → the only files that may include it (regular expressions over paths)
 IO = r"^(server/(run|config|os)/|client/io/|client/shell/|tools/)"
