@@ -3,6 +3,10 @@
  * In doubt the rest is hidden. */
 #include "cql/lang/redact.h"
 
+#include "cql/base/buf.h"
+#include "cql/lang/grammar.h"
+#include "cql/lang/parse_priv.h"
+
 #include <strings.h>
 
 static const char *const data_verbs[] = {"SELECT", "INSERT",   "UPDATE", "DELETE",  "BEGIN",
@@ -46,4 +50,47 @@ struct bytes cql_redact(struct bytes text, struct arena *a)
         if (strncasecmp((const char *)text.p + i, password, n) == 0)
             return arena_printf(a, "%.*s *******", (int)(i + n), (const char *)text.p);
     return text;
+}
+
+static bool is_constant(int token)
+{
+    return token == CQL_TOKEN_STRING || token == CQL_TOKEN_INTEGER ||
+           token == CQL_TOKEN_FLOAT_LITERAL || token == CQL_TOKEN_HEX ||
+           token == CQL_TOKEN_UUID_LITERAL || token == CQL_TOKEN_BOOLEAN_LITERAL ||
+           token == CQL_TOKEN_DURATION_LITERAL;
+}
+
+struct bytes cql_without_values(struct bytes text, size_t bytes_max, struct arena *a)
+{
+    enum { READ_BYTES_MAX = 8192, LISTED_MAX = 8 };
+    size_t n = text.n < READ_BYTES_MAX ? text.n : READ_BYTES_MAX;
+    uint8_t *copy = arena_zalloc(a, n + LEXER_PADDING, 1);
+    if (n)
+        memcpy(copy, text.p, n);
+    struct lexer l = {.at = copy, .limit = copy + n};
+    struct buf out = buf_in(a);
+    for (size_t listed = 0;;) {
+        const uint8_t *before = l.at;
+        struct bytes word;
+        int token = lexer_next(&l, &word);
+        /* The beginning of a constant may look like a name. */
+        bool is_cut = token == LEXER_ERROR || (n < text.n && l.at >= l.limit);
+        if (token == 0 && !is_cut)
+            return buf_bytes(&out);
+        bool is_value = is_constant(token) || token == CQL_TOKEN_QMARK;
+        listed = is_value ? listed + 1 : token == CQL_TOKEN_COMMA ? listed : 0;
+        if (listed > LISTED_MAX && !is_cut) {
+            buf_put_str(&out, is_value && listed == LISTED_MAX + 1 ? " …" : "");
+            continue;
+        }
+        if (is_value)
+            word.n = 1;
+        if (is_cut || out.n + word.n > bytes_max) {
+            buf_put_str(&out, listed > LISTED_MAX ? "" : " …");
+            return buf_bytes(&out);
+        }
+        if (out.n && word.p != before)
+            buf_u8(&out, ' ');
+        buf_put_bytes(&out, is_value ? bytes_str("?") : word);
+    }
 }

@@ -108,7 +108,10 @@ struct admin_options {
     void (*process)(void *ctx, struct admin_process *out);
     /* May be NULL, and so may each of its functions: what needs it is refused then. */
     const struct admin_driver *driver;
-    void *ctx;          /* of all these functions */
+    void *ctx; /* of all these functions */
+    /* Where the interface listens, for links from the pages of other nodes. NULL: nowhere. */
+    const char *address;
+    uint16_t port;
     bool auto_snapshot; /* see auto_snapshot.c */
     int64_t auto_snapshot_ttl_us;
 };

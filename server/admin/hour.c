@@ -19,6 +19,7 @@ struct hour {
     struct histogram before[COORDINATED]; /* as of the last sample */
     uint64_t failures_before;
     struct hour_recent counts_before;
+    double cpu_before_s;
     struct mono_us taken;
     bool begun;
 };
@@ -103,6 +104,39 @@ struct hour_recent hour_recent(const struct admin *a)
     return sum;
 }
 
+static json_t *rounded(double value)
+{
+    return json_real((double)(int64_t)(value * 100 + 0.5) / 100);
+}
+
+/* Takes `rates`, an object. */
+static void tell_vitals(struct admin *a, const struct snapshot *s, json_t *rates)
+{
+    char text[512];
+    json_object_update_new(rates, json_pack("{s:s?,s:i,s:i,s:I,s:I,s:I}", "admin_address",
+                                            a->options.address, "admin_port", (int)a->options.port,
+                                            "cores", (int)s->loops_count, "connections",
+                                            (json_int_t)s->shards.sessions, "rss_mib",
+                                            (json_int_t)(s->process.rss_bytes >> 20), "disk_bytes",
+                                            (json_int_t)s->process.disk_bytes));
+    size_t n = json_dumpb(rates, text, sizeof text, JSON_COMPACT | JSON_REAL_PRECISION(9));
+    if (n && n <= sizeof text)
+        gossip_announce(a->control->gossip, GOSSIP_VITALS, bytes_of(text, n));
+    json_decref(rates);
+}
+
+static json_t *rates_json(const struct sample *x, const struct histogram *all, double cores)
+{
+    double reads = x->rate[LATENCY_READ] + x->rate[LATENCY_RANGE] + x->rate[LATENCY_CAS_READ],
+           writes = x->rate[LATENCY_WRITE] + x->rate[LATENCY_BATCH] + x->rate[LATENCY_COUNTER] +
+                    x->rate[LATENCY_CAS_WRITE];
+    return json_pack("{s:o,s:o,s:o,s:o,s:i}", "reads", rounded(reads), "writes", rounded(writes),
+                     "failures", rounded(x->failures), "p99_us",
+                     all->count ? json_integer((json_int_t)histogram_quantile_us(all, 0.99))
+                                : json_null(),
+                     "cpu_percent", (int)(100 * cores + 0.5));
+}
+
 void hour_add(struct admin *a, const struct snapshot *s)
 {
     struct hour *h = a->hour;
@@ -111,10 +145,14 @@ void hour_add(struct admin *a, const struct snapshot *s)
     bool first = !h->begun;
     struct sample x = {.at_s = wall_s(a->now.wall)};
     uint64_t failures = failures_of(m);
+    struct histogram all = {0};
+    double cpu_s = s->process.cpu_s - h->cpu_before_s;
+    h->cpu_before_s = s->process.cpu_s;
     h->begun = true;
     h->taken = a->now.mono;
     for (int k = 0; k < COORDINATED; k++) {
         struct histogram d = since(&h->before[k], &m->latency[k]);
+        histogram_add(&all, &d);
         x.rate[k] = (float)((double)d.count / seconds);
         x.p50_us[k] = (uint32_t)histogram_quantile_us(&d, 0.5);
         x.p99_us[k] = (uint32_t)histogram_quantile_us(&d, 0.99);
@@ -126,18 +164,16 @@ void hour_add(struct admin *a, const struct snapshot *s)
     h->counts_before = counts;
     for (uint32_t i = 0; i < s->hints_count; i++)
         x.hints += s->hints[i].count;
-    if (first || seconds <= 0)
+    if (first || seconds <= 0) {
+        tell_vitals(a, s, json_object());
         return;
+    }
+    tell_vitals(a, s, rates_json(&x, &all, cpu_s / seconds));
     if (h->count == HOUR_SAMPLES)
         h->first = (h->first + 1) % HOUR_SAMPLES;
     else
         h->count++;
     h->samples[(h->first + h->count - 1) % HOUR_SAMPLES] = x;
-}
-
-static json_t *rounded(double value)
-{
-    return json_real((double)(int64_t)(value * 100 + 0.5) / 100);
 }
 
 static json_t *kind_json(const struct hour *h, int k)

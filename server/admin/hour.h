@@ -9,7 +9,10 @@ enum { HOUR_SAMPLES = 360, HOUR_PERIOD_US = 10 * 1000 * 1000 };
 struct hour;
 struct hour *hour_new(void);
 void hour_free(struct hour *h);
-/* Adds what has happened since the last call, as a sample. */
+/* Adds what has happened since the last call, as a sample, and tells the other nodes of it by
+ * GOSSIP_VITALS: {"admin_address", "admin_port", "cores", "connections", "rss_mib", "disk_bytes"},
+ * and from the second call on {"reads", "writes", "failures": a second, "p99_us": of all requests,
+ * "cpu_percent": of one core}. All are rounded, so that a node at rest has nothing new to tell. */
 void hour_add(struct admin *a, const struct snapshot *s);
 /* Returns {"at_s": [wall seconds], "read" | "range" | "write" | "batch": {"rate": [a second],
  * "p50_us": [], "p99_us": []}, "failures": [a second], "hints": [waiting]}, the oldest sample

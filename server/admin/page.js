@@ -1,8 +1,10 @@
-// Fills the page from /api/v1/overview, every five seconds. Texts go in as text, never as markup.
+// Fills the page from /api/v1/overview and /api/v1/activity, every five seconds. Texts go in as text, never as markup.
 'use strict';
 
-const KINDS = ['read', 'range', 'write', 'batch'];
-const PERIOD_MS = 5000;
+const KINDS = ['read', 'range', 'write', 'batch', 'counter_write', 'cas_read', 'cas_write'];
+const PERIOD_MS = 5000, WAIT_MS = 15000, ROWS_SHOWN = 10;
+// What an answer costs the node grows with its size: with very many tables or nodes the page asks less often.
+const BYTES_A_SECOND = 20000;
 const $ = id => document.getElementById(id);
 
 function make(tag, attributes = {}, ...children) {
@@ -45,6 +47,51 @@ function count(n, what) {
   return `${n.toLocaleString('en')} ${what}${n === 1 ? '' : 's'}`;
 }
 
+const sum = numbers => numbers.reduce((a, b) => a + b, 0);
+const percent = n => `${Math.round(n)} %`;
+const whole = n => n.toLocaleString('en');
+const shown = (value, text) => Number.isFinite(value) ? text(value) : '–';
+
+// What is selected stays as it is, so that it can be copied.
+function put(id, ...children) {
+  const selection = getSelection();
+  if (selection.isCollapsed || !$(id).contains(selection.anchorNode)) $(id).replaceChildren(...children);
+}
+
+// A column: [heading, what a row has in it, its class or a function of the row that gives one].
+function table(columns, rows, attributesOf = () => ({})) {
+  const classOf = (style = '', row) => typeof style === 'string' ? style : `number ${row ? style(row) : ''}`;
+  return make('table', { class: 'list' }, make('tr', { class: 'head' }, ...columns.map(([name, , style]) => make('th', { class: classOf(style) }, name))),
+    ...rows.map(row => make('tr', attributesOf(row), ...columns.map(([name, of, style], i) =>
+      make('td', { class: classOf(style, row), ...(i ? { 'data-label': name } : {}) }, ...[of(row)].flat().filter(x => x !== ''))))));
+}
+
+const choices = {}; // what the buttons have set
+
+function choice(name, value, label) {
+  const button = make('button', { 'aria-pressed': choices[name] === value }, label);
+  button.addEventListener('click', () => {
+    choices[name] = choices[name] === value && value === true ? false : value;
+    getSelection().removeAllRanges();
+    show();
+  });
+  return button;
+}
+
+// The first rows, and a button for the others.
+function showList(id, columns, rows, none, ...tools) {
+  if (rows.length > ROWS_SHOWN) tools.push(choice(id, true, `all ${rows.length}`));
+  if (rows.length) put(id, table(columns, choices[id] ? rows : rows.slice(0, ROWS_SHOWN)), make('p', { class: 'tools' }, ...tools));
+  else put(id, make('p', { class: 'empty' }, none));
+}
+
+// Gives each row the rates of its counters since the answer before, of which `before` are the rows.
+function addRates(rows, before, seconds, ...counters) {
+  const old = new Map((before || []).map(r => [r.key, r]));
+  for (const r of rows) for (const c of counters) r[`${c}_rate`] = old.has(r.key) && r[c] >= old.get(r.key)[c] ? (r[c] - old.get(r.key)[c]) / seconds : null;
+  return rows;
+}
+
 // --- Health and the node itself
 
 function showNode(o) {
@@ -59,10 +106,59 @@ function showHealth(health) {
   badge.className = `badge ${health.status}`;
   badge.textContent = { ok: 'healthy', warn: 'warning', error: 'error' }[health.status];
   $('health').hidden = health.items.length === 0;
-  $('items').replaceChildren(...health.items.map(i => make('li', { class: i.status }, make('strong', {}, i.text), make('span', {}, i.action))));
+  put('items', ...health.items.map(i => make('li', { class: i.status }, make('strong', {}, i.text), make('span', {}, i.action))));
+}
+
+// --- Totals
+
+// What a member tells; of one that is down only what it holds.
+function figures(m) {
+  const v = m.up && m.vitals || {};
+  return { ...v, load: m.load_bytes, free: m.free_bytes, cpu: v.cpu_percent / v.cores };
+}
+
+function showTotals(members) {
+  const all = members.map(figures), own = figures(members.find(m => m.self) || {});
+  const most = numbers => Math.max(...numbers), least = numbers => Math.min(...numbers);
+  const tiles = [['Reads', 'reads', sum, rate], ['Writes', 'writes', sum, rate], ['Failed', 'failures', sum, rate], ['Worst p99', 'p99_us', most, latency],
+    ['Highest CPU', 'cpu', most, percent], ['Stored', 'load', sum, size], ['Least free disk', 'free', least, size], ['Connections', 'connections', sum, whole]];
+  put('totals', ...tiles.map(([title, field, combine, text]) => {
+    const known = all.map(f => f[field]).filter(Number.isFinite), total = known.length ? combine(known) : null;
+    return make('section', { 'data-total': field, class: field === 'failures' && total ? 'bad' : '' }, make('h2', {}, title),
+      make('strong', { title: `of ${known.length} of ${count(members.length, 'node')}` }, shown(total, text)), make('span', {}, `this node ${shown(own[field], text)}`));
+  }));
 }
 
 // --- Ring
+
+const isLoopback = ip => /^(127\.|::1$)/.test(ip);
+
+// The member's name, as a link where its page can be reached from where this one is.
+function linkTo(m) {
+  const told = m.vitals && m.vitals.admin_address, ip = /^(0\.0\.0\.0|::)$/.test(told) ? m.address : told;
+  if (m.self) return m.address;
+  if (!/^[\da-f.:]+$/i.test(ip || '') || (isLoopback(ip) && !isLoopback(m.address)))
+    return make('span', { title: 'It has not told of a page that other machines can reach (admin_address).' }, m.address);
+  return make('a', { href: `${location.protocol}//${ip.includes(':') ? `[${ip}]` : ip}:${Number(m.vitals.admin_port)}/` }, m.address);
+}
+
+function stateOf(m) {
+  return (m.up ? (m.schema_agrees ? 'up' : 'up, other schema') : `down${m.down_s === null ? '' : ' ' + duration(m.down_s)}`) + ({ JOINING: ', joins', LEAVING: ', leaves' }[m.state] || '');
+}
+
+function clockOf(m) {
+  return m.clock_behind_s === null ? '–' : Math.abs(m.clock_behind_s) < 0.001 ? '±0' : `${m.clock_behind_s > 0 ? '−' : '+'}${latency(Math.abs(m.clock_behind_s) * 1e6)}`;
+}
+
+// Where keyspaces are replicated differently nobody owns one share: then that of the tokens is shown.
+function memberColumns(members) {
+  const figure = (name, field, text, style = 'number') => [name, m => shown(figures(m)[field], text), style];
+  const [heading, share] = members.some(m => m.owns !== null) ? ['owns', 'owns'] : ['tokens', 'share'];
+  return [['node', m => [make('span', { class: 'dot' }), linkTo(m)]], ['rack', m => m.rack], ['state', stateOf],
+    [heading, m => shown(m[share], n => `${n.toFixed(1)} %`), 'number'], figure('reads', 'reads', rate), figure('writes', 'writes', rate), figure('p99', 'p99_us', latency),
+    figure('CPU', 'cpu', percent), figure('memory', 'rss_mib', n => size(n * 2 ** 20)), figure('load', 'load', size),
+    figure('disk free', 'free', size, m => m.free_bytes < figures(m).disk_bytes / 10 ? 'bad' : ''), ['clock', clockOf, 'number']];
+}
 
 function arc(from, to, radius) {
   const point = part => {
@@ -88,7 +184,7 @@ function showRing(members) {
       const stroke = m.up ? `hsl(${(152 + racks.indexOf(m.rack) * 53) % 360} 42% ${k % 2 ? 52 : 46}%)` : '#d8453f';
       const path = draw('path', { d: arc(at + 0.003, Math.max(end - 0.003, at + 0.004), radius), fill: 'none', stroke, 'stroke-width': Math.min(18, 60 / dcs.length),
         'stroke-dasharray': m.up ? 'none' : '3 2' });
-      path.append(draw('title', {}, `${m.address} (${m.dc}, ${m.rack}): ${m.up ? 'up' : 'down'}, ${m.share.toFixed(1)} % of the ring`));
+      path.append(draw('title', {}, `${m.address} (${m.dc}, ${m.rack}): ${m.up ? 'up' : 'down'}, ${m.share.toFixed(1)} % of the tokens`));
       shapes.push(path);
       at = end;
     });
@@ -97,15 +193,10 @@ function showRing(members) {
   shapes.push(draw('text', { 'text-anchor': 'middle', y: 2, 'font-size': 22, fill: 'currentColor', 'font-weight': 600 }, `${up}/${members.length}`),
     draw('text', { 'text-anchor': 'middle', y: 17, 'font-size': 10, fill: 'currentColor' }, 'up'));
   $('ring').replaceChildren(...shapes);
-  $('members').replaceChildren(...dcs.map(dc => {
+  put('members', ...dcs.map(dc => {
     const rows = members.filter(m => m.dc === dc).sort(byRack), racks = new Set(rows.map(m => m.rack)).size;
-    return make('div', { class: 'dc' }, make('h3', {}, `${dc} `, make('small', {}, `${count(rows.length, 'node')} in ${count(racks, 'rack')}`)), make('table', {},
-      make('tr', {}, ...['node', 'rack', 'state'].map(t => make('th', {}, t)), ...['ring', 'clock'].map(t => make('th', { class: 'number' }, t))),
-      ...rows.map(m => make('tr', { class: (m.up ? 'up' : 'down') + (m.self ? ' self' : ''), 'data-node': m.address },
-        make('td', {}, make('span', { class: 'dot' }), m.address), make('td', {}, m.rack),
-        make('td', m.progress ? { title: m.progress } : {}, (m.up ? (m.schema_agrees ? 'up' : 'up, other schema') : `down${m.down_s === null ? '' : ' ' + duration(m.down_s)}`) + ({ JOINING: ', joins', LEAVING: ', leaves' }[m.state] || '')),
-        make('td', { class: 'number' }, `${m.share.toFixed(1)} %`),
-        make('td', { class: 'number' }, m.clock_behind_s === null ? '–' : Math.abs(m.clock_behind_s) < 0.001 ? '±0' : `${m.clock_behind_s > 0 ? '−' : '+'}${latency(Math.abs(m.clock_behind_s) * 1e6)}`)))));
+    return make('div', { class: 'dc' }, make('h3', {}, `${dc} `, make('small', {}, `${count(rows.length, 'node')} in ${count(racks, 'rack')}`)),
+      table(memberColumns(members), rows, m => ({ class: (m.up ? 'up' : 'down') + (m.self ? ' self' : ''), 'data-node': m.address })));
   }));
 }
 
@@ -169,14 +260,64 @@ function showCharts(history, now) {
     chart('Failed requests', [{ name: 'failures', values: history.failures }], rate, history.at_s, now));
 }
 
+// --- Tables, slow queries, clients, what is under way
+
+function showTables(tables) {
+  const requests = t => t.reads_rate + t.writes_rate, ever = t => t.reads + t.writes, isSystem = t => /^system[._]/.test(t.key);
+  const orders = { requests: (a, b) => requests(b) - requests(a) || isSystem(a) - isSystem(b) || ever(b) - ever(a), size: (a, b) => b.bytes - a.bytes };
+  choices.order ||= 'requests';
+  showList('tables', [['table', t => t.key], ['reads', t => shown(t.reads_rate, rate), 'number'], ['writes', t => shown(t.writes_rate, rate), 'number'],
+    ['since the start', t => whole(ever(t)), 'number'], ['on disk', t => size(t.bytes), 'number']],
+  tables.filter(t => !isSystem(t) || requests(t) || t.bytes).sort(orders[choices.order]), 'There are none.', 'By', choice('order', 'requests', 'requests'), choice('order', 'size', 'size'));
+}
+
+// One row of those that several shards tell.
+function merged(rows, keyOf, merge) {
+  const all = new Map();
+  for (const r of rows) {
+    const key = JSON.stringify(keyOf(r));
+    all.set(key, all.has(key) ? { ...all.get(key), ...merge(all.get(key), r) } : { ...r, key });
+  }
+  return [...all.values()];
+}
+
+function showSlow(shards) {
+  const rows = merged(shards.flatMap(s => s.slow), q => [q.text, q.keyspace, q.in_batch],
+    (a, b) => ({ count: a.count + b.count, max_us: Math.max(a.max_us, b.max_us), ago_us: Math.min(a.ago_us, b.ago_us) }));
+  const bound = shards[0].slow_us, note = q => [q.in_batch ? 'last of a batch' : '', q.text.includes(`${q.keyspace}.`) ? '' : q.keyspace].filter(Boolean).join(', ');
+  showList('slow', [['statement', q => [make('code', {}, q.text), ' ', make('small', {}, note(q))]], ['times', q => whole(q.count), 'number'], ['slowest', q => latency(q.max_us), 'number'],
+    ['last', q => `${duration(q.ago_us / 1e6)} ago`, 'number']], rows.sort((a, b) => a.ago_us - b.ago_us),
+  bound ? `None has taken more than ${latency(bound)}.` : 'They are not noted: slow_query_log_timeout is 0.', `Those of more than ${latency(bound)}.`);
+}
+
+function clientsOf(shards) {
+  return merged(shards.flatMap(s => s.clients), c => [c.address, c.user, c.driver_name, c.driver_version, c.tls],
+    (a, b) => ({ connections: a.connections + b.connections, requests: a.requests + b.requests }));
+}
+
+function showClients(clients, others) {
+  showList('clients', [['address', c => [c.address, make('small', {}, c.tls ? ' TLS' : '')]], ['role', c => c.user], ['driver', c => `${c.driver_name} ${c.driver_version}`.trim()],
+    ['connections', c => whole(c.connections), 'number'], ['requests', c => shown(c.requests_rate, rate), 'number']],
+  clients.sort((a, b) => b.requests_rate - a.requests_rate || b.connections - a.connections), 'None is connected.', others ? `${count(others, 'more connection')} of other clients.` : '');
+}
+
+function showRunning(o, { repairs, replication }) {
+  const own = new Set(repairs.own.map(r => r.id));
+  const rows = [
+    ...o.members.filter(m => m.progress).map(m => [`${m.address} ${{ JOINING: 'joins', LEAVING: 'leaves' }[m.state] || 'has missed ranges'}`, m.progress]),
+    ...(replication ? [['Keyspaces get another replication', replication]] : []),
+    ...repairs.own.map(r => [`${r.moves ? 'Move' : r.automatic ? 'Automatic repair' : 'Repair'} of ${r.keyspace}`, [make('progress', { max: 100, value: r.progress.percent }),
+      `${percent(r.progress.percent)}, ${count(r.progress.rows_moved, 'row')} moved in ${duration(Math.max(0, o.now_s - r.started_ms / 1000))}`]]),
+    ...repairs.sessions.filter(s => !own.has(s.parent)).map(s => [`Repair of ${s.keyspace}.${s.table}`, `led by ${s.coordinator}, for ${duration(s.age_s)}`])];
+  showList('running', [['what', r => r[0]], ['how far', r => r[1]]], rows, 'Nothing.');
+}
+
 // --- Hints
 
 function showHints(o) {
   const name = id => (o.members.find(m => m.host_id === id) || { address: id }).address;
-  const rows = o.hints.map(h => make('tr', {}, make('td', {}, name(h.host_id)), make('td', { class: 'number' }, (h.more ? 'more than ' : '') + h.count.toLocaleString('en')),
-    make('td', { class: 'number' }, duration(h.oldest_s))));
-  const table = make('table', {}, make('tr', {}, make('th', {}, 'for'), make('th', { class: 'number' }, 'hints'), make('th', { class: 'number' }, 'oldest')), ...rows);
-  $('hints').replaceChildren(rows.length ? table : make('p', { class: 'empty' }, 'None wait.'),
+  const columns = [['for', h => name(h.host_id)], ['hints', h => (h.more ? 'more than ' : '') + whole(h.count), 'number'], ['oldest', h => duration(h.oldest_s), 'number']];
+  put('hints', o.hints.length ? table(columns, o.hints) : make('p', { class: 'empty' }, 'None wait.'),
     chart('Waiting', [{ name: 'hints', values: o.history.hints }], n => Math.round(n).toLocaleString('en'), o.history.at_s, o.now_s));
 }
 
@@ -200,32 +341,58 @@ function showRepair(o) {
     make('td', { class: 'number' }, duration(t.gc_grace_s)), ...t.bins.map((b, i) => {
       const [style, text] = heatClass(b, t.gc_grace_s, o.now_s, t.born_s);
       return make('td', { class: `cell ${style}` }, make('div', { title: `${t.keyspace}.${t.table}, part ${i + 1} of ${t.bins.length}: ${text}` }));
-    }), make('td', {}, t.oldest_s === null ? 'never' : `${duration(o.now_s - t.oldest_s)} ago`)));
+    }), make('td', { 'data-label': 'oldest' }, t.oldest_s === null ? 'never' : `${duration(o.now_s - t.oldest_s)} ago`)));
   const key = [['a0', 'fresh'], ['a1', '¼ of gc_grace'], ['a2', '½'], ['a3', '¾'], ['late', 'overdue'], ['never', 'never'], ['none', 'not of this node']];
   const state = !a.enabled ? 'off' : a.paused ? 'paused' : a.running ? `${count(a.running, 'range')} under way` : 'on';
   const automatic = `Automatic repair: ${state}${a.overdue ? `, ${count(a.overdue, 'range')} overdue` : ''}. ${count(a.rows_moved, 'row')} moved since the start.`;
-  $('repair').replaceChildren(make('p', { class: a.enabled && !a.overdue ? 'empty' : 'empty attention' }, automatic), make('div', { class: 'heat' }, make('table', {},
-    make('tr', {}, make('th', {}, 'table'), make('th', { class: 'number' }, 'gc_grace'), make('th', { colspan: o.repair[0].bins.length }, 'ring, from −2⁶³ to 2⁶³'), make('th', {}, 'oldest')), ...rows)),
+  put('repair', make('p', { class: a.enabled && !a.overdue ? 'empty' : 'empty attention' }, automatic), make('div', { class: 'heat' }, make('table', {},
+    make('tr', { class: 'head' }, make('th', {}, 'table'), make('th', { class: 'number' }, 'gc_grace'), make('th', { colspan: o.repair[0].bins.length }, 'ring, from −2⁶³ to 2⁶³'), make('th', {}, 'oldest')), ...rows)),
     make('div', { class: 'key heat' }, ...key.map(([style, text]) => make('span', {}, make('span', { class: `cell ${style}` }, make('div')), text))));
 }
 
+// --- Asking
+
+let last = null; // the last answers, and what was worked out of them
+
+function show() {
+  const { o, activity, tables, clients } = last;
+  showNode(o);
+  showHealth(o.health);
+  showTotals(o.members);
+  showRing(o.members);
+  showCharts(o.history, o.now_s);
+  showTables(tables);
+  showSlow(activity.shards);
+  showClients(clients, sum(activity.shards.map(s => s.other_connections)));
+  showRunning(o, activity);
+  showHints(o);
+  showRepair(o);
+}
+
+async function ask(command) {
+  const answer = await fetch(`${location.origin}/api/v1/${command}`, { cache: 'no-store', signal: AbortSignal.timeout(WAIT_MS) });
+  if (!answer.ok) throw new Error(`status ${answer.status}`);
+  return answer.text();
+}
+
 async function refresh() {
+  let period = PERIOD_MS;
   try {
-    const answer = await fetch('/api/v1/overview', { cache: 'no-store' });
-    if (!answer.ok) throw new Error(`status ${answer.status}`);
-    const o = await answer.json();
-    showNode(o);
-    showHealth(o.health);
-    showRing(o.members);
-    showCharts(o.history, o.now_s);
-    showHints(o);
-    showRepair(o);
+    const texts = [await ask('overview'), await ask('activity')], [o, activity] = texts.map(t => JSON.parse(t));
+    const at = performance.now(), seconds = last && (at - last.at) / 1000;
+    const tables = o.tables.map(([keyspace, name, reads, writes, bytes]) => ({ key: `${keyspace}.${name}`, reads, writes, bytes }));
+    last = { o, activity, at, tables: addRates(tables, last?.tables, seconds, 'reads', 'writes'), clients: addRates(clientsOf(activity.shards), last?.clients, seconds, 'requests') };
+    period = Math.max(period, sum(texts.map(t => t.length)) / BYTES_A_SECOND * 1000);
+    show();
+    document.body.classList.remove('stale');
     document.body.dataset.loaded = 'yes';
   } catch (e) {
-    $('status').className = 'badge';
-    $('status').textContent = `no answer (${e.message})`;
+    document.body.classList.add('stale');
+    $('status').className = 'badge error';
+    $('status').textContent = `no answer${last ? ` for ${duration((performance.now() - last.at) / 1000)}` : ''} (${e.message})`;
   }
-  setTimeout(refresh, PERIOD_MS);
+  // Who does not look costs the node nothing.
+  setTimeout(() => document.hidden ? document.addEventListener('visibilitychange', refresh, { once: true }) : refresh(), period);
 }
 
 refresh();

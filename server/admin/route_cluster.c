@@ -6,9 +6,7 @@
 
 /* --- ring ------------------------------------------------------------------------------------- */
 
-/* The keyspace by which `nodetool status` without one tells who owns how much: any of the users'
- * when all are placed alike, else none and a note. */
-static const struct keyspace *common_keyspace(const struct schema *s, const char **note)
+const struct keyspace *common_keyspace(const struct schema *s, const char **note)
 {
     const struct keyspace *found = NULL, *ks;
     *note = "";

@@ -51,13 +51,53 @@ static json_t *member_json(const struct admin *a, const struct shown_member *x)
     return o;
 }
 
+static json_t *bytes_told(const struct control *c, const struct member *m, enum gossip_key key)
+{
+    struct bytes v = gossip_value(c->gossip, &m->host_id, key);
+    return v.n == 8 ? json_integer((json_int_t)load_be64(v.p)) : json_null();
+}
+
+/* What the member says of itself. */
+static json_t *told_json(const struct control *c, const struct member *m)
+{
+    struct bytes v = gossip_value(c->gossip, &m->host_id, GOSSIP_VITALS);
+    json_t *vitals = v.n ? json_loadb((const char *)v.p, v.n, 0, NULL) : NULL;
+    return json_pack("{s:o,s:o,s:o?}", "load_bytes", bytes_told(c, m, GOSSIP_LOAD), "free_bytes",
+                     bytes_told(c, m, GOSSIP_ROOM), "vitals", vitals);
+}
+
 static json_t *members_json(struct admin_request *r)
 {
+    const struct control *c = r->admin->control;
+    const char *note;
+    const struct keyspace *ks = common_keyspace(c->view->schema, &note);
+    const struct view_keyspace *placed = ks ? view_keyspace(c->view, ks->name) : NULL;
     json_t *list = json_array();
     uint32_t count;
-    const struct shown_member *all = members_shown(r->admin->control, &r->arena, NULL, &count);
-    for (uint32_t i = 0; i < count; i++)
-        json_array_append_new(list, member_json(r->admin, &all[i]));
+    const struct shown_member *replicas =
+        placed && placed->placement ? members_shown(c, &r->arena, placed->placement, &count) : NULL;
+    const struct shown_member *all = members_shown(c, &r->arena, NULL, &count);
+    for (uint32_t i = 0; i < count; i++) {
+        json_t *o = member_json(r->admin, &all[i]);
+        json_object_set_new(o, "owns",
+                            replicas && replicas[i].owns >= 0 ? json_real(100 * replicas[i].owns)
+                                                              : json_null());
+        json_object_update_new(o, told_json(c, &all[i].m));
+        json_array_append_new(list, o);
+    }
+    return list;
+}
+
+static json_t *tables_json(const struct snapshot *s)
+{
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < s->tables_count; i++) {
+        const struct snapshot_table *t = &s->tables[i];
+        json_array_append_new(list,
+                              json_pack("[o,o,I,I,I]", json_of(t->keyspace), json_of(t->name),
+                                        (json_int_t)t->store.reads, (json_int_t)t->store.writes,
+                                        (json_int_t)t->disk_bytes));
+    }
     return list;
 }
 
@@ -87,7 +127,7 @@ static void overview_answer(struct admin_request *r)
     const struct snapshot *s = r->state;
     const struct node *n = a->node;
     admin_answer(
-        r, json_pack("{s:o,s:o,s:o,s:o,s:o,s:I,s:I,s:I,s:I,s:I,s:I,s:o,s:o,s:O,s:o,s:o,s:o}",
+        r, json_pack("{s:o,s:o,s:o,s:o,s:o,s:I,s:I,s:I,s:I,s:I,s:I,s:o,s:o,s:O,s:o,s:o,s:o,s:o}",
                      "cluster", json_of(n->cluster_name), "address", json_of_ip(n->internode), "dc",
                      json_of(n->data_center), "rack", json_of(n->rack), "version",
                      json_of(n->product_version), "now_s", (json_int_t)wall_s(a->now.wall),
@@ -97,16 +137,56 @@ static void overview_answer(struct admin_request *r)
                      (json_int_t)s->process.disk_free_bytes, "connections",
                      (json_int_t)s->shards.sessions, "members", members_json(r), "hints",
                      hints_json(a, s), "repair", s->ages, "autorepair", autorepair_json(&s->shards),
-                     "health", health_judge(a, s, NULL, NULL), "history", hour_json(a)));
+                     "health", health_judge(a, s, NULL, NULL), "history", hour_json(a), "tables",
+                     tables_json(s)));
 }
 
 /* What the page shows: "members": [{"host_id", "address", "dc", "rack", "up", "self", "down_s",
- * "share": percent, "clock_behind_s", "tokens", "schema_agrees", "state": "NORMAL", "JOINING" or
- * "LEAVING", "progress": how far that is, or null}], "hints":
- * [{"host_id", "count", "more", "oldest_s"}], "repair": as ADMIN_REPAIR_AGES, "autorepair":
- * {"enabled", "paused", "running", "overdue": ranges, "rows_moved"}, "health": as health_judge(),
- * "history": as hour_json(), and the node itself. */
+ * "share": percent of the tokens, "owns": percent as `nodetool status` has it, or null,
+ * "clock_behind_s", "tokens", "schema_agrees", "state": "NORMAL", "JOINING" or "LEAVING",
+ * "progress": how far that is, "load_bytes", "free_bytes", "vitals": see hour.h; each null where
+ * there is none}], "hints": [{"host_id", "count", "more", "oldest_s"}], "repair": as
+ * ADMIN_REPAIR_AGES, "autorepair": {"enabled", "paused", "running", "overdue": ranges,
+ * "rows_moved"}, "health": as health_judge(), "history": as hour_json(), "tables": [[keyspace,
+ * name, reads, writes: as a replica, since the start, bytes on disk]], and the node itself. */
 void route_overview(struct admin_request *r)
 {
-    snapshot_take(r, SNAPSHOT_HINTS | SNAPSHOT_REPAIR, overview_answer);
+    snapshot_take(r, SNAPSHOT_TABLES | SNAPSHOT_HINTS | SNAPSHOT_REPAIR, overview_answer);
+}
+
+static void activity_answer(struct admin_request *r)
+{
+    if (admin_refuse_failed(r))
+        return;
+    json_t *shards = json_array();
+    struct buf placed = buf_in(&r->arena);
+    const char *action;
+    for (uint32_t i = 0; i < r->answers_count; i++)
+        json_array_append(shards, r->answers[i].result);
+    bool places = places_progress(r->admin->control, &placed, &action);
+    admin_answer(r, json_pack("{s:o,s:O,s:o}", "shards", shards, "repairs", kept(r), "replication",
+                              json_of(places ? buf_bytes(&placed) : BYTES_NULL)));
+}
+
+static void repairs_listed(struct admin_request *r)
+{
+    if (admin_refuse_failed(r))
+        return;
+    json_t *listed = r->answers[0].result, *running = json_array(), *one;
+    size_t i;
+    json_array_foreach(json_object_get(listed, "repairs"), i, one)
+    {
+        if (json_is_null(json_object_get(one, "ended_ms")))
+            json_array_append(running, one);
+    }
+    keep(r,
+         json_pack("{s:o,s:O?}", "own", running, "sessions", json_object_get(listed, "sessions")));
+    admin_ask_shards(r, ADMIN_ACTIVITY, NULL, activity_answer);
+}
+
+/* The rest of it: {"shards": [as admin_activity()], "repairs": {"own": those that run, "sessions":
+ * both as ADMIN_REPAIR_LIST}, "replication": how far a change of it is, or null} */
+void route_activity(struct admin_request *r)
+{
+    admin_ask_shard(r, 0, ADMIN_REPAIR_LIST, NULL, repairs_listed);
 }

@@ -74,6 +74,9 @@ void pass_on(struct admin_request *r);
 /* Returns {"p50", "p75", "p95", "p98", "p99", "min", "max", "count"}, all but the last in µs. In
  * route_stats.c. */
 json_t *json_of_histogram(const struct histogram *h);
+/* Returns the keyspace by whose replicas nodes own the ring where none is named: any of the users',
+ * if all are replicated alike. Else NULL, and *note says why. In route_cluster.c. */
+const struct keyspace *common_keyspace(const struct schema *s, const char **note);
 /* Returns which part of what this node holds of a table, from 0 to 1, was repaired with all
  * replicas within its gc_grace_seconds; ages is the answer to ADMIN_REPAIR_AGES. With one replica
  * there is nothing to repair, and it is 1. In route_tables.c. */

@@ -93,7 +93,7 @@ void gossip_announce(struct gossip *g, enum gossip_key key, struct bytes value)
     if (g->self->values[key].version && bytes_equal(node_value(g->self, key), value))
         return;
     node_set_own(g, key, value);
-    g->push_due = true;
+    g->push_due |= key != GOSSIP_VITALS; /* they change all the time, and can wait for a round */
 }
 
 /* A node's state to all live peers, or some of them drawn anew. */

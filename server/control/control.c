@@ -430,6 +430,8 @@ static bool handle_gossip_events(struct control *c)
     struct gossip_event e;
     bool any = false;
     while (gossip_next_event(c->gossip, &e)) {
+        if (e.kind == GOSSIP_CHANGED && e.key == GOSSIP_VITALS)
+            continue;
         any = true;
         if (e.kind == GOSSIP_CONFLICT) {
             if (control_is_self(c, &e.host_id))

@@ -444,6 +444,8 @@ static err_t open_admin(struct server *s, struct fail *fail)
         .process = process_of,
         .driver = &server_admin_driver,
         .ctx = s,
+        .address = s->config->admin_port ? s->config->admin_address : NULL,
+        .port = s->config->admin_port,
         .auto_snapshot = s->config->auto_snapshot,
         .auto_snapshot_ttl_us = s->config->auto_snapshot_ttl_us,
     };

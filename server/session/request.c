@@ -329,6 +329,9 @@ static void measure(struct request *r)
     struct session_host *h = r->host;
     metrics_count_request(&h->coord.metrics, r->measured, r->consistency);
     metrics_note(&h->coord.metrics, r->measured, r->started, 1, latency_of_table(r), h->now.mono);
+    if (__builtin_expect(h->now.mono.us - r->started.us > h->limits->slow_us, 0) &&
+        h->limits->slow_us)
+        slow_note(r);
 }
 
 struct buf *request_begin_response(struct request *r, uint8_t opcode, size_t *at)

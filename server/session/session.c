@@ -59,6 +59,7 @@ void session_host_free(struct session_host *h)
     while (h->spare_rows_count)
         buf_free(&h->spare_rows[--h->spare_rows_count]);
     loss_log_free(h);
+    slow_log_free(h);
     denylist_unref(h->denylist);
     latency_free(h->coord.latency);
     tables_metrics_free(&h->coord.tables);

@@ -39,6 +39,7 @@ struct session_limits {
     int64_t cas_timeout_us;     /* cas_contention_timeout; 0: Cassandra's */
     int64_t counter_timeout_us; /* of updates of counters */
     int64_t idle_timeout_us;    /* native_transport_idle_timeout; 0: never */
+    int64_t slow_us;            /* slow_query_log_timeout; 0: nothing is slow */
     int32_t trace_ttl_s; /* trace_type_query_ttl: of the rows in system_traces; 0: they stay */
     double trace_share;  /* 0 to 1, of all requests: traced unasked, see session_host_trace() */
     struct batch_limits batches;
@@ -105,6 +106,7 @@ struct session_host {
     size_t leased_bytes;     /* taken from limits->memory_left, see session_host_has_room() */
     struct loss_log *losses; /* see loss.c; NULL until there is one */
     uint64_t losses_logged;
+    struct slow_log *slow; /* see slow.c; NULL until there is one */
     uint64_t next_session_id;
     struct {
         uint64_t requests, errors, overloaded, timeouts;
@@ -202,6 +204,16 @@ struct session_running {
 };
 void session_list_running(struct session_host *h,
                           void (*row)(void *ctx, const struct session_running *i), void *ctx);
+
+/* Calls row for each of the last statements that took longer than limits->slow_us. */
+struct session_slow {
+    struct bytes text, keyspace; /* text: without values */
+    bool in_batch;               /* it was the last of a BATCH message */
+    uint64_t count;
+    int64_t max_us, ago_us;
+};
+void session_list_slow(struct session_host *h, void (*row)(void *ctx, const struct session_slow *i),
+                       void *ctx);
 
 /* Calls row for each of the last writes that lost, of tables that log them: they are the rows of
  * system_views.lost_writes. */

@@ -258,6 +258,11 @@ void request_sent(struct request *r);
 void loss_take(struct request *r, struct write_loss *loss);
 void loss_log_free(struct session_host *h);
 
+/* slow.c */
+/* Notes that r, which is being answered, has taken long. */
+void slow_note(struct request *r);
+void slow_log_free(struct session_host *h);
+
 /* payload.c */
 /* Takes what is ours out of a request's custom payload. */
 void payload_read(struct request *r, struct bytes payload);

@@ -216,9 +216,10 @@ static void put_client(void *ctx, const struct session_info *i)
     bool v6 = strchr(i->address, ':') != NULL;
     json_array_append_new(
         ctx,
-        json_pack("{s:o,s:i,s:s,s:o,s:I,s:o,s:o,s:b,s:s?,s:s?}", "address",
+        json_pack("{s:o,s:i,s:o,s:o,s:I,s:o,s:o,s:b,s:s?,s:s?}", "address",
                   json_sprintf("%s%s%s:%u", v6 ? "[" : "", i->address, v6 ? "]" : "", i->port),
-                  "protocol", (int)i->protocol_version, "user", "anonymous", "keyspace",
+                  "protocol", (int)i->protocol_version, "user",
+                  text(bytes_is_null(i->role) ? bytes_str("anonymous") : i->role), "keyspace",
                   text(i->keyspace), "requests", (json_int_t)i->requests, "driver_name",
                   text(i->driver_name), "driver_version", text(i->driver_version), "ready",
                   (int)i->ready, "tls_protocol", i->tls_protocol, "tls_cipher", i->tls_cipher));

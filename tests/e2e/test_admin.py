@@ -287,15 +287,58 @@ def test_health_and_metrics_of_a_cluster(make_cluster):
     clusters.eventually(lambda: health()['status'] == 'ok', 30, 'good health again')
 
 
+def api(address, command, port=7199):
+    status, body = ask(None, f'/api/v1/{command}', host=address, port=port)
+    assert status == 200
+    return json.loads(body)
+
+
+def be_slow(session, table):
+    """A read of very many keys, with a name that is markup and values that are secrets."""
+    keys = ', '.join(map(str, range(770001, 773000)))
+    session.execute(f'SELECT v AS "<img src=x>" FROM {table} WHERE k IN ({keys})')
+
+
+def slow_queries(address, port=7199):
+    return [q for shard in api(address, 'activity', port)['shards'] for q in shard['slow']
+            if 'img' in q['text']]
+
+
+def test_slow_queries_and_clients_are_told_without_values(make_node, driver):
+    node = make_node('--slow-query-log-timeout', '1ms')
+    node.start()
+    session = driver(on=node)
+    session.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
+                    "'replication_factor': 1}")
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v int)')
+
+    def noted():
+        be_slow(session, 'ks.t')
+        return slow_queries(node.host, node.admin_port)
+    clusters.eventually(noted, 30, 'a slow query')
+    query = slow_queries(node.host, node.admin_port)[0]
+    assert query['text'].startswith('SELECT v AS "<img src=x>" FROM ks.t WHERE k IN (?, ?, ')
+    assert len(query['text']) < 100 and '77' not in query['text'] and query['max_us'] > 1000
+    clients = [c for shard in api(node.host, 'activity', node.admin_port)['shards']
+               for c in shard['clients'] if 'Python' in c['driver_name']]
+    assert {c['address'] for c in clients} == {'127.0.0.1'}
+    assert sum(c['connections'] for c in clients) >= 2
+    tables = {(ks, name): reads for ks, name, reads, *_ in
+              api(node.host, 'overview', node.admin_port)['tables']}
+    assert tables['ks', 't'] > 0
+
+
 @pytest.mark.slow
 def test_the_page_in_a_browser(make_cluster, tmp_path):
     assert shutil.which('chromedriver'), 'no Chromium: tools/setup installs it'
-    cluster = make_cluster({'dc1': 2, 'dc2': 1})
-    address, other = cluster.nodes[0], cluster.nodes[2]
+    cluster = make_cluster({'dc1': 2, 'dc2': 1}, 'slow_query_log_timeout=1ms')
+    address, second, other = cluster.nodes
     session = cluster.session(address)
     session.execute("CREATE KEYSPACE ks WITH replication = {'class': 'NetworkTopologyStrategy', "
                     "'dc1': 2, 'dc2': 1}")
     session.execute('CREATE TABLE ks.things (k int PRIMARY KEY, v int)')
+    clusters.eventually(lambda: be_slow(session, 'ks.things') or slow_queries(address), 30,
+                        'a slow query')
     cluster.kill(other)
     options = webdriver.ChromeOptions()
     for argument in ('--headless=new', '--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage',
@@ -333,6 +376,25 @@ def test_the_page_in_a_browser(make_cluster, tmp_path):
                     browser.find_element(By.CSS_SELECTOR, '#charts svg')).perform()
                 return ':' in browser.find_element(By.CSS_SELECTOR, '#charts h3 span').text
         clusters.eventually(time_under_the_pointer, 10, 'the time under the pointer')
+
+        # In one go, for the same reason.
+        def texts(selector, what='textContent'):
+            return browser.execute_script('return [...document.querySelectorAll(arguments[0])]'
+                                          '.map(e => e[arguments[1]])', selector, what)
+        assert texts(f'tr[data-node="{second}"] a', 'href') == [f'http://{second}:7199/']
+        assert texts('#members td[data-label=owns]') == ['100.0 %'] * 3
+        clusters.eventually(lambda: '%' in texts(f'tr[data-node="{second}"] [data-label=CPU]')[0],
+                            60, 'what another node tells of itself')
+        assert '/s' in texts('[data-total=reads] strong')[0]
+        assert 'ks.things' in texts('#tables td') and 'Python' in texts('#clients')[0]
+        assert any('"<img src=x>"' in text for text in texts('#slow code')) and not texts('img')
+        for width in 420, 900, 1300:
+            browser.execute_cdp_cmd('Emulation.setDeviceMetricsOverride', {
+                'width': width, 'height': 900, 'deviceScaleFactor': 1, 'mobile': False})
+            assert browser.execute_script("""return [...document.querySelectorAll('section *')]
+                .filter(e => !e.closest('svg') && e.getBoundingClientRect().right
+                             > e.closest('section').getBoundingClientRect().right).length
+                || document.documentElement.scrollWidth > innerWidth""") is False, width
         assert [x for x in browser.get_log('browser') if x['level'] in ('SEVERE', 'WARNING')] == []
         browser.save_screenshot(str(tmp_path / 'page.png'))
     finally:

@@ -58,11 +58,49 @@ static void test_data_stays(void **state)
     arena_free(&a);
 }
 
+static void expect_without_values(struct bytes text, size_t bytes_max, const char *wanted)
+{
+    struct arena a;
+    arena_init(&a, 0);
+    assert_string_equal(arena_cstr(&a, cql_without_values(text, bytes_max, &a)), wanted);
+    arena_free(&a);
+}
+
+static void test_values_are_hidden(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"", ""},
+        {"SELECT \"A b\"\n  FROM t /* of bob */ WHERE k='it''s' AND c IN (-1, 2.5e3, :x, ?);",
+         "SELECT \"A b\" FROM t WHERE k=? AND c IN (?, ?, :x, ?);"},
+        {"UPDATE t SET m = {$$a$$: 0xcafe}, b = TRUE, d = 1h30m -- bob\n"
+         "WHERE k = abcdefab-0000-1000-8000-00805f9b34fb",
+         "UPDATE t SET m = {?: ?}, b = ?, d = ? WHERE k = ?"},
+        {"k IN (1, 2, 3, 4, 5, 6, 7, ?, 9, 10) AND c = 1",
+         "k IN (?, ?, ?, ?, ?, ?, ?, ?, …) AND c = ?"},
+        {"SELECT * FROM t WHERE k = 'not closed", "SELECT * FROM t WHERE k = …"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        expect_without_values(bytes_str(cases[i][0]), 100, cases[i][1]);
+    expect_without_values(bytes_str("SELECT a, b FROM things"), 17, "SELECT a, b FROM …");
+
+    /* Wherever a long text is cut, no part of a constant is taken for a name. */
+    static const char id[] = "abcdefab-0000-1000-8000-00805f9b34fb";
+    static char text[9000];
+    for (size_t at = 8192 - sizeof id + 1; at < 8192; at++) {
+        memset(text, ' ', sizeof text);
+        text[0] = 'k';
+        memcpy(text + at, id, sizeof id - 1);
+        expect_without_values(bytes_of(text, sizeof text), 100, "k …");
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_passwords_are_hidden),
         cmocka_unit_test(test_data_stays),
+        cmocka_unit_test(test_values_are_hidden),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

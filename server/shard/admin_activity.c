@@ -1,0 +1,90 @@
+/* What a shard's clients do, for the node's page: who they are, and what was slow. The answer stays
+ * small however many are connected. */
+#include "server/shard/admin_call.h"
+#include "server/shard/shard.h"
+
+enum { GROUPS_MAX = 64, NAME_BYTES_MAX = 80 };
+
+/* Connections of one address, role and driver. */
+struct group {
+    struct session_info first;
+    uint64_t connections, requests;
+};
+
+struct groups {
+    struct group all[GROUPS_MAX];
+    uint32_t count;
+    uint64_t others; /* connections of groups for which there is no room */
+};
+
+static bool is_alike(const struct session_info *a, const struct session_info *b)
+{
+    return strcmp(a->address, b->address) == 0 && bytes_equal(a->role, b->role) &&
+           bytes_equal(a->driver_name, b->driver_name) &&
+           bytes_equal(a->driver_version, b->driver_version) &&
+           !a->tls_protocol == !b->tls_protocol;
+}
+
+static void add_client(void *ctx, const struct session_info *i)
+{
+    struct groups *g = ctx;
+    uint32_t at = 0;
+    while (at < g->count && !is_alike(&g->all[at].first, i))
+        at++;
+    if (at == GROUPS_MAX) {
+        g->others++;
+        return;
+    }
+    if (at == g->count)
+        g->all[g->count++].first = *i;
+    g->all[at].connections++;
+    g->all[at].requests += i->requests;
+}
+
+/* Cut between two characters. "?" for what is no UTF-8. */
+static json_t *text_of(struct bytes b, size_t bytes_max)
+{
+    size_t n = b.n < bytes_max ? b.n : bytes_max;
+    while (n && n < b.n && (b.p[n] & 0xc0) == 0x80)
+        n--;
+    json_t *text = json_stringn(n ? (const char *)b.p : "", n);
+    return text ? text : json_string("?");
+}
+
+static json_t *group_json(const struct group *g)
+{
+    const struct session_info *i = &g->first;
+    return json_pack("{s:s,s:o,s:o,s:o,s:b,s:I,s:I}", "address", i->address, "user",
+                     text_of(i->role, NAME_BYTES_MAX), "driver_name",
+                     text_of(i->driver_name, NAME_BYTES_MAX), "driver_version",
+                     text_of(i->driver_version, NAME_BYTES_MAX), "tls", i->tls_protocol != NULL,
+                     "connections", (json_int_t)g->connections, "requests",
+                     (json_int_t)g->requests);
+}
+
+static void add_slow(void *ctx, const struct session_slow *i)
+{
+    json_array_append_new(ctx,
+                          json_pack("{s:o,s:o,s:b,s:I,s:I,s:I}", "text", text_of(i->text, SIZE_MAX),
+                                    "keyspace", text_of(i->keyspace, SIZE_MAX), "in_batch",
+                                    (int)i->in_batch, "count", (json_int_t)i->count, "max_us",
+                                    (json_int_t)i->max_us, "ago_us", (json_int_t)i->ago_us));
+}
+
+/* {"clients": [{"address": "ip", "user", "driver_name", "driver_version": each may be empty, "tls",
+ * "connections", "requests": of these}], "other_connections": those that are not among them,
+ * "slow": [{"text", "keyspace", "in_batch", "count", "max_us", "ago_us"}], "slow_us": the bound; 0:
+ * none} */
+void admin_activity(struct shard *s, struct message_admin *m)
+{
+    struct groups *g = arena_new(&m->arena, struct groups);
+    json_t *clients = json_array(), *slow = json_array();
+    session_list(&s->host, add_client, g);
+    for (uint32_t i = 0; i < g->count; i++)
+        json_array_append_new(clients, group_json(&g->all[i]));
+    session_list_slow(&s->host, add_slow, slow);
+    m->result = json_pack("{s:o,s:I,s:o,s:I}", "clients", clients, "other_connections",
+                          (json_int_t)g->others, "slow", slow, "slow_us",
+                          (json_int_t)s->host.limits->slow_us);
+    message_reply(&s->out, &m->head, OK);
+}
