@@ -155,8 +155,10 @@ static err_t check_access(struct server *s, struct fail *fail)
                         "roles: whoever is taken for a node could make himself a superuser");
     bool is_drawn =
         !address_is_loopback(c->rpc_address) && !c->superuser_hash && !c->superuser_password_file;
-    /* A node that joins finds roles there, but for a cluster that was open. */
-    if (!c->access.authenticates || (state == NULL && is_drawn) || (state && state->access))
+    /* A node that joins finds roles there, but for a cluster that was open. The first seed may
+     * still found one, when it has asked the others. */
+    bool joins = state == NULL && !address_equal(c->control.seeds[0], c->internode_address);
+    if (!c->access.authenticates || (joins && is_drawn) || (state && state->access))
         return OK;
     struct control_options *o = &control->options;
     o->superuser_name = bytes_str(c->superuser_name);

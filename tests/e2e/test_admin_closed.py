@@ -242,3 +242,21 @@ def test_prometheus(node, tmp_path):
         assert {x["metric"]["instance"] for x in found} == {f"{node.address}:7199"}
     finally:
         clusters.terminate(process)
+
+
+def test_who_founds_after_asking_other_seeds_makes_the_superuser(make_machines):
+    m = make_machines({"dc1": 2}, start=False)
+    m.options = ("--authenticator", "PasswordAuthenticator", "--seeds", ",".join(m.addresses))
+    m.launch(0)
+    data = m.directory / "data0"
+
+    def roles():
+        return subprocess.run(
+            [helenus.binary().with_name("cqlsh"), data / "cql.sock", "-e", "LIST ROLES"],
+            capture_output=True,
+            text=True,
+            env={"HOME": str(m.directory)},
+        ).stdout
+
+    clusters.eventually(lambda: "cassandra" in roles(), 60, "the first superuser")
+    assert (data / "superuser.password").read_text().strip()
