@@ -285,3 +285,36 @@ def test_image_runs_other_programs_and_names_what_has_no_effect(image, tmp_path)
         assert '\ndata_center: datacenter1' in said and '\nlisten_address: 127.0.0.5' in said
     finally:
         room.close()
+
+
+@pytest.mark.slow
+def test_portable_archive_needs_nothing_of_its_machine(build, tmp_path):
+    """In a room that has only busybox, and the C library for that."""
+    archive = subprocess.run([helenus.ROOT / 'tools/install/portable.py', build / 'bin', tmp_path],
+                             check=True, capture_output=True, text=True).stdout.strip()
+    root = tmp_path / 'root'
+    for folder in 'bin', 'tmp', 'root', 'my programs':
+        (root / folder).mkdir(parents=True)
+    needs = subprocess.run(['ldd', '/bin/busybox'], capture_output=True, text=True).stdout
+    for file in ['/bin/busybox', *re.findall(r'(/\S+) \(0x', needs)]:
+        (root / file[1:]).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(file, root / file[1:])
+    for applet in 'sh', 'sleep', 'readlink', 'ln', 'cat':
+        (root / 'bin' / applet).symlink_to('busybox')
+    subprocess.run(['tar', 'xf', archive, '--strip-components=1'], cwd=root / 'my programs',
+                   check=True)
+    assert (root / 'my programs/doc/three-machines.md').exists()
+    room = rooms.Room(root, ['sleep', '1000'])
+    try:
+        room.shell('ln -s "/my programs"/bin/* /bin')
+        room.run('helenus-cluster', 'create', '--dc', 'east:2')
+        assert room.run('nodetool', '-h', '127.0.1.1', 'status').count('\nUN ') == 2
+        assert 'east' in room.run('cqlsh', '127.0.1.2', '-e', 'SELECT * FROM system.local')
+        maps = room.shell('for p in /proc/[0-9]*; do if [ "$(cat $p/comm)" = helenusd ]; then '
+                          'cat $p/maps; fi; done')
+        assert set(re.findall(r' (/.*)/(?:lib|ld-)[^/\n]*\.so', maps)) == {'/my programs/lib'}
+        room.run('helenus-cluster', 'stop')
+        for program in PAGES:
+            assert room.run(program, 'help' if program == 'nodetool' else '--help')
+    finally:
+        room.close()
