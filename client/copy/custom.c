@@ -49,19 +49,28 @@ static bool is_number(const struct type *t)
     return is_integer(t) || t->id == TYPE_FLOAT || t->id == TYPE_DOUBLE || t->id == TYPE_DECIMAL;
 }
 
+/* Also a typographer's minus, and a bookkeeper's: (3.75), 3.75-. */
+static const char *take_sign(struct bytes *text)
+{
+    uint8_t last = text->n > 1 ? text->p[text->n - 1] : 0;
+    if (last == '-' || (last == ')' && take(text, "("))) {
+        text->n--;
+        return "-";
+    }
+    return take(text, "-") || take(text, "\u2212") ? "-" : take(text, "+") ? "+" : "";
+}
+
 /* [sign] digits, perhaps in groups of three [mark digits] [exponent]. Appends it, if out is not
  * NULL, with a point and without groups. */
 static bool read_number(struct bytes text, uint8_t way, struct buf *out)
 {
     const char *const marks[] = {way == POINT ? "," : ".", " ", "'", "\u00a0", "\u202f", "\u2019"};
-    const struct bytes all = text;
-    if (!take(&text, "-"))
-        take(&text, "+");
+    const char *sign = take_sign(&text);
     struct bytes first = take_digits(&text);
     if (first.n == 0)
         return false;
     if (out)
-        buf_put(out, all.p, all.n - text.n);
+        buf_printf(out, "%s%.*s", sign, BYTES_FMT(first));
     for (size_t i = 0; text.n > 3 && first.n <= 3 && first.p[0] != '0' && i < 6; i++) {
         size_t before = text.n;
         while (take(&text, marks[i])) {
@@ -94,6 +103,7 @@ static bool has(struct bytes text, char c)
 
 static bool ends_in_zeros(struct bytes text)
 {
+    take_sign(&text);
     return text.n >= 3 && memcmp(text.p + text.n - 3, "000", 3) == 0;
 }
 
@@ -113,7 +123,8 @@ static enum custom_cell note_number(struct custom *c, const struct type *t, stru
     size_t points = 0, others = 0;
     for (size_t i = 0; i < text.n; i++) {
         points += text.p[i] == '.';
-        others += (text.p[i] < '0' || text.p[i] > '9') && text.p[i] != '.' && text.p[i] != '-';
+        others +=
+            (text.p[i] < '0' || text.p[i] > '9') && text.p[i] != '.' && (i || text.p[i] != '-');
     }
     uint8_t ways = points + others ? number_ways(t, text) : 0;
     if (ways == BOTH)
