@@ -154,7 +154,8 @@ function clockOf(m) {
 function memberColumns(members) {
   const figure = (name, field, text, style = 'number') => [name, m => shown(figures(m)[field], text), style];
   const [heading, share] = members.some(m => m.owns !== null) ? ['owns', 'owns'] : ['tokens', 'share'];
-  return [['node', m => [make('span', { class: 'dot' }), linkTo(m)]], ['rack', m => m.rack], ['state', stateOf],
+  return [['node', m => [make('span', { class: 'dot' }), linkTo(m)]], ['rack', m => m.rack], ['state', m => [stateOf(m), ...Object.entries(m.up ? m.troubles : {})
+    .map(([name, cause]) => make('span', { class: 'attention', title: cause }, `, ${name.replaceAll('_', ' ')}`))]],
     [heading, m => shown(m[share], n => `${n.toFixed(1)} %`), 'number'], figure('reads', 'reads', rate), figure('writes', 'writes', rate), figure('p99', 'p99_us', latency),
     figure('CPU', 'cpu', percent), figure('memory', 'rss_mib', n => size(n * 2 ** 20)), figure('load', 'load', size),
     figure('disk free', 'free', size, m => m.free_bytes < figures(m).disk_bytes / 10 ? 'bad' : ''), ['clock', clockOf, 'number']];

@@ -39,7 +39,7 @@ static json_t *missed_json(struct admin_request *r, const struct shown_member *x
     return json_of(buf_bytes(&text));
 }
 
-static json_t *troubles_json(const struct control *c, const struct uuid *id)
+json_t *troubles_json(const struct control *c, const struct uuid *id)
 {
     json_t *o = json_object();
     struct troubles t;

@@ -62,8 +62,9 @@ static json_t *told_json(const struct control *c, const struct member *m)
 {
     struct bytes v = gossip_value(c->gossip, &m->host_id, GOSSIP_VITALS);
     json_t *vitals = v.n ? json_loadb((const char *)v.p, v.n, 0, NULL) : NULL;
-    return json_pack("{s:o,s:o,s:o?}", "load_bytes", bytes_told(c, m, GOSSIP_LOAD), "free_bytes",
-                     bytes_told(c, m, GOSSIP_ROOM), "vitals", vitals);
+    return json_pack("{s:o,s:o,s:o?,s:o}", "load_bytes", bytes_told(c, m, GOSSIP_LOAD),
+                     "free_bytes", bytes_told(c, m, GOSSIP_ROOM), "vitals", vitals, "troubles",
+                     troubles_json(c, &m->host_id));
 }
 
 static json_t *members_json(struct admin_request *r)
@@ -143,10 +144,10 @@ static void overview_answer(struct admin_request *r)
 
 /* What the page shows: "members": [{"host_id", "address", "dc", "rack", "up", "self", "down_s",
  * "share": percent of the tokens, "owns": percent as `nodetool status` has it, or null,
- * "clock_behind_s", "tokens", "schema_agrees", "state": "NORMAL", "JOINING" or "LEAVING",
- * "progress": how far that is, "load_bytes", "free_bytes", "vitals": see hour.h; each null where
- * there is none}], "hints": [{"host_id", "count", "more", "oldest_s"}], "repair": as
- * ADMIN_REPAIR_AGES, "autorepair": {"enabled", "paused", "running", "overdue": ranges,
+ * "clock_behind_s", "tokens", "schema_agrees", "troubles": {name: cause}, "state": "NORMAL",
+ * "JOINING" or "LEAVING", "progress": how far that is, "load_bytes", "free_bytes", "vitals": see
+ * hour.h; each null where there is none}], "hints": [{"host_id", "count", "more", "oldest_s"}],
+ * "repair": as ADMIN_REPAIR_AGES, "autorepair": {"enabled", "paused", "running", "overdue": ranges,
  * "rows_moved"}, "health": as health_judge(), "history": as hour_json(), "tables": [[keyspace,
  * name, reads, writes: as a replica, since the start, bytes on disk]], and the node itself. */
 void route_overview(struct admin_request *r)

@@ -77,6 +77,8 @@ json_t *json_of_histogram(const struct histogram *h);
 /* Returns the keyspace by whose replicas nodes own the ring where none is named: any of the users',
  * if all are replicated alike. Else NULL, and *note says why. In route_cluster.c. */
 const struct keyspace *common_keyspace(const struct schema *s, const char **note);
+/* Returns what troubles a node, as {name: cause}. In route_cluster.c. */
+json_t *troubles_json(const struct control *c, const struct uuid *id);
 /* Returns which part of what this node holds of a table, from 0 to 1, was repaired with all
  * replicas within its gc_grace_seconds; ages is the answer to ADMIN_REPAIR_AGES. With one replica
  * there is nothing to repair, and it is 1. In route_tables.c. */
