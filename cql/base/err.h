@@ -73,7 +73,7 @@ struct fail {
     /* FUNCTION_FAILURE: the types of its arguments */
     const struct bytes *args;
     uint16_t args_count;
-    /* UNAVAILABLE, *_TIMEOUT, *_FAILURE */
+    /* UNAVAILABLE, *_TIMEOUT, *_FAILURE; the failures of a late CAS are its contentions */
     uint16_t consistency;
     int32_t received, required, alive, failures_count;
     /* failures_count of them; NULL: only their number is known */

@@ -92,7 +92,7 @@ static err_t read_params(struct cur *c, uint8_t version, bool batch, struct aren
     }
     if (version >= 5 && out->flags & QUERY_NOW) {
         out->has_now = true;
-        out->now_s = (int32_t)cur_be32(c);
+        out->now_s = cur_be32(c);
     }
     return cur_ok(c) ? OK : malformed(fail, "query parameters");
 }

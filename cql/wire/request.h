@@ -17,7 +17,7 @@ struct query_params {
     uint16_t serial_consistency; /* 0xFFFF: none */
     bool has_timestamp, has_now;
     int64_t timestamp_us;
-    int32_t now_s;
+    uint32_t now_s;
     struct bytes keyspace; /* BYTES_NULL: none */
 };
 enum {

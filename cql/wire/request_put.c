@@ -60,7 +60,7 @@ static void put_params(struct buf *out, const struct query_params *p, uint32_t a
     if (flags & QUERY_KEYSPACE)
         wire_put_string(out, p->keyspace);
     if (flags & QUERY_NOW)
-        buf_be32(out, (uint32_t)p->now_s);
+        buf_be32(out, p->now_s);
 }
 
 void request_put_string_map(struct buf *out, const struct string_map *m)

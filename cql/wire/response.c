@@ -125,7 +125,7 @@ void response_put_error(struct buf *out, const struct fail *f, uint8_t version)
             const char *type = f->write_type ? f->write_type : "SIMPLE";
             wire_put_cstring(out, f->err == ERR_CAS_WRITE_UNKNOWN ? "CAS" : type);
             if (version >= 5 && strcmp(type, "CAS") == 0)
-                buf_be16(out, 0);
+                buf_be16(out, (uint16_t)f->failures_count);
         }
         break;
     case ERR_READ_FAILURE:

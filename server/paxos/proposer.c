@@ -167,6 +167,7 @@ static void answer_decided(struct batch *b, struct operation *o, bool is_late)
 static void answer_late(struct batch *b, struct operation *o)
 {
     const struct round *r = &b->round;
+    o->cas->contentions = r->contentions < UINT16_MAX ? (uint16_t)r->contentions : UINT16_MAX;
     if (r->is_decided && take_verdict(o, r->settled)) {
         answer_decided(b, o, true);
         return;

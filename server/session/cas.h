@@ -53,6 +53,7 @@ struct message_cas {
     struct coord_decision decided;
     struct bytes specs;   /* null, or the verdict's columns as the client gets them */
     enum cas_stage stage; /* with an error */
+    uint16_t contentions; /* when it is late: how often its round gave way to another */
 };
 
 /* Returns the only replica of a range, which judges alone: nobody votes. NULL: there are others, or

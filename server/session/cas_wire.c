@@ -172,6 +172,8 @@ bool cas_put_outcome(struct buf *out, const struct message_cas *c, err_t err)
     if (err == ERR_TIMED_OUT) {
         buf_u8(out, OUTCOME_LATE);
         buf_u8(out, (uint8_t)c->stage);
+        if (c->contentions)
+            buf_be16(out, c->contentions);
         return true;
     }
     if (err == ERR_INVALID && c->fail.err == err) {
@@ -201,6 +203,7 @@ err_t cas_take_outcome(struct bytes b, struct message_cas *c)
     switch (kind) {
     case OUTCOME_LATE:
         stage = cur_u8(&in);
+        c->contentions = cur_left(&in) ? cur_be16(&in) : 0;
         if (!cur_ok(&in) || stage > CAS_COMMIT_LATE)
             return ERR_CORRUPT;
         c->stage = (enum cas_stage)stage;

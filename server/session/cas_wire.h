@@ -7,7 +7,8 @@
  *               count varint, (keyspace value, text lstr, count varint, value *) *
  *   value     = 0: null, 1: unset, or its length + 2 as a varint and its bytes
  *   outcome   = kind u8 (0 an answer, 1 late, 2 refused), then
- *               columns be16, rows be32, specs lstr, rows to the end; stage u8; or the text */
+ *               columns be16, rows be32, specs lstr, rows to the end; stage u8 and, if there
+ *               were any, contentions be16; or the text */
 #ifndef SERVER_SESSION_CAS_WIRE_H
 #define SERVER_SESSION_CAS_WIRE_H
 

@@ -260,12 +260,14 @@ static void respond(struct request *r)
 }
 
 /* What a client is told whose operation has no known end, or a late one. */
-static err_t tell_late(struct request *r, enum cas_stage stage)
+static err_t tell_late(struct request *r, enum cas_stage stage, uint16_t contentions)
 {
     bool is_decided = stage == CAS_COMMIT_LATE, is_unknown = stage == CAS_UNKNOWN;
     r->host->counters.timeouts++;
     r->fail.consistency = is_decided ? r->cas->commit : r->cas->serial;
-    r->fail.required = 1;
+    r->fail.required = level_block_for(r->fail.consistency, &r->cas->table->ks->replication,
+                                       r->host->topology->local_dc);
+    r->fail.failures_count = contentions;
     r->fail.received = 0;
     r->fail.write_type = is_decided ? "SIMPLE" : "CAS";
     if (is_unknown)
@@ -294,7 +296,7 @@ void execute_cas_reply(struct request *r, struct message *m)
         bool is_told = c->fail.err == m->err && !bytes_is_null(c->fail.message);
         if (is_told)
             r->fail = c->fail;
-        request_fail(r, m->err == ERR_TIMED_OUT ? tell_late(r, c->stage)
+        request_fail(r, m->err == ERR_TIMED_OUT ? tell_late(r, c->stage, c->contentions)
                                                 : outcome_of_shard(&r->host->coord, r->consistency,
                                                                    "CAS", NULL, m->err, &r->fail));
     }
@@ -303,7 +305,7 @@ void execute_cas_reply(struct request *r, struct message *m)
 
 void execute_cas_timeout(struct request *r)
 {
-    request_fail(r, tell_late(r, CAS_UNKNOWN));
+    request_fail(r, tell_late(r, CAS_UNKNOWN, 0));
 }
 
 void execute_cas_end(struct request *r)

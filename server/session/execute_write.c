@@ -208,6 +208,9 @@ static void modify_execute(struct request *r, const struct modify_part *parts, s
     }
     if (is_refused(r, serial_consistency))
         return;
+    /* A batch without conditions is not refused at a serial level: it needs as many replicas. */
+    if (__builtin_expect(r->measured == LATENCY_BATCH, 0) && level_is_serial(r->consistency))
+        r->consistency = r->consistency == CL_SERIAL ? CL_QUORUM : CL_LOCAL_QUORUM;
     if (r->env.request_id.p)
         payload_answer(r, "request-id", r->env.request_id);
     modify_step(r);

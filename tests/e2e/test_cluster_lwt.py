@@ -286,6 +286,7 @@ def test_a_retry_policy_is_told_that_it_was_a_conditional_update(make_cluster):
     finally:
         cluster.resume(*cluster.nodes[1:])
     assert e.value.write_type == WriteType.CAS
+    assert e.value.required_responses == 2
     assert told == [(ConsistencyLevel.SERIAL, WriteType.CAS)]
     assert clusters.eventually(lambda: session.execute(update.format(3, 1))).was_applied
 

@@ -119,9 +119,13 @@ static void it_means_the_same_elsewhere(void **state)
     assert_true(bytes_equal(buf_bytes(&back.verdict.rows), bytes_of("\0\0\0\1\1", 5)));
     outcome.n = 0;
     there.stage = CAS_COMMIT_LATE;
+    there.contentions = 300;
     assert_true(cas_put_outcome(&outcome, &there, ERR_TIMED_OUT));
     assert_int_equal(cas_take_outcome(buf_bytes(&outcome), &back), ERR_TIMED_OUT);
     assert_int_equal(back.stage, CAS_COMMIT_LATE);
+    assert_int_equal(back.contentions, 300);
+    assert_int_equal(cas_take_outcome(bytes_of(outcome.p, 2), &back), ERR_TIMED_OUT); /* of old */
+    assert_int_equal(back.contentions, 0);
     assert_false(cas_put_outcome(&outcome, &there, ERR_STALE_EPOCH));
     arena_free(&back.answer);
     cas_forget(&there);

@@ -224,6 +224,8 @@ static void assert_error(struct fixture *f, const struct fail *want, uint8_t ver
     if (err == ERR_WRITE_FAILURE || err == ERR_WRITE_TIMEOUT)
         assert_string_equal(r.error.write_type,
                             want->err == ERR_CAS_WRITE_UNKNOWN ? "CAS" : want->write_type);
+    if (err == ERR_WRITE_TIMEOUT && version == 5)
+        assert_int_equal(r.contentions, want->failures_count);
     if (err == ERR_READ_FAILURE || err == ERR_WRITE_FAILURE) {
         assert_int_equal(r.error.failures_count, want->failures_count);
         assert_int_equal(r.failures != NULL, version >= 5);
