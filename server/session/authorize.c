@@ -127,7 +127,8 @@ static err_t check_login(struct request *r)
     return r->session->role != ROLE_NOBODY
                ? OK
                : fail_set(&r->fail, ERR_UNAUTHORIZED,
-                          "You have to be logged in and not anonymous to perform this request");
+                          "You have to be logged in and not anonymous to perform this request%s",
+                          r->host->coord.view->access ? ". " LOST_PASSWORD : "");
 }
 
 static err_t ask_for_hash(struct request *r, struct bytes text, struct bytes keyspace)

@@ -92,7 +92,7 @@ static err_t modify_advance(struct request *r)
         if (t->ks->is_access)
             return fail_set(&r->fail, ERR_UNAUTHORIZED,
                             "%.*s.%.*s shows the cluster's roles and cannot be written: use CREATE "
-                            "ROLE, ALTER ROLE, DROP ROLE, GRANT and REVOKE",
+                            "ROLE, ALTER ROLE, DROP ROLE, GRANT and REVOKE. " LOST_PASSWORD,
                             BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
         if (table_is_local(t))
             return fail_set(&r->fail, ERR_UNAUTHORIZED, "%.*s keyspace is not user-modifiable.",
