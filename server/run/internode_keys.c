@@ -6,6 +6,7 @@
 #include "cql/tls/node_key.h"
 #include "server/os/log.h"
 #include "server/os/whole_file.h"
+#include "server/run/pem.h"
 
 #include <errno.h>
 #include <ev.h>
@@ -114,16 +115,12 @@ static struct material *material_of(struct bytes text)
     struct material *m = calloc(1, sizeof *m);
     ensure(m != NULL);
     m->trusted = sk_X509_new_null();
-    BIO *keys = BIO_new_mem_buf(text.p, (int)text.n),
-        *certificates = BIO_new_mem_buf(text.p, (int)text.n);
-    ensure(m->trusted && keys && certificates);
+    BIO *keys = BIO_new_mem_buf(text.p, (int)text.n);
+    ensure(m->trusted && keys);
     EVP_PKEY *key = PEM_read_bio_PrivateKey(keys, NULL, no_password, NULL);
-    for (X509 *x; (x = PEM_read_bio_X509(certificates, NULL, no_password, NULL));)
-        sk_X509_push(m->trusted, x);
-    bool ok = key && set_up(m, key);
+    bool ok = pem_certificates(text, m->trusted) && key && set_up(m, key);
     EVP_PKEY_free(key);
     BIO_free(keys);
-    BIO_free(certificates);
     ERR_clear_error();
     if (ok)
         return m;
@@ -155,7 +152,7 @@ err_t internode_keys_reload(struct internode_keys *k, struct fail *fail)
     if (err == OK && m == NULL)
         err = fail_set(fail, ERR_CONFIG,
                        "%s is not a key of nodes: it must hold a private key without a password, "
-                       "and its certificate, as PEM",
+                       "and its certificate, as PEM, and no certificate that is damaged",
                        k->path);
     if (err != OK)
         return err;

@@ -5,6 +5,7 @@
 #include "cql/base/buf.h"
 #include "server/os/log.h"
 #include "server/os/whole_file.h"
+#include "server/run/pem.h"
 
 #include <errno.h>
 #include <ev.h>
@@ -70,26 +71,31 @@ static int give_password(char *out, int size, int writes, void *password)
     return (int)n;
 }
 
-static bool take_pem(struct bytes text, const char *password, struct material *m)
+static err_t locked(const char *name, const char *more, struct fail *fail)
 {
-    BIO *keys = BIO_new_mem_buf(text.p, (int)text.n),
-        *others = BIO_new_mem_buf(text.p, (int)text.n);
-    ensure(keys != NULL && others != NULL);
-    m->key = PEM_read_bio_PrivateKey(keys, NULL, give_password, (void *)password);
-    bool locked = m->key == NULL && memmem(text.p, text.n, "PRIVATE KEY-----", 16) != NULL;
-    if (!locked) {
-        for (X509 *x; (x = PEM_read_bio_X509(others, NULL, give_password, NULL));)
-            sk_X509_push(m->certificates, x);
-        ERR_clear_error();
-    }
-    BIO_free(keys);
-    BIO_free(others);
-    return !locked;
+    return fail_set(fail, ERR_CONFIG, "cannot use %s: %s (is the password right?)%s", name,
+                    reason(), more);
 }
 
-static bool take_pkcs12(struct bytes b, const char *password, struct material *m)
+static err_t take_pem(const char *name, struct bytes text, const char *password, struct material *m,
+                      struct fail *fail)
+{
+    BIO *keys = BIO_new_mem_buf(text.p, (int)text.n);
+    ensure(keys != NULL);
+    m->key = PEM_read_bio_PrivateKey(keys, NULL, give_password, (void *)password);
+    BIO_free(keys);
+    bool is_locked = m->key == NULL && memmem(text.p, text.n, "PRIVATE KEY-----", 16) != NULL;
+    err_t err = is_locked ? locked(name, "", fail) : OK;
+    if (!pem_certificates(text, m->certificates))
+        return fail_set(fail, ERR_CONFIG, "cannot use %s: a certificate in it is damaged", name);
+    return err;
+}
+
+static err_t take_pkcs12(const char *name, struct bytes b, const char *password, struct material *m,
+                         struct fail *fail)
 {
     const uint8_t *p = b.p;
+    const char *more = "";
     X509 *own = NULL;
     STACK_OF(X509) *others = NULL;
     PKCS12 *x = d2i_PKCS12(NULL, &p, (long)b.n);
@@ -100,6 +106,9 @@ static bool take_pkcs12(struct bytes b, const char *password, struct material *m
         ok = PKCS12_parse(x, password, &m->key, &own, &others) == 1;
         if (then)
             OSSL_PROVIDER_unload(then);
+        else
+            more = "; OpenSSL's legacy provider (legacy.so), which reads the keystores of older "
+                   "Javas, is missing";
         if (now)
             OSSL_PROVIDER_unload(now);
     }
@@ -109,7 +118,7 @@ static bool take_pkcs12(struct bytes b, const char *password, struct material *m
     while (sk_X509_num(others) > 0)
         sk_X509_push(m->certificates, sk_X509_shift(others));
     sk_X509_free(others);
-    return ok;
+    return ok ? OK : locked(name, more, fail);
 }
 
 /* text: in place of the file; NULL: none. */
@@ -133,10 +142,10 @@ static err_t read_material(const char *path, const char *text, const char *passw
                        "%s is a keystore in Java's own form; PKCS#12 and PEM are read: keytool "
                        "-importkeystore -srckeystore %s -destkeystore %s.p12 -deststoretype PKCS12",
                        path, path, path);
-    else if (!(text || memmem(b.p, b.n, "-----BEGIN", 10) ? take_pem(b, password, m)
-                                                          : take_pkcs12(b, password, m)))
-        err = fail_set(fail, ERR_CONFIG, "cannot use %s: %s (is the password right?)",
-                       text ? "the key of the parameters" : path, reason());
+    else if (text || memmem(b.p, b.n, "-----BEGIN", 10))
+        err = take_pem(text ? "the key of the parameters" : path, b, password, m, fail);
+    else
+        err = take_pkcs12(path, b, password, m, fail);
     ERR_clear_error();
     buf_free(&file);
     return err;
