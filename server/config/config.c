@@ -177,6 +177,12 @@ err_t config_wrong(struct config_values *v, const char *name, const char *what)
     return fail_set(v->fail, ERR_CONFIG, "%s: %s: %s", at, name, what);
 }
 
+err_t config_unanswered(struct config_values *v, const char *name)
+{
+    return fail_set(v->fail, ERR_UNAVAILABLE, "%s: no name server has answered for %s", name,
+                    config_value(v, name)->shown);
+}
+
 void config_show(struct config_values *v, const char *name, const char *text)
 {
     v->of[option_index(name)].shown = text;
@@ -217,7 +223,10 @@ static err_t address_of(struct config_values *v, const char *option, const char 
 {
     const struct option_value *name = config_value(v, option);
     *out = NULL;
-    if (name->text && address_resolve(name->text, v->a, out) != OK)
+    err_t err = name->text ? address_resolve(name->text, v->a, out) : OK;
+    if (err == ERR_UNAVAILABLE)
+        return config_unanswered(v, option);
+    if (err != OK)
         return config_wrong(
             v, option,
             (const char *)arena_printf(v->a, "\"%s\" is not an address and not the name of a host",
@@ -385,7 +394,7 @@ static err_t set_names(struct config_values *v, struct config *c)
     c->control.index_class = config_text(v, "default_secondary_index");
     if (*c->cluster_name == 0)
         return config_wrong(v, "cluster_name", "it must not be empty");
-    return config_set_place(v, c);
+    return OK;
 }
 
 /* What system_views.settings shows of an option: no keys, no passwords, no paths of such. A class
@@ -548,6 +557,7 @@ static err_t set_config(struct config_values *v, struct config *c)
     TRY(config_set_guardrails(v, c));
     TRY(set_addresses(v, c));
     TRY(set_ports(v, c));
+    TRY(config_set_place(v, c));
     TRY(config_set_tls(v, c));
     TRY(set_admin(v, c));
     TRY(config_set_cluster(v, c));

@@ -10,11 +10,10 @@
 #include "server/parts/partition_denylist.h"
 #include "server/repairer/auto_repair.h"
 
-enum snitch { SNITCH_SIMPLE, SNITCH_GOSSIPING_PROPERTY_FILE };
-
 struct config {
     const char *directory;
     const char *cluster_name, *data_center, *rack;
+    const char *snitch; /* without its package */
     /* Addresses are numbers, as text. Nodes and clients are told the broadcast ones, which are
      * never wildcards. */
     const char *listen_address, *rpc_address;
@@ -40,7 +39,6 @@ struct config {
 
     /* For a new directory. */
     uint32_t shards, shards_ignore_msb;
-    enum snitch snitch;
 
     /* What the node's machines go by, as far as an operator says it. The memory of requests is
      * request_memory_bytes, of which each shard has a part. */
@@ -79,8 +77,9 @@ struct config {
 
 /* Reads the command line, and below it the file that it names. The strings of *out live in a. Sets
  * *exit_now if --help, --version or --print-config was served on stdout. ERR_CONFIG comes with a
- * line for each mistake: file, line, option, what is allowed. Also sets the log's level and node,
- * and warns there of options that are accepted without effect. */
+ * line for each mistake: file, line, option, what is allowed. ERR_UNAVAILABLE: no name server has
+ * answered for a name that is needed. Also sets the log's level and node, and warns there of
+ * options that are accepted without effect. */
 err_t config_load(int argc, char **argv, struct arena *a, struct config *out, bool *exit_now,
                   struct fail *fail) MUST_USE;
 

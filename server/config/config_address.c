@@ -29,7 +29,8 @@ static bool may_be_host(const char *name)
         if (!letter && !(c >= '0' && c <= '9') && c != '.' && c != '-' && c != '_')
             return false;
     }
-    return n > 0 && n < 254;
+    /* RFC 6761, 6.4: no such name exists. */
+    return n > 0 && n < 254 && !(n > 8 && strcmp(name + n - 8, ".invalid") == 0);
 }
 
 err_t address_resolve(const char *name, struct arena *a, const char **out)
@@ -43,8 +44,9 @@ err_t address_resolve(const char *name, struct arena *a, const char **out)
     if (!may_be_host(name))
         return ERR_NOT_FOUND;
     struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM}, *found;
-    if (getaddrinfo(name, NULL, &hints, &found) != 0)
-        return ERR_NOT_FOUND;
+    int code = getaddrinfo(name, NULL, &hints, &found);
+    if (code != 0)
+        return code == EAI_AGAIN ? ERR_UNAVAILABLE : ERR_NOT_FOUND;
     for (int family = AF_INET; *out == NULL; family = AF_INET6) {
         for (struct addrinfo *i = found; i && *out == NULL; i = i->ai_next)
             if (i->ai_family == family)

@@ -1,9 +1,8 @@
-/* The configuration of a node among others: where it stands (snitch, cassandra-rackdc.properties),
- * whom it asks (seeds), its tokens, hints, and what goes between nodes. */
+/* The configuration of a node among others: whom it asks (seeds), its tokens, hints, and what goes
+ * between nodes. */
 #include "server/config/config.h"
 
 #include "server/config/config_address.h"
-#include "server/config/config_rackdc.h"
 #include "server/config/config_values.h"
 
 #include <math.h>
@@ -14,67 +13,9 @@ static err_t wrong_printf(struct config_values *v, const char *name, struct byte
     return config_wrong(v, name, arena_cstr(v->a, text));
 }
 
-/* --- Where it stands -------------------------------------------------------------------------- */
-
-/* cassandra-rackdc.properties in the directory of the configuration's file. */
-static const char *rackdc_path(struct config_values *v)
-{
-    const char *slash = v->file ? strrchr(v->file, '/') : NULL;
-    if (slash == NULL)
-        return RACKDC_FILE;
-    return arena_cstr(v->a,
-                      arena_printf(v->a, "%.*s/" RACKDC_FILE, (int)(slash - v->file), v->file));
-}
-
 static bool is_given(const struct config_values *v, const char *name)
 {
     return config_value(v, name)->where != NULL;
-}
-
-/* data_center and rack that are given stand above the file's. */
-static err_t place_of_file(struct config_values *v)
-{
-    bool needed = !is_given(v, "data_center") || !is_given(v, "rack");
-    if (v->file == NULL && needed)
-        return config_wrong(v, "endpoint_snitch",
-                            "GossipingPropertyFileSnitch reads " RACKDC_FILE
-                            " beside the file of --config: that, or data_center and rack must be "
-                            "given");
-    if (v->file == NULL)
-        return OK;
-    struct rackdc place;
-    err_t err = rackdc_read(rackdc_path(v), v->a, &place, v->fail);
-    if (err == ERR_NOT_FOUND && !needed)
-        return OK;
-    if (err != OK)
-        return ERR_CONFIG;
-    if (place.prefer_local)
-        log_warn("config",
-                 "%s: prefer_local is accepted without effect: a node is spoken to at its "
-                 "broadcast_address",
-                 rackdc_path(v));
-    if (!is_given(v, "data_center"))
-        config_force(v, "data_center", place.dc, rackdc_path(v));
-    if (!is_given(v, "rack"))
-        config_force(v, "rack", place.rack, rackdc_path(v));
-    return OK;
-}
-
-err_t config_set_place(struct config_values *v, struct config *c)
-{
-    enum {
-        SNITCHES = 2
-    }; /* the words of the option: by their short names, then by the long ones */
-    c->snitch = (enum snitch)(config_number(v, "endpoint_snitch") % SNITCHES);
-    if (c->snitch == SNITCH_GOSSIPING_PROPERTY_FILE)
-        TRY(place_of_file(v));
-    c->data_center = config_text(v, "data_center");
-    c->rack = config_text(v, "rack");
-    if (*c->data_center == 0)
-        return config_wrong(v, "data_center", "it must not be empty");
-    if (*c->rack == 0)
-        return config_wrong(v, "rack", "it must not be empty");
-    return OK;
 }
 
 /* --- Whom it asks ----------------------------------------------------------------------------- */
@@ -111,6 +52,7 @@ static err_t take_seeds(struct config_values *v, struct config *c, const char *o
 {
     struct address *seeds = arena_array(v->a, struct address, SEEDS_MAX);
     struct bytes rest = bytes_str(text), part;
+    bool is_unanswered = false;
     while (next_part(&rest, &part)) {
         struct address a;
         if (part.n == 0)
@@ -121,15 +63,18 @@ static err_t take_seeds(struct config_values *v, struct config *c, const char *o
             return wrong_printf(
                 v, option,
                 arena_printf(v->a, "\"%s\" is not of the form ADDRESS or ADDRESS:PORT", seed));
+        is_unanswered |= err == ERR_UNAVAILABLE;
         if (err != OK)
-            log_warn("config",
-                     "%s: \"%s\" is not an address and not the name of a host: passed over", option,
-                     seed);
+            log_warn("config", "%s: \"%s\" %s: passed over", option, seed,
+                     err == ERR_UNAVAILABLE ? "gets no answer from a name server"
+                                            : "is not an address and not the name of a host");
         else if (c->control.seeds_count == SEEDS_MAX)
             return wrong_printf(v, option, arena_printf(v->a, "at most %d are allowed", SEEDS_MAX));
         else
             add_seed(c, seeds, a);
     }
+    if (c->control.seeds_count == 0 && is_unanswered)
+        return config_unanswered(v, option);
     if (c->control.seeds_count == 0)
         return wrong_printf(
             v, option, arena_printf(v->a, "\"%s\": no address of a node is among these", text));
@@ -273,8 +218,11 @@ static err_t set_replaced(struct config_values *v, struct config *c)
 {
     static const char name[] = "replace_address_first_boot";
     const char *text = config_text(v, name);
-    if (text && *text &&
-        address_of_endpoint(text, c->storage_port, v->a, &c->control.replaces) != OK)
+    err_t err =
+        text && *text ? address_of_endpoint(text, c->storage_port, v->a, &c->control.replaces) : OK;
+    if (err == ERR_UNAVAILABLE)
+        return config_unanswered(v, name);
+    if (err != OK)
         return wrong_printf(v, name,
                             arena_printf(v->a, "\"%s\" is not the address of a node", text));
     return OK;

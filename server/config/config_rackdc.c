@@ -1,9 +1,10 @@
-/* cassandra-rackdc.properties: see config_rackdc.h. The form is that of java.util.Properties:
+/* The files of snitches: see config_rackdc.h. The form is that of java.util.Properties:
  * comments begin with # or !, a name ends at =, : or white space, a line that ends with a backslash
  * goes on in the next, a backslash takes away the meaning of what follows. */
 #include "server/config/config_rackdc.h"
 
 #include "cql/base/buf.h"
+#include "server/config/config_address.h"
 #include "server/os/log.h"
 #include "server/os/whole_file.h"
 
@@ -112,8 +113,32 @@ static err_t take_value(const char *file, unsigned line, const char *name, const
     return OK;
 }
 
-err_t rackdc_parse(const char *file, struct bytes text, struct arena *a, struct rackdc *out,
-                   struct fail *fail)
+/* "ADDRESS=dc:rack" of this node, or "default=dc:rack" while there is no such line. */
+static err_t take_topology(const char *file, unsigned line, const char *name, const char *value,
+                           const struct address *node, struct arena *a, struct rackdc *out,
+                           struct fail *fail)
+{
+    struct address named;
+    bool is_default = !strcmp(name, "default");
+    err_t err = is_default ? OK : address_of_endpoint(name + (*name == '/'), node->port, a, &named);
+    if (err == ERR_UNAVAILABLE)
+        return fail_set(fail, err, "%s:%u: no name server has answered for %s", file, line, name);
+    if (is_default ? out->is_own : err != OK || !address_equal(named, *node))
+        return OK;
+    const char *colon = strchr(value, ':'), *end = colon;
+    while (end && end > value && is_blank((uint8_t)end[-1]))
+        end--;
+    out->dc = arena_cstr(a, bytes_of(value, colon ? (size_t)(end - value) : 0));
+    out->rack = colon ? colon + 1 + strspn(colon + 1, " \t") : "";
+    out->is_own = !is_default;
+    if (!is_clean(out->dc) || !is_clean(out->rack))
+        return fail_set(fail, ERR_CONFIG, "%s:%u: %s: DATACENTER:RACK is expected", file, line,
+                        name);
+    return OK;
+}
+
+err_t rackdc_parse(const char *file, struct bytes text, const struct address *node, struct arena *a,
+                   struct rackdc *out, struct fail *fail)
 {
     *out = (struct rackdc){0};
     unsigned line = 0;
@@ -126,8 +151,12 @@ err_t rackdc_parse(const char *file, struct bytes text, struct arena *a, struct 
         if (memchr(l.p, 0, l.n))
             return fail_set(fail, ERR_CONFIG, "%s:%u: not a text", file, at);
         split(l, a, &name, &value);
-        TRY(take_value(file, at, name, value, out, fail));
+        TRY(node ? take_topology(file, at, name, value, node, a, out, fail)
+                 : take_value(file, at, name, value, out, fail));
     }
+    if (node && out->dc == NULL)
+        return fail_set(fail, ERR_CONFIG,
+                        "%s has no line for this node's broadcast_address, and no default", file);
     if (out->dc == NULL || out->rack == NULL)
         return fail_set(
             fail, ERR_CONFIG,
@@ -135,7 +164,8 @@ err_t rackdc_parse(const char *file, struct bytes text, struct arena *a, struct 
     return OK;
 }
 
-err_t rackdc_read(const char *path, struct arena *a, struct rackdc *out, struct fail *fail)
+err_t rackdc_read(const char *path, const struct address *node, struct arena *a, struct rackdc *out,
+                  struct fail *fail)
 {
     struct buf text = buf_in(a);
     err_t err = whole_file_read(path, FILE_BYTES_MAX + 1, &text);
@@ -145,5 +175,5 @@ err_t rackdc_read(const char *path, struct arena *a, struct rackdc *out, struct 
     if (err != OK || text.n > FILE_BYTES_MAX)
         return fail_set(fail, ERR_CONFIG, "cannot read %s: %s", path,
                         err != OK ? "an error of input" : "it is too large");
-    return rackdc_parse(path, buf_bytes(&text), a, out, fail);
+    return rackdc_parse(path, buf_bytes(&text), node, a, out, fail);
 }

@@ -44,15 +44,17 @@ const char *config_text(const struct config_values *v, const char *name);
 int64_t config_number(const struct config_values *v, const char *name);
 /* Returns ERR_CONFIG, with a message of where the option was given and what is wrong with it. */
 err_t config_wrong(struct config_values *v, const char *name, const char *what) MUST_USE;
+/* Returns ERR_UNAVAILABLE, with a message that no name server has answered for the option. */
+err_t config_unanswered(struct config_values *v, const char *name) MUST_USE;
 /* Has system_views.settings show this text instead. */
 void config_show(struct config_values *v, const char *name, const char *text);
 
 /* Gives an option a text that follows from something else. */
 void config_force(struct config_values *v, const char *name, const char *text, const char *where);
 
-/* config_cluster.c: these set where the node stands; then, when c has its addresses and ports, whom
- * it asks, its tokens, and what its coordinators go by. */
+/* config_snitch.c: sets where the node stands; c has its addresses and ports. */
 err_t config_set_place(struct config_values *v, struct config *c) MUST_USE;
+/* config_cluster.c: sets whom it asks, its tokens, and what its coordinators go by; likewise. */
 err_t config_set_cluster(struct config_values *v, struct config *c) MUST_USE;
 /* config_repair.c: sets what automatic repair begins with. */
 err_t config_set_auto_repair(struct config_values *v, struct config *c) MUST_USE;

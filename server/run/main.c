@@ -7,7 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <time.h>
 #include <unistd.h>
+
+enum { NAMES_WAIT_S = 60, PAUSE_S_MAX = 5 };
 
 /* Every connection is a file: take what the hard limit gives. */
 static void raise_file_limit(void)
@@ -28,6 +31,22 @@ static int wait_for_signal(const sigset_t *set)
     return sig;
 }
 
+/* At boot, and in a container that is just being made, name servers answer a little later than
+ * they are asked. That is no mistake of the configuration. */
+static err_t load(int argc, char **argv, struct config *out, bool *exit_now, struct fail *fail)
+{
+    time_t began = time(NULL);
+    for (unsigned pause_s = 1;; pause_s += pause_s < PAUSE_S_MAX) {
+        err_t err = config_load(argc, argv, fail->arena, out, exit_now, fail);
+        if (err != ERR_UNAVAILABLE || *exit_now || time(NULL) - began >= NAMES_WAIT_S)
+            return err;
+        log_warn("config", "%.*s; it is asked again", BYTES_FMT(fail->message));
+        notify_status("waits for a name server");
+        arena_reset(fail->arena);
+        sleep(pause_s);
+    }
+}
+
 int main(int argc, char **argv)
 {
     struct arena a;
@@ -35,10 +54,11 @@ int main(int argc, char **argv)
     struct fail fail = {.arena = &a};
     struct config config;
     bool exit_now = false;
-    if (config_load(argc, argv, &a, &config, &exit_now, &fail) != OK) {
+    err_t err = load(argc, argv, &config, &exit_now, &fail);
+    if (err != OK) {
         fprintf(stderr, "helenusd: %.*s\n", BYTES_FMT(fail.message));
         arena_free(&a);
-        return 2;
+        return err == ERR_UNAVAILABLE ? 1 : 2; /* after 2 systemd does not start it again */
     }
     if (exit_now) {
         arena_free(&a);

@@ -33,13 +33,18 @@ static void notify(const char *state)
 void notify_status(const char *text)
 {
     char state[256];
-    snprintf(state, sizeof state, "STATUS=%s", text);
+    snprintf(state, sizeof state, "STATUS=%.200s\nEXTEND_TIMEOUT_USEC=600000000", text);
     notify(state);
 }
 
 void notify_ready(void)
 {
     notify("READY=1\nSTATUS="); /* what the start had to say is over */
+}
+
+void notify_joining(void)
+{
+    notify("READY=1\nSTATUS=joins the cluster, and takes no clients yet: see nodetool netstats");
 }
 
 void notify_stopping(void)

@@ -4,9 +4,13 @@
 #define SERVER_RUN_NOTIFY_H
 
 /* They do nothing if NOTIFY_SOCKET is not set. */
-/* Says what the node does, in a line for systemctl status. */
+/* Says what the start does, in a line for systemctl status, and that it may take ten more
+ * minutes. */
 void notify_status(const char *text);
 void notify_ready(void);
+/* Says that the start is over though no clients are taken yet: the node copies its ranges, which
+ * may take days. */
+void notify_joining(void);
 void notify_stopping(void);
 
 #endif

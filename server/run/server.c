@@ -269,8 +269,6 @@ static void fill_node(struct server *s, const struct directory *d)
 {
     const struct config *c = s->config;
     struct node *n = &s->node;
-    const char *snitch =
-        c->snitch == SNITCH_SIMPLE ? "SimpleSnitch" : "GossipingPropertyFileSnitch";
     s->request_memory_left = (int64_t)c->request_memory_bytes;
     *n = (struct node){
         .topology = {.shards = (uint16_t)d->shards,
@@ -287,7 +285,7 @@ static void fill_node(struct server *s, const struct directory *d)
         .rack = bytes_str(c->rack),
         .release_version = bytes_str("5.0.0"), /* what drivers and cqlsh decide by */
         .product_version = bytes_str(HELENUS_VERSION),
-        .snitch = arena_printf(&s->arena, "org.apache.cassandra.locator.%s", snitch),
+        .snitch = arena_printf(&s->arena, "org.apache.cassandra.locator.%s", c->snitch),
         .listen_address = inet_value(&s->arena, c->listen_address),
         .broadcast_address = inet_value(&s->arena, c->broadcast_address),
         .rpc_address = inet_value(&s->arena, c->broadcast_rpc_address),
@@ -303,7 +301,7 @@ static void fill_node(struct server *s, const struct directory *d)
         .purge_lag_s = 6 * 3600,
         .describe = {.cluster_name = bytes_str(c->cluster_name),
                      .partitioner = bytes_str("Murmur3Partitioner"),
-                     .snitch = bytes_str(snitch)},
+                     .snitch = bytes_str(c->snitch)},
         .zones = zone_files_of_machine(),
         .access = c->access,
         .settings = c->settings,

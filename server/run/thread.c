@@ -7,6 +7,7 @@
 #include "server/run/at_rest.h"
 #include "server/run/internode.h"
 #include "server/run/internode_keys.h"
+#include "server/run/notify.h"
 #include "server/run/rolled_back.h"
 
 #include <signal.h>
@@ -276,6 +277,25 @@ static void maybe_open(struct thread *t)
     turn_route(&t->turn, &q);
 }
 
+/* A node that takes no clients yet is not to be killed for that. */
+static void tell_start(struct thread *t)
+{
+    enum { PERIOD_US = 5 * 1000 * 1000 };
+    struct server *s = t->server;
+    const struct control *c = &s->machines.control;
+    const struct member *self = c->ready ? NULL : view_member(c->view, view_own_number(c->view));
+    if (c->ready || s->start_told.us == MONO_NEVER.us)
+        return;
+    if (self && self->is_joining) {
+        s->start_told = MONO_NEVER;
+        notify_joining();
+    } else if (t->turn.now.mono.us >= s->start_told.us + PERIOD_US) {
+        if (s->start_told.us)
+            notify_status("waits for its cluster: the log tells why");
+        s->start_told = t->turn.now.mono;
+    }
+}
+
 /* What fails is told once a start that it concerns, by what was written last. */
 static void note_alive(struct thread *t)
 {
@@ -321,6 +341,7 @@ static void end_turn_control(struct thread *t)
         internode_keys_set_trust(t->server->keys, t->server->machines.control.trust);
     set_time(&t->server->machines.control);
     maybe_open(t);
+    tell_start(t);
     admin_see_to_clients(a, t->turn.now);
     note_alive(t);
     if (admin_deadline(a).us <= t->turn.now.mono.us) {

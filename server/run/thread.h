@@ -83,7 +83,8 @@ struct server {
     struct memtable_pool *memtables;
     struct uuid directory_id; /* drawn with the directory: a foreign log segment is refused */
     struct disk disk;
-    struct mono_us alive_due; /* control's thread: when it notes next that the node is alive */
+    struct mono_us alive_due;  /* control's thread: when it notes next that the node is alive */
+    struct mono_us start_told; /* to systemd, last; MONO_NEVER: that the start is over */
     int lock_fd;
     uint32_t *shard_connections; /* atomic, by shard */
     uint32_t connections;        /* atomic */

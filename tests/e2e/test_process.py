@@ -248,7 +248,8 @@ def test_sd_notify(make_node, tmp_path):
         c.close()
         node.kill()
         node.start(env={'NOTIFY_SOCKET': path})
-        assert s.recv(4096) == b'STATUS=replayed 1 of 1 segments of the commit log'
+        assert s.recv(4096) == (b'STATUS=replayed 1 of 1 segments of the commit log\n'
+                                b'EXTEND_TIMEOUT_USEC=600000000')
         assert b'READY=1' in s.recv(4096)
         node.terminate()
         assert b'STOPPING=1' in s.recv(4096)

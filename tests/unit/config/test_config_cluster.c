@@ -202,20 +202,20 @@ static void test_snitches(void **state)
 {
     (void)state;
     takes("");
-    assert_int_equal(config.snitch, SNITCH_SIMPLE);
+    assert_string_equal(config.snitch, "SimpleSnitch");
     assert_string_equal(config.data_center, "datacenter1");
     takes("--data-center us-east --rack r1 --endpoint-snitch "
           "org.apache.cassandra.locator.SimpleSnitch");
-    assert_int_equal(config.snitch, SNITCH_SIMPLE);
+    assert_string_equal(config.snitch, "SimpleSnitch");
     assert_string_equal(config.data_center, "us-east");
     takes("--endpoint-snitch GossipingPropertyFileSnitch --data-center a --rack b");
-    assert_int_equal(config.snitch, SNITCH_GOSSIPING_PROPERTY_FILE);
+    assert_string_equal(config.snitch, "GossipingPropertyFileSnitch");
     static const char gossiping[] =
         "endpoint_snitch: org.apache.cassandra.locator.GossipingPropertyFileSnitch\n";
     static const char file[] =
         "# comment\n! another\n\n  dc = eu-west  \r\nrack:RAC\\ 1\nprefer_local=TRUE\n";
     assert_int_equal(load_file(gossiping, file, ""), OK);
-    assert_int_equal(config.snitch, SNITCH_GOSSIPING_PROPERTY_FILE);
+    assert_string_equal(config.snitch, "GossipingPropertyFileSnitch");
     assert_string_equal(config.data_center, "eu-west");
     assert_string_equal(config.rack, "RAC 1");
     assert_string_equal(setting("data_center"), "eu-west");
@@ -228,14 +228,58 @@ static void test_snitches(void **state)
     assert_int_equal(load_file(gossiping, NULL, "--rack r --data-center d"), OK);
 }
 
+static void stands_in(const char *dc, const char *rack)
+{
+    assert_string_equal(config.data_center, dc);
+    assert_string_equal(config.rack, rack);
+}
+
+static err_t load_topology(const char *text, const char *words)
+{
+    write_file(TOPOLOGY_FILE, text);
+    err_t err = load_file("endpoint_snitch: PropertyFileSnitch\n", NULL, words);
+    unlink(path_of(TOPOLOGY_FILE));
+    return err;
+}
+
+static void test_other_snitches(void **state)
+{
+    (void)state;
+    static const char topology[] = "# nodes\n127.0.0.7=east : r7\n127.0.0.8\\:7001=east:r8\n"
+                                   "0\\:0\\:0\\:0\\:0\\:0\\:0\\:1=six:r6\ndefault=DC1:r1\n";
+    assert_int_equal(load_topology(topology, "--listen-address 127.0.0.7"), OK);
+    stands_in("east", "r7");
+    assert_int_equal(load_topology(topology, "--listen-address 127.0.0.8"), OK);
+    stands_in("DC1", "r1");
+    assert_int_equal(load_topology(topology, "--listen-address 127.0.0.8 --storage-port 7001"), OK);
+    stands_in("east", "r8");
+    assert_int_equal(load_topology(topology, "--listen-address ::1 --rack mine"), OK);
+    stands_in("six", "mine");
+    assert_int_equal(load_topology("127.0.0.7=a:b\n", ""), ERR_CONFIG);
+    assert_true(says("has no line for this node's broadcast_address"));
+    assert_int_equal(load_topology("default=a\n", ""), ERR_CONFIG);
+    assert_true(says(":1: default: DATACENTER:RACK is expected"));
+    assert_int_equal(load_file("endpoint_snitch: PropertyFileSnitch\n", NULL, ""), ERR_CONFIG);
+    assert_true(says(TOPOLOGY_FILE) && says("data_center and rack must be given"));
+
+    takes("--endpoint-snitch RackInferringSnitch --listen-address 127.35.4.1");
+    stands_in("35", "4");
+    takes("--endpoint-snitch org.apache.cassandra.locator.Ec2Snitch --data-center us-east-1 --rack "
+          "1a");
+    stands_in("us-east-1", "1a");
+    assert_string_equal(config.snitch, "Ec2Snitch");
+    assert_int_equal(load("--endpoint-snitch GoogleCloudSnitch --rack a"), ERR_CONFIG);
+    assert_true(says("give data_center and rack, with the names that the keyspaces use"));
+}
+
 static void test_snitches_that_are_refused(void **state)
 {
     (void)state;
     refuses(
-        "--endpoint-snitch PropertyFileSnitch",
-        "--endpoint-snitch: \"PropertyFileSnitch\" is not allowed; allowed: one of SimpleSnitch, "
-        "GossipingPropertyFileSnitch, org.apache.cassandra.locator.SimpleSnitch, "
-        "org.apache.cassandra.locator.GossipingPropertyFileSnitch");
+        "--endpoint-snitch my.SimpleSnitch",
+        "--endpoint-snitch: \"my.SimpleSnitch\" is not allowed; allowed: one of SimpleSnitch, "
+        "GossipingPropertyFileSnitch, PropertyFileSnitch, RackInferringSnitch, AlibabaCloudSnitch, "
+        "AzureSnitch, CloudstackSnitch, Ec2Snitch, Ec2MultiRegionSnitch, GoogleCloudSnitch");
     refuses(
         "--endpoint-snitch GossipingPropertyFileSnitch --rack r",
         "--endpoint-snitch: GossipingPropertyFileSnitch reads cassandra-rackdc.properties beside "
@@ -273,7 +317,7 @@ static void test_properties(void **state)
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct rackdc r;
-        err_t err = rackdc_parse("f", bytes_str(cases[i][0]), &arena, &r, &fail);
+        err_t err = rackdc_parse("f", bytes_str(cases[i][0]), NULL, &arena, &r, &fail);
         if (err != OK)
             fail_msg("%zu: %.*s", i, BYTES_FMT(fail.message));
         assert_string_equal(r.dc, cases[i][1]);
@@ -281,9 +325,9 @@ static void test_properties(void **state)
         assert_false(r.prefer_local);
     }
     struct rackdc local;
-    assert_int_equal(
-        rackdc_parse("f", bytes_str("dc=a\nrack=b\nprefer_local : True"), &arena, &local, &fail),
-        OK);
+    assert_int_equal(rackdc_parse("f", bytes_str("dc=a\nrack=b\nprefer_local : True"), NULL, &arena,
+                                  &local, &fail),
+                     OK);
     assert_true(local.prefer_local);
     // Whatever bytes there are, nothing breaks.
     uint32_t x = 1;
@@ -293,7 +337,7 @@ static void test_properties(void **state)
         for (size_t k = 0; k < sizeof text; k++)
             text[k] = (uint8_t)alphabet[((x = x * 1664525 + 1013904223) >> 16) % 15];
         struct rackdc r;
-        err_t err = rackdc_parse("f", bytes_of(text, sizeof text), &arena, &r, &fail);
+        err_t err = rackdc_parse("f", bytes_of(text, sizeof text), NULL, &arena, &r, &fail);
         assert_true(err == OK || err == ERR_CONFIG);
         arena_reset(&arena);
     }
@@ -421,6 +465,7 @@ int main(void)
         T(test_seeds),
         T(test_seeds_of_cassandra_yaml),
         T(test_snitches),
+        T(test_other_snitches),
         T(test_snitches_that_are_refused),
         T(test_properties),
         T(test_tokens),
