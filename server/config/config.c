@@ -549,6 +549,7 @@ static err_t set_config(struct config_values *v, struct config *c)
     config_fit_memory(v, machine.memory_bytes);
     *c = (struct config){0};
     set_fields(v, c);
+    log_set_format(c->log_format); /* what follows may warn */
     if (c->loops == 0)
         c->loops = machine.cores;
     TRY(set_names(v, c));

@@ -46,6 +46,12 @@ static enum audit_cycle cycle_of(const char *text)
                                     : AUDIT_HOURLY;
 }
 
+static void put_head(struct buf *out, struct wall_us at)
+{
+    char head[LOG_HEAD_BYTES];
+    buf_put(out, head, (size_t)log_cassandra_head(LOG_LEVEL_INFO, at.us, "FileAuditLogger", head));
+}
+
 void config_set_audit(struct config_values *v, struct config *c)
 {
     const char *class = config_text(v, option(v, "logger.class_name")),
@@ -66,6 +72,8 @@ void config_set_audit(struct config_values *v, struct config *c)
         .users = filter(v, "included_users", "excluded_users"),
         .block = config_number(v, option(v, "block")) != 0,
         .waiting_bytes_max = (size_t)config_number(v, option(v, "max_queue_weight"))};
+    a->has_one_name = c->log_format == LOG_FORMAT_CASSANDRA;
+    a->session.put_head = a->has_one_name ? put_head : NULL;
     if (a->enabled)
         c->access.audit = &a->session;
 }

@@ -33,6 +33,7 @@ struct audit_options {
     struct session_audit session;
     const char *directory; /* relative to the data directory, or absolute */
     enum audit_cycle cycle;
+    bool has_one_name; /* the newest file is audit.log too */
     int64_t bytes_max; /* of all files; the oldest go first, but with an archive_command */
     const char *archive_command; /* see audit_archive.h; NULL or empty: none */
     int64_t archive_retries_max;

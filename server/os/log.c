@@ -1,6 +1,7 @@
 /* The server's own log: see log.h. */
 #include "server/os/log.h"
 
+#include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,6 +10,7 @@
 
 static int log_level = LOG_LEVEL_INFO;
 static const char *log_node = "-";
+static enum log_format log_format;
 /* Components with a level of their own. A name is written once and stays; count says how many are
  * whole. Set by one thread (control's), read by all. */
 static struct {
@@ -84,19 +86,46 @@ void log_set_node(const char *node)
     __atomic_store_n(&log_node, node, __ATOMIC_RELAXED);
 }
 
+void log_set_format(enum log_format format)
+{
+    log_format = format;
+}
+
+int log_cassandra_head(enum log_level level, int64_t wall_us, const char *source, char *out)
+{
+    static _Thread_local char thread[16];
+    time_t s = (time_t)(wall_us / 1000000);
+    struct tm tm;
+    if (*thread == 0 &&
+        (gettid() == getpid() || pthread_getname_np(pthread_self(), thread, sizeof thread) != 0))
+        snprintf(thread, sizeof thread, "main");
+    localtime_r(&s, &tm);
+    return snprintf(out, LOG_HEAD_BYTES,
+                    "%-5s [%s] %04d-%02d-%02d %02d:%02d:%02d,%03d %.*s.java:0 - ", names[level + 1],
+                    thread, tm.tm_year + 1900, tm.tm_mon + 1, tm.tm_mday, tm.tm_hour, tm.tm_min,
+                    tm.tm_sec, (int)(wall_us / 1000 % 1000), LOG_NAME_MAX, source);
+}
+
+static int put_head(enum log_level level, const char *component, char *line, size_t size)
+{
+    struct timespec t;
+    struct tm tm;
+    clock_gettime(CLOCK_REALTIME, &t);
+    if (log_format == LOG_FORMAT_CASSANDRA)
+        return log_cassandra_head(level, t.tv_sec * 1000000ll + t.tv_nsec / 1000, component, line);
+    gmtime_r(&t.tv_sec, &tm);
+    return snprintf(
+        line, size, "%04d-%02d-%02dT%02d:%02d:%02d.%03ldZ %-5s %s %s: ", tm.tm_year + 1900,
+        tm.tm_mon + 1, tm.tm_mday, tm.tm_hour, tm.tm_min, tm.tm_sec, t.tv_nsec / 1000000,
+        names[level + 1], __atomic_load_n(&log_node, __ATOMIC_RELAXED), component);
+}
+
 void log_line(enum log_level level, const char *component, const char *fmt, ...)
 {
     if (!is_told(level, component))
         return;
-    struct timespec t;
-    struct tm tm;
-    clock_gettime(CLOCK_REALTIME, &t);
-    gmtime_r(&t.tv_sec, &tm);
     char line[2048];
-    int n = snprintf(
-        line, sizeof line, "%04d-%02d-%02dT%02d:%02d:%02d.%03ldZ %-5s %s %s: ", tm.tm_year + 1900,
-        tm.tm_mon + 1, tm.tm_mday, tm.tm_hour, tm.tm_min, tm.tm_sec, t.tv_nsec / 1000000,
-        names[level + 1], __atomic_load_n(&log_node, __ATOMIC_RELAXED), component);
+    int n = put_head(level, component, line, sizeof line);
     va_list args;
     va_start(args, fmt);
     int m = vsnprintf(line + n, sizeof line - (size_t)n, fmt, args);

@@ -5,6 +5,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 enum log_level { LOG_LEVEL_ERROR, LOG_LEVEL_WARN, LOG_LEVEL_INFO, LOG_LEVEL_DEBUG };
 
@@ -22,6 +23,14 @@ int log_get_component(size_t i, char *name);
 const char *log_level_name(int level);
 /* Every line from now on shows the node's address, which is not copied. */
 void log_set_node(const char *node);
+enum log_format { LOG_FORMAT_HELENUS, LOG_FORMAT_CASSANDRA };
+/* Chooses how lines begin. It is called before there are other threads. */
+void log_set_format(enum log_format format);
+/* Writes what begins a line in Cassandra's logs, "INFO  [thread] 2026-01-31 14:05:09,120
+ * source.java:0 - ", in local time, into out, which has LOG_HEAD_BYTES. Returns its length.
+ * Collectors expect a file of Java and a line there. */
+enum { LOG_HEAD_BYTES = 160 };
+int log_cassandra_head(enum log_level level, int64_t wall_us, const char *source, char *out);
 void log_line(enum log_level level, const char *component, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 

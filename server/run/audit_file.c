@@ -14,6 +14,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#define ONE_NAME "audit.log"
+
 enum { TELL_US = 10 * 1000 * 1000 };
 
 static const struct {
@@ -62,6 +64,40 @@ static void drop_oldest(const char *directory, int64_t bytes_max)
         free(names);
 }
 
+void audit_file_set_aside(const struct audit_options *o, const char *data_directory)
+{
+    char directory[AUDIT_PATH_BYTES], path[AUDIT_PATH_BYTES + AUDIT_NAME_BYTES], aside[sizeof path];
+    struct stat s;
+    audit_file_directory(o, data_directory, directory);
+    snprintf(path, sizeof path, "%s/" ONE_NAME, directory);
+    if (!o->enabled || !o->has_one_name || lstat(path, &s) != 0 || s.st_nlink > 1)
+        return;
+    snprintf(aside, sizeof aside, "%s/" ONE_NAME ".%lld", directory, (long long)s.st_mtime);
+    if (rename(path, aside) != 0)
+        log_warn("audit", "cannot rename %s: %s", path, strerror(errno));
+}
+
+/* Gives the newest file its second name, a hard link: to a collector that is a file which was
+ * rotated. A loop whose clock was read before the period ended may come after one that has begun
+ * the next file, so it looks at the clock again. */
+static void name_newest(const struct thread *t, const char *directory)
+{
+    const struct audit_options *o = &t->server->config->audit;
+    char name[AUDIT_NAME_BYTES], named[AUDIT_NAME_BYTES] = "";
+    char path[AUDIT_PATH_BYTES + AUDIT_NAME_BYTES], own[sizeof path], one[sizeof path];
+    snprintf(own, sizeof own, "%s/." ONE_NAME ".%u", directory, (unsigned)t->turn.thread);
+    snprintf(one, sizeof one, "%s/" ONE_NAME, directory);
+    for (;; memcpy(named, name, sizeof name)) {
+        audit_file_name(o, wall_s(thread_clocks().wall), name);
+        (void)unlink(own); /* rename(2) leaves it where both are one file already */
+        if (strcmp(name, named) == 0)
+            return;
+        snprintf(path, sizeof path, "%s/%s", directory, name);
+        if ((link(path, own) != 0 || rename(own, one) != 0) && errno != ENOENT)
+            log_warn("audit", "cannot make %s: %s", one, strerror(errno));
+    }
+}
+
 static bool open_file(struct thread *t)
 {
     const struct audit_options *o = &t->server->config->audit;
@@ -82,6 +118,8 @@ static bool open_file(struct thread *t)
     audit_file_close(f);
     f->fd = fd;
     f->period = period;
+    if (o->has_one_name)
+        name_newest(t, directory);
     bool others_take_them = o->archive_command && *o->archive_command;
     if (t->turn.thread == 0 && !others_take_them)
         drop_oldest(directory, o->bytes_max);

@@ -22,6 +22,9 @@ struct audit_file {
  * must not leave: see struct session_audit. */
 bool audit_file_write(struct thread *t);
 void audit_file_close(struct audit_file *f);
+/* Renames an audit.log that is not a second name of another file, as Cassandra's own is, before
+ * the node's takes its place. */
+void audit_file_set_aside(const struct audit_options *o, const char *data_directory);
 /* Puts the directory of the files into out, which has AUDIT_PATH_BYTES. */
 void audit_file_directory(const struct audit_options *o, const char *data_directory, char *out);
 /* Puts the name of the file for that time into out, which has AUDIT_NAME_BYTES. */

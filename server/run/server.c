@@ -589,6 +589,7 @@ err_t server_start(struct server *s, const struct config *c, struct fail *fail)
     struct store **stores = arena_array(&s->arena, struct store *, 4096);
     TRY(open_tls(s, fail));
     TRY(open_all(s, &d, stores, fail));
+    audit_file_set_aside(&c->audit, s->directory);
     make_threads(s);
     internode_keys_watch(s->keys, server_thread_of(s, ENDPOINT_CONTROL)->ev);
     if (s->tls)

@@ -19,10 +19,14 @@ static bool is_among(const struct bytes *list, size_t count, struct bytes name)
     return false;
 }
 
+static bool is_included(const struct audit_filter *f, struct bytes name)
+{
+    return f->included_count == 0 || is_among(f->included, f->included_count, name);
+}
+
 static bool is_filtered(const struct audit_filter *f, struct bytes name)
 {
-    return is_among(f->excluded, f->excluded_count, name) ||
-           (f->included_count && !is_among(f->included, f->included_count, name));
+    return is_among(f->excluded, f->excluded_count, name) || !is_included(f, name);
 }
 
 static void put_escaped(struct buf *out, struct bytes text)
@@ -52,7 +56,11 @@ static void put_line(struct request *r, const struct entry *e, struct bytes batc
     const struct session *s = r->session;
     const struct session_audit *a = h->audit;
     struct bytes user = bytes_is_null(s->role_name) ? bytes_str("anonymous") : s->role_name;
-    if (is_filtered(&a->keyspaces, e->keyspace) ||
+    /* The session's keyspace excludes nothing: else `USE system` would hide what is done to
+     * roles. */
+    struct bytes keyspace = e->keyspace.n ? e->keyspace : s->keyspace;
+    if ((e->keyspace.n ? is_filtered(&a->keyspaces, keyspace)
+                       : !is_included(&a->keyspaces, keyspace)) ||
         is_filtered(&a->categories, bytes_str(e->category)) || is_filtered(&a->users, user))
         return;
     struct buf *out = &h->audited;
@@ -60,6 +68,8 @@ static void put_line(struct request *r, const struct entry *e, struct bytes batc
         h->unaudited++;
         return;
     }
+    if (a->put_head)
+        a->put_head(out, h->now.wall);
     buf_put_str(out, "user:");
     put_escaped(out, user);
     buf_put_str(out, "|host:/");
@@ -70,7 +80,7 @@ static void put_line(struct request *r, const struct entry *e, struct bytes batc
     buf_printf(out, "|timestamp:%lld|type:%s|category:%s", (long long)(h->now.wall.us / 1000),
                e->type, e->category);
     put_field(out, "batch", batch);
-    put_field(out, "ks", e->keyspace);
+    put_field(out, "ks", keyspace);
     put_field(out, "scope", e->scope);
     put_field(out, "operation", e->operation);
     buf_u8(out, '\n');
@@ -131,6 +141,41 @@ static void set_kind(struct entry *e, enum ast_statement_kind kind)
     e->category = kinds[kind].category ? kinds[kind].category : "ERROR";
 }
 
+/* What a statement on the schema names; nothing of any other. */
+static struct ast_qualified_name subject_of(const struct ast_statement *s)
+{
+#define NAMED(of, what)              \
+    (struct ast_qualified_name)      \
+    {                                \
+        .keyspace = of, .name = what \
+    }
+    static const struct ast_name none;
+    switch (s->kind) {
+    case AST_CREATE_KEYSPACE:
+    case AST_ALTER_KEYSPACE:
+    case AST_DROP_KEYSPACE: return NAMED(s->keyspace.name, none);
+    case AST_CREATE_TABLE: return s->create_table.name;
+    case AST_ALTER_TABLE: return s->alter_table.name;
+    case AST_CREATE_TYPE: return s->create_type.name;
+    case AST_ALTER_TYPE: return s->alter_type.name;
+    case AST_CREATE_INDEX: return NAMED(s->create_index.table.keyspace, s->create_index.name);
+    case AST_CREATE_VIEW: return s->create_view.name;
+    case AST_ALTER_VIEW: return s->alter_view.name;
+    case AST_CREATE_FUNCTION: return s->create_function.name;
+    case AST_CREATE_AGGREGATE: return s->create_aggregate.name;
+    case AST_DROP_TABLE:
+    case AST_DROP_TYPE:
+    case AST_DROP_INDEX:
+    case AST_DROP_VIEW:
+    case AST_DROP_FUNCTION:
+    case AST_DROP_AGGREGATE: return s->drop.name;
+    case AST_CREATE_TRIGGER:
+    case AST_DROP_TRIGGER: return NAMED(s->trigger.table.keyspace, s->trigger.name);
+    default: return NAMED(none, none);
+    }
+#undef NAMED
+}
+
 static void set_statement(struct request *r, struct entry *e, const struct statement *s)
 {
     set_kind(e, s->ast->kind);
@@ -140,9 +185,10 @@ static void set_statement(struct request *r, struct entry *e, const struct state
         e->scope = s->table->name;
     } else if (s->kind == STATEMENT_USE) {
         e->keyspace = s->use_keyspace;
-    } else if (r->change) {
-        e->keyspace = r->change->event.keyspace;
-        e->scope = r->change->event.name;
+    } else if (s->kind == STATEMENT_DDL) {
+        struct ast_qualified_name subject = subject_of(s->ast);
+        e->keyspace = ast_name_present(subject.keyspace) ? subject.keyspace.text : s->keyspace;
+        e->scope = subject.name.text;
     }
 }
 

@@ -9,6 +9,7 @@
 #define SERVER_SESSION_AUDIT_H
 
 #include "cql/base/buf.h"
+#include "cql/base/time.h"
 
 /* Names; an empty list includes all, or excludes none. */
 struct audit_filter {
@@ -22,6 +23,8 @@ struct session_audit {
     /* An answer leaves when its line is written; else lines that cannot be written are lost. */
     bool block;
     size_t waiting_bytes_max;
+    /* Appends what stands before "user:" in a line of that time. NULL: nothing does. */
+    void (*put_head)(struct buf *out, struct wall_us at);
 };
 
 struct request;
