@@ -3,6 +3,8 @@
  * same number and tokens: a host id joins once. */
 #include "server/cluster/metadata_priv.h"
 
+#include "cql/types/value.h"
+
 #include <stdlib.h>
 
 enum {
@@ -62,6 +64,41 @@ static err_t check_request(const struct metadata *m, const struct metadata_reque
     return known ? check_known(known, r, fail) : OK;
 }
 
+/* The member that was last at that address, and whose place nobody is taking; or NULL. */
+static const struct metadata_member *member_at(struct metadata *m, struct address a)
+{
+    for (uint32_t i = 0; i < m->state->members_count; i++) {
+        const struct metadata_member *member = &m->state->members[i];
+        const struct change *c = change_of_member(&m->state->changes, member->number);
+        if (address_equal(metadata_host_get(m, &member->host_id)->last_address, a) &&
+            (c == NULL || c->kind == CHANGE_LEAVE))
+            return member;
+    }
+    return NULL;
+}
+
+/* Who comes with an empty directory at a member's address has lost its disk. As a further member
+ * it would leave the ranges of the dead one a replica short. */
+static err_t check_address(struct metadata *m, const struct metadata_request *r, struct fail *fail)
+{
+    bool may_be = address_is_none(r->replaces) && !address_is_none(r->address) &&
+                  metadata_state_holds_data(m->state);
+    const struct metadata_member *before = may_be ? member_at(m, r->address) : NULL;
+    char address[ADDRESS_TEXT_MAX];
+    if (before == NULL)
+        return OK;
+    struct buf id = buf_in(fail->arena);
+    uuid_print(before->host_id.b, &id);
+    address_format(r->address, address);
+    return fail_set(
+        fail, ERR_BUSY,
+        "a member with the address %s exists already, and had data that this node lacks. "
+        "Start this node with replace_address_first_boot: %s to take its place; or it joins as a "
+        "new "
+        "one after nodetool removenode %.*s",
+        address, address, BYTES_FMT(buf_bytes(&id)));
+}
+
 static void copy_request(struct proposal *p, const struct metadata_request *r)
 {
     p->join = *r;
@@ -113,6 +150,8 @@ void metadata_join_request(struct metadata *m, const struct metadata_request *r,
         answer(reply, ANS_REFUSED, fail.message);
     } else if (metadata_state_member_by_id(m->state, &r->host_id)) {
         answer_state(m, reply);
+    } else if (check_address(m, r, &fail) != OK) {
+        answer(reply, ANS_LATER, fail.message);
     } else if ((room = metadata_check_room(m, r, &fail)) != OK) {
         answer(reply, room == ERR_BUSY ? ANS_LATER : ANS_REFUSED, fail.message);
     } else if (m->queue_count >= METADATA_PROPOSALS_MAX) {
