@@ -224,6 +224,30 @@ static void add_keyspace(const struct schema *s, const struct keyspace *ks, stru
     }
 }
 
+static bool uses_type(const struct table *t, const struct user_type *type)
+{
+    for (uint16_t i = 0; i < t->columns_count; i++)
+        if (type_references_udt(t->columns[i].type, t->keyspace, type->name))
+            return true;
+    return false;
+}
+
+void backup_add_statements(const struct schema *s, const struct table *t, struct arena *a,
+                           json_t *list)
+{
+    size_t count;
+    const struct user_type **types = describe_types_order(s, t->ks, a, &count);
+    struct buf b = buf_in(a), cql = buf_in(a);
+    describe_keyspace(t->ks, &b);
+    add_statement(list, t->keyspace, &b, &cql);
+    for (size_t i = 0; i < count; i++)
+        if (uses_type(t, types[i])) {
+            describe_type(types[i], &b);
+            add_statement(list, t->keyspace, &b, &cql);
+        }
+    add_table(t, &b, list, &cql);
+}
+
 static json_t *make_statements(struct admin_request *r, struct buf *cql)
 {
     const struct schema *s = r->admin->control->view->schema;
@@ -519,8 +543,7 @@ static void read_piece(struct admin_request *r)
     start_files(r, &x->work, FILE_GET, piece_read);
 }
 
-/* "CREATE TYPE …", "CREATE CUSTOM INDEX …": what is there already stays as it is. */
-static struct bytes unless_there(struct admin_request *r, const char *statement)
+struct bytes backup_unless_there(struct admin_request *r, const char *statement)
 {
     size_t words = strcspn(statement, " ");
     for (bool more = true; more && statement[words];) {
@@ -554,7 +577,7 @@ static void restore_next(struct admin_request *r)
     const json_t *change = json_array_get(json_object_get(r->kept, "schema"), x->statement);
     if (change) {
         x->statement++;
-        x->change.statement = unless_there(r, text(change, "statement"));
+        x->change.statement = backup_unless_there(r, text(change, "statement"));
         ask_to_restore(r, ADMIN_BACKUP_SCHEMA, bytes_of(&x->change, sizeof x->change));
         return;
     }

@@ -12,6 +12,7 @@
 #include "cql/types/calendar.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
+#include "server/parts/backup.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -568,9 +569,11 @@ void admin_expire_snapshots(struct admin *a)
 
 /* --- restoresnapshot -------------------------------------------------------------------------- */
 
-/* r->kept: {"manifests": […], "tables": [names that were restored], "warnings": […]} */
+/* r->kept: {"manifests": […], "tables": [names that were restored], "warnings": […], "made":
+ * [names], "statements": [that make them]} */
 struct restoring {
-    size_t next; /* of the manifests */
+    size_t next, statement; /* of the manifests, and of the statements */
+    struct backup_schema change;
     json_int_t rows;
 };
 
@@ -606,12 +609,41 @@ void snapshot_warn_of_age(const struct admin *a, const char *what, int64_t creat
                                    what, table, grace_s));
 }
 
+/* Notes what makes a table that is not there, by the snapshot's schema, which is read into *was
+ * unless it has been. False after a refusal. */
+static bool note_missing(struct admin_request *r, const json_t *m, const char *name,
+                         struct schema **was)
+{
+    struct fail fail = {.arena = &r->arena};
+    struct bytes bytes;
+    err_t err =
+        *was ? OK : files(r)->schema(ctx_of(r), text(m, "directory"), &r->arena, &bytes, &fail);
+    if (err == OK && *was == NULL)
+        err = schema_decode(bytes, was, &fail);
+    if (err != OK) {
+        admin_refuse_err(r, err, fail.message);
+        return false;
+    }
+    const char *dot = strchr(name, '.');
+    const struct table *t =
+        schema_table(*was, bytes_of(name, (size_t)(dot - name)), bytes_str(dot + 1));
+    if (t == NULL || t->is_system || t->is_hidden) {
+        admin_refuse(r, 404, "table %s does not exist, and %s does not tell how it is made", name,
+                     text(m, "directory"));
+        return false;
+    }
+    backup_add_statements(*was, t, &r->arena, json_object_get(r->kept, "statements"));
+    json_array_append_new(json_object_get(r->kept, "made"), json_string(name));
+    return true;
+}
+
 /* The tables of a manifest that are wanted; NULL after a refusal. */
 static json_t *tables_to_restore(struct admin_request *r, const json_t *m)
 {
     const struct schema *s = r->admin->control->view->schema;
     const struct topology *now = &r->admin->node->topology;
     json_t *list = json_array(), *t;
+    struct schema *was = NULL;
     size_t i;
     if (number(m, "version") != MANIFEST_VERSION || number(m, "shards") != now->shards ||
         number(m, "ignore_msb") != now->ignore_msb) {
@@ -624,21 +656,24 @@ static json_t *tables_to_restore(struct admin_request *r, const json_t *m)
     json_array_foreach(json_object_get(m, "tables"), i, t)
     {
         const char *name = text(t, "table"), *dot = strchr(name, '.');
-        if (!is_asked(r, name) || json_array_size(json_object_get(t, "shards")) == 0)
+        if (!is_asked(r, name))
             continue;
-        if (schema_table(s, bytes_of(name, (size_t)(dot - name)), bytes_str(dot + 1)) == NULL) {
-            admin_refuse(r, 404,
-                         "table %s does not exist: make it again first, as in %s/schema.cql", name,
-                         text(m, "directory"));
+        if (schema_table(s, bytes_of(name, (size_t)(dot - name)), bytes_str(dot + 1)) == NULL &&
+            !note_missing(r, m, name, &was)) {
             json_decref(list);
-            return NULL;
+            list = NULL;
+            break;
         }
+        if (json_array_size(json_object_get(t, "shards")) == 0)
+            continue;
         json_t *entry =
             json_pack("{s:s,s:O}", "table", name, "shards", json_object_get(t, "shards"));
         if (!json_is_true(json_object_get(m, "kept")))
             json_object_set(entry, "directory", json_object_get(m, "directory"));
         json_array_append_new(list, entry);
     }
+    if (was)
+        schema_unref(was);
     return list;
 }
 
@@ -661,9 +696,9 @@ static void restore_next(struct admin_request *r)
     struct fail fail = {.arena = &r->arena};
     struct bytes schema;
     if (m == NULL) {
-        admin_answer(r,
-                     json_pack("{s:O,s:I,s:O}", "tables", json_object_get(r->kept, "tables"),
-                               "rows", x->rows, "warnings", json_object_get(r->kept, "warnings")));
+        admin_answer(r, json_pack("{s:O,s:O,s:I,s:O}", "made", json_object_get(r->kept, "made"),
+                                  "tables", json_object_get(r->kept, "tables"), "rows", x->rows,
+                                  "warnings", json_object_get(r->kept, "warnings")));
         return;
     }
     err_t err = files(r)->schema(ctx_of(r), text(m, "directory"), &r->arena, &schema, &fail);
@@ -677,6 +712,21 @@ static void restore_next(struct admin_request *r)
         restored);
 }
 
+static void make_next(struct admin_request *r)
+{
+    struct restoring *x = r->state;
+    const json_t *change = json_array_get(json_object_get(r->kept, "statements"), x->statement);
+    if (x->statement++ && admin_refuse_failed(r))
+        return;
+    if (change == NULL) {
+        restore_next(r);
+        return;
+    }
+    x->change.statement = backup_unless_there(r, text(change, "statement"));
+    admin_ask_shard(r, 0, ADMIN_BACKUP_SCHEMA, NULL, make_next);
+    r->answers[0].data = bytes_of(&x->change, sizeof x->change);
+}
+
 /* Of the snapshots of that tag; false after a refusal. */
 static bool find_wanted(struct admin_request *r, const char *tag)
 {
@@ -684,8 +734,8 @@ static bool find_wanted(struct admin_request *r, const char *tag)
     json_t *manifests = json_array(), *names = json_array(), *warnings = json_array();
     size_t i, k;
     bool known = false;
-    r->kept =
-        json_pack("{s:o,s:o,s:o}", "manifests", manifests, "tables", names, "warnings", warnings);
+    r->kept = json_pack("{s:o,s:o,s:o,s:[],s:[]}", "manifests", manifests, "tables", names,
+                        "warnings", warnings, "made", "statements");
     json_array_foreach(all, i, m)
     {
         if (strcmp(text(m, "tag"), tag) != 0)
@@ -711,8 +761,8 @@ static bool find_wanted(struct admin_request *r, const char *tag)
 }
 
 /* POST {"tag", "keyspaces": […], "tables": ["keyspace.table"]} → {"tables": [those of which there
- * was something], "rows", "warnings": [texts]}: writes what the snapshot has into this node's
- * shards, with the timestamps of then. */
+ * was something], "made": [those that were not there], "rows", "warnings": [texts]}: writes what
+ * the snapshot has into this node's shards, with the timestamps of then. */
 void route_restoresnapshot(struct admin_request *r)
 {
     const char *tag = admin_text(r, "tag");
@@ -725,5 +775,5 @@ void route_restoresnapshot(struct admin_request *r)
     if (!find_wanted(r, tag))
         return;
     r->state = arena_new(&r->arena, struct restoring);
-    restore_next(r);
+    make_next(r);
 }

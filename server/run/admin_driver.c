@@ -161,8 +161,7 @@ static err_t snapshot_remove(void *ctx, const char *path, struct fail *fail)
 static err_t snapshot_remove_tables(void *ctx, const char *path, const json_t *tables,
                                     const json_t *manifest, struct fail *fail)
 {
-    (void)ctx;
-    return snapshots_remove_tables(path, tables, manifest, fail);
+    return snapshots_remove_tables(directory(ctx), path, tables, manifest, fail);
 }
 
 static json_t *snapshot_list(void *ctx)

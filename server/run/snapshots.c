@@ -3,6 +3,7 @@
 
 #include "server/os/log.h"
 #include "server/os/whole_file.h"
+#include "server/run/snapshot_links.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -87,6 +88,121 @@ static err_t write_manifest(const char *directory, const json_t *manifest, struc
     return err;
 }
 
+/* "keyspace.table": names that are paths too. */
+static bool is_table_name(const char *s)
+{
+    static const char word[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
+    size_t n = s ? strspn(s, word) : 0;
+    return n && s[n] == '.' && s[n + 1] && s[n + 1 + strspn(s + n + 1, word)] == 0;
+}
+
+/* Somebody may have put it there, from another node or from before. */
+static bool is_manifest(const json_t *m)
+{
+    size_t i;
+    json_t *v;
+    json_array_foreach(json_object_get(m, "tables"), i, v)
+    {
+        if (!is_table_name(json_string_value(json_object_get(v, "table"))))
+            return false;
+    }
+    return json_is_string(json_object_get(m, "tag")) && json_is_array(json_object_get(m, "tables"));
+}
+
+/* Returns a new reference, or NULL if the directory has no manifest that can be read. */
+static json_t *read_manifest(const char *directory, struct arena *a)
+{
+    json_t *m = json_load_file(join(a, directory, "manifest.json"), 0, NULL);
+    if (is_manifest(m))
+        return m;
+    json_decref(m);
+    return NULL;
+}
+
+/* --- The places of tables: see snapshot_links.h ----------------------------------------------- */
+
+static err_t make_place(const char *place, const char *directory, const json_t *manifest,
+                        json_t *table, struct fail *fail)
+{
+    TRY(remove_tree(place, fail)); /* what is there was not listed, so it is not whole */
+    TRY(snapshot_links_make(place, directory, table, fail));
+    json_t *own = json_copy((json_t *)manifest);
+    json_object_set_new(own, "tables", json_pack("[O]", table));
+    err_t err = write_manifest(place, own, fail);
+    json_decref(own);
+    return err;
+}
+
+static err_t remove_place(const char *place, struct fail *fail)
+{
+    (void)unlink(join(fail->arena, place, "manifest.json")); /* first: then it is not listed */
+    TRY(remove_tree(place, fail));
+    snapshot_links_tidy(place, fail->arena);
+    return OK;
+}
+
+static bool is_among(const json_t *names, const json_t *name)
+{
+    for (size_t i = 0; i < json_array_size(names); i++)
+        if (json_equal(json_array_get(names, i), name))
+            return true;
+    return false;
+}
+
+/* Removes the places of those tables of a snapshot that are named. */
+static err_t remove_places(const char *data_directory, const char *directory, const json_t *names,
+                           struct fail *fail)
+{
+    json_t *m = read_manifest(directory, fail->arena), *t;
+    err_t err = OK;
+    size_t i;
+    json_array_foreach(json_object_get(m, "tables"), i, t)
+    {
+        const char *place = snapshot_links_place(data_directory, m, t, fail->arena);
+        if (err == OK && place && is_among(names, json_object_get(t, "table")))
+            err = remove_place(place, fail);
+    }
+    json_decref(m);
+    return err;
+}
+
+static void sweep_places(const char *data_directory, struct arena *a)
+{
+    struct fail fail = {.arena = a};
+    if (snapshot_links_sweep(data_directory, remove_place, &fail) != OK)
+        log_warn("snapshot", "%.*s", BYTES_FMT(fail.message));
+}
+
+/* A snapshot is good without them, as where snapshots/ is another file system, or one that has no
+ * hard links. Only a full disk fails it. */
+static err_t make_places(const char *data_directory, const char *directory, const char *name,
+                         const json_t *manifest, struct fail *fail)
+{
+    json_t *t;
+    size_t i;
+    if (json_is_true(json_object_get(manifest, "kept")))
+        return OK;
+    sweep_places(data_directory, fail->arena);
+    err_t err = snapshot_links_note(data_directory, directory, name, fail);
+    json_array_foreach(json_object_get(manifest, "tables"), i, t)
+    {
+        const char *place = snapshot_links_place(data_directory, manifest, t, fail->arena);
+        if (err == OK && place)
+            err = make_place(place, directory, manifest, t, fail);
+    }
+    if (err == OK)
+        return OK;
+    sweep_places(data_directory, fail->arena); /* the snapshot has no name yet */
+    if (err == ERR_DISK_FULL)
+        return err;
+    log_error("snapshot",
+              "%.*s: the snapshot is only in %s/snapshots, where scripts for Cassandra do not look",
+              BYTES_FMT(fail->message), data_directory);
+    return OK;
+}
+
+/* --- Snapshots -------------------------------------------------------------------------------- */
+
 void snapshots_sweep(const char *data_directory)
 {
     struct arena a;
@@ -154,15 +270,17 @@ err_t snapshots_begin(const char *data_directory, const char *tag, const json_t 
     return err;
 }
 
-static err_t complete(const char *top, const char *directory, const json_t *manifest,
+static err_t complete(const char *data_directory, const char *directory, const json_t *manifest,
                       struct bytes cql, struct bytes schema, const char **out, struct fail *fail)
 {
     struct arena *a = fail->arena;
+    const char *top = join(a, data_directory, "snapshots");
     *out = join(a, top, strrchr(directory, '/') + 1 + strlen(BEING_MADE));
     TRY(write_file(directory, "schema.cql", cql, fail));
     TRY(write_file(directory, "schema", schema, fail));
     TRY(write_manifest(directory, manifest, fail));
     TRY(sync_tree(directory, fail));
+    TRY(make_places(data_directory, directory, strrchr(*out, '/') + 1, manifest, fail));
     if (rename(directory, *out) != 0)
         return io(fail, "rename", directory);
     return whole_file_sync_directory(top, fail);
@@ -171,9 +289,8 @@ static err_t complete(const char *top, const char *directory, const json_t *mani
 err_t snapshots_end(const char *data_directory, const char *directory, const json_t *manifest,
                     struct bytes cql, struct bytes schema, const char **out, struct fail *fail)
 {
-    const char *top = join(fail->arena, data_directory, "snapshots");
     struct fail ignored = {.arena = fail->arena};
-    err_t err = complete(top, directory, manifest, cql, schema, out, fail);
+    err_t err = complete(data_directory, directory, manifest, cql, schema, out, fail);
     if (err != OK && remove_tree(directory, &ignored) != OK)
         log_warn("snapshot", "%.*s", BYTES_FMT(ignored.message));
     return err;
@@ -185,20 +302,24 @@ err_t snapshots_remove(const char *data_directory, const char *directory, struct
     const char *name = strrchr(directory, '/') + 1;
     const char *old =
         arena_cstr(a, arena_printf(a, "%s/snapshots/" BEING_REMOVED "%s", data_directory, name));
+    if (strcmp(directory, join(a, join(a, data_directory, "snapshots"), name)) != 0)
+        return remove_place(directory, fail);
     if (strncmp(name, BEING_MADE, strlen(BEING_MADE)) == 0)
         return remove_tree(directory, fail);
     TRY(remove_tree(old, fail)); /* an earlier one that could not be removed */
     if (rename(directory, old) != 0)
         return io(fail, "rename", directory);
+    TRY(snapshot_links_sweep(data_directory, remove_place, fail));
     return remove_tree(old, fail);
 }
 
-err_t snapshots_remove_tables(const char *directory, const json_t *tables, const json_t *manifest,
-                              struct fail *fail)
+err_t snapshots_remove_tables(const char *data_directory, const char *directory,
+                              const json_t *tables, const json_t *manifest, struct fail *fail)
 {
     struct arena *a = fail->arena;
     size_t i;
     json_t *v;
+    TRY(remove_places(data_directory, directory, tables, fail));
     TRY(write_manifest(directory, manifest, fail));
     json_array_foreach((json_t *)tables, i, v)
     {
@@ -221,46 +342,48 @@ static int is_whole(const struct dirent *e)
     return e->d_name[0] != '.';
 }
 
-/* "keyspace.table": names that are paths too. */
-static bool is_table_name(const char *s)
+/* Appends the manifest of a directory to list, if it has one, and the places of its tables to the
+ * set `listed`. */
+static void add_listed(const char *data_directory, const char *directory, json_t *list,
+                       json_t *listed, struct arena *a)
 {
-    static const char word[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
-    size_t n = s ? strspn(s, word) : 0;
-    return n && s[n] == '.' && s[n + 1] && s[n + 1 + strspn(s + n + 1, word)] == 0;
-}
-
-/* Somebody may have put it there, from another node or from before. */
-static bool is_manifest(const json_t *m)
-{
+    json_t *m = read_manifest(directory, a), *t;
     size_t i;
-    json_t *v;
-    json_array_foreach(json_object_get(m, "tables"), i, v)
+    if (m == NULL)
+        return;
+    json_array_foreach(json_object_get(m, "tables"), i, t)
     {
-        if (!is_table_name(json_string_value(json_object_get(v, "table"))))
-            return false;
+        const char *place = snapshot_links_place(data_directory, m, t, a);
+        if (place)
+            json_object_set_new(listed, place, json_true());
     }
-    return json_is_string(json_object_get(m, "tag")) && json_is_array(json_object_get(m, "tables"));
+    json_object_set_new(m, "directory", json_string(directory));
+    json_array_append_new(list, m);
 }
 
 json_t *snapshots_list(const char *data_directory)
 {
     struct arena a;
     struct dirent **names = NULL;
-    json_t *list = json_array();
     arena_init(&a, 0);
+    sweep_places(data_directory, &a);
+    json_t *list = json_array(), *listed = json_object(),
+           *places = snapshot_links_find(data_directory, &a), *place;
     const char *top = join(&a, data_directory, "snapshots");
     int count = scandir(top, &names, is_whole, compare_names);
     for (int i = 0; i < count; i++) {
-        const char *directory = join(&a, top, names[i]->d_name);
-        json_t *m = json_load_file(join(&a, directory, "manifest.json"), 0, NULL);
-        if (is_manifest(m)) {
-            json_object_set_new(m, "directory", json_string(directory));
-            json_array_append(list, m);
-        }
-        json_decref(m);
+        add_listed(data_directory, join(&a, top, names[i]->d_name), list, listed, &a);
         free(names[i]);
     }
+    size_t k;
+    json_array_foreach(places, k, place)
+    {
+        if (json_object_get(listed, json_string_value(place)) == NULL)
+            add_listed(data_directory, json_string_value(place), list, listed, &a);
+    }
     free(names);
+    json_decref(places);
+    json_decref(listed);
     arena_free(&a);
     return list;
 }

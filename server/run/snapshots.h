@@ -11,7 +11,8 @@
  *
  * The name is the tag, or tag~2, tag~3, … where several snapshots have it (of different tables). So
  * what is listed is whole, and what a killed process leaves is known by its name and removed at the
- * next start. All functions are for control's thread. */
+ * next start. Each table is at a second place too (snapshot_links.h), which is listed as a snapshot
+ * where it is the only one. All functions are for control's thread. */
 #ifndef SERVER_RUN_SNAPSHOTS_H
 #define SERVER_RUN_SNAPSHOTS_H
 
@@ -36,7 +37,8 @@ err_t snapshots_remove(const char *data_directory, const char *directory,
                        struct fail *fail) MUST_USE;
 /* Removes some tables (["keyspace.table"]) of a whole snapshot, which gets this manifest, without
  * them. */
-err_t snapshots_remove_tables(const char *directory, const json_t *tables, const json_t *manifest,
+err_t snapshots_remove_tables(const char *data_directory, const char *directory,
+                              const json_t *tables, const json_t *manifest,
                               struct fail *fail) MUST_USE;
 /* Returns the manifests of all whole snapshots, by name, each with its "directory": a new
  * reference. A snapshot whose manifest cannot be read is passed over. */

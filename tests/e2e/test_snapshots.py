@@ -82,8 +82,9 @@ def test_a_snapshot_is_taken_back(make_node):
     # A table that was dropped is made again by its statement, here with columns that come in
     # another order.
     c.query('DROP TABLE ks.t')
-    text = nodetool(node, 'restoresnapshot', '-t', 'first', 'ks', status=1)
-    assert f'table ks.t does not exist: make it again first, as in {directory_of(node, "first")}/schema.cql' in text
+    assert 'Made table ks.t\n' in nodetool(node, 'restoresnapshot', '-t', 'first', 'ks')
+    assert content(c) == before
+    c.query('DROP TABLE ks.t')
     create = re.search(r'CREATE TABLE ks\.t .*?;',
                        (directory_of(node, 'first') / 'schema.cql').read_text(), re.S)[0]
     assert 'v text' in create

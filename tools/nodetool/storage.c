@@ -353,7 +353,7 @@ int command_clearsnapshot(struct nodetool *n)
 }
 
 /* POST restoresnapshot {"tag", "keyspaces", "tables": ["keyspace.table"]} → {"tables":
- * ["keyspace.table"], "rows", "warnings"} */
+ * ["keyspace.table"], "made": likewise, "rows", "warnings"} */
 int command_restoresnapshot(struct nodetool *n)
 {
     const char *tag = nodetool_option(n->options, "-t");
@@ -363,6 +363,8 @@ int command_restoresnapshot(struct nodetool *n)
     size_t i;
     if (a == NULL)
         return n->status;
+    json_array_foreach(json_object_get(a, "made"), i, v)
+        buf_printf(n->out, "Made table %s\n", json_string_value(v));
     json_array_foreach(json_object_get(a, "tables"), i, v)
         buf_printf(n->out, "%s%s", i ? ", " : "Restored ", json_string_value(v));
     if (json_array_size(json_object_get(a, "tables")) == 0)

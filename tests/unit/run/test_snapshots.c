@@ -106,7 +106,7 @@ static void test_life(void **state)
 
     json_t *gone = json_pack("[s]", "ks.t"),
            *left = json_pack("{s:s,s:[{s:s}]}", "tag", "a", "tables", "table", "ks.u");
-    assert_int_equal(snapshots_remove_tables(first, gone, left, &p.fail), OK);
+    assert_int_equal(snapshots_remove_tables(p.directory, first, gone, left, &p.fail), OK);
     assert_false(is_there(&p, "snapshots/a/ks/t"));
     assert_true(is_there(&p, "snapshots/a/ks/u"));
     json_decref(gone);

@@ -152,7 +152,7 @@ static void test_a_snapshot_loses_a_table(void **state)
     json_t *tables = json_pack("[s]", "ks.t"), *manifest = json_pack("{s:[]}", "tables");
     assert_int_equal(mkdir(inside("ks"), 0700), 0);
     assert_int_equal(mkdir(inside("ks/t"), 0700), 0);
-    assert_int_equal(snapshots_remove_tables(base, tables, manifest, &fail), OK);
+    assert_int_equal(snapshots_remove_tables(base, base, tables, manifest, &fail), OK);
     assert_string_equal(steps, "frdx");
     json_decref(tables);
     json_decref(manifest);

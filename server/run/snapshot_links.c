@@ -1,0 +1,153 @@
+/* See snapshot_links.h. */
+#include "server/run/snapshot_links.h"
+
+#include "cql/base/buf.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <glob.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define NOTES "snapshot.links"
+
+enum { DEPTH = 4 }; /* of a place below the data directory */
+
+static const char *join(struct arena *a, const char *directory, const char *name)
+{
+    return arena_cstr(a, arena_printf(a, "%s/%s", directory, name));
+}
+
+/* True if the data directory has that name for something else, or may have later. */
+static bool is_taken(const char *data_directory, const char *name, struct arena *a)
+{
+    static const char *const own[] = {"alive", "audit",  "backups",  "commitlog",
+                                      "node",  "shards", "snapshots"};
+    struct stat s;
+    for (size_t i = 0; i < sizeof own / sizeof *own; i++)
+        if (strcmp(name, own[i]) == 0)
+            return true;
+    return stat(join(a, data_directory, name), &s) == 0 && !S_ISDIR(s.st_mode);
+}
+
+const char *snapshot_links_place(const char *data_directory, const json_t *manifest,
+                                 const json_t *table, struct arena *a)
+{
+    const char *tag = json_string_value(json_object_get(manifest, "tag")),
+               *name = json_string_value(json_object_get(table, "table")), *dot = strchr(name, '.'),
+               *id = json_string_value(json_object_get(table, "id"));
+    if (json_is_true(json_object_get(manifest, "kept")) || *tag == 0 || *tag == '.' ||
+        strchr(tag, '/') || id == NULL || id[strspn(id, "0123456789abcdef-")])
+        return NULL;
+    const char *keyspace = arena_cstr(a, bytes_of(name, (size_t)(dot - name)));
+    struct buf path = buf_in(a);
+    buf_printf(&path, "%s/%s%s/%s-", data_directory, keyspace,
+               is_taken(data_directory, keyspace, a) ? "-keyspace" : "", dot + 1);
+    for (; *id; id++)
+        if (*id != '-')
+            buf_u8(&path, (uint8_t)*id);
+    buf_printf(&path, "/snapshots/%s", tag);
+    return arena_cstr(a, buf_bytes(&path));
+}
+
+/* Links a file as to/name, and makes the directories on the way there. */
+static err_t link_as(const char *file, const char *to, const char *name, struct fail *fail)
+{
+    char *path = arena_cstr(fail->arena, arena_printf(fail->arena, "%s/%s", to, name));
+    for (char *slash = path; (slash = strchr(slash + 1, '/'));) {
+        *slash = 0;
+        (void)mkdir(path, 0750); /* link(2) tells what is missing */
+        *slash = '/';
+    }
+    if (link(file, path) == 0)
+        return OK;
+    return fail_set(fail, errno == ENOSPC ? ERR_DISK_FULL : ERR_IO, "cannot link %s: %s", path,
+                    strerror(errno));
+}
+
+static err_t link_file(const char *from, const char *to, const char *name, struct fail *fail)
+{
+    return link_as(join(fail->arena, from, name), to, name, fail);
+}
+
+err_t snapshot_links_note(const char *data_directory, const char *directory, const char *name,
+                          struct fail *fail)
+{
+    struct arena *a = fail->arena;
+    return link_as(join(a, directory, "schema"), join(a, data_directory, NOTES), name, fail);
+}
+
+err_t snapshot_links_make(const char *place, const char *directory, const json_t *table,
+                          struct fail *fail)
+{
+    const char *name = json_string_value(json_object_get(table, "table")), *dot = strchr(name, '.');
+    size_t i;
+    json_t *shard;
+    TRY(link_file(directory, place, "schema", fail));
+    TRY(link_file(directory, place, "schema.cql", fail));
+    json_array_foreach(json_object_get(table, "shards"), i, shard)
+    {
+        struct bytes file = arena_printf(fail->arena, "%.*s/%s/%03lld/data.mdb", (int)(dot - name),
+                                         name, dot + 1, (long long)json_integer_value(shard));
+        TRY(link_file(directory, place, arena_cstr(fail->arena, file), fail));
+    }
+    return OK;
+}
+
+void snapshot_links_tidy(const char *place, struct arena *a)
+{
+    char *path = arena_cstr(a, bytes_str(place));
+    for (int i = 1; i < DEPTH; i++) {
+        *strrchr(path, '/') = 0;
+        (void)rmdir(path);
+    }
+}
+
+json_t *snapshot_links_find(const char *data_directory, struct arena *a)
+{
+    struct buf pattern = buf_in(a);
+    json_t *all = json_array();
+    glob_t found = {0};
+    for (const char *p = data_directory; *p; p++)
+        buf_printf(&pattern, "%s%c", strchr("*?[\\", *p) ? "\\" : "", *p);
+    buf_put_str(&pattern, "/*/*-*/snapshots/*");
+    if (glob(arena_cstr(a, buf_bytes(&pattern)), 0, NULL, &found) == 0)
+        for (size_t i = 0; i < found.gl_pathc; i++)
+            json_array_append_new(all, json_string(found.gl_pathv[i]));
+    globfree(&found);
+    return all;
+}
+
+static bool is_file(const char *path, const struct stat *that)
+{
+    struct stat s;
+    return stat(path, &s) == 0 && s.st_ino == that->st_ino && s.st_dev == that->st_dev;
+}
+
+err_t snapshot_links_sweep(const char *data_directory,
+                           err_t (*remove)(const char *place, struct fail *fail), struct fail *fail)
+{
+    struct arena *a = fail->arena;
+    const char *notes = join(a, data_directory, NOTES), *top = join(a, data_directory, "snapshots");
+    DIR *d = opendir(notes);
+    json_t *places = NULL;
+    err_t err = OK;
+    for (struct dirent *e; d && err == OK && (e = readdir(d));) {
+        const char *note = join(a, notes, e->d_name);
+        struct stat schema;
+        if (e->d_name[0] == '.' || stat(note, &schema) != 0 ||
+            is_file(join(a, join(a, top, e->d_name), "schema"), &schema))
+            continue;
+        places = places ? places : snapshot_links_find(data_directory, a);
+        for (size_t i = 0; i < json_array_size(places) && err == OK; i++) {
+            const char *place = json_string_value(json_array_get(places, i));
+            err = is_file(join(a, place, "schema"), &schema) ? remove(place, fail) : OK;
+        }
+        if (err == OK)
+            (void)unlink(note);
+    }
+    if (d)
+        closedir(d);
+    json_decref(places);
+    return err;
+}

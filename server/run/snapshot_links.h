@@ -1,0 +1,40 @@
+/* Each table of a snapshot is also where scripts for Cassandra look for it:
+ *
+ *   DATA/<keyspace>/<table>-<id, 32 digits>/snapshots/<tag>/
+ *
+ * That is a whole snapshot of this one table, laid out as snapshots.h says, whose files are hard
+ * links: of a symbolic link tar would pack nothing. So what a script has packed there can be
+ * restored when it is unpacked at the same place, on any node. A keyspace that is called as
+ * something of the node's own has the directory <keyspace>-keyspace.
+ *
+ * The places go with their snapshot, also when somebody moves that away or the process dies: a
+ * further link to its file `schema`, DATA/snapshot.links/<name>, tells them from unpacked ones. */
+#ifndef SERVER_RUN_SNAPSHOT_LINKS_H
+#define SERVER_RUN_SNAPSHOT_LINKS_H
+
+#include "cql/base/arena.h"
+#include "cql/base/err.h"
+
+#include <jansson.h>
+
+/* Returns that place, in a, for one of a manifest's tables. NULL: the manifest's texts are no names
+ * of files, or the snapshot has no files. */
+const char *snapshot_links_place(const char *data_directory, const json_t *manifest,
+                                 const json_t *table, struct arena *a);
+/* Makes the place, and in it links to the files that the snapshot in `directory` has of the table,
+ * and to its schema. The manifest is the caller's to write. */
+err_t snapshot_links_make(const char *place, const char *directory, const json_t *table,
+                          struct fail *fail) MUST_USE;
+/* Notes that the snapshot in `directory`, which is to have that name, gets places. */
+err_t snapshot_links_note(const char *data_directory, const char *directory, const char *name,
+                          struct fail *fail) MUST_USE;
+/* Has `remove` remove the places of snapshots that are gone. */
+err_t snapshot_links_sweep(const char *data_directory,
+                           err_t (*remove)(const char *place, struct fail *fail),
+                           struct fail *fail) MUST_USE;
+/* Removes the directories above a place that is gone, as far as they are empty. */
+void snapshot_links_tidy(const char *place, struct arena *a);
+/* Returns all directories that look like such places, as a new array of texts. */
+json_t *snapshot_links_find(const char *data_directory, struct arena *a);
+
+#endif
