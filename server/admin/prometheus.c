@@ -13,16 +13,23 @@ static const struct {
 #undef X
 };
 
+void prometheus_family_named(struct prometheus *p, const char *name, const char *type,
+                             const char *help)
+{
+    p->name = name;
+    buf_printf(p->out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
+}
+
 void prometheus_family(struct prometheus *p, enum metric m)
 {
-    p->name = families[m].name;
-    buf_printf(p->out, "# HELP %s %s\n# TYPE %s %s\n", p->name, families[m].help, p->name,
-               families[m].type);
+    prometheus_family_named(p, families[m].name, families[m].type, families[m].help);
 }
 
 static void put_value(struct buf *out, double value)
 {
-    if (value == (double)(int64_t)value && value > -1e15 && value < 1e15)
+    if (value != value)
+        buf_put_str(out, " NaN\n");
+    else if (value == (double)(int64_t)value && value > -1e15 && value < 1e15)
         buf_printf(out, " %lld\n", (long long)value);
     else
         buf_printf(out, " %.15g\n", value);

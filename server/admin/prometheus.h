@@ -22,6 +22,9 @@ struct prometheus {
 
 /* Announces a family. */
 void prometheus_family(struct prometheus *p, enum metric m);
+/* Announces one that is not in the list; name must outlive its samples. */
+void prometheus_family_named(struct prometheus *p, const char *name, const char *type,
+                             const char *help);
 /* Writes one sample. Its labels follow as name, value, …, NULL; a value may be any text. */
 void prometheus_put(struct prometheus *p, double value, ...) __attribute__((sentinel));
 /* Writes one sample with count labels. */

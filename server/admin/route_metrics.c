@@ -1,5 +1,6 @@
 /* GET /metrics: what an operator's Prometheus collects. Names follow its conventions (base units,
  * _total of counters); one family a question. */
+#include "server/admin/cassandra_metrics.h"
 #include "server/admin/health.h"
 #include "server/admin/hour.h"
 #include "server/admin/prometheus.h"
@@ -416,11 +417,18 @@ static void metrics_answer(struct admin_request *r)
     put_health(&p, r->admin, s);
     if (s->threads_count)
         put_counted(&p, r, s);
+    if (s->threads_count && admin_text(r, "names"))
+        cassandra_metrics_put(&p, r->admin, s);
     admin_answer_text(r, 200, PROMETHEUS_CONTENT_TYPE);
 }
 
-/* Text, not JSON. */
+/* ?names=cassandra: with those of cassandra_metrics.h too. Text, not JSON. */
 void route_metrics(struct admin_request *r)
 {
+    const char *names = admin_text(r, "names");
+    if (names && strcmp(names, "cassandra") != 0) {
+        admin_refuse(r, 400, "names: cassandra is expected, not \"%s\"", names);
+        return;
+    }
     snapshot_take_if_able(r, SNAPSHOT_TABLES | SNAPSHOT_HINTS | SNAPSHOT_REPAIR, metrics_answer);
 }

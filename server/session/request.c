@@ -402,6 +402,7 @@ void request_fail(struct request *r, err_t err)
     if (out == NULL)
         return;
     r->host->counters.errors++;
+    r->host->counters.logins_refused += err == ERR_BAD_CREDENTIALS;
     if (r->measured != COORDINATED)
         metrics_count_failure(&r->host->coord.metrics, r->measured, r->consistency, err);
     response_put_error(out, &r->fail, r->version);

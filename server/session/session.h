@@ -109,7 +109,7 @@ struct session_host {
     struct slow_log *slow; /* see slow.c; NULL until there is one */
     uint64_t next_session_id;
     struct {
-        uint64_t requests, errors, overloaded, timeouts;
+        uint64_t requests, errors, overloaded, timeouts, logins_refused;
         uint64_t held; /* times that a session had to wait for memory */
         uint64_t prepared_executed, regular_executed, prepared_evicted;
         /* How many partitions logged batches changed, and unlogged ones. */

@@ -30,6 +30,7 @@ void shard_metrics_take(struct shard *s, struct shard_metrics *x)
         .errors = h->counters.errors,
         .overloaded = h->counters.overloaded,
         .timeouts = h->counters.timeouts,
+        .logins_refused = h->counters.logins_refused,
         .sessions = h->sessions_count,
         .requests_in_flight = h->requests_count,
         .sessions_held = h->starved_count,
@@ -98,6 +99,7 @@ void shard_metrics_add(struct shard_metrics *into, const struct shard_metrics *f
     into->errors += from->errors;
     into->overloaded += from->overloaded;
     into->timeouts += from->timeouts;
+    into->logins_refused += from->logins_refused;
     into->sessions += from->sessions;
     into->requests_in_flight += from->requests_in_flight;
     into->prepared += from->prepared;

@@ -41,7 +41,7 @@ struct shard_metrics {
     struct hinter_stats hints;
     uint64_t hints_stored, batches_stored;
     /* Of clients. */
-    uint64_t requests, errors, overloaded, timeouts;
+    uint64_t requests, errors, overloaded, timeouts, logins_refused;
     uint64_t sessions, requests_in_flight, prepared;
     uint64_t prepared_executed, regular_executed, prepared_evicted;
     /* Partitions of logged batches, and of unlogged ones. */

@@ -87,6 +87,7 @@ def test_each_alert_fires(tmp_path):
 def test_each_query_of_the_dashboard_is_one(tmp_path):
     found = queries()
     assert len(found) > 80
+    assert all(q.startswith('1000 * ') for q in found if re.search('_time(stamp)?_seconds', q))
     path = tmp_path / 'queries.yml'
     path.write_text(json.dumps({'groups': [{'name': 'dashboard', 'rules': [
         {'record': f'q{i}', 'expr': q} for i, q in enumerate(found)]}]}))

@@ -184,6 +184,7 @@ static json_t *targets_of(const struct metric *m)
         : of_table         ? "topk(10, sum by (keyspace, table) (@" OF "))"
         : strcmp(m->name, "helenus_health") == 0   ? "max by (item) (@" OF ") > 0"
         : ends_with(m->name, "_timestamp_seconds") ? "1000 * min by (instance) (@" OF ")"
+        : ends_with(m->name, "_time_seconds")      ? "1000 * @" OF
                                                    : "@" OF;
     return json_pack("[o]", target('A', "__auto", query, m->name));
 #undef OF
