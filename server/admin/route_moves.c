@@ -57,11 +57,30 @@ static json_t *waits_for(const struct control *c, const struct metadata_state *s
     return list;
 }
 
+/* The keyspaces whose replication is not yet what ALTER KEYSPACE has asked for. */
+static json_t *being_placed(const struct schema *s)
+{
+    json_t *list = json_array();
+    const struct keyspace *ks;
+    for (size_t i = 0; (ks = schema_next_keyspace(s, &i));)
+        if (ks->asked.options.count)
+            json_array_append_new(list, json_of(ks->name));
+    return list;
+}
+
+/* True while this node has ranges to get: it joins, has missed some, or rebuilds a shard. */
+static bool lacks_ranges(const struct control *c)
+{
+    const struct member *self = view_self(c->view);
+    return self == NULL || self->is_joining || self->lacks == LACKS_ROWS ||
+           owed_has(&c->view->missed, &self->host_id);
+}
+
 /* {"step": "WAITING", "COPY" or "BOTH", "changes": [{"id": text, "kind", "host_id", "address",
  * "replaces", "token": the first of who goes, "planned", "loss_accepted"}], "waits_for":
  * ["ip:port"], "leaves", "left": whether this node is about to leave, or has, "asked": how many
  * requests to change the members are over since the start, "done": whether the last one was,
- * "outcome": its words} */
+ * "outcome": its words, "placing": [keyspaces], "lacks_ranges", "has_down": whether a member is} */
 void route_moves(struct admin_request *r)
 {
     const struct control *c = r->admin->control;
@@ -74,12 +93,13 @@ void route_moves(struct admin_request *r)
     for (uint8_t i = 0; i < s->changes.count; i++)
         json_array_append_new(changes, change_json(c, &s->changes.items[i]));
     const struct change *own = change_of_member(&s->changes, metadata_self(c->metadata));
-    admin_answer(r,
-                 json_pack("{s:s,s:o,s:o,s:b,s:b,s:I,s:b,s:o}", "step", step_name(s->changes.step),
-                           "changes", changes, "waits_for", waits_for(c, s), "leaves",
-                           (int)(own && own->kind == CHANGE_LEAVE), "left", (int)c->left, "asked",
-                           (json_int_t)c->asked, "done", (int)(c->asked_err == OK), "outcome",
-                           json_of(buf_bytes(&c->asked_text))));
+    admin_answer(
+        r, json_pack("{s:s,s:o,s:o,s:b,s:b,s:I,s:b,s:o,s:o,s:b,s:b}", "step",
+                     step_name(s->changes.step), "changes", changes, "waits_for", waits_for(c, s),
+                     "leaves", (int)(own && own->kind == CHANGE_LEAVE), "left", (int)c->left,
+                     "asked", (json_int_t)c->asked, "done", (int)(c->asked_err == OK), "outcome",
+                     json_of(buf_bytes(&c->asked_text)), "placing", being_placed(c->view->schema),
+                     "lacks_ranges", (int)lacks_ranges(c), "has_down", (int)c->view->has_down));
 }
 
 /* --- What is asked for ------------------------------------------------------------------------ */

@@ -19,6 +19,55 @@ void route_settings(struct admin_request *r)
     admin_answer(r, o);
 }
 
+/* {name: text or null}, as the node was started: the options that nodetool shows. Others stay with
+ * system_views.settings, which asks for a login. */
+void route_options(struct admin_request *r)
+{
+    static const char *const shown[] = {"audit_logging_options.",
+                                        "full_query_logging_options.",
+                                        "batchlog_replay_",
+                                        "column_index_size",
+                                        "compaction_throughput",
+                                        "concurrent_",
+                                        "credentials_",
+                                        "permissions_",
+                                        "roles_",
+                                        "internode_tcp_",
+                                        "internode_streaming_"};
+    const struct node *n = r->admin->node;
+    json_t *o = json_object();
+    for (size_t i = 0; i < n->settings_count; i++)
+        for (size_t k = 0; k < sizeof shown / sizeof *shown; k++)
+            if (bytes_starts_with(n->settings[i].name, bytes_str(shown[k])))
+                json_object_set_new(o, arena_cstr(&r->arena, n->settings[i].name),
+                                    json_of(n->settings[i].value));
+    admin_answer(r, o);
+}
+
+/* ?keyspace=&tables=: {"keyspace.table": {name: text}}: the option `compaction` of tables */
+void route_compactionoptions(struct admin_request *r)
+{
+    if (!request_check_tables(r))
+        return;
+    json_t *names = request_tables(r), *all = json_object(), *v;
+    size_t i;
+    json_array_foreach(names, i, v)
+    {
+        const char *name = json_string_value(v), *dot = strchr(name, '.');
+        const struct table *t =
+            schema_table(r->admin->control->view->schema, bytes_of(name, (size_t)(dot - name)),
+                         bytes_str(dot + 1));
+        json_t *o = json_object();
+        for (size_t k = 0; t && k < t->options.compaction.count; k++) {
+            const struct option_pair *x = &t->options.compaction.items[k];
+            json_object_set_new(o, arena_cstr(&r->arena, x->key), json_of(x->value));
+        }
+        json_object_set_new(all, name, o);
+    }
+    json_decref(names);
+    admin_answer(r, all);
+}
+
 /* --- What shards have ------------------------------------------------------------------------- */
 
 static void settings_told(struct admin_request *r)
@@ -70,6 +119,12 @@ void route_setstreamthroughput(struct admin_request *r)
     set_amount(r, "stream_throughput_bytes", "bytes", INT64_MAX, 1);
 }
 
+/* Likewise. */
+void route_setinterdcstreamthroughput(struct admin_request *r)
+{
+    set_amount(r, "inter_dc_throughput_bytes", "bytes", INT64_MAX, 1);
+}
+
 /* The datacenters without hints, with or without one more. */
 static void change_dcs(struct admin_request *r, bool disabled)
 {
@@ -117,9 +172,9 @@ void route_settraceprobability(struct admin_request *r)
 /* The setting of a type of timeout; NULL after a refusal. */
 static const char *timeout_key(struct admin_request *r)
 {
-    static const char *const known[] = {"read",         "range",    "write",
-                                        "counterwrite", "truncate", "misc"};
-    static const char *const others[] = {"cascontention", "internodeconnect", "internodeuser",
+    static const char *const known[] = {"read",     "range", "write",        "counterwrite",
+                                        "truncate", "misc",  "cascontention"};
+    static const char *const others[] = {"internodeconnect", "internodeuser",
                                          "internodestreaminguser"};
     const char *type = admin_text(r, "type");
     for (size_t i = 0; type && i < sizeof known / sizeof *known; i++)
@@ -131,7 +186,8 @@ static const char *timeout_key(struct admin_request *r)
             return NULL;
         }
     admin_refuse(r, 400,
-                 "timeout_type: read, range, write, truncate or misc is expected, not \"%s\"",
+                 "timeout_type: read, range, write, counterwrite, cascontention, truncate or misc "
+                 "is expected, not \"%s\"",
                  type ? type : "");
     return NULL;
 }

@@ -50,7 +50,7 @@ struct config {
     struct auto_repair_settings auto_repair;
     struct denylist_options denylist;
     /* 0: there is no bound. */
-    int64_t stream_bytes_per_s, hints_bytes_per_s;
+    int64_t stream_bytes_per_s, inter_dc_bytes_per_s, hints_bytes_per_s;
     size_t request_memory_bytes;
 
     /* The number of event loops. */

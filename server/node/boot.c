@@ -11,6 +11,7 @@
 #include "server/parts/upkeep.h"
 #include "server/parts/vectors_ahead.h"
 #include "server/parts/view_teller.h"
+#include "server/shard/sampler.h"
 #include "server/views/vtables.h"
 
 #include <stdlib.h>
@@ -136,6 +137,7 @@ void boot_add_parts(struct shard *s)
     handover_new(s);
     counters_new(s);
     backup_new(s);
+    sampler_new(s);
     if (s->id == 0)
         view_teller_new(s);
     if (s->id == 0 && s->node->denylist)

@@ -168,12 +168,13 @@ static json_int_t number_of(const json_t *args, const char *name)
 }
 
 /* args: {"command": number, "since": line} → {"command", "id", "keyspace", "state": "running",
- * "completed", "failed" or "cancelled", "error": text or null, "automatic", "incremental",
- * "preview": bool, "started_ms", "ended_ms": or null, "tables", "ranges", "sessions",
- * "sessions_ended", "sessions_failed", "progress": {"percent", "leaves_compared",
- * "leaves_differed", "rows_differed", "rows_moved", "rows_healed", "bytes_compared",
- * "bytes_moved"}, "lines_said", "lines": [{"n", "time_ms", "kind", "text"}], "next": the line to
- * ask for next}. It is all said when the state is not running and next = lines_said. */
+ * "completed", "failed" or "cancelled", "error": text or null, "moved": the error is that replicas
+ * changed, "automatic", "incremental", "preview": bool, "started_ms", "ended_ms": or null,
+ * "tables", "ranges", "sessions", "sessions_ended", "sessions_failed", "progress": {"percent",
+ * "leaves_compared", "leaves_differed", "rows_differed", "rows_moved", "rows_healed",
+ * "bytes_compared", "bytes_moved"}, "lines_said", "lines": [{"n", "time_ms", "kind", "text"}],
+ * "next": the line to ask for next}. It is all said when the state is not running and next =
+ * lines_said. */
 static void status(struct repairer *r, struct message_admin *m)
 {
     json_int_t number = number_of(m->args, "command"), since = number_of(m->args, "since");
@@ -185,8 +186,10 @@ static void status(struct repairer *r, struct message_admin *m)
         return;
     }
     json_t *out = info_json(&i);
-    if (out)
+    if (out) {
+        json_object_set_new(out, "moved", json_boolean(i.err == ERR_STALE_EPOCH));
         put_lines(r, (uint32_t)number, since > 0 ? (uint64_t)since : 0, out);
+    }
     reply(r, m, out);
 }
 

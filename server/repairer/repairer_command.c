@@ -330,6 +330,9 @@ static int64_t share_of(const struct command *c, uint32_t sessions)
 {
     int64_t of_node = c->repairer->shard->stream_bytes_per_s,
             own = c->moves ? c->repairer->pace.rate : c->bytes_per_s;
+    int64_t far = c->is_far ? c->repairer->shard->inter_dc_bytes_per_s : 0;
+    if (far && (of_node == 0 || far < of_node))
+        of_node = far;
     int64_t share = of_node ? of_node / sessions + 1 : 0;
     if (own)
         own = own / sessions_max(c) + 1;

@@ -279,6 +279,7 @@ static void fill_node(struct server *s, const struct directory *d)
         .auto_repair = &c->auto_repair,
         .denylist = &c->denylist,
         .stream_bytes_per_s = c->stream_bytes_per_s,
+        .inter_dc_bytes_per_s = c->inter_dc_bytes_per_s,
         .hints_bytes_per_s = c->hints_bytes_per_s,
         .cluster_name = bytes_str(c->cluster_name),
         .data_center = bytes_str(c->data_center),

@@ -25,7 +25,7 @@ struct node {
     const struct denylist_options *denylist;
     /* The rows that repair moves, and the hints that a node may get of all others together. Both
      * are bounds to begin with; 0 stands for none. */
-    int64_t stream_bytes_per_s, hints_bytes_per_s;
+    int64_t stream_bytes_per_s, inter_dc_bytes_per_s, hints_bytes_per_s;
     /* Is shared by the hints of all shards. boot_shards() sets it. */
     struct hints_pace *hints_pace;
     struct uuid host_id;

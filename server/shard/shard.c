@@ -6,6 +6,7 @@
 #include "repair/record.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_settings.h"
+#include "server/shard/sampler.h"
 #include "server/shard/writes_for_others.h"
 #include "storage/horizon.h"
 
@@ -262,6 +263,7 @@ void shard_init(struct shard *s, const struct node *node, uint16_t id, struct st
     load_records(s, view->schema);
     stand_or_go_on(s, view);
     s->stream_bytes_per_s = node->stream_bytes_per_s;
+    s->inter_dc_bytes_per_s = node->inter_dc_bytes_per_s;
     s->hints_bytes_per_s = node->hints_bytes_per_s;
     arena_init(&s->shown, 0);
 }
@@ -565,6 +567,8 @@ static bool try_write(struct shard *s, struct message *m)
         message_reply(&s->out, m, err);
         return true;
     }
+    if (__builtin_expect(s->sampler != NULL, 0))
+        sampler_note_write(s->sampler, w);
     struct histogram *also = latency_of(s, store_table_written(s->store), TABLE_WRITE);
     if (w->log && seq > safe_seq(s))
         measure_later(s, seq, also);
@@ -673,6 +677,8 @@ static void handle_read(struct shard *s, struct message *m)
                                       &r->result, &r->more, &seq);
     r->tombstones = store_tombstones_read(s->store) - tombstones;
     r->horizon_s = own_s;
+    if (__builtin_expect(s->sampler != NULL, 0))
+        sampler_note_read(s->sampler, r);
     if (r->digest_wanted && r->command->with_tombstones && err == OK)
         err = coord_read_digest(r);
     bool is_range = r->command->is_range;

@@ -15,6 +15,7 @@
 
 struct horizons;
 struct repair_records;
+struct sampler;
 
 enum { SHARD_WRITES = 32, SHARD_PARTS_MAX = 24 };
 
@@ -76,7 +77,9 @@ struct shard {
      * or purge begins meanwhile. */
     uint32_t file_jobs;
     /* The node's, until they are changed: see settings.def. */
-    int64_t stream_bytes_per_s, hints_bytes_per_s;
+    int64_t stream_bytes_per_s, inter_dc_bytes_per_s, hints_bytes_per_s;
+    /* Is told of reads and writes while somebody wants to know (sampler.h); else NULL. */
+    struct sampler *sampler;
     /* Serve VERB_SCAN. */
     struct scans scans;
     /* Writes that wait for the log, those of a turn together, for their latency: a ring, whose

@@ -108,9 +108,14 @@ logins and exit statuses.
 {table(("command", "what it does"), working)}
 ## Nothing to do
 
-These end with exit status 0, so that scripts go on.
+These say so on standard error and end with exit status 0, so that scripts go on.
 
 {by_reason("commands", having("NEEDLESS"))}
+## Values without effect
+
+These print what the configuration has, laid out as Cassandra does, and say why on standard error.
+
+{by_reason("commands", having("NOMINAL"))}
 ## Refused
 
 These say why, and end with exit status 1.

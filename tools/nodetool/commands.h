@@ -48,6 +48,8 @@ json_t *nodetool_ask(struct nodetool *n, enum nodetool_method method, const char
 int nodetool_refuse(struct nodetool *n, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Tells the user what went wrong, as "error: words". Returns EXIT_FAILED. */
 int nodetool_error(struct nodetool *n, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Tells the user, on stderr, of something that is no failure. */
+void nodetool_note(struct nodetool *n, const char *why);
 /* True if that option was given, which is then refused for that reason. */
 bool nodetool_without(struct nodetool *n, const char *option, const char *why);
 /* Returns the command's word i, or NULL when there are not so many. */
@@ -58,6 +60,15 @@ bool nodetool_has(const struct nodetool *n, const char *option);
 int nodetool_post(struct nodetool *n, const char *command, json_t *args);
 /* Prints the "warnings" of an answer, a line each. */
 void nodetool_put_warnings(struct nodetool *n, const json_t *answer);
+
+/* Returns {"keyspace", "tables"} of the words "[<keyspace> <tables>...]". In storage.c. */
+json_t *nodetool_tables(const struct nodetool *n);
+/* Waits while ALTER KEYSPACE moves the data of that keyspace, unless a node is down, for which that
+ * may wait for ever. Returns the exit status. In topology.c. */
+int nodetool_await_replicas(struct nodetool *n, const char *keyspace);
+/* Prints the value of an option of the node between two texts. In nominal.c. */
+int nodetool_show_option(struct nodetool *n, const char *before, const char *option,
+                         const char *fallback, const char *after);
 
 /* --- Reading answers -------------------------------------------------------------------------- */
 
@@ -104,7 +115,8 @@ void table_print(const struct table *t, const char *separator, struct buf *out);
 void table_print_rows(const struct table *t, uint32_t first, uint32_t end, const char *separator,
                       struct buf *out);
 
-#define COMMAND(name, words, least, most, help) nodetool_function command_##name;
+#define COMMAND(name, words, least, most, help)      nodetool_function command_##name;
+#define NOMINAL(name, words, least, most, help, why) nodetool_function command_##name;
 #include "tools/nodetool/commands.def"
 
 #endif

@@ -181,7 +181,10 @@ void nodetool_help_command(struct buf *out, const struct nodetool_command *c)
     if (c->how == COMMAND_WORKS)
         return;
     buf_put_str(out, "NOTE\n");
-    put_paragraph(out, INDENT, c->how == COMMAND_NEEDLESS ? "Does nothing:" : "Not possible:");
+    put_paragraph(out, INDENT,
+                  c->how == COMMAND_NEEDLESS  ? "Does nothing:"
+                  : c->how == COMMAND_NOMINAL ? "What it shows has no effect:"
+                                              : "Not possible:");
     put_paragraph(out, INDENT, c->why);
     buf_u8(out, '\n');
 }
@@ -195,7 +198,10 @@ void nodetool_help_all(struct buf *out)
                      "The most commonly used nodetool commands are:\n");
     for (uint32_t i = 0, n = nodetool_commands_count(); i < n; i++) {
         const struct nodetool_command *c = nodetool_command_at(i);
-        buf_printf(out, "    %-*s%s\n", COMMAND_COLUMN, c->name, c->help);
+        buf_printf(out, "    %-*s%s%s\n", COMMAND_COLUMN, c->name, c->help,
+                   c->how == COMMAND_WORKS     ? ""
+                   : c->how == COMMAND_MISSING ? " [not possible]"
+                                               : " [no effect]");
     }
     buf_put_str(out,
                 "\nSee 'nodetool help <command>' for more information on a specific command.\n\n");

@@ -33,6 +33,15 @@ static const struct item items[] = {
                  .help = h,               \
                  .how = COMMAND_NEEDLESS, \
                  .why = y}},
+#define NOMINAL(n, w, l, m, h, y)        \
+    {.command = {.name = #n,             \
+                 .words = w,             \
+                 .words_least = l,       \
+                 .words_most = m,        \
+                 .help = h,              \
+                 .how = COMMAND_NOMINAL, \
+                 .why = y,               \
+                 .function = command_##n}},
 #define MISSING(n, w, l, m, h, y)        \
     {.command = {.name = #n,             \
                  .words = w,             \
@@ -47,6 +56,7 @@ static const struct item items[] = {
 static const struct nodetool_option options[] = {
 #define COMMAND(n, w, l, m, h)     {0},
 #define NEEDLESS(n, w, l, m, h, y) {0},
+#define NOMINAL(n, w, l, m, h, y)  {0},
 #define MISSING(n, w, l, m, h, y)  {0},
 #define OPTION(n, t, v, h)         {n, TAKES_##t, v, h},
 #include "tools/nodetool/commands.def"

@@ -21,14 +21,14 @@ struct nodetool_option {
     const char *help;
 };
 /* How a command is served. */
-enum nodetool_how { COMMAND_WORKS, COMMAND_NEEDLESS, COMMAND_MISSING };
+enum nodetool_how { COMMAND_WORKS, COMMAND_NEEDLESS, COMMAND_NOMINAL, COMMAND_MISSING };
 struct nodetool_command {
     const char *name, *words;
     uint32_t words_least, words_most;
     const char *help;
     enum nodetool_how how;
     const char *why;             /* one line; NULL of one that works */
-    nodetool_function *function; /* NULL of any other */
+    nodetool_function *function; /* NULL of one that is needless or missing */
     const struct nodetool_option *options;
     uint32_t options_count;
 };

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-enum { POLL_MS = 100, FIRST_POLLS = 20, FIRST_POLL_MS = 10 };
+enum { POLL_MS = 100, FIRST_POLLS = 20, FIRST_POLL_MS = 10, TRIES_MAX = 10 };
 
 /* --- repair ----------------------------------------------------------------------------------- */
 
@@ -82,8 +82,9 @@ static json_t *repair_options(struct nodetool *n)
     return o;
 }
 
-/* Shows what a command says until it is over: see admin_repair_status(). */
-static int follow(struct nodetool *n, int64_t command)
+/* Shows what a command says until it is over: see admin_repair_status(). One that ends as the
+ * keyspace has got other replicas has not failed, if *again is true; else that is made false. */
+static int follow(struct nodetool *n, int64_t command, bool *again)
 {
     int64_t since = 0;
     for (uint32_t polls = 0;; polls++) {
@@ -94,6 +95,12 @@ static int follow(struct nodetool *n, int64_t command)
         size_t i;
         if (a == NULL)
             return n->status;
+        if (*again && json_flag(a, "moved")) {
+            print_event(n, n->now_ms ? n->now_ms(n) : 0,
+                        "The replicas have changed: the repair begins again");
+            json_decref(a);
+            return n->status;
+        }
         json_array_foreach(json_object_get(a, "lines"), i, line)
             print_event(n, json_int(line, "time_ms"), json_text(line, "text"));
         since = json_int(a, "next");
@@ -107,14 +114,17 @@ static int follow(struct nodetool *n, int64_t command)
         json_decref(a);
         if (n->flush)
             n->flush(n);
-        if (over)
+        if (over) {
+            *again = false;
             return n->status;
+        }
         if (n->pause)
             n->pause(n, polls < FIRST_POLLS ? FIRST_POLL_MS : POLL_MS);
     }
 }
 
-static int repair_keyspace(struct nodetool *n, const char *ks, const json_t *options)
+/* again: as follow() takes it. */
+static int repair_once(struct nodetool *n, const char *ks, const json_t *options, bool *again)
 {
     json_t *tables = json_array();
     for (uint32_t i = 1; i < n->options->words_count; i++)
@@ -128,7 +138,22 @@ static int repair_keyspace(struct nodetool *n, const char *ks, const json_t *opt
     if (command == 0)
         print_event(n, n->now_ms ? n->now_ms(n) : 0, json_text(a, "message"));
     json_decref(a);
-    return command ? follow(n, command) : n->status;
+    *again &= command != 0;
+    return command ? follow(n, command, again) : n->status;
+}
+
+/* Who raises a keyspace's replication repairs it next, and means the new replicas. */
+static int repair_keyspace(struct nodetool *n, const char *ks, const json_t *options)
+{
+    bool again = true;
+    for (int tries = 1; again && n->status == EXIT_FINE; tries++) {
+        again = tries < TRIES_MAX;
+        if (tries > 1 && n->pause)
+            n->pause(n, tries * POLL_MS);
+        if (nodetool_await_replicas(n, ks) == EXIT_FINE)
+            repair_once(n, ks, options, &again);
+    }
+    return n->status;
 }
 
 /* All keyspaces of users, and of the system those that are replicated; system_distributed only when

@@ -68,6 +68,11 @@ void nodetool_put_warnings(struct nodetool *n, const json_t *answer)
             buf_printf(n->out, "Warning: %s\n", json_string_value(json_array_get(warnings, i)));
 }
 
+void nodetool_note(struct nodetool *n, const char *why)
+{
+    buf_printf(n->err, "nodetool: %s: %s\n", n->options->command->name, why);
+}
+
 bool nodetool_without(struct nodetool *n, const char *option, const char *why)
 {
     if (!nodetool_has(n, option))
@@ -130,13 +135,10 @@ int nodetool_run(struct nodetool *n)
         nodetool_help_all(n->out);
         return EXIT_FINE;
     }
-    if (c->how == COMMAND_NEEDLESS) {
-        buf_printf(n->out, "%s: %s\n", c->name, c->why);
-        return EXIT_FINE;
-    }
-    if (c->how == COMMAND_MISSING) {
-        buf_printf(n->err, "nodetool: %s: %s\n", c->name, c->why);
-        return EXIT_REFUSED;
-    }
-    return c->function(n);
+    int status = c->function                 ? c->function(n)
+                 : c->how == COMMAND_MISSING ? EXIT_REFUSED
+                                             : EXIT_FINE;
+    if (c->why && (c->function == NULL || status == EXIT_FINE))
+        nodetool_note(n, c->why);
+    return status;
 }

@@ -150,10 +150,27 @@ int command_getmaxhintwindow(struct nodetool *n)
     return EXIT_FINE;
 }
 
+/* Returns the option of a timeout that only the configuration sets; NULL of any other type. */
+static const char *fixed_timeout(const char *type)
+{
+    static const char *const options[][2] = {
+        {"internodeconnect", "internode_tcp_connect_timeout_in_ms"},
+        {"internodeuser", "internode_tcp_user_timeout_in_ms"},
+        {"internodestreaminguser", "internode_streaming_tcp_user_timeout_in_ms"}};
+    for (size_t i = 0; i < sizeof options / sizeof *options; i++)
+        if (strcmp(type, options[i][0]) == 0)
+            return options[i][1];
+    return NULL;
+}
+
 /* GET gettimeout?type=: {"ms"} */
 int command_gettimeout(struct nodetool *n)
 {
     const char *type = nodetool_word(n, 0);
+    if (fixed_timeout(type))
+        return nodetool_show_option(
+            n, arena_cstr(n->arena, arena_printf(n->arena, "Current timeout for type %s: ", type)),
+            fixed_timeout(type), "0", " ms\n");
     json_t *a = nodetool_ask(n, NODETOOL_GET, "gettimeout", json_pack("{s:s}", "type", type));
     if (a == NULL)
         return n->status;
@@ -168,6 +185,10 @@ int command_settimeout(struct nodetool *n)
     int64_t ms;
     if (!number(n, 1, "timeout_in_ms", 0, INT32_MAX, &ms))
         return n->status;
+    if (fixed_timeout(nodetool_word(n, 0))) {
+        nodetool_note(n, "nothing is changed: connections between nodes go by the configuration");
+        return EXIT_FINE;
+    }
     return nodetool_post(n, "settimeout",
                          json_pack("{s:s,s:I}", "type", nodetool_word(n, 0), "ms", (json_int_t)ms));
 }
@@ -228,15 +249,15 @@ int command_setlogginglevel(struct nodetool *n)
 
 /* --- Throughput ------------------------------------------------------------------------------- */
 
-int command_getstreamthroughput(struct nodetool *n)
+static int show_throughput(struct nodetool *n, const char *what, const char *setting)
 {
     if (nodetool_without(n, "-e", "there are no whole files to send"))
         return n->status;
     json_t *a = settings(n);
     if (a == NULL)
         return n->status;
-    double bytes = json_number(a, "stream_throughput_bytes"), megabits = bytes * 8 / 1e6;
-    buf_put_str(n->out, "Current stream throughput: ");
+    double bytes = json_number(a, setting), megabits = bytes * 8 / 1e6;
+    buf_printf(n->out, "Current %s throughput: ", what);
     if (bytes == 0)
         buf_put_str(n->out, "unlimited\n");
     else if (nodetool_has(n, "-m"))
@@ -249,14 +270,35 @@ int command_getstreamthroughput(struct nodetool *n)
     return n->status;
 }
 
-int command_setstreamthroughput(struct nodetool *n)
+int command_getstreamthroughput(struct nodetool *n)
+{
+    return show_throughput(n, "stream", "stream_throughput_bytes");
+}
+
+int command_getinterdcstreamthroughput(struct nodetool *n)
+{
+    return show_throughput(n, "inter-datacenter stream", "inter_dc_throughput_bytes");
+}
+
+static int set_throughput(struct nodetool *n)
 {
     int64_t v;
     if (nodetool_without(n, "-e", "there are no whole files to send") ||
         !number(n, 0, "value_in_mb", 0, INT32_MAX, &v))
         return n->status;
     int64_t bytes = nodetool_has(n, "-m") ? v * 1024 * 1024 : v * 1000 * 1000 / 8;
-    return nodetool_post(n, "setstreamthroughput", json_pack("{s:I}", "bytes", (json_int_t)bytes));
+    return nodetool_post(n, n->options->command->name,
+                         json_pack("{s:I}", "bytes", (json_int_t)bytes));
+}
+
+int command_setstreamthroughput(struct nodetool *n)
+{
+    return set_throughput(n);
+}
+
+int command_setinterdcstreamthroughput(struct nodetool *n)
+{
+    return set_throughput(n);
 }
 
 /* --- Guardrails ------------------------------------------------------------------------------- */

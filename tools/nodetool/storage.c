@@ -4,8 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* {"keyspace": …, "tables": […]} of "[<keyspace> <tables>...]". */
-static json_t *tables_args(const struct nodetool *n)
+json_t *nodetool_tables(const struct nodetool *n)
 {
     json_t *args = json_object(), *tables = json_array();
     for (uint32_t i = 1; i < n->options->words_count; i++)
@@ -18,7 +17,7 @@ static json_t *tables_args(const struct nodetool *n)
 
 int command_flush(struct nodetool *n)
 {
-    return nodetool_post(n, "flush", tables_args(n));
+    return nodetool_post(n, "flush", nodetool_tables(n));
 }
 
 int command_drain(struct nodetool *n)
@@ -73,6 +72,16 @@ out:
 
 /* --- Walks over what is stored ---------------------------------------------------------------- */
 
+/* Shards are walked over one after another, which keeps any bound that -j sets. */
+static bool refuse_jobs(struct nodetool *n)
+{
+    const char *jobs = nodetool_option(n->options, "-j");
+    if (jobs == NULL || (*jobs && jobs[strspn(jobs, "0123456789")] == 0))
+        return false;
+    nodetool_refuse(n, "jobs: can not convert \"%s\" to a number", jobs);
+    return true;
+}
+
 /* POST compact {"keyspace", "tables"} → {"bytes_before", "bytes_after"} of all files */
 int command_compact(struct nodetool *n)
 {
@@ -81,7 +90,7 @@ int command_compact(struct nodetool *n)
         nodetool_without(n, "--partition", whole) || nodetool_without(n, "-s", whole) ||
         nodetool_without(n, "--user-defined", "there are no SSTables"))
         return n->status;
-    json_t *a = nodetool_ask(n, NODETOOL_POST, "compact", tables_args(n));
+    json_t *a = nodetool_ask(n, NODETOOL_POST, "compact", nodetool_tables(n));
     if (a == NULL)
         return n->status;
     double before = json_number(a, "bytes_before"), after = json_number(a, "bytes_after");
@@ -106,17 +115,17 @@ int command_garbagecollect(struct nodetool *n)
     const char *granularity = nodetool_option(n->options, "-g");
     if (granularity && strcmp(granularity, "ROW") != 0 && strcmp(granularity, "CELL") != 0)
         return nodetool_refuse(n, "granularity: ROW or CELL, not %s", granularity);
-    if (nodetool_without(n, "-j", "shards are walked over one after another"))
+    if (refuse_jobs(n))
         return n->status;
-    return nodetool_post(n, "garbagecollect", tables_args(n));
+    return nodetool_post(n, "garbagecollect", nodetool_tables(n));
 }
 
 /* POST cleanup {"keyspace", "tables"} → {"partitions"} */
 int command_cleanup(struct nodetool *n)
 {
-    if (nodetool_without(n, "-j", "shards are cleaned up one by one"))
+    if (refuse_jobs(n))
         return n->status;
-    json_t *a = nodetool_ask(n, NODETOOL_POST, "cleanup", tables_args(n));
+    json_t *a = nodetool_ask(n, NODETOOL_POST, "cleanup", nodetool_tables(n));
     if (a == NULL)
         return n->status;
     buf_printf(n->out, "Dropped %lld partitions that belong to other nodes\n",
@@ -177,11 +186,11 @@ static int check_tables(struct nodetool *n, const char *command, bool heal, json
 
 int command_scrub(struct nodetool *n)
 {
-    if (nodetool_without(n, "-j", "shards are walked over one after another") ||
-        nodetool_without(n, "-n", "checksums are checked, not types") ||
-        nodetool_without(n, "-r", "lifetimes cannot run over here"))
-        return n->status; /* -ns: none is made anyway, as nothing is rewritten */
-    json_t *args = tables_args(n);
+    if (refuse_jobs(n))
+        return n->status;
+    /* -n, -ns and -r ask for what holds anyway: types are not checked, no snapshot is made, and no
+     * lifetime has run over. */
+    json_t *args = nodetool_tables(n);
     if (nodetool_has(n, "-s"))
         json_object_set_new(args, "drop_damaged", json_true());
     return check_tables(n, "scrub", true, args);
@@ -200,7 +209,7 @@ int command_verify(struct nodetool *n)
         nodetool_without(n, "-q", all) || nodetool_without(n, "-r", "scrub does that") ||
         nodetool_without(n, "-t", all))
         return n->status;
-    return check_tables(n, "verify", false, tables_args(n));
+    return check_tables(n, "verify", false, nodetool_tables(n));
 }
 
 /* --- Snapshots -------------------------------------------------------------------------------- */

@@ -166,6 +166,77 @@ int command_assassinate(struct nodetool *n)
                   false);
 }
 
+/* --- Data that is on its way ------------------------------------------------------------------ */
+
+/* True if ALTER KEYSPACE moves the data of that keyspace; of any, with NULL. */
+static bool is_placing(const json_t *moves, const char *keyspace)
+{
+    size_t i;
+    json_t *name;
+    json_array_foreach(json_object_get(moves, "placing"), i, name)
+    {
+        if (keyspace == NULL ||
+            (json_is_string(name) && strcmp(json_string_value(name), keyspace) == 0))
+            return true;
+    }
+    return false;
+}
+
+/* With all_of_it it waits for all that this node is to get, whoever is down. */
+static int await_data(struct nodetool *n, const char *keyspace, bool all_of_it)
+{
+    for (bool is_told = false;; is_told = true) {
+        json_t *moves = nodetool_ask(n, NODETOOL_GET, "moves", NULL);
+        bool waits = all_of_it ? is_placing(moves, keyspace) || json_flag(moves, "lacks_ranges")
+                               : is_placing(moves, keyspace) && !json_flag(moves, "has_down");
+        json_decref(moves);
+        if (!waits)
+            return n->status;
+        if (!is_told)
+            print_event(n, n->now_ms ? n->now_ms(n) : 0,
+                        "Waits until the data is with its new replicas: see nodetool netstats and "
+                        "nodetool health");
+        if (n->flush)
+            n->flush(n);
+        if (n->pause)
+            n->pause(n, POLL_MS);
+    }
+}
+
+int nodetool_await_replicas(struct nodetool *n, const char *keyspace)
+{
+    return await_data(n, keyspace, false);
+}
+
+/* GET ring. False after a refusal. */
+static bool check_names(struct nodetool *n, const char *dc, const char *keyspace)
+{
+    json_t *a = nodetool_ask(n, NODETOOL_GET, "ring",
+                             keyspace ? json_pack("{s:s}", "keyspace", keyspace) : NULL),
+           *node;
+    bool is_known = dc == NULL;
+    size_t i;
+    json_array_foreach(json_object_get(a, "nodes"), i, node) is_known |=
+        dc && strcmp(json_text(node, "dc"), dc) == 0;
+    if (a && !is_known)
+        nodetool_refuse(n, "Provided datacenter '%s' is not a valid datacenter", dc);
+    json_decref(a);
+    return n->status == EXIT_FINE;
+}
+
+/* The last step of adding a datacenter. Nodes copy by themselves, so it only tells when they
+ * have. */
+int command_rebuild(struct nodetool *n)
+{
+    const char *keyspace = nodetool_option(n->options, "-ks");
+    if (!check_names(n, nodetool_word(n, 0), keyspace))
+        return n->status;
+    if (await_data(n, keyspace, true) == EXIT_FINE)
+        nodetool_note(n, "this node has all its ranges, which it copies by itself from replicas of "
+                         "its own choice; repair -full compares them");
+    return n->status;
+}
+
 /* --- Back again ------------------------------------------------------------------------------- */
 
 static int abort_change(struct nodetool *n, const char *command)

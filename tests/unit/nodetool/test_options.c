@@ -113,7 +113,8 @@ static void test_help(void **state)
                     strcmp(before, "rebuild_index") == 0 || strcmp(before, "repair_admin") == 0);
         before = c->name;
         assert_true(strlen(c->help) > 0);
-        assert_true((c->how == COMMAND_WORKS) == (c->function != NULL));
+        assert_true((c->how == COMMAND_WORKS || c->how == COMMAND_NOMINAL) ==
+                    (c->function != NULL));
         for (uint32_t k = 0; k < c->options_count; k++)
             assert_true(strlen(c->options[k].help) > 0);
         struct buf b = buf_in(&arena);
@@ -176,12 +177,15 @@ static void test_missing(void **state)
         {"disableoldprotocolversions", "",
          "nodetool: disableoldprotocolversions: clients may always use protocol versions 3 to 5\n",
          1},
-        {"invalidatekeycache",
-         "invalidatekeycache: there is no such cache: nothing to invalidate\n", "", 0},
-        {"setcompactionthroughput 64",
-         "setcompactionthroughput: tables are never compacted behind the scenes: there is no "
+        {"invalidatekeycache", "",
+         "nodetool: invalidatekeycache: there is no such cache: nothing to invalidate\n", 0},
+        {"setcompactionthroughput 64", "",
+         "nodetool: setcompactionthroughput: tables are never compacted behind the scenes: there "
+         "is no "
          "throughput to bound\n",
-         "", 0},
+         0},
+        {"getsnapshotthrottle", "Snapshot throttle is disabled\n",
+         "nodetool: getsnapshotthrottle: snapshots have no throttle\n", 0},
         {"compactionhistory", "Compaction History: \nThere is no compaction history\n", "", 0},
         {"help nosuch", "Unknown command nosuch\n", "", 0},
     };

@@ -70,6 +70,7 @@ static void test_what_is_told_is_taken(void **state)
     other.coord_limits.hints_disabled_dcs = dcs;
     other.coord_limits.hints_disabled_dcs_count = 1;
     other.stream_bytes_per_s = 77;
+    other.inter_dc_bytes_per_s = 55;
     json_t *settings = settings_of_node(&other);
     char *text = json_dumps(settings, JSON_SORT_KEYS);
     change(&w, text);
@@ -78,6 +79,7 @@ static void test_what_is_told_is_taken(void **state)
     now.limits = s->limits;
     now.coord_limits = s->coord_limits;
     now.stream_bytes_per_s = s->stream_bytes_per_s;
+    now.inter_dc_bytes_per_s = s->inter_dc_bytes_per_s;
     json_t *again = settings_of_node(&now);
     assert_true(json_equal(settings, again));
     json_decref(settings);
