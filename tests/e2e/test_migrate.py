@@ -305,3 +305,18 @@ def test_refusals(pair):
     assert 'FROM has no keyspace nope' in refused(source, target, 'nope', status=1)
     assert "system_auth is the server's own" in refused(source, target, 'system_auth', status=1)
     assert 'TO: ' in refused(source, f'127.0.0.1:{helenus.free_port()}', status=1)
+
+
+def test_too_few_nodes_for_the_replicas(pair, ks):
+    source, target = pair.source.connect(), pair.target.connect()
+    source.query(f"CREATE KEYSPACE {ks} WITH replication = "
+                 "{'class': 'SimpleStrategy', 'replication_factor': 3}")
+    source.query(f'CREATE TABLE {ks}.t (k int PRIMARY KEY)')
+    source.query(f'INSERT INTO {ks}.t (k) VALUES (1)')
+    said = pair.run(ks, status=1).stderr
+    assert f'keyspace {ks} wants 3 replicas, and TO has 1 node,' in said
+    assert not target.query(f"SELECT * FROM system_schema.keyspaces WHERE keyspace_name = '{ks}'").rows
+    pair.run('--replication', "{'class':'NetworkTopologyStrategy','datacenter1':2}", ks, status=1)
+    advised = said.split('--replication "')[1].split('"')[0]
+    pair.run('--consistency', 'ONE', '--replication', advised, ks)
+    assert len(target.query(f'SELECT k FROM {ks}.t').rows) == 1

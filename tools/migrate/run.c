@@ -2,6 +2,7 @@
 #include "tools/migrate/run.h"
 
 #include "client/shell/files.h"
+#include "tools/migrate/replicas.h"
 #include "tools/migrate/rows.h"
 #include "tools/migrate/worker.h"
 
@@ -336,6 +337,7 @@ static err_t prepare(struct run *r, struct schema *s, struct state *state, const
     TRY(schema_check_servers(s, fail));
     TRY(schema_find_keyspaces(s, fail));
     if (!o->verify) {
+        TRY(replicas_check(s, fail));
         TRY(lock_state(path, s->arena, fail));
         TRY(load_state(path, o->mirror, s->arena, state, fail));
         TRY(schema_copy(s, fail));
