@@ -2,27 +2,39 @@ package helenus.testing;
 
 import com.datastax.oss.driver.api.core.CqlSession;
 import java.io.IOException;
+import java.lang.reflect.Constructor;
 import java.nio.file.Path;
 import java.util.Arrays;
+import java.util.Collections;
+import java.util.IdentityHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.ExtensionContext.Namespace;
 import org.junit.jupiter.api.extension.ExtensionContext.Store.CloseableResource;
 import org.junit.jupiter.api.extension.ParameterContext;
 import org.junit.jupiter.api.extension.ParameterResolver;
+import org.junit.jupiter.api.extension.TestInstancePostProcessor;
+import org.junit.jupiter.api.extension.TestInstancePreDestroyCallback;
 
 /**
  * Gives tests a parameter of type CqlSession: in an empty keyspace of a node that all tests of the
  * process share, also those that run in parallel; or, with files, in a database of the test's own.
  */
-public final class Helenus implements ParameterResolver {
+public final class Helenus
+    implements ParameterResolver, TestInstancePostProcessor, TestInstancePreDestroyCallback {
     private static final Namespace NAMESPACE = Namespace.create(Helenus.class);
     private static final String KEYSPACE = "CREATE KEYSPACE %s WITH replication = "
         + "{'class': 'SimpleStrategy', 'replication_factor': 1}";
     private static final AtomicLong KEYSPACES = new AtomicLong();
 
     private final List<String> files;
+    // A constructor is given the context of its class, which all tests of the class share. So its
+    // session is kept by instance, and by thread until there is one.
+    private final ThreadLocal<Closing> constructed = new ThreadLocal<>();
+    private final Map<Object, Closing> ofInstances =
+        Collections.synchronizedMap(new IdentityHashMap<>());
 
     public Helenus() {
         this(new String[0]);
@@ -99,7 +111,40 @@ public final class Helenus implements ParameterResolver {
 
     @Override
     public Object resolveParameter(ParameterContext parameter, ExtensionContext context) {
-        return context.getStore(NAMESPACE)
+        if (parameter.getDeclaringExecutable() instanceof Constructor) {
+            return ofConstructor(parameter, context).session;
+        }
+        Closing own = ofInstances.get(parameter.getTarget().orElse(null));
+        return own != null ? own.session : context.getStore(NAMESPACE)
             .getOrComputeIfAbsent("session", key -> make(context), Closing.class).session;
+    }
+
+    private Closing ofConstructor(ParameterContext parameter, ExtensionContext context) {
+        Class<?>[] types = parameter.getDeclaringExecutable().getParameterTypes();
+        if (Arrays.asList(types).indexOf(CqlSession.class) == parameter.getIndex()) {
+            Closing made = make(context);
+            context.getStore(NAMESPACE).put(made, made); // should the constructor throw
+            constructed.set(made);
+        }
+        return constructed.get();
+    }
+
+    @Override
+    public void postProcessTestInstance(Object instance, ExtensionContext context) {
+        Closing made = constructed.get();
+        constructed.remove();
+        if (made != null && context.getStore(NAMESPACE).remove(made) != null) {
+            ofInstances.put(instance, made);
+        }
+    }
+
+    @Override
+    public void preDestroyTestInstance(ExtensionContext context) {
+        TestInstancePreDestroyCallback.preDestroyTestInstances(context, instance -> {
+            Closing own = ofInstances.remove(instance);
+            if (own != null) {
+                own.close();
+            }
+        });
     }
 }

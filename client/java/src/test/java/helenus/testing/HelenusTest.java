@@ -2,6 +2,7 @@ package helenus.testing;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertSame;
 
 import com.datastax.oss.driver.api.core.CqlSession;
 import java.util.List;
@@ -40,5 +41,22 @@ class SchemaTest {
     void schemaIsCopied(CqlSession session) {
         assertNull(session.execute("SELECT k FROM t").one());
         session.execute("INSERT INTO t (k) VALUES (1)");
+    }
+}
+
+@ExtendWith(Helenus.class)
+class ConstructorTest {
+    private final CqlSession own;
+
+    ConstructorTest(CqlSession session) {
+        own = session;
+        own.execute("CREATE TABLE t (k int PRIMARY KEY)");
+    }
+
+    @RepeatedTest(3)
+    void eachInstanceHasItsSession(CqlSession session) {
+        assertSame(own, session);
+        assertNull(own.execute("SELECT k FROM t").one());
+        own.execute("INSERT INTO t (k) VALUES (1)");
     }
 }
