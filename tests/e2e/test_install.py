@@ -126,6 +126,15 @@ def test_package_lives_and_goes_as_debian_users_expect(machine, packages):
     machine.run('dpkg', '--purge', 'helenus', DEBIAN_FRONTEND='noninteractive')
     assert machine.shell('ls -d /etc/helenus /var/lib/helenus 2>/dev/null || true') == ''
 
+    # Backups stay, wherever in it they are.
+    install(machine, new)
+    machine.shell("""cd /var/lib/helenus; mkdir -p backups shards/000 mine/a/monday snapshots/b
+        echo '{"tables": [{"pieces": []}]}' >mine/a/monday/manifest.json
+        echo '{"tables": []}' >snapshots/b/manifest.json; touch backups/saved.tar format""")
+    machine.run('dpkg', '--purge', 'helenus', DEBIAN_FRONTEND='noninteractive')
+    assert machine.shell('cd /var/lib/helenus; find . -type f | sort').split() == [
+        './backups/saved.tar', './mine/a/monday/manifest.json']
+
 
 def only_families(names):
     """For a child process: socket() refuses every other address family, as systemd's
@@ -318,3 +327,31 @@ def test_portable_archive_needs_nothing_of_its_machine(build, tmp_path):
             assert room.run(program, 'help' if program == 'nodetool' else '--help')
     finally:
         room.close()
+
+
+@pytest.mark.long
+def test_containers_of_a_compose_file(image, tmp_path):
+    """As tools/manual/containers.md has them: each with its data, and one volume for the key. The
+    second reads a keystore of an older Java, too."""
+    root, config = image
+    environment = dict(line.split('=', 1) for line in config['Env'])
+    shutil.copy(helenus.HERE / 'certificates/older.p12', root / 'etc')
+    (root / 'etc/hosts').write_text('127.0.0.1 node1\n')
+    for name in 'var/lib/helenus-key', 'data1', 'data2':
+        (root / name).mkdir()
+    room = rooms.Room(root, ['sleep', '1000'], environment)
+    try:
+        room.shell('chown helenus /data1 /data2')
+        tls = ' '.join(f'--client-encryption-options.{x}' for x in (
+            'enabled', 'keystore /etc/older.p12', 'keystore-password secret'))
+        for n, more in (1, ''), (2, tls):
+            room.shell(f'docker-entrypoint.sh cassandra -f --directory /data{n} {more} '
+                       f'>/tmp/log{n} 2>&1 &', CASSANDRA_SEEDS='node1',
+                       CASSANDRA_LISTEN_ADDRESS=f'127.0.0.{n}',
+                       CASSANDRA_RPC_ADDRESS=f'127.0.0.{n}')
+            wait_for(lambda n=n: 'serving CQL' in room.run('cat', f'/tmp/log{n}', check=False),
+                     f'node{n} does not serve')
+        wait_for(lambda: room.run('nodetool', 'status').count('\nUN ') == 2, 'they are no cluster')
+    finally:
+        room.close()
+        shutil.rmtree(root / 'var/lib/helenus-key')

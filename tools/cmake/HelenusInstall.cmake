@@ -112,6 +112,8 @@ set(CPACK_DEBIAN_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 # libsnappy is loaded when a client asks for it (cql/wire/snappy.h), so no program names it.
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "adduser, debconf (>= 0.5) | debconf-2.0, libsnappy1v5, tzdata")
+# OpenSSL's legacy provider reads the keystores of older Javas. Since Debian 13 it is a package of its own.
+set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "openssl-provider-legacy | libssl3 (<< 3.3)")
 # They have a cqlsh and a nodetool of their own.
 set(CPACK_DEBIAN_PACKAGE_CONFLICTS "cassandra, cassandra-tools")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)

@@ -5,12 +5,13 @@
 #
 #   docker run helenus                     a node
 #   docker run helenus --log-level debug   a node with more options
+#   docker run helenus cassandra -f        a node, as compose files for Cassandra say it
 #   docker run -it helenus cqlsh HOST      another program
 set -eu
 
 case ${1-} in
 '' | -*) ;;
-helenusd) shift ;;
+helenusd | cassandra) shift ;;
 *) exec "$@" ;;
 esac
 
@@ -27,6 +28,31 @@ note()
 {
     echo "helenus: $*" >&2
 }
+
+# Of what Cassandra's script hands to Java, the dead node to be replaced counts here. Who is not
+# told of the other properties would believe that they hold.
+replaced=
+take_java_option()
+{
+    case $1 in
+    -Dcassandra.replace_address=* | -Dcassandra.replace_address_first_boot=*) replaced=${1#*=} ;;
+    -Dcassandra.*) note "${1%%=*} has no effect here" ;;
+    esac
+}
+
+set -f
+for word in ${JVM_OPTS-} ${JVM_EXTRA_OPTS-}; do
+    take_java_option "$word"
+done
+set +f
+for word; do
+    shift
+    case $word in
+    -f | -R) ;; # in the foreground, also as root: so it is anyway
+    -D* | -X*) take_java_option "$word" ;;
+    *) set -- "$@" "$word" ;;
+    esac
+done
 
 listen=${CASSANDRA_LISTEN_ADDRESS:-auto}
 if [ "$listen" = auto ]; then
@@ -50,12 +76,19 @@ fi
 if [ -n "${CASSANDRA_NUM_TOKENS-}" ]; then
     set -- --num-tokens "$CASSANDRA_NUM_TOKENS" "$@"
 fi
+if [ -n "$replaced" ]; then
+    set -- --replace-address-first-boot "$replaced" "$@"
+fi
 if [ -n "$snitch" ]; then
     set -- --endpoint-snitch "$snitch" "$@"
 fi
 case $snitch in
 *GossipingPropertyFileSnitch)
     set -- --data-center "${CASSANDRA_DC:-dc1}" --rack "${CASSANDRA_RACK:-rack1}" "$@"
+    ;;
+*Ec2* | *Cloud* | *Azure*) # no cloud is asked here
+    set -- ${CASSANDRA_DC:+--data-center "$CASSANDRA_DC"} \
+        ${CASSANDRA_RACK:+--rack "$CASSANDRA_RACK"} "$@"
     ;;
 *)
     if [ -n "${CASSANDRA_DC-}${CASSANDRA_RACK-}" ]; then
@@ -70,8 +103,18 @@ if [ -e /etc/helenus/helenus.yaml ]; then
     set -- --config /etc/helenus/helenus.yaml "$@"
 fi
 
+# A volume that the containers of a cluster share: the first one puts the key there, by which they
+# know each other.
+shared=/var/lib/helenus-key
+if [ -d $shared ]; then
+    if [ -e /var/lib/helenus/internode.key ] && [ ! -e $shared/internode.key ]; then
+        cp -p /var/lib/helenus/internode.key $shared/
+    fi
+    set -- --internode-key-file $shared/internode.key "$@"
+fi
+
 if [ "$(id -u)" = 0 ]; then
-    find /var/lib/helenus ! -user helenus -exec chown helenus:helenus {} +
+    find /var/lib/helenus* ! -user helenus -exec chown helenus:helenus {} +
     exec setpriv --reuid helenus --regid helenus --clear-groups --inh-caps=-all helenusd "$@"
 fi
 exec helenusd "$@"
