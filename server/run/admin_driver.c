@@ -173,6 +173,7 @@ static err_t snapshot_schema(void *ctx, const char *path, struct arena *a, struc
                              struct fail *fail)
 {
     (void)ctx;
+    TRY(snapshots_ready(path, fail)); /* only who restores it wants its schema */
     return snapshots_schema(path, a, out, fail);
 }
 

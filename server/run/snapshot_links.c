@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #define NOTES "snapshot.links"
+#define END   ".schema" /* of a note's name: scripts find by the tag */
 
 enum { DEPTH = 4 }; /* of a place below the data directory */
 
@@ -65,31 +66,55 @@ static err_t link_as(const char *file, const char *to, const char *name, struct 
                     strerror(errno));
 }
 
-static err_t link_file(const char *from, const char *to, const char *name, struct fail *fail)
-{
-    return link_as(join(fail->arena, from, name), to, name, fail);
-}
-
 err_t snapshot_links_note(const char *data_directory, const char *directory, const char *name,
                           struct fail *fail)
 {
     struct arena *a = fail->arena;
-    return link_as(join(a, directory, "schema"), join(a, data_directory, NOTES), name, fail);
+    return link_as(join(a, directory, "schema"), join(a, data_directory, NOTES),
+                   arena_cstr(a, arena_printf(a, "%s" END, name)), fail);
+}
+
+/* The names of a table's file of a shard: in a snapshot, and in a place. */
+static void names_of(const json_t *table, const json_t *shard, struct arena *a, const char **deep,
+                     const char **flat)
+{
+    const char *name = json_string_value(json_object_get(table, "table")), *dot = strchr(name, '.');
+    long long number = json_integer_value(shard);
+    *deep = arena_cstr(
+        a, arena_printf(a, "%.*s/%s/%03lld/data.mdb", (int)(dot - name), name, dot + 1, number));
+    *flat = arena_cstr(a, arena_printf(a, "%03lld-data.mdb", number));
 }
 
 err_t snapshot_links_make(const char *place, const char *directory, const json_t *table,
                           struct fail *fail)
 {
-    const char *name = json_string_value(json_object_get(table, "table")), *dot = strchr(name, '.');
+    struct arena *a = fail->arena;
+    const char *deep, *flat;
     size_t i;
     json_t *shard;
-    TRY(link_file(directory, place, "schema", fail));
-    TRY(link_file(directory, place, "schema.cql", fail));
+    TRY(link_as(join(a, directory, "schema"), place, "schema", fail));
+    TRY(link_as(join(a, directory, "schema.cql"), place, "schema.cql", fail));
     json_array_foreach(json_object_get(table, "shards"), i, shard)
     {
-        struct bytes file = arena_printf(fail->arena, "%.*s/%s/%03lld/data.mdb", (int)(dot - name),
-                                         name, dot + 1, (long long)json_integer_value(shard));
-        TRY(link_file(directory, place, arena_cstr(fail->arena, file), fail));
+        names_of(table, shard, a, &deep, &flat);
+        TRY(link_as(join(a, directory, deep), place, flat, fail));
+    }
+    return OK;
+}
+
+err_t snapshot_links_unfold(const char *directory, const json_t *table, struct fail *fail)
+{
+    struct arena *a = fail->arena;
+    const char *deep, *flat;
+    size_t i;
+    json_t *shard;
+    json_array_foreach(json_object_get(table, "shards"), i, shard)
+    {
+        names_of(table, shard, a, &deep, &flat);
+        if (access(join(a, directory, flat), F_OK) != 0)
+            continue;
+        (void)unlink(join(a, directory, deep)); /* of an earlier time */
+        TRY(link_as(join(a, directory, flat), directory, deep, fail));
     }
     return OK;
 }
@@ -134,9 +159,12 @@ err_t snapshot_links_sweep(const char *data_directory,
     err_t err = OK;
     for (struct dirent *e; d && err == OK && (e = readdir(d));) {
         const char *note = join(a, notes, e->d_name);
+        size_t n = strlen(e->d_name);
         struct stat schema;
-        if (e->d_name[0] == '.' || stat(note, &schema) != 0 ||
-            is_file(join(a, join(a, top, e->d_name), "schema"), &schema))
+        if (n <= strlen(END) || stat(note, &schema) != 0 ||
+            is_file(join(a, join(a, top, arena_cstr(a, bytes_of(e->d_name, n - strlen(END)))),
+                         "schema"),
+                    &schema))
             continue;
         places = places ? places : snapshot_links_find(data_directory, a);
         for (size_t i = 0; i < json_array_size(places) && err == OK; i++) {

@@ -1,14 +1,16 @@
 /* Each table of a snapshot is also where scripts for Cassandra look for it:
  *
  *   DATA/<keyspace>/<table>-<id, 32 digits>/snapshots/<tag>/
+ *       manifest.json  schema  schema.cql  <shard>-data.mdb …
  *
- * That is a whole snapshot of this one table, laid out as snapshots.h says, whose files are hard
- * links: of a symbolic link tar would pack nothing. So what a script has packed there can be
- * restored when it is unpacked at the same place, on any node. A keyspace that is called as
- * something of the node's own has the directory <keyspace>-keyspace.
+ * That is a whole snapshot of this one table. Its files are hard links, as of a symbolic link tar
+ * would pack nothing, and lie side by side, as scripts upload TAG/ file by file. So what a script
+ * has packed there can be restored when it is unpacked at the same place, on any node. A keyspace
+ * that is called as something of the node's own has the directory <keyspace>-keyspace.
  *
  * The places go with their snapshot, also when somebody moves that away or the process dies: a
- * further link to its file `schema`, DATA/snapshot.links/<name>, tells them from unpacked ones. */
+ * further link to its file `schema`, DATA/snapshot.links/<name>.schema, tells them from unpacked
+ * ones. */
 #ifndef SERVER_RUN_SNAPSHOT_LINKS_H
 #define SERVER_RUN_SNAPSHOT_LINKS_H
 
@@ -25,6 +27,9 @@ const char *snapshot_links_place(const char *data_directory, const json_t *manif
  * and to its schema. The manifest is the caller's to write. */
 err_t snapshot_links_make(const char *place, const char *directory, const json_t *table,
                           struct fail *fail) MUST_USE;
+/* If the directory is a place, gives the table's files their names of a snapshot too, by which
+ * shards open them. */
+err_t snapshot_links_unfold(const char *directory, const json_t *table, struct fail *fail) MUST_USE;
 /* Notes that the snapshot in `directory`, which is to have that name, gets places. */
 err_t snapshot_links_note(const char *data_directory, const char *directory, const char *name,
                           struct fail *fail) MUST_USE;

@@ -388,6 +388,17 @@ json_t *snapshots_list(const char *data_directory)
     return list;
 }
 
+err_t snapshots_ready(const char *directory, struct fail *fail)
+{
+    json_t *m = read_manifest(directory, fail->arena);
+    const json_t *tables = json_object_get(m, "tables");
+    err_t err = json_array_size(tables) == 1
+                    ? snapshot_links_unfold(directory, json_array_get(tables, 0), fail)
+                    : OK;
+    json_decref(m);
+    return err;
+}
+
 err_t snapshots_schema(const char *directory, struct arena *a, struct bytes *out, struct fail *fail)
 {
     const char *path = join(fail->arena, directory, "schema");

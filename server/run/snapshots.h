@@ -43,6 +43,8 @@ err_t snapshots_remove_tables(const char *data_directory, const char *directory,
 /* Returns the manifests of all whole snapshots, by name, each with its "directory": a new
  * reference. A snapshot whose manifest cannot be read is passed over. */
 json_t *snapshots_list(const char *data_directory);
+/* Makes a snapshot that is listed ready to be restored. */
+err_t snapshots_ready(const char *directory, struct fail *fail) MUST_USE;
 /* Reads the file `schema` of a snapshot into a. */
 err_t snapshots_schema(const char *directory, struct arena *a, struct bytes *out,
                        struct fail *fail) MUST_USE;

@@ -141,6 +141,8 @@ def test_what_a_script_packs_is_restored(make_node, tmp_path):
     found = [str(p.relative_to(lost.directory)) for p in places(lost, 'monday')]
     assert [re.sub('-[0-9a-f]{32}/.*', '', p) for p in found] == [
         'ks/empty', 'ks/t', 'shards-keyspace/t']
+    assert all(f.is_file() and not f.is_symlink() for p in places(lost, 'monday')
+               for f in p.iterdir())
     assert len(listed(lost)) == 3
     subprocess.run(['tar', 'cf', tmp_path / 'pack', *found], cwd=lost.directory, check=True)
 
