@@ -77,6 +77,28 @@ static void put_requests(struct prometheus *p, const struct admin *a, const stru
     put_one(p, METRIC_helenus_speculative_retries_total, m->speculative_retries);
 }
 
+static void put_overload(struct prometheus *p, const struct snapshot *s)
+{
+    const struct coord_metrics *m = &s->shards.coord;
+    uint64_t late = 0;
+    for (uint32_t i = 0; i <= s->loops_count; i++)
+        late += s->threads[i].lane.late;
+    prometheus_family(p, METRIC_helenus_extra_reads_total);
+    prometheus_put(p, (double)m->speculative_retries, "why", "speculation", NULL);
+    prometheus_put(p, (double)m->replacements, "why", "replacement", NULL);
+    prometheus_put(p, (double)m->probes, "why", "probe", NULL);
+    put_one(p, METRIC_helenus_extra_reads_denied_total, (double)m->extra_denied);
+    prometheus_family(p, METRIC_helenus_refused_total);
+    prometheus_put(p, (double)m->refused_by_gate, "by", "gate", NULL);
+    prometheus_put(p, (double)m->refused_by_limit, "by", "limit", NULL);
+    prometheus_family(p, METRIC_helenus_late_total);
+    prometheus_put(p, (double)late, "where", "lane", NULL);
+    prometheus_put(p, (double)m->late, "where", "shard", NULL);
+    prometheus_family(p, METRIC_helenus_wait_seconds);
+    prometheus_put_histogram(p, &m->waits, NULL, NULL);
+    put_one(p, METRIC_helenus_overloaded_shards, s->shards.over.shards);
+}
+
 static void put_clients(struct prometheus *p, const struct shard_metrics *s)
 {
     put_one(p, METRIC_helenus_client_connections, (double)s->sessions);
@@ -397,6 +419,7 @@ static void put_counted(struct prometheus *p, struct admin_request *r, const str
 {
     put_latencies(p, &s->shards.coord);
     put_requests(p, r->admin, &s->shards.coord);
+    put_overload(p, s);
     put_clients(p, &s->shards);
     put_hints(p, r, s);
     put_threads(p, s);

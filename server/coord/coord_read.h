@@ -87,9 +87,11 @@ struct coord_read_options {
     /* It does not fail for the tombstones that it meets. Only of a range: other nodes know it by a
      * budget of UINT32_MAX to be scanned. */
     bool any_tombstones;
+    /* It is a client's SELECT, which is refused rather than to wait for an overloaded replica. */
+    bool may_be_refused;
     struct coord_whole whole;
     struct coord_sink sink;
-    struct mono_us deadline; /* of messages to other nodes */
+    struct mono_us deadline; /* of its messages */
     /* The read lives in it, but for what it borrows from spares and what replicas malloc. */
     struct arena *arena;
     struct sender *sender; /* hears of each reply, and gives it to coord_read_reply() */
@@ -99,12 +101,16 @@ struct coord_read_options {
     /* The epoch of a VERB_SCAN that is served: if it is too old the asker must know. 0: the read is
      * this node's own, and is judged by its newest view. */
     uint64_t epoch;
+    /* Of a VERB_SCAN that is served: where the answers of this node's shards are added up. */
+    struct read_load *load;
 };
 
 /* Is called before a read whose level a user has chosen. It refuses (ERR_UNAVAILABLE, ERR_INVALID)
  * what can be refused without a key; where that takes the key's replicas, the read does it. */
 err_t coord_read_check(const struct coord_env *e, uint16_t cl, const struct table *t,
                        struct fail *fail) MUST_USE;
+/* True if a read that is decided has failed as replicas are overloaded. */
+bool coord_read_is_refused(const struct coord_read *r);
 /* Starts a read. If it fails at once (ERR_UNAVAILABLE, ERR_INVALID for the level) coord_read_err()
  * says so. */
 struct coord_read *coord_read_start(const struct coord_read_options *o, struct message_queue *out);

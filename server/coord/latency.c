@@ -22,6 +22,9 @@ enum {
     SILENT_TIMES = 4,
     PROBE_US_MIN = 100 * 1000, /* between two probes: it doubles with each */
     PROBE_US_MAX = 2000 * 1000,
+    EXTRA_PERIOD_US = 1000 * 1000,
+    EXTRA_PART = 10,
+    EXTRA_MIN = 100,
     STRAGGLER_SAMPLES_MIN = 10,
     STRAGGLER_US = 20 * 1000, /* who is faster is none, */
     STRAGGLER_TIMES = 5,      /* nor who takes no longer than so many times what others do */
@@ -55,6 +58,9 @@ struct latency {
         int64_t us;
         uint64_t until;
     } known, p99;
+    /* So many extra reads are left of the period that began then, at that number of samples. */
+    uint64_t extra_left, extra_samples;
+    struct mono_us extra_since;
 };
 
 struct latency *latency_new(uint64_t seed)
@@ -279,4 +285,20 @@ bool latency_wants_probe(struct latency *l, member_number node, struct mono_us n
     const struct latency_node *n = find_node(l, node);
     return n && now.us - n->asked.us >= n->probe_us &&
            (n->mean_us >= SILENT_US_MIN || latency_is_silent(l, node, now));
+}
+
+bool latency_may_ask_more(struct latency *l, struct mono_us now)
+{
+    int64_t us = now.us - l->extra_since.us;
+    if (us >= EXTRA_PERIOD_US || l->extra_since.us == 0) {
+        uint64_t periods = us > EXTRA_PERIOD_US ? (uint64_t)us / EXTRA_PERIOD_US : 1;
+        uint64_t part = (l->samples - l->extra_samples) / periods / EXTRA_PART;
+        l->extra_left = part > EXTRA_MIN ? part : EXTRA_MIN;
+        l->extra_samples = l->samples;
+        l->extra_since = now;
+    }
+    if (l->extra_left == 0)
+        return false;
+    l->extra_left--;
+    return true;
 }

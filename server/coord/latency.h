@@ -26,6 +26,9 @@ double latency_score_us(const struct latency *l, member_number node, struct mono
 bool latency_is_silent(struct latency *l, member_number node, struct mono_us now);
 /* True if a node that a read does not ask is to get a copy of it, so that its recovery is seen. */
 bool latency_wants_probe(struct latency *l, member_number node, struct mono_us now);
+/* Takes one from the budget for reads beyond those that a level needs: in each second a tenth as
+ * many as were answered in the one before, and at least 100. False if it is used up. */
+bool latency_may_ask_more(struct latency *l, struct mono_us now);
 
 /* A node that takes so much longer than the others to answer reads that its machine must be at
  * fault. us is 0 if there is none. */

@@ -106,6 +106,13 @@ void metrics_add(struct coord_metrics *into, const struct coord_metrics *from)
     into->speculative_retries += from->speculative_retries;
     into->lost_writes += from->lost_writes;
     into->late_writes += from->late_writes;
+    into->refused_by_gate += from->refused_by_gate;
+    into->refused_by_limit += from->refused_by_limit;
+    into->late += from->late;
+    into->replacements += from->replacements;
+    into->probes += from->probes;
+    into->extra_denied += from->extra_denied;
+    histogram_add(&into->waits, &from->waits);
     into->sloppy += from->sloppy;
     into->hints_failed += from->hints_failed;
 }

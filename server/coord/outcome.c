@@ -36,6 +36,7 @@ static enum failure_reason reason_of(err_t err)
 {
     switch (err) {
     case ERR_TIMED_OUT:
+    case ERR_BUSY:
     case ERR_LOST: return FAILURE_TIMEOUT;
     case ERR_TOMBSTONES: return FAILURE_TOO_MANY_TOMBSTONES;
     case ERR_READ_SIZE: return FAILURE_READ_SIZE;
@@ -107,8 +108,40 @@ static err_t tell_failure(const struct outcome *o, struct fail *fail)
                     (int)fail->received, o->failing_count, BYTES_FMT(buf_bytes(&text)));
 }
 
+/* True if the request has failed for nothing but overload and silence. */
+static bool is_refusal(const struct outcome *o)
+{
+    bool any = false;
+    for (uint16_t i = 0; i < o->failing_count; i++) {
+        if (o->failing[i].err != ERR_BUSY && !outcome_is_silence(o->failing[i].err))
+            return false;
+        any |= o->failing[i].err == ERR_BUSY;
+    }
+    return any;
+}
+
+/* As a timeout: drivers take what is OVERLOADED to each other node in turn, and all of these would
+ * ask the same replicas. */
+static err_t tell_refusal(const struct outcome *o, struct fail *fail)
+{
+    struct buf text = buf_in(fail->arena);
+    for (uint16_t i = 0; i < o->failing_count; i++) {
+        char address[ADDRESS_TEXT_MAX];
+        if (o->failing[i].err != ERR_BUSY)
+            continue;
+        address_format(o->failing[i].address, address);
+        buf_printf(&text, "%s/%s", text.n ? ", " : "", address);
+    }
+    err_t err = tell_timeout(o, fail);
+    return fail_set(fail, err,
+                    "Operation timed out - received only %d responses. Overloaded replicas: %.*s",
+                    (int)fail->received, BYTES_FMT(buf_bytes(&text)));
+}
+
 static err_t tell(const struct outcome *o, struct fail *fail)
 {
+    if (is_refusal(o))
+        return tell_refusal(o, fail);
     for (uint16_t i = 0; i < o->failing_count; i++)
         if (!outcome_is_silence(o->failing[i].err))
             return tell_failure(o, fail);
@@ -235,6 +268,7 @@ void unit_fail(struct unit *u)
     for (uint16_t i = 0; i < u->all.count && u->phase != UNIT_REPAIR; i++)
         if (u->failed >> i & 1)
             add_failing(&o, u->view->members[u->all.nodes[i]].internode, u->errs[i]);
+    u->r->is_refused = is_refusal(&o);
     replicated_stop(u->r, tell(&o, &u->r->fail));
 }
 

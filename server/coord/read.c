@@ -11,6 +11,7 @@
 
 #include "cql/data/bucket.h"
 #include "server/coord/outcome.h"
+#include "server/coord/window.h"
 
 enum { POSITION_ARENA_BYTES = 512, SPARES_BYTES_MAX = 256 * 1024 };
 
@@ -62,6 +63,33 @@ static struct stream *key_stream(const struct coord_read *r, size_t key)
     return &r->streams[(key - r->first_key) % r->streams_count];
 }
 
+static struct window_key window_of(const struct read_command *c, size_t key)
+{
+    if (c->is_range)
+        return (struct window_key){.is_range = true};
+    return (struct window_key){.token = token_of_key(c->keys[key])};
+}
+
+/* Who asks for a scan that is served has a window of its own. */
+static bool has_windows(const struct coord_read *r)
+{
+    return windows_any(r->o.env) && r->o.load == NULL && !r->o.local_only;
+}
+
+static void take_load(struct coord_read *r, struct stream *s)
+{
+    struct read_load *sum = r->o.load, *one = &s->message.load;
+    if (sum == NULL) {
+        window_answered(r->o.env, window_of(&s->command, 0), &s->message);
+        return;
+    }
+    uint32_t work_us = sum->work_us + one->work_us;
+    one->is_marked |= sum->is_marked;
+    one->work_us = work_us < READ_WORK_US_MAX ? work_us : READ_WORK_US_MAX;
+    *sum = *one;
+    *one = (struct read_load){0};
+}
+
 static void send_stream(struct coord_read *r, struct stream *s, uint16_t to,
                         struct message_queue *out)
 {
@@ -76,7 +104,9 @@ static void send_stream(struct coord_read *r, struct stream *s, uint16_t to,
                                        .to = to,
                                        .verb = VERB_READ,
                                        .needs_reply = true,
+                                       .deadline = r->o.deadline,
                                        .epoch = r->epoch};
+    s->message.may_be_refused = r->o.may_be_refused;
     s->message.command = &s->command;
     s->message.budget = (struct read_budget){
         .rows_max = wanted < CHUNK_ROWS_MAX ? wanted : CHUNK_ROWS_MAX,
@@ -95,6 +125,8 @@ static void send_stream(struct coord_read *r, struct stream *s, uint16_t to,
     s->mark = s->marks_count = 0;
     s->out = true;
     r->out_count++;
+    if (has_windows(r))
+        window_asked(r->o.env, window_of(&s->command, 0), &s->message);
     message_push(out, &s->message.head);
 }
 
@@ -211,6 +243,19 @@ void coord_read_set_replicated(struct coord_read *read, struct replicated *r)
     read->replicated = r;
 }
 
+/* A request is admitted whole, by the shard that it asks first. */
+static bool is_held_back(struct coord_read *r)
+{
+    const struct read_command *c = r->o.command;
+    if (!r->o.may_be_refused || (!c->is_range && r->key >= c->keys_count) ||
+        window_admits(r->o.env, window_of(c, r->key), c->table))
+        return false;
+    r->o.env->metrics.refused_by_limit++;
+    r->err = ERR_BUSY;
+    r->stopped = true;
+    return true;
+}
+
 struct coord_read *read_start_local(const struct coord_read_options *o, struct message_queue *out)
 {
     const struct read_command *command = o->command;
@@ -226,6 +271,8 @@ struct coord_read *read_start_local(const struct coord_read_options *o, struct m
     bool inside = false;
     if (!command->is_range)
         r->key = r->first_key = r->next_key = find_key(command, o->position, &inside);
+    if (has_windows(r) && is_held_back(r))
+        return r;
     r->streams_count = !command->is_range                                     ? keys_window(r)
                        : o->local_only || read_command_has_one_token(command) ? 1
                                                                               : r->topology->shards;
@@ -436,6 +483,11 @@ bool coord_read_is_sloppy(const struct coord_read *r)
     return r->replicated && r->replicated->is_sloppy;
 }
 
+bool coord_read_is_refused(const struct coord_read *r)
+{
+    return r->replicated ? r->replicated->is_refused : r->err == ERR_BUSY;
+}
+
 uint64_t coord_read_tombstones(const struct coord_read *r)
 {
     return r->replicated ? r->replicated->tombstones : r->tombstones_most;
@@ -511,6 +563,9 @@ enum coord_progress coord_read_reply(struct coord_read *r, struct message *m,
     struct stream *s = container_of((struct message_read *)m, struct stream, message);
     s->out = false;
     r->out_count--;
+    r->o.may_be_refused = false;
+    if (window_is_concerned(&s->message))
+        take_load(r, s);
     if (__builtin_expect(m->err == ERR_STALE_EPOCH || m->verb == VERB_AWAIT || r->moved, 0)) {
         bool goes_on = r->moved || judge_anew(r, s, out);
         if (r->moved && !r->stopped && r->out_count == 0)

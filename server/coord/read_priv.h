@@ -148,6 +148,7 @@ struct replicated {
     bool stopped, decided, told_end;
     bool running, waiting; /* of a range: as counted in o.env */
     bool is_sloppy;        /* see coord_read_is_sloppy() */
+    bool is_refused;       /* see coord_read_is_refused() */
     bool whole_again;      /* all rows are read, as the first chunk fell short: see coord_whole */
     uint32_t disagreed;    /* so often replicas did, of an answer in one chunk */
     struct mono_us heard;  /* while it is running: when the last answer came */

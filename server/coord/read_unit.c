@@ -12,8 +12,12 @@
 #include "cql/data/bucket.h"
 #include "cql/data/consistency.h"
 #include "server/coord/outcome.h"
+#include "server/coord/window.h"
 
 #include <stdlib.h>
+
+/* Speculation that has to wait looks again at the next multiple of this, with all others. */
+enum { SPECULATE_AGAIN_US = 50 * 1000 };
 
 static uint32_t bit(uint16_t replica)
 {
@@ -31,6 +35,62 @@ static bool level_has(const struct unit *u, uint32_t set)
 static uint32_t outstanding(const struct unit *u)
 {
     return u->asked & ~u->acked & ~u->failed;
+}
+
+static member_number number_of(const struct unit *u, uint16_t replica)
+{
+    return u->view->members[u->all.nodes[replica]].number;
+}
+
+/* --- Replicas that are overloaded ------------------------------------------------------------- */
+
+static struct window_key window_of(const struct unit *u, uint16_t replica)
+{
+    bool is_self = u->all.nodes[replica] == u->view->self;
+    return (struct window_key){is_self ? MEMBER_NONE : number_of(u, replica), !u->keyed, u->token};
+}
+
+static bool is_marking(const struct unit *u, uint16_t replica)
+{
+    return windows_any(u->r->o.env) && window_is_open(u->r->o.env, window_of(u, replica));
+}
+
+/* Replicas whose windows have no room are passed over where the level can do without them. Else a
+ * request that has not begun is refused (false), and one that has asks them all the same. */
+static bool avoid_crowded(struct unit *u)
+{
+    struct replicated *r = u->r;
+    uint32_t up = replicas_up(&u->all) & ~u->avoided, crowded = 0;
+    for (uint16_t i = 0; i < u->all.count; i++)
+        if ((up & bit(i)) && !window_admits(r->o.env, window_of(u, i), u->command.table))
+            crowded |= bit(i);
+    if (level_check(r->o.cl, &u->all, up & ~crowded, false, NULL) == OK) {
+        u->avoided |= crowded;
+        return true;
+    }
+    if (!r->o.may_be_refused || r->out || level_check(r->o.cl, &u->all, up, false, NULL) != OK)
+        return true;
+    u->failed = crowded;
+    for (uint16_t i = 0; i < u->all.count; i++)
+        u->errs[i] = crowded & bit(i) ? ERR_BUSY : OK;
+    r->o.env->metrics.refused_by_limit++;
+    unit_fail(u);
+    return false;
+}
+
+/* Extra work would keep an overload alive: none goes to a shard that marks, and it has a budget. A
+ * replica that hangs is no overload, though, and all who wait for it may ask another one. */
+static bool may_ask_more(const struct unit *u, uint16_t replica)
+{
+    struct coord_env *e = u->r->o.env;
+    bool hangs = false;
+    for (uint16_t i = 0; e->latency && i < u->all.count; i++)
+        hangs |= (outstanding(u) & bit(i)) && !is_marking(u, i) &&
+                 latency_is_silent(e->latency, number_of(u, i), e->now.mono);
+    bool may = hangs || (!is_marking(u, replica) &&
+                         (e->latency == NULL || latency_may_ask_more(e->latency, e->now.mono)));
+    e->metrics.extra_denied += !may;
+    return may;
 }
 
 /* --- Contacts --------------------------------------------------------------------------------- */
@@ -113,6 +173,10 @@ static struct contact *send_read(struct unit *u, uint16_t replica, bool digest, 
     m->more = false;
     m->horizon_s = u->horizon_s;
     m->tombstones = 0;
+    m->may_be_refused = r->o.may_be_refused;
+    if (windows_any(r->o.env))
+        window_asked(r->o.env, window_of(u, replica), m);
+    r->o.env->metrics.probes += is_probe;
     u->out++;
     r->out++;
     message_push(out, &m->head);
@@ -134,7 +198,7 @@ static void ask_replica(struct unit *u, uint16_t replica, bool digest, struct me
 static void probe(struct unit *u, struct message_queue *out)
 {
     const struct coord_read_options *o = &u->r->o;
-    if (o->env->latency == NULL || o->command->find || o->sources)
+    if (!coord_goes_by_latency(o->env) || o->command->find || o->sources)
         return;
     for (uint32_t left = replicas_all(&u->all) & ~u->asked; left; left &= left - 1) {
         uint16_t replica = (uint16_t)__builtin_ctz(left);
@@ -307,6 +371,8 @@ static void plan_speculation(struct unit *u, struct message_queue *out)
         return;
     }
     if (p->kind == RETRY_ALWAYS) {
+        if (is_marking(u, u->spare))
+            return;
         count_speculation(r);
         ask_replica(u, u->spare, false, out);
         return;
@@ -328,6 +394,8 @@ void unit_read(struct unit *u, struct message_queue *out)
     u->is_merged = false;
     begin_round(u, u->keyed ? UNIT_READ : UNIT_FULL);
     bool is_sloppy = u->command.table->options.sloppy_quorum && sloppy_reads(u);
+    if (windows_any(r->o.env) && !is_sloppy && !avoid_crowded(u))
+        return;
     err_t err = __builtin_expect(is_sloppy, 0)
                     ? sloppy_contacts(u, &contacts)
                     : read_contacts(r->o.cl, r->o.env, &u->all, u->avoided, &contacts, &r->fail);
@@ -824,8 +892,9 @@ static void lose(struct unit *u, uint16_t replica, err_t err, struct message_que
     }
     while (!level_has(u, u->acked | outstanding(u)) || !data_is_coming(u)) {
         uint16_t next = another(u);
-        if (next == UINT16_MAX)
+        if (next == UINT16_MAX || (err == ERR_BUSY && !may_ask_more(u, next)))
             break;
+        u->r->o.env->metrics.replacements++;
         ask_another(u, next, false, out);
     }
     judge(u, out);
@@ -865,6 +934,14 @@ static void learn_horizon(struct unit *u, const struct contact *c)
         u->horizon_s = horizon_s;
 }
 
+/* Its unit may have no view any more. */
+static void take_load(struct replicated *r, struct contact *c)
+{
+    struct message_read *m = &c->message;
+    struct window_key to = {m->head.node, m->head.verb == VERB_SCAN, m->token};
+    window_answered(r->o.env, to, m);
+}
+
 void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
 {
     struct replicated *r = u->r;
@@ -874,6 +951,8 @@ void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
     u->out--;
     if (r->o.env->latency && !is_view)
         latency_answered(r->o.env->latency, &c->question, err, r->o.env->now.mono);
+    if (window_is_concerned(&c->message))
+        take_load(r, c);
     if (c->round != u->round) {
         contact_free(r, c);
         return;
@@ -897,6 +976,7 @@ void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
         lose(u, c->replica, ERR_READ_SIZE, out);
     } else {
         learn_horizon(u, c);
+        r->o.may_be_refused = false;
         u->acked |= bit(c->replica);
         judge(u, out);
     }
@@ -911,6 +991,11 @@ void unit_tick(struct unit *u, struct message_queue *out)
     uint16_t next = another(u);
     if (next == UINT16_MAX)
         return;
+    if (!may_ask_more(u, next)) {
+        u->speculate_at.us =
+            (u->r->o.env->now.mono.us / SPECULATE_AGAIN_US + 1) * SPECULATE_AGAIN_US;
+        return;
+    }
     count_speculation(u->r);
     ask_another(u, next, true, out);
 }

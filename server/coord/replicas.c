@@ -135,7 +135,7 @@ static enum doubt doubt_of(const struct coord_env *e, const struct view *v, cons
         return DOUBT_STUCK;
     if (v->has_behind && member_is_behind(m, e->now.mono))
         return DOUBT_BEHIND;
-    if (e->latency && latency_is_silent(e->latency, m->number, e->now.mono))
+    if (coord_goes_by_latency(e) && latency_is_silent(e->latency, m->number, e->now.mono))
         return DOUBT_SILENT;
     /* This node is not slow for itself: the request is here already. */
     return member_has(m, TROUBLE_SLOW) && m != view_self(v) ? DOUBT_SLOW : DOUBT_NONE;
@@ -170,7 +170,7 @@ static uint16_t order_candidates(uint16_t cl, const struct coord_env *e, const s
             (struct candidate){.replica = (uint8_t)i, .distance = distance(v, all->nodes[i])};
     }
     sort_candidates(out, count, false);
-    if (e->latency && near > 1)
+    if (coord_goes_by_latency(e) && near > 1)
         prefer_fast(e, all, out, near);
     put_doubted_last(e, all, out, count);
     return count;

@@ -86,6 +86,9 @@ struct coord_env {
     struct mono_us overtaken_until;
     /* Reads of ranges in a cluster: see read_replicated.c. */
     uint32_t ranges_running, ranges_waiting;
+    /* For shards that are overloaded: see window.h. */
+    struct window *windows;
+    uint32_t windows_count;
     uint64_t hints_stored, batches_stored;
     /* Of coord_timeuuid() and coord_hint_id(). */
     int64_t last_ticks, last_hint_ticks;
@@ -93,6 +96,11 @@ struct coord_env {
     struct coord_metrics metrics;
     struct tables_metrics tables;
 };
+/* True if replicas are chosen by how they have answered: dynamic_snitch. */
+static inline bool coord_goes_by_latency(const struct coord_env *e)
+{
+    return e->latency && (e->limits == NULL || e->limits->dynamic_badness_threshold < 1e300);
+}
 /* Writes the next time UUID into out, 16 bytes. Batches are known by them; they ascend on a shard,
  * whatever its clock does while the node runs. */
 void coord_timeuuid(struct coord_env *e, uint8_t *out);

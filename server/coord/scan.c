@@ -245,7 +245,10 @@ static void begin(struct scans *s, struct message_read *m)
         .arena = &x->arena,
         .sender = &x->sender,
         .spares = s->spares,
-        .epoch = m->head.epoch};
+        .may_be_refused = m->may_be_refused,
+        .deadline = m->head.deadline,
+        .epoch = m->head.epoch,
+        .load = &m->load};
     x->read = read_start_local(&o, s->out);
     if (coord_read_progress(x->read) == COORD_ENDED)
         end(x, coord_read_err(x->read, NULL));

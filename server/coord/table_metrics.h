@@ -28,6 +28,10 @@ struct table_metrics {
     /* Requests that this node coordinated and that lost to something newer; and those of them whose
      * clients gave the timestamp in the statement, which may be meant. */
     uint64_t lost_writes, lost_timed;
+    /* What a read of a key, and of a range, has lately cost replicas that were behind. */
+    uint32_t work_us[2];
+    /* What its reads have cost this shard since it is overloaded. */
+    uint64_t over_work_us;
     bool is_dropped;
 };
 

@@ -1,6 +1,7 @@
 /* The links of a thread and what is sent on them: see lane.h. What peers ask is lane_serve.c's. */
 #include "server/internode/lane.h"
 
+#include "server/cluster/features.h"
 #include "server/internode/lane_priv.h"
 #include "server/internode/trace_wire.h"
 
@@ -235,17 +236,36 @@ static struct mono_us deadline_of(const struct message *m, struct now now)
     return m->deadline.us ? m->deadline : (struct mono_us){now.mono.us + TIMEOUT_US_DEFAULT};
 }
 
-/* Who asks for no replicas has no epoch of its own. */
-static void put_request_head(struct lane *l, struct now now, struct buf *b, const struct message *m,
-                             struct mono_us deadline, uint64_t id)
+static enum wire_kind kind_of(const struct peer *p, const struct message *m)
 {
-    buf_u8(b, !m->needs_reply ? WIRE_ONE_WAY : m->trace ? WIRE_TRACED_REQUEST : WIRE_REQUEST);
+    uint8_t to = wire_verbs[m->verb].to;
+    if (!m->needs_reply)
+        return WIRE_ONE_WAY;
+    if (m->trace)
+        return WIRE_TRACED_REQUEST;
+    bool is_work = to == TO_MUTATION || to == TO_READER || to == TO_COUNTER;
+    return is_work && p->member && p->member->features >= FEATURE_PRESSURE ? WIRE_LIMITED_REQUEST
+                                                                           : WIRE_REQUEST;
+}
+
+/* Who asks for no replicas has no epoch of its own. */
+static void put_request_head(struct lane *l, struct now now, const struct peer *p, struct buf *b,
+                             const struct message *m, struct mono_us deadline, uint64_t id)
+{
+    enum wire_kind kind = kind_of(p, m);
+    buf_u8(b, kind);
     buf_u8(b, wire_verbs[m->verb].number);
     buf_varint(b, m->epoch ? m->epoch : lane_epoch(l));
     if (!m->needs_reply)
         return;
     buf_be64(b, id);
     buf_varint(b, (uint64_t)(deadline.us - now.mono.us + 999) / 1000);
+    if (kind != WIRE_LIMITED_REQUEST)
+        return;
+    bool may_be_refused = wire_verbs[m->verb].body == BODY_READ &&
+                          container_of(m, struct message_read, head)->may_be_refused;
+    buf_be64(b, link_clock_moment(&p->clock, deadline, now.mono));
+    buf_u8(b, may_be_refused ? WIRE_MAY_BE_REFUSED : 0);
 }
 
 /* The ids of those that the receiver is to forward to: each comes back on its own. */
@@ -256,6 +276,7 @@ static void add_forwards(struct lane *l, struct now now, struct peer *p,
         struct mono_us d = w->forward[i]->head.deadline;
         if (d.us == 0 || pending_is_late(d, now))
             d = deadline;
+        w->forward[i]->head.came = now.mono;
         ids[i] = pending_add(&l->pending, &w->forward[i]->head, &p->pending, d, now);
     }
 }
@@ -303,7 +324,8 @@ static err_t send_on(struct lane *l, struct now now, struct peer *p, struct mess
         return ERR_OVERLOADED;
     if (m->needs_reply)
         id = pending_add(&l->pending, m, &p->pending, deadline, now);
-    put_request_head(l, now, b, m, deadline, id);
+    m->came = now.mono;
+    put_request_head(l, now, p, b, m, deadline, id);
     if (w) {
         add_forwards(l, now, p, w, deadline, forward_ids);
         wire_put_write(b, w, forward_ids);
@@ -415,8 +437,21 @@ static err_t read_reply_body(struct message *m, struct bytes body)
     }
 }
 
+/* What a marked reply says before its body. */
+static bool take_marks(struct now now, struct peer *p, struct message *m, struct cur *c)
+{
+    struct read_load load;
+    uint64_t there_us = cur_be64(c);
+    if (!wire_get_load(c, &load))
+        return false;
+    link_clock_take(&p->clock, there_us, m->came, now.mono);
+    if (wire_verbs[m->verb].body == BODY_READ)
+        container_of(m, struct message_read, head)->load = load;
+    return true;
+}
+
 static bool take_reply(struct lane *l, struct now now, struct peer *p, uint8_t verb, uint64_t epoch,
-                       bool traced, struct cur *c, struct message_queue *out)
+                       enum wire_kind kind, struct cur *c, struct message_queue *out)
 {
     uint64_t id = cur_be64(c);
     err_t err = wire_err_decode(cur_u8(c));
@@ -428,7 +463,9 @@ static bool take_reply(struct lane *l, struct now now, struct peer *p, uint8_t v
     /* it was given back before, out of time */
     if (m == NULL)
         return true;
-    if (m->verb != verb || (traced && !trace_wire_get(c, m->trace, now.mono, m->node)))
+    if (m->verb != verb ||
+        (kind == WIRE_TRACED_REPLY && !trace_wire_get(c, m->trace, now.mono, m->node)) ||
+        (kind == WIRE_MARKED_REPLY && !take_marks(now, p, m, c)))
         return false;
     pending_remove(&l->pending, id);
     bool sound = true;
@@ -460,13 +497,13 @@ static bool take_message(struct lane *l, struct now now, struct peer *p, struct 
     switch (kind) {
     case WIRE_REQUEST:
     case WIRE_TRACED_REQUEST:
-        return p->accepted &&
-               serve_request(l, now, p, verb, epoch, kind == WIRE_TRACED_REQUEST, &c, out);
+    case WIRE_LIMITED_REQUEST:
+        return p->accepted && serve_request(l, now, p, verb, epoch, kind, &c, out);
     case WIRE_ONE_WAY: return p->accepted && serve_one_way(l, p, verb, &c, out);
     case WIRE_REPLY:
     case WIRE_TRACED_REPLY:
-        return !p->accepted &&
-               take_reply(l, now, p, verb, epoch, kind == WIRE_TRACED_REPLY, &c, out);
+    case WIRE_MARKED_REPLY:
+        return !p->accepted && take_reply(l, now, p, verb, epoch, kind, &c, out);
     default: return false;
     }
 }
@@ -623,6 +660,7 @@ void lane_broke(struct lane *l, struct now now, struct link *link, bool refused,
     struct peer *ours = p->accepted || p->is_retired ? find_peer(l, link_peer(link)) : p;
     p->driver = NULL;
     p->taken = false;
+    p->clock = (struct link_clock){0};
     list_remove(&p->output);
     list_remove(&p->dial);
     link_broke(link, now);

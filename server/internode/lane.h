@@ -10,11 +10,19 @@
  * refused with ERR_STALE_EPOCH, and whoever learns from an answer that it is behind tells its
  * control too. Gossip and metadata pass at any epoch: they are how one catches up.
  *
- *   message = kind u8 (0 request, 1 reply, 2 one-way, 3 traced request, 4 reply to one), verb u8,
- *   epoch varint, then
+ *   message = kind u8 (0 request, 1 reply, 2 one-way, 3 traced request, 4 reply to one, 5 limited
+ *   request, 6 marked reply to one), verb u8, epoch varint, then
  *     request  id be64, time it has left in ms varint, by verb (lane_codec.h)
  *     reply    id be64, err u8, of a traced request notes (trace_wire.h), by verb when err is 0
  *     one-way  by verb
+ *     limited  id be64, time it has left in ms varint, its end in µs by the receiver's monotonic
+ *              clock be64 (0: not known, see link_clock.h), flags u8 (1: may be refused), by verb
+ *     marked   id be64, err u8, that clock be64, load u8 (0 none, 1 told, 2 told and marked),
+ *              [work in µs varint, shards be16, ignore_msb u8], by verb when err is 0
+ *
+ * Reads, writes and updates of counters are limited requests to a member that announces
+ * FEATURE_PRESSURE, unless they are traced. Of other requests the time counts from their arrival,
+ * and a refusal is told as ERR_TIMED_OUT.
  *
  * A request comes by the link that its sender dialled, the reply goes back on the same; any other
  * direction closes the link.
@@ -151,6 +159,8 @@ bool lane_next_elsewhere(struct lane *l, struct address *out);
 
 struct lane_stats {
     uint64_t sent, received, expired, lost, overloaded, stale, held, bytes_sent, bytes_received;
+    /* Requests of peers that were out of time when they came. */
+    uint64_t late;
     /* Those that expired, were lost or found no room, by what they asked. */
     uint64_t dropped[VERB_COUNT];
     size_t queued_bytes, pending, serving, links, received_bytes;

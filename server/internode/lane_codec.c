@@ -244,6 +244,31 @@ void wire_put_read_reply(struct buf *out, const struct message_read *r)
         buf_put_bytes(out, buf_bytes(&r->result));
 }
 
+void wire_put_load(struct buf *out, const struct read_load *load)
+{
+    buf_u8(out, (uint8_t)(load->is_told + load->is_marked));
+    if (!load->is_told)
+        return;
+    buf_varint(out, load->work_us);
+    buf_be16(out, load->shards);
+    buf_u8(out, load->ignore_msb);
+}
+
+bool wire_get_load(struct cur *c, struct read_load *out)
+{
+    uint8_t kind = cur_u8(c);
+    *out = (struct read_load){0};
+    if (kind == 0)
+        return cur_ok(c);
+    uint64_t work_us = cur_varint(c);
+    uint16_t shards = cur_be16(c);
+    uint8_t ignore_msb = cur_u8(c);
+    if (!cur_ok(c) || kind > 2 || work_us > READ_WORK_US_MAX || shards == 0 || ignore_msb > 63)
+        return false;
+    *out = (struct read_load){true, kind == 2, ignore_msb, shards, (uint32_t)work_us};
+    return true;
+}
+
 err_t wire_get_read_reply(struct bytes body, struct message_read *r)
 {
     struct cur c = cur_of(body);

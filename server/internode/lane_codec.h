@@ -26,8 +26,12 @@ enum wire_kind {
     WIRE_REPLY = 1,
     WIRE_ONE_WAY = 2,
     WIRE_TRACED_REQUEST = 3,
-    WIRE_TRACED_REPLY = 4
+    WIRE_TRACED_REPLY = 4,
+    /* Between nodes that know FEATURE_PRESSURE: see lane.h. */
+    WIRE_LIMITED_REQUEST = 5,
+    WIRE_MARKED_REPLY = 6
 };
+enum { WIRE_MAY_BE_REFUSED = 1 };
 
 enum { FORWARDS_MAX = 64, FORWARD_BYTES = 10 };
 
@@ -59,6 +63,9 @@ void wire_put_loss(struct buf *out, const struct write_loss *loss);
 err_t wire_get_loss(struct bytes body, struct write_loss **loss) MUST_USE;
 void wire_put_read(struct buf *out, const struct message_read *r);
 void wire_put_read_reply(struct buf *out, const struct message_read *r);
+void wire_put_load(struct buf *out, const struct read_load *load);
+/* False if it cannot be decoded. */
+bool wire_get_load(struct cur *c, struct read_load *out) MUST_USE;
 
 struct wire_write {
     uint8_t kind;

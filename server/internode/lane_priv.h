@@ -6,6 +6,7 @@
 #include "cql/base/map.h"
 #include "server/internode/lane.h"
 #include "server/internode/lane_codec.h"
+#include "server/internode/link_clock.h"
 #include "server/internode/pending.h"
 
 /* A link and what the lane knows of it. */
@@ -35,6 +36,7 @@ struct peer {
     bool probe;
     /* What this node has asked there. */
     struct pending_of_link pending;
+    struct link_clock clock;
     /* The struct inbound that were asked from there, and their bytes. */
     struct list serving;
     size_t serving_bytes;
@@ -72,7 +74,7 @@ struct inbound {
     uint64_t epoch;
     struct mono_us deadline, came;
     uint8_t verb;
-    bool traced;
+    bool traced, limited, may_be_refused;
     /* What came. */
     struct buf body;
     struct arena arena;
@@ -135,7 +137,7 @@ void lane_tell_behind(struct lane *l, struct now now, struct peer *p, uint64_t e
 /* Serve what a peer has sent. c is behind kind, verb and epoch. False if it cannot be understood:
  * the link is to be closed. */
 bool serve_request(struct lane *l, struct now now, struct peer *p, uint8_t verb, uint64_t epoch,
-                   bool traced, struct cur *c, struct message_queue *out);
+                   enum wire_kind kind, struct cur *c, struct message_queue *out);
 bool serve_one_way(struct lane *l, struct peer *p, uint8_t verb, struct cur *c,
                    struct message_queue *out);
 /* False while too much of that peer is being served. */

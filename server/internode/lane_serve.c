@@ -151,6 +151,14 @@ static void put_reply_body(const struct lane *l, struct buf *out, const struct s
     }
 }
 
+static void put_marks(struct buf *out, struct now now, const struct served *s, bool was_lent)
+{
+    static const struct read_load none;
+    bool is_read = was_lent && wire_verbs[s->head.verb].body == BODY_READ;
+    buf_be64(out, (uint64_t)now.mono.us);
+    wire_put_load(out, is_read ? &s->read.load : &none);
+}
+
 /* verb, err and body of s; to whom its inbound says. */
 static void put_reply(struct lane *l, struct now now, struct served *s, err_t err)
 {
@@ -167,7 +175,9 @@ static void put_reply(struct lane *l, struct now now, struct served *s, err_t er
         return;
     }
     struct message_trace *trace = s->head.trace && s->head.trace->count ? s->head.trace : NULL;
-    buf_u8(out, trace ? WIRE_TRACED_REPLY : WIRE_REPLY);
+    if (err == ERR_BUSY && !in->limited && wire_verbs[in->verb].body == BODY_READ)
+        err = ERR_TIMED_OUT;
+    buf_u8(out, trace ? WIRE_TRACED_REPLY : in->limited ? WIRE_MARKED_REPLY : WIRE_REPLY);
     buf_u8(out, wire_verbs[in->verb].number);
     buf_varint(out, lane_epoch(l));
     buf_be64(out, s->id);
@@ -175,6 +185,8 @@ static void put_reply(struct lane *l, struct now now, struct served *s, err_t er
     if (trace)
         trace_wire_put(out, trace, now.mono, l->o.endpoint, s->head.from,
                        link_peer_number(p->link));
+    else if (in->limited)
+        put_marks(out, now, s, in->out > 0);
     if (err == OK)
         put_reply_body(l, out, s);
     /* Longer than any message may be */
@@ -299,6 +311,9 @@ static err_t serve_read(struct lane *l, struct inbound *in, struct message_queue
     const struct uuid *id = &r->command->table->id;
     if (is_stale(l, in->epoch, id) || view_refuses_unvoted(l->view, in->epoch, id))
         return ERR_STALE_EPOCH;
+    /* Of older programs it is guessed. */
+    r->may_be_refused =
+        in->limited ? in->may_be_refused : !r->position.set && !r->command->table->ks->is_system;
     r->arena = in->position_arena;
     in->view = view_ref(l->view);
     lend(l, &in->own, scan ? l->o.scan_shard : topology_shard(l->o.topology, r->token), out);
@@ -376,16 +391,19 @@ static void serve(struct lane *l, struct now now, struct inbound *in, struct mes
 static bool refuse(struct lane *l, struct now now, struct inbound *in, err_t err)
 {
     l->stats.overloaded += err == ERR_OVERLOADED;
+    l->stats.late += err == ERR_TIMED_OUT;
     put_reply(l, now, &in->own, err);
     inbound_release(l, in);
     return true;
 }
 
 bool serve_request(struct lane *l, struct now now, struct peer *p, uint8_t verb, uint64_t epoch,
-                   bool traced, struct cur *c, struct message_queue *out)
+                   enum wire_kind kind, struct cur *c, struct message_queue *out)
 {
-    uint64_t id = cur_be64(c), timeout_ms = cur_varint(c);
-    if (!cur_ok(c) || wire_verbs[verb].body == BODY_ONE_WAY)
+    bool limited = kind == WIRE_LIMITED_REQUEST;
+    uint64_t id = cur_be64(c), timeout_ms = cur_varint(c), end_us = limited ? cur_be64(c) : 0;
+    uint8_t flags = limited ? cur_u8(c) : 0;
+    if (!cur_ok(c) || flags > WIRE_MAY_BE_REFUSED || wire_verbs[verb].body == BODY_ONE_WAY)
         return false;
     if (timeout_ms > TIMEOUT_MS_MAX)
         timeout_ms = TIMEOUT_MS_MAX;
@@ -396,13 +414,20 @@ bool serve_request(struct lane *l, struct now now, struct peer *p, uint8_t verb,
     in->verb = verb;
     in->epoch = epoch;
     in->came = now.mono;
-    in->traced = traced;
+    in->traced = kind == WIRE_TRACED_REQUEST;
+    in->limited = limited;
+    in->may_be_refused = flags & WIRE_MAY_BE_REFUSED;
     in->deadline.us = now.mono.us + (int64_t)timeout_ms * 1000;
     in->own.head = (struct message){0};
     in->own.in = in;
     in->own.id = id;
     if (!fits)
         return refuse(l, now, in, ERR_OVERLOADED);
+    /* It is answered, as the asker may be wrong about this clock, and learns of it so. */
+    if (end_us && end_us <= (uint64_t)now.mono.us)
+        return refuse(l, now, in, ERR_TIMED_OUT);
+    if (end_us && end_us < (uint64_t)in->deadline.us)
+        in->deadline.us = (int64_t)end_us;
     buf_put_bytes(&in->body, body);
     if (epoch <= lane_epoch(l) || verb == VERB_METADATA) {
         serve(l, now, in, out);

@@ -63,6 +63,8 @@ struct message {
     err_t err; /* of the reply */
     /* A message to another node is back by then, if need be with ERR_TIMED_OUT. */
     struct mono_us deadline;
+    /* When it was last routed, or sent to another node. 0: nobody has noted it. */
+    struct mono_us came;
     /* The epoch of the view by which the sender chose the replicas of a read, a write or a repair,
      * and judges their answers. Lanes, and nodes that pass the message on, carry it unchanged; a
      * shard serves it by view_refuses(). 0: no replicas were chosen. */
@@ -179,6 +181,19 @@ struct message_write {
     uint16_t forward_count;
 };
 
+/* A read should wait in line for no more than one of so many parts of the time that it has. */
+enum { READ_TARGET_PARTS = 5, READ_WORK_US_MAX = 60 * 1000 * 1000 };
+/* What a shard that is behind says with its answer (shard/gate.h). Else it is all zero. */
+struct read_load {
+    bool is_told;
+    /* The shard is overloaded, and the read has waited for too long. */
+    bool is_marked;
+    /* How the node divides its tokens: so the asker knows which other reads that shard gets. */
+    uint8_t ignore_msb;
+    uint16_t shards;
+    uint32_t work_us; /* 0: it was not served */
+};
+
 /* VERB_READ asks a shard for one chunk of one partition. VERB_SCAN asks a whole node for one chunk
  * of a range, or of several keys: the shard that gets it merges all of its node's shards. */
 struct message_read {
@@ -201,6 +216,13 @@ struct message_read {
      * that this replica vouches for (storage/horizon.h). */
     int64_t horizon_s;
     uint64_t tombstones; /* reply: the tombstones and expired atoms that the chunk met */
+    /* Nothing has been done yet for the client's request that it is of: a shard that is overloaded
+     * may answer ERR_BUSY. */
+    bool may_be_refused;
+    struct read_load load; /* reply */
+    /* The coordinator's: NULL, or where it counts, and for how much (coord/window.h). */
+    struct window *window;
+    uint32_t owed_us;
 };
 
 /* VERB_COUNTER asks a replica to lead an update of counters (cql/data/counter.h). Its request is

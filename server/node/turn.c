@@ -3,6 +3,7 @@
 
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_metrics.h"
+#include "server/shard/overload.h"
 
 #include <stdlib.h>
 
@@ -94,11 +95,13 @@ static void send_to_node(struct turn *t, struct message *m)
 
 void turn_route(struct turn *t, struct message_queue *q)
 {
-    for (struct message *m; (m = message_pop(q));)
+    for (struct message *m; (m = message_pop(q));) {
+        m->came = t->now.mono;
         if (__builtin_expect(m->node != MEMBER_NONE, 0) && !m->is_reply)
             send_to_node(t, m);
         else
             message_push(&t->queues[turn_thread_of(t->machines, m->to)], m);
+    }
 }
 
 /* Added up here, as what one shard counts takes 32 KiB. */
@@ -233,6 +236,7 @@ static void settle_latencies(struct turn *t)
         if (now.us == MONO_NEVER.us)
             now = t->clock(t);
         metrics_settle(m, now);
+        t->awake[i]->gate.is_wary = now.us - t->now.mono.us > GATE_BEHIND_US;
     }
 }
 
@@ -262,8 +266,33 @@ static void send_logs(struct turn *t)
     }
 }
 
+/* The shards that are behind serve a read each, in turn, for the time of a turn. While other
+ * messages wait too these get as much time. */
+static void serve_lines(struct turn *t)
+{
+    struct mono_us began = t->clock(t), now = began;
+    if (turn_local(t)->head && now.us < t->lines_due.us)
+        return;
+    for (bool any = true; any && now.us - began.us < TURN_US_MAX;) {
+        any = false;
+        for (uint32_t i = 0; i < t->awake_count; i++) {
+            struct shard *s = t->awake[i];
+            struct message_read *r = overload_serve(s, now);
+            if (r) {
+                struct mono_us before = now;
+                now = t->clock(t);
+                overload_worked(s, r, now.us - before.us);
+                any = true;
+            }
+            turn_route(t, &s->out);
+        }
+    }
+    t->lines_due.us = now.us + (now.us - began.us);
+}
+
 static void work_loop(struct turn *t)
 {
+    uint32_t in_line = 0;
     /* What sessions sent is delivered before the shards end their turn: a write that came in this
      * turn goes to the log in this turn, not when the loop is next woken. */
     for (uint32_t i = 0; i < t->awake_count; i++)
@@ -276,8 +305,11 @@ static void work_loop(struct turn *t)
             list_push_back(&t->log_line, &s->log_item);
         turn_route(t, &s->out);
         turn_wake_at(t, shard_deadline(s));
+        in_line |= s->gate.count;
     }
     send_logs(t);
+    if (__builtin_expect(in_line, 0))
+        serve_lines(t);
     /* What the ends of turns brought about may again be for the log: then another turn, at once. */
     t->again = turn_local(t)->head != NULL;
     turn_deliver(t);
@@ -362,7 +394,7 @@ bool turn_end(struct turn *t)
     bool done = !t->again && turn_local(t)->head == NULL;
     /* Connections that may be read from again went on with what they had left. */
     for (uint32_t i = 0; i < t->awake_count; i++)
-        done = done && t->awake[i]->out.head == NULL;
+        done = done && t->awake[i]->out.head == NULL && t->awake[i]->gate.count == 0;
     for (uint32_t i = 0; done && i < t->awake_count; i++)
         t->awake[i]->awake = false;
     if (done)

@@ -55,6 +55,8 @@ struct turn {
     uint32_t awake_count;
     /* Shards with something for the log, and those whose batch it has. */
     struct list log_line, log_out;
+    /* Reads that stand in line leave the thread to other messages until then. */
+    struct mono_us lines_due;
     /* turn_work() left something for another turn. */
     bool again;
 

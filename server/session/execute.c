@@ -12,7 +12,10 @@
 enum {
     /* a page that is so large ends, however many rows it is to have */
     PAGE_BYTES_MAX = 4 * 1024 * 1024,
-    RESULT_BYTES_ALWAYS = 64 * 1024 /* of a result, whatever memory others take */
+    RESULT_BYTES_ALWAYS = 64 * 1024, /* of a result, whatever memory others take */
+    /* A refusal is told one to five such steps after the request came. */
+    PAUSE_STEP_US = 20 * 1000,
+    PAUSE_STEPS = 4,
 };
 
 void execute_finish(struct request *r)
@@ -279,6 +282,7 @@ void execute_select_read(struct request *r, const struct read_command *c,
                                       .position = position,
                                       .local_only = table_is_made(c->table),
                                       .may_be_sloppy = !r->statement->is_strict,
+                                      .may_be_refused = r->kind == REQUEST_SELECT,
                                       .sink = {.ctx = r,
                                                .consume = sink_consume,
                                                .rows_wanted = sink_rows_wanted,
@@ -293,11 +297,43 @@ void execute_select_read(struct request *r, const struct read_command *c,
     r->read = coord_read_start(&read, h->out);
 }
 
+static void wake_at(struct session_host *h, struct mono_us due)
+{
+    if (due.us < h->spares_due.us)
+        h->spares_due = due;
+}
+
+/* A client that is refused at once asks again at once, and all together. So it is told after a
+ * pause (true), whose end it shares with others: each end costs a look at all requests. */
+static bool pauses(struct request *r)
+{
+    struct session_host *h = r->host;
+    int64_t steps = 2 + (int64_t)prng_below(&h->random, PAUSE_STEPS);
+    struct mono_us end = {(r->started.us / PAUSE_STEP_US + steps) * PAUSE_STEP_US};
+    if (r->session == NULL || end.us <= h->now.mono.us)
+        return false;
+    r->is_paused = true;
+    if (end.us < r->deadline.us)
+        r->deadline = end;
+    wake_at(h, r->deadline);
+    return true;
+}
+
 /* The read is decided; something of it may still be out. */
 static void select_answer(struct request *r)
 {
     if (!r->answered) {
+        if (r->is_paused)
+            return;
         err_t err = coord_read_err(r->read, &r->fail);
+        if (__builtin_expect(err != OK, 0) && coord_read_is_refused(r->read)) {
+            if (r->session && r->session->throws) {
+                r->host->counters.overloaded++;
+                r->fail.err = err = ERR_OVERLOADED;
+            } else if (pauses(r)) {
+                return;
+            }
+        }
         if (__builtin_expect(r->statement->table->options.sloppy_quorum, 0) && err == OK &&
             coord_read_is_sloppy(r->read))
             report_sloppy(r);
@@ -317,9 +353,7 @@ void execute_read_due(struct request *r)
 {
     if (view_is_alone(r->host->coord.view))
         return;
-    struct mono_us due = coord_read_deadline(r->read);
-    if (due.us < r->host->spares_due.us)
-        r->host->spares_due = due;
+    wake_at(r->host, coord_read_deadline(r->read));
 }
 
 static bool is_out(const struct request *r, enum coord_progress progress)
@@ -788,7 +822,10 @@ static void time_out(struct request *r)
 {
     struct session_host *h = r->host;
     h->counters.timeouts++;
-    if (r->kind <= REQUEST_VIEW) {
+    if (r->is_paused) {
+        request_fail(r, r->fail.err);
+        request_leave_session(r);
+    } else if (r->kind <= REQUEST_VIEW) {
         request_fail(r, r->read ? coord_read_timeout(r->read, &r->fail)
                                 : outcome_silence(r->consistency, NULL, &r->fail));
         request_leave_session(r);
@@ -821,6 +858,10 @@ static void tick_spares(struct session_host *h)
             execute_write_tick(r);
         if (r->read == NULL || r->answered)
             continue;
+        if (r->is_paused) {
+            wake_at(h, r->deadline);
+            continue;
+        }
         enum coord_progress progress = coord_read_tick(r->read, h->out);
         if (r->kind == REQUEST_SELECT)
             select_progress(r, progress);

@@ -2,6 +2,7 @@
  *
  *   (new) ──OPTIONS──▶ (new) ──STARTUP──▶ (ready; v5: frames from here on) ──QUERY, …──▶ (ready)
  *     any ──protocol error──▶ (closing: output is sent, input is dropped) */
+#include "server/coord/window.h"
 #include "server/session/denylist.h"
 #include "server/session/rates.h"
 #include "server/session/session_priv.h"
@@ -62,6 +63,7 @@ void session_host_free(struct session_host *h)
     slow_log_free(h);
     denylist_unref(h->denylist);
     latency_free(h->coord.latency);
+    windows_free(&h->coord);
     tables_metrics_free(&h->coord.tables);
     view_unref(h->coord.view);
 }

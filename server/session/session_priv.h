@@ -186,6 +186,7 @@ struct request {
     bool has_lost;           /* it is counted: see loss.c */
     bool is_whole;           /* what is read is to come in one piece */
     bool is_looking;         /* cas is out on behalf of the read that is under way */
+    bool is_paused;          /* its read was refused, and `fail` is told at the deadline */
     bool counts;             /* the mutations are updates of counters */
     /* PREPARE, schema changes */
     struct preparation *prepare;

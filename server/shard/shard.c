@@ -6,6 +6,7 @@
 #include "repair/record.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_settings.h"
+#include "server/shard/overload.h"
 #include "server/shard/sampler.h"
 #include "server/shard/writes_for_others.h"
 #include "storage/horizon.h"
@@ -493,8 +494,10 @@ static void take_early(struct shard *s)
 {
     struct message_queue early = s->early;
     s->early = (struct message_queue){0};
-    for (struct message *m; (m = message_pop(&early));)
+    for (struct message *m; (m = message_pop(&early));) {
+        m->came = s->host.now.mono; /* it has not waited for a busy shard */
         shard_message(s, m);
+    }
 }
 
 void shard_open_again(struct shard *s)
@@ -583,10 +586,23 @@ static bool try_write(struct shard *s, struct message *m)
     return true;
 }
 
+/* True if the write was out of time, and has been answered so. Its coordinator has left a hint by
+ * now: to apply it as well would cost twice. */
+static bool drops_late(struct shard *s, struct message *m)
+{
+    if (__builtin_expect(m->deadline.us == 0 || m->deadline.us > s->host.now.mono.us, 1))
+        return false;
+    s->host.coord.metrics.late++;
+    message_reply(&s->out, m, ERR_TIMED_OUT);
+    return true;
+}
+
 /* Who writes faster than flushes go on is held back, not turned away: what waits is memory of its
  * request, which is bounded, and the request's time limit runs. */
 static void handle_write(struct shard *s, struct message *m)
 {
+    if (drops_late(s, m))
+        return;
     if (s->parked.head || !try_write(s, m))
         message_push(&s->parked, m);
 }
@@ -618,7 +634,7 @@ static void handle_counter(struct shard *s, struct message *m)
 
 static bool try_parked(struct shard *s, struct message *m)
 {
-    return m->verb == VERB_COUNTER ? try_counter(s, m) : try_write(s, m);
+    return m->verb == VERB_COUNTER ? try_counter(s, m) : drops_late(s, m) || try_write(s, m);
 }
 
 static void unpark(struct shard *s)
@@ -657,15 +673,9 @@ static void handle_scan(struct shard *s, struct message *m)
     scan_start(&s->scans, r);
 }
 
-static void handle_read(struct shard *s, struct message *m)
+static inline void read_stored(struct shard *s, struct message_read *r)
 {
-    struct message_read *r = container_of(m, struct message_read, head);
-    if (!passes_fence(s, m))
-        return;
-    if (table_is_made(r->command->table)) {
-        shard_each_part(p, s, read_made) p->calls->read_made(p, r);
-        return;
-    }
+    struct message *m = &r->head;
     uint64_t seq = 0, tombstones = store_tombstones_read(s->store);
     int64_t own_s = INT64_MIN;
     if (r->command->with_tombstones) {
@@ -688,6 +698,28 @@ static void handle_read(struct shard *s, struct message *m)
         message_reply(&s->out, m, err);
     else
         answer_at(s, m, seq);
+}
+
+static void handle_read(struct shard *s, struct message *m)
+{
+    struct message_read *r = container_of(m, struct message_read, head);
+    if (!passes_fence(s, m))
+        return;
+    if (table_is_made(r->command->table)) {
+        shard_each_part(p, s, read_made) p->calls->read_made(p, r);
+    } else if (__builtin_expect(gate_holds(&s->gate, m, s->host.now.mono), 0)) {
+        gate_put(&s->gate, r, s->host.now.mono);
+    } else {
+        read_stored(s, r);
+    }
+}
+
+bool shard_read(struct shard *s, struct message_read *r)
+{
+    if (!passes_fence(s, &r->head))
+        return false;
+    read_stored(s, r);
+    return true;
 }
 
 static void release(struct shard *s, uint64_t synced, err_t err)
@@ -1034,6 +1066,7 @@ void shard_tick(struct shard *s)
     if (s->log_failed && !(s->log_out & LOG_BATCH) && s->log_retry.us <= s->host.now.mono.us)
         send_log(s);
     expire_early(s);
+    overload_tick(s);
     session_tick(&s->host);
     shard_each_part(p, s, tick) p->calls->tick(p);
 }

@@ -10,6 +10,7 @@
 #define SERVER_SHARD_SHARD_H
 
 #include "server/coord/scan.h"
+#include "server/shard/gate.h"
 #include "server/shard/node.h"
 #include "server/shard/part.h"
 
@@ -46,6 +47,8 @@ struct shard {
     struct message_queue parked;
     /* Messages of a later epoch than the shard's view. They wait for that. */
     struct message_queue early;
+    /* Reads that wait, as the shard is behind: see overload.h. */
+    struct gate gate;
     struct message_flush flush;
     /* A flush has begun (flush_out), and waits for the log to be synced up to its freeze
      * (flush_held). */
@@ -186,6 +189,8 @@ void shard_count_write(struct shard *s, const struct table *t, uint64_t seq);
  * refused has no seq then. False if there is no room until a flush has gone on: then nothing is
  * done. */
 bool shard_write(struct shard *s, struct message *m) MUST_USE;
+/* Serves a VERB_READ now. False if it was answered for its epoch, or waits for a later one. */
+bool shard_read(struct shard *s, struct message_read *r);
 /* Says a line in the node's log, and frees the text. */
 void shard_say(struct shard *s, bool is_error, struct buf *text);
 /* Answers a lent message when a purge walk that begins from now on is over. */

@@ -2,6 +2,7 @@
 #include "server/coord/latency.h"
 #include "tests/unit/coord/cluster.h"
 
+#include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -76,6 +77,9 @@ static void test_silence_counts(void **state)
     assert_int_not_equal(first_of(&c, 1005 * MS, 0), 1);
     assert_false(latency_is_silent(l, 1, (struct mono_us){1019 * MS}));
     assert_true(latency_is_silent(l, 1, (struct mono_us){1020 * MS}));
+    c.limits.dynamic_badness_threshold = HUGE_VAL; /* dynamic_snitch: false */
+    assert_int_equal(first_of(&c, 1020 * MS, 0), 1);
+    c.limits.dynamic_badness_threshold = 1;
     /* It is asked all the same where nobody else is left. */
     assert_int_equal(first_of(&c, 1020 * MS, 6), 1);
 
@@ -114,9 +118,33 @@ static void test_silence_counts(void **state)
     cluster_free(&c);
 }
 
+static int extra_reads(struct latency *l, int64_t now_us)
+{
+    int n = 0;
+    while (latency_may_ask_more(l, (struct mono_us){now_us}))
+        n++;
+    return n;
+}
+
+static void test_extra_reads_have_a_budget(void **state)
+{
+    (void)state;
+    struct latency *l = latency_new(1);
+    assert_int_equal(extra_reads(l, 1000000), 100);
+    for (int i = 0; i < 5000; i++)
+        latency_sample(l, 1, 100);
+    assert_int_equal(extra_reads(l, 1999999), 0);
+    assert_int_equal(extra_reads(l, 2000000), 500);
+    for (int i = 0; i < 5000; i++)
+        latency_sample(l, 1, 100);
+    assert_int_equal(extra_reads(l, 62000000), 100); /* nothing is saved up */
+    latency_free(l);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_straggler),
-                                       cmocka_unit_test(test_silence_counts)};
+                                       cmocka_unit_test(test_silence_counts),
+                                       cmocka_unit_test(test_extra_reads_have_a_budget)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -56,6 +56,45 @@ static void test_verbs(void **state)
     world_end(&w);
 }
 
+/* --- Overload --------------------------------------------------------------------------------- */
+
+static void test_marks_and_moments(void **state)
+{
+    (void)state;
+    struct world w;
+    struct ask a;
+    world_init(&w, 1, 2, NULL);
+    w.knows_pressure = ALL;
+    w.is_over = true;
+    world_set_views(&w, 5, 3, ALL);
+    for (int may_be_refused = 0; may_be_refused < 2; may_be_refused++) {
+        ask_read(&w, &a, 1, VERB_READ, 20, false, SECOND);
+        a.read.may_be_refused = may_be_refused;
+        world_send(&w, 0, &a);
+        world_run(&w, 5000);
+        assert_int_equal(a.head.err, may_be_refused ? ERR_BUSY : OK);
+        assert_true(a.read.load.is_marked);
+        assert_int_equal(a.read.load.work_us, 7000);
+        assert_int_equal(a.read.load.shards, SHARDS);
+        ask_free(&a);
+    }
+    /* A write lies in the socket for longer than it has. */
+    for (int waits_us = 8000; waits_us <= 12000; waits_us += 4000) {
+        struct lane_stats stats;
+        ask_write(&w, &a, 1, 10, 100, 10000);
+        world_send(&w, 0, &a);
+        w.faults.pass = 1;
+        world_run(&w, waits_us);
+        w.faults.pass = 0;
+        world_run(&w, 5000);
+        lane_stats(w.nodes[1].lane, &stats);
+        assert_int_equal(w.nodes[1].applied, 1);
+        assert_int_equal(stats.late, waits_us > 10000);
+        ask_free(&a);
+    }
+    world_end(&w);
+}
+
 /* --- Anything may happen ---------------------------------------------------------------------- */
 
 enum { ASKS = 300 };
@@ -135,6 +174,7 @@ static void chaos(uint64_t seed)
                              .inbound_bytes_max = seed % 5 == 0 ? 4000 : 0,
                              .is_control = seed % 7 == 0};
     world_init(&w, seed, 2 + (int)(seed % 3), &o);
+    w.knows_pressure = (uint32_t)(seed / 3) & ALL;
     world_set_views(&w, 5, ALL, ALL);
     w.faults = any_faults(&w);
     size_t sent = 0;
@@ -916,6 +956,7 @@ int main(void)
         cmocka_unit_test(test_compresses_to_other_datacenters),
         cmocka_unit_test(test_long_message),
         cmocka_unit_test(test_pieces),
+        cmocka_unit_test(test_marks_and_moments),
         cmocka_unit_test(test_chaos),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,6 +2,7 @@
 #include "tests/unit/internode/world.h"
 
 #include "cql/base/hash.h"
+#include "server/cluster/features.h"
 
 #include <stdio.h>
 
@@ -75,6 +76,7 @@ void world_set_view(struct world *w, int node, uint64_t epoch, uint32_t members,
                                      .rack = bytes_str("r1"),
                                      .internode = world_address(i),
                                      .native = world_address(i),
+                                     .features = w->knows_pressure >> i & 1 ? FEATURE_PRESSURE : 0,
                                      .up = i == node || (up >> i & 1)};
         tokens[count].value = i * 1000;
         of[count] = &tokens[count];
@@ -209,6 +211,11 @@ static void serve_read(struct world *w, struct world_node *n, uint16_t shard,
 static void serve(struct world *w, struct world_node *n, struct message *m)
 {
     err_t err = world_chance(w, w->faults.answer_fails) ? ERR_OVERLOADED : OK;
+    if (w->is_over && m->verb == VERB_READ) {
+        struct message_read *r = container_of(m, struct message_read, head);
+        r->load = (struct read_load){true, true, 8, SHARDS, 7000};
+        err = r->may_be_refused ? ERR_BUSY : OK;
+    }
     if (err == OK)
         switch (m->verb) {
         case VERB_WRITE:

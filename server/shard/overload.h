@@ -1,0 +1,19 @@
+/* A shard that is behind with its reads: it serves them by its gate (gate.h), says in each answer
+ * what the read has cost, and tells operators when it is over. */
+#ifndef SERVER_SHARD_OVERLOAD_H
+#define SERVER_SHARD_OVERLOAD_H
+
+#include "server/shard/shard.h"
+
+struct shard_metrics;
+
+/* Answers the reads at the head of the line that are late or refused, and serves the next one. It
+ * returns that one, or NULL: the caller reads the clock, and calls overload_worked() before it
+ * takes anything out of s->out. */
+struct message_read *overload_serve(struct shard *s, struct mono_us now);
+void overload_worked(struct shard *s, struct message_read *r, int64_t us);
+/* Says so in the log if the shard is over no more. */
+void overload_tick(struct shard *s);
+void overload_metrics(struct shard *s, struct shard_metrics *out);
+
+#endif
