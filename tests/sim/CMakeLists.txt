@@ -7,6 +7,7 @@ set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq
     store_set_schema emptying_begin hint_put unit_found entries_note
     context_eval_selector modify_cells_push request_id_follow schema_patch_apply shard_syncs alive_stale_table batch_of_row kv_write_commit
     replicas_have view_new schema_ask_replication
+    link_clock_moment gate_judge shard_message window_answered latency_score_us latency_is_silent
     round_state_promise proposal_has common_time_judge
     needs_check access_drop_role access_add_role change_outcome)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
@@ -35,6 +36,7 @@ simulate(sim --seeds ${seeds})
 simulate(sim_indexes --indexes --seeds 12)
 simulate(sim_sloppy --sloppy --seeds 24)
 simulate(sim_changes --changes --seeds 20)
+simulate(sim_pressure --pressure --seeds 6)
 simulate(sim_access --access --seeds 24)
 if(NOT HELENUS_SANITIZE)
     helenus_test(sim_plants sim NEEDS helenus-sim COMMAND ${Python3_EXECUTABLE}

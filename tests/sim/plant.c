@@ -242,6 +242,7 @@ bool plant_set(const char *name, bool harmless)
             sim_sloppy |= i == PLANT_HOME_STANDS_IN || i == PLANT_BEHIND_IGNORED ||
                           i == PLANT_OLD_VOTES_DROPPED;
             sim_access = i >= PLANT_PERMITTED_FOR_GOOD && i <= PLANT_NO_MAJORITY;
+            sim_pressure = i >= PLANT_LIMIT_FROM_PARSING && i <= PLANT_SILENCE_UNSEEN;
             sim_changes = i >= PLANT_LACKING_PRESENT && i <= PLANT_DROPPED_EARLY;
             return true;
         }

@@ -119,6 +119,9 @@ struct sim_options {
     int64_t skew_us_max;
     int64_t latency_us_min, latency_us_max, dc_latency_us;
     int64_t sync_us_max;
+    /* A read takes so long for each row that it looks at, and once more. 0: no time. */
+    int64_t entry_us;
+    int64_t read_timeout_us; /* 0: as usual */
     /* Faults: mean time between two of a kind in the safety phase; 0: none. */
     int64_t kill_us, pause_us, jump_us, slow_disk_us, disk_error_us, disk_full_us, partition_us,
         clog_us, reset_us;
@@ -198,6 +201,8 @@ struct sim_thread {
     int64_t turn_us;     /* when its next turn is, SIM_NEVER: none is set */
     bool syncing;        /* the log thread is in fdatasync until its next turn */
     int64_t stuck_until; /* it takes no turn before */
+    /* What its last turn has worked for, and when that is over. */
+    int64_t worked_us, busy_until;
     struct sim_link *links;
 };
 /* The tokens of all nodes, with the oracle. next: NULL, or those that they will have, while two
@@ -238,6 +243,7 @@ struct sim_node {
     int64_t mono_offset_us, skew_us, ghost_us;
     int64_t time_offset_us; /* with common_time: what control has decided; 0: nothing yet */
     int64_t step_us;        /* by which its wall clock is wrong besides, see steps_clock */
+    int64_t worked_us;      /* see entry_us */
     struct disk_sim *disk;
     struct machines machines; /* while it is up */
     struct memtable_pool *memtables;
@@ -280,6 +286,8 @@ void sim_node_route(struct sim_thread *from, struct message_queue *q);
 struct sim_thread *sim_thread_of(struct sim_node *n, uint16_t endpoint);
 void sim_session_close(struct sim_session *x);
 void sim_thread_wake_soon(struct sim_thread *t);
+/* The thread whose turn it is has looked at so many entries: its clock goes on. */
+void sim_thread_works(uint64_t entries);
 
 /* Its machine has empty disks from now on, and so the node another host id. It must be down. */
 void sim_node_renew(struct sim_node *n);
@@ -379,7 +387,7 @@ struct sim_workload {
 };
 extern const struct sim_workload workload_registers, workload_rows, workload_collections,
     workload_ddl, workload_siblings, workload_once, workload_counters, workload_cas,
-    workload_indexes, workload_sloppy, workload_access;
+    workload_indexes, workload_sloppy, workload_access, workload_pressure;
 /* Conditional updates are part of three seeds in ten, so that the others keep their course. */
 static inline bool sim_has_cas(const struct sim *s);
 /* True: all operations are of workload_indexes. It is no part of the others' mix, whose seeds stay
@@ -392,6 +400,9 @@ extern bool sim_changes;
 extern bool sim_sloppy;
 /* True: clients must log in, and all operations are of workload_access; a mix of its own, too. */
 extern bool sim_access;
+/* True: the run is that of workload_pressure, in a cluster that pressure_options() makes. */
+extern bool sim_pressure;
+void pressure_options(struct sim *s);
 const struct sim_workload *sim_workload_at(uint32_t i); /* NULL behind the last */
 
 void sim_op_int(struct sim_op *op, int32_t v);
@@ -439,6 +450,7 @@ enum {
     MODEL_INDEXES,
     MODEL_SLOPPY,
     MODEL_ACCESS,
+    MODEL_PRESSURE,
     MODELS_COUNT,
 };
 

@@ -117,6 +117,11 @@ void sim_node_init(struct sim *s, uint32_t index)
     };
     for (int i = 0; i < 16; i++)
         n->node.host_id.b[i] = (uint8_t)prng_u64(&s->schedule);
+    if (o->read_timeout_us) { /* and room for as many requests as a real node has */
+        n->node.limits.read_timeout_us = o->read_timeout_us;
+        n->node.limits.requests_max = 1024;
+        n->node.limits.memory_bytes_max = 64 << 20;
+    }
     if (sim_access)
         n->node.access = (struct session_access){.authenticates = true,
                                                  .authorizes = true,
@@ -226,7 +231,8 @@ static uint64_t draw(void *ctx)
 
 static struct mono_us read_clock(const struct turn *t)
 {
-    return sim_node_now(container_of(t, const struct sim_thread, turn)->node).mono;
+    const struct sim_thread *thread = container_of(t, const struct sim_thread, turn);
+    return (struct mono_us){sim_node_now(thread->node).mono.us + thread->worked_us};
 }
 
 static void start_thread(struct sim_node *n, uint32_t i, struct view *view)

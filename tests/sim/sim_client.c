@@ -17,13 +17,15 @@ static const struct sim_workload *const workloads[] = {
     &workload_registers, &workload_rows, &workload_collections, &workload_ddl,
     &workload_siblings,  &workload_once, &workload_counters,    &workload_cas};
 
-bool sim_searches, sim_sloppy, sim_access;
+bool sim_searches, sim_sloppy, sim_access, sim_pressure;
 
 const struct sim_workload *sim_workload_at(uint32_t i)
 {
     enum { COUNT = sizeof workloads / sizeof *workloads };
     if (sim_access)
         return i == 0 ? &workload_access : NULL;
+    if (sim_pressure)
+        return i == 0 ? &workload_pressure : NULL;
     return i < COUNT                    ? workloads[i]
            : i == COUNT && sim_searches ? &workload_indexes
            : i == COUNT && sim_sloppy   ? &workload_sloppy
@@ -147,6 +149,8 @@ static bool next_run(struct sim_client *c)
         op->workload = sim_chance(&s->work, 50) ? &workload_sloppy : &workload_registers;
     if (sim_access)
         op->workload = &workload_access;
+    if (sim_pressure)
+        op->workload = &workload_pressure;
     return op->workload->next(s, op);
 }
 

@@ -10,6 +10,17 @@ enum { TURN_MESSAGES_MAX = 64 };
 
 /* --- When a thread runs ----------------------------------------------------------------------- */
 
+static struct sim_thread *running;
+
+void sim_thread_works(uint64_t entries)
+{
+    if (running == NULL)
+        return;
+    int64_t us = (int64_t)entries * running->node->sim->options.entry_us;
+    running->worked_us += us;
+    running->node->worked_us += us;
+}
+
 static void run_thread(struct sim *s, void *ctx, uint64_t n)
 {
     struct sim_thread *t = ctx;
@@ -26,9 +37,17 @@ static void run_thread(struct sim *s, void *ctx, uint64_t n)
         sim_thread_wake(t, t->stuck_until);
         return;
     }
+    if (t->busy_until > s->now_us) {
+        sim_thread_wake(t, t->busy_until);
+        return;
+    }
     sim_hash_u64(s, (uint64_t)node->index << 8 | (uint64_t)(t - node->threads));
     sim_level_turn(node);
+    running = t;
+    t->worked_us = 0;
     sim_thread_turn(t);
+    t->busy_until = s->now_us + t->worked_us;
+    running = NULL;
     sim_level_turn(NULL);
 }
 

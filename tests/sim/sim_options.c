@@ -442,6 +442,8 @@ void sim_options_draw(struct sim *s)
     draw_orphans(s);
     make_smaller(s);
     plant_options(o);
+    if (sim_pressure)
+        pressure_options(s);
     s->has_faults = o->kill_us || o->away_us || o->pause_us || o->jump_us || o->slow_disk_us ||
                     o->disk_error_us || o->disk_full_us || o->reset_us || o->partition_us ||
                     o->clog_us || o->stick_us || o->dying || o->leaves_out;

@@ -1,0 +1,71 @@
+/* More planted bugs, of overload and silence: see plant.c. */
+#include "server/coord/latency.h"
+#include "server/coord/window.h"
+#include "server/internode/link_clock.h"
+#include "tests/sim/sim.h"
+
+/* --- The time of a request counts from when it is taken out of the socket --------------------- */
+
+uint64_t __real_link_clock_moment(const struct link_clock *c, struct mono_us moment,
+                                  struct mono_us now);
+uint64_t __wrap_link_clock_moment(const struct link_clock *c, struct mono_us moment,
+                                  struct mono_us now);
+uint64_t __wrap_link_clock_moment(const struct link_clock *c, struct mono_us moment,
+                                  struct mono_us now)
+{
+    return plant_is(PLANT_LIMIT_FROM_PARSING) ? 0 : __real_link_clock_moment(c, moment, now);
+}
+
+/* --- The gate serves whatever is not late ----------------------------------------------------- */
+
+enum gate_verdict __real_gate_judge(struct gate *g, const struct message_read *r,
+                                    struct mono_us now, int64_t limit_us);
+enum gate_verdict __wrap_gate_judge(struct gate *g, const struct message_read *r,
+                                    struct mono_us now, int64_t limit_us);
+enum gate_verdict __wrap_gate_judge(struct gate *g, const struct message_read *r,
+                                    struct mono_us now, int64_t limit_us)
+{
+    enum gate_verdict v = __real_gate_judge(g, r, now, limit_us);
+    return plant_is(PLANT_GATE_OPEN) && v != GATE_LATE ? GATE_SERVE : v;
+}
+
+/* --- A shard that is over refuses writes ------------------------------------------------------ */
+
+void __real_shard_message(struct shard *s, struct message *m);
+void __wrap_shard_message(struct shard *s, struct message *m);
+void __wrap_shard_message(struct shard *s, struct message *m)
+{
+    if (s->gate.is_over && m->verb == VERB_WRITE && !m->is_reply &&
+        plant_is(PLANT_GATE_REFUSES_WRITES))
+        message_reply(&s->out, m, ERR_BUSY);
+    else
+        __real_shard_message(s, m);
+}
+
+/* --- All reads count alike in a window -------------------------------------------------------- */
+
+void __real_window_answered(struct coord_env *e, struct window_key to, struct message_read *m);
+void __wrap_window_answered(struct coord_env *e, struct window_key to, struct message_read *m);
+void __wrap_window_answered(struct coord_env *e, struct window_key to, struct message_read *m)
+{
+    if (plant_is(PLANT_LIMIT_BY_COUNT) && m->load.work_us)
+        m->load.work_us = 2500;
+    __real_window_answered(e, to, m);
+}
+
+/* --- A replica is judged by the answers that it gives ----------------------------------------- */
+
+double __real_latency_score_us(const struct latency *l, member_number node, struct mono_us now);
+double __wrap_latency_score_us(const struct latency *l, member_number node, struct mono_us now);
+double __wrap_latency_score_us(const struct latency *l, member_number node, struct mono_us now)
+{
+    return __real_latency_score_us(l, node,
+                                   plant_is(PLANT_SILENCE_UNSEEN) ? (struct mono_us){0} : now);
+}
+
+bool __real_latency_is_silent(struct latency *l, member_number node, struct mono_us now);
+bool __wrap_latency_is_silent(struct latency *l, member_number node, struct mono_us now);
+bool __wrap_latency_is_silent(struct latency *l, member_number node, struct mono_us now)
+{
+    return !plant_is(PLANT_SILENCE_UNSEEN) && __real_latency_is_silent(l, node, now);
+}
