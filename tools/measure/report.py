@@ -166,6 +166,7 @@ class Report:
 
     def as_json(self) -> dict[str, Any]:
         o, bench = self.options, self.bench
+        is_special = o.repair or o.pressure or o.indexes or o.vectors
         return {
             "machine": {
                 "cpus": os.cpu_count(),
@@ -193,5 +194,5 @@ class Report:
             ],
             "warm_ups": bench.warm_ups,
             "results": bench.results,
-            "goals": [] if o.quick or o.repair or o.indexes or o.vectors else self.goals(),
+            "goals": [] if o.quick or is_special else self.goals(),
         }
