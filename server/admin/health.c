@@ -198,36 +198,6 @@ static void judge_straggler(struct judge *j)
          "replicas where they can");
 }
 
-/* This node knows its own shards, and those of others that it holds reads back from. */
-static void judge_overload(struct judge *j)
-{
-    static const char action[] =
-        "Spread the table's partitions, ask for less at once, or add nodes";
-    const struct view *v = j->a->control->view;
-    const struct overload *o = &j->s->shards.over;
-    const struct held_back *held = &j->s->shards.held_back;
-    const struct member *other = held->member ? view_member(v, held->member) : NULL;
-    char address[ADDRESS_TEXT_MAX], since[32], work[sizeof o->table + 40] = "", more[48] = "";
-    if (o->percent)
-        snprintf(work, sizeof work, "; %u %% of its work is %s", o->percent, o->table);
-    if (o->shards > 1)
-        snprintf(more, sizeof more, "; %u shards are overloaded", o->shards);
-    if (o->shards)
-        note(j, HEALTH_WARN, ITEM_node_overloaded,
-             json_sprintf("shard %u of this node has been asked for more reads than it can serve "
-                          "for %s, and has refused %llu%s%s",
-                          o->shard, duration(o->us, since, sizeof since),
-                          (unsigned long long)o->refused, work, more),
-             action);
-    if (other == NULL)
-        return;
-    address_format(other->internode, address);
-    note(j, HEALTH_WARN, ITEM_node_overloaded,
-         json_sprintf("%s is overloaded: this node has kept %llu reads or more away from it",
-                      address, (unsigned long long)held->reads),
-         "nodetool health on that node names the shard and the table");
-}
-
 /* That members come and go is well, unless it waits for somebody. */
 static void judge_changes(struct judge *j)
 {
@@ -628,7 +598,6 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
     judge_unreached(&j);
     judge_troubles(&j);
     judge_straggler(&j);
-    judge_overload(&j);
     judge_changes(&j);
     judge_clocks(&j);
     judge_trust(&j);

@@ -96,7 +96,6 @@ static void put_overload(struct prometheus *p, const struct snapshot *s)
     prometheus_put(p, (double)m->late, "where", "shard", NULL);
     prometheus_family(p, METRIC_helenus_wait_seconds);
     prometheus_put_histogram(p, &m->waits, NULL, NULL);
-    put_one(p, METRIC_helenus_overloaded_shards, s->shards.over.shards);
 }
 
 static void put_clients(struct prometheus *p, const struct shard_metrics *s)

@@ -21,7 +21,6 @@ struct window {
     int64_t limit_us, owed_us;
     /* It is open until then. Its place is free once nothing is owed either. */
     struct mono_us until;
-    uint64_t held_back;
 };
 
 static bool is_open(const struct coord_env *e, const struct window *w)
@@ -97,7 +96,6 @@ bool window_admits(struct coord_env *e, struct window_key to, const struct table
     int64_t us = cost_us(e, t, to.is_range), half_us = w->limit_us / 2;
     if (w->owed_us + (us < half_us ? us : half_us) <= w->limit_us)
         return true;
-    w->held_back++;
     w->until.us = e->now.mono.us + OPEN_US;
     return false;
 }
@@ -144,17 +142,6 @@ void window_answered(struct coord_env *e, struct window_key to, struct message_r
     }
     m->window = NULL;
     m->load = (struct read_load){0};
-}
-
-struct held_back windows_worst(const struct coord_env *e)
-{
-    struct held_back worst = {0};
-    for (uint32_t i = 0; i < e->windows_count; i++) {
-        const struct window *w = &e->windows[i];
-        if (is_open(e, w) && w->held_back > worst.reads)
-            worst = (struct held_back){w->member, w->held_back};
-    }
-    return worst;
 }
 
 void windows_free(struct coord_env *e)

@@ -41,12 +41,6 @@ static inline bool window_is_concerned(const struct message_read *m)
 }
 void window_answered(struct coord_env *e, struct window_key to, struct message_read *m);
 
-/* The window that has turned most reads away. All is zero if none has. */
-struct held_back {
-    member_number member; /* 0: this node */
-    uint64_t reads;
-};
-struct held_back windows_worst(const struct coord_env *e);
 void windows_free(struct coord_env *e);
 
 #endif

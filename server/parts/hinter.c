@@ -443,6 +443,8 @@ static struct mono_us take_time(struct hinter *h, struct target *t, const struct
         hints_pace_join(h->pace, to->number);
     t->paced = true;
     t->number = to->number;
+    if (member_has(to, TROUBLE_OVER)) /* not none: that may last, and hints do not */
+        bytes *= 10;
     return hints_pace_take(h->pace, to->number, env_of(h)->now, bytes, h->shard->hints_bytes_per_s,
                            h->live_count);
 }

@@ -269,7 +269,8 @@ static void tell_members(struct auto_repair *a)
     ensure(all != NULL);
     for (uint32_t i = 0; i < v->members_count; i++) {
         const struct member *m = &v->members[i];
-        all[i] = (struct permits_member){m->number, m->up && !member_has(m, TROUBLE_STUCK)};
+        bool is_spared = member_has(m, TROUBLE_STUCK) || member_has(m, TROUBLE_OVER);
+        all[i] = (struct permits_member){m->number, m->up && !is_spared};
     }
     schedule_set_members(a->schedule, all, v->members_count);
     free(all);

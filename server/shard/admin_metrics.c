@@ -2,7 +2,7 @@
 #include "server/shard/admin_metrics.h"
 
 #include "server/shard/admin_call.h"
-#include "server/shard/overload.h"
+#include "server/shard/shard.h"
 #include "storage/horizon.h"
 #include "storage/sample.h"
 
@@ -54,7 +54,6 @@ void shard_metrics_take(struct shard *s, struct shard_metrics *x)
         x->writes_waiting += s->writes[(s->writes_first + i) % SHARD_WRITES].count;
     for (const struct message *w = s->parked.head; w; w = w->next)
         x->writes_held++;
-    overload_metrics(s, x);
     store_stats(s->store, &x->store);
     const struct table *lost;
     for (size_t i = 0; store_next_lost(s->store, &i, &lost);)
@@ -124,12 +123,6 @@ void shard_metrics_add(struct shard_metrics *into, const struct shard_metrics *f
     into->tables_lost += from->tables_lost;
     if (from->straggler.us > into->straggler.us)
         into->straggler = from->straggler;
-    if (from->held_back.reads > into->held_back.reads)
-        into->held_back = from->held_back;
-    uint32_t over = into->over.shards + from->over.shards;
-    if (from->over.shards && from->over.us >= into->over.us)
-        into->over = from->over;
-    into->over.shards = over;
     if (from->rebuild.shards)
         into->rebuild = from->rebuild;
 }

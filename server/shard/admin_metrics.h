@@ -8,7 +8,6 @@
 #include "server/coord/latency.h"
 #include "server/coord/metrics.h"
 #include "server/coord/table_metrics.h"
-#include "server/coord/window.h"
 #include "storage/sample.h"
 
 struct shard;
@@ -36,17 +35,6 @@ struct rebuild_stats {
     char waits_for[96];
 };
 
-/* Of shards that are overloaded: how many are, and all else of the one that is so for longest. */
-struct overload {
-    uint32_t shards;
-    uint16_t shard;
-    int64_t us;
-    uint64_t refused;
-    /* So much of its work is reads of that table. 0: that is not known yet. */
-    uint32_t percent;
-    char table[128];
-};
-
 struct shard_metrics {
     struct coord_metrics coord;
     struct store_stats store;
@@ -69,8 +57,6 @@ struct shard_metrics {
     uint64_t hints_in_progress;
     /* The worst that a shard knows. */
     struct straggler straggler;
-    struct held_back held_back;
-    struct overload over;
     /* Tables that store_next_lost() tells of; each shard counts its own. */
     uint32_t tables_lost;
     /* Of parts that only shard 0 has. */

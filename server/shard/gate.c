@@ -77,8 +77,7 @@ enum gate_verdict gate_judge(struct gate *g, const struct message_read *r, struc
         return GATE_SERVE;
     if (!g->is_over) {
         g->is_over = true;
-        g->over_since = now;
-        g->served = g->refused = 0;
+        g->refused = 0;
     }
     g->over_until.us = now.us + OVER_US;
     if (waited_us <= longest_us(target))
@@ -90,13 +89,9 @@ enum gate_verdict gate_judge(struct gate *g, const struct message_read *r, struc
 void gate_worked(struct gate *g, int64_t us)
 {
     g->mean_work_us += (us - g->mean_work_us) / 8;
-    g->served++;
 }
 
-bool gate_recovers(struct gate *g, struct mono_us now)
+void gate_tick(struct gate *g, struct mono_us now)
 {
-    if (!g->is_over || now.us < g->over_until.us)
-        return false;
-    g->is_over = false;
-    return true;
+    g->is_over &= now.us < g->over_until.us;
 }

@@ -34,9 +34,9 @@ struct gate {
      * above_last. */
     struct mono_us above_since, above_last;
     uint32_t above_count;
-    /* While it is over: since when, when it ends unless another read is marked, and sums. */
-    struct mono_us over_since, over_until;
-    uint64_t served, refused;
+    /* While it is over: when it ends unless another read is marked, and how many were refused. */
+    struct mono_us over_until;
+    uint64_t refused;
 };
 
 /* True if a read that comes now is to stand in line. */
@@ -59,7 +59,7 @@ enum gate_verdict gate_judge(struct gate *g, const struct message_read *r, struc
                              int64_t limit_us);
 /* Notes how long a read has taken. */
 void gate_worked(struct gate *g, int64_t us);
-/* True if the shard was over until now, and is no more. */
-bool gate_recovers(struct gate *g, struct mono_us now);
+/* Notes that the shard is over no more, once no read has been marked for ten seconds. */
+void gate_tick(struct gate *g, struct mono_us now);
 
 #endif

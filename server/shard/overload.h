@@ -5,15 +5,12 @@
 
 #include "server/shard/shard.h"
 
-struct shard_metrics;
-
 /* Answers the reads at the head of the line that are late or refused, and serves the next one. It
  * returns that one, or NULL: the caller reads the clock, and calls overload_worked() before it
  * takes anything out of s->out. */
 struct message_read *overload_serve(struct shard *s, struct mono_us now);
 void overload_worked(struct shard *s, struct message_read *r, int64_t us);
-/* Says so in the log if the shard is over no more. */
-void overload_tick(struct shard *s);
-void overload_metrics(struct shard *s, struct shard_metrics *out);
+/* Adds TROUBLE_OVER if the shard is over, with the table that takes most of its time. */
+void overload_tell(const struct shard *s, struct troubles *out);
 
 #endif

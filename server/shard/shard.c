@@ -1066,7 +1066,7 @@ void shard_tick(struct shard *s)
     if (s->log_failed && !(s->log_out & LOG_BATCH) && s->log_retry.us <= s->host.now.mono.us)
         send_log(s);
     expire_early(s);
-    overload_tick(s);
+    gate_tick(&s->gate, s->host.now.mono);
     session_tick(&s->host);
     shard_each_part(p, s, tick) p->calls->tick(p);
 }
@@ -1074,6 +1074,7 @@ void shard_tick(struct shard *s)
 void shard_tell_troubles(const struct shard *s, struct troubles *out)
 {
     struct store_stats stats;
+    overload_tell(s, out);
     store_stats(s->store, &stats);
     if (stats.disk_full)
         troubles_add(out, TROUBLE_FULL, "its disk is full, and it refuses writes");

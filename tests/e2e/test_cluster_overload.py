@@ -66,7 +66,7 @@ def test_what_is_told(make_cluster, nodes):
         assert error.code == READ_TIMEOUT and error.message.endswith(f'/{replica}:7000')
         assert (error.fields['received'], error.fields['required']) == (0, 1)
         keep_up_until(reads, lambda _: any('% of its work is ks.t' in text
-                                           for text in overloads(cluster, replica)),
+                                           for text in overloads(cluster, asked)),
                       'health', every=1000)
         keep_up_until(reads, lambda _: total(metrics(asked, 7199), 'helenus_refused_total',
                                              by='limit'),
@@ -78,7 +78,7 @@ def test_what_is_told(make_cluster, nodes):
                                         THROW_ON_OVERLOAD='1')) as reads:
         assert keep_up_until(reads, is_refusal, 'a refusal').error.code == OVERLOADED
         reads.finish()
-    assert 'is overloaded: reads wait for' in cluster.log_text(replica)
+    eventually(lambda: 'this node is overloaded: shard' in cluster.log_text(replica))
     with contextlib.closing(cluster.wire(asked)) as c:
         assert eventually(lambda: c.query(query).rows) == [[(20_000).to_bytes(4, 'big')]]
 
@@ -101,7 +101,7 @@ def test_goodput_and_recovery(make_cluster, nodes):
                   f'{flood.p99_s(answers):.2f} s; normal after {after_s:.1f} s')
             assert share >= 0.8 and after_s <= 2
     eventually(lambda: not overloads(cluster, replica), 15, 'the end of the overload')
-    assert 'is overloaded no more, after' in cluster.log_text(replica)
+    assert 'this node is no longer overloaded, after' in cluster.log_text(replica)
 
 
 @pytest.mark.long

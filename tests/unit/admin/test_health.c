@@ -134,13 +134,6 @@ static void test_each_cause(void **state)
           "127.0.0.2:7000 took 210 ms to answer a read in the last minutes, "
           "other nodes 0.4 ms");
     p.metrics.straggler = (struct straggler){0};
-    p.metrics.held_back = (struct held_back){.member = 2, .reads = 90};
-    check("node_overloaded", "warn", "127.0.0.2:7000 is overloaded: this node has kept 90 reads");
-    p.metrics.held_back = (struct held_back){0};
-    p.metrics.over = (struct overload){1, 3, 12000000, 1240, 71, "shop.orders"};
-    check("node_overloaded", "warn",
-          "for 12 s, and has refused 1240; 71 % of its work is shop.orders");
-    p.metrics.over = (struct overload){0};
 
     p.metrics.store.disk_full = true;
     check("disk_full", "error", "writes are refused");

@@ -69,13 +69,11 @@ static void follows_the_marks(void **state)
     for (int i = 0; i < 40; i++)
         n = round_of(&t, OK, false);
     assert_true(n > 10);
-    assert_int_equal(windows_worst(e).member, 2);
 
     /* What is owed to a window that has closed is not counted in a new one. */
     struct message_read *slow = ask(&t, READS_MAX - 1);
     e->now.mono.us += 400 * MS;
     assert_false(window_is_open(e, hot));
-    assert_int_equal(windows_worst(e).reads, 0);
     answer(&t, slow, OK, true);
     assert_int_equal(round_of(&t, OK, false), 8);
     e->now.mono.us += 400 * MS;

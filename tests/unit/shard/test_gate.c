@@ -39,8 +39,9 @@ static void verdicts(void **state)
     assert_int_equal(judge(&g, 210, 5000, 5000, false), GATE_LATE);
     assert_int_equal(judge(&g, 210, 10000, 60000, true), GATE_SERVE); /* USING TIMEOUT 60s */
     assert_int_equal(g.refused, 1);
-    assert_false(gate_recovers(&g, (struct mono_us){BEGIN + 10209 * MS}));
-    assert_true(gate_recovers(&g, (struct mono_us){BEGIN + 10210 * MS}));
+    gate_tick(&g, (struct mono_us){BEGIN + 10209 * MS});
+    assert_true(g.is_over);
+    gate_tick(&g, (struct mono_us){BEGIN + 10210 * MS});
     assert_false(g.is_over);
 }
 
