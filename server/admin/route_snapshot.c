@@ -615,7 +615,7 @@ static bool note_missing(struct admin_request *r, const json_t *m, const char *n
                          struct schema **was)
 {
     struct fail fail = {.arena = &r->arena};
-    struct bytes bytes;
+    struct bytes bytes = BYTES_NULL;
     err_t err =
         *was ? OK : files(r)->schema(ctx_of(r), text(m, "directory"), &r->arena, &bytes, &fail);
     if (err == OK && *was == NULL)
