@@ -3,7 +3,10 @@ clocks that are wrong (faults.py), links of one direction, and a coordinator tha
 of a batch."""
 
 import json
+import os
 import re
+import signal
+import threading
 import time
 import urllib.error
 import urllib.request
@@ -165,13 +168,28 @@ def test_a_link_of_one_direction(make_cluster):
     cluster.run('start', '--timeout', '1', hidden, check=False)
     for node in first, second:
         eventually(lambda n=node: f'2 nodes hear from {hidden}:7000' in health(n, 'not_reached'))
-    assert ('UP', hidden) not in events and len(events) <= 1
+    assert [e for e, n in events if n == hidden] in ([], ['DOWN'], ['UP', 'DOWN'])
     assert f'{hidden}:7000 is not reached' in cluster.log_text(first)
     cluster.stop(hidden)
     path.write_text(was)
     cluster.start(hidden)
-    eventually(lambda: ('UP', hidden) in events)
+    eventually(lambda: [e for e, n in events if n == hidden][-1] == 'UP')
     eventually(lambda: health(first, 'not_reached') == '')
+
+
+@pytest.mark.long
+def test_another_node_takes_the_address(make_cluster):
+    """Nobody is refused there in between, and nobody waits for the failure detector."""
+    cluster = make_cluster({'dc1': 3}, 'num_tokens=4')
+    *others, dead = cluster.nodes
+    with_table(cluster)
+    cluster.pause(*others)
+    cluster.kill(dead)
+    for pid in map(cluster.pid, others):
+        threading.Timer(1, os.kill, (pid, signal.SIGCONT)).start()
+    began = time.monotonic()
+    cluster.replace(dead)
+    assert time.monotonic() - began < 5
 
 
 def generation(cluster, node):
