@@ -150,9 +150,10 @@ err_t batchlog_choose(struct spread *s, struct fail *fail)
     spread_over_racks(s, &k);
     add_keepers(s, k);
     const struct member *here = view_self(s->view);
-    if (here && !here->is_joining && !here->is_leaving && is_fit(s, self))
-        add_keepers(s, (struct keepers){&self, 1});
-    add_keepers(s, unfit);
+    struct keepers own = {&self, here && !here->is_joining && !here->is_leaving};
+    bool is_own_fit = own.count && is_fit(s, self);
+    add_keepers(s, is_own_fit ? own : unfit);
+    add_keepers(s, is_own_fit ? unfit : own);
     return OK;
 }
 
@@ -206,8 +207,10 @@ void batchlog_store(struct coord_write *w, struct message_queue *out)
 void batchlog_ask_spare(struct coord_write *w, struct message_queue *out)
 {
     const struct spread *s = w->spread;
-    if (s->batch.acked) /* else it may be this node that is late */
-        spread_note_overtaken(s, s->batch.nodes[s->batch.nodes[0].has_answered].member);
+    member_number late = s->batch.nodes[s->batch.nodes[0].has_answered].member;
+    /* Where neither has answered it may be this node that is late. */
+    if (s->batch.acked && late != view_own_number(s->view))
+        spread_note_overtaken(s, late);
     ask_next(w, out);
 }
 

@@ -884,6 +884,30 @@ static void test_troubled_nodes_keep_nothing(void **state)
     end_batch(&b);
 }
 
+/* Whoever is troubled, or was late: of three nodes any one may be silent. */
+static void test_there_is_always_a_spare(void **state)
+{
+    (void)state;
+    struct batch b;
+    assert_int_equal(start_batch(&b, "dc1/r1 dc1/r1 dc1/r1", CL_ONE, 7), OK);
+    for (uint32_t i = 0; i < 8 * 4; i++) {
+        for (uint32_t k = 0; k < 3; k++)
+            b.c.members[k].troubles = (uint8_t)((i >> k & 1) << TROUBLE_SLOW);
+        cluster_set_up(&b.c, 7);
+        b.c.env.overtaken = (member_number)(i / 8);
+        b.c.env.overtaken_until = MONO_NEVER;
+        start_next_batch(&b, CL_ONE);
+        assert_true(b.w.due.us != 0);
+        coord_write_tick(&b.w, &b.out);
+        uint32_t asked = 0;
+        while (b.out.head)
+            asked |= 1u << node_of(&next_message(&b, true)->head);
+        assert_int_equal(asked, 7);
+    }
+    b.w.pending = 0;
+    end_batch(&b);
+}
+
 /* Which nodes keep a batch: bits of those that may, how many do. */
 static void test_keepers(void **state)
 {
@@ -985,6 +1009,7 @@ int main(void)
         cmocka_unit_test(test_batchlog_lost),
         cmocka_unit_test(test_keepers),
         cmocka_unit_test(test_spare_keeper),
+        cmocka_unit_test(test_there_is_always_a_spare),
         cmocka_unit_test(test_troubled_nodes_keep_nothing),
         cmocka_unit_test(test_second_forwarder),
         cmocka_unit_test(test_alone),
