@@ -24,7 +24,8 @@ WIRE = TYPES + ["cql/wire"]
 TLS = BASE + ["cql/tls"]
 ACCESS = SCHEMA + ["cql/access"]
 PLAN = DATA + ["cql/access", "cql/func", "cql/lang", "cql/plan"]
-LOG, MEMORY, LEVEL = (DATA + [f"storage/{name}"] for name in ("log", "memory", "level"))
+LOG, MEMORY, BLOCKS = (DATA + [f"storage/{name}"] for name in ("log", "memory", "blocks"))
+LEVEL = BLOCKS + ["storage/level"]
 STORAGE = LOG + MEMORY + LEVEL + ["storage"]
 REPAIR = STORAGE + ["repair"]
 CLUSTER = DATA + ["cql/access", "server/cluster"]
@@ -64,6 +65,7 @@ ALLOWED = {
     "cql/plan": PLAN,
     "storage/log": LOG,
     "storage/memory": MEMORY,
+    "storage/blocks": BLOCKS,
     "storage/level": LEVEL,
     "storage": STORAGE,  # with jobs/ and index/, which are parts of the store
     "repair": REPAIR,

@@ -1,0 +1,360 @@
+/* See block.h. */
+#include "storage/blocks/block.h"
+
+#include "cql/base/hash.h"
+
+#include <stdlib.h>
+
+enum {
+    /* The byte behind a value's checksum. */
+    IS_GOOD = 0,
+    IS_MARKED = 1,
+    IS_BLOCK = 2,
+    BLOCK_HEAD_AT = VALUE_HEAD_BYTES + 2,
+    /* Below a piece's count, in the head. */
+    HEAD_LARGE = 1,
+    HEAD_HOLE = 2,
+    /* The byte behind a piece's checksum. */
+    WAY_MASK = 3,
+    IN_PLANES = 4,
+    HAS_DICTIONARY = 8,
+    HAS_STRIDE = 16,
+    PIECE_HEAD_BYTES = 5,
+    /* After so many pieces that did not shrink, only each of so many is tried. */
+    MISSES_MAX = 4,
+    TRIED_EACH = 16,
+    /* Entries as long as this, on average, may have a stride. */
+    STRIDE_ENTRY_BYTES = 256,
+    STRIDE_BYTES_MAX = 64 << 10,
+};
+
+/* --- Values ----------------------------------------------------------------------------------- */
+
+/* Of the key, and of the n bytes at p behind their first four, where it is kept. */
+static uint32_t checksum(struct bytes key, const uint8_t *p, size_t n)
+{
+    return crc32c(crc32c(0, key.p, key.n), p + 4, n - 4);
+}
+
+void value_encode(struct buf *out, struct bytes key, struct bytes payload, bool is_marked)
+{
+    uint8_t *p = buf_extend(out, VALUE_HEAD_BYTES + payload.n);
+    p[4] = is_marked ? IS_MARKED : IS_GOOD;
+    if (payload.n)
+        memcpy(p + VALUE_HEAD_BYTES, payload.p, payload.n);
+    store_be32(p, checksum(key, p, VALUE_HEAD_BYTES + payload.n));
+}
+
+err_t value_decode(struct bytes key, struct bytes value, struct bytes *payload)
+{
+    if (value.n < VALUE_HEAD_BYTES || value.p[4] != IS_GOOD ||
+        load_be32(value.p) != checksum(key, value.p, value.n))
+        return ERR_CORRUPT;
+    *payload = bytes_skip(value, VALUE_HEAD_BYTES);
+    return OK;
+}
+
+bool value_is_block(struct bytes value)
+{
+    return value.n >= VALUE_HEAD_BYTES && value.p[4] == IS_BLOCK;
+}
+
+/* --- Blocks ----------------------------------------------------------------------------------- */
+
+static bool parse_piece(struct cur *head, struct cur *rest, struct bytes key, struct block_piece *p)
+{
+    uint64_t stored = cur_varint(head), count = cur_varint(head), bytes = cur_varint(head);
+    uint64_t hole = count & HEAD_HOLE ? cur_varint(head) : 0;
+    bool is_last = stored == cur_left(rest), is_large = count & HEAD_LARGE;
+    uint64_t shared = is_last ? key.n : cur_varint(head);
+    *p = (struct block_piece){.own = is_last ? bytes_str("") : cur_lstr(head),
+                              .stored = cur_take(rest, stored),
+                              .shared = (uint16_t)shared,
+                              .kind = is_large ? PIECE_LARGE : PIECE_ENTRIES,
+                              .count = (uint32_t)(count >> 2),
+                              .bytes = (uint32_t)bytes,
+                              .hole = (uint32_t)hole};
+    return cur_ok(head) && cur_ok(rest) && stored >= PIECE_HEAD_BYTES && shared <= key.n &&
+           shared + p->own.n <= ENTRY_KEY_MAX && (!is_large || p->count == 1);
+}
+
+bool block_parse(struct bytes key, struct bytes value, struct block *out)
+{
+    out->key = key;
+    out->count = 0;
+    if (value.n < VALUE_HEAD_BYTES || value.p[4] > IS_BLOCK || key.n > ENTRY_KEY_MAX)
+        return false;
+    if (value.p[4] != IS_BLOCK) {
+        out->pieces[out->count++] =
+            (struct block_piece){.stored = bytes_skip(value, VALUE_HEAD_BYTES),
+                                 .own = bytes_str(""),
+                                 .shared = (uint16_t)key.n,
+                                 .kind = value.p[4] ? PIECE_MARKED_VALUE : PIECE_VALUE,
+                                 .count = 1};
+        return load_be32(value.p) == checksum(key, value.p, value.n);
+    }
+    struct cur rest = cur_of(bytes_skip(value, VALUE_HEAD_BYTES));
+    struct bytes head_bytes = cur_take(&rest, cur_be16(&rest));
+    if (!cur_ok(&rest) ||
+        load_be32(value.p) != checksum(key, value.p, BLOCK_HEAD_AT + head_bytes.n))
+        return false;
+    struct cur head = cur_of(head_bytes);
+    while (!cur_at_end(&rest))
+        if (out->count == BLOCK_PIECES_MAX ||
+            !parse_piece(&head, &rest, key, &out->pieces[out->count++]))
+            return false;
+    return out->count > 0 && cur_at_end(&head);
+}
+
+size_t block_find(const struct block *b, struct bytes key)
+{
+    size_t shared = layout_shared(b->key, key), i = 0;
+    for (; i + 1 < b->count; i++) {
+        const struct block_piece *p = &b->pieces[i];
+        /* Where key leaves the block's key earlier than the bound does, it is less than both. */
+        if (p->shared > shared || bytes_compare(p->own, bytes_skip(key, p->shared)) >= 0)
+            break;
+    }
+    return i;
+}
+
+struct bytes block_bound(const struct block *b, size_t piece, uint8_t space[ENTRY_KEY_MAX])
+{
+    const struct block_piece *p = &b->pieces[piece];
+    memcpy(space, b->key.p, p->shared);
+    memcpy(space + p->shared, p->own.p, p->own.n);
+    return bytes_of(space, p->shared + p->own.n);
+}
+
+static size_t varint_bytes(uint64_t v)
+{
+    return v < 128 ? 1 : (size_t)(70 - __builtin_clzll(v)) / 7;
+}
+
+static uint64_t count_in_head(const struct block_piece *p)
+{
+    return (uint64_t)p->count << 2 | (p->hole ? HEAD_HOLE : 0) |
+           (p->kind == PIECE_LARGE ? HEAD_LARGE : 0);
+}
+
+size_t block_bytes(const struct block_piece *pieces, size_t count)
+{
+    size_t n = BLOCK_HEAD_AT;
+    for (const struct block_piece *p = pieces, *last = p + count - 1; p <= last; p++) {
+        n += p->stored.n + varint_bytes(p->stored.n) + varint_bytes(count_in_head(p)) +
+             varint_bytes(p->bytes) + (p->hole ? varint_bytes(p->hole) : 0);
+        size_t shared = layout_shared(p->own, last->own), own = p->own.n - shared;
+        n += p < last ? varint_bytes(shared) + varint_bytes(own) + own : 0;
+    }
+    return n;
+}
+
+void block_put(const struct block_piece *pieces, size_t count, struct buf *out)
+{
+    const struct block_piece *last = pieces + count - 1;
+    size_t at = out->n;
+    buf_extend(out, BLOCK_HEAD_AT)[4] = IS_BLOCK;
+    for (const struct block_piece *p = pieces; p <= last; p++) {
+        buf_varint(out, p->stored.n);
+        buf_varint(out, count_in_head(p));
+        buf_varint(out, p->bytes);
+        if (p->hole)
+            buf_varint(out, p->hole);
+        if (p == last)
+            break;
+        size_t shared = layout_shared(p->own, last->own);
+        buf_varint(out, shared);
+        buf_lstr(out, bytes_skip(p->own, shared));
+    }
+    store_be16(out->p + at + VALUE_HEAD_BYTES, (uint16_t)(out->n - at - BLOCK_HEAD_AT));
+    store_be32(out->p + at, checksum(last->own, out->p + at, out->n - at));
+    for (const struct block_piece *p = pieces; p <= last; p++)
+        buf_put_bytes(out, p->stored);
+}
+
+/* --- Making pieces ---------------------------------------------------------------------------- */
+
+void piece_maker_free(struct piece_maker *m)
+{
+    packer_free(&m->packer);
+    buf_free(&m->laid);
+    buf_free(&m->shuffled);
+    buf_free(&m->other);
+}
+
+bool piece_is_large(const struct piece_maker *m, const struct block_entry *e)
+{
+    return e->state == ENTRY_PACKED || (e->state == ENTRY_GOOD && e->payload_n >= 2 * m->bytes);
+}
+
+static bool tries(const struct piece_maker *m)
+{
+    return m->packer.packing.way != PACK_PLAIN &&
+           (m->misses < MISSES_MAX || m->misses % TRIED_EACH == 0);
+}
+
+struct layout piece_choose(const struct piece_maker *m, const struct block_entry *e, size_t count)
+{
+    /* What is not packed gains nothing by size, and a read checks less. */
+    return layout_choose(e, count, tries(m) ? m->bytes : m->bytes / 2, tries(m));
+}
+
+/* Appends what follows the checksum, unless the content would be more than bytes_max. */
+static bool put_packed(struct piece_maker *m, struct bytes laid, uint8_t flags, uint8_t stride,
+                       size_t bytes_max, struct buf *out)
+{
+    size_t at = out->n;
+    buf_u8(out, flags | m->packer.packing.way | (m->dictionary_id ? HAS_DICTIONARY : 0) |
+                    (stride ? HAS_STRIDE : 0));
+    if (m->dictionary_id)
+        buf_be32(out, m->dictionary_id);
+    if (stride)
+        buf_u8(out, stride);
+    buf_varint(out, laid.n);
+    if (packer_pack(&m->packer, laid, bytes_max, out))
+        return true;
+    out->n = at;
+    return false;
+}
+
+/* Packs what is worth it: an eighth must go, or a quarter with planes, which take longer to read.
+ * plain_bytes: what it takes otherwise. */
+static bool try_packing(struct piece_maker *m, const struct layout *l, struct bytes laid,
+                        size_t plain_bytes, struct buf *out)
+{
+    bool in_planes = l && l->in_planes;
+    size_t at = out->n, most = plain_bytes - plain_bytes / (in_planes ? 4 : 8);
+    bool is_packed =
+        put_packed(m, laid, in_planes ? IN_PLANES : 0, 0, most < laid.n ? most : laid.n, out);
+    if (in_planes && !is_packed && laid.n <= most) {
+        buf_u8(out, PACK_PLAIN | IN_PLANES);
+        buf_put_bytes(out, laid);
+        return true;
+    }
+    bool is_wide = l && !in_planes && laid.n >= STRIDE_ENTRY_BYTES * l->count;
+    uint8_t stride = is_wide || (!l && laid.n <= STRIDE_BYTES_MAX) ? layout_find_stride(laid) : 0;
+    if (stride == 0)
+        return is_packed;
+    m->shuffled.n = m->other.n = 0;
+    layout_shuffle(laid, stride, &m->shuffled);
+    most = is_packed ? out->n - at : most;
+    if (!put_packed(m, buf_bytes(&m->shuffled), 0, stride, most - most / 4, &m->other))
+        return is_packed;
+    out->n = at;
+    buf_put_bytes(out, buf_bytes(&m->other));
+    return true;
+}
+
+void piece_put(struct piece_maker *m, const struct layout *l, const struct block_entry *e,
+               struct bytes bound, struct buf *out)
+{
+    size_t at = out->n;
+    bool is_packed = false;
+    buf_be32(out, 0);
+    if (tries(m) && (l == NULL || l->count > 0)) {
+        m->laid.n = 0;
+        if (l)
+            layout_put(l, e, bound, &m->laid);
+        is_packed = try_packing(m, l, l ? buf_bytes(&m->laid) : entry_payload(e),
+                                l ? l->rows_bytes : e->payload_n, out);
+    }
+    if (!is_packed) {
+        buf_u8(out, PACK_PLAIN);
+        if (l)
+            layout_put(&(struct layout){.count = l->count}, e, bound, out);
+        else
+            buf_put_bytes(out, entry_payload(e));
+    }
+    /* A few bytes never shrink, and say nothing of the others. */
+    if (is_packed || out->n - at >= m->bytes / 4)
+        m->misses = is_packed ? 0 : m->misses + 1;
+    store_be32(out->p + at, checksum(bound, out->p + at, out->n - at));
+}
+
+bool piece_is_small(const struct piece_maker *m, const struct block_piece *p)
+{
+    if (p->kind != PIECE_ENTRIES || p->stored.n > m->bytes / 4)
+        return false;
+    return p->stored.p[4] & IN_PLANES ? p->count < PLANE_ROWS_MAX / 3 : p->bytes < m->bytes / 2;
+}
+
+/* --- Unpacking -------------------------------------------------------------------------------- */
+
+bool piece_check(struct bytes stored, struct bytes bound, struct packed *out)
+{
+    return stored.n >= PIECE_HEAD_BYTES &&
+           load_be32(stored.p) == checksum(bound, stored.p, stored.n) && piece_peek(stored, out);
+}
+
+bool piece_peek(struct bytes stored, struct packed *out)
+{
+    struct cur c = cur_of(bytes_skip(stored, 4));
+    uint8_t flags = cur_u8(&c);
+    *out = (struct packed){.way = flags & WAY_MASK, .in_planes = flags & IN_PLANES};
+    if (flags & HAS_DICTIONARY)
+        out->dictionary_id = cur_be32(&c);
+    if (flags & HAS_STRIDE)
+        out->stride = cur_u8(&c);
+    out->laid_bytes = out->way == PACK_PLAIN ? cur_left(&c) : cur_varint(&c);
+    out->content = cur_take(&c, cur_left(&c));
+    return cur_ok(&c) && out->way != PACK_NONE && flags < 2 * HAS_STRIDE;
+}
+
+void unpacked_free(struct unpacked *u)
+{
+    buf_free(&u->packed);
+    buf_free(&u->unshuffled);
+    buf_free(&u->made);
+    free(u->entries);
+    *u = (struct unpacked){0};
+}
+
+void unpacked_reserve(struct unpacked *u, size_t count)
+{
+    if (count <= u->cap)
+        return;
+    u->cap = count + count / 2;
+    u->entries = realloc(u->entries, u->cap * sizeof *u->entries);
+    ensure(u->entries != NULL);
+}
+
+bool piece_unpack(const struct packed *p, struct unpacker *with, struct dictionary *d,
+                  struct unpacked *out)
+{
+#ifdef HELENUS_SANITIZED
+    unpacked_free(out); /* so that who still points there is found */
+#endif
+    out->packed.n = out->unshuffled.n = out->count = 0;
+    out->sample = p->content;
+    if (p->way != PACK_PLAIN) {
+        if (!unpacker_unpack(with, p->way, d, p->content, p->laid_bytes, &out->packed))
+            return false;
+        out->sample = buf_bytes(&out->packed);
+    }
+    out->laid = out->sample;
+    if (p->stride && out->sample.n) {
+        layout_unshuffle(out->sample, p->stride, &out->unshuffled);
+        out->laid = buf_bytes(&out->unshuffled);
+    }
+    return true;
+}
+
+bool piece_take(const struct packed *p, const struct block_piece *head, struct bytes bound,
+                struct unpacked *out)
+{
+    /* An entry takes three bytes or a row of planes, and no more than two keys come of nothing. */
+    if (head->count > out->laid.n / 3 + PLANE_ROWS_MAX ||
+        head->bytes > out->laid.n + (size_t)head->count * 2 * ENTRY_KEY_MAX)
+        return false;
+    out->made.n = 0;
+    unpacked_reserve(out, head->count + 1);
+    struct layout_reader r = {.bound = bound,
+                              .entries = out->entries,
+                              .count = head->count,
+                              .bytes = head->bytes,
+                              .made = buf_extend(&out->made, head->bytes + LAYOUT_SLACK)};
+    if (!layout_take(&r, p->in_planes, out->laid))
+        return false;
+    out->count = head->count;
+    return true;
+}

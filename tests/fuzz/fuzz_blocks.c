@@ -1,0 +1,107 @@
+/* Blocks as a damaged disk could give them, with checksums that are right all the same: they are
+ * refused or unpacked without harm. And entries made of the input come back as they were, however
+ * they are packed. */
+#include "cql/base/hash.h"
+#include "storage/blocks/block.h"
+
+#include <stdlib.h>
+
+#define REQUIRE(x)   \
+    do {             \
+        if (!(x))    \
+            abort(); \
+    } while (0)
+
+enum { KEY_BYTES = 12, ENTRIES_MAX = 300, LAID_BYTES_MAX = 1 << 20 };
+
+/* Returns a sum of all that was unpacked, so that each byte is looked at. */
+static uint32_t unpack(const struct block *b, size_t i, struct dictionary *d, struct unpacked *u)
+{
+    uint8_t space[ENTRY_KEY_MAX];
+    struct unpacker with = {0};
+    struct packed p;
+    uint32_t sum = 0;
+    u->count = 0;
+    if (piece_peek(b->pieces[i].stored, &p) && p.laid_bytes <= LAID_BYTES_MAX &&
+        piece_unpack(&p, &with, p.dictionary_id ? d : NULL, u) &&
+        piece_take(&p, &b->pieces[i], block_bound(b, i, space), u))
+        for (const struct block_entry *e = u->entries; e < u->entries + u->count; e++)
+            sum = crc32c(crc32c(sum, e->key, e->key_n), e->payload, e->payload_n);
+    unpacker_free(&with);
+    return sum;
+}
+
+static void read_block(struct bytes key, struct bytes input, struct dictionary *d)
+{
+    struct buf value = {0};
+    struct block b;
+    struct unpacked u = {0};
+    buf_put_bytes(&value, input);
+    size_t head = value.n < 7 ? SIZE_MAX : 7u + load_be16(value.p + 5);
+    if (head <= value.n)
+        store_be32(value.p, crc32c(crc32c(0, key.p, key.n), value.p + 4, head - 4));
+    if (block_parse(key, buf_bytes(&value), &b)) {
+        REQUIRE(block_find(&b, key) < b.count);
+        for (size_t i = 0; i < b.count; i++)
+            unpack(&b, i, d, &u);
+    }
+    unpacked_free(&u);
+    buf_free(&value);
+}
+
+/* Packs entries, reads them, and reads them again with one byte changed. */
+static void pack_and_read(struct cur *c, struct dictionary *d)
+{
+    static uint8_t keys[ENTRIES_MAX][KEY_BYTES];
+    static struct block_entry entries[ENTRIES_MAX];
+    uint8_t how = cur_u8(c), width = cur_u8(c), change = cur_u8(c);
+    size_t at = cur_be16(c), count = 0;
+    struct piece_maker m = {.packer.packing.way = (uint8_t)(PACK_PLAIN + how % 3),
+                            .bytes = how & 4 ? 64 : PIECE_BYTES_DEFAULT};
+    if (how & 8) {
+        m.dictionary_id = d->id;
+        m.packer.dictionary = buf_bytes(&d->bytes);
+    }
+    for (; count < ENTRIES_MAX && cur_left(c) > width; count++) {
+        struct bytes payload = cur_take(c, how & 16 ? width : *c->p % (width + 1u));
+        store_be32(keys[count] + 8, (uint32_t)count * how + (uint32_t)count);
+        entries[count] =
+            (struct block_entry){keys[count], payload.p, (uint32_t)payload.n, KEY_BYTES, 0};
+    }
+    if (count == 0)
+        return;
+    struct layout l = piece_choose(&m, entries, count);
+    struct buf stored = {0}, value = {0};
+    struct block_piece p = {.own = entry_key(&entries[l.count - 1]), .count = (uint32_t)l.count};
+    struct block b;
+    struct unpacked u = {0};
+    for (size_t i = 0; i < l.count; i++)
+        p.bytes += KEY_BYTES + entries[i].payload_n;
+    piece_put(&m, &l, entries, p.own, &stored);
+    p.stored = buf_bytes(&stored);
+    block_put(&p, 1, &value);
+    REQUIRE(value.n == block_bytes(&p, 1) && block_parse(p.own, buf_bytes(&value), &b));
+    unpack(&b, 0, d, &u);
+    REQUIRE(u.count == l.count);
+    for (size_t i = 0; i < l.count; i++)
+        REQUIRE(bytes_equal(entry_key(&u.entries[i]), entry_key(&entries[i])) &&
+                bytes_equal(entry_payload(&u.entries[i]), entry_payload(&entries[i])));
+    value.p[at % value.n] ^= change;
+    read_block(p.own, buf_bytes(&value), d);
+    unpacked_free(&u);
+    piece_maker_free(&m);
+    buf_free(&stored);
+    buf_free(&value);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct dictionary d = {.id = 1};
+    struct cur c = cur_of(bytes_of(data, size));
+    buf_put_str(&d.bytes, "words that rows have in common, and that pieces refer to");
+    read_block(bytes_str("a key of a block"), bytes_of(data, size), &d);
+    pack_and_read(&c, &d);
+    dictionary_free(&d);
+    return 0;
+}
