@@ -505,12 +505,15 @@ static err_t read_slices(struct reader *r, struct slice span, bool *limit_reache
                          enum rows_end *end)
 {
     const struct read_command *cmd = r->cmd;
+    const uint8_t *kept = NULL;
     for (size_t i = 0; i < cmd->slices_count && !*limit_reached && *end == ROWS_ALL; i++) {
         struct slice s = cmd->slices[cmd->reversed ? cmd->slices_count - 1 - i : i];
         if (bytes_compare(s.lower, span.lower) < 0)
             s.lower = span.lower;
         if (bytes_compare(s.upper, span.upper) > 0)
             s.upper = span.upper;
+        if (i > 0 && r->last_ck.p != kept)
+            kept = (r->last_ck = arena_dup(r->arena, r->last_ck)).p;
         if (bytes_compare(s.lower, s.upper) < 0)
             TRY(read_slice(r, s, limit_reached, end));
     }

@@ -47,7 +47,7 @@ static err_t tree_view_begin(struct store *s, const struct table *t, struct tree
     struct bytes value;
     uint8_t key[5] = {'t'};
     store_be32(key + 1, t->slot);
-    err_t err = kv_get(shared.txn, LEVEL_META_SLOT, bytes_of(key, sizeof key), &value);
+    err_t err = kv_get(shared.map.txn, LEVEL_META_SLOT, bytes_of(key, sizeof key), &value);
     *has = err == OK;
     if (err == ERR_NOT_FOUND)
         return OK;
@@ -57,6 +57,7 @@ static err_t tree_view_begin(struct store *s, const struct table *t, struct tree
            memcmp(&v->table.id, &t->id, sizeof t->id) == 0;
     v->level = shared;
     v->level.table = &v->table;
+    v->level.map.passes_holes = true;
     v->records = NULL;
     v->leaves = 0;
     if (!*has || v->table.tree_shift != shift_of(t) || v->table.tree_leaves == 0)
@@ -443,6 +444,7 @@ err_t store_tree_mutations(struct store *s, const struct table *t, struct token 
     struct scan_entry e;
     struct buf scratch = {0};
     struct open_mutation m = {.out = out};
+    v.level.map.passes_holes = false;
     size_t start = out->n;
     scan_from(&scan, &v.level, pos, after, to);
     for (uint64_t work = 1; (err = entry_scan_next(&scan, &e)) == OK; work++) {

@@ -109,6 +109,8 @@ struct check_job;
 struct check_result {
     /* leaves: those that were or are not empty. */
     uint64_t entries, damaged, leaves, leaves_wrong, bytes;
+    /* Of the damaged ones: those of holes (store_has_holes()), anywhere in the table. */
+    uint64_t lost;
 };
 /* Begins a check of (after, to]; leaves that the range cuts are checked whole. Returns NULL while a
  * flush, purge or check runs. No flush or purge begins before the end. */

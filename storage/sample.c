@@ -134,6 +134,7 @@ err_t store_count_partitions(struct store *s, const struct table *t,
     bool has_level;
     *out = 0;
     TRY(store_level_view(s, t, &view, &has_level));
+    view.map.passes_holes = true;
     err_t err = has_level ? count_partitions(&view, owner, after, to, out) : OK;
     if (s->writers > 0 || err != OK)
         store_reader_reset(s);
@@ -149,7 +150,7 @@ static err_t sample_level(struct sampling *x, const struct level_view *v)
     const struct level_table *t = v->table;
     uint64_t entries = t->rows + t->statics + t->deletions + t->ranges, partitions = t->rows;
     bool cut;
-    out->disk_bytes = kv_slot_bytes(v->txn, t->kv_slot);
+    out->disk_bytes = kv_slot_bytes(v->map.txn, t->kv_slot);
     if (x->table->ck_count)
         TRY(count_partitions(v, &o->owner, TOKEN_MIN, TOKEN_MAX, &partitions));
     out->partitions = partitions;
@@ -208,7 +209,7 @@ uint64_t store_table_bytes(struct store *s, const struct table *t)
     bool has_level;
     if (store_level_view(s, t, &view, &has_level) != OK || !has_level)
         return 0;
-    uint64_t bytes = kv_slot_bytes(view.txn, view.table->kv_slot);
+    uint64_t bytes = kv_slot_bytes(view.map.txn, view.table->kv_slot);
     if (s->writers > 0)
         store_reader_reset(s);
     return bytes;
@@ -223,6 +224,7 @@ err_t store_sample(struct store *s, const struct table *t, const struct sample_o
     *out =
         (struct table_sample){.list = arena_array(a, struct sample_partition, o->partitions_max)};
     TRY(store_level_view(s, t, &view, &has_level));
+    view.map.passes_holes = true;
     err_t err = has_level ? sample_level(&x, &view) : OK;
     if (s->writers > 0 || err != OK)
         store_reader_reset(s);

@@ -77,7 +77,7 @@ err_t source_next_stored(struct source *s, bool lone)
     s->iter.beyond = BYTES_NULL;
     /* Long keys are stored in another order than theirs. */
     if (s->iter.done && beyond.n && !p->prefix.is_long)
-        return arrived(s, level_partition_here(s->level, beyond, s->iter.beyond_value, p));
+        return arrived(s, level_partition_here(s->level, beyond, p));
     return arrived(s, level_partition_after(s->level, p->token, p->pk, p));
 }
 
@@ -105,7 +105,7 @@ err_t source_lone_row(const struct source *s, struct memtable_row *row)
         return ERR_NOT_FOUND;
     row->ck = NOTHING;
     row->seq = 0;
-    return level_partition_lone_row(&s->stored, &row->body);
+    return level_partition_lone_row(s->level, &s->stored, &row->body);
 }
 
 err_t source_deletion(const struct source *s, struct deletion *out, uint64_t *seq)
@@ -174,7 +174,7 @@ static err_t ranges_of_level(const struct source *s, struct bytes lower, struct 
     struct level_entry e;
     struct range_tombstone t;
     /* Of those that begin before the span only the last can reach into it. */
-    level_iter_begin(&it, v, v->cursor2, p, LEVEL_RANGE, NOTHING, lower, true, NULL);
+    level_iter_begin(&it, v, MAP_RANGES, p, LEVEL_RANGE, NOTHING, lower, true, NULL);
     err_t err = level_iter_next(&it, &e);
     if (err == OK)
         err = level_range_decode(e.ck, e.payload, &t);
@@ -182,12 +182,12 @@ static err_t ranges_of_level(const struct source *s, struct bytes lower, struct 
         range_list_add(list, a, t);
     if (err == OK || err == ERR_NOT_FOUND) {
         size_t n = 0;
-        level_iter_begin(&it, v, v->cursor2, p, LEVEL_RANGE, lower, upper, s->cmd->reversed, NULL);
+        level_iter_begin(&it, v, MAP_RANGES, p, LEVEL_RANGE, lower, upper, s->cmd->reversed, NULL);
         while ((err = level_iter_next(&it, &e)) == OK &&
                (err = level_range_decode(e.ck, e.payload, &t)) == OK) {
             range_list_add(list, a, t);
             if (++n == max) {
-                *last = t.lower;
+                *last = arena_dup(a, t.lower);
                 break;
             }
         }
@@ -217,8 +217,8 @@ err_t source_begin_rows(struct source *s, struct bytes lower, struct bytes upper
         s->has_row = false;
         if (!level_has(s, LEVEL_ROW))
             return OK;
-        level_iter_begin(&s->iter, s->level, s->level->cursor, &s->stored.prefix, LEVEL_ROW, lower,
-                         upper, s->cmd->reversed, &s->stored);
+        level_iter_begin(&s->iter, s->level, MAP_ROWS, &s->stored.prefix, LEVEL_ROW, lower, upper,
+                         s->cmd->reversed, &s->stored);
         s->stored.at_cursor = false;
     }
     return source_next_row(s);

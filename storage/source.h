@@ -2,8 +2,8 @@
  *
  * A source is led to a partition, by its key or in the order of partition_compare(), and then gives
  * what it has of it: deletion, static row, range tombstones, and the rows of a slice one by one.
- * What it gives points into the memtable or the level's transaction, or into the source itself, and
- * is valid until the source is led to another partition.
+ * A partition's key is valid until the source is led to another one, a row until it has given two
+ * more or begins another slice, and all else until the next call.
  *
  * The level applied its own tombstones to its rows when these were stored; a memtable did not. So
  * whoever reads from a memtable applies the tombstones of all sources to the rows of all sources.

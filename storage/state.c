@@ -63,7 +63,7 @@ static err_t copy_state(struct kv_cursor *from, struct kv_txn *to)
     struct bytes key, value, payload;
     err_t err = kv_seek(from, bytes_str("s"), &key, &value);
     for (; err == OK && key.p[0] == 's'; err = kv_next(from, &key, &value)) {
-        TRY(level_value_decode(key, value, &payload));
+        TRY(value_decode(key, value, &payload));
         TRY(level_meta_put(to, key, payload));
     }
     return err == ERR_NOT_FOUND ? OK : err;

@@ -17,6 +17,7 @@ err_t store_tables_load(struct store *s)
     TRY(kv_reader_renew(s->reader));
     err_t err = catalogue_load(&s->tables, s->reader);
     kv_reader_reset(s->reader);
+    store_upkeep_look(s);
     return err;
 }
 
@@ -54,13 +55,13 @@ err_t store_format_put(struct kv_txn *txn, uint32_t shard, uint64_t hash_seed)
     uint8_t format[16];
     struct bytes found;
     TRY(kv_slot_create(txn, LEVEL_META_SLOT));
-    err_t err = level_meta_get(txn, bytes_str(STORE_KEY_FORMAT), &found);
+    err_t err = level_meta_get(txn, bytes_str(LEVEL_KEY_FORMAT), &found);
     if (err != ERR_NOT_FOUND)
         return err;
-    store_be32(format, STORE_FORMAT_VERSION);
+    store_be32(format, LEVEL_FORMAT_VALUES);
     store_be32(format + 4, shard);
     store_be64(format + 8, hash_seed);
-    return level_meta_put(txn, bytes_str(STORE_KEY_FORMAT), bytes_of(format, sizeof format));
+    return level_meta_put(txn, bytes_str(LEVEL_KEY_FORMAT), bytes_of(format, sizeof format));
 }
 
 err_t store_write_begin(const struct store *s, struct kv_txn **out)
@@ -76,15 +77,17 @@ static err_t read_format(struct store *s, struct fail *fail)
 {
     struct bytes v;
     TRY(kv_reader_renew(s->reader));
-    err_t err = level_meta_get(s->reader, bytes_str(STORE_KEY_FORMAT), &v);
+    err_t err = level_meta_get(s->reader, bytes_str(LEVEL_KEY_FORMAT), &v);
     if (err == ERR_NOT_FOUND) {
         kv_reader_reset(s->reader);
         s->hash_seed = s->options.hash_seed;
         return OK;
     }
-    if (err == OK && v.n >= 4 && load_be32(v.p) != STORE_FORMAT_VERSION)
-        err = fail_set(fail, ERR_CONFIG, "%s has format version %u, this program reads %d",
-                       s->options.directory, load_be32(v.p), STORE_FORMAT_VERSION);
+    s->has_blocks = err == OK && v.n >= 4 && load_be32(v.p) == LEVEL_FORMAT_BLOCKS;
+    if (err == OK && v.n >= 4 && load_be32(v.p) != LEVEL_FORMAT_VALUES && !s->has_blocks)
+        err = fail_set(fail, ERR_CONFIG, "%s has format version %u, this program reads %d and %d",
+                       s->options.directory, load_be32(v.p), LEVEL_FORMAT_VALUES,
+                       LEVEL_FORMAT_BLOCKS);
     else if (err == OK && v.n == 16 && load_be32(v.p + 4) != s->options.shard)
         err = fail_set(fail, ERR_CONFIG, "%s holds shard %u, not shard %u", s->options.directory,
                        load_be32(v.p + 4), s->options.shard);
@@ -116,6 +119,8 @@ err_t store_open(const struct store_options *o, struct store **out, struct fail 
         s->options.mutation_bytes_max = MUTATION_BYTES_MAX_DEFAULT;
     if (s->options.copied_bytes == 0)
         s->options.copied_bytes = COPIED_BYTES_DEFAULT;
+    if (s->options.piece_bytes == 0)
+        s->options.piece_bytes = PIECE_BYTES_DEFAULT;
     s->vectors.bytes_max = o->vectors_bytes_max;
     s->pool = o->pool;
     s->member = o->shard;
@@ -183,6 +188,7 @@ void store_close(struct store *s)
     free(s->lost);
     free(s->late);
     free(s->rebuilds);
+    buf_free(&s->asks.slots);
     vectors_free(&s->vectors);
     if (s->schema)
         schema_unref(s->schema);
@@ -207,6 +213,8 @@ static void table_changed(struct store *s, const struct table *was, const struct
                    (is && store_slot_needs_emptying(s, is->slot));
     if ((was && was->lists_count) || (is && is->lists_count))
         store_indexes_changed(s, was, is);
+    if (is)
+        store_table_may_need_upkeep(s, is);
 }
 
 void store_set_schema(struct store *s, struct schema *schema)
@@ -217,6 +225,7 @@ void store_set_schema(struct store *s, struct schema *schema)
     if (old == NULL) {
         s->to_empty = store_tables_to_empty(s);
         store_indexes_look(s);
+        store_upkeep_look(s);
         return;
     }
     struct schema_changes c = schema_changes(old, schema);
@@ -289,6 +298,7 @@ err_t store_open_kept(struct store *s, const struct table *t, struct store **out
                         .env = s->env,
                         .borrows = true,
                         .hash_seed = s->hash_seed,
+                        .has_blocks = s->has_blocks,
                         .active = memtable_new(),
                         .merged_s = INT64_MIN,
                         .writers = 1 /* those of s: the reader is renewed for each read */};
@@ -516,8 +526,10 @@ uint64_t store_flushed_seq(const struct store *s)
 
 void store_reader_reset(struct store *s)
 {
-    if (s->reader_open)
-        kv_reader_reset(s->reader);
+    if (!s->reader_open)
+        return;
+    kv_reader_reset(s->reader);
+    map_memory_forget(s->memory);
     s->reader_open = false;
 }
 
@@ -525,8 +537,9 @@ void store_reader_close(struct store *s)
 {
     store_reader_reset(s);
     for (uint32_t i = 0; i < s->cursors_count; i++)
-        for (int k = 0; k < 2; k++)
-            kv_cursor_free(s->cursors[i][k]);
+        kv_cursor_free(s->cursors[i]);
+    map_memory_free(s->memory);
+    s->memory = NULL;
     free(s->cursors);
     s->cursors = NULL;
     s->cursors_count = 0;
@@ -536,7 +549,7 @@ void store_reader_close(struct store *s)
     s->reader = NULL;
 }
 
-static struct kv_cursor **cursors_of(struct store *s, uint32_t kv_slot)
+static struct kv_cursor **cursor_of(struct store *s, uint32_t kv_slot)
 {
     if (kv_slot >= s->cursors_count) {
         uint32_t n = s->cursors_count ? s->cursors_count : 32;
@@ -547,7 +560,7 @@ static struct kv_cursor **cursors_of(struct store *s, uint32_t kv_slot)
         memset(s->cursors + s->cursors_count, 0, (n - s->cursors_count) * sizeof *s->cursors);
         s->cursors_count = n;
     }
-    return s->cursors[kv_slot];
+    return &s->cursors[kv_slot];
 }
 
 err_t store_level_view(struct store *s, const struct table *t, struct level_view *out, bool *has)
@@ -559,15 +572,18 @@ err_t store_level_view(struct store *s, const struct table *t, struct level_view
     if (!s->reader_open) {
         TRY(kv_reader_renew(s->reader));
         s->reader_open = true;
+        s->memory = s->memory ? s->memory : map_memory_new();
     }
-    struct kv_cursor **cursors = cursors_of(s, stored->kv_slot);
-    for (int i = 0; i < 2; i++)
-        if (!cursors[i])
-            TRY(kv_cursor_new(s->reader, stored->kv_slot, &cursors[i]));
-    *out = (struct level_view){.txn = s->reader,
-                               .table = stored,
-                               .cursor = cursors[0],
-                               .cursor2 = cursors[1],
+    struct kv_cursor **cursor = cursor_of(s, stored->kv_slot);
+    if (*cursor == NULL)
+        TRY(kv_cursor_new(s->reader, stored->kv_slot, cursor));
+    *out = (struct level_view){.table = stored,
+                               .map = {.txn = s->reader,
+                                       .slot = stored->kv_slot,
+                                       .kv = *cursor,
+                                       .state = &stored->blocks,
+                                       .memory = s->memory,
+                                       .has_blocks = s->has_blocks},
                                .hash_seed = s->hash_seed};
     return OK;
 }
@@ -772,5 +788,7 @@ void store_table_stats(const struct store *s, const struct table *t, struct stor
         out->level_static_rows = l->statics;
         out->level_partition_deletions = l->deletions;
         out->level_range_tombstones = l->ranges;
+        out->block_bytes = l->blocks.block_bytes;
+        out->entry_bytes = l->blocks.entry_bytes;
     }
 }

@@ -47,6 +47,8 @@ struct store_options {
     size_t copied_bytes;
     /* Memory for what searches for the nearest vectors know; 0: they read all rows. */
     size_t vectors_bytes_max;
+    /* About so much of entries is packed together; 0: 2 KiB. */
+    size_t piece_bytes;
     /* NULL, or see memtable_take_huge(). */
     void *(*take_huge)(void);
 };
@@ -248,6 +250,40 @@ uint32_t store_count_found(struct store *s, const struct table *t, const struct 
  * is counted too. */
 uint64_t store_count_rows(const struct store *s, const struct table *t);
 
+/* --- Blocks --- */
+
+/* Lets the store pack rows into blocks from now on, as each table's `compression` says; programs
+ * that know none refuse its file then. A file that has blocks needs no call. */
+void store_allow_blocks(struct store *s);
+/* True if a walk is to begin now, and not to pause: an index is to be built, rows are to be packed
+ * in another way, damage was met, or a third of what is stored may have expired. */
+bool store_wants_walk(struct store *s, struct now now);
+/* Has the next walk that begins replace all dictionaries, which hold bits of rows, once it has
+ * purged their tables. */
+void store_renew_dictionaries(struct store *s);
+/* Has the walk's next steps pack all rows of the table anew. */
+void store_pack_anew(struct store *s, const struct table *t);
+/* Returns about how many bytes of the table are still to be packed; 0: all is as it should be. */
+uint64_t store_bytes_to_pack(struct store *s, const struct table *t);
+
+/* True if the table has holes: stretches of keys of which a damaged piece has lost the rows. Reads
+ * there return ERR_CORRUPT, writes are kept, and repair sees what is there now. t NULL: any
+ * table. */
+bool store_has_holes(const struct store *s, const struct table *t);
+/* Of a table that has some: returns how many entries they had, as far as that is known, and between
+ * which tokens they are. */
+struct store_holes {
+    uint64_t lost;
+    struct token from, to;
+};
+struct store_holes store_holes(const struct store *s, const struct table *t);
+/* True once after holes were made, or found at the start. */
+bool store_holes_are_new(struct store *s, struct now now);
+/* Returns the wall second of that call: repairs that froze later bring back what the holes had. */
+int64_t store_holes_s(const struct store *s);
+/* Lets the table's holes be read again, with what they have now. ERR_BUSY: a job has its turn. */
+err_t store_close_holes(struct store *s, const struct table *t) MUST_USE;
+
 /* --- Partitions that grow too large --- */
 
 /* Of rows and keys as they are stored; tombstones with what has expired. */
@@ -318,6 +354,8 @@ struct store_table_stats {
     uint64_t conflicts;
     /* What the level has, as of the last flush or purge. */
     uint64_t level_rows, level_static_rows, level_partition_deletions, level_range_tombstones;
+    /* Likewise: the bytes of its blocks, and of the keys and rows that are packed in them. */
+    uint64_t block_bytes, entry_bytes;
     /* Of each answer. */
     struct store_spread rows, tombstones;
 };

@@ -6,6 +6,8 @@
 #include "storage/horizon.h"
 #include "storage/index/vectors.h"
 #include "storage/jobs/large.h"
+#include "storage/jobs/merge.h"
+#include "storage/jobs/upkeep.h"
 #include "storage/memory/memtable.h"
 #include "storage/memory/memtable_pool.h"
 #include "storage/store.h"
@@ -94,6 +96,24 @@ struct store {
     } purge_place;
     bool purge_place_known;
 
+    /* Atomic: true if blocks are written, and so may be met. */
+    bool has_blocks;
+    /* For the walk: true if a table's blocks need upkeep; what else it is to do for them; true
+     * while it has asks to pack tables anew; and true if the next one is to renew all
+     * dictionaries. */
+    bool needs_upkeep;
+    struct upkeep_asks asks;
+    bool anew_out, renews;
+    /* What flushes have written since the last walk began; true while one is under way that began
+     * for that; and the bytes of all entries. */
+    struct mortal mortal;
+    bool walks_for_mortal;
+    uint64_t stored_bytes;
+    /* A sum that changes with each new hole, and is 0 without any; and when it was seen to. */
+    uint64_t holes_mark;
+    bool holes_changed;
+    int64_t holes_s;
+
     /* What searches for the nearest vectors know. */
     struct vectors vectors;
 
@@ -125,9 +145,11 @@ struct store {
     struct kv_txn *reader;
     bool reader_open;
     /* Of the reader: by database, up to the highest that was read, and that of the hash trees. */
-    struct kv_cursor *(*cursors)[2];
+    struct kv_cursor **cursors;
     uint32_t cursors_count;
     struct kv_cursor *tree_cursor;
+    /* NULL until the first read. */
+    struct map_memory *memory;
 
     struct read_scratch scratch;
     /* True if a flush found no room, and none has come to its end since. */
@@ -163,6 +185,17 @@ void store_reader_close(struct store *s);
  * incarnation is stored. */
 err_t store_level_view(struct store *s, const struct table *t, struct level_view *out,
                        bool *has) MUST_USE;
+
+/* Returns how the table is written, on any thread. */
+struct level_setup store_setup(const struct store *s, const struct table *t);
+/* Looks anew what the blocks of all tables need; and what those of one do, whose options may have
+ * changed. */
+void store_upkeep_look(struct store *s);
+void store_table_may_need_upkeep(struct store *s, const struct table *t);
+/* Adds what a flush has written. */
+void store_count_mortal(struct store *s, const struct mortal *more);
+/* True if so much of that may have expired that a walk is worth it. */
+bool store_much_has_expired(const struct store *s, struct now now);
 
 /* Reads the catalogue anew. */
 err_t store_tables_load(struct store *s) MUST_USE;
@@ -235,10 +268,8 @@ bool store_near(struct store *s, const struct read_command *cmd, const struct ne
 /* Notes the vectors of a mutation that was applied, for later searches. */
 void store_vectors_write(struct store *s, const struct table *t, const struct mutation *m);
 
-/* Meta keys. */
-#define STORE_KEY_FORMAT     "format"
-#define STORE_KEY_FLUSHED    "flushed"
-#define STORE_FORMAT_VERSION 1
+/* Of the meta slot. */
+#define STORE_KEY_FLUSHED "flushed"
 
 /* False for cells that no reader will ever see, as their column was dropped after them: a keep of
  * struct row_filter, with the table as ctx. Newer ones stay, as the column may be added again. */

@@ -1,5 +1,6 @@
 /* Compression options: checked as Cassandra's CompressionParams and its compressors do, kept and
  * echoed. */
+#include "cql/schema/compression.h"
 #include "cql/schema/options_priv.h"
 
 #include "cql/types/number.h"
@@ -155,4 +156,26 @@ err_t compression_read(struct arena *a, const struct option_map *given, struct o
     option_map_put(a, out, bytes_str("class"),
                    arena_printf(a, "%s%s", COMPRESS, names[compressor]));
     return OK;
+}
+
+struct table_compression compression_of(const struct table_options *o)
+{
+    enum { LZ4_HIGH_LEVEL = 9, ZSTD_LEVEL = 3 };
+    const struct option_map *m = &o->compression;
+    struct bytes class = option_map_get_str(m, "class");
+    enum compressor compressor = class.p ? compressor_of(class) : NOOP;
+    struct table_compression c = {COMPRESSED_NOT, 0};
+    struct bytes level = option_map_get_str(m, "compression_level");
+    if (compressor == ZSTD || compressor == DEFLATE) {
+        c = (struct table_compression){COMPRESSED_ZSTD, ZSTD_LEVEL};
+    } else if (bytes_equal_str(option_map_get_str(m, "lz4_compressor_type"), "high")) {
+        c = (struct table_compression){COMPRESSED_LZ4, LZ4_HIGH_LEVEL};
+        level = option_map_get_str(m, "lz4_high_compressor_level");
+    } else if (compressor == LZ4 || compressor == SNAPPY) {
+        c.kind = COMPRESSED_LZ4;
+    }
+    int32_t n;
+    if (level.p && option_int(level, &n))
+        c.level = n;
+    return c;
 }

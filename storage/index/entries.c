@@ -123,7 +123,8 @@ static err_t make_record(struct catalogue *tables, const struct table *t, bool i
 }
 
 static err_t begin_index(struct entries_writer *e, struct kv_txn *txn, struct catalogue *tables,
-                         const struct index *x, uint64_t hash_seed, const bool *is_fresh)
+                         const struct index *x, const struct level_setup *setup,
+                         const bool *is_fresh)
 {
     struct level_table *r = find_record(tables, x->entries);
     if (r == NULL && is_fresh == NULL)
@@ -134,14 +135,14 @@ static err_t begin_index(struct entries_writer *e, struct kv_txn *txn, struct ca
     bool found;
     *o = (struct entries_of_index){.index = x};
     TRY(kv_slot_create(txn, r->kv_slot));
-    TRY(level_writer_begin(&o->writer, txn, r, hash_seed));
     e->count++;
+    TRY(level_writer_begin(&o->writer, txn, r, setup));
     return level_prefix_find(&o->writer.view, token_of_key(bytes_str("")), bytes_str(""),
                              &o->prefix, &found);
 }
 
 err_t entries_open(struct entries_writer *e, struct kv_txn *txn, struct catalogue *tables,
-                   const struct table *t, uint64_t hash_seed, const bool *is_fresh)
+                   const struct table *t, const struct level_setup *setup, const bool *is_fresh)
 {
     *e = (struct entries_writer){.table = t};
     arena_init(&e->arena, 0);
@@ -150,7 +151,7 @@ err_t entries_open(struct entries_writer *e, struct kv_txn *txn, struct catalogu
     err_t err = OK;
     for (size_t i = 0; i < t->lists_count && err == OK; i++)
         if (!index_is_of_vectors(t, &t->indexes[i]))
-            err = begin_index(e, txn, tables, &t->indexes[i], hash_seed, is_fresh);
+            err = begin_index(e, txn, tables, &t->indexes[i], setup, is_fresh);
     return err == OK ? OK : entries_close(e, err);
 }
 
@@ -251,9 +252,10 @@ err_t entries_close(struct entries_writer *e, err_t err)
 {
     for (size_t i = 0; i < e->count; i++) {
         struct level_writer *w = &e->indexes[i].writer;
+        struct kv_txn *txn = w->view.map.txn;
+        err = level_writer_end(w, err);
         if (err == OK)
-            err = level_table_put(w->view.txn, w->table);
-        level_writer_end(w);
+            err = level_table_put(txn, w->table);
     }
     free(e->indexes);
     free(e->changes);
@@ -334,7 +336,7 @@ static err_t build_some(struct entries_build *b, struct entries_writer *e,
 }
 
 err_t entries_build(struct entries_build *b, struct kv_txn *txn, struct catalogue *tables,
-                    const struct table *t, uint64_t hash_seed, uint64_t work_max)
+                    const struct table *t, const struct level_setup *setup, uint64_t work_max)
 {
     struct entries_writer e;
     struct level_writer rows = {0};
@@ -343,7 +345,7 @@ err_t entries_build(struct entries_build *b, struct kv_txn *txn, struct catalogu
     if (memcmp(&b->table_id, &t->id, sizeof t->id) != 0)
         b->in_leaf = false;
     b->table_id = t->id;
-    TRY(entries_open(&e, txn, tables, t, hash_seed, &is_fresh));
+    TRY(entries_open(&e, txn, tables, t, setup, &is_fresh));
     uint32_t least = TREE_LEAVES;
     for (size_t i = 0; i < e.count; i++)
         if (e.indexes[i].writer.table->tree_leaves < least)
@@ -354,11 +356,13 @@ err_t entries_build(struct entries_build *b, struct kv_txn *txn, struct catalogu
     }
     err_t err = OK;
     if (!is_fresh)
-        err = level_writer_begin(&rows, txn, stored, hash_seed);
+        err = level_writer_begin(&rows, txn, stored, setup);
     if (err == OK && !is_fresh)
         err = build_some(b, &e, &rows.view, work_max, &done);
     if (!is_fresh)
-        level_writer_end(&rows);
+        err = level_writer_end(&rows, err);
+    if (err == OK && rows.puts)
+        err = level_table_put(txn, stored);
     for (size_t i = 0; i < e.count && err == OK; i++) {
         struct level_table *r = e.indexes[i].writer.table;
         if (done || r->tree_leaves < b->leaf)

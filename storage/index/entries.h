@@ -62,7 +62,8 @@ struct entries_writer {
  * is_fresh says what they are: of a table that has stored nothing before, or of one whose rows
  * entries_build() must still go over. is_fresh NULL: what has no record has no entries. */
 err_t entries_open(struct entries_writer *e, struct kv_txn *txn, struct catalogue *tables,
-                   const struct table *t, uint64_t hash_seed, const bool *is_fresh) MUST_USE;
+                   const struct table *t, const struct level_setup *setup,
+                   const bool *is_fresh) MUST_USE;
 /* Says of which partition the following rows are. pk must stay until the next call. */
 static inline void entries_partition(struct entries_writer *e, struct token token, struct bytes pk)
 {
@@ -97,7 +98,8 @@ const struct table *entries_find_unbuilt(const struct catalogue *tables,
                                          const struct schema *schema);
 /* Goes on with that table, in a transaction, until about work_max rows were looked at. */
 err_t entries_build(struct entries_build *b, struct kv_txn *txn, struct catalogue *tables,
-                    const struct table *t, uint64_t hash_seed, uint64_t work_max) MUST_USE;
+                    const struct table *t, const struct level_setup *setup,
+                    uint64_t work_max) MUST_USE;
 
 /* True if all that the level stores of the table has its entries. */
 bool entries_are_built(const struct catalogue *tables, const struct index *x);

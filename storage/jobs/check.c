@@ -12,7 +12,7 @@ struct check_job {
     const struct table *table;
     struct leaf_check walk;
     uint64_t heals; /* of the store, when the leaf in hand was begun */
-    bool only_looks;
+    bool only_looks, has_begun;
 };
 
 static void take_turn(struct store *s)
@@ -82,10 +82,15 @@ static err_t check_some(struct check_job *j, struct kv_txn *txn, uint64_t work_m
     if (heals != j->heals)
         leaf_check_restart(&j->walk);
     j->heals = heals;
-    err = level_writer_begin(&w, txn, &record, j->store->hash_seed);
+    struct level_setup setup = store_setup(j->store, j->table);
+    uint64_t known = j->has_begun ? record.blocks.lost : 0;
+    j->has_begun = true;
+    err = level_writer_begin(&w, txn, &record, &setup);
     if (err == OK)
         err = leaf_check_some(&j->walk, &w, j->table, work_max);
-    level_writer_end(&w);
+    err = level_writer_end(&w, err);
+    j->walk.puts += w.puts;
+    j->walk.result.lost += record.blocks.lost - known;
     return err == OK ? level_table_put(txn, &record) : err;
 }
 
@@ -119,6 +124,8 @@ err_t store_check_end(struct store *s, struct check_job *j, struct check_result 
 {
     err_t err = give_turn(s);
     leaf_check_restart(&j->walk);
+    j->walk.result.entries += j->walk.result.lost;
+    j->walk.result.damaged += j->walk.result.lost;
     if (out)
         *out = j->walk.result;
     leaf_check_free(&j->walk);
@@ -181,24 +188,24 @@ static err_t collected(struct level_writer *w, const struct level_prefix *p,
 static err_t heal_chunks(struct level_writer *w, const struct level_prefix *p,
                          const struct tree_entry *key)
 {
+    const struct entry_map *map = &w->view.map;
     struct level_key group;
-    struct bytes found, value, payload;
+    struct bytes found, payload;
     level_key_make(&group, p, (enum level_kind)key->kind, key->ck);
-    err_t err = kv_seek(w->view.cursor, level_key_bytes(&group), &found, &value);
+    err_t err = entry_map_seek(map, MAP_ROWS, level_key_bytes(&group), &found);
     while (err == OK && found.n >= group.n && memcmp(found.p, group.b, group.n) == 0) {
         struct level_entry *entries = NULL;
         size_t count = 0, cap = 0;
         bool good =
-            found.n == group.n || (level_value_decode(found, value, &payload) == OK &&
+            found.n == group.n || (entry_map_payload(map, MAP_ROWS, &payload) == OK &&
                                    level_chunk_parse(payload, &entries, &count, &cap) == OK);
         free(entries);
         struct level_key at = {.n = found.n};
         memcpy(at.b, found.p, found.n);
         if (!good)
-            TRY(kv_del(w->view.txn, w->table->kv_slot, level_key_bytes(&at)));
-        err = kv_seek(w->view.cursor, level_key_bytes(&at), &found, &value);
-        if (err == OK && bytes_equal(found, level_key_bytes(&at)))
-            err = kv_next(w->view.cursor, &found, &value);
+            TRY(entry_map_del(map, level_key_bytes(&at)));
+        err = good ? entry_map_next(map, MAP_ROWS, &found)
+                   : entry_map_seek(map, MAP_ROWS, level_key_bytes(&at), &found);
     }
     return err == ERR_NOT_FOUND ? OK : err;
 }
@@ -223,11 +230,8 @@ static err_t heal_one(struct level_writer *w, const struct tree_entry *key)
     if (err == OK) {
         struct level_key k;
         level_key_make(&k, &p, (enum level_kind)key->kind, key->ck);
-        w->value.n = 0;
-        level_value_encode(&w->value, level_key_bytes(&k), buf_bytes(&kept), false);
-        err = kept.n ? kv_put(w->view.txn, w->table->kv_slot, level_key_bytes(&k),
-                              buf_bytes(&w->value))
-                     : kv_del(w->view.txn, w->table->kv_slot, level_key_bytes(&k));
+        err = kept.n ? entry_map_put(&w->view.map, level_key_bytes(&k), buf_bytes(&kept), false)
+                     : entry_map_del(&w->view.map, level_key_bytes(&k));
     }
     buf_free(&kept);
     return err;
@@ -248,9 +252,9 @@ static err_t heal_leaves(struct level_writer *w, const struct table *t,
         err_t err = leaf_check_some(&c, w, t, HEAL_ENTRIES_MAX);
         if (err == OK && c.leaf == leaf) {
             bool trusted;
-            err = hash_tree_get(w->view.txn, t->slot, leaf, &c.stored, &trusted);
+            err = hash_tree_get(w->view.map.txn, t->slot, leaf, &c.stored, &trusted);
             if (err == OK)
-                err = hash_tree_put(w->view.txn, t->slot, leaf, &c.stored, false);
+                err = hash_tree_put(w->view.map.txn, t->slot, leaf, &c.stored, false);
         }
         leaf_check_free(&c);
         TRY(err);
@@ -271,14 +275,19 @@ err_t store_heal(struct store *s, const struct table *t, const struct tree_entry
         kv_write_abort(txn);
         return err == ERR_NOT_FOUND ? OK : err;
     }
-    err = level_writer_begin(&w, txn, &record, s->hash_seed);
+    struct level_setup setup = store_setup(s, t);
+    uint32_t damages = record.blocks.damages;
+    setup.packing.way = PACK_NONE;
+    err = level_writer_begin(&w, txn, &record, &setup);
     for (size_t i = 0; i < count && err == OK; i++)
         err = heal_one(&w, &keys[i]);
     /* With another gc_grace than the tree was made with, it is to be built anew anyway. */
     if (err == OK && record.tree_shift == bucket_shift_of_gc_grace(t->options.gc_grace_seconds))
         err = heal_leaves(&w, t, keys, count);
-    level_writer_end(&w);
+    err = level_writer_end(&w, err);
     store_reader_reset(s);
+    if (err == OK && record.blocks.damages != damages)
+        err = ERR_CORRUPT; /* a hole is for a job to make, which stores the record */
     if (err == OK)
         return kv_write_commit(txn);
     kv_write_abort(txn);

@@ -134,6 +134,7 @@ static bool level_has(struct store *s, const struct table *t, const struct token
     err_t err = store_level_view(s, t, &v, &has);
     if (err == OK && !has)
         return false;
+    v.map.passes_holes = true;
     if (err == OK)
         err = level_partition_seek(&v, TOKEN_MIN, &p);
     if (err == OK)
@@ -210,7 +211,7 @@ static err_t empty_some(struct emptying *e, struct level_writer *w, const struct
     uint64_t work = 0;
     if (e->in_partition && !token_set_has(tokens, e->token))
         e->in_partition = false; /* this node is a replica of it again */
-    kv_cursor_walks(w->view.cursor);
+    kv_cursor_walks(w->view.map.kv);
     while (merge_has_room(w, work, work_max)) {
         err_t err = e->in_partition ? OK : take_partition(e, &w->view, tokens);
         if (err == ERR_NOT_FOUND) {
@@ -241,19 +242,20 @@ static err_t empty_in(struct emptying *e, struct kv_txn *txn, struct level_table
     struct level_writer w = {0};
     struct hash_tree_writer tree;
     struct entries_writer entries;
+    struct level_setup setup = store_setup(e->store, table);
     TRY(kv_slot_create(txn, t->kv_slot));
     if (table->lists_count) {
-        TRY(entries_open(&entries, txn, &e->tables, table, e->store->hash_seed, NULL));
+        TRY(entries_open(&entries, txn, &e->tables, table, &setup, NULL));
         rules.entries = &entries;
     }
     err_t err = hash_tree_begin(&tree, txn, t, rules.bucket_shift);
     if (err == OK)
-        err = level_writer_begin(&w, txn, t, e->store->hash_seed);
+        err = level_writer_begin(&w, txn, t, &setup);
     w.tree = &tree;
     if (err == OK)
         err = empty_some(e, &w, &rules, tokens, work_max, table_done, changed);
-    level_writer_end(&w);
-    err = hash_tree_end(&tree, err);
+    err = level_writer_end(&w, hash_tree_end(&tree, err));
+    *changed |= w.puts > 0;
     if (rules.entries)
         err = entries_close(&entries, err);
     return err == OK ? level_table_put(txn, t) : err;

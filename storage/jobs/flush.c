@@ -41,7 +41,6 @@ struct progress {
 struct flush_job {
     struct store *store;
     struct kv_env *env;
-    uint64_t hash_seed;
     const struct memtable *memtable; /* NULL: what was copied alone */
     struct buf copied;               /* see struct store */
     struct schema *schema;
@@ -52,6 +51,7 @@ struct flush_job {
     int64_t now_s;
     struct progress progress;
     struct large_list large;
+    struct mortal mortal;
     uint64_t corrupt_values,
         work_scale; /* a transaction that was too big halves the next: 1, 2, 4 … */
     bool in_pieces; /* there was no room to empty a table at once */
@@ -243,7 +243,7 @@ struct merge_rules flush_rules(const struct table *t, int64_t now_s,
 struct ahead {
     struct kv_ahead pages;
     struct memtable_cursor cursor;
-    uint64_t hash_seed;
+    const struct level_view *view;
     size_t count;
 };
 
@@ -257,7 +257,7 @@ static void ask_ahead(struct ahead *a)
     if (a->pages.map == NULL || a->count > AHEAD_MAX / 2)
         return;
     while (a->count < AHEAD_MAX && memtable_next(&a->cursor, &p)) {
-        level_ask(&a->pages, a->hash_seed, p.token, p.pk);
+        level_ask(a->view, &a->pages, p.token, p.pk);
         a->count++;
     }
 }
@@ -266,8 +266,8 @@ static err_t merge_partitions(struct flush_job *j, struct progress *p, struct le
                               struct merge_rules *rules, uint64_t work_max, uint64_t *work)
 {
     err_t err = OK;
-    struct ahead ahead = {.cursor = p->cursor, .hash_seed = j->hash_seed};
-    kv_ahead_begin(w->view.txn, w->table->kv_slot, &ahead.pages);
+    struct ahead ahead = {.cursor = p->cursor, .view = &w->view};
+    kv_ahead_begin(w->view.map.txn, w->table->kv_slot, &ahead.pages);
     while (err == OK && merge_has_room(w, *work, work_max)) {
         ask_ahead(&ahead);
         if (!p->in_partition) {
@@ -289,7 +289,7 @@ static err_t merge_partitions(struct flush_job *j, struct progress *p, struct le
             large_note(&j->large, rules->table, p->partition.pk, &p->position.extent);
         }
     }
-    kv_ahead_end(w->view.txn);
+    kv_ahead_end(w->view.map.txn);
     return err;
 }
 
@@ -332,20 +332,21 @@ static err_t merge_table(struct flush_job *j, struct progress *p, struct kv_txn 
     struct level_writer w = {0};
     struct hash_tree_writer tree;
     struct merge_rules rules = flush_rules(table, j->now_s, &j->counters);
+    struct level_setup setup = store_setup(j->store, table);
     if (table->lists_count) {
-        TRY(entries_open(&entries, txn, &p->tables, table, j->hash_seed, &is_fresh));
+        TRY(entries_open(&entries, txn, &p->tables, table, &setup, &is_fresh));
         rules.entries = &entries;
     }
     rules.measures = large_is_watched(&j->large);
+    rules.mortal = &j->mortal;
     err_t err = hash_tree_begin(&tree, txn, stored, rules.bucket_shift);
     if (err == OK)
-        err = level_writer_begin(&w, txn, stored, j->hash_seed);
+        err = level_writer_begin(&w, txn, stored, &setup);
     w.tree = &tree;
     if (err == OK)
         err = p->phase == FLUSH_COPIED ? merge_mutations(j, p, &w, &rules, work_max, work)
                                        : merge_partitions(j, p, &w, &rules, work_max, work);
-    level_writer_end(&w);
-    err = hash_tree_end(&tree, err);
+    err = level_writer_end(&w, hash_tree_end(&tree, err));
     if (rules.entries)
         err = entries_close(&entries, err);
     return err == OK ? level_table_put(txn, stored) : err;
@@ -491,7 +492,6 @@ static struct flush_job *job_begin(struct store *s, int64_t now_s)
     ensure(j != NULL);
     j->store = s;
     j->env = s->env;
-    j->hash_seed = s->hash_seed;
     j->schema = schema_ref(s->schema);
     j->horizons = flush_horizons(s);
     j->keep = kept_list_copy(&s->keep);
@@ -594,6 +594,8 @@ void store_flush_end(struct store *s, struct flush_job *j, err_t err)
     catalogue_count_slots(&s->tables);
     s->to_empty = store_tables_to_empty(s);
     store_indexes_look(s);
+    store_upkeep_look(s);
+    store_count_mortal(s, &j->mortal);
     bool done = err == OK && j->progress.phase == FLUSH_DONE;
     if (done || err == ERR_DISK_FULL)
         s->disk_full = !done;

@@ -81,7 +81,7 @@ static err_t settle(struct leaf_check *c, struct level_writer *w)
     c->result.leaves += c->leaf_entries > 0;
     if (c->leaf > t->tree_leaves)
         return OK;
-    TRY(hash_tree_get(w->view.txn, t->slot, c->leaf, &c->stored, &trusted));
+    TRY(hash_tree_get(w->view.map.txn, t->slot, c->leaf, &c->stored, &trusted));
     bucket_sums_trim(&c->sums);
     bool same = trusted == good && bucket_sums_equal(&c->stored, &c->sums);
     if (c->leaf == t->tree_leaves) {
@@ -93,19 +93,19 @@ static err_t settle(struct leaf_check *c, struct level_writer *w)
     if (same)
         return OK;
     c->puts++;
-    return hash_tree_put(w->view.txn, t->slot, c->leaf, &c->sums, good);
+    return hash_tree_put(w->view.map.txn, t->slot, c->leaf, &c->sums, good);
 }
 
 /* Passes over leaves without entries and records. */
 static err_t skip_empty(struct leaf_check *c, struct level_writer *w, struct kv_cursor *records)
 {
-    struct bytes key, value;
+    struct bytes key;
     uint8_t at[8];
     bool trusted;
     uint32_t next = c->to, found;
     struct token after = tree_leaf_after(c->leaf);
     token_store((struct token){after.value + 1}, at);
-    err_t err = kv_seek(w->view.cursor, bytes_of(at, sizeof at), &key, &value);
+    err_t err = entry_map_seek(&w->view.map, MAP_ROWS, bytes_of(at, sizeof at), &key);
     if (err == OK && key.n >= 8 && tree_leaf(token_load(key.p)) < next)
         next = tree_leaf(token_load(key.p));
     if (err == OK && key.n < 8)
@@ -135,8 +135,8 @@ err_t leaf_check_some(struct leaf_check *c, struct level_writer *w, const struct
         w->table->tree_shift = shift;
         w->table->tree_leaves = 0;
     }
-    TRY(kv_slot_create(w->view.txn, LEVEL_TREE_SLOT));
-    TRY(kv_cursor_new(w->view.txn, LEVEL_TREE_SLOT, &records));
+    TRY(kv_slot_create(w->view.map.txn, LEVEL_TREE_SLOT));
+    TRY(kv_cursor_new(w->view.map.txn, LEVEL_TREE_SLOT, &records));
     err_t err = OK;
     while (err == OK && c->leaf < c->to && work < work_max) {
         bool done = true;

@@ -19,7 +19,7 @@ static const struct deletion of_all = {INT64_MAX, 0};
 bool merge_has_room(const struct level_writer *w, uint64_t work, uint64_t work_max)
 {
     return work + w->put_bytes / WORK_BYTES < work_max &&
-           kv_write_pages(w->view.txn) < TXN_PAGES_MAX;
+           kv_write_pages(w->view.map.txn) < TXN_PAGES_MAX;
 }
 
 void merge_position_copy(struct merge_position *to, const struct merge_position *from)
@@ -153,6 +153,18 @@ static err_t note_entries(struct merge *m, enum level_kind kind, struct bytes ck
                : entries_note(e, kind, ck, stored, body);
 }
 
+static void note_mortal(const struct merge *m, struct bytes ck, struct bytes body)
+{
+    struct mortal *x = m->rules->mortal;
+    struct row row;
+    if (x == NULL || row_is_plain(body) || row_decode(body, &row) != OK)
+        return;
+    int64_t gone_s = (row.marker.ttl ? row.marker.local_deletion_s : m->rules->now_s) +
+                     m->rules->table->options.gc_grace_seconds;
+    x->bytes += m->prefix.n + ck.n + body.n;
+    x->first_s = x->first_s && x->first_s < gone_s ? x->first_s : gone_s;
+}
+
 /* Writes what is left of a stored and a new body under a covering deletion. The stored one (NULL
  * when is_new) may point into the transaction. */
 static err_t put_body(struct merge *m, enum level_kind kind, struct bytes ck, struct bytes stored,
@@ -167,6 +179,7 @@ static err_t put_body(struct merge *m, enum level_kind kind, struct bytes ck, st
         measure_body(m, ck, added);
         return level_put(m->w, &m->prefix, kind, ck, added, true, false);
     }
+    uint64_t purged = *m->rules->purged;
     m->merged.n = m->cleaned.n = 0;
     TRY(row_merge(stored, added, covering, &m->merged, &empty));
     if (!empty) {
@@ -191,6 +204,8 @@ static err_t put_body(struct merge *m, enum level_kind kind, struct bytes ck, st
         return is_new ? OK : level_del(m->w, &m->prefix, kind, ck);
     if (!is_new && bytes_equal(body, stored))
         return OK;
+    note_mortal(m, ck, body);
+    m->w->table->blocks.has_deleted |= *m->rules->purged != purged;
     return level_put(m->w, &m->prefix, kind, ck, body, is_new, false);
 }
 
@@ -307,7 +322,7 @@ static err_t seek_walked(struct merge *m, const struct merge_position *pos, stru
     struct level_iter it = {0};
     struct level_entry e;
     err_t err;
-    level_iter_begin(&it, &m->w->view, m->w->view.cursor, &m->prefix, LEVEL_ROW,
+    level_iter_begin(&it, &m->w->view, MAP_ROWS, &m->prefix, LEVEL_ROW,
                      bytes_compare(lower, after) > 0 ? lower : after, TOP, false, NULL);
     do {
         e.ck = BYTES_NULL; /* as it stays at the end, and for a damaged chunk */
@@ -413,7 +428,7 @@ static err_t clean_ranges(struct merge *m, struct merge_position *pos, uint64_t 
         struct level_iter it = {0};
         struct level_entry e;
         struct range_tombstone r;
-        level_iter_begin(&it, &m->w->view, m->w->view.cursor, &m->prefix, LEVEL_RANGE,
+        level_iter_begin(&it, &m->w->view, MAP_ROWS, &m->prefix, LEVEL_RANGE,
                          pos->has_ck ? buf_bytes(&pos->ck) : BOTTOM, TOP, false, NULL);
         err_t err = level_iter_next(&it, &e);
         if (err == OK && pos->has_ck && bytes_equal(e.ck, buf_bytes(&pos->ck)))
@@ -477,8 +492,8 @@ static err_t take_ranges(struct merge *m, struct taken *t, struct bytes lower, s
     if (m->w->table->ranges == 0)
         return OK;
     /* The one before may reach to lower or over it. */
-    level_iter_begin(&it, &m->w->view, m->w->view.cursor, &m->prefix, LEVEL_RANGE, BOTTOM, lower,
-                     true, NULL);
+    level_iter_begin(&it, &m->w->view, MAP_ROWS, &m->prefix, LEVEL_RANGE, BOTTOM, lower, true,
+                     NULL);
     err_t err = level_iter_next(&it, &e);
     if (err == OK)
         err = level_range_decode(e.ck, e.payload, &r);
@@ -489,8 +504,7 @@ static err_t take_ranges(struct merge *m, struct taken *t, struct bytes lower, s
         hash_tree_distrust(m->w->tree);
     if (err != OK && err != ERR_NOT_FOUND && err != ERR_CORRUPT)
         goto out;
-    level_iter_begin(&it, &m->w->view, m->w->view.cursor, &m->prefix, LEVEL_RANGE, lower, TOP,
-                     false, NULL);
+    level_iter_begin(&it, &m->w->view, MAP_ROWS, &m->prefix, LEVEL_RANGE, lower, TOP, false, NULL);
     for (;;) {
         err = level_iter_next(&it, &e);
         if (err == OK)
@@ -679,20 +693,13 @@ err_t merge_partition(struct level_writer *w, const struct merge_rules *rules,
     return err;
 }
 
-/* Most are new here, and plain: one search puts them. */
-static err_t merge_copied_row(struct merge *m, const struct op *op, bool is_bare)
+static err_t merge_copied_row(struct merge *m, const struct op *op)
 {
     enum level_kind kind = op->kind == OP_ROW ? LEVEL_ROW : LEVEL_STATIC;
     struct bytes ck = op->kind == OP_ROW ? op->ck : BYTES_NULL, stored;
     struct deletion covering = m->deletion;
-    bool is_new, damaged, added = false;
+    bool is_new, damaged;
     m->work++;
-    if (is_bare && row_is_plain(op->body))
-        TRY(level_add(m->w, &m->prefix, kind, ck, op->body, &added));
-    if (added) {
-        hash_tree_body(m->w->tree, kind, ck, op->body, false);
-        return OK;
-    }
     if (kind == LEVEL_ROW)
         TRY(covering_of(m, ck, &covering));
     TRY(stored_body(m, kind, ck, &stored, &is_new, &damaged));
@@ -708,12 +715,10 @@ err_t merge_copied(struct level_writer *w, const struct merge_rules *rules,
     err_t err = enter(&m, x->token, x->pk);
     if (err == OK)
         err = put_long_key(&m, x->pk);
-    bool is_bare = !rules->entries && rules->table->dropped_count == 0 && w->table->ranges == 0 &&
-                   deletion_is_none(m.deletion) && !m.header_damaged;
     for (struct cur c = cur_of(x->ops); err == OK && !cur_at_end(&c);) {
         err = op_next(&c, &op);
         if (err == OK && (op.kind == OP_ROW || op.kind == OP_STATIC_ROW))
-            err = merge_copied_row(&m, &op, is_bare);
+            err = merge_copied_row(&m, &op);
     }
     *work = m.work + 1;
     merge_free(&m);

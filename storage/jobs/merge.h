@@ -16,6 +16,13 @@
 #include "storage/memory/memtable.h"
 #include "storage/store.h"
 
+/* Rows that were written with something that expires or deletes: their bytes, and the wall second
+ * from which on the first of them may be purged, about; 0: there is none. */
+struct mortal {
+    uint64_t bytes;
+    int64_t first_s;
+};
+
 /* What a merge does besides merging. */
 struct merge_rules {
     const struct table *table;
@@ -29,6 +36,8 @@ struct merge_rules {
     bool measures;
     /* Raised by each tombstone and expired atom that is purged. */
     uint64_t *purged;
+    /* NULL, or raised by what is written. */
+    struct mortal *mortal;
     /* True for purge_partition() alone: all of the partition goes, whatever it is, but for what is
      * damaged. horizon_s is INT64_MAX then. */
     bool drops_all;

@@ -1,10 +1,11 @@
 /* The purge: a slow walk over the level, one LMDB transaction a step (store.h has the contract,
- * merge.h the purge of a partition). On its way it makes what tables lack: entries of indexes, and
- * hash trees. */
+ * merge.h the purge of a partition). On its way it makes what tables lack: entries of indexes,
+ * hash trees, and blocks as they should be (upkeep.h). */
 #include "storage/jobs/flush_priv.h"
 
 #include "storage/jobs/large.h"
 #include "storage/jobs/leaf_check.h"
+#include "storage/jobs/upkeep.h"
 
 #include <stdlib.h>
 
@@ -50,6 +51,8 @@ struct purge_job {
     uint32_t walk;    /* how often a walk was at the last table */
     uint32_t lacking; /* slot of an index that lacks entries; 0: none was met */
     struct mono_us now, place_kept;
+    struct upkeep_asks asks;
+    bool renews; /* all dictionaries, as their tables are done */
 };
 
 /* Where the process before was, if it told; a place that makes no sense is none. */
@@ -100,7 +103,16 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
         j->at = j->from.slot;
         j->walk = j->from.walk;
         j->place_kept = now.mono;
+        j->renews = s->renews;
+        s->renews = false;
+        s->walks_for_mortal = store_much_has_expired(s, now);
+        s->mortal.bytes = 0;
     }
+    j->asks = s->asks;
+    s->asks = (struct upkeep_asks){0};
+    s->anew_out = j->asks.slots.n > 0;
+    if (!s->needs_upkeep)
+        j->asks.looked_at = UINT32_MAX;
     j->running = true;
     j->now = now.mono;
     j->large.bounds = s->large.bounds;
@@ -146,6 +158,7 @@ void purge_job_free(struct purge_job *j)
     leaf_check_free(&j->build);
     buf_free(&j->pk);
     buf_free(&j->position.ck);
+    buf_free(&j->asks.slots);
     entries_build_free(&j->entries);
     free(j);
 }
@@ -164,8 +177,10 @@ err_t store_purge_end(struct store *s, struct purge_job *j)
     horizons_free(j->horizons);
     catalogue_free(&j->tables);
     leaf_check_restart(&j->build);
+    upkeep_give_back(s, &j->asks);
     if (j->finished) {
         s->purge_place.walk = j->walk;
+        s->walks_for_mortal = false;
         purge_job_free(j);
         s->purge = NULL;
     }
@@ -210,7 +225,7 @@ static err_t purge_table(struct purge_job *j, struct level_writer *w, const stru
     rules.measures = large_is_watched(&j->large);
     uint64_t work = 0;
     *table_done = false;
-    kv_cursor_walks(w->view.cursor);
+    kv_cursor_walks(w->view.map.kv);
     while (merge_has_room(w, work, work_max)) {
         struct level_partition p;
         err_t err = purge_next(j, &w->view, &p);
@@ -270,21 +285,24 @@ static err_t purge_in(struct purge_job *j, struct kv_txn *txn, struct level_tabl
     struct level_writer w = {0};
     struct hash_tree_writer tree;
     struct entries_writer entries, *changes = NULL;
+    struct level_setup setup = store_setup(j->store, table);
     bool builds = !has_tree(t, table);
     if (table->lists_count) {
-        TRY(entries_open(&entries, txn, &j->tables, table, j->store->hash_seed, NULL));
+        TRY(entries_open(&entries, txn, &j->tables, table, &setup, NULL));
         changes = &entries;
     }
     err_t err = hash_tree_begin(&tree, txn, t, flush_tree_shift(table));
     if (err == OK)
-        err = level_writer_begin(&w, txn, t, j->store->hash_seed);
+        err = level_writer_begin(&w, txn, t, &setup);
     w.tree = &tree;
     if (err == OK && builds)
         err = build_tree(j, &w, table, work_max);
     else if (err == OK)
         err = purge_table(j, &w, table, changes, work_max, table_done);
-    level_writer_end(&w);
-    err = hash_tree_end(&tree, err);
+    err = level_writer_end(&w, hash_tree_end(&tree, err));
+    for (size_t i = 0; *table_done && i <= (changes ? entries.count : 0); i++)
+        j->changed +=
+            upkeep_purged(i ? entries.indexes[i - 1].writer.table : t, table, j->renews, j->now_s);
     if (changes && entries.lacking)
         j->lacking = entries.lacking;
     if (changes)
@@ -298,8 +316,9 @@ static err_t purge_in(struct purge_job *j, struct kv_txn *txn, struct level_tabl
 static err_t build_entries(struct purge_job *j, const struct table *t, uint64_t work_max)
 {
     struct kv_txn *txn;
+    struct level_setup setup = store_setup(j->store, t);
     TRY(store_write_begin(j->store, &txn));
-    err_t err = entries_build(&j->entries, txn, &j->tables, t, j->store->hash_seed, work_max);
+    err_t err = entries_build(&j->entries, txn, &j->tables, t, &setup, work_max);
     if (err == OK)
         err = kv_write_commit(txn);
     else
@@ -355,6 +374,12 @@ static err_t purge_step(struct purge_job *j, uint64_t work_max, bool *done)
     if (j->schema->marks & SCHEMA_HAS_INDEXES &&
         (table = entries_find_unbuilt(&j->tables, j->schema)) != NULL)
         return build_entries(j, table, BUILD_SCALE * work_max);
+    bool kept_up = false;
+    if (!purge_job_keeps_turn(j))
+        TRY(upkeep_step(j->store, j->schema, &j->tables, &j->asks, j->now_s,
+                        BUILD_SCALE * work_max * WORK_BYTES, &kept_up));
+    if (kept_up)
+        return OK;
     table = next_table(j, &t);
     if (table == NULL && !j->in_second_part) {
         j->in_second_part = true;
@@ -376,6 +401,8 @@ static err_t purge_step(struct purge_job *j, uint64_t work_max, bool *done)
     if (err == OK && table_done) {
         j->at++;
         j->has_position = j->in_partition = false;
+        if (j->changed != before)
+            j->asks.looked_at = 0;
     }
     bool keeps_place = j->now.us - j->place_kept.us >= PLACE_KEPT_US;
     if (err == OK && keeps_place)

@@ -14,7 +14,7 @@ static void scan_begin(struct entry_scan *s, const struct level_view *v, struct 
                              .last = s->last,
                              .chunk = s->chunk,
                              .chunk_cap = s->chunk_cap};
-    kv_cursor_walks(v->cursor);
+    kv_cursor_walks(v->map.kv);
 }
 
 void entry_scan_begin(struct entry_scan *s, const struct level_view *v, struct token after,
@@ -47,15 +47,19 @@ void entry_scan_end(struct entry_scan *s)
 
 /* --- Finding partitions ----------------------------------------------------------------------- */
 
+static err_t seek(struct entry_scan *s, struct bytes at, struct bytes *key)
+{
+    return entry_map_seek(&s->view->map, MAP_ROWS, at, key);
+}
+
 /* What stands first behind a token. ERR_NOT_FOUND: nothing. */
-static err_t seek_behind(struct entry_scan *s, struct token t, struct bytes *key,
-                         struct bytes *value)
+static err_t seek_behind(struct entry_scan *s, struct token t, struct bytes *key)
 {
     uint8_t at[8];
     if (t.value == INT64_MAX)
         return ERR_NOT_FOUND;
     token_store((struct token){t.value + 1}, at);
-    return kv_seek(s->view->cursor, bytes_of(at, sizeof at), key, value);
+    return seek(s, bytes_of(at, sizeof at), key);
 }
 
 static err_t nameless(struct entry_scan *s, struct token t, struct scan_entry *out)
@@ -83,8 +87,7 @@ static void enter(struct entry_scan *s, const struct level_partition *p)
 
 /* Makes the partition of key the one in hand; *nothing: out tells of what cannot be named
  * instead. */
-static err_t enter_here(struct entry_scan *s, struct bytes *key, struct bytes *value,
-                        struct scan_entry *out, bool *told)
+static err_t enter_here(struct entry_scan *s, struct bytes *key, struct scan_entry *out, bool *told)
 {
     struct level_partition p;
     uint8_t token[8] = {0};
@@ -95,7 +98,7 @@ static err_t enter_here(struct entry_scan *s, struct bytes *key, struct bytes *v
         s->done = true;
         return ERR_NOT_FOUND;
     }
-    err_t err = level_partition_here(s->view, *key, *value, &p);
+    err_t err = level_partition_here(s->view, *key, &p);
     if (err == ERR_CORRUPT || err == ERR_NOT_FOUND) {
         *told = true;
         return nameless(s, t, out);
@@ -103,13 +106,13 @@ static err_t enter_here(struct entry_scan *s, struct bytes *key, struct bytes *v
     TRY(err);
     enter(s, &p);
     if (!p.at_cursor)
-        return kv_seek(s->view->cursor, bytes_of(s->prefix.b, s->prefix.n), key, value);
+        return seek(s, bytes_of(s->prefix.b, s->prefix.n), key);
     return OK;
 }
 
 /* The partition after the one in hand, whose key is long. */
-static err_t enter_after_long(struct entry_scan *s, struct bytes *key, struct bytes *value,
-                              struct scan_entry *out, bool *told)
+static err_t enter_after_long(struct entry_scan *s, struct bytes *key, struct scan_entry *out,
+                              bool *told)
 {
     struct level_partition p;
     *told = false;
@@ -124,12 +127,12 @@ static err_t enter_after_long(struct entry_scan *s, struct bytes *key, struct by
     if (p.token.value > s->to.value)
         return ERR_NOT_FOUND;
     enter(s, &p);
-    return kv_seek(s->view->cursor, bytes_of(s->prefix.b, s->prefix.n), key, value);
+    return seek(s, bytes_of(s->prefix.b, s->prefix.n), key);
 }
 
 /* Stands the cursor on, or a little before, where a resumed scan goes on. */
-static err_t seek_resumed(struct entry_scan *s, struct bytes *key, struct bytes *value,
-                          struct scan_entry *out, bool *told)
+static err_t seek_resumed(struct entry_scan *s, struct bytes *key, struct scan_entry *out,
+                          bool *told)
 {
     bool found;
     struct level_key k;
@@ -150,37 +153,35 @@ static err_t seek_resumed(struct entry_scan *s, struct bytes *key, struct bytes 
     TRY(err);
     if (!found) {
         s->skipping = false;
-        return enter_after_long(s, key, value, out, told);
+        return enter_after_long(s, key, out, told);
     }
     s->in_partition = true;
     s->fresh = true;
     s->last.n = 0;
     if (level_ck_is_long(&s->prefix, ck)) {
-        err =
-            level_chunk_find(s->view, s->view->cursor, &s->prefix, s->skip_kind, ck, false, &chunk);
+        err = level_chunk_find(s->view, MAP_ROWS, &s->prefix, s->skip_kind, ck, false, &chunk);
         if (err == OK)
-            return kv_current(s->view->cursor, key, value);
+            *key = entry_map_key(&s->view->map, MAP_ROWS);
         if (err != ERR_NOT_FOUND && err != ERR_CORRUPT)
             return err;
     }
     level_key_make(&k, &s->prefix, s->skip_kind, ck);
-    return kv_seek(s->view->cursor, level_key_bytes(&k), key, value);
+    return seek(s, level_key_bytes(&k), key);
 }
 
 /* The next key; its partition is the one in hand. *told: out is set instead. */
-static err_t advance(struct entry_scan *s, struct bytes *key, struct bytes *value,
-                     struct scan_entry *out, bool *told)
+static err_t advance(struct entry_scan *s, struct bytes *key, struct scan_entry *out, bool *told)
 {
     err_t err;
     *told = false;
     if (!s->begun && s->skipping) {
-        err = seek_resumed(s, key, value, out, told);
+        err = seek_resumed(s, key, out, told);
     } else if (!s->begun || !s->in_partition) {
         s->begun = true;
-        TRY(seek_behind(s, s->token, key, value));
-        return enter_here(s, key, value, out, told);
+        TRY(seek_behind(s, s->token, key));
+        return enter_here(s, key, out, told);
     } else {
-        err = kv_next(s->view->cursor, key, value);
+        err = entry_map_next(&s->view->map, MAP_ROWS, key);
     }
     s->begun = true;
     if ((err != OK && err != ERR_NOT_FOUND) || *told)
@@ -189,8 +190,8 @@ static err_t advance(struct entry_scan *s, struct bytes *key, struct bytes *valu
         return OK;
     /* Long keys that hash behind it may sort before it, and the other way round. */
     if (s->in_partition && s->prefix.is_long)
-        return enter_after_long(s, key, value, out, told);
-    return err == OK ? enter_here(s, key, value, out, told) : err;
+        return enter_after_long(s, key, out, told);
+    return err == OK ? enter_here(s, key, out, told) : err;
 }
 
 /* --- Entries ---------------------------------------------------------------------------------- */
@@ -227,8 +228,7 @@ static void last_for_damaged(struct entry_scan *s, struct bytes rest)
 
 /* The entry that the cursor stands on. False: it is passed over (of a chunk: its entries come
  * next). */
-static bool scan_take(struct entry_scan *s, struct bytes key, struct bytes value,
-                      struct scan_entry *out)
+static bool scan_take(struct entry_scan *s, struct bytes key, struct scan_entry *out)
 {
     enum level_kind kind;
     struct bytes rest, payload = BYTES_NULL;
@@ -237,7 +237,7 @@ static bool scan_take(struct entry_scan *s, struct bytes key, struct bytes value
         tell(s, SCAN_NAMELESS, LEVEL_HEADER, BYTES_NULL, BYTES_NULL, out);
         return true;
     }
-    bool good = level_value_decode(key, value, &payload) == OK;
+    bool good = entry_map_payload(&s->view->map, MAP_ROWS, &payload) == OK;
     if (level_rest_is_chunk(&s->prefix, rest)) {
         s->chunk_count = s->chunk_at = 0;
         s->chunk_kind = kind;
@@ -278,14 +278,14 @@ static bool take_from_chunk(struct entry_scan *s, struct scan_entry *out)
 err_t entry_scan_next(struct entry_scan *s, struct scan_entry *out)
 {
     while (!s->done) {
-        struct bytes key, value;
+        struct bytes key;
         bool told;
         if (take_from_chunk(s, out))
             return OK;
-        err_t err = advance(s, &key, &value, out, &told);
+        err_t err = advance(s, &key, out, &told);
         s->done = err == ERR_NOT_FOUND;
         TRY(err);
-        if (told || scan_take(s, key, value, out))
+        if (told || scan_take(s, key, out))
             return OK;
     }
     return ERR_NOT_FOUND;

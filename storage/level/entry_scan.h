@@ -1,7 +1,7 @@
 /* A walk over the entries of a table's level, whatever they are and in whatever state, for hash
  * trees, checks and repair. It uses one cursor and goes in the order of (token, partition key,
  * kind, clustering key). What cannot be read does not end the walk: it is returned as an entry of
- * its own.
+ * its own. A hole ends it with ERR_CORRUPT, unless the view passes holes.
  *
  * The thread is that of the view's transaction. */
 #ifndef STORAGE_LEVEL_ENTRY_SCAN_H

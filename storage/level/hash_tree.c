@@ -29,7 +29,7 @@ static void decode(struct bytes key, struct bytes value, struct bucket_sums *out
     struct bytes payload;
     bucket_sums_clear(out);
     *trusted = false;
-    if (level_value_decode(key, value, &payload) != OK)
+    if (value_decode(key, value, &payload) != OK)
         return;
     struct cur c = cur_of(payload);
     uint8_t flags = cur_u8(&c);
@@ -79,7 +79,7 @@ err_t hash_tree_put(struct kv_txn *txn, uint32_t table_slot, uint32_t leaf,
         store_be64(p, (uint64_t)sums->items[i].end_s);
         sum_put(p + 8, sums->items[i].sum);
     }
-    level_value_encode(&value, key, buf_bytes(&payload), false);
+    value_encode(&value, key, buf_bytes(&payload), false);
     err_t err = kv_put(txn, LEVEL_TREE_SLOT, key, buf_bytes(&value));
     buf_free(&payload);
     buf_free(&value);

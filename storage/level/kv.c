@@ -5,7 +5,6 @@
  * raised, with release order, after the commit. */
 #include "storage/level/kv_ahead.h"
 #include "storage/level/kv_priv.h"
-#include "storage/level/kv_walk.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -47,13 +46,10 @@ struct kv_cursor {
     MDB_cursor *cursor;
     struct kv_txn *txn;
     uint64_t renewals;
-    /* Of a reader: the key that LMDB gave last; and where steps from there have led, which LMDB's
-     * cursor does not know. */
-    const uint8_t *from;
-    struct kv_walk walk;
     uint32_t slot;
-    /* Of one that goes forward: how many pages to come are in memory, or were asked for. */
-    uint32_t ahead;
+    /* Of one that goes forward: how many pages of entries to come are in memory, or were asked for;
+     * and how many values that have pages of their own. */
+    uint32_t ahead, values_ahead;
     /* Of a writer, see kv_cursor_walks(); and the page in memory of the last entry, by number. */
     bool walks;
     uintptr_t page;
@@ -534,16 +530,12 @@ static bool is_far(uintptr_t a, uintptr_t b)
     return a - b + PAGE_BYTES > 2 * PAGE_BYTES;
 }
 
-static err_t put(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value,
-                 unsigned flags, bool *is_there)
+err_t kv_put(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value)
 {
     MDB_dbi dbi;
     ensure(slot_dbi(t, slot, &dbi));
     MDB_val k = val_of(key), v = {value.n, NULL};
-    int rc = mdb_put(t->txn, dbi, &k, &v, MDB_RESERVE | flags);
-    *is_there = rc == MDB_KEYEXIST;
-    if (*is_there)
-        return OK;
+    int rc = mdb_put(t->txn, dbi, &k, &v, MDB_RESERVE);
     if (rc != MDB_SUCCESS)
         return kv_translate(t->env, rc);
     if (value.n)
@@ -558,23 +550,17 @@ static err_t put(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes
     return OK;
 }
 
-err_t kv_put(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value)
-{
-    bool is_there;
-    return put(t, slot, key, value, 0, &is_there);
-}
-
-err_t kv_add(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value, bool *is_there)
-{
-    return put(t, slot, key, value, MDB_NOOVERWRITE, is_there);
-}
-
 err_t kv_append(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value)
 {
     MDB_dbi dbi;
     ensure(slot_dbi(t, slot, &dbi));
     MDB_val k = val_of(key), v = val_of(value);
     return kv_translate(t->env, mdb_put(t->txn, dbi, &k, &v, MDB_APPEND));
+}
+
+void kv_write_expect(struct kv_txn *t, uint64_t pages)
+{
+    t->pages += pages;
 }
 
 uint64_t kv_write_pages(const struct kv_txn *t)
@@ -623,22 +609,16 @@ void kv_cursor_walks(struct kv_cursor *c)
 
 /* A walk has come to this entry. Pages that the transaction has written lie elsewhere, each in one
  * or two of memory: there it may ask too early. */
-static void ask_ahead(struct kv_cursor *c, struct bytes key)
+static void ask_ahead(struct kv_cursor *c, struct bytes key, struct bytes value)
 {
     uintptr_t page = (uintptr_t)key.p / PAGE_BYTES;
+    if (value.n > PAGE_BYTES / 2 && c->values_ahead-- == 0)
+        c->values_ahead = kv_ahead_values(c->txn, c->slot, key);
     if (page == c->page)
         return;
     c->page = page;
     if (c->ahead-- == 0)
         c->ahead = kv_ahead_scan(c->txn, c->slot, key);
-}
-
-/* Has LMDB's cursor follow to where the steps have led. */
-static int catch_up(struct kv_cursor *c)
-{
-    MDB_val k = val_of(kv_walk_key(&c->walk)), v;
-    c->walk.page = NULL;
-    return mdb_cursor_get(c->cursor, &k, &v, MDB_SET);
 }
 
 static err_t cursor_move(struct kv_cursor *c, MDB_cursor_op op, struct bytes key,
@@ -648,10 +628,7 @@ static err_t cursor_move(struct kv_cursor *c, MDB_cursor_op op, struct bytes key
     if (c->renewals != c->txn->renewals) {
         rc = mdb_cursor_renew(c->txn->txn, c->cursor);
         c->renewals = rc == 0 ? c->txn->renewals : c->renewals;
-    } else if (c->walk.page && key.p == NULL && op != MDB_LAST) {
-        rc = catch_up(c);
     }
-    c->walk.page = c->from = NULL;
     MDB_val k = val_of(key), v = {0, NULL};
     if (rc == 0)
         rc = mdb_cursor_get(c->cursor, &k, &v, op);
@@ -662,35 +639,18 @@ static err_t cursor_move(struct kv_cursor *c, MDB_cursor_op op, struct bytes key
         return kv_translate(c->txn->env, rc);
     *key_out = of_val(&k);
     *value_out = of_val(&v);
-    c->from = c->txn->is_writer ? NULL : key_out->p;
-    return OK;
-}
-
-/* The next entry, or the one before. */
-static err_t cursor_step(struct kv_cursor *c, int step, struct bytes *key_out,
-                         struct bytes *value_out)
-{
-    if (c->from && c->renewals == c->txn->renewals) {
-        if (c->walk.page == NULL)
-            kv_walk_begin(&c->walk, c->txn->env->page_bytes, c->from);
-        if (kv_walk_step(&c->walk, step, key_out, value_out))
-            return OK;
-    }
-    TRY(cursor_move(c, step > 0 ? MDB_NEXT : MDB_PREV, BYTES_NULL, key_out, value_out));
-    if (c->walks)
-        ask_ahead(c, *key_out);
-    else if (step > 0 && !c->txn->is_writer && c->ahead-- == 0)
-        c->ahead = kv_ahead_scan(c->txn, c->slot, *key_out);
     return OK;
 }
 
 err_t kv_seek(struct kv_cursor *c, struct bytes key, struct bytes *key_out, struct bytes *value_out)
 {
-    if (!c->walks)
-        c->ahead = 1; /* most read no more than this page, and perhaps the next */
     TRY(cursor_move(c, MDB_SET_RANGE, key, key_out, value_out));
-    if (c->walks)
-        ask_ahead(c, *key_out);
+    if (c->walks) {
+        ask_ahead(c, *key_out, *value_out);
+    } else { /* most read no more than this page, and perhaps the next */
+        c->ahead = c->values_ahead = 1;
+        c->page = (uintptr_t)key_out->p / PAGE_BYTES;
+    }
     return OK;
 }
 
@@ -699,20 +659,22 @@ err_t kv_last(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_ou
     return cursor_move(c, MDB_LAST, BYTES_NULL, key_out, value_out);
 }
 
-err_t kv_current(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out)
+err_t kv_next_quietly(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out)
 {
-    ensure(c->renewals == c->txn->renewals);
-    return cursor_move(c, MDB_GET_CURRENT, BYTES_NULL, key_out, value_out);
+    return cursor_move(c, MDB_NEXT, BYTES_NULL, key_out, value_out);
 }
 
 err_t kv_next(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out)
 {
-    return cursor_step(c, 1, key_out, value_out);
+    TRY(kv_next_quietly(c, key_out, value_out));
+    if (c->walks || !c->txn->is_writer)
+        ask_ahead(c, *key_out, *value_out);
+    return OK;
 }
 
 err_t kv_prev(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out)
 {
-    return cursor_step(c, -1, key_out, value_out);
+    return cursor_move(c, MDB_PREV, BYTES_NULL, key_out, value_out);
 }
 
 err_t kv_seek_before(struct kv_cursor *c, struct bytes key, struct bytes *key_out,

@@ -134,13 +134,12 @@ err_t kv_get(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes *va
 /* Adds or replaces an entry. ERR_DISK_FULL: the map is full. ERR_FULL: the transaction is too big;
  * abort it and do less. */
 err_t kv_put(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value) MUST_USE;
-/* Does what kv_put() does if the key is not there, and nothing if it is. */
-err_t kv_add(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value,
-             bool *is_there) MUST_USE;
 /* Returns about how many pages the writer has put into so far, where keys come in order. LMDB keeps
  * the memory of each of a transaction's pages for later ones, so an environment costs from then on
  * what its largest transaction did. */
 uint64_t kv_write_pages(const struct kv_txn *t);
+/* Adds to that count pages that are still to be put. */
+void kv_write_expect(struct kv_txn *t, uint64_t pages);
 /* Does what kv_put() does, faster, for a key behind all others of the slot. */
 err_t kv_append(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value) MUST_USE;
 /* Deletes an entry, or returns ERR_NOT_FOUND. */
@@ -158,8 +157,7 @@ err_t kv_seek(struct kv_cursor *c, struct bytes key, struct bytes *key_out,
               struct bytes *value_out) MUST_USE;
 /* Moves to the last entry of all. */
 err_t kv_last(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out) MUST_USE;
-/* Return the entry that the cursor stands on after a successful call, or move on from there. */
-err_t kv_current(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out) MUST_USE;
+/* Move on from the entry that the cursor stands on after a successful call. */
 err_t kv_next(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out) MUST_USE;
 err_t kv_prev(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out) MUST_USE;
 /* Moves to the last entry < key. */

@@ -262,6 +262,46 @@ uint32_t kv_ahead_scan(struct kv_txn *t, uint32_t slot, struct bytes key)
     return (uint32_t)(end - next);
 }
 
+/* Returns the number of the value's first page; 0: it has none of its own, or not in the file. */
+static uint64_t page_of_value(const struct kv_ahead *a, struct bytes value)
+{
+    uint64_t number = ((uintptr_t)value.p - (uintptr_t)a->map) / a->page_bytes;
+    return value.n > a->page_bytes / 2 && number < a->pages ? number : 0;
+}
+
+void kv_ahead_value(struct kv_ahead *a, struct bytes value)
+{
+    uint64_t page = a->map ? page_of_value(a, value) : 0;
+    if (page && page != a->last)
+        ask_for_pages(a, a->last = page, 1);
+}
+
+uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key)
+{
+    struct kv_ahead a;
+    struct kv_cursor *c;
+    struct bytes value;
+    if (!__atomic_load_n(&kv_txn_env(t)->is_large, __ATOMIC_RELAXED))
+        return SCAN_PAGES;
+    kv_ahead_open(t, slot, &a);
+    if (a.map == NULL || kv_cursor_new(t, slot, &c) != OK)
+        return SCAN_PAGES;
+    uint64_t begin = 0, count = 0;
+    err_t err = kv_seek(c, key, &key, &value);
+    for (size_t i = 0; err == OK && i < SCAN_PAGES && kv_next_quietly(c, &key, &value) == OK; i++) {
+        uint64_t number = page_of_value(&a, value);
+        if (number && number != begin + count) {
+            ask_for_pages(&a, begin, count);
+            begin = number;
+            count = 0;
+        }
+        count += number != 0;
+    }
+    ask_for_pages(&a, begin, count);
+    kv_cursor_free(c);
+    return SCAN_PAGES;
+}
+
 const uint8_t *kv_ahead_page(const struct kv_ahead *a, struct bytes key)
 {
     return page_at(a, find_page(a, key));

@@ -39,6 +39,9 @@ struct kv_env {
 /* Returns our error for one of LMDB or the system, and keeps it for kv_error_text(). */
 err_t kv_translate(struct kv_env *e, int rc);
 
+/* Does what kv_next() does, and asks for nothing ahead. */
+err_t kv_next_quietly(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out);
+
 struct kv_env *kv_txn_env(const struct kv_txn *t);
 MDB_txn *kv_txn_lmdb(const struct kv_txn *t);
 

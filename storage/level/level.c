@@ -1,31 +1,10 @@
 /* Reading the level: keys, partitions, entries. See level.h and FORMAT.md. */
 #include "storage/level/level_priv.h"
 
-#include "cql/base/hash.h"
-
 #include <stdlib.h>
 #include <xxhash.h>
 
 enum { AT_LENGTH = 8, AT_PK = LEVEL_PK_AT, LONG_HASH = 16, LONG_NUMBER = 2 };
-
-void level_value_encode(struct buf *out, struct bytes key, struct bytes payload, bool damaged)
-{
-    uint8_t *p = buf_extend(out, LEVEL_VALUE_HEADER + payload.n);
-    p[4] = damaged ? LEVEL_DAMAGED : 0;
-    if (payload.n)
-        memcpy(p + LEVEL_VALUE_HEADER, payload.p, payload.n);
-    store_be32(p, crc32c(crc32c(0, key.p, key.n), p + 4, 1 + payload.n));
-}
-
-err_t level_value_decode(struct bytes key, struct bytes value, struct bytes *payload)
-{
-    if (value.n < LEVEL_VALUE_HEADER ||
-        load_be32(value.p) != crc32c(crc32c(0, key.p, key.n), value.p + 4, value.n - 4) ||
-        value.p[4] != 0)
-        return ERR_CORRUPT;
-    *payload = bytes_skip(value, LEVEL_VALUE_HEADER);
-    return OK;
-}
 
 /* The prefix of a short key, or of the first long one with this hash. */
 static void prefix_make(struct level_prefix *out, uint64_t hash_seed, struct token token,
@@ -85,13 +64,13 @@ err_t level_header_get(const struct level_view *v, const struct level_prefix *p,
     return level_header_decode(payload, out);
 }
 
-void level_ask(struct kv_ahead *a, uint64_t hash_seed, struct token token, struct bytes pk)
+void level_ask(const struct level_view *v, struct kv_ahead *a, struct token token, struct bytes pk)
 {
     struct level_prefix p;
     struct level_key key;
-    prefix_make(&p, hash_seed, token, pk);
+    prefix_make(&p, v->hash_seed, token, pk);
     level_key_make(&key, &p, LEVEL_ROW, BYTES_NULL);
-    kv_ahead_ask(a, level_key_bytes(&key));
+    entry_map_ask(&v->map, a, level_key_bytes(&key));
 }
 
 err_t level_prefix_find(const struct level_view *v, struct token token, struct bytes pk,
@@ -129,13 +108,11 @@ err_t level_get(const struct level_view *v, const struct level_prefix *p, enum l
 {
     if (!level_ck_is_long(p, ck)) {
         struct level_key key;
-        struct bytes value;
         level_key_make(&key, p, kind, ck);
-        TRY(kv_get(v->txn, v->table->kv_slot, level_key_bytes(&key), &value));
-        return level_value_decode(level_key_bytes(&key), value, payload);
+        return entry_map_get(&v->map, level_key_bytes(&key), payload);
     }
     struct level_chunk chunk;
-    TRY(level_chunk_find(v, v->cursor2, p, kind, ck, false, &chunk));
+    TRY(level_chunk_find(v, MAP_GETS, p, kind, ck, false, &chunk));
     struct cur c = cur_of(chunk.payload);
     while (!cur_at_end(&c)) {
         struct bytes at = cur_lstr(&c), content = cur_lstr(&c);
@@ -152,24 +129,17 @@ err_t level_get(const struct level_view *v, const struct level_prefix *p, enum l
 err_t level_get_damaged(const struct level_view *v, const struct level_prefix *p,
                         enum level_kind kind, struct bytes ck, struct bytes *payload)
 {
-    struct level_key key;
-    struct bytes value;
-    level_key_make(&key, p, kind, ck);
-    TRY(kv_get(v->txn, v->table->kv_slot, level_key_bytes(&key), &value));
-    if (value.n < LEVEL_VALUE_HEADER || value.p[4] != LEVEL_DAMAGED ||
-        load_be32(value.p) != crc32c(crc32c(0, key.b, key.n), value.p + 4, value.n - 4))
-        return ERR_NOT_FOUND;
-    *payload = bytes_skip(value, LEVEL_VALUE_HEADER);
-    return OK;
+    err_t err = level_get(v, p, kind, ck, payload);
+    return err == ERR_CORRUPT ? OK : err == OK ? ERR_NOT_FOUND : err;
 }
 
 err_t level_partition_is_empty(const struct level_view *v, const struct level_prefix *p, bool *out)
 {
     struct level_key key;
-    struct bytes found, value, rest;
+    struct bytes found, rest;
     enum level_kind kind;
     level_key_make(&key, p, LEVEL_STATIC, BYTES_NULL);
-    err_t err = kv_seek(v->cursor2, level_key_bytes(&key), &found, &value);
+    err_t err = entry_map_seek(&v->map, MAP_GETS, level_key_bytes(&key), &found);
     *out = err == ERR_NOT_FOUND || (err == OK && !level_key_parse(found, p, &kind, &rest));
     return err == ERR_NOT_FOUND ? OK : err;
 }
@@ -187,13 +157,13 @@ bool level_header_marked(const struct level_view *v, const struct level_prefix *
 /* Long keys with the same token, length and first bytes are stored in hash order: they are a group,
  * searched as a whole for the least key above `after` (all are above BYTES_NULL). Groups of more
  * than one need colliding tokens. */
-static err_t group_least(const struct level_view *v, struct level_prefix group, struct bytes after,
-                         struct level_partition *out)
+static err_t search_group(const struct level_view *v, struct level_prefix group, struct bytes after,
+                          struct level_prefix *least, struct buf *best)
 {
-    struct bytes key, value, best = BYTES_NULL;
+    struct bytes key;
     struct level_prefix at = group;
     size_t common = AT_PK + LEVEL_PK_PREFIX;
-    err_t err = kv_seek(v->cursor, bytes_of(group.b, common), &key, &value);
+    err_t err = entry_map_seek(&v->map, MAP_ROWS, bytes_of(group.b, common), &key);
     while (err == OK && key.n > common && memcmp(key.p, group.b, common) == 0) {
         struct level_header h;
         if (!prefix_of_key(key, &at))
@@ -206,18 +176,26 @@ static err_t group_least(const struct level_view *v, struct level_prefix group, 
             return ERR_CORRUPT;
         TRY(err);
         if ((bytes_is_null(after) || bytes_compare(h.pk, after) > 0) &&
-            (bytes_is_null(best) || bytes_compare(h.pk, best) < 0)) {
-            best = h.pk;
-            out->prefix = at;
+            (best->n == 0 || bytes_compare(h.pk, buf_bytes(best)) < 0)) {
+            best->n = 0;
+            buf_put_bytes(best, h.pk);
+            *least = at;
         }
         at.b[at.n] = 0xFF;
-        err = kv_seek(v->cursor, bytes_of(at.b, at.n + 1u), &key, &value);
+        err = entry_map_seek(&v->map, MAP_ROWS, bytes_of(at.b, at.n + 1u), &key);
     }
-    if (err != OK && err != ERR_NOT_FOUND)
-        return err;
-    if (bytes_is_null(best))
-        return ERR_NOT_FOUND;
-    out->pk = best;
+    return best->n && err == ERR_NOT_FOUND ? OK : !best->n && err == OK ? ERR_NOT_FOUND : err;
+}
+
+static err_t group_least(const struct level_view *v, struct level_prefix group, struct bytes after,
+                         struct level_partition *out)
+{
+    struct buf best = {0};
+    err_t err = search_group(v, group, after, &out->prefix, &best);
+    if (err == OK)
+        out->pk = entry_map_keep(&v->map, buf_bytes(&best));
+    buf_free(&best);
+    TRY(err);
     out->token = token_load(group.b);
     out->first_kind = LEVEL_HEADER;
     out->at_cursor = false;
@@ -225,7 +203,7 @@ static err_t group_least(const struct level_view *v, struct level_prefix group, 
 }
 
 /* The partition of the key that the cursor stands on, as the first of its group. */
-err_t level_partition_here(const struct level_view *v, struct bytes key, struct bytes value,
+err_t level_partition_here(const struct level_view *v, struct bytes key,
                            struct level_partition *out)
 {
     if (!prefix_of_key(key, &out->prefix))
@@ -236,40 +214,40 @@ err_t level_partition_here(const struct level_view *v, struct bytes key, struct 
     out->pk = bytes_of(out->prefix.b + AT_PK, out->prefix.n - (size_t)AT_PK);
     out->first_kind = (enum level_kind)key.p[out->prefix.n];
     out->at_cursor = true;
-    out->key = key;
-    out->value = value;
     return OK;
 }
 
-err_t level_partition_lone_row(const struct level_partition *p, struct bytes *body)
+err_t level_partition_lone_row(const struct level_view *v, const struct level_partition *p,
+                               struct bytes *body)
 {
-    if (!p->at_cursor || p->first_kind != LEVEL_ROW || p->key.n != p->prefix.n + 1u)
+    if (!p->at_cursor || p->first_kind != LEVEL_ROW ||
+        entry_map_key(&v->map, MAP_ROWS).n != p->prefix.n + 1u)
         return ERR_NOT_FOUND;
-    return level_value_decode(p->key, p->value, body);
+    return entry_map_payload(&v->map, MAP_ROWS, body);
 }
 
 err_t level_partition_next(const struct level_view *v, struct level_partition *out)
 {
-    struct bytes key, value;
-    TRY(kv_next(v->cursor, &key, &value));
-    return level_partition_here(v, key, value, out);
+    struct bytes key;
+    TRY(entry_map_next(&v->map, MAP_ROWS, &key));
+    return level_partition_here(v, key, out);
 }
 
 err_t level_partition_seek(const struct level_view *v, struct token from,
                            struct level_partition *out)
 {
     uint8_t at[8];
-    struct bytes key, value;
+    struct bytes key;
     token_store(from, at);
-    TRY(kv_seek(v->cursor, bytes_of(at, sizeof at), &key, &value));
-    return level_partition_here(v, key, value, out);
+    TRY(entry_map_seek(&v->map, MAP_ROWS, bytes_of(at, sizeof at), &key));
+    return level_partition_here(v, key, out);
 }
 
 err_t level_partition_after(const struct level_view *v, struct token token, struct bytes pk,
                             struct level_partition *out)
 {
     struct level_prefix p;
-    struct bytes key, value;
+    struct bytes key;
     prefix_make(&p, v->hash_seed, token, pk);
     if (p.is_long) {
         err_t err = group_least(v, p, pk, out);
@@ -279,13 +257,13 @@ err_t level_partition_after(const struct level_view *v, struct token token, stru
         memset(p.b + AT_PK + LEVEL_PK_PREFIX, 0xFF, LONG_HASH + LONG_NUMBER);
     }
     p.b[p.n] = 0xFF;
-    TRY(kv_seek(v->cursor, bytes_of(p.b, p.n + 1u), &key, &value));
-    return level_partition_here(v, key, value, out);
+    TRY(entry_map_seek(&v->map, MAP_ROWS, bytes_of(p.b, p.n + 1u), &key));
+    return level_partition_here(v, key, out);
 }
 
 /* --- Entries -------------------------------------------------------------------------------- */
 
-void level_iter_begin(struct level_iter *it, const struct level_view *v, struct kv_cursor *cursor,
+void level_iter_begin(struct level_iter *it, const struct level_view *v, enum map_cursor cursor,
                       const struct level_prefix *p, enum level_kind kind, struct bytes lower,
                       struct bytes upper, bool reversed, const struct level_partition *at)
 {
@@ -310,29 +288,30 @@ void level_iter_end(struct level_iter *it)
     *it = (struct level_iter){.done = true};
 }
 
-static err_t first_position(struct level_iter *it, struct bytes *key, struct bytes *value)
+static err_t first_position(struct level_iter *it, struct bytes *key)
 {
+    const struct entry_map *map = &it->view->map;
     struct level_key k;
     struct bytes bound = it->reversed ? it->upper : it->lower;
     if (!level_ck_is_long(it->prefix, bound)) {
         level_key_make(&k, it->prefix, it->kind, bound);
         if (it->reversed)
-            return kv_seek_before(it->cursor, level_key_bytes(&k), key, value);
-        return kv_seek(it->cursor, level_key_bytes(&k), key, value);
+            return entry_map_seek_before(map, it->cursor, level_key_bytes(&k), key);
+        return entry_map_seek(map, it->cursor, level_key_bytes(&k), key);
     }
     struct level_chunk chunk;
     err_t err =
         level_chunk_find(it->view, it->cursor, it->prefix, it->kind, bound, it->reversed, &chunk);
     if (err == OK) {
         level_chunk_key_make(&k, it->prefix, it->kind, bound, chunk.ordinal);
-        return kv_seek(it->cursor, level_key_bytes(&k), key, value);
+        return entry_map_seek(map, it->cursor, level_key_bytes(&k), key);
     }
     if (err != ERR_NOT_FOUND)
         return err;
     level_chunk_key_make(&k, it->prefix, it->kind, bound, 0);
     if (it->reversed)
-        return kv_seek_before(it->cursor, level_key_bytes(&k), key, value);
-    return kv_seek(it->cursor, level_key_bytes(&k), key, value);
+        return entry_map_seek_before(map, it->cursor, level_key_bytes(&k), key);
+    return entry_map_seek(map, it->cursor, level_key_bytes(&k), key);
 }
 
 static bool below(struct bytes a, struct bytes b)
@@ -363,15 +342,31 @@ static bool from_chunk(struct level_iter *it, struct level_entry *out)
     return false;
 }
 
-static err_t iter_move(struct level_iter *it, struct bytes *key, struct bytes *value)
+/* True if no key above this one is wanted. */
+static bool ends_with(const struct level_iter *it, struct bytes key)
 {
+    struct level_key k;
+    if (bytes_is_null(key) || level_ck_is_long(it->prefix, it->upper))
+        return false;
+    level_key_make(&k, it->prefix, it->kind, it->upper);
+    return !below(key, level_key_bytes(&k));
+}
+
+static err_t iter_move(struct level_iter *it, struct bytes *key)
+{
+    const struct entry_map *map = &it->view->map;
     if (!it->begun) {
         it->begun = true;
-        if (it->at_first)
-            return kv_current(it->cursor, key, value);
-        return first_position(it, key, value);
+        if (!it->at_first)
+            return first_position(it, key);
+        *key = entry_map_key(map, it->cursor);
+        return OK;
     }
-    return it->reversed ? kv_prev(it->cursor, key, value) : kv_next(it->cursor, key, value);
+    if (it->reversed)
+        return entry_map_prev(map, it->cursor, key);
+    if (ends_with(it, entry_map_piece_end(map, it->cursor)))
+        return ERR_NOT_FOUND;
+    return entry_map_next(map, it->cursor, key);
 }
 
 err_t level_iter_next(struct level_iter *it, struct level_entry *out)
@@ -381,19 +376,17 @@ err_t level_iter_next(struct level_iter *it, struct level_entry *out)
             return OK;
         if (it->done)
             return ERR_NOT_FOUND;
-        struct bytes key, value, rest;
+        struct bytes key, rest;
         enum level_kind kind;
-        err_t err = iter_move(it, &key, &value);
+        err_t err = iter_move(it, &key);
         if (err != OK) {
             it->done = true;
             return err;
         }
         if (!level_key_parse(key, it->prefix, &kind, &rest) || kind != it->kind) {
             it->done = true;
-            if (!it->reversed) {
+            if (!it->reversed)
                 it->beyond = key;
-                it->beyond_value = value;
-            }
             return ERR_NOT_FOUND;
         }
         if (level_rest_is_chunk(it->prefix, rest)) {
@@ -406,7 +399,7 @@ err_t level_iter_next(struct level_iter *it, struct level_entry *out)
                 it->done = true;
                 return ERR_NOT_FOUND;
             }
-            TRY(level_value_decode(key, value, &payload));
+            TRY(entry_map_payload(&it->view->map, it->cursor, &payload));
             it->chunk_count = it->chunk_at = 0;
             TRY(level_chunk_parse(payload, &it->chunk, &it->chunk_count, &it->chunk_cap));
             continue;
@@ -415,13 +408,8 @@ err_t level_iter_next(struct level_iter *it, struct level_entry *out)
             it->done = true;
             return ERR_NOT_FOUND;
         }
-        /* LMDB fills its pages from their ends: the next entries are likely to lie right in front
-         * of this one. */
-        const uint8_t *next = key.p - (key.n + value.n + 8);
-        for (size_t i = 0; i < 4; i++)
-            __builtin_prefetch(next - 64 * i);
         out->ck = rest;
-        return level_value_decode(key, value, &out->payload);
+        return entry_map_payload(&it->view->map, it->cursor, &out->payload);
     }
 }
 
@@ -451,7 +439,7 @@ err_t level_range_at(const struct level_view *v, const struct level_prefix *p, s
     upper[ck.n] = 0;
     struct level_iter it = {0};
     struct level_entry e;
-    level_iter_begin(&it, v, v->cursor2, p, LEVEL_RANGE, bytes_of("", 0), bytes_of(upper, ck.n + 1),
+    level_iter_begin(&it, v, MAP_RANGES, p, LEVEL_RANGE, bytes_of("", 0), bytes_of(upper, ck.n + 1),
                      true, NULL);
     err_t err = level_iter_next(&it, &e);
     struct range_tombstone r;

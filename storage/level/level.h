@@ -1,13 +1,13 @@
 /* The level: the rows of a shard that are flushed, in LMDB. Each table has a database of ordered
  * entries there. FORMAT.md specifies keys, values and chunks; this is the code that knows them.
  *
- * An entry is (partition, kind, clustering key) → payload. Short clustering keys are part of an
- * LMDB key of their own; entries whose clustering keys are too long for that share chunks of about
- * 32 KiB. Iterators and get, put and del hide the difference.
+ * An entry is (partition, kind, clustering key) → payload. Short clustering keys are part of a key
+ * of their own in the table's map (entry_map.h); entries whose clustering keys are too long for
+ * that share chunks of about 32 KiB. Iterators and get, put and del hide the difference.
  *
- * Every stored value carries a checksum over key and value. All functions that read return
- * ERR_CORRUPT for a wrong one, never ERR_NOT_FOUND; and ERR_IO when LMDB fails. What they return
- * points into the transaction, and is valid as kv.h says.
+ * All functions that read return ERR_CORRUPT for what is damaged, never ERR_NOT_FOUND; and ERR_IO
+ * when LMDB fails. What they return is valid as entry_map.h says: rows and partitions come by
+ * MAP_ROWS, range tombstones by MAP_RANGES, what is looked up by MAP_GETS.
  *
  * Everything here is for the thread of the transaction that the view or writer has. */
 #ifndef STORAGE_LEVEL_LEVEL_H
@@ -15,7 +15,7 @@
 
 #include "cql/data/mutation.h"
 #include "cql/data/reconcile.h"
-#include "storage/level/kv_ahead.h"
+#include "storage/level/entry_map.h"
 
 /* Where in the LMDB key a short partition key stands: behind token and length. */
 #define LEVEL_PK_AT 10
@@ -33,6 +33,12 @@
 static inline bool level_is_slot_of_table(uint32_t kv_slot)
 {
     return kv_slot > LEVEL_META_SLOT && kv_slot < LEVEL_SLOTS_MAX && kv_slot != LEVEL_TREE_SLOT;
+}
+
+/* Returns the token of a key whose first eight bytes are this number. */
+static inline struct token level_token(uint64_t first_bytes)
+{
+    return (struct token){(int64_t)(first_bytes ^ (uint64_t)1 << 63)};
 }
 
 enum level_kind { LEVEL_HEADER = 1, LEVEL_STATIC, LEVEL_RANGE, LEVEL_ROW };
@@ -58,16 +64,13 @@ struct level_table {
     uint8_t tree_shift;
     /* How many leaves the tree has, from the first one on; the others are not counted yet. */
     uint32_t tree_leaves;
+    struct map_state blocks;
 };
 
-/* Where entries are read: a transaction with two cursors over the table's database. */
+/* Where entries are read. */
 struct level_view {
-    struct kv_txn *txn;
     const struct level_table *table;
-    /* Of rows and partitions. */
-    struct kv_cursor *cursor;
-    /* Of point look-ups in chunks, and of range tombstones. */
-    struct kv_cursor *cursor2;
+    struct entry_map map;
     uint64_t hash_seed;
 };
 
@@ -80,7 +83,7 @@ err_t level_prefix_find(const struct level_view *v, struct token token, struct b
                         struct level_prefix *out, bool *found) MUST_USE;
 
 /* Has the page of the partition's first row read, if that is worth it: see kv_ahead.h. */
-void level_ask(struct kv_ahead *a, uint64_t hash_seed, struct token token, struct bytes pk);
+void level_ask(const struct level_view *v, struct kv_ahead *a, struct token token, struct bytes pk);
 
 /* The header entry of a partition: its deletion, and its whole key when that is long. */
 struct level_header {
@@ -105,21 +108,21 @@ struct level_partition {
     /* Of its first entry: the kinds before it are not there. LEVEL_HEADER when that is not
      * known. */
     enum level_kind first_kind;
-    /* True if v->cursor stands on that first entry; then key and value are the entry. */
+    /* True if MAP_ROWS stands on that first entry. */
     bool at_cursor;
-    struct bytes key, value;
 };
 /* Returns the first partition with token >= from, or ERR_NOT_FOUND at the end. */
 err_t level_partition_seek(const struct level_view *v, struct token from,
                            struct level_partition *out) MUST_USE;
-/* Returns the partition whose first entry v->cursor stands on; key and value are that entry. */
-err_t level_partition_here(const struct level_view *v, struct bytes key, struct bytes value,
+/* Returns the partition whose first entry, of that key, MAP_ROWS stands on. */
+err_t level_partition_here(const struct level_view *v, struct bytes key,
                            struct level_partition *out) MUST_USE;
 /* Returns the row of a partition that holds nothing else, for a table without clustering columns:
  * there a partition whose first entry is a row is that row. ERR_NOT_FOUND: the partition is of
  * another kind, or the cursor does not stand on it. */
-err_t level_partition_lone_row(const struct level_partition *p, struct bytes *body) MUST_USE;
-/* Returns the partition behind one that level_partition_lone_row() returned OK for, if v->cursor
+err_t level_partition_lone_row(const struct level_view *v, const struct level_partition *p,
+                               struct bytes *body) MUST_USE;
+/* Returns the partition behind one that level_partition_lone_row() returned OK for, if MAP_ROWS
  * was not moved since; or ERR_NOT_FOUND at the end. */
 err_t level_partition_next(const struct level_view *v, struct level_partition *out) MUST_USE;
 /* Returns the partition behind (token, pk), which need not be stored, or ERR_NOT_FOUND at the end.
@@ -135,7 +138,7 @@ struct level_entry {
 /* A walk over the entries with lower <= ck < upper, ascending or descending. */
 struct level_iter {
     const struct level_view *view;
-    struct kv_cursor *cursor;
+    enum map_cursor cursor;
     const struct level_prefix *prefix;
     enum level_kind kind;
     struct bytes lower, upper;
@@ -148,11 +151,11 @@ struct level_iter {
     size_t chunk_at;
     /* At the end of an ascending walk: the entry behind the kind's last one, if it was met; else
      * beyond.n is 0. */
-    struct bytes beyond, beyond_value;
+    struct bytes beyond;
 };
 /* Begins a walk. *it is zeroed, or was used before. lower, upper and p must outlive the walk. at:
  * NULL, or the partition with at_cursor set. */
-void level_iter_begin(struct level_iter *it, const struct level_view *v, struct kv_cursor *cursor,
+void level_iter_begin(struct level_iter *it, const struct level_view *v, enum map_cursor cursor,
                       const struct level_prefix *p, enum level_kind kind, struct bytes lower,
                       struct bytes upper, bool reversed, const struct level_partition *at);
 /* Returns the next entry, or ERR_NOT_FOUND at the end. After ERR_CORRUPT the next call goes on
@@ -175,25 +178,35 @@ err_t level_range_at(const struct level_view *v, const struct level_prefix *p, s
 struct level_writer {
     struct level_view view;
     struct level_table *table;
-    struct buf value, chunk;
+    struct buf chunk;
+    /* How the table was packed at the begin. */
+    struct packing packing;
     /* Work done, for budgets. */
     uint64_t puts, put_bytes;
     /* Told of every change by who makes it (merge.c); NULL: none. */
     struct hash_tree_writer *tree;
 };
+/* How a shard writes a table. */
+struct level_setup {
+    uint64_t hash_seed;
+    /* True if the file may have blocks. */
+    bool has_blocks;
+    /* PACK_NONE: as the table was written so far. */
+    struct packing packing;
+    size_t piece_bytes;
+};
+/* *w is zeroed. level_writer_end() follows in any case. */
 err_t level_writer_begin(struct level_writer *w, struct kv_txn *txn, struct level_table *t,
-                         uint64_t hash_seed) MUST_USE;
-/* Frees what the writer holds; the transaction goes on. */
-void level_writer_end(struct level_writer *w);
+                         const struct level_setup *setup) MUST_USE;
+/* Stores the changes if err is OK, frees what the writer holds, and returns the first error. The
+ * transaction goes on. Where damage was met the table's hash tree ends before it from now on, and
+ * puts is raised for that, and for a new way of packing. */
+err_t level_writer_end(struct level_writer *w, err_t err) MUST_USE;
 /* Adds an entry or replaces it. is_new: the caller has looked, and it is not there. damaged: what
  * was there could not be read; readers go on getting ERR_CORRUPT for the entry while it collects
  * what is written since. */
 err_t level_put(struct level_writer *w, const struct level_prefix *p, enum level_kind kind,
                 struct bytes ck, struct bytes payload, bool is_new, bool damaged) MUST_USE;
-/* Adds an entry in one search if nothing is there. *added is false, and nothing was done, if
- * something is, or if only a look at a chunk would tell. */
-err_t level_add(struct level_writer *w, const struct level_prefix *p, enum level_kind kind,
-                struct bytes ck, struct bytes payload, bool *added) MUST_USE;
 /* Deletes an entry, which must be there. */
 err_t level_del(struct level_writer *w, const struct level_prefix *p, enum level_kind kind,
                 struct bytes ck) MUST_USE;
@@ -208,8 +221,8 @@ err_t level_header_del(struct level_writer *w, const struct level_prefix *p,
  * be read. */
 err_t level_range_put(struct level_writer *w, const struct level_prefix *p,
                       const struct range_tombstone *r, bool damaged) MUST_USE;
-/* Returns what a damaged entry has collected since. ERR_NOT_FOUND: it is not marked as damaged, so
- * nothing of it can be trusted. Not for entries in chunks. */
+/* Returns what a damaged entry has collected since, which may be nothing. ERR_NOT_FOUND: it is not
+ * damaged. Not for entries in chunks. */
 err_t level_get_damaged(const struct level_view *v, const struct level_prefix *p,
                         enum level_kind kind, struct bytes ck, struct bytes *payload) MUST_USE;
 /* *out is true if the partition has no entry but its header. */
@@ -229,9 +242,8 @@ err_t level_meta_put(struct kv_txn *t, struct bytes key, struct bytes payload) M
 /* Returns the payload, or ERR_NOT_FOUND. */
 err_t level_meta_get(struct kv_txn *t, struct bytes key, struct bytes *payload) MUST_USE;
 
-/* Makes of a payload the value that is stored under key: checksum, flags, payload. */
-void level_value_encode(struct buf *out, struct bytes key, struct bytes payload, bool damaged);
-/* Returns the payload, or ERR_CORRUPT when the value is damaged or marked as such. */
-err_t level_value_decode(struct bytes key, struct bytes value, struct bytes *payload) MUST_USE;
+/* The key of the file's format, and its versions: without blocks, and with them. */
+#define LEVEL_KEY_FORMAT "format"
+enum { LEVEL_FORMAT_VALUES = 1, LEVEL_FORMAT_BLOCKS = 2 };
 
 #endif

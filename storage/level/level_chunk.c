@@ -31,18 +31,46 @@ err_t level_chunk_parse(struct bytes payload, struct level_entry **entries, size
     return *count > 0 ? OK : ERR_CORRUPT;
 }
 
-/* Is key a chunk of the group; then *out is it, checked. */
-static err_t chunk_of(const struct level_prefix *p, enum level_kind kind, struct bytes ck,
-                      struct bytes key, struct bytes value, bool *is_chunk, struct level_chunk *out)
+/* The chunks with the same partition, kind and first bytes, and a cursor that goes over them. */
+struct group {
+    const struct entry_map *map;
+    enum map_cursor cursor;
+    const struct level_prefix *prefix;
+    enum level_kind kind;
+    struct bytes ck; /* any of the group */
+    struct level_writer *w;
+};
+
+/* Returns the entry that the cursor has come to with this key. ERR_NOT_FOUND: it is no chunk of the
+ * group. With ERR_CORRUPT the ordinal is set. */
+static err_t chunk_here(const struct group *g, struct bytes key, struct level_chunk *out)
 {
     struct level_key group;
-    level_key_make(&group, p, kind, ck);
-    *is_chunk = key.n == KV_KEY_MAX && memcmp(key.p, group.b, group.n) == 0;
-    if (!*is_chunk)
-        return OK;
-    out->key = key;
+    level_key_make(&group, g->prefix, g->kind, g->ck);
+    if (key.n != KV_KEY_MAX || memcmp(key.p, group.b, group.n) != 0)
+        return ERR_NOT_FOUND;
     out->ordinal = load_be64(key.p + group.n);
-    return level_value_decode(key, value, &out->payload);
+    return entry_map_payload(g->map, g->cursor, &out->payload);
+}
+
+/* Does the same for the first chunk from that ordinal on, or the last one before it. */
+static err_t seek_chunk(const struct group *g, uint64_t ordinal, bool before,
+                        struct level_chunk *out)
+{
+    struct level_key k;
+    struct bytes key;
+    level_chunk_key_make(&k, g->prefix, g->kind, g->ck, ordinal);
+    TRY(before ? entry_map_seek_before(g->map, g->cursor, level_key_bytes(&k), &key)
+               : entry_map_seek(g->map, g->cursor, level_key_bytes(&k), &key));
+    return chunk_here(g, key, out);
+}
+
+/* Does the same for the next one. */
+static err_t next_chunk(const struct group *g, struct level_chunk *out)
+{
+    struct bytes key;
+    TRY(entry_map_next(g->map, g->cursor, &key));
+    return chunk_here(g, key, out);
 }
 
 static err_t first_ck(const struct level_chunk *chunk, struct bytes *out)
@@ -62,90 +90,60 @@ static err_t not_above(const struct level_chunk *chunk, struct bytes ck, bool be
     return OK;
 }
 
-err_t level_chunk_find(const struct level_view *v, struct kv_cursor *cursor,
+err_t level_chunk_find(const struct level_view *v, enum map_cursor cursor,
                        const struct level_prefix *p, enum level_kind kind, struct bytes ck,
                        bool before, struct level_chunk *out)
 {
-    (void)v;
-    struct level_key k;
-    struct bytes key, value;
-    struct level_chunk low, high, at;
-    bool is_chunk, yes;
-
+    struct group g = {&v->map, cursor, p, kind, ck, NULL};
+    bool yes;
     /* The last chunk of the group, the usual answer; then the first. */
-    level_chunk_key_make(&k, p, kind, ck, UINT64_MAX);
-    err_t err = kv_seek(cursor, level_key_bytes(&k), &key, &value);
-    if (err == ERR_NOT_FOUND)
-        err = kv_last(cursor, &key, &value);
-    else if (err == OK && !bytes_equal(key, level_key_bytes(&k)))
-        err = kv_prev(cursor, &key, &value);
-    TRY(err);
-    TRY(chunk_of(p, kind, ck, key, value, &is_chunk, &high));
-    if (!is_chunk)
-        return ERR_NOT_FOUND;
-    TRY(not_above(&high, ck, before, &yes));
-    if (yes) {
-        *out = high;
+    TRY(seek_chunk(&g, UINT64_MAX, true, out));
+    TRY(not_above(out, ck, before, &yes));
+    if (yes)
         return OK;
-    }
-    level_chunk_key_make(&k, p, kind, ck, 0);
-    TRY(kv_seek(cursor, level_key_bytes(&k), &key, &value));
-    TRY(chunk_of(p, kind, ck, key, value, &is_chunk, &low));
-    if (!is_chunk)
-        return ERR_CORRUPT;
-    TRY(not_above(&low, ck, before, &yes));
+    uint64_t high = out->ordinal;
+    TRY(seek_chunk(&g, 0, false, out));
+    TRY(not_above(out, ck, before, &yes));
     if (!yes)
         return ERR_NOT_FOUND;
-    /* low is not above ck, high is: bisect the ordinals, and go by neighbours where that gives
-     * nothing new. */
-    while (true) {
-        uint64_t middle = low.ordinal + (high.ordinal - low.ordinal) / 2;
-        level_chunk_key_make(&k, p, kind, ck, middle);
-        TRY(kv_seek(cursor, level_key_bytes(&k), &key, &value));
-        TRY(chunk_of(p, kind, ck, key, value, &is_chunk, &at));
-        if (at.ordinal == high.ordinal) {
-            TRY(kv_prev(cursor, &key, &value));
-            TRY(chunk_of(p, kind, ck, key, value, &is_chunk, &at));
-        }
-        if (at.ordinal == low.ordinal) {
-            /* Either high follows low, or middle was low itself and what follows it is to be looked
-             * at. */
-            TRY(kv_next(cursor, &key, &value));
-            TRY(chunk_of(p, kind, ck, key, value, &is_chunk, &at));
-            if (at.ordinal == high.ordinal)
-                break;
-        }
-        TRY(not_above(&at, ck, before, &yes));
+    /* low is not above ck, and all from high on are: bisect the ordinals, until none is between. */
+    uint64_t low = out->ordinal;
+    for (;;) {
+        TRY(seek_chunk(&g, high, true, out));
+        if (out->ordinal == low)
+            return OK;
+        uint64_t middle = out->ordinal - (out->ordinal - low) / 2;
+        TRY(seek_chunk(&g, middle, false, out));
+        TRY(not_above(out, ck, before, &yes));
         if (yes)
-            low = at;
+            low = out->ordinal;
         else
-            high = at;
+            high = middle;
     }
-    level_chunk_key_make(&k, p, kind, ck, low.ordinal);
-    TRY(kv_seek(cursor, level_key_bytes(&k), &key, &value));
-    *out = low;
-    return OK;
 }
 
 /* --- Writing -------------------------------------------------------------------------------- */
 
-struct group {
-    struct level_writer *w;
-    const struct level_prefix *prefix;
-    enum level_kind kind;
-    struct bytes ck; /* any of the group */
-};
+static struct group group_of(struct level_writer *w, const struct level_prefix *p,
+                             enum level_kind kind, struct bytes ck)
+{
+    return (struct group){&w->view.map, MAP_GETS, p, kind, ck, w};
+}
 
 static err_t put_chunk(const struct group *g, uint64_t ordinal, struct bytes payload, bool damaged)
 {
-    struct level_writer *w = g->w;
     struct level_key k;
     level_chunk_key_make(&k, g->prefix, g->kind, g->ck, ordinal);
-    w->value.n = 0;
-    level_value_encode(&w->value, level_key_bytes(&k), payload, damaged);
-    w->puts++;
-    w->put_bytes += w->value.n;
-    return kv_put(w->view.txn, w->table->kv_slot, level_key_bytes(&k), buf_bytes(&w->value));
+    g->w->puts++;
+    g->w->put_bytes += payload.n;
+    return entry_map_put(g->map, level_key_bytes(&k), payload, damaged);
+}
+
+static err_t del_chunk(const struct group *g, uint64_t ordinal)
+{
+    struct level_key k;
+    level_chunk_key_make(&k, g->prefix, g->kind, g->ck, ordinal);
+    return entry_map_del(g->map, level_key_bytes(&k));
 }
 
 static err_t put_entries(const struct group *g, uint64_t ordinal, const struct level_entry *entries,
@@ -166,28 +164,11 @@ static err_t put_entries(const struct group *g, uint64_t ordinal, const struct l
 static err_t neighbour(const struct group *g, uint64_t ordinal, bool after, uint64_t *out,
                        bool *found)
 {
-    struct level_key k;
-    struct bytes key, value;
-    level_chunk_key_make(&k, g->prefix, g->kind, g->ck, ordinal);
-    struct kv_cursor *c = g->w->view.cursor2;
-    err_t err;
-    if (after) {
-        err = kv_seek(c, level_key_bytes(&k), &key, &value);
-        if (err == OK && bytes_equal(key, level_key_bytes(&k)))
-            err = kv_next(c, &key, &value);
-    } else {
-        err = kv_seek_before(c, level_key_bytes(&k), &key, &value);
-    }
-    *found = false;
-    if (err == ERR_NOT_FOUND)
-        return OK;
-    TRY(err);
-    size_t common = k.n - LEVEL_ORDINAL_BYTES;
-    if (key.n == KV_KEY_MAX && memcmp(key.p, k.b, common) == 0) {
-        *found = true;
-        *out = load_be64(key.p + common);
-    }
-    return OK;
+    struct level_chunk chunk = {0};
+    err_t err = seek_chunk(g, ordinal + after, !after, &chunk);
+    *found = err == OK || err == ERR_CORRUPT;
+    *out = chunk.ordinal;
+    return *found || err == ERR_NOT_FOUND ? OK : err;
 }
 
 struct moved {
@@ -198,17 +179,14 @@ struct moved {
 
 static err_t take_chunk(const struct group *g, uint64_t ordinal, struct moved *out)
 {
-    struct level_key k;
-    struct bytes value, payload;
-    level_chunk_key_make(&k, g->prefix, g->kind, g->ck, ordinal);
-    TRY(kv_get(g->w->view.txn, g->w->table->kv_slot, level_key_bytes(&k), &value));
-    *out = (struct moved){.ordinal = ordinal};
-    /* A damaged chunk must not get a good checksum by being moved. */
-    out->damaged = level_value_decode(level_key_bytes(&k), value, &payload) != OK;
-    if (out->damaged)
-        payload = bytes_skip(value, value.n < LEVEL_VALUE_HEADER ? value.n : LEVEL_VALUE_HEADER);
-    buf_put_bytes(&out->payload, payload);
-    return kv_del(g->w->view.txn, g->w->table->kv_slot, level_key_bytes(&k));
+    struct level_chunk chunk = {0};
+    err_t err = seek_chunk(g, ordinal, false, &chunk);
+    /* A damaged chunk must not become a good one by being moved. */
+    *out = (struct moved){.ordinal = ordinal, .damaged = err == ERR_CORRUPT};
+    if (!out->damaged)
+        TRY(err);
+    buf_put_bytes(&out->payload, chunk.payload);
+    return del_chunk(g, ordinal);
 }
 
 /* Makes a gap after the chunk with this ordinal by moving chunks behind it, as few as give each a
@@ -313,33 +291,22 @@ static err_t write_split(const struct group *g, uint64_t ordinal, const struct l
  * before it. */
 static err_t find_past_damage(const struct group *g, struct bytes ck, struct level_chunk *out)
 {
-    struct level_key k;
-    struct bytes key, value;
-    struct kv_cursor *c = g->w->view.cursor2;
-    level_chunk_key_make(&k, g->prefix, g->kind, ck, 0);
+    struct level_chunk at = {0};
     bool found = false, yes;
-    uint64_t ordinal = 0;
-    err_t err = kv_seek(c, level_key_bytes(&k), &key, &value);
-    for (; err == OK; err = kv_next(c, &key, &value)) {
-        struct level_chunk at;
-        bool is_chunk;
-        err_t damaged = chunk_of(g->prefix, g->kind, ck, key, value, &is_chunk, &at);
-        if (!is_chunk)
-            break;
-        ordinal = at.ordinal;
-        if (damaged != OK)
-            continue;
-        TRY(not_above(&at, ck, false, &yes));
-        if (yes) {
-            *out = at;
+    uint64_t ordinal = out->ordinal = 0;
+    err_t err = seek_chunk(g, 0, false, &at);
+    for (; err == OK || err == ERR_CORRUPT; err = next_chunk(g, &at)) {
+        if (err == ERR_CORRUPT && at.ordinal == out->ordinal)
+            return err;            /* it is LMDB's */
+        out->ordinal = at.ordinal; /* of the last, damaged or not */
+        if (err == OK && not_above(&at, ck, false, &yes) == OK && yes) {
+            ordinal = at.ordinal;
             found = true;
         }
     }
-    if (err != OK && err != ERR_NOT_FOUND)
+    if (err != ERR_NOT_FOUND)
         return err;
-    if (!found)
-        out->ordinal = ordinal; /* of the last, damaged or not */
-    return found ? OK : ERR_NOT_FOUND;
+    return found ? seek_chunk(g, ordinal, false, out) : ERR_NOT_FOUND;
 }
 
 static err_t chunk_for_write(const struct group *g, struct bytes ck, struct level_chunk *out,
@@ -347,7 +314,7 @@ static err_t chunk_for_write(const struct group *g, struct bytes ck, struct leve
 {
     struct level_writer *w = g->w;
     *is_new = false;
-    err_t err = level_chunk_find(&w->view, w->view.cursor2, g->prefix, g->kind, ck, false, out);
+    err_t err = level_chunk_find(&w->view, g->cursor, g->prefix, g->kind, ck, false, out);
     if (err == ERR_CORRUPT) {
         err = find_past_damage(g, ck, out);
         if (err == ERR_NOT_FOUND) {
@@ -360,33 +327,24 @@ static err_t chunk_for_write(const struct group *g, struct bytes ck, struct leve
     if (err != ERR_NOT_FOUND)
         return err;
     /* All begin behind it: the first one takes it, if there is one. */
-    struct level_key k;
-    struct bytes key, value;
-    level_chunk_key_make(&k, g->prefix, g->kind, ck, 0);
-    err = kv_seek(w->view.cursor2, level_key_bytes(&k), &key, &value);
-    bool is_chunk = false;
-    if (err == OK)
-        TRY(chunk_of(g->prefix, g->kind, ck, key, value, &is_chunk, out));
-    else if (err != ERR_NOT_FOUND)
-        return err;
-    if (!is_chunk) {
-        *is_new = true;
+    err = seek_chunk(g, 0, false, out);
+    *is_new = err == ERR_NOT_FOUND;
+    if (*is_new)
         out->ordinal = ORDINAL_FIRST;
-    }
-    return OK;
+    return *is_new ? OK : err;
 }
 
 err_t level_chunk_put(struct level_writer *w, const struct level_prefix *p, enum level_kind kind,
                       struct bytes ck, struct bytes payload)
 {
-    struct group g = {w, p, kind, ck};
+    struct group g = group_of(w, p, kind, ck);
     struct level_entry added = {ck, payload};
     struct level_chunk chunk;
     bool is_new;
     TRY(chunk_for_write(&g, ck, &chunk, &is_new));
     if (is_new)
         return put_entries(&g, chunk.ordinal, &added, 1);
-    /* A copy, as the first put may move what the transaction gave out. */
+    /* A copy, as it is in hand while others are looked at. */
     w->chunk.n = 0;
     buf_put_bytes(&w->chunk, chunk.payload);
     struct level_entry *entries = NULL;
@@ -411,9 +369,9 @@ err_t level_chunk_put(struct level_writer *w, const struct level_prefix *p, enum
 err_t level_chunk_del(struct level_writer *w, const struct level_prefix *p, enum level_kind kind,
                       struct bytes ck)
 {
-    struct group g = {w, p, kind, ck};
+    struct group g = group_of(w, p, kind, ck);
     struct level_chunk chunk;
-    TRY(level_chunk_find(&w->view, w->view.cursor2, p, kind, ck, false, &chunk));
+    TRY(level_chunk_find(&w->view, g.cursor, p, kind, ck, false, &chunk));
     w->chunk.n = 0;
     buf_put_bytes(&w->chunk, chunk.payload);
     struct level_entry *entries = NULL;
@@ -424,9 +382,7 @@ err_t level_chunk_del(struct level_writer *w, const struct level_prefix *p, enum
     if (err == OK && at == count)
         err = ERR_NOT_FOUND;
     if (err == OK && count == 1) {
-        struct level_key k;
-        level_chunk_key_make(&k, p, kind, ck, chunk.ordinal);
-        err = kv_del(w->view.txn, w->table->kv_slot, level_key_bytes(&k));
+        err = del_chunk(&g, chunk.ordinal);
     } else if (err == OK) {
         memmove(entries + at, entries + at + 1, (count - at - 1) * sizeof *entries);
         err = put_entries(&g, chunk.ordinal, entries, count - 1);

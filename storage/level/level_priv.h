@@ -4,7 +4,7 @@
 
 #include "storage/level/level.h"
 
-enum { LEVEL_ORDINAL_BYTES = 8, LEVEL_VALUE_HEADER = 5, LEVEL_DAMAGED = 1 };
+enum { LEVEL_ORDINAL_BYTES = 8 };
 
 struct level_key {
     size_t n;
@@ -76,7 +76,7 @@ bool level_header_marked(const struct level_view *v, const struct level_prefix *
 /* A chunk: entries of clustering keys with the same first bytes, ascending. */
 struct level_chunk {
     uint64_t ordinal;
-    struct bytes key, payload;
+    struct bytes payload;
 };
 /* Appends the chunk's entries to *entries, which is malloc'ed. */
 err_t level_chunk_parse(struct bytes payload, struct level_entry **entries, size_t *count,
@@ -84,7 +84,7 @@ err_t level_chunk_parse(struct bytes payload, struct level_entry **entries, size
 /* Returns the chunk of ck's group where ck belongs, and leaves the cursor on it: the last one whose
  * first key is <= ck, or < ck if `before` is set. ERR_NOT_FOUND: all begin behind it, or there is
  * none. ERR_CORRUPT: a chunk on the way is damaged. */
-err_t level_chunk_find(const struct level_view *v, struct kv_cursor *cursor,
+err_t level_chunk_find(const struct level_view *v, enum map_cursor cursor,
                        const struct level_prefix *p, enum level_kind kind, struct bytes ck,
                        bool before, struct level_chunk *out) MUST_USE;
 /* Do what level_put() and level_del() do, for long clustering keys. */

@@ -2,27 +2,38 @@
 #include "storage/level/leaves.h"
 #include "storage/level/level_priv.h"
 
-enum { TABLE_RECORD_VERSION = 2 };
+/* Versions of a table's record: each has more behind what the one before has. */
+enum { RECORD_FIRST = 1, RECORD_WITH_TREE, RECORD_WITH_BLOCKS };
+enum { BLOCKS_REPACK = 1, BLOCKS_DELETED = 2, BLOCKS_RENEW = 4 };
 
 err_t level_writer_begin(struct level_writer *w, struct kv_txn *txn, struct level_table *t,
-                         uint64_t hash_seed)
+                         const struct level_setup *setup)
 {
     w->table = t;
-    w->view = (struct level_view){.txn = txn, .table = t, .hash_seed = hash_seed};
-    TRY(kv_cursor_new(txn, t->kv_slot, &w->view.cursor));
-    err_t err = kv_cursor_new(txn, t->kv_slot, &w->view.cursor2);
-    if (err != OK)
-        level_writer_end(w);
-    return err;
+    w->packing = t->blocks.packing;
+    w->view = (struct level_view){
+        .table = t,
+        .map = {.txn = txn, .slot = t->kv_slot, .has_blocks = setup->has_blocks},
+        .hash_seed = setup->hash_seed};
+    return entry_map_begin(&w->view.map, &t->blocks, setup->packing, setup->piece_bytes);
 }
 
-void level_writer_end(struct level_writer *w)
+err_t level_writer_end(struct level_writer *w, err_t err)
 {
-    kv_cursor_free(w->view.cursor);
-    kv_cursor_free(w->view.cursor2);
-    w->view = (struct level_view){0};
-    buf_free(&w->value);
+    uint64_t from;
+    if (err == OK)
+        err = entry_map_finish(&w->view.map);
+    /* What was lost cannot be taken out of the leaves' sums: they are made anew. */
+    if (err == OK && entry_map_made_holes(&w->view.map, &from)) {
+        if (tree_leaf(level_token(from)) < w->table->tree_leaves)
+            w->table->tree_leaves = tree_leaf(level_token(from));
+        w->puts++;
+    }
+    if (err == OK)
+        w->puts += memcmp(&w->packing, &w->table->blocks.packing, sizeof(struct packing)) != 0;
+    entry_map_end(&w->view.map);
     buf_free(&w->chunk);
+    return err;
 }
 
 static void count(struct level_table *t, enum level_kind kind, int64_t n)
@@ -44,33 +55,9 @@ err_t level_put(struct level_writer *w, const struct level_prefix *p, enum level
         return level_chunk_put(w, p, kind, ck, payload);
     struct level_key key;
     level_key_make(&key, p, kind, ck);
-    w->value.n = 0;
-    level_value_encode(&w->value, level_key_bytes(&key), payload, damaged);
     w->puts++;
-    w->put_bytes += w->value.n;
-    return kv_put(w->view.txn, w->table->kv_slot, level_key_bytes(&key), buf_bytes(&w->value));
-}
-
-err_t level_add(struct level_writer *w, const struct level_prefix *p, enum level_kind kind,
-                struct bytes ck, struct bytes payload, bool *added)
-{
-    struct level_key key;
-    bool is_there;
-    *added = false;
-    if (level_ck_is_long(p, ck))
-        return OK;
-    level_key_make(&key, p, kind, ck);
-    w->value.n = 0;
-    level_value_encode(&w->value, level_key_bytes(&key), payload, false);
-    TRY(kv_add(w->view.txn, w->table->kv_slot, level_key_bytes(&key), buf_bytes(&w->value),
-               &is_there));
-    if (is_there)
-        return OK;
-    *added = true;
-    count(w->table, kind, 1);
-    w->puts++;
-    w->put_bytes += w->value.n;
-    return OK;
+    w->put_bytes += payload.n;
+    return entry_map_put(&w->view.map, level_key_bytes(&key), payload, damaged);
 }
 
 err_t level_del(struct level_writer *w, const struct level_prefix *p, enum level_kind kind,
@@ -82,7 +69,7 @@ err_t level_del(struct level_writer *w, const struct level_prefix *p, enum level
         return level_chunk_del(w, p, kind, ck);
     struct level_key key;
     level_key_make(&key, p, kind, ck);
-    return kv_del(w->view.txn, w->table->kv_slot, level_key_bytes(&key));
+    return entry_map_del(&w->view.map, level_key_bytes(&key));
 }
 
 err_t level_header_put(struct level_writer *w, const struct level_prefix *p,
@@ -133,7 +120,7 @@ err_t level_range_put(struct level_writer *w, const struct level_prefix *p,
 err_t level_meta_put(struct kv_txn *t, struct bytes key, struct bytes payload)
 {
     struct buf value = {0};
-    level_value_encode(&value, key, payload, false);
+    value_encode(&value, key, payload, false);
     err_t err = kv_put(t, LEVEL_META_SLOT, key, buf_bytes(&value));
     buf_free(&value);
     return err;
@@ -143,7 +130,7 @@ err_t level_meta_get(struct kv_txn *t, struct bytes key, struct bytes *payload)
 {
     struct bytes value;
     TRY(kv_get(t, LEVEL_META_SLOT, key, &value));
-    return level_value_decode(key, value, payload);
+    return value_decode(key, value, payload);
 }
 
 static struct bytes table_key(uint8_t out[5], uint32_t slot)
@@ -162,10 +149,66 @@ static struct bytes kept_key(uint8_t key[9], const struct level_table *t)
     return bytes_of(key, 9);
 }
 
+static void put_blocks(const struct map_state *s, struct buf *b)
+{
+    buf_u8(b, s->packing.way);
+    buf_u8(b, (uint8_t)s->packing.level);
+    buf_u8(b, (s->repacks ? BLOCKS_REPACK : 0) | (s->has_deleted ? BLOCKS_DELETED : 0) |
+                  (s->renews ? BLOCKS_RENEW : 0));
+    buf_u8(b, s->repacked);
+    const uint64_t numbers[] = {
+        s->block_bytes,   s->entry_bytes, s->dictionary, s->old_dictionary, (uint64_t)s->trained_s,
+        s->trained_bytes, s->best_ratio,  s->damages,    s->healed,         s->lost,
+        s->holes_from,    s->holes_to};
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        buf_varint(b, numbers[i]);
+}
+
+static void take_blocks(struct cur *c, struct map_state *s)
+{
+    s->packing.way = cur_u8(c);
+    s->packing.level = (int8_t)cur_u8(c);
+    uint8_t flags = cur_u8(c);
+    s->repacks = flags & BLOCKS_REPACK;
+    s->has_deleted = flags & BLOCKS_DELETED;
+    s->renews = flags & BLOCKS_RENEW;
+    s->repacked = cur_u8(c);
+    s->block_bytes = cur_varint(c);
+    s->entry_bytes = cur_varint(c);
+    s->dictionary = (uint32_t)cur_varint(c);
+    s->old_dictionary = (uint32_t)cur_varint(c);
+    s->trained_s = (int64_t)cur_varint(c);
+    s->trained_bytes = cur_varint(c);
+    s->best_ratio = (uint16_t)cur_varint(c);
+    s->damages = (uint32_t)cur_varint(c);
+    s->healed = (uint32_t)cur_varint(c);
+    s->lost = cur_varint(c);
+    s->holes_from = cur_varint(c);
+    s->holes_to = cur_varint(c);
+    c->bad |= s->packing.way == PACK_NONE || s->packing.way > PACK_ZSTD;
+}
+
+/* Programs that know no blocks are to refuse the file. */
+static err_t raise_format(struct kv_txn *t)
+{
+    struct bytes found;
+    uint8_t format[16];
+    TRY(level_meta_get(t, bytes_str(LEVEL_KEY_FORMAT), &found));
+    if (found.n != sizeof format)
+        return ERR_CORRUPT;
+    if (load_be32(found.p) == LEVEL_FORMAT_BLOCKS)
+        return OK;
+    store_be32(memcpy(format, found.p, sizeof format), LEVEL_FORMAT_BLOCKS);
+    return level_meta_put(t, bytes_str(LEVEL_KEY_FORMAT), bytes_of(format, sizeof format));
+}
+
 static err_t put_record(struct kv_txn *t, struct bytes key, const struct level_table *table)
 {
     struct buf b = {0};
-    buf_u8(&b, TABLE_RECORD_VERSION);
+    bool has_blocks = table->blocks.packing.way != PACK_NONE;
+    if (has_blocks)
+        TRY(raise_format(t));
+    buf_u8(&b, has_blocks ? RECORD_WITH_BLOCKS : RECORD_WITH_TREE);
     buf_be32(&b, table->kv_slot);
     buf_put(&b, table->id.b, 16);
     buf_be64(&b, table->incarnation);
@@ -176,6 +219,8 @@ static err_t put_record(struct kv_txn *t, struct bytes key, const struct level_t
     buf_be64(&b, table->long_pks);
     buf_u8(&b, table->tree_shift);
     buf_be32(&b, table->tree_leaves);
+    if (has_blocks)
+        put_blocks(&table->blocks, &b);
     err_t err = level_meta_put(t, key, buf_bytes(&b));
     buf_free(&b);
     return err;
@@ -210,7 +255,7 @@ err_t level_table_decode(struct bytes key, struct bytes value, struct level_tabl
     struct bytes payload;
     if (!(key.n == 5 && key.p[0] == 't') && !(key.n == 9 && key.p[0] == 'k'))
         return ERR_CORRUPT;
-    TRY(level_value_decode(key, value, &payload));
+    TRY(value_decode(key, value, &payload));
     struct cur c = cur_of(payload);
     *out = (struct level_table){.slot = load_be32(key.p + 1)};
     uint8_t version = cur_u8(&c);
@@ -224,12 +269,15 @@ err_t level_table_decode(struct bytes key, struct bytes value, struct level_tabl
     out->deletions = cur_be64(&c);
     out->ranges = cur_be64(&c);
     out->long_pks = cur_be64(&c);
-    if (version == TABLE_RECORD_VERSION) { /* before: without a tree */
+    if (version >= RECORD_WITH_TREE) {
         out->tree_shift = cur_u8(&c);
         out->tree_leaves = cur_be32(&c);
     }
-    return cur_ok(&c) && cur_at_end(&c) && version >= 1 && version <= TABLE_RECORD_VERSION &&
-                   level_is_slot_of_table(out->kv_slot) && out->tree_leaves <= TREE_LEAVES
+    if (version >= RECORD_WITH_BLOCKS)
+        take_blocks(&c, &out->blocks);
+    return cur_ok(&c) && cur_at_end(&c) && version >= RECORD_FIRST &&
+                   version <= RECORD_WITH_BLOCKS && level_is_slot_of_table(out->kv_slot) &&
+                   out->tree_leaves <= TREE_LEAVES
                ? OK
                : ERR_CORRUPT;
 }

@@ -145,7 +145,7 @@ static void test_full(void **state)
     static const int errors[] = {ENOSPC, 0, EIO, EDQUOT};
     for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
         struct node n;
-        node_init(&n, 8 << 20);
+        node_init_as(&n, 8 << 20, form_of_seed(i == 3 ? 6 : 2 * i));
         const struct table *t = node_table(&n, "t", NULL, NULL);
         struct fail f = {.arena = &n.arena};
         put_rows(&n, t, 0, ROWS);
@@ -206,7 +206,7 @@ static void test_emptied_in_pieces(void **state)
     struct node n;
     struct fail f = {.arena = &n.arena};
     struct schema *truncated;
-    node_init(&n, 64 << 20);
+    node_init_as(&n, 64 << 20, FORM_PLAIN);
     node_table(&n, "gaps", NULL, NULL);
     const struct table *t = node_table(&n, "t", NULL, NULL);
     for (uint32_t i = 0; i < MANY; i++) {

@@ -264,7 +264,7 @@ static void run(uint64_t seed)
 {
     struct world w = {0};
     prng_init(&w.random, seed);
-    node_init(&w.node, seed % 3 == 0 ? 64 << 10 : 8 << 20);
+    node_init_as(&w.node, seed % 3 == 0 ? 64 << 10 : 8 << 20, form_of_seed(seed));
     node_table(&w.node, "t", "gc_grace_seconds", "20");
     for (int i = 0; i < OPS; i++) {
         uint64_t what = prng_below(&w.random, 100);
@@ -504,7 +504,7 @@ static void test_lost_entries(void **state)
     (void)state;
     make_keys();
     prng_init(&w.random, 6);
-    node_init(&w.node, 8 << 20);
+    node_init_as(&w.node, 8 << 20, FORM_VALUES);
     node_table(&w.node, "t", NULL, NULL);
     make_index(&w, 1);
     for (int i = 0; i < 100; i++)
@@ -513,7 +513,7 @@ static void test_lost_entries(void **state)
     purge_some(&w, true);
     uint32_t count = count_entries(&w);
     assert_in_range(count, 10, 100);
-    assert_true(node_spoil(&w.node, SLOT, 3, true));
+    assert_true(node_spoil(&w.node, SLOT, 3, TAKE_AWAY));
     assert_int_equal(count_entries(&w), count - 1);
     for (int i = 0; i < WALKS; i++)
         purge_some(&w, true);

@@ -497,7 +497,7 @@ static void run(uint64_t seed)
 {
     struct world w = {0};
     prng_init(&w.random, seed);
-    node_init(&w.node, seed % 3 == 0 ? 64 << 10 : 8 << 20);
+    node_init_as(&w.node, seed % 3 == 0 ? 64 << 10 : 8 << 20, form_of_seed(seed));
     node_table(&w.node, "kept", NULL, NULL);
     node_table(&w.node, "purged", "gc_grace_seconds", "20");
     for (int i = 0; i < OPS; i++) {
@@ -564,15 +564,20 @@ static struct bytes point(uint8_t room[4], uint32_t at)
 }
 
 /* The table has a stored row in another partition: flushes into an empty one look for none. */
-static struct line *line_new(void)
+static struct line *line_new_as(struct form form)
 {
     struct line *l = calloc(1, sizeof *l);
     assert_non_null(l);
-    node_init(&l->node, 256 << 20);
+    node_init_as(&l->node, 256 << 20, form);
     l->table = node_table(&l->node, "t", "gc_grace_seconds", "20");
     put_simple(&l->node, l->table, bytes_str("other"), bytes_str("c"), 1, bytes_str("v"));
     node_flush(&l->node);
     return l;
+}
+
+static struct line *line_new(void)
+{
+    return line_new_as(FORM_BLOCKS);
 }
 
 static void line_free(struct line *l)
@@ -762,7 +767,7 @@ static void test_steps_over_damaged_rows(void **state)
 {
     (void)state;
     enum { NEW = 1000, DAMAGED = STEP_WORK + 6 };
-    struct line *l = line_new();
+    struct line *l = line_new_as(FORM_VALUES);
     bool is_first = token_of_key(bytes_str("p")).value < token_of_key(bytes_str("other")).value;
     for (uint32_t at = NEW; at < NEW + DAMAGED + 10; at++)
         line_put(l, at, 1);

@@ -177,7 +177,7 @@ static void run_one(uint64_t seed)
 {
     struct world w = {0};
     prng_init(&w.random, seed);
-    node_init(&w.node, seed % 3 == 0 ? 64 << 10 : 8 << 20);
+    node_init_as(&w.node, seed % 3 == 0 ? 64 << 10 : 8 << 20, form_of_seed(seed));
     node_table(&w.node, "kept", NULL, NULL);
     node_table(&w.node, "purged", "gc_grace_seconds", "20");
     for (int i = 0; i < OPS; i++) {
@@ -262,7 +262,7 @@ static void run_two(uint64_t seed)
     prng_init(&r, seed);
     for (int i = 0; i < 2; i++) {
         prng_init(&w[i].random, seed * 2 + (uint64_t)i + 1000);
-        node_init(&w[i].node, 32 << 20);
+        node_init_as(&w[i].node, 32 << 20, form_of_seed(2 * seed + (uint64_t)i));
         node_table(&w[i].node, "kept", NULL, NULL);
         node_table(&w[i].node, "purged", "gc_grace_seconds", "20");
     }

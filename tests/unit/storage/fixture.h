@@ -25,7 +25,32 @@ struct logged {
     struct buf mutation;
 };
 
+/* How a node stores rows. */
+struct form {
+    /* The class of its tables' compression. */
+    const char *compressor;
+    size_t piece_bytes;
+    /* It writes blocks once it was opened so often. */
+    unsigned blocks_from;
+};
+#define FORM_VALUES ((struct form){"LZ4Compressor", 0, UINT32_MAX})
+#define FORM_PLAIN  ((struct form){"NoopCompressor", 0, 0})
+#define FORM_BLOCKS ((struct form){"LZ4Compressor", 0, 0})
+
+/* Each way of packing in turn, half of the time with pieces so small that every boundary is met; a
+ * file that gets blocks at its second start; and one that gets none. */
+UNUSED static struct form form_of_seed(uint64_t seed)
+{
+    static const char *const compressors[] = {"LZ4Compressor", "ZstdCompressor", "NoopCompressor"};
+    return (struct form){compressors[seed / 2 % 3], seed % 2 ? 64 : 0,
+                         seed % 7 == 5   ? 2
+                         : seed % 7 == 6 ? UINT32_MAX
+                                         : 0};
+}
+
 struct node {
+    struct form form;
+    unsigned opened;
     char directory[512];
     struct arena arena;
     struct schema *schema;
@@ -89,17 +114,20 @@ UNUSED static void node_open(struct node *n)
                               .memtable_bytes_max = n->memtable_bytes_max,
                               .copied_bytes = 1000,
                               .vectors_bytes_max = n->vectors_bytes_max,
+                              .piece_bytes = n->form.piece_bytes,
                               .hash_seed = 42};
     check_ok(store_open(&o, &n->store, &f), &f, "open");
     store_set_schema(n->store, n->schema);
+    if (++n->opened >= n->form.blocks_from)
+        store_allow_blocks(n->store);
     for (size_t i = 0; i < n->log_count; i++)
         check_ok(store_replay(n->store, n->log[i].seq, buf_bytes(&n->log[i].mutation)), NULL,
                  "replay");
 }
 
-UNUSED static void node_init(struct node *n, size_t memtable_bytes_max)
+UNUSED static void node_init_as(struct node *n, size_t memtable_bytes_max, struct form form)
 {
-    *n = (struct node){.memtable_bytes_max = memtable_bytes_max};
+    *n = (struct node){.form = form, .memtable_bytes_max = memtable_bytes_max};
     arena_init(&n->arena, 0);
     make_directory(n->directory, sizeof n->directory);
     n->now = (struct now){{1000000}, {1700000000ll * 1000000}};
@@ -122,6 +150,11 @@ UNUSED static void node_init(struct node *n, size_t memtable_bytes_max)
     schema_unref(s);
     node_use_schema(n, change.schema);
     node_open(n);
+}
+
+UNUSED static void node_init(struct node *n, size_t memtable_bytes_max)
+{
+    node_init_as(n, memtable_bytes_max, FORM_BLOCKS);
 }
 
 UNUSED static void node_close(struct node *n)
@@ -157,11 +190,12 @@ UNUSED static const struct table *node_table(struct node *n, const char *name, c
         {bytes_str("m"), type_map(&n->arena, blob, blob, false), false},
     };
     struct bytes pk = bytes_str("p"), ck = bytes_str("c");
-    struct schema_property property = {0};
-    if (option) {
-        property.name = bytes_str(option);
-        property.text = bytes_str(value);
-    }
+    struct option_pair class = {bytes_str("class"), bytes_str(n->form.compressor)};
+    struct schema_property properties[2] = {
+        {.name = bytes_str("compression"), .is_map = true, .map = {.items = &class, .count = 1}}};
+    if (option)
+        properties[1] =
+            (struct schema_property){.name = bytes_str(option), .text = bytes_str(value)};
     struct schema_table_def def = {.keyspace = bytes_str("ks"),
                                    .name = bytes_str(name),
                                    .columns = columns,
@@ -170,7 +204,7 @@ UNUSED static const struct table *node_table(struct node *n, const char *name, c
                                    .pk_count = 1,
                                    .ck = &ck,
                                    .ck_count = 1,
-                                   .with = {&property, option ? 1 : 0}};
+                                   .with = {properties, option ? 2 : 1}};
     struct schema_change change = {0};
     env.new_table_id = (struct uuid){{0xAB, ++n->next_table}};
     check_ok(schema_create_table(n->schema, &def, &env, &change, &f), &f, "table");
@@ -187,12 +221,16 @@ UNUSED static const struct table *node_plain_table(struct node *n, const char *n
     struct schema_column_def columns[] = {{bytes_str("p"), blob, false},
                                           {bytes_str("v1"), blob, false}};
     struct bytes pk = bytes_str("p");
+    struct option_pair class = {bytes_str("class"), bytes_str(n->form.compressor)};
+    struct schema_property compression = {
+        .name = bytes_str("compression"), .is_map = true, .map = {.items = &class, .count = 1}};
     struct schema_table_def def = {.keyspace = bytes_str("ks"),
                                    .name = bytes_str(name),
                                    .columns = columns,
                                    .columns_count = 2,
                                    .pk = &pk,
-                                   .pk_count = 1};
+                                   .pk_count = 1,
+                                   .with = {&compression, 1}};
     struct schema_change change = {0};
     env.new_table_id = (struct uuid){{0xAB, ++n->next_table}};
     check_ok(schema_create_table(n->schema, &def, &env, &change, &f), &f, "table");
@@ -353,9 +391,11 @@ UNUSED static size_t count_rows(struct bytes result)
     return n;
 }
 
-/* Takes the value at that place of a slot of LMDB's away, or changes a bit of it, behind the
- * store's back. False: there are not so many. */
-UNUSED static bool node_spoil(struct node *n, uint32_t slot, size_t at, bool takes_away)
+enum spoiling { FLIP_VALUE, FLIP_BYTE, TAKE_AWAY };
+
+/* Behind the store's back: takes the value at that place of a slot of LMDB's away, or changes a bit
+ * of it, or of that byte of all its values. False: there are not so many. */
+UNUSED static bool node_spoil(struct node *n, uint32_t slot, size_t at, enum spoiling how)
 {
     struct fail f = {.arena = &n->arena};
     struct kv_options o = {
@@ -370,14 +410,15 @@ UNUSED static bool node_spoil(struct node *n, uint32_t slot, size_t at, bool tak
     check_ok(kv_write_begin(env, &txn), NULL, "begin");
     check_ok(kv_cursor_new(txn, slot, &c), NULL, "cursor");
     err_t err = kv_seek(c, bytes_of("", 1), &key, &value);
-    for (size_t i = 0; i < at && err == OK; i++)
-        err = kv_next(c, &key, &value);
+    size_t left = at;
+    for (; err == OK && left >= (how == FLIP_BYTE ? value.n : 1); err = kv_next(c, &key, &value))
+        left -= how == FLIP_BYTE ? value.n : 1;
     kv_cursor_free(c);
     if (err == OK) {
         buf_put_bytes(&good_key, key);
         buf_put_bytes(&bad, value);
-        bad.p[at * 7 % bad.n] ^= (uint8_t)(1u << at % 8);
-        if (takes_away)
+        bad.p[how == FLIP_BYTE ? left : at * 7 % bad.n] ^= (uint8_t)(1u << at % 8);
+        if (how == TAKE_AWAY)
             check_ok(kv_del(txn, slot, buf_bytes(&good_key)), NULL, "del");
         else
             check_ok(kv_put(txn, slot, buf_bytes(&good_key), buf_bytes(&bad)), NULL, "put");
@@ -392,7 +433,12 @@ UNUSED static bool node_spoil(struct node *n, uint32_t slot, size_t at, bool tak
 
 UNUSED static bool node_flip(struct node *n, uint32_t slot, size_t at)
 {
-    return node_spoil(n, slot, at, false);
+    return node_spoil(n, slot, at, FLIP_VALUE);
+}
+
+UNUSED static bool node_flip_byte(struct node *n, uint32_t slot, size_t at)
+{
+    return node_spoil(n, slot, at, FLIP_BYTE);
 }
 
 #endif

@@ -70,7 +70,7 @@ static void test_compact(void **state)
     (void)state;
     struct node n;
     struct fail f;
-    node_init(&n, 64 << 20);
+    node_init_as(&n, 64 << 20, FORM_PLAIN);
     node_plain_table(&n, "t");
     const struct table *u = node_table(&n, "u", NULL, NULL), *t = node_find(&n, "t");
     put_many(&n, t, 20000, 1);
@@ -120,7 +120,7 @@ static void test_compact_given_up(void **state)
     (void)state;
     struct node n;
     struct fail f;
-    node_init(&n, 64 << 20);
+    node_init_as(&n, 64 << 20, FORM_PLAIN);
     const struct table *t = node_plain_table(&n, "t");
     put_many(&n, t, 2000, 1);
     bool done;
@@ -155,7 +155,7 @@ static void test_table_copy(void **state)
     struct fail f;
     char to[600];
     size_t bytes, total;
-    node_init(&n, 64 << 20);
+    node_init_as(&n, 64 << 20, FORM_PLAIN);
     node_plain_table(&n, "t");
     node_plain_table(&n, "other");
     const struct table *none = node_plain_table(&n, "none"), *t = node_find(&n, "t"),

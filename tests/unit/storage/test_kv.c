@@ -131,9 +131,6 @@ static void test_a_cursor_goes_anywhere(void **state)
         } else if (drawn == 1) {
             err = kv_last(w->cursor, &key, &value);
             check(w, err, key, value, next_of(KEYS, -1));
-        } else if (drawn == 2) {
-            err = kv_current(w->cursor, &key, &value);
-            check(w, err, key, value, w->at);
         } else if (drawn == 3) {
             kv_reader_reset(w->reader);
             assert_int_equal(kv_reader_renew(w->reader), OK);

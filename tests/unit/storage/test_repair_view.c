@@ -337,17 +337,19 @@ static void write_more(struct node *n, const struct table *t)
     buf_free(&ops);
 }
 
-static void run_damage(bool checks, bool writes)
+static void run_damage(struct form form, bool checks, bool writes)
 {
     for (size_t at = 0;; at++) {
         struct node n, m;
-        node_init(&n, 8 << 20);
+        bool has_blocks = form.blocks_from == 0;
+        node_init_as(&n, 8 << 20, form);
         node_init(&m, 8 << 20);
         const struct table *t = node_table(&n, "t", NULL, NULL),
                            *u = node_table(&m, "t", NULL, NULL);
         fill_small(&n, t);
         fill_small(&m, u);
-        bool flipped = node_flip(&n, 1, at);
+        bool flipped =
+            has_blocks ? at < 60 && node_flip_byte(&n, 1, 23 * at) : node_flip(&n, 1, at);
         /* Only who looks at the bytes finds it. */
         assert_sums_equal(sum_all(&n, t, INT64_MIN), sum_all(&m, u, INT64_MIN));
         if (writes) {
@@ -357,12 +359,18 @@ static void run_damage(bool checks, bool writes)
         if (checks && flipped) {
             struct check_result r = check(&n, t);
             assert_true(r.damaged > 0);
-            assert_true(r.leaves_wrong <= 1);
-            assert_false(tree_sum_equal(sum_all(&n, t, INT64_MIN), sum_all(&m, u, INT64_MIN)));
+            assert_true(has_blocks || r.leaves_wrong <= 1);
+            /* All that a hole had may have been written again. */
+            assert_true((has_blocks && writes) ||
+                        !tree_sum_equal(sum_all(&n, t, INT64_MIN), sum_all(&m, u, INT64_MIN)));
             assert_int_equal(check(&n, t).leaves_wrong, 0);
         }
-        for (int round = 0; round < 2; round++)
+        for (int round = 0; round < 2 + has_blocks; round++)
             repair(&n, &m, t, u);
+        if (store_has_holes(n.store, t)) {
+            assert_true(store_holes(n.store, t).lost > 0 && check(&n, t).damaged > 0);
+            check_ok(store_close_holes(n.store, t), NULL, "close");
+        }
         struct check_result r = check(&n, t);
         if (r.damaged || r.leaves_wrong)
             fail_msg("value %zu: %d damaged, %d leaves wrong", at, (int)r.damaged,
@@ -395,12 +403,12 @@ static void run_damage(bool checks, bool writes)
 static void test_mutations_of_damage(void **state)
 {
     (void)state;
-    for (size_t at = 0; at < 12; at++) {
+    for (size_t at = 0; at < 24; at++) {
         struct node n;
-        node_init(&n, 8 << 20);
+        node_init_as(&n, 8 << 20, at < 12 ? FORM_VALUES : FORM_BLOCKS);
         const struct table *t = node_table(&n, "t", NULL, NULL);
         fill(&n, t);
-        assert_true(node_flip(&n, 1, at));
+        assert_true(at < 12 ? node_flip(&n, 1, at) : node_flip_byte(&n, 1, (at - 12) * 19));
         struct tree_position pos = {0};
         struct buf out = {0};
         size_t rows = 0;
@@ -417,9 +425,11 @@ static void test_mutations_of_damage(void **state)
 static void test_damage(void **state)
 {
     (void)state;
-    run_damage(true, false);
-    run_damage(true, true);
-    run_damage(false, true);
+    run_damage(FORM_VALUES, true, false);
+    run_damage(FORM_VALUES, true, true);
+    run_damage(FORM_VALUES, false, true);
+    for (int writes = 0; writes < 2; writes++)
+        run_damage((struct form){"NoopCompressor", 64, 0}, true, writes);
 }
 
 int main(void)

@@ -129,7 +129,7 @@ static void test_map_full(void **state)
     (void)state;
     struct node n;
     struct fail f;
-    node_init(&n, 64 << 20);
+    node_init_as(&n, 64 << 20, FORM_PLAIN);
     f = (struct fail){.arena = &n.arena};
     node_close(&n);
     n.map_bytes = 256 << 10;
@@ -171,7 +171,7 @@ static void test_truncate_ends_full_map(void **state)
     static const char *const names[] = {"a", "b"};
     struct node n;
     struct fail f = {.arena = &n.arena};
-    node_init(&n, 64 << 20);
+    node_init_as(&n, 64 << 20, FORM_PLAIN);
     node_close(&n);
     n.map_bytes = 1 << 20;
     node_open(&n);
@@ -537,7 +537,7 @@ static void test_damage(void **state)
     (void)state;
     struct node n;
     struct fail f;
-    node_init(&n, 8 << 20);
+    node_init_as(&n, 8 << 20, FORM_VALUES);
     f = (struct fail){.arena = &n.arena};
     const struct table *t = node_table(&n, "t", NULL, NULL);
     struct buf ops = {0}, out = {0};
@@ -1107,12 +1107,11 @@ static void put_numbered(struct node *n, const struct table *t, int step, int64_
 }
 
 /* However much time a step has, it changes a bounded number of pages: LMDB keeps their memory. */
-static void test_pages_of_a_step(void **state)
+static void check_pages_of_a_step(struct form form)
 {
-    (void)state;
     struct node n;
     struct fail f;
-    node_init(&n, 64 << 20);
+    node_init_as(&n, 64 << 20, form);
     const struct table *t = node_plain_table(&n, "t");
     for (int64_t ts = 1; ts <= 2; ts++) {
         /* At first everything; then a row of each page: there are some 1,500. */
@@ -1126,6 +1125,13 @@ static void test_pages_of_a_step(void **state)
         assert_in_range(steps, 2, 4);
     }
     node_free(&n);
+}
+
+static void test_pages_of_a_step(void **state)
+{
+    (void)state;
+    check_pages_of_a_step(FORM_VALUES);
+    check_pages_of_a_step(FORM_PLAIN);
 }
 
 /* A tombstone in the level covers what is in the memtable only: a walk must not take it away before

@@ -1,0 +1,32 @@
+/* What is done for tables' blocks before a walk goes on: damaged pieces that readers have met
+ * become holes, dictionaries are trained, and entries are packed as their table asks. The shard's
+ * side of it is in store.h, "Blocks". */
+#ifndef STORAGE_JOBS_UPKEEP_H
+#define STORAGE_JOBS_UPKEEP_H
+
+#include "storage/catalogue.h"
+#include "storage/store.h"
+
+/* What the shard's thread wants done. Zeroed: nothing. */
+struct upkeep_asks {
+    bool has_damage;
+    struct map_damage damage;
+    /* Of tables that are to be packed anew, whatever they are like: be32 each. */
+    struct buf slots;
+    /* Of a job: tables before this slot need nothing. */
+    uint32_t looked_at;
+};
+/* Gives the store back what a job has not done of them, and zeroes *asks. */
+void upkeep_give_back(struct store *s, struct upkeep_asks *asks);
+
+/* Runs one transaction, with about bytes_max of entries, if there is something to do: *did. tables
+ * are the job's own records, and are changed also by a step that fails. */
+err_t upkeep_step(const struct store *s, const struct schema *schema, struct catalogue *tables,
+                  struct upkeep_asks *asks, int64_t now_s, size_t bytes_max, bool *did) MUST_USE;
+
+/* A walk has purged all of a table, of which t is the record or that of an index. Its dictionary is
+ * to go if `renews`, or if it is old and may hold bits of what was deleted. True if t has
+ * changed. */
+bool upkeep_purged(struct level_table *t, const struct table *table, bool renews, int64_t now_s);
+
+#endif

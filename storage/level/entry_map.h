@@ -1,0 +1,131 @@
+/* A table's database as the ordered map of its entries, whatever blocks (storage/blocks) they lie
+ * in. A value of one entry, as files without blocks have them, is read as a block.
+ *
+ * A reader unpacks the pieces that it comes to. A writer keeps those that it changes in memory, and
+ * LMDB stays as it is until entry_map_finish() packs them and lays them into blocks.
+ *
+ * A piece that cannot be read is a *hole*: nobody knows which keys it had. A writer replaces it by
+ * an empty one that says so and collects what is written there, until the table's holes are closed.
+ *
+ * Keys have 1 … KV_KEY_MAX bytes and begin with a token. Everything here is for the thread of the
+ * transaction, and may return ERR_IO. */
+#ifndef STORAGE_LEVEL_ENTRY_MAP_H
+#define STORAGE_LEVEL_ENTRY_MAP_H
+
+#include "storage/blocks/block.h"
+#include "storage/level/kv_ahead.h"
+
+/* What is kept of a table's blocks, in its record. */
+struct map_state {
+    /* How new pieces are packed. */
+    struct packing packing;
+    /* Of all blocks, and of the keys and payloads in them. */
+    uint64_t block_bytes, entry_bytes;
+    /* Ids of the dictionary for new pieces, and of the one before while pieces have it; 0: none. */
+    uint32_t dictionary, old_dictionary;
+    /* True while some entries may be packed in another way; and how many of 255 parts are done. */
+    bool repacks;
+    uint8_t repacked;
+    /* When a dictionary was last trained, with or without gain: the wall second, block_bytes, and
+     * the fewest block_bytes for 1,000 entry_bytes since. */
+    int64_t trained_s;
+    uint64_t trained_bytes;
+    uint16_t best_ratio;
+    /* True if something was deleted since then, of which the dictionary may hold bits; and if it is
+     * to go for that. */
+    bool has_deleted, renews;
+    /* How often damage was met, and up to which time its holes are closed. */
+    uint32_t damages, healed;
+    /* Of the open holes: how many entries they had, as far as that is known, and the first eight
+     * bytes, as numbers, of two keys between which they lie. */
+    uint64_t lost, holes_from, holes_to;
+};
+
+/* The pieces in hand and the dictionaries of one reader, for all its tables, or of one writer. */
+struct map_memory;
+/* Frees it; m may be NULL. */
+void map_memory_free(struct map_memory *m);
+struct map_memory *map_memory_new(void);
+/* To be called when the reader lets go of its snapshot. */
+void map_memory_forget(struct map_memory *m);
+
+/* Where a hole is that has just been met. */
+struct map_damage {
+    uint32_t slot;
+    /* Its bound. */
+    uint16_t key_n;
+    uint8_t key[KV_KEY_MAX];
+};
+/* Returns the last damaged piece that was met, once, or NULL. */
+const struct map_damage *map_memory_damage(struct map_memory *m);
+
+struct entry_map {
+    struct kv_txn *txn;
+    uint32_t slot;
+    struct kv_cursor *kv;
+    const struct map_state *state;
+    struct map_memory *memory;
+    /* True if the file may have blocks. In others a damaged value is one entry, whose key is
+     * known. */
+    bool has_blocks;
+    /* False: who comes to a hole gets ERR_CORRUPT. True: it has what was written there since. */
+    bool passes_holes;
+};
+
+/* Each of the three stands where it was led last, in whatever table of the memory. A walk begins
+ * with a seek, and again after a put or del. The key and payload of an entry are valid until its
+ * cursor has returned two more. */
+enum map_cursor { MAP_ROWS, MAP_RANGES, MAP_GETS, MAP_CURSORS };
+
+/* Each returns the key that the cursor has come to, or ERR_NOT_FOUND: the first one >= key, the
+ * last one < key, the next one, the one before. */
+err_t entry_map_seek(const struct entry_map *m, enum map_cursor c, struct bytes key,
+                     struct bytes *out) MUST_USE;
+err_t entry_map_seek_before(const struct entry_map *m, enum map_cursor c, struct bytes key,
+                            struct bytes *out) MUST_USE;
+err_t entry_map_next(const struct entry_map *m, enum map_cursor c, struct bytes *out) MUST_USE;
+err_t entry_map_prev(const struct entry_map *m, enum map_cursor c, struct bytes *out) MUST_USE;
+/* Returns the key that it stands on, after one of these was OK. */
+struct bytes entry_map_key(const struct entry_map *m, enum map_cursor c);
+/* If the next entry is in another piece, returns a key that it is greater than; else BYTES_NULL.
+ * Who wants no greater ones saves unpacking it. */
+struct bytes entry_map_piece_end(const struct entry_map *m, enum map_cursor c);
+/* Returns the payload of that entry. With ERR_CORRUPT it is damaged, and *out is what it has
+ * collected since. */
+err_t entry_map_payload(const struct entry_map *m, enum map_cursor c, struct bytes *out) MUST_USE;
+/* Does the same for a key, or returns ERR_NOT_FOUND. It moves MAP_GETS. */
+err_t entry_map_get(const struct entry_map *m, struct bytes key, struct bytes *out) MUST_USE;
+/* Has the page of the key read, if that is worth it: see kv_ahead.h. */
+void entry_map_ask(const struct entry_map *m, struct kv_ahead *a, struct bytes key);
+/* Returns a copy that is valid until two more were made. */
+struct bytes entry_map_keep(const struct entry_map *m, struct bytes b);
+
+/* --- Writing --- */
+
+/* Makes m, of which txn, slot and has_blocks are set, a writer's, which changes *state. New pieces
+ * have about piece_bytes, and are packed so; with PACK_NONE as they were so far. entry_map_end()
+ * follows in any case. */
+err_t entry_map_begin(struct entry_map *m, struct map_state *state, struct packing packing,
+                      size_t piece_bytes) MUST_USE;
+/* Adds or replaces an entry; both are copied. is_marked: it is damaged, and collects. */
+err_t entry_map_put(const struct entry_map *m, struct bytes key, struct bytes payload,
+                    bool is_marked) MUST_USE;
+/* Deletes an entry, or returns ERR_NOT_FOUND. */
+err_t entry_map_del(const struct entry_map *m, struct bytes key) MUST_USE;
+/* Returns the first eight bytes, as a number, of a key that is not above the holes that this writer
+ * has made. False: it made none. */
+bool entry_map_made_holes(const struct entry_map *m, uint64_t *from);
+/* Stores the changes. The map is not read or changed after that. */
+err_t entry_map_finish(const struct entry_map *m) MUST_USE;
+void entry_map_end(struct entry_map *m);
+
+/* --- Upkeep: dictionaries, and entries that are packed in another way --- */
+
+/* True if entry_map_keep_up() has something to do for a table that is to be packed so. */
+bool map_state_wants_upkeep(const struct map_state *s, struct packing packing);
+/* Does one step of it, with about bytes_max of entries, as the only change of a writer. */
+err_t entry_map_keep_up(const struct entry_map *m, int64_t now_s, size_t bytes_max) MUST_USE;
+/* Has the upkeep go over all entries, from the first one on. */
+err_t entry_map_repack(const struct entry_map *m) MUST_USE;
+
+#endif

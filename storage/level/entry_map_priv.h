@@ -1,0 +1,99 @@
+/* Shared by the files that read and write a table's map. */
+#ifndef STORAGE_LEVEL_ENTRY_MAP_PRIV_H
+#define STORAGE_LEVEL_ENTRY_MAP_PRIV_H
+
+#include "cql/base/map.h"
+#include "storage/level/entry_map.h"
+
+/* No entry's key is less. Before it stand the map's own values, each under ten zeros, a zero, a
+ * letter and what else tells it apart. */
+#define MAP_FIRST_KEY bytes_of("\0\0\0\0\0\0\0\0\0\0\1", 11)
+enum { OWN_KEY_AT = 11, OWN_KEY_BYTES = OWN_KEY_AT + 6 };
+
+/* The entries between two bounds, unpacked. */
+struct piece {
+    /* Where it is stored, which names it; NULL: this is free, or the writer's tail. */
+    const uint8_t *address;
+    struct unpacked unpacked;
+    uint32_t hole;
+    /* True once a writer has changed it; then it is that writer's to the end. */
+    bool is_open;
+    /* The key of its block, as LMDB has it. */
+    struct bytes block_key;
+    uint16_t bound_n;
+    uint8_t bound[KV_KEY_MAX];
+};
+
+static inline struct bytes piece_bound(const struct piece *p)
+{
+    return bytes_of(p->bound, p->bound_n);
+}
+
+struct cursor {
+    uint32_t slot;
+    /* NULL: it stands nowhere. In the tail the block has no pieces. */
+    struct piece *piece;
+    size_t at, piece_at;
+    /* What it returned last, and before that. */
+    struct piece *given[2];
+    /* The last two large entries that it unpacked. */
+    struct unpacked large[2];
+    const uint8_t *large_of[2];
+    unsigned large_turn;
+    struct block block;
+};
+
+enum { PIECES_MAX = 3 * MAP_CURSORS + 1, DICTIONARIES_MAX = 32 };
+
+struct map_memory {
+    struct cursor cursors[MAP_CURSORS];
+    /* The cursor by which LMDB's own was moved last. */
+    const struct cursor *kv_at;
+    struct piece *pieces[PIECES_MAX];
+    struct unpacker unpacker;
+    struct known_dictionary {
+        uint32_t slot;
+        uint64_t used;
+        struct dictionary dictionary;
+    } dictionaries[DICTIONARIES_MAX];
+    uint64_t dictionaries_used;
+    struct buf kept[2];
+    bool has_damage;
+    struct map_damage damage;
+
+    /* Of a writer; else NULL and empty. */
+    struct map_state *state;
+    size_t piece_bytes;
+    /* The open pieces by their addresses, and that of keys behind all blocks, if there is one. */
+    struct map open;
+    struct piece *tail;
+    /* Keys and payloads that were put; bytes of them that do not count as a page yet. */
+    struct arena arena;
+    size_t uncounted;
+    /* The key of the block in which a piece was opened last. */
+    const uint8_t *last_block;
+    bool is_finished, made_holes;
+    uint64_t holes_from;
+};
+
+/* Takes a value of LMDB apart. Where its head is damaged it is one piece that cannot be read. */
+void map_parse(const struct entry_map *m, struct bytes key, struct bytes value, struct block *out);
+/* Unpacks a piece of a block. ERR_CORRUPT: it is damaged. */
+err_t map_unpack(const struct entry_map *m, const struct block_piece *p, struct bytes bound,
+                 struct unpacked *out) MUST_USE;
+/* Unpacks an entry of ENTRY_PACKED: its payload is out->laid. */
+err_t map_unpack_large(const struct entry_map *m, const struct block_entry *e,
+                       struct unpacked *out) MUST_USE;
+/* Leads a cursor to the piece that has the key or would have it, and there to the first entry that
+ * is not less, or behind the last. ERR_NOT_FOUND: it is behind all pieces. */
+err_t map_locate(const struct entry_map *m, struct cursor *c, struct bytes key) MUST_USE;
+/* Leads it into the next piece (1) or the one before (-1). */
+err_t map_step(const struct entry_map *m, struct cursor *c, int step) MUST_USE;
+/* Makes the cursor's piece one that the writer changes. */
+void map_open(const struct entry_map *m, struct cursor *c);
+/* Counts bytes that the writer holds, as pages of its transaction. */
+void map_count_bytes(const struct entry_map *m, size_t bytes);
+/* Returns the dictionary of that id, until the next call. ERR_CORRUPT: both copies are damaged. */
+err_t map_dictionary(const struct entry_map *m, uint32_t id, struct dictionary **out) MUST_USE;
+
+#endif
