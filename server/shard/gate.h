@@ -40,9 +40,9 @@ struct gate {
 };
 
 /* True if a read that comes now is to stand in line. */
-static inline bool gate_holds(const struct gate *g, const struct message *m, struct mono_us now)
+static inline bool gate_holds(const struct gate *g, const struct message *m, struct mono_us at)
 {
-    return g->count || g->is_wary || (now.us - m->came.us > GATE_BEHIND_US && m->came.us);
+    return g->count || g->is_wary || (at.us - m->came.us > GATE_BEHIND_US && m->came.us);
 }
 void gate_put(struct gate *g, struct message_read *r, struct mono_us now);
 /* Takes out the read whose turn it is, or returns NULL. limit_us: read_request_timeout. */
