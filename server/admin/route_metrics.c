@@ -233,6 +233,8 @@ static void put_tables(struct prometheus *p, const struct snapshot *s)
         {OF(lost_writes), METRIC_helenus_table_lost_writes_total},
         {OF(lost_timed), METRIC_helenus_table_lost_timed_writes_total},
         {OF(disk_bytes), METRIC_helenus_table_bytes},
+        {OF(store.block_bytes), METRIC_helenus_table_packed_bytes},
+        {OF(store.entry_bytes), METRIC_helenus_table_unpacked_bytes},
     };
     static const char *const names[] = {"keyspace", "table"};
     for (size_t k = 0; k < sizeof rows / sizeof *rows; k++) {

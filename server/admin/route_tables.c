@@ -160,6 +160,8 @@ static json_t *table_json(const struct admin_request *r, size_t table, const str
     put_number(o, "live_max", f->store.rows_max);
     put_number(o, "tombstones_max", f->store.tombstones_max);
     put_number(o, "level_rows", f->store.level_rows);
+    put_number(o, "packed_bytes", f->store.block_bytes);
+    put_number(o, "unpacked_bytes", f->store.entry_bytes);
     put_number(o, "purged", f->store.atoms_purged);
     put_number(o, "conflicts", f->store.conflicts);
     put_number(o, "flushes", f->flushes);
@@ -235,9 +237,10 @@ static void tablestats_aged(struct admin_request *r)
  * "speculative_retries", "space_bytes": of the files, "partitions", "memtable_cells",
  * "memtable_bytes": estimates, "partition_bytes_min", "_max", "_mean": of those looked at,
  * "live_mean", "live_max": rows of an answer, "tombstones_mean", "tombstones_max": of the last five
- * minutes, "level_rows", "purged", "conflicts", "flushes", "pending_flushes": of the node,
- * "percent_repaired", "bytes_repaired", "bytes_unrepaired": with all replicas within gc_grace,
- * "droppable_ratio": tombstones that may be purged to cells}]}]} */
+ * minutes, "level_rows", "packed_bytes": of its blocks, "unpacked_bytes": of the rows in them,
+ * "purged", "conflicts", "flushes", "pending_flushes": of the node, "percent_repaired",
+ * "bytes_repaired", "bytes_unrepaired": with all replicas within gc_grace, "droppable_ratio":
+ * tombstones that may be purged to cells}]}]} */
 void route_tablestats(struct admin_request *r)
 {
     json_t *names = tables_asked(r);

@@ -4,6 +4,7 @@
 #include "server/admin/route_tools.h"
 
 #include "cql/schema/index.h"
+#include "server/cluster/features.h"
 
 /* --- compact ---------------------------------------------------------------------------------- */
 
@@ -118,6 +119,46 @@ void route_verify(struct admin_request *r)
 void route_scrub(struct admin_request *r)
 {
     check(r, true);
+}
+
+/* --- upgradesstables -------------------------------------------------------------------------- */
+
+static void packing_told(struct admin_request *r)
+{
+    if (!admin_refuse_failed(r))
+        admin_answer(r, json_pack("{s:b,s:I,s:I}", "has_blocks",
+                                  admin_sum(r, "without_blocks") == 0, "bytes",
+                                  admin_sum(r, "bytes"), "bytes_left", admin_sum(r, "bytes_left")));
+}
+
+/* Arguments: keyspace, tables; anew: all their rows are to be packed again; asked: as the last
+ * answer told. Answers at once, and is asked again until nothing is left: {"has_blocks", "bytes":
+ * of the tables, "bytes_left": of them, which are not packed as they should be}. A cluster that
+ * writes no blocks yet is asked to: {"asked"}. */
+void route_upgradesstables(struct admin_request *r)
+{
+    struct control *c = r->admin->control;
+    const struct metadata_state *s = metadata_current(c->metadata);
+    int64_t asked;
+    if (!request_check_tables(r) || !admin_number(r, "asked", -1, 0, UINT32_MAX, &asked))
+        return;
+    if (s == NULL || metadata_self(c->metadata) == MEMBER_NONE || c->left) {
+        admin_refuse(r, 409, "local node is not a member of the token ring yet");
+    } else if (s->features >= FEATURE_BLOCKS) {
+        admin_ask_shards(
+            r, ADMIN_PACK,
+            json_pack("{s:o,s:b}", "tables", request_tables(r), "anew", (int)admin_flag(r, "anew")),
+            packing_told);
+    } else if (asked >= 0 && c->asked != asked && c->asked_err != OK) {
+        admin_refuse_err(r, c->asked_err, buf_bytes(&c->asked_text));
+    } else {
+        if (asked != c->asked) {
+            asked = c->asked;
+            control_ask(c, r->admin->now, METADATA_FEATURES,
+                        &(struct change){.id = FEATURE_BLOCKS});
+        }
+        admin_answer(r, json_pack("{s:I}", "asked", (json_int_t)asked));
+    }
 }
 
 /* --- rebuild_index ---------------------------------------------------------------------------- */

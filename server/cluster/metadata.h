@@ -222,9 +222,10 @@ struct owed_list metadata_plan_misses(const struct metadata_state *s, const stru
  * told the outcome: it shows in the state. Nothing happens while one is proposed already. */
 void metadata_propose_step(struct metadata *m, struct now now, const struct change_plan *p);
 void metadata_propose_cancel(struct metadata *m, struct now now, uint64_t id);
-/* Proposes what an operator asks for: a CHANGE that lets a member go, or the CANCEL or ACCEPT_LOSS
- * of the change c->id. The outcome is METADATA_OUTCOME without a tag; it is OK also when there is
- * nothing left to do. Only where metadata_current() is not NULL. */
+/* Proposes what an operator asks for: a CHANGE that lets a member go, the CANCEL or ACCEPT_LOSS
+ * of the change c->id, or the FEATURES up to that number. The outcome is METADATA_OUTCOME without a
+ * tag; it is OK also when there is nothing left to do. Only where metadata_current() is not
+ * NULL. */
 void metadata_propose_asked(struct metadata *m, struct now now, enum metadata_kind kind,
                             const struct change *c);
 /* A peer serves a higher epoch: fetch from it what is missing. Idempotent while under way. */

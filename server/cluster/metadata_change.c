@@ -247,8 +247,8 @@ void metadata_propose_asked(struct metadata *m, struct now now, enum metadata_ki
                             const struct change *c)
 {
     m->now = now;
-    ensure(m->state &&
-           (kind == METADATA_CHANGE || kind == METADATA_CANCEL || kind == METADATA_ACCEPT_LOSS));
+    ensure(m->state && (kind == METADATA_CHANGE || kind == METADATA_CANCEL ||
+                        kind == METADATA_ACCEPT_LOSS || kind == METADATA_FEATURES));
     struct proposal *x = metadata_proposal_new(m, kind);
     x->change = *c;
     x->is_asked = true;
@@ -293,6 +293,9 @@ err_t metadata_change_make(struct metadata *m, struct proposal *p, bool *done, s
     metadata_entry_begin(&p->value, p->kind, metadata_self(m), prng_u64(&m->random));
     switch (p->kind) {
     case METADATA_CHANGE: return make_change(m, p, done, fail);
+    case METADATA_FEATURES:
+        *done = p->change.id <= m->state->features;
+        return metadata_features_first(m, p, (uint32_t)p->change.id, fail);
     case METADATA_STEP:
         if (p->step.passed.count)
             TRY(metadata_features_first(m, p, FEATURE_PASSED, fail));

@@ -34,6 +34,18 @@ uint32_t metadata_schema_features(const struct schema *before, const struct sche
     return needed;
 }
 
+/* Unlike what somebody asks for, what only saves space waits for members that are down. */
+static bool metadata_all_know(struct metadata *m, uint32_t feature)
+{
+    for (uint32_t i = 0; i < m->state->members_count; i++) {
+        const struct metadata_member *member = &m->state->members[i];
+        if (member->number != metadata_self(m) &&
+            metadata_host_get(m, &member->host_id)->features < feature)
+            return false;
+    }
+    return feature <= m->o.features;
+}
+
 uint32_t metadata_features_for(struct metadata *m, const struct schema *s)
 {
     /* A schema can do without these, and begins them as soon as all can use them. */
@@ -45,6 +57,9 @@ uint32_t metadata_features_for(struct metadata *m, const struct schema *s)
         if (s->marks & wants[i].mark && needed < wants[i].feature &&
             metadata_can_use(m, wants[i].feature))
             needed = wants[i].feature;
+    if (s->next_slot > SCHEMA_SLOT_USER_FIRST && needed < FEATURE_BLOCKS &&
+        metadata_all_know(m, FEATURE_BLOCKS))
+        needed = FEATURE_BLOCKS;
     return needed;
 }
 

@@ -144,15 +144,26 @@ err_t counters_forget(struct store *s)
     return forget(s, passing_key);
 }
 
+static err_t forget_counted(struct shard *s, const struct table *t)
+{
+    if (!t->is_counter)
+        return OK;
+    struct counters *c = of_part(shard_part(s, &calls));
+    c->lasting.is_known = c->passing.is_known = false;
+    return counters_forget(s->store);
+}
+
 err_t counters_heal(struct shard *s, const struct table *t, const struct tree_entry *keys,
                     size_t count)
 {
-    if (t->is_counter) {
-        struct counters *c = of_part(shard_part(s, &calls));
-        c->lasting.is_known = c->passing.is_known = false;
-        TRY(counters_forget(s->store));
-    }
+    TRY(forget_counted(s, t));
     return store_heal(s->store, t, keys, count);
+}
+
+err_t counters_close_holes(struct shard *s, const struct table *t)
+{
+    TRY(forget_counted(s, t));
+    return store_close_holes(s->store, t);
 }
 
 /* --- Placements ----------------------------------------------------------------------------------

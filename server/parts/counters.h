@@ -29,5 +29,7 @@ err_t counters_forget(struct store *s) MUST_USE;
 /* Does store_heal(), which may drop what this shard has counted. */
 err_t counters_heal(struct shard *s, const struct table *t, const struct tree_entry *keys,
                     size_t count) MUST_USE;
+/* Likewise for store_close_holes(). */
+err_t counters_close_holes(struct shard *s, const struct table *t) MUST_USE;
 
 #endif

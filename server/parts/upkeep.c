@@ -268,6 +268,14 @@ static void drop_some(struct upkeep *u)
     const struct table *t = schema_table_by_id(u->shard->host.schema, &u->check_ask.table_id);
     struct buf chunk = {0};
     bool more = false;
+    if (t && store_has_holes(u->shard->store, t)) {
+        uint64_t lost = store_holes(u->shard->store, t).lost;
+        err_t closed = counters_close_holes(u->shard, t);
+        u->dropped += closed == OK ? lost : 0;
+        if (closed != OK && closed != ERR_BUSY)
+            answer_check(u, closed);
+        return;
+    }
     err_t err = t ? store_tree_entries(u->shard->store, t, TOKEN_MIN, TOKEN_MAX, INT64_MIN,
                                        DROP_CHUNK_BYTES, &u->drop_at, &chunk, &more)
                   : ERR_NOT_FOUND;
@@ -401,7 +409,8 @@ static void upkeep_end_turn(struct part *p)
     if (u->asks.head == NULL || u->copy_out || u->check_out)
         return;
     if (u->dropping) {
-        drop_some(u);
+        if (file_is_free(u))
+            drop_some(u);
         return;
     }
     enum admin_call_kind call = ask_of(u)->call;
@@ -421,7 +430,8 @@ static void upkeep_end_turn(struct part *p)
 static struct mono_us upkeep_deadline(const struct part *p)
 {
     const struct upkeep *u = upkeep_of(p);
-    bool has_work = u->dropping || (is_restoring(u) && may_restore(u) && !u->restore_full);
+    bool has_work =
+        (u->dropping && file_is_free(u)) || (is_restoring(u) && may_restore(u) && !u->restore_full);
     return has_work ? u->shard->host.now.mono : MONO_NEVER;
 }
 

@@ -3,6 +3,7 @@
 
 #include "cql/types/value.h"
 #include "server/coord/replicas.h"
+#include "server/parts/counters.h"
 #include "server/repairer/auto_repair.h"
 #include "server/repairer/repairer.h"
 #include "server/shard/admin_metrics.h"
@@ -19,15 +20,19 @@ enum {
 
 /* --- A shard's side --------------------------------------------------------------------------- */
 
-/* Has every range of it a record since the file was set aside. */
+/* True if every range of it has a record since the file was set aside, and since its table's holes
+ * were made. */
 static bool is_back(const struct shard *s, const struct auto_repair_unit *u)
 {
     const struct table *t = schema_table_by_id(s->host.schema, &u->table_id);
-    for (size_t i = 0; t && i < u->ranges_count; i++) {
+    int64_t lost_s = store_is_rebuilding(s->store) ? store_damaged_s(s->store) : INT64_MIN;
+    if (t && store_has_holes(s->store, t) && store_holes_s(s->store) > lost_s)
+        lost_s = store_holes_s(s->store);
+    for (size_t i = 0; t && lost_s != INT64_MIN && i < u->ranges_count; i++) {
         int64_t frozen_s;
         horizon_of_range(s->horizons, t, u->ranges[i].after, u->ranges[i].to,
                          wall_s(s->host.now.wall), &frozen_s);
-        if (frozen_s <= store_damaged_s(s->store))
+        if (frozen_s <= lost_s)
             return false;
     }
     return true;
@@ -85,21 +90,79 @@ static err_t end_rebuild(struct shard *s, const struct message_rebuild *m)
     return err;
 }
 
+static bool is_among(const struct table *const *tables, size_t count, const struct table *t)
+{
+    while (count && tables[count - 1] != t)
+        count--;
+    return count > 0;
+}
+
+/* Of tables that were repaired with other replicas throughout. */
+static err_t close_holes(struct shard *s, const struct message_rebuild *m)
+{
+    for (size_t i = 0; i < m->units_count; i++) {
+        const struct table *t = schema_table_by_id(s->host.schema, &m->units[i].table_id);
+        if (t == NULL || !store_has_holes(s->store, t) || is_among(m->alone, m->alone_count, t))
+            continue;
+        struct buf b = {0};
+        TRY(counters_close_holes(s, t));
+        buf_printf(&b,
+                   "shard %u: the damaged rows of %.*s.%.*s were brought back from other replicas",
+                   s->id, BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+        shard_say(s, false, &b);
+    }
+    return OK;
+}
+
+static void look_at_shard(struct shard *s, uint16_t shard);
+
 void rebuild_answer(struct shard *s, struct message_rebuild *m)
 {
     err_t err = OK;
+    if (!m->head.needs_reply) {
+        look_at_shard(s, m->head.from);
+        message_free(&m->head);
+        return;
+    }
     m->missing_count = 0;
-    m->rebuilding = store_is_rebuilding(s->store);
+    m->rebuilding = store_is_rebuilding(s->store) || store_has_holes(s->store, NULL);
     for (size_t i = 0; m->rebuilding && i < m->units_count; i++) {
         m->missing[i] = !is_back(s, &m->units[i]);
         m->missing_count += m->missing[i];
     }
     /* A schema that has moved on may have more. */
     if (m->rebuilding && m->missing_count == 0 && m->schema == s->host.schema) {
-        err = end_rebuild(s, m);
+        err = store_is_rebuilding(s->store) ? end_rebuild(s, m) : OK;
+        if (err == OK)
+            err = close_holes(s, m);
         m->rebuilding = err != OK;
     }
     message_reply(&s->out, &m->head, err);
+}
+
+static void say_holes(struct shard *s, const struct table *t)
+{
+    struct buf b = {0};
+    struct store_holes h = store_holes(s->store, t);
+    buf_printf(&b,
+               "shard %u: %llu or more entries of %.*s.%.*s between the tokens %lld and %lld are "
+               "damaged, and reads of them fail. Other replicas bring them back; where there are "
+               "none, 'nodetool scrub -s' gives them up",
+               s->id, (unsigned long long)h.lost, BYTES_FMT(t->keyspace), BYTES_FMT(t->name),
+               (long long)h.from.value, (long long)h.to.value);
+    shard_say(s, true, &b);
+}
+
+static void tell_of_holes(struct shard *s)
+{
+    const struct table *t;
+    for (size_t i = 0; (t = schema_next_table(s->host.schema, NULL, &i));)
+        if (store_has_holes(s->store, t))
+            say_holes(s, t);
+    struct message_rebuild *m = calloc(1, sizeof *m);
+    ensure(m != NULL);
+    m->head = (struct message){.from = s->id, .to = 0, .verb = VERB_REBUILD};
+    message_push(&s->out, &m->head);
 }
 
 void rebuild_tell(struct shard *s, uint8_t *told)
@@ -109,6 +172,8 @@ void rebuild_tell(struct shard *s, uint8_t *told)
     uint8_t lacks = store_is_rebuilding(s->store)          ? LACKS_ROWS
                     : store_next_lost(s->store, &i, &lost) ? LACKS_ONLY_COPIES
                                                            : LACKS_NOTHING;
+    if (store_holes_are_new(s->store, s->host.now))
+        tell_of_holes(s);
     if (lacks == *told)
         return;
     struct message_lacks *m = calloc(1, sizeof *m);
@@ -126,8 +191,10 @@ struct rebuilder {
     struct sender sender;
     struct shard *shard;
     struct repairer *repairer;
-    bool knows;          /* which shards are rebuilding; none is that is not at the start */
-    uint8_t *rebuilding; /* of each shard: it may be */
+    bool knows; /* which shards are rebuilding */
+    /* Of each shard: it may be; it has told of holes since the round began. */
+    uint8_t *rebuilding, *told;
+    bool was_told;
     uint32_t rebuilding_count;
     struct mono_us due; /* of the next round */
     int64_t again_us;
@@ -156,8 +223,9 @@ void rebuilder_new(struct shard *s, struct repairer *repairer)
     r->repairer = repairer;
     r->again_us = AGAIN_US;
     r->rebuilding_count = s->node->topology.shards;
-    r->rebuilding = malloc(r->rebuilding_count);
+    r->rebuilding = calloc(2, r->rebuilding_count);
     ensure(r->rebuilding != NULL);
+    r->told = r->rebuilding + r->rebuilding_count;
     memset(r->rebuilding, 1, r->rebuilding_count);
     arena_init(&r->arena, 0);
     shard_add_part(s, &r->part);
@@ -166,6 +234,14 @@ void rebuilder_new(struct shard *s, struct repairer *repairer)
 static struct rebuilder *of_part(const struct part *p)
 {
     return container_of(p, struct rebuilder, part);
+}
+
+static void look_at_shard(struct shard *s, uint16_t shard)
+{
+    struct rebuilder *r = of_part(shard_part(s, &calls));
+    r->told[shard] = r->was_told = true;
+    r->again_us = AGAIN_US;
+    r->due.us = s->host.now.mono.us + AGAIN_US; /* a repair counts from the next second on */
 }
 
 static void end_round(struct rebuilder *r)
@@ -252,6 +328,10 @@ static void ask_shards(struct rebuilder *r)
 static void begin_round(struct rebuilder *r)
 {
     r->view = view_ref(r->shard->host.coord.view);
+    for (uint16_t i = 0; i < r->shard->node->topology.shards; i++) {
+        r->rebuilding[i] |= r->told[i];
+        r->told[i] = r->was_told = false;
+    }
     r->next = 0;
     r->got_on = false;
     r->waits_for[0] = 0;
@@ -372,7 +452,7 @@ static void tick(struct part *p)
         return;
     if (r->view)
         go_on(r);
-    else if (r->rebuilding_count && now_of(r).mono.us >= r->due.us &&
+    else if ((r->rebuilding_count || r->was_told) && now_of(r).mono.us >= r->due.us &&
              view_self(r->shard->host.coord.view))
         begin_round(r);
 }
@@ -380,7 +460,8 @@ static void tick(struct part *p)
 static struct mono_us deadline(const struct part *p)
 {
     const struct rebuilder *r = of_part(p);
-    if (r->drained || r->asks_out || r->running || (r->view == NULL && r->rebuilding_count == 0))
+    if (r->drained || r->asks_out || r->running ||
+        (r->view == NULL && r->rebuilding_count == 0 && !r->was_told))
         return MONO_NEVER;
     if (r->view)
         return now_of(r).mono;

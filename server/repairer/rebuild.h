@@ -13,6 +13,9 @@
  * with what it has, which can only add to what others have. Its horizons come from its own records,
  * which were lost with the file, so it purges nothing that was not repaired anew.
  *
+ * Holes that damaged pieces have left in a table (store_has_holes()) are closed in the same way,
+ * once all units of that table are repaired; meanwhile only reads in them fail.
+ *
  * What nobody else has a replica of stays lost: the node's log says so, and that shard fails reads
  * of such tables until somebody decides. */
 #ifndef SERVER_REPAIRER_REBUILD_H
@@ -24,7 +27,7 @@ struct shard;
 struct repairer;
 struct auto_repair_unit;
 
-/* VERB_REBUILD, shard 0 → a shard. */
+/* VERB_REBUILD, shard 0 → a shard. Without needs_reply, a shard → shard 0: it has new holes. */
 struct message_rebuild {
     struct message head;
     /* What follows is of this schema. NULL: the question is only whether the shard is
@@ -45,7 +48,7 @@ struct message_rebuild {
 void rebuild_answer(struct shard *s, struct message_rebuild *m);
 
 /* Tells control (VERB_LACKS) what the shard lacks of what it had, unless that is *told, and notes
- * it there. */
+ * it there; and tells the log and shard 0 of new holes. */
 void rebuild_tell(struct shard *s, uint8_t *told);
 
 /* Makes what asks, and adds it to the parts of a node's shard 0, behind r. */

@@ -438,7 +438,7 @@ static void hold(struct repair_shard *r, struct message_repair *m)
 {
     const struct repair_ask *a = m->ask;
     const struct table *t = table_of(r, a);
-    bool lacks = t && store_lacks(r->shard->store, t);
+    bool lacks = t && (store_lacks(r->shard->store, t) || store_has_holes(r->shard->store, t));
     horizons_release(r->shard->horizons, &a->session);
     for (size_t i = 0; i < a->ranges_count; i++) {
         horizons_hold(r->shard->horizons, &a->session, &a->table_id, a->ranges[i].after,

@@ -61,6 +61,7 @@ void admin_accept_loss(struct shard *s, struct message_admin *m)
  * what the shard's horizons let go. */
 void admin_purge(struct shard *s, struct message_admin *m)
 {
+    store_renew_dictionaries(s->store);
     m->result = json_object();
     shard_purge(s, &m->head);
 }
@@ -71,7 +72,8 @@ void admin_rebuild_index(struct shard *s, struct message_admin *m)
     const json_t *slots = json_object_get(m->args, "slots");
     for (size_t i = 0; i < json_array_size(slots); i++)
         store_rebuild_index(s->store, (uint32_t)json_integer_value(json_array_get(slots, i)));
-    admin_purge(s, m);
+    m->result = json_object();
+    shard_purge(s, &m->head);
 }
 
 /* {"epoch": of the asker's view} → ERR_UNINDEXED while the shard is behind it, or makes entries. */

@@ -153,6 +153,8 @@ void table_stats_add(struct store_table_stats *into, const struct store_table_st
     into->atoms_purged += from->atoms_purged;
     into->conflicts += from->conflicts;
     into->level_rows += from->level_rows;
+    into->block_bytes += from->block_bytes;
+    into->entry_bytes += from->entry_bytes;
     into->level_static_rows += from->level_static_rows;
     into->level_partition_deletions += from->level_partition_deletions;
     into->level_range_tombstones += from->level_range_tombstones;

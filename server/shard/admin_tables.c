@@ -1,5 +1,6 @@
 /* What a shard knows of each table, for nodetool's tablestats and tablehistograms; and what a
  * keyspace takes. */
+#include "server/cluster/features.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_metrics.h"
 #include "server/shard/shard.h"
@@ -74,4 +75,35 @@ void admin_keyspace_bytes(struct shard *s, struct message_admin *m)
         bytes += store_table_bytes(s->store, t);
     m->result = json_integer((json_int_t)bytes);
     message_reply(&s->out, &m->head, OK);
+}
+
+/* args: {"tables": ["keyspace.table"], "anew": all their rows are to be packed again} → {"bytes":
+ * of them with their indexes, "bytes_left": to be packed, "without_blocks": 1 while the shard does
+ * not know yet that it may} */
+void admin_pack(struct shard *s, struct message_admin *m)
+{
+    uint64_t bytes = 0, left = 0;
+    bool has_blocks = s->host.coord.view->features >= FEATURE_BLOCKS;
+    size_t i;
+    json_t *v;
+    json_array_foreach(json_object_get(m->args, "tables"), i, v)
+    {
+        const char *name = json_string_value(v), *dot = strchr(name, '.');
+        const struct table *t =
+            schema_table(s->host.schema, bytes_of(name, (size_t)(dot - name)), bytes_str(dot + 1));
+        for (size_t k = 0; t && has_blocks && k <= t->lists_count; k++) {
+            const struct table *part = k ? t->indexes[k - 1].entries : t;
+            if (json_is_true(json_object_get(m->args, "anew")))
+                store_pack_anew(s->store, part);
+            bytes += store_table_bytes(s->store, part);
+            left += store_bytes_to_pack(s->store, part);
+        }
+    }
+    m->result = json_pack("{s:I,s:I,s:i}", "bytes", (json_int_t)bytes, "bytes_left",
+                          (json_int_t)left, "without_blocks", !has_blocks);
+    err_t err = left ? shard_walk_failure(s) : OK;
+    if (err != OK)
+        fail_set(&m->fail, err, "shard %u cannot go on: %s; it tries again, and its log says more",
+                 (unsigned)s->id, err_name(err));
+    message_reply(&s->out, &m->head, err);
 }

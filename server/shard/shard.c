@@ -4,6 +4,7 @@
 
 #include "cql/schema/rounds.h"
 #include "repair/record.h"
+#include "server/cluster/features.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_settings.h"
 #include "server/shard/overload.h"
@@ -129,9 +130,12 @@ static void forget_records(struct shard *s, const struct schema *schema)
     horizons_forget(s->horizons, schema);
 }
 
-/* While members change nothing is forgotten that a node may lack which copies ranges. */
-static void stand_or_go_on(struct shard *s, const struct view *v)
+/* Tells the store what a view means for it. While members change nothing is forgotten that a node
+ * may lack which copies ranges. */
+static void tell_store(struct shard *s, const struct view *v)
 {
+    if (v->features >= FEATURE_BLOCKS)
+        store_allow_blocks(s->store);
     horizons_stand(s->horizons, v->changes.since_epoch ? v->changes.since_s : INT64_MAX);
 }
 
@@ -262,7 +266,7 @@ void shard_init(struct shard *s, const struct node *node, uint16_t id, struct st
     s->host.coord.horizon_at = horizon_of;
     s->host.coord.horizon_ctx = s->horizons;
     load_records(s, view->schema);
-    stand_or_go_on(s, view);
+    tell_store(s, view);
     s->stream_bytes_per_s = node->stream_bytes_per_s;
     s->inter_dc_bytes_per_s = node->inter_dc_bytes_per_s;
     s->hints_bytes_per_s = node->hints_bytes_per_s;
@@ -913,7 +917,7 @@ static void maybe_begin_purge(struct shard *s)
     struct now now = s->host.now;
     if (s->purge_due.us == 0)
         s->purge_due.us = now.mono.us + s->node->purge_period_us;
-    if (store_builds_indexes(s->store) && !s->purge_walking)
+    if (!s->purge_walking && store_wants_walk(s->store, now))
         s->purge_due = now.mono;
     if (s->purge_out || s->flush_out || s->file_jobs || s->draining ||
         now.mono.us < s->purge_due.us)
@@ -946,6 +950,15 @@ void shard_purge(struct shard *s, struct message *m)
     s->purge_due = s->host.now.mono;
 }
 
+err_t shard_walk_failure(struct shard *s)
+{
+    err_t err = s->purge_err;
+    if (err != OK)
+        s->purge_due = s->host.now.mono;
+    s->purge_err = OK;
+    return err;
+}
+
 static void answer_purges(struct shard *s, struct message_queue *asks, err_t err)
 {
     for (struct message *m; (m = message_pop(asks));)
@@ -956,8 +969,10 @@ static void purge_reply(struct sender *sender, struct message *m)
 {
     struct shard *s = container_of(sender, struct shard, purge_sender);
     err_t job_err = m->err;
-    bool hurry = s->purge_asked.head || s->purge_asks.head || store_builds_indexes(s->store);
+    bool hurry =
+        s->purge_asked.head || s->purge_asks.head || store_wants_walk(s->store, s->host.now);
     s->purge_out = false;
+    s->purge_err = job_err;
     if (job_err == OK && !s->purge.done)
         s->purge_due.us = s->host.now.mono.us + (hurry ? 0 : PURGE_STEP_US);
     if (job_err != OK || s->purge.done) {
@@ -1017,7 +1032,7 @@ void shard_message(struct shard *s, struct message *m)
             store_set_schema(s->store, x->view->schema);
             forget_records(s, x->view->schema);
         }
-        stand_or_go_on(s, x->view);
+        tell_store(s, x->view);
         session_view_changed(&s->host, x->view, x->events, x->events_count);
         shard_each_part(p, s, view_changed) p->calls->view_changed(p);
         set_plain_epoch(s);

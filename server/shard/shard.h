@@ -63,6 +63,8 @@ struct shard {
     struct mono_us purge_due;
     /* A purge walk has begun and is not over. */
     bool purge_walking;
+    /* Of its last step. */
+    err_t purge_err;
     /* Messages that wait for the next walk, and for this one. */
     struct message_queue purge_asks, purge_asked;
     /* The VERB_DRAIN, which is answered when nothing is left to flush. */
@@ -195,6 +197,8 @@ bool shard_read(struct shard *s, struct message_read *r);
 void shard_say(struct shard *s, bool is_error, struct buf *text);
 /* Answers a lent message when a purge walk that begins from now on is over. */
 void shard_purge(struct shard *s, struct message *m);
+/* Returns why the walk's last step failed, once, and has it go on now; else OK. */
+err_t shard_walk_failure(struct shard *s);
 /* Answers a lent message when the log is synced up to seq, whatever the sync mode. */
 void shard_answer_synced(struct shard *s, struct message *m, uint64_t seq);
 /* Answers a lent message when all that was written before is in the level, or a flush has failed.

@@ -12,6 +12,7 @@ import pytest
 
 import admin
 import clusters
+from test_snapshots import nodetool
 
 DIRECTORIES = sorted((pathlib.Path(__file__).resolve().parent / 'directories').glob('v*.tar.gz'))
 
@@ -62,6 +63,22 @@ def test_every_row_is_there(make_node, recorded):
             assert node.terminate() == 0
         else:
             node.kill()
+
+
+def test_every_row_is_there_in_blocks(make_node, recorded):
+    answers = json.loads((recorded / 'answers.json').read_text())
+    node = make_node('--cluster-name', 'recorded', directory_of_node=recorded / 'data').start()
+    nodetool(node, 'flush')
+    ratios = r'Compression Ratio: (\S+)'
+    assert set(re.findall(ratios, nodetool(node, 'tablestats', 'ks'))) == {'-1.00000'}
+    nodetool(node, 'upgradesstables')
+    assert any(0 < float(r) < 1 for r in re.findall(ratios, nodetool(node, 'tablestats', 'ks')))
+    assert not differences(node.connect(), answers)
+    node.kill()
+    assert not differences(node.start().connect(), answers)
+    assert 'all is well' in nodetool(node, 'verify', '-f')
+    if any('more.' in answer['query'] for answer in answers):
+        work_goes_on(node.connect(), 'ONE')
 
 
 def work_goes_on(c, level):

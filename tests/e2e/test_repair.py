@@ -277,6 +277,16 @@ def flip_in_files(cluster, node, needle):
     return flipped
 
 
+def is_whole(cluster, node, rows):
+    """False while reading fails there."""
+    try:
+        found = rows_of(cluster, node, 'k, c, v')
+    except Exception:
+        return False
+    assert found == rows
+    return True
+
+
 @pytest.mark.slow
 def test_values_damaged_on_the_disk_are_healed(make_cluster):
     cluster = make_cluster({'dc1': 3}, 'hinted_handoff_enabled=false', 'dynamic_snitch=false',
@@ -284,7 +294,10 @@ def test_values_damaged_on_the_disk_are_healed(make_cluster):
     first, damaged = cluster.nodes[0], cluster.nodes[1]
     session = cluster.session(first)
     table(cluster, session)
-    rows = [(i, 0, f'needle-{i:06d}!') for i in range(1500)]
+    session.execute("ALTER TABLE ks.t WITH compression = {'enabled': false}")
+    # The first ones are damaged alone, as they are large; the others take their neighbours along.
+    rows = [(i, 0, f'needle-{i:06d}!' + '.' * (5000 if i < 500 and i % 100 == 0 else 0))
+            for i in range(1500)]
     write_all(session, 'INSERT INTO ks.t (k, c, v) VALUES (?, ?, ?)', rows, ConsistencyLevel.ALL)
     cluster.stop(damaged)
     bad = range(0, 1500, 100)
@@ -302,11 +315,10 @@ def test_values_damaged_on_the_disk_are_healed(make_cluster):
                            clusters.statement(f'SELECT v FROM ks.t WHERE k = {i}', level))]
             except Exception:
                 continue
-            assert got == [f'needle-{i:06d}!'], (i, level, got)
+            assert got == [rows[i][2]], (i, level, got)
     done = admin_of(cluster, first).repair('ks', ['t'], incremental=False)
     assert done['state'] == 'completed', done
-    assert done['progress']['rows_healed'] >= 1
-    assert rows_of(cluster, damaged, 'k, c, v') == sorted(rows)
+    clusters.eventually(lambda: is_whole(cluster, damaged, sorted(rows)), 60, 'all rows are back')
     again = admin_of(cluster, damaged).repair('ks', ['t'], incremental=False)
     assert again['state'] == 'completed' and again['progress']['rows_differed'] == 0, again
     assert cluster.alive(damaged)

@@ -24,11 +24,12 @@ def nodetool(node, *words, status=0):
 
 
 def fill(c, keyspace='ks', tables=('t',), rows=ROWS):
+    """Not compressed: their texts can be found in the files, which are as large as the rows."""
     c.query(f"CREATE KEYSPACE {keyspace} WITH replication = "
             f"{{'class': 'SimpleStrategy', 'replication_factor': 1}}")
     for table in tables:
         c.query(f'CREATE TABLE {keyspace}.{table} (k int, c int, v text, s set<int>, PRIMARY KEY '
-                f'(k, c))')
+                f"(k, c)) WITH compression = {{'enabled': false}}")
         for start in range(0, rows, 100):
             c.query('BEGIN UNLOGGED BATCH ' + ' '.join(
                 f"INSERT INTO {keyspace}.{table} (k, c, v, s) VALUES ({i // 10}, {i % 10}, "
@@ -327,24 +328,27 @@ def test_damage_is_found(make_node):
     assert flip(node, b'value-000123!') >= 2
     node.start()
     text = nodetool(node, 'verify', '-f', 'ks', status=2)
-    assert 'ks.t: 1 of 2000 entries cannot be read\n' in text
-    assert 'ks.u: 1 of 2000 entries cannot be read\n' in text
+    lost = int(re.search(r'ks.t: (\d+) of 2000 entries cannot be read\n', text)[1])
+    assert 1 <= lost <= 30  # a piece
+    assert f'ks.u: {lost} of 2000 entries cannot be read\n' in text
     # It only looked: its tree still says what was there.
-    assert 'ks.t: 1 of ' in text and 'in the hash tree are wrong' in text
+    assert 'in the hash tree are wrong' in text
     assert nodetool(node, 'verify', '-f', 'ks', status=2) == text
     scrubbed = nodetool(node, 'scrub', 'ks', status=2)
     assert 'were wrong, and were put right' in scrubbed
-    assert '1 of 2000 entries cannot be read' in scrubbed
+    assert f'{lost} of 2000 entries cannot be read' in scrubbed
     again = nodetool(node, 'verify', '-f', 'ks', status=2)
-    assert '1 of 2000 entries cannot be read' in again and 'hash tree' not in again
+    assert f'{lost} of 2000 entries cannot be read' in again and 'hash tree' not in again
 
     # No other replica has it: dropped, the others can be read again, and a snapshot brings it back.
     c = node.connect()
     with pytest.raises(Exception, match='(?i)fail'):
         content(c)
-    assert 'ks.t: 1 damaged entries dropped\n' in nodetool(node, 'scrub', '-s', 'ks', 't')
+    assert f'ks.t: {lost} damaged entries dropped\n' in nodetool(node, 'scrub', '-s', 'ks', 't')
     assert 'all is well' in nodetool(node, 'verify', '-f', 'ks', 't')
-    assert content(c) == [row for row in before if row[2] != b'value-000123!']
+    gone = set(before) - set(content(c))
+    assert len(content(c)) == ROWS - lost == ROWS - len(gone)
+    assert b'value-000123!' in {row[2] for row in gone}
     nodetool(node, 'restoresnapshot', '-t', 'good', '-kt', 'ks.t')
     assert content(c) == before
 

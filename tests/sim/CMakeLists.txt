@@ -1,5 +1,5 @@
 # The simulator. Planted bugs (plant.c), sim_level.c and sim_memo.c stand in front of the functions named here, by the linker, and only in this program.
-set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq commitlog_trim store_replay store_state_put range_list_add
+set(wraps compression_of store_tree_mutations coord_write_reply commitlog_sync store_synced_seq commitlog_trim store_replay store_state_put range_list_add
     row_merge hint_is_useless hint_outcome_of coord_write_is_settled level_reached replicas_of view_refuses lane_send
     result_digest result_diff_behind result_resolve store_read
     horizon_for_purge merge_partition purge_partition repair_session_new store_tree_rows atom_sum_body

@@ -311,6 +311,8 @@ void sim_let_go(struct sim_thread *t);
 
 /* sim_level.c: from now on this node's threads write to levels; NULL: nobody's. */
 void sim_level_turn(struct sim_node *n);
+/* Whatever its tables ask for, a run packs them in the way that its seed says. */
+void sim_level_pack(uint64_t seed);
 struct sim_node *sim_level_writer(void);
 
 /* sim_lane.c: a thread's lane and its connections, as server/run/internode.c drives them. */

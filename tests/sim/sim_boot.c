@@ -160,6 +160,7 @@ static void must(struct sim_node *n, const char *what, err_t err, const struct f
 static void open_stores(struct sim_node *n, struct store **stores, struct fail *fail)
 {
     uint32_t count = n->node.topology.shards;
+    sim_level_pack(n->sim->seed);
     n->memtables = memtable_pool_new(2 * count * n->sim->options.memtable_bytes_max, count);
     for (uint32_t i = 0; i < count; i++) {
         char directory[128];
@@ -171,6 +172,7 @@ static void open_stores(struct sim_node *n, struct store **stores, struct fail *
             .tables_max = TABLES_MAX,
             .pool = n->memtables,
             .copied_bytes = n->sim->options.memtable_bytes_max / 4,
+            .piece_bytes = n->sim->seed % 2 ? 64 : 0,
             .hash_seed = (uint32_t)n->sim->seed,
         };
         must(n, "opening a shard", store_open(&o, &stores[i], fail), fail);

@@ -63,6 +63,9 @@ void nodetool_put_warnings(struct nodetool *n, const json_t *answer);
 
 /* Returns {"keyspace", "tables"} of the words "[<keyspace> <tables>...]". In storage.c. */
 json_t *nodetool_tables(const struct nodetool *n);
+/* True if -j is no number, and was refused. Shards are walked over one after another, which keeps
+ * any bound that it sets. In storage.c. */
+bool nodetool_refuse_jobs(struct nodetool *n);
 /* Waits while ALTER KEYSPACE moves the data of that keyspace, unless a node is down, for which that
  * may wait for ever. Returns the exit status. In topology.c. */
 int nodetool_await_replicas(struct nodetool *n, const char *keyspace);

@@ -72,8 +72,7 @@ out:
 
 /* --- Walks over what is stored ---------------------------------------------------------------- */
 
-/* Shards are walked over one after another, which keeps any bound that -j sets. */
-static bool refuse_jobs(struct nodetool *n)
+bool nodetool_refuse_jobs(struct nodetool *n)
 {
     const char *jobs = nodetool_option(n->options, "-j");
     if (jobs == NULL || (*jobs && jobs[strspn(jobs, "0123456789")] == 0))
@@ -115,7 +114,7 @@ int command_garbagecollect(struct nodetool *n)
     const char *granularity = nodetool_option(n->options, "-g");
     if (granularity && strcmp(granularity, "ROW") != 0 && strcmp(granularity, "CELL") != 0)
         return nodetool_refuse(n, "granularity: ROW or CELL, not %s", granularity);
-    if (refuse_jobs(n))
+    if (nodetool_refuse_jobs(n))
         return n->status;
     return nodetool_post(n, "garbagecollect", nodetool_tables(n));
 }
@@ -123,7 +122,7 @@ int command_garbagecollect(struct nodetool *n)
 /* POST cleanup {"keyspace", "tables"} → {"partitions"} */
 int command_cleanup(struct nodetool *n)
 {
-    if (refuse_jobs(n))
+    if (nodetool_refuse_jobs(n))
         return n->status;
     json_t *a = nodetool_ask(n, NODETOOL_POST, "cleanup", nodetool_tables(n));
     if (a == NULL)
@@ -186,7 +185,7 @@ static int check_tables(struct nodetool *n, const char *command, bool heal, json
 
 int command_scrub(struct nodetool *n)
 {
-    if (refuse_jobs(n))
+    if (nodetool_refuse_jobs(n))
         return n->status;
     /* -n, -ns and -r ask for what holds anyway: types are not checked, no snapshot is made, and no
      * lifetime has run over. */

@@ -106,7 +106,10 @@ static double number_of(const json_t *t, const struct line *l)
     switch (l->kind) {
     case LINE_ZERO:
     case LINE_ZERO_BYTES_B: return 0;
-    case LINE_COMPRESSION: return -1;
+    case LINE_COMPRESSION: {
+        double unpacked = json_number(t, "unpacked_bytes");
+        return unpacked > 0 ? json_number(t, "packed_bytes") / unpacked : -1;
+    }
     case LINE_LATENCY: return mean_ms(t, l->key);
     case LINE_READ_WRITE: {
         double writes = json_number(t, "writes");

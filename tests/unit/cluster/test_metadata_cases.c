@@ -571,7 +571,7 @@ static void test_joining_with_data(void **state)
     assert_true(w.machines[3].joined && !w.machines[3].was_refused);
     member_number joining = metadata_self(w.machines[3].m);
     assert_int_equal(joining, 4);
-    assert_int_equal(state_of(0)->features, FEATURE_JOINS);
+    assert_true(state_of(0)->features >= FEATURE_JOINS);
     assert_false(change_counts_before(&state_of(0)->changes, joining));
     propose_step(1, CHANGE_BOTH); /* nothing was copied yet: it does not fit */
     assert_int_equal(state_of(0)->changes.step, CHANGE_WAITING);
@@ -873,12 +873,23 @@ static void test_a_feature_that_is_wanted(void **state)
     assert_true(state_of(0)->features < FEATURE_KEY_FORMS);
 
     machine_kill(&w.machines[2]);
-    w.machines[2].features = FEATURES_KNOWN;
+    w.machines[2].features = FEATURE_BLOCKS - 1;
     machine_start(&w.machines[2]);
     cluster_run(&w, 5 * SECOND, NULL);
     assert_true(state_of(0)->features < FEATURE_KEY_FORMS);
     assert_int_equal(wish(1, "more")->outcome, WISH_OK);
     assert_int_equal(state_of(0)->features, FEATURE_KEY_FORMS);
+
+    /* Blocks wait also for who is down. */
+    machine_kill(&w.machines[2]);
+    cluster_run(&w, 30 * SECOND, NULL);
+    assert_int_equal(wish(0, "while_down")->outcome, WISH_OK);
+    assert_int_equal(state_of(0)->features, FEATURE_KEY_FORMS);
+    w.machines[2].features = FEATURES_KNOWN;
+    machine_start(&w.machines[2]);
+    cluster_run(&w, 5 * SECOND, NULL);
+    assert_int_equal(wish(1, "last")->outcome, WISH_OK);
+    assert_int_equal(state_of(0)->features, FEATURE_BLOCKS);
     end();
 }
 
@@ -951,6 +962,7 @@ static void test_recover(void **state)
     make_cluster(30, 5);
     assert_int_equal(wish(0, "data")->outcome, WISH_OK);
     assert_true(cluster_run(&w, 5 * SECOND, cluster_is_settled));
+    uint64_t entries = epoch_entry(state_of(3)->epoch);
     uint32_t next_column =
         schema_table(state_of(3)->schema, bytes_str("data"), bytes_str("t"))->next_column_id;
     recover(3, false);
@@ -970,7 +982,7 @@ static void test_recover(void **state)
     const struct metadata_state *s = state_of(4);
     assert_int_equal(epoch_generation(s->epoch), 1);
     assert_int_equal(epoch_begun_by(s->epoch), number_of_machine(3));
-    assert_int_equal(epoch_entry(s->epoch), 7);
+    assert_int_equal(epoch_entry(s->epoch), entries + 1);
     /* The dead may have added columns that nobody here knows. */
     assert_in_range(schema_table(s->schema, bytes_str("data"), bytes_str("t"))->next_column_id,
                     next_column + 32, next_column + 32 * 32);

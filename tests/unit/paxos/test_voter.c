@@ -110,7 +110,7 @@ static void promises_outlast_power(void **state)
     (void)state;
     struct world w;
     begin(&w);
-    assert_int_equal(w.machines.control.view->features, FEATURE_REFUSALS);
+    assert_true(w.machines.control.view->features >= FEATURE_REFUSALS);
     struct ballot older = in(&w, 500), promised = in(&w, 1000);
     struct bytes k = bytes_of(key, 4), other = bytes_of(other_key, 4);
     assert_false(ask(&w, ROUND_PREPARE, k, promised).refused);
