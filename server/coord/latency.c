@@ -20,6 +20,7 @@ enum {
     KNOWN_PART = 64,       /* of the samples: a percentile is found anew after so many more */
     SILENT_US_MIN = 20 * 1000,
     SILENT_TIMES = 4,
+    IN_LINE_US_MAX = 100 * 1000,
     PROBE_US_MIN = 100 * 1000, /* between two probes: it doubles with each */
     PROBE_US_MAX = 2000 * 1000,
     EXTRA_PERIOD_US = 1000 * 1000,
@@ -162,14 +163,16 @@ void latency_asked(struct latency *l, struct latency_question *q, member_number 
                                                    : PROBE_US_MAX;
 }
 
-/* Errors stay out of the percentiles: those say when to ask another replica. */
+/* Errors and long waits in line stay out of the percentiles. Those say when to ask another replica,
+ * and would say "after seconds" for thousands of reads after an overload. */
 void latency_answered(struct latency *l, struct latency_question *q, err_t err, struct mono_us now)
 {
     struct latency_node *n = l->nodes[q->node];
     int64_t us = now.us - q->sent.us;
     list_remove(&q->link);
-    if (__builtin_expect(err != OK, 0)) {
+    if (__builtin_expect(err != OK || (q->stood_in_line && us > IN_LINE_US_MAX), 0)) {
         n->has_timed_out |= err == ERR_TIMED_OUT && us >= SILENT_US_MIN;
+        n->has_timed_out &= err != OK;
         if ((double)us > n->mean_us)
             weigh(l, n, us);
         return;

@@ -11,6 +11,8 @@ struct latency_question {
     struct mono_us sent;
     member_number node;
     bool is_probe;
+    /* The asker sets it before latency_answered(): the answer says that its shard is behind. */
+    bool stood_in_line;
 };
 /* Notes that a node is asked. From one call to the next, now must not go back. */
 void latency_asked(struct latency *l, struct latency_question *q, member_number node, bool is_probe,

@@ -949,6 +949,7 @@ void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
     bool is_view = c->message.head.verb == VERB_AWAIT;
     c->out = false;
     u->out--;
+    c->question.stood_in_line = c->message.load.is_told;
     if (r->o.env->latency && !is_view)
         latency_answered(r->o.env->latency, &c->question, err, r->o.env->now.mono);
     if (window_is_concerned(&c->message))

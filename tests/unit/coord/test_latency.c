@@ -109,6 +109,15 @@ static void test_silence_counts(void **state)
     assert_true(latency_is_silent(l, 1, now));
     assert_true(latency_percentile_us(l, 100) < MS);
 
+    /* Nor does an overload say how long answers usually take. */
+    for (int i = 0; i < 1000; i++) {
+        latency_asked(l, &q, 3, false, now);
+        q.stood_in_line = true;
+        latency_answered(l, &q, OK, (struct mono_us){now.us + 1000 * MS});
+    }
+    assert_true(latency_score_us(l, 3, now) > 900 * MS);
+    assert_true(latency_percentile_us(l, 100) < MS);
+
     /* One answer to a probe brings it back. */
     sample(&c, 3, 500, 1);
     latency_asked(l, &q, 1, true, now);
