@@ -103,6 +103,7 @@ struct unit {
     uint32_t round, out; /* messages, of all rounds */
     uint32_t asked, acked, failed;
     uint32_t avoided; /* not to be asked for the next chunk: see lose() */
+    uint32_t full;    /* had no room to be mended: not to be asked any more */
     /* Of a sloppy read (sloppy.c): those that must all answer; 0: the level says who. And those
      * whose answers do not count. */
     uint32_t wanted, uncounted;

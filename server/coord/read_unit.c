@@ -218,7 +218,8 @@ static uint16_t another(const struct unit *u)
     uint32_t have = u->acked | outstanding(u);
     bool any = level_has(u, have);
     struct contacts c;
-    if (read_contacts(r->o.cl, r->o.env, &u->all, u->failed | u->uncounted, &c, NULL) != OK)
+    if (read_contacts(r->o.cl, r->o.env, &u->all, u->failed | u->uncounted | u->full, &c, NULL) !=
+        OK)
         return UINT16_MAX;
     if (c.spare != UINT16_MAX)
         c.replicas[c.count++] = (uint8_t)c.spare;
@@ -394,6 +395,7 @@ void unit_read(struct unit *u, struct message_queue *out)
     u->is_merged = false;
     begin_round(u, u->keyed ? UNIT_READ : UNIT_FULL);
     bool is_sloppy = u->command.table->options.sloppy_quorum && sloppy_reads(u);
+    u->avoided |= u->full;
     if (windows_any(r->o.env) && !is_sloppy && !avoid_crowded(u))
         return;
     err_t err = __builtin_expect(is_sloppy, 0)
@@ -605,6 +607,21 @@ static void begin_repair(struct unit *u, const uint16_t *replicas, size_t answer
     judge_repair(u, out);
 }
 
+/* A replica has no room for what it lacks. True if the level can do without it: then the chunk is
+ * read again from others, so that later reads see no less than this one. */
+static bool read_without_full(struct unit *u, uint16_t replica, struct message_queue *out)
+{
+    struct contacts c;
+    if ((u->full & bit(replica)) ||
+        read_contacts(u->r->o.cl, u->r->o.env, &u->all, u->full | bit(replica), &c, NULL) != OK)
+        return false;
+    u->full |= bit(replica);
+    u->position = u->start;
+    begin_round(u, u->phase);
+    replicated_plan_anew(u->r, u, out);
+    return true;
+}
+
 void unit_repair_reply(struct unit *u, struct repair_write *w, struct message_queue *out)
 {
     uint16_t replica = w->replica;
@@ -623,6 +640,8 @@ void unit_repair_reply(struct unit *u, struct repair_write *w, struct message_qu
         view_refused(u, out);
         return;
     }
+    if (err == ERR_DISK_FULL && read_without_full(u, replica, out))
+        return;
     if (err != OK) {
         u->failed |= bit(replica);
         u->errs[replica] = err;

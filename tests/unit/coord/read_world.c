@@ -310,6 +310,8 @@ err_t world_serve(struct world *w, struct message *m)
         struct message_write *x = container_of(m, struct message_write, head);
         assert_int_equal(x->kind, WRITE_REPAIR);
         w->repairs++;
+        if (w->full >> node_of(w, m) & 1)
+            return ERR_DISK_FULL;
         if (!fails || below(w, 2))
             apply(w, memtable_of(w, node_of(w, m), x->token), x->mutation);
         return fails ? failure : OK;

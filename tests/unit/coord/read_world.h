@@ -46,8 +46,9 @@ struct world {
     struct bytes pks[PKS]; /* in the order of the ring */
     /* What goes wrong, in percent. */
     uint32_t lost, corrupt;
-    uint32_t cut; /* answers end after so many rows at most; 0: as the budget says */
-    bool uncut;   /* … and so do those of a node's shards */
+    uint32_t full; /* a bit of each node that takes no writes */
+    uint32_t cut;  /* answers end after so many rows at most; 0: as the budget says */
+    bool uncut;    /* … and so do those of a node's shards */
     /* What was seen. */
     uint32_t reads, digests, scans, repairs, failures, speculated;
     /* The sink. */

@@ -427,6 +427,43 @@ static int64_t timestamp_in(const struct buf *text, uint32_t pk, uint32_t ck, ui
 
 /* What a quorum has been told by a read with blocking repair, no later one contradicts, though the
  * writes themselves reached who knows whom. */
+/* Of three replicas one cannot be mended: the other two are read, and have all. */
+static void does_without_a_full_replica(void **state)
+{
+    (void)state;
+    uint32_t repaired = 0;
+    for (uint64_t seed = 30000; seed < 30300; seed++) {
+        struct world w;
+        struct fail fail;
+        world_init(&w, seed);
+        struct read_command c = {.table = &w.table,
+                                 .now_s = NOW_S,
+                                 .slices = whole,
+                                 .slices_count = 1,
+                                 .is_range = seed % 2,
+                                 .start = TOKEN_MIN,
+                                 .end = TOKEN_MAX,
+                                 .keys = w.pks,
+                                 .keys_count = PKS};
+        if (replication_factor_total(&w.ks.replication) > 2) {
+            world_write(&w, CL_QUORUM, 1 + below(&w, 40), true);
+            w.cut = below(&w, 2) ? 1 + below(&w, 4) : 0;
+            w.full = 1u << below(&w, w.nodes_count);
+            if (read_all(&w, CL_QUORUM, &c, false, &fail) != OK)
+                fail_msg("seed %lu: %.*s", (unsigned long)seed, BYTES_FMT(fail.message));
+            struct buf first = w.text;
+            w.text = (struct buf){0};
+            repaired += w.repairs;
+            w.full = 0;
+            assert_int_equal(read_all(&w, CL_ALL, &c, false, &fail), OK);
+            assert_true(bytes_equal(buf_bytes(&first), buf_bytes(&w.text)));
+            buf_free(&first);
+        }
+        world_free(&w);
+    }
+    assert_true(repaired > 100);
+}
+
 static void is_monotonic_after_a_blocking_repair(void **state)
 {
     (void)state;
@@ -1016,6 +1053,7 @@ int main(void)
         cmocka_unit_test(gives_what_one_node_would),
         cmocka_unit_test(never_lies_when_things_go_wrong),
         cmocka_unit_test(is_monotonic_after_a_blocking_repair),
+        cmocka_unit_test(does_without_a_full_replica),
         cmocka_unit_test(shows_one_moment),
         cmocka_unit_test(asks_where_nobody_voted_yet),
         cmocka_unit_test(tells_how_it_failed),
