@@ -170,8 +170,10 @@ void repair_session_outcome(const struct repair_session *s, struct repair_outcom
     *out = s->outcome;
     repair_session_progress(s, &out->progress);
     out->frozen_s = s->frozen_s;
-    for (size_t i = 0; i < s->parts_count; i++)
+    for (size_t i = 0; i < s->parts_count; i++) {
         out->lacking |= (uint64_t)s->parts[i].lacks << i;
+        out->full |= (uint64_t)s->parts[i].is_full << i;
+    }
     if (!s->failed && s->lost)
         snprintf(out->text, sizeof out->text,
                  "%llu damaged rows were lost: no replica has a readable version of them",
@@ -693,6 +695,10 @@ void repair_session_reply(struct repair_session *s, struct now now, uint32_t ind
     }
     if (owner == OWNER_TAKE && err == ERR_CORRUPT)
         part = 1; /* who sent it */
+    if (err == ERR_DISK_FULL && s->o.spares_full && (owner == OWNER_WRITE || owner == OWNER_TAKE)) {
+        s->parts[part].is_full = true;
+        err = OK;
+    }
     if (err != OK) {
         repair_session_fail(s, part, err, error_text(err));
         return;

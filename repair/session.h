@@ -48,6 +48,9 @@ struct repair_session_options {
     /* There are two participants, and the other one knows LEAVES: what only that one has is copied
      * in bulk */
     bool in_bulk;
+    /* A participant that refuses rows for want of space only gives; the outcome names it. Not with
+     * all_replicas. */
+    bool spares_full;
     bool incremental;    /* skip leaves unchanged since they were last repaired in agreement */
     int64_t bytes_per_s; /* of rows moved; 0: not throttled */
     size_t memory_max;   /* of entries and rows held; 4 MiB */
@@ -101,6 +104,8 @@ struct repair_outcome {
     /* A bit for each participant, in their order, that has lost rows of the ranges and had not got
      * them back when the session began: what only it and absent replicas had is missing. */
     uint64_t lacking;
+    /* Likewise of those that were full: the others have what they had, but they lack some. */
+    uint64_t full;
 };
 void repair_session_progress(const struct repair_session *s, struct repair_progress *out);
 void repair_session_outcome(const struct repair_session *s, struct repair_outcome *out);

@@ -63,7 +63,8 @@ struct part {
     bool wrote;     /* since its last flush */
     uint64_t round; /* of its last flush that was answered */
     int64_t horizon_s, frozen_s;
-    bool lacks; /* it has lost rows of the ranges */
+    bool lacks;   /* it has lost rows of the ranges */
+    bool is_full; /* it gets no more rows: see spares_full */
 };
 
 struct spans {

@@ -388,7 +388,7 @@ static void work_write(struct repair_session *s, struct now now, struct work *w)
     for (size_t p = 0; err == OK && p < s->parts_count; p++) {
         mutation.n = 0;
         err = result_diff(&cmd, s->created, buf_bytes(&merged), slices[p], &mutation);
-        if (err == OK && mutation.n)
+        if (err == OK && mutation.n && !s->parts[p].is_full)
             write_send(s, now, w, p, buf_bytes(&mutation));
     }
     if (err == OK)

@@ -14,7 +14,8 @@
  *
  * A member that has been down for long, and is to gain ranges, is *passed over*: the plan goes on
  * without it, and it is no replica of those ranges yet (owed.h). A change of its own, CATCH_UP,
- * waits until it is back and has it gain them as anybody does.
+ * waits until it is back and has it gain them as anybody does. One that is to give up ranges is
+ * passed over after a longer time; it gives them up unasked.
  *
  * Pure functions of the queue: what an entry of the log makes of it, and who owns tokens. What a
  * step waits for is decided in server/control/control_moves.c. */
@@ -77,6 +78,8 @@ struct change_plan {
     uint64_t ids[CHANGES_MAX];
     uint8_t count;
     struct change_passed passed; /* of COPY only; the later steps pass over the same ones */
+    /* Not stored: some of these give up ranges, so FEATURE_GIVERS comes into force first. */
+    bool passes_givers;
 };
 
 /* Returns the change that names the member, or NULL: then it is a member like any other. */

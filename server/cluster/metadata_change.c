@@ -298,7 +298,8 @@ err_t metadata_change_make(struct metadata *m, struct proposal *p, bool *done, s
         return metadata_features_first(m, p, (uint32_t)p->change.id, fail);
     case METADATA_STEP:
         if (p->step.passed.count)
-            TRY(metadata_features_first(m, p, FEATURE_PASSED, fail));
+            TRY(metadata_features_first(
+                m, p, p->step.passes_givers ? FEATURE_GIVERS : FEATURE_PASSED, fail));
         if (p->opens_gate)
             return OK;
         change_plan_put(&p->value, &p->step);

@@ -11,7 +11,9 @@
  *   COPY ─▶ COPY       some changes wait for a member that others do without: these go on alone;
  *                      or who is waited for is down for long, and can get its ranges later
  *
- * Who is passed over gets them by a change CATCH_UP, which begins when it is back.
+ * Who is passed over gets them by a change CATCH_UP, which begins when it is back. Who is to give
+ * up ranges is waited for ten times as long: what it alone has of them is lost, which no write at a
+ * quorum can be, nor one for which another node keeps hints.
  *
  * Who is away for AWAY_US joins no more: deletions cannot be forgotten until it is decided.
  *
@@ -26,6 +28,7 @@ enum {
     LOOK_US = 1000 * 1000,
     SHORT_US = 3 * 1000 * 1000,
     PASS_OVER_US = 30 * 1000 * 1000,
+    GIVER_TIMES = 10,
     LONG_US = 60 * 1000 * 1000
 };
 #define AWAY_US (600ll * 1000 * 1000)
@@ -119,7 +122,7 @@ static bool are_done(const struct control *c, bool but_leaving)
     return true;
 }
 
-static void note_passed(struct control *c)
+static void note_passed(struct control *c, const struct view *v)
 {
     const struct metadata_state *s = metadata_current(c->metadata);
     for (uint8_t i = 0; s && i < s->changes.passed.count; i++) {
@@ -133,13 +136,18 @@ static void note_passed(struct control *c)
             "ranges change their replicas without %s, which is down: what it gains it copies "
             "when it is back\n",
             address);
+        if (moves_view(v) && moves_gives_up(moves_view(v), m->number))
+            buf_printf(&c->notes,
+                       "%s gives up ranges while it is down: writes to them that reached no other "
+                       "node are lost. When it is back, nodetool cleanup there frees their space\n",
+                       address);
     }
     c->moves_passed = s ? s->changes.passed : (struct change_passed){0};
 }
 
 void moves_note(struct control *c, const struct view *was, const struct view *is)
 {
-    note_passed(c);
+    note_passed(c, is);
     uint8_t before = was ? was->changes.step : CHANGE_WAITING, now = is->changes.step;
     if (before == now)
         return;
@@ -280,16 +288,20 @@ static bool waits(struct control *c, const struct changes *q, struct member *out
     return both == NULL || any;
 }
 
+static int64_t pass_over_us(const struct control *c)
+{
+    return c->options.pass_over_us ? c->options.pass_over_us : PASS_OVER_US;
+}
+
 /* Who has been down for long, but for those whose own change is planned. */
 static struct change_passed find_absent(struct control *c, const struct changes *q)
 {
     const struct metadata_state *s = metadata_current(c->metadata);
-    int64_t long_us = c->options.pass_over_us ? c->options.pass_over_us : PASS_OVER_US;
     struct change_passed out = {0};
     for (uint32_t i = 0; i < s->members_count && out.count < CHANGES_PASSED_MAX; i++) {
         const struct change *x = change_of_member(q, s->members[i].number);
         if (!(x && x->is_planned) &&
-            metadata_down_us(c->metadata, &s->members[i].host_id) >= long_us)
+            metadata_down_us(c->metadata, &s->members[i].host_id) >= pass_over_us(c))
             out.members[out.count++] = s->members[i].number;
     }
     return out;
@@ -307,20 +319,40 @@ static bool misses_too_much(const struct control *c, const struct changes *q)
     return ranges > MISSED_RANGES_MAX;
 }
 
+/* True if the planned changes of q, which passes over nobody, may do without these members.
+ * *givers: some of them give up ranges. */
+static bool may_pass_over(struct control *c, const struct changes *q, const struct change_passed *p,
+                          bool *givers)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    struct view *both = control_view_with(c, q);
+    bool may = both && moves_may_pass_over(both, p->members, p->count);
+    *givers = false;
+    for (uint8_t i = 0; may && i < p->count; i++) {
+        if (!moves_gives_up(both, p->members[i]))
+            continue;
+        *givers = true;
+        may = metadata_can_use(c->metadata, FEATURE_GIVERS) &&
+              metadata_down_us(c->metadata, &metadata_state_member(s, p->members[i])->host_id) >=
+                  GIVER_TIMES * pass_over_us(c);
+    }
+    if (both)
+        view_unref(both);
+    return may;
+}
+
 /* True if the planned changes of q need nobody who is down, or can do without him for now: then he
  * is in q->passed. */
-static bool can_go(struct control *c, struct changes *q)
+static bool can_go(struct control *c, struct changes *q, bool *givers)
 {
+    *givers = false;
     q->passed = (struct change_passed){0};
     if (!waits(c, q, NULL))
         return true;
     struct change_passed absent = find_absent(c, q);
     if (absent.count == 0 || !metadata_can_use(c->metadata, FEATURE_PASSED))
         return false;
-    struct view *both = control_view_with(c, q);
-    bool may = both && moves_may_pass_over(both, absent.members, absent.count);
-    if (both)
-        view_unref(both);
+    bool may = may_pass_over(c, q, &absent, givers);
     q->passed = absent;
     return may && !waits(c, q, NULL) && !misses_too_much(c, q);
 }
@@ -333,13 +365,14 @@ static struct change_plan plan_apart(struct control *c)
     for (uint8_t i = 0; i < q.count; i++)
         q.items[i].is_planned = false;
     for (uint8_t i = 0; i < q.count; i++) {
-        bool place = q.items[i].kind == CHANGE_PLACE;
+        bool place = q.items[i].kind == CHANGE_PLACE, givers;
         if (place ? p.count : !can_begin(c, &q.items[i]))
             continue;
         q.items[i].is_planned = true;
-        if (can_go(c, &q)) {
+        if (can_go(c, &q, &givers)) {
             p.ids[p.count++] = q.items[i].id;
             p.passed = q.passed;
+            p.passes_givers = givers;
         } else {
             q.items[i].is_planned = false;
         }
@@ -357,6 +390,11 @@ static bool is_same_plan(const struct change_plan *a, const struct change_plan *
                   a->passed.count * sizeof *a->passed.members) == 0;
 }
 
+static bool knows_givers(const struct control *c)
+{
+    return metadata_current(c->metadata)->features >= FEATURE_GIVERS;
+}
+
 /* True if the plan has waited, and *out is one that need not. */
 static bool has_plan_apart(struct control *c, struct change_plan *out)
 {
@@ -365,7 +403,7 @@ static bool has_plan_apart(struct control *c, struct change_plan *out)
     c->moves_apart.us = c->now.mono.us + APART_US;
     *out = plan_apart(c);
     struct change_plan now = plan_under_way(c, CHANGE_COPY);
-    return out->count && !is_same_plan(out, &now);
+    return out->count && (!is_same_plan(out, &now) || (out->passes_givers && !knows_givers(c)));
 }
 
 /* Whether the plan may still do without those that it passes over: keyspaces may have been asked to
@@ -375,13 +413,9 @@ static bool may_still_pass_over(struct control *c)
     struct changes q = *queue_of(c);
     struct change_passed passed = q.passed;
     q.passed = (struct change_passed){0};
-    if (passed.count == 0)
-        return true;
-    struct view *both = control_view_with(c, &q);
-    bool may = both && moves_may_pass_over(both, passed.members, passed.count);
-    if (both)
-        view_unref(both);
-    return may;
+    bool givers;
+    return passed.count == 0 ||
+           (may_pass_over(c, &q, &passed, &givers) && (!givers || knows_givers(c)));
 }
 
 bool control_waits_for(struct control *c, const struct change *x, struct member *out)

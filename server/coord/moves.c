@@ -53,10 +53,25 @@ uint32_t moves_dead(const struct replicas *all)
     return set;
 }
 
+/* Those that gain the range are not among its replicas at all. */
+static uint32_t passed_over(const struct replicas *all)
+{
+    uint32_t set = 0;
+    for (uint16_t i = 0; i < all->count; i++)
+        set |= (uint32_t)all->view->members[all->nodes[i]].is_passed << i;
+    return set;
+}
+
+/* Those that go without being waited for. */
+static uint32_t excused(const struct replicas *all)
+{
+    return moves_dead(all) | (passed_over(all) & moves_leaving(all));
+}
+
 uint32_t moves_lost(const struct keyspace *ks, const struct replicas *all)
 {
     if (ks->is_system)
-        return moves_dead(all);
+        return excused(all);
     uint32_t set = 0;
     for (uint16_t i = 0; i < all->count; i++)
         set |= (uint32_t)all->view->members[all->nodes[i]].is_lost << i;
@@ -87,17 +102,17 @@ bool moves_may_sync(const struct keyspace *ks, const struct replicas *all, uint3
     struct replicas before = *all;
     before.after = before.before;
     before.next_replication = before.replication;
-    return (absent & ~moves_dead(all) & (moves_gaining(all) | moves_leaving(all))) == 0 &&
+    return (absent & ~excused(all) & (moves_gaining(all) | moves_leaving(all))) == 0 &&
            replicas_may_lack(all, absent & ~lost) &&
            replicas_may_lack(&before, (absent | lacking) & ~lost);
 }
 
-static uint32_t passed_over(const struct replicas *all)
+bool moves_may_refuse(const struct keyspace *ks, const struct replicas *all, uint32_t present,
+                      uint32_t full)
 {
-    uint32_t set = 0;
-    for (uint16_t i = 0; i < all->count; i++)
-        set |= (uint32_t)all->view->members[all->nodes[i]].is_passed << i;
-    return set;
+    uint32_t absent = replicas_all(all) & ~present & ~moves_lost(ks, all);
+    return (full & moves_gaining(all)) == 0 &&
+           ((full & all->after) == 0 || replicas_may_lack(all, (absent | full) & all->after));
 }
 
 static uint32_t find_members(const struct replicas *all, const member_number *members, size_t count)
@@ -130,9 +145,26 @@ bool moves_may_pass_over(const struct view *both, const member_number *members, 
     return true;
 }
 
+bool moves_gives_up(const struct view *both, member_number member)
+{
+    const struct keyspace *ks;
+    struct moves m;
+    struct replicas all;
+    struct token after, to;
+    for (size_t i = 0, first; (ks = schema_next_keyspace(both->schema, &i));) {
+        first = 0;
+        if (schema_next_table(both->schema, ks, &first) == NULL)
+            continue;
+        for (moves_begin(&m, both, ks); moves_next(&m, &all, &after, &to);)
+            if (find_members(&all, &member, 1) & moves_leaving(&all) & ~moves_dead(&all))
+                return true;
+    }
+    return false;
+}
+
 uint16_t moves_leader(const struct replicas *all)
 {
-    uint32_t by = moves_gaining(all) ? moves_gaining(all) : moves_leaving(all) & ~moves_dead(all);
+    uint32_t by = moves_gaining(all) ? moves_gaining(all) : moves_leaving(all) & ~excused(all);
     if (by == 0)
         by = replicas_all(all) & ~moves_dead(all) & ~passed_over(all);
     uint16_t leader = UINT16_MAX;

@@ -34,27 +34,34 @@ static inline uint32_t moves_leaving(const struct replicas *all)
 }
 /* The replicas that are declared dead; and those of them of which an operator has said that what
  * only they had is given up. Nobody is asked about the system's own keyspaces, as in Cassandra:
- * some have one replica unless they are altered. */
+ * some have one replica unless they are altered, and are lost with one that is passed over, too. */
 uint32_t moves_dead(const struct replicas *all);
 uint32_t moves_lost(const struct keyspace *ks, const struct replicas *all);
 /* Those of before that lack rows of the range which they had, as their nodes say. */
 uint32_t moves_lacking(const struct keyspace *ks, const struct replicas *all);
-/* Returns which node makes a range equal: the first that gains it, else the first that leaves it
- * and is alive, else the first that is alive and not passed over. Also where only dead replicas go
+/* Returns which node makes a range equal: the first that gains it, else the first that leaves it,
+ * else the first, but none that is dead or passed over. Also where only dead replicas go
  * and none comes: what one of those had acknowledged with only one that stays would be missed when
  * others come later. UINT16_MAX: there is none. */
 uint16_t moves_leader(const struct replicas *all);
 /* True if a plan may go on without these members (ascending), which gain ranges: the other replicas
  * of each are enough for quorums until they are back. both: as if it did not. */
 bool moves_may_pass_over(const struct view *both, const member_number *members, size_t count);
+/* True if the member, which is not declared dead, gives up some range. */
+bool moves_gives_up(const struct view *both, member_number member);
 /* True if the replicas of a range can be made equal among those that are present, so that no write
- * that was acknowledged is missed: all that gain or leave it and are not declared dead take part,
- * and the absent are no quorum. Those of `lacking` take part too, and get what they lack, but what
- * only they had counts as absent: each write of before was on a quorum of the replicas before. */
+ * that was acknowledged is missed: all that gain or leave it and are neither declared dead nor
+ * passed over take part, and the absent are no quorum. Those of `lacking` take part too, and get
+ * what they lack, but what only they had counts as absent: each write of before was on a quorum of
+ * the replicas before. */
 bool moves_may_sync(const struct keyspace *ks, const struct replicas *all, uint32_t present,
                     uint32_t lacking);
-/* True if that is so of all ranges. Else *waits_for, which may be NULL, is a member that is needed,
- * and down or without its rows. */
+/* True if it is enough that those of `full`, which are present, give what they have and take
+ * nothing: none gains the range, and those that stay are no quorum together with the absent. */
+bool moves_may_refuse(const struct keyspace *ks, const struct replicas *all, uint32_t present,
+                      uint32_t full);
+/* True if moves_may_sync() is so of all ranges. Else *waits_for, which may be NULL, is a member
+ * that is needed, and down or without its rows. */
 bool moves_may_all_sync(const struct view *both, const struct member **waits_for);
 /* Says in a clause why a change waits for that member, and what an operator can do. */
 const char *moves_why(const struct member *m, const char **action);

@@ -6,6 +6,7 @@
 #include "server/parts/ranges_given_up.h"
 
 #include "server/cluster/change.h"
+#include "server/cluster/features.h"
 #include "server/coord/moves.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
@@ -278,6 +279,12 @@ static void note_coming(struct ranges_given_up *g, const struct view *v)
         token_map_free(&g->coming);
     }
     struct token_map coming = moving_tokens(moves_view(v), TOKENS_COMING);
+    /* This node may have given them up while it was down. */
+    if (v->features >= FEATURE_GIVERS && !is_both(v)) {
+        struct token_map fresh = combine(TOKENS_OF_FIRST_ALONE, &coming, &g->coming);
+        replace(&g->given, combine(TOKENS_OF_EITHER, &g->given, &fresh));
+        token_map_free(&fresh);
+    }
     replace(&g->coming, combine(TOKENS_OF_EITHER, &g->coming, &coming));
     token_map_free(&coming);
     g->coming_since = v->changes.since_epoch;

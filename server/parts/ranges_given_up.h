@@ -11,7 +11,9 @@
  *          for them wait. From then on they are as any other
  *
  * All that is noted is durable before anything relies on it, so a node may be killed at any time.
- * What it holds of other ranges, `nodetool cleanup` gives up. */
+ * One that was down and passed over has noted nothing; so from the first such change on, all ranges
+ * that are coming count as given up before. What it holds of other ranges, `nodetool cleanup` gives
+ * up. */
 #ifndef SERVER_PARTS_RANGES_GIVEN_UP_H
 #define SERVER_PARTS_RANGES_GIVEN_UP_H
 

@@ -92,20 +92,23 @@ static bool has(const struct repair_group *g, struct token after, struct token t
 }
 
 bool move_plan_counts(const struct view *v, const struct keyspace *ks, const struct repair_group *g,
-                      uint64_t lacking)
+                      uint64_t lacking, uint64_t full)
 {
     struct moves m;
     struct token after, to;
     struct replicas all;
-    for (moves_begin(&m, moves_view(v), ks); lacking && moves_next(&m, &all, &after, &to);) {
-        uint32_t present = 0, lacks = 0;
+    for (moves_begin(&m, moves_view(v), ks);
+         (lacking | full) && moves_next(&m, &all, &after, &to);) {
+        uint32_t present = 0, lacks = 0, refused = 0;
         for (uint16_t i = 0; i < all.count; i++)
             for (size_t k = 0; k < g->participants_count; k++)
                 if (all.view->members[all.nodes[i]].number == g->participants[k]) {
                     present |= UINT32_C(1) << i;
                     lacks |= (uint32_t)(lacking >> k & 1) << i;
+                    refused |= (uint32_t)(full >> k & 1) << i;
                 }
-        if (has(g, after, to) && !moves_may_sync(ks, &all, present, lacks & all.before))
+        if (has(g, after, to) && !(moves_may_sync(ks, &all, present, lacks & all.before) &&
+                                   moves_may_refuse(ks, &all, present, refused)))
             return false;
     }
     return true;

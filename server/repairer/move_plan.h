@@ -16,8 +16,8 @@ enum move_kind {
 err_t move_plan_make(const struct view *v, struct bytes keyspace, enum move_kind kind,
                      struct arena *a, struct repair_plan *out, struct fail *fail) MUST_USE;
 /* True if a group of a MOVE_SYNC was made equal by a session whose participants with a bit in
- * `lacking` lacked what they had. v: the plan's view. */
+ * `lacking` lacked what they had, and those in `full` took no rows. v: the plan's view. */
 bool move_plan_counts(const struct view *v, const struct keyspace *ks, const struct repair_group *g,
-                      uint64_t lacking);
+                      uint64_t lacking, uint64_t full);
 
 #endif

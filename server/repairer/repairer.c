@@ -298,6 +298,7 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
         .preview = o->preview != REPAIR_PREVIEW_NONE,
         .full = !o->incremental,
         .incremental = o->incremental,
+        .spares_full = command_move(c) == MOVE_SYNC,
         .in_bulk = other && other->features >= FEATURE_LEAVES,
         .leaf_entries = leaf_entries(r->shard, plan->tables[table]),
         .bytes_per_s = bytes_per_s,

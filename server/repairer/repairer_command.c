@@ -87,6 +87,11 @@ const struct view *command_view(const struct command *c)
     return c->view;
 }
 
+enum move_kind command_move(const struct command *c)
+{
+    return c->move;
+}
+
 struct uuid command_id(const struct command *c)
 {
     return c->id;
@@ -463,9 +468,11 @@ void command_session_over(struct command *c, struct repair_run *x,
     if (!c->cancelled && !r->drained && is_needless(c, x->table))
         err = OK;
     if (err == OK && c->move == MOVE_SYNC &&
-        !move_plan_counts(c->view, c->plan.ks, &c->plan.groups[x->group], outcome->lacking)) {
+        !move_plan_counts(c->view, c->plan.ks, &c->plan.groups[x->group], outcome->lacking,
+                          outcome->full)) {
         err = ERR_UNAVAILABLE;
-        why = "A replica has lost rows that only absent ones may have besides";
+        why = outcome->full ? "A replica that needs rows has no space left on its disk"
+                            : "A replica has lost rows that only absent ones may have besides";
     }
     progress_add(&c->done, &outcome->progress);
     c->groups[x->group].bytes_moved += outcome->progress.bytes_moved;

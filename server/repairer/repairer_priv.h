@@ -124,6 +124,7 @@ void command_session_over(struct command *c, struct repair_run *x,
 const struct repair_plan *command_plan(const struct command *c);
 const struct repair_options *command_options(const struct command *c);
 const struct view *command_view(const struct command *c);
+enum move_kind command_move(const struct command *c);
 struct uuid command_id(const struct command *c);
 /* Returns the memory that one session of that group may take. */
 size_t command_session_memory(const struct command *c, size_t group);

@@ -10,13 +10,13 @@
 /* --- Who has lost a file counts as if it had everything --------------------------------------- */
 
 bool __real_move_plan_counts(const struct view *v, const struct keyspace *ks,
-                             const struct repair_group *g, uint64_t lacking);
+                             const struct repair_group *g, uint64_t lacking, uint64_t full);
 bool __wrap_move_plan_counts(const struct view *v, const struct keyspace *ks,
-                             const struct repair_group *g, uint64_t lacking);
+                             const struct repair_group *g, uint64_t lacking, uint64_t full);
 bool __wrap_move_plan_counts(const struct view *v, const struct keyspace *ks,
-                             const struct repair_group *g, uint64_t lacking)
+                             const struct repair_group *g, uint64_t lacking, uint64_t full)
 {
-    return plant_is(PLANT_LACKING_PRESENT) || __real_move_plan_counts(v, ks, g, lacking);
+    return plant_is(PLANT_LACKING_PRESENT) || __real_move_plan_counts(v, ks, g, lacking, full);
 }
 
 /* --- Who gives up ranges drops them before others have all of it ------------------------------ */

@@ -2,6 +2,7 @@
  * gives them time, what clients and other nodes sent, and what is in their inboxes. Which thread
  * comes next, and how much of its inbox a turn takes, is drawn. A thread of a node that was killed
  * is stepped once more, by sim_boot.c, to hand back what it had borrowed. */
+#include "server/cluster/features.h"
 #include "tests/sim/sim.h"
 
 #include <stdlib.h>
@@ -245,6 +246,9 @@ static void see_to_control(struct sim_thread *t)
     }
     if (t->node->sim->options.leap_us && !t->node->ghost)
         check_time(t->node->sim, t->node);
+    /* What it alone has of the ranges that it gives up is lost. */
+    if (c->moves_passed.count && c->view->features >= FEATURE_GIVERS)
+        sim_note_loss(t->node->sim, NULL);
     if (c->ready && !c->ready_told) {
         c->ready_told = true;
         control_serve(c, t->turn.now, true);

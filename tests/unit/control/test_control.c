@@ -785,6 +785,42 @@ static void test_a_member_is_passed_over(void **state)
     }
 }
 
+/* One that would give up ranges is waited for ten times as long, and for ever where it may be all
+ * of a quorum. */
+static void test_who_gives_up_ranges_is_passed_over(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    for (int factor = 1; factor < 4; factor += 2) {
+        char text[200];
+        begin_apart(c, 4, 20000);
+        snprintf(text, sizeof text, "CREATE KEYSPACE k WITH replication = {'class': %s}",
+                 factor == 1 ? "'NetworkTopologyStrategy', 'dc1': 1, 'dc2': 1"
+                             : "'SimpleStrategy', 'replication_factor': 3");
+        assert_int_equal(change(c, 0, text), OK);
+        assert_int_equal(change(c, 0, "CREATE TABLE k.t (a int PRIMARY KEY)"), OK);
+        const struct metadata *m = c->nodes[0].control.metadata;
+        for (size_t i = 0; i < 4; i++)
+            c->nodes[i].control.options.pass_over_us = 2000000;
+        c->nodes[3].silent = true;
+        UNTIL(c, !seen(c, 0, 3)->up, 20);
+        assert_int_equal(change(c, 0,
+                                factor == 1 ? "ALTER KEYSPACE k WITH replication = {'class': "
+                                              "'NetworkTopologyStrategy', 'dc1': 1}"
+                                            : "ALTER KEYSPACE k WITH replication = {'class': "
+                                              "'SimpleStrategy', 'replication_factor': 2}"),
+                         OK);
+        for (int ms = 0; ms < 40000; ms += 5) {
+            do_parts(c);
+            step(c, 5000);
+            assert_true(ms > 15000 || metadata_current(m)->changes.count);
+        }
+        assert_int_equal(metadata_current(m)->changes.count, factor == 1);
+        assert_int_equal(metadata_current(m)->features >= FEATURE_GIVERS, factor == 3);
+        end(c);
+    }
+}
+
 static void leave(struct cluster *c, size_t node)
 {
     control_ask(&c->nodes[0].control, c->now, METADATA_CHANGE,
@@ -1301,6 +1337,7 @@ int main(void)
         cmocka_unit_test(test_who_leaves_stays_up_until_all_know),
         cmocka_unit_test(test_changes_go_on_apart),
         cmocka_unit_test(test_a_member_is_passed_over),
+        cmocka_unit_test(test_who_gives_up_ranges_is_passed_over),
         cmocka_unit_test(test_who_is_passed_over_is_needed_after_all),
         cmocka_unit_test(test_one_set_counts_again),
         cmocka_unit_test(test_who_stays_away_joins_no_more),

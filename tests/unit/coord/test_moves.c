@@ -135,12 +135,40 @@ static void test_fewer_and_dead(void **state)
     cluster_free(&c);
 }
 
+/* Node 3 comes for node 0. */
+static void test_down_or_full(void **state)
+{
+    (void)state;
+    struct cluster c;
+    struct replicas all;
+    struct replication three = {.class = REPLICATION_SIMPLE, .factor = 3};
+    cluster_init(&c, "dc1/r1 dc1/r1 dc1/r1 dc1/r1", "SimpleStrategy replication_factor 4");
+    replicas_of(&c.env, c.table->ks, (struct token){500}, &all);
+    all.replication = all.next_replication = &three;
+    all.before = 007;
+    all.after = 016;
+    const struct keyspace *ks = c.table->ks;
+    assert_true(moves_may_refuse(ks, &all, 017, 001) && moves_may_refuse(ks, &all, 017, 003));
+    assert_false(moves_may_refuse(ks, &all, 017, 010));
+    assert_false(moves_may_refuse(ks, &all, 017, 006));
+    assert_false(moves_may_refuse(ks, &all, 013, 002));
+    assert_false(moves_may_sync(ks, &all, 016, 0));
+    c.env.view->members[all.nodes[0]].is_passed = true;
+    assert_true(moves_may_sync(ks, &all, 016, 0));
+    assert_false(moves_may_sync(ks, &all, 014, 0));
+    assert_false(moves_may_sync(ks, &all, 016, 002));
+    all.after = 006; /* nobody comes */
+    assert_int_not_equal(moves_leader(&all), all.nodes[0]);
+    cluster_free(&c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_lacking),          cmocka_unit_test(test_lacking_beside_dead),
-        cmocka_unit_test(test_lost_only_copies), cmocka_unit_test(test_one_of_two_is_dead),
-        cmocka_unit_test(test_passed_over),      cmocka_unit_test(test_fewer_and_dead),
+        cmocka_unit_test(test_down_or_full),        cmocka_unit_test(test_lacking),
+        cmocka_unit_test(test_lacking_beside_dead), cmocka_unit_test(test_lost_only_copies),
+        cmocka_unit_test(test_one_of_two_is_dead),  cmocka_unit_test(test_passed_over),
+        cmocka_unit_test(test_fewer_and_dead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* Ranges that a node gave up as another one joined: what it held of them does not return with them,
  * whatever happens in between; what comes later stays. */
 #include "server/cluster/change.h"
+#include "server/cluster/features.h"
 #include "server/parts/ranges_given_up.h"
 #include "tests/unit/node/world.h"
 
@@ -23,7 +24,7 @@ static void remote(struct world *w, struct message *m)
     message_reply(&w->queue, m, ERR_TIMED_OUT);
 }
 
-static void show(struct world *w, enum shown what, uint64_t epoch)
+static struct view *view_of(struct world *w, enum shown what, uint64_t epoch)
 {
     static const struct token theirs[] = {{THEIRS}};
     const struct view *now = w->machines.control.view;
@@ -52,7 +53,12 @@ static void show(struct world *w, enum shown what, uint64_t epoch)
     }
     struct view *v;
     assert_int_equal(view_new(&in, &v, NULL), OK);
-    world_show(w, v);
+    return v;
+}
+
+static void show(struct world *w, enum shown what, uint64_t epoch)
+{
+    world_show(w, view_of(w, what, epoch));
 }
 
 static bool was_given(int32_t key)
@@ -210,12 +216,32 @@ static void test_copied_in_vain(void **state)
     end(&w, &c);
 }
 
+/* The other node has joined while this one was down. When that leaves again, what is still here of
+ * its ranges goes before they are copied. */
+static void test_given_up_while_down(void **state)
+{
+    (void)state;
+    struct world w;
+    struct client c;
+    begin(&w, &c);
+    show(&w, JOINED, 101);
+    struct view *copying = view_of(&w, JOINED, 102);
+    copying->features = FEATURE_GIVERS;
+    copying->changes = (struct view_changes){CHANGE_COPY, 102, 102, 1};
+    copying->next = view_of(&w, LEAVING, 102);
+    world_show(&w, copying);
+    assert_true(is_wary(&w));
+    settle(&w);
+    show(&w, ALONE, 103);
+    assert_int_equal(rows(&c), kept_rows());
+    end(&w, &c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_come_back),
-        cmocka_unit_test(test_copied_in_vain),
-        cmocka_unit_test(test_power_loss),
+        cmocka_unit_test(test_given_up_while_down),  cmocka_unit_test(test_come_back),
+        cmocka_unit_test(test_copied_in_vain),       cmocka_unit_test(test_power_loss),
         cmocka_unit_test(test_taken_without_a_join),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
