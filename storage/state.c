@@ -25,7 +25,7 @@ static err_t put_state(struct kv_txn *txn, const struct store_state *values, siz
     return OK;
 }
 
-err_t store_state_put_all(struct store *s, const struct store_state *values, size_t count)
+static err_t commit_state(struct store *s, const struct store_state *values, size_t count)
 {
     struct kv_txn *txn;
     store_reader_reset(s);
@@ -36,6 +36,14 @@ err_t store_state_put_all(struct store *s, const struct store_state *values, siz
         return err;
     }
     return kv_write_commit(txn);
+}
+
+err_t store_state_put_all(struct store *s, const struct store_state *values, size_t count)
+{
+    reserve_lend(s->options.reserve, RESERVE_ALL);
+    err_t err = commit_state(s, values, count);
+    reserve_take_back(s->options.reserve);
+    return err;
 }
 
 err_t store_state_put(struct store *s, struct bytes key, struct bytes value)

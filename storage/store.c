@@ -169,6 +169,7 @@ void store_close(struct store *s)
     store_reader_close(s);
     if (!s->borrows)
         kv_close(s->env);
+    kv_close(s->shed);
     free(s->keep.tables);
     purge_job_free(s->purge);
     memtable_free(s->active);
@@ -200,6 +201,9 @@ void store_close(struct store *s)
 static void table_changed(struct store *s, const struct table *was, const struct table *is)
 {
     struct memtable_table m;
+    if (was && table_is_lost(was, is) &&
+        (store_memtable_holds(s->active, was) || store_memtable_holds(s->frozen, was)))
+        s->lost_seq = s->seq;
     if (was && memtable_table_find(s->active, was->slot, &m)) {
         s->period_tables = 0;
         if (table_is_lost(was, is))
@@ -241,6 +245,7 @@ void store_keep(struct store *s, const struct kept_table *tables, size_t count)
     free(s->keep.tables);
     s->keep = kept_list_copy(&(struct kept_list){(struct kept_table *)tables, count});
     s->to_empty = store_tables_to_empty(s);
+    s->room.commit = 0; /* what is kept is counted anew */
 }
 
 bool store_memtable_holds(const struct memtable *m, const struct table *t)
@@ -369,12 +374,45 @@ static err_t apply_mutation(struct store *s, struct bytes bytes, uint64_t seq,
     return err;
 }
 
+static bool deletes_at_large(struct bytes ops)
+{
+    struct op op;
+    for (struct cur c = cur_of(ops); !cur_at_end(&c) && op_next(&c, &op) == OK;)
+        if (op.kind == OP_PARTITION_DELETION || op.kind == OP_RANGE_TOMBSTONE)
+            return true;
+    return false;
+}
+
+/* Hints and batches that are done with are taken out also where room lacks. */
+static bool frees_room(struct store *s, struct bytes mutation)
+{
+    struct mutation m;
+    const struct table *t = mutation_decode(mutation, &m) == OK ? table_of(s, &m.table_id) : NULL;
+    return t && table_is_local(t) && deletes_at_large(m.ops);
+}
+
+static __attribute__((noinline)) err_t ask_for_room(struct store *s, struct bytes mutation)
+{
+    err_t err = disk_is_full(s) ? ERR_DISK_FULL : store_admit(s);
+    if (err != OK && !disk_is_full(s) && frees_room(s, mutation))
+        return OK;
+    s->room.refused += err == ERR_DISK_FULL;
+    return err;
+}
+
+static inline err_t take_room(struct store *s, struct bytes mutation)
+{
+    s->room.bytes_left -= (int64_t)mutation.n;
+    return __builtin_expect(s->room.bytes_left < 0 || disk_is_full(s), 0)
+               ? ask_for_room(s, mutation)
+               : OK;
+}
+
 static err_t write_one(struct store *s, struct bytes mutation, bool log, uint64_t *seq,
                        struct row_loss *loss)
 {
     *seq = 0;
-    if (disk_is_full(s))
-        return ERR_DISK_FULL;
+    TRY(take_room(s, mutation));
     if (mutation.n > s->options.mutation_bytes_max)
         return ERR_INVALID;
     if (memtable_pool_is_full(s->pool, s->member))
@@ -402,15 +440,6 @@ err_t store_write_again(struct store *s, struct bytes mutation, bool log, uint64
     return err;
 }
 
-static bool deletes_at_large(struct bytes ops)
-{
-    struct op op;
-    for (struct cur c = cur_of(ops); !cur_at_end(&c) && op_next(&c, &op) == OK;)
-        if (op.kind == OP_PARTITION_DELETION || op.kind == OP_RANGE_TOMBSTONE)
-            return true;
-    return false;
-}
-
 /* What searches know of a table in memory follows its memtable, and so does what a deletion has to
  * look at: such mutations go there. */
 err_t store_write_copied(struct store *s, struct bytes mutation)
@@ -423,8 +452,7 @@ err_t store_write_copied(struct store *s, struct bytes mutation)
         return ERR_NOT_FOUND;
     if (t->lists_count || deletes_at_large(m.ops))
         return store_write_again(s, mutation, t->ks->durable_writes, &seq);
-    if (disk_is_full(s))
-        return ERR_DISK_FULL;
+    TRY(take_room(s, mutation));
     if (s->copied.n + s->copying.n >= 2 * s->options.copied_bytes)
         return ERR_OVERLOADED;
     table_counters_of(&s->counters, t->slot)->writes++;
@@ -688,14 +716,16 @@ bool store_flush_wanted(struct store *s, struct now now)
 {
     if (s->job || !s->schema || s->checking || store_purge_running(s))
         return false;
-    if (s->frozen || s->disk_full || s->to_empty || s->late_count || store_has_dead_entries(s) ||
-        memtable_pool_wants(s->pool, s->member))
+    if (s->frozen || s->disk_full || (s->to_empty && !s->is_releasing) || s->late_count ||
+        store_has_dead_entries(s) || memtable_pool_wants(s->pool, s->member))
         return true;
     /* Walks of all shards may begin together. */
     if (s->purge_waits && !memtable_pool_is_flushing(s->pool))
         return true;
     if (memtable_is_empty(s->active))
         return false;
+    if (__builtin_expect(s->room.wants_flush, 0) && !memtable_pool_is_flushing(s->pool))
+        return true;
     if (s->period_tables != memtable_tables_count(s->active)) {
         s->period_tables = memtable_tables_count(s->active);
         s->period_ms = period_ms(s);
@@ -713,6 +743,16 @@ bool store_flush_wanted(struct store *s, struct now now)
 bool store_flush_is_unfinished(const struct store *s)
 {
     return s->frozen != NULL;
+}
+
+bool store_is_releasing(const struct store *s)
+{
+    return s->is_releasing;
+}
+
+void store_release_more(struct store *s)
+{
+    s->releases_more = s->is_releasing;
 }
 
 bool store_is_filling(const struct store *s)
@@ -735,7 +775,8 @@ void store_stats(const struct store *s, struct store_stats *out)
         .tombstones_read = s->tombstones_read,
         .corrupt_values = s->corrupt_values,
         .flushes = s->flushes,
-        .disk_full = disk_is_full(s),
+        .disk_full = store_room(s).lack != ROOM_ENOUGH,
+        .room = store_room(s),
     };
 }
 

@@ -18,6 +18,7 @@
 #include "cql/base/list.h"
 #include "cql/data/conflict.h"
 #include "cql/data/read.h"
+#include "storage/room.h"
 
 struct store;
 struct kv_env;
@@ -38,6 +39,11 @@ struct store_options {
      * not flushed yet. */
     struct memtable_pool *pool;
     size_t memtable_bytes_max;
+    /* The disk's, of which this one is shard `shard`. NULL: writes are taken until a flush
+     * fails. */
+    struct room *room;
+    /* The share that emptying, purging and the state may use; it may be NULL. */
+    struct reserve *reserve;
     /* Random; the one of the first open is kept. */
     uint64_t hash_seed;
     /* A bigger mutation is refused (ERR_INVALID); 0: 16 MiB. */
@@ -122,8 +128,8 @@ void store_set_horizons(struct store *s, const struct horizons *h);
  * its log sequence number in this shard (1, 2, …). With log false (keyspaces without
  * durable_writes) it is only put in the memtable, and *seq is 0: there is nothing to wait for.
  * Errors, all of which leave things as they were:
- *   ERR_OVERLOADED  the memtables are full until a flush has gone on
- *   ERR_DISK_FULL   a flush or the log found no space
+ *   ERR_OVERLOADED  the memtables are full, or room lacks, until a flush has gone on
+ *   ERR_DISK_FULL   room lacks all the same, or a flush or the log found no space
  *   ERR_NOT_FOUND   there is no such table, or only a newer incarnation of it
  *   ERR_INVALID     it is bigger than mutation_bytes_max */
 err_t store_write(struct store *s, struct bytes mutation, bool log, uint64_t *seq) MUST_USE;
@@ -198,8 +204,8 @@ bool flush_job_is_urgent(const struct flush_job *j);
 /* Freezes the memtable and returns the job that writes it into the level; NULL when there is
  * nothing to do, or another job has its turn. */
 struct flush_job *store_flush_begin(struct store *s, struct now now);
-/* Does the same for what store_write_copied() has taken alone, as soon as there is much of it. The
- * log may forget nothing after that. */
+/* Does the same for what store_write_copied() has taken alone, as soon as there is much of it, or
+ * after store_release_more(). The log may forget nothing after that. */
 struct flush_job *store_flush_copied(struct store *s, struct now now);
 /* Returns the sequence number of the freeze: only when the log is synced up to it may the job be
  * stepped. */
@@ -217,6 +223,31 @@ void store_flush_end(struct store *s, struct flush_job *j, err_t err);
 /* Tells the store that the log's thread met a full disk (commitlog_append_all() returned
  * ERR_DISK_FULL; the batch is to be appended again), or has room again. */
 void store_set_log_disk_full(struct store *s, bool full);
+
+/* True if flushes have left some of a large table that is to be emptied. Each takes twice as much
+ * of it as it brings, and a piece at least. */
+bool store_is_releasing(const struct store *s);
+/* Has the next store_flush_copied() begin a job, for one more piece. */
+void store_release_more(struct store *s);
+
+/* --- Room: see room.h --- */
+
+struct store_room {
+    uint32_t shard;
+    /* What writes are refused for, if they are. */
+    enum room_lack lack;
+    uint64_t free_bytes, needed_bytes;
+    /* Of the file: its pages in use, its free ones, and those of dropped tables that are kept. */
+    uint64_t used_bytes, unused_bytes, kept_bytes;
+    /* Since the start. */
+    uint64_t refused;
+};
+/* Judges anew whether writes are taken; to be called a few times a second, and after a flush. When
+ * room lacks a flush is wanted, and writes wait for a second. After that they are refused, but for
+ * deletions from local tables, until there is a quarter more than is needed. */
+void store_look_at_room(struct store *s, struct mono_us now);
+/* Returns what the last look has found. */
+struct store_room store_room(const struct store *s);
 
 /* --- Purge: begin, a step or a few, end --- */
 
@@ -323,6 +354,7 @@ struct store_stats {
     size_t memtable_bytes, frozen_bytes, level_bytes, vectors_bytes;
     uint64_t writes, reads, rows_read, tombstones_read, corrupt_values, flushes;
     bool disk_full;
+    struct store_room room;
 };
 void store_stats(const struct store *s, struct store_stats *out);
 

@@ -56,6 +56,10 @@ struct store {
     size_t lost_count;
     /* True if the level stores tables that the schema has dropped or truncated. */
     bool to_empty;
+    /* Up to here the log has rows of tables that were dropped or truncated: flushes free these. */
+    uint64_t lost_seq;
+    /* See store_is_releasing() and store_release_more(). */
+    bool is_releasing, releases_more;
     /* The one of the options, or the store's own. */
     struct memtable_pool *pool;
     uint32_t member;
@@ -125,8 +129,12 @@ struct store {
     struct large_list large;
     /* True if the purge waits for a flush, as it can drop little before. */
     bool purge_waits;
-    /* True while a check or a copy has its turn. */
+    /* True while a check, or the emptying of ranges, has its turn. */
     bool checking;
+    /* True while the file is copied, which goes on beside other jobs. */
+    bool is_copied;
+    /* NULL, or the file that the last copy has left without a name: store_shed_step(). */
+    struct kv_env *shed;
     /* Atomic: raised by each store_heal() in its transaction. */
     uint64_t heals;
     /* How many jobs write the level now: readers then renew for each read. */
@@ -155,6 +163,18 @@ struct store {
     /* True if a flush found no room, and none has come to its end since. */
     bool disk_full;
     bool log_disk_full;
+    /* See store_room.c. */
+    struct {
+        /* So much may be written before store_admit() is asked. */
+        int64_t bytes_left;
+        struct room_verdict verdict;
+        struct mono_us lacks_since;
+        bool wants_flush, refuses;
+        uint64_t refused;
+        /* Of the level, as of that commit. */
+        size_t file_bytes, used_bytes, kept_bytes;
+        uint64_t commit;
+    } room;
     uint64_t writes, reads, rows_read, tombstones_read, corrupt_values, flushes;
     struct table_counters counters;
 };
@@ -174,6 +194,9 @@ err_t store_state_put_in(struct kv_txn *txn, struct bytes key, struct bytes valu
 err_t store_format_put(struct kv_txn *txn, uint32_t shard, uint64_t hash_seed) MUST_USE;
 /* Reads which tables are lost (store_rebuilt()). */
 err_t store_lost_load(struct store *s) MUST_USE;
+
+/* Says whether there is room for more writes: OK, ERR_OVERLOADED or ERR_DISK_FULL. */
+err_t store_admit(struct store *s) MUST_USE;
 
 /* Begins to write the store's level. The caller commits or aborts *out. */
 err_t store_write_begin(const struct store *s, struct kv_txn **out) MUST_USE;

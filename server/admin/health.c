@@ -452,14 +452,33 @@ static void judge_keyspaces(struct judge *j)
     }
 }
 
+static void judge_room(struct judge *j, const struct store_room *r)
+{
+    char figures[64] = "", kept[64] = "";
+    if (r->free_bytes < r->needed_bytes)
+        snprintf(figures, sizeof figures, "; %.1f MiB are free, %.1f are needed",
+                 (double)r->free_bytes / (1 << 20), (double)r->needed_bytes / (1 << 20));
+    if (r->kept_bytes)
+        snprintf(kept, sizeof kept, "; dropped and truncated tables hold %.1f MiB",
+                 (double)r->kept_bytes / (1 << 20));
+    if (r->lack == ROOM_LEVEL_FULL)
+        note(j, HEALTH_ERROR, ITEM_level_full,
+             json_sprintf("shard %u has reached level_map_size: writes are refused%s%s", r->shard,
+                          figures, kept),
+             "Raise it and restart, or drop or truncate a table and clear its snapshot (nodetool "
+             "listsnapshots, clearsnapshot). The node goes on by itself");
+    else
+        note(j, HEALTH_ERROR, ITEM_disk_full,
+             json_sprintf("the disk is full: writes are refused%s%s", figures, kept),
+             "Clear snapshots (nodetool listsnapshots, clearsnapshot), drop or truncate a table, "
+             "or add disk. The node goes on by itself");
+}
+
 static void judge_disk(struct judge *j)
 {
     const struct admin_process *p = &j->s->process;
     if (j->s->shards.store.disk_full)
-        note(j, HEALTH_ERROR, ITEM_disk_full, json_string("the disk is full: writes are refused"),
-             "Make room on the disk of the data directory; if a shard's file has reached "
-             "level_map_size, drop or truncate a table, and clear snapshots. The node goes on by "
-             "itself");
+        judge_room(j, &j->s->shards.store.room);
     if (p->disk_bytes == 0 || j->s->shards.store.disk_full)
         return;
     double percent = 100.0 * (double)p->disk_free_bytes / (double)p->disk_bytes;

@@ -213,6 +213,11 @@ static void put_storage(struct prometheus *p, const struct snapshot *s)
     put_one(p, METRIC_helenus_tombstones_scanned_total, x->tombstones_read);
     put_one(p, METRIC_helenus_corrupt_values_total, x->corrupt_values);
     put_one(p, METRIC_helenus_disk_full, x->disk_full);
+    prometheus_family(p, METRIC_helenus_room_bytes);
+    prometheus_put(p, (double)x->room.free_bytes, "what", "free", NULL);
+    prometheus_put(p, (double)x->room.needed_bytes, "what", "needed", NULL);
+    prometheus_put(p, (double)x->room.unused_bytes, "what", "unused", NULL);
+    prometheus_put(p, (double)x->room.kept_bytes, "what", "kept", NULL);
 }
 
 static void put_tables(struct prometheus *p, const struct snapshot *s)

@@ -62,6 +62,10 @@ struct config {
     size_t vector_index_bytes;
     /* The address space of each shard's LMDB. */
     size_t level_map_bytes;
+    /* Negative: it goes by shards and disk. */
+    int64_t reserve_bytes;
+    /* 0: files are compacted only when asked. */
+    int64_t auto_compact_us;
     enum sync_mode commitlog_sync;
     int64_t commitlog_sync_period_us, commitlog_lag_block_us;
     /* Of clients. 0: there is no bound. */

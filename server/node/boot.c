@@ -8,6 +8,7 @@
 #include "server/parts/hinter.h"
 #include "server/parts/partition_denylist.h"
 #include "server/parts/ranges_given_up.h"
+#include "server/parts/space.h"
 #include "server/parts/upkeep.h"
 #include "server/parts/vectors_ahead.h"
 #include "server/parts/view_teller.h"
@@ -131,6 +132,8 @@ void boot_add_parts(struct shard *s)
     guards_new(s);
     vtables_new(s);
     hinter_new(s);
+    if (s->node->room)
+        space_new(s);
     upkeep_new(s);
     ranges_given_up_new(s);
     vectors_ahead_new(s);

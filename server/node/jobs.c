@@ -9,8 +9,7 @@ enum {
     FLUSH_BUDGET_US = 32 * 1000,
     STEP_BUDGET_US = 4 * 1000, /* of what else there is, unless something is urgent */
     REST_MAX_US = 100 * 1000,
-    COPY_BYTES_PER_US = 256,
-    COPY_BYTES_MAX = 4 << 20, /* LMDB keeps the memory of the largest transaction */
+    COPY_BYTES = 1 << 20, /* of a step */
 };
 
 void jobs_init(struct jobs *j)
@@ -40,26 +39,16 @@ void jobs_message(struct jobs *j, struct message *m)
 
 static bool is_urgent(const struct message *m)
 {
-    if (m->verb == VERB_COPY)
-        return __atomic_load_n(&container_of(m, const struct message_copy, head)->urgent,
-                               __ATOMIC_RELAXED);
-    if (m->verb != VERB_FLUSH)
-        return false;
     const struct message_flush *f = container_of(m, const struct message_flush, head);
     return __atomic_load_n(&f->urgent, __ATOMIC_RELAXED) || flush_job_is_urgent(f->job);
 }
 
-static bool has_urgent(const struct message_queue *q)
+static bool any_is_urgent(const struct jobs *j)
 {
-    for (const struct message *m = q->head; m; m = m->next)
+    for (const struct message *m = j->flushes.head; m; m = m->next)
         if (is_urgent(m))
             return true;
     return false;
-}
-
-static bool any_is_urgent(const struct jobs *j)
-{
-    return has_urgent(&j->flushes) || has_urgent(&j->others);
 }
 
 static bool is_idle(const struct jobs *j)
@@ -84,12 +73,15 @@ static void rest_after_step(struct jobs *j, struct mono_us now)
 }
 
 /* What fails is told to who wanted the copy; the level is as it was. */
-static err_t copy_some(struct message_copy *m, int64_t budget_us, bool *done)
+static err_t copy_some(struct message_copy *m, bool *done)
 {
-    size_t bytes = (size_t)budget_us * COPY_BYTES_PER_US;
+    if (m->job == NULL) {
+        *done = store_shed_step(m->store);
+        return OK;
+    }
     if (__atomic_load_n(&m->given_up, __ATOMIC_RELAXED))
         return ERR_CANCELLED;
-    return copy_job_step(m->job, bytes < COPY_BYTES_MAX ? bytes : COPY_BYTES_MAX, done, m->fail);
+    return copy_job_step(m->job, COPY_BYTES, done, m->fail);
 }
 
 static err_t step(struct jobs *j, struct message *m, int64_t budget_us, bool *done)
@@ -101,7 +93,7 @@ static err_t step(struct jobs *j, struct message *m, int64_t budget_us, bool *do
     case VERB_CHECK:
         return check_job_step(container_of(m, struct message_check, head)->job, budget_us, done,
                               &j->fail);
-    case VERB_COPY: return copy_some(container_of(m, struct message_copy, head), budget_us, done);
+    case VERB_COPY: return copy_some(container_of(m, struct message_copy, head), done);
     default: {
         struct message_purge *p = container_of(m, struct message_purge, head);
         return p->emptying ? emptying_step(p->emptying, budget_us, done, &j->fail)

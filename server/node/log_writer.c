@@ -5,6 +5,16 @@
 
 #include <stdlib.h>
 
+static void tell_room(struct log_writer *w)
+{
+    struct room *room = w->node->room;
+    if (room == NULL)
+        return;
+    if (room_wants_blocks(room))
+        commitlog_drop_spares(w->log);
+    commitlog_set_cramped(w->log, room_note_log(room, commitlog_room(w->log)));
+}
+
 void log_writer_init(struct log_writer *w, const struct node *node, struct commitlog *log,
                      const uint64_t *flushed_seq)
 {
@@ -17,6 +27,7 @@ void log_writer_init(struct log_writer *w, const struct node *node, struct commi
     ensure(w->batches != NULL);
     arena_init(&w->arena, 0);
     w->fail.arena = &w->arena;
+    tell_room(w);
 }
 
 void log_writer_free(struct log_writer *w)
@@ -131,10 +142,13 @@ static void send_to_jobs(struct log_writer *w, struct commitlog_sync *sync,
  * that would have the segment removed: where rows are overwritten a memtable need never fill. */
 static void press(struct log_writer *w)
 {
+    tell_room(w);
     if (w->pressed >= 0)
         return;
-    if (commitlog_wants_trim(w->log, w->flushed_seq))
+    if (commitlog_wants_trim(w->log, w->flushed_seq)) {
         trim(w);
+        tell_room(w);
+    }
     int shard = commitlog_pressure(w->log, w->flushed_seq);
     if (shard < 0)
         return;

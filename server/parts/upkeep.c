@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-enum { DROP_CHUNK_BYTES = 32 * 1024 };
+enum { DROP_CHUNK_BYTES = 32 * 1024, RELEASE_PAUSE_US = 1000, FOLLOW_US = 10 * 1000 };
 
 struct upkeep {
     struct part part;
@@ -20,6 +20,20 @@ struct upkeep {
     size_t next;              /* of the ask's tables: the one under way, or to begin with */
     struct message_copy copy; /* … */
     bool copy_out;
+    /* The copy has had all once, and counts in file_jobs; no other job ran when its last step was
+     * sent; the next is sent then. */
+    bool copy_ends, copy_is_alone;
+    struct mono_us copy_due;
+    /* How it has ended, while the file that it leaves is shed. */
+    err_t copy_err;
+    struct copy_result copy_result;
+    /* The copy is a compaction that nobody asked for. */
+    bool is_unasked;
+    struct arena arena;
+    struct fail fail;
+    /* Since when the file is mostly free; 0: it is not. */
+    struct mono_us sparse_since;
+    struct mono_us release_due;
     struct message_repair check; /* … */
     struct repair_ask check_ask;
     struct repair_range check_range;
@@ -42,6 +56,8 @@ void upkeep_new(struct shard *s)
     u->part.calls = &upkeep_calls;
     u->sender.reply = reply;
     u->shard = s;
+    u->copy_due = u->release_due = MONO_NEVER;
+    arena_init(&u->arena, 0);
     shard_add_part(s, &u->part);
 }
 
@@ -50,14 +66,20 @@ static struct upkeep *upkeep_of(const struct part *p)
     return container_of(p, struct upkeep, part);
 }
 
+static bool is_copying(const struct upkeep *u)
+{
+    return u->copy.job || u->copy_out;
+}
+
 static bool upkeep_is_idle(const struct part *p)
 {
-    return upkeep_of(p)->asks.head == NULL;
+    return upkeep_of(p)->asks.head == NULL && !is_copying(upkeep_of(p));
 }
 
 static void upkeep_free(struct part *p)
 {
     ensure(upkeep_is_idle(p));
+    arena_free(&upkeep_of(p)->arena);
     free(upkeep_of(p));
 }
 
@@ -100,44 +122,93 @@ static const char *text(const json_t *o, const char *key)
 
 /* --- Copies ----------------------------------------------------------------------------------- */
 
-static void send_copy(struct upkeep *u, struct copy_job *job)
-{
-    struct message_admin *m = ask_of(u);
-    u->copy = (struct message_copy){.head = {.sender = &u->sender,
-                                             .from = u->shard->id,
-                                             .to = ENDPOINT_JOBS,
-                                             .verb = VERB_COPY,
-                                             .needs_reply = true},
-                                    .job = job,
-                                    .fail = &m->fail};
-    u->copy_out = true;
-    u->shard->file_jobs++;
-    message_push(&u->shard->out, &u->copy.head);
-}
-
-/* What came of a begin without a job: busy is tried again at the end of another turn. */
-static void not_begun(struct upkeep *u, struct fail *fail)
-{
-    if (fail->err != ERR_BUSY)
-        answer(u, fail->err, 0);
-    else
-        *fail = (struct fail){.arena = fail->arena};
-}
-
-static bool file_is_free(const struct upkeep *u)
+static bool no_job_runs(const struct upkeep *u)
 {
     const struct shard *s = u->shard;
     return !s->flush_out && !s->purge_out && !s->file_jobs;
 }
 
+static bool copy_has_file(const struct upkeep *u)
+{
+    return u->copy_ends && u->shard->file_jobs == 1 && store_copy_may_end(u->shard->store);
+}
+
+static void send_copy(struct upkeep *u)
+{
+    u->copy.head = (struct message){.sender = &u->sender,
+                                    .from = u->shard->id,
+                                    .to = ENDPOINT_JOBS,
+                                    .verb = VERB_COPY,
+                                    .needs_reply = true};
+    u->copy_out = true;
+    u->copy_due = MONO_NEVER;
+    u->copy_is_alone = copy_has_file(u);
+    message_push(&u->shard->out, &u->copy.head);
+}
+
+static void begin_copy(struct upkeep *u, struct copy_job *job, struct fail *fail)
+{
+    u->copy = (struct message_copy){.job = job, .store = u->shard->store, .fail = fail};
+    send_copy(u);
+}
+
+/* What was dropped is not worth copying. */
 static void begin_compact(struct upkeep *u)
 {
     struct fail *fail = &ask_of(u)->fail;
+    if (store_is_releasing(u->shard->store))
+        return;
     struct copy_job *j = store_compact_begin(u->shard->store, fail);
     if (j)
-        send_copy(u, j);
+        begin_copy(u, j, fail);
     else
-        not_begun(u, fail);
+        answer(u, fail->err, 0);
+}
+
+/* After a failure the file has to be mostly free for as long again. */
+static void unasked_ended(struct upkeep *u, err_t err, const struct copy_result *result)
+{
+    struct shard *s = u->shard;
+    struct buf line = {0};
+    u->is_unasked = false;
+    room_end_compaction(s->node->room);
+    if (err == ERR_CANCELLED)
+        return;
+    u->sparse_since.us = 0;
+    if (err == OK)
+        buf_printf(&line, "the file of shard %u was mostly free, and is compacted: %zu to %zu MiB",
+                   (unsigned)s->id, result->bytes_before >> 20, result->bytes_after >> 20);
+    else
+        buf_printf(&line, "the file of shard %u is mostly free, and was not compacted: %.*s",
+                   (unsigned)s->id, BYTES_FMT(u->fail.message));
+    shard_say(s, err != OK, &line);
+}
+
+static void maybe_compact_unasked(struct upkeep *u)
+{
+    struct shard *s = u->shard;
+    const struct node *n = s->node;
+    struct store_room r = store_room(s->store);
+    if (n->room == NULL || n->auto_compact_us == 0 || r.unused_bytes < n->auto_compact_bytes ||
+        r.unused_bytes <= r.used_bytes) {
+        u->sparse_since.us = 0;
+        return;
+    }
+    if (u->sparse_since.us == 0)
+        u->sparse_since = s->host.now.mono;
+    if (s->host.now.mono.us - u->sparse_since.us < n->auto_compact_us || u->asks.head ||
+        is_copying(u) || u->drained || store_is_releasing(s->store) ||
+        room_spare_bytes(n->room) <= r.used_bytes + r.used_bytes / 4 ||
+        !room_begin_compaction(n->room))
+        return;
+    arena_reset(&u->arena);
+    u->fail = (struct fail){.arena = &u->arena};
+    u->is_unasked = true;
+    struct copy_job *j = store_compact_begin(s->store, &u->fail);
+    if (j)
+        begin_copy(u, j, &u->fail);
+    else
+        unasked_ended(u, ERR_IO, NULL);
 }
 
 /* The next table of which something is stored here; the ask is answered after the last. */
@@ -166,11 +237,11 @@ static void begin_table_copy(struct upkeep *u)
         struct copy_job *j =
             store_table_copy_begin(u->shard->store, t, arena_cstr(&m->arena, path), &m->fail);
         if (j) {
-            send_copy(u, j);
+            begin_copy(u, j, &m->fail);
             return;
         }
         if (m->fail.err != ERR_NOT_FOUND) {
-            not_begun(u, &m->fail);
+            answer(u, m->fail.err, 0);
             return;
         }
         m->fail = (struct fail){.arena = &m->arena};
@@ -178,22 +249,30 @@ static void begin_table_copy(struct upkeep *u)
     answer(u, OK, 0);
 }
 
-static void copy_ended(struct upkeep *u, err_t job_err)
+static void end_copy(struct upkeep *u, err_t err)
 {
-    struct message_admin *m = ask_of(u);
-    struct copy_result result;
-    struct fail ended = {.arena = &m->arena};
-    err_t err = store_copy_end(u->shard->store, u->copy.job, &result, &ended);
+    err_t end_err =
+        store_copy_end(u->shard->store, u->copy.job, err == OK, &u->copy_result, u->copy.fail);
+    u->copy_err = err == OK ? end_err : err;
     u->copy.job = NULL;
-    u->copy_out = false;
-    u->shard->file_jobs--;
-    if (job_err != OK || u->drained) {
-        answer(u, job_err != OK ? job_err : ERR_CANCELLED, 0);
-    } else if (err == ERR_BUSY) {
-        return; /* an entry was healed meanwhile: once more */
-    } else if (err != OK) {
-        m->fail = ended;
-        answer(u, err, 0);
+    u->shard->file_jobs -= u->copy_ends;
+    u->copy_ends = false;
+    send_copy(u);
+}
+
+static void copy_ended(struct upkeep *u)
+{
+    struct copy_result result = u->copy_result;
+    err_t err = u->copy_err;
+    if (u->is_unasked) {
+        unasked_ended(u, err, &result);
+        return;
+    }
+    struct message_admin *m = ask_of(u);
+    if (err == ERR_BUSY && !u->drained) {
+        m->fail = (struct fail){.arena = &m->arena}; /* once more, of the table as it is now */
+    } else if (err != OK || u->drained) {
+        answer(u, u->drained ? ERR_CANCELLED : err, 0);
     } else if (m->call == ADMIN_COMPACT) {
         m->result = json_pack("{s:I,s:I}", "bytes_before", (json_int_t)result.bytes_before,
                               "bytes_after", (json_int_t)result.bytes_after);
@@ -203,6 +282,24 @@ static void copy_ended(struct upkeep *u, err_t job_err)
             json_string_value(json_array_get(json_object_get(m->args, "tables"), u->next++));
         json_object_set_new(m->result, name, json_integer((json_int_t)result.bytes_after));
     }
+}
+
+static void copy_returned(struct upkeep *u, err_t err)
+{
+    u->copy_out = false;
+    if (u->copy.job == NULL) {
+        copy_ended(u);
+        return;
+    }
+    if (err == OK && u->copy.given_up)
+        err = ERR_CANCELLED;
+    if (err != OK || (u->copy_is_alone && copy_has_file(u))) {
+        end_copy(u, err);
+        return;
+    }
+    u->shard->file_jobs += !u->copy_ends;
+    u->copy_ends = true;
+    u->copy_due.us = u->shard->host.now.mono.us + FOLLOW_US;
 }
 
 /* --- Checks ----------------------------------------------------------------------------------- */
@@ -404,12 +501,13 @@ static bool is_restoring(const struct upkeep *u)
 static void upkeep_end_turn(struct part *p)
 {
     struct upkeep *u = upkeep_of(p);
-    if (u->copy_out && store_is_filling(u->shard->store))
-        __atomic_store_n(&u->copy.urgent, true, __ATOMIC_RELAXED);
-    if (u->asks.head == NULL || u->copy_out || u->check_out)
+    if (u->copy.job && !u->copy_out &&
+        (u->copy_due.us <= u->shard->host.now.mono.us || copy_has_file(u)))
+        send_copy(u);
+    if (u->asks.head == NULL || is_copying(u) || u->check_out)
         return;
     if (u->dropping) {
-        if (file_is_free(u))
+        if (no_job_runs(u))
             drop_some(u);
         return;
     }
@@ -421,25 +519,44 @@ static void upkeep_end_turn(struct part *p)
         begin_check(u);
     else if (call == ADMIN_RESTORE && may_restore(u))
         restore_some(u);
-    else if (call == ADMIN_COMPACT && file_is_free(u))
+    else if (call == ADMIN_COMPACT)
         begin_compact(u);
-    else if (call == ADMIN_COPY && file_is_free(u))
+    else if (call == ADMIN_COPY)
         begin_table_copy(u);
 }
 
 static struct mono_us upkeep_deadline(const struct part *p)
 {
     const struct upkeep *u = upkeep_of(p);
+    if (is_copying(u))
+        return u->copy_due.us < u->release_due.us ? u->copy_due : u->release_due;
     bool has_work =
-        (u->dropping && file_is_free(u)) || (is_restoring(u) && may_restore(u) && !u->restore_full);
-    return has_work ? u->shard->host.now.mono : MONO_NEVER;
+        (u->dropping && no_job_runs(u)) || (is_restoring(u) && may_restore(u) && !u->restore_full);
+    return has_work ? u->shard->host.now.mono : u->release_due;
+}
+
+static void upkeep_flushed(struct part *p)
+{
+    struct upkeep *u = upkeep_of(p);
+    if (store_is_releasing(u->shard->store) && !u->drained)
+        u->release_due.us = u->shard->host.now.mono.us + RELEASE_PAUSE_US;
+}
+
+static void upkeep_tick(struct part *p)
+{
+    struct upkeep *u = upkeep_of(p);
+    if (u->release_due.us <= u->shard->host.now.mono.us) {
+        u->release_due = MONO_NEVER;
+        store_release_more(u->shard->store);
+    }
+    maybe_compact_unasked(u);
 }
 
 static void reply(struct sender *sender, struct message *m)
 {
     struct upkeep *u = container_of(sender, struct upkeep, sender);
     if (m == &u->copy.head)
-        copy_ended(u, m->err);
+        copy_returned(u, m->err);
     else
         check_ended(u, m->err);
 }
@@ -447,7 +564,8 @@ static void reply(struct sender *sender, struct message *m)
 static void upkeep_drain(struct part *p)
 {
     struct upkeep *u = upkeep_of(p);
-    struct message *running = u->copy_out || u->check_out ? message_pop(&u->asks) : NULL;
+    bool is_running = (is_copying(u) && !u->is_unasked) || u->check_out;
+    struct message *running = is_running ? message_pop(&u->asks) : NULL;
     u->drained = true;
     __atomic_store_n(&u->copy.given_up, true, __ATOMIC_RELAXED);
     while (u->asks.head)
@@ -472,6 +590,8 @@ static void upkeep_drain(struct part *p)
  *            → {"rows"} written */
 static void queue_ask(struct upkeep *u, struct message_admin *m)
 {
+    if (u->is_unasked)
+        __atomic_store_n(&u->copy.given_up, true, __ATOMIC_RELAXED);
     if (u->drained)
         message_reply(&u->shard->out, &m->head, ERR_CANCELLED);
     else
@@ -550,10 +670,10 @@ static json_t *progress(const char *kind, const char *table, uint64_t completed,
  * "keyspace.table" or "", "completed", "total": 0 when unknown, "unit"}; nothing: null */
 static void admin_upkeep(const struct upkeep *u, struct message_admin *m)
 {
-    const json_t *args = u->asks.head ? ask_of(u)->args : NULL;
+    const json_t *args = u->asks.head && !u->is_unasked ? ask_of(u)->args : NULL;
     const json_t *entry = json_array_get(json_object_get(args, "tables"), u->next);
     size_t bytes, total;
-    if (u->copy_out) {
+    if (u->copy.job) {
         copy_job_progress(u->copy.job, &bytes, &total);
         m->result = progress(entry ? "Snapshot" : "Compaction", json_string_value(entry), bytes,
                              total, "bytes");
@@ -584,6 +704,8 @@ static bool upkeep_admin(struct part *p, struct message_admin *m)
 }
 
 static const struct part_calls upkeep_calls = {.admin = upkeep_admin,
+                                               .flushed = upkeep_flushed,
+                                               .tick = upkeep_tick,
                                                .deadline = upkeep_deadline,
                                                .end_turn = upkeep_end_turn,
                                                .drain = upkeep_drain,

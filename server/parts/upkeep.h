@@ -6,8 +6,12 @@
  *                      ├──▶ a check: as a repair asks for it (VERB_REPAIR_ASK)
  *                      └──▶ rows taken back: a chunk a turn, each when the log has the one before
  *
- * No flush or purge begins while a copy is under way, so one shard of a node should copy at a time:
- * that is the asker's to see to. */
+ * Flushes go on beside a copy. When that has all, no further job begins; it follows the one that is
+ * under way to its end, and ends before the next.
+ *
+ * Two things it does unasked. It has the rest of a large dropped table emptied, a piece at a time,
+ * with a pause in which other jobs may begin. And it rewrites a file that has been mostly free for
+ * long (node.auto_compact_us), if the disk has room and no other shard does; any ask ends that. */
 #ifndef SERVER_PARTS_UPKEEP_H
 #define SERVER_PARTS_UPKEEP_H
 

@@ -362,7 +362,8 @@ static struct token part_end(const struct message_repair *m, struct token to)
 static void maybe_begin_check(struct repair_shard *r)
 {
     struct shard *s = r->shard;
-    while (r->checks.head && !r->check_out && !s->flush_out && !s->purge_out && !r->drained) {
+    while (r->checks.head && !r->check_out && !s->flush_out && !s->purge_out && !s->file_jobs &&
+           !r->drained) {
         struct message_repair *m = repair_of(r->checks.head);
         const struct repair_ask *a = m->ask;
         const struct table *t = table_of(r, a);

@@ -141,16 +141,28 @@ static int64_t tls_end_s(void *ctx)
 
 /* --- Snapshots -------------------------------------------------------------------------------- */
 
+/* What is dropped on a full disk is kept too, and that takes a few small files. */
+static struct reserve *share_of(void *ctx)
+{
+    return room_share(((struct server *)ctx)->room, SHARE_STATE);
+}
+
 static err_t snapshot_begin(void *ctx, const char *tag, const json_t *tables, const char **out,
                             struct fail *fail)
 {
-    return snapshots_begin(directory(ctx), tag, tables, out, fail);
+    reserve_lend(share_of(ctx), RESERVE_HALF);
+    err_t err = snapshots_begin(directory(ctx), tag, tables, out, fail);
+    reserve_take_back(share_of(ctx));
+    return err;
 }
 
 static err_t snapshot_end(void *ctx, const char *path, const json_t *manifest, struct bytes cql,
                           struct bytes schema, const char **out, struct fail *fail)
 {
-    return snapshots_end(directory(ctx), path, manifest, cql, schema, out, fail);
+    reserve_lend(share_of(ctx), RESERVE_HALF);
+    err_t err = snapshots_end(directory(ctx), path, manifest, cql, schema, out, fail);
+    reserve_take_back(share_of(ctx));
+    return err;
 }
 
 static err_t snapshot_remove(void *ctx, const char *path, struct fail *fail)

@@ -9,6 +9,7 @@
 #include "cql/base/list.h"
 #include "server/admin/http.h"
 #include "server/config/config_address.h"
+#include "server/os/log.h"
 #include "server/os/whole_file.h"
 #include "server/run/listener.h"
 #include "server/run/stream.h"
@@ -30,6 +31,10 @@ static const double linger_s = 1;
 struct admin_http {
     struct http_server server;
     char token[2 * TOKEN_BYTES + 1];
+    /* Its file, and the timer that runs while the disk has no room for that. */
+    const char *token_path;
+    ev_timer token_timer;
+    bool token_waits;
     const struct now *now;
     void (*flush)(void *ctx);
     void *ctx;
@@ -58,18 +63,43 @@ struct admin_connection {
 
 /* --- The token -------------------------------------------------------------------------------- */
 
+static err_t write_token(struct admin_http *h, struct fail *fail)
+{
+    struct whole_file f = {.path = h->token_path, .mode = 0600, .is_fleeting = true};
+    err_t err = whole_file_write(&f, arena_printf(fail->arena, "%s\n", h->token), fail);
+    h->token_waits = err != OK;
+    return err;
+}
+
+static void write_token_again(struct ev_loop *ev, ev_timer *w, int events)
+{
+    struct arena a;
+    (void)events;
+    arena_init(&a, 0);
+    if (write_token(container_of(w, struct admin_http, token_timer), &(struct fail){.arena = &a}) ==
+        OK)
+        ev_timer_stop(ev, w);
+    arena_free(&a);
+}
+
 /* A new one at each start: whoever could read the last one's file cannot use it for ever. */
-static err_t write_token(struct admin_http *h, const char *directory, struct arena *a,
-                         struct fail *fail)
+static err_t draw_token(struct admin_http *h, const char *directory, struct arena *a,
+                        struct fail *fail)
 {
     uint8_t random[TOKEN_BYTES];
     if (getrandom(random, sizeof random, 0) != sizeof random)
         return fail_set(fail, ERR_IO, "the system gives no random bytes");
     for (size_t i = 0; i < TOKEN_BYTES; i++)
         snprintf(h->token + 2 * i, 3, "%02x", random[i]);
-    const char *path = arena_cstr(a, arena_printf(a, "%s/admin.token", directory));
-    struct whole_file f = {.path = path, .mode = 0600, .is_fleeting = true};
-    return whole_file_write(&f, arena_printf(a, "%s\n", h->token), fail);
+    h->token_path = arena_cstr(a, arena_printf(a, "%s/admin.token", directory));
+    err_t err = write_token(h, fail);
+    if (err != ERR_DISK_FULL)
+        return err;
+    unlink(h->token_path); /* it is of no use, and has a block */
+    if (write_token(h, fail) != OK)
+        log_warn("admin", "%.*s; until there is room commands that need the token are refused",
+                 BYTES_FMT(fail->message));
+    return OK;
 }
 
 /* --- Connections ------------------------------------------------------------------------------ */
@@ -371,7 +401,7 @@ err_t admin_http_open(const struct config *c, struct admin *admin, const struct 
     if (err == OK)
         err = listen_at(h, c, fail);
     if (err == OK)
-        err = write_token(h, c->directory, arena, fail);
+        err = draw_token(h, c->directory, arena, fail);
     if (err != OK) {
         admin_http_free(h);
         return err;
@@ -383,6 +413,9 @@ err_t admin_http_open(const struct config *c, struct admin *admin, const struct 
 void admin_http_start(struct admin_http *h, struct ev_loop *ev)
 {
     listener_start(&h->listener, ev);
+    ev_timer_init(&h->token_timer, write_token_again, 1, 1);
+    if (h->token_waits)
+        ev_timer_start(ev, &h->token_timer);
     if (h->tls)
         tls_files_watch(h->tls, ev);
 }
@@ -398,6 +431,8 @@ void admin_http_stop(struct admin_http *h)
         return;
     list_for_each_safe(it, tmp, &h->connections)
         connection_end(container_of(it, struct admin_connection, item));
+    if (ev_is_active(&h->token_timer))
+        ev_timer_stop(h->listener.ev, &h->token_timer);
     listener_close(&h->listener);
 }
 

@@ -10,6 +10,7 @@
  *   DIR/internode.key   by which nodes know each other (internode_keys.h)
  *   DIR/cql.sock      for who owns the node (owner_socket.h)
  *   DIR/commitlog/    segments (storage/FORMAT.md)
+ *   DIR/reserve/      blocks for a full disk (storage/reserve.h)
  *   DIR/shards/NNN/   one LMDB environment a shard
  *   DIR/node/         one for what the node is (node_state.h) */
 #ifndef SERVER_RUN_DIRECTORY_H

@@ -49,8 +49,8 @@ static err_t adopt(const char *path, struct store *const *stores, uint32_t count
     return OK;
 }
 
-err_t node_state_open(const char *path, struct store *const *stores, uint32_t count,
-                      struct store **out, struct fail *fail)
+err_t node_state_open(const char *path, struct reserve *reserve, struct store *const *stores,
+                      uint32_t count, struct store **out, struct fail *fail)
 {
     char directory[PATH_BYTES_MAX];
     bool has;
@@ -60,6 +60,7 @@ err_t node_state_open(const char *path, struct store *const *stores, uint32_t co
     struct store_options o = {.shard = SHARD_OF_STATE,
                               .directory = directory,
                               .map_bytes = MAP_BYTES,
+                              .reserve = reserve,
                               .memtable_bytes_max = MEMTABLE_BYTES};
     TRY(shard_fault_open(&o, out, fail));
     err_t err = has_identity(*out, &has);

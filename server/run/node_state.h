@@ -7,10 +7,11 @@
 #include "storage/store.h"
 
 /* Opens the state of the data directory `path`, whose shards have just been opened. *out is for
- * store_state_put() and store_state_get() alone. ERR_CORRUPT comes with one line if the state is
- * damaged, or missing though there is data: such a node is never given a new identity. */
-err_t node_state_open(const char *path, struct store *const *stores, uint32_t count,
-                      struct store **out, struct fail *fail) MUST_USE;
+ * store_state_put() and store_state_get() alone, and uses that share of the reserve, if it is not
+ * NULL. ERR_CORRUPT comes with one line if the state is damaged, or missing though there is data:
+ * such a node is never given a new identity. */
+err_t node_state_open(const char *path, struct reserve *reserve, struct store *const *stores,
+                      uint32_t count, struct store **out, struct fail *fail) MUST_USE;
 
 /* What a node is from its directory's first start on. */
 struct node_identity {

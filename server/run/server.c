@@ -69,6 +69,24 @@ static uint64_t draw(void *unused)
     return random_u64();
 }
 
+/* A start writes a little here and there: until it is over it has the state's share. */
+static void open_room(struct server *s, uint32_t shards)
+{
+    const struct config *c = s->config;
+    struct admin_process process;
+    admin_http_process(c->directory, &process);
+    disk_real_init(&s->room_disk);
+    s->room = room_open(&(struct room_options){
+        .disk = &s->room_disk,
+        .directory = s->directory,
+        .shards = shards,
+        .step_bytes = ROOM_STEP_BYTES,
+        .segment_bytes = c->log.segment_bytes,
+        .reserve_bytes = c->reserve_bytes < 0 ? room_reserve_bytes(shards, process.disk_bytes)
+                                              : (uint64_t)c->reserve_bytes});
+    reserve_lend(room_share(s->room, SHARE_STATE), RESERVE_ALL);
+}
+
 static err_t open_stores(struct server *s, struct store **stores, const char *path, uint32_t count,
                          struct fail *fail)
 {
@@ -80,6 +98,8 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
             .directory = arena_cstr(&s->arena, arena_printf(&s->arena, "%s/shards/%03u", path, i)),
             .map_bytes = s->config->level_map_bytes,
             .pool = s->memtables,
+            .room = s->room,
+            .reserve = room_share(s->room, SHARE_LEVELS),
             .vectors_bytes_max = s->config->vector_index_bytes / count,
             .hash_seed = (uint32_t)random_u64(),
             .take_huge = huge_page_take,
@@ -178,7 +198,9 @@ static err_t keep_features(void *ctx, uint32_t features)
     struct arena arena;
     arena_init(&arena, 512);
     struct fail fail = {.arena = &arena};
+    reserve_lend(room_share(s->room, SHARE_STATE), RESERVE_ALL);
     err_t err = directory_keep_features(s->directory, features, &fail);
+    reserve_take_back(room_share(s->room, SHARE_STATE));
     if (err != OK)
         log_error("control", "%.*s", BYTES_FMT(fail.message));
     arena_free(&arena);
@@ -300,6 +322,9 @@ static void fill_node(struct server *s, const struct directory *d)
         .sync_lag_us = c->commitlog_lag_block_us,
         .purge_period_us = 600ll * 1000000,
         .purge_lag_s = 6 * 3600,
+        .room = s->room,
+        .auto_compact_bytes = 256 << 20,
+        .auto_compact_us = c->auto_compact_us,
         .describe = {.cluster_name = bytes_str(c->cluster_name),
                      .partitioner = bytes_str("Murmur3Partitioner"),
                      .snitch = bytes_str(c->snitch)},
@@ -524,9 +549,11 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
                            .ctx = s};
     bool rolled_back;
     begin_keys(s);
+    open_room(s, d->shards);
     tune_malloc(true);
     TRY(open_stores(s, stores, d->path, d->shards, fail));
-    TRY(node_state_open(d->path, stores, d->shards, &m->state, fail));
+    TRY(node_state_open(d->path, room_share(s->room, SHARE_STATE), stores, d->shards, &m->state,
+                        fail));
     tune_malloc(false);
     TRY(rolled_back_check(d->path, s->config->rolled_back_start, m->state, thread_clocks(),
                           &rolled_back, fail));
@@ -604,6 +631,7 @@ err_t server_start(struct server *s, const struct config *c, struct fail *fail)
                          &s->internode_listener, fail));
     internode_listener_start(s->internode_listener, server_thread_of(s, ENDPOINT_CONTROL)->ev);
     TRY(open_admin(s, fail));
+    reserve_take_back(room_share(s->room, SHARE_STATE));
     struct control *control = &s->machines.control;
     if (control->ready) {
         control->ready_told = true;
@@ -742,6 +770,7 @@ void server_stop(struct server *s)
     machines_free(&s->machines);
     store_close(s->machines.state);
     memtable_pool_free(s->memtables);
+    room_close(s->room);
     for (uint32_t i = 0; i < s->threads_count; i++)
         thread_free(&s->threads[i]);
     free(s->threads);

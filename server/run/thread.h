@@ -82,7 +82,9 @@ struct server {
     struct admin_http *admin_http; /* NULL: off */
     struct memtable_pool *memtables;
     struct uuid directory_id; /* drawn with the directory: a foreign log segment is refused */
-    struct disk disk;
+    /* Of the log, and of the room. */
+    struct disk disk, room_disk;
+    struct room *room;
     struct mono_us alive_due;  /* control's thread: when it notes next that the node is alive */
     struct mono_us start_told; /* to systemd, last; MONO_NEVER: that the start is over */
     int lock_fd;

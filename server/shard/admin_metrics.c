@@ -70,6 +70,24 @@ void admin_metrics(struct shard *s, struct message_admin *m)
     message_reply(&s->out, &m->head, OK);
 }
 
+static int64_t spare_bytes(const struct store_room *r)
+{
+    return (int64_t)r->free_bytes - (int64_t)r->needed_bytes;
+}
+
+/* What is free and needed is told of the shard that is worst off. */
+static void add_room(struct store_room *into, const struct store_room *from)
+{
+    struct store_room was = *into;
+    if (from->lack != was.lack ? from->lack && was.lack != ROOM_DISK_FULL
+                               : !was.needed_bytes || spare_bytes(from) < spare_bytes(&was))
+        *into = *from;
+    into->used_bytes = was.used_bytes + from->used_bytes;
+    into->unused_bytes = was.unused_bytes + from->unused_bytes;
+    into->kept_bytes = was.kept_bytes + from->kept_bytes;
+    into->refused = was.refused + from->refused;
+}
+
 void shard_metrics_add(struct shard_metrics *into, const struct shard_metrics *from)
 {
     if (from->schedule.units || from->repair.commands) {
@@ -88,6 +106,7 @@ void shard_metrics_add(struct shard_metrics *into, const struct shard_metrics *f
     into->store.corrupt_values += from->store.corrupt_values;
     into->store.flushes += from->store.flushes;
     into->store.disk_full |= from->store.disk_full;
+    add_room(&into->store.room, &from->store.room);
     into->hints.hints_delivered += from->hints.hints_delivered;
     into->hints.hints_dropped += from->hints.hints_dropped;
     into->hints.hints_failed += from->hints.hints_failed;

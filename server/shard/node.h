@@ -51,6 +51,12 @@ struct node {
     int64_t purge_period_us;
     /* How old may be what a walk of the purge leaves, so as not to ask for a flush. */
     int64_t purge_lag_s;
+    /* Is shared by the stores and the log; NULL: nobody looks at the disk. */
+    struct room *room;
+    /* A shard's file is compacted when more than half of it, and so many bytes, have been free for
+     * so long; 0: never. */
+    size_t auto_compact_bytes;
+    int64_t auto_compact_us;
     /* Health tells of these two. The node was down for longer than a table with tombstone_gc
      * timeout allows, or its directory was put back from an older copy, and it was told to go on
      * regardless. */
@@ -114,14 +120,17 @@ struct message_purge {
     bool done;
 };
 
-/* VERB_COPY, shard → jobs: a copy of the shard's file or tables, answered when it is done. */
+/* VERB_COPY, shard → jobs: a copy of the shard's file or tables, answered when it has all that
+ * is in the file. */
 struct copy_job;
 struct message_copy {
     struct message head;
+    /* NULL: it has ended, and the store is to shed what it has left. */
     struct copy_job *job;
-    /* The shard may set these while the message is lent (atomic): writes wait for the copy's end,
-     * as of a flush; nobody wants it any more, and it is answered ERR_CANCELLED. */
-    bool urgent, given_up;
+    struct store *store;
+    /* The shard may set this while the message is lent (atomic): nobody wants the copy any more,
+     * and it is answered ERR_CANCELLED. */
+    bool given_up;
     /* Says why it failed. Lent with the message. */
     struct fail *fail;
 };

@@ -890,6 +890,16 @@ static void maybe_hurry_flush(struct shard *s)
         __atomic_store_n(&s->flush.urgent, true, __ATOMIC_RELAXED);
 }
 
+void shard_trim_log(struct shard *s)
+{
+    struct message_trim *t = calloc(1, sizeof *t);
+    ensure(t != NULL);
+    t->head = (struct message){.from = s->id, .to = ENDPOINT_LOG, .verb = VERB_LOG_TRIM};
+    t->shard = s->id;
+    t->flushed_seq = store_flushed_seq(s->store);
+    message_push(&s->out, &t->head);
+}
+
 static void flush_reply(struct sender *sender, struct message *m)
 {
     struct shard *s = container_of(sender, struct shard, flush_sender);
@@ -901,14 +911,8 @@ static void flush_reply(struct sender *sender, struct message *m)
         answer_flushes(s, m->err);
     if (m->err != OK)
         s->flush_retry.us = s->host.now.mono.us + FLUSH_RETRY_US;
-    if (m->err != OK || s->flush_of_copied)
-        return;
-    struct message_trim *t = calloc(1, sizeof *t);
-    ensure(t != NULL);
-    t->head = (struct message){.from = s->id, .to = ENDPOINT_LOG, .verb = VERB_LOG_TRIM};
-    t->shard = s->id;
-    t->flushed_seq = store_flushed_seq(s->store);
-    message_push(&s->out, &t->head);
+    if (m->err == OK && !s->flush_of_copied)
+        shard_trim_log(s);
 }
 
 /* Walks take turns with flushes: both write to the level. */

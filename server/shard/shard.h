@@ -78,8 +78,8 @@ struct shard {
     /* All parts, and those of them that have end_turn() or deadline(), which each turn asks for.
      * Both end with a NULL. */
     struct part *parts[SHARD_PARTS_MAX + 1], *turn_parts[SHARD_PARTS_MAX + 1];
-    /* The number of checks and copies of the shard's file that its parts have under way. No flush
-     * or purge begins meanwhile. */
+    /* The number of jobs of its parts that have the shard's file for themselves, or are about to:
+     * checks, steps that empty ranges, the end of a copy. No other job begins meanwhile. */
     uint32_t file_jobs;
     /* The node's, until they are changed: see settings.def. */
     int64_t stream_bytes_per_s, inter_dc_bytes_per_s, hints_bytes_per_s;
@@ -193,6 +193,8 @@ void shard_count_write(struct shard *s, const struct table *t, uint64_t seq);
 bool shard_write(struct shard *s, struct message *m) MUST_USE;
 /* Serves a VERB_READ now. False if it was answered for its epoch, or waits for a later one. */
 bool shard_read(struct shard *s, struct message_read *r);
+/* Tells the commit log what it may forget. */
+void shard_trim_log(struct shard *s);
 /* Says a line in the node's log, and frees the text. */
 void shard_say(struct shard *s, bool is_error, struct buf *text);
 /* Answers a lent message when a purge walk that begins from now on is over. */

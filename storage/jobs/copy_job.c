@@ -8,7 +8,7 @@
 struct copy_job {
     struct store *store;
     struct kv_copy *copy;
-    uint64_t heals; /* of the store, at the begin */
+    struct room *room;
     bool swaps, done;
     struct level_table only; /* !swaps: the one table that is copied */
     size_t copied;           /* atomic: bytes so far */
@@ -18,22 +18,22 @@ struct copy_job {
 static struct copy_job *copy_begin(struct store *s, const char *directory, struct fail *fail)
 {
     struct kv_copy *copy;
-    if (s->job || s->checking || store_purge_running(s)) {
-        (void)fail_set(fail, ERR_BUSY, "shard %u is being written", s->options.shard);
+    if (s->is_copied) {
+        (void)fail_set(fail, ERR_BUSY, "shard %u is being copied", s->options.shard);
         return NULL;
     }
+    kv_close(s->shed);
+    s->shed = NULL;
     if (kv_copy_begin(s->env, directory, &copy, fail) != OK)
         return NULL;
     struct copy_job *j = calloc(1, sizeof *j);
     ensure(j != NULL);
     *j = (struct copy_job){.store = s,
                            .copy = copy,
-                           .heals = __atomic_load_n(&s->heals, __ATOMIC_RELAXED),
+                           .room = s->options.room,
                            .swaps = directory == NULL,
                            .result.bytes_before = kv_bytes(s->env)};
-    s->checking = true;
-    s->writers++;
-    store_reader_reset(s);
+    s->is_copied = true;
     return j;
 }
 
@@ -42,12 +42,18 @@ struct copy_job *store_compact_begin(struct store *s, struct fail *fail)
     return copy_begin(s, NULL, fail);
 }
 
+static const struct level_table *find_stored(const struct store *s, uint32_t slot,
+                                             const struct uuid *id, uint64_t incarnation)
+{
+    const struct level_table *t = catalogue_find(&s->tables, slot);
+    return t && t->incarnation == incarnation && memcmp(&t->id, id, sizeof *id) == 0 ? t : NULL;
+}
+
 struct copy_job *store_table_copy_begin(struct store *s, const struct table *t,
                                         const char *directory, struct fail *fail)
 {
-    const struct level_table *stored = catalogue_find(&s->tables, t->slot);
-    if (!stored || stored->incarnation != t->incarnation ||
-        memcmp(&stored->id, &t->id, sizeof t->id) != 0) {
+    const struct level_table *stored = find_stored(s, t->slot, &t->id, t->incarnation);
+    if (!stored) {
         (void)fail_set(fail, ERR_NOT_FOUND, "nothing of the table is stored in shard %u",
                        s->options.shard);
         return NULL;
@@ -56,7 +62,6 @@ struct copy_job *store_table_copy_begin(struct store *s, const struct table *t,
     if (j == NULL)
         return NULL;
     j->only = *stored;
-    j->only.tree_leaves = 0; /* the hash trees stay behind */
     kv_copy_only(j->copy, stored->kv_slot);
     return j;
 }
@@ -65,10 +70,12 @@ struct copy_job *store_table_copy_begin(struct store *s, const struct table *t,
 static err_t finish_table(struct copy_job *j)
 {
     struct kv_txn *txn;
+    struct level_table record = j->only;
+    record.tree_leaves = 0; /* the hash trees stay behind */
     TRY(kv_write_begin(kv_copy_env(j->copy), &txn));
     err_t err = store_format_put(txn, j->store->options.shard, j->store->hash_seed);
     if (err == OK)
-        err = level_table_put(txn, &j->only);
+        err = level_table_put(txn, &record);
     if (err == OK)
         return kv_write_commit(txn);
     kv_write_abort(txn);
@@ -83,8 +90,12 @@ void copy_job_progress(const struct copy_job *j, size_t *bytes, size_t *total)
 
 err_t copy_job_step(struct copy_job *j, size_t bytes_max, bool *done, struct fail *fail)
 {
-    bool copied = j->done;
-    err_t err = copied ? OK : kv_copy_step(j->copy, bytes_max, &copied);
+    bool copied = false;
+    if (j->room && !j->done && room_spare_bytes(j->room) == 0)
+        return fail_set(fail, ERR_DISK_FULL,
+                        "copying shard %u: no space is left on the disk but what writes need",
+                        j->store->options.shard);
+    err_t err = kv_copy_step(j->copy, bytes_max, &copied);
     if (err == OK && copied && !j->done && !j->swaps)
         err = finish_table(j);
     j->done = copied && err == OK;
@@ -92,41 +103,65 @@ err_t copy_job_step(struct copy_job *j, size_t bytes_max, bool *done, struct fai
     *done = j->done;
     if (err != OK)
         return fail_set(fail, err, "copying shard %u: %s: %s", j->store->options.shard,
-                        err_name(err), kv_error_text(j->store->env));
+                        err_name(err), err_text(err));
     return OK;
+}
+
+bool store_copy_may_end(const struct store *s)
+{
+    return !s->job && !s->checking && !store_purge_running(s);
 }
 
 /* The copy becomes the store's environment. */
 static err_t swap(struct store *s, struct copy_job *j)
 {
-    if (__atomic_load_n(&s->heals, __ATOMIC_RELAXED) != j->heals)
-        return ERR_BUSY;
-    /* The node's state may have been put since. */
-    TRY(kv_copy_slot_again(j->copy, LEVEL_META_SLOT));
     store_reader_close(s);
     err_t err = kv_copy_swap(j->copy, &s->env);
     err_t reader_err = kv_reader_new(s->env, &s->reader);
     ensure(reader_err == OK); /* one of 16 places, of which this one was just freed */
+    s->room.commit = 0;       /* the new file counts its own */
     return err;
 }
 
-err_t store_copy_end(struct store *s, struct copy_job *j, struct copy_result *out,
+static err_t finish(struct store *s, struct copy_job *j)
+{
+    bool done;
+    ensure(store_copy_may_end(s));
+    TRY(kv_copy_step(j->copy, 0, &done));
+    if (j->swaps)
+        return swap(s, j);
+    const struct level_table *t = find_stored(s, j->only.slot, &j->only.id, j->only.incarnation);
+    if (t == NULL || t->kv_slot != j->only.kv_slot)
+        return ERR_BUSY;
+    if (memcmp(t, &j->only, sizeof *t) == 0)
+        return OK;
+    j->only = *t;
+    return finish_table(j);
+}
+
+err_t store_copy_end(struct store *s, struct copy_job *j, bool wanted, struct copy_result *out,
                      struct fail *fail)
 {
-    ensure(s->checking && j->store == s);
-    err_t err = OK;
-    store_reader_reset(s);
-    if (j->done && j->swaps)
-        err = swap(s, j);
-    j->result.bytes_after = j->done && !j->swaps ? kv_copy_bytes(j->copy) : kv_bytes(s->env);
-    kv_copy_end(j->copy);
-    s->checking = false;
-    s->writers--;
+    ensure(s->is_copied && j->store == s);
+    err_t err = wanted && j->done ? finish(s, j) : OK;
+    bool stays = wanted && j->done && !j->swaps && err == OK;
+    j->result.bytes_after = stays ? kv_copy_bytes(j->copy) : kv_bytes(s->env);
+    s->shed = kv_copy_end(j->copy, stays);
+    s->is_copied = false;
     if (out)
         *out = j->result;
     if (err != OK)
-        (void)fail_set(fail, err, "compacting shard %u: %s: %s", s->options.shard, err_name(err),
-                       kv_error_text(s->env));
+        (void)fail_set(fail, err, "copying shard %u: %s: %s", s->options.shard, err_name(err),
+                       err_text(err));
     free(j);
     return err;
+}
+
+bool store_shed_step(struct store *s)
+{
+    if (s->shed && !kv_shed(s->shed))
+        return false;
+    kv_close(s->shed);
+    s->shed = NULL;
+    return true;
 }

@@ -1,8 +1,9 @@
 /* Jobs that read a shard's whole level once: one rewrites its file without free pages (nodetool
  * compact), the other copies a table out of it for a snapshot.
  *
- * Both begin and end on the shard's thread and are stepped on any one thread. No flush begins
- * meanwhile. What is only in the memtable is not copied: flush before. A job may be given up at any
+ * Both begin and end on the shard's thread and are stepped on any one thread. Flushes and
+ * other jobs go on meanwhile, and the copy follows what they write: it is of the moment at which it
+ * ends. What is only in the memtable then is not copied. A job may be given up at any
  * time by ending it, and a process that is killed leaves the file that was there before, or the
  * whole new one. */
 #ifndef STORAGE_JOBS_COPY_JOB_H
@@ -13,8 +14,8 @@
 struct copy_job;
 
 /* Begins to rewrite the file: free pages go back to the disk, and entries lie in order. It needs as
- * much free disk as there is data. Returns NULL with fail: ERR_BUSY while a flush, purge, check or
- * copy runs, or ERR_IO. */
+ * much free disk as there is data. Returns NULL with fail: ERR_BUSY while another copy is made, or
+ * ERR_IO. */
 struct copy_job *store_compact_begin(struct store *s, struct fail *fail);
 
 /* Begins to copy one table into a directory, which is made; its parent must be there. The copy is
@@ -26,17 +27,25 @@ struct copy_job *store_table_copy_begin(struct store *s, const struct table *t,
 
 /* Tells about how many bytes were copied so far, and are to be in all. Any thread may ask. */
 void copy_job_progress(const struct copy_job *j, size_t *bytes, size_t *total);
-/* Copies about bytes_max. *done is set by the last step. */
+/* Copies what was written since the last step, and about bytes_max more. *done: the copy has all
+ * that there is now; further steps keep it so. ERR_DISK_FULL also where memtables need the room. */
 err_t copy_job_step(struct copy_job *j, size_t bytes_max, bool *done, struct fail *fail) MUST_USE;
 
 /* The sizes of the level, and of the new file or the copy. */
 struct copy_result {
     size_t bytes_before, bytes_after;
 };
-/* Frees the job. If its last step is done, the new file takes the place of the old one. ERR_BUSY:
- * an entry was healed meanwhile, so nothing was changed, and the work is to begin anew. out may be
- * NULL. */
-err_t store_copy_end(struct store *s, struct copy_job *j, struct copy_result *out,
+/* True if no other job has its turn, so that a copy which is done can end. */
+bool store_copy_may_end(const struct store *s);
+/* Frees the job, and gives it up unless it is `wanted` and done. Then store_copy_may_end() must be
+ * true; what was written since the last step is copied, and the new file takes the place of the old
+ * one. ERR_BUSY: the table was dropped or truncated meanwhile, and nothing is left of the copy. out
+ * may be NULL. */
+err_t store_copy_end(struct store *s, struct copy_job *j, bool wanted, struct copy_result *out,
                      struct fail *fail) MUST_USE;
+/* Gives back some blocks of the file that a copy has left, the old one or its own; true if there
+ * are no more. Any one thread may, until the next copy begins: that gives back all at once, and so
+ * does store_close(). */
+bool store_shed_step(struct store *s);
 
 #endif

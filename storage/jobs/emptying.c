@@ -292,7 +292,9 @@ static err_t step(struct emptying *e, uint64_t work_max, bool *done)
 err_t emptying_step(struct emptying *e, int64_t budget_us, bool *done, struct fail *fail)
 {
     uint64_t work_max = (uint64_t)(budget_us > 0 ? budget_us : 0) / ENTRY_US;
+    reserve_lend(e->store->options.reserve, RESERVE_HALF);
     err_t err = step(e, work_max < WORK_MIN ? WORK_MIN : work_max, done);
+    reserve_take_back(e->store->options.reserve);
     if (err == OK)
         return OK;
     forget_position(e); /* nothing of this step is stored */

@@ -20,8 +20,9 @@
 
 #include <stdlib.h>
 
-/* Of a table that is emptied in pieces: so much that the list of the freed pages fits into one. */
-enum { PIECE_BYTES = 512 << 10 };
+/* A larger table is emptied in pieces, beside flushes. Where room lacks pieces are so small that
+ * the list of the freed pages fits into one. */
+enum { AT_ONCE_BYTES = 64 << 20, PIECE_BYTES = 4 << 20, SMALL_PIECE_BYTES = 512 << 10 };
 
 enum flush_phase { FLUSH_TABLES, FLUSH_COPIED, FLUSH_MERGE, FLUSH_DONE };
 
@@ -55,6 +56,11 @@ struct flush_job {
     uint64_t corrupt_values,
         work_scale; /* a transaction that was too big halves the next: 1, 2, 4 … */
     bool in_pieces; /* there was no room to empty a table at once */
+    /* Of large tables it is to empty so much more, and has left some. */
+    int64_t release_bytes;
+    bool leaves_some;
+    /* NULL unless rows may use it: they are few, or keep dropped ones in the log. */
+    struct reserve *reserve;
 };
 
 static void progress_copy(struct progress *to, const struct progress *from)
@@ -139,11 +145,13 @@ static err_t keep_one(struct progress *p, struct kv_txn *txn, uint32_t slot)
 
 /* To free a table's pages at once LMDB needs room for their list, in one place. Where that lacks
  * the table goes piece by piece first; *is_small once the rest may go at once. */
-static err_t cut_one(const struct flush_job *j, struct kv_txn *txn, const struct level_table *t,
+static err_t cut_one(struct flush_job *j, struct kv_txn *txn, const struct level_table *t,
                      bool *is_small)
 {
-    *is_small = !j->in_pieces || kv_slot_bytes(txn, t->kv_slot) <= PIECE_BYTES;
-    return *is_small ? OK : kv_slot_cut(txn, t->kv_slot, PIECE_BYTES);
+    size_t piece = j->in_pieces ? SMALL_PIECE_BYTES : PIECE_BYTES;
+    *is_small = kv_slot_bytes(txn, t->kv_slot) <= (j->in_pieces ? piece : AT_ONCE_BYTES);
+    j->release_bytes -= (int64_t)piece;
+    return *is_small ? OK : kv_slot_cut(txn, t->kv_slot, piece);
 }
 
 /* Empties one that was kept, and is not wanted any more; its kv slot stays taken until the job
@@ -155,6 +163,10 @@ static err_t release_one(struct flush_job *j, struct progress *p, struct kv_txn 
         struct level_table t = p->tables.kept[i];
         if (kept_list_has(&j->keep, &t))
             continue;
+        if (j->release_bytes <= 0 && kv_slot_bytes(txn, t.kv_slot) > AT_ONCE_BYTES) {
+            j->leaves_some = true;
+            continue;
+        }
         TRY(cut_one(j, txn, &t, &is_small));
         if (!is_small)
             return OK;
@@ -176,7 +188,7 @@ static err_t empty_one(struct flush_job *j, struct progress *p, struct kv_txn *t
         if (!t || !needs_emptying(j->schema, t))
             continue;
         const struct table *table = flush_live_table(j->schema, t);
-        if (kept_list_has(&j->keep, t)) {
+        if (kept_list_has(&j->keep, t) || kv_slot_bytes(txn, t->kv_slot) > AT_ONCE_BYTES) {
             TRY(keep_one(p, txn, t->slot));
             continue;
         }
@@ -407,22 +419,44 @@ static err_t copied_some(struct flush_job *j, struct progress *p, struct kv_txn 
     return OK;
 }
 
-static err_t flush_some(struct flush_job *j, struct progress *p, uint64_t work_max)
+static err_t put_flushed(struct kv_txn *txn, uint64_t flushed_seq)
+{
+    uint8_t seq[8];
+    store_be64(seq, flushed_seq);
+    return level_meta_put(txn, bytes_str(STORE_KEY_FLUSHED), bytes_of(seq, sizeof seq));
+}
+
+/* What frees pages may use the reserve, so no row is in its transaction. The last one writes
+ * something in any case: LMDB lets no transaction use what the one before has freed. */
+static err_t empty_some(struct flush_job *j, struct progress *p)
 {
     struct kv_txn *txn;
     TRY(store_write_begin(j->store, &txn));
-    err_t err = OK;
+    reserve_lend(j->store->options.reserve, RESERVE_ALL);
+    err_t err = empty_one(j, p, txn);
+    if (err == OK && p->phase != FLUSH_TABLES && j->memtable)
+        err = put_flushed(txn, j->store->flushed_seq);
+    if (err == OK)
+        err = kv_write_commit(txn);
+    else
+        kv_write_abort(txn);
+    reserve_take_back(j->store->options.reserve);
+    return err;
+}
+
+static err_t flush_some(struct flush_job *j, struct progress *p, uint64_t work_max)
+{
     if (p->phase == FLUSH_TABLES)
-        err = empty_one(j, p, txn);
-    if (err == OK && p->phase == FLUSH_COPIED)
+        return empty_some(j, p);
+    struct kv_txn *txn;
+    TRY(store_write_begin(j->store, &txn));
+    err_t err = OK;
+    if (p->phase == FLUSH_COPIED)
         err = copied_some(j, p, txn, work_max);
     if (err == OK && p->phase == FLUSH_MERGE)
         err = merge_some(j, p, txn, work_max);
-    if (err == OK && p->phase == FLUSH_DONE && j->memtable) {
-        uint8_t seq[8];
-        store_be64(seq, j->freeze_seq);
-        err = level_meta_put(txn, bytes_str(STORE_KEY_FLUSHED), bytes_of(seq, sizeof seq));
-    }
+    if (err == OK && p->phase == FLUSH_DONE && j->memtable)
+        err = put_flushed(txn, j->freeze_seq);
     if (err != OK) {
         kv_write_abort(txn);
         return err;
@@ -441,7 +475,9 @@ err_t flush_job_step(struct flush_job *j, int64_t budget_us, bool *done, struct 
         if (work_max < WORK_MIN)
             work_max = WORK_MIN;
         progress_copy(&p, &j->progress);
+        reserve_lend(j->reserve, RESERVE_HALF);
         err = flush_some(j, &p, work_max);
+        reserve_take_back(j->reserve);
         if (err != OK)
             large_cut(&j->large, large);
         again = true;
@@ -502,7 +538,10 @@ static struct flush_job *job_begin(struct store *s, int64_t now_s)
     s->copying = buf_bytes(&j->copied);
     s->copied = s->copied_spare;
     s->copied_spare = (struct buf){0};
-    struct progress first = {.phase = FLUSH_TABLES, .tables = s->tables};
+    j->release_bytes = 1;
+    s->releases_more = false;
+    struct progress first = {.phase = store_tables_to_empty(s) ? FLUSH_TABLES : FLUSH_COPIED,
+                             .tables = s->tables};
     progress_copy(&j->progress, &first);
     s->job = j;
     s->writers++;
@@ -512,8 +551,8 @@ static struct flush_job *job_begin(struct store *s, int64_t now_s)
 
 struct flush_job *store_flush_copied(struct store *s, struct now now)
 {
-    if (s->copied.n < s->options.copied_bytes || s->job || !s->schema || s->checking ||
-        store_purge_running(s))
+    if ((s->copied.n < s->options.copied_bytes && !s->releases_more) || s->job || !s->schema ||
+        s->checking || store_purge_running(s))
         return NULL;
     return job_begin(s, wall_s(now.wall));
 }
@@ -540,6 +579,10 @@ struct flush_job *store_flush_begin(struct store *s, struct now now)
     struct flush_job *j = job_begin(s, s->frozen_s);
     j->memtable = s->frozen;
     j->freeze_seq = s->frozen_seq;
+    if (s->flushed_seq < s->lost_seq ||
+        reserve_is_enough(s->options.reserve, memtable_bytes(s->frozen)))
+        j->reserve = s->options.reserve;
+    j->release_bytes += 2 * (int64_t)memtable_bytes(s->frozen);
     memtable_pool_flush(s->pool, s->member);
     return j;
 }
@@ -593,6 +636,7 @@ void store_flush_end(struct store *s, struct flush_job *j, err_t err)
     j->progress.tables = (struct catalogue){0};
     catalogue_count_slots(&s->tables);
     s->to_empty = store_tables_to_empty(s);
+    s->is_releasing = s->to_empty && j->leaves_some;
     store_indexes_look(s);
     store_upkeep_look(s);
     store_count_mortal(s, &j->mortal);

@@ -422,7 +422,9 @@ err_t purge_job_step(struct purge_job *j, int64_t budget_us, bool *done, struct 
     uint64_t work_max = (uint64_t)(budget_us > 0 ? budget_us : 0) / ENTRY_US;
     /* A failed step has changed nothing in the level but may have moved the position: then some is
      * purged by the next walk. */
+    reserve_lend(j->store->options.reserve, RESERVE_HALF);
     err_t err = purge_step(j, work_max < WORK_MIN ? WORK_MIN : work_max, done);
+    reserve_take_back(j->store->options.reserve);
     if (err != OK)
         return fail_set(fail, err, "purge of shard %u: %s: %s", j->store->options.shard,
                         err_name(err), kv_error_text(j->store->env));

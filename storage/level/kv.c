@@ -150,7 +150,7 @@ static void note_commit(struct kv_env *e, uint64_t content)
     (void)!pwrite(e->lock_fd, note, sizeof note, 0);
 }
 
-static uint64_t last_commit(struct kv_env *e)
+uint64_t kv_last_commit(const struct kv_env *e)
 {
     MDB_envinfo info;
     return mdb_env_info(e->env, &info) == 0 ? info.me_last_txnid : 0;
@@ -163,7 +163,7 @@ static int make_metas_durable(struct kv_env *e)
 {
     enum { META_BYTES = 512 }; /* one sector: more than LMDB uses */
     uint8_t note[8], meta[META_BYTES];
-    uint64_t last = last_commit(e);
+    uint64_t last = kv_last_commit(e);
     ssize_t noted = pread(e->lock_fd, note, sizeof note, 0);
     if (noted == sizeof note ? load_be64(note) == last + 1 : noted == 0 && last == 0)
         return 0;
@@ -368,6 +368,11 @@ size_t kv_bytes(const struct kv_env *e)
     return (info.me_last_pgno + 1) * st.ms_psize;
 }
 
+size_t kv_map_bytes(const struct kv_env *e)
+{
+    return e->map_bytes;
+}
+
 err_t kv_reader_new(struct kv_env *e, struct kv_txn **out)
 {
     MDB_txn *txn;
@@ -405,7 +410,7 @@ void kv_reader_free(struct kv_txn *t)
     free(t);
 }
 
-static size_t slots_bytes(struct kv_txn *t)
+size_t kv_slots_bytes(struct kv_txn *t)
 {
     size_t bytes = 0;
     for (uint32_t slot = 0; slot < t->env->slots_max; slot++)
@@ -421,7 +426,7 @@ err_t kv_write_begin(struct kv_env *e, struct kv_txn **out)
     ensure(t != NULL);
     *t = (struct kv_txn){.env = e, .txn = txn, .is_writer = true};
     if (kv_bytes(e) + RESERVE_BYTES > e->map_bytes) {
-        size_t bytes = slots_bytes(t);
+        size_t bytes = kv_slots_bytes(t);
         t->bytes_max = bytes > e->map_bytes ? bytes : e->map_bytes;
     }
     *out = t;
@@ -431,14 +436,14 @@ err_t kv_write_begin(struct kv_env *e, struct kv_txn **out)
 err_t kv_write_commit(struct kv_txn *t)
 {
     struct kv_env *e = t->env;
-    if (t->bytes_max && slots_bytes(t) > t->bytes_max) {
+    if (t->bytes_max && kv_slots_bytes(t) > t->bytes_max) {
         kv_write_abort(t);
         return kv_translate(e, MDB_MAP_FULL);
     }
     note_commit(e, 0);
     err_t err = kv_translate(e, mdb_txn_commit(t->txn));
     if (err == OK)
-        note_commit(e, last_commit(e) + 1);
+        note_commit(e, kv_last_commit(e) + 1);
     for (size_t i = 0; i < t->created_count && err == OK; i++)
         __atomic_store_n(&e->dbi[t->created[i].slot], t->created[i].dbi, __ATOMIC_RELEASE);
     free(t->created);
@@ -460,6 +465,7 @@ err_t kv_slot_create(struct kv_txn *t, uint32_t slot)
         return OK;
     if (slot >= t->env->slots_max)
         return ERR_FULL;
+    kv_note(t->env, slot, BYTES_NULL);
     char name[16];
     snprintf(name, sizeof name, "s%u", slot);
     TRY(kv_translate(t->env, mdb_dbi_open(t->txn, name, MDB_CREATE, &dbi)));
@@ -472,6 +478,7 @@ err_t kv_slot_create(struct kv_txn *t, uint32_t slot)
 err_t kv_slot_empty(struct kv_txn *t, uint32_t slot)
 {
     MDB_dbi dbi;
+    kv_note(t->env, slot, BYTES_NULL);
     return slot_dbi(t, slot, &dbi) ? kv_translate(t->env, mdb_drop(t->txn, dbi, 0)) : OK;
 }
 
@@ -490,6 +497,7 @@ err_t kv_slot_cut(struct kv_txn *t, uint32_t slot, size_t bytes)
         if (rc != 0)
             break;
         cut += key.mv_size + value.mv_size + NODE_BYTES;
+        kv_note(t->env, slot, of_val(&key));
         rc = mdb_cursor_del(cursor, 0);
     }
     mdb_cursor_close(cursor);
@@ -534,6 +542,7 @@ err_t kv_put(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes val
 {
     MDB_dbi dbi;
     ensure(slot_dbi(t, slot, &dbi));
+    kv_note(t->env, slot, key);
     MDB_val k = val_of(key), v = {value.n, NULL};
     int rc = mdb_put(t->txn, dbi, &k, &v, MDB_RESERVE);
     if (rc != MDB_SUCCESS)
@@ -554,6 +563,7 @@ err_t kv_append(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes 
 {
     MDB_dbi dbi;
     ensure(slot_dbi(t, slot, &dbi));
+    kv_note(t->env, slot, key);
     MDB_val k = val_of(key), v = val_of(value);
     return kv_translate(t->env, mdb_put(t->txn, dbi, &k, &v, MDB_APPEND));
 }
@@ -573,6 +583,7 @@ err_t kv_del(struct kv_txn *t, uint32_t slot, struct bytes key)
     MDB_dbi dbi;
     if (!slot_dbi(t, slot, &dbi))
         return ERR_NOT_FOUND;
+    kv_note(t->env, slot, key);
     MDB_val k = val_of(key);
     return kv_translate(t->env, mdb_del(t->txn, dbi, &k, NULL));
 }

@@ -44,11 +44,16 @@ void kv_close(struct kv_env *e);
 const char *kv_error_text(const struct kv_env *e);
 /* Returns the bytes of the file's used part. */
 size_t kv_bytes(const struct kv_env *e);
+/* Returns the most that the pages of all slots may take. */
+size_t kv_map_bytes(const struct kv_env *e);
+/* Returns a number that each commit raises. */
+uint64_t kv_last_commit(const struct kv_env *e);
 
 /* --- A copy without free pages --- */
 
-/* A copy of a snapshot of the environment, made in pieces while nobody else commits to it. Any one
- * thread may work on it, but for kv_copy_swap(). */
+/* A copy of the environment, made in pieces while others commit to it: after each step it is
+ * exactly what the environment was at one commit, as far as it has come. An environment has one
+ * copy at a time, at which one thread at a time may work. */
 struct kv_copy;
 /* Begins a copy into the directory `to`, which is made and must have no data.mdb; NULL: into one
  * inside the environment's own, for kv_copy_swap(). */
@@ -58,18 +63,21 @@ err_t kv_copy_begin(struct kv_env *e, const char *to, struct kv_copy **out,
 void kv_copy_only(struct kv_copy *c, uint32_t slot);
 /* Returns the copy itself, for what is to be put into it besides, between steps. */
 struct kv_env *kv_copy_env(const struct kv_copy *c);
-/* Copies about bytes_max, durably. After ERR_DISK_FULL the copy is to be ended. */
+/* Copies what was written since the last step, and about bytes_max more, durably. Once it is *done
+ * further steps do the first only. After an error the copy is to be ended. */
 err_t kv_copy_step(struct kv_copy *c, size_t bytes_max, bool *done) MUST_USE;
 /* Returns the bytes of the copy so far. */
 size_t kv_copy_bytes(const struct kv_copy *c);
-/* Copies a slot anew, as it is now, after the last step. */
-err_t kv_copy_slot_again(struct kv_copy *c, uint32_t slot) MUST_USE;
-/* Puts the copy in the place of the original, which is closed, after the last step of a copy with
- * `to` NULL. All readers and cursors of *e must be freed. A crash leaves the one or the other, both
- * whole; an error leaves *e as it was. */
+/* Puts the copy in the place of the original, after a last step of a copy with
+ * `to` NULL that nothing was written after. All readers and cursors of *e must be freed. A crash
+ * leaves the one or the other, both whole; an error leaves *e as it was. */
 err_t kv_copy_swap(struct kv_copy *c, struct kv_env **e) MUST_USE;
-/* Frees the copy in any case. What was not finished or swapped is removed. */
-void kv_copy_end(struct kv_copy *c);
+/* Frees the copy in any case. Unless it was swapped or `stays` its files are removed. Returns the
+ * environment that has lost its name, the original or the copy, or NULL. The caller closes it. */
+struct kv_env *kv_copy_end(struct kv_copy *c, bool stays) MUST_USE;
+/* Gives some of its blocks back: to close a large one at once takes long. True if it may be closed
+ * now. */
+bool kv_shed(struct kv_env *e);
 /* Removes what a copy inside the directory has left there when the process was killed. */
 void kv_copy_remove_rests(const char *directory);
 
@@ -126,6 +134,8 @@ err_t kv_slot_cut(struct kv_txn *t, uint32_t slot, size_t bytes) MUST_USE;
 
 /* Returns the bytes of the slot's pages; 0: there is no such slot. O(1). */
 size_t kv_slot_bytes(struct kv_txn *t, uint32_t slot);
+/* Returns the same of all slots. O(slots_max). */
+size_t kv_slots_bytes(struct kv_txn *t);
 
 /* --- Entries --- */
 

@@ -2,7 +2,13 @@
  *
  * LMDB's own compacting copy writes all at once under one reader; this one goes key by key, in
  * transactions of the caller's size, so that other work has its turn. Keys come in order, so the
- * copy is appended to: its pages are full and nothing is left free. */
+ * copy is appended to: its pages are full and nothing is left free.
+ *
+ * A reader that lasted for the whole copy would keep every page that is changed meanwhile from
+ * being used again. So each step has its own, and writers note the keys that they change in what is
+ * copied already. A step first makes these equal, then goes on. That is as much work as the writers
+ * had, so a copy comes to its end however fast they are. What is noted is only where to look: a
+ * transaction that is aborted does no harm. */
 #include "storage/level/kv_priv.h"
 
 #include <errno.h>
@@ -14,13 +20,21 @@
 
 #define INSIDE "compact"
 
+/* Of one transaction that makes entries equal: LMDB keeps the memory of the largest. */
+enum { CHANGES_MAX = 1024 };
+enum { SHED_BYTES = 32 << 20 };
+
 struct kv_copy {
     struct kv_env *from, *to;
-    struct kv_txn *reader;   /* of `from` */
-    uint32_t slot, end;      /* the one in hand, or the next; the copy is done at `end` */
+    struct kv_txn *reader; /* of `from`; reset between steps */
+    /* The slots are first … end - 1; `slot` is the one in hand, or the next. */
+    uint32_t first, slot, end;
     uint8_t key[KV_KEY_MAX]; /* the last one copied of it */
     size_t key_bytes;        /* 0: none yet */
-    bool done, swapped, keep;
+    /* { slot(be32) key(lstr) }, with an empty key for a whole slot: those that writers add to, and
+     * those of the step in hand. */
+    struct buf notes, taken;
+    bool is_noted, done, is_inside;
     char directory[KV_PATH_BYTES + 16];
 };
 
@@ -42,19 +56,13 @@ void kv_copy_remove_rests(const char *directory)
     remove_files(path);
 }
 
-static err_t reader_begin(struct kv_env *e, struct kv_txn **out)
-{
-    TRY(kv_reader_new(e, out));
-    return kv_reader_renew(*out);
-}
-
 err_t kv_copy_begin(struct kv_env *e, const char *to, struct kv_copy **out, struct fail *fail)
 {
     struct kv_copy *c = calloc(1, sizeof *c);
     ensure(c != NULL);
     c->from = e;
     c->end = e->slots_max;
-    c->keep = to != NULL;
+    c->is_inside = to == NULL;
     if (to)
         snprintf(c->directory, sizeof c->directory, "%s", to);
     else
@@ -73,12 +81,12 @@ err_t kv_copy_begin(struct kv_env *e, const char *to, struct kv_copy **out, stru
                            .open_max = e->open_max};
     err_t err = kv_open(&o, &c->to, fail);
     if (err == OK) {
-        err = reader_begin(e, &c->reader);
+        err = kv_reader_new(e, &c->reader);
         if (err != OK)
             fail_set(fail, err, "%s: %s", e->directory, kv_error_text(e));
     }
     if (err != OK) {
-        kv_copy_end(c);
+        kv_close(kv_copy_end(c, false));
         return err;
     }
     *out = c;
@@ -93,7 +101,7 @@ size_t kv_copy_bytes(const struct kv_copy *c)
 void kv_copy_only(struct kv_copy *c, uint32_t slot)
 {
     ensure(c->slot == 0 && c->key_bytes == 0 && slot < c->end);
-    c->slot = slot;
+    c->first = c->slot = slot;
     c->end = slot + 1;
 }
 
@@ -102,27 +110,110 @@ struct kv_env *kv_copy_env(const struct kv_copy *c)
     return c->to;
 }
 
-/* Copies keys of the slot in hand from the one after c->key on; *end: all. */
-static err_t copy_slot(struct kv_copy *c, struct kv_txn *to, struct kv_txn *from, size_t bytes_max,
-                       size_t *bytes, bool *end)
+void kv_copy_note(struct kv_copy *c, uint32_t slot, struct bytes key)
+{
+    if (slot < c->first || slot >= c->end)
+        return;
+    buf_be32(&c->notes, slot);
+    buf_lstr(&c->notes, key);
+}
+
+/* While it has the write transaction nobody else writes: the notes are those of all that the reader
+ * sees, and later ones will be noted anew. */
+static err_t take_notes(struct kv_copy *c)
+{
+    struct kv_txn *alone;
+    TRY(kv_write_begin(c->from, &alone));
+    struct buf empty = c->taken;
+    empty.n = 0;
+    c->taken = c->notes;
+    c->notes = empty;
+    c->from->copy = c;
+    c->is_noted = true;
+    err_t err = kv_reader_renew(c->reader);
+    kv_write_abort(alone);
+    return err;
+}
+
+static void end_notes(struct kv_copy *c)
+{
+    struct kv_txn *alone;
+    if (!c->is_noted)
+        return;
+    err_t err = kv_write_begin(c->from, &alone); /* if it fails nobody else can write either */
+    c->from->copy = NULL;
+    c->is_noted = false;
+    if (err == OK)
+        kv_write_abort(alone);
+}
+
+static bool is_copied(const struct kv_copy *c, uint32_t slot, struct bytes key)
+{
+    return slot < c->slot ||
+           (slot == c->slot && bytes_compare(key, bytes_of(c->key, c->key_bytes)) <= 0);
+}
+
+/* Makes the slot, if the original has it, and a cursor on its first entry behind `after`. */
+static err_t open_slot(struct kv_copy *c, struct kv_txn *to, uint32_t slot, struct bytes after,
+                       struct kv_cursor **cursor, struct bytes *key, struct bytes *value)
 {
     static const uint8_t least[1];
-    struct bytes last = bytes_of(c->key, c->key_bytes), key, value;
-    struct kv_cursor *cursor;
-    *end = true;
-    err_t err = kv_cursor_new(from, c->slot, &cursor);
-    if (err != OK)
-        return err == ERR_NOT_FOUND ? OK : err;
-    err = kv_slot_create(to, c->slot);
-    if (err == OK)
-        err = kv_seek(cursor, last.n ? last : bytes_of(least, sizeof least), &key, &value);
-    if (err == OK && bytes_equal(key, last))
-        err = kv_next(cursor, &key, &value);
-    while (err == OK) {
-        if (*bytes >= bytes_max) {
-            *end = false;
-            break;
-        }
+    TRY(kv_cursor_new(c->reader, slot, cursor));
+    TRY(kv_slot_create(to, slot));
+    TRY(kv_seek(*cursor, after.n ? after : bytes_of(least, sizeof least), key, value));
+    return bytes_equal(*key, after) ? kv_next(*cursor, key, value) : OK;
+}
+
+/* A slot that was emptied, or made, has little in it. */
+static err_t copy_slot_again(struct kv_copy *c, struct kv_txn *to, uint32_t slot)
+{
+    struct kv_cursor *cursor = NULL;
+    struct bytes key, value;
+    TRY(kv_slot_empty(to, slot));
+    err_t err = open_slot(c, to, slot, bytes_str(""), &cursor, &key, &value);
+    while (err == OK && is_copied(c, slot, key)) {
+        err = kv_append(to, slot, key, value);
+        if (err == OK)
+            err = kv_next(cursor, &key, &value);
+    }
+    kv_cursor_free(cursor);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+static err_t copy_entry_again(struct kv_copy *c, struct kv_txn *to, uint32_t slot, struct bytes key)
+{
+    struct bytes value;
+    err_t err = kv_get(c->reader, slot, key, &value);
+    if (err == OK) {
+        TRY(kv_slot_create(to, slot));
+        return kv_put(to, slot, key, value);
+    }
+    if (err == ERR_NOT_FOUND)
+        err = kv_del(to, slot, key);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+static err_t catch_up(struct kv_copy *c, struct kv_txn *to, struct cur *notes)
+{
+    for (uint64_t count = 0;
+         !cur_at_end(notes) && kv_write_pages(to) < CHANGES_MAX && count < 16 * CHANGES_MAX;) {
+        uint32_t slot = cur_be32(notes);
+        struct bytes key = cur_lstr(notes);
+        if (!is_copied(c, slot, key))
+            continue;
+        TRY(key.n ? copy_entry_again(c, to, slot, key) : copy_slot_again(c, to, slot));
+        count++;
+    }
+    return OK;
+}
+
+/* Goes on with the slot in hand, and leaves it at its end. */
+static err_t copy_slot(struct kv_copy *c, struct kv_txn *to, size_t bytes_max, size_t *bytes)
+{
+    struct kv_cursor *cursor = NULL;
+    struct bytes key, value;
+    err_t err = open_slot(c, to, c->slot, bytes_of(c->key, c->key_bytes), &cursor, &key, &value);
+    while (err == OK && *bytes < bytes_max) {
         err = kv_append(to, c->slot, key, value);
         *bytes += key.n + value.n;
         memcpy(c->key, key.p, key.n);
@@ -131,60 +222,36 @@ static err_t copy_slot(struct kv_copy *c, struct kv_txn *to, struct kv_txn *from
             err = kv_next(cursor, &key, &value);
     }
     kv_cursor_free(cursor);
-    return err == ERR_NOT_FOUND ? OK : err;
+    if (err != ERR_NOT_FOUND)
+        return err;
+    c->slot++;
+    c->key_bytes = 0;
+    return OK;
+}
+
+/* One transaction: of the notes, and when they are at their end, of what follows. */
+static err_t copy_some(struct kv_copy *c, struct cur *notes, size_t bytes_max)
+{
+    struct kv_txn *to;
+    size_t bytes = 0;
+    TRY(kv_write_begin(c->to, &to));
+    err_t err = catch_up(c, to, notes);
+    while (err == OK && cur_at_end(notes) && c->slot < c->end && bytes < bytes_max)
+        err = copy_slot(c, to, bytes_max, &bytes);
+    if (err == OK)
+        return kv_write_commit(to);
+    kv_write_abort(to);
+    return err;
 }
 
 err_t kv_copy_step(struct kv_copy *c, size_t bytes_max, bool *done)
 {
-    struct kv_txn *txn;
-    size_t bytes = 0;
-    err_t err = kv_write_begin(c->to, &txn);
-    if (err != OK)
-        return err;
-    while (err == OK && c->slot < c->end && bytes < bytes_max) {
-        bool end;
-        err = copy_slot(c, txn, c->reader, bytes_max, &bytes, &end);
-        if (err == OK && end) {
-            c->slot++;
-            c->key_bytes = 0;
-        }
-    }
-    if (err != OK) {
-        kv_write_abort(txn);
-        return err;
-    }
-    TRY(kv_write_commit(txn));
-    *done = c->done = c->slot == c->end;
-    if (c->done) {
-        /* The snapshot holds pages back. */
-        kv_reader_free(c->reader);
-        c->reader = NULL;
-    }
-    return OK;
-}
-
-err_t kv_copy_slot_again(struct kv_copy *c, uint32_t slot)
-{
-    struct kv_txn *txn, *from = NULL;
-    size_t bytes = 0;
-    bool end;
-    ensure(c->done);
-    err_t err = reader_begin(c->from, &from);
-    if (err == OK)
-        err = kv_write_begin(c->to, &txn);
-    if (err == OK) {
-        c->slot = slot;
-        c->key_bytes = 0;
-        err = kv_slot_empty(txn, slot);
-        if (err == OK)
-            err = copy_slot(c, txn, from, SIZE_MAX, &bytes, &end);
-        if (err == OK)
-            err = kv_write_commit(txn);
-        else
-            kv_write_abort(txn);
-    }
-    kv_reader_free(from);
-    c->slot = c->end;
+    err_t err = take_notes(c);
+    struct cur notes = cur_of(buf_bytes(&c->taken));
+    for (bool more = err == OK; more; more = err == OK && !cur_at_end(&notes))
+        err = copy_some(c, &notes, bytes_max);
+    kv_reader_reset(c->reader);
+    *done = c->done = err == OK && c->slot == c->end;
     return err;
 }
 
@@ -201,7 +268,7 @@ err_t kv_copy_swap(struct kv_copy *c, struct kv_env **e)
 {
     char from[KV_PATH_BYTES + 64], to[KV_PATH_BYTES + 64];
     struct kv_env *old = *e, *copy = c->to;
-    ensure(c->done && !c->keep && old == c->from);
+    ensure(c->done && c->is_inside && old == c->from && c->notes.n == 0);
     snprintf(from, sizeof from, "%s/data.mdb", c->directory);
     snprintf(to, sizeof to, "%s/data.mdb", old->directory);
     if (rename(from, to) != 0)
@@ -213,28 +280,41 @@ err_t kv_copy_swap(struct kv_copy *c, struct kv_env **e)
     copy->lock_fd = old->lock_fd;
     old->lock_fd = lock_fd;
     memcpy(copy->directory, old->directory, sizeof copy->directory);
-    c->swapped = true;
-    c->to = NULL;
+    kv_reader_free(c->reader);
+    c->reader = NULL;
+    c->is_noted = false;
+    c->to = old;
     *e = copy;
-    kv_close(old);
     return err;
 }
 
-void kv_copy_end(struct kv_copy *c)
+struct kv_env *kv_copy_end(struct kv_copy *c, bool stays)
 {
-    if (!c)
-        return;
+    struct kv_env *rest = stays ? NULL : c->to;
+    end_notes(c);
     kv_reader_free(c->reader);
-    kv_close(c->to);
-    if (!c->keep || !c->done)
+    buf_free(&c->notes);
+    buf_free(&c->taken);
+    if (!stays) {
         remove_files(c->directory);
-    else {
+    } else {
         /* A finished copy is its data alone. */
         char path[KV_PATH_BYTES + 64];
+        kv_close(c->to);
         snprintf(path, sizeof path, "%s/in-use", c->directory);
         (void)unlink(path);
         snprintf(path, sizeof path, "%s/lock.mdb", c->directory);
         (void)unlink(path);
     }
     free(c);
+    return rest;
+}
+
+/* A file that somebody has linked elsewhere is his. */
+bool kv_shed(struct kv_env *e)
+{
+    struct stat st;
+    int fd;
+    return mdb_env_get_fd(e->env, &fd) != 0 || fstat(fd, &st) != 0 || st.st_nlink > 0 ||
+           st.st_size <= 2 * SHED_BYTES || ftruncate(fd, st.st_size - SHED_BYTES) != 0;
 }

@@ -28,6 +28,8 @@ struct kv_env {
     uint32_t asking;
     /* True if the file is larger than memory. Atomic. */
     bool is_large;
+    /* NULL, or the copy that is being made. Only who has the write transaction looks at it. */
+    struct kv_copy *copy;
     int lock_fd;
     /* The last failure, an LMDB or errno number, for messages only. */
     int error;
@@ -41,6 +43,14 @@ err_t kv_translate(struct kv_env *e, int rc);
 
 /* Does what kv_next() does, and asks for nothing ahead. */
 err_t kv_next_quietly(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out);
+
+void kv_copy_note(struct kv_copy *c, uint32_t slot, struct bytes key);
+/* The writer calls this before it changes an entry, or with BYTES_NULL a whole slot. */
+static inline void kv_note(const struct kv_env *e, uint32_t slot, struct bytes key)
+{
+    if (__builtin_expect(e->copy != NULL, 0))
+        kv_copy_note(e->copy, slot, key);
+}
 
 struct kv_env *kv_txn_env(const struct kv_txn *t);
 MDB_txn *kv_txn_lmdb(const struct kv_txn *t);

@@ -72,7 +72,7 @@ struct commitlog {
     uint64_t synced_end, marked_end;
     struct commitlog_sync sync; /* the one in the background; without a file: none */
     struct buf write;
-    bool replayed, failed;
+    bool replayed, failed, is_cramped;
 };
 
 static const char *disk_text(const struct commitlog *l)
@@ -197,6 +197,27 @@ static err_t read_header(struct commitlog *l, struct segment *s, struct fail *fa
     return OK;
 }
 
+/* The blocks of a next segment that was not used stay the log's where the disk has few others: it
+ * could not go on in its one file. The content goes, as records of a segment whose new name a power
+ * loss took back may be in it. */
+static void keep_blocks(struct commitlog *l)
+{
+    const struct disk_ops *ops = l->disk->ops;
+    char path[LOG_PATH_BYTES];
+    struct disk_file *f;
+    uint64_t free_bytes;
+    spare_path(l, 0, path);
+    if (l->spares_count || ops->free_bytes(l->disk, l->directory, &free_bytes) != OK ||
+        free_bytes >= 4 * (uint64_t)l->options.segment_bytes ||
+        ops->open(l->disk, path, true, &f) != OK)
+        return;
+    if (ops->preallocate(f, l->options.segment_bytes) == OK)
+        spare_add(l, 0);
+    else
+        (void)!ops->unlink(l->disk, path);
+    ops->close(f);
+}
+
 static err_t open_existing(struct commitlog *l, struct fail *fail)
 {
     if (l->disk->ops->make_directory(l->disk, l->directory) != OK ||
@@ -207,6 +228,7 @@ static err_t open_existing(struct commitlog *l, struct fail *fail)
         tmp_path(l, path);
         if (l->disk->ops->unlink(l->disk, path) != OK)
             return fail_set(fail, ERR_IO, "%s: %s", path, disk_text(l));
+        keep_blocks(l);
     }
     if (l->segments_count)
         qsort(l->segments, l->segments_count, sizeof *l->segments, by_number);
@@ -811,14 +833,41 @@ err_t commitlog_trim(struct commitlog *l, const uint64_t *flushed_seq, struct fa
     return OK;
 }
 
+uint64_t commitlog_room(const struct commitlog *l)
+{
+    const struct segment *s = l->current ? &l->segments[l->segments_count - 1] : NULL;
+    size_t files = l->spares_count + (l->next_lent || l->next.file);
+    return (s ? s->bytes - s->end : 0) + files * l->options.segment_bytes;
+}
+
+void commitlog_drop_spares(struct commitlog *l)
+{
+    char path[LOG_PATH_BYTES];
+    bool has_next = !l->next_lent && l->next.file; /* what is under way may fail */
+    while (l->spares_count + has_next > 1) {
+        spare_path(l, l->spares[--l->spares_count], path);
+        (void)!l->disk->ops->unlink(l->disk, path);
+    }
+}
+
+void commitlog_set_cramped(struct commitlog *l, bool is_cramped)
+{
+    l->is_cramped = is_cramped;
+}
+
+static bool is_too_long(const struct commitlog *l)
+{
+    return l->is_cramped || commitlog_bytes(l) > l->options.total_bytes_max;
+}
+
 bool commitlog_wants_trim(const struct commitlog *l, const uint64_t *flushed_seq)
 {
-    return commitlog_bytes(l) > l->options.total_bytes_max && can_drop_oldest(l, flushed_seq);
+    return is_too_long(l) && can_drop_oldest(l, flushed_seq);
 }
 
 int commitlog_pressure(const struct commitlog *l, const uint64_t *flushed_seq)
 {
-    if (l->segments_count < 2 || commitlog_bytes(l) <= l->options.total_bytes_max)
+    if (l->segments_count < 2 || !is_too_long(l))
         return -1;
     for (uint32_t i = 0; i < l->options.shards; i++)
         if (l->segments[0].last_seq[i] > flushed_seq[i])

@@ -89,6 +89,13 @@ bool commitlog_wants_trim(const struct commitlog *l, const uint64_t *flushed_seq
 /* Returns the shard that holds back the oldest segment while the log is above total_bytes_max, and
  * should flush; -1: none. */
 int commitlog_pressure(const struct commitlog *l, const uint64_t *flushed_seq);
+/* Returns how much the log can take in the files that it has. */
+uint64_t commitlog_room(const struct commitlog *l);
+/* Removes the files that it keeps to be written again, but for one to go on in. */
+void commitlog_drop_spares(struct commitlog *l);
+/* While it is cramped the log is as one above total_bytes_max: its oldest segment is to become its
+ * next one, as the disk has no room for another. */
+void commitlog_set_cramped(struct commitlog *l, bool is_cramped);
 /* Returns the size of all segments. */
 size_t commitlog_bytes(const struct commitlog *l);
 /* Returns how many there are. */

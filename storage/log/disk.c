@@ -59,6 +59,11 @@ static err_t real_preallocate(struct disk_file *f, uint64_t size)
     return failed(f->disk);
 }
 
+static err_t real_truncate(struct disk_file *f, uint64_t size)
+{
+    return ftruncate(real(f)->fd, (off_t)size) == 0 ? OK : failed(f->disk);
+}
+
 static err_t real_write(struct disk_file *f, uint64_t offset, struct bytes data)
 {
     while (data.n > 0) {
@@ -185,6 +190,7 @@ static const struct disk_ops real_ops = {
     .open = real_open,
     .close = real_close,
     .preallocate = real_preallocate,
+    .truncate = real_truncate,
     .write = real_write,
     .read = real_read,
     .size = real_size,

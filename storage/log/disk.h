@@ -1,5 +1,6 @@
-/* The system calls of the commit log behind a table of functions, so that the same log runs on a
- * real file system and on a simulated one that loses power, fills up or fails at any call.
+/* The system calls of the commit log and the reserve behind a table of functions, so that the same
+ * log runs on a real file system and on a simulated one that loses power, fills up or fails at any
+ * call.
  *
  * Paths are whole paths. Every function returns OK, ERR_NOT_FOUND, ERR_DISK_FULL or ERR_IO; after
  * an error disk->error holds the errno for the message. One thread at a time uses a struct disk,
@@ -19,6 +20,8 @@ struct disk_ops {
     void (*close)(struct disk_file *f);
     /* Makes room for bytes [0, size) and makes the file that long; what is new reads as zeros. */
     err_t (*preallocate)(struct disk_file *f, uint64_t size);
+    /* Makes the file shorter, and gives its blocks back. */
+    err_t (*truncate)(struct disk_file *f, uint64_t size);
     /* Writes all of data. After an error any part of it may have been written. */
     err_t (*write)(struct disk_file *f, uint64_t offset, struct bytes data);
     /* Reads n bytes; *got is less at the end of the file. */

@@ -230,6 +230,17 @@ static err_t sim_preallocate(struct disk_file *f, uint64_t size)
     return inode_resize(sim(f->disk), ((struct sim_file *)f)->inode, size);
 }
 
+static err_t sim_truncate(struct disk_file *f, uint64_t size)
+{
+    struct inode *i = ((struct sim_file *)f)->inode;
+    TRY(operation(sim(f->disk)));
+    if (size < i->now_bytes)
+        i->now_bytes = size;
+    if (size < i->synced_bytes)
+        i->synced_bytes = size;
+    return OK;
+}
+
 static err_t sim_write(struct disk_file *f, uint64_t offset, struct bytes data)
 {
     struct inode *i = ((struct sim_file *)f)->inode;
@@ -364,6 +375,7 @@ static const struct disk_ops sim_ops = {
     .open = sim_open,
     .close = sim_close,
     .preallocate = sim_preallocate,
+    .truncate = sim_truncate,
     .write = sim_write,
     .read = sim_read,
     .size = sim_size,

@@ -73,9 +73,9 @@ def test_full_disk(make_node, small_disk):
                 assert d.execute(s, [struct.pack('>i', k)]).rows, k
             d.close()
 
-        for _ in range(20):
+        for _ in range(20):  # of the same shard: others may have free pages left
             with pytest.raises(cqlwire.CqlError):
-                c.execute(p, [struct.pack('>i', 999_999), os.urandom(500_000)])
+                c.execute(p, [struct.pack('>i', len(acknowledged)), os.urandom(500_000)])
         check_reads()
         filler.unlink()
         limit = time.monotonic() + 30
@@ -129,8 +129,8 @@ def test_start_on_a_full_disk(make_node, small_disk):
 @pytest.mark.parametrize('way', ['TRUNCATE ks.big', 'DROP TABLE ks.big', 'clearsnapshot'])
 def test_full_level(make_node, way):
     """What frees pages brings writes back, and nothing that was acknowledged is lost."""
-    node = make_node('--shards', '1', '--level-map-size', '16MiB',
-                     '--memtable-heap-space', '256MiB')
+    node = make_node('--shards', '1', '--memtable-heap-space', '256MiB',
+                     '--level-map-size', '1GiB')
     c = node.start().connect()
     c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
             "'replication_factor': 1}")
@@ -139,7 +139,7 @@ def test_full_level(make_node, way):
         c.query(f'CREATE TABLE ks.{table} (k int PRIMARY KEY, v blob)')
         insert = c.prepare(f'INSERT INTO ks.{table} (k, v) VALUES (?, ?)')
         for k in range(rows):
-            c.execute(insert, [struct.pack('>i', k), bytes(500_000)])
+            c.execute(insert, [struct.pack('>i', k), os.urandom(500_000)])
 
     def takes_writes():
         try:
@@ -156,8 +156,12 @@ def test_full_level(make_node, way):
     else:
         c.query('ALTER TABLE ks.big WITH allow_auto_snapshot = false')
     fill('other', 16)
+    node.kill()  # a shard takes no more than it has room for, so the room is taken from it
+    node.options[-1] = '16MiB'
+    c = node.start().connect()
     assert 'space' in nodetool(node, 'flush', status=1)
     assert not takes_writes()
+    assert 'shard 0 has reached level_map_size' in nodetool(node, 'health', status=1)
     if way == 'clearsnapshot':
         assert node.terminate() == 0  # what finds no room is left to the log
         c = node.start().connect()

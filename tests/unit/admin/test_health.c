@@ -137,6 +137,15 @@ static void test_each_cause(void **state)
 
     p.metrics.store.disk_full = true;
     check("disk_full", "error", "writes are refused");
+    p.metrics.store.room = (struct store_room){.lack = ROOM_DISK_FULL,
+                                               .free_bytes = 60 << 20,
+                                               .needed_bytes = 180 << 20,
+                                               .kept_bytes = 1 << 30};
+    check("disk_full", "error",
+          "60.0 MiB are free, 180.0 are needed; dropped and truncated tables hold 1024.0 MiB");
+    p.metrics.store.room = (struct store_room){.lack = ROOM_LEVEL_FULL, .shard = 2};
+    check("level_full", "error", "shard 2 has reached level_map_size");
+    p.metrics.store.room = (struct store_room){0};
     p.metrics.store.disk_full = false;
     p.process.disk_free_bytes = 90ull << 30;
     check("disk_nearly_full", "warn", "9.0 %");

@@ -22,7 +22,7 @@ static struct store *open_state(struct node *n, err_t expected)
 {
     struct store *state = NULL;
     struct fail f = {.arena = &n->arena};
-    err_t err = node_state_open(n->directory, &n->store, 1, &state, &f);
+    err_t err = node_state_open(n->directory, NULL, &n->store, 1, &state, &f);
     if (err != expected)
         check_ok(err, &f, "open");
     assert_true((state != NULL) == (expected == OK));

@@ -85,18 +85,18 @@ static void test_compact(void **state)
     assert_non_null(j);
     assert_null(store_compact_begin(n.store, &f));
     assert_int_equal(f.err, ERR_BUSY);
-    assert_null(store_flush_begin(n.store, n.now));
     int steps = 0;
     for (bool done = false; !done; steps++) {
         f = (struct fail){.arena = &n.arena};
         check_ok(copy_job_step(j, 100000, &done, &f), &f, "step");
         assert_int_equal(rows_of(&n, t), 2000);
         put_simple(&n, u, bytes_str("p"), bytes_str("d"), 1, bytes_str("v"));
+        node_flush(&n);
     }
     assert_true(steps > 5);
     state_put(&n, "meanwhile");
     struct copy_result result;
-    check_ok(store_copy_end(n.store, j, &result, &f), &f, "end");
+    check_ok(store_copy_end(n.store, j, true, &result, &f), &f, "end");
     assert_true(result.bytes_after < before / 3);
     assert_true(file_bytes(&n, "data.mdb") < before / 3);
     assert_int_equal(file_bytes(&n, "compact/data.mdb"), 0);
@@ -130,7 +130,7 @@ static void test_compact_given_up(void **state)
     check_ok(copy_job_step(j, 100000, &done, &f), &f, "step");
     assert_false(done);
     assert_true(file_bytes(&n, "compact/data.mdb") > 0);
-    check_ok(store_copy_end(n.store, j, NULL, &f), &f, "end");
+    check_ok(store_copy_end(n.store, j, true, NULL, &f), &f, "end");
     assert_int_equal(file_bytes(&n, "compact"), 0);
     assert_int_equal(rows_of(&n, t), 2000);
     node_close(&n);
@@ -178,7 +178,7 @@ static void test_table_copy(void **state)
     }
     assert_true(steps > 5);
     struct copy_result result;
-    check_ok(store_copy_end(n.store, j, &result, &f), &f, "end");
+    check_ok(store_copy_end(n.store, j, true, &result, &f), &f, "end");
     assert_true(result.bytes_after > 2000 * 600 && result.bytes_after < 2000 * 1200);
     assert_null(store_table_copy_begin(n.store, t, to, &f));
     assert_int_equal(f.err, ERR_ALREADY_EXISTS);
@@ -196,10 +196,48 @@ static void test_table_copy(void **state)
     node_free(&n);
 }
 
+/* The copy is of its end: it has the rows and counts of then, or is not made at all. */
+static void test_table_changes_meanwhile(void **state)
+{
+    (void)state;
+    for (int truncates = 0; truncates < 2; truncates++) {
+        struct node n, m;
+        struct fail f = {.arena = &n.arena};
+        struct store_table_stats stats;
+        struct schema *truncated;
+        node_init(&n, 64 << 20);
+        const struct table *t = node_plain_table(&n, "t");
+        put_many(&n, t, 500, 1);
+        m = (struct node){.memtable_bytes_max = 64 << 20, .now = n.now};
+        make_directory(m.directory, sizeof m.directory);
+        struct copy_job *j = store_table_copy_begin(n.store, t, m.directory, &f);
+        for (bool done = false; !done;)
+            check_ok(copy_job_step(j, 100000, &done, &f), &f, "step");
+        if (truncates) {
+            check_ok(schema_truncate_table(n.schema, &t->id, &truncated, &f), &f, "truncate");
+            node_use_schema(&n, truncated);
+            t = node_find(&n, "t");
+        }
+        put_many(&n, t, 700, 2);
+        assert_int_equal(store_copy_end(n.store, j, true, NULL, &f), truncates ? ERR_BUSY : OK);
+        if (truncates) {
+            assert_int_equal(file_bytes(&m, "."), 0);
+        } else {
+            arena_init(&m.arena, 0);
+            m.schema = schema_ref(n.schema);
+            node_open(&m);
+            store_table_stats(m.store, t, &stats);
+            assert_true(rows_of(&m, t) == 700 && stats.level_rows == 700);
+            node_free(&m);
+        }
+        node_free(&n);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_compact),
-                                       cmocka_unit_test(test_compact_given_up),
-                                       cmocka_unit_test(test_table_copy)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_compact), cmocka_unit_test(test_compact_given_up),
+        cmocka_unit_test(test_table_copy), cmocka_unit_test(test_table_changes_meanwhile)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,6 +2,7 @@
  * else is touched, and the hash tree is that of what stays. */
 #include "tests/unit/storage/fixture.h"
 
+#include "storage/jobs/copy_job.h"
 #include "storage/jobs/emptying.h"
 #include "storage/repair_view.h"
 
@@ -161,9 +162,59 @@ static void test_emptying(void **state)
     node_free(&n);
 }
 
+/* A flush does not wait until all of a large table is gone, nor does the rest want another one. */
+static void test_large_table_goes_in_pieces(void **state)
+{
+    (void)state;
+    enum { ROWS = 84 };
+    static uint8_t value[1 << 20];
+    struct node n;
+    struct fail f = {.arena = &n.arena};
+    struct schema *truncated;
+    struct store_table_stats stats;
+    struct prng r;
+    int pieces;
+    prng_init(&r, 1);
+    for (size_t i = 0; i < sizeof value; i += 8)
+        store_be64(value + i, prng_u64(&r));
+    node_init(&n, 256 << 20);
+    const struct table *t = node_table(&n, "t", NULL, NULL);
+    for (uint8_t i = 0; i < ROWS; i++)
+        put_simple(&n, t, bytes_of(&i, 1), bytes_str("c"), 1, bytes_of(value, sizeof value));
+    node_flush(&n);
+    check_ok(schema_truncate_table(n.schema, &t->id, &truncated, &f), &f, "truncate");
+    node_use_schema(&n, truncated);
+    put_simple(&n, node_find(&n, "t"), bytes_str("p"), bytes_str("c"), 1, bytes_str("v"));
+    node_flush(&n);
+    assert_true(store_is_releasing(n.store) && !store_flush_wanted(n.store, n.now));
+    node_close(&n);
+    node_open(&n);
+    node_flush(&n);
+    for (pieces = 0; store_is_releasing(n.store); pieces++) {
+        assert_null(store_flush_copied(n.store, n.now));
+        store_release_more(n.store);
+        struct flush_job *j = store_flush_copied(n.store, n.now);
+        for (bool done = false; !done;)
+            check_ok(flush_job_step(j, 1000, &done, &f), &f, "a piece");
+        store_flush_end(n.store, j, OK);
+    }
+    assert_true(pieces >= 2 && !store_flush_wanted(n.store, n.now));
+    store_table_stats(n.store, node_find(&n, "t"), &stats);
+    assert_int_equal(stats.level_rows, 1);
+    struct copy_result result;
+    struct copy_job *j = store_compact_begin(n.store, &f);
+    for (bool done = false; !done;)
+        check_ok(copy_job_step(j, 1 << 20, &done, &f), &f, "step");
+    check_ok(store_copy_end(n.store, j, true, &result, &f), &f, "end");
+    assert_true(result.bytes_after < 1 << 20);
+    assert_true(!store_shed_step(n.store) && store_shed_step(n.store));
+    node_free(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_large_table_goes_in_pieces),
         cmocka_unit_test(test_sets),
         cmocka_unit_test(test_bytes),
         cmocka_unit_test(test_emptying),

@@ -264,7 +264,7 @@ static void test_copies_read_ahead(void **state)
         assert_int_equal(kv_copy_step(copy, 20000, &done), OK);
         assert_false(done);
         check_read_ahead(t, FAR);
-        kv_copy_end(copy);
+        kv_close(kv_copy_end(copy, false));
     }
     kv_reader_free(t);
     kv_close(e);

@@ -115,7 +115,7 @@ static void copy_table(struct node *n, const char *name, const char *to)
     assert_non_null(j);
     for (bool done = false; !done;)
         check_ok(copy_job_step(j, 1 << 20, &done, &f), &f, "step");
-    check_ok(store_copy_end(n->store, j, NULL, &f), &f, "end");
+    check_ok(store_copy_end(n->store, j, true, NULL, &f), &f, "end");
 }
 
 static void restore(struct node *n, const char *from, struct schema *was, const char *was_name,
@@ -250,7 +250,7 @@ static void test_kept(void **state)
     assert_non_null(j);
     for (bool done = false; !done;)
         check_ok(copy_job_step(j, 1 << 20, &done, &f), &f, "step");
-    check_ok(store_copy_end(n.store, j, NULL, &f), &f, "end");
+    check_ok(store_copy_end(n.store, j, true, NULL, &f), &f, "end");
     node_table(&n, "u", NULL, NULL);
     restore(&n, NULL, was, "t", "u");
     after = content(&n, node_find(&n, "u"));

@@ -1,0 +1,137 @@
+/* See reserve.h. The file is never synced: after a crash it is filled anew. */
+#include "storage/reserve.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { PATH_BYTES = 1024 + 64, BLOCK_BYTES = 4096 };
+
+struct reserve {
+    struct disk *disk;
+    struct disk_file *file; /* NULL: it could not be made yet */
+    uint64_t bytes, portion_bytes;
+    /* All three are atomic. `busy` is held while the file's size changes. */
+    uint64_t has;
+    uint32_t borrowers;
+    bool busy;
+    char directory[PATH_BYTES], path[PATH_BYTES];
+};
+
+static bool try_hold(struct reserve *r)
+{
+    return !__atomic_exchange_n(&r->busy, true, __ATOMIC_SEQ_CST);
+}
+
+static void let_go(struct reserve *r)
+{
+    __atomic_store_n(&r->busy, false, __ATOMIC_SEQ_CST);
+}
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t has_bytes(const struct reserve *r)
+{
+    return __atomic_load_n(&r->has, __ATOMIC_RELAXED);
+}
+
+static void cut(struct reserve *r, uint64_t bytes)
+{
+    if (r->disk->ops->truncate(r->file, bytes) == OK)
+        __atomic_store_n(&r->has, bytes, __ATOMIC_RELAXED);
+}
+
+/* A copy of a data directory may have holes for blocks, so all of the file is asked for. */
+static void grow(struct reserve *r, uint64_t bytes)
+{
+    if (bytes && r->disk->ops->preallocate(r->file, bytes) == OK)
+        __atomic_store_n(&r->has, bytes, __ATOMIC_RELAXED);
+    else
+        cut(r, has_bytes(r));
+}
+
+static bool open_file(struct reserve *r)
+{
+    const struct disk_ops *ops = r->disk->ops;
+    struct disk_file *file;
+    uint64_t size = 0;
+    err_t err = ops->open(r->disk, r->path, false, &file);
+    if (err == ERR_NOT_FOUND && r->bytes && ops->make_directory(r->disk, r->directory) == OK)
+        err = ops->open(r->disk, r->path, true, &file);
+    if (err != OK)
+        return false;
+    r->file = file;
+    if (ops->size(file, &size) == OK && size > r->bytes)
+        cut(r, r->bytes);
+    grow(r, least(size, r->bytes));
+    return true;
+}
+
+struct reserve *reserve_open(const struct reserve_options *o)
+{
+    struct reserve *r = calloc(1, sizeof *r);
+    ensure(r != NULL);
+    r->disk = o->disk;
+    r->bytes = o->bytes / BLOCK_BYTES * BLOCK_BYTES;
+    r->portion_bytes = o->portion_bytes;
+    snprintf(r->directory, sizeof r->directory, "%s", o->directory);
+    snprintf(r->path, sizeof r->path, "%s/%s", o->directory, o->name);
+    if (open_file(r))
+        reserve_fill(r);
+    return r;
+}
+
+void reserve_close(struct reserve *r)
+{
+    if (r && r->file)
+        r->disk->ops->close(r->file);
+    free(r);
+}
+
+void reserve_lend(struct reserve *r, enum reserve_part part)
+{
+    uint64_t free_bytes;
+    if (r == NULL)
+        return;
+    __atomic_add_fetch(&r->borrowers, 1, __ATOMIC_SEQ_CST);
+    while (!try_hold(r)) /* for two system calls of another thread */
+        ;
+    uint64_t has = has_bytes(r), stays = part == RESERVE_ALL ? 0 : r->bytes / 2;
+    if (has > stays && r->disk->ops->free_bytes(r->disk, r->directory, &free_bytes) == OK &&
+        free_bytes < r->portion_bytes)
+        cut(r,
+            (has - least(has - stays, r->portion_bytes - free_bytes)) / BLOCK_BYTES * BLOCK_BYTES);
+    let_go(r);
+}
+
+void reserve_take_back(struct reserve *r)
+{
+    if (r == NULL)
+        return;
+    __atomic_sub_fetch(&r->borrowers, 1, __ATOMIC_SEQ_CST);
+    reserve_fill(r);
+}
+
+void reserve_fill(struct reserve *r)
+{
+    uint64_t free_bytes;
+    if (reserve_lacks(r) == 0 || !try_hold(r))
+        return;
+    if (__atomic_load_n(&r->borrowers, __ATOMIC_SEQ_CST) == 0 && (r->file || open_file(r)) &&
+        r->disk->ops->free_bytes(r->disk, r->directory, &free_bytes) == OK &&
+        free_bytes >= BLOCK_BYTES)
+        grow(r, has_bytes(r) + least(reserve_lacks(r), free_bytes / BLOCK_BYTES * BLOCK_BYTES));
+    let_go(r);
+}
+
+bool reserve_is_enough(const struct reserve *r, uint64_t bytes)
+{
+    return r && bytes <= has_bytes(r) / 4;
+}
+
+uint64_t reserve_lacks(const struct reserve *r)
+{
+    return r ? r->bytes - least(r->bytes, has_bytes(r)) : 0;
+}

@@ -1,0 +1,39 @@
+/* A share of the reserve: a file of real blocks, which are given to who frees space, or keeps the
+ * node's state, when the disk has none. Nobody else gets them: they are lent for one transaction,
+ * and what is left is taken back at once.
+ *
+ * Any thread may call anything but reserve_open() and reserve_close(). A share that is NULL lends
+ * nothing. Nothing here fails: a share that cannot be made or filled is as large as it can be. */
+#ifndef STORAGE_RESERVE_H
+#define STORAGE_RESERVE_H
+
+#include "storage/log/disk.h"
+
+struct reserve;
+
+struct reserve_options {
+    struct disk *disk;
+    /* Is made when missing. */
+    const char *directory;
+    const char *name;
+    /* Of the share, and what one transaction may need of it. */
+    uint64_t bytes, portion_bytes;
+};
+
+/* Returns the share, as full as the disk allows. The strings are copied. */
+struct reserve *reserve_open(const struct reserve_options *o);
+/* The file stays. */
+void reserve_close(struct reserve *r);
+
+/* What will not come back by itself leaves half of the share to DROP and TRUNCATE. */
+enum reserve_part { RESERVE_HALF, RESERVE_ALL };
+/* Gives the disk as much as it lacks to have a portion free. reserve_take_back() must follow. */
+void reserve_lend(struct reserve *r, enum reserve_part part);
+void reserve_take_back(struct reserve *r);
+/* Takes from the disk what the share lacks, unless some is lent just now. */
+void reserve_fill(struct reserve *r);
+/* True if so much is at most a quarter of what the share has. */
+bool reserve_is_enough(const struct reserve *r, uint64_t bytes);
+uint64_t reserve_lacks(const struct reserve *r);
+
+#endif

@@ -1,0 +1,92 @@
+/* Whether a store has room for more writes: store_look_at_room() and the like, see store.h. room.h
+ * judges; here is what the store tells it, and what follows. */
+#include "storage/store_priv.h"
+
+enum { WAIT_US = 1000 * 1000 };
+
+/* What cannot be read is as it was. */
+static void count_pages(struct store *s)
+{
+    uint64_t commit = kv_last_commit(s->env) + 1;
+    if (commit == s->room.commit)
+        return;
+    store_reader_reset(s);
+    if (kv_reader_renew(s->reader) != OK)
+        return;
+    s->room.commit = s->job ? 0 : commit; /* the catalogue follows at the job's end */
+    s->room.used_bytes = kv_slots_bytes(s->reader);
+    s->room.kept_bytes = 0;
+    for (uint32_t i = 0; i < s->tables.kept_count; i++)
+        if (kept_list_has(&s->keep, &s->tables.kept[i]))
+            s->room.kept_bytes += kv_slot_bytes(s->reader, s->tables.kept[i].kv_slot);
+    for (uint32_t i = 0; s->keep.count && i < s->tables.cap; i++)
+        if (s->tables.by_slot[i] && kept_list_has(&s->keep, s->tables.by_slot[i]))
+            s->room.kept_bytes += kv_slot_bytes(s->reader, s->tables.by_slot[i]->kv_slot);
+    s->room.file_bytes = kv_bytes(s->env);
+    kv_reader_reset(s->reader);
+}
+
+static size_t rows_bytes(const struct memtable *m)
+{
+    return m && !memtable_is_empty(m) ? memtable_bytes(m) : 0;
+}
+
+static void judge(struct store *s)
+{
+    struct room_use use = {.memtable_bytes = rows_bytes(s->active) + rows_bytes(s->frozen) +
+                                             s->copied.n + s->copying.n,
+                           .memtable_entries = memtable_entries(s->active) +
+                                               (s->frozen ? memtable_entries(s->frozen) : 0),
+                           .used_bytes = s->room.used_bytes,
+                           .file_bytes = s->room.file_bytes,
+                           .map_bytes = kv_map_bytes(s->env),
+                           .refuses = s->room.refuses};
+    struct room_verdict v = s->room.verdict = room_judge(s->options.room, s->options.shard, &use);
+    s->room.wants_flush = v.lack || v.is_scarce;
+    s->room.bytes_left = v.lack ? -1 : v.look_bytes;
+}
+
+err_t store_admit(struct store *s)
+{
+    if (s->options.room == NULL) {
+        s->room.bytes_left = INT64_MAX;
+        return OK;
+    }
+    if (!s->room.verdict.lack) {
+        if (s->room.file_bytes == 0) /* there was no look yet */
+            count_pages(s);
+        judge(s);
+    }
+    return !s->room.verdict.lack ? OK : s->room.refuses ? ERR_DISK_FULL : ERR_OVERLOADED;
+}
+
+void store_look_at_room(struct store *s, struct mono_us now)
+{
+    if (s->options.room == NULL)
+        return;
+    count_pages(s);
+    judge(s);
+    if (!s->room.verdict.lack)
+        s->room.lacks_since.us = 0;
+    else if (s->room.lacks_since.us == 0)
+        s->room.lacks_since = now;
+    s->room.refuses = s->room.verdict.lack && now.us - s->room.lacks_since.us >= WAIT_US;
+}
+
+struct store_room store_room(const struct store *s)
+{
+    const struct room_verdict *v = &s->room.verdict;
+    bool refuses = s->room.refuses || s->disk_full || s->log_disk_full;
+    size_t file_bytes = s->room.file_bytes, used_bytes = s->room.used_bytes;
+    return (struct store_room){.shard = s->options.shard,
+                               .lack = !refuses  ? ROOM_ENOUGH
+                                       : v->lack ? v->lack
+                                                 : ROOM_DISK_FULL,
+                               .free_bytes = v->free_bytes,
+                               .needed_bytes = v->needed_bytes,
+                               .used_bytes = used_bytes,
+                               .unused_bytes =
+                                   file_bytes > used_bytes ? file_bytes - used_bytes : 0,
+                               .kept_bytes = s->room.kept_bytes,
+                               .refused = s->room.refused};
+}
