@@ -245,6 +245,7 @@ struct sim_node {
     int64_t step_us;        /* by which its wall clock is wrong besides, see steps_clock */
     int64_t worked_us;      /* see entry_us */
     struct disk_sim *disk;
+    uint64_t disk_bytes;      /* for log and reserve, see sim_space.c; 0: any */
     struct machines machines; /* while it is up */
     struct memtable_pool *memtables;
     struct sim_thread threads[SIM_THREADS_MAX];
@@ -314,6 +315,15 @@ void sim_level_turn(struct sim_node *n);
 /* Whatever its tables ask for, a run packs them in the way that its seed says. */
 void sim_level_pack(uint64_t seed);
 struct sim_node *sim_level_writer(void);
+
+/* sim_space.c: gives a node that starts its room; leaves so much free on its disk, UINT64_MAX: any;
+ * commits to a level on such a disk. */
+struct kv_txn;
+void sim_space_boot(struct sim_node *n);
+void sim_space_limit(struct sim_node *n, uint64_t bytes);
+err_t sim_space_commit(struct sim_node *n, struct kv_txn *t, err_t (*commit)(struct kv_txn *t));
+/* True if enough of its reserve is left to drop a table. */
+bool sim_space_has_reserve(const struct sim_node *n);
 
 /* sim_lane.c: a thread's lane and its connections, as server/run/internode.c drives them. */
 void sim_lane_start(struct sim_thread *t, struct view *v);
@@ -405,6 +415,9 @@ extern bool sim_access;
 /* True: the run is that of workload_pressure, in a cluster that pressure_options() makes. */
 extern bool sim_pressure;
 void pressure_options(struct sim *s);
+/* True: most operations are of workload_space, and nothing else goes wrong; a mix of its own. */
+extern bool sim_space;
+extern const struct sim_workload workload_space;
 const struct sim_workload *sim_workload_at(uint32_t i); /* NULL behind the last */
 
 void sim_op_int(struct sim_op *op, int32_t v);
@@ -453,6 +466,7 @@ enum {
     MODEL_SLOPPY,
     MODEL_ACCESS,
     MODEL_PRESSURE,
+    MODEL_SPACE,
     MODELS_COUNT,
 };
 

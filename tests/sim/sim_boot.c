@@ -171,6 +171,8 @@ static void open_stores(struct sim_node *n, struct store **stores, struct fail *
             .map_bytes = MAP_BYTES,
             .tables_max = TABLES_MAX,
             .pool = n->memtables,
+            .room = n->node.room,
+            .reserve = room_share(n->node.room, SHARE_LEVELS),
             .copied_bytes = n->sim->options.memtable_bytes_max / 4,
             .piece_bytes = n->sim->seed % 2 ? 64 : 0,
             .hash_seed = (uint32_t)n->sim->seed,
@@ -285,6 +287,8 @@ void sim_node_boot(struct sim_node *n)
     n->silent = n->lets_go = false;
     sim_reboot(s, (int)n->index);
     n->paused_until = 0;
+    if (sim_space)
+        sim_space_boot(n);
     open_stores(n, stores, &fail);
     n->machines = (struct machines){.node = &n->node,
                                     .state = stores[0],
@@ -467,6 +471,7 @@ static void halt(struct sim_node *n)
     }
     machines_free(&n->machines);
     memtable_pool_free(n->memtables);
+    room_close(n->node.room);
     n->up = false;
 }
 

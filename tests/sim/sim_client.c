@@ -17,7 +17,7 @@ static const struct sim_workload *const workloads[] = {
     &workload_registers, &workload_rows, &workload_collections, &workload_ddl,
     &workload_siblings,  &workload_once, &workload_counters,    &workload_cas};
 
-bool sim_searches, sim_sloppy, sim_access, sim_pressure;
+bool sim_searches, sim_sloppy, sim_access, sim_pressure, sim_space;
 
 const struct sim_workload *sim_workload_at(uint32_t i)
 {
@@ -27,6 +27,7 @@ const struct sim_workload *sim_workload_at(uint32_t i)
     if (sim_pressure)
         return i == 0 ? &workload_pressure : NULL;
     return i < COUNT                    ? workloads[i]
+           : i == COUNT && sim_space    ? &workload_space
            : i == COUNT && sim_searches ? &workload_indexes
            : i == COUNT && sim_sloppy   ? &workload_sloppy
                                         : NULL;
@@ -143,6 +144,8 @@ static bool next_run(struct sim_client *c)
         if (op->is_weak_batch)
             op->workload = &workload_rows;
     }
+    if (sim_space)
+        op->workload = sim_chance(&s->work, 90) ? &workload_space : &workload_rows;
     if (sim_searches)
         op->workload = &workload_indexes;
     if (sim_sloppy)

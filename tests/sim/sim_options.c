@@ -382,6 +382,34 @@ static void make_smaller(struct sim *s)
     }
 }
 
+/* In the place of all others: one node or three, each a replica of everything. */
+static void draw_space(struct sim_options *o, struct prng *r)
+{
+    uint32_t nodes = sim_chance(r, 60) ? 1 : 3;
+    *o = (struct sim_options){.nodes_count = nodes,
+                              .dcs_count = 1,
+                              .factor = {nodes},
+                              .num_tokens = 2,
+                              .sync_mode = SYNC_GROUP,
+                              .clients_count = 4,
+                              .operations = 1000,
+                              .think_us = 10000,
+                              .prepared = o->prepared,
+                              .protocol_version = o->protocol_version,
+                              .write_level = CL_QUORUM,
+                              .read_level = CL_QUORUM,
+                              .hints = true,
+                              .read_repair = true,
+                              .latency_us_min = o->latency_us_min,
+                              .latency_us_max = o->latency_us_max,
+                              .sync_us_max = o->sync_us_max};
+    o->memtable_bytes_max = (size_t)1 << sim_between(r, 16, 21);
+    o->segment_bytes = (size_t)1 << sim_between(r, 16, 17);
+    o->log_bytes_max = o->segment_bytes * (size_t)sim_between(r, 2, 8);
+    for (uint32_t i = 0; i < nodes; i++)
+        o->node_shards[i] = o->node_loops[i] = (uint16_t)sim_between(r, 1, 2);
+}
+
 void sim_options_draw(struct sim *s)
 {
     struct sim_options *o = &s->options;
@@ -444,7 +472,9 @@ void sim_options_draw(struct sim *s)
     plant_options(o);
     if (sim_pressure)
         pressure_options(s);
+    if (sim_space)
+        draw_space(o, &r);
     s->has_faults = o->kill_us || o->away_us || o->pause_us || o->jump_us || o->slow_disk_us ||
                     o->disk_error_us || o->disk_full_us || o->reset_us || o->partition_us ||
-                    o->clog_us || o->stick_us || o->dying || o->leaves_out;
+                    o->clog_us || o->stick_us || o->dying || o->leaves_out || sim_space;
 }

@@ -116,7 +116,7 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
     check_schema_agreement(s);
     /* Where no coordinator died with writes under way, and each could store its hints, they have
      * brought everything everywhere. */
-    if (s->options.hints && s->counts.kills == 0 && s->options.disk_full_us == 0 &&
+    if (s->options.hints && s->counts.kills == 0 && s->options.disk_full_us == 0 && !sim_space &&
         s->options.gc_grace_s == 0)
         check_convergence(s);
     if (s->options.repairs_at_end)
