@@ -20,6 +20,7 @@ enum {
     HAS_DICTIONARY = 8,
     HAS_STRIDE = 16,
     PIECE_HEAD_BYTES = 5,
+    FEW_PLANE_ROWS = 32,
     /* After so many pieces that did not shrink, only each of so many is tried. */
     MISSES_MAX = 4,
     TRIED_EACH = 16,
@@ -275,7 +276,7 @@ bool piece_is_small(const struct piece_maker *m, const struct block_piece *p)
 {
     if (p->kind != PIECE_ENTRIES || p->stored.n > m->bytes / 4)
         return false;
-    return p->stored.p[4] & IN_PLANES ? p->count < PLANE_ROWS_MAX / 3 : p->bytes < m->bytes / 2;
+    return p->stored.p[4] & IN_PLANES ? p->count < FEW_PLANE_ROWS : p->bytes < m->bytes / 2;
 }
 
 /* --- Unpacking -------------------------------------------------------------------------------- */

@@ -3,7 +3,8 @@
 
 enum {
     PLANE_ROWS_MIN = 8,
-    PLANE_ROWS = 128,
+    /* A read of one row pays for all of its piece. Up to a quarter more are not left over. */
+    PLANE_ROWS = 64,
     WIDTH_MAX = 255,
     /* Rows that tell how much of a payload is worth planes. */
     WIDTH_SAMPLE = 16,
@@ -56,7 +57,7 @@ static size_t count_alike(const struct block_entry *e, size_t count, size_t byte
 {
     size_t n = 1, bytes = e->payload_n;
     bool is_one_partition = true;
-    if (count > PLANE_ROWS_MAX)
+    if (count > PLANE_ROWS + PLANE_ROWS / 4)
         count = PLANE_ROWS;
     for (; n < count && e[n].key_n == e->key_n && e[n].state == ENTRY_GOOD; n++) {
         bool is_other = memcmp(e[n].key, e->key, TOKEN_BYTES) != 0;
@@ -124,18 +125,18 @@ static bool choose_planes(const struct block_entry *e, size_t count, size_t byte
     uint8_t differs[PLACES_MAX];
     if (e->state != ENTRY_GOOD || e->key_n < TOKEN_BYTES)
         return false;
-    size_t n = count_alike(e, count, 4 * bytes);
+    size_t n = count_alike(e, count, 2 * bytes + PLANE_ROWS_MIN * NUMBER_BYTES);
     if (n < PLANE_ROWS_MIN)
         return false;
     struct layout l = {.in_planes = true, .width = find_width(e, n)};
     size_t planes = find_planes(e, n, l.width, differs), laid = 0;
     size_t most = n == count ? bytes + bytes / 3 : bytes;
-    for (; l.count < n && (laid < most || l.count < PLANE_ROWS_MIN); l.count++) {
+    for (; l.count < n && laid < most; l.count++) {
         laid += planes + 1 + e[l.count].payload_n - l.width;
         l.rows_bytes += row_bytes(e, l.count);
     }
     *out = l;
-    return laid + e->key_n + l.width <= l.rows_bytes;
+    return l.count >= PLANE_ROWS_MIN && laid + e->key_n + l.width <= l.rows_bytes;
 }
 
 struct layout layout_choose(const struct block_entry *e, size_t count, size_t bytes,
@@ -278,12 +279,24 @@ static bool take_planes(const struct layout_reader *r, struct bytes laid)
     if (!cur_ok(&c) || (planes_count && planes[planes_count - 1] >= places) ||
         !take_rests(r, bytes_of(first, places), key_n, size & 1, &c, rows))
         return false;
-    for (size_t k = 0; k < planes_count; k++, plane += count - 1) {
+    /* Four planes at a time share the look at where a row is. */
+    size_t k = 0, step = count - 1;
+    for (; k + 4 <= planes_count; k += 4, plane += 4 * step) {
+        size_t a = planes[k], b = planes[k + 1], x = planes[k + 2], y = planes[k + 3];
+        uint8_t at_a = first[a], at_b = first[b], at_x = first[x], at_y = first[y];
+        for (size_t i = 0; i < step; i++) {
+            uint8_t *row = rows[i + 1];
+            row[a] = at_a += plane[i];
+            row[b] = at_b += plane[i + step];
+            row[x] = at_x += plane[i + 2 * step];
+            row[y] = at_y += plane[i + 3 * step];
+        }
+    }
+    for (; k < planes_count; k++, plane += step) {
         size_t place = planes[k];
         uint8_t value = first[place];
-#pragma GCC unroll 4
-        for (size_t i = 1; i < count; i++)
-            rows[i][place] = value += plane[i - 1];
+        for (size_t i = 0; i < step; i++)
+            rows[i + 1][place] = value += plane[i];
     }
     return true;
 }

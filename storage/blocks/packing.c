@@ -106,6 +106,23 @@ void packer_free(struct packer *p)
     p->context = p->prepared = NULL;
 }
 
+/* LZ4 is much faster where the dictionary stands right before what it writes. */
+static bool unpack_lz4(struct dictionary *d, struct bytes in, uint8_t *to, size_t n)
+{
+    enum { BEHIND_BYTES = 8 << 10 };
+    bool is_behind = d && n <= BEHIND_BYTES;
+    if (is_behind)
+        buf_reserve(&d->bytes, BEHIND_BYTES);
+    struct bytes words = d ? buf_bytes(&d->bytes) : bytes_str("");
+    char *at = (char *)(is_behind ? d->bytes.p + d->bytes.n : to);
+    if (LZ4_decompress_safe_usingDict((const char *)in.p, at, (int)in.n, (int)n,
+                                      (const char *)words.p, (int)words.n) != (int)n)
+        return false;
+    if (is_behind)
+        memcpy(to, at, n);
+    return true;
+}
+
 static bool unpack_zstd(struct unpacker *u, struct dictionary *d, struct bytes in, uint8_t *to,
                         size_t n)
 {
@@ -128,9 +145,7 @@ bool unpacker_unpack(struct unpacker *u, enum pack_way way, struct dictionary *d
     uint8_t *to = buf_extend(out, n);
     if (way == PACK_ZSTD)
         return unpack_zstd(u, d, in, to, n);
-    return LZ4_decompress_safe_usingDict((const char *)in.p, (char *)to, (int)in.n, (int)n,
-                                         d ? (const char *)d->bytes.p : NULL,
-                                         d ? (int)d->bytes.n : 0) == (int)n;
+    return unpack_lz4(d, in, to, n);
 }
 
 void unpacker_free(struct unpacker *u)
