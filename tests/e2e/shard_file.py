@@ -1,0 +1,304 @@
+"""Reads a shard's data.mdb as storage/FORMAT.md describes it, and knows nothing else of the node's
+code: what this program needs and that page does not say is missing there. Every checksum is
+checked. The node must not be running."""
+
+import collections
+import ctypes
+import itertools
+import struct
+from ctypes import byref, c_char_p, c_size_t, c_uint, c_void_p
+
+lmdb, lz4, zstd = map(ctypes.CDLL, ('liblmdb.so.0', 'liblz4.so.1', 'libzstd.so.1'))
+zstd.ZSTD_createDCtx.restype = c_void_p
+zstd.ZSTD_decompress_usingDict.restype = c_size_t
+ZSTD_CONTEXT = c_void_p(zstd.ZSTD_createDCtx())
+MDB_RDONLY, MDB_NOLOCK, MDB_NEXT, MDB_NOTFOUND = 0x20000, 0x400000, 8, -30798
+
+META, TREES = 0, 4095
+BLOCK, PAGE_BYTES, PIECES_MAX = 2, 4080, 48
+OWN = bytes(11)
+WAYS = {1: 'plain', 2: 'lz4', 3: 'zstd'}
+PLANES, DICTIONARY, STRIDE = 4, 8, 16
+HEADER, STATIC_ROW, RANGE_TOMBSTONE, ROW = 1, 2, 3, 4
+KEY_BYTES_MAX = 511
+
+Record = collections.namedtuple(
+    'Record', 'database id rows statics deletions ranges way block_bytes entry_bytes dictionary')
+
+
+def crc_of_byte(crc):
+    for _ in range(8):
+        crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
+    return crc
+
+
+CRC_TABLE = [crc_of_byte(b) for b in range(256)]
+
+
+def crc32c(data):
+    crc, table = 0xFFFFFFFF, CRC_TABLE
+    for byte in data:
+        crc = table[crc & 255 ^ byte] ^ crc >> 8
+    return crc ^ 0xFFFFFFFF
+
+
+def checked(key, data):
+    """What follows the checksum with which data begins."""
+    assert int.from_bytes(data[:4]) == crc32c(key + data[4:]), f'wrong checksum at {key.hex()}'
+    return data[4:]
+
+
+class Cursor:
+    def __init__(self, data):
+        self.data, self.at = data, 0
+
+    def left(self):
+        return len(self.data) - self.at
+
+    def take(self, n):
+        assert n <= self.left()
+        self.at += n
+        return self.data[self.at - n:self.at]
+
+    def rest(self):
+        return self.take(self.left())
+
+    def number(self, n):
+        return int.from_bytes(self.take(n))
+
+    def varint(self):
+        value = shift = 0
+        while True:
+            byte = self.data[self.at]
+            self.at += 1
+            value |= (byte & 127) << shift
+            shift += 7
+            if byte < 128:
+                return value
+
+    def lstr(self):
+        return self.take(self.varint())
+
+
+def sums(differences, first=0):
+    """The first, and what it becomes as each of the differences is added."""
+    return bytes(s & 255 for s in itertools.accumulate(differences, initial=first))
+
+
+def decompress(way, content, size, dictionary):
+    out = ctypes.create_string_buffer(size)
+    if way == 'lz4':
+        n = lz4.LZ4_decompress_safe_usingDict(content, out, len(content), size, dictionary,
+                                              len(dictionary))
+    else:
+        n = zstd.ZSTD_decompress_usingDict(ZSTD_CONTEXT, out, c_size_t(size), content,
+                                           c_size_t(len(content)), dictionary,
+                                           c_size_t(len(dictionary)))
+    assert n == size
+    return out.raw
+
+
+def without_stride(data, stride):
+    c, laid = Cursor(sums(data)[1:]), bytearray(len(data))
+    for first in range(stride):
+        laid[first::stride] = c.take(len(range(first, len(data), stride)))
+    return bytes(laid)
+
+
+def of_rows(c, key, count):
+    for _ in range(count):
+        shared, rest, payload = c.varint(), c.varint(), c.varint()
+        assert not payload & 1, 'damaged'
+        key = key[:shared] + c.take(rest)
+        yield key, c.take(payload >> 1)
+
+
+def of_planes(c, bound, count, forms):
+    assert 2 <= count <= 160
+    key = bound[:c.varint()] + c.lstr()
+    width, has_rests = divmod(c.varint(), 2)
+    assert width <= 255
+    forms.add('planes with rests' if has_rests else 'planes without rests')
+    first = key + c.take(width)
+    places = int.from_bytes(c.take((len(first) + 7) // 8), 'little')
+    planes = [sums(c.take(count - 1), byte) if places >> i & 1 else bytes([byte]) * count
+              for i, byte in enumerate(first)]
+    lengths = [c.varint() if has_rests else 0 for _ in range(count)]
+    for front, length in zip(map(bytes, zip(*planes)), lengths):
+        yield front[:len(key)], front[len(key):] + c.take(length)
+
+
+class Table:
+    """The entries of a table's database, and the forms in which they were found."""
+
+    def __init__(self, values):
+        self.entries, self.forms, self.dictionaries = [], set(), {}
+        self.block_bytes = self.entry_bytes = 0
+        for key, value in values:
+            if value[4] == BLOCK:
+                self.block(key, value)
+            elif not key.startswith(OWN):
+                self.forms.add('values')
+                self.entries.append((key, payload_of(key, value)))
+            elif key[11:12] == b'd':
+                dictionary = payload_of(key, value)
+                assert int.from_bytes(key[12:16]) == crc32c(dictionary) | 1
+                self.dictionaries[int.from_bytes(key[12:16]), key[16]] = dictionary
+        assert all((name, 1 - copy) in self.dictionaries for name, copy in self.dictionaries)
+        assert all(a[0] < b[0] for a, b in itertools.pairwise(self.entries))
+
+    def block(self, key, value):
+        end = 7 + int.from_bytes(value[5:7])
+        heads, pieces = Cursor(checked(key, value[:end])[3:]), Cursor(value[end:])
+        count, before = 0, b''
+        while pieces.left():
+            piece, what, lengths = pieces.take(heads.varint()), heads.varint(), heads.varint()
+            assert not what & 2, 'a hole'
+            bound = key[:heads.varint()] + heads.lstr() if pieces.left() else key
+            entries = self.piece(bound, piece, what >> 2, what & 1)
+            assert len(entries) == what >> 2 and all(before < k <= bound for k, _ in entries)
+            assert sum(len(k) + len(payload) for k, payload in entries) == lengths
+            self.entries += entries
+            self.entry_bytes += lengths
+            count, before = count + 1, bound
+        assert not heads.left() and count <= PIECES_MAX and (count == 1 or len(value) <= PAGE_BYTES)
+        self.block_bytes += len(value)
+
+    def piece(self, bound, piece, count, is_large):
+        c = Cursor(checked(bound, piece))
+        flags = c.number(1)
+        way = WAYS[flags & 3]
+        dictionary = self.dictionaries[c.number(4), 0] if flags & DICTIONARY else b''
+        stride = c.number(1) if flags & STRIDE else 0
+        self.forms.add(f'{way} with a dictionary' if dictionary else way)
+        if way == 'plain':
+            laid = c.rest()
+        else:
+            size = c.varint()
+            laid = decompress(way, c.rest(), size, dictionary)
+        if stride:
+            self.forms.add('stride')
+            laid = without_stride(laid, stride)
+        if is_large:
+            self.forms.add('large')
+            return [(bound, laid)]
+        c = Cursor(laid)
+        if flags & PLANES:
+            entries = list(of_planes(c, bound, count, self.forms))
+        else:
+            self.forms.add('rows')
+            entries = list(of_rows(c, bound, count))
+        assert not c.left()
+        return entries
+
+    def rows(self):
+        """Partition key, clustering key and body of each row."""
+        long_keys = {}
+        for key, payload in self.entries:
+            c = Cursor(key[8:])
+            length = c.number(2)
+            partition, kind = c.take(length if length <= 255 else 128 + 16 + 2), c.number(1)
+            name = key[:8 + c.at - 1]
+            if kind == HEADER and payload[0] & 2:
+                header = Cursor(payload[1:])
+                if payload[0] & 1:
+                    header.varint(), header.varint()
+                long_keys[name] = header.lstr()
+            elif kind == ROW:
+                partition = long_keys.get(name, partition)
+                if len(key) < KEY_BYTES_MAX:
+                    yield partition, c.rest(), payload
+                else:
+                    chunk = Cursor(payload)
+                    while chunk.left():
+                        yield partition, chunk.lstr(), chunk.lstr()
+
+
+def payload_of(key, value):
+    rest = checked(key, value)
+    assert rest[0] == 0, 'damaged'
+    return rest[1:]
+
+
+def record_of(payload):
+    c = Cursor(payload)
+    version, database, table_id = c.number(1), c.number(4), c.take(16)
+    _, rows, statics, deletions, ranges, _ = struct.unpack('>6Q', c.take(48))
+    if version >= 2:
+        c.take(5)
+    blocks = None, 0, 0, 0
+    if version == 3:
+        way = WAYS[c.take(4)[0]]
+        blocks = way, *[c.varint() for _ in range(12)][:3]
+    assert not c.left()
+    return Record(database, table_id, rows, statics, deletions, ranges, *blocks)
+
+
+class Value(ctypes.Structure):
+    _fields_ = [('size', c_size_t), ('data', c_void_p)]
+
+
+class Stat(ctypes.Structure):
+    _fields_ = [('page_bytes', c_uint), ('depth', c_uint), ('pages', c_size_t * 3),
+                ('entries', c_size_t)]
+
+
+def must(status):
+    if status:
+        lmdb.mdb_strerror.restype = c_char_p
+        raise OSError(lmdb.mdb_strerror(status).decode())
+
+
+class ShardFile:
+    def __init__(self, folder):
+        self.env, self.txn = c_void_p(), c_void_p()
+        must(lmdb.mdb_env_create(byref(self.env)))
+        must(lmdb.mdb_env_set_maxdbs(self.env, 16384))
+        must(lmdb.mdb_env_open(self.env, bytes(folder), MDB_RDONLY | MDB_NOLOCK, 0))
+        must(lmdb.mdb_txn_begin(self.env, None, MDB_RDONLY, byref(self.txn)))
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        lmdb.mdb_txn_abort(self.txn)
+        lmdb.mdb_env_close(self.env)
+
+    def database(self, number):
+        """None if nothing was ever written there."""
+        handle = c_uint()
+        status = lmdb.mdb_dbi_open(self.txn, b's%d' % number, 0, byref(handle))
+        if status == MDB_NOTFOUND:
+            return None
+        must(status)
+        return handle
+
+    def page_bytes(self, number):
+        """Of the pages that a database has in use."""
+        stat = Stat()
+        if (handle := self.database(number)) is not None:
+            must(lmdb.mdb_stat(self.txn, handle, byref(stat)))
+        return sum(stat.pages) * stat.page_bytes
+
+    def values(self, number):
+        if (handle := self.database(number)) is None:
+            return []
+        found, cursor, key, value = [], c_void_p(), Value(), Value()
+        must(lmdb.mdb_cursor_open(self.txn, handle, byref(cursor)))
+        while not (status := lmdb.mdb_cursor_get(cursor, byref(key), byref(value), MDB_NEXT)):
+            found.append(tuple(ctypes.string_at(v.data, v.size) for v in (key, value)))
+        lmdb.mdb_cursor_close(cursor)
+        must(status != MDB_NOTFOUND and status)
+        return found
+
+    def payloads(self, number):
+        """Of a database that has no blocks."""
+        return {key: payload_of(key, value) for key, value in self.values(number)}
+
+    def records(self):
+        """Of the tables, by their slots."""
+        return {int.from_bytes(key[1:]): record_of(payload)
+                for key, payload in self.payloads(META).items() if key[:1] == b't'}
+
+    def table(self, record):
+        return Table(self.values(record.database))
