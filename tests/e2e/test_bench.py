@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import time
+import types
 
 import pytest
 
@@ -15,6 +16,7 @@ import helenus
 
 sys.path.insert(0, str(helenus.ROOT / 'tools'))
 from measure import warm as bench_warm  # noqa: E402
+from measure.tables import Tables  # noqa: E402
 
 BENCH = helenus.ROOT / 'tools/bench'
 STRESS = pathlib.Path(os.environ.get('HELENUS_STRESS')
@@ -76,6 +78,46 @@ def test_large_in_small(tmp_path):
 
 
 @pytest.mark.slow
+def test_tables(tmp_path):
+    done = subprocess.run(command(tmp_path, '--tables', '--quick', '--rows', '5000'),
+                          capture_output=True, text=True, timeout=280)
+    assert done.returncode == 0, done.stdout + done.stderr
+    found = {(r['workload'], r['server']): r
+             for r in json.loads((tmp_path / 'result.json').read_text())['results']}
+    tables = 'metrics', 'sensors', 'messages', 'documents', 'catalogue', 'features', 'random'
+    assert set(found) == {(t, s) for t in tables for s in ('Helenus', 'Helenus, Zstd')}
+    for r in found.values():
+        assert 0 < r['tree_bytes_per_row'] < r['bytes_per_row'] and r['cpu_us'], r
+    metrics = found['metrics', 'Helenus']
+    assert metrics['rows'] == 5000 and metrics['bytes_per_row'] < 30
+    assert 'written_bytes_per_row' in metrics and found['random', 'Helenus']['bytes_per_row'] > 100
+    assert 'Bytes a row' in done.stdout and 'metrics: an hour' in done.stdout
+    assert list((tmp_path / 'data').iterdir()) == [] and processes_of(tmp_path) == []
+
+
+def test_goals_of_tables():
+    """Which are missed, when Cassandra's rows have 100 bytes and ours as many as given."""
+    def missed(default=(), zstd=(), written=100):
+        results = [{'workload': table, 'server': server, 'bytes_per_row': sizes.get(table, usual),
+                    'written_bytes_per_row': 100 if server == 'Cassandra' else written}
+                   for server, usual, sizes in (('Helenus', 80, dict(default)),
+                                                ('Helenus, Zstd', 70, dict(zstd)),
+                                                ('Cassandra', 100, {}))
+                   for table in ('metrics', 'sensors', 'documents', 'features', 'random')]
+        servers = [types.SimpleNamespace(kind=kind) for kind in ('helenus', 'cassandra')]
+        bench = types.SimpleNamespace(options=None, servers=servers, results=results)
+        return [goal.text for goal in Tables(bench).goals() if 'MISSED' in str(goal)]
+
+    assert missed() == missed({'random': 170, 'features': 150}) == []
+    assert missed({'random': 171}) == ['bytes a row of random values']
+    assert missed({'features': 151}) == ['Helenus: the highest ratio, of features']
+    assert missed({'features': 140, 'documents': 140}) == ['Helenus: geometric mean']
+    assert missed({'sensors': 81}) == ['Helenus: sensors']
+    assert missed(zstd={'metrics': 99}) == ['Helenus, Zstd: geometric mean']
+    assert missed(written=101) == ['Helenus: written to disk for metrics']
+
+
+@pytest.mark.slow
 def test_interrupted(tmp_path):
     process = subprocess.Popen(command(tmp_path), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
                                text=True)
@@ -95,7 +137,8 @@ def test_interrupted(tmp_path):
 @pytest.mark.slow
 def test_refusals(tmp_path):
     for arguments, word in ((['--large', '--quick'], 'not both'), (['--rows', '5'], '--rows'),
-                            (['--only', 'mysql'], 'mysql'), (['--short'], '--large')):
+                            (['--only', 'mysql'], 'mysql'), (['--short'], '--large'),
+                            (['--tables', '--cluster'], '--tables')):
         done = subprocess.run([BENCH, *arguments], capture_output=True, text=True, timeout=60)
         assert done.returncode == 2 and word in done.stderr
     done = subprocess.run([BENCH, '--helenusd', tmp_path / 'nothing'], capture_output=True,

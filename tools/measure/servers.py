@@ -116,6 +116,7 @@ class Server:
 
 class Helenus(Server):
     kind = "helenus"
+    admin_port = 0  # none
 
     def __init__(self, bench: Bench, sync: str) -> None:
         super().__init__(bench)
@@ -137,7 +138,7 @@ class Helenus(Server):
             *("--loops", str(len(self.bench.server_cpus))),
             *("--native-shard-aware-transport-port", "0"),
             *("--storage-port", str(process.free_port())),
-            *("--admin-port", "0"),
+            *("--admin-port", str(self.admin_port)),
         ]
         if self.bench.certificate:
             command += [
