@@ -196,8 +196,10 @@ static bool tries(const struct piece_maker *m)
 
 struct layout piece_choose(const struct piece_maker *m, const struct block_entry *e, size_t count)
 {
-    /* What is not packed gains nothing by size, and a read checks less. */
-    return layout_choose(e, count, tries(m) ? m->bytes : m->bytes / 2, tries(m));
+    /* What is not packed gains nothing by size, and a read checks less. Who asks for Zstd wants a
+     * small disk more than a cheap read. */
+    size_t bytes = m->packer.packing.way == PACK_ZSTD ? 2 * m->bytes : m->bytes;
+    return layout_choose(e, count, tries(m) ? bytes : m->bytes / 2, tries(m));
 }
 
 /* Appends what follows the checksum, unless the content would be more than bytes_max. */

@@ -3,8 +3,8 @@
 
 enum {
     PLANE_ROWS_MIN = 8,
-    /* A read of one row pays for all of its piece. Up to a quarter more are not left over. */
-    PLANE_ROWS = 64,
+    /* A read of one row pays for all of its piece: planes have a row for so many of its bytes. */
+    PLANE_ROW_BYTES = 32,
     WIDTH_MAX = 255,
     /* Rows that tell how much of a payload is worth planes. */
     WIDTH_SAMPLE = 16,
@@ -53,12 +53,14 @@ static struct layout choose_rows(const struct block_entry *e, size_t count, size
 }
 
 /* Returns how many of the entries can be in planes together. A long partition has its own. */
-static size_t count_alike(const struct block_entry *e, size_t count, size_t bytes_max)
+static size_t count_alike(const struct block_entry *e, size_t count, size_t piece_bytes)
 {
-    size_t n = 1, bytes = e->payload_n;
+    size_t n = 1, bytes = e->payload_n, rows = piece_bytes / PLANE_ROW_BYTES;
+    size_t bytes_max = 2 * piece_bytes + PLANE_ROWS_MIN * NUMBER_BYTES;
     bool is_one_partition = true;
-    if (count > PLANE_ROWS + PLANE_ROWS / 4)
-        count = PLANE_ROWS;
+    rows = rows < PLANE_ROWS_MIN ? PLANE_ROWS_MIN : rows < PLANE_ROWS_MAX ? rows : PLANE_ROWS_MAX;
+    if (count > rows + rows / 4 || count > PLANE_ROWS_MAX)
+        count = rows;
     for (; n < count && e[n].key_n == e->key_n && e[n].state == ENTRY_GOOD; n++) {
         bool is_other = memcmp(e[n].key, e->key, TOKEN_BYTES) != 0;
         bytes += e[n].payload_n;
@@ -125,7 +127,7 @@ static bool choose_planes(const struct block_entry *e, size_t count, size_t byte
     uint8_t differs[PLACES_MAX];
     if (e->state != ENTRY_GOOD || e->key_n < TOKEN_BYTES)
         return false;
-    size_t n = count_alike(e, count, 2 * bytes + PLANE_ROWS_MIN * NUMBER_BYTES);
+    size_t n = count_alike(e, count, bytes);
     if (n < PLANE_ROWS_MIN)
         return false;
     struct layout l = {.in_planes = true, .width = find_width(e, n)};
