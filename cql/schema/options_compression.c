@@ -1,5 +1,5 @@
-/* Compression options: checked as Cassandra's CompressionParams and its compressors do, kept and
- * echoed. */
+/* Compression options: checked as Cassandra's CompressionParams and its compressors do, and what
+ * storage makes of them. */
 #include "cql/schema/compression.h"
 #include "cql/schema/options_priv.h"
 

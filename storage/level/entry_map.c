@@ -185,6 +185,9 @@ static err_t make_hole(const struct entry_map *m, struct cursor *c, uint32_t los
 
 static err_t load(const struct entry_map *m, struct cursor *c, const struct block_piece *head)
 {
+    /* All of a piece is read, for its checksum: its lines come from memory side by side. */
+    for (size_t at = 0; at < head->stored.n && head->kind == PIECE_ENTRIES; at += 64)
+        __builtin_prefetch(head->stored.p + at);
     struct piece *p = c->piece = free_piece(m->memory);
     struct bytes bound = block_bound(&c->block, c->piece_at, p->bound);
     p->bound_n = (uint16_t)bound.n;
