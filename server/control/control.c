@@ -576,7 +576,7 @@ void control_see_clocks(struct control *c, struct now system)
 {
     common_time_see(&c->time, system);
     bool starts = !c->ready_told;
-    if (!starts && system.mono.us < c->time_due.us)
+    if (c->view == NULL || (!starts && system.mono.us < c->time_due.us))
         return;
     c->time_due.us = system.mono.us + TIME_US;
     common_time_judge(&c->time, system.mono,
