@@ -56,6 +56,8 @@ struct contact {
     uint8_t replica; /* index into unit->all */
     bool out, digest;
     struct latency_question question;
+    /* The unit's when it was asked: a search goes on with another one while this may be out. */
+    struct read_command command;
     struct message_read message;
 };
 

@@ -164,7 +164,8 @@ static struct contact *send_read(struct unit *u, uint16_t replica, bool digest, 
         m->head.node = u->view->members[node].number;
     }
     m->head.deadline = r->o.deadline;
-    m->command = &u->command;
+    c->command = u->command;
+    m->command = &c->command;
     m->token = u->token;
     m->digest_wanted = digest;
     m->position = position_in(&m->arena, &u->position);
