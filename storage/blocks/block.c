@@ -62,9 +62,18 @@ bool value_is_block(struct bytes value)
 
 /* --- Blocks ----------------------------------------------------------------------------------- */
 
+/* Most numbers of a head have two bytes. */
+static inline uint64_t take_number(struct cur *c)
+{
+    if (cur_left(c) < 2 || c->p[0] < 0x80 || c->p[1] >= 0x80)
+        return cur_varint(c);
+    c->p += 2;
+    return (c->p[-2] & 0x7Fu) | (uint64_t)c->p[-1] << 7;
+}
+
 static bool parse_piece(struct cur *head, struct cur *rest, struct bytes key, struct block_piece *p)
 {
-    uint64_t stored = cur_varint(head), count = cur_varint(head), bytes = cur_varint(head);
+    uint64_t stored = take_number(head), count = take_number(head), bytes = take_number(head);
     uint64_t hole = count & HEAD_HOLE ? cur_varint(head) : 0;
     bool is_last = stored == cur_left(rest), is_large = count & HEAD_LARGE;
     uint64_t shared = is_last ? key.n : cur_varint(head);

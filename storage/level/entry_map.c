@@ -284,20 +284,24 @@ static err_t find_piece(const struct entry_map *m, struct cursor *c, struct byte
     return enter_piece(m, c, block_find(&c->block, key));
 }
 
+static size_t count_below(const struct block_entry *e, size_t count, struct bytes key)
+{
+    size_t low = 0;
+    while (low < count) {
+        size_t middle = (low + count) / 2;
+        if (bytes_compare(entry_key(&e[middle]), key) < 0)
+            low = middle + 1;
+        else
+            count = middle;
+    }
+    return low;
+}
+
 err_t map_locate(const struct entry_map *m, struct cursor *c, struct bytes key)
 {
     if (!is_here(m, c, key))
         TRY(find_piece(m, c, key));
-    const struct block_entry *e = c->piece->unpacked.entries;
-    size_t low = 0, high = c->piece->unpacked.count;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        if (bytes_compare(entry_key(&e[middle]), key) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    c->at = low;
+    c->at = count_below(c->piece->unpacked.entries, c->piece->unpacked.count, key);
     return OK;
 }
 
@@ -374,6 +378,22 @@ struct bytes entry_map_piece_end(const struct entry_map *m, enum map_cursor whic
     const struct cursor *c = &m->memory->cursors[which];
     bool is_last = c->piece && c->at + 1 == c->piece->unpacked.count && c->block.count;
     return is_last ? piece_bound(c->piece) : BYTES_NULL;
+}
+
+size_t entry_map_run(const struct entry_map *m, enum map_cursor which, struct bytes limit,
+                     const struct block_entry **out)
+{
+    const struct cursor *c = &m->memory->cursors[which];
+    const struct block_entry *e = *out = c->piece->unpacked.entries + c->at + 1;
+    size_t count = c->piece->unpacked.count - c->at - 1;
+    if (count == 0 || bytes_compare(entry_key(&e[count - 1]), limit) < 0)
+        return count;
+    return count_below(e, count, limit);
+}
+
+void entry_map_pass(const struct entry_map *m, enum map_cursor which, size_t count)
+{
+    m->memory->cursors[which].at += count;
 }
 
 static err_t large_payload(const struct entry_map *m, struct cursor *c, const struct block_entry *e,

@@ -90,7 +90,12 @@ struct bytes entry_map_key(const struct entry_map *m, enum map_cursor c);
 /* If the next entry is in another piece, returns a key that it is greater than; else BYTES_NULL.
  * Who wants no greater ones saves unpacking it. */
 struct bytes entry_map_piece_end(const struct entry_map *m, enum map_cursor c);
-/* Returns the payload of that entry. With ERR_CORRUPT it is damaged, and *out is what it has
+/* Returns how many entries follow in the same piece and are less than limit, and where they are.
+ * Who takes some from there has the cursor pass them before he moves it. */
+size_t entry_map_run(const struct entry_map *m, enum map_cursor c, struct bytes limit,
+                     const struct block_entry **out);
+void entry_map_pass(const struct entry_map *m, enum map_cursor c, size_t count);
+/* Returns the payload of the entry that it stands on. With ERR_CORRUPT it is damaged, and *out is what it has
  * collected since. */
 err_t entry_map_payload(const struct entry_map *m, enum map_cursor c, struct bytes *out) MUST_USE;
 /* Does the same for a key, or returns ERR_NOT_FOUND. It moves MAP_GETS. */

@@ -369,8 +369,21 @@ static err_t iter_move(struct level_iter *it, struct bytes *key)
     return entry_map_next(map, it->cursor, key);
 }
 
-err_t level_iter_next(struct level_iter *it, struct level_entry *out)
+static void find_run(struct level_iter *it)
 {
+    struct level_key k;
+    if (it->reversed || level_ck_is_long(it->prefix, it->upper))
+        return;
+    level_key_make(&k, it->prefix, it->kind, it->upper);
+    it->run_count = entry_map_run(&it->view->map, it->cursor, level_key_bytes(&k), &it->run);
+}
+
+err_t level_iter_search(struct level_iter *it, struct level_entry *out)
+{
+    bool goes_on = it->begun; /* many walks end with their first entry */
+    if (it->run_at)
+        entry_map_pass(&it->view->map, it->cursor, it->run_at);
+    it->run_at = it->run_count = 0;
     for (;;) {
         if (from_chunk(it, out))
             return OK;
@@ -408,6 +421,8 @@ err_t level_iter_next(struct level_iter *it, struct level_entry *out)
             it->done = true;
             return ERR_NOT_FOUND;
         }
+        if (goes_on)
+            find_run(it);
         out->ck = rest;
         return entry_map_payload(&it->view->map, it->cursor, &out->payload);
     }

@@ -145,6 +145,9 @@ struct level_iter {
     bool reversed, begun, done;
     /* The cursor stands on the partition's first entry, which saves a search. */
     bool at_first;
+    /* Entries behind the cursor's that are within the bounds, and how many of them were returned. */
+    const struct block_entry *run;
+    size_t run_count, run_at;
     /* The chunk in hand, and how many of its entries were returned. */
     struct level_entry *chunk;
     size_t chunk_count, chunk_cap;
@@ -158,9 +161,21 @@ struct level_iter {
 void level_iter_begin(struct level_iter *it, const struct level_view *v, enum map_cursor cursor,
                       const struct level_prefix *p, enum level_kind kind, struct bytes lower,
                       struct bytes upper, bool reversed, const struct level_partition *at);
+/* The part of level_iter_next() that moves the cursor. */
+err_t level_iter_search(struct level_iter *it, struct level_entry *out) MUST_USE;
 /* Returns the next entry, or ERR_NOT_FOUND at the end. After ERR_CORRUPT the next call goes on
  * behind the damaged entry or chunk. */
-err_t level_iter_next(struct level_iter *it, struct level_entry *out) MUST_USE;
+MUST_USE static inline err_t level_iter_next(struct level_iter *it, struct level_entry *out)
+{
+    if (it->run_at == it->run_count)
+        return level_iter_search(it, out);
+    const struct block_entry *e = &it->run[it->run_at];
+    if (e->state != ENTRY_GOOD || e->key_n == KV_KEY_MAX) /* or a chunk */
+        return level_iter_search(it, out);
+    it->run_at++;
+    *out = (struct level_entry){bytes_skip(entry_key(e), it->prefix->n + 1u), entry_payload(e)};
+    return OK;
+}
 /* Frees what the walk holds. */
 void level_iter_end(struct level_iter *it);
 
