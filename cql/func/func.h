@@ -82,6 +82,9 @@ err_t func_resolve(struct bytes keyspace, struct bytes name, const struct type *
  * "arg0(system.func)". */
 struct bytes func_arg_name(const struct func *f, uint16_t index, struct arena *a);
 
+/* Returns the length of UTF-8 in units of UTF-16, as Java counts. */
+size_t func_text_length(struct bytes text);
+
 /* Ticks (100 ns since 1582) of the next time UUID at `now`, always greater than *last, which it
  * becomes. */
 int64_t func_next_ticks(struct wall_us now, int64_t *last);

@@ -66,6 +66,8 @@ err_t find_min_max(const struct func_call *call, struct arena *a, const struct f
                    struct fail *fail) MUST_USE;
 err_t find_json_function(const struct func_call *call, struct arena *a, const struct func **out,
                          struct fail *fail) MUST_USE;
+err_t find_measure_function(const struct func_call *call, struct arena *a, const struct func **out,
+                            struct fail *fail) MUST_USE;
 err_t find_mask_function(const struct func_call *call, struct arena *a, const struct func **out,
                          struct fail *fail) MUST_USE;
 /* Checks that the arguments fit f, the only function that is meant. ERR_INVALID "Type error: x

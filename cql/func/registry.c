@@ -401,6 +401,8 @@ err_t func_find(const struct func_call *call, struct arena *a, const struct func
         TRY(find_json_function(call, a, out, fail));
     if (*out == NULL)
         TRY(find_mask_function(call, a, out, fail));
+    if (*out == NULL)
+        TRY(find_measure_function(call, a, out, fail));
     if (*out)
         return OK;
     struct candidates l = {.arena = a, .name = arena_dup(a, call->name)};
