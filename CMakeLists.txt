@@ -56,7 +56,7 @@ helenus_library(data       cql/data          LAYERS schema                  LIBR
 helenus_library(lang       cql/lang          LAYERS base)
 helenus_library(wire       cql/wire          LAYERS types                   LIBRARIES lz4 crypto)
 helenus_library(tls        cql/tls           LAYERS base                    LIBRARIES crypto)
-helenus_library(plan       cql/plan          LAYERS lang func data access   LIBRARIES m)
+helenus_library(plan       cql/plan          LAYERS lang func data access   LIBRARIES pcre2-8 m)
 helenus_library(storage    storage           LAYERS data                    LIBRARIES lmdb xxhash lz4 zstd)
 helenus_library(repair     repair            LAYERS storage)
 helenus_library(cluster    server/cluster    LAYERS data access)

@@ -18,7 +18,7 @@
  * - `depth` of terms and types is at most CQL_DEPTH_MAX, so recursion over a tree is bounded.
  *
  * A parsed tree is never changed; any thread may read it. Source: Cassandra 5.0's grammar
- * (doc/cql3, Parser.g), plus what of USING is ours. */
+ * (doc/cql3, Parser.g), plus the statements of Cassandra 6 and what of USING is ours. */
 #ifndef CQL_LANG_AST_H
 #define CQL_LANG_AST_H
 
@@ -188,6 +188,9 @@ enum ast_operator {
     AST_OP_CONTAINS_KEY,
     AST_OP_LIKE,
     AST_OP_IS_NOT_NULL,
+    AST_OP_NOT_IN,
+    AST_OP_NOT_CONTAINS,
+    AST_OP_NOT_CONTAINS_KEY,
 };
 
 /* Returns the operator as CQL writes it: "=", "<", "CONTAINS KEY", "IS NOT". The text is static. */
@@ -213,6 +216,8 @@ struct ast_relation {
     struct ast_term *value;  /* NULL for IN (…) and IS NOT NULL */
     struct ast_terms values; /* of IN (…), possibly none */
     struct ast_qualified_name index;
+    /* `c BETWEEN a AND b` is two relations, c >= a and c <= b, which both have this set. */
+    bool of_between;
     struct bytes source;
 };
 
@@ -300,6 +305,11 @@ struct ast_properties {
 
 /* --- Data statements -------------------------------------------------------------------------- */
 
+struct ast_index_names {
+    struct ast_qualified_name *items;
+    size_t items_count;
+};
+
 struct ast_select {
     bool json, distinct;
     struct ast_selector *selectors; /* none: `*` */
@@ -313,6 +323,7 @@ struct ast_select {
     struct ast_term *per_partition_limit; /* INTEGER, MARKER or NULL */
     struct ast_term *limit;               /* the same */
     bool allow_filtering;
+    struct ast_index_names included_indexes, excluded_indexes;
     struct ast_using using;
 };
 
@@ -395,11 +406,24 @@ struct ast_mask {
     struct ast_terms args;
     bool is_default;
 };
+/* One constraint behind CHECK: NOT NULL, `name op value`, `name() op value`, or `name()`. */
+struct ast_check {
+    struct ast_name name; /* absent in NOT NULL */
+    bool is_call, compares;
+    enum ast_operator op;
+    struct ast_literal value;
+};
+struct ast_checks {
+    struct ast_check *items;
+    size_t items_count;
+};
 struct ast_column_def {
     struct ast_name name;
     struct ast_type *type;
     bool is_static;
     struct ast_mask *mask; /* NULL when none */
+    bool not_null;
+    struct ast_checks checks;
     bool primary_key; /* … PRIMARY KEY after the column; it then also stands in primary_keys */
     struct bytes source;
 };
@@ -417,6 +441,9 @@ struct ast_create_table {
     size_t columns_count;
     struct ast_primary_key *primary_keys; /* as many as written: exactly one is right */
     size_t primary_keys_count;
+    /* LIKE this table, in place of columns and keys; else its name is absent. */
+    struct ast_qualified_name like;
+    bool with_indexes, with_comments, with_labels;
     struct ast_properties with;
 };
 
@@ -432,6 +459,7 @@ enum ast_alter_table_kind {
     AST_ALTER_TABLE_DROP_MASK,    /* names[0]; if_column */
     AST_ALTER_TABLE_DROP_COMPACT, /* DROP COMPACT STORAGE */
     AST_ALTER_TABLE_WITH,         /* with */
+    AST_ALTER_TABLE_CHECK,        /* names[0], checks (none: DROP CHECK); if_column */
 };
 struct ast_alter_table {
     struct ast_qualified_name name;
@@ -447,6 +475,7 @@ struct ast_alter_table {
     size_t renames_count;
     struct ast_type *type;
     struct ast_mask *mask;
+    struct ast_checks checks;
     struct ast_properties with;
 };
 
@@ -557,6 +586,22 @@ struct ast_trigger {
     struct bytes using_class;
 };
 
+/* COMMENT ON and SECURITY LABEL ON. */
+enum ast_note_target {
+    AST_NOTE_KEYSPACE, /* name.keyspace */
+    AST_NOTE_TABLE,
+    AST_NOTE_COLUMN, /* part */
+    AST_NOTE_TYPE,
+    AST_NOTE_FIELD, /* part */
+};
+struct ast_note {
+    enum ast_note_target target;
+    struct ast_qualified_name name;
+    struct ast_name part;
+    struct ast_name provider; /* SECURITY LABEL FOR provider, else absent */
+    struct bytes text;        /* null: IS NULL */
+};
+
 /* --- Access statements ------------------------------------------------------------------------ */
 
 /* The options of a role. Its name is kept as written if it is in quotes of either kind, else in
@@ -569,6 +614,7 @@ enum ast_role_option_kind {
     AST_ROLE_LOGIN,           /* flag */
     AST_ROLE_DATACENTERS,     /* texts; none: ALL */
     AST_ROLE_CIDRS,           /* texts; none: ALL */
+    AST_ROLE_GENERATED_PASSWORD,
 };
 struct ast_role_option {
     enum ast_role_option_kind kind;
@@ -582,7 +628,7 @@ struct ast_role_option {
 /* CREATE, ALTER and DROP of a ROLE or USER. In CREATE, if_exists means IF NOT EXISTS. USER's own
  * syntax gives PASSWORD, HASHED_PASSWORD and SUPERUSER options only. */
 struct ast_role {
-    struct ast_name name;
+    struct ast_name name; /* absent in CREATE GENERATED ROLE */
     bool if_exists;
     /* Never PASSWORD and HASHED_PASSWORD together; no kind twice */
     struct ast_role_option *options;
@@ -704,6 +750,8 @@ enum ast_statement_kind {
     AST_DROP_FUNCTION,
     AST_CREATE_AGGREGATE,
     AST_DROP_AGGREGATE,
+    AST_COMMENT,
+    AST_SECURITY_LABEL,
     AST_CREATE_TRIGGER,
     AST_DROP_TRIGGER,
     AST_CREATE_ROLE,
@@ -720,6 +768,7 @@ enum ast_statement_kind {
     AST_GRANT_ROLE,
     AST_REVOKE_ROLE,
     AST_LIST_ROLES,
+    AST_LIST_SUPERUSERS,
     AST_LIST_USERS,
     AST_DESCRIBE,
     AST_STATEMENT_COUNT,
@@ -755,6 +804,7 @@ struct ast_statement {
         struct ast_trigger trigger; /* CREATE, DROP */
         struct ast_role role;       /* CREATE, ALTER, DROP of ROLE, USER */
         struct ast_identity identity;
+        struct ast_note note;               /* COMMENT, SECURITY_LABEL */
         struct ast_permissions permissions; /* GRANT, REVOKE, LIST */
         struct ast_grant_role grant_role;   /* GRANT, REVOKE */
         struct ast_list_roles list_roles;

@@ -517,6 +517,51 @@ struct ast_relation *build_column_relation(struct parse *p, struct bytes column,
     return r;
 }
 
+struct ast_relation *build_between(struct parse *p, const struct ast_relation *r,
+                                   struct ast_term *from, struct ast_term *to)
+{
+    struct ast_relation *both = arena_array(p->arena, struct ast_relation, 2);
+    for (int i = 0; i < 2; i++) {
+        both[i] = *r;
+        both[i].op = i ? AST_OP_LTE : AST_OP_GTE;
+        both[i].value = i ? to : from;
+        both[i].of_between = true;
+    }
+    return both;
+}
+
+struct vec *build_where(struct parse *p, struct vec *v, const struct ast_relation *r)
+{
+    if (v == NULL) {
+        v = arena_new(p->arena, struct vec);
+    }
+    *VEC_ADD(p, v, struct ast_relation) = r[0];
+    if (r->of_between) {
+        *VEC_ADD(p, v, struct ast_relation) = r[1];
+    }
+    return v;
+}
+
+struct bytes build_select_option_name(struct parse *p, struct bytes token)
+{
+    struct bytes name = build_name(p, token).text;
+    if (!bytes_equal_str(name, "included_indexes") && !bytes_equal_str(name, "excluded_indexes")) {
+        parse_error(p, "Unknown property '%.*s'", BYTES_FMT(name));
+    }
+    return name;
+}
+
+void build_select_option(struct parse *p, struct ast_select *s, struct bytes name,
+                         const struct vec *indexes)
+{
+    struct ast_index_names *to =
+        bytes_equal_str(name, "included_indexes") ? &s->included_indexes : &s->excluded_indexes;
+    if (to->items_count) {
+        parse_error(p, "Multiple definitions for property '%.*s'", BYTES_FMT(name));
+    }
+    VEC_MOVE(to->items, indexes);
+}
+
 struct vec *build_ordering(struct parse *p, struct vec *v, struct bytes column,
                            struct ast_term *ann, bool descending)
 {

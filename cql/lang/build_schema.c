@@ -288,6 +288,18 @@ struct ast_index_target *build_index_target(struct parse *p, enum ast_index_targ
     return t;
 }
 
+struct ast_note *build_note(struct parse *p, enum ast_note_target target,
+                            const struct ast_qualified_name *name, struct bytes part)
+{
+    struct ast_note *n = arena_new(p->arena, struct ast_note);
+    n->target = target;
+    n->name = *name;
+    if (part.p) {
+        n->part = build_name(p, part);
+    }
+    return n;
+}
+
 /* --- Roles and permissions -------------------------------------------------------------------- */
 
 struct vec *build_texts(struct parse *p, struct vec *v, struct bytes token)
@@ -372,6 +384,11 @@ struct ast_statement *build_role_statement(struct parse *p, enum ast_statement_k
     }
     if ((kinds & 1u << AST_ROLE_PASSWORD) && (kinds & 1u << AST_ROLE_HASHED_PASSWORD)) {
         parse_error(p, "Options 'password' and 'hashed password' are mutually exclusive");
+    }
+    if ((kinds & 1u << AST_ROLE_GENERATED_PASSWORD) &&
+        (kinds & (1u << AST_ROLE_PASSWORD | 1u << AST_ROLE_HASHED_PASSWORD))) {
+        parse_error(p, "Options '%spassword' and 'generated password' are mutually exclusive",
+                    kinds & 1u << AST_ROLE_PASSWORD ? "" : "hashed ");
     }
     return s;
 }

@@ -222,6 +222,13 @@ static bool goes_on(int token)
     }
 }
 
+/* True of a token that Cassandra 5.0 would not take here, and so never says that it expects. */
+static bool is_newer(int token)
+{
+    return token == CQL_TOKEN_LIKE ||
+           (grammar_fallback(token) == CQL_TOKEN_IDENT && token != CQL_TOKEN_CACHE);
+}
+
 /* The token that must stand here; 0 when the statement may end here, -1 when there are several.
  * Beside another those do not count that go on with something, or are keywords of ours alone. A
  * class of keywords is several by itself. */
@@ -235,9 +242,7 @@ static int expected_token(void *parser)
     }
     int found = -1, more = -1;
     for (int token = 1; token < grammar_tokens_count(); token++) {
-        if (token == CQL_TOKEN_SEMICOLON || token == CQL_TOKEN_TIMEOUT ||
-            token == CQL_TOKEN_CONSISTENCY || token == CQL_TOKEN_CONTEXT ||
-            token == CQL_TOKEN_REQUEST_ID || !grammar_accepts(parser, token)) {
+        if (token == CQL_TOKEN_SEMICOLON || is_newer(token) || !grammar_accepts(parser, token)) {
             continue;
         }
         if (goes_on(token)) {

@@ -54,7 +54,9 @@ static void *grammar_grow(struct parse *p, const void *old, size_t old_bytes, si
     SFUNC STATIC STORAGE STYPE SUPERUSER TABLES TRIGGER TYPES UNSET USER USERS.
 %fallback NATIVE TIMESTAMP COUNTER.
 %fallback SPECIAL JSON DISTINCT.
-%fallback IDENT BYPASS CACHE CONSISTENCY CONTEXT REQUEST_ID TIMEOUT.
+%fallback IDENT
+    BETWEEN BYPASS CACHE CHECK COLUMN COMMENT COMMENTS CONSISTENCY CONTEXT FIELD FOR GENERATED
+    INDEXES LABEL LABELS REQUEST_ID SECURITY SUPERUSERS TIMEOUT TRANSACTION.
 %fallback LPAREN LPAREN_CAST LPAREN_HINT.
 
 input ::= statement(S) semicolons. { p->statement = S; }
@@ -78,6 +80,10 @@ statement(S) ::= USE(K) keyspace_token(N). {
 statement(S) ::= TRUNCATE(K) table_opt table_name(T). {
     S = build_statement(p, AST_TRUNCATE, K.p);
     S->truncate = *T;
+}
+statement(S) ::= BEGIN TRANSACTION. {
+    parse_error(p, "Transactions (BEGIN TRANSACTION) are not implemented yet");
+    S = NULL;
 }
 table_opt ::= .
 table_opt ::= TABLE.
@@ -341,7 +347,7 @@ udt_fields(A) ::= udt_fields(V) COMMA ident(N) COLON term(T). { A = build_field_
 %type select {struct ast_statement *}
 select(A) ::= SELECT(K) json_opt(J) distinct_opt(D) selectors(V) FROM table_name(T) where_opt(W)
         group_by_opt(G) order_by_opt(O) partition_limit_opt(P) limit_opt(L) filtering_opt(F)
-        bypass_opt using_select_opt(U). {
+        select_options_opt(X) bypass_opt using_select_opt(U). {
     A = build_statement(p, AST_SELECT, K.p);
     struct ast_select *s = &A->select;
     s->json = J;
@@ -354,6 +360,10 @@ select(A) ::= SELECT(K) json_opt(J) distinct_opt(D) selectors(V) FROM table_name
     s->per_partition_limit = P;
     s->limit = L;
     s->allow_filtering = F;
+    if (X) {
+        s->included_indexes = X->included_indexes;
+        s->excluded_indexes = X->excluded_indexes;
+    }
     if (U) {
         s->using = *U;
     }
@@ -534,6 +544,31 @@ limit_opt(A) ::= LIMIT int_value(T). { A = T; }
 %type filtering_opt {bool}
 filtering_opt(A) ::= . { A = false; }
 filtering_opt(A) ::= ALLOW FILTERING. { A = true; }
+%type select_options_opt {struct ast_select *}
+%type select_options {struct ast_select *}
+select_options_opt(A) ::= . { A = NULL; }
+select_options_opt(A) ::= select_options(S). { A = S; }
+select_options(A) ::= select_options_so_far(S) select_option(N) EQ LBRACE index_names_opt(V)
+        RBRACE. {
+    A = S;
+    build_select_option(p, A, N, V);
+}
+%type select_options_so_far {struct ast_select *}
+select_options_so_far(A) ::= WITH. { A = arena_new(p->arena, struct ast_select); }
+select_options_so_far(A) ::= select_options(S) AND. { A = S; }
+select_option(A) ::= ident(N). { A = build_select_option_name(p, N); }
+%type index_names_opt {struct vec *}
+%type index_names {struct vec *}
+index_names_opt(A) ::= . { A = arena_new(p->arena, struct vec); }
+index_names_opt(A) ::= index_names(V). { A = V; }
+index_names(A) ::= index_name(N). {
+    A = arena_new(p->arena, struct vec);
+    *VEC_ADD(p, A, struct ast_qualified_name) = *N;
+}
+index_names(A) ::= index_names(V) COMMA index_name(N). {
+    A = V;
+    *VEC_ADD(p, A, struct ast_qualified_name) = *N;
+}
 /* ScyllaDB's: the rows are not to go through a cache of rows. No read does here. */
 bypass_opt ::= .
 bypass_opt ::= BYPASS CACHE.
@@ -544,14 +579,8 @@ bypass_opt ::= BYPASS CACHE.
 where_opt(A) ::= . { A = NULL; }
 where_opt(A) ::= where(V). { A = V; }
 %type where {struct vec *}
-where(A) ::= WHERE relation_or_index(R). {
-    A = arena_new(p->arena, struct vec);
-    *VEC_ADD(p, A, struct ast_relation) = *R;
-}
-where(A) ::= where(V) AND relation_or_index(R). {
-    A = V;
-    *VEC_ADD(p, A, struct ast_relation) = *R;
-}
+where(A) ::= WHERE relation_or_index(R). { A = build_where(p, NULL, R); }
+where(A) ::= where(V) AND relation_or_index(R). { A = build_where(p, V, R); }
 %type relation_or_index {struct ast_relation *}
 relation_or_index(A) ::= relation(R). { A = R; }
 relation_or_index(A) ::= EXPR_LPAREN(K) keyspace_token(N) COMMA term(T) RPAREN. {
@@ -584,9 +613,31 @@ relation(A) ::= restricted(N) CONTAINS term(T). {
 relation(A) ::= restricted(N) CONTAINS KEY term(T). {
     A = build_column_relation(p, N, AST_OP_CONTAINS_KEY, T);
 }
-relation(A) ::= restricted(N) IN marker(T). { A = build_column_relation(p, N, AST_OP_IN, T); }
-relation(A) ::= restricted(N) IN LPAREN terms_opt(V) RPAREN. {
-    A = build_column_relation(p, N, AST_OP_IN, NULL);
+relation(A) ::= restricted(N) NOT CONTAINS term(T). {
+    A = build_column_relation(p, N, AST_OP_NOT_CONTAINS, T);
+}
+relation(A) ::= restricted(N) NOT CONTAINS KEY term(T). {
+    A = build_column_relation(p, N, AST_OP_NOT_CONTAINS_KEY, T);
+}
+relation(A) ::= restricted(N) BETWEEN term(F) AND term(T). {
+    A = build_between(p, build_column_relation(p, N, AST_OP_GTE, NULL), F, T);
+}
+relation(A) ::= TOKEN(K) LPAREN cidents(C) RPAREN BETWEEN term(F) AND term(T). {
+    A = build_relation(p, AST_RELATION_TOKEN, K.p);
+    VEC_MOVE(A->columns, C);
+    A = build_between(p, A, F, T);
+}
+relation(A) ::= LPAREN(K) tuple_names(C) RPAREN BETWEEN tuple_or_marker(F) AND tuple_or_marker(T). {
+    A = build_relation(p, AST_RELATION_TUPLE, K.p);
+    VEC_MOVE(A->columns, C);
+    A = build_between(p, A, F, T);
+}
+%type in {enum ast_operator}
+in(A) ::= IN. { A = AST_OP_IN; }
+in(A) ::= NOT IN. { A = AST_OP_NOT_IN; }
+relation(A) ::= restricted(N) in(O) marker(T). { A = build_column_relation(p, N, O, T); }
+relation(A) ::= restricted(N) in(O) LPAREN terms_opt(V) RPAREN. {
+    A = build_column_relation(p, N, O, NULL);
     VEC_MOVE(A->values.items, V);
 }
 relation(A) ::= TOKEN(K) LPAREN cidents(C) RPAREN comparison(O) term(T). {
@@ -600,21 +651,21 @@ relation(A) ::= restricted(N) LBRACKET term(K) RBRACKET comparison(O) term(T). {
     A->kind = AST_RELATION_MAP_ENTRY;
     A->key = K;
 }
-relation(A) ::= LPAREN(K) tuple_names(C) RPAREN IN marker(T). {
+relation(A) ::= LPAREN(K) tuple_names(C) RPAREN in(O) marker(T). {
     A = build_relation(p, AST_RELATION_TUPLE, K.p);
     VEC_MOVE(A->columns, C);
-    A->op = AST_OP_IN;
+    A->op = O;
     A->value = T;
 }
-relation(A) ::= LPAREN(K) tuple_names(C) RPAREN IN LPAREN RPAREN. {
+relation(A) ::= LPAREN(K) tuple_names(C) RPAREN in(O) LPAREN RPAREN. {
     A = build_relation(p, AST_RELATION_TUPLE, K.p);
     VEC_MOVE(A->columns, C);
-    A->op = AST_OP_IN;
+    A->op = O;
 }
-relation(A) ::= LPAREN(K) tuple_names(C) RPAREN IN LPAREN tuples_or_markers(V) RPAREN. {
+relation(A) ::= LPAREN(K) tuple_names(C) RPAREN in(O) LPAREN tuples_or_markers(V) RPAREN. {
     A = build_relation(p, AST_RELATION_TUPLE, K.p);
     VEC_MOVE(A->columns, C);
-    A->op = AST_OP_IN;
+    A->op = O;
     VEC_MOVE(A->values.items, V);
 }
 relation(A) ::= LPAREN(K) tuple_names(C) RPAREN comparison(O) tuple_or_marker(T). {
@@ -965,6 +1016,40 @@ schema_statement(A) ::= CREATE(K) TABLE if_not_exists(I) table_name(N) LPAREN ta
         A->create_table.with = *W;
     }
 }
+schema_statement(A) ::= CREATE(K) TABLE if_not_exists(I) table_name(N) like(T). {
+    A = build_statement(p, AST_CREATE_TABLE, K.p);
+    A->create_table = *T;
+    A->create_table.name = *N;
+    A->create_table.if_not_exists = I;
+}
+%type like {struct ast_create_table *}
+%type like_table {struct ast_create_table *}
+%type like_with {struct ast_create_table *}
+%type like_so_far {struct ast_create_table *}
+like(A) ::= like_table(T). { A = T; }
+like(A) ::= like_with(T). { A = T; }
+like_table(A) ::= LIKE table_name(N). {
+    A = arena_new(p->arena, struct ast_create_table);
+    A->like = *N;
+}
+like_so_far(A) ::= like_table(T) WITH. { A = T; }
+like_so_far(A) ::= like_with(T) AND. { A = T; }
+like_with(A) ::= like_so_far(T) property(E). {
+    A = T;
+    build_property(p, &A->with, E);
+}
+like_with(A) ::= like_so_far(T) INDEXES. {
+    A = T;
+    A->with_indexes = true;
+}
+like_with(A) ::= like_so_far(T) COMMENTS. {
+    A = T;
+    A->with_comments = true;
+}
+like_with(A) ::= like_so_far(T) SECURITY LABELS. {
+    A = T;
+    A->with_labels = true;
+}
 %type table_items {struct ast_create_table *}
 table_items(A) ::= column_def(C). { A = build_table_column(p, NULL, C); }
 table_items(A) ::= primary_key(K). { A = build_table_key(p, NULL, K); }
@@ -978,13 +1063,52 @@ column_def(A) ::= column(C) PRIMARY KEY. {
     A->primary_key = true;
 }
 %type column {struct ast_column_def *}
-column(A) ::= ident(N) type(T) static_opt(S) mask_opt(M). {
+column(A) ::= ident(N) type(T) static_opt(S) not_null_opt(U) mask_opt(M) checks_opt(V). {
     A = arena_new(p->arena, struct ast_column_def);
     A->name = NAME(N);
     A->type = T;
     A->is_static = S;
     A->mask = M;
+    A->not_null = U;
+    VEC_MOVE(A->checks.items, V);
     A->source = SOURCE(N.p);
+}
+%type not_null_opt {bool}
+not_null_opt(A) ::= . { A = false; }
+not_null_opt(A) ::= NOT NULL. { A = true; }
+%type checks_opt {struct vec *}
+%type checks {struct vec *}
+checks_opt(A) ::= . { A = NULL; }
+checks_opt(A) ::= checks(V). { A = V; }
+checks(A) ::= CHECK check(C). {
+    A = arena_new(p->arena, struct vec);
+    *VEC_ADD(p, A, struct ast_check) = *C;
+}
+checks(A) ::= checks(V) AND check(C). {
+    A = V;
+    *VEC_ADD(p, A, struct ast_check) = *C;
+}
+%type check {struct ast_check *}
+%type checked {struct ast_check *}
+check(A) ::= NOT NULL. { A = arena_new(p->arena, struct ast_check); }
+check(A) ::= checked(C). {
+    A = C;
+    A->is_call = true; /* DESCRIBE writes JSON() without its parentheses */
+}
+check(A) ::= checked(C) comparison(O) constant(T). {
+    A = C;
+    A->compares = true;
+    A->op = O;
+    A->value = T->literal;
+}
+checked(A) ::= ident(N). {
+    A = arena_new(p->arena, struct ast_check);
+    A->name = NAME(N);
+}
+checked(A) ::= ident(N) LPAREN RPAREN. {
+    A = arena_new(p->arena, struct ast_check);
+    A->name = NAME(N);
+    A->is_call = true;
 }
 %type static_opt {bool}
 static_opt(A) ::= . { A = false; }
@@ -1020,6 +1144,17 @@ alter_table(A) ::= ALTER cident(N) TYPE type(T). {
 }
 alter_table(A) ::= ALTER cident(N) alter_mask(M). { A = build_alter_mask(p, false, N, M); }
 alter_table(A) ::= ALTER IF EXISTS cident(N) alter_mask(M). { A = build_alter_mask(p, true, N, M); }
+alter_table(A) ::= ALTER cident(N) alter_checks(V). {
+    A = build_alter_table(p, AST_ALTER_TABLE_CHECK, false, build_names(p, NULL, N));
+    VEC_MOVE(A->checks.items, V);
+}
+alter_table(A) ::= ALTER IF EXISTS cident(N) alter_checks(V). {
+    A = build_alter_table(p, AST_ALTER_TABLE_CHECK, true, build_names(p, NULL, N));
+    VEC_MOVE(A->checks.items, V);
+}
+%type alter_checks {struct vec *}
+alter_checks(A) ::= checks(V). { A = V; }
+alter_checks(A) ::= DROP CHECK. { A = NULL; }
 %type alter_mask {struct ast_mask *}
 alter_mask(A) ::= mask(M). { A = M; }
 alter_mask(A) ::= DROP MASKED. { A = NULL; }
@@ -1272,11 +1407,49 @@ schema_statement(A) ::= DROP(K) TRIGGER if_exists(I) ident(N) ON table_name(T). 
     A->trigger = (struct ast_trigger){NAME(N), *T, I, BYTES_NULL};
 }
 
+/* --- Comments and labels ---------------------------------------------------------------------- */
+
+schema_statement(A) ::= COMMENT(K) ON noted(N) IS note_text(T). {
+    A = build_statement(p, AST_COMMENT, K.p);
+    A->note = *N;
+    A->note.text = T;
+}
+schema_statement(A) ::= SECURITY(K) LABEL provider_opt(F) ON noted(N) IS note_text(T). {
+    A = build_statement(p, AST_SECURITY_LABEL, K.p);
+    A->note = *N;
+    A->note.text = T;
+    A->note.provider = F;
+}
+%type provider_opt {struct ast_name}
+provider_opt(A) ::= . { A = (struct ast_name){.quoted = false}; }
+provider_opt(A) ::= FOR ident(N). { A = NAME(N); }
+note_text(A) ::= NULL. { A = BYTES_NULL; }
+note_text(A) ::= STRING(T). { A = build_string(p, T); }
+%type noted {struct ast_note *}
+noted(A) ::= KEYSPACE keyspace_token(N). {
+    A = arena_new(p->arena, struct ast_note);
+    A->name.keyspace = build_keyspace_name(p, N);
+}
+noted(A) ::= TABLE table_name(N). { A = build_note(p, AST_NOTE_TABLE, N, BYTES_NULL); }
+noted(A) ::= TYPE user_type_name(N). { A = build_note(p, AST_NOTE_TYPE, N, BYTES_NULL); }
+noted(A) ::= part_kind(W) ident(N) DOT ident(F). {
+    A = build_note(p, W, build_qualified(p, BYTES_NULL, N, "table"), F);
+}
+noted(A) ::= part_kind(W) ident(K) DOT ident(N) DOT ident(F). {
+    A = build_note(p, W, build_qualified(p, K, N, "table"), F);
+}
+%type part_kind {enum ast_note_target}
+part_kind(A) ::= COLUMN. { A = AST_NOTE_COLUMN; }
+part_kind(A) ::= FIELD. { A = AST_NOTE_FIELD; }
+
 /* --- Roles and permissions -------------------------------------------------------------------- */
 
 %type access_statement {struct ast_statement *}
 access_statement(A) ::= CREATE(K) ROLE if_not_exists(I) role_name(N) role_options_opt(V). {
     A = build_role_statement(p, AST_CREATE_ROLE, K, I, N, V);
+}
+access_statement(A) ::= CREATE(K) GENERATED ROLE role_options_opt(V). {
+    A = build_role_statement(p, AST_CREATE_ROLE, K, false, (struct ast_name){.quoted = false}, V);
 }
 access_statement(A) ::= ALTER(K) ROLE if_exists(I) role_name(N) role_options_opt(V). {
     A = build_role_statement(p, AST_ALTER_ROLE, K, I, N, V);
@@ -1294,6 +1467,9 @@ role_options(A) ::= role_options(V) AND role_option(O). { A = build_role_option(
 role_option(A) ::= PASSWORD EQ STRING(T). { A = build_role_text(p, AST_ROLE_PASSWORD, T); }
 role_option(A) ::= HASHED PASSWORD EQ STRING(T). {
     A = build_role_text(p, AST_ROLE_HASHED_PASSWORD, T);
+}
+role_option(A) ::= GENERATED PASSWORD. {
+    A = build_role_access(p, AST_ROLE_GENERATED_PASSWORD, NULL);
 }
 role_option(A) ::= OPTIONS EQ full_map(V). { A = build_role_map(p, V); }
 role_option(A) ::= SUPERUSER EQ BOOLEAN_LITERAL(T). {
@@ -1336,6 +1512,9 @@ user_password_opt(A) ::= WITH PASSWORD STRING(T). {
 }
 user_password_opt(A) ::= WITH HASHED PASSWORD STRING(T). {
     A = build_role_option(p, NULL, build_role_text(p, AST_ROLE_HASHED_PASSWORD, T));
+}
+user_password_opt(A) ::= WITH GENERATED PASSWORD. {
+    A = build_role_option(p, NULL, build_role_access(p, AST_ROLE_GENERATED_PASSWORD, NULL));
 }
 %type superuser_opt {struct ast_role_option *}
 superuser_opt(A) ::= . { A = NULL; }
@@ -1382,6 +1561,7 @@ access_statement(A) ::= LIST(K) ROLES of_role_opt(N) norecursive_opt(C). {
     A = build_statement(p, AST_LIST_ROLES, K.p);
     A->list_roles = (struct ast_list_roles){N, C};
 }
+access_statement(A) ::= LIST(K) SUPERUSERS. { A = build_statement(p, AST_LIST_SUPERUSERS, K.p); }
 access_statement(A) ::= LIST(K) USERS. { A = build_statement(p, AST_LIST_USERS, K.p); }
 
 %type on_resource_opt {struct ast_resource *}

@@ -220,6 +220,15 @@ struct ast_relation *build_relation(struct parse *p, enum ast_relation_kind kind
                                     const uint8_t *from);
 struct ast_relation *build_column_relation(struct parse *p, struct bytes column,
                                            enum ast_operator op, struct ast_term *value);
+/* Returns two relations, one behind the other: r >= from, and r <= to. */
+struct ast_relation *build_between(struct parse *p, const struct ast_relation *r,
+                                   struct ast_term *from, struct ast_term *to);
+/* Adds a relation, or both of a BETWEEN. */
+struct vec *build_where(struct parse *p, struct vec *v, const struct ast_relation *r);
+/* Returns the name that stands behind a SELECT's WITH. One that is not known is an error. */
+struct bytes build_select_option_name(struct parse *p, struct bytes token);
+void build_select_option(struct parse *p, struct ast_select *s, struct bytes name,
+                         const struct vec *indexes);
 struct vec *build_ordering(struct parse *p, struct vec *v, struct bytes column,
                            struct ast_term *ann, bool descending);
 struct ast_using_item *build_using_item(struct parse *p, enum ast_using_kind kind,
@@ -278,6 +287,10 @@ struct ast_alter_type *build_alter_type(struct parse *p, enum ast_alter_type_kin
                                         bool if_field, struct bytes name, struct ast_type *type);
 struct ast_index_target *build_index_target(struct parse *p, enum ast_index_target_kind kind,
                                             struct bytes column);
+
+/* part is the token of a column or field, else null. */
+struct ast_note *build_note(struct parse *p, enum ast_note_target target,
+                            const struct ast_qualified_name *name, struct bytes part);
 
 struct vec *build_texts(struct parse *p, struct vec *v, struct bytes token);
 struct ast_role_option *build_role_text(struct parse *p, enum ast_role_option_kind kind,

@@ -13,8 +13,8 @@ static void put_text(struct buf *out, const char *text)
 void print_name(struct buf *out, struct ast_name name)
 {
     enum keyword_class class = keyword_class(name.text, NULL);
-    bool plain =
-        class == KEYWORD_NONE || class == KEYWORD_NATIVE || bytes_equal_str(name.text, "key");
+    bool plain = class == KEYWORD_NONE || class == KEYWORD_NATIVE ||
+                 bytes_equal_str(name.text, "key") || bytes_equal_str(name.text, "comment");
     if (!plain || bytes_equal_str(name.text, "true") || bytes_equal_str(name.text, "false")) {
         buf_u8(out, '"');
         buf_put_bytes(out, name.text);
@@ -297,8 +297,8 @@ static void put_relation(struct buf *out, const struct ast_relation *r)
         buf_u8(out, ')');
         break;
     }
-    buf_printf(out, " %s ", ast_operator_text(r->op));
-    if (r->op == AST_OP_IN) {
+    buf_printf(out, " %s ", r->of_between ? "BETWEEN" : ast_operator_text(r->op));
+    if (r->op == AST_OP_IN || r->op == AST_OP_NOT_IN) {
         put_in(out, r->value, &r->values);
     } else if (r->op == AST_OP_IS_NOT_NULL) {
         put_text(out, "NULL");
@@ -312,6 +312,10 @@ void print_where(struct buf *out, const struct ast_relation *items, size_t count
     for (size_t i = 0; i < count; i++) {
         put_text(out, i ? " AND " : " WHERE ");
         put_relation(out, &items[i]);
+        if (items[i].of_between) {
+            put_text(out, " AND ");
+            ast_print_term(out, items[++i].value);
+        }
     }
 }
 
@@ -376,6 +380,15 @@ void print_selectors(struct buf *out, const struct ast_selector *items, size_t c
 
 /* --- Data statements -------------------------------------------------------------------------- */
 
+static void put_indexes(struct buf *out, const char *words, const struct ast_index_names *names)
+{
+    for (size_t i = 0; i < names->items_count; i++) {
+        put_text(out, i ? ", " : words);
+        print_qualified(out, &names->items[i]);
+    }
+    put_text(out, names->items_count ? "}" : "");
+}
+
 static void print_select(struct buf *out, const struct ast_select *s)
 {
     put_text(out, s->json ? "SELECT JSON " : "SELECT ");
@@ -406,6 +419,11 @@ static void print_select(struct buf *out, const struct ast_select *s)
         ast_print_term(out, s->limit);
     }
     put_text(out, s->allow_filtering ? " ALLOW FILTERING" : "");
+    put_indexes(out, " WITH included_indexes = {", &s->included_indexes);
+    put_indexes(out,
+                s->included_indexes.items_count ? " AND excluded_indexes = {"
+                                                : " WITH excluded_indexes = {",
+                &s->excluded_indexes);
     put_using(out, &s->using);
 }
 

@@ -93,15 +93,35 @@ static void print_mask(struct buf *out, const struct ast_mask *m)
     }
 }
 
+static void print_checks(struct buf *out, const struct ast_checks *checks)
+{
+    for (size_t i = 0; i < checks->items_count; i++) {
+        const struct ast_check *c = &checks->items[i];
+        put_text(out, i ? " AND " : " CHECK ");
+        if (!ast_name_present(c->name)) {
+            put_text(out, "NOT NULL");
+            continue;
+        }
+        print_name(out, c->name);
+        put_text(out, c->is_call ? " ()" : ""); /* expr( would be one token */
+        if (c->compares) {
+            buf_printf(out, " %s ", ast_operator_text(c->op));
+            print_literal(out, &c->value);
+        }
+    }
+}
+
 static void print_column(struct buf *out, const struct ast_column_def *c)
 {
     print_name(out, c->name);
     buf_u8(out, ' ');
     ast_print_type(out, c->type);
     put_text(out, c->is_static ? " STATIC" : "");
+    put_text(out, c->not_null ? " NOT NULL" : "");
     if (c->mask) {
         print_mask(out, c->mask);
     }
+    print_checks(out, &c->checks);
     put_text(out, c->primary_key ? " PRIMARY KEY" : "");
 }
 
@@ -117,10 +137,31 @@ static void print_primary_key(struct buf *out, const struct ast_primary_key *k)
     buf_u8(out, ')');
 }
 
+static void print_like(struct buf *out, const struct ast_create_table *t)
+{
+    const char *const words[] = {t->with_indexes ? "INDEXES" : NULL,
+                                 t->with_comments ? "COMMENTS" : NULL,
+                                 t->with_labels ? "SECURITY LABELS" : NULL};
+    const char *join = t->with.items_count ? " AND " : " WITH ";
+    put_text(out, " LIKE ");
+    print_qualified(out, &t->like);
+    print_with(out, &t->with);
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+        if (words[i]) {
+            buf_printf(out, "%s%s", join, words[i]);
+            join = " AND ";
+        }
+    }
+}
+
 static void print_create_table(struct buf *out, const struct ast_create_table *t)
 {
     put_text(out, t->if_not_exists ? "CREATE TABLE IF NOT EXISTS " : "CREATE TABLE ");
     print_qualified(out, &t->name);
+    if (ast_name_present(t->like.name)) {
+        print_like(out, t);
+        return;
+    }
     const char *join = " (";
     for (size_t i = 0; i < t->columns_count; i++, join = ", ") {
         put_text(out, join);
@@ -188,6 +229,12 @@ static void print_alter_table(struct buf *out, const struct ast_alter_table *t)
         } else {
             put_text(out, " DROP MASKED");
         }
+        return;
+    case AST_ALTER_TABLE_CHECK:
+        put_text(out, t->if_column ? " ALTER IF EXISTS " : " ALTER ");
+        print_name(out, t->names[0]);
+        print_checks(out, &t->checks);
+        put_text(out, t->checks.items_count ? "" : " DROP CHECK");
         return;
     case AST_ALTER_TABLE_DROP_COMPACT: put_text(out, " DROP COMPACT STORAGE"); return;
     case AST_ALTER_TABLE_WITH: print_with(out, &t->with); return;
@@ -340,6 +387,7 @@ static void print_role_option(struct buf *out, const struct ast_role_option *o, 
         put_text(out, user ? "" : "= ");
         cql_quote_string(out, o->text);
         return;
+    case AST_ROLE_GENERATED_PASSWORD: put_text(out, "GENERATED PASSWORD"); return;
     case AST_ROLE_OPTIONS:
         put_text(out, "OPTIONS = ");
         put_entries(out, o->entries, o->entries_count);
@@ -359,9 +407,13 @@ static void print_role(struct buf *out, const struct ast_statement *s)
     const struct ast_role *r = &s->role;
     bool user = s->kind == AST_CREATE_USER || s->kind == AST_ALTER_USER || s->kind == AST_DROP_USER;
     bool create = s->kind == AST_CREATE_USER || s->kind == AST_CREATE_ROLE;
-    buf_printf(out, "%s %s", ast_statement_text(s->kind),
-               r->if_exists ? create ? "IF NOT EXISTS " : "IF EXISTS " : "");
-    if (user) {
+    if (ast_name_present(r->name)) {
+        buf_printf(out, "%s %s", ast_statement_text(s->kind),
+                   r->if_exists ? create ? "IF NOT EXISTS " : "IF EXISTS " : "");
+    }
+    if (!ast_name_present(r->name)) {
+        put_text(out, "CREATE GENERATED ROLE");
+    } else if (user) {
         cql_quote_string(out, r->name.text);
     } else {
         print_role_name(out, r->name);
@@ -543,6 +595,33 @@ static void print_identity(struct buf *out, const struct ast_statement *s)
     }
 }
 
+static void print_note(struct buf *out, const struct ast_statement *s)
+{
+    static const char *const targets[] = {"KEYSPACE", "TABLE", "COLUMN", "TYPE", "FIELD"};
+    const struct ast_note *n = &s->note;
+    put_text(out, ast_statement_text(s->kind));
+    if (ast_name_present(n->provider)) {
+        put_text(out, " FOR ");
+        print_name(out, n->provider);
+    }
+    buf_printf(out, " ON %s ", targets[n->target]);
+    if (n->target == AST_NOTE_KEYSPACE) {
+        print_name(out, n->name.keyspace);
+    } else if (n->target == AST_NOTE_TYPE) {
+        print_type_name(out, &n->name);
+    } else {
+        print_qualified(out, &n->name);
+    }
+    if (ast_name_present(n->part)) {
+        buf_u8(out, '.');
+        print_name(out, n->part);
+    }
+    put_text(out, n->text.p ? " IS " : " IS NULL");
+    if (n->text.p) {
+        cql_quote_string(out, n->text);
+    }
+}
+
 void print_schema(struct buf *out, const struct ast_statement *s)
 {
     switch (s->kind) {
@@ -602,7 +681,10 @@ void print_schema(struct buf *out, const struct ast_statement *s)
         }
         put_text(out, s->list_roles.norecursive ? " NORECURSIVE" : "");
         return;
-    case AST_LIST_USERS: put_text(out, "LIST USERS"); return;
+    case AST_LIST_SUPERUSERS:
+    case AST_LIST_USERS: put_text(out, ast_statement_text(s->kind)); return;
+    case AST_COMMENT:
+    case AST_SECURITY_LABEL: print_note(out, s); return;
     case AST_DESCRIBE: print_describe(out, &s->describe); return;
     default: ensure(!"a statement that ast_print prints itself");
     }

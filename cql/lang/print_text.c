@@ -15,6 +15,9 @@ const char *ast_operator_text(enum ast_operator op)
         [AST_OP_CONTAINS_KEY] = "CONTAINS KEY",
         [AST_OP_LIKE] = "LIKE",
         [AST_OP_IS_NOT_NULL] = "IS NOT",
+        [AST_OP_NOT_IN] = "NOT IN",
+        [AST_OP_NOT_CONTAINS] = "NOT CONTAINS",
+        [AST_OP_NOT_CONTAINS_KEY] = "NOT CONTAINS KEY",
     };
     return texts[op];
 }
@@ -59,6 +62,8 @@ const char *ast_statement_text(enum ast_statement_kind kind)
         [AST_DROP_FUNCTION] = "DROP FUNCTION",
         [AST_CREATE_AGGREGATE] = "CREATE AGGREGATE",
         [AST_DROP_AGGREGATE] = "DROP AGGREGATE",
+        [AST_COMMENT] = "COMMENT",
+        [AST_SECURITY_LABEL] = "SECURITY LABEL",
         [AST_CREATE_TRIGGER] = "CREATE TRIGGER",
         [AST_DROP_TRIGGER] = "DROP TRIGGER",
         [AST_CREATE_ROLE] = "CREATE ROLE",
@@ -75,6 +80,7 @@ const char *ast_statement_text(enum ast_statement_kind kind)
         [AST_GRANT_ROLE] = "GRANT ROLE",
         [AST_REVOKE_ROLE] = "REVOKE ROLE",
         [AST_LIST_ROLES] = "LIST ROLES",
+        [AST_LIST_SUPERUSERS] = "LIST SUPERUSERS",
         [AST_LIST_USERS] = "LIST USERS",
         [AST_DESCRIBE] = "DESCRIBE",
     };

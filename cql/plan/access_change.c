@@ -359,17 +359,77 @@ err_t access_password_rests(const struct ast_statement *s, const struct access *
                     BYTES_FMT(r->name), PASSWORD_REST_S * 1000);
 }
 
-struct bytes access_hashed_text(const struct ast_statement *s, struct bytes hash, struct arena *a)
+bool access_generates_password(const struct ast_statement *s)
+{
+    return sets_password(s) && role_option_of(&s->role, AST_ROLE_GENERATED_PASSWORD);
+}
+
+bool access_generates_name(const struct ast_statement *s)
+{
+    return s->kind == AST_CREATE_ROLE && !ast_name_present(s->role.name);
+}
+
+/* The OPTIONS that are about a generated name. */
+enum { NAME_PREFIX, NAME_SUFFIX, NAME_SIZE, NAME_OPTIONS };
+
+static int name_option_of(const struct ast_property_entry *e)
+{
+    static const char *const names[] = {"name_prefix", "name_suffix", "name_size"};
+    int i = 0;
+    while (i < NAME_OPTIONS && !bytes_equal_str(e->key.text, names[i]))
+        i++;
+    return i;
+}
+
+err_t access_generate_name(const struct ast_statement *s, struct prng *random, struct bytes *out,
+                           struct fail *fail)
+{
+    enum { SIZE_MIN = 10, SIZE_MOST = 32 };
+    const struct ast_role_option *o = role_option_of(&s->role, AST_ROLE_OPTIONS);
+    struct bytes given[NAME_OPTIONS + 1] = {bytes_str(""), bytes_str("")};
+    uint32_t size = SIZE_MOST;
+    for (size_t i = 0; o && i < o->entries_count; i++)
+        given[name_option_of(&o->entries[i])] = o->entries[i].value.text;
+    if (given[NAME_SIZE].p && !read_limit(given[NAME_SIZE], &size))
+        return fail_set(fail, ERR_INVALID, "Value of name_size parameter has to be a number.");
+    if (size < SIZE_MIN || size > SIZE_MOST)
+        return fail_set(fail, ERR_INVALID, "Value of name_size parameter has to be at %s %d.",
+                        size < SIZE_MIN ? "least" : "most", size < SIZE_MIN ? SIZE_MIN : SIZE_MOST);
+    char digits[SIZE_MOST];
+    for (uint32_t i = 0; i < size; i++)
+        digits[i] = "0123456789abcdef"[prng_below(random, 16)];
+    *out = arena_printf(fail->arena, "%.*s%.*s%.*s", BYTES_FMT(given[NAME_PREFIX]), (int)size,
+                        digits, BYTES_FMT(given[NAME_SUFFIX]));
+    return OK;
+}
+
+/* Returns false if no entry is left. */
+static bool drop_name_options(struct ast_role_option *o, struct arena *a)
+{
+    const struct ast_role_option all = *o;
+    o->entries = arena_array(a, struct ast_property_entry, all.entries_count + 1);
+    o->entries_count = 0;
+    for (size_t i = 0; i < all.entries_count; i++)
+        if (name_option_of(&all.entries[i]) == NAME_OPTIONS)
+            o->entries[o->entries_count++] = all.entries[i];
+    return o->entries_count > 0;
+}
+
+struct bytes access_hashed_text(const struct ast_statement *s, struct bytes name, struct bytes hash,
+                                struct arena *a)
 {
     struct ast_statement copy = *s;
     struct ast_role_option *options = arena_array(a, struct ast_role_option, s->role.options_count);
+    copy.role.options_count = 0;
     for (size_t i = 0; i < s->role.options_count; i++) {
-        options[i] = s->role.options[i];
-        if (options[i].kind != AST_ROLE_PASSWORD)
-            continue;
-        options[i].kind = AST_ROLE_HASHED_PASSWORD;
-        options[i].text = hash;
+        struct ast_role_option o = s->role.options[i];
+        if (o.kind == AST_ROLE_PASSWORD || o.kind == AST_ROLE_GENERATED_PASSWORD)
+            o = (struct ast_role_option){.kind = AST_ROLE_HASHED_PASSWORD, .text = hash};
+        if (o.kind != AST_ROLE_OPTIONS || !access_generates_name(s) || drop_name_options(&o, a))
+            options[copy.role.options_count++] = o;
     }
+    if (access_generates_name(s))
+        copy.role.name = (struct ast_name){name, true};
     copy.role.options = options;
     struct buf text = buf_in(a);
     ast_print(&text, &copy);

@@ -3,6 +3,7 @@
 #ifndef CQL_PLAN_ACCESS_CHANGE_H
 #define CQL_PLAN_ACCESS_CHANGE_H
 
+#include "cql/base/prng.h"
 #include "cql/plan/describe.h"
 #include "cql/plan/needs.h"
 #include "cql/schema/change.h"
@@ -20,8 +21,16 @@ struct bytes access_password(const struct ast_statement *s);
 /* Returns ERR_OVERLOADED if the role's password was changed a moment ago. */
 err_t access_password_rests(const struct ast_statement *s, const struct access *access,
                             int64_t now_s, struct fail *fail) MUST_USE;
-/* Returns the statement's text with that hash in place of its password, in a. */
-struct bytes access_hashed_text(const struct ast_statement *s, struct bytes hash, struct arena *a);
+/* True of WITH GENERATED PASSWORD, and of CREATE GENERATED ROLE. */
+bool access_generates_password(const struct ast_statement *s);
+bool access_generates_name(const struct ast_statement *s);
+/* Makes up the name for a CREATE GENERATED ROLE, as its OPTIONS say, in fail's arena. */
+err_t access_generate_name(const struct ast_statement *s, struct prng *random, struct bytes *out,
+                           struct fail *fail) MUST_USE;
+/* Returns the statement's text for the role of that name, with that hash in place of its password,
+ * in a. Nothing in it is left to be generated. */
+struct bytes access_hashed_text(const struct ast_statement *s, struct bytes name, struct bytes hash,
+                                struct arena *a);
 
 /* Makes the rows of LIST. With none of them, Cassandra answers without a result. */
 err_t plan_access_list(const struct ast_statement *s, const struct schema *schema,

@@ -1,4 +1,4 @@
-/* LIST ROLES, USERS and PERMISSIONS: see access_change.h. */
+/* LIST ROLES, USERS, SUPERUSERS and PERMISSIONS: see access_change.h. */
 #include "cql/plan/access_change.h"
 
 #include "cql/types/value.h"
@@ -170,6 +170,25 @@ static err_t list_roles(struct list *l)
     return OK;
 }
 
+static err_t list_superusers(struct list *l)
+{
+    static const char *const names[] = {"role"};
+    const struct access *a = l->who->access;
+    uint32_t count = 0, all = a ? a->roles_count : 0;
+    const struct access_role **found = arena_array(l->a, const struct access_role *, all + 1);
+    if (!may_see_all(l))
+        return fail_set(l->fail, ERR_UNAUTHORIZED,
+                        "You are not authorized to view superuser details");
+    set_columns(l, "roles", names, 1);
+    for (uint32_t i = 0; i < all; i++)
+        if (access_is_superuser(a, a->roles[i].id))
+            found[count++] = &a->roles[i];
+    qsort(found, count, sizeof *found, by_name);
+    for (uint32_t i = 0; i < count; i++)
+        *add_row(l) = found[i]->name;
+    return OK;
+}
+
 /* --- Permissions ------------------------------------------------------------------------------ */
 
 /* Whether grants on `of` are to be told when LIST names `resource`. */
@@ -253,5 +272,7 @@ err_t plan_access_list(const struct ast_statement *s, const struct schema *schem
 {
     struct list l = {.s = s, .schema = schema, .who = who, .a = a, .out = out, .fail = fail};
     *out = (struct describe_result){0};
+    if (s->kind == AST_LIST_SUPERUSERS)
+        return list_superusers(&l);
     return s->kind == AST_LIST_PERMISSIONS ? list_permissions(&l) : list_roles(&l);
 }

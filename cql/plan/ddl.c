@@ -45,6 +45,31 @@ static struct option_map sorted_map(struct arena *a, const struct ast_property *
 /* Far more than there are options and sub-options, and little enough to sort by insertion. */
 #define PROPERTIES_MAX 256
 
+/* Options of Cassandra 6's transactions. Its DESCRIBE prints them for every table and keyspace, so
+ * the values that ask for nothing are taken, and *is_void is set. */
+static err_t check_transactional(const struct ast_property *p, bool *is_void, struct fail *fail)
+{
+    static const struct {
+        const char *name, *value;
+    } defaults[] = {{"fast_path", "keyspace"},
+                    {"fast_path", "simple"},
+                    {"transactional_mode", "off"},
+                    {"transactional_migration_from", "none"}};
+    bool is_one = false;
+    *is_void = false;
+    for (size_t i = 0; i < sizeof defaults / sizeof *defaults; i++) {
+        if (!bytes_equal_str(p->name.text, defaults[i].name))
+            continue;
+        is_one = true;
+        *is_void |= !p->is_map && bytes_equal_nocase(p->value.text, bytes_str(defaults[i].value));
+    }
+    if (!is_one || *is_void)
+        return OK;
+    return fail_set(fail, ERR_INVALID,
+                    "Transactions are not implemented yet: %.*s can only have its default",
+                    BYTES_FMT(p->name.text));
+}
+
 err_t ddl_properties(struct ddl *d, const struct ast_properties *with,
                      struct schema_properties *out)
 {
@@ -53,18 +78,37 @@ err_t ddl_properties(struct ddl *d, const struct ast_properties *with,
     if (with->items_count > PROPERTIES_MAX)
         return fail_set(d->fail, ERR_INVALID, "A statement may have at most %d properties",
                         PROPERTIES_MAX);
+    size_t count = 0;
     for (size_t i = 0; i < with->items_count; i++) {
         const struct ast_property *p = &with->items[i];
-        items[i] = (struct schema_property){
+        bool is_void;
+        TRY(check_transactional(p, &is_void, d->fail));
+        items[count] = (struct schema_property){
             .name = p->name.text, .text = p->value.text, .is_map = p->is_map};
         if (p->entries_count > PROPERTIES_MAX)
             return fail_set(d->fail, ERR_INVALID, "A property may have at most %d entries",
                             PROPERTIES_MAX);
         if (p->is_map)
-            items[i].map = sorted_map(d->arena, p);
+            items[count].map = sorted_map(d->arena, p);
+        count += !is_void;
     }
-    *out = (struct schema_properties){items, with->items_count};
+    *out = (struct schema_properties){items, count};
     return OK;
+}
+
+void ddl_take_step(struct ddl *d, const struct schema_change *step)
+{
+    if (step->schema == NULL)
+        return;
+    schema_unref(d->change->schema);
+    d->change->schema = step->schema;
+}
+
+err_t ddl_give_up(struct ddl *d, err_t err)
+{
+    schema_unref(d->change->schema);
+    d->change->schema = NULL;
+    return err;
 }
 
 /* --- Keyspaces -------------------------------------------------------------------------------- */
@@ -219,7 +263,12 @@ err_t plan_ddl(const struct ast_statement *st, const struct schema *schema, stru
     case AST_CREATE_KEYSPACE:
     case AST_ALTER_KEYSPACE:
     case AST_DROP_KEYSPACE: return keyspace_statement(&d, st);
-    case AST_CREATE_TABLE: return ddl_create_table(&d, &st->create_table);
+    case AST_CREATE_TABLE:
+        return ast_name_present(st->create_table.like.name)
+                   ? ddl_create_like(&d, &st->create_table)
+                   : ddl_create_table(&d, &st->create_table);
+    case AST_COMMENT:
+    case AST_SECURITY_LABEL: return ddl_note(&d, st);
     case AST_ALTER_TABLE: return ddl_alter_table(&d, &st->alter_table);
     case AST_DROP_TABLE: return ddl_drop_table(&d, &st->drop);
     case AST_CREATE_TYPE: return create_type(&d, &st->create_type);

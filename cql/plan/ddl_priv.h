@@ -16,7 +16,15 @@ struct ddl {
 
 err_t ddl_properties(struct ddl *d, const struct ast_properties *with,
                      struct schema_properties *out);
+/* A statement may take several steps. The first makes the schema of a further step the statement's,
+ * whose event stays; the second drops what was made so far, and returns err. */
+void ddl_take_step(struct ddl *d, const struct schema_change *step);
+err_t ddl_give_up(struct ddl *d, err_t err);
 err_t ddl_create_table(struct ddl *d, const struct ast_create_table *ct);
+/* CREATE TABLE … LIKE. */
+err_t ddl_create_like(struct ddl *d, const struct ast_create_table *ct);
+/* COMMENT ON and SECURITY LABEL ON. */
+err_t ddl_note(struct ddl *d, const struct ast_statement *st);
 err_t ddl_alter_table(struct ddl *d, const struct ast_alter_table *at);
 err_t ddl_drop_table(struct ddl *d, const struct ast_drop *drop);
 err_t ddl_create_index(struct ddl *d, const struct ast_create_index *ci);

@@ -1,8 +1,10 @@
 /* CREATE, ALTER and DROP TABLE: what the syntax tree says, with its types resolved, for
  * cql/schema/change.h. */
+#include "cql/plan/constraint.h"
 #include "cql/plan/ddl_priv.h"
 #include "cql/plan/mask.h"
 #include "cql/plan/type_resolve.h"
+#include "cql/schema/notes.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -59,6 +61,17 @@ static err_t mask_of(struct ddl *d, const struct ast_mask *m, struct bytes keysp
     return err;
 }
 
+static err_t constraints_of(struct ddl *d, struct bytes keyspace, struct bytes table,
+                            const struct column *column, bool not_null,
+                            const struct ast_checks *checks, struct bytes *out)
+{
+    struct compile c = {.arena = d->arena,
+                        .schema = (struct schema *)d->schema,
+                        .keyspace = keyspace,
+                        .fail = d->fail};
+    return constraints_declare(&c, table, column, not_null, checks, out);
+}
+
 static err_t column_def(struct ddl *d, const struct ast_column_def *c, struct bytes keyspace,
                         struct bytes table, struct schema_column_def *out,
                         struct schema_masked *masked)
@@ -87,6 +100,34 @@ static void put_masks(struct ddl *d, struct bytes keyspace, struct bytes name,
     }
     d->change->event = made.event;
     schema_unref(made.schema);
+}
+
+/* The same for constraints. before: the table that an ALTER adds the columns to, else NULL. */
+static err_t put_constraints(struct ddl *d, const struct table *before,
+                             const struct ast_column_def *columns, size_t count)
+{
+    const struct schema_change *made = d->change;
+    if (made->schema == NULL)
+        return OK;
+    const struct table *t = schema_table(made->schema, made->event.keyspace, made->event.name);
+    struct note *notes = arena_array(d->arena, struct note, count);
+    size_t found = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct column *c = table_column(t, columns[i].name.text);
+        if (c == NULL || (before && table_column(before, c->name))) /* IF NOT EXISTS */
+            continue;
+        notes[found] = (struct note){.kind = NOTE_CONSTRAINTS, .part = c->id};
+        err_t err = constraints_of(d, t->keyspace, t->name, c, columns[i].not_null,
+                                   &columns[i].checks, &notes[found].text);
+        if (err != OK)
+            return ddl_give_up(d, err);
+        found += notes[found].text.n > 0;
+    }
+    struct schema_change step = {0};
+    if (found)
+        schema_note_table(made->schema, t, notes, found, &step);
+    ddl_take_step(d, &step);
+    return OK;
 }
 
 /* --- CREATE TABLE ----------------------------------------------------------------------------- */
@@ -175,7 +216,7 @@ err_t ddl_create_table(struct ddl *d, const struct ast_create_table *ct)
     TRY(table_def(d, ct, keyspace, &def, masked));
     TRY(schema_create_table(d->schema, &def, d->env, d->change, d->fail));
     put_masks(d, keyspace, def.name, masked, ct->columns_count);
-    return OK;
+    return put_constraints(d, NULL, ct->columns, ct->columns_count);
 }
 
 /* --- ALTER TABLE ------------------------------------------------------------------------------ */
@@ -193,7 +234,7 @@ static err_t add_columns(struct ddl *d, const struct ast_alter_table *at, const 
         if (table_column(t, masked[i].column))
             masked[i].mask = table_column(t, masked[i].column)->mask;
     put_masks(d, t->keyspace, t->name, masked, at->columns_count);
-    return OK;
+    return put_constraints(d, t, at->columns, at->columns_count);
 }
 
 static err_t mask_column(struct ddl *d, const struct ast_alter_table *at, const struct table *t)
@@ -209,6 +250,20 @@ static err_t mask_column(struct ddl *d, const struct ast_alter_table *at, const 
                         BYTES_FMT(t->name));
     TRY(mask_of(d, at->mask, t->keyspace, t->name, name, c->type, &masked.mask));
     schema_mask_columns(d->schema, t, &masked, 1, d->env, d->change);
+    return OK;
+}
+
+static err_t constrain_column(struct ddl *d, const struct ast_alter_table *at,
+                              const struct table *t)
+{
+    const struct column *c = table_column(t, at->names[0].text);
+    if (c == NULL)
+        return at->if_column ? OK
+                             : fail_set(d->fail, ERR_INVALID, "Column '%.*s' doesn't exist",
+                                        BYTES_FMT(at->names[0].text));
+    struct note note = {.kind = NOTE_CONSTRAINTS, .part = c->id};
+    TRY(constraints_of(d, t->keyspace, t->name, c, false, &at->checks, &note.text));
+    schema_note_table(d->schema, t, &note, 1, d->change);
     return OK;
 }
 
@@ -262,6 +317,7 @@ err_t ddl_alter_table(struct ddl *d, const struct ast_alter_table *at)
         return fail_set(d->fail, ERR_INVALID, "Altering column types is no longer supported");
     case AST_ALTER_TABLE_MASK:
     case AST_ALTER_TABLE_DROP_MASK: return mask_column(d, at, t);
+    case AST_ALTER_TABLE_CHECK: return constrain_column(d, at, t);
     case AST_ALTER_TABLE_DROP_COMPACT:
         return schema_drop_compact_storage(d->schema, t, d->change, d->fail);
     case AST_ALTER_TABLE_WITH:

@@ -199,6 +199,11 @@ static err_t take_relations(struct making *m, struct ast_relation *where, size_t
                             "WHERE clause for materialized view '%.*s' cannot contain custom index "
                             "expressions",
                             BYTES_FMT(m->view.name));
+        /* Older nodes would have to read these out of the schema. */
+        if (r->op == AST_OP_NEQ || r->op == AST_OP_LIKE || r->op >= AST_OP_NOT_IN)
+            return fail_set(d->fail, ERR_INVALID,
+                            "%s in the WHERE of a materialized view is not implemented yet",
+                            ast_operator_text(r->op));
     }
     for (size_t i = 0; i < m->ast->where_count; i++) {
         const struct ast_relation *r = &m->ast->where[i];

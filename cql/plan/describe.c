@@ -3,6 +3,7 @@
 #include "cql/plan/describe.h"
 
 #include "cql/schema/describe.h"
+#include "cql/schema/notes.h"
 #include "cql/types/value.h"
 
 #include <stdlib.h>
@@ -45,6 +46,7 @@ static void put_keyspace(struct describe *d, const struct keyspace *ks)
 {
     struct buf text = buf_in(d->arena);
     describe_keyspace(ks, &text);
+    describe_keyspace_notes(ks, &text);
     put_element(d, ks->name, "keyspace", ks->name);
     put_value(d, buf_bytes(&text));
 }
@@ -116,6 +118,7 @@ static void put_table(struct describe *d, const struct table *t)
 {
     struct buf text = buf_in(d->arena);
     describe_table(t, d->ast->with_internals, &text);
+    describe_table_notes(t, &text);
     put_element(d, t->keyspace, "table", t->name);
     put_value(d, buf_bytes(&text));
     const struct index **sorted = arena_array(d->arena, const struct index *, t->indexes_count);
@@ -131,6 +134,7 @@ static void put_type(struct describe *d, const struct user_type *ut)
 {
     struct buf text = buf_in(d->arena);
     describe_type(ut, &text);
+    describe_type_notes(ut, &text);
     put_element(d, ut->keyspace, "type", ut->name);
     put_value(d, buf_bytes(&text));
 }

@@ -8,6 +8,7 @@
  * The usual statement names one row by single values: then keys are taken from their terms without
  * the machinery of restrictions, and body and mutation are each written once into memory of the
  * right size. All memory is in env->arena. */
+#include "cql/plan/constraint.h"
 #include "cql/plan/context.h"
 #include "cql/plan/request_id.h"
 
@@ -250,6 +251,8 @@ static err_t begin_work(struct modify_run *r, struct work *w)
     if (rows > MODIFY_ROWS_MAX / w->keys_count)
         return fail_set(env->fail, ERR_INVALID, "The statement names more than %d rows",
                         MODIFY_ROWS_MAX);
+    if (__builtin_expect(m->constraints != NULL, 0))
+        TRY(constraints_check_keys(m, env));
     if (needs_read(m))
         add_reads(r, w);
     return m->context ? context_eval(m, env, &w->context) : OK;
@@ -509,6 +512,8 @@ static err_t build_row(struct builder *b, struct work *w, struct bytes pk, struc
     if (table_is_dense(m->table))
         TRY(check_dense_row(w, ck));
     TRY(modify_cells_eval(&b->cells, ops));
+    if (__builtin_expect(m->constraints != NULL, 0))
+        TRY(constraints_check_cells(m, ops, &b->cells));
     if (m->table->is_compact)
         marker = compact_marker(w, &b->cells);
     if (__builtin_expect(form.n > 0, 0))

@@ -387,8 +387,9 @@ static err_t check_direction(struct modify_cells *l, struct bytes v)
                           "Zero vectors cannot be indexed or queried with cosine similarity");
 }
 
-/* c = c + value, of text and numbers. Nothing comes of null. */
-static err_t increase(struct modify_cells *l, const struct column *c, struct bytes v)
+/* c = c + value, of text and numbers, and c = c - value. Nothing comes of null. */
+static err_t increase(struct modify_cells *l, const struct column *c, enum number_op op,
+                      struct bytes v)
 {
     const struct modify_cells *current;
     struct bytes sum;
@@ -406,8 +407,8 @@ static err_t increase(struct modify_cells *l, const struct column *c, struct byt
         buf_put_bytes(&text, v);
         sum = buf_bytes(&text);
     } else if (have.n && v.n) {
-        TRY(number_binary(NUMBER_ADD, c->type->id, c->type->id, have, c->type->id, v, l->arena,
-                          &sum, l->env->fail));
+        TRY(number_binary(op, c->type->id, c->type->id, have, c->type->id, v, l->arena, &sum,
+                          l->env->fail));
     } else { /* an empty value is no number */
         return OK;
     }
@@ -459,7 +460,8 @@ static err_t eval_value_op(struct modify_cells *l, const struct modify_op *op)
     case MODIFY_OP_SET_DIRECTION: TRY(check_direction(l, v)); __attribute__((fallthrough));
     case MODIFY_OP_SET: push_value(l, c, BYTES_NULL, v); return OK;
     case MODIFY_OP_SET_FIELD: push_value(l, c, field_path(l, op->field), v); return OK;
-    case MODIFY_OP_INCREASE: return increase(l, c, v);
+    case MODIFY_OP_INCREASE: return increase(l, c, NUMBER_ADD, v);
+    case MODIFY_OP_DECREASE: return increase(l, c, NUMBER_SUBTRACT, v);
     case MODIFY_OP_SET_ALL: push_complex_deletion(l, c, l->timestamp - 1); break;
     default: break;
     }
@@ -488,6 +490,7 @@ static err_t eval_op(struct modify_cells *l, const struct modify_op *op)
     case MODIFY_OP_REMOVE:
     case MODIFY_OP_REMOVE_VALUES:
     case MODIFY_OP_INCREASE:
+    case MODIFY_OP_DECREASE:
     case MODIFY_OP_SET_FIELD: return eval_value_op(l, op);
     case MODIFY_OP_SET_KEY:
         TRY(eval_key(l, op, &path));

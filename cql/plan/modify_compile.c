@@ -2,6 +2,7 @@
  * Cassandra's, so that of several errors the same one is found: table, USING, IF, operations,
  * WHERE. */
 #include "cql/plan/condition.h"
+#include "cql/plan/constraint.h"
 #include "cql/plan/context.h"
 #include "cql/plan/statement_priv.h"
 #include "cql/schema/compact.h"
@@ -59,7 +60,8 @@ static void add_op(struct modify *m, const struct modify_op *op)
     if (op->kind == MODIFY_OP_SET && is_ranked_by_cosine(m->table, op->column))
         ops->items[i].kind = MODIFY_OP_SET_DIRECTION;
     ops->needs_read |= op->kind == MODIFY_OP_REMOVE_VALUES || op->kind == MODIFY_OP_SET_INDEX ||
-                       op->kind == MODIFY_OP_DELETE_INDEX || op->kind == MODIFY_OP_INCREASE;
+                       op->kind == MODIFY_OP_DELETE_INDEX || op->kind == MODIFY_OP_INCREASE ||
+                       op->kind == MODIFY_OP_DECREASE;
 }
 
 static void reserve_ops(struct compile *c, struct modify *m, size_t count)
@@ -254,6 +256,8 @@ static err_t compile_one(struct compile *c, const struct ast_statement *ast, str
     TRY(conditions_check(c, m));
     TRY(context_compile_ops(c, m));
     TRY(check_statement(c, m));
+    if (m->table->notes.count)
+        TRY(constraints_compile(c, m));
     find_single_row(c, m);
     c->keyspace = session_keyspace;
     c->reads_rows = false;

@@ -78,14 +78,14 @@ static err_t check_addable(struct compile *c, const struct ast_assignment *a,
         return invalid_operation(c, a, column, "tuple");
     if (type->id == TYPE_COUNTER)
         return OK;
-    if (!c->reads_rows || a->kind != AST_ASSIGN_ADD)
+    if (!c->reads_rows)
         return invalid_operation(c, a, column, "non counter");
-    if (is_text(type) || type_is_numeric(type))
+    bool adds = a->kind == AST_ASSIGN_ADD;
+    if ((adds && is_text(type)) || type_is_numeric(type))
         return OK;
     struct bytes text = operation_text(c, a, column);
-    return fail_set(c->fail, ERR_INVALID,
-                    "Invalid operation (%.*s) for non-numeric and non-text type %.*s",
-                    BYTES_FMT(text), BYTES_FMT(column->name));
+    return fail_set(c->fail, ERR_INVALID, "Invalid operation (%.*s) for non-numeric%s type %.*s",
+                    BYTES_FMT(text), adds ? " and non-text" : "", BYTES_FMT(column->name));
 }
 
 /* A value for a map's + or -, whose errors Cassandra replaces by one of its own. */
@@ -135,6 +135,8 @@ static err_t compile_subtract(struct compile *c, const struct table *t,
         TRY(term_compile(c, a->value, &r, &out->value));
     }
     out->kind = column->type->id == TYPE_LIST ? MODIFY_OP_REMOVE_VALUES : MODIFY_OP_REMOVE;
+    if (!type_is_collection(column->type) && column->type->id != TYPE_COUNTER)
+        out->kind = MODIFY_OP_DECREASE;
     return OK;
 }
 

@@ -30,6 +30,7 @@ enum modify_op_kind {
     MODIFY_OP_SET_INDEX,     /* list[key] = value: read first */
     MODIFY_OP_SET_FIELD,     /* udt.field = value */
     MODIFY_OP_INCREASE,      /* c = c + value, of text and numbers: read first */
+    MODIFY_OP_DECREASE,      /* c = c - value, of numbers: read first */
     MODIFY_OP_DELETE,        /* DELETE c */
     MODIFY_OP_DELETE_KEY,    /* DELETE map[key], set[key] */
     MODIFY_OP_DELETE_INDEX,  /* DELETE list[key]: read first */
@@ -60,6 +61,7 @@ struct modify {
     struct term *timestamp, *ttl, *context; /* NULL when not given */
     struct modify_json *json;               /* INSERT JSON: where the values come from; else NULL */
     const struct conditions *conditions;    /* condition.h; NULL: none */
+    const struct constraints *constraints;  /* constraint.h; NULL: none */
     /* One row named by single values, the usual case: a term a key column. NULL otherwise. */
     struct term **pk_terms, **ck_terms;
 };

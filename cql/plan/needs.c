@@ -309,7 +309,15 @@ static err_t check_schema(const struct check *c, const struct ast_statement *s)
     case AST_CREATE_KEYSPACE: return need(c, PERMISSION_CREATE, bytes_str("data"));
     case AST_ALTER_KEYSPACE: return need_keyspace(c, PERMISSION_ALTER, s->keyspace.name.text);
     case AST_DROP_KEYSPACE: return need_keyspace(c, PERMISSION_DROP, s->keyspace.name.text);
-    case AST_CREATE_TABLE: return need_in(c, PERMISSION_CREATE, &s->create_table.name, all);
+    case AST_CREATE_TABLE:
+        if (ast_name_present(s->create_table.like.name))
+            TRY(need_in(c, PERMISSION_SELECT, &s->create_table.like,
+                        s->create_table.like.name.text));
+        return need_in(c, PERMISSION_CREATE, &s->create_table.name, all);
+    case AST_COMMENT:
+    case AST_SECURITY_LABEL:
+        return need_in(c, PERMISSION_ALTER, &s->note.name,
+                       s->note.target >= AST_NOTE_TYPE ? all : s->note.name.name.text);
     case AST_ALTER_TABLE:
         return need_in(c, PERMISSION_ALTER, &s->alter_table.name, s->alter_table.name.name.text);
     case AST_DROP_TABLE: return need_in(c, PERMISSION_DROP, &s->drop.name, s->drop.name.name.text);
@@ -519,7 +527,8 @@ bool needs_is_access_change(enum ast_statement_kind kind)
 
 bool needs_is_access_list(enum ast_statement_kind kind)
 {
-    return kind == AST_LIST_PERMISSIONS || kind == AST_LIST_ROLES || kind == AST_LIST_USERS;
+    return kind == AST_LIST_PERMISSIONS || kind == AST_LIST_ROLES || kind == AST_LIST_USERS ||
+           kind == AST_LIST_SUPERUSERS;
 }
 
 static err_t check_access(const struct check *c, const struct ast_statement *s)

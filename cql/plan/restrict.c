@@ -142,7 +142,7 @@ static err_t add_relation(struct compile *c, const struct restrict_input *in,
                           const struct ast_relation *rel, struct restrictions *r)
 {
     struct restriction *added;
-    bool contains = rel->op == AST_OP_CONTAINS || rel->op == AST_OP_CONTAINS_KEY;
+    bool contains = operator_is_contains(rel->op);
     if (contains && (in->statement == RESTRICT_UPDATE || in->statement == RESTRICT_DELETE))
         return fail_set(c->fail, ERR_INVALID, "Cannot use %s with %s",
                         restrict_statement_name(in->statement), ast_operator_text(rel->op));
@@ -150,8 +150,15 @@ static err_t add_relation(struct compile *c, const struct restrict_input *in,
         return fail_set(c->fail, ERR_INVALID, "Unsupported restriction: %.*s",
                         BYTES_FMT(relation_text(rel, c->arena)));
     TRY(relation_compile(c, in->table, rel, &added));
-    if (rel->op == AST_OP_LIKE &&
-        (in->statement != RESTRICT_SELECT || !restriction_has_index(in->table, added)))
+    const struct column *column = added->columns[0];
+    if (rel->key && column->type->frozen && (!in->allow_filtering || c->of_view))
+        return fail_set(c->fail, ERR_INVALID,
+                        "Map-entry equality predicates on frozen map column %.*s are not supported",
+                        BYTES_FMT(column->name));
+    bool filters_text =
+        in->allow_filtering && (column->type->id == TYPE_TEXT || column->type->id == TYPE_ASCII);
+    if (rel->op == AST_OP_LIKE && !filters_text &&
+        (in->statement != RESTRICT_SELECT || !restriction_has_index(r->table, added)))
         return fail_set(
             c->fail, ERR_INVALID,
             "LIKE restriction is only supported on properly indexed columns. %.*s is not valid.",
@@ -347,9 +354,10 @@ static bool any_has_index(const struct table *t, struct restriction *const *rest
 err_t restrict_compile(struct compile *c, const struct restrict_input *in,
                        struct restrictions **out)
 {
-    const struct table *t = in->table;
     struct restrictions *r = arena_new(c->arena, struct restrictions);
-    r->table = t;
+    TRY(restrict_choose_indexes(c, in, r));
+    const struct table *t = r->table;
+    r->allow_filtering = in->allow_filtering;
     r->statement = in->statement;
     r->pk = arena_array(c->arena, struct restriction *, t->pk_count);
     r->ck = arena_array(c->arena, struct restriction *, t->ck_count + 1u); /* the last stays NULL */
@@ -386,7 +394,7 @@ err_t restrict_compile(struct compile *c, const struct restrict_input *in,
             c->fail, ERR_INVALID,
             "Select on indexed columns and with IN clause for the PRIMARY KEY are not supported");
     *out = r;
-    return OK;
+    return restrict_check_included(r, c->fail);
 }
 
 err_t restrict_check_filtering(const struct restrictions *r, bool allow_filtering,

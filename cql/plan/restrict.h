@@ -21,13 +21,15 @@ struct restrict_input {
     bool allow_filtering; /* SELECT … ALLOW FILTERING */
     /* ORDER BY ann ANN OF …, or NULL */
     const struct column *ann;
+    /* WITH included_indexes and excluded_indexes; NULL: none */
+    const struct ast_index_names *included, *excluded;
 };
 
 enum restriction_kind {
     RESTRICTION_EQ,       /* parts[0] = a value a column */
     RESTRICTION_IN,       /* a list of them, or one marker */
-    RESTRICTION_SLICE,    /* bounds */
-    RESTRICTION_CONTAINS, /* contains: CONTAINS, CONTAINS KEY, m[k] = v */
+    RESTRICTION_SLICE,    /* bounds, if any, and what != and NOT IN leave out */
+    RESTRICTION_CONTAINS, /* contains: [NOT] CONTAINS [KEY], m[k] = v, m[k] != v */
     RESTRICTION_LIKE,     /* values[0]: a pattern */
     RESTRICTION_ANN,      /* restricts nothing: the rows are ranked by the column */
 };
@@ -43,12 +45,13 @@ struct restrict_tuple {
 struct restrict_bound {
     bool set, inclusive;
     bool tuple; /* of a multi-column relation */
+    bool refuses_null;
     /* May cover fewer columns than the restriction: (c, d) > (1, 2) AND c < 5 */
     struct restrict_tuple value;
 };
 
 struct restrict_contains {
-    enum ast_operator op; /* CONTAINS, CONTAINS_KEY; EQ: map entry */
+    enum ast_operator op; /* [NOT_]CONTAINS[_KEY]; EQ, NEQ: map entry */
     struct term *key, *value;
 };
 
@@ -62,12 +65,17 @@ struct restriction {
     struct term *in_marker;     /* IN ?: a list of values, or of tuples when tuple is set */
     const struct type *in_type; /* its type */
     struct restrict_bound start, end;
+    /* SLICE: an EQ or IN of values that are left out, whose own `excluded` is the next such */
+    struct restriction *excluded;
     struct restrict_contains *contains;
     size_t contains_count;
 };
 
 struct restrictions {
-    const struct table *table;
+    const struct table *table; /* without the indexes that the statement excludes */
+    /* By the place in table->indexes: only these are searched. NULL: any may be. */
+    bool *included;
+    bool allow_filtering;
     enum restrict_statement statement;
     struct restriction **pk; /* by position in the partition key; NULL: open */
     /* By position in the clustering key; a multi-column one stands at each of its columns */

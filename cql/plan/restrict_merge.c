@@ -35,6 +35,11 @@ static err_t merge_bounds(struct compile *c, const struct restriction *existing,
     r->tuple = existing->tuple || added->tuple;
     r->start = existing->start.set ? existing->start : added->start;
     r->end = existing->end.set ? existing->end : added->end;
+    r->excluded = existing->excluded;
+    if (added->excluded) { /* of one relation, so it is the only one */
+        added->excluded->excluded = existing->excluded;
+        r->excluded = added->excluded;
+    }
     *out = r;
     return OK;
 }

@@ -15,6 +15,11 @@ struct bytes relation_text(const struct ast_relation *r, struct arena *a);
  * none. */
 err_t table_find_column(const struct table *t, struct bytes name, const struct column **out,
                         struct fail *fail) MUST_USE;
+static inline bool operator_is_contains(enum ast_operator op)
+{
+    return op == AST_OP_CONTAINS || op == AST_OP_CONTAINS_KEY || op == AST_OP_NOT_CONTAINS ||
+           op == AST_OP_NOT_CONTAINS_KEY;
+}
 err_t relation_compile(struct compile *c, const struct table *t, const struct ast_relation *r,
                        struct restriction **out) MUST_USE;
 
@@ -28,6 +33,11 @@ err_t restriction_merge_token(struct compile *c, const struct table *t,
                               struct restriction **out) MUST_USE;
 
 /* --- restrict_index.c */
+/* Follows WITH included_indexes and excluded_indexes: sets r->table and r->included. */
+err_t restrict_choose_indexes(struct compile *c, const struct restrict_input *in,
+                              struct restrictions *r) MUST_USE;
+/* Returns ERR_INVALID unless all of r->included answer some restriction, and do so together. */
+err_t restrict_check_included(const struct restrictions *r, struct fail *fail) MUST_USE;
 /* True if an index answers the restriction, or a part of it. */
 bool restriction_has_index(const struct table *t, const struct restriction *r);
 /* True if the statement needs ALLOW FILTERING, as far as indexes can help. */

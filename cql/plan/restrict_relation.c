@@ -96,6 +96,16 @@ static bool is_slice(enum ast_operator op)
     return op == AST_OP_LT || op == AST_OP_LTE || op == AST_OP_GT || op == AST_OP_GTE;
 }
 
+static bool is_about_key(enum ast_operator op)
+{
+    return op == AST_OP_CONTAINS_KEY || op == AST_OP_NOT_CONTAINS_KEY;
+}
+
+static bool is_in(enum ast_operator op)
+{
+    return op == AST_OP_IN || op == AST_OP_NOT_IN;
+}
+
 /* Collections, user types and durations may be restricted in few ways only. */
 static err_t check_column(struct compile *c, const struct ast_relation *r, const struct column *col)
 {
@@ -108,12 +118,12 @@ static err_t check_column(struct compile *c, const struct ast_relation *r, const
                                                  : "duration columns";
         return fail_set(c->fail, ERR_INVALID, "Slice restrictions are not supported on %s", what);
     }
-    if (r->op == AST_OP_CONTAINS_KEY && t->id != TYPE_MAP)
-        return fail_set(c->fail, ERR_INVALID, "Cannot use CONTAINS KEY on non-map column %.*s",
-                        BYTES_FMT(col->name));
-    if (r->op == AST_OP_CONTAINS && !type_is_collection(t))
-        return fail_set(c->fail, ERR_INVALID, "Cannot use CONTAINS on non-collection column %.*s",
-                        BYTES_FMT(col->name));
+    if (is_about_key(r->op) && t->id != TYPE_MAP)
+        return fail_set(c->fail, ERR_INVALID, "Cannot use %s on non-map column %.*s",
+                        operator_text(r->op), BYTES_FMT(col->name));
+    if (operator_is_contains(r->op) && !type_is_collection(t))
+        return fail_set(c->fail, ERR_INVALID, "Cannot use %s on non-collection column %.*s",
+                        operator_text(r->op), BYTES_FMT(col->name));
     if (r->kind == AST_RELATION_MAP_ENTRY) {
         if (t->id == TYPE_LIST)
             return fail_set(
@@ -123,12 +133,7 @@ static err_t check_column(struct compile *c, const struct ast_relation *r, const
         if (t->id != TYPE_MAP)
             return fail_set(c->fail, ERR_INVALID, "Column %.*s cannot be used as a map",
                             BYTES_FMT(col->name));
-        if (t->frozen)
-            return fail_set(
-                c->fail, ERR_INVALID,
-                "Map-entry equality predicates on frozen map column %.*s are not supported",
-                BYTES_FMT(col->name));
-        if (r->op != AST_OP_EQ)
+        if (r->op != AST_OP_EQ && r->op != AST_OP_NEQ)
             return fail_set(c->fail, ERR_INVALID, "Only EQ relations are supported on map entries");
         return OK;
     }
@@ -136,8 +141,7 @@ static err_t check_column(struct compile *c, const struct ast_relation *r, const
         return fail_set(c->fail, ERR_INVALID,
                         "Non-frozen UDT column '%.*s' (%.*s) cannot be restricted by any relation",
                         BYTES_FMT(col->name), BYTES_FMT(type));
-    if (type_is_collection(t) && !t->frozen && r->op != AST_OP_CONTAINS &&
-        r->op != AST_OP_CONTAINS_KEY)
+    if (type_is_collection(t) && !t->frozen && !operator_is_contains(r->op))
         return fail_set(c->fail, ERR_INVALID,
                         "Collection column '%.*s' (%.*s) cannot be restricted by a '%s' relation",
                         BYTES_FMT(col->name), BYTES_FMT(type), operator_text(r->op));
@@ -180,11 +184,11 @@ static err_t compile_contains(struct compile *c, const struct ast_relation *r,
     (*out)->contains = one;
     (*out)->contains_count = 1;
     struct receiver key, value;
-    if (r->op != AST_OP_CONTAINS) { /* CONTAINS KEY, m[k] = v */
+    if (r->key || is_about_key(r->op)) {
         key = receiver_key(c, receiver);
-        TRY(term_compile(c, r->op == AST_OP_EQ ? r->key : r->value, &key, &one->key));
+        TRY(term_compile(c, r->key ? r->key : r->value, &key, &one->key));
     }
-    if (r->op == AST_OP_CONTAINS_KEY)
+    if (is_about_key(r->op))
         return OK;
     value = receiver_value(c, receiver);
     return term_compile(c, r->value, &value, &one->value);
@@ -200,13 +204,9 @@ static err_t compile_column(struct compile *c, const struct table *t, const stru
     TRY(check_column(c, r, columns[0]));
     struct receiver receiver = receiver_of_column(t, columns[0]);
     struct term *term;
-    switch (r->op) {
-    case AST_OP_IN: return compile_in_column(c, r, &receiver, columns, out);
-    case AST_OP_CONTAINS:
-    case AST_OP_CONTAINS_KEY: return compile_contains(c, r, &receiver, columns, out);
-    default: break;
-    }
-    if (r->kind == AST_RELATION_MAP_ENTRY)
+    if (is_in(r->op))
+        return compile_in_column(c, r, &receiver, columns, out);
+    if (r->kind == AST_RELATION_MAP_ENTRY || operator_is_contains(r->op))
         return compile_contains(c, r, &receiver, columns, out);
     TRY(term_compile(c, r->value, &receiver, &term));
     *out = new_restriction(c,
@@ -223,7 +223,7 @@ static err_t compile_column(struct compile *c, const struct table *t, const stru
     bool start = r->op == AST_OP_GT || r->op == AST_OP_GTE;
     struct restrict_bound *bound = start ? &(*out)->start : &(*out)->end;
     *bound = (struct restrict_bound){true, r->op == AST_OP_GTE || r->op == AST_OP_LTE, false,
-                                     tuple_of_term(c, term)};
+                                     r->of_between, tuple_of_term(c, term)};
     return OK;
 }
 
@@ -309,13 +309,13 @@ static err_t compile_tuple_relation(struct compile *c, const struct table *t,
 {
     const struct column **columns = NULL;
     size_t count = r->columns_count;
-    if (r->op != AST_OP_EQ && r->op != AST_OP_IN && !is_slice(r->op))
+    if (r->op != AST_OP_EQ && !is_in(r->op) && !is_slice(r->op))
         return fail_set(c->fail, ERR_INVALID, "%s cannot be used for multi-column relations",
                         operator_text(r->op));
     TRY(tuple_columns(c, t, r, &columns));
-    enum restriction_kind kind = r->op == AST_OP_IN ? RESTRICTION_IN
-                                 : is_slice(r->op)  ? RESTRICTION_SLICE
-                                                    : RESTRICTION_EQ;
+    enum restriction_kind kind = is_in(r->op)      ? RESTRICTION_IN
+                                 : is_slice(r->op) ? RESTRICTION_SLICE
+                                                   : RESTRICTION_EQ;
     *out = new_restriction(c, kind, columns, count);
     (*out)->tuple = true;
     if (is_slice(r->op)) {
@@ -325,15 +325,15 @@ static err_t compile_tuple_relation(struct compile *c, const struct table *t,
             .set = true, .inclusive = r->op == AST_OP_GTE || r->op == AST_OP_LTE, .tuple = true};
         return compile_tuple_value(c, t, r->value, columns, count, &bound->value);
     }
-    if (r->op == AST_OP_IN && r->value) { /* IN ? */
+    if (is_in(r->op) && r->value) { /* IN ? */
         struct receiver in = tuple_receiver(c, t, columns, count, "in");
         in.type = type_list(c->arena, in.type, false);
         (*out)->in_marker = term_compile_marker(c, r->value, &in);
         (*out)->in_type = in.type;
         return OK;
     }
-    struct ast_term *const *values = r->op == AST_OP_IN ? r->values.items : &r->value;
-    (*out)->values_count = r->op == AST_OP_IN ? r->values.items_count : 1;
+    struct ast_term *const *values = is_in(r->op) ? r->values.items : &r->value;
+    (*out)->values_count = is_in(r->op) ? r->values.items_count : 1;
     (*out)->values = arena_array(c->arena, struct restrict_tuple, (*out)->values_count);
     for (size_t i = 0; i < (*out)->values_count; i++)
         TRY(compile_tuple_value(c, t, values[i], columns, count, &(*out)->values[i]));
@@ -397,22 +397,29 @@ static err_t compile_token(struct compile *c, const struct table *t, const struc
                            r->columns_count);
     if (r->op == AST_OP_EQ || r->op == AST_OP_GT || r->op == AST_OP_GTE)
         (*out)->start =
-            (struct restrict_bound){true, r->op != AST_OP_GT, false, tuple_of_term(c, term)};
+            (struct restrict_bound){true, r->op != AST_OP_GT, false, true, tuple_of_term(c, term)};
     if (r->op == AST_OP_EQ || r->op == AST_OP_LT || r->op == AST_OP_LTE)
         (*out)->end =
-            (struct restrict_bound){true, r->op != AST_OP_LT, false, tuple_of_term(c, term)};
+            (struct restrict_bound){true, r->op != AST_OP_LT, false, true, tuple_of_term(c, term)};
     return OK;
 }
 
 err_t relation_compile(struct compile *c, const struct table *t, const struct ast_relation *r,
                        struct restriction **out)
 {
-    if (r->op == AST_OP_NEQ)
+    if (r->op == AST_OP_NEQ && (r->kind == AST_RELATION_TUPLE || r->kind == AST_RELATION_TOKEN))
         return fail_set(c->fail, ERR_INVALID, "Unsupported \"!=\" relation: %.*s",
                         BYTES_FMT(relation_text(r, c->arena)));
     switch (r->kind) {
-    case AST_RELATION_TUPLE: return compile_tuple_relation(c, t, r, out);
+    case AST_RELATION_TUPLE: TRY(compile_tuple_relation(c, t, r, out)); break;
     case AST_RELATION_TOKEN: return compile_token(c, t, r, out);
-    default: return compile_column(c, t, r, out);
+    default: TRY(compile_column(c, t, r, out)); break;
     }
+    if (r->op == AST_OP_NOT_IN || (r->op == AST_OP_NEQ && r->kind == AST_RELATION_COLUMN)) {
+        struct restriction *values = *out;
+        *out = new_restriction(c, RESTRICTION_SLICE, values->columns, values->columns_count);
+        (*out)->tuple = values->tuple;
+        (*out)->excluded = values;
+    }
+    return OK;
 }

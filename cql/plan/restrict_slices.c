@@ -206,7 +206,7 @@ static err_t bound_ranges(const struct restriction *r, const struct restrict_bou
                             BYTES_FMT(c->name));
         bool low = is_start != c->desc; /* the bound is the lower end of the encoded order */
         if (bytes_is_null(values[i])) {
-            if (b->tuple)
+            if (b->tuple || b->refuses_null)
                 return fail_set(env->fail, ERR_INVALID,
                                 "Invalid null value in condition for column %.*s",
                                 BYTES_FMT(c->name));
@@ -254,17 +254,45 @@ static void join_neighbours(struct ranges *l)
     l->count = kept;
 }
 
+/* The ranges between the values that != and NOT IN leave out. */
+static err_t ranges_around(const struct restriction *r, struct exec_env *env, struct ranges *out)
+{
+    struct buf all = buf_in(env->arena);
+    for (const struct restriction *x = r->excluded; x; x = x->excluded) {
+        struct keys some;
+        TRY(eval_alternatives(x, env, false, &some));
+        buf_put(&all, some.items, some.count * sizeof *some.items);
+    }
+    size_t count = all.n / sizeof(struct bytes);
+    struct bytes *keys = arena_array(env->arena, struct bytes, count + 1), from = whole.lower;
+    if (count)
+        memcpy(keys, all.p, all.n);
+    qsort(keys, count, sizeof *keys, compare_keys);
+    *out = (struct ranges){arena_array(env->arena, struct slice, count + 1), 0};
+    for (size_t i = 0; i < count; i++) {
+        struct bytes after = join(env->arena, keys[i], BYTES_NULL, true);
+        add_range(out, from, keys[i]);
+        if (bytes_compare(after, from) > 0) /* else a shorter key has left it out already */
+            from = after;
+    }
+    add_range(out, from, whole.upper);
+    return OK;
+}
+
+/* *out begins as the whole. */
 static err_t slice_ranges(const struct restriction *r, struct exec_env *env, struct ranges *out)
 {
-    struct ranges start, end;
+    struct ranges more;
     if (r->start.set)
-        TRY(bound_ranges(r, &r->start, true, env, &start));
-    if (r->end.set)
-        TRY(bound_ranges(r, &r->end, false, env, &end));
-    if (r->start.set && r->end.set)
-        *out = intersect(&start, &end, env->arena);
-    else
-        *out = r->start.set ? start : end;
+        TRY(bound_ranges(r, &r->start, true, env, out));
+    if (r->end.set) {
+        TRY(bound_ranges(r, &r->end, false, env, &more));
+        *out = r->start.set ? intersect(out, &more, env->arena) : more;
+    }
+    if (r->excluded) {
+        TRY(ranges_around(r, env, &more));
+        *out = intersect(out, &more, env->arena);
+    }
     join_neighbours(out);
     return OK;
 }

@@ -424,6 +424,8 @@ static err_t compile_where(struct compile *c, const struct ast_select *ast, bool
         .only_static = only_static,
         .allow_filtering = ast->allow_filtering || q->table->is_virtual,
         .ann = q->ann,
+        .included = &ast->included_indexes,
+        .excluded = &ast->excluded_indexes,
     };
     return restrict_compile(c, &in, &q->where);
 }

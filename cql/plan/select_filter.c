@@ -67,7 +67,7 @@ static err_t add_like(struct filters *f, const struct restrictions *all,
     one->op = like_of(pattern, &one->value);
     if (one->value.n == 0)
         return fail_set(env->fail, ERR_INVALID, "LIKE value can't be empty.");
-    bool supported = false;
+    bool supported = all->allow_filtering;
     for (size_t i = 0; i < all->table->indexes_count; i++)
         supported |= index_supports(all->table, &all->table->indexes[i], c, likes[one->op].op);
     if (!supported)
@@ -109,13 +109,18 @@ static err_t add_bound(struct filters *f, const struct restriction *r,
 static err_t add_contains(struct filters *f, const struct restrictions *all,
                           const struct restriction *r, struct exec_env *env)
 {
+    static const enum filter_op ops[] = {
+        [AST_OP_EQ] = FILTER_ENTRY,
+        [AST_OP_NEQ] = FILTER_OTHER_ENTRY,
+        [AST_OP_CONTAINS] = FILTER_CONTAINS,
+        [AST_OP_CONTAINS_KEY] = FILTER_CONTAINS_KEY,
+        [AST_OP_NOT_CONTAINS] = FILTER_NOT_CONTAINS,
+        [AST_OP_NOT_CONTAINS_KEY] = FILTER_NOT_CONTAINS_KEY,
+    };
     for (size_t i = 0; i < r->contains_count; i++) {
         const struct restrict_contains *c = &r->contains[i];
-        bool entry = c->op == AST_OP_EQ;
-        struct filter *one = add(f, r->columns[0],
-                                 entry                      ? FILTER_ENTRY
-                                 : c->op == AST_OP_CONTAINS ? FILTER_CONTAINS
-                                                            : FILTER_CONTAINS_KEY);
+        bool entry = c->key && c->value;
+        struct filter *one = add(f, r->columns[0], ops[c->op]);
         if (c->key) {
             TRY(term_eval(c->key, env, &one->key));
             TRY(check_bound(env, one->key, r->columns[0], entry ? "map key" : "value"));
@@ -146,6 +151,10 @@ static err_t add_restriction(struct filters *f, const struct restrictions *all,
         if (r->tuple)
             return fail_set(env->fail, ERR_INVALID,
                             "Multi-column slice restrictions cannot be used for filtering.");
+        for (const struct restriction *x = r->excluded; x; x = x->excluded) {
+            one = add(f, r->columns[0], FILTER_NOT_IN);
+            TRY(restriction_values(x, env, false, &one->values, &one->values_count));
+        }
         TRY(add_bound(f, r, &r->start, true, env));
         return add_bound(f, r, &r->end, false, env);
     case RESTRICTION_CONTAINS: return add_contains(f, all, r, env);
@@ -157,8 +166,11 @@ static err_t add_restriction(struct filters *f, const struct restrictions *all,
 
 static size_t filters_of(const struct restriction *r)
 {
+    size_t of_slice = 2;
+    for (const struct restriction *x = r->excluded; x; x = x->excluded)
+        of_slice++;
     return r->kind == RESTRICTION_CONTAINS ? r->contains_count
-           : r->kind == RESTRICTION_SLICE  ? 2
+           : r->kind == RESTRICTION_SLICE  ? of_slice
                                            : r->columns_count;
 }
 
@@ -225,15 +237,15 @@ static bool collection_has(const struct type *t, struct bytes collection, const 
         value = key;
         if (t->id == TYPE_MAP && !collection_next(&it, &value))
             return false;
-        if (f->folds && f->op == FILTER_CONTAINS)
+        if (f->folds && f->key.p == NULL)
             value = text_fold(value, f->folds, scratch);
         else if (f->folds)
             key = text_fold(key, f->folds, scratch);
-        bool key_fits =
-            f->op == FILTER_CONTAINS || (key.p && type_compare(t->params[0], key, f->key) == 0);
+        bool key_fits = f->key.p == NULL || (key.p && type_compare(t->params[0], key, f->key) == 0);
         const struct type *value_type = t->params[t->id == TYPE_MAP ? 1 : 0];
-        bool value_fits = f->op == FILTER_CONTAINS_KEY ||
-                          (value.p && type_compare(value_type, value, f->value) == 0);
+        bool value_fits =
+            f->value.p == NULL || (value.p && (type_compare(value_type, value, f->value) == 0) !=
+                                                  (f->op == FILTER_OTHER_ENTRY));
         if (key_fits && value_fits)
             return true;
     }
@@ -263,10 +275,14 @@ static bool matches(const struct filter *f, struct bytes v, struct arena *scratc
     case FILTER_GT: return type_compare(t, v, f->value) > 0;
     case FILTER_GTE: return type_compare(t, v, f->value) >= 0;
     case FILTER_IN:
+    case FILTER_NOT_IN:
         for (size_t i = 0; i < f->values_count; i++)
             if (!bytes_is_null(f->values[i]) && type_compare(t, v, f->values[i]) == 0)
-                return true;
-        return false;
+                return f->op == FILTER_IN;
+        return f->op == FILTER_NOT_IN;
+    case FILTER_NOT_CONTAINS:
+    case FILTER_NOT_CONTAINS_KEY: return !collection_has(t, v, f, scratch);
+    case FILTER_OTHER_ENTRY:
     case FILTER_CONTAINS:
     case FILTER_CONTAINS_KEY:
     case FILTER_ENTRY: return collection_has(t, v, f, scratch);

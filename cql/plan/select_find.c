@@ -26,8 +26,8 @@ static bool has_term(const struct filter *f, enum index_operator *op)
 {
     switch (f->op) {
     case FILTER_EQ:
-    case FILTER_LIKE_MATCHES:
-    case FILTER_ENTRY: *op = INDEX_OP_EQ; return true;
+    case FILTER_LIKE_MATCHES: *op = INDEX_OP_EQ; return true;
+    case FILTER_ENTRY: *op = INDEX_OP_EQ; return !f->column->type->frozen;
     case FILTER_CONTAINS: *op = INDEX_OP_CONTAINS; return true;
     case FILTER_CONTAINS_KEY: *op = INDEX_OP_CONTAINS_KEY; return true;
     default: return false;
@@ -175,7 +175,8 @@ bool select_may_search(const struct select_run *r)
 
 err_t select_find(struct select_run *r)
 {
-    const struct table *t = r->select->table;
+    const struct table *t = r->select->where->table;
+    const bool *included = r->select->where->included;
     struct filters sliced = {0};
     unsigned *worth = arena_array(r->env->arena, unsigned, t->indexes_count);
     if (r->command.is_range)
@@ -184,6 +185,8 @@ err_t select_find(struct select_run *r)
     for (size_t i = 0; i < t->indexes_count; i++) {
         const struct index *x = &t->indexes[i];
         struct found f = {0};
+        if (included && !included[i])
+            continue;
         /* A partition that has a static value has it in all of its rows. */
         if (!r->command.is_range && table_column_by_id(t, x->column_id)->kind == COLUMN_STATIC)
             continue;

@@ -228,6 +228,10 @@ enum filter_op {
     FILTER_CONTAINS,
     FILTER_CONTAINS_KEY,
     FILTER_ENTRY,
+    FILTER_NOT_IN,
+    FILTER_NOT_CONTAINS,
+    FILTER_NOT_CONTAINS_KEY,
+    FILTER_OTHER_ENTRY, /* the key is there, with another value */
     FILTER_LIKE_PREFIX,
     FILTER_LIKE_SUFFIX,
     FILTER_LIKE_CONTAINS,
@@ -238,7 +242,7 @@ struct filter {
     enum filter_op op;
     uint8_t folds; /* FOLD_…: what texts are put through first; key and value were already */
     struct bytes key, value;
-    struct bytes *values; /* IN */
+    struct bytes *values; /* IN, NOT_IN */
     size_t values_count;
 };
 struct filters {

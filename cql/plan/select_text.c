@@ -46,7 +46,8 @@ static void put_where(const struct select_run *r, struct bytes key, struct buf *
     for (size_t i = 0; i < ast->where_count; i++) {
         const struct ast_relation *x = &ast->where[i];
         const struct column *c = x->columns_count ? table_column(t, x->columns[0].text) : NULL;
-        if (has_key && c && c->kind == COLUMN_PARTITION_KEY)
+        if ((has_key && c && c->kind == COLUMN_PARTITION_KEY) ||
+            (x->of_between && x->op == AST_OP_LTE))
             continue;
         buf_put_str(out, count++ ? " AND " : " WHERE ");
         buf_put_bytes(out, x->source);

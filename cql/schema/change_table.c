@@ -1,6 +1,7 @@
 /* Changes to tables. Source of rules and texts: Apache Cassandra 5.0's behaviour. */
 #include "cql/schema/change_priv.h"
 #include "cql/schema/compact.h"
+#include "cql/schema/notes.h"
 #include "cql/schema/options_priv.h"
 #include "cql/schema/rounds.h"
 
@@ -556,6 +557,8 @@ static err_t drop_column(struct schema *next, struct table *t, struct bytes name
                         BYTES_FMT(name), BYTES_FMT(c->type->name));
     TRY(change_check_indexes(t, c, "Cannot drop", fail));
     record_drop(next, t, c, dropped_us);
+    for (enum note_kind kind = NOTE_COMMENT; kind <= NOTE_CONSTRAINTS; kind++)
+        note_set(&next->arena, &t->notes, (struct note){kind, c->id, BYTES_NULL});
     memmove(t->columns + i, t->columns + i + 1, (t->columns_count - i - 1) * sizeof *t->columns);
     t->columns_count--;
     return OK;

@@ -28,7 +28,8 @@ enum {
     KS_VIEW = 15,
     KS_FUNCTION = 17,
     KS_AGGREGATE = 19,
-    KS_TRUNCATED = 21 /* a built-in table, and its incarnation */
+    KS_TRUNCATED = 21, /* a built-in table, and its incarnation */
+    KS_NOTES = 23
 };
 enum {
     TABLE_NAME = 1,
@@ -40,7 +41,8 @@ enum {
     TABLE_NEXT_COLUMN_ID = 13,
     TABLE_OPTIONS = 15,
     TABLE_INDEX = 17,
-    TABLE_MASKS = 19
+    TABLE_MASKS = 19,
+    TABLE_NOTES = 21
 };
 enum { FLAG_DURABLE_WRITES = 1 };
 /* STATICS_IN_ROWS is about storage: it is no part of the version. */
@@ -241,6 +243,8 @@ static void put_table(struct buf *b, const struct table *t)
         masks_encode(t, &body);
         put_field(b, TABLE_MASKS, &body);
     }
+    if (t->notes.count)
+        put_map_field(b, TABLE_NOTES, &t->notes);
     buf_put_bytes(b, t->extra);
     buf_free(&body);
 }
@@ -263,6 +267,8 @@ void schema_encode_keyspace(const struct keyspace *ks, struct buf *out)
         put_map(&body, &ks->asked.votes);
         put_field(out, KS_VOTES, &body);
     }
+    if (ks->notes.count)
+        put_map_field(out, KS_NOTES, &ks->notes);
     buf_varint(&body, ks->durable_writes ? FLAG_DURABLE_WRITES : 0);
     put_field(out, KS_FLAGS, &body);
     buf_free(&body);
@@ -273,6 +279,8 @@ void schema_encode_type(const struct user_type *ut, struct buf *out)
     struct buf body = {0};
     buf_lstr(&body, ut->name);
     put_type(&body, ut->type);
+    if (ut->notes.count)
+        put_map(&body, &ut->notes);
     put_field(out, KS_TYPE, &body);
     buf_free(&body);
 }
@@ -808,6 +816,7 @@ static err_t read_table_field(struct reader *r, struct table *t, uint64_t tag, s
     case TABLE_DROPPED: return read_dropped(r, t, body);
     case TABLE_OPTIONS: return read_options(r, body, &t->options);
     case TABLE_INDEX: return read_index(r, t, body);
+    case TABLE_NOTES: return read_map(r, body, &t->notes);
     case TABLE_MASKS: return masks_decode(body, r->a, t, r->fail);
     default: return unknown_field(r, tag, body, extra);
     }
@@ -849,6 +858,8 @@ static err_t read_user_type(struct reader *r, const struct keyspace *ks, struct 
     ut->keyspace = ks->name;
     TRY(read_name(r, &c, &ut->name));
     TRY(read_type(r, &c, 0, &ut->type));
+    if (!cur_at_end(&c))
+        TRY(take_map(r, &c, &ut->notes));
     if (!cur_at_end(&c) || ut->type->id != TYPE_UDT || !bytes_equal(ut->type->name, ut->name))
         return corrupt(r, "bad user type");
     if (schema_type(r->s, ks->name, ut->name))
@@ -908,6 +919,7 @@ static err_t read_keyspace_field(struct reader *r, struct keyspace *ks, uint64_t
     case KS_NAME: return bytes_equal(body, ks->name) ? OK : corrupt(r, "two names of a keyspace");
     case KS_REPLICATION: return read_replication(r, body, &ks->replication);
     case KS_ASKED: return read_replication(r, body, &ks->asked);
+    case KS_NOTES: return read_map(r, body, &ks->notes);
     case KS_VOTES: return read_votes(r, body, ks);
     case KS_FLAGS: {
         uint64_t flags = cur_varint(&c);
@@ -934,8 +946,10 @@ static err_t read_keyspace(struct reader *r, const struct schema_fields *f)
     struct keyspace ks = {.name = f->keyspace};
     if (was)
         ks = *was;
-    if (f->has_head)
+    if (f->has_head) {
         ks.replication = ks.asked = (struct replication){0};
+        ks.notes = (struct option_map){0};
+    }
     struct cur c = cur_of(f->fields);
     uint64_t tag;
     struct bytes body;
@@ -943,7 +957,7 @@ static err_t read_keyspace(struct reader *r, const struct schema_fields *f)
     struct buf extra = {0};
     while (next_field(&c, &tag, &body, &bad)) {
         bool is_head = tag == KS_NAME || tag == KS_REPLICATION || tag == KS_FLAGS ||
-                       tag == KS_ASKED || tag == KS_VOTES;
+                       tag == KS_ASKED || tag == KS_VOTES || tag == KS_NOTES;
         bool is_part = tag == KS_TYPE || tag == KS_TABLE || tag == KS_FUNCTION ||
                        tag == KS_AGGREGATE || tag == KS_VIEW || tag == KS_TRUNCATED;
         if (is_head ? !f->has_head : !is_part && !f->has_tail)

@@ -3,6 +3,7 @@
 #include "cql/schema/describe.h"
 
 #include "cql/schema/compact.h"
+#include "cql/schema/notes.h"
 #include "cql/schema/schema_priv.h"
 #include "cql/types/number.h"
 #include "cql/types/value.h"
@@ -243,6 +244,7 @@ static void column_definitions(const struct table *t, bool with_dropped, bool in
             continue;
         buf_put_str(out, "    ");
         column_definition(c->name, c->type, c->kind == COLUMN_STATIC, c->mask, out);
+        describe_constraints(t, c, out);
         if (inline_key && c->kind == COLUMN_PARTITION_KEY)
             buf_put_str(out, " PRIMARY KEY");
         if (!inline_key || (with_dropped && t->dropped_count) || i + 1 < count)
@@ -452,6 +454,7 @@ static void alters_of_dropped(const struct table *t, struct buf *out)
         qualified_name(t->keyspace, t->name, out);
         buf_put_str(out, " ADD ");
         column_definition(c->name, c->type, c->kind == COLUMN_STATIC, c->mask, out);
+        describe_constraints(t, c, out);
         buf_u8(out, ';');
     }
     free(order);

@@ -275,6 +275,7 @@ static struct table *table_copy(struct arena *a, const struct table *from)
     }
     t->indexes = indexes_copy(a, from->indexes, from->lists_count);
     t->options = table_options_copy(a, &from->options);
+    t->notes = option_map_copy(a, &from->notes);
     t->extra = arena_dup(a, from->extra);
     t->index_by_id = NULL;
     return t;
@@ -286,6 +287,7 @@ static struct user_type *type_copy_named(struct arena *a, const struct user_type
     ut->keyspace = arena_dup(a, from->keyspace);
     ut->name = arena_dup(a, from->name);
     ut->type = type_copy(a, from->type);
+    ut->notes = option_map_copy(a, &from->notes);
     return ut;
 }
 
@@ -307,6 +309,7 @@ static struct keyspace *keyspace_copy(struct arena *a, const struct keyspace *fr
     struct keyspace *ks = arena_alloc(a, sizeof *ks);
     *ks = *from;
     ks->name = arena_dup(a, from->name);
+    ks->notes = option_map_copy(a, &from->notes);
     ks->extra = arena_dup(a, from->extra);
     ks->replication = replication_copy(a, &from->replication);
     ks->asked = replication_copy(a, &from->asked);
@@ -502,7 +505,8 @@ void schema_seal_keyspace(struct schema *s, const struct keyspace *from)
     r->key = (struct record_key){ks->name, RECORD_KEYSPACE, BYTES_NULL};
     r->item = ks;
     r->marks = (ks->asked.options.count ? SCHEMA_HAS_ASKED : 0) |
-               (ks->replication.votes.count + ks->asked.votes.count ? SCHEMA_HAS_VOTES : 0);
+               (ks->replication.votes.count + ks->asked.votes.count ? SCHEMA_HAS_VOTES : 0) |
+               (ks->notes.count ? SCHEMA_HAS_NOTES : 0);
     if (schema_keyspace_is_encoded(ks)) {
         /* The version is that of what users see. */
         struct keyspace shown = *ks;
@@ -541,6 +545,7 @@ void schema_seal_type(struct schema *s, const struct user_type *from)
     struct buf b = {0};
     r->key = (struct record_key){ut->keyspace, RECORD_TYPE, ut->name};
     r->item = ut;
+    r->marks = ut->notes.count ? SCHEMA_HAS_NOTES : 0;
     schema_encode_type(ut, &b);
     put_part(s, r, &b, ut->keyspace);
 }
@@ -693,7 +698,8 @@ void schema_seal_table(struct schema *s, const struct table *from)
         (t->lists_count > t->indexes_count ? SCHEMA_HAS_VIEW_ENTRIES : 0) |
         (t->options.sloppy_quorum ? SCHEMA_HAS_SLOPPY : 0) | (t->has_masks ? SCHEMA_HAS_MASKS : 0) |
         (!t->is_system && (t->has_forms || has_element_forms(t)) ? SCHEMA_HAS_FORMS : 0) |
-        (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0);
+        (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
+        (t->notes.count ? SCHEMA_HAS_NOTES : 0);
     if (!t->is_system) {
         struct buf field = {0}, text = {0};
         schema_encode_table(t, &field);

@@ -187,6 +187,8 @@ struct table {
     bool is_view;
     struct table_options options;
     struct keyspace *ks;
+    /* Comments, labels and constraints: see notes.h. */
+    struct option_map notes;
     /* Of a table of entries (index.h): the one that is indexed. Else NULL. */
     const struct table *base;
     /* Encoded optional fields of a newer version, which are kept as they are. */
@@ -197,6 +199,8 @@ struct user_type {
     struct bytes keyspace, name;
     /* A TYPE_UDT that is not frozen. */
     const struct type *type;
+    /* As in struct table. */
+    struct option_map notes;
 };
 
 /* A materialized view. Its rows are made of the base table's when they are read; what says in which
@@ -275,6 +279,7 @@ struct keyspace {
     bool durable_writes, is_virtual, is_system;
     bool is_access; /* system_auth, whose tables show the roles of the metadata log */
     /* As in struct table. */
+    struct option_map notes;
     struct bytes extra;
 };
 
@@ -297,6 +302,7 @@ struct keyspace {
 #define SCHEMA_HAS_MASKS           (1u << 20) /* a table with masked columns */
 #define SCHEMA_HAS_FORMS           (1u << 22) /* a table whose keys have forms: types/key_form.h */
 #define SCHEMA_HAS_TRUNCATED       (1u << 23) /* a built-in table that was truncated */
+#define SCHEMA_HAS_NOTES           (1u << 24) /* comments, labels or constraints: notes.h */
 
 struct schema {
     /* Atomic. */

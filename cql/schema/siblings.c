@@ -2,6 +2,7 @@
  * each other (cql/plan/context.h). It is our own, and is kept in extensions as "siblings": format
  * version 1, then the id of each such column, be32. Ids last: a column that is dropped and made
  * again still has the cells that it had, and keeps siblings as before. */
+#include "cql/schema/notes.h"
 #include "cql/schema/options_priv.h"
 
 enum { VERSION = 1, ID_BYTES = 4 };
@@ -64,6 +65,11 @@ static err_t find_column(const struct table *t, struct bytes name, const struct 
                         "can, such as a frozen collection; no counters, and no columns of a "
                         "COMPACT STORAGE table",
                         BYTES_FMT(name));
+    if (note_get(&t->notes, NOTE_CONSTRAINTS, (*out)->id).p)
+        return fail_set(
+            fail, ERR_INVALID,
+            "Constraints on columns that keep siblings are not implemented yet (column %.*s)",
+            BYTES_FMT(name));
     return OK;
 }
 

@@ -5,6 +5,7 @@
 
 #include "cql/schema/compact.h"
 #include "cql/schema/index.h"
+#include "cql/schema/notes.h"
 #include "cql/schema/schema_priv.h"
 #include "cql/types/value.h"
 
@@ -447,6 +448,58 @@ static void column_masks(struct rows *r)
         each_table_or_view(r, mask_rows);
 }
 
+/* names: of the table, the column, the type and the field. */
+static void note_row(struct rows *r, const char *what, const struct bytes names[4],
+                     struct bytes text)
+{
+    static const char *const columns[] = {"table_name", "column_name", "udt_name", "field_name"};
+    if (text.n == 0)
+        return;
+    begin(r);
+    set_str(r, "object_type", what);
+    set(r, "keyspace_name", r->ks->name);
+    for (int i = 0; i < 4; i++)
+        set(r, columns[i], names[i]);
+    r->values[r->t->columns_count - 1] = text;
+    end(r);
+}
+
+static void note_rows(struct rows *r, enum note_kind kind)
+{
+    const struct table *t;
+    const struct user_type *ut;
+    if (r->ks->is_system)
+        return;
+    note_row(r, "KEYSPACE", (struct bytes[4]){0}, note_get(&r->ks->notes, kind, NOTE_ITSELF));
+    for (size_t i = 0; (t = schema_next_table(r->s, r->ks, &i));) {
+        if (t->is_hidden)
+            continue;
+        note_row(r, "TABLE", (struct bytes[4]){t->name},
+                 kind == NOTE_COMMENT ? t->options.comment
+                                      : note_get(&t->notes, kind, NOTE_ITSELF));
+        for (uint16_t k = 0; k < t->columns_count; k++)
+            note_row(r, "COLUMN", (struct bytes[4]){t->name, t->columns[k].name},
+                     note_get(&t->notes, kind, t->columns[k].id));
+    }
+    for (size_t i = 0; (ut = schema_next_type(r->s, r->ks, &i));) {
+        note_row(r, "UDT", (struct bytes[4]){[2] = ut->name},
+                 note_get(&ut->notes, kind, NOTE_ITSELF));
+        for (uint16_t k = 0; k < ut->type->params_count; k++)
+            note_row(r, "FIELD", (struct bytes[4]){[2] = ut->name, ut->type->field_names[k]},
+                     note_get(&ut->notes, kind, k + 1u));
+    }
+}
+
+static void comments(struct rows *r)
+{
+    note_rows(r, NOTE_COMMENT);
+}
+
+static void labels(struct rows *r)
+{
+    note_rows(r, NOTE_LABEL);
+}
+
 static void nothing(struct rows *r)
 {
     (void)r;
@@ -469,6 +522,8 @@ static const struct schema_source {
     {"system_schema", "indexes", false, indexes},
     {"system_schema", "functions", false, functions},
     {"system_schema", "aggregates", false, aggregates},
+    {"system_views", "schema_comments", false, comments},
+    {"system_views", "schema_security_labels", false, labels},
     {"system_virtual_schema", "keyspaces", true, virtual_keyspace_row},
     {"system_virtual_schema", "tables", true, virtual_tables},
     {"system_virtual_schema", "columns", true, columns},

@@ -1,7 +1,8 @@
 /* The rows of system_schema.* and system_virtual_schema.*, made out of a snapshot as Cassandra
  * stores them: what drivers read when they connect.
  *
- * Rows come keyspace by keyspace in name order and, within one, in clustering order. A server that
+ * Those of system_views.schema_comments and schema_security_labels come in no order. The others
+ * come keyspace by keyspace in name order and, within one, in clustering order. A server that
  * must answer in token order sorts the partitions (keyspaces) itself. */
 #ifndef CQL_SCHEMA_VTABLES_H
 #define CQL_SCHEMA_VTABLES_H

@@ -258,14 +258,27 @@ static const char *hash(struct passwords *p, struct bytes password, const char *
     return out && out[0] != '*' ? out : NULL;
 }
 
+/* 128 bits of the system's, which libcrypt draws and spells as it does a salt. p->random will not
+ * do: what it gives next can be told from the salts that it gave. */
+static bool generate(struct message_password *m)
+{
+    char salt[CRYPT_GENSALT_OUTPUT_SIZE];
+    if (crypt_gensalt_rn("$2a$", COST, NULL, 0, salt, sizeof salt) == NULL)
+        return false;
+    snprintf(m->generated, sizeof m->generated, "%.22s", strrchr(salt, '$') + 1);
+    m->password = bytes_str(m->generated);
+    return true;
+}
+
 static void make(struct passwords *p, struct asked_password *a)
 {
     char salt[CRYPT_GENSALT_OUTPUT_SIZE];
     char random[16];
     store_be64((uint8_t *)random, prng_u64(&p->random));
     store_be64((uint8_t *)random + 8, prng_u64(&p->random));
+    bool has_password = !a->m->generates || generate(a->m);
     const char *setting = crypt_gensalt_rn("$2a$", COST, random, sizeof random, salt, sizeof salt),
-               *made = setting ? hash(p, a->m->password, setting) : NULL;
+               *made = setting && has_password ? hash(p, a->m->password, setting) : NULL;
     if (made) {
         struct message_password set = *a->m; /* who sets a password does not guess it */
         snprintf(a->m->made, sizeof a->m->made, "%s", made);

@@ -133,6 +133,9 @@ static void set_kind(struct entry *e, enum ast_statement_kind kind)
         K(REVOKE_ROLE, "REVOKE", "DCL"),
         K(LIST_PERMISSIONS, "LIST_PERMISSIONS", "DCL"),
         K(LIST_ROLES, "LIST_ROLES", "DCL"),
+        K(LIST_SUPERUSERS, "LIST_SUPERUSERS", "DCL"),
+        K(COMMENT, "COMMENT", "DDL"),
+        K(SECURITY_LABEL, "SECURITY_LABEL", "DDL"),
         K(LIST_USERS, "LIST_USERS", "DCL"),
         K(DESCRIBE, "DESCRIBE", "OTHER"),
 #undef K
@@ -169,6 +172,8 @@ static struct ast_qualified_name subject_of(const struct ast_statement *s)
     case AST_DROP_VIEW:
     case AST_DROP_FUNCTION:
     case AST_DROP_AGGREGATE: return s->drop.name;
+    case AST_COMMENT:
+    case AST_SECURITY_LABEL: return s->note.name;
     case AST_CREATE_TRIGGER:
     case AST_DROP_TRIGGER: return NAMED(s->trigger.table.keyspace, s->trigger.name);
     default: return NAMED(none, none);

@@ -131,25 +131,26 @@ static err_t check_login(struct request *r)
                           r->host->coord.view->access ? ". " LOST_PASSWORD : "");
 }
 
-static err_t ask_for_hash(struct request *r, struct bytes text, struct bytes keyspace)
+static err_t ask_for_hash(struct request *r, struct bytes name, struct bytes keyspace)
 {
     struct session_host *h = r->host;
     const struct ast_statement *s = r->statement->ast;
     TRY(access_password_rests(s, h->coord.view->access, wall_s(h->now.wall), &r->fail));
     struct bytes password = access_password(s);
-    if (password.n == 0)
+    bool generates = access_generates_password(s);
+    if (password.n == 0 && !generates)
         return fail_set(&r->fail, ERR_INVALID, "A password cannot be empty");
-    if (memchr(password.p, 0, password.n))
+    if (!generates && memchr(password.p, 0, password.n))
         return fail_set(&r->fail, ERR_INVALID, "A password cannot contain NUL");
     if (h->access == NULL || h->access->passwords_count == 0)
         return fail_set(&r->fail, ERR_SERVER, "This node hashes no passwords");
-    (void)text;
     r->kind = REQUEST_CHANGE;
     r->deadline.us = r->started.us + h->limits->truncate_timeout_us;
     r->password = arena_new(&r->arena, struct message_password);
     /* The keyspace is copied, as a USE may replace the session's while the hash is made. */
     *r->password = (struct message_password){.makes = true,
-                                             .role = s->role.name.text,
+                                             .generates = generates,
+                                             .role = name,
                                              .password = password,
                                              .keyspace = arena_dup(&r->arena, keyspace)};
     login_ask(r);
@@ -158,14 +159,24 @@ static err_t ask_for_hash(struct request *r, struct bytes text, struct bytes key
 
 void access_execute(struct request *r, struct bytes text, struct bytes keyspace)
 {
+    const struct ast_statement *s = r->statement->ast;
+    bool has_password = !bytes_is_null(access_password(s)) || access_generates_password(s);
+    struct bytes name = has_password ? s->role.name.text : BYTES_NULL;
     err_t err = check_login(r);
-    bool has_password = err == OK && !bytes_is_null(access_password(r->statement->ast));
-    if (has_password)
-        err = ask_for_hash(r, text, keyspace);
+    if (err == OK && access_generates_name(s))
+        err = access_generate_name(s, &r->host->random, &name, &r->fail);
+    if (err == OK && has_password)
+        err = ask_for_hash(r, name, keyspace);
     if (err != OK)
         execute_fail(r, err);
-    else if (!has_password)
-        execute_change(r, text, keyspace);
+    if (err != OK || has_password)
+        return;
+    if (access_generates_name(s)) {
+        r->password = arena_new(&r->arena, struct message_password); /* keeps the name */
+        r->password->role = name;
+        text = access_hashed_text(s, name, BYTES_NULL, &r->arena);
+    }
+    execute_change(r, text, keyspace);
 }
 
 /* From here on nobody sees the password itself: neither control nor the log nor other nodes. */
@@ -179,8 +190,9 @@ void access_hashed(struct request *r, struct message *m)
     else if (r->session == NULL || r->answered)
         execute_finish(r);
     else
-        execute_change(r, access_hashed_text(r->statement->ast, bytes_str(p->made), &r->arena),
-                       p->keyspace);
+        execute_change(
+            r, access_hashed_text(r->statement->ast, p->role, bytes_str(p->made), &r->arena),
+            p->keyspace);
 }
 
 static void respond_rows(struct request *r, const struct describe_result *d)
@@ -197,6 +209,27 @@ static void respond_rows(struct request *r, const struct describe_result *d)
     for (size_t i = 0; i < d->rows_count * d->columns_count; i++)
         value_put(out, d->values[i]);
     request_end_response(r, out, at);
+}
+
+void access_respond_changed(struct request *r)
+{
+    const struct ast_statement *s = r->statement->ast;
+    struct column_spec columns[2];
+    struct bytes values[2];
+    struct describe_result d = {.columns = columns, .values = values, .rows_count = 1};
+    for (int of_name = 0; of_name < 2; of_name++) {
+        if (!(of_name ? access_generates_name(s) : access_generates_password(s)))
+            continue;
+        columns[d.columns_count] =
+            (struct column_spec){bytes_str("system_auth"), bytes_str("roles"),
+                                 bytes_str(of_name ? "generated_role_name" : "generated_password"),
+                                 type_native(TYPE_TEXT)};
+        values[d.columns_count++] = of_name ? r->password->role : r->password->password;
+    }
+    if (d.columns_count)
+        respond_rows(r, &d);
+    else
+        execute_respond_void(r);
 }
 
 void access_list(struct request *r, struct bytes keyspace)

@@ -506,6 +506,8 @@ static void change_reply(struct request *r, struct message *m)
         r->fail = c->fail;
         r->fail.arena = &r->arena;
         request_fail(r, m->err);
+    } else if (c->changed && c->about_roles) {
+        access_respond_changed(r);
     } else if (!c->changed || r->statement->kind != STATEMENT_DDL) {
         execute_respond_void(r);
     } else {

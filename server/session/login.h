@@ -34,6 +34,7 @@ struct session_access {
 struct message_password {
     struct message head;
     bool makes;
+    bool generates; /* … of a password that is made up too: `password` is then `generated` */
     struct bytes role, password; /* without NULs */
     struct bytes hash;     /* that the role has; null: there is no such role, or no password */
     struct bytes client;   /* by which his attempts are counted */
@@ -42,6 +43,7 @@ struct message_password {
     bool accepted;
     uint32_t pause_s; /* not 0: it was not looked at, and no other will be for so long */
     char made[64];
+    char generated[32];
 };
 
 /* Returns what the client is told of a password that was not accepted. */

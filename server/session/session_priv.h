@@ -452,6 +452,8 @@ const struct select_guard *authorize_rows(struct request *r, const struct statem
  * once a password is hashed. */
 void access_execute(struct request *r, struct bytes text, struct bytes keyspace);
 void access_hashed(struct request *r, struct message *m);
+/* Answers a change of roles that was made: with what was generated for it, if anything. */
+void access_respond_changed(struct request *r);
 void access_list(struct request *r, struct bytes keyspace);
 void execute_change(struct request *r, struct bytes text, struct bytes keyspace);
 

@@ -433,7 +433,7 @@ static bool answer_narrow(struct vtables *v, struct shard *s, struct message_rea
     struct bytes keyspace, name;
     struct arena a;
     arena_init(&a, 0);
-    bool narrow = vtable_is_schema(t) && find_made(v, t) == NULL &&
+    bool narrow = vtable_is_schema(t) && t->pk_count == 1 && find_made(v, t) == NULL &&
                   wants_one(r->command, &a, &name) && pk_decode(r->command->keys[0], 1, &keyspace);
     if (narrow) {
         struct maker mk = maker_new(v);

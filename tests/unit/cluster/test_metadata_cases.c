@@ -1,6 +1,7 @@
 /* Single histories of the metadata log: what must happen, where test_metadata.c looks for what must
  * not. */
 #include "cql/schema/change.h"
+#include "cql/schema/notes.h"
 #include "tests/unit/cluster/metadata_world.h"
 
 #include <setjmp.h>
@@ -890,6 +891,18 @@ static void test_a_feature_that_is_wanted(void **state)
     cluster_run(&w, 5 * SECOND, NULL);
     assert_int_equal(wish(1, "last")->outcome, WISH_OK);
     assert_int_equal(state_of(0)->features, FEATURE_BLOCKS);
+
+    /* A note is not wanted but needed: older programs cannot read the schema then. */
+    const struct schema *s = state_of(0)->schema;
+    const struct keyspace *ks = schema_keyspace(s, bytes_str("data_decimals"));
+    const struct note label = {NOTE_LABEL, NOTE_ITSELF, bytes_str("secret")};
+    struct schema_change noted[2];
+    schema_note_keyspace(s, ks, label, &noted[0]);
+    schema_note_table(s, schema_table(s, ks->name, bytes_str("t")), &label, 1, &noted[1]);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(metadata_schema_features(s, noted[i].schema), FEATURE_CQL6);
+        schema_unref(noted[i].schema);
+    }
     end();
 }
 

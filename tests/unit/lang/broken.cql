@@ -145,7 +145,6 @@ SELECT * FROM t ALLOW FILTERING LIMIT 1
 SELECT * FROM t WHERE (expr(a, 'b'))
 SELECT * FROM t WHERE expr(a.b, 'b')
 SELECT * FROM t WHERE token(a) IN (1)
-SELECT * FROM t WHERE a NOT IN (1)
 SELECT * FROM t WHERE a IS NULL
 SELECT * FROM t WHERE a CONTAINS KEY
 SELECT writetime(a.b[1]) , ttl(a), maxwritetime(a[1..2]), ttl(""), cast(a as text), count(*), count(1), ks.f(a) FROM t
@@ -679,9 +678,6 @@ SHOW KEYSPACES;
 HELP
 EXIT
 EXPLAIN SELECT * FROM t
-CREATE TABLE k.t (\n  id int PRIMARY KEY,\n  at timestamp NOT NULL);
-CREATE TABLE k.t (\n  id int PRIMARY KEY,\n  name text NOT NULL\n);
-CREATE TABLE t (id int NOT NULL PRIMARY KEY)
 CREATE TABLE t (id int PRIMARY KEY AUTO_INCREMENT)
 CREATE TABLE t (id varchar(20) PRIMARY KEY)
 CREATE TABLE t (id int PRIMARY KEY, v text DEFAULT 'x')
@@ -830,8 +826,6 @@ SELECT * FROM t WHERE id IN (1, 2
 SELECT * FROM t WHERE id IN (1 2)
 SELECT * FROM t WHERE id IN [1, 2]
 SELECT * FROM t WHERE id IN (SELECT id FROM u)
-SELECT * FROM t WHERE id BETWEEN 1 AND 2
-SELECT * FROM t WHERE id NOT IN (1)
 SELECT * FROM t WHERE NOT id = 1
 SELECT * FROM t WHERE (id = 1
 SELECT * FROM t WHERE (id = 1 OR id = 2)
@@ -1011,7 +1005,6 @@ BEGIN BATCH INSERT INTO t (id) VALUES (1), INSERT INTO t (id) VALUES (2) APPLY B
 BEGIN BATCH INSERT INTO t (id) VALUES (1) APPLY
 BEGIN BATCH INSERT INTO t (id) VALUES (1) END BATCH
 BEGIN INSERT INTO t (id) VALUES (1) APPLY BATCH
-BEGIN TRANSACTION
 BEGIN UNLOGED BATCH INSERT INTO t (id) VALUES (1) APPLY BATCH
 BEGIN BATCH SELECT * FROM t APPLY BATCH
 BEGIN BATCH
@@ -1038,7 +1031,6 @@ INSERT INTO t (id, name, tags) VALUES (1, 'x', { {'a', 'b'}) IF NOT EXISTS
 INSERT INTO ks.t (id, m) VALUES (uuid(, {'a': 1, 'b': 2})
 CREATE TABLE ks.t (id uuid, tags set<text, at timestamp, PRIMARY KEY ((id), at))
 CREATE TABLE ks.t (id uuid, m map<text, frozen<list<int>>, PRIMARY KEY ((id)))
-CREATE MATERIALIZED VIEW v AS SELECT * FROM t WHERE id IS NOT NULL AND at NOT NULL PRIMARY KEY (at, id)
 SELECT currentTimestamp() - 1h > 0 FROM system.local
 SELECT 1h>0 FROM system.local
 SELECT 'a' > 0 FROM system.local

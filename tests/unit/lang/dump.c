@@ -218,6 +218,24 @@ static void dump_mask(struct buf *out, const struct ast_mask *m)
     dump_terms(out, &m->args);
 }
 
+static void dump_checks(struct buf *out, const struct ast_checks *checks)
+{
+    for (size_t i = 0; i < checks->items_count; i++) {
+        const struct ast_check *c = &checks->items[i];
+        buf_printf(out, "check call%d compares%d op%d ", c->is_call, c->compares, (int)c->op);
+        dump_name(out, c->name);
+        dump_bytes(out, c->value.text);
+    }
+}
+
+static void dump_indexes(struct buf *out, const struct ast_index_names *names)
+{
+    buf_put_str(out, "indexes ");
+    for (size_t i = 0; i < names->items_count; i++) {
+        dump_qualified(out, &names->items[i]);
+    }
+}
+
 static void dump_columns(struct buf *out, const struct ast_column_def *items, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -226,6 +244,8 @@ static void dump_columns(struct buf *out, const struct ast_column_def *items, si
         dump_type(out, items[i].type);
         buf_printf(out, "static%d key%d ", items[i].is_static, items[i].primary_key);
         dump_mask(out, items[i].mask);
+        buf_printf(out, "notnull%d ", items[i].not_null);
+        dump_checks(out, &items[i].checks);
     }
 }
 
@@ -253,6 +273,8 @@ static void dump_data(struct buf *out, const struct ast_statement *s)
         dump_qualified(out, &q->table);
         dump_where(out, q->where, q->where_count);
         dump_terms(out, &q->group_by);
+        dump_indexes(out, &q->included_indexes);
+        dump_indexes(out, &q->excluded_indexes);
         for (size_t i = 0; i < q->order_by_count; i++) {
             dump_name(out, q->order_by[i].column);
             dump_term(out, q->order_by[i].ann_of);
@@ -309,6 +331,8 @@ static void dump_tables(struct buf *out, const struct ast_statement *s)
         dump_qualified(out, &t->name);
         buf_printf(out, "ifnot%d ", t->if_not_exists);
         dump_columns(out, t->columns, t->columns_count);
+        dump_qualified(out, &t->like);
+        buf_printf(out, "copies%d%d%d ", t->with_indexes, t->with_comments, t->with_labels);
         /* where an inline key stands among the others is not kept by the printer, nor does it
          * matter */
         for (int pass = 0; pass < 2; pass++) {
@@ -329,6 +353,7 @@ static void dump_tables(struct buf *out, const struct ast_statement *s)
         dump_renames(out, t->renames, t->renames_count);
         dump_type(out, t->type);
         dump_mask(out, t->mask);
+        dump_checks(out, &t->checks);
         dump_with(out, &t->with);
     } else if (s->kind == AST_CREATE_TYPE) {
         const struct ast_create_type *t = &s->create_type;
@@ -458,6 +483,15 @@ static void dump_rest(struct buf *out, const struct ast_statement *s)
         dump_name(out, s->list_roles.of);
         buf_printf(out, "norec%d ", s->list_roles.norecursive);
         break;
+    case AST_COMMENT:
+    case AST_SECURITY_LABEL:
+        buf_printf(out, "on%d ", (int)s->note.target);
+        dump_qualified(out, &s->note.name);
+        dump_name(out, s->note.part);
+        dump_name(out, s->note.provider);
+        dump_bytes(out, s->note.text);
+        break;
+    case AST_LIST_SUPERUSERS:
     case AST_LIST_USERS: break;
     case AST_DESCRIBE:
         buf_printf(out, "what%d full%d only%d internals%d ", (int)s->describe.kind,

@@ -21,8 +21,8 @@ static const struct {
 
 /* Of the recorded messages this many are equal to the letter, but for the snippet in parentheses.
  */
-#define SAME_WORDS_MIN    1042
-#define SAME_MESSAGES_MIN 943 /* with the snippet */
+#define SAME_WORDS_MIN    1034
+#define SAME_MESSAGES_MIN 935 /* with the snippet */
 
 /* "line 1:7" and what stands between the quotes of "… input 'x'" or "… character 'x'"; else the
  * whole message. */
@@ -101,11 +101,13 @@ static void test_the_whole_message(void **state)
          "line 1:17 mismatched input 'SELECT' expecting EOF (SELECT a FROM t; [SELECT])"},
         {"SELECT a FROM t WHERE a<>1",
          "line 1:24 no viable alternative at input '>' (...a FROM t WHERE a<[>]...)"},
+        {"BEGIN TRANSACTION SELECT * FROM t; COMMIT TRANSACTION",
+         "Transactions (BEGIN TRANSACTION) are not implemented yet"},
         {"DESC FULL", "line 0:-1 mismatched input '<EOF>' expecting K_SCHEMA"},
         /* On one line, whatever the statement is on. */
-        {"CREATE TABLE k.t (\n  id int PRIMARY KEY,\n  at timestamp NOT NULL);",
-         "line 3:15 no viable alternative at input 'NOT' (... int PRIMARY KEY,  at "
-         "[timestamp] NOT...)"},
+        {"CREATE TABLE k.t (\n  id int PRIMARY KEY,\n  at timestamp NULL NOT);",
+         "line 3:15 no viable alternative at input 'NULL' (... int PRIMARY KEY,  at "
+         "[timestamp] NULL...)"},
         {"UPDATE t\nSET v = 1\n;\n", "line 3:0 mismatched input ';' expecting K_WHERE"},
         {"UPDATE t\nSET v = 1\nLIMIT 5",
          "line 3:0 mismatched input 'LIMIT' expecting K_WHERE (...tSET v = 1[LIMIT] 5)"},

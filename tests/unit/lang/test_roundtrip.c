@@ -20,7 +20,29 @@ static const char *const rules[][2] = {
     {"statement",
      "$select | $select | $insert | $update | $delete | $batch | USE $name | TRUNCATE $table | "
      "$keyspace | $tables "
-     "| $tables | $types | $indexes | $views | $functions | $roles | $grants | $describe"},
+     "| $tables | $types | $indexes | $views | $functions | $roles | $grants | $describe | $six"},
+    {"six",
+     "LIST SUPERUSERS | COMMENT ON $noted IS 'it''s' | SECURITY LABEL $provider? ON $noted IS NULL "
+     "| "
+     "SELECT $new FROM $new WHERE $newer& $filter? $hints? | CREATE TABLE $ine? $table LIKE $table "
+     "$copied? | "
+     "CREATE TABLE $new ( $new $type NOT NULL CHECK $check& PRIMARY KEY ) | "
+     "ALTER TABLE $table ALTER $ie? $new CHECK $check& | ALTER TABLE $new ALTER $column DROP CHECK "
+     "| "
+     "CREATE GENERATED ROLE WITH GENERATED PASSWORD | ALTER USER $new WITH GENERATED PASSWORD"},
+    {"new", "a | between | check | column | comment | comments | field | for | generated | indexes "
+            "| label | labels | security | superusers | transaction"},
+    {"noted",
+     "KEYSPACE $name | TABLE $table | COLUMN $table . $name | TYPE $utype | FIELD $new . $new"},
+    {"provider", "FOR $new"},
+    {"newer",
+     "$new BETWEEN $term AND $term | ( $new ) BETWEEN ( 1 ) AND ? | token ( $new ) BETWEEN 1 AND "
+     "$term | $new NOT IN ( $term, ) | "
+     "( $new , a ) NOT IN ? | $new NOT CONTAINS $literal | $new NOT CONTAINS KEY $literal"},
+    {"hints", "WITH included_indexes = { $table, } | WITH excluded_indexes = { $table, } AND "
+              "included_indexes = { }"},
+    {"copied", "WITH INDEXES | WITH SECURITY LABELS AND comment = 'c' AND COMMENTS"},
+    {"check", "NOT NULL | JSON | $new ( ) | $name ( ) != $literal | $new <= $literal"},
     {"name",
      "a | b | \"Cc\" | \"d\"\"e\" | ttl | key | json | distinct | count | values | list | text | "
      "timestamp | as | exists "

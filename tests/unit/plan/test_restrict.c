@@ -86,7 +86,8 @@ static void test_errors(void **state)
     expect(d, "t WHERE k > 1", NEEDS_FILTERING);
     expect(d, "p WHERE a = 1", NEEDS_FILTERING);
     expect(d, "t WHERE k = 1 AND s = 1", NEEDS_FILTERING);
-    expect(d, "t WHERE v != 3", "INVALID: Unsupported \"!=\" relation: v != 3");
+    expect(d, "t WHERE v != 3", NEEDS_FILTERING);
+    expect(d, "t WHERE (c, d) != (1, 2)", "INVALID: Unsupported \"!=\" relation: (c, d) != (1, 2)");
     expect(d, "t WHERE v IS NOT NULL", "INVALID: Unsupported restriction: v IS NOT NULL");
     expect(d, "t WHERE v LIKE 1",
            "INVALID: LIKE restriction is only supported on properly indexed columns. v LIKE 1 is "
