@@ -97,7 +97,7 @@ struct bytes splitter_statement(const struct splitter *s, const struct statement
 }
 
 /* The piece of tokens that ends here closes a statement, or goes on inside a batch. A batch ends
- * with the APPLY two tokens before its semicolon. */
+ * with the APPLY two tokens before its semicolon, a transaction with the COMMIT there. */
 static void end_piece(struct splitter *s)
 {
     size_t first = s->piece_first, n = s->tokens_count - first;
@@ -109,7 +109,11 @@ static void end_piece(struct splitter *s)
         s->statements[s->statements_count++] = (struct statement){first, s->tokens_count};
     }
     if (n > 2) {
-        if (bytes_equal_nocase(splitter_token(s, s->tokens_count - 3), bytes_str("APPLY")))
+        struct bytes verb = splitter_token(s, s->tokens_count - 3),
+                     what = splitter_token(s, s->tokens_count - 2);
+        if (bytes_equal_nocase(verb, bytes_str("APPLY")) ||
+            (bytes_equal_nocase(verb, bytes_str("COMMIT")) &&
+             bytes_equal_nocase(what, bytes_str("TRANSACTION"))))
             s->in_batch = false;
         else if (bytes_equal_nocase(splitter_token(s, first), bytes_str("BEGIN")))
             s->in_batch = true;

@@ -26,7 +26,11 @@ CQLSH = pathlib.Path(sys.executable).with_name('cqlsh')
 OURS = {
     "60 INSERT INTO system_auth.roles (role) VALUES ('access_planted') | superuser":
         'code=2100 [Unauthorized] message="system_auth.roles shows the cluster\'s roles and cannot '
-        'be written: use CREATE ROLE, ALTER ROLE, DROP ROLE, GRANT and REVOKE"'}
+        'be written: use CREATE ROLE, ALTER ROLE, DROP ROLE, GRANT and REVOKE"',
+    # Cassandra 6 has it.
+    '62 root: LIST SUPERUSERS': {'rows': [['cassandra']], 'warnings': []},
+    '65 user: LIST SUPERUSERS':
+        'code=2100 [Unauthorized] message="You are not authorized to view superuser details"'}
 
 
 def connect(node, role='cassandra', password=None):
@@ -64,7 +68,7 @@ def test_steps(make_node):
     found = access_cells.all_of(node.host, node.port, ('steps',))['steps']
     wrong = {}
     for name, wanted in ANSWERS['steps'].items():
-        answer = found[name]
+        answer, wanted = found[name], OURS.get(name, wanted)
         if isinstance(answer, dict):
             answer['warnings'] = [w for w in answer['warnings'] if 'runs no Java' not in w]
         fails = 'AssertionError' in wanted

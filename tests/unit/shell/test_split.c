@@ -68,6 +68,8 @@ static void test_statements(void **state)
         {"BEGIN UNLOGGED BATCH\n a;\n b;\nAPPLY BATCH;\n",
          "<BEGIN UNLOGGED BATCH\n a;\n b;\nAPPLY BATCH>"},
         {"begin batch a;\n", "…"},
+        {"begin transaction a; commit transaction; c;\n",
+         "<begin transaction a; commit transaction><c>"},
         {"help\nshow version\n? x\n", "<help><show version><? x>"},
         {"show version; a;\n", "<show version><a>"},
         {"show version -- x\n", "<show version>"},
