@@ -47,9 +47,10 @@ def texts(*folders):
     return re.findall(r'"((?:\\.|[^"\\\n])*)"', re.sub(r'(?<!\\)"\n +"', '', code))
 
 
-# Texts with "not implemented" that no statement of its own leads to.
+# Texts with "not implemented" that no statement of its own leads to, and a warning.
 GENERAL = {'%s is not implemented yet', 'The virtual table %.*s.%.*s is not implemented yet',
-           'Literals of custom type %.*s are not implemented yet'}
+           'Literals of custom type %.*s are not implemented yet',
+           "Provider functionality not implemented. Provider '%.*s' will not be loaded or invoked."}
 
 
 def test_what_cql_refuses_is_what_it_lists(make_node):
