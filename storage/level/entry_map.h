@@ -95,8 +95,8 @@ struct bytes entry_map_piece_end(const struct entry_map *m, enum map_cursor c);
 size_t entry_map_run(const struct entry_map *m, enum map_cursor c, struct bytes limit,
                      const struct block_entry **out);
 void entry_map_pass(const struct entry_map *m, enum map_cursor c, size_t count);
-/* Returns the payload of the entry that it stands on. With ERR_CORRUPT it is damaged, and *out is what it has
- * collected since. */
+/* Returns the payload of the entry that it stands on. With ERR_CORRUPT it is damaged, and *out is
+ * what it has collected since. */
 err_t entry_map_payload(const struct entry_map *m, enum map_cursor c, struct bytes *out) MUST_USE;
 /* Does the same for a key, or returns ERR_NOT_FOUND. It moves MAP_GETS. */
 err_t entry_map_get(const struct entry_map *m, struct bytes key, struct bytes *out) MUST_USE;

@@ -145,7 +145,8 @@ struct level_iter {
     bool reversed, begun, done;
     /* The cursor stands on the partition's first entry, which saves a search. */
     bool at_first;
-    /* Entries behind the cursor's that are within the bounds, and how many of them were returned. */
+    /* Entries behind the cursor's that are within the bounds, and how many of them were
+     * returned. */
     const struct block_entry *run;
     size_t run_count, run_at;
     /* The chunk in hand, and how many of its entries were returned. */
