@@ -1,0 +1,47 @@
+/* The Java of function bodies, without a JVM: compiled to a typed tree, which is walked. A body
+ * reaches nothing but its arguments, and ends within the limits below whatever it is. Pure.
+ * Threads: any; a program is immutable. */
+#ifndef CQL_FUNC_JAVA_JAVA_H
+#define CQL_FUNC_JAVA_JAVA_H
+
+#include "cql/types/type.h"
+
+#define JAVA_BODY_BYTES_MAX 65536
+/* Of statements and expressions in each other, and of values in each other. */
+#define JAVA_DEPTH_MAX 128
+/* All that one call may allocate. */
+#define JAVA_MEMORY_BYTES_MAX (32u << 20)
+/* Each call has so many steps of its own, and takes more from what the calls of a request share. */
+#define JAVA_STEPS_OWN    4000
+#define JAVA_STEPS_SHARED 50000000
+
+struct java_source {
+    struct bytes body;
+    const struct bytes *arg_names;
+    const struct type *const *args;
+    uint16_t args_count;
+    const struct type *returns;
+    /* Otherwise numbers come and go as primitives, and null in any argument is the result. */
+    bool called_on_null_input;
+};
+
+struct java_program;
+
+/* Compiles into a. The program points to the types and names of source. ERR_INVALID says in which
+ * line what is wrong, or names what is not known. */
+err_t java_compile(const struct java_source *source, struct arena *a,
+                   const struct java_program **out, struct fail *fail) MUST_USE;
+
+struct java_call {
+    const struct bytes *args; /* serialised, as many as the source has */
+    uint64_t *shared_steps;   /* how many of JAVA_STEPS_SHARED are used up; it grows */
+    /* Sets and maps of the result keep Java's order: it is a state, which only Java will read. */
+    bool keeps_order;
+    struct arena *heap; /* for all that the call makes, the result too */
+};
+
+/* Runs the program. ERR_FUNCTION_FAILURE has the text of Java's exception, or names the limit. */
+err_t java_run(const struct java_program *program, const struct java_call *call, struct bytes *out,
+               struct fail *fail) MUST_USE;
+
+#endif
