@@ -17,6 +17,7 @@ struct func_env {
     struct arena *arena; /* results live here */
     struct fail *fail;
     int64_t (*token)(const struct bytes *components, uint16_t count); /* partitioner, for token() */
+    uint64_t steps; /* that functions of users have drawn from JAVA_STEPS_SHARED; 0 at first */
 };
 
 /* A resolved call: concrete argument and result types. In the arena it was resolved in (or static);

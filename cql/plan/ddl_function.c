@@ -93,13 +93,13 @@ static err_t finish(struct ddl *d, const struct user_function *f, const struct a
     }
     d->change->event.args = texts;
     d->change->event.args_count = (uint16_t)args->items_count;
-    if (d->change->schema && d->env->warnings)
+    struct bytes obstacle = user_function_obstacle(d->schema, f, d->arena);
+    if (d->change->schema && d->env->warnings && !bytes_is_null(obstacle))
         value_put(d->env->warnings,
                   arena_printf(d->arena,
-                               "%s %.*s.%.*s is kept in the schema, but calls of it fail: this "
-                               "server runs no Java",
+                               "%s %.*s.%.*s is kept in the schema, but calls of it fail: %.*s",
                                f->is_aggregate ? "Aggregate" : "Function", BYTES_FMT(f->keyspace),
-                               BYTES_FMT(f->name)));
+                               BYTES_FMT(f->name), BYTES_FMT(obstacle)));
     return OK;
 }
 

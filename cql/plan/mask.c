@@ -22,16 +22,6 @@ static struct bytes written(struct compile *c, const struct ast_mask *m)
     return buf_bytes(&text);
 }
 
-/* Why a function of a user's cannot run here, in the words of a call of it. */
-static err_t refuse_users(struct compile *c, const struct func *f)
-{
-    struct func_env env = {.arena = c->arena, .fail = c->fail};
-    struct bytes nothing;
-    err_t err = f->call(f, &env, NULL, &nothing);
-    ensure(err != OK);
-    return err;
-}
-
 static err_t check_function(struct compile *c, const struct ast_mask *m, const struct func *f,
                             struct bytes table, struct bytes column, const struct type *type)
 {
@@ -62,7 +52,11 @@ static err_t check_function(struct compile *c, const struct ast_mask *m, const s
                         "masked column.",
                         BYTES_FMT(written(c, m)), BYTES_FMT(type_name(f->result, c->arena)),
                         BYTES_FMT(column), BYTES_FMT(type_name(type, c->arena)));
-    return f->is_users ? refuse_users(c, f) : OK;
+    if (f->is_users)
+        return fail_set(c->fail, ERR_INVALID,
+                        "Masking by a function of a user is not supported: %.*s",
+                        BYTES_FMT(written(c, m)));
+    return OK;
 }
 
 err_t mask_declare(struct compile *c, const struct ast_mask *m, struct bytes table,

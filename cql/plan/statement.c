@@ -57,6 +57,8 @@ static bool table_fits(const struct statement *s, const struct table *t,
 
 bool statement_fits(const struct statement *s, const struct schema *schema)
 {
+    if (s->functions) /* It has their bodies, which may have been replaced. */
+        return false;
     if (s->table && !table_fits(s, s->table, schema))
         return false;
     for (uint16_t i = 0; i < s->modifies_count; i++)

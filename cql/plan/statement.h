@@ -158,6 +158,7 @@ struct exec_env {
      * says its timestamp. */
     err_t (*guard)(void *ctx, const struct table *t, struct bytes mutation, bool is_timed);
     void *guard_ctx;
+    uint64_t function_steps; /* that the calls in its terms share: func_env.steps */
     struct fail *fail;
 };
 

@@ -548,7 +548,10 @@ static err_t eval_call(const struct term *t, struct exec_env *env, struct bytes 
                             BYTES_FMT(t->func->name));
     int64_t ticks = 0;
     struct func_env fe = func_env_of(env, env->arena, &ticks);
-    return t->func->call(t->func, &fe, items, out);
+    fe.steps = env->function_steps;
+    err_t err = t->func->call(t->func, &fe, items, out);
+    env->function_steps = fe.steps;
+    return err;
 }
 
 err_t term_eval(const struct term *t, struct exec_env *env, struct bytes *out)

@@ -1,6 +1,14 @@
-/* Calls of users' functions: which one is meant, and why it cannot run. */
+/* Calls of users' functions: which one is meant, and how it is run. */
 #include "cql/access/resource.h"
+#include "cql/func/java/java.h"
+#include "cql/plan/ddl_priv.h"
 #include "cql/plan/term_priv.h"
+#include "cql/types/value.h"
+
+/* A statement that has grown to this size compiles no more bodies. */
+#define STATEMENT_BYTES_MAX (64u << 20)
+/* Enough for most calls, and small enough for malloc's cache of the thread. */
+#define HEAP_CHUNK_BYTES 992
 
 static struct bytes signature_text(const struct user_function *f, struct arena *a)
 {
@@ -13,53 +21,177 @@ static struct bytes signature_text(const struct user_function *f, struct arena *
     return buf_bytes(&b);
 }
 
-/* What data points to. */
-struct users {
-    struct bytes text, resource;
+struct body {
+    const struct user_function *of;
+    const struct java_program *program;
 };
 
-static err_t refuse(const struct func *f, struct func_env *env)
+/* What data points to. */
+struct users {
+    const struct user_function *of;
+    struct bytes text, resource;
+    struct bytes obstacle;   /* why it cannot run, or null */
+    struct body body, final; /* the body of an aggregate is that of its state function */
+};
+
+/* Of an aggregate. Its room is used again for each row. */
+struct state {
+    bool begun;
+    struct bytes value;
+    struct buf room;
+};
+
+static struct bytes compile_body(const struct user_function *f, struct arena *a, struct body *out)
 {
-    const struct bytes *signature = &((const struct users *)f->data)->text;
-    return fail_set(env->fail, ERR_INVALID,
+    if (f == NULL || f->is_aggregate)
+        return bytes_str("one of its functions is missing");
+    if (arena_bytes(a) > STATEMENT_BYTES_MAX)
+        return bytes_str("the statement is too large");
+    struct java_source source = {f->body,       f->arg_names, f->args,
+                                 f->args_count, f->returns,   f->called_on_null_input};
+    struct fail why = {.arena = a};
+    out->of = f;
+    return java_compile(&source, a, &out->program, &why) == OK ? BYTES_NULL : why.message;
+}
+
+static struct bytes compile_bodies(const struct schema *schema, const struct user_function *f,
+                                   struct arena *a, struct users *out)
+{
+    if (!f->is_aggregate)
+        return compile_body(f, a, &out->body);
+    const struct type **args = arena_array(a, const struct type *, f->args_count + 1u);
+    args[0] = f->state;
+    for (uint16_t i = 0; i < f->args_count; i++)
+        args[i + 1] = f->args[i];
+    struct bytes obstacle = compile_body(
+        schema_function(schema, f->keyspace, f->sfunc, args, f->args_count + 1u), a, &out->body);
+    if (!bytes_is_null(obstacle) || bytes_is_null(f->finalfunc))
+        return obstacle;
+    return compile_body(schema_function(schema, f->keyspace, f->finalfunc, args, 1), a,
+                        &out->final);
+}
+
+struct bytes user_function_obstacle(const struct schema *schema, const struct user_function *f,
+                                    struct arena *a)
+{
+    return compile_bodies(schema, f, a, &(struct users){0});
+}
+
+static err_t check_runs(const struct users *u, struct fail *fail)
+{
+    if (bytes_is_null(u->obstacle))
+        return OK;
+    return fail_set(fail, ERR_INVALID,
                     "Function '%.*s' exists but hasn't been loaded successfully for the following "
-                    "reason: this server runs no Java. Please see the server log for details",
-                    BYTES_FMT(*signature));
+                    "reason: %.*s. Please see the server log for details",
+                    BYTES_FMT(u->text), BYTES_FMT(u->obstacle));
+}
+
+/* Says in which function the exception that fail has was thrown. */
+static err_t failed(const struct user_function *f, struct fail *fail)
+{
+    if (fail == NULL)
+        return ERR_FUNCTION_FAILURE;
+    struct bytes *types = arena_array(fail->arena, struct bytes, f->args_count + 1u);
+    for (uint16_t i = 0; i < f->args_count; i++)
+        types[i] = type_name(f->args[i], fail->arena);
+    fail->keyspace = arena_dup(fail->arena, f->keyspace);
+    fail->name = arena_dup(fail->arena, f->name);
+    fail->args = types;
+    fail->args_count = f->args_count;
+    return ERR_FUNCTION_FAILURE;
+}
+
+/* The result is copied into the room of the state, or without one into the arena of env. */
+static err_t run(const struct body *body, struct func_env *env, const struct bytes *args,
+                 struct state *state, struct bytes *out)
+{
+    struct arena heap;
+    struct bytes result;
+    arena_init(&heap, HEAP_CHUNK_BYTES);
+    struct java_call how = {args, &env->steps, state != NULL, &heap};
+    err_t err = java_run(body->program, &how, &result, env->fail);
+    if (err == OK && state && result.n) {
+        state->room.n = 0;
+        memmove(buf_extend(&state->room, result.n), result.p, result.n);
+        *out = buf_bytes(&state->room);
+    } else if (err == OK) {
+        *out = state && result.p ? bytes_str("") : arena_dup(env->arena, result);
+    }
+    arena_free(&heap);
+    return err == OK ? OK : failed(body->of, env->fail);
 }
 
 static err_t call(const struct func *f, struct func_env *env, const struct bytes *args,
                   struct bytes *out)
 {
-    (void)args, (void)out;
-    return refuse(f, env);
+    const struct users *u = (const struct users *)f->data;
+    TRY(check_runs(u, env->fail));
+    return run(&u->body, env, args, NULL, out);
+}
+
+static struct state *begun(const struct users *u, struct func_env *env, struct state *s)
+{
+    if (!s->begun)
+        *s = (struct state){true, u->of->initcond, buf_in(env->arena)};
+    return s;
 }
 
 static err_t add(const struct func *f, struct func_env *env, void *state, const struct bytes *args)
 {
-    (void)state, (void)args;
-    return refuse(f, env);
+    const struct users *u = (const struct users *)f->data;
+    struct state *s = begun(u, env, state);
+    struct bytes all[PLAN_FUNCTION_ARGS_MAX + 1];
+    TRY(check_runs(u, env->fail));
+    ensure(f->args_count <= PLAN_FUNCTION_ARGS_MAX);
+    all[0] = s->value;
+    for (uint16_t i = 0; i < f->args_count; i++) {
+        if (bytes_is_null(args[i]) && !u->body.of->called_on_null_input)
+            return OK;
+        all[i + 1] = args[i];
+    }
+    return run(&u->body, env, all, s, &s->value);
 }
 
 static err_t finish(const struct func *f, struct func_env *env, void *state, struct bytes *out)
 {
-    (void)state, (void)out;
-    return refuse(f, env);
+    const struct users *u = (const struct users *)f->data;
+    *out = begun(u, env, state)->value;
+    TRY(check_runs(u, env->fail));
+    if (u->final.program)
+        return run(&u->final, env, out, NULL, out);
+    return type_is_collection(f->result) && out->n
+               ? collection_sort(f->result, *out, env->arena, out)
+               : OK;
 }
 
-static const struct func *func_of(const struct user_function *from, struct arena *a)
+/* An argument is a whole value, so a frozen column can be passed as well as one that is not. */
+static const struct type *const *frozen_args(struct arena *a, const struct user_function *f)
 {
+    const struct type **args = arena_array(a, const struct type *, f->args_count + 1u);
+    for (uint16_t i = 0; i < f->args_count; i++)
+        args[i] = type_freeze(a, f->args[i]);
+    return args;
+}
+
+static const struct func *func_of(struct compile *c, const struct user_function *from)
+{
+    struct arena *a = c->arena;
     struct func *f = arena_new(a, struct func);
     struct users *users = arena_new(a, struct users);
+    users->of = from;
     users->text = signature_text(from, a);
     users->resource = resource_function(a, from->keyspace, from->signature);
+    users->obstacle = compile_bodies(c->schema, from, a, users);
     *f = (struct func){
         .name = arena_printf(a, "%.*s.%.*s", BYTES_FMT(from->keyspace), BYTES_FMT(from->name)),
         .is_users = true,
-        .args = from->args,
+        .args = frozen_args(a, from),
         .args_count = from->args_count,
         .result = from->returns,
         .is_aggregate = from->is_aggregate,
         .call = call,
+        .state_bytes = sizeof(struct state),
         .add = add,
         .finish = finish,
         .data = (intptr_t)users,
@@ -78,12 +210,13 @@ void user_function_note(struct compile *c, const struct func *f)
     c->functions = u;
 }
 
-static err_t match(const struct func_call *x, const struct user_function *f, enum func_match *out)
+static err_t match(struct compile *c, const struct func_call *x, const struct user_function *f,
+                   enum func_match *out)
 {
     *out = f->args_count == x->args_count ? FUNC_MATCH_EXACT : FUNC_MATCH_NO;
     for (uint16_t i = 0; i < x->args_count && *out != FUNC_MATCH_NO; i++) {
         enum func_match one;
-        TRY(x->test(x->ctx, i, f->args[i], &one));
+        TRY(x->test(x->ctx, i, type_freeze(c->arena, f->args[i]), &one));
         *out = one < *out ? one : *out;
     }
     return OK;
@@ -100,7 +233,7 @@ static err_t check_single(struct compile *c, const struct func_call *x,
                         BYTES_FMT(f->keyspace), BYTES_FMT(f->name), f->args_count, x->args_count);
     for (uint16_t i = 0; i < x->args_count; i++) {
         enum func_match one;
-        TRY(x->test(x->ctx, i, f->args[i], &one));
+        TRY(x->test(x->ctx, i, type_freeze(c->arena, f->args[i]), &one));
         if (one == FUNC_MATCH_NO)
             return fail_set(c->fail, ERR_INVALID,
                             "Type error: %.*s cannot be passed as argument %u of function "
@@ -123,9 +256,9 @@ err_t user_function_find(struct compile *c, const struct func_call *x, const str
         enum func_match how;
         if (!bytes_equal(f->name, x->name))
             continue;
-        TRY(match(x, f, &how));
+        TRY(match(c, x, f, &how));
         if (how == FUNC_MATCH_EXACT) {
-            *out = func_of(f, c->arena);
+            *out = func_of(c, f);
             return OK;
         }
         struct bytes text = signature_text(f, c->arena);
@@ -137,7 +270,7 @@ err_t user_function_find(struct compile *c, const struct func_call *x, const str
         weak = f;
     }
     if (weak_count == 1)
-        *out = func_of(weak, c->arena);
+        *out = func_of(c, weak);
     if (count == 0 || *out)
         return OK;
     /* One of the server's own may have the name too. */

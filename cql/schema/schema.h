@@ -229,7 +229,7 @@ struct mview {
     struct table_options options;
 };
 
-/* A function or an aggregate of a user's. None runs here: they are kept as language and text. */
+/* A function or an aggregate of a user's. It is kept as language and text. */
 struct user_function {
     struct bytes keyspace, name;
     /* The name and the types of the arguments, "f(int, text)": no other has the same. */

@@ -72,7 +72,7 @@ def test_steps(make_node):
     for name, wanted in ANSWERS['steps'].items():
         answer, wanted = found[name], OURS.get(name, wanted)
         if isinstance(answer, dict):
-            answer['warnings'] = [w for w in answer['warnings'] if 'runs no Java' not in w]
+            answer['warnings'] = [w for w in answer['warnings'] if 'calls of it' not in w]
         fails = 'AssertionError' in wanted
         if not re.search("code=2200 .*doesn't exist", str(answer)) if fails else answer != wanted:
             wrong[name] = {'wanted': wanted, 'found': answer}

@@ -1,5 +1,9 @@
-"""Functions and aggregates of users: kept through a kill, told to drivers, and a call says why it
-cannot run."""
+"""Functions and aggregates of users: kept through a kill, told to drivers, run within limits, and
+a call of what is not known says so. tests/golden/function_calls.cql has what bodies compute."""
+
+import random
+import shutil
+import subprocess
 
 import cqlwire
 import pytest
@@ -19,7 +23,7 @@ def describe(connection):
     return [row[3] for row in connection.query('DESCRIBE KEYSPACE ks').rows]
 
 
-def test_functions_are_kept_and_do_not_run(make_node):
+def test_functions_are_kept_and_run(make_node):
     node = make_node(*ON).start()
     c = node.connect()
     c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
@@ -34,13 +38,9 @@ def test_functions_are_kept_and_do_not_run(make_node):
     node.start()
     c = node.connect()
     assert describe(c) == kept
-    broken = ("Function 'ks.{}' exists but hasn't been loaded successfully for the following "
-              'reason: this server runs no Java. Please see the server log for details')
-    assert message_of(c, 'SELECT ks.plus(v, 1) FROM ks.t') == broken.format(
-        'plus : (int, int) -> int')
-    assert message_of(c, 'SELECT total(v) FROM ks.t') == broken.format('total : (int) -> int')
-    assert message_of(c, 'UPDATE ks.t SET v = plus(1, 2) WHERE k = 1') == broken.format(
-        'plus : (int, int) -> int')
+    assert c.query('SELECT ks.plus(v, 1) FROM ks.t').rows == [[b'\0\0\0\3']]
+    assert c.query('SELECT total(v) FROM ks.t').rows == [[b'\0\0\0\2']]
+    c.query('UPDATE ks.t SET v = plus(1, 1) WHERE k = 1')
     assert message_of(c, 'SELECT ks.plus(v) FROM ks.t') == (
         'Invalid number of arguments in call to function ks.plus: 2 required but 1 provided')
     assert message_of(c, "SELECT ks.plus(v, 'x') FROM ks.t") == (
@@ -78,3 +78,122 @@ def test_the_driver_reads_functions(make_node):
         assert not meta.aggregates
     finally:
         cluster.shutdown()
+
+
+def with_one_row(make_node):
+    c = make_node(*ON).start().connect()
+    c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
+            "'replication_factor': 1}")
+    c.query('CREATE TABLE ks.t (k int PRIMARY KEY)')
+    c.query('INSERT INTO ks.t (k) VALUES (1)')
+    return c
+
+
+def define(connection, body):
+    return connection.query('CREATE OR REPLACE FUNCTION ks.f (k int) CALLED ON NULL INPUT '
+                            f'RETURNS text LANGUAGE java AS $${body}$$')
+
+
+def test_what_is_not_known_is_kept_and_named(make_node):
+    c = with_one_row(make_node)
+    for body, why in [
+            ('return "" + System.nanoTime();', 'line 1: System is not known'),
+            ('\nreturn "".intern();', 'line 2: String.intern() is not known'),
+            ('new java.io.File("x");', 'line 1: java.io.File is not known'),
+            ('return k;', 'line 1: cannot convert from Integer to String'),
+            ('return ' + '(' * 5000, 'line 1: it is nested more than 128 deep'),
+            ('return ""' + '+k' * 5000, 'line 1: it is nested more than 128 deep'),
+            (' ' * 70000, 'the body is longer than 65536 bytes')]:
+        assert define(c, body).warnings == [
+            f'Function ks.f is kept in the schema, but calls of it fail: {why}']
+        assert message_of(c, 'SELECT ks.f(k) FROM ks.t') == (
+            "Function 'ks.f : (int) -> text' exists but hasn't been loaded successfully for the "
+            f'following reason: {why}. Please see the server log for details')
+    assert not define(c, 'return "" + k;').warnings
+
+
+def test_a_body_ends_within_its_limits(make_node):
+    too_large = 'the function needs more than 32 MiB of memory'
+    c = with_one_row(make_node)
+    for body, why in [
+            ('String s = "x".repeat(99999); for (;;) s.trim();',
+             'the functions of this request take more than 50000000 steps'),
+            ('String s = "x"; for (;;) s += s;', too_large),
+            ('return "" + new long[2000000000].length;', too_large),
+            ('List l = new ArrayList(); l.add(l); return "" + l;', 'java.lang.StackOverflowError'),
+            ('return "" + BigInteger.TEN.pow(2000000000);',
+             'java.lang.ArithmeticException: more than 20000 digits')]:
+        define(c, body)
+        assert message_of(c, 'SELECT ks.f(k) FROM ks.t') == why
+
+
+def test_the_calls_of_a_request_share_their_steps(make_node):
+    c = with_one_row(make_node)
+    define(c, 'String s = "x".repeat(99999); for (int i = 0; i < 1500; i++) s.trim(); return "";')
+    c.query('CREATE TABLE ks.u (k int PRIMARY KEY, v list<text>)')
+    for _ in range(2):
+        c.query('UPDATE ks.u SET v = [f(1), f(2)] WHERE k = 1')
+    assert 'steps' in message_of(c, 'UPDATE ks.u SET v = [f(1), f(2), f(3)] WHERE k = 1')
+    assert 'steps' in message_of(c, 'SELECT f(k), f(k + 1), f(k + 2) FROM ks.t')
+
+
+def test_a_prepared_call_follows_the_body(make_node):
+    from cassandra.cluster import Cluster
+    node = make_node(*ON).start()
+    with Cluster([node.host], port=node.port) as cluster:
+        session = cluster.connect()
+        session.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
+                        "'replication_factor': 1}")
+        session.execute(PLUS)
+        call = session.prepare('SELECT ks.plus(5, 2) FROM system.local')
+        assert session.execute(call).one()[0] == 7
+        session.execute(PLUS.replace('CREATE', 'CREATE OR REPLACE').replace('s + a', 's - a'))
+        assert session.execute(call).one()[0] == 3
+
+
+VARIABLES = ('byte b = -77; short s = 31000; char c = 50000; int i = -2147483648, j = 19; '
+             'long l = 6364136223846793005L; float f = 0.1f; double d = -12345.678; Integer w = 300;')
+
+
+def random_expression(r, depth, whole=False):
+    """A numeric expression of Java, which is of an integer type if `whole`."""
+    def below(whole=whole):
+        return random_expression(r, depth - 1, whole)
+    if depth == 0:
+        return r.choice([*'bscijlw', '0', '-1', str(r.getrandbits(31)), f'{r.getrandbits(63)}L'] +
+                        ([] if whole else ['f', 'd', '-0.0', '1e300', f'{r.random():.5f}f']))
+    types = ['byte', 'short', 'char', 'int', 'long'] + ([] if whole else ['float', 'double'])
+    return r.choice([
+        lambda: f'({below()} {r.choice("+-*")} {below()} {r.choice("+-*")} {below()})',
+        lambda: f'({below()} {r.choice("/%")} ' + (f'({below(True)} | 1))' if whole else
+                                                   f'({below()} * 1f))'),
+        lambda: f'({below(True)} {r.choice(["<<", ">>", ">>>", "&", "|", "^"])} {below(True)})',
+        lambda: f'(({r.choice(types)}) +({below(False)}))',
+        lambda: f'(-({below()}) + ~{below(True)})',
+        lambda: f'(+({below()}) {r.choice(["<", "<=", "==", "!=", ">"])} {below()} ? '
+                f'+({below()}) : +({below()}))',
+        lambda: f'Math.{r.choice(["min", "max"])}({below()}, Math.abs({below()}))',
+        lambda: f'Math.round({below(False)})',
+        lambda: f'({r.choice("bscijl")} {r.choice(["+=", "-=", "*="])} {below(False)})',
+        lambda: r.choice(['j++', '--b', 'c--', '++l', 'w++']),
+    ])()
+
+
+@pytest.mark.long
+def test_random_expressions_give_what_java_gives(make_node, tmp_path):
+    if not shutil.which('javac'):
+        pytest.skip('needs a JDK')
+    r = random.Random(1)
+    bodies = [VARIABLES + ' String all = "";' + ''.join(
+        f'all += {random_expression(r, r.randint(1, 3))} * 1 + " ";' for _ in range(50)) +
+        'return all;' for _ in range(200)]
+    (tmp_path / 'All.java').write_text(
+        'class All { public static void main(String[] a) {' +
+        ''.join(f'System.out.println(f{n}());' for n in range(len(bodies))) + '}' +
+        ''.join(f'static String f{n}() {{ {body} }}\n' for n, body in enumerate(bodies)) + '}')
+    lines = subprocess.check_output(['java', '-XX:TieredStopAtLevel=1', tmp_path / 'All.java'],
+                                    text=True).splitlines()
+    c = with_one_row(make_node)
+    for body, line in zip(bodies, lines, strict=True):
+        define(c, body)
+        assert c.query('SELECT ks.f(k) FROM ks.t').rows[0][0].decode().split() == line.split(), body

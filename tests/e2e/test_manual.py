@@ -55,7 +55,8 @@ GENERAL = {'%s is not implemented yet', 'The virtual table %.*s.%.*s is not impl
 
 def test_what_cql_refuses_is_what_it_lists(make_node):
     node = make_node('--user-defined-functions-enabled', '--materialized-views-enabled',
-                     '--sasi-indexes-enabled', '--authenticator', 'PasswordAuthenticator')
+                     '--sasi-indexes-enabled', '--dynamic-data-masking-enabled',
+                     '--authenticator', 'PasswordAuthenticator')
     node.start()
 
     def cqlsh(statements):
@@ -72,8 +73,8 @@ def test_what_cql_refuses_is_what_it_lists(make_node):
         CREATE TABLE based (id int PRIMARY KEY, n int);
         CREATE MATERIALIZED VIEW v AS SELECT * FROM based WHERE id IS NOT NULL AND n IS NOT NULL
             PRIMARY KEY (n, id);
-        CREATE FUNCTION twice (n int) CALLED ON NULL INPUT RETURNS int LANGUAGE java
-            AS 'return 2 * n;'""") == ''
+        CREATE FUNCTION clock (n int) CALLED ON NULL INPUT RETURNS int LANGUAGE java
+            AS 'return (int) System.nanoTime();'""") == ''
     errors = []
     for _, statement, says in table(section('differences.md', 'CQL')):
         errors.append(cqlsh('USE k; ' + statement.strip('`').replace(

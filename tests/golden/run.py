@@ -447,7 +447,7 @@ def comparable(text):
     """Without the lines that are only for the reader, and the warning that a function will not
     run."""
     return '\n'.join(x for x in text.split('\n') if not x.startswith('# ')
-                     and not (x.startswith('warning: ') and x.endswith('runs no Java')))
+                     and not (x.startswith('warning: ') and 'but calls of it fail' in x))
 
 
 def read_out(path):
