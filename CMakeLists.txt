@@ -49,7 +49,7 @@ include(HelenusTargets)
 #               target     folder            the layers it may use          of the system
 helenus_library(base       cql/base)
 helenus_library(types      cql/types         LAYERS base                    LIBRARIES gmp utf8proc m)
-helenus_library(func       cql/func          LAYERS types                   LIBRARIES m)
+helenus_library(func       cql/func          LAYERS types                   LIBRARIES pcre2-8 m)
 helenus_library(schema     cql/schema        LAYERS types)
 helenus_library(access     cql/access        LAYERS schema)
 helenus_library(data       cql/data          LAYERS schema                  LIBRARIES xxhash)

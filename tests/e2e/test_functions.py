@@ -118,6 +118,8 @@ def test_a_body_ends_within_its_limits(make_node):
     for body, why in [
             ('String s = "x".repeat(99999); for (;;) s.trim();',
              'the functions of this request take more than 50000000 steps'),
+            ('return "" + ("x".repeat(9999) + "!").matches("(x+x+)+");',
+             'the functions of this request take more than 50000000 steps'),
             ('String s = "x"; for (;;) s += s;', too_large),
             ('return "" + new long[2000000000].length;', too_large),
             ('List l = new ArrayList(); l.add(l); return "" + l;', 'java.lang.StackOverflowError'),
@@ -127,6 +129,20 @@ def test_a_body_ends_within_its_limits(make_node):
         assert message_of(c, 'SELECT ks.f(k) FROM ks.t') == why
 
 
+def test_regular_expressions(make_node):
+    c = with_one_row(make_node)
+    for expression, answer in [
+            (r'Arrays.asList(" a  b\tc ".split("\\s+"))', '[, a, b, c]'),
+            (r'"".split(",").length + "/" + ",".split(",").length', '1/0'),
+            (r'"2024-02-29".replaceAll("(\\d+)-(\\d+)-(\\d+)(x)?", "$3.$2.$10$4\\$")', '29.02.20240$'),
+            (r'"äbä".replaceAll("b*", "-") + "aa".replaceFirst("a", "b")', '-ä--ä-ba'),
+            (r'"ab".matches("a|ab") + "/" + "abc".matches("b")', 'true/false')]:
+        define(c, f'return "" + {expression} ;')
+        assert c.query('SELECT ks.f(k) FROM ks.t').rows == [[answer.encode()]]
+    define(c, 'return "a".replaceAll("(", "");')
+    assert 'PatternSyntaxException' in message_of(c, 'SELECT ks.f(k) FROM ks.t')
+
+
 def test_the_calls_of_a_request_share_their_steps(make_node):
     c = with_one_row(make_node)
     define(c, 'String s = "x".repeat(99999); for (int i = 0; i < 1500; i++) s.trim(); return "";')
@@ -134,6 +150,8 @@ def test_the_calls_of_a_request_share_their_steps(make_node):
     for _ in range(2):
         c.query('UPDATE ks.u SET v = [f(1), f(2)] WHERE k = 1')
     assert 'steps' in message_of(c, 'UPDATE ks.u SET v = [f(1), f(2), f(3)] WHERE k = 1')
+    assert 'steps' in message_of(
+        c, 'BEGIN BATCH ' + 'UPDATE ks.u SET v = [f(1)] WHERE k = 1; ' * 3 + 'APPLY BATCH')
     assert 'steps' in message_of(c, 'SELECT f(k), f(k + 1), f(k + 2) FROM ks.t')
 
 

@@ -227,6 +227,12 @@ enum kind java_kind_of(const struct type *t);
 struct value java_decode(struct machine *m, const struct type *t, struct bytes b);
 struct bytes java_encode(struct machine *m, const struct type *t, struct value v, bool keeps_order);
 
+/* --- regex.c --- */
+bool java_matches(struct machine *m, struct value s, struct value regex);
+struct value java_split(struct machine *m, struct value s, struct value regex, int64_t most);
+struct value java_replace(struct machine *m, struct value s, struct value regex, struct value with,
+                          bool all);
+
 /* --- big.c: BigInteger and BigDecimal --- */
 /* As java.math.RoundingMode numbers them. */
 enum mode {

@@ -59,42 +59,17 @@ static int64_t search(struct machine *m, struct value s, struct value part, int6
     return -1;
 }
 
-/* What is between the separators, in at most `most` pieces if that is above 0. */
-static struct value pieces(struct machine *m, struct value s, struct value separator, int64_t most)
+/* What is between the separators. */
+static struct value pieces(struct machine *m, struct value s, struct value separator)
 {
     struct value all = java_new(m, K_ARRAY);
     int64_t begin = 0, at;
-    for (int64_t from = 0; from <= s.o->count && all.o->count + 1 != most &&
-                           (at = search(m, s, separator, from, 1)) >= 0;) {
+    for (int64_t from = 0; from <= s.o->count && (at = search(m, s, separator, from, 1)) >= 0;) {
         java_insert(m, all.o, all.o->count, substring(m, s, begin, at));
         begin = at + separator.o->count;
         from = begin + (separator.o->count == 0);
     }
     java_insert(m, all.o, all.o->count, substring(m, s, begin, s.o->count));
-    return all;
-}
-
-static bool is_special(uint16_t ch)
-{
-    return ch && ch < 128 && strchr(".$|()[]{}^?*+\\-/,:; ", ch);
-}
-
-static struct value split(struct machine *m, struct value s, struct value pattern, int64_t most)
-{
-    struct value separator = java_string(m, bytes_str(""));
-    java_spend(m, pattern.o->count);
-    for (const uint16_t *p = pattern.o->chars, *end = p + pattern.o->count; p < end; p++) {
-        if (*p == '\\' && p + 1 < end && is_special(p[1]))
-            p++;
-        else if (is_special(*p) && !strchr("-/,:; ", *p))
-            java_throw(m, "String.split() of a regular expression is not known");
-        java_add_chars(m, separator.o, p, 1);
-    }
-    bool skips = separator.o->count == 0; /* An empty match at the beginning makes no piece. */
-    struct value all = pieces(m, s, separator, most > 0 ? most + skips : most);
-    all.o->items += skips, all.o->count -= skips;
-    while (most == 0 && s.o->count && all.o->count && all.o->items[all.o->count - 1].o->count == 0)
-        all.o->count--;
     return all;
 }
 
