@@ -655,7 +655,14 @@ static err_t cursor_move(struct kv_cursor *c, MDB_cursor_op op, struct bytes key
 
 err_t kv_seek(struct kv_cursor *c, struct bytes key, struct bytes *key_out, struct bytes *value_out)
 {
-    TRY(cursor_move(c, MDB_SET_RANGE, key, key_out, value_out));
+    err_t err = cursor_move(c, MDB_SET_RANGE, key, key_out, value_out);
+    /* LMDB believes the page that a cursor stands on, whatever has become of it since. Only a search
+     * from the root looks at what kind of page it is. */
+    if (err == ERR_NOT_FOUND && !c->txn->is_writer) {
+        c->renewals = c->txn->renewals - 1;
+        err = cursor_move(c, MDB_SET_RANGE, key, key_out, value_out);
+    }
+    TRY(err);
     if (c->walks) {
         ask_ahead(c, *key_out, *value_out);
     } else { /* most read no more than this page, and perhaps the next */
