@@ -499,6 +499,9 @@ static void *thread_main(void *arg)
     /* Signals are the main thread's. */
     sigset_t all;
     sigfillset(&all);
+    /* A fault with its signal blocked ends the process without a word: see shard_fault.h. */
+    sigdelset(&all, SIGSEGV);
+    sigdelset(&all, SIGBUS);
     pthread_sigmask(SIG_BLOCK, &all, NULL);
     ev_run(t->ev, 0);
     return NULL;

@@ -408,6 +408,7 @@ def test_a_damaged_file_is_rebuilt_by_itself(make_cluster, damage, shards):
     cluster.expected_dead.add(damaged)
     damage(shard)
     clusters.eventually(lambda: not cluster.alive(damaged), 60, 'the node noticing the damage')
+    assert (shard.parent / 'faulted').exists()
     cluster.start(damaged)  # as a supervisor does; the only time
     assert list(shard.parent.glob('data.mdb.damaged-*'))
     assert int(['0', *re.findall(r'replayed (\d+) records', cluster.log_text(damaged))][-1]) < 3000
