@@ -8,8 +8,8 @@ enum {
     WIDTH_MAX = 255,
     /* Rows that tell how much of a payload is worth planes. */
     WIDTH_SAMPLE = 16,
-    /* So many bytes at the end of payloads of one length are in the planes, whatever they are. */
-    NUMBER_BYTES = 16,
+    /* So many bytes that all differ are still taken for numbers. */
+    NUMBER_BYTES = 12,
     /* Keys begin with a token: who shares so much is of the same partition. */
     TOKEN_BYTES = 8,
     PLACES_MAX = ENTRY_KEY_MAX + WIDTH_MAX,
@@ -71,7 +71,8 @@ static size_t count_alike(const struct block_entry *e, size_t count, size_t piec
     return n;
 }
 
-/* Planes end behind the last byte that most rows have as the one before. Text follows there. */
+/* Planes end behind a byte that most rows have as the one before, where more of others follow than
+ * a number has. That is text, which differences would only spoil. */
 static size_t find_width(const struct block_entry *e, size_t count)
 {
     size_t least = e->payload_n, most = least;
@@ -80,13 +81,12 @@ static size_t find_width(const struct block_entry *e, size_t count)
         least = e[i].payload_n < least ? e[i].payload_n : least;
         most = e[i].payload_n > most ? e[i].payload_n : most;
     }
-    size_t width = least < WIDTH_MAX ? least : WIDTH_MAX;
-    for (; width > 0; width--) {
+    size_t width = 0;
+    for (size_t at = 0; at < least && at < WIDTH_MAX && at - width <= NUMBER_BYTES; at++) {
         size_t same = 0;
         for (size_t i = 1; i < sample; i++)
-            same += e[i].payload[width - 1] == e[i - 1].payload[width - 1];
-        if (2 * same >= sample)
-            break;
+            same += e[i].payload[at] == e[i - 1].payload[at];
+        width = 2 * same >= sample ? at + 1 : width;
     }
     return least == most && most <= WIDTH_MAX && most - width <= NUMBER_BYTES ? most : width;
 }

@@ -173,8 +173,10 @@ static err_t find_better(const struct entry_map *m, struct buf *out)
                          s.sizes[0].n / sizeof(size_t), out)) {
         size_t before = try_dictionary(m, &s, in_use),
                after = try_dictionary(m, &s, buf_bytes(out));
+        /* Blocks with a dictionary that is to go are as small as they would be with the new one. */
+        size_t as_now = state->dictionary && state->renews ? after : before;
         if (after + before / 20 >= before ||
-            state->block_bytes * (before - after) / before < COPIES * DICTIONARY_BYTES)
+            state->block_bytes * (before - after) / as_now < COPIES * DICTIONARY_BYTES)
             out->n = 0;
     }
     for (size_t i = 0; i < 2; i++) {

@@ -656,8 +656,8 @@ static err_t cursor_move(struct kv_cursor *c, MDB_cursor_op op, struct bytes key
 err_t kv_seek(struct kv_cursor *c, struct bytes key, struct bytes *key_out, struct bytes *value_out)
 {
     err_t err = cursor_move(c, MDB_SET_RANGE, key, key_out, value_out);
-    /* LMDB believes the page that a cursor stands on, whatever has become of it since. Only a search
-     * from the root looks at what kind of page it is. */
+    /* LMDB believes the page that a cursor stands on, whatever has become of it since. Only a
+     * search from the root looks at what kind of page it is. */
     if (err == ERR_NOT_FOUND && !c->txn->is_writer) {
         c->renewals = c->txn->renewals - 1;
         err = cursor_move(c, MDB_SET_RANGE, key, key_out, value_out);
