@@ -300,7 +300,8 @@ bool piece_check(struct bytes stored, struct bytes bound, struct packed *out)
 
 bool piece_peek(struct bytes stored, struct packed *out)
 {
-    struct cur c = cur_of(bytes_skip(stored, 4));
+    struct cur c = cur_of(stored);
+    cur_take(&c, 4);
     uint8_t flags = cur_u8(&c);
     *out = (struct packed){.way = flags & WAY_MASK, .in_planes = flags & IN_PLANES};
     if (flags & HAS_DICTIONARY)
