@@ -8,7 +8,7 @@ enum {
     WIDTH_MAX = 255,
     /* Rows that tell how much of a payload is worth planes. */
     WIDTH_SAMPLE = 16,
-    /* So many bytes that all differ are still taken for numbers. */
+    /* So many bytes at the end of payloads of one length are in the planes, whatever they are. */
     NUMBER_BYTES = 12,
     /* Keys begin with a token: who shares so much is of the same partition. */
     TOKEN_BYTES = 8,
@@ -71,8 +71,8 @@ static size_t count_alike(const struct block_entry *e, size_t count, size_t piec
     return n;
 }
 
-/* Planes end behind a byte that most rows have as the one before, where more of others follow than
- * a number has. That is text, which differences would only spoil. */
+/* Planes go on while a quarter of the bytes are in most rows as in the one before, as in cells of
+ * numbers. What follows is text, which differences would only spoil. */
 static size_t find_width(const struct block_entry *e, size_t count)
 {
     size_t least = e->payload_n, most = least;
@@ -82,11 +82,15 @@ static size_t find_width(const struct block_entry *e, size_t count)
         most = e[i].payload_n > most ? e[i].payload_n : most;
     }
     size_t width = 0;
-    for (size_t at = 0; at < least && at < WIDTH_MAX && at - width <= NUMBER_BYTES; at++) {
+    for (int at = 0, score = 0, best = 0; (size_t)at < least && at < WIDTH_MAX; at++) {
         size_t same = 0;
         for (size_t i = 1; i < sample; i++)
             same += e[i].payload[at] == e[i - 1].payload[at];
-        width = 2 * same >= sample ? at + 1 : width;
+        score += 2 * same >= sample ? 3 : -1;
+        if (score > best) {
+            best = score;
+            width = (size_t)at + 1;
+        }
     }
     return least == most && most <= WIDTH_MAX && most - width <= NUMBER_BYTES ? most : width;
 }
