@@ -17,7 +17,10 @@ struct func_env {
     struct arena *arena; /* results live here */
     struct fail *fail;
     int64_t (*token)(const struct bytes *components, uint16_t count); /* partitioner, for token() */
-    uint64_t steps; /* that functions of users have drawn from JAVA_STEPS_SHARED; 0 at first */
+    /* The steps that functions of users have shared so far, and how many they may. */
+    uint64_t steps, steps_max;
+    int64_t warn_us;      /* user_defined_functions_warn_timeout */
+    struct buf *warnings; /* value_put() each; may be NULL */
 };
 
 /* A resolved call: concrete argument and result types. In the arena it was resolved in (or static);

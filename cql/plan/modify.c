@@ -8,7 +8,6 @@
  * The usual statement names one row by single values: then keys are taken from their terms without
  * the machinery of restrictions, and body and mutation are each written once into memory of the
  * right size. All memory is in env->arena. */
-#include "cql/func/java/java.h"
 #include "cql/plan/constraint.h"
 #include "cql/plan/context.h"
 #include "cql/plan/request_id.h"
@@ -336,8 +335,7 @@ err_t modify_begin(const struct modify_part *parts, size_t count, enum modify_ba
     } else if (count == 1 && parts[0].statement->kind == STATEMENT_BATCH) {
         r->batch = MODIFY_BATCH_LOGGED + (enum modify_batch)parts[0].statement->batch_type;
     }
-    if (works > 1) /* Each gets a copy of env, so they divide the steps of users' functions. */
-        env->function_steps = JAVA_STEPS_SHARED - JAVA_STEPS_SHARED / works;
+    env->function_sharers = works; /* each gets a copy of env */
     for (size_t i = 0; i < count; i++)
         TRY(begin_part(r, &parts[i], env));
     if (r->reads_count)

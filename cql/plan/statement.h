@@ -135,6 +135,11 @@ struct batch_limits {
         .bytes_warn = 5 << 10, .bytes_max = 50 << 10, .unlogged_partitions_warn = 10 \
     }
 
+/* user_defined_functions_warn_timeout and …_fail_timeout. */
+struct function_limits {
+    int64_t warn_us, fail_us;
+};
+
 /* An execution depends on nothing but this, its statement and the schema. */
 struct exec_env {
     struct now now;
@@ -159,6 +164,8 @@ struct exec_env {
     err_t (*guard)(void *ctx, const struct table *t, struct bytes mutation, bool is_timed);
     void *guard_ctx;
     uint64_t function_steps; /* that the calls in its terms share: func_env.steps */
+    size_t function_sharers; /* above 1: so many statements divide the steps among them */
+    const struct function_limits *function_limits; /* NULL: a call has only its own steps */
     struct fail *fail;
 };
 

@@ -6,6 +6,7 @@
 #include "cql/plan/term_priv.h"
 
 #include "cql/data/mutation.h"
+#include "cql/func/java/java.h"
 #include "cql/types/key_form.h"
 
 struct token_of_view {
@@ -272,6 +273,8 @@ static int64_t token_of_components(const struct bytes *components, uint16_t coun
 
 struct func_env func_env_of(struct exec_env *env, struct arena *results, int64_t *ticks)
 {
+    const struct function_limits *limits = env->function_limits;
+    uint64_t steps = limits ? java_steps_in(limits->fail_us) : 0;
     return (struct func_env){
         .now = env->now.wall,
         .timeuuid_last_ticks = env->timeuuid ? &env->timeuuid->last_ticks : ticks,
@@ -280,5 +283,8 @@ struct func_env func_env_of(struct exec_env *env, struct arena *results, int64_t
         .arena = results,
         .fail = env->fail,
         .token = token_of_components,
+        .steps_max = env->function_sharers > 1 ? steps / env->function_sharers : steps,
+        .warn_us = limits ? limits->warn_us : 0,
+        .warnings = env->warnings,
     };
 }

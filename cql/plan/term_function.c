@@ -109,8 +109,15 @@ static err_t run(const struct body *body, struct func_env *env, const struct byt
     struct arena heap;
     struct bytes result;
     arena_init(&heap, HEAP_CHUNK_BYTES);
-    struct java_call how = {args, &env->steps, state != NULL, &heap};
+    struct java_call how = {args, &env->steps, env->steps_max, state != NULL, &heap};
+    uint64_t before = env->steps;
     err_t err = java_run(body->program, &how, &result, env->fail);
+    if (env->steps != before && env->warnings && before <= java_steps_in(env->warn_us) &&
+        env->steps > java_steps_in(env->warn_us))
+        value_put(env->warnings,
+                  arena_printf(&heap, "User defined function %.*s ran longer than %lldms",
+                               BYTES_FMT(signature_text(body->of, &heap)),
+                               (long long)env->warn_us / 1000));
     if (err == OK && state && result.n) {
         state->room.n = 0;
         memmove(buf_extend(&state->room, result.n), result.p, result.n);

@@ -43,6 +43,7 @@ struct session_limits {
     int32_t trace_ttl_s; /* trace_type_query_ttl: of the rows in system_traces; 0: they stay */
     double trace_share;  /* 0 to 1, of all requests: traced unasked, see session_host_trace() */
     struct batch_limits batches;
+    struct function_limits functions;
 };
 
 /* What all sessions of a shard share, and what the shard gives them. */

@@ -6,17 +6,19 @@
 #include <stdlib.h>
 
 #define ARGS_COUNT 6
+#define STEPS_MAX  20000
 
 static void run(const struct java_program *program, const struct bytes *args, struct arena *a)
 {
-    uint64_t steps = JAVA_STEPS_SHARED - 20000;
+    uint64_t steps = 0;
     struct fail fail = {.arena = a};
     struct bytes result;
-    err_t err = java_run(program, &(struct java_call){args, &steps, false, a}, &result, &fail);
+    err_t err =
+        java_run(program, &(struct java_call){args, &steps, STEPS_MAX, false, a}, &result, &fail);
     if (err == OK ? type_validate(type_native(TYPE_TEXT), result, NULL) != OK
                   : err != ERR_FUNCTION_FAILURE)
         abort();
-    if (steps > JAVA_STEPS_SHARED)
+    if (steps > STEPS_MAX)
         abort();
 }
 

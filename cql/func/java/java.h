@@ -12,8 +12,13 @@
 /* All that one call may allocate. */
 #define JAVA_MEMORY_BYTES_MAX (32u << 20)
 /* Each call has so many steps of its own, and takes more from what the calls of a request share. */
-#define JAVA_STEPS_OWN    4000
-#define JAVA_STEPS_SHARED 50000000
+#define JAVA_STEPS_OWN 4000
+
+/* Returns the steps that stand for a time: 100,000 for 3 ms. */
+static inline uint64_t java_steps_in(int64_t us)
+{
+    return (uint64_t)(us < INT64_MAX / 100 ? us : INT64_MAX / 100) * 100 / 3;
+}
 
 struct java_source {
     struct bytes body;
@@ -34,7 +39,8 @@ err_t java_compile(const struct java_source *source, struct arena *a,
 
 struct java_call {
     const struct bytes *args; /* serialised, as many as the source has */
-    uint64_t *shared_steps;   /* how many of JAVA_STEPS_SHARED are used up; it grows */
+    uint64_t *shared_steps;   /* how many are used up; it grows */
+    uint64_t shared_steps_max;
     /* Sets and maps of the result keep Java's order: it is a state, which only Java will read. */
     bool keeps_order;
     struct arena *heap; /* for all that the call makes, the result too */

@@ -84,6 +84,7 @@ struct machine {
     struct arena *heap;
     size_t heap_bytes_max;
     int64_t steps_left;
+    uint64_t steps_max; /* for the message */
     uint32_t boxes;
     unsigned depth;
     struct value *slots, result;

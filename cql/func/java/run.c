@@ -28,7 +28,10 @@ void java_spend(struct machine *m, uint64_t steps)
 {
     m->steps_left -= (int64_t)steps;
     if (m->steps_left < 0)
-        java_throw(m, "the functions of this request take more than %d steps", JAVA_STEPS_SHARED);
+        java_throw(m,
+                   "the functions of this request take more than %llu steps (see "
+                   "user_defined_functions_fail_timeout)",
+                   (unsigned long long)m->steps_max);
     if (arena_bytes(m->heap) > m->heap_bytes_max)
         out_of_memory(m);
 }
@@ -320,11 +323,12 @@ static err_t run(struct machine *m, const struct java_call *call, struct bytes *
 err_t java_run(const struct java_program *program, const struct java_call *call, struct bytes *out,
                struct fail *fail)
 {
-    int64_t shared = JAVA_STEPS_SHARED - (int64_t)*call->shared_steps;
+    int64_t shared = (int64_t)(call->shared_steps_max - *call->shared_steps);
     struct machine m = {.program = program,
                         .heap = call->heap,
                         .heap_bytes_max = arena_bytes(call->heap) + JAVA_MEMORY_BYTES_MAX,
                         .steps_left = shared + JAVA_STEPS_OWN,
+                        .steps_max = call->shared_steps_max,
                         .fail = fail};
     err_t err = run(&m, call, out);
     if (m.steps_left < shared)

@@ -229,7 +229,7 @@ err_t java_compile(const struct java_source *source, struct arena *a,
     struct compiler c = {.program = program,
                          .m = {.heap = a,
                                .heap_bytes_max = arena_bytes(a) + JAVA_MEMORY_BYTES_MAX,
-                               .steps_left = JAVA_STEPS_SHARED,
+                               .steps_left = INT64_MAX, /* the size of a body bounds them */
                                .fail = &why}};
     program->source = *source;
     if (!compile(&c))
