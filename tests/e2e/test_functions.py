@@ -80,8 +80,8 @@ def test_the_driver_reads_functions(make_node):
         cluster.shutdown()
 
 
-def with_one_row(make_node):
-    c = make_node(*ON).start().connect()
+def with_one_row(make_node, *options):
+    c = make_node(*ON, *options).start().connect()
     c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
             "'replication_factor': 1}")
     c.query('CREATE TABLE ks.t (k int PRIMARY KEY)')
@@ -113,13 +113,15 @@ def test_what_is_not_known_is_kept_and_named(make_node):
 
 
 def test_a_body_ends_within_its_limits(make_node):
+    too_long = ('the functions of this request take more than 50000000 steps '
+                '(see user_defined_functions_fail_timeout)')
     too_large = 'the function needs more than 32 MiB of memory'
     c = with_one_row(make_node)
     for body, why in [
             ('String s = "x".repeat(99999); for (;;) s.trim();',
-             'the functions of this request take more than 50000000 steps'),
+             too_long),
             ('return "" + ("x".repeat(9999) + "!").matches("(x+x+)+");',
-             'the functions of this request take more than 50000000 steps'),
+             too_long),
             ('String s = "x"; for (;;) s += s;', too_large),
             ('return "" + new long[2000000000].length;', too_large),
             ('List l = new ArrayList(); l.add(l); return "" + l;', 'java.lang.StackOverflowError'),
@@ -153,6 +155,65 @@ def test_the_calls_of_a_request_share_their_steps(make_node):
     assert 'steps' in message_of(
         c, 'BEGIN BATCH ' + 'UPDATE ks.u SET v = [f(1)] WHERE k = 1; ' * 3 + 'APPLY BATCH')
     assert 'steps' in message_of(c, 'SELECT f(k), f(k + 1), f(k + 2) FROM ks.t')
+
+
+def test_the_timeouts_are_counted_in_steps(make_node):
+    c = with_one_row(make_node, '--user-defined-functions-warn-timeout', '3ms',
+                     '--user-defined-functions-fail-timeout', '30ms')
+    define(c, 'for (int i = 0; i < k; i++); return "";')
+    assert not c.query('SELECT ks.f(k * 1000) FROM ks.t').warnings
+    assert c.query('SELECT ks.f(k * 20000), ks.f(k * 20001) FROM ks.t').warnings == [
+        'User defined function ks.f : (int) -> text ran longer than 3ms']
+    assert 'more than 1000000 steps' in message_of(c, 'SELECT ks.f(k * 200000) FROM ks.t')
+    define(c, 'for (;;) try { k = k / 0; } catch (Throwable e) { } finally { continue; }')
+    assert 'more than 1000000 steps' in message_of(c, 'SELECT ks.f(k) FROM ks.t')
+
+
+# The answers are a JVM's.
+COMMON_JAVA = [
+    ('try { return "" + Integer.parseInt("x"); } catch (ArithmeticException e) { return "no"; } '
+     'catch (IllegalStateException | IllegalArgumentException e) { return e.getMessage(); }',
+     'For input string: "x"'),
+    ('String s = ""; try { try { s += "a,b".split(",")[2]; } finally { s += "f"; } } '
+     'catch (ArrayIndexOutOfBoundsException e) { s += "c"; } return s;', 'fc'),
+    ('try { return "a".charAt(k) + ""; } catch (StringIndexOutOfBoundsException e) { return "c"; }',
+     'c'),
+    ('int n = 0; for (int i = -2; i < 9; i++) try { if (i == 2) break; n += 6 / i; } '
+     'catch (Exception e) { continue; } finally { n += 100; } return "" + n;', '497'),
+    ('try { try { return "" + k / 0; } catch (RuntimeException e) { throw e; } } '
+     'catch (java.lang.Exception e) { return "" + e; }', 'java.lang.ArithmeticException: / by zero'),
+    ('List<Integer> l = new ArrayList<>(Arrays.asList(1, 2, 3, 4)); '
+     'for (Iterator<Integer> i = l.iterator(); i.hasNext();) if (i.next() % 2 == 0) i.remove(); '
+     'return "" + l;', '[1, 3]'),
+    ('Map<String, Integer> m = new HashMap<>(); m.put("c", 3); m.put("a", 1); m.put("b", 2); '
+     'Iterator<Map.Entry<String, Integer>> i = m.entrySet().iterator(); '
+     'while (i.hasNext()) if (i.next().getValue() != 2) i.remove(); return "" + m;', '{b=2}'),
+    ('List<Integer> l = new ArrayList<>(); Iterator<Integer> i = l.iterator(); String s = ""; '
+     'try { i.next(); } catch (NoSuchElementException e) { s += 1; } '
+     'try { i.remove(); } catch (IllegalStateException e) { s += 2; } l.add(1); '
+     'try { i.next(); } catch (ConcurrentModificationException e) { s += 3; } return s;', '123'),
+    ('return String.format("%s|%5s|%-5s|%.1s|%c|%b|%%|%2$s%n", null, "ä", k, "xy", \'z\', 0);',
+     'null|    ä|1    |x|z|true|%|ä\n'),
+    ('return String.format("%05d %,d %+d %x %04X %d", -42, -1234567L, 0, -1, 255, BigInteger.TEN);',
+     '-0042 -1,234,567 +0 ffffffff 00FF 10'),
+    ('return String.format("%.2f %f %.0f %,010.1f %.2f %.3f %f %.1f", 1.005, 0.1f, 2.5, 1234.56, '
+     '-0.001, new BigDecimal("-0.0125"), 0.0 / 0, 1e20);',
+     '1.01 0.100000 3 0001,234.6 -0.00 -0.013 NaN 100000000000000000000.0')]
+
+
+def test_exceptions_iterators_and_formats(make_node):
+    c = with_one_row(make_node)
+    for body, answer in COMMON_JAVA:
+        assert not define(c, body).warnings
+        assert c.query('SELECT ks.f(k) FROM ks.t').rows == [[answer.encode()]], body
+    for expression, why in [
+            ('String.format("%e", 1.0)', '%e of String.format is not known'),
+            ('"" + new long[2000000000].length', 'the function needs more than 32 MiB of memory'),
+            ('String.format("%d", "x")', 'java.lang.IllegalStateException: caught'),
+            ('String.format("%s %s", 1)', 'java.lang.IllegalStateException: caught')]:
+        define(c, f'try {{ return {expression}; }} '
+                  'catch (Exception e) { throw new IllegalStateException("caught", e); }')
+        assert message_of(c, 'SELECT ks.f(k) FROM ks.t') == why
 
 
 def test_a_prepared_call_follows_the_body(make_node):

@@ -39,6 +39,8 @@ enum kind {
     K_MAP,
     K_ENTRY,
     K_ARRAY,
+    K_ITERATOR,
+    K_EXCEPTION,
     K_OBJECT,
     K_NUMBER,
     K_COLLECTION,
@@ -74,9 +76,13 @@ struct object {
         uint16_t *chars;
         struct value *items; /* K_ENTRY: key, value, map */
         struct bytes *fields;
-        struct bytes bytes; /* serialised: big numbers, UUIDs, buffers, K_OPAQUE */
+        struct bytes
+            bytes; /* serialised: big numbers, UUIDs, buffers, K_OPAQUE; an exception's text */
     };
-    const struct type *type; /* of tuples, UDTs and K_OPAQUE */
+    union {
+        const struct type *type; /* of tuples, UDTs and K_OPAQUE */
+        struct object *map;      /* whose keys, values or entries this is a copy of, or NULL */
+    };
 };
 
 struct machine {
@@ -89,6 +95,9 @@ struct machine {
     unsigned depth;
     struct value *slots, result;
     struct fail *fail;
+    /* Of the innermost `try`, or NULL. Only exceptions go there; limits go to `escape`. */
+    jmp_buf *handler;
+    struct bytes thrown;
     jmp_buf escape;
 };
 
@@ -131,6 +140,10 @@ enum op {
     OP_CONTINUE,
     OP_RETURN,
     OP_THROW,
+    /* a is the body, b the catches, c what comes finally. */
+    OP_TRY,
+    /* a lists the classes, as nodes with `exception`. That comes into `slot` for the block b. */
+    OP_CATCH,
 };
 
 /* Operators of more than one character. The others are their character. */
@@ -185,6 +198,10 @@ static inline bool jtype_is_primitive(const struct jtype *t)
 {
     return t->kind >= K_BOOLEAN && t->kind <= K_DOUBLE && !t->boxed;
 }
+static inline bool java_names_exception(struct bytes class)
+{
+    return class.n >= 9 && bytes_equal_str(bytes_skip(class, class.n - 9), "Exception");
+}
 static inline bool kind_is_a(enum kind k, enum kind of)
 {
     return k == of || of == K_OBJECT || (of == K_COLLECTION && (k == K_LIST || k == K_SET)) ||
@@ -193,6 +210,7 @@ static inline bool kind_is_a(enum kind k, enum kind of)
 }
 
 /* --- run.c --- */
+/* A body can catch it if the text begins with the name of an exception. */
 _Noreturn void java_throw(struct machine *m, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 /* Counts steps. It throws when they or the memory are used up. */
@@ -227,6 +245,10 @@ void java_arrange(struct machine *m, struct value v);
 enum kind java_kind_of(const struct type *t);
 struct value java_decode(struct machine *m, const struct type *t, struct bytes b);
 struct bytes java_encode(struct machine *m, const struct type *t, struct value v, bool keeps_order);
+
+/* --- format.c --- */
+/* args end with a K_VOID. */
+struct value java_format(struct machine *m, struct value format, const struct value *args);
 
 /* --- regex.c --- */
 bool java_matches(struct machine *m, struct value s, struct value regex);

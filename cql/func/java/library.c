@@ -41,6 +41,14 @@ static struct value substring(struct machine *m, struct value s, int64_t begin, 
     return part;
 }
 
+static int64_t char_index(struct machine *m, struct value s, int64_t at)
+{
+    if (at < 0 || at >= s.o->count)
+        java_throw(m, "java.lang.StringIndexOutOfBoundsException: String index out of range: %d",
+                   (int)at);
+    return at;
+}
+
 static bool stands_at(struct machine *m, struct value s, struct value part, int64_t at)
 {
     java_spend(m, 1 + part.o->count / 32);
@@ -410,7 +418,67 @@ static struct value view(struct machine *m, struct value map, char letter)
         java_insert(m, all.o, all.o->count, item);
     }
     all.o->read_only = true;
+    all.o->map = map.o;
     return all;
+}
+
+/* The items of an iterator: the collection, its count, the next place, whether one may remove. */
+enum { IT_ALL, IT_COUNT, IT_NEXT, IT_GAVE };
+
+static struct value iterator(struct machine *m, struct value all)
+{
+    java_arrange(m, all);
+    struct value it =
+        list_of(m, (struct value[]){all, LONG(all.o->count), LONG(0), BOOL(0), whole(K_VOID, 0)});
+    it.kind = K_ITERATOR;
+    return it;
+}
+
+static bool has_next(const struct value *it)
+{
+    return it[IT_NEXT].i != it[IT_ALL].o->count;
+}
+
+static struct object *unchanged(struct machine *m, const struct value *it)
+{
+    struct object *all = it[IT_ALL].o;
+    if (all->count != it[IT_COUNT].i || (all->map && all->map->count != 2 * all->count))
+        java_throw(m, "java.util.ConcurrentModificationException");
+    return all;
+}
+
+static struct value next_item(struct machine *m, struct value *it)
+{
+    struct object *all = unchanged(m, it);
+    if (!has_next(it))
+        java_throw(m, "java.util.NoSuchElementException");
+    it[IT_GAVE].i = true;
+    return all->items[it[IT_NEXT].i++];
+}
+
+/* Of a map's keys, values or entries it removes from the map too. */
+static struct value remove_last(struct machine *m, struct value *it)
+{
+    if (!it[IT_GAVE].i)
+        java_throw(m, "java.lang.IllegalStateException");
+    struct object *all = unchanged(m, it);
+    int64_t at = it[IT_NEXT].i - 1;
+    for (int i = 0; all->map && i < 2; i++)
+        remove_at(m, (struct value){.kind = K_MAP, .o = all->map}, 2 * at);
+    all->read_only &= !all->map;
+    struct value removed = remove_at(m, it[IT_ALL], at);
+    all->read_only |= all->map != NULL;
+    it[IT_NEXT].i--;
+    it[IT_COUNT].i--;
+    it[IT_GAVE].i = false;
+    return removed;
+}
+
+static struct value message_of(struct machine *m, struct bytes exception)
+{
+    const uint8_t *at = memmem(exception.p, exception.n, ": ", 2);
+    return at ? java_string(m, bytes_skip(exception, (size_t)(at - exception.p) + 2))
+              : whole(K_NULL, 0);
 }
 
 static void merge_sort(struct machine *m, struct value *items, struct value *spare, uint32_t count)

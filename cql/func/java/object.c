@@ -125,6 +125,7 @@ void java_add_text(struct machine *m, struct object *to, struct value v)
     case K_BUILDER: java_add_chars(m, to, v.o->chars, v.o->count); return;
     case K_BIGINT: varint_print(v.o->bytes, &b); break;
     case K_DECIMAL: decimal_print(v.o->bytes, &b); break;
+    case K_EXCEPTION: add_utf8(m, to, v.o->bytes); return;
     case K_UUID: uuid_print(v.o->bytes.p, &b); break;
     case K_LIST:
     case K_SET:

@@ -5,6 +5,15 @@
 #include <math.h>
 #include <stdio.h>
 
+/* "NumberFormatException" of "java.lang.NumberFormatException: …". */
+static struct bytes class_of(struct bytes text)
+{
+    size_t from = 0, end = 0;
+    for (; end < text.n && text.p[end] != ':' && text.p[end] != ' '; end++)
+        from = text.p[end] == '.' ? end + 1 : from;
+    return bytes_of(text.p + from, end - from);
+}
+
 void java_throw(struct machine *m, const char *fmt, ...)
 {
     char text[1024];
@@ -15,6 +24,10 @@ void java_throw(struct machine *m, const char *fmt, ...)
     /* What is cut must not end within a character. */
     for (size_t end = sizeof text - 1; n >= (int)sizeof text && end && text[end - 1] & 0x80; end--)
         text[end - 1] = 0;
+    if (m->handler && java_names_exception(class_of(bytes_str(text)))) {
+        m->thrown = arena_dup(m->heap, bytes_str(text));
+        longjmp(*m->handler, 1);
+    }
     (void)fail_set(m->fail, ERR_FUNCTION_FAILURE, "%s", text);
     longjmp(m->escape, 1);
 }
@@ -141,7 +154,11 @@ static struct value *place_of(struct machine *m, const struct node *n)
         return &m->slots[n->slot];
     struct value array = eval(m, n->a), index = eval(m, n->b);
     struct object *o = java_present(m, array).o;
-    struct value *place = &o->items[java_index(m, index.i, o->count)];
+    if (index.i < 0 || index.i >= o->count)
+        java_throw(m,
+                   "java.lang.ArrayIndexOutOfBoundsException: Index %d out of bounds for length %u",
+                   (int)index.i, o->count);
+    struct value *place = &o->items[index.i];
     checked(m, *place, n->type);
     return place;
 }
@@ -224,7 +241,7 @@ static struct value eval(struct machine *m, const struct node *n)
     }
 }
 
-enum flow { FLOW_ON, FLOW_BREAK, FLOW_CONTINUE, FLOW_RETURN };
+enum flow { FLOW_ON, FLOW_BREAK, FLOW_CONTINUE, FLOW_RETURN, FLOW_THROW };
 
 static enum flow perform(struct machine *m, const struct node *n);
 
@@ -279,6 +296,82 @@ static enum flow choose_case(struct machine *m, const struct node *n)
     return flow == FLOW_BREAK ? FLOW_ON : flow;
 }
 
+static bool is_instance(struct bytes class, struct bytes of)
+{
+    static const char *const parents[][2] = {
+        {"NumberFormatException", "IllegalArgumentException"},
+        {"PatternSyntaxException", "IllegalArgumentException"},
+        {"IllegalFormatConversionException", "IllegalArgumentException"},
+        {"MissingFormatArgumentException", "IllegalArgumentException"},
+        {"ArrayIndexOutOfBoundsException", "IndexOutOfBoundsException"},
+        {"StringIndexOutOfBoundsException", "IndexOutOfBoundsException"}};
+    for (size_t i = 0; i < sizeof parents / sizeof *parents; i++)
+        if (bytes_equal_str(class, parents[i][0]) && bytes_equal_str(of, parents[i][1]))
+            return true;
+    return bytes_equal(class, of) || bytes_equal_str(of, "Exception") ||
+           bytes_equal_str(of, "Throwable") ||
+           (bytes_equal_str(of, "RuntimeException") && !bytes_equal_str(class, "Exception"));
+}
+
+/* FLOW_THROW, with m->thrown, if an exception leaves n. */
+static enum flow guarded(struct machine *m, const struct node *n)
+{
+    jmp_buf here, *const outer = m->handler;
+    if (setjmp(here)) {
+        m->handler = outer;
+        m->depth = 0;
+        java_spend(m, 100);
+        return FLOW_THROW;
+    }
+    m->handler = &here;
+    enum flow flow = perform(m, n);
+    m->handler = outer;
+    return flow;
+}
+
+static enum flow catch_thrown(struct machine *m, const struct node *catches)
+{
+    struct bytes class = class_of(m->thrown);
+    for (const struct node *c = catches; c; c = c->next)
+        for (const struct node *of = c->a; of; of = of->next) {
+            java_spend(m, 10);
+            if (!is_instance(class, of->exception))
+                continue;
+            m->slots[c->slot] = java_of_bytes(m, K_EXCEPTION, m->thrown);
+            return guarded(m, c->b);
+        }
+    return FLOW_THROW;
+}
+
+static enum flow attempt(struct machine *m, const struct node *n)
+{
+    enum flow flow = guarded(m, n->a);
+    if (flow == FLOW_THROW)
+        flow = catch_thrown(m, n->b);
+    struct bytes thrown = m->thrown;
+    struct value result = m->result;
+    enum flow last = perform_all(m, n->c);
+    if (last != FLOW_ON)
+        return last;
+    if (flow == FLOW_THROW)
+        java_throw(m, "%.*s", BYTES_FMT(thrown));
+    m->result = result;
+    return flow;
+}
+
+/* Without a class, a is an exception that was caught. */
+static _Noreturn void throw_new(struct machine *m, const struct node *n)
+{
+    struct value given = n->a ? eval(m, n->a) : whole(K_NULL, 0);
+    if (n->exception.n == 0)
+        java_throw(m, "%.*s", BYTES_FMT(java_present(m, given).o->bytes));
+    struct bytes why = given.kind == K_NULL        ? bytes_str("")
+                       : given.kind == K_EXCEPTION ? given.o->bytes
+                                                   : java_utf8(m, given);
+    java_throw(m, "java.lang.%.*s%s%.*s", BYTES_FMT(n->exception), given.kind == K_NULL ? "" : ": ",
+               BYTES_FMT(why));
+}
+
 static enum flow perform(struct machine *m, const struct node *n)
 {
     java_spend(m, 1);
@@ -292,12 +385,8 @@ static enum flow perform(struct machine *m, const struct node *n)
     case OP_BREAK: return FLOW_BREAK;
     case OP_CONTINUE: return FLOW_CONTINUE;
     case OP_RETURN: m->result = eval(m, n->a); return FLOW_RETURN;
-    case OP_THROW: {
-        struct value text = n->a ? eval(m, n->a) : whole(K_NULL, 0);
-        struct bytes why = text.kind == K_NULL ? bytes_str("") : java_utf8(m, text);
-        java_throw(m, "java.lang.%.*s%s%.*s", BYTES_FMT(n->exception),
-                   text.kind == K_NULL ? "" : ": ", BYTES_FMT(why));
-    }
+    case OP_THROW: throw_new(m, n);
+    case OP_TRY: return attempt(m, n);
     default: eval(m, n); return FLOW_ON;
     }
 }

@@ -138,17 +138,65 @@ static struct node *switch_cases(struct compiler *c)
     return javac_node(c, n);
 }
 
+/* Reads the name of an exception's class, and returns it without its package. */
+static struct bytes exception_class(struct compiler *c)
+{
+    struct bytes name = javac_word(c);
+    while (javac_take(c, "."))
+        name = javac_word(c);
+    if (!java_names_exception(name) && !bytes_equal_str(name, "Throwable"))
+        javac_refuse(c, "%.*s is not known", BYTES_FMT(name));
+    return name;
+}
+
 static struct node thrown(struct compiler *c)
 {
-    javac_expect(c, "new");
-    struct node n = {.op = OP_THROW, .exception = javac_word(c)};
-    if (n.exception.n < 9 ||
-        !bytes_equal_str(bytes_skip(n.exception, n.exception.n - 9), "Exception"))
-        javac_refuse(c, "%.*s is not known", BYTES_FMT(n.exception));
+    const struct jtype *exception = javac_plain(K_EXCEPTION);
+    if (!javac_take(c, "new"))
+        return (struct node){.op = OP_THROW, .a = javac_initial(c, exception)};
+    struct node n = {.op = OP_THROW, .exception = exception_class(c)};
     javac_expect(c, "(");
-    n.a = javac_at(c, ")") ? NULL : javac_initial(c, javac_plain(K_STRING));
+    n.a = javac_at(c, ")") ? NULL : javac_expression(c);
+    if (n.a && n.a->type->kind != K_EXCEPTION)
+        n.a = javac_assigned(c, n.a, javac_plain(K_STRING));
+    if (javac_take(c, ",")) /* the cause, which no message shows */
+        javac_initial(c, exception);
     javac_expect(c, ")");
     return n;
+}
+
+static struct node *block(struct compiler *c)
+{
+    javac_expect(c, "{");
+    struct node *n = block_of(c, statements(c, NULL));
+    javac_expect(c, "}");
+    return n;
+}
+
+static struct node *catch_clause(struct compiler *c)
+{
+    struct node n = {.op = OP_CATCH};
+    struct local *outer = c->locals;
+    javac_expect(c, "(");
+    javac_take(c, "final");
+    do
+        n.a = javac_node(
+            c, (struct node){.op = OP_CATCH, .exception = exception_class(c), .next = n.a});
+    while (javac_take(c, "|"));
+    n.slot = declare(c, javac_word(c), javac_plain(K_EXCEPTION))->slot;
+    javac_expect(c, ")");
+    n.b = block(c);
+    c->locals = outer;
+    return javac_node(c, n);
+}
+
+static struct node *try_block(struct compiler *c)
+{
+    struct node n = {.op = OP_TRY, .a = block(c)};
+    for (struct node **last = &n.b; javac_take(c, "catch"); last = &(*last)->next)
+        *last = catch_clause(c);
+    n.c = javac_take(c, "finally") ? block(c) : NULL;
+    return javac_node(c, n);
 }
 
 /* One of the statements that end with a semicolon, without that. */
@@ -180,9 +228,10 @@ static struct node *statement(struct compiler *c)
 {
     struct node *n;
     javac_descend(c);
-    if (javac_take(c, "{")) {
-        n = block_of(c, statements(c, NULL));
-        javac_expect(c, "}");
+    if (javac_at(c, "{")) {
+        n = block(c);
+    } else if (javac_take(c, "try")) {
+        n = try_block(c);
     } else if (javac_take(c, "if")) {
         struct node *test = condition(c), *yes = statement(c);
         n = javac_node(c, (struct node){.op = OP_IF,

@@ -51,6 +51,8 @@ static const struct class
     CLASS("LinkedHashMap", K_MAP),
     CLASS("TreeMap", K_MAP),
     CLASS("Entry", K_ENTRY),
+    CLASS("Iterator", K_ITERATOR),
+    CLASS("Exception", K_EXCEPTION),
     CLASS("UDFContext", K_CONTEXT),
     CLASS("Math", K_VOID),
     CLASS("Collections", K_VOID),
@@ -92,7 +94,7 @@ const struct jtype *javac_plain(enum kind kind)
     }
 #define EIGHT(k) \
     ONE(k), ONE(k + 1), ONE(k + 2), ONE(k + 3), ONE(k + 4), ONE(k + 5), ONE(k + 6), ONE(k + 7)
-    static const struct jtype all[] = {EIGHT(0), EIGHT(8), EIGHT(16), EIGHT(24)};
+    static const struct jtype all[] = {EIGHT(0), EIGHT(8), EIGHT(16), EIGHT(24), ONE(32)};
     _Static_assert(K_VOID < sizeof all / sizeof *all, "a type for each kind");
     return &all[kind];
 }
@@ -323,6 +325,7 @@ static const struct jtype *type_of_letter(struct compiler *c, char letter, struc
     case 'V': return reference(c, first->b);
     case 'k': return generic(c, K_SET, first->a, NULL);
     case 'l': return generic(c, K_LIST, first->a, NULL);
+    case 'r': return generic(c, K_ITERATOR, first->a, NULL);
     case 'w': return generic(c, K_COLLECTION, first->b, NULL);
     case 'e': return generic(c, K_SET, generic(c, K_ENTRY, first->a, first->b), NULL);
     case 'x': return generic(c, K_LIST, reference(c, first), NULL);
