@@ -3,6 +3,7 @@
 
 #include "cql/data/mutation.h"
 #include "cql/types/fold.h"
+#include "cql/types/words.h"
 
 #include <stdlib.h>
 
@@ -42,6 +43,24 @@ static void add(struct gather *g, struct bytes term)
     t->items[t->count++] = cut(term);
 }
 
+/* Each word is a term. A text of very many has TERM_ANY in their place. */
+static void add_value(struct gather *g, const struct type *type, struct bytes value)
+{
+    if (g->index->split == SPLIT_NONE) {
+        add(g, encoded(g, type, value));
+        return;
+    }
+    struct bytes rest = text_fold(value, g->index->folds, g->a), word;
+    while (words_next(g->index->split, &rest, &word)) {
+        if (g->out->count > TERMS_BYTES_MAX / 16) {
+            g->out->count = 0;
+            add(g, TERM_ANY);
+            return;
+        }
+        add(g, encoded(g, type, word));
+    }
+}
+
 /* The path of a cell is the key's encoding, but for folds. */
 static err_t path_term(struct gather *g, const struct type *key, struct bytes path,
                        struct bytes *out)
@@ -62,7 +81,7 @@ static err_t add_cell(struct gather *g, const struct column *column, const struc
     struct bytes term;
     switch (g->index->target) {
     case INDEX_VALUE:
-    case INDEX_FULL: add(g, encoded(g, type, c->value)); return OK;
+    case INDEX_FULL: add_value(g, type, c->value); return OK;
     case INDEX_VALUES:
         if (type->id == TYPE_SET)
             break;
@@ -120,7 +139,7 @@ static err_t key_terms(struct gather *g, const struct column *column, struct byt
             TRY(type_key_decode(column->type, column->desc, &c, g->a, &value));
     }
     if (!bytes_is_null(value))
-        add(g, encoded(g, column->type, value));
+        add_value(g, column->type, value);
     return OK;
 }
 

@@ -6,6 +6,7 @@
 #include "cql/plan/condition.h"
 
 #include "cql/plan/term_priv.h"
+#include "cql/types/custom.h"
 #include "cql/types/value.h"
 
 /* --- Compiling -------------------------------------------------------------------------------- */
@@ -15,8 +16,10 @@ static bool is_slice(enum ast_operator op)
     return op == AST_OP_LT || op == AST_OP_LTE || op == AST_OP_GT || op == AST_OP_GTE;
 }
 
-static err_t check_durations(struct compile *c, const struct type *t, enum ast_operator op)
+static err_t check_order(struct compile *c, const struct type *t, enum ast_operator op)
 {
+    if (is_slice(op))
+        TRY(custom_check_order(t, c->fail));
     if (!is_slice(op) || !type_contains(t, TYPE_DURATION))
         return OK;
     const char *what = type_is_collection(t) ? "collections"
@@ -81,7 +84,7 @@ static err_t compile_element(struct compile *c, const struct ast_condition *ast,
                         BYTES_FMT(r->name));
     struct receiver key = r->type->id == TYPE_LIST ? receiver_index(c, r) : receiver_key(c, r);
     struct receiver value = receiver_value(c, r);
-    TRY(check_durations(c, value.type, ast->op));
+    TRY(check_order(c, value.type, ast->op));
     TRY(term_compile(c, ast->element, &key, &out->element));
     return compile_values(c, ast, &value, out);
 }
@@ -98,7 +101,7 @@ static err_t compile_field(struct compile *c, const struct ast_condition *ast,
                         BYTES_FMT(ast->field.text), BYTES_FMT(r->name));
     struct receiver field = receiver_part(c, r, t->params[out->field], "%.*s.%.*s",
                                           BYTES_FMT(r->name), BYTES_FMT(ast->field.text));
-    TRY(check_durations(c, field.type, ast->op));
+    TRY(check_order(c, field.type, ast->op));
     return compile_values(c, ast, &field, out);
 }
 
@@ -115,7 +118,7 @@ static err_t compile_one(struct compile *c, const struct table *t, const struct 
     } else if (ast_name_present(ast->field)) {
         TRY(compile_field(c, ast, &r, out));
     } else {
-        TRY(check_durations(c, r.type, ast->op));
+        TRY(check_order(c, r.type, ast->op));
         TRY(compile_values(c, ast, &r, out));
     }
     if (out->column->kind == COLUMN_PARTITION_KEY || out->column->kind == COLUMN_CLUSTERING)

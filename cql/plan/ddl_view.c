@@ -4,6 +4,7 @@
 #include "cql/plan/restrict.h"
 #include "cql/schema/compact.h"
 #include "cql/schema/describe.h"
+#include "cql/types/custom.h"
 
 #define KEY_COLUMNS_MAX 1024
 
@@ -102,6 +103,8 @@ static err_t add_key(struct making *m, const struct ast_name *names, size_t coun
                                 "view '%.*s'",
                                 BYTES_FMT(name), BYTES_FMT(m->view.name));
         TRY(check_key_type(m, c));
+        if (m->view.pk_count) /* these are its clustering columns */
+            TRY(custom_check_order(c->type, d->fail));
         m->view.columns[m->view.columns_count++] = (struct mview_column){c->id, c->desc};
     }
     return OK;

@@ -4,6 +4,7 @@
 #include "cql/plan/term_priv.h"
 
 #include "cql/lang/parse.h"
+#include "cql/types/custom.h"
 
 const char *restrict_statement_name(enum restrict_statement s)
 {
@@ -111,6 +112,8 @@ static err_t check_column(struct compile *c, const struct ast_relation *r, const
 {
     const struct type *t = col->type;
     struct bytes type = type_name(t, c->arena);
+    if (is_slice(r->op))
+        TRY(custom_check_order(t, c->fail));
     if (is_slice(r->op) && type_contains(t, TYPE_DURATION)) {
         const char *what = type_is_collection(t) ? "collections containing durations"
                            : t->id == TYPE_TUPLE ? "tuples containing durations"

@@ -5,6 +5,10 @@
 
 #include "cql/types/fold.h"
 #include "cql/types/value.h"
+#include "cql/types/words.h"
+
+/* Each is looked for in the whole text. */
+enum { LIKE_WORDS_MAX = 64 };
 
 /* --- Making ----------------------------------------------------------------------------------- */
 
@@ -69,12 +73,20 @@ static err_t add_like(struct filters *f, const struct restrictions *all,
         return fail_set(env->fail, ERR_INVALID, "LIKE value can't be empty.");
     bool supported = all->allow_filtering;
     for (size_t i = 0; i < all->table->indexes_count; i++)
-        supported |= index_supports(all->table, &all->table->indexes[i], c, likes[one->op].op);
+        if (index_supports(all->table, &all->table->indexes[i], c, likes[one->op].op)) {
+            supported = true;
+            one->split = all->table->indexes[i].split;
+        }
     if (!supported)
         return fail_set(env->fail, ERR_INVALID,
                         "%.*s %s %.*s is only supported on properly indexed columns",
                         BYTES_FMT(c->name), likes[one->op].text, BYTES_FMT(one->value));
     fold(one, all, env, likes[one->op].op);
+    struct bytes rest = one->value, word;
+    for (unsigned n = 0; one->split && words_next(one->split, &rest, &word); n++)
+        if (n == LIKE_WORDS_MAX)
+            return fail_set(env->fail, ERR_INVALID, "LIKE value can't have more than %d words.",
+                            LIKE_WORDS_MAX);
     return OK;
 }
 
@@ -252,15 +264,27 @@ static bool collection_has(const struct type *t, struct bytes collection, const 
     return false;
 }
 
-static bool text_matches(const struct filter *f, struct bytes v)
+static bool text_matches(const struct filter *f, struct bytes v, struct bytes x)
 {
-    struct bytes x = f->value;
     switch (f->op) {
     case FILTER_LIKE_PREFIX: return bytes_starts_with(v, x);
     case FILTER_LIKE_SUFFIX: return v.n >= x.n && bytes_equal(bytes_skip(v, v.n - x.n), x);
     case FILTER_LIKE_CONTAINS: return memmem(v.p, v.n, x.p, x.n) != NULL;
     default: return bytes_equal(v, x);
     }
+}
+
+static bool words_match(const struct filter *f, struct bytes v)
+{
+    bool found = false;
+    for (struct bytes wanted = f->value, x; words_next(f->split, &wanted, &x);) {
+        found = false;
+        for (struct bytes rest = v, word; !found && words_next(f->split, &rest, &word);)
+            found = text_matches(f, word, x);
+        if (!found)
+            break;
+    }
+    return found;
 }
 
 static bool matches(const struct filter *f, struct bytes v, struct arena *scratch)
@@ -289,7 +313,7 @@ static bool matches(const struct filter *f, struct bytes v, struct arena *scratc
     case FILTER_LIKE_PREFIX:
     case FILTER_LIKE_SUFFIX:
     case FILTER_LIKE_CONTAINS:
-    case FILTER_LIKE_MATCHES: return text_matches(f, v);
+    case FILTER_LIKE_MATCHES: return f->split ? words_match(f, v) : text_matches(f, v, f->value);
     }
     return false;
 }

@@ -6,6 +6,7 @@
 #include "cql/plan/select_priv.h"
 
 #include "cql/data/terms.h"
+#include "cql/types/words.h"
 
 #include <stdlib.h>
 
@@ -133,6 +134,22 @@ static void by_order(const struct select_run *r, const struct index *x, const st
     }
 }
 
+/* The longest word is likely the rarest. Ranges are not narrowed by each other, as a row may have
+ * one word in each. */
+static void by_word(const struct select_run *r, const struct index *x, const struct filter *f,
+                    struct found *out)
+{
+    struct filter one = *f;
+    one.value.n = 0;
+    for (struct bytes rest = f->value, word; words_next(f->split, &rest, &word);)
+        if (word.n > one.value.n)
+            one.value = word;
+    if (f->op == FILTER_LIKE_MATCHES)
+        by_term(r, x, &one, INDEX_OP_LIKE_MATCHES, out);
+    else if (out->bounds == 0 && out->worth == 0)
+        by_order(r, x, &one, out);
+}
+
 static void consider(const struct select_run *r, const struct index *x, const struct filters *all,
                      struct found *out)
 {
@@ -140,9 +157,11 @@ static void consider(const struct select_run *r, const struct index *x, const st
     enum index_operator op;
     for (size_t i = 0; i < all->count; i++) {
         const struct filter *f = &all->items[i];
-        if (f->column->id != x->column_id)
+        if (f->column->id != x->column_id || f->split != x->split)
             continue;
-        if (has_term(f, &op))
+        if (x->split)
+            by_word(r, x, f, out);
+        else if (has_term(f, &op))
             by_term(r, x, f, op, out);
         else if (has_order(t, x))
             by_order(r, x, f, out);

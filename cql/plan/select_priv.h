@@ -241,6 +241,7 @@ struct filter {
     const struct column *column;
     enum filter_op op;
     uint8_t folds; /* FOLD_…: what texts are put through first; key and value were already */
+    int32_t split; /* of LIKE: SPLIT_…; each word of value must match some word of the text */
     struct bytes key, value;
     struct bytes *values; /* IN, NOT_IN */
     size_t values_count;

@@ -2,6 +2,7 @@
 #include "cql/plan/term_priv.h"
 
 #include "cql/types/calendar.h"
+#include "cql/types/custom.h"
 #include "cql/types/number.h"
 #include "cql/types/value.h"
 
@@ -174,8 +175,6 @@ err_t literal_parse(struct compile *c, const struct ast_literal *l, const struct
     if (type->id == TYPE_TUPLE)
         return parse_tuple(c, l->text, type, out);
     if (type->id == TYPE_CUSTOM)
-        return fail_set(c->fail, ERR_INVALID,
-                        "Literals of custom type %.*s are not implemented yet",
-                        BYTES_FMT(type->name));
+        return custom_from_literal(type, l->text, c->arena, out, c->fail);
     return parse_text(c, l->text, type, out);
 }

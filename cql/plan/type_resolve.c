@@ -1,6 +1,7 @@
 /* Types as written to types as meant. See type_resolve.h; the rules are those of Cassandra's
  * CQL3Type.Raw. */
 #include "cql/plan/type_resolve.h"
+#include "cql/types/custom.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -245,6 +246,8 @@ static err_t resolve_class(struct resolver *r, struct bytes name, const struct t
         *out = t;
         return OK;
     }
+    if ((*out = custom_type(name, r->arena)))
+        return OK;
     if (is_known_class(name))
         return fail_set(r->fail, ERR_INVALID, "The custom type '%.*s' is not implemented",
                         BYTES_FMT(name));

@@ -4,6 +4,7 @@
 #include "cql/schema/describe.h"
 #include "cql/schema/index.h"
 #include "cql/schema/options_priv.h"
+#include "cql/types/words.h"
 
 #define COLUMN_NAME_MAX 48
 #define NODE_LINKS_TEXT "enabling SAI_VECTOR_ALLOW_CUSTOM_PARAMETERS"
@@ -289,18 +290,27 @@ static err_t check_sai(struct arena *a, const struct table *t, const struct inde
 
 /* --- Options of SASI -------------------------------------------------------------------------- */
 
-/* Those that take texts apart are not built; the others leave a text one, perhaps in lower case. */
+static err_t check_words(const struct index *x, struct fail *fail)
+{
+    static const char *const not_built[] = {"tokenization_enable_stemming",
+                                            "tokenization_skip_stop_words"};
+    for (size_t i = 0; i < sizeof not_built / sizeof *not_built; i++)
+        if (bytes_equal_nocase(option_map_get_str(&x->options, not_built[i]), bytes_str("true")))
+            return fail_set(fail, ERR_INVALID, "SASI's option %s is not implemented yet",
+                            not_built[i]);
+    return OK;
+}
+
 static err_t check_analyzer(const struct index *x, const struct column *c, struct fail *fail)
 {
     static const char package[] = "org.apache.cassandra.index.sasi.analyzer.";
     const struct option_map *m = &x->options;
     struct bytes class = option_map_get_str(m, "analyzer_class"), name = class;
     bool is_text = c->type->id == TYPE_TEXT || c->type->id == TYPE_ASCII;
-    if (class.p == NULL) {
-        if (is_text && bytes_equal_nocase(option_map_get_str(m, "analyzed"), bytes_str("true")))
-            return fail_set(fail, ERR_INVALID, "SASI's StandardAnalyzer is not implemented yet");
+    if (x->split == SPLIT_WORDS)
+        return check_words(x, fail);
+    if (class.p == NULL)
         return OK;
-    }
     if (bytes_starts_with(class, bytes_str(package)))
         name = bytes_skip(class, strlen(package));
     bool takes_apart =
@@ -311,8 +321,10 @@ static err_t check_analyzer(const struct index *x, const struct column *c, struc
     if (!is_text && !bytes_equal_str(name, "NoOpAnalyzer"))
         return fail_set(fail, ERR_CONFIG, "%.*s does not support type %.*s", BYTES_FMT(name),
                         BYTES_FMT(fail ? type_name(c->type, fail->arena) : BYTES_NULL));
-    if (takes_apart)
-        return fail_set(fail, ERR_INVALID, "SASI's %.*s is not implemented yet", BYTES_FMT(name));
+    struct bytes delimiter = option_map_get_str(m, "delimiter");
+    if (takes_apart && delimiter.p && words_split_at(delimiter) == SPLIT_NONE)
+        return fail_set(fail, ERR_CONFIG, "Only single character delimiters supported, was %.*s",
+                        BYTES_FMT(delimiter));
     if (option_map_get_str(m, "case_sensitive").p &&
         (option_map_get_str(m, "normalize_lowercase").p ||
          option_map_get_str(m, "normalize_uppercase").p))

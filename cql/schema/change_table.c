@@ -4,6 +4,7 @@
 #include "cql/schema/notes.h"
 #include "cql/schema/options_priv.h"
 #include "cql/schema/rounds.h"
+#include "cql/types/custom.h"
 
 #define TABLE_NAME_BYTES_MAX 222
 /* Indexes of columns are 16 bits wide, with room for marks. */
@@ -131,7 +132,7 @@ static err_t check_key_column(const struct schema_table_def *def, struct bytes n
     if (c->is_static)
         return fail_set(fail, ERR_INVALID, "Static column '%.*s' cannot be part of the PRIMARY KEY",
                         BYTES_FMT(name));
-    return OK;
+    return before_count < def->pk_count ? OK : custom_check_order(c->type, fail);
 }
 
 static err_t check_keys(const struct schema_table_def *def, struct arena *scratch,

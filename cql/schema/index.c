@@ -3,6 +3,7 @@
 
 #include "cql/schema/schema_priv.h"
 #include "cql/types/fold.h"
+#include "cql/types/words.h"
 
 /* --- Class and target ------------------------------------------------------------------------- */
 
@@ -76,21 +77,45 @@ static void read_sai(struct index *x)
                                                                        : SIMILARITY_COSINE;
 }
 
+static bool is_analyzer(const struct index *x, const char *name)
+{
+    static const char package[] = "org.apache.cassandra.index.sasi.analyzer.";
+    struct bytes class = option_map_get_str(&x->options, "analyzer_class");
+    return bytes_starts_with(class, bytes_str(package)) &&
+           bytes_equal_str(bytes_skip(class, strlen(package)), name);
+}
+
+static void read_analyzer(struct index *x)
+{
+    struct bytes delimiter = option_map_get_str(&x->options, "delimiter");
+    if (is_analyzer(x, "DelimiterAnalyzer")) {
+        x->split = delimiter.p ? words_split_at(delimiter) : ',';
+    } else if (is_analyzer(x, "StandardAnalyzer") ||
+               !option_map_get_str(&x->options, "analyzer_class").p) {
+        x->split = SPLIT_WORDS;
+        if (is_option(x, "tokenization_normalize_lowercase", "true") ||
+            is_option(x, "tokenization_normalize_uppercase", "true"))
+            x->folds = FOLD_CASE;
+    } else if (is_option(x, "case_sensitive", "false") ||
+               is_option(x, "normalize_lowercase", "true") ||
+               is_option(x, "normalize_uppercase", "true")) {
+        x->folds = FOLD_CASE;
+    }
+}
+
 static void read_sasi(const struct column *c, struct index *x)
 {
     bool is_text = c->type->id == TYPE_TEXT || c->type->id == TYPE_ASCII;
-    bool analyzes =
-        option_map_get_str(&x->options, "analyzer_class").p &&
-        (!option_map_get_str(&x->options, "analyzed").p || is_option(x, "analyzed", "true"));
+    bool analyzes = option_map_get_str(&x->options, "analyzed").p
+                        ? is_option(x, "analyzed", "true")
+                        : option_map_get_str(&x->options, "analyzer_class").p != NULL;
     x->is_literal = option_map_get_str(&x->options, "is_literal").p
                         ? is_option(x, "is_literal", "true")
                         : is_text;
     x->has_suffixes = is_option(x, "mode", "contains");
     x->is_sparse = is_option(x, "mode", "sparse");
-    if (analyzes && is_text &&
-        (is_option(x, "case_sensitive", "false") || is_option(x, "normalize_lowercase", "true") ||
-         is_option(x, "normalize_uppercase", "true")))
-        x->folds = FOLD_CASE;
+    if (analyzes && is_text)
+        read_analyzer(x);
 }
 
 /* --- The entries of views --------------------------------------------------------------------- */
@@ -237,9 +262,9 @@ static bool sai_supports(const struct table *t, const struct index *x, const str
 static bool sasi_supports(const struct index *x, enum index_operator op)
 {
     switch (op) {
-    case INDEX_OP_EQ: return true;
+    case INDEX_OP_EQ: return !x->split;
     case INDEX_OP_LIKE: return x->is_literal;
-    case INDEX_OP_RANGE: return !x->is_literal && !x->has_suffixes;
+    case INDEX_OP_RANGE: return !x->is_literal && !x->has_suffixes && !x->split;
     case INDEX_OP_LIKE_PREFIX:
     case INDEX_OP_LIKE_MATCHES: return !x->is_sparse;
     case INDEX_OP_LIKE_SUFFIX:

@@ -34,6 +34,8 @@ struct index {
     struct bytes view_key;
     /* FOLD_… (cql/types/fold.h): what texts are put through before they are compared. */
     uint8_t folds;
+    /* SPLIT_… (cql/types/words.h): how texts are then taken apart. Each word is a term. */
+    int32_t split;
     /* Of a vector column. */
     enum similarity similarity;
     /* Of SASI: its texts can be asked for with LIKE, and by what is within or at their end. */

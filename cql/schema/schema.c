@@ -545,7 +545,8 @@ void schema_seal_type(struct schema *s, const struct user_type *from)
     struct buf b = {0};
     r->key = (struct record_key){ut->keyspace, RECORD_TYPE, ut->name};
     r->item = ut;
-    r->marks = ut->notes.count ? SCHEMA_HAS_NOTES : 0;
+    r->marks = (ut->notes.count ? SCHEMA_HAS_NOTES : 0) |
+               (type_contains(ut->type, TYPE_CUSTOM) ? SCHEMA_HAS_CLASSES : 0);
     schema_encode_type(ut, &b);
     put_part(s, r, &b, ut->keyspace);
 }
@@ -680,6 +681,16 @@ static bool has_element_forms(const struct table *t)
     return false;
 }
 
+static bool has_classes(const struct table *t)
+{
+    bool found = false;
+    for (size_t i = 0; i < t->columns_count; i++)
+        found |= type_contains(t->columns[i].type, TYPE_CUSTOM);
+    for (size_t i = 0; i < t->indexes_count; i++)
+        found |= t->indexes[i].split != 0;
+    return found;
+}
+
 void schema_seal_table(struct schema *s, const struct table *from)
 {
     struct schema_record *r = record_new();
@@ -699,7 +710,7 @@ void schema_seal_table(struct schema *s, const struct table *from)
         (t->options.sloppy_quorum ? SCHEMA_HAS_SLOPPY : 0) | (t->has_masks ? SCHEMA_HAS_MASKS : 0) |
         (!t->is_system && (t->has_forms || has_element_forms(t)) ? SCHEMA_HAS_FORMS : 0) |
         (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
-        (t->notes.count ? SCHEMA_HAS_NOTES : 0);
+        (t->notes.count ? SCHEMA_HAS_NOTES : 0) | (has_classes(t) ? SCHEMA_HAS_CLASSES : 0);
     if (!t->is_system) {
         struct buf field = {0}, text = {0};
         schema_encode_table(t, &field);

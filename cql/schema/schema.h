@@ -303,6 +303,7 @@ struct keyspace {
 #define SCHEMA_HAS_FORMS           (1u << 22) /* a table whose keys have forms: types/key_form.h */
 #define SCHEMA_HAS_TRUNCATED       (1u << 23) /* a built-in table that was truncated */
 #define SCHEMA_HAS_NOTES           (1u << 24) /* comments, labels or constraints: notes.h */
+#define SCHEMA_HAS_CLASSES         (1u << 25) /* a custom type, or an index of words */
 
 struct schema {
     /* Atomic. */

@@ -4,6 +4,7 @@
 #include "cql/types/ops.h"
 
 #include "cql/types/calendar.h"
+#include "cql/types/custom.h"
 
 /* Validation, order, literal, text, parsing and JSON of a native in one row. */
 #define NATIVE(name, literal, json, from)                                              \
@@ -16,7 +17,14 @@ const struct type_ops type_ops[TYPE_COUNT] = {
     [TYPE_ASCII] = {NATIVE(ascii, text_to_literal, text_to_json, string_from_json), KEY(escaped)},
     [TYPE_TEXT] = {NATIVE(text, text_to_literal, text_to_json, string_from_json), KEY(escaped)},
     [TYPE_BLOB] = {NATIVE(blob, blob_to_literal, blob_to_json, blob_from_json), KEY(escaped)},
-    [TYPE_CUSTOM] = {NATIVE(blob, blob_to_literal, blob_to_json, blob_from_json), KEY(escaped)},
+    [TYPE_CUSTOM] = {.validate = custom_validate,
+                     .compare = blob_compare,
+                     .to_text = blob_to_text,
+                     .from_text = blob_from_text,
+                     .to_literal = blob_to_literal,
+                     .to_json = blob_to_json,
+                     .from_json = blob_from_json,
+                     KEY(escaped)},
     [TYPE_TINYINT] = {NATIVE(integer, NULL, plain_to_json, integer_from_json), KEY(fixed)},
     [TYPE_SMALLINT] = {NATIVE(integer, NULL, plain_to_json, integer_from_json), KEY(fixed)},
     [TYPE_INT] = {NATIVE(integer, NULL, plain_to_json, integer_from_json), KEY(fixed)},

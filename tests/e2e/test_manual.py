@@ -49,7 +49,6 @@ def texts(*folders):
 
 # Texts with "not implemented" that no statement of its own leads to, and a warning.
 GENERAL = {'%s is not implemented yet', 'The virtual table %.*s.%.*s is not implemented yet',
-           'Literals of custom type %.*s are not implemented yet',
            "Provider functionality not implemented. Provider '%.*s' will not be loaded or invoked."}
 
 

@@ -222,8 +222,8 @@ static void test_our_own_answers(void **state)
          "it with the dynamic_data_masking_enabled property on cassandra.yaml"},
         {"CREATE MATERIALIZED VIEW o.v AS SELECT * FROM o.t WHERE k IS NOT NULL PRIMARY KEY (k)",
          "ERR 2200 Materialized views are disabled. Enable in cassandra.yaml to use."},
-        {"CREATE TABLE o.c (k int PRIMARY KEY, v 'DynamicCompositeType(a=>Int32Type)')",
-         "ERR 2200 The custom type 'DynamicCompositeType(a=>Int32Type)' is not implemented"},
+        {"CREATE TABLE o.c (k int PRIMARY KEY, v 'DynamicCompositeType(a=>EmptyType)')",
+         "ERR 2200 The custom type 'DynamicCompositeType(a=>EmptyType)' is not implemented"},
         {"CREATE TABLE o.helenus_rounds (k int PRIMARY KEY, committed int)",
          "ERR 2200 The name helenus_rounds is kept for a table of Helenus"},
         {"CREATE TABLE o.helenus_rounds (key blob, table_id uuid, promised blob, accepted blob, "
