@@ -2,36 +2,6 @@
 #include "cql/func/java/java_priv.h"
 #include "cql/types/value.h"
 
-enum kind java_kind_of(const struct type *t)
-{
-    switch (t->id) {
-    case TYPE_BOOLEAN: return K_BOOLEAN;
-    case TYPE_TINYINT: return K_BYTE;
-    case TYPE_SMALLINT: return K_SHORT;
-    case TYPE_INT: return K_INT;
-    case TYPE_BIGINT:
-    case TYPE_COUNTER:
-    case TYPE_TIME: return K_LONG;
-    case TYPE_FLOAT: return K_FLOAT;
-    case TYPE_DOUBLE: return K_DOUBLE;
-    case TYPE_TIMESTAMP: return K_DATE;
-    case TYPE_ASCII:
-    case TYPE_TEXT: return K_STRING;
-    case TYPE_VARINT: return K_BIGINT;
-    case TYPE_DECIMAL: return K_DECIMAL;
-    case TYPE_UUID:
-    case TYPE_TIMEUUID: return K_UUID;
-    case TYPE_BLOB: return K_BUFFER;
-    case TYPE_TUPLE: return K_TUPLE;
-    case TYPE_UDT: return K_UDT;
-    case TYPE_LIST:
-    case TYPE_VECTOR: return K_LIST;
-    case TYPE_SET: return K_SET;
-    case TYPE_MAP: return K_MAP;
-    default: return K_OPAQUE;
-    }
-}
-
 /* Of the kinds whose values all have one length. */
 static const uint8_t lengths[K_VOID] = {
     [K_BOOLEAN] = 1, [K_BYTE] = 1,   [K_SHORT] = 2, [K_INT] = 4,  [K_LONG] = 8,
@@ -52,6 +22,21 @@ static struct value decode_items(struct machine *m, const struct type *t, struct
                     java_decode(m, t->params[v.o->count % t->params_count], item));
     v.o->count -= v.o->count % t->params_count;
     return v;
+}
+
+/* Fields that are missing are null. */
+static struct value decode_fields(struct machine *m, enum kind kind, uint16_t count, struct bytes b)
+{
+    struct object *o = java_alloc(m, 1, sizeof *o + count * sizeof b);
+    o->fields = (struct bytes *)(o + 1);
+    for (uint16_t i = 0; i < count && b.n >= 4; i++) {
+        int32_t n = (int32_t)load_be32(b.p);
+        if (n > (int64_t)b.n - 4)
+            break;
+        o->fields[i] = n < 0 ? BYTES_NULL : bytes_of(b.p + 4, (size_t)n);
+        b = bytes_skip(b, 4 + o->fields[i].n);
+    }
+    return (struct value){.kind = kind, .o = o};
 }
 
 struct value java_decode(struct machine *m, const struct type *t, struct bytes b)
@@ -76,13 +61,7 @@ struct value java_decode(struct machine *m, const struct type *t, struct bytes b
     case K_SET:
     case K_MAP: return decode_items(m, t, b);
     case K_TUPLE:
-    case K_UDT:
-        v = java_new(m, kind);
-        v.o->fields = java_alloc(m, t->params_count, sizeof b);
-        java_spend(m, (uint64_t)t->params_count * t->params_count / 8);
-        for (uint16_t i = 0; i < t->params_count; i++)
-            v.o->fields[i] = tuple_field(b, i);
-        break;
+    case K_UDT: v = decode_fields(m, kind, t->params_count, b); break;
     default: v = java_of_bytes(m, kind, b);
     }
     v.o->type = t;
@@ -119,12 +98,18 @@ static struct bytes encode_items(struct machine *m, const struct type *t, struct
 
 static struct bytes encode_fields(struct machine *m, const struct type *t, struct value v)
 {
-    struct buf b = buf_in(m->heap);
-    for (uint16_t i = 0; i < t->params_count; i++) {
-        value_put(&b, v.o->fields[i]);
-        java_spend(m, 1 + v.o->fields[i].n / 64);
+    const struct bytes *fields = v.o->fields;
+    size_t n = 0;
+    for (uint16_t i = 0; i < t->params_count; i++)
+        n += 4 + fields[i].n;
+    uint8_t *all = java_alloc(m, n, 1), *p = all;
+    for (uint16_t i = 0; i < t->params_count; p += 4 + fields[i++].n) {
+        store_be32(p, fields[i].p ? (uint32_t)fields[i].n : UINT32_MAX);
+        if (fields[i].n)
+            memcpy(p + 4, fields[i].p, fields[i].n);
     }
-    return buf_bytes(&b);
+    java_spend(m, t->params_count);
+    return bytes_of(all, n);
 }
 
 struct bytes java_encode(struct machine *m, const struct type *t, struct value v, bool keeps_order)

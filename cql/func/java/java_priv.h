@@ -98,7 +98,7 @@ struct machine {
     /* Of the innermost `try`, or NULL. Only exceptions go there; limits go to `escape`. */
     jmp_buf *handler;
     struct bytes thrown;
-    jmp_buf escape;
+    jmp_buf *escape;
 };
 
 /* A row of library.def, which explains the letters. The receiver is the first of the values. */
@@ -130,6 +130,7 @@ enum op {
     OP_CALL,
     OP_NEW_ARRAY,
     OP_ARRAY_OF,
+    /* Statements, from here on. */
     OP_BLOCK,
     OP_IF,
     OP_LOOP,
@@ -213,16 +214,37 @@ static inline bool kind_is_a(enum kind k, enum kind of)
 /* A body can catch it if the text begins with the name of an exception. */
 _Noreturn void java_throw(struct machine *m, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
+_Noreturn void java_exhausted(struct machine *m);
 /* Counts steps. It throws when they or the memory are used up. */
-void java_spend(struct machine *m, uint64_t steps);
+static inline void java_spend(struct machine *m, uint64_t steps)
+{
+    m->steps_left -= (int64_t)steps;
+    if (m->steps_left < 0 || arena_bytes(m->heap) > m->heap_bytes_max)
+        java_exhausted(m);
+}
 /* Zeroed memory, within the limit. */
 void *java_alloc(struct machine *m, size_t count, size_t size);
 struct value java_convert(struct value v, enum kind to);
-struct value java_box(struct machine *m, struct value v);
+static inline struct value java_box(struct machine *m, struct value v)
+{
+    v.box = v.kind <= K_LONG && v.i >= -128 && v.i <= 127 ? 0 : ++m->boxes;
+    return v;
+}
 /* Throws if v is null. */
-struct value java_present(struct machine *m, struct value v);
+static inline struct value java_present(struct machine *m, struct value v)
+{
+    if (v.kind == K_NULL)
+        java_throw(m, "java.lang.NullPointerException");
+    return v;
+}
 /* Throws unless 0 <= index < count. */
-uint32_t java_index(struct machine *m, int64_t index, uint32_t count);
+static inline uint32_t java_index(struct machine *m, int64_t index, uint32_t count)
+{
+    if (index < 0 || index >= count)
+        java_throw(m, "java.lang.IndexOutOfBoundsException: Index %lld out of bounds for length %u",
+                   (long long)index, count);
+    return (uint32_t)index;
+}
 
 /* --- object.c --- */
 struct value java_new(struct machine *m, enum kind kind);
@@ -242,7 +264,35 @@ int64_t java_find(struct machine *m, struct value in, struct value key);
 void java_arrange(struct machine *m, struct value v);
 
 /* --- codec.c --- */
-enum kind java_kind_of(const struct type *t);
+static inline enum kind java_kind_of(const struct type *t)
+{
+    switch (t->id) {
+    case TYPE_BOOLEAN: return K_BOOLEAN;
+    case TYPE_TINYINT: return K_BYTE;
+    case TYPE_SMALLINT: return K_SHORT;
+    case TYPE_INT: return K_INT;
+    case TYPE_BIGINT:
+    case TYPE_COUNTER:
+    case TYPE_TIME: return K_LONG;
+    case TYPE_FLOAT: return K_FLOAT;
+    case TYPE_DOUBLE: return K_DOUBLE;
+    case TYPE_TIMESTAMP: return K_DATE;
+    case TYPE_ASCII:
+    case TYPE_TEXT: return K_STRING;
+    case TYPE_VARINT: return K_BIGINT;
+    case TYPE_DECIMAL: return K_DECIMAL;
+    case TYPE_UUID:
+    case TYPE_TIMEUUID: return K_UUID;
+    case TYPE_BLOB: return K_BUFFER;
+    case TYPE_TUPLE: return K_TUPLE;
+    case TYPE_UDT: return K_UDT;
+    case TYPE_LIST:
+    case TYPE_VECTOR: return K_LIST;
+    case TYPE_SET: return K_SET;
+    case TYPE_MAP: return K_MAP;
+    default: return K_OPAQUE;
+    }
+}
 struct value java_decode(struct machine *m, const struct type *t, struct bytes b);
 struct bytes java_encode(struct machine *m, const struct type *t, struct value v, bool keeps_order);
 

@@ -538,13 +538,14 @@ static uint32_t position_of(struct machine *m, struct value which, const struct 
                BYTES_FMT(name));
 }
 
-static uint32_t field_of(struct machine *m, const struct value *v)
+static inline uint32_t field_of(struct machine *m, const struct value *v)
 {
     const struct type *t = v[0].o->type;
-    return position_of(m, v[1], t->field_names, t->params_count);
+    return v[1].kind == K_INT ? java_index(m, v[1].i, t->params_count)
+                              : position_of(m, v[1], t->field_names, t->params_count);
 }
 
-static uint32_t field_of_kind(struct machine *m, const struct value *v, enum kind kind)
+static inline uint32_t field_of_kind(struct machine *m, const struct value *v, enum kind kind)
 {
     uint32_t i = field_of(m, v);
     if (java_kind_of(v[0].o->type->params[i]) != kind)
@@ -556,7 +557,11 @@ static uint32_t field_of_kind(struct machine *m, const struct value *v, enum kin
 static struct value get_field(struct machine *m, const struct value *v, enum kind kind)
 {
     uint32_t i = field_of_kind(m, v, kind);
-    struct value field = java_decode(m, v[0].o->type->params[i], v[0].o->fields[i]);
+    struct bytes b = v[0].o->fields[i];
+    /* The counts and sums of aggregates, which come here for each row. */
+    if ((kind == K_INT && b.n == 4) || (kind == K_LONG && b.n == 8))
+        return whole(kind, kind == K_INT ? value_i32(b) : value_i64(b));
+    struct value field = java_decode(m, v[0].o->type->params[i], b);
     if (field.kind != K_NULL)
         return field;
     return kind >= K_LIST ? java_new(m, kind) : kind <= K_DOUBLE ? whole(kind, 0) : field;
@@ -565,7 +570,9 @@ static struct value get_field(struct machine *m, const struct value *v, enum kin
 static struct value set_field(struct machine *m, const struct value *v, enum kind kind)
 {
     uint32_t i = field_of_kind(m, v, kind);
-    v[0].o->fields[i] = java_encode(m, v[0].o->type->params[i], v[2], false);
+    v[0].o->fields[i] = kind == K_INT    ? value_of_i32(m->heap, (int32_t)v[2].i)
+                        : kind == K_LONG ? value_of_i64(m->heap, v[2].i)
+                                         : java_encode(m, v[0].o->type->params[i], v[2], false);
     return v[0];
 }
 

@@ -29,7 +29,7 @@ void java_throw(struct machine *m, const char *fmt, ...)
         longjmp(*m->handler, 1);
     }
     (void)fail_set(m->fail, ERR_FUNCTION_FAILURE, "%s", text);
-    longjmp(m->escape, 1);
+    longjmp(*m->escape, 1);
 }
 
 static _Noreturn void out_of_memory(struct machine *m)
@@ -37,16 +37,14 @@ static _Noreturn void out_of_memory(struct machine *m)
     java_throw(m, "the function needs more than %u MiB of memory", JAVA_MEMORY_BYTES_MAX >> 20);
 }
 
-void java_spend(struct machine *m, uint64_t steps)
+void java_exhausted(struct machine *m)
 {
-    m->steps_left -= (int64_t)steps;
-    if (m->steps_left < 0)
-        java_throw(m,
-                   "the functions of this request take more than %llu steps (see "
-                   "user_defined_functions_fail_timeout)",
-                   (unsigned long long)m->steps_max);
-    if (arena_bytes(m->heap) > m->heap_bytes_max)
+    if (m->steps_left >= 0)
         out_of_memory(m);
+    java_throw(m,
+               "the functions of this request take more than %llu steps (see "
+               "user_defined_functions_fail_timeout)",
+               (unsigned long long)m->steps_max);
 }
 
 void *java_alloc(struct machine *m, size_t count, size_t size)
@@ -54,22 +52,7 @@ void *java_alloc(struct machine *m, size_t count, size_t size)
     if (count > JAVA_MEMORY_BYTES_MAX || arena_bytes(m->heap) + count * size > m->heap_bytes_max)
         out_of_memory(m);
     java_spend(m, 1 + count * size / 64);
-    return arena_zalloc(m->heap, count, size);
-}
-
-struct value java_present(struct machine *m, struct value v)
-{
-    if (v.kind == K_NULL)
-        java_throw(m, "java.lang.NullPointerException");
-    return v;
-}
-
-uint32_t java_index(struct machine *m, int64_t index, uint32_t count)
-{
-    if (index < 0 || index >= count)
-        java_throw(m, "java.lang.IndexOutOfBoundsException: Index %lld out of bounds for length %u",
-                   (long long)index, count);
-    return (uint32_t)index;
+    return memset(arena_alloc(m->heap, count * size), 0, count * size);
 }
 
 struct value java_convert(struct value v, enum kind to)
@@ -87,12 +70,6 @@ struct value java_convert(struct value v, enum kind to)
     case K_INT: return whole(to, (int32_t)i);
     default: return whole(to, i);
     }
-}
-
-struct value java_box(struct machine *m, struct value v)
-{
-    v.box = v.kind <= K_LONG && v.i >= -128 && v.i <= 127 ? 0 : ++m->boxes;
-    return v;
 }
 
 static struct value of_reals(int sign, enum kind kind, double x, double y)
@@ -146,7 +123,19 @@ static struct value checked(struct machine *m, struct value v, const struct jtyp
     return v;
 }
 
-static struct value eval(struct machine *m, const struct node *n);
+static struct value compute(struct machine *m, const struct node *n);
+static struct value call(struct machine *m, const struct node *n);
+
+/* Most nodes are leaves or calls, which so do not pay for the large frame of compute(). */
+static inline __attribute__((always_inline)) struct value eval(struct machine *m,
+                                                               const struct node *n)
+{
+    m->steps_left--;
+    return n->op == OP_LOCAL      ? m->slots[n->slot]
+           : n->op == OP_CONSTANT ? n->constant
+           : n->op == OP_CALL     ? call(m, n)
+                                  : compute(m, n);
+}
 
 static struct value *place_of(struct machine *m, const struct node *n)
 {
@@ -167,13 +156,16 @@ static struct value call(struct machine *m, const struct node *n)
 {
     struct value v[CALL_VALUES_MAX + 1];
     size_t count = 0;
-    for (const struct node *arg = n->a; arg; arg = arg->next)
-        v[count++] = eval(m, arg);
+    bool has_null = false;
+    for (const struct node *arg = n->a; arg; arg = arg->next) {
+        v[count] = eval(m, arg);
+        has_null |= v[count++].kind == K_NULL;
+    }
     v[count] = whole(K_VOID, 0);
     size_t at = n->method->class == NULL;
-    if (at)
+    if (has_null && at)
         java_present(m, v[0]);
-    for (const char *p = n->method->params; at < count && *p != '*'; p++, at++)
+    for (const char *p = n->method->params; has_null && at < count && *p != '*'; p++, at++)
         if (v[at].kind == K_NULL && !strchr("OEV", *p))
             java_present(m, v[at]);
     java_spend(m, 2);
@@ -198,13 +190,10 @@ static struct value new_array(struct machine *m, const struct node *n)
     return array;
 }
 
-static struct value eval(struct machine *m, const struct node *n)
+static struct value compute(struct machine *m, const struct node *n)
 {
     struct value x, y;
-    m->steps_left--;
     switch (n->op) {
-    case OP_CONSTANT: return n->constant;
-    case OP_LOCAL: return m->slots[n->slot];
     case OP_ELEMENT: return *place_of(m, n);
     case OP_CONVERT: return java_convert(java_present(m, eval(m, n->a)), n->type->kind);
     case OP_BOX: return java_box(m, eval(m, n->a));
@@ -236,7 +225,6 @@ static struct value eval(struct machine *m, const struct node *n)
         *place = eval(m, n->b);
         return n->sign ? x : *place;
     }
-    case OP_CALL: return call(m, n);
     default: return new_array(m, n);
     }
 }
@@ -249,7 +237,12 @@ static enum flow perform_all(struct machine *m, const struct node *n)
 {
     enum flow flow = FLOW_ON;
     for (; n && flow == FLOW_ON; n = n->next)
-        flow = perform(m, n);
+        if (n->op < OP_BLOCK) { /* an expression */
+            java_spend(m, 1);
+            eval(m, n);
+        } else {
+            flow = perform(m, n);
+        }
     return flow;
 }
 
@@ -393,7 +386,7 @@ static enum flow perform(struct machine *m, const struct node *n)
 
 static err_t run(struct machine *m, const struct java_call *call, struct bytes *out)
 {
-    if (setjmp(m->escape))
+    if (setjmp(*m->escape))
         return ERR_FUNCTION_FAILURE;
     const struct java_source *s = &m->program->source;
     *out = BYTES_NULL;
@@ -413,7 +406,9 @@ err_t java_run(const struct java_program *program, const struct java_call *call,
                struct fail *fail)
 {
     int64_t shared = (int64_t)(call->shared_steps_max - *call->shared_steps);
+    jmp_buf escape; /* apart, as it is large and need not be zeroed */
     struct machine m = {.program = program,
+                        .escape = &escape,
                         .heap = call->heap,
                         .heap_bytes_max = arena_bytes(call->heap) + JAVA_MEMORY_BYTES_MAX,
                         .steps_left = shared + JAVA_STEPS_OWN,

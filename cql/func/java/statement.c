@@ -257,7 +257,7 @@ static struct node *statement(struct compiler *c)
 
 static bool compile(struct compiler *c)
 {
-    if (setjmp(c->m.escape))
+    if (setjmp(*c->m.escape))
         return false;
     const struct java_source *s = &c->program->source;
     javac_read_tokens(c);
@@ -275,8 +275,10 @@ err_t java_compile(const struct java_source *source, struct arena *a,
 {
     struct java_program *program = arena_new(a, struct java_program);
     struct fail why = {.arena = a};
+    jmp_buf escape;
     struct compiler c = {.program = program,
                          .m = {.heap = a,
+                               .escape = &escape,
                                .heap_bytes_max = arena_bytes(a) + JAVA_MEMORY_BYTES_MAX,
                                .steps_left = INT64_MAX, /* the size of a body bounds them */
                                .fail = &why}};

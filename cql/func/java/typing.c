@@ -354,6 +354,9 @@ static struct node *try_method(struct compiler *c, const struct method *method, 
     const struct jtype *result = type_of_letter(c, method->result, args, count);
     for (size_t i = count; i-- > 0;) {
         args[i] = i < first ? args[i] : javac_assigned(c, args[i], types[i]);
+        /* A small whole number has one box, such as the position of a field. */
+        if (args[i]->op == OP_BOX && args[i]->type->kind == K_INT && narrows(args[i]->a, K_BYTE))
+            args[i] = args[i]->a;
         args[i]->next = i + 1 < count ? args[i + 1] : NULL;
     }
     struct node *n = javac_node(
