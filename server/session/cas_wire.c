@@ -148,7 +148,7 @@ err_t cas_take(struct session_host *h, struct bytes b, struct message_cas *c)
                            .arena = &c->memory,
                            .protocol_version = version,
                            .batch_limits = &h->limits->batches,
-.function_limits = &h->limits->functions,
+                           .function_limits = &h->limits->functions,
                            .masks = (flags & IS_MASKED) != 0,
                            .key_forms = h->coord.view->features >= FEATURE_KEY_FORMS,
                            .fail = &c->fail};
