@@ -118,6 +118,7 @@ class Bench:
         return path
 
     def clean(self) -> None:
+        signal.setitimer(signal.ITIMER_REAL, 0)
         for number_ in SIGNALS:
             signal.signal(number_, signal.SIG_IGN)
         for load in self.loads:
