@@ -138,7 +138,8 @@ def test_interrupted(tmp_path):
 def test_refusals(tmp_path):
     for arguments, word in ((['--large', '--quick'], 'not both'), (['--rows', '5'], '--rows'),
                             (['--only', 'mysql'], 'mysql'), (['--short'], '--large'),
-                            (['--tables', '--cluster'], '--tables')):
+                            (['--tables', '--cluster'], '--tables'),
+                            (['--only', 'cassandra-durable', '--large'], 'one node')):
         done = subprocess.run([BENCH, *arguments], capture_output=True, text=True, timeout=60)
         assert done.returncode == 2 and word in done.stderr
     done = subprocess.run([BENCH, '--helenusd', tmp_path / 'nothing'], capture_output=True,

@@ -42,6 +42,12 @@ CLUSTER_GOALS = tuple(
         ("lwt", "conditional update", 10),
     )
 )
+# The lines of ratios: whose figures are divided by whose.
+COMPARED = (
+    ("helenus-durable", "cassandra", "durable : periodic"),
+    ("helenus-periodic", "cassandra", "both periodic"),
+    ("helenus-durable", "cassandra-durable", "both durable"),
+)
 STOLEN = 0.005  # of the time of all cores: less does not show in a p99
 
 
@@ -111,22 +117,25 @@ class Report:
             some = [r for r in rows if r["in_flight"] == in_flight]
             for i, r in enumerate(some):
                 lines += self.row(r, "" if i else in_flight)
-            theirs = next((r for r in some if r["server"] == "cassandra"), None)
-            for r in some:
-                if theirs is None or r is theirs:
+            by_server = {r["server"]: r for r in some}
+            for one, other, label in COMPARED:
+                ours, theirs = by_server.get(one), by_server.get(other)
+                if ours is None or theirs is None:
                     continue
                 lines.append(
-                    f"{'':11}{'  ' + r['server'][8:] + ' : it':20} "
-                    f"{ratio(r, theirs, 'per_s', True):>11} "
-                    f"{ratio(r, theirs, 'cpu_us'):>8} "
-                    f"{ratio(r, theirs, 'p50_us'):>9} {ratio(r, theirs, 'p99_us'):>9} "
-                    f"{ratio(r, theirs, 'p999_us'):>9} "
-                    f"{ratio(r, theirs, 'resident_bytes'):>8}"
+                    f"{'':13}{label:18} "
+                    f"{ratio(ours, theirs, 'per_s', True):>11} "
+                    f"{ratio(ours, theirs, 'cpu_us'):>8} "
+                    f"{ratio(ours, theirs, 'p50_us'):>9} {ratio(ours, theirs, 'p99_us'):>9} "
+                    f"{ratio(ours, theirs, 'p999_us'):>9} "
+                    f"{ratio(ours, theirs, 'resident_bytes'):>8}"
                 )
         return [*lines, ""]
 
     def text(self) -> str:
         lines = [""]
+        if any(s.kind == "cassandra" for s in self.bench.servers):
+            lines += [f"Cassandra is {self.options.cassandra_version}.", ""]
         for workload, title in TITLES.items():
             rows = [r for r in self.bench.results if r["workload"] == workload]
             if rows:
@@ -180,7 +189,7 @@ class Report:
                 name: getattr(o, name)
                 for name in (
                     *("rows", "value_size", "seconds", "large", "cluster", "memory_bytes"),
-                    *("heap", "tls", "quick"),
+                    *("heap", "tls", "quick", "cassandra_version"),
                 )
             },
             "servers": [

@@ -24,6 +24,7 @@ from measure.servers import (
     Cassandra,
     CassandraCluster,
     Cluster,
+    DurableCassandra,
     Helenus,
     HelenusCluster,
     Server,
@@ -346,14 +347,30 @@ class Bench:
                 found = run(server, 2)
             self.record(server, workload, 1, found)
 
+    def start(self, server: Server) -> None:
+        server.start()
+        say(
+            f"  {server.title:20} answers after {server.launch_s * 1000:,.0f} ms, "
+            f"{server.idle_bytes / 1e6:,.1f} MB resident"
+        )
+
+    def add_durable_cassandra(self) -> None:
+        """It comes in for the last measurement: warming it up for all would double the time."""
+        only = self.options.only
+        if self.options.cluster or (only and DurableCassandra.name not in only):
+            return
+        server = DurableCassandra(self)
+        self.servers.append(server)
+        with self.alone(server):
+            self.start(server)
+            self.stress(server, "write", 128, *self.keys("data"))
+            server.loaded_bytes = server.resident_bytes()
+            server.settle()
+
     def standard(self) -> None:
         say("Starting.")
         for server in self.servers:
-            server.start()
-            say(
-                f"  {server.title:20} answers after {server.launch_s * 1000:,.0f} ms, "
-                f"{server.idle_bytes / 1e6:,.1f} MB resident"
-            )
+            self.start(server)
         self.load("data")
         self.measure("read", "read", "data")
         if not self.options.cluster:
@@ -362,6 +379,7 @@ class Bench:
             self.passes("scan")
             self.passes("count")
         self.measure("mixed", "mixed", "data", "--ratio", "1:1")
-        self.measure("write", "overwrite", "data", "--distribution", "uniform")
         self.measure("counter", "counter_write", "counters")
         self.measure("lwt", "lwt", "data")
+        self.add_durable_cassandra()
+        self.measure("write", "overwrite", "data", "--distribution", "uniform")

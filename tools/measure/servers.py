@@ -31,6 +31,11 @@ CASSANDRA_SETTINGS = "cas_contention_timeout: 120000ms\n" + "".join(
     f"{kind}request_timeout: 120000ms\n"
     for kind in ("", "read_", "range_", "write_", "counter_write_")
 )
+# It syncs once in a window, and has none shorter than this; it refuses a period beside it.
+CASSANDRA_DURABLE = """commitlog_sync: group
+commitlog_sync_group_window: 1ms
+commitlog_sync_period: 0ms
+"""
 # Without TLS as well: by that it is seen that the server answers.
 CASSANDRA_TLS = """client_encryption_options:
   enabled: true
@@ -272,20 +277,22 @@ class HelenusCluster(Helenus, Cluster):
 class Cassandra(Server):
     kind = "cassandra"
     name, title = "cassandra", "Cassandra, periodic"
+    settings = CASSANDRA_SETTINGS
 
     def __init__(self, bench: Bench) -> None:
         super().__init__(bench)
-        self.directory = bench.directory / "cassandra"
+        self.directory = bench.directory / self.name
         self.port = process.free_port()
-        settings = bench.directory / "cassandra.yaml"
+        settings = bench.directory / f"{self.name}.yaml"
         given = bench.options.cassandra_yaml
         extra = pathlib.Path(given).read_text() if given else ""
         if bench.certificate:
             extra += CASSANDRA_TLS.format(bench.certificate)
-        settings.write_text(CASSANDRA_SETTINGS + extra)
+        settings.write_text(self.settings + extra)
         self.environment = {
             **os.environ,
             "CASSANDRA_HOME": os.environ.get("CASSANDRA_HOME", str(ROOT / "build/cassandra")),
+            "CASSANDRA_VERSION": bench.options.cassandra_version,
             "CLUSTER": "bench",
             "NODE": "1",
             "NODE_DIR": str(self.directory),
@@ -341,6 +348,13 @@ class Cassandra(Server):
         if (self.directory / "pid").exists() or delete:
             self.tool("down", *(["--purge"] if delete else []), check=False)
         self.pids = []
+
+
+class DurableCassandra(Cassandra):
+    """As Helenus by default, it answers a write when that is on the disk."""
+
+    name, title = "cassandra-durable", "Cassandra, durable"
+    settings = CASSANDRA_SETTINGS + CASSANDRA_DURABLE
 
 
 class CassandraCluster(Cassandra, Cluster):
