@@ -110,7 +110,7 @@ enum ast_term_kind {
     AST_TERM_NEGATE, /* operand */
     /* In terms only: */
     AST_TERM_UDT, /* fields */
-    /* In selectors only: */
+    /* In selectors only; and the first three as references of transactions: */
     AST_TERM_COLUMN,  /* column */
     AST_TERM_FIELD,   /* access.of, access.field: of.field */
     AST_TERM_ELEMENT, /* access.of, access.from: of[from] */
@@ -387,6 +387,32 @@ struct ast_batch {
     /* INSERT, UPDATE, DELETE; markers are numbered through the whole batch */
     struct ast_statement **items;
     size_t items_count;
+};
+
+/* A reference is a COLUMN, which names a LET, with FIELDs and ELEMENTs around it, of which the
+ * first is a column of that LET: x.m['a']. It may be a whole value in VALUES and SET. */
+struct ast_let {
+    struct ast_name name;
+    struct ast_statement *select;
+};
+/* One condition in the IF of a transaction. */
+struct ast_test {
+    struct ast_term *reference;
+    enum ast_operator op;   /* a comparison, as written */
+    struct ast_term *value; /* NULL: IS NULL (AST_OP_EQ), IS NOT NULL (AST_OP_NEQ) */
+    bool is_value_first;    /* value op reference */
+};
+struct ast_transaction {
+    struct ast_let *lets;
+    size_t lets_count;
+    /* What it answers: a SELECT with a FROM, or selectors that should be references, or neither. */
+    struct ast_statement *select;
+    struct ast_selector *selectors;
+    size_t selectors_count;
+    struct ast_test *tests;
+    size_t tests_count;
+    struct ast_statement **writes; /* INSERT, UPDATE, DELETE */
+    size_t writes_count;
 };
 
 /* --- Schema statements ------------------------------------------------------------------------ */
@@ -730,6 +756,7 @@ enum ast_statement_kind {
     AST_UPDATE,
     AST_DELETE,
     AST_BATCH,
+    AST_TRANSACTION,
     AST_USE,      /* use */
     AST_TRUNCATE, /* truncate */
     AST_CREATE_KEYSPACE,
@@ -788,6 +815,7 @@ struct ast_statement {
         struct ast_update update;
         struct ast_delete delete;
         struct ast_batch batch;
+        struct ast_transaction transaction;
         struct ast_name use;
         struct ast_qualified_name truncate;
         struct ast_keyspace keyspace; /* CREATE, ALTER, DROP */

@@ -683,3 +683,10 @@ struct ast_deletion *build_deletion(struct parse *p, struct bytes column, struct
     d->source = build_source(p, column.p);
     return d;
 }
+
+struct ast_transaction *build_transaction(struct parse *p, struct vec *lets)
+{
+    struct ast_transaction *t = arena_new(p->arena, struct ast_transaction);
+    VEC_MOVE(t->lets, lets);
+    return t;
+}

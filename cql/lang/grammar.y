@@ -9,7 +9,8 @@
 **
 ** What one token of lookahead cannot decide, parse.c decides by looking further before it feeds the
 ** token, as Cassandra's syntactic predicates do: LPAREN_CAST and LPAREN_HINT open `(type) operand`,
-** SPECIAL is a JSON or DISTINCT that is a column.
+** SPECIAL is a JSON or DISTINCT that is a column, REFERENCE a name in a transaction that may be
+** that of a LET.
 **
 ** The stack is in the arena, grows without recursion and is bounded (grammar_grow). */
 
@@ -55,8 +56,9 @@ static void *grammar_grow(struct parse *p, const void *old, size_t old_bytes, si
 %fallback NATIVE TIMESTAMP COUNTER.
 %fallback SPECIAL JSON DISTINCT.
 %fallback IDENT
-    BETWEEN BYPASS CACHE CHECK COLUMN COMMENT COMMENTS CONSISTENCY CONTEXT FIELD FOR GENERATED
-    INDEXES LABEL LABELS REQUEST_ID SECURITY SUPERUSERS TIMEOUT TRANSACTION.
+    BETWEEN BYPASS CACHE CHECK COLUMN COMMENT COMMENTS COMMIT CONSISTENCY CONTEXT END FIELD FOR
+    GENERATED INDEXES LABEL LABELS LET REFERENCE REQUEST_ID SECURITY SUPERUSERS THEN TIMEOUT
+    TRANSACTION.
 %fallback LPAREN LPAREN_CAST LPAREN_HINT.
 
 input ::= statement(S) semicolons. { p->statement = S; }
@@ -69,6 +71,7 @@ semicolons ::= semicolons SEMICOLON.
 statement(S) ::= select(A). { S = A; }
 statement(S) ::= modification(A). { S = A; }
 statement(S) ::= batch(A). { S = A; }
+statement(S) ::= transaction(A). { S = A; }
 statement(S) ::= schema_statement(A). { S = A; }
 statement(S) ::= access_statement(A). { S = A; }
 statement(S) ::= describe(A). { S = A; }
@@ -80,10 +83,6 @@ statement(S) ::= USE(K) keyspace_token(N). {
 statement(S) ::= TRUNCATE(K) table_opt table_name(T). {
     S = build_statement(p, AST_TRUNCATE, K.p);
     S->truncate = *T;
-}
-statement(S) ::= BEGIN TRANSACTION. {
-    parse_error(p, "Transactions (BEGIN TRANSACTION) are not implemented yet");
-    S = NULL;
 }
 table_opt ::= .
 table_opt ::= TABLE.
@@ -757,7 +756,7 @@ using_select_item(A) ::= CONSISTENCY ident(N). {
 /* --- INSERT, UPDATE, DELETE, BATCH ------------------------------------------------------------ */
 
 %type modification {struct ast_statement *}
-modification(A) ::= INSERT(K) INTO table_name(T) LPAREN cidents(C) RPAREN VALUES LPAREN terms(V)
+modification(A) ::= INSERT(K) INTO table_name(T) LPAREN cidents(C) RPAREN VALUES LPAREN values(V)
         RPAREN if_not_exists(I)
         using_opt(U). {
     A = build_statement(p, AST_INSERT, K.p);
@@ -780,6 +779,12 @@ modification(A) ::= INSERT(K) INTO table_name(T) JSON json_value(J) default_opt(
         A->insert.using = *U;
     }
 }
+%type value {struct ast_term *}
+value(A) ::= term(T). { A = T; }
+value(A) ::= reference(T). { A = T; }
+%type values {struct vec *}
+values(A) ::= value(T). { A = build_terms(p, NULL, T); }
+values(A) ::= values(V) COMMA value(T). { A = build_terms(p, V, T); }
 %type json_value {struct ast_term *}
 json_value(A) ::= STRING(T). { A = build_literal(p, AST_LITERAL_STRING, T); }
 json_value(A) ::= marker(T). { A = T; }
@@ -812,16 +817,16 @@ assignments(A) ::= assignments(V) COMMA assignment(S). {
     *VEC_ADD(p, A, struct ast_assignment) = *S;
 }
 %type assignment {struct ast_assignment *}
-assignment(A) ::= cident(C) EQ term(T). { A = build_assignment(p, AST_ASSIGN_SET, C, T); }
+assignment(A) ::= cident(C) EQ value(T). { A = build_assignment(p, AST_ASSIGN_SET, C, T); }
 assignment(A) ::= cident(C) EQ term_add(T) PLUS cident(D). {
     A = build_assignment(p, AST_ASSIGN_PREPEND, C, T);
     build_check_assignment(p, A, D, "<value> + X");
 }
-assignment(A) ::= cident(C) EQ assigned(D) PLUS term(T). {
+assignment(A) ::= cident(C) EQ assigned(D) PLUS value(T). {
     A = build_assignment(p, AST_ASSIGN_ADD, C, T);
     build_check_assignment(p, A, D, "X +<value>");
 }
-assignment(A) ::= cident(C) EQ assigned(D) MINUS term(T). {
+assignment(A) ::= cident(C) EQ assigned(D) MINUS value(T). {
     A = build_assignment(p, AST_ASSIGN_SUBTRACT, C, T);
     build_check_assignment(p, A, D, "X -<value>");
 }
@@ -829,15 +834,15 @@ assignment(A) ::= cident(C) EQ assigned(D) INTEGER(N). { /* X = X -3: the minus 
     A = build_assignment(p, AST_ASSIGN_ADD, C, build_literal(p, AST_LITERAL_INTEGER, N));
     build_check_assignment(p, A, D, N.p[0] == '-' ? "X - <value>" : "X + <value>");
 }
-assignment(A) ::= cident(C) PLUS_EQ term(T). { A = build_assignment(p, AST_ASSIGN_ADD, C, T); }
-assignment(A) ::= cident(C) MINUS_EQ term(T). {
+assignment(A) ::= cident(C) PLUS_EQ value(T). { A = build_assignment(p, AST_ASSIGN_ADD, C, T); }
+assignment(A) ::= cident(C) MINUS_EQ value(T). {
     A = build_assignment(p, AST_ASSIGN_SUBTRACT, C, T);
 }
-assignment(A) ::= cident(C) LBRACKET term(E) RBRACKET EQ term(T). {
+assignment(A) ::= cident(C) LBRACKET term(E) RBRACKET EQ value(T). {
     A = build_assignment(p, AST_ASSIGN_SET_ELEMENT, C, T);
     A->element = E;
 }
-assignment(A) ::= cident(C) DOT ident(F) EQ term(T). {
+assignment(A) ::= cident(C) DOT ident(F) EQ value(T). {
     A = build_assignment(p, AST_ASSIGN_SET_FIELD, C, T);
     A->field = NAME(F);
 }
@@ -943,6 +948,71 @@ batch_items(A) ::= batch_items(V) modification(S) semicolon_opt. {
 }
 semicolon_opt ::= .
 semicolon_opt ::= SEMICOLON.
+
+/* --- Transactions ----------------------------------------------------------------------------- */
+
+%type transaction {struct ast_statement *}
+transaction(A) ::= BEGIN(K) TRANSACTION transaction_reads(T) writes(V) COMMIT TRANSACTION. {
+    A = build_statement(p, AST_TRANSACTION, K.p);
+    A->transaction = *T;
+    VEC_MOVE(A->transaction.writes, V);
+}
+transaction(A) ::= BEGIN(K) TRANSACTION transaction_reads(T) IF tests(C) THEN writes(V) END IF
+        COMMIT TRANSACTION. {
+    A = build_statement(p, AST_TRANSACTION, K.p);
+    A->transaction = *T;
+    VEC_MOVE(A->transaction.tests, C);
+    VEC_MOVE(A->transaction.writes, V);
+}
+%type transaction_reads {struct ast_transaction *}
+transaction_reads(A) ::= lets(V). { A = build_transaction(p, V); }
+transaction_reads(A) ::= lets(V) select(S) SEMICOLON. {
+    A = build_transaction(p, V);
+    A->select = S;
+}
+transaction_reads(A) ::= lets(V) SELECT json_opt(J) distinct_opt(D) selectors(S) SEMICOLON. {
+    A = build_transaction(p, V);
+    VEC_MOVE(A->selectors, S);
+    if (J || D || S == NULL) {
+        parse_error(p, "Without FROM a SELECT can only name references, such as x.a");
+    }
+}
+%type lets {struct vec *}
+lets(A) ::= . { A = arena_new(p->arena, struct vec); }
+lets(A) ::= lets(V) LET ident(N) EQ LPAREN select(S) RPAREN SEMICOLON. {
+    A = V;
+    *VEC_ADD(p, A, struct ast_let) = (struct ast_let){NAME(N), S};
+}
+%type writes {struct vec *}
+writes(A) ::= . { A = arena_new(p->arena, struct vec); }
+writes(A) ::= writes(V) modification(S) SEMICOLON. {
+    A = V;
+    *VEC_ADD(p, A, struct ast_statement *) = S;
+}
+
+%type reference {struct ast_term *}
+reference(A) ::= REFERENCE(N) DOT ident(C). { A = build_field(p, build_column(p, N), C); }
+reference(A) ::= reference(R) DOT ident(F). { A = build_field(p, R, F); }
+reference(A) ::= reference(R) LBRACKET term(T) RBRACKET. {
+    A = build_access(p, R, build_range(p, false, T, NULL));
+}
+%type tests {struct vec *}
+tests(A) ::= test(T). {
+    A = arena_new(p->arena, struct vec);
+    *VEC_ADD(p, A, struct ast_test) = T;
+}
+tests(A) ::= tests(V) AND test(T). {
+    A = V;
+    *VEC_ADD(p, A, struct ast_test) = T;
+}
+%type test {struct ast_test}
+test(A) ::= reference(R) comparison(O) term(T). { A = (struct ast_test){R, O, T, false}; }
+test(A) ::= term(T) comparison(O) reference(R). { A = (struct ast_test){R, O, T, true}; }
+test(A) ::= nullable(R) IS NULL. { A = (struct ast_test){R, AST_OP_EQ, NULL, false}; }
+test(A) ::= nullable(R) IS NOT NULL. { A = (struct ast_test){R, AST_OP_NEQ, NULL, false}; }
+%type nullable {struct ast_term *}
+nullable(A) ::= reference(R). { A = R; }
+nullable(A) ::= ident(N). { A = build_column(p, N); }
 
 /* --- Properties ------------------------------------------------------------------------------- */
 

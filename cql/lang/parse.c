@@ -2,8 +2,8 @@
  * token does not decide.
  *
  * One pass, no token array: looking ahead lexes again from where the lexer stands. A look-ahead
- * reads either two tokens or the type between parentheses, which contains no parenthesis itself, so
- * the whole stays linear in the text. */
+ * reads either three tokens or the type between parentheses, which contains no parenthesis itself,
+ * so the whole stays linear in the text. */
 #include "cql/lang/grammar.h"
 #include "cql/lang/parse_priv.h"
 
@@ -194,6 +194,12 @@ static int parenthesis(const struct lexer *l)
     }
 }
 
+/* After a name: whether `.column` follows, and is no call of a function. */
+static bool column_follows(struct lexer l)
+{
+    return next(&l) == CQL_TOKEN_DOT && parse_is_ident(next(&l)) && next(&l) != CQL_TOKEN_LPAREN;
+}
+
 /* --- Driver ----------------------------------------------------------------------------------- */
 
 static err_t run(struct parse *p, int first_token, struct bytes text)
@@ -214,6 +220,7 @@ static err_t run(struct parse *p, int first_token, struct bytes text)
         grammar_feed(parser, first_token, bytes_of(copy, 0));
     }
     int previous = 0, token;
+    bool in_transaction = false;
     do {
         token = lexer_next(&l, &p->token);
         switch (token) {
@@ -230,7 +237,12 @@ static err_t run(struct parse *p, int first_token, struct bytes text)
                 token = CQL_TOKEN_SPECIAL;
             }
             break;
+        case CQL_TOKEN_TRANSACTION: in_transaction |= previous == CQL_TOKEN_BEGIN; break;
         default: break;
+        }
+        if (in_transaction && previous != CQL_TOKEN_DOT && parse_is_ident(token) &&
+            column_follows(l)) {
+            token = CQL_TOKEN_REFERENCE;
         }
         if (p->trial == NULL && (previous == CQL_TOKEN_JSON || previous == CQL_TOKEN_DISTINCT)) {
             p->trial = p->token.p;

@@ -179,6 +179,7 @@ struct ast_term *build_binary(struct parse *p, char op, struct ast_term *left,
  * operand is NULL. */
 struct ast_term *build_unary(struct parse *p, enum ast_term_kind kind, const uint8_t *from,
                              struct ast_term *operand);
+struct ast_transaction *build_transaction(struct parse *p, struct vec *lets);
 struct ast_term *build_column(struct parse *p, struct bytes token);
 /* Returns of, after `of.` or `of[` was read. The parser then knows that it is inside its
  * subscripts, until one of the two functions below is called. */

@@ -522,6 +522,47 @@ static void print_batch(struct buf *out, const struct ast_batch *s)
     put_text(out, " APPLY BATCH");
 }
 
+static void print_test(struct buf *out, const struct ast_test *t)
+{
+    ast_print_term(out, t->is_value_first ? t->value : t->reference);
+    if (t->value == NULL) {
+        put_text(out, t->op == AST_OP_EQ ? " IS NULL" : " IS NOT NULL");
+        return;
+    }
+    buf_printf(out, " %s ", ast_operator_text(t->op));
+    ast_print_term(out, t->is_value_first ? t->reference : t->value);
+}
+
+static void print_transaction(struct buf *out, const struct ast_transaction *s)
+{
+    put_text(out, "BEGIN TRANSACTION ");
+    for (size_t i = 0; i < s->lets_count; i++) {
+        put_text(out, "LET ");
+        print_name(out, s->lets[i].name);
+        put_text(out, " = (");
+        ast_print(out, s->lets[i].select);
+        put_text(out, "); ");
+    }
+    if (s->select) {
+        ast_print(out, s->select);
+        put_text(out, "; ");
+    } else if (s->selectors_count) {
+        put_text(out, "SELECT ");
+        print_selectors(out, s->selectors, s->selectors_count);
+        put_text(out, "; ");
+    }
+    for (size_t i = 0; i < s->tests_count; i++) {
+        put_text(out, i ? " AND " : "IF ");
+        print_test(out, &s->tests[i]);
+    }
+    put_text(out, s->tests_count ? " THEN " : "");
+    for (size_t i = 0; i < s->writes_count; i++) {
+        ast_print(out, s->writes[i]);
+        put_text(out, "; ");
+    }
+    put_text(out, s->tests_count ? "END IF COMMIT TRANSACTION" : "COMMIT TRANSACTION");
+}
+
 void ast_print(struct buf *out, const struct ast_statement *s)
 {
     switch (s->kind) {
@@ -530,6 +571,7 @@ void ast_print(struct buf *out, const struct ast_statement *s)
     case AST_UPDATE: print_update(out, &s->update); return;
     case AST_DELETE: print_delete(out, &s->delete); return;
     case AST_BATCH: print_batch(out, &s->batch); return;
+    case AST_TRANSACTION: print_transaction(out, &s->transaction); return;
     case AST_USE:
         put_text(out, "USE ");
         print_name(out, s->use);

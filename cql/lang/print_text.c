@@ -42,6 +42,7 @@ const char *ast_statement_text(enum ast_statement_kind kind)
         [AST_UPDATE] = "UPDATE",
         [AST_DELETE] = "DELETE",
         [AST_BATCH] = "BATCH",
+        [AST_TRANSACTION] = "TRANSACTION",
         [AST_USE] = "USE",
         [AST_TRUNCATE] = "TRUNCATE",
         [AST_CREATE_KEYSPACE] = "CREATE KEYSPACE",

@@ -1,6 +1,7 @@
-/* Executes INSERT, UPDATE, DELETE and BATCH that have an IF: says what must be read, judges the
- * conditions on that, and gives the mutation, or the rows by which they failed. Pure: whoever reads
- * and writes sees to it that nothing comes between. */
+/* Executes what is judged in rounds, such as INSERT, UPDATE, DELETE and BATCH that have an IF: says
+ * what must be read, judges the conditions on that, and gives the mutation, or the rows by which
+ * they failed. Here is all that it takes where there is one partition; transaction.h has the rest.
+ * Pure: whoever reads and writes sees to it that nothing comes between. */
 #ifndef CQL_PLAN_CAS_H
 #define CQL_PLAN_CAS_H
 
@@ -8,11 +9,11 @@
 
 struct cas_run;
 
-/* True if any of the parts has an IF: then all of them are one cas_run. */
+/* True if any of the parts needs rounds: then all of them are one cas_run. */
 static inline bool cas_is_wanted(const struct modify_part *parts, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (parts[i].statement->is_conditional)
+        if (parts[i].statement->needs_rounds)
             return true;
     return false;
 }
@@ -23,7 +24,7 @@ static inline bool cas_is_wanted(const struct modify_part *parts, size_t count)
 err_t cas_begin(const struct modify_part *parts, size_t count, enum modify_batch batch,
                 const struct exec_env *env, struct cas_run **run) MUST_USE;
 
-/* The one partition that it is about. */
+/* Its first partition. */
 const struct table *cas_table(const struct cas_run *r);
 struct bytes cas_key(const struct cas_run *r);
 
@@ -46,9 +47,10 @@ struct cas_verdict {
     /* Not applied, and the answer is to show the partition's first row: give what
      * cas_first_command() reads to cas_show_first(). */
     bool wants_first;
-    /* Applied: what to write; its bytes are empty when that is nothing. */
+    /* Applied, by cas_judge(): what to write; its bytes are empty when that is nothing. */
     struct built_mutation mutation;
-    /* The answer, `[applied]` first. Rows are as the protocol has them. */
+    /* The answer. Only that of an IF has columns of its own, `[applied]` first; other rows have
+     * those of their statement. Rows are as the protocol has them. */
     struct column_spec *columns;
     uint16_t columns_count;
     struct buf rows;

@@ -16,7 +16,7 @@ static bool is_slice(enum ast_operator op)
     return op == AST_OP_LT || op == AST_OP_LTE || op == AST_OP_GT || op == AST_OP_GTE;
 }
 
-static err_t check_order(struct compile *c, const struct type *t, enum ast_operator op)
+err_t condition_check_order(struct compile *c, const struct type *t, enum ast_operator op)
 {
     if (is_slice(op))
         TRY(custom_check_order(t, c->fail));
@@ -84,7 +84,7 @@ static err_t compile_element(struct compile *c, const struct ast_condition *ast,
                         BYTES_FMT(r->name));
     struct receiver key = r->type->id == TYPE_LIST ? receiver_index(c, r) : receiver_key(c, r);
     struct receiver value = receiver_value(c, r);
-    TRY(check_order(c, value.type, ast->op));
+    TRY(condition_check_order(c, value.type, ast->op));
     TRY(term_compile(c, ast->element, &key, &out->element));
     return compile_values(c, ast, &value, out);
 }
@@ -101,7 +101,7 @@ static err_t compile_field(struct compile *c, const struct ast_condition *ast,
                         BYTES_FMT(ast->field.text), BYTES_FMT(r->name));
     struct receiver field = receiver_part(c, r, t->params[out->field], "%.*s.%.*s",
                                           BYTES_FMT(r->name), BYTES_FMT(ast->field.text));
-    TRY(check_order(c, field.type, ast->op));
+    TRY(condition_check_order(c, field.type, ast->op));
     return compile_values(c, ast, &field, out);
 }
 
@@ -118,7 +118,7 @@ static err_t compile_one(struct compile *c, const struct table *t, const struct 
     } else if (ast_name_present(ast->field)) {
         TRY(compile_field(c, ast, &r, out));
     } else {
-        TRY(check_order(c, r.type, ast->op));
+        TRY(condition_check_order(c, r.type, ast->op));
         TRY(compile_values(c, ast, &r, out));
     }
     if (out->column->kind == COLUMN_PARTITION_KEY || out->column->kind == COLUMN_CLUSTERING)
@@ -217,14 +217,15 @@ err_t conditions_check(struct compile *c, const struct modify *m)
 
 /* --- Binding ---------------------------------------------------------------------------------- */
 
-static err_t bind_element(const struct condition *c, struct exec_env *env, struct bytes *out)
+err_t condition_eval_element(const struct type *t, const struct term *element, struct exec_env *env,
+                             struct bytes *out)
 {
-    bool is_map = c->column->type->id == TYPE_MAP;
-    TRY(term_eval(c->element, env, out));
+    const char *kind = t->id == TYPE_MAP ? "map" : t->id == TYPE_SET ? "set" : "list";
+    TRY(term_eval(element, env, out));
     if (bytes_is_null(*out) || bytes_is_unset(*out))
         return fail_set(env->fail, ERR_INVALID, "Invalid %s value for %s element access",
-                        bytes_is_null(*out) ? "null" : "unset", is_map ? "map" : "list");
-    if (is_map)
+                        bytes_is_null(*out) ? "null" : "unset", kind);
+    if (t->id != TYPE_LIST)
         return OK;
     if (out->n != 4)
         return fail_set(env->fail, ERR_INVALID, "Invalid null value for list element access");
@@ -288,7 +289,7 @@ err_t condition_bind(const struct condition *c, struct exec_env *env, struct bou
 {
     *out = (struct bound_condition){.condition = c};
     if (c->element)
-        TRY(bind_element(c, env, &out->element));
+        TRY(condition_eval_element(c->column->type, c->element, env, &out->element));
     if (c->in_marker)
         TRY(bind_in_marker(c, env, out));
     else
@@ -308,20 +309,20 @@ err_t condition_bind(const struct condition *c, struct exec_env *env, struct bou
 
 /* --- Judging ---------------------------------------------------------------------------------- */
 
-static struct bytes element_of(const struct bound_condition *b, struct bytes collection)
+struct bytes condition_element_of(const struct type *t, struct bytes collection,
+                                  struct bytes element)
 {
-    const struct type *t = b->condition->column->type;
     struct collection_iter it = collection_iter(t, collection);
     struct bytes key, value;
     if (t->id == TYPE_LIST) {
-        for (int32_t i = value_i32(b->element); collection_next(&it, &value); i--)
+        for (int32_t i = value_i32(element); collection_next(&it, &value); i--)
             if (i == 0)
                 return value;
         return BYTES_NULL;
     }
-    while (collection_next(&it, &key) && collection_next(&it, &value))
-        if (!bytes_is_null(key) && type_compare(t->params[0], key, b->element) == 0)
-            return value;
+    while (collection_next(&it, &key) && (t->id == TYPE_SET || collection_next(&it, &value)))
+        if (!bytes_is_null(key) && type_compare(t->params[0], key, element) == 0)
+            return t->id == TYPE_SET ? key : value;
     return BYTES_NULL;
 }
 
@@ -343,17 +344,9 @@ static bool has_element(const struct condition *c, struct bytes collection, stru
     return false;
 }
 
-/* Does `have`, which is in the row, stand in that relation to a value of the condition. */
-static bool compares(const struct condition *c, struct bytes have, struct bytes value)
+bool condition_order_fits(enum ast_operator op, int order)
 {
-    if (bytes_is_null(value) || bytes_is_null(have)) {
-        bool equal = bytes_is_null(value) && bytes_is_null(have);
-        return c->op == AST_OP_NEQ ? !equal : equal;
-    }
-    if (is_contains(c->op))
-        return has_element(c, have, value);
-    int order = type_compare(c->type, have, value);
-    switch (c->op) {
+    switch (op) {
     case AST_OP_NEQ: return order != 0;
     case AST_OP_LT: return order < 0;
     case AST_OP_LTE: return order <= 0;
@@ -363,6 +356,18 @@ static bool compares(const struct condition *c, struct bytes have, struct bytes 
     }
 }
 
+/* Does `have`, which is in the row, stand in that relation to a value of the condition. */
+static bool compares(const struct condition *c, struct bytes have, struct bytes value)
+{
+    if (bytes_is_null(value) || bytes_is_null(have)) {
+        bool equal = bytes_is_null(value) && bytes_is_null(have);
+        return c->op == AST_OP_NEQ ? !equal : equal;
+    }
+    if (is_contains(c->op))
+        return has_element(c, have, value);
+    return condition_order_fits(c->op, type_compare(c->type, have, value));
+}
+
 err_t condition_judge(const struct bound_condition *b, const struct row_view *v,
                       struct arena *scratch, bool *holds)
 {
@@ -370,7 +375,7 @@ err_t condition_judge(const struct bound_condition *b, const struct row_view *v,
     struct bytes have;
     TRY(row_view_value(v, c->column, scratch, &have));
     if (c->element && !bytes_is_null(have))
-        have = element_of(b, have);
+        have = condition_element_of(c->column->type, have, b->element);
     else if (c->field >= 0 && !bytes_is_null(have))
         have = tuple_field(have, (uint32_t)c->field);
     *holds = false;

@@ -56,4 +56,17 @@ err_t condition_bind(const struct condition *c, struct exec_env *env,
 err_t condition_judge(const struct bound_condition *b, const struct row_view *v,
                       struct arena *scratch, bool *holds) MUST_USE;
 
+/* --- What the IF of a transaction does likewise */
+/* Returns ERR_INVALID if op asks for an order that values of the type lack. */
+err_t condition_check_order(struct compile *c, const struct type *t, enum ast_operator op) MUST_USE;
+/* True if op holds between two values of which type_compare() has said `order`. */
+bool condition_order_fits(enum ast_operator op, int order);
+/* Evaluates the key or index that names an element of a collection of type t. Returns ERR_INVALID
+ * where it can name none. */
+err_t condition_eval_element(const struct type *t, const struct term *element, struct exec_env *env,
+                             struct bytes *out) MUST_USE;
+/* Returns the element that it names, or null. */
+struct bytes condition_element_of(const struct type *t, struct bytes collection,
+                                  struct bytes element);
+
 #endif

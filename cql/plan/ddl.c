@@ -45,15 +45,15 @@ static struct option_map sorted_map(struct arena *a, const struct ast_property *
 /* Far more than there are options and sub-options, and little enough to sort by insertion. */
 #define PROPERTIES_MAX 256
 
-/* Options of Cassandra 6's transactions. Its DESCRIBE prints them for every table and keyspace, so
- * the values that ask for nothing are taken, and *is_void is set. */
+/* Options of Cassandra 6 that tune its own way of ordering transactions. Its DESCRIBE prints them
+ * for every table and keyspace, so the values that ask for nothing are taken, and *is_void is
+ * set. */
 static err_t check_transactional(const struct ast_property *p, bool *is_void, struct fail *fail)
 {
     static const struct {
         const char *name, *value;
     } defaults[] = {{"fast_path", "keyspace"},
                     {"fast_path", "simple"},
-                    {"transactional_mode", "off"},
                     {"transactional_migration_from", "none"}};
     bool is_one = false;
     *is_void = false;
@@ -66,7 +66,8 @@ static err_t check_transactional(const struct ast_property *p, bool *is_void, st
     if (!is_one || *is_void)
         return OK;
     return fail_set(fail, ERR_INVALID,
-                    "Transactions are not implemented yet: %.*s can only have its default",
+                    "%.*s can only have its default: transactions have one path here, and nothing "
+                    "has to migrate",
                     BYTES_FMT(p->name.text));
 }
 

@@ -279,7 +279,7 @@ static err_t check_parts(const struct modify_part *parts, size_t count, enum mod
             return fail_set(env->fail, ERR_INVALID,
                             "Request id must be set on the BATCH rather than on individual "
                             "statements: send it as the payload 'request-id'");
-        ensure(s->kind == STATEMENT_MODIFY || s->kind == STATEMENT_BATCH);
+        ensure(s->kind >= STATEMENT_MODIFY && s->kind <= STATEMENT_TRANSACTION);
         if (parts[i].values_count != s->binds_count)
             return fail_set(
                 env->fail, ERR_INVALID, "%s were %u markers(?) in CQL but %u bound variables",

@@ -4,6 +4,14 @@
 
 #include "cql/types/value.h"
 
+static bool are_transactional(struct modify *const *modifies, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!table_is_transactional(modifies[i]->table))
+            return false;
+    return true;
+}
+
 err_t modify_check_batch(struct modify *const *modifies, size_t count, enum modify_batch batch,
                          bool has_timestamp, struct fail *fail)
 {
@@ -34,7 +42,7 @@ err_t modify_check_batch(struct modify *const *modifies, size_t count, enum modi
                         "Counter and non-counter mutations cannot exist in the same batch");
     if (batch == MODIFY_BATCH_LOGGED && counters)
         return fail_set(fail, ERR_INVALID, "Cannot include a counter statement in a logged batch");
-    if (conditional && several)
+    if (conditional && several && !are_transactional(modifies, count))
         return fail_set(fail, ERR_INVALID, "Batch with conditions cannot span multiple tables");
     return OK;
 }

@@ -8,7 +8,7 @@
 #include "cql/schema/compact.h"
 #include "cql/schema/index.h"
 
-static const struct ast_using *using_of(const struct ast_statement *ast)
+const struct ast_using *modify_using_of(const struct ast_statement *ast)
 {
     switch (ast->kind) {
     case AST_INSERT: return &ast->insert.using;
@@ -235,7 +235,7 @@ static void find_single_row(struct compile *c, struct modify *m)
                       : NULL;
 }
 
-static err_t compile_one(struct compile *c, const struct ast_statement *ast, struct modify **out)
+err_t modify_compile_one(struct compile *c, const struct ast_statement *ast, struct modify **out)
 {
     struct modify *m = arena_new(c->arena, struct modify);
     TRY(statement_find_table(c, table_of(ast), &m->table));
@@ -245,9 +245,9 @@ static err_t compile_one(struct compile *c, const struct ast_statement *ast, str
     m->kind = ast->kind == AST_INSERT   ? MODIFY_INSERT
               : ast->kind == AST_UPDATE ? MODIFY_UPDATE
                                         : MODIFY_DELETE;
-    TRY(compile_using(c, using_of(ast), m));
+    TRY(compile_using(c, modify_using_of(ast), m));
     TRY(conditions_compile(c, ast, m));
-    c->reads_rows = m->conditions != NULL;
+    c->reads_rows = m->conditions || c->transaction;
     switch (m->kind) {
     case MODIFY_INSERT: TRY(compile_insert(c, &ast->insert, m)); break;
     case MODIFY_UPDATE: TRY(compile_update(c, &ast->update, m)); break;
@@ -275,16 +275,17 @@ static err_t compile_batch(struct compile *c, const struct ast_batch *in, struct
     if (in->items_count > UINT16_MAX)
         return fail_set(c->fail, ERR_INVALID, "A batch holds at most %d statements", UINT16_MAX);
     for (size_t i = 0; i < in->items_count; i++) {
-        const struct ast_using *using = using_of(in->items[i]);
+        const struct ast_using *using = modify_using_of(in->items[i]);
         if (using->timeout || ast_name_present(using->consistency) || using->request_id)
             return fail_set(c->fail, ERR_INVALID,
                             "%s must be set on the BATCH rather than on individual statements",
                             using->timeout      ? "Timeout"
                             : using->request_id ? "Request id"
                                                 : "Consistency");
-        TRY(compile_one(c, in->items[i], &s->modifies[i]));
+        TRY(modify_compile_one(c, in->items[i], &s->modifies[i]));
         s->modifies_count++;
         s->is_conditional |= s->modifies[i]->conditions != NULL;
+        s->needs_rounds |= s->is_conditional || table_is_transactional(s->modifies[i]->table);
         s->counts |= s->modifies[i]->table->is_counter;
         s->has_masks |= s->modifies[i]->conditions && s->modifies[i]->table->has_masks;
         if (i == 0)
@@ -318,11 +319,12 @@ err_t modify_compile(struct compile *c, const struct ast_statement *ast, struct 
         return compile_batch(c, &ast->batch, s);
     s->kind = STATEMENT_MODIFY;
     s->modifies = arena_array(c->arena, struct modify *, 1);
-    TRY(compile_one(c, ast, &s->modifies[0]));
+    TRY(modify_compile_one(c, ast, &s->modifies[0]));
     s->modifies_count = 1;
     s->is_conditional = s->modifies[0]->conditions != NULL;
     s->table = s->modifies[0]->table;
+    s->needs_rounds = s->is_conditional || table_is_transactional(s->table);
     s->counts = s->table->is_counter;
     s->has_masks = s->is_conditional && s->table->has_masks;
-    return statement_compile_using(c, s->table, using_of(ast), s);
+    return statement_compile_using(c, s->table, modify_using_of(ast), s);
 }

@@ -8,14 +8,19 @@
 #include "cql/data/counter.h"
 #include "cql/data/reconcile.h"
 
+err_t modify_refuse_bytes(struct exec_env *env)
+{
+    return fail_set(env->fail, ERR_INVALID, "The statement changes more than %zu bytes",
+                    MODIFY_BYTES_MAX);
+}
+
 err_t modify_changes_add(struct modify_changes *l, struct exec_env *env,
                          const struct modify_change *change)
 {
     l->bytes +=
         64 + change->pk.n + change->lower.n + change->upper.n + change->ck.n + change->body.n;
     if (l->bytes > MODIFY_BYTES_MAX)
-        return fail_set(env->fail, ERR_INVALID, "The statement changes more than %zu bytes",
-                        MODIFY_BYTES_MAX);
+        return modify_refuse_bytes(env);
     if (l->count == l->cap) {
         size_t cap = l->cap ? l->cap * 2 : 2;
         struct modify_change *items = arena_alloc(env->arena, cap * sizeof *items);

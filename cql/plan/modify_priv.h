@@ -71,6 +71,11 @@ struct modify {
 err_t modify_compile(struct compile *c, const struct ast_statement *ast,
                      struct statement *s) MUST_USE;
 
+/* Compiles one INSERT, UPDATE or DELETE, but for what of its USING is the whole request's. */
+err_t modify_compile_one(struct compile *c, const struct ast_statement *ast,
+                         struct modify **out) MUST_USE;
+const struct ast_using *modify_using_of(const struct ast_statement *ast);
+
 /* --- modify_json.c */
 /* Compiles INSERT … JSON by way of an INSERT of all columns, which compile_insert() compiles. */
 err_t modify_compile_json(struct compile *c, const struct ast_insert *in, struct modify *m,
@@ -149,6 +154,7 @@ struct work {
     struct exec_env env; /* with the values of this part */
     int64_t timestamp;
     int32_t ttl;
+    bool is_timed; /* set in rounds only: the statement says its timestamp */
     struct bytes *keys;
     size_t keys_count;
     struct bytes *cks;      /* rows; NULL when no row is meant */
@@ -189,6 +195,8 @@ struct modify_changes {
     size_t count, cap;
     size_t bytes; /* of all of them, about */
 };
+/* Says that a request changes more than MODIFY_BYTES_MAX. */
+err_t modify_refuse_bytes(struct exec_env *env) MUST_USE;
 /* Appends a change. Returns ERR_INVALID when one request makes too many. */
 err_t modify_changes_add(struct modify_changes *l, struct exec_env *env,
                          const struct modify_change *change) MUST_USE;

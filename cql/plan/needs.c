@@ -4,7 +4,7 @@
 #include "cql/plan/needs.h"
 
 #include "cql/plan/condition.h"
-#include "cql/plan/modify_priv.h"
+#include "cql/plan/transaction_priv.h"
 #include "cql/plan/type_resolve.h"
 #include "cql/schema/index.h"
 
@@ -183,6 +183,17 @@ static err_t need_modify(const struct check *c, const struct statement *s)
         TRY(need_views(c, s->modifies[i]->table));
     }
     return need_called(c, s);
+}
+
+/* Values that are compared, or copied into other rows, are the real ones. */
+static err_t need_transaction(const struct check *c, const struct statement *s)
+{
+    for (uint16_t i = 0; i < s->selects_count; i++) {
+        TRY(need_select(c, s->selects[i]));
+        if (i < s->transaction->lets_count && s->transaction->unmasks[i])
+            TRY(need_table(c, PERMISSION_UNMASK, s->selects[i]->table));
+    }
+    return need_modify(c, s);
 }
 
 /* --- Schema ----------------------------------------------------------------------------------- */
@@ -554,6 +565,7 @@ static err_t check(const struct check *c, const struct statement *s)
     case STATEMENT_SELECT: return need_select(c, s);
     case STATEMENT_MODIFY:
     case STATEMENT_BATCH: return need_modify(c, s);
+    case STATEMENT_TRANSACTION: return need_transaction(c, s);
     case STATEMENT_TRUNCATE: return need_table(c, PERMISSION_MODIFY, s->table);
     case STATEMENT_DDL: return check_schema(c, s->ast);
     case STATEMENT_ACCESS: return check_access(c, s->ast);
@@ -580,8 +592,8 @@ bool needs_masks(const struct statement *s, const struct asker *who)
     arena_init(&a, 512);
     struct check c = {.who = who, .schema = s->schema, .arena = &a};
     bool sees = s->table == NULL || sees_values(&c, s->table);
-    for (uint16_t i = 0; s->table == NULL && i < s->modifies_count; i++)
-        sees &= sees_values(&c, s->modifies[i]->table);
+    for (size_t i = 0; s->table == NULL && i < statement_tables_count(s); i++)
+        sees &= !statement_table(s, i)->has_masks || sees_values(&c, statement_table(s, i));
     arena_free(&a);
     return !sees;
 }

@@ -97,6 +97,10 @@ static err_t check(const struct modify_part *parts, size_t count, int64_t age_us
         const struct statement *s = parts[i].statement;
         if (s->is_conditional)
             return fail_set(env->fail, ERR_INVALID, "REQUEST_ID for IF is not implemented yet");
+        if (s->needs_rounds)
+            return fail_set(
+                env->fail, ERR_INVALID,
+                "REQUEST_ID for tables with a transactional_mode is not implemented yet");
         for (uint16_t k = 0; k < s->modifies_count; k++)
             TRY(check_modify(s->modifies[k], age_us, env));
     }

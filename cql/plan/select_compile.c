@@ -430,6 +430,17 @@ static err_t compile_where(struct compile *c, const struct ast_select *ast, bool
     return restrict_compile(c, &in, &q->where);
 }
 
+/* In the mode `full` all that was acknowledged is on a majority, and a partition is read as SERIAL
+ * reads it, whatever level was asked for. */
+static void find_level(const struct select *q, struct statement *s)
+{
+    const struct table *t = s->base ? s->base->table : q->table;
+    if (t->options.transactional_mode != TRANSACTIONAL_FULL)
+        return;
+    bool is_one = !s->base && !q->where->is_key_range && !q->where->pk_has_in && !q->ann;
+    s->consistency = is_one ? CL_SERIAL : CL_QUORUM;
+}
+
 err_t select_compile(struct compile *c, const struct ast_statement *statement, struct statement *s)
 {
     const struct ast_select *ast = &statement->select;
@@ -470,5 +481,8 @@ err_t select_compile(struct compile *c, const struct ast_statement *statement, s
     find_fast_paths(c, q);
     TRY(masks_compile(q->table, c->arena, &q->masks, c->fail));
     s->has_masks = q->masks != NULL;
-    return q->table->is_view ? select_view_compile(c, s) : OK;
+    if (q->table->is_view)
+        TRY(select_view_compile(c, s));
+    find_level(q, s);
+    return OK;
 }

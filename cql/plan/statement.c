@@ -8,6 +8,7 @@
 #include "cql/plan/needs.h"
 #include "cql/plan/select_priv.h"
 #include "cql/plan/statement_priv.h"
+#include "cql/plan/transaction_priv.h"
 
 #include "cql/lang/parse.h"
 #include "cql/types/value.h"
@@ -37,12 +38,18 @@ static bool same_table(const struct table *a, const struct table *b)
     return a == b || (a && b && memcmp(&a->id, &b->id, sizeof a->id) == 0);
 }
 
+const struct table *statement_table(const struct statement *s, size_t index)
+{
+    return index < s->modifies_count ? s->modifies[index]->table
+                                     : s->selects[index - s->modifies_count]->table;
+}
+
 bool statement_same_tables(const struct statement *a, const struct statement *b)
 {
-    if (!same_table(a->table, b->table) || a->modifies_count != b->modifies_count)
+    if (!same_table(a->table, b->table) || statement_tables_count(a) != statement_tables_count(b))
         return false;
-    for (uint16_t i = 0; i < a->modifies_count; i++)
-        if (!same_table(a->modifies[i]->table, b->modifies[i]->table))
+    for (size_t i = 0; i < statement_tables_count(a); i++)
+        if (!same_table(statement_table(a, i), statement_table(b, i)))
             return false;
     return true;
 }
@@ -61,10 +68,10 @@ bool statement_fits(const struct statement *s, const struct schema *schema)
         return false;
     if (s->table && !table_fits(s, s->table, schema))
         return false;
-    for (uint16_t i = 0; i < s->modifies_count; i++)
-        if (!table_fits(s, s->modifies[i]->table, schema))
+    for (size_t i = 0; i < statement_tables_count(s); i++)
+        if (!table_fits(s, statement_table(s, i), schema))
             return false;
-    return s->table || s->modifies_count;
+    return s->table || statement_tables_count(s);
 }
 
 err_t statement_find_table(struct compile *c, const struct ast_qualified_name *name,
@@ -185,6 +192,24 @@ static void find_pk_binds(struct compile *c, struct statement *s)
     }
 }
 
+static bool is_qualified(const struct ast_statement *ast);
+
+static bool are_qualified(struct ast_statement *const *items, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!is_qualified(items[i]))
+            return false;
+    return true;
+}
+
+static bool is_all_qualified(const struct ast_transaction *t)
+{
+    for (size_t i = 0; i < t->lets_count; i++)
+        if (!is_qualified(t->lets[i].select))
+            return false;
+    return (!t->select || is_qualified(t->select)) && are_qualified(t->writes, t->writes_count);
+}
+
 /* As Cassandra's QualifiedStatement: of schema statements it says no. */
 static bool is_qualified(const struct ast_statement *ast)
 {
@@ -194,11 +219,8 @@ static bool is_qualified(const struct ast_statement *ast)
     case AST_UPDATE: return ast_name_present(ast->update.table.keyspace);
     case AST_DELETE: return ast_name_present(ast->delete.table.keyspace);
     case AST_TRUNCATE: return ast_name_present(ast->truncate.keyspace);
-    case AST_BATCH:
-        for (size_t i = 0; i < ast->batch.items_count; i++)
-            if (!is_qualified(ast->batch.items[i]))
-                return false;
-        return true;
+    case AST_BATCH: return are_qualified(ast->batch.items, ast->batch.items_count);
+    case AST_TRANSACTION: return is_all_qualified(&ast->transaction);
     default: return false;
     }
 }
@@ -221,6 +243,7 @@ static err_t compile_kind(struct compile *c, struct statement *s)
     case AST_UPDATE:
     case AST_DELETE:
     case AST_BATCH: return modify_compile(c, s->ast, s);
+    case AST_TRANSACTION: return transaction_compile(c, s->ast, s);
     case AST_USE: return compile_use(c, s);
     case AST_TRUNCATE:
         s->kind = STATEMENT_TRUNCATE;

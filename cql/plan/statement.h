@@ -6,6 +6,7 @@
  *             wants no more → select_finish()
  *   INSERT, UPDATE, DELETE, BATCH   modify_begin() → [reads it needs first, modify_reads()] →
  *                                   modify_build() → mutations
+ *   TRANSACTION, and those of them that need rounds   cas_begin() → transaction_judge()
  *   DDL, TRUNCATE   ddl.h → new schema + event;  DESCRIBE: describe.h → rows;  USE: the keyspace
  *   about roles     access_change.h → new roles, or rows
  * What its user must be permitted says needs.h.
@@ -32,6 +33,7 @@ enum statement_kind {
     STATEMENT_SELECT,
     STATEMENT_MODIFY,
     STATEMENT_BATCH,
+    STATEMENT_TRANSACTION,
     STATEMENT_USE,
     STATEMENT_TRUNCATE,
     STATEMENT_DDL,
@@ -51,7 +53,7 @@ struct statement {
     uint64_t serial;
     enum statement_kind kind;
     struct schema *schema; /* reference held */
-    /* SELECT, MODIFY, TRUNCATE; a BATCH's when all of one table, else NULL */
+    /* SELECT, MODIFY, TRUNCATE; a BATCH's or TRANSACTION's when all of one table, else NULL */
     const struct table *table;
     /* In order of appearance; repeated :x occupy a slot each, as Cassandra does */
     struct column_spec *binds;
@@ -59,7 +61,7 @@ struct statement {
     /* v4+: which binds form the partition key in order; NULL when not all do */
     uint16_t *pk_bind_indexes;
     uint16_t pk_bind_count;
-    struct column_spec *result; /* SELECT */
+    struct column_spec *result; /* SELECT, TRANSACTION */
     uint16_t result_count;
     bool result_wildcard; /* SELECT *: metadata depends on the table's columns */
     /* USING CONSISTENCY and USING TIMEOUT of the text win over the protocol's. */
@@ -68,6 +70,7 @@ struct statement {
     struct term *timeout;         /* NULL; a duration literal or marker */
     struct term *request_id;      /* NULL; see request_id.h */
     bool is_conditional;          /* INSERT, UPDATE, DELETE or a BATCH of them has an IF */
+    bool needs_rounds;            /* so, or it is a TRANSACTION, or writes a table that has them */
     bool counts;                  /* it changes a table with counters */
     bool has_masks;               /* it shows, or may show, columns that are masked */
     /* Lives in arena (DDL, DESCRIBE, USE, TRUNCATE work from it) */
@@ -85,10 +88,14 @@ struct statement {
     struct select *select;
     /* Of a SELECT from a materialized view: the one of its base table; a reference. */
     struct statement *base;
-    struct modify **modifies; /* MODIFY: one; BATCH: each */
+    struct modify **modifies; /* MODIFY: one; BATCH, TRANSACTION: each */
     uint16_t modifies_count;
     enum { BATCH_LOGGED, BATCH_UNLOGGED, BATCH_COUNTER } batch_type;
     struct term *batch_timestamp;
+    /* TRANSACTION: its LETs and its SELECT, which are never referenced by themselves. */
+    const struct statement **selects;
+    uint16_t selects_count;
+    const struct transaction *transaction; /* transaction_priv.h */
 };
 
 /* Parses and compiles a statement; *out has one reference. keyspace is the session's or the
@@ -101,6 +108,12 @@ err_t statement_compile(struct bytes text, struct schema *schema, struct bytes k
                         struct fail *fail) MUST_USE;
 struct statement *statement_ref(struct statement *s);
 void statement_unref(struct statement *s);
+/* These give the tables of the parts of a MODIFY, BATCH or TRANSACTION, one for each part. */
+static inline size_t statement_tables_count(const struct statement *s)
+{
+    return (size_t)s->modifies_count + s->selects_count;
+}
+const struct table *statement_table(const struct statement *s, size_t index);
 /* True if both read or write the same tables. A table that was dropped and made anew is another
  * one. */
 bool statement_same_tables(const struct statement *a, const struct statement *b);

@@ -1,6 +1,7 @@
 /* Compiling terms and evaluating them. See term.h; assignability is in term_assign.c, literals in
  * term_literal.c, calls in term_call.c. Recursion is bounded by the depth of the syntax tree. */
 #include "cql/plan/term_priv.h"
+#include "cql/plan/transaction_priv.h"
 #include "cql/plan/type_resolve.h"
 
 #include "cql/types/value.h"
@@ -401,6 +402,11 @@ err_t term_compile(struct compile *c, const struct ast_term *t, const struct rec
     case AST_TERM_BINARY:
     case AST_TERM_NEGATE:
     case AST_TERM_CAST: return compile_call(c, t, r, out);
+    case AST_TERM_FIELD:
+    case AST_TERM_ELEMENT:
+        if (c->transaction && !c->selecting)
+            return transaction_compile_value(c, t, r, out);
+        break;
     default: break;
     }
     return fail_set(c->fail, ERR_INVALID, "%.*s cannot be used as a value",

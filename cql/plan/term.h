@@ -36,8 +36,11 @@ struct compile {
     const struct column **bind_columns;
     /* Within a select clause: columns are terms too, and lists have a type by themselves */
     bool selecting;
-    /* The statement has an IF, and so reads its rows: columns may be added to */
+    /* The statement has an IF or is in a transaction, and so reads its rows: columns may be added
+     * to */
     bool reads_rows;
+    /* NULL, or the transaction whose LETs values may refer to */
+    struct transaction *transaction;
     /* The WHERE is that of a materialized view: indexes forbid nothing */
     bool of_view;
     /* calls already resolved, so that nested ones take linear time; map_free() at the end */

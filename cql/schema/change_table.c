@@ -297,6 +297,25 @@ static void add_columns(struct schema *next, struct table *t, const struct schem
     }
 }
 
+/* What is decided in rounds has one value, on the replicas themselves. */
+static err_t check_transactional(const struct table *t, struct fail *fail)
+{
+    const struct option_map *extensions = &t->options.extensions;
+    if (transactional_mode_read(extensions) == TRANSACTIONAL_OFF)
+        return OK;
+    const char *what = t->is_counter                                  ? "Counters"
+                       : option_map_get_str(extensions, "siblings").p ? "Siblings"
+                       : sloppy_quorum_read(extensions)               ? "Sloppy quorums"
+                                                                      : NULL;
+    if (what)
+        return fail_set(fail, ERR_INVALID, "%s are not supported with Accord for table %.*s.%.*s",
+                        what, BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+    if (t->is_system)
+        return fail_set(fail, ERR_INVALID, "Cannot enable accord on system tables (%.*s.%.*s)",
+                        BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+    return OK;
+}
+
 static err_t create_table(const struct schema *s, struct schema *next,
                           const struct schema_table_def *def, const struct schema_env *env,
                           struct fail *fail)
@@ -331,6 +350,7 @@ static err_t create_table(const struct schema *s, struct schema *next,
     add_columns(next, t, def);
     change_add_dense_value(next, t);
     TRY(siblings_apply(a, &def->with, t, fail));
+    TRY(check_transactional(t, fail));
     schema_add_table(next, t);
     return OK;
 }
@@ -647,6 +667,7 @@ static err_t alter_options(struct schema *next, struct table *t,
     }
     TRY(table_options_apply(&next->arena, with, false, &t->options, fail));
     TRY(siblings_apply(&next->arena, with, t, fail));
+    TRY(check_transactional(t, fail));
     return t->is_counter ? check_counter_options(&t->options, fail) : OK;
 }
 

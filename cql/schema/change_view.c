@@ -26,6 +26,12 @@ static err_t check_own_options(const struct schema_properties *with, struct fail
                             "Option '%s' is one of tables: a materialized view has what its base "
                             "table holds",
                             names[i]);
+    const struct schema_property *mode = properties_find(with, "transactional_mode");
+    if (mode && !bytes_equal_nocase(mode->text, bytes_str("off")))
+        return fail_set(
+            fail, ERR_CONFIG,
+            "Option 'transactional_mode' is one of tables: a materialized view has what "
+            "its base table holds");
     return OK;
 }
 

@@ -323,6 +323,7 @@ static void put_extensions(const struct option_map *m, struct buf *out)
             bytes_equal_str(m->items[i].key, "auto_repair") ||
             bytes_equal_str(m->items[i].key, "lost_writes") ||
             bytes_equal_str(m->items[i].key, "siblings") ||
+            bytes_equal_str(m->items[i].key, "transactional_mode") ||
             bytes_equal_str(m->items[i].key, "sloppy_quorum"))
             continue;
         buf_put_str(out, separator);
@@ -391,6 +392,11 @@ static void table_options(const struct table *t, bool is_view, struct buf *out)
     put_siblings(t, out);
     if (o->sloppy_quorum)
         put_bool("sloppy_quorum", true, out);
+    if (o->transactional_mode != TRANSACTIONAL_OFF) {
+        put_text("transactional_mode", bytes_str(transactional_mode_name(o->transactional_mode)),
+                 out);
+        put_text("transactional_migration_from", bytes_str("none"), out);
+    }
     put_text("speculative_retry", o->speculative_retry, out);
     put_tombstone_gc(&o->extensions, out);
 }

@@ -194,3 +194,27 @@ void sloppy_quorum_write(struct arena *a, struct option_map *extensions, bool is
     else
         option_map_del(extensions, bytes_str("sloppy_quorum"));
 }
+
+const char *transactional_mode_name(unsigned mode)
+{
+    static const char *const names[] = {"off", "mixed_reads", "full"};
+    return mode <= TRANSACTIONAL_FULL ? names[mode] : NULL;
+}
+
+/* The extension's bytes: format version 1, the mode. */
+enum transactional_mode transactional_mode_read(const struct option_map *extensions)
+{
+    struct bytes v = option_map_get_str(extensions, "transactional_mode");
+    bool is_known = v.n == 2 && v.p[0] == 1 && v.p[1] <= TRANSACTIONAL_FULL;
+    return is_known ? (enum transactional_mode)v.p[1] : TRANSACTIONAL_OFF;
+}
+
+void transactional_mode_write(struct arena *a, struct option_map *extensions,
+                              enum transactional_mode mode)
+{
+    uint8_t v[2] = {1, (uint8_t)mode};
+    if (mode == TRANSACTIONAL_OFF)
+        option_map_del(extensions, bytes_str("transactional_mode"));
+    else
+        option_map_put(a, extensions, bytes_str("transactional_mode"), bytes_of(v, sizeof v));
+}

@@ -539,6 +539,25 @@ static err_t sloppy_quorum_option(struct arena *a, const struct schema_propertie
     return OK;
 }
 
+/* --- Cassandra 6's: transactional_mode -------------------------------------------------------- */
+
+static err_t transactional_mode_option(struct arena *a, const struct schema_properties *p,
+                                       struct option_map *extensions, struct fail *fail)
+{
+    struct bytes text;
+    TRY(properties_text(p, "transactional_mode", &text, fail));
+    for (unsigned mode = 0; text.p && transactional_mode_name(mode); mode++)
+        if (bytes_equal_nocase(text, bytes_str(transactional_mode_name(mode)))) {
+            transactional_mode_write(a, extensions, (enum transactional_mode)mode);
+            return OK;
+        }
+    return text.p ? fail_set(fail, ERR_CONFIG,
+                             "Invalid value %.*s for option 'transactional_mode': only 'off', "
+                             "'mixed_reads' and 'full' are allowed",
+                             BYTES_FMT(text))
+                  : OK;
+}
+
 /* --- All together ----------------------------------------------------------------------------- */
 
 static err_t read_repair_option(const struct schema_properties *p, struct bytes *value,
@@ -603,6 +622,7 @@ err_t table_options_apply(struct arena *a, const struct schema_properties *p, bo
     TRY(auto_repair_option(a, p, &o->extensions, fail));
     TRY(lost_writes_option(a, p, &o->extensions, fail));
     TRY(sloppy_quorum_option(a, p, &o->extensions, fail));
+    TRY(transactional_mode_option(a, p, &o->extensions, fail));
     if (is_new && !has_bloom)
         o->bloom_filter_fp_chance = compaction_is_leveled(&o->compaction) ? 0.1 : 0.01;
     return OK;
@@ -633,6 +653,7 @@ static err_t check_names(const struct schema_properties *p, struct fail *fail)
                                         "lost_writes",
                                         "siblings",
                                         "sloppy_quorum",
+                                        "transactional_mode",
                                         "id",
                                         "tombstone_gc"};
     for (size_t i = 0; i < p->count; i++) {

@@ -636,6 +636,7 @@ void schema_derive_table(struct table *t, struct arena *a)
     t->options.auto_repair = auto_repair_read(&t->options.extensions);
     t->options.lost_writes = lost_writes_read(&t->options.extensions);
     t->options.sloppy_quorum = sloppy_quorum_read(&t->options.extensions);
+    t->options.transactional_mode = transactional_mode_read(&t->options.extensions);
     siblings_read(t);
     t->options.speculative = retry_policy_read(t->options.speculative_retry);
 }
@@ -710,6 +711,7 @@ void schema_seal_table(struct schema *s, const struct table *from)
         (t->options.sloppy_quorum ? SCHEMA_HAS_SLOPPY : 0) | (t->has_masks ? SCHEMA_HAS_MASKS : 0) |
         (!t->is_system && (t->has_forms || has_element_forms(t)) ? SCHEMA_HAS_FORMS : 0) |
         (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
+        (table_is_transactional(t) ? SCHEMA_HAS_TRANSACTIONS : 0) |
         (t->notes.count ? SCHEMA_HAS_NOTES : 0) | (has_classes(t) ? SCHEMA_HAS_CLASSES : 0);
     if (!t->is_system) {
         struct buf field = {0}, text = {0};

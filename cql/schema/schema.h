@@ -104,6 +104,11 @@ struct auto_repair_option {
  * extensions as "lost_writes" only where it is not `warn`. */
 enum lost_writes { LOST_WRITES_WARN, LOST_WRITES_COUNT, LOST_WRITES_LOG };
 
+/* Says whether a table takes part in transactions. In both modes all its writes go through rounds;
+ * in `full` reads of partitions are SERIAL, too. It is kept in extensions as "transactional_mode"
+ * only where it is not `off`. */
+enum transactional_mode { TRANSACTIONAL_OFF, TRANSACTIONAL_MIXED_READS, TRANSACTIONAL_FULL };
+
 /* speculative_retry, as read from its text. MIN and MAX are of a percentile and a fixed delay. */
 enum retry_kind { RETRY_NEVER, RETRY_ALWAYS, RETRY_FIXED, RETRY_PERCENTILE, RETRY_MIN, RETRY_MAX };
 struct retry_policy {
@@ -130,10 +135,11 @@ struct table_options {
     int32_t gc_grace_seconds;            /* * */
     int32_t memtable_flush_period_in_ms; /* * */
     int32_t min_index_interval, max_index_interval;
-    struct tombstone_gc tombstone_gc;      /* * read from extensions */
-    struct auto_repair_option auto_repair; /* * read from extensions */
-    struct retry_policy speculative;       /* * read from speculative_retry */
-    enum lost_writes lost_writes;          /* * read from extensions */
+    struct tombstone_gc tombstone_gc;           /* * read from extensions */
+    struct auto_repair_option auto_repair;      /* * read from extensions */
+    struct retry_policy speculative;            /* * read from speculative_retry */
+    enum lost_writes lost_writes;               /* * read from extensions */
+    enum transactional_mode transactional_mode; /* * read from extensions */
     /* * Other nodes may keep a write for replicas that are down, and that counts for a quorum
      * (server/coord/sloppy.c). Our own, too, and in extensions only where it is true. */
     bool sloppy_quorum;
@@ -194,6 +200,11 @@ struct table {
     /* Encoded optional fields of a newer version, which are kept as they are. */
     struct bytes extra;
 };
+
+static inline bool table_is_transactional(const struct table *t)
+{
+    return t->options.transactional_mode != TRANSACTIONAL_OFF;
+}
 
 struct user_type {
     struct bytes keyspace, name;
@@ -304,6 +315,7 @@ struct keyspace {
 #define SCHEMA_HAS_TRUNCATED       (1u << 23) /* a built-in table that was truncated */
 #define SCHEMA_HAS_NOTES           (1u << 24) /* comments, labels or constraints: notes.h */
 #define SCHEMA_HAS_CLASSES         (1u << 25) /* a custom type, or an index of words */
+#define SCHEMA_HAS_TRANSACTIONS    (1u << 30) /* a table whose transactional_mode is not off */
 
 struct schema {
     /* Atomic. */

@@ -87,6 +87,11 @@ const char *lost_writes_name(unsigned mode);
 /* Read sloppy_quorum out of extensions, and write it back. */
 bool sloppy_quorum_read(const struct option_map *extensions);
 void sloppy_quorum_write(struct arena *a, struct option_map *extensions, bool is_sloppy);
+/* Read transactional_mode out of extensions, and write it back. Returns NULL for no mode. */
+enum transactional_mode transactional_mode_read(const struct option_map *extensions);
+void transactional_mode_write(struct arena *a, struct option_map *extensions,
+                              enum transactional_mode mode);
+const char *transactional_mode_name(unsigned mode);
 /* Marks the columns of t that keep siblings, as its extensions say. */
 void siblings_read(struct table *t);
 /* Appends their names, parted by commas. Returns false if there are none. */

@@ -383,6 +383,7 @@ static uint32_t bound_of(const struct config_values *v, const char *name)
 static void set_clients(const struct config_values *v, struct config *c)
 {
     enum { PREPARED_BYTES = 4096 };
+    c->limits.refuses_transactions = config_number(v, "accord.enabled") == 0;
     c->limits.prepared_max =
         (uint32_t)(config_number(v, "prepared_statements_cache_size") / PREPARED_BYTES);
     c->connections_max = bound_of(v, "native_transport_max_concurrent_connections");

@@ -99,6 +99,7 @@ static void set_kind(struct entry *e, enum ast_statement_kind kind)
         K(UPDATE, "UPDATE", "DML"),
         K(DELETE, "DELETE", "DML"),
         K(BATCH, "BATCH", "DML"),
+        K(TRANSACTION, "TRANSACTION", "TRANSACTION"),
         K(USE, "USE_KEYSPACE", "OTHER"),
         K(TRUNCATE, "TRUNCATE", "DDL"),
         K(CREATE_KEYSPACE, "CREATE_KEYSPACE", "DDL"),
@@ -242,6 +243,17 @@ static void put_batch(struct request *r)
     }
 }
 
+/* A transaction of several tables has one line, under the first keyspace that is audited. */
+static void put_transaction(struct request *r, struct entry *e)
+{
+    for (size_t i = 0; i < statement_tables_count(r->statement); i++) {
+        e->keyspace = statement_table(r->statement, i)->keyspace;
+        if (!is_filtered(&r->host->audit->keyspaces, e->keyspace))
+            break;
+    }
+    put_line(r, e, BYTES_NULL);
+}
+
 void audit_request(struct request *r, uint8_t opcode)
 {
     struct entry e = {0};
@@ -264,5 +276,8 @@ void audit_request(struct request *r, uint8_t opcode)
         e.type = "PREPARE_STATEMENT";
         e.category = "PREPARE";
     }
-    put_line(r, &e, BYTES_NULL);
+    if (r->statement && r->statement->kind == STATEMENT_TRANSACTION && r->statement->table == NULL)
+        put_transaction(r, &e);
+    else
+        put_line(r, &e, BYTES_NULL);
 }

@@ -57,7 +57,7 @@ err_t authorize_slow(struct request *r, const struct statement *s, struct bytes 
         memset(x->allowed, 0, sizeof x->allowed);
     x->allowed_epoch = v->epoch;
     /* What others name depends on the session's keyspace. */
-    if (s->kind <= STATEMENT_BATCH)
+    if (s->kind <= STATEMENT_TRANSACTION)
         x->allowed[s->serial % SESSION_ALLOWED] = s->serial;
     return OK;
 }

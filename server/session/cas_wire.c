@@ -1,6 +1,7 @@
 /* See cas_wire.h. */
 #include "server/session/cas_wire.h"
 
+#include "cql/base/md5.h"
 #include "server/cluster/features.h"
 #include "server/session/session_priv.h"
 
@@ -24,6 +25,26 @@ static struct bytes get_value(struct cur *c)
     if (kind == VALUE_UNSET)
         return bytes_unset();
     return kind == VALUE_NULL ? BYTES_NULL : cur_take(c, kind - VALUE_BYTES);
+}
+
+/* Sums up what must be the same where it is judged, of an operation on transactional tables: its
+ * partitions, and the columns that its client is told. Returns false for any other one. */
+static bool sum_up(const struct cas_run *run, const struct statement *first, uint8_t sum[16])
+{
+    const struct transaction_partition *p;
+    size_t count = transaction_partitions(run, &p);
+    struct buf all = {0};
+    if (count == 0 || (count == 1 && !table_is_transactional(p->table)))
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        buf_put(&all, p[i].table->id.b, sizeof p[i].table->id.b);
+        buf_varint(&all, p[i].table->incarnation);
+        buf_lstr(&all, p[i].key);
+    }
+    result_put_specs(&all, first->result, first->result_count, PROTOCOL_VERSION_MAX);
+    md5(buf_bytes(&all), sum);
+    buf_free(&all);
+    return true;
 }
 
 void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc)
@@ -52,6 +73,9 @@ void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc)
         for (uint16_t k = 0; k < parts[i].values_count; k++)
             put_value(out, parts[i].values[k]);
     }
+    uint8_t sum[16];
+    if (sum_up(c->run, parts[0].statement, sum))
+        buf_put(out, sum, sizeof sum);
 }
 
 /* Drivers prepare their statements on every node, so it is mostly there. */
@@ -80,8 +104,8 @@ static err_t take_part(struct session_host *h, struct cur *in, enum modify_batch
         return ERR_CORRUPT;
     TRY(find_statement(h, keyspace, text, c, &s));
     c->statements[c->statements_count++] = s;
-    bool is_part =
-        s->kind == STATEMENT_MODIFY || (s->kind == STATEMENT_BATCH && batch == MODIFY_ALONE);
+    bool is_whole = s->kind == STATEMENT_BATCH || s->kind == STATEMENT_TRANSACTION;
+    bool is_part = s->kind == STATEMENT_MODIFY || (is_whole && batch == MODIFY_ALONE);
     if (!is_part || s->counts || s->binds_count != count)
         return ERR_CORRUPT;
     struct bytes *values = arena_array(&c->memory, struct bytes, count + 1);
@@ -89,6 +113,16 @@ static err_t take_part(struct session_host *h, struct cur *in, enum modify_batch
         values[i] = get_value(in);
     *part = (struct modify_part){s, values, (uint16_t)count};
     return cur_ok(in) ? OK : ERR_CORRUPT;
+}
+
+static bool has_partition(const struct message_cas *c)
+{
+    const struct transaction_partition *p;
+    size_t count = transaction_partitions(c->run, &p);
+    for (size_t i = 0; i < count; i++)
+        if (p[i].table == c->table && bytes_equal(p[i].key, c->key))
+            return true;
+    return false;
 }
 
 static err_t take_update(struct session_host *h, struct cur *in, enum modify_batch batch,
@@ -104,14 +138,16 @@ static err_t take_update(struct session_host *h, struct cur *in, enum modify_bat
     c->statements = arena_array(&c->memory, struct statement *, count);
     for (uint64_t i = 0; i < count; i++)
         TRY(take_part(h, in, batch, c, &parts[i]));
-    if (!cur_at_end(in) || !cas_is_wanted(parts, count))
+    uint8_t own[16];
+    struct bytes sum = cur_take(in, cur_left(in));
+    if ((sum.n && sum.n != sizeof own) || (sum.n == 0 && !cas_is_wanted(parts, count)))
         return ERR_CORRUPT;
     env->values = parts[0].values;
     env->values_count = parts[0].values_count;
     if (cas_begin(parts, count, batch, env, &c->run) != OK)
         return ERR_NOT_FOUND;
-    bool is_same = cas_table(c->run) == c->table && bytes_equal(cas_key(c->run), c->key);
-    return is_same ? OK : ERR_NOT_FOUND;
+    size_t own_bytes = sum_up(c->run, parts[0].statement, own) ? sizeof own : 0;
+    return has_partition(c) && bytes_equal(sum, bytes_of(own, own_bytes)) ? OK : ERR_NOT_FOUND;
 }
 
 err_t cas_take(struct session_host *h, struct bytes b, struct message_cas *c)

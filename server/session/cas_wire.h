@@ -4,7 +4,8 @@
  *   operation = token be64, flags u8 (1: a read), serial u8, commit u8, protocol version u8,
  *               batch u8, datacenter of the client's node lstr, table id 16 bytes,
  *               incarnation varint, key lstr; of an update also now_s zigzag, timestamp zigzag,
- *               count varint, (keyspace value, text lstr, count varint, value *) *
+ *               count varint, (keyspace value, text lstr, count varint, value *) *, and with
+ *               transactional tables 16 bytes that sum up its partitions and columns
  *   value     = 0: null, 1: unset, or its length + 2 as a varint and its bytes
  *   outcome   = kind u8 (0 an answer, 1 late, 2 refused), then
  *               columns be16, rows be32, specs lstr, rows to the end; stage u8 and, if there

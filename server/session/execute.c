@@ -157,10 +157,7 @@ void execute_select_respond(struct request *r)
         return;
     buf_reserve(out, r->rows.n + 256);
     buf_be32(out, RESULT_ROWS);
-    const uint8_t *changed = r->metadata_changed ? r->metadata_id : NULL;
-    result_put_metadata(out, r->statement, r->version,
-                        r->skip_metadata && !changed ? METADATA_NO_METADATA : 0, paging_state,
-                        changed);
+    execute_put_metadata(r, paging_state, out);
     buf_be32(out, count);
     buf_put_bytes(out, buf_bytes(&r->rows));
     request_end_response(r, out, at);
@@ -265,6 +262,8 @@ static err_t select_start(struct request *r, const struct query_params *p)
     }
     if (__builtin_expect(level_is_serial(r->consistency) && !c->is_range, 0)) {
         r->measured = LATENCY_CAS_READ;
+        if (table_is_transactional(c->table))
+            r->consistency = CL_SERIAL;
         select_search_nothing(r->run);
         if (execute_needs_barrier(r, c))
             return execute_barrier(r, c);
@@ -557,7 +556,8 @@ static void execute(struct request *r, const struct query_params *p, struct byte
     switch (r->statement->kind) {
     case STATEMENT_SELECT: select_execute(r, p); return;
     case STATEMENT_MODIFY:
-    case STATEMENT_BATCH: execute_modify(r, p); return;
+    case STATEMENT_BATCH:
+    case STATEMENT_TRANSACTION: execute_modify(r, p); return;
     case STATEMENT_USE: use_execute(r); return;
     case STATEMENT_TRUNCATE:
     case STATEMENT_DDL: execute_change(r, guardrails_rewrite(r, text), keyspace); return;

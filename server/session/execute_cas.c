@@ -1,10 +1,12 @@
-/* Statements with an IF, from compiled statement to response: both levels are judged here, all else
- * happens in the shard of this node that owns the token (server/paxos). */
+/* What is judged in rounds, from compiled statement to response: transactions, statements with an
+ * IF, and plain writes of transactional tables. Levels and guardrails are judged here, all else
+ * happens in the shard of this node that owns the first partition's token (server/paxos). */
 #include "cql/data/consistency.h"
 #include "cql/lang/parse.h"
 #include "cql/schema/rounds.h"
 #include "server/coord/outcome.h"
 #include "server/session/denylist.h"
+#include "server/session/guardrails.h"
 #include "server/session/session_priv.h"
 
 enum { CAS_ARENA_BYTES = 4096 };
@@ -44,16 +46,40 @@ static err_t check_replicas(const struct message_cas *c, const struct replicas *
     return level_check(c->commit, all, up, true, fail);
 }
 
-static err_t check_levels(struct request *r, const struct message_cas *c)
+/* Transactional tables have one order in all datacenters, and in `full` a majority has all that was
+ * acknowledged. Only an IF on other tables takes the levels as they come. */
+static void choose_levels(const struct request *r, struct message_cas *c)
 {
-    const struct table *t = c->table;
+    const struct transaction_partition *p;
+    size_t count = transaction_partitions(c->run, &p);
+    enum transactional_mode mode = TRANSACTIONAL_OFF;
+    for (size_t i = 0; i < count; i++)
+        if (p[i].table->options.transactional_mode > mode)
+            mode = p[i].table->options.transactional_mode;
+    if (mode == TRANSACTIONAL_OFF)
+        return;
+    if (level_is_serial(c->serial) || r->cas_kind != CAS_OF_IF)
+        c->serial = CL_SERIAL;
+    if (mode == TRANSACTIONAL_FULL || level_is_serial(c->commit))
+        c->commit = CL_QUORUM;
+    if (!transaction_may_write(c->run))
+        c->commit = CL_ANY;
+}
+
+static err_t check_partition(struct request *r, const struct transaction_partition *p)
+{
+    const struct table *t = p->table;
     struct replicas all;
+    if (__builtin_expect(r->host->denylist != NULL, 0))
+        TRY(p->is_written ? denylist_cas(r, t, p->key) : denylist_read(r, &p->command));
     if (table_is_local(t))
         return fail_set(&r->fail, ERR_UNAUTHORIZED, "%.*s keyspace is not user-modifiable.",
                         BYTES_FMT(t->keyspace));
-    TRY(check_kinds(c, t->ks, &r->fail));
-    replicas_of(&r->host->coord, t->ks, c->token, &all);
-    return check_replicas(c, &all, &r->fail);
+    if (p->is_written && r->cas_kind == CAS_OF_TRANSACTION)
+        TRY(guardrails_disks(r, p));
+    TRY(check_kinds(r->cas, t->ks, &r->fail));
+    replicas_of(&r->host->coord, t->ks, p->token, &all);
+    return check_replicas(r->cas, &all, &r->fail);
 }
 
 /* --- The request ------------------------------------------------------------------------------ */
@@ -74,12 +100,12 @@ static void send(struct request *r)
 }
 
 /* The first operation of a keyspace that needs votes makes the table for them. */
-static void make_rounds_table(struct request *r)
+static void make_rounds_table(struct request *r, struct bytes keyspace)
 {
     struct message_change *m = arena_new(&r->arena, struct message_change);
     struct buf text = buf_in(&r->arena);
     buf_put_str(&text, "CREATE TABLE IF NOT EXISTS ");
-    cql_quote_identifier(&text, r->cas->table->keyspace);
+    cql_quote_identifier(&text, keyspace);
     buf_put_str(&text, "." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
     m->head = (struct message){.sender = &r->sender,
                                .from = r->host->shard,
@@ -87,7 +113,7 @@ static void make_rounds_table(struct request *r)
                                .verb = VERB_CHANGE,
                                .needs_reply = true};
     m->text = buf_bytes(&text);
-    m->keyspace = r->cas->table->keyspace;
+    m->keyspace = keyspace;
     m->arena = &r->arena;
     m->fail.arena = &r->arena;
     m->warnings = buf_in(&r->arena);
@@ -97,27 +123,36 @@ static void make_rounds_table(struct request *r)
     message_push(r->host->out, &m->head);
 }
 
-static bool has_rounds_table(const struct request *r)
+/* Returns the first table of the operation whose keyspace has no table for votes, or NULL. */
+static const struct table *without_rounds(const struct request *r)
 {
-    return rounds_of(r->host->schema, r->cas->table->keyspace) != NULL;
+    const struct transaction_partition *p;
+    size_t count = transaction_partitions(r->cas->run, &p);
+    for (size_t i = 0; i < count; i++)
+        if (rounds_of(r->host->schema, p[i].table->keyspace) == NULL)
+            return p[i].table;
+    return NULL;
 }
 
-/* Where there is one replica nobody votes. */
-static bool needs_rounds_table(const struct request *r)
+/* Nobody votes on one partition that has one replica. */
+static bool is_judged_alone(const struct request *r)
 {
     const struct session_host *h = r->host;
-    const struct message_cas *c = r->cas;
+    const struct transaction_partition *p;
     struct replicas all;
-    if (view_is_alone(h->coord.view) || has_rounds_table(r))
+    if (transaction_partitions(r->cas->run, &p) > 1)
         return false;
-    replicas_of(&h->coord, c->table->ks, c->token, &all);
-    return !cas_sole_replica(&all);
+    if (view_is_alone(h->coord.view))
+        return true;
+    replicas_of(&h->coord, p->table->ks, p->token, &all);
+    return cas_sole_replica(&all) != NULL;
 }
 
 static void send_or_prepare(struct request *r)
 {
-    if (needs_rounds_table(r))
-        make_rounds_table(r);
+    const struct table *t = without_rounds(r);
+    if (t && !is_judged_alone(r))
+        make_rounds_table(r, t->keyspace);
     else
         send(r);
 }
@@ -126,8 +161,12 @@ static void take_rounds_table(struct request *r, struct message *m)
 {
     r->refs--;
     if (m->err == OK && !r->answered) {
+        const struct table *t = without_rounds(r);
         r->deadline.us = r->host->now.mono.us + r->host->limits->write_timeout_us;
-        send(r);
+        if (t && !bytes_equal(t->keyspace, r->change->keyspace))
+            make_rounds_table(r, t->keyspace);
+        else
+            send(r);
         return;
     }
     if (m->err != OK) {
@@ -150,30 +189,62 @@ static struct message_cas *new_message(struct request *r, uint16_t serial)
     return c;
 }
 
+/* A plain write is built here once for nothing, where there may be something to say of it: so it
+ * meets the guardrails and warnings of any other write. One that needs rows cannot be. */
+static err_t look_at_write(struct request *r, const struct modify_part *parts, size_t count,
+                           enum modify_batch batch, uint16_t serial)
+{
+    const struct read_command *reads;
+    struct built_mutation *built;
+    bool is_watched = guardrails_watch_writes(r);
+    if (r->cas_kind != CAS_OF_PLAIN)
+        return is_watched ? guardrails_write(r, serial) : OK;
+    if (!is_watched && count == 1 && parts[0].statement->modifies_count == 1)
+        return OK;
+    TRY(modify_begin(parts, count, batch, &r->env, &r->modify));
+    if (is_watched)
+        TRY(guardrails_write(r, serial));
+    return modify_reads(r->modify, &reads) ? OK : modify_build(r->modify, &built, &count);
+}
+
+static bool has_transactional_table(const struct modify_part *parts)
+{
+    return table_is_transactional(statement_table(parts[0].statement, 0));
+}
+
 static err_t begin(struct request *r, const struct modify_part *parts, size_t count,
                    enum modify_batch batch, uint16_t serial)
 {
+    struct session_host *h = r->host;
+    if (r->cas_kind == CAS_OF_TRANSACTION && h->limits->refuses_transactions)
+        return fail_set(&r->fail, ERR_INVALID,
+                        "Accord transactions are disabled. (See accord.enabled in cassandra.yaml)");
+    if (r->cas_kind != CAS_OF_IF || has_transactional_table(parts)) /* not the driver's */
+        r->env.timestamp_us = timestamps_next(&h->timestamps, h->now);
+    TRY(look_at_write(r, parts, count, batch, serial));
     struct message_cas *c = new_message(r, serial);
     struct exec_env env = r->env;
     env.arena = &c->memory;
     env.fail = &c->fail;
     env.warnings = NULL;
+    env.guard = NULL;
     err_t err = cas_begin(parts, count, batch, &env, &c->run);
     if (err != OK) {
         r->fail = c->fail;
         return err;
     }
-    c->table = cas_table(c->run);
-    c->key = cas_key(c->run);
-    c->token = token_of_key(c->key);
-    if (__builtin_expect(r->host->denylist != NULL, 0))
-        TRY(denylist_cas(r, c->table, c->key));
-    TRY(check_levels(r, c));
     c->parts =
         memcpy(arena_array(&c->memory, struct modify_part, count), parts, count * sizeof *parts);
     c->parts_count = count;
     c->batch = batch;
-    send_or_prepare(r);
+    choose_levels(r, c);
+    const struct transaction_partition *p;
+    size_t partitions = transaction_partitions(c->run, &p);
+    for (size_t i = 0; i < partitions; i++)
+        TRY(check_partition(r, &p[i]));
+    if (partitions > 1)
+        return fail_set(&r->fail, ERR_INVALID,
+                        "Transactions of several partitions are not built yet");
     return OK;
 }
 
@@ -229,52 +300,113 @@ struct coord_whole execute_whole(struct request *r, const struct read_command *c
         .decided = r->cas ? r->cas->decided : COORD_NOTHING_DECIDED};
 }
 
-void execute_cas(struct request *r, const struct modify_part *parts, size_t count,
-                 enum modify_batch batch, uint16_t serial)
-{
-    r->kind = REQUEST_CAS;
-    r->measured = LATENCY_CAS_WRITE;
-    err_t err = begin(r, parts, count, batch, serial);
-    if (err != OK)
-        execute_fail(r, err);
-}
-
-/* The columns come with every answer, as they depend on it; nobody was told them before. */
-static void respond(struct request *r)
+/* The columns of an IF come with every answer: they depend on it, so nobody was told them. */
+static void put_columns(const struct request *r, struct buf *out)
 {
     const struct cas_verdict *v = &r->cas->verdict;
-    size_t at;
-    struct buf *out = request_begin_response(r, OPCODE_RESULT, &at);
-    if (out == NULL)
+    if (r->cas_kind == CAS_OF_TRANSACTION) {
+        execute_put_metadata(r, BYTES_NULL, out);
         return;
-    buf_be32(out, RESULT_ROWS);
+    }
     buf_be32(out, METADATA_GLOBAL_SPEC);
     buf_be32(out, v->columns_count);
     if (bytes_is_null(r->cas->specs))
         result_put_specs(out, v->columns, v->columns_count, r->version);
     else
         buf_put_bytes(out, r->cas->specs);
+}
+
+static void respond(struct request *r)
+{
+    const struct cas_verdict *v = &r->cas->verdict;
+    size_t at;
+    if (r->cas_kind == CAS_OF_PLAIN ||
+        (r->cas_kind == CAS_OF_TRANSACTION && r->statement->result_count == 0)) {
+        execute_respond_void(r);
+        return;
+    }
+    struct buf *out = request_begin_response(r, OPCODE_RESULT, &at);
+    if (out == NULL)
+        return;
+    buf_be32(out, RESULT_ROWS);
+    put_columns(r, out);
     buf_be32(out, v->rows_count);
     buf_put_bytes(out, buf_bytes(&v->rows));
     request_end_response(r, out, at);
 }
 
+/* An empty IN has left nothing to ask anybody. */
+static void judge_nothing(struct request *r)
+{
+    struct session_host *h = r->host;
+    struct message_cas *c = r->cas;
+    struct cas_moment m = {h->now, &h->random, &h->timeuuid, &c->answer};
+    err_t err = transaction_judge(c->run, &m, NULL, NULL, &c->verdict);
+    if (err == OK) {
+        respond(r);
+    } else {
+        r->fail = c->fail;
+        request_fail(r, err);
+    }
+    execute_finish(r);
+}
+
+static enum cas_kind kind_of(const struct modify_part *parts, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (parts[i].statement->is_conditional)
+            return CAS_OF_IF;
+    return parts[0].statement->kind == STATEMENT_TRANSACTION ? CAS_OF_TRANSACTION : CAS_OF_PLAIN;
+}
+
+void execute_cas(struct request *r, const struct modify_part *parts, size_t count,
+                 enum modify_batch batch, uint16_t serial)
+{
+    const struct transaction_partition *p;
+    r->kind = REQUEST_CAS;
+    r->cas_kind = (uint8_t)kind_of(parts, count);
+    if (r->cas_kind != CAS_OF_PLAIN)
+        r->measured = r->statement && r->statement->modifies_count == 0 ? LATENCY_CAS_READ
+                                                                        : LATENCY_CAS_WRITE;
+    err_t err = begin(r, parts, count, batch, serial);
+    if (err != OK) {
+        execute_fail(r, err);
+    } else if (transaction_partitions(r->cas->run, &p) == 0) {
+        judge_nothing(r);
+    } else {
+        r->cas->table = p->table;
+        r->cas->key = p->key;
+        r->cas->token = p->token;
+        send_or_prepare(r);
+    }
+}
+
+/* Returns the type by which drivers decide whether they try a late write again. */
+static const char *late_type(const struct request *r, enum cas_stage stage)
+{
+    bool is_logged = r->cas_kind == CAS_OF_PLAIN && strcmp(r->write_type, "BATCH") == 0;
+    if (stage == CAS_COMMIT_LATE)
+        return r->cas_kind == CAS_OF_PLAIN ? r->write_type : "SIMPLE";
+    return is_logged && stage == CAS_NOTHING_DONE ? "BATCH_LOG" : "CAS";
+}
+
 /* What a client is told whose operation has no known end, or a late one. */
 static err_t tell_late(struct request *r, enum cas_stage stage, uint16_t contentions)
 {
-    bool is_decided = stage == CAS_COMMIT_LATE, is_unknown = stage == CAS_UNKNOWN;
+    const struct message_cas *c = r->cas;
+    bool writes = transaction_may_write(c->run);
     r->host->counters.timeouts++;
-    r->fail.consistency = is_decided ? r->cas->commit : r->cas->serial;
-    r->fail.required = level_block_for(r->fail.consistency, &r->cas->table->ks->replication,
+    r->fail.consistency = writes && stage == CAS_COMMIT_LATE ? c->commit : c->serial;
+    r->fail.required = level_block_for(r->fail.consistency, &cas_table(c->run)->ks->replication,
                                        r->host->topology->local_dc);
     r->fail.failures_count = contentions;
     r->fail.received = 0;
-    r->fail.write_type = is_decided ? "SIMPLE" : "CAS";
-    if (is_unknown)
+    r->fail.write_type = late_type(r, stage);
+    if (writes && stage == CAS_UNKNOWN)
         return fail_set(
             &r->fail, ERR_CAS_WRITE_UNKNOWN,
             "CAS operation result is unknown - proposal accepted by 0 but not a quorum.");
-    return fail_set(&r->fail, ERR_WRITE_TIMEOUT,
+    return fail_set(&r->fail, writes ? ERR_WRITE_TIMEOUT : ERR_READ_TIMEOUT,
                     "Operation timed out - received only 0 responses.");
 }
 
@@ -286,8 +418,9 @@ void execute_cas_reply(struct request *r, struct message *m)
         return;
     }
     r->refs--;
-    if (m->err == ERR_STALE_EPOCH && !r->answered && !has_rounds_table(r)) {
-        make_rounds_table(r); /* the range gets more replicas, be it that others know it first */
+    if (m->err == ERR_STALE_EPOCH && !r->answered && without_rounds(r)) {
+        /* The range gets more replicas, be it that others know it first. */
+        make_rounds_table(r, without_rounds(r)->keyspace);
         return;
     }
     if (m->err == OK) {

@@ -183,31 +183,17 @@ static void modify_step(struct request *r)
         execute_finish(r);
 }
 
-/* True if the write may not be, and has been refused. */
-static bool is_refused(struct request *r, uint16_t serial_consistency)
-{
-    const struct session_host *h = r->host;
-    bool may_be =
-        guardrails_any(r) || h->coord.view->has_full_disks || h->schema->marks & SCHEMA_HAS_INDEXES;
-    if (__builtin_expect(!may_be, 1))
-        return false;
-    err_t err = guardrails_write(r, serial_consistency);
-    if (err != OK)
-        execute_fail(r, err);
-    return err != OK;
-}
-
 static void modify_execute(struct request *r, const struct modify_part *parts, size_t count,
                            enum modify_batch batch, uint16_t serial_consistency)
 {
     r->kind = REQUEST_WRITE;
     err_t err = modify_begin(parts, count, batch, &r->env, &r->modify);
+    if (err == OK && __builtin_expect(guardrails_watch_writes(r), 0))
+        err = guardrails_write(r, serial_consistency);
     if (err != OK) {
         execute_fail(r, err);
         return;
     }
-    if (is_refused(r, serial_consistency))
-        return;
     /* A batch without conditions is not refused at a serial level: it needs as many replicas. */
     if (__builtin_expect(r->measured == LATENCY_BATCH, 0) && level_is_serial(r->consistency))
         r->consistency = r->consistency == CL_SERIAL ? CL_QUORUM : CL_LOCAL_QUORUM;
@@ -330,12 +316,10 @@ void execute_batch(struct request *r, const struct request_batch *b)
     r->env.request_id = r->request_id;
     if (err != OK)
         execute_fail(r, err);
-    else if (__builtin_expect(cas_is_wanted(parts, b->count), 0)) {
-        if (!is_refused(r, b->params.serial_consistency))
-            execute_cas(r, parts, b->count, kind, b->params.serial_consistency);
-    } else {
+    else if (__builtin_expect(cas_is_wanted(parts, b->count), 0))
+        execute_cas(r, parts, b->count, kind, b->params.serial_consistency);
+    else
         modify_execute(r, parts, b->count, kind, b->params.serial_consistency);
-    }
 }
 
 void execute_modify(struct request *r, const struct query_params *p)
@@ -358,10 +342,8 @@ void execute_modify(struct request *r, const struct query_params *p)
     struct modify_part part = {
         .statement = s, .values = r->env.values, .values_count = r->env.values_count};
     r->env.request_id = r->request_id;
-    if (__builtin_expect(cas_is_wanted(&part, 1), 0)) {
-        if (!is_refused(r, p->serial_consistency))
-            execute_cas(r, &part, 1, MODIFY_ALONE, p->serial_consistency);
-    } else {
+    if (__builtin_expect(cas_is_wanted(&part, 1), 0))
+        execute_cas(r, &part, 1, MODIFY_ALONE, p->serial_consistency);
+    else
         modify_execute(r, &part, 1, MODIFY_ALONE, p->serial_consistency);
-    }
 }

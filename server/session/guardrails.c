@@ -450,6 +450,10 @@ err_t guardrails_check(struct request *r, const struct statement *s, struct byte
     const struct ast_statement *a = s->ast;
     switch (a->kind) {
     case AST_SELECT: return check_select(r, s);
+    case AST_TRANSACTION:
+        for (uint16_t i = 0; i < s->selects_count; i++)
+            TRY(check_select(r, s->selects[i]));
+        return OK;
     case AST_BATCH:
         for (size_t i = 0; i < a->batch.items_count; i++)
             TRY(check_data(r, a->batch.items[i]));

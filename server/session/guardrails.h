@@ -67,6 +67,9 @@ struct bytes guardrails_rewrite(struct request *r, struct bytes text);
  * guardrails_write() has what it builds looked at, too. */
 err_t guardrails_read(struct request *r, const struct read_command *c, int32_t page_size) MUST_USE;
 err_t guardrails_write(struct request *r, uint16_t serial_consistency) MUST_USE;
+/* Refuses, or warns of, a write of a transaction to replicas whose disks are full. */
+struct transaction_partition;
+err_t guardrails_disks(struct request *r, const struct transaction_partition *p) MUST_USE;
 /* … for the rows of an answer. */
 err_t guardrails_rows(struct request *r, const struct read_command *c) MUST_USE;
 /* Warns r's client if its read took many bytes from a replica, and words the failure of one that

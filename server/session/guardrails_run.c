@@ -244,6 +244,13 @@ static err_t check_disks(struct request *r, const struct table *t, struct token 
     return OK;
 }
 
+err_t guardrails_disks(struct request *r, const struct transaction_partition *p)
+{
+    const struct session_access *a = r->host->access;
+    bool holds = r->host->coord.view->has_full_disks && a && a->guardrails && guardrails_hold(r);
+    return holds ? check_disks(r, p->table, p->token) : OK;
+}
+
 /* exec_env.guard */
 static err_t guard_mutation(void *ctx, const struct table *t, struct bytes mutation, bool is_timed)
 {

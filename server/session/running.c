@@ -3,12 +3,16 @@
 
 static const char *kind_name(const struct statement *s)
 {
-    static const char *const names[] = {
-        [STATEMENT_SELECT] = "SELECT",     [STATEMENT_MODIFY] = "MODIFY",
-        [STATEMENT_BATCH] = "BATCH",       [STATEMENT_USE] = "USE",
-        [STATEMENT_TRUNCATE] = "TRUNCATE", [STATEMENT_DDL] = "SCHEMA CHANGE",
-        [STATEMENT_DESCRIBE] = "DESCRIBE", [STATEMENT_ACCESS] = "ROLE CHANGE",
-        [STATEMENT_ACCESS_LIST] = "LIST"};
+    static const char *const names[] = {[STATEMENT_SELECT] = "SELECT",
+                                        [STATEMENT_MODIFY] = "MODIFY",
+                                        [STATEMENT_BATCH] = "BATCH",
+                                        [STATEMENT_USE] = "USE",
+                                        [STATEMENT_TRUNCATE] = "TRUNCATE",
+                                        [STATEMENT_DDL] = "SCHEMA CHANGE",
+                                        [STATEMENT_DESCRIBE] = "DESCRIBE",
+                                        [STATEMENT_ACCESS] = "ROLE CHANGE",
+                                        [STATEMENT_TRANSACTION] = "TRANSACTION",
+                                        [STATEMENT_ACCESS_LIST] = "LIST"};
     return names[s->kind];
 }
 

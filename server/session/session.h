@@ -37,6 +37,7 @@ struct session_limits {
     int64_t read_timeout_us, range_timeout_us, write_timeout_us, truncate_timeout_us,
         request_timeout_us;
     int64_t cas_timeout_us;     /* cas_contention_timeout; 0: Cassandra's */
+    bool refuses_transactions;  /* accord.enabled is false */
     int64_t counter_timeout_us; /* of updates of counters */
     int64_t idle_timeout_us;    /* native_transport_idle_timeout; 0: never */
     int64_t slow_us;            /* slow_query_log_timeout; 0: nothing is slow */

@@ -144,6 +144,9 @@ enum request_kind {
     REQUEST_TRACE /* the session's own: writes rows of a trace, answers nobody */
 };
 
+/* Why a request goes through rounds, which decides how it is answered. */
+enum cas_kind { CAS_OF_IF, CAS_OF_TRANSACTION, CAS_OF_PLAIN };
+
 /* One request in flight. Requests are pooled, and their arenas keep a chunk, so that the next one
  * allocates nothing. */
 struct request {
@@ -182,7 +185,8 @@ struct request {
     size_t modify_read; /* index of the read being answered */
     struct buf modify_result;
     const char *write_type;
-    struct message_cas *cas; /* of a statement with an IF; NULL else */
+    struct message_cas *cas; /* of what goes through rounds; NULL else */
+    uint8_t cas_kind;        /* enum cas_kind */
     bool has_lost;           /* it is counted: see loss.c */
     bool is_whole;           /* what is read is to come in one piece */
     bool is_looking;         /* cas is out on behalf of the read that is under way */
@@ -426,6 +430,13 @@ static inline bool guardrails_any(const struct request *r)
     return __builtin_expect(r->session->guarded, 0) && r->host->access->guardrails &&
            r->host->access->guardrails->any;
 }
+/* False if guardrails_write() has nothing to look at. */
+static inline bool guardrails_watch_writes(const struct request *r)
+{
+    const struct session_host *h = r->host;
+    return guardrails_any(r) || h->coord.view->has_full_disks ||
+           h->schema->marks & SCHEMA_HAS_INDEXES;
+}
 
 /* authorize.c */
 /* What refusals tell those who try Cassandra's ways back in. */
@@ -463,6 +474,15 @@ void describe_execute(struct request *r, const struct query_params *p, struct by
 /* result.c */
 void result_put_metadata(struct buf *out, const struct statement *s, uint8_t version,
                          uint32_t flags, struct bytes paging_state, const uint8_t *new_metadata_id);
+/* Appends the metadata of the rows of r's statement, as far as its client lacks it. */
+static inline void execute_put_metadata(const struct request *r, struct bytes paging_state,
+                                        struct buf *out)
+{
+    const uint8_t *changed = r->metadata_changed ? r->metadata_id : NULL;
+    result_put_metadata(out, r->statement, r->version,
+                        r->skip_metadata && !changed ? METADATA_NO_METADATA : 0, paging_state,
+                        changed);
+}
 void result_put_prepared(struct buf *out, const struct prepared_form *f, uint8_t version);
 void result_put_specs(struct buf *out, const struct column_spec *specs, uint16_t count,
                       uint8_t version);

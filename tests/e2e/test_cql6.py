@@ -111,7 +111,7 @@ def test_what_cassandra_6_describes_can_be_run(cql):
     cql.execute("CREATE TABLE t (k int PRIMARY KEY, j text CHECK JSON) WITH fast_path = 'keyspace' "
                 "AND transactional_mode = 'off' AND transactional_migration_from = 'none'")
     refused(cql, 'not a valid JSON', "INSERT INTO t (k, j) VALUES (1, '{')")
-    refused(cql, 'transactional_mode', "ALTER TABLE t WITH transactional_mode = 'full'")
+    refused(cql, 'migration', "ALTER TABLE t WITH transactional_migration_from = 'off'")
     refused(cql, 'fast_path', "ALTER TABLE t WITH fast_path = {'size': 2}")
 
 

@@ -444,10 +444,10 @@ class Runner:
 
 
 def comparable(text):
-    """Without the lines that are only for the reader, and the warning that a function will not
-    run."""
-    return '\n'.join(x for x in text.split('\n') if not x.startswith('# ')
-                     and not (x.startswith('warning: ') and 'but calls of it fail' in x))
+    """Without the lines that are only for the reader, the warning that a function will not run,
+    and Cassandra 6's against preparing a transaction."""
+    return '\n'.join(x for x in text.split('\n') if not x.startswith('# ') and not (
+        x.startswith('warning: ') and ('but calls of it fail' in x or 'should be avoided' in x)))
 
 
 def read_out(path):

@@ -21,7 +21,8 @@ def address():
         yield server.host, server.port
 
 
-@pytest.mark.parametrize('path', sorted(HERE.glob('*.cql')), ids=lambda p: p.stem)
+@pytest.mark.parametrize('path', sorted(HERE.glob('*.cql')) + sorted(
+    HERE.glob('cassandra6/*_errors.cql')), ids=lambda p: p.stem)
 def test_golden(address, path):
     passed, failed, report = run.compare([path], *address,
                                          run.expected_failures(HERE / 'expected_failures.txt'))

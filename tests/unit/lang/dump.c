@@ -324,6 +324,26 @@ static void dump_data(struct buf *out, const struct ast_statement *s)
     }
 }
 
+static void dump_transaction(struct buf *out, const struct ast_transaction *t)
+{
+    for (size_t i = 0; i < t->lets_count; i++) {
+        dump_name(out, t->lets[i].name);
+        dump_statement(out, t->lets[i].select);
+    }
+    if (t->select) {
+        dump_statement(out, t->select);
+    }
+    dump_selectors(out, t->selectors, t->selectors_count);
+    for (size_t i = 0; i < t->tests_count; i++) {
+        buf_printf(out, "test%d first%d ", (int)t->tests[i].op, t->tests[i].is_value_first);
+        dump_term(out, t->tests[i].reference);
+        dump_term(out, t->tests[i].value);
+    }
+    for (size_t i = 0; i < t->writes_count; i++) {
+        dump_statement(out, t->writes[i]);
+    }
+}
+
 static void dump_tables(struct buf *out, const struct ast_statement *s)
 {
     if (s->kind == AST_CREATE_TABLE) {
@@ -515,6 +535,7 @@ void dump_statement(struct buf *out, const struct ast_statement *s)
     case AST_UPDATE:
     case AST_DELETE:
     case AST_BATCH: dump_data(out, s); break;
+    case AST_TRANSACTION: dump_transaction(out, &s->transaction); break;
     case AST_CREATE_TABLE:
     case AST_ALTER_TABLE:
     case AST_CREATE_TYPE:

@@ -101,8 +101,8 @@ static void test_the_whole_message(void **state)
          "line 1:17 mismatched input 'SELECT' expecting EOF (SELECT a FROM t; [SELECT])"},
         {"SELECT a FROM t WHERE a<>1",
          "line 1:24 no viable alternative at input '>' (...a FROM t WHERE a<[>]...)"},
-        {"BEGIN TRANSACTION SELECT * FROM t; COMMIT TRANSACTION",
-         "Transactions (BEGIN TRANSACTION) are not implemented yet"},
+        {"BEGIN TRANSACTION SELECT *; COMMIT TRANSACTION",
+         "Without FROM a SELECT can only name references, such as x.a"},
         {"DESC FULL", "line 0:-1 mismatched input '<EOF>' expecting K_SCHEMA"},
         /* On one line, whatever the statement is on. */
         {"CREATE TABLE k.t (\n  id int PRIMARY KEY,\n  at timestamp NULL NOT);",

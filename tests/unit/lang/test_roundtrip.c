@@ -20,7 +20,18 @@ static const char *const rules[][2] = {
     {"statement",
      "$select | $select | $insert | $update | $delete | $batch | USE $name | TRUNCATE $table | "
      "$keyspace | $tables "
-     "| $tables | $types | $indexes | $views | $functions | $roles | $grants | $describe | $six"},
+     "| $tables | $types | $indexes | $views | $functions | $roles | $grants | $describe | $six | "
+     "$txn"},
+    {"txn", "BEGIN TRANSACTION $let? $let? $answer? $write? $write? COMMIT TRANSACTION | "
+            "BEGIN TRANSACTION $let $answer? IF $test& THEN $write? END IF COMMIT TRANSACTION"},
+    {"let", "LET x = ( SELECT * FROM t ) ; | LET $new = ( $select ) ;"},
+    {"answer", "SELECT x . a ; | SELECT $ref, ; | $select ;"},
+    {"ref", "x . a | $new . $name | $name . $new | $ref . $name | $ref [ $literal ]"},
+    {"test", "x IS NULL | $new IS NOT NULL | $ref IS NULL | $ref $op $term | $literal $op $ref"},
+    {"write",
+     "DELETE FROM t WHERE a = 1 ; | $insert ; | $update ; | $delete ; | INSERT INTO $table "
+     "( a , b ) VALUES ( $term , $ref ) ; | UPDATE $table SET a = $ref , b -= $ref , c [ 1 "
+     "] = $ref , d . e = $ref WHERE k = 1 ;"},
     {"six",
      "LIST SUPERUSERS | COMMENT ON $noted IS 'it''s' | SECURITY LABEL $provider? ON $noted IS NULL "
      "| "
@@ -31,7 +42,7 @@ static const char *const rules[][2] = {
      "| "
      "CREATE GENERATED ROLE WITH GENERATED PASSWORD | ALTER USER $new WITH GENERATED PASSWORD"},
     {"new", "a | between | check | column | comment | comments | field | for | generated | indexes "
-            "| label | labels | security | superusers | transaction"},
+            "| label | labels | security | superusers | transaction | let | then | end | commit"},
     {"noted",
      "KEYSPACE $name | TABLE $table | COLUMN $table . $name | TYPE $utype | FIELD $new . $new"},
     {"provider", "FOR $new"},
