@@ -69,6 +69,7 @@ def test_what_cql_refuses_is_what_it_lists(make_node):
         CREATE TABLE counts (id int PRIMARY KEY, n counter);
         CREATE TABLE compact (id int PRIMARY KEY, n int) WITH COMPACT STORAGE;
         CREATE TABLE carts (id int PRIMARY KEY, n int) WITH siblings = 'n';
+        CREATE TABLE accounts (id int PRIMARY KEY, n int) WITH transactional_mode = 'full';
         CREATE TABLE based (id int PRIMARY KEY, n int);
         CREATE MATERIALIZED VIEW v AS SELECT * FROM based WHERE id IS NOT NULL AND n IS NOT NULL
             PRIMARY KEY (n, id);
