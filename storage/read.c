@@ -9,7 +9,7 @@
 #include "storage/read_ranges.h"
 #include "storage/store_priv.h"
 
-enum { SOURCES_MAX = 3, RANGE_OP_BYTES = 16 };
+enum { RANGE_OP_BYTES = 16 };
 
 static const uint8_t top[1] = {0xFF};
 #define TOP    bytes_of(top, 1)
@@ -35,12 +35,8 @@ struct reader {
     uint8_t bucket_shift;
     struct source sources[SOURCES_MAX];
     size_t sources_count;
-    bool (*keep)(const void *, uint32_t, int64_t);
-    /* Atoms of the row in hand that were met and dropped. */
-    uint64_t dead;
-    /* True if a plain row is what the reader is to see, as it is. */
-    bool may_pass;
-    /* True if, besides, partitions are read from end to end. */
+    struct row_reader row;
+    /* True if no tombstones are wanted, and partitions are read from end to end. */
     bool whole;
 
     /* The partition in hand. */
@@ -61,15 +57,6 @@ struct reader {
     struct read_ranges ranges;
     size_t ranges_bytes;
 };
-
-void read_scratch_free(struct read_scratch *s)
-{
-    buf_free(&s->merged);
-    buf_free(&s->other);
-    buf_free(&s->cleaned);
-    buf_free(&s->ops);
-    buf_free(&s->ranges);
-}
 
 static bool used_up(const struct reader *r)
 {
@@ -126,60 +113,13 @@ static err_t find_deletion(struct reader *r)
     return OK;
 }
 
-/* Is this body what the reader is to see, as it is. Where rows are only counted, that they are
- * there is enough: a marker that does not expire says it at once. */
-static inline bool pass_body(const struct reader *r, struct bytes *body)
+/* True if a row need not be copied, as the reader has no use for it. It counts as read all the
+ * same, and one that ends the chunk is not left out: so the reader learns how far the read is. */
+static inline bool is_rejected(const struct reader *r, struct bytes body)
 {
-    if (!r->may_pass)
-        return false;
-    if (r->cmd->bodies_unneeded && body->n && body->p[0] == ROW_MARKER) {
-        *body = bytes_str("");
-        return true;
-    }
-    return row_is_plain(*body);
-}
-
-/* Merges bodies under a covering deletion and drops what the reader is not to see. *result:
- * BYTES_NULL when nothing is left. */
-static err_t merge_bodies(struct reader *r, const struct bytes *bodies, size_t count,
-                          struct deletion covering, struct bytes *result)
-{
-    struct read_scratch *s = r->from->scratch;
-    struct bytes body = bodies[0];
-    bool empty = false;
-    r->dead = 0;
-    if (count == 1 && deletion_is_none(covering) && pass_body(r, &body)) {
-        *result = body; /* the usual row: as it is stored */
-        return OK;
-    }
-    *result = BYTES_NULL;
-    if (count > 1 || !deletion_is_none(covering)) {
-        s->merged.n = 0;
-        TRY(row_merge(body, count > 1 ? bodies[1] : BYTES_NULL, covering, &s->merged, &empty));
-        body = empty ? BYTES_NULL : buf_bytes(&s->merged);
-        if (count > 2) {
-            s->other.n = 0;
-            TRY(row_merge(bodies[2], body, covering, &s->other, &empty));
-            body = buf_bytes(&s->other);
-        }
-        if (empty)
-            return OK;
-    }
-    if (!r->cmd->with_tombstones || r->keep) {
-        struct row_filter f = {.now_s = r->cmd->now_s,
-                               .horizon_s = INT64_MIN,
-                               .live_only = !r->cmd->with_tombstones,
-                               .dropped = &r->dead,
-                               .keep = r->keep,
-                               .ctx = r->cmd->table};
-        s->cleaned.n = 0;
-        TRY(row_clean(body, &f, &s->cleaned, &empty));
-        if (empty)
-            return OK;
-        body = buf_bytes(&s->cleaned);
-    }
-    *result = body;
-    return OK;
+    const struct projection *p = &r->cmd->projection;
+    return p->rejects && r->rows + 1 < r->budget->rows_max &&
+           r->scanned + 2 < r->budget->scanned_max && p->rejects(p->ctx, body);
 }
 
 /* Rows have markers, static rows have none: *body without one, in a scratch buffer. */
@@ -215,8 +155,8 @@ static err_t read_static(struct reader *r, bool *is_live)
     }
     if (count == 0)
         return OK;
-    TRY(merge_bodies(r, bodies, count, r->deletion, &body));
-    r->from->tombstones_read += r->dead;
+    TRY(read_row_merge(&r->row, bodies, count, r->deletion, &body));
+    r->from->tombstones_read += r->row.dead;
     if (r->cmd->table->statics_in_rows && !bytes_is_null(body))
         TRY(drop_marker(r, &body));
     if (bytes_is_null(body))
@@ -225,7 +165,7 @@ static err_t read_static(struct reader *r, bool *is_live)
     if (r->cmd->with_tombstones)
         TRY(row_take_census(body, r->cmd->now_s, r->bucket_shift, &c));
     *is_live = c.is_live;
-    r->from->tombstones_read += c.dead;
+    r->from->tombstones_read += c.dead - c.collections;
     begin_partition(r);
     op_put_static_row(r->out, body);
     return OK;
@@ -284,26 +224,16 @@ static bool pick_row(struct reader *r, struct bytes *ck)
 
 static err_t take_row(struct reader *r, struct bytes ck, struct bytes *body)
 {
-    struct bytes bodies[SOURCES_MAX];
+    struct source *having[SOURCES_MAX];
     size_t count = 0;
     struct deletion covering;
-    struct source *having[SOURCES_MAX];
-    if (r->lone) {
-        use_seq(r, r->lone->row.seq);
-        TRY(covering_at(r, ck, &covering));
-        TRY(merge_bodies(r, &r->lone->row.body, 1, covering, body));
-        return source_next_row(r->lone);
-    }
-    for (size_t i = 0; i < r->sources_count; i++) {
-        struct source *s = &r->sources[i];
-        if (s->has_row && bytes_equal(s->row.ck, ck)) {
+    for (struct source *s = r->sources; s < r->sources + r->sources_count; s++)
+        if (s == r->lone || (s->has_row && bytes_equal(s->row.ck, ck))) {
             use_seq(r, s->row.seq);
-            having[count] = s;
-            bodies[count++] = s->row.body;
+            having[count++] = s;
         }
-    }
     TRY(covering_at(r, ck, &covering));
-    TRY(merge_bodies(r, bodies, count, covering, body));
+    TRY(read_row(&r->row, having, count, covering, body));
     for (size_t i = 0; i < count; i++)
         TRY(source_next_row(having[i]));
     return OK;
@@ -316,17 +246,17 @@ enum rows_end { ROWS_ALL, ROWS_BUDGET };
 static bool rows_may_pass(const struct reader *r)
 {
     const struct source *s = r->lone;
-    return s && r->may_pass && deletion_is_none(r->deletion) && !r->cmd->static_only &&
+    return s && !r->cmd->with_tombstones && deletion_is_none(r->deletion) && !r->cmd->static_only &&
            !r->cmd->partition_limit && !source_covers_itself(s);
 }
 
 static bool may_go_on(const struct reader *r)
 {
-    return r->lone->has_row && !(r->steps > 0 && used_up(r));
+    return r->lone->has_row && !source_row_is_large(r->lone) && !(r->steps > 0 && used_up(r));
 }
 
 /* The lone source's row was put into the answer. */
-static err_t leave_passed_row(struct reader *r)
+static inline err_t leave_passed_row(struct reader *r)
 {
     struct source *s = r->lone;
     use_seq(r, s->row.seq);
@@ -344,10 +274,12 @@ static err_t pass_rows(struct reader *r)
     struct source *s = r->lone;
     while (may_go_on(r)) {
         struct bytes body = s->row.body;
-        if (!pass_body(r, &body))
-            return OK;
-        begin_partition(r);
-        op_put_row(r->out, s->row.ck, body);
+        if (!is_rejected(r, body)) {
+            if (!read_row_passes(r->cmd, &body))
+                return OK;
+            begin_partition(r);
+            op_put_row(r->out, s->row.ck, body);
+        }
         TRY(leave_passed_row(r));
     }
     return OK;
@@ -411,7 +343,7 @@ static err_t weigh_row(struct reader *r, struct bytes ck, struct bytes body, boo
     if (!bytes_is_null(body))
         TRY(row_take_census(body, r->cmd->now_s, r->bucket_shift, &c));
     *is_live = c.is_live;
-    r->from->tombstones_read += c.dead;
+    r->from->tombstones_read += c.dead - c.collections;
     if (!c.is_live && c.gone_s <= r->budget->horizon_s)
         count_unsure(r, 1);
     else
@@ -456,7 +388,7 @@ static err_t read_slice(struct reader *r, struct slice slice, bool *limit_reache
         r->last_ck = ck;
         r->steps++;
         /* A row that is gone without an atom to tell of is covered by another's tombstone. */
-        r->from->tombstones_read += r->dead ? r->dead : bytes_is_null(body);
+        r->from->tombstones_read += r->row.dead ? r->row.dead : bytes_is_null(body);
         bool is_live = true;
         if (cmd->with_tombstones)
             TRY(weigh_row(r, ck, body, &is_live));
@@ -635,10 +567,12 @@ static inline err_t pass_partition(struct reader *r, bool *passed)
     err_t err = source_lone_row(r->lone, &row);
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
-    if (!pass_body(r, &row.body))
-        return OK;
-    mark_partition(r);
-    result_put_lone_row(r->out, r->pk, row.ck, row.body);
+    if (!is_rejected(r, row.body)) {
+        if (!read_row_passes(r->cmd, &row.body))
+            return OK;
+        mark_partition(r);
+        result_put_lone_row(r->out, r->pk, row.ck, row.body);
+    }
     use_seq(r, row.seq);
     r->rows++;
     r->from->rows_read++;
@@ -786,14 +720,6 @@ static err_t read_range(struct reader *r, bool *more)
     return OK;
 }
 
-/* row_filter.keep of a reader: a row does not live by cells of a column that the table lacks
- * now. */
-static bool shows_cell(const void *table, uint32_t column_id, int64_t timestamp)
-{
-    const struct column *c = table_column_by_id(table, column_id);
-    return c && timestamp > c->dropped_us;
-}
-
 err_t read_sources(struct read_sources *sources, const struct read_command *cmd,
                    struct read_position *pos, const struct read_budget *budget, struct arena *a,
                    struct buf *out, bool *more, uint64_t *seq_used)
@@ -816,9 +742,8 @@ err_t read_sources(struct read_sources *sources, const struct read_command *cmd,
         r.bucket_shift = bucket_shift_of_gc_grace(cmd->table->options.gc_grace_seconds);
     }
     r.sources_count = 0;
-    r.keep = cmd->table->dropped_count ? shows_cell : NULL;
-    r.may_pass = !cmd->with_tombstones && r.keep == NULL;
-    r.whole = r.may_pass && !cmd->table->statics_in_rows && cmd->slices_count == 1 &&
+    r.row = (struct row_reader){.cmd = cmd, .scratch = sources->scratch};
+    r.whole = !cmd->with_tombstones && !cmd->table->statics_in_rows && cmd->slices_count == 1 &&
               cmd->slices[0].lower.n == 0 && bytes_equal(cmd->slices[0].upper, TOP);
     r.lone = NULL;
     for (size_t i = 0; i < 2; i++)
@@ -827,12 +752,16 @@ err_t read_sources(struct read_sources *sources, const struct read_command *cmd,
             r.sources_count++;
     if (sources->level)
         source_of_level(&r.sources[r.sources_count++], sources->level, cmd);
+    for (size_t i = 0; i < r.sources_count; i++)
+        r.sources[i].scratch = &sources->scratch->of_sources[i];
     *more = false;
     err_t err = OK;
     if (r.sources_count > 0 && cmd->slices_count > 0)
         err = cmd->is_range ? read_range(&r, more) : read_keys(&r, more);
     for (size_t i = 0; i < r.sources_count; i++)
         source_end(&r.sources[i]);
+    if (r.row.met_large)
+        read_scratch_trim(sources->scratch);
     *seq_used = r.seq_used;
     return err;
 }

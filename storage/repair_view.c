@@ -341,7 +341,7 @@ static err_t put_entry(const struct table *t, enum level_kind kind, struct bytes
         return OK;
     case LEVEL_STATIC:
     case LEVEL_ROW:
-        if (t->dropped_count || !row_is_plain(payload)) {
+        if (t->dropped_count || !row_is_plain(payload, LOCAL_DELETION_NEVER)) {
             scratch->n = 0;
             TRY(row_clean(payload, &behind, scratch, &empty));
             if (empty)

@@ -172,6 +172,17 @@ static err_t sample_level(struct sampling *x, const struct level_view *v)
     return OK;
 }
 
+static void sample_row(struct sampling *x, struct memtable_row *row, uint64_t *bytes,
+                       uint64_t *cells)
+{
+    struct body_scratch scratch = {0};
+    if (memtable_row_whole(row, &scratch) == OK) {
+        *bytes += row->ck.n + row->body.n;
+        *cells += count_cells(x, row->body, INT64_MIN);
+    }
+    body_scratch_free(&scratch);
+}
+
 /* The first partitions tell of all. */
 static void sample_memtable(struct sampling *x, const struct memtable *m)
 {
@@ -188,13 +199,12 @@ static void sample_memtable(struct sampling *x, const struct memtable *m)
         struct memtable_rows it;
         struct memtable_row row;
         partitions++;
-        bytes += p.pk.n + p.static_row.n;
-        cells += p.static_row.n ? count_cells(x, p.static_row, INT64_MIN) : 0;
+        bytes += p.pk.n;
+        if (memtable_static_row(&p, &row))
+            sample_row(x, &row, &bytes, &cells);
         memtable_rows_begin(&p, bytes_of("", 0), bytes_of(top, 1), false, &it);
-        for (; rows < x->options->entries_max && memtable_rows_next(&it, &row); rows++) {
-            bytes += row.ck.n + row.body.n;
-            cells += count_cells(x, row.body, INT64_MIN);
-        }
+        for (; rows < x->options->entries_max && memtable_rows_next(&it, &row); rows++)
+            sample_row(x, &row, &bytes, &cells);
     }
     if (partitions == 0)
         return;

@@ -24,7 +24,7 @@ void source_of_level(struct source *s, const struct level_view *v, const struct 
 {
     source_begin(s, cmd);
     s->level = v;
-    s->iter = (struct level_iter){0};
+    s->iter = (struct level_iter){.leaves_large = true};
 }
 
 void source_end(struct source *s)
@@ -100,7 +100,7 @@ static bool level_has(const struct source *s, enum level_kind kind)
 err_t source_lone_row(const struct source *s, struct memtable_row *row)
 {
     if (s->memtable)
-        return memtable_lone_row(&s->mem, row) ? OK : ERR_NOT_FOUND;
+        return memtable_lone_row(&s->mem, row) && !row->layers ? OK : ERR_NOT_FOUND;
     if (s->cmd->table->ck_count > 0)
         return ERR_NOT_FOUND;
     row->ck = NOTHING;
@@ -124,14 +124,13 @@ err_t source_deletion(const struct source *s, struct deletion *out, uint64_t *se
 err_t source_static_row(const struct source *s, struct memtable_row *out)
 {
     bool in_rows = s->cmd->table->statics_in_rows;
-    if (s->memtable && in_rows)
-        return memtable_row_find(&s->mem, NOTHING, out) ? OK : ERR_NOT_FOUND;
-    *out = (struct memtable_row){0};
     if (s->memtable) {
-        out->body = s->mem.static_row;
-        out->seq = s->mem.seq;
-        return out->body.n > 0 ? OK : ERR_NOT_FOUND;
+        if (!(in_rows ? memtable_row_find(&s->mem, NOTHING, out)
+                      : memtable_static_row(&s->mem, out)))
+            return ERR_NOT_FOUND;
+        return memtable_row_whole(out, s->scratch);
     }
+    *out = (struct memtable_row){0};
     enum level_kind kind = in_rows ? LEVEL_ROW : LEVEL_STATIC;
     return level_has(s, kind) ? level_get(s->level, &s->stored.prefix, kind,
                                           in_rows ? NOTHING : BYTES_NULL, &out->body)
@@ -224,17 +223,35 @@ err_t source_begin_rows(struct source *s, struct bytes lower, struct bytes upper
     return source_next_row(s);
 }
 
-err_t source_next_row(struct source *s)
+err_t source_next_searched(struct source *s)
 {
     struct level_entry e;
-    if (s->memtable) {
-        s->has_row = memtable_rows_next(&s->rows, &s->row);
-        return OK;
-    }
-    err_t err = level_iter_next(&s->iter, &e);
+    err_t err = level_iter_search(&s->iter, &e);
     s->has_row = err == OK;
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
     s->row = (struct memtable_row){.ck = e.ck, .body = e.payload};
     return OK;
+}
+
+err_t source_body(struct source *s, const struct row_pick *pick, struct bytes *out)
+{
+    struct buf *picked = &s->scratch->picked;
+    *out = s->row.body;
+    if (s->row.layers)
+        return layers_read(s->row.layers, pick, s->scratch, out);
+    if (pick == NULL)
+        return source_row_is_large(s) ? entry_map_payload(&s->level->map, MAP_ROWS, out) : OK;
+    picked->n = 0;
+    TRY(source_row_is_large(s) ? entry_map_pick(&s->level->map, MAP_ROWS, pick, picked)
+                               : row_pick(s->row.body, pick, picked));
+    *out = buf_bytes(picked);
+    return OK;
+}
+
+bool source_is_cheaper_whole(const struct source *s, const struct row_pick *pick)
+{
+    if (s->row.layers)
+        return layers_are_cheaper_whole(s->row.layers, pick);
+    return source_row_is_large(s) && entry_map_is_cheaper_whole(&s->level->map, MAP_ROWS, pick);
 }

@@ -8,7 +8,7 @@
  * The level applied its own tombstones to its rows when these were stored; a memtable did not. So
  * whoever reads from a memtable applies the tombstones of all sources to the rows of all sources.
  *
- * Included by read.c only. The thread is the store's. */
+ * Included by the files of a read only. The thread is the store's. */
 #ifndef STORAGE_SOURCE_H
 #define STORAGE_SOURCE_H
 
@@ -21,6 +21,8 @@ struct source {
     /* Exactly one of the two is set. */
     const struct memtable *memtable;
     const struct level_view *level;
+    /* Its own, for large rows; set by who has made the source. */
+    struct body_scratch *scratch;
 
     /* In a range read: false at the end of the table. */
     bool has_partition;
@@ -31,7 +33,7 @@ struct source {
     struct memtable_partition mem;
     struct level_partition stored;
 
-    /* The next row of the slice; seq is 0 in the level. */
+    /* The next row of the slice; seq is 0 in the level. A large one has a null body. */
     bool has_row;
     struct memtable_row row;
     struct memtable_rows rows;
@@ -73,7 +75,7 @@ static inline struct token source_key(const struct source *s, struct bytes *pk)
 /* --- The partition that the source stands on. All may return ERR_CORRUPT or ERR_IO. --- */
 
 /* Returns the row of a partition that holds one row and nothing else. ERR_NOT_FOUND: it holds
- * something else, or only a longer look would tell. */
+ * something else, the row is large, or only a longer look would tell. */
 err_t source_lone_row(const struct source *s, struct memtable_row *row) MUST_USE;
 /* Returns the partition's deletion, or DELETION_NONE. *seq is the highest log sequence number of
  * all that the partition has beside its rows, 0 in the level. */
@@ -96,7 +98,30 @@ static inline bool source_covers_itself(const struct source *s)
 /* Stands before the rows with lower <= ck < upper and takes the first, as source_next_row(). The
  * bounds must stay valid while rows are taken. */
 err_t source_begin_rows(struct source *s, struct bytes lower, struct bytes upper) MUST_USE;
+/* source_next_row() of the level, where it has to move its cursor. */
+err_t source_next_searched(struct source *s) MUST_USE;
 /* Sets s->row, or clears s->has_row at the end of the slice. */
-err_t source_next_row(struct source *s) MUST_USE;
+MUST_USE static inline err_t source_next_row(struct source *s)
+{
+    struct level_entry e;
+    if (s->memtable)
+        s->has_row = memtable_rows_next(&s->rows, &s->row);
+    else if (level_iter_step(&s->iter, &e))
+        s->row = (struct memtable_row){.ck = e.ck, .body = e.payload};
+    else
+        return source_next_searched(s);
+    return OK;
+}
+
+/* True if s->row has no body, as it is not read before somebody says how much of it he wants. */
+static inline bool source_row_is_large(const struct source *s)
+{
+    return bytes_is_null(s->row.body);
+}
+/* Returns the body of s->row, large or not, which is valid until the next call. With a pick it is
+ * the header and those cells, and may say nothing. */
+err_t source_body(struct source *s, const struct row_pick *pick, struct bytes *out) MUST_USE;
+/* True if that costs less without the pick. */
+bool source_is_cheaper_whole(const struct source *s, const struct row_pick *pick);
 
 #endif

@@ -357,7 +357,7 @@ static err_t apply_mutation(struct store *s, struct bytes bytes, uint64_t seq,
     struct memtable_counts counts = {0};
     if (__builtin_expect(t->options.lost_writes == LOST_WRITES_LOG, 0)) {
         s->won.n = 0;
-        counts.won = &s->won;
+        counts.conflicts.won = &s->won;
     }
     err_t err = loss ? memtable_apply_counted(s->active, t, &m, seq, &counts)
                      : memtable_apply(s->active, t, &m, seq);
@@ -365,10 +365,10 @@ static err_t apply_mutation(struct store *s, struct bytes bytes, uint64_t seq,
         store_index_mutation(s, t, &m);
     memtable_pool_set(s->pool, s->member, memtable_bytes(s->active));
     c->rows_written += counts.rows;
-    c->conflicts += counts.conflicts;
-    if (__builtin_expect(counts.conflicts != 0, 0)) {
-        *loss = counts.loss;
-        if (counts.won == NULL)
+    c->conflicts += counts.conflicts.count;
+    if (__builtin_expect(counts.conflicts.count != 0, 0)) {
+        *loss = counts.conflicts.loss;
+        if (counts.conflicts.won == NULL)
             s->won.n = 0; /* of another table */
     }
     return err;

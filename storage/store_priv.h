@@ -10,14 +10,9 @@
 #include "storage/jobs/upkeep.h"
 #include "storage/memory/memtable.h"
 #include "storage/memory/memtable_pool.h"
+#include "storage/read_row.h"
 #include "storage/store.h"
 #include "storage/token_map.h"
-
-/* Buffers that reads reuse. */
-struct read_scratch {
-    struct buf merged, other, cleaned, ops, ranges;
-};
-void read_scratch_free(struct read_scratch *s);
 
 /* What was done with each table, by slot. */
 /* By the table's slot; NULL where nothing was counted. */

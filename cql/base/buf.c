@@ -43,25 +43,11 @@ void buf_printf(struct buf *b, const char *fmt, ...)
     b->n += (size_t)n;
 }
 
-/* Up to eight bytes that each hold seven bits, the first ones lowest, pushed together. */
-static inline uint64_t join_sevens(uint64_t x)
-{
-    x = (x & 0x007f007f007f007f) | (x & 0x7f007f007f007f00) >> 1;
-    x = (x & 0x00003fff00003fff) | (x & 0x3fff00003fff0000) >> 2;
-    return (x & 0x000000000fffffff) | (x & 0x0fffffff00000000) >> 4;
-}
-
-/* Timestamps in microseconds have eight bytes: these are taken at once. */
 struct varint varint_load(const uint8_t *p, const uint8_t *end)
 {
-    if (end - p >= 8) {
-        uint64_t x = load_le64(p), ends = ~x & 0x8080808080808080;
-        if (ends) {
-            unsigned bits = (unsigned)__builtin_ctzll(ends) + 1; /* 8 to 64 */
-            return (struct varint){
-                p + bits / 8, join_sevens(x & (UINT64_MAX >> (64 - bits)) & 0x7f7f7f7f7f7f7f7f)};
-        }
-    }
+    struct varint at_once = varint_load_at_once(p, end);
+    if (at_once.next)
+        return at_once;
     uint64_t v = 0;
     for (unsigned shift = 0; shift < 64 && p != end; shift += 7) {
         uint8_t x = *p++;

@@ -175,6 +175,19 @@ struct varint {
     uint64_t value;
 };
 struct varint varint_load(const uint8_t *p, const uint8_t *end);
+/* Does that without a loop where it can: for up to eight bytes, as timestamps in microseconds have,
+ * if eight may be looked at. */
+static inline struct varint varint_load_at_once(const uint8_t *p, const uint8_t *end)
+{
+    uint64_t x = end - p >= 8 ? load_le64(p) : UINT64_MAX, ends = ~x & 0x8080808080808080;
+    if (ends == 0)
+        return (struct varint){0};
+    x &= (ends ^ (ends - 1)) & 0x7f7f7f7f7f7f7f7f;
+    x = (x & 0x007f007f007f007f) | (x & 0x7f007f007f007f00) >> 1;
+    x = (x & 0x00003fff00003fff) | (x & 0x3fff00003fff0000) >> 2;
+    x = (x & 0x000000000fffffff) | (x & 0x0fffffff00000000) >> 4;
+    return (struct varint){p + ((unsigned)__builtin_ctzll(ends) >> 3) + 1, x};
+}
 /* Gives no function the cursor's address, so that it stays in registers where it is read from. */
 static inline uint64_t cur_varint(struct cur *c)
 {
@@ -183,6 +196,15 @@ static inline uint64_t cur_varint(struct cur *c)
     struct varint v = varint_load(c->p, c->end);
     c->bad |= v.next == NULL;
     c->p = v.next ? v.next : c->end;
+    return v.value;
+}
+/* The same for one that mostly has several bytes: no call, and more code. */
+static inline __attribute__((always_inline)) uint64_t cur_wide_varint(struct cur *c)
+{
+    struct varint v = varint_load_at_once(c->p, c->end);
+    if (__builtin_expect(v.next == NULL, 0))
+        return cur_varint(c);
+    c->p = v.next;
     return v.value;
 }
 /* Past a varint whose value nobody needs. */

@@ -2,6 +2,7 @@
 #include "cql/data/reconcile.h"
 
 #include "cql/data/bucket.h"
+#include "cql/data/plain.h"
 #include "cql/data/row_priv.h"
 
 static inline bool marker_is_live(struct liveness m, int64_t now_s)
@@ -53,7 +54,8 @@ err_t row_clean(struct bytes body, const struct row_filter *f, struct buf *out, 
             if (cell_stays(&cell, f))
                 row_copy_put(&copy, &cell, start, &it);
             else
-                dropped += !cell_is_live(&cell, f->now_s);
+                dropped += !cell_is_live(&cell, f->now_s) &&
+                           !(f->live_only && (cell.flags & CELL_COMPLEX_DELETION));
         }
     if (f->dropped)
         *f->dropped += dropped;
@@ -64,33 +66,14 @@ err_t row_clean(struct bytes body, const struct row_filter *f, struct buf *out, 
     return bad ? ERR_CORRUPT : OK;
 }
 
-bool row_is_plain(struct bytes body)
+bool row_is_plain(struct bytes body, int64_t now_s)
 {
-    struct cur c = cur_of(body);
-    uint8_t flags = cur_u8(&c);
-    bool has_form = flags & (uint8_t)~ROW_MARKER;
-    if (__builtin_expect(has_form, 0) && flags != (ROW_MARKER | ROW_MARKER_FORM))
-        return false;
-    uint64_t base = (uint64_t)cur_zigzag(&c), none = (uint64_t)TIMESTAMP_NONE;
-    if (flags ? base + (uint64_t)cur_zigzag(&c) == none : cur_at_end(&c))
-        return false;
-    if (__builtin_expect(has_form, 0) && cur_lstr(&c).n == 0)
-        return false;
-    while (!cur_at_end(&c)) {
-        uint64_t id = cur_varint(&c);
-        uint8_t cell = cur_u8(&c);
-        if (cell & (uint8_t) ~(CELL_HAS_PATH | CELL_COUNTER | CELL_FORM) || id > UINT32_MAX ||
-            base + (uint64_t)cur_zigzag(&c) == none)
+    struct plain_walk w = plain_begin(body, now_s);
+    bool lives = w.has_marker;
+    for (struct plain_cell cell; plain_next(&w, &cell); lives = true)
+        if (cell.flags & CELL_COMPLEX_DELETION)
             return false;
-        if (cell & (CELL_HAS_PATH | CELL_FORM)) {
-            if ((cell & CELL_FORM) && cur_lstr(&c).n == 0)
-                return false;
-            if (cell & CELL_HAS_PATH)
-                cur_lstr(&c);
-        }
-        cur_lstr(&c);
-    }
-    return cur_ok(&c);
+    return lives && cur_ok(&w.cur);
 }
 
 err_t row_is_live(struct bytes body, int64_t now_s, bool *out)
@@ -149,6 +132,7 @@ err_t row_take_census(struct bytes body, int64_t now_s, uint8_t bucket_shift,
             has_live_cell = true;
         else
             count_dead(out, c.local_deletion_s, c.ttl, bucket_shift);
+        out->collections += (c.flags & CELL_COMPLEX_DELETION) != 0;
     }
     if (it.cur.bad)
         return ERR_CORRUPT;

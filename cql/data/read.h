@@ -11,6 +11,7 @@
 #define CQL_DATA_READ_H
 
 #include "cql/data/mutation.h"
+#include "cql/data/pick.h"
 #include "cql/types/similarity.h"
 
 /* Encoded clustering keys in [lower, upper). */
@@ -34,13 +35,19 @@ struct read_position {
     bool static_again;
 };
 
-/* A function that makes of a stored row what the client is to get of it, and appends that to out.
- * It returns false, and leaves out as it was, when something in the row expires, deletes or must be
- * put together. Any thread may call it. */
+/* What a reader on the same node tells a shard, so that less is copied. A shard need not use any of
+ * it, and each member may be NULL. Any thread may call the functions. */
 struct projection {
+    /* Makes of a stored row what the reader is to get of it, and appends that to out. Returns
+     * false, and leaves out as it was, when something in the row has expired, deletes or must be
+     * put together. Only for a read of one key. */
     bool (*put)(const void *ctx, struct bytes pk, struct bytes ck, struct bytes body,
                 struct buf *out);
+    /* True if the row lives, has no tombstone, and is of no use to the reader. */
+    bool (*rejects)(const void *ctx, struct bytes body);
     const void *ctx;
+    /* The cells that the reader looks at. A row may come without the others. */
+    const struct row_pick *pick;
 };
 
 /* What rows are to be like: ORDER BY … ANN OF. Those that are less alike than `least` are not
@@ -131,8 +138,7 @@ struct read_command {
     bool with_tombstones;
     /* The most live rows of each partition; 0: no limit. */
     uint32_t partition_limit;
-    /* put is NULL, or, for a read of one key, lets rows come as RESULT_PROJECTED where that can be.
-     * It stays on this node, and means nothing together with with_tombstones. */
+    /* It stays on this node, and means nothing together with with_tombstones. */
     struct projection projection;
 };
 

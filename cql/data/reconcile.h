@@ -47,7 +47,8 @@ struct row_filter {
     uint8_t bucket_shift;
     /* True: every tombstone, and every atom that has expired at now_s. */
     bool live_only;
-    /* NULL, or raised by each tombstone and expired atom that is dropped. */
+    /* NULL, or raised by each tombstone and expired atom that is dropped; with live_only not by
+     * deletions of collections. */
     uint64_t *dropped;
     /* NULL, or false for cells that are dropped, as their column was. */
     bool (*keep)(const void *ctx, uint32_t column_id, int64_t timestamp);
@@ -59,10 +60,11 @@ struct row_filter {
 err_t row_clean(struct bytes body, const struct row_filter *f, struct buf *out,
                 bool *out_empty) MUST_USE;
 
-/* True if the body is that of a *plain* row: nothing in it expires or deletes, and something is
- * live. Then every reader sees it as it is, at any time. False also where it is malformed:
- * row_clean() says so. */
-bool row_is_plain(struct bytes body);
+/* True if the body is that of a row that is *plain* at now_s: nothing in it has expired or deletes,
+ * and something is live. Then a reader sees it as it is. At LOCAL_DELETION_NEVER only those are
+ * plain in which nothing expires. False also where it is malformed, as row_clean() then says, or
+ * has a timestamp beyond 2^62. */
+bool row_is_plain(struct bytes body, int64_t now_s);
 
 /* *out is true if there is anything to see at now_s: a live marker or a live cell. */
 err_t row_is_live(struct bytes body, int64_t now_s, bool *out) MUST_USE;
@@ -70,6 +72,9 @@ err_t row_is_live(struct bytes body, int64_t now_s, bool *out) MUST_USE;
 struct row_census {
     bool is_live;  /* as row_is_live() says */
     uint32_t dead; /* tombstones and expired atoms */
+    /* Those of them that delete a collection. Each INSERT of one writes such, so they do not count
+     * among the tombstones that a read meets, as in Cassandra. */
+    uint32_t collections;
     /* The horizon from which all of these may be purged (bucket.h); INT64_MIN: there are none. */
     int64_t gone_s;
 };

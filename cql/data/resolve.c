@@ -230,7 +230,7 @@ static err_t look_at_partition(struct resolver *r, struct bytes slice, uint32_t 
                 continue;
         }
         struct bytes body = op.body;
-        bool is_plain = row_is_plain(body), is_live = is_plain, empty = false;
+        bool is_plain = row_is_plain(body, r->cmd->now_s), is_live = is_plain, empty = false;
         if (!is_plain)
             TRY(row_is_live(body, r->cmd->now_s, &is_live));
         if (is_live && !is_plain && to) {
@@ -462,7 +462,7 @@ static bool is_as_seen(const struct read_command *cmd, const struct read_positio
             result_leave(&it, &ops);
             return rows > 0 && cur_at_end(&it.cur);
         }
-        if (op.kind != OP_ROW || !row_is_plain(op.body))
+        if (op.kind != OP_ROW || !row_is_plain(op.body, cmd->now_s))
             return false;
         rows++;
     }

@@ -48,7 +48,7 @@ struct bytes liveness_form(struct liveness m)
     return bytes_of(p, n);
 }
 
-static struct bytes form_get(struct cur *c)
+static inline struct bytes form_get(struct cur *c)
 {
     struct bytes form = cur_lstr(c);
     c->bad |= form.n == 0;
@@ -91,22 +91,20 @@ err_t row_decode(struct bytes body, struct row *out)
     return OK;
 }
 
-/* Which combinations of flags a cell can have. */
-static inline bool flags_valid(uint8_t f)
+err_t row_says_nothing(struct bytes body, bool *out)
 {
-    if (f > (CELL_FORM << 1) - 1)
-        return false;
-    if (f & CELL_COMPLEX_DELETION)
-        return f == CELL_COMPLEX_DELETION;
-    if ((f & (CELL_EXPIRING | CELL_TOMBSTONE)) &&
-        ((f & CELL_TOMBSTONE) ? f & (CELL_EXPIRING | CELL_FORM) : f & CELL_COUNTER))
-        return false;
-    return true;
+    struct row r;
+    *out = true;
+    if (body.n == 0)
+        return OK;
+    TRY(row_decode(body, &r));
+    *out = r.cells.n == 0 && r.marker.timestamp == TIMESTAMP_NONE && deletion_is_none(r.deletion);
+    return OK;
 }
 
 bool cell_next(struct cell_iter *it, struct cell *out)
 {
-    struct cur *c = &it->cur;
+    struct cur cur = it->cur, *c = &cur; /* a copy stays in registers while *out is written */
     if (cur_at_end(c))
         return false;
     uint64_t id = cur_varint(c);
@@ -126,11 +124,11 @@ bool cell_next(struct cell_iter *it, struct cell *out)
     }
     out->path = flags & CELL_HAS_PATH ? cur_lstr(c) : BYTES_NULL;
     out->value = flags & (CELL_TOMBSTONE | CELL_COMPLEX_DELETION) ? BYTES_NULL : cur_lstr(c);
-    if (__builtin_expect(c->bad || id > UINT32_MAX || !flags_valid(flags), 0)) {
-        c->bad = true;
-        c->p = c->end;
+    if (__builtin_expect(c->bad || id > UINT32_MAX || !cell_flags_are_valid(flags), 0)) {
+        it->cur = (struct cur){c->end, c->end, true};
         return false;
     }
+    it->cur.p = c->p;
     return true;
 }
 

@@ -120,6 +120,28 @@ enum {
     CELL_FORM = 32,
 };
 
+/* True if a cell can have these flags together. */
+static inline bool cell_flags_are_valid(uint8_t f)
+{
+    if (f > (CELL_FORM << 1) - 1)
+        return false;
+    if (f & CELL_COMPLEX_DELETION)
+        return f == CELL_COMPLEX_DELETION;
+    if ((f & (CELL_EXPIRING | CELL_TOMBSTONE)) &&
+        ((f & CELL_TOMBSTONE) ? f & (CELL_EXPIRING | CELL_FORM) : f & CELL_COUNTER))
+        return false;
+    return true;
+}
+
+/* True if the cursor stands on a whole cell without flags, whose column id, timestamp and length
+ * have one byte each. Most are such, and are passed without decoding. */
+enum { CELL_SHORT_HEAD = 4 };
+static inline bool cell_is_short(const struct cur *c)
+{
+    return cur_left(c) >= CELL_SHORT_HEAD && (load_le32(c->p) & 0x8080FF80) == 0 &&
+           cur_left(c) - CELL_SHORT_HEAD >= c->p[3];
+}
+
 struct cell {
     uint32_t column_id;
     uint8_t flags;
@@ -156,6 +178,10 @@ struct row {
 /* Decodes the header of a body, and does not look at the cells. Returns ERR_CORRUPT when it is
  * malformed. */
 err_t row_decode(struct bytes body, struct row *out) MUST_USE;
+
+/* Sets *out to true if a body has no marker, deletion or cell, or no bytes. Returns as
+ * row_decode(). */
+err_t row_says_nothing(struct bytes body, bool *out) MUST_USE;
 
 struct cell_iter {
     struct cur cur;

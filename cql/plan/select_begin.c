@@ -189,8 +189,8 @@ static err_t make_command(struct select_run *r)
                  !q->distinct && !q->post_order && !q->ann && q->hiding_count == 0 &&
                  r->guard == NULL && r->masks == NULL;
     c->bodies_unneeded = counts_alone(r);
-    if (r->plainly && c->keys_count == 1 && r->per_partition == NO_LIMIT && q->projected)
-        c->projection = (struct projection){select_project_row, q};
+    select_project(r);
+    c->projection.pick = select_pick(r);
     return OK;
 }
 

@@ -402,6 +402,7 @@ static void find_fast_paths(struct compile *c, struct select *q)
     q->count_only = only_count;
     q->plain = plain ? columns : NULL;
     select_project_compile(c, q);
+    select_pick_compile(c, q);
 }
 
 static err_t compile_limit(struct compile *c, const struct select *q, const struct ast_term *ast,
@@ -478,8 +479,8 @@ err_t select_compile(struct compile *c, const struct ast_statement *statement, s
     if (table_is_static_compact(q->table))
         q->distinct = false; /* a partition has one row, and its columns may be wanted */
     find_needs(c, q);
-    find_fast_paths(c, q);
     TRY(masks_compile(q->table, c->arena, &q->masks, c->fail));
+    find_fast_paths(c, q);
     s->has_masks = q->masks != NULL;
     if (q->table->is_view)
         TRY(select_view_compile(c, s));

@@ -287,7 +287,7 @@ static bool words_match(const struct filter *f, struct bytes v)
     return found;
 }
 
-static bool matches(const struct filter *f, struct bytes v, struct arena *scratch)
+bool filter_matches(const struct filter *f, struct bytes v, struct arena *scratch)
 {
     const struct type *t = f->column->type;
     if (f->folds && !type_is_collection(t))
@@ -325,7 +325,7 @@ err_t filters_match(const struct filters *f, const struct row_view *v, struct ar
     for (size_t i = 0; i < f->count; i++) {
         struct bytes value;
         TRY(row_view_value(v, f->items[i].column, scratch, &value));
-        if (bytes_is_null(value) || !matches(&f->items[i], value, scratch))
+        if (bytes_is_null(value) || !filter_matches(&f->items[i], value, scratch))
             return OK;
     }
     *out = true;

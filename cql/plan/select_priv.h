@@ -68,10 +68,10 @@ struct select {
     bool distinct, wildcard;
     struct selector **selectors;
     size_t selectors_count;
-    const struct mask *masks;      /* by column index; NULL: no column is masked */
-    const uint16_t *plain;         /* every selector is a column: their indexes; else NULL */
-    const uint8_t *projected;      /* see select_project.c; NULL: shards give rows as stored */
-    const struct column **columns; /* requested by the selectors, each once */
+    const struct mask *masks;          /* by column index; NULL: no column is masked */
+    const uint16_t *plain;             /* every selector is a column: their indexes; else NULL */
+    const struct projected *projected; /* NULL: shards give rows as stored */
+    const struct column **columns;     /* requested by the selectors, each once */
     size_t columns_count;
     struct selector **aggregates; /* all, in order of their indexes */
     uint16_t aggregates_count;
@@ -94,6 +94,11 @@ struct select {
     bool *needed;       /* by column index: selected, filtered or sorted by */
     uint16_t needed_ck; /* clustering components to decode */
     bool needs_pk, needs_static, needs_regular;
+    bool needs_times; /* of cells: WRITETIME, TTL */
+    /* The cells that are looked at, but for those that `parts` name. Without spans: all. */
+    struct row_pick pick;
+    const struct selector *const *parts; /* elements and slices of columns */
+    size_t parts_count;
     bool static_rows;             /* a partition with only static content gives a row */
     const struct column **hiding; /* columns that are selected without their siblings */
     size_t hiding_count;
@@ -166,36 +171,6 @@ err_t row_view_value(const struct row_view *v, const struct column *c, struct ar
 /* Appends a column's value as the protocol has it: [int len][bytes], copied once. */
 err_t row_view_put(const struct row_view *v, const struct column *c, struct arena *scratch,
                    struct buf *out) MUST_USE;
-/* plain_begin() and plain_next() give the regular columns that a select needs of a row, one by one.
- * plain_next() returns false at the end, and when the cursor is bad, as the row is not plain: a
- * cell of it expires, deletes, or is one of several. */
-static inline struct cur plain_begin(struct bytes body)
-{
-    struct cur c = cur_of(body);
-    uint8_t flags = cur_u8(&c);
-    c.bad |= (flags & (uint8_t)~ROW_MARKER) != 0;
-    cur_skip_varint(&c);
-    if (flags)
-        cur_skip_varint(&c);
-    return c;
-}
-static inline bool plain_next(struct cur *c, const struct select *s, uint16_t *column,
-                              struct bytes *value)
-{
-    while (cur_ok(c) && !cur_at_end(c)) {
-        uint64_t id = cur_varint(c);
-        c->bad |= cur_u8(c) != 0 || id > UINT32_MAX;
-        cur_skip_varint(c);
-        *value = cur_lstr(c);
-        const struct column *x = table_column_by_id(s->table, (uint32_t)id);
-        if (!cur_ok(c) || x == NULL || !s->needed[x->index] || x->kind == COLUMN_STATIC)
-            continue;
-        *column = x->index;
-        c->bad = type_is_multicell(x->type);
-        return !c->bad;
-    }
-    return false;
-}
 
 /* Decodes the next column of a clustering key. It is null where the key ends before it, as keys of
  * COMPACT STORAGE tables may. */
@@ -212,11 +187,15 @@ static inline err_t clustering_next(const struct column *c, struct cur *key, str
     return OK;
 }
 
-/* Finds out whether select_project_row() can be the projection (struct projection's put) of q:
- * q->projected is not NULL then. */
+/* These find out, as a select is compiled, what shards can do for it, and which cells it needs. */
 void select_project_compile(struct compile *c, struct select *q);
-bool select_project_row(const void *select, struct bytes pk, struct bytes ck, struct bytes body,
-                        struct buf *out);
+void select_pick_compile(struct compile *c, struct select *q);
+/* Sets the functions of the command's projection, as far as this run allows. */
+void select_project(struct select_run *r);
+/* Returns the pick of the command's projection, or NULL. */
+const struct row_pick *select_pick(const struct select_run *r);
+/* Feeds the aggregates with rows that the projection has put. */
+err_t select_aggregate_projected(struct select_run *r, struct bytes rows, uint32_t count) MUST_USE;
 
 enum filter_op {
     FILTER_EQ,
@@ -256,6 +235,8 @@ err_t filters_make(const struct restrictions *r, struct exec_env *env,
 /* Gives as filters what the slices of the read see to. */
 err_t filters_of_slices(const struct restrictions *r, struct exec_env *env,
                         struct filters *out) MUST_USE;
+/* True if a value, which is not null, passes a filter. scratch is only used for its folds. */
+bool filter_matches(const struct filter *f, struct bytes v, struct arena *scratch);
 err_t filters_match(const struct filters *f, const struct row_view *v, struct arena *scratch,
                     bool *out) MUST_USE;
 /* True if an index may find the rows: of a range, or, where there is something to look for beyond

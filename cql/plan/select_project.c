@@ -1,69 +1,140 @@
-/* A row of a select of nothing but columns, taken apart and put into the answer at once, where it
- * is stored: what passes from the shard to the coordinator then needs but one copy. Knows nothing
- * of the execution, only the compiled select. */
+/* What a shard does for a select where the rows are stored (struct projection), so that less passes
+ * to the coordinator: it puts plain rows together as the client gets them, or as the aggregates
+ * take them, and leaves out those that a filter rejects. These functions run on the shard's thread,
+ * and read only what does not change during a run. */
 #include "cql/plan/select_priv.h"
 
+#include "cql/data/plain.h"
 #include "cql/types/key.h"
 #include "cql/types/value.h"
 
 enum {
-    COLUMNS_MAX = 32,
+    KEYS_MAX = 32,
     SCRATCH_BYTES = 512,
-    /* select.projected, by column id: 1 + the index of a column that is wanted, or one of these. */
-    PASSED_OVER = 0,
-    IN_SEVERAL_CELLS = 0xFF,
+    /* projected.slots: the slot of a regular column that is needed, or one of these. */
+    SLOTS_MAX = 253,
+    PASSED_OVER,
+    /* Only the general way knows whether a cell of it counts. */
+    DROPPED,
 };
+
+/* The values of a row are gathered in slots: the keys by their indexes, then regular columns. */
+struct projected {
+    /* By column id. */
+    uint8_t *slots;
+    uint32_t ids_count;
+    uint8_t keys_count, slots_count;
+    /* The slots that make a row, in their order; NULL: rows are not put together. */
+    uint8_t *put;
+    size_t put_count;
+};
+
+/* --- Compiling -------------------------------------------------------------------------------- */
+
+/* False if the columns that are needed do not fit. */
+static bool give_slots(const struct select *q, struct projected *p)
+{
+    const struct table *t = q->table;
+    memset(p->slots, DROPPED, p->ids_count);
+    for (const struct column *x = t->columns; x < t->columns + t->columns_count; x++) {
+        bool is_needed = q->needed[x->index] && x->kind == COLUMN_REGULAR;
+        if (is_needed && (p->slots_count == SLOTS_MAX || x->dropped_us != TIMESTAMP_NONE))
+            return false;
+        if (x->dropped_us == TIMESTAMP_NONE)
+            p->slots[x->id] = is_needed ? p->slots_count++ : PASSED_OVER;
+    }
+    return true;
+}
+
+/* Adds a selector to what is put. False unless it is a column that is stored as it is given. */
+static bool add_put(struct projected *p, const struct selector *s)
+{
+    const struct column *x = s->column;
+    if (s->kind != SELECTOR_COLUMN || type_is_multicell(x->type))
+        return false;
+    p->put[p->put_count++] = x->kind == COLUMN_REGULAR ? p->slots[x->id] : (uint8_t)x->index;
+    return true;
+}
+
+/* Of a select of nothing but aggregates, a row is their arguments. */
+static bool find_put(struct compile *c, const struct select *q, struct projected *p)
+{
+    size_t most = q->selectors_count;
+    for (size_t i = 0; i < q->selectors_count; i++)
+        most += q->selectors[i]->args_count;
+    p->put = arena_array(c->arena, uint8_t, most);
+    for (size_t i = 0; i < q->selectors_count; i++) {
+        const struct selector *s = q->selectors[i];
+        if (!q->is_aggregate ? !add_put(p, s)
+                             : s->kind != SELECTOR_AGGREGATE && s->kind != SELECTOR_COUNT_ROWS)
+            return false;
+    }
+    for (uint16_t i = 0; i < q->aggregates_count; i++) {
+        const struct selector *s = q->aggregates[i];
+        for (size_t k = 0; s->kind == SELECTOR_AGGREGATE && k < s->args_count; k++)
+            if (!add_put(p, s->args[k]))
+                return false;
+    }
+    return !q->needs_static && !q->count_only && p->put_count <= SLOTS_MAX;
+}
 
 void select_project_compile(struct compile *c, struct select *q)
 {
     const struct table *t = q->table;
-    if (q->plain == NULL || q->needs_static || t->columns_count > COLUMNS_MAX)
+    if (t->pk_count + t->ck_count > KEYS_MAX)
         return;
-    uint8_t *by_id = arena_array(c->arena, uint8_t, t->next_column_id);
-    for (uint16_t i = 0; i < t->columns_count; i++) {
-        const struct column *x = &t->columns[i];
-        if (q->needed[i] && x->kind == COLUMN_REGULAR)
-            by_id[x->id] = type_is_multicell(x->type) ? IN_SEVERAL_CELLS : (uint8_t)(i + 1);
-    }
-    q->projected = by_id;
+    struct projected *p = arena_new(c->arena, struct projected);
+    p->ids_count = t->next_column_id;
+    p->slots = arena_array(c->arena, uint8_t, p->ids_count);
+    p->slots_count = p->keys_count = (uint8_t)(t->pk_count + t->ck_count);
+    if (!give_slots(q, p))
+        return;
+    if (q->groups || !find_put(c, q, p))
+        p->put = NULL;
+    q->projected = p;
 }
 
-static bool take_cells(const struct select *q, struct bytes body, struct bytes *values)
+/* --- Rows ------------------------------------------------------------------------------------- */
+
+/* Fills the slots of regular columns. False unless the row lives, has no tombstone that counts, and
+ * has a single value for each of them or none. */
+static inline __attribute__((always_inline)) bool
+take_cells(const struct select_run *r, struct bytes body, struct bytes *values)
 {
-    struct cur c = plain_begin(body);
-    uint32_t ids = q->table->next_column_id;
-    while (cur_ok(&c) && !cur_at_end(&c)) {
-        uint64_t id = cur_varint(&c);
-        uint8_t flags = cur_u8(&c);
-        cur_skip_varint(&c);
-        struct bytes value = cur_lstr(&c);
-        uint8_t column = id < ids ? q->projected[id] : PASSED_OVER;
-        if (flags || column == IN_SEVERAL_CELLS)
+    const struct projected *p = r->select->projected;
+    struct plain_walk w = plain_begin(body, r->command.now_s);
+    bool lives = w.has_marker;
+    for (size_t i = p->keys_count; i < p->slots_count; i++)
+        values[i].p = NULL;
+    for (struct plain_cell cell; plain_next(&w, &cell);) {
+        uint8_t slot = cell.column_id < p->ids_count ? p->slots[cell.column_id] : DROPPED;
+        if (slot == DROPPED || (cell.flags && (slot != PASSED_OVER || (cell.flags & CELL_FORM))))
             return false;
-        if (column != PASSED_OVER)
-            values[column - 1] = value;
+        lives |= !(cell.flags & CELL_COMPLEX_DELETION);
+        values[slot] = cell.value;
     }
-    return cur_ok(&c);
-}
-
-static bool take_pk(const struct table *t, struct bytes pk, struct bytes *values)
-{
-    struct bytes components[COLUMNS_MAX];
-    if (!pk_decode(pk, t->pk_count, components))
-        return false;
-    for (uint16_t i = 0; i < t->pk_count; i++)
-        values[table_pk(t, i)->index] = components[i];
-    return true;
+    return cur_ok(&w.cur) && lives && !w.has_form;
 }
 
 /* What is made is in scratch. */
 struct scratch {
-    uint8_t integers[COLUMNS_MAX][8];
+    uint8_t integers[KEYS_MAX][8];
     struct arena arena;
     _Alignas(16) uint8_t block[SCRATCH_BYTES];
 };
 
-static bool take_ck(const struct select *q, struct bytes ck, struct scratch *s,
+/* Returns the arena, which few rows need. */
+static struct arena *arena_of(struct scratch *s, bool *is_used)
+{
+    if (!*is_used)
+        s->arena = (struct arena){.at = s->block,
+                                  .end = s->block + sizeof s->block,
+                                  .chunk_bytes = ARENA_CHUNK_BYTES_DEFAULT};
+    *is_used = true;
+    return &s->arena;
+}
+
+static bool take_ck(const struct select *q, struct bytes ck, struct scratch *s, bool *is_used,
                     struct bytes *values)
 {
     struct cur c = cur_of(ck);
@@ -74,28 +145,93 @@ static bool take_ck(const struct select *q, struct bytes ck, struct scratch *s,
         if (integer) {
             key_integer_decode(column->desc, &c, integer, s->integers[i]);
             *value = bytes_of(s->integers[i], integer);
-        } else if (clustering_next(column, &c, &s->arena, value) != OK) {
+        } else if (clustering_next(column, &c, arena_of(s, is_used), value) != OK) {
             return false;
         }
     }
     return true;
 }
 
-bool select_project_row(const void *select, struct bytes pk, struct bytes ck, struct bytes body,
-                        struct buf *out)
+static bool put_row(const void *run, struct bytes pk, struct bytes ck, struct bytes body,
+                    struct buf *out)
 {
-    const struct select *q = select;
-    struct bytes values[COLUMNS_MAX];
+    const struct select_run *r = run;
+    const struct select *q = r->select;
+    const struct projected *p = q->projected;
+    struct bytes values[DROPPED];
     struct scratch s;
-    s.arena = (struct arena){
-        .at = s.block, .end = s.block + sizeof s.block, .chunk_bytes = ARENA_CHUNK_BYTES_DEFAULT};
-    for (size_t i = 0, n = q->table->columns_count; i < n; i++)
-        values[i] = BYTES_NULL;
-    bool can = take_cells(q, body, values) && (!q->needs_pk || take_pk(q->table, pk, values)) &&
-               take_ck(q, ck, &s, values);
-    for (size_t i = 0, n = q->selectors_count; can && i < n; i++)
-        value_put(out, values[q->plain[i]]);
-    if (s.arena.chunk)
+    bool is_used = false;
+    bool can = take_cells(r, body, values) &&
+               (!q->needs_pk || pk_decode(pk, q->table->pk_count, values)) &&
+               take_ck(q, ck, &s, &is_used, values);
+    for (size_t i = 0, n = p->put_count; can && i < n; i++)
+        value_put(out, values[p->put[i]].p ? values[p->put[i]] : BYTES_NULL);
+    if (is_used && s.arena.chunk)
         arena_free(&s.arena);
     return can;
+}
+
+/* True if a filter can be judged by a cell's bytes, and needs no memory for that. */
+static bool is_of_cell(const struct filter *f)
+{
+    const struct column *x = f->column;
+    return x->kind == COLUMN_REGULAR && !f->folds && !type_is_multicell(x->type);
+}
+
+static bool rejects_row(const void *run, struct bytes body)
+{
+    const struct select_run *r = run;
+    struct bytes values[DROPPED];
+    if (!take_cells(r, body, values))
+        return false;
+    for (const struct filter *f = r->filters.items; f < r->filters.items + r->filters.count; f++) {
+        if (!is_of_cell(f))
+            continue;
+        const struct bytes *value = &values[r->select->projected->slots[f->column->id]];
+        if (value->p == NULL || !filter_matches(f, *value, NULL))
+            return true;
+    }
+    return false;
+}
+
+void select_project(struct select_run *r)
+{
+    const struct select *q = r->select;
+    struct read_command *c = &r->command;
+    if (q->projected == NULL || c->find)
+        return;
+    bool only_aggregates = q->is_aggregate && r->filters.count == 0 && !q->distinct && !q->ann &&
+                           q->hiding_count == 0 && r->guard == NULL && r->masks == NULL;
+    c->projection.ctx = r;
+    if (q->projected->put && (r->plainly || only_aggregates) && c->keys_count == 1 &&
+        r->per_partition == UINT64_MAX)
+        c->projection.put = put_row;
+    /* A partition whose rows are all left out must not pass for one with static content only. */
+    for (size_t i = 0; i < r->filters.count && !q->static_rows; i++)
+        if (is_of_cell(&r->filters.items[i]))
+            c->projection.rejects = rejects_row;
+}
+
+err_t select_aggregate_projected(struct select_run *r, struct bytes rows, uint32_t count)
+{
+    const struct select *q = r->select;
+    struct bytes args[SLOTS_MAX];
+    struct cur c = cur_of(rows);
+    for (r->rows_counted += count; count > 0; count--) {
+        for (size_t i = 0; i < q->projected->put_count; i++) {
+            uint32_t n = cur_be32(&c);
+            args[i] = n == UINT32_MAX ? BYTES_NULL : cur_take(&c, n);
+        }
+        if (!cur_ok(&c))
+            return ERR_CORRUPT;
+        const struct bytes *own = args;
+        for (uint16_t i = 0; i < q->aggregates_count; i++) {
+            const struct selector *s = q->aggregates[i];
+            if (s->kind == SELECTOR_COUNT_ROWS)
+                continue;
+            TRY(s->func->add(s->func, &r->aggregate_env, r->states[i], own));
+            own += s->args_count;
+        }
+    }
+    return OK;
 }

@@ -4,6 +4,7 @@
 #include "cql/plan/select_priv.h"
 
 #include "cql/data/counter.h"
+#include "cql/data/plain.h"
 #include "cql/types/key_form.h"
 #include "cql/types/value.h"
 
@@ -52,19 +53,25 @@ static err_t take_cells(struct row_view *v, struct bytes body, bool is_static, u
     return it.cur.bad ? ERR_CORRUPT : OK;
 }
 
-/* For selects that ask for nothing but values. False: the row has others. */
+/* For selects that ask for nothing but values. False: the row is not plain, has forms, or has other
+ * than a single value for a column that is needed. */
 static bool take_plain_cells(struct row_view *v, struct bytes body)
 {
-    struct cur c = plain_begin(body);
-    struct bytes value;
-    uint16_t column;
-    while (plain_next(&c, v->select, &column, &value)) {
-        struct cell_ref *ref = &v->cells[column];
+    const struct select *q = v->select;
+    struct plain_walk w = plain_begin(body, v->now_s);
+    for (struct plain_cell cell; plain_next(&w, &cell);) {
+        const struct column *c = table_column_by_id(q->table, cell.column_id);
+        bool is_needed = c && q->needed[c->index] && c->kind != COLUMN_STATIC;
+        if ((cell.flags & CELL_FORM) || (is_needed && (cell.flags || type_is_multicell(c->type))))
+            return false;
+        if (!is_needed)
+            continue;
+        struct cell_ref *ref = &v->cells[c->index];
         ref->seen = v->row_seen;
         ref->count = 1;
-        ref->value = value;
+        ref->value = cell.value;
     }
-    return cur_ok(&c);
+    return cur_ok(&w.cur) && !w.has_form;
 }
 
 err_t row_view_partition(struct row_view *v, struct bytes pk)
@@ -148,7 +155,7 @@ err_t row_view_row(struct row_view *v, struct bytes ck, struct bytes body, struc
         TRY(clustering_next(table_ck(t, i), &c, scratch, &v->ck_values[i]));
     if (!v->select->needs_regular)
         return OK;
-    if (v->select->plain && take_plain_cells(v, body))
+    if (!v->select->needs_times && take_plain_cells(v, body))
         return OK;
     v->row_seen++; /* what was found before it turned out otherwise does not count */
     TRY(take_cells(v, body, false, v->row_seen));

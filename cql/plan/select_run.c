@@ -305,17 +305,21 @@ static err_t take_row(struct select_run *r, const struct op *op)
     return err;
 }
 
-/* Rows that the shard has made ready (select_project_row()). It was asked for no more than are
+/* Rows that the shard has made ready (select_project.c). It was asked for no more than are
  * wanted. */
 static err_t take_projected(struct select_run *r, struct cur *ops)
 {
     uint32_t count;
     struct bytes rows;
     TRY(result_take_projected(ops, &count, &rows, &r->position.ck));
-    if (!r->plainly || count > r->limit_left || count > r->page_left)
+    if (r->command.projection.put == NULL)
+        return ERR_CORRUPT;
+    r->partition_rows = r->position.rows_begun = true;
+    if (r->select->is_aggregate)
+        return select_aggregate_projected(r, rows, count);
+    if (count > r->limit_left || count > r->page_left)
         return ERR_CORRUPT;
     buf_put_bytes(r->rows, rows);
-    r->partition_rows = r->position.rows_begun = true;
     count_rows(r, count);
     return OK;
 }

@@ -5,6 +5,9 @@
 
 #include "cql/types/calendar.h"
 #include "cql/types/custom.h"
+#include "cql/types/value.h"
+
+#include <math.h>
 
 /* Validation, order, literal, text, parsing and JSON of a native in one row. */
 #define NATIVE(name, literal, json, from)                                              \
@@ -149,6 +152,10 @@ int type_compare(const struct type *t, struct bytes a, struct bytes b)
             int32_t x = (int32_t)load_be32(a.p), y = (int32_t)load_be32(b.p);
             return (x > y) - (x < y);
         }
+        break;
+    case TYPE_DOUBLE: /* NaN and the two zeros go the long way */
+        if (a.n == 8 && b.n == 8 && islessgreater(value_double(a), value_double(b)))
+            return value_double(a) < value_double(b) ? -1 : 1;
         break;
     case TYPE_DATE:
     case TYPE_TIME:

@@ -19,6 +19,7 @@ enum {
     IN_PLANES = 4,
     HAS_DICTIONARY = 8,
     HAS_STRIDE = 16,
+    IN_SECTIONS = 32,
     PIECE_HEAD_BYTES = 5,
     FEW_PLANE_ROWS = 32,
     /* After so many pieces that did not shrink, only each of so many is tried. */
@@ -27,6 +28,10 @@ enum {
     /* Entries as long as this, on average, may have a stride. */
     STRIDE_ENTRY_BYTES = 256,
     STRIDE_BYTES_MAX = 64 << 10,
+    /* A section has the bytes of so many pieces; a large entry of two or more is stored in such. */
+    SECTION_PIECES = 4,
+    /* Of a section's end and checksum. */
+    PLACE_BYTES = 8,
 };
 
 /* --- Values ----------------------------------------------------------------------------------- */
@@ -203,6 +208,13 @@ static bool tries(const struct piece_maker *m)
            (m->misses < MISSES_MAX || m->misses % TRIED_EACH == 0);
 }
 
+/* A few bytes never shrink, and say nothing of the others. */
+static void note_result(struct piece_maker *m, bool is_packed, size_t bytes)
+{
+    if (is_packed || bytes >= m->bytes / 4)
+        m->misses = is_packed ? 0 : m->misses + 1;
+}
+
 struct layout piece_choose(const struct piece_maker *m, const struct block_entry *e, size_t count)
 {
     /* What is not packed gains nothing by size, and a read checks less. Who asks for Zstd wants a
@@ -257,11 +269,54 @@ static bool try_packing(struct piece_maker *m, const struct layout *l, struct by
     return true;
 }
 
+/* Appends a section: what follows the checksum of a piece if that is shorter, else its bytes. */
+static void put_section(struct piece_maker *m, struct bytes laid, struct buf *out)
+{
+    size_t at = out->n;
+    bool is_packed = tries(m) && try_packing(m, NULL, laid, laid.n, out) && out->n - at < laid.n;
+    if (!is_packed) {
+        out->n = at;
+        buf_put_bytes(out, laid);
+    }
+    note_result(m, is_packed, laid.n);
+}
+
+/* Appends a piece of a very large row. False, with nothing appended, if it is something else. */
+static bool put_in_sections(struct piece_maker *m, struct bytes payload, struct bytes bound,
+                            struct buf *out)
+{
+    m->laid.n = 0;
+    if (payload.n < 2 * SECTION_PIECES * m->bytes ||
+        !row_outline(payload, SECTION_PIECES * m->bytes, &m->laid))
+        return false;
+    struct bytes outline = buf_bytes(&m->laid);
+    size_t at = out->n, count = outline_count(outline, payload.n);
+    buf_be32(out, 0);
+    buf_u8(out, IN_SECTIONS | PACK_PLAIN | (m->dictionary_id ? HAS_DICTIONARY : 0));
+    if (m->dictionary_id)
+        buf_be32(out, m->dictionary_id);
+    buf_varint(out, payload.n);
+    buf_lstr(out, outline);
+    size_t places_at = out->n, content_at = places_at + count * PLACE_BYTES;
+    buf_extend(out, count * PLACE_BYTES);
+    for (size_t i = 0, begin = 0; i < count; begin = outline_end(outline, i++)) {
+        size_t section_at = out->n;
+        put_section(m, bytes_of(payload.p + begin, outline_end(outline, i) - begin), out);
+        uint8_t *place = out->p + places_at + i * PLACE_BYTES;
+        store_be32(place, (uint32_t)(out->n - content_at));
+        store_be32(place + 4, crc32c(0, out->p + section_at, out->n - section_at));
+    }
+    store_be32(out->p + at, checksum(bound, out->p + at, content_at - at));
+    return true;
+}
+
 void piece_put(struct piece_maker *m, const struct layout *l, const struct block_entry *e,
                struct bytes bound, struct buf *out)
 {
     size_t at = out->n;
     bool is_packed = false;
+    if (l == NULL && put_in_sections(m, entry_payload(e), bound, out))
+        return;
     buf_be32(out, 0);
     if (tries(m) && (l == NULL || l->count > 0)) {
         m->laid.n = 0;
@@ -277,9 +332,7 @@ void piece_put(struct piece_maker *m, const struct layout *l, const struct block
         else
             buf_put_bytes(out, entry_payload(e));
     }
-    /* A few bytes never shrink, and say nothing of the others. */
-    if (is_packed || out->n - at >= m->bytes / 4)
-        m->misses = is_packed ? 0 : m->misses + 1;
+    note_result(m, is_packed, out->n - at);
     store_be32(out->p + at, checksum(bound, out->p + at, out->n - at));
 }
 
@@ -292,31 +345,43 @@ bool piece_is_small(const struct piece_maker *m, const struct block_piece *p)
 
 /* --- Unpacking -------------------------------------------------------------------------------- */
 
-bool piece_check(struct bytes stored, struct bytes bound, struct packed *out)
+/* Reads what follows the checksum. */
+static bool peek(struct bytes bytes, struct packed *out)
 {
-    return stored.n >= PIECE_HEAD_BYTES &&
-           load_be32(stored.p) == checksum(bound, stored.p, stored.n) && piece_peek(stored, out);
-}
-
-bool piece_peek(struct bytes stored, struct packed *out)
-{
-    struct cur c = cur_of(stored);
-    cur_take(&c, 4);
+    struct cur c = cur_of(bytes);
     uint8_t flags = cur_u8(&c);
     *out = (struct packed){.way = flags & WAY_MASK, .in_planes = flags & IN_PLANES};
     if (flags & HAS_DICTIONARY)
         out->dictionary_id = cur_be32(&c);
     if (flags & HAS_STRIDE)
         out->stride = cur_u8(&c);
-    out->laid_bytes = out->way == PACK_PLAIN ? cur_left(&c) : cur_varint(&c);
+    bool is_as_laid = out->way == PACK_PLAIN && !(flags & IN_SECTIONS);
+    out->laid_bytes = is_as_laid ? cur_left(&c) : cur_varint(&c);
+    if (flags & IN_SECTIONS) {
+        out->outline = cur_lstr(&c);
+        out->places = cur_take(&c, outline_count(out->outline, out->laid_bytes) * PLACE_BYTES);
+        c.bad |= out->places.n == 0;
+    }
     out->content = cur_take(&c, cur_left(&c));
-    return cur_ok(&c) && out->way != PACK_NONE && flags < 2 * HAS_STRIDE;
+    return cur_ok(&c) && out->way != PACK_NONE && flags < 2 * IN_SECTIONS;
+}
+
+bool piece_peek(struct bytes stored, struct packed *out)
+{
+    return stored.n >= PIECE_HEAD_BYTES && peek(bytes_skip(stored, 4), out);
+}
+
+bool piece_check(struct bytes stored, struct bytes bound, struct packed *out)
+{
+    return piece_peek(stored, out) &&
+           load_be32(stored.p) ==
+               checksum(bound, stored.p, stored.n - (out->outline.n ? out->content.n : 0));
 }
 
 void unpacked_free(struct unpacked *u)
 {
     buf_free(&u->packed);
-    buf_free(&u->unshuffled);
+    buf_free(&u->plain);
     buf_free(&u->made);
     free(u->entries);
     *u = (struct unpacked){0};
@@ -331,32 +396,106 @@ void unpacked_reserve(struct unpacked *u, size_t count)
     ensure(u->entries != NULL);
 }
 
+/* Appends to `to` what was packed, and returns it. False: it is damaged. */
+static bool unpack_to(const struct packed *p, struct unpacker *with, struct dictionary *d,
+                      struct unpacked *u, struct buf *to)
+{
+    size_t at = to->n;
+    struct buf *first = p->stride ? &u->packed : to;
+    u->packed.n = 0;
+    u->laid = u->sample = p->content;
+    if (p->way != PACK_PLAIN) {
+        if (!unpacker_unpack(with, p->way, d, p->content, p->laid_bytes, first))
+            return false;
+        u->laid = u->sample = bytes_skip(buf_bytes(first), p->stride ? 0 : at);
+    }
+    if (p->stride && u->sample.n) {
+        layout_unshuffle(u->sample, p->stride, to);
+        u->laid = bytes_skip(buf_bytes(to), at);
+    }
+    return true;
+}
+
+struct section_reader {
+    const struct packed *piece;
+    struct unpacker *with;
+    struct dictionary *dictionary;
+    struct unpacked *in;
+};
+
+/* Returns a section: where it lies, or appended to r->in->plain if it was packed. */
+static err_t read_section(const struct section_reader *r, size_t index, size_t bytes,
+                          struct bytes *out)
+{
+    const uint8_t *place = r->piece->places.p + index * PLACE_BYTES;
+    size_t from = index ? load_be32(place - PLACE_BYTES) : 0, to = load_be32(place);
+    struct packed section;
+    if (from > to || to > r->piece->content.n)
+        return ERR_CORRUPT;
+    *out = bytes_of(r->piece->content.p + from, to - from);
+    if (crc32c(0, out->p, out->n) != load_be32(place + 4))
+        return ERR_CORRUPT;
+    if (out->n == bytes)
+        return OK;
+    if (out->n > bytes || !peek(*out, &section) || section.way == PACK_PLAIN || section.outline.n ||
+        section.laid_bytes != bytes ||
+        !unpack_to(&section, r->with, r->dictionary, r->in, &r->in->plain))
+        return ERR_CORRUPT;
+    *out = r->in->laid;
+    return OK;
+}
+
+/* The `get` of struct sections. */
+static err_t get_section(void *reader, size_t index, size_t begin, size_t end, struct bytes *out)
+{
+    const struct section_reader *r = reader;
+    r->in->plain.n = 0;
+    return read_section(r, index, end - begin, out);
+}
+
+/* Where no section is packed they are the payload, as they lie. */
+static bool unpack_sections(const struct section_reader *r)
+{
+    const struct packed *p = r->piece;
+    struct buf *all = &r->in->plain;
+    bool is_as_laid = p->content.n == p->laid_bytes;
+    for (size_t i = 0, begin = 0, end; i < p->places.n / PLACE_BYTES; i++, begin = end) {
+        struct bytes section;
+        end = outline_end(p->outline, i);
+        if (end < begin || end > p->laid_bytes || read_section(r, i, end - begin, &section) != OK)
+            return false;
+        if (!is_as_laid && all->n < end)
+            buf_put_bytes(all, section);
+    }
+    r->in->sample = r->in->laid = is_as_laid ? p->content : buf_bytes(all);
+    return true;
+}
+
 bool piece_unpack(const struct packed *p, struct unpacker *with, struct dictionary *d,
                   struct unpacked *out)
 {
 #ifdef HELENUS_SANITIZED
     unpacked_free(out); /* so that who still points there is found */
 #endif
-    out->packed.n = out->unshuffled.n = out->count = 0;
-    out->sample = p->content;
-    if (p->way != PACK_PLAIN) {
-        if (!unpacker_unpack(with, p->way, d, p->content, p->laid_bytes, &out->packed))
-            return false;
-        out->sample = buf_bytes(&out->packed);
-    }
-    out->laid = out->sample;
-    if (p->stride && out->sample.n) {
-        layout_unshuffle(out->sample, p->stride, &out->unshuffled);
-        out->laid = buf_bytes(&out->unshuffled);
-    }
-    return true;
+    out->plain.n = out->count = 0;
+    return p->outline.n ? unpack_sections(&(struct section_reader){p, with, d, out})
+                        : unpack_to(p, with, d, out, &out->plain);
+}
+
+err_t piece_pick(const struct packed *p, struct unpacker *with, struct dictionary *d,
+                 const struct row_pick *pick, struct unpacked *scratch, struct buf *out)
+{
+    struct section_reader r = {p, with, d, scratch};
+    if (p->outline.n)
+        return row_pick_sections(&(struct sections){p->outline, get_section, &r}, pick, out);
+    return piece_unpack(p, with, d, scratch) ? row_pick(scratch->laid, pick, out) : ERR_CORRUPT;
 }
 
 bool piece_take(const struct packed *p, const struct block_piece *head, struct bytes bound,
                 struct unpacked *out)
 {
     /* An entry takes three bytes or a row of planes, and no more than two keys come of nothing. */
-    if (head->count > out->laid.n / 3 + PLANE_ROWS_MAX ||
+    if (p->outline.n || head->count > out->laid.n / 3 + PLANE_ROWS_MAX ||
         head->bytes > out->laid.n + (size_t)head->count * 2 * ENTRY_KEY_MAX)
         return false;
     out->made.n = 0;

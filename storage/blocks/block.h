@@ -7,6 +7,7 @@
 #ifndef STORAGE_BLOCKS_BLOCK_H
 #define STORAGE_BLOCKS_BLOCK_H
 
+#include "cql/data/pick.h"
 #include "storage/blocks/layout.h"
 #include "storage/blocks/packing.h"
 
@@ -101,16 +102,19 @@ struct packed {
     /* 0: none. */
     uint32_t dictionary_id;
     size_t laid_bytes;
+    /* Empty, or it is a row in sections: their outline, and the end and checksum of each. */
+    struct bytes outline, places;
     struct bytes content;
 };
 /* Reads what a piece says of itself, without a look at its checksum. False: that makes no sense. */
 bool piece_peek(struct bytes stored, struct packed *out);
-/* The same with that look. False: the piece is damaged. */
+/* The same with that look; sections are checked when they are unpacked. False: it is damaged. */
 bool piece_check(struct bytes stored, struct bytes bound, struct packed *out);
 
 /* Memory in which a piece is unpacked, again and again. Zeroed at first. */
 struct unpacked {
-    struct buf packed, unshuffled, made;
+    /* What still has its stride; what is laid out; the keys of entries, and rows of planes. */
+    struct buf packed, plain, made;
     /* What the compressor got: of such bytes dictionaries are trained. */
     struct bytes sample;
     /* What was laid out; of a large entry its payload. */
@@ -125,7 +129,11 @@ void unpacked_reserve(struct unpacked *u, size_t count);
  * False: it is damaged. */
 bool piece_unpack(const struct packed *p, struct unpacker *with, struct dictionary *d,
                   struct unpacked *out);
-/* Sets the entries after that, of a piece of PIECE_ENTRIES. False: it is damaged. */
+/* Appends the picked cells of a large entry that is a row, as row_pick() does. Only the sections
+ * that may have them are read. Returns ERR_CORRUPT. */
+err_t piece_pick(const struct packed *p, struct unpacker *with, struct dictionary *d,
+                 const struct row_pick *pick, struct unpacked *scratch, struct buf *out) MUST_USE;
+/* Sets the entries after piece_unpack(), of PIECE_ENTRIES. False: the piece is damaged. */
 bool piece_take(const struct packed *p, const struct block_piece *head, struct bytes bound,
                 struct unpacked *out);
 

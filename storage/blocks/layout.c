@@ -247,7 +247,10 @@ static bool take_rests(const struct layout_reader *r, struct bytes first, size_t
         uint64_t rest = has_rests ? cur_varint(c) : 0;
         if (rest > left || first.n > left - rest)
             return false;
-        rows[i] = memcpy(at, first.p, first.n);
+        /* Copies of one length take no call; both sides have room for what is too much. */
+        for (size_t k = 0; k < first.n; k += LAYOUT_SLACK)
+            memcpy(at + k, first.p + k, LAYOUT_SLACK);
+        rows[i] = at;
         r->entries[i] = (struct block_entry){at, at + key_n, (uint32_t)(width + rest),
                                              (uint16_t)key_n, ENTRY_GOOD};
         at += first.n + rest;
@@ -263,7 +266,7 @@ static bool take_rests(const struct layout_reader *r, struct bytes first, size_t
 
 static bool take_planes(const struct layout_reader *r, struct bytes laid)
 {
-    uint8_t first[PLACES_MAX], *rows[PLANE_ROWS_MAX];
+    uint8_t first[PLACES_MAX + LAYOUT_SLACK], *rows[PLANE_ROWS_MAX];
     struct cur c = cur_of(laid);
     uint64_t shared = cur_varint(&c);
     struct bytes own = cur_lstr(&c);

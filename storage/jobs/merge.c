@@ -50,6 +50,7 @@ struct merge {
     bool walk_all;            /* the new one is: every stored row must be looked at */
     bool is_copied;           /* rows that came from another replica are merged in */
     struct buf merged, cleaned;
+    struct body_scratch layers;
     uint64_t work, *corrupt;
     struct partition_extent *extent; /* NULL: it is not counted */
 };
@@ -130,6 +131,7 @@ static void merge_free(struct merge *m)
 {
     buf_free(&m->merged);
     buf_free(&m->cleaned);
+    body_scratch_free(&m->layers);
 }
 
 static struct row_filter filter_of(const struct merge_rules *r)
@@ -157,7 +159,7 @@ static void note_mortal(const struct merge *m, struct bytes ck, struct bytes bod
 {
     struct mortal *x = m->rules->mortal;
     struct row row;
-    if (x == NULL || row_is_plain(body) || row_decode(body, &row) != OK)
+    if (x == NULL || row_is_plain(body, LOCAL_DELETION_NEVER) || row_decode(body, &row) != OK)
         return;
     int64_t gone_s = (row.marker.ttl ? row.marker.local_deletion_s : m->rules->now_s) +
                      m->rules->table->options.gc_grace_seconds;
@@ -173,7 +175,7 @@ static err_t put_body(struct merge *m, enum level_kind kind, struct bytes ck, st
     bool empty = false;
     struct bytes body;
     if (is_new && !damaged && deletion_is_none(covering) && m->rules->table->dropped_count == 0 &&
-        row_is_plain(added)) { /* the usual one: it is stored as it is */
+        row_is_plain(added, LOCAL_DELETION_NEVER)) { /* the usual one: it is stored as it is */
         TRY(note_entries(m, kind, ck, BYTES_NULL, added));
         hash_tree_body(m->w->tree, kind, ck, added, false);
         measure_body(m, ck, added);
@@ -248,7 +250,10 @@ static err_t stored_body(struct merge *m, enum level_kind kind, struct bytes ck,
 
 static err_t merge_static(struct merge *m)
 {
-    struct bytes added = m->mem ? m->mem->static_row : BYTES_NULL;
+    struct memtable_row row = {0};
+    if (m->mem && memtable_static_row(m->mem, &row))
+        TRY(memtable_row_whole(&row, &m->layers));
+    struct bytes added = row.body;
     if (added.n == 0 && (m->w->table->statics == 0 || (m->mem && !m->walk_all)))
         return OK;
     struct bytes stored = BYTES_NULL;
@@ -396,7 +401,9 @@ static err_t merge_rows(struct merge *m, struct merge_position *pos, uint64_t wo
         int order = !has_row ? 1 : !w.has_row ? -1 : bytes_compare(row.ck, buf_bytes(&w.ck));
         struct bytes ck = order <= 0 ? row.ck : buf_bytes(&w.ck);
         bool is_wanted = order >= 0 && w.is_wanted;
-        if (order <= 0 || is_wanted)
+        if (order <= 0)
+            err = memtable_row_whole(&row, &m->layers);
+        if (err == OK && (order <= 0 || is_wanted))
             err = merge_row(m, ck, is_wanted ? buf_bytes(&w.body) : BYTES_NULL,
                             order <= 0 ? row.body : BYTES_NULL);
         if (err != OK)

@@ -29,7 +29,7 @@ void map_memory_forget(struct map_memory *m)
         c->piece = c->given[0] = c->given[1] = NULL;
         for (size_t i = 0; i < 2; i++) {
             c->large_of[i] = NULL;
-            if (c->large[i].packed.cap > KEPT_BYTES_MAX)
+            if (c->large[i].plain.cap > KEPT_BYTES_MAX)
                 unpacked_free(&c->large[i]);
         }
     }
@@ -84,14 +84,21 @@ void map_parse(const struct entry_map *m, struct bytes key, struct bytes value, 
                              .count = 1};
 }
 
+/* Checks a piece, and finds its dictionary. */
+static err_t open_piece(const struct entry_map *m, struct bytes stored, struct bytes bound,
+                        struct packed *packed, struct dictionary **d)
+{
+    *d = NULL;
+    if (!piece_check(stored, bound, packed))
+        return ERR_CORRUPT;
+    return packed->dictionary_id ? map_dictionary(m, packed->dictionary_id, d) : OK;
+}
+
 static err_t unpack(const struct entry_map *m, struct bytes stored, struct bytes bound,
                     struct packed *packed, struct unpacked *out)
 {
-    struct dictionary *d = NULL;
-    if (!piece_check(stored, bound, packed))
-        return ERR_CORRUPT;
-    if (packed->dictionary_id)
-        TRY(map_dictionary(m, packed->dictionary_id, &d));
+    struct dictionary *d;
+    TRY(open_piece(m, stored, bound, packed, &d));
     return piece_unpack(packed, &m->memory->unpacker, d, out) ? OK : ERR_CORRUPT;
 }
 
@@ -367,10 +374,15 @@ err_t entry_map_prev(const struct entry_map *m, enum map_cursor which, struct by
     return c->piece ? backward(m, c, out) : ERR_NOT_FOUND;
 }
 
-struct bytes entry_map_key(const struct entry_map *m, enum map_cursor which)
+static const struct block_entry *entry_at(const struct entry_map *m, enum map_cursor which)
 {
     const struct cursor *c = &m->memory->cursors[which];
-    return entry_key(&c->piece->unpacked.entries[c->at]);
+    return &c->piece->unpacked.entries[c->at];
+}
+
+struct bytes entry_map_key(const struct entry_map *m, enum map_cursor which)
+{
+    return entry_key(entry_at(m, which));
 }
 
 struct bytes entry_map_piece_end(const struct entry_map *m, enum map_cursor which)
@@ -418,6 +430,32 @@ err_t entry_map_payload(const struct entry_map *m, enum map_cursor which, struct
     if (__builtin_expect(e->state == ENTRY_GOOD, 1))
         return OK;
     return e->state == ENTRY_MARKED ? ERR_CORRUPT : large_payload(m, c, e, out);
+}
+
+bool entry_map_is_large(const struct entry_map *m, enum map_cursor which)
+{
+    return entry_at(m, which)->state == ENTRY_PACKED;
+}
+
+bool entry_map_is_cheaper_whole(const struct entry_map *m, enum map_cursor which,
+                                const struct row_pick *pick)
+{
+    struct packed p;
+    return !piece_peek(entry_payload(entry_at(m, which)), &p) ||
+           (p.outline.n && outline_bytes_of(p.outline, pick) > p.laid_bytes / 2);
+}
+
+err_t entry_map_pick(const struct entry_map *m, enum map_cursor which, const struct row_pick *pick,
+                     struct buf *out)
+{
+    struct cursor *c = &m->memory->cursors[which];
+    const struct block_entry *e = entry_at(m, which);
+    struct packed packed;
+    struct dictionary *d;
+    TRY(open_piece(m, entry_payload(e), entry_key(e), &packed, &d));
+    c->large_turn ^= 1;
+    c->large_of[c->large_turn] = NULL;
+    return piece_pick(&packed, &m->memory->unpacker, d, pick, &c->large[c->large_turn], out);
 }
 
 err_t entry_map_get(const struct entry_map *m, struct bytes key, struct bytes *out)

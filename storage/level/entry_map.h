@@ -98,7 +98,15 @@ void entry_map_pass(const struct entry_map *m, enum map_cursor c, size_t count);
 /* Returns the payload of the entry that it stands on. With ERR_CORRUPT it is damaged, and *out is
  * what it has collected since. */
 err_t entry_map_payload(const struct entry_map *m, enum map_cursor c, struct bytes *out) MUST_USE;
-/* Does the same for a key, or returns ERR_NOT_FOUND. It moves MAP_GETS. */
+/* True if it stands on a large entry, which is only read when its payload is asked for. */
+bool entry_map_is_large(const struct entry_map *m, enum map_cursor c);
+/* Of such an entry that is a row: true if reading its payload is cheaper than a pick. */
+bool entry_map_is_cheaper_whole(const struct entry_map *m, enum map_cursor c,
+                                const struct row_pick *pick);
+/* Appends what row_pick() makes of such an entry. That counts as one that the cursor returns. */
+err_t entry_map_pick(const struct entry_map *m, enum map_cursor c, const struct row_pick *pick,
+                     struct buf *out) MUST_USE;
+/* Does what entry_map_payload() does for a key, or returns ERR_NOT_FOUND. It moves MAP_GETS. */
 err_t entry_map_get(const struct entry_map *m, struct bytes key, struct bytes *out) MUST_USE;
 /* Has the page of the key read, if that is worth it: see kv_ahead.h. */
 void entry_map_ask(const struct entry_map *m, struct kv_ahead *a, struct bytes key);

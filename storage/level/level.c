@@ -221,7 +221,8 @@ err_t level_partition_lone_row(const struct level_view *v, const struct level_pa
                                struct bytes *body)
 {
     if (!p->at_cursor || p->first_kind != LEVEL_ROW ||
-        entry_map_key(&v->map, MAP_ROWS).n != p->prefix.n + 1u)
+        entry_map_key(&v->map, MAP_ROWS).n != p->prefix.n + 1u ||
+        entry_map_is_large(&v->map, MAP_ROWS))
         return ERR_NOT_FOUND;
     return entry_map_payload(&v->map, MAP_ROWS, body);
 }
@@ -278,6 +279,7 @@ void level_iter_begin(struct level_iter *it, const struct level_view *v, enum ma
                               .reversed = reversed,
                               .chunk = chunk,
                               .chunk_cap = cap,
+                              .leaves_large = it->leaves_large,
                               .at_first = at && at->at_cursor && !reversed && lower.n == 0 &&
                                           at->first_kind == kind};
 }
@@ -423,7 +425,9 @@ err_t level_iter_search(struct level_iter *it, struct level_entry *out)
         }
         if (goes_on)
             find_run(it);
-        out->ck = rest;
+        *out = (struct level_entry){.ck = rest};
+        if (it->leaves_large && entry_map_is_large(&it->view->map, it->cursor))
+            return OK;
         return entry_map_payload(&it->view->map, it->cursor, &out->payload);
     }
 }

@@ -119,7 +119,7 @@ err_t level_partition_here(const struct level_view *v, struct bytes key,
                            struct level_partition *out) MUST_USE;
 /* Returns the row of a partition that holds nothing else, for a table without clustering columns:
  * there a partition whose first entry is a row is that row. ERR_NOT_FOUND: the partition is of
- * another kind, or the cursor does not stand on it. */
+ * another kind, the row is large, or the cursor does not stand on it. */
 err_t level_partition_lone_row(const struct level_view *v, const struct level_partition *p,
                                struct bytes *body) MUST_USE;
 /* Returns the partition behind one that level_partition_lone_row() returned OK for, if MAP_ROWS
@@ -143,6 +143,9 @@ struct level_iter {
     enum level_kind kind;
     struct bytes lower, upper;
     bool reversed, begun, done;
+    /* Set by the caller, for all walks: a large entry comes with a null payload, and the cursor
+     * stands on it (entry_map_is_large()). */
+    bool leaves_large;
     /* The cursor stands on the partition's first entry, which saves a search. */
     bool at_first;
     /* Entries behind the cursor's that are within the bounds, and how many of them were
@@ -162,20 +165,25 @@ struct level_iter {
 void level_iter_begin(struct level_iter *it, const struct level_view *v, enum map_cursor cursor,
                       const struct level_prefix *p, enum level_kind kind, struct bytes lower,
                       struct bytes upper, bool reversed, const struct level_partition *at);
-/* The part of level_iter_next() that moves the cursor. */
+/* The two parts of level_iter_next(): one takes an entry that is at hand, or returns false; the
+ * other moves the cursor. */
+static inline bool level_iter_step(struct level_iter *it, struct level_entry *out)
+{
+    if (it->run_at == it->run_count)
+        return false;
+    const struct block_entry *e = &it->run[it->run_at];
+    if (e->state != ENTRY_GOOD || e->key_n == KV_KEY_MAX) /* or a chunk */
+        return false;
+    it->run_at++;
+    *out = (struct level_entry){bytes_skip(entry_key(e), it->prefix->n + 1u), entry_payload(e)};
+    return true;
+}
 err_t level_iter_search(struct level_iter *it, struct level_entry *out) MUST_USE;
 /* Returns the next entry, or ERR_NOT_FOUND at the end. After ERR_CORRUPT the next call goes on
  * behind the damaged entry or chunk. */
 MUST_USE static inline err_t level_iter_next(struct level_iter *it, struct level_entry *out)
 {
-    if (it->run_at == it->run_count)
-        return level_iter_search(it, out);
-    const struct block_entry *e = &it->run[it->run_at];
-    if (e->state != ENTRY_GOOD || e->key_n == KV_KEY_MAX) /* or a chunk */
-        return level_iter_search(it, out);
-    it->run_at++;
-    *out = (struct level_entry){bytes_skip(entry_key(e), it->prefix->n + 1u), entry_payload(e)};
-    return OK;
+    return level_iter_step(it, out) ? OK : level_iter_search(it, out);
 }
 /* Frees what the walk holds. */
 void level_iter_end(struct level_iter *it);

@@ -2,22 +2,14 @@
  *
  * A partition of one row, the usual case of a key-value table, is two allocations: the partition
  * with its key, the row with its clustering key and body behind one another. What few partitions
- * have (deletion, static row, range tombstones) hangs off a pointer. A row that grows gets blocks
- * of growing size classes, and blocks it leaves are used again, so that overwriting one row for
- * ever takes no more memory. */
+ * have (deletion, static row, range tombstones) hangs off a pointer. */
 #include "storage/memory/memtable.h"
 
 #include <stdlib.h>
 
-/* A body that was merged lies in a block of its own; a first one behind its key. */
-struct block {
-    uint8_t *p;
-    uint32_t n, cap;
-};
-
 struct row_item {
     struct tree_item item;
-    struct block body;
+    struct body body;
     uint64_t seq;
     uint8_t key[]; /* clustering key, then the first body */
 };
@@ -25,7 +17,7 @@ struct row_item {
 /* What only some partitions have. */
 struct partition_extra {
     struct deletion deletion;
-    struct block static_row; /* n == 0: none */
+    struct body static_row; /* n == 0: none */
     struct range_list ranges;
     uint64_t seq;
 };
@@ -45,17 +37,12 @@ struct table_content {
     struct tree partitions;
 };
 
-enum { BLOCK_CLASSES = 60, BLOCK_BYTES_MIN = 32 };
-
 struct memtable {
     struct arena arena;
     struct tree_memory nodes;
     struct table_content *tables;          /* by slot */
     size_t tables_count, tables_cap, last; /* last: index of the table last written */
-    struct block_free {
-        struct block_free *next;
-    } * free[BLOCK_CLASSES];
-    struct buf scratch; /* a merged row before it is put in its place */
+    struct body_memory bodies;
     size_t entries;
     bool applied;
 };
@@ -69,7 +56,7 @@ struct memtable *memtable_new(void)
     struct memtable *m = calloc(1, sizeof *m);
     ensure(m != NULL);
     arena_init(&m->arena, 0);
-    m->nodes.arena = &m->arena;
+    m->nodes.arena = m->bodies.arena = &m->arena;
     return m;
 }
 
@@ -83,14 +70,15 @@ void memtable_free(struct memtable *m)
     if (m == NULL)
         return;
     arena_free(&m->arena);
-    buf_free(&m->scratch);
+    body_memory_free(&m->bodies);
     free(m->tables);
     free(m);
 }
 
 size_t memtable_bytes(const struct memtable *m)
 {
-    return arena_bytes(&m->arena) + m->scratch.cap + m->tables_cap * sizeof *m->tables;
+    return arena_bytes(&m->arena) + body_memory_bytes(&m->bodies) +
+           m->tables_cap * sizeof *m->tables;
 }
 
 bool memtable_is_empty(const struct memtable *m)
@@ -106,95 +94,6 @@ size_t memtable_entries(const struct memtable *m)
 size_t memtable_tables_count(const struct memtable *m)
 {
     return m->tables_count;
-}
-
-/* Small memtables (virtual tables, idle shards) take little; large ones ask the system seldom. */
-static void *alloc(struct memtable *m, size_t n)
-{
-    size_t used = arena_bytes(&m->arena);
-    m->arena.chunk_bytes = used < 64 << 10  ? 16 << 10
-                           : used < 1 << 20 ? 128 << 10
-                                            : ARENA_CHUNK_BYTES_HUGE;
-    return arena_alloc(&m->arena, (n + 15) & ~(size_t)15);
-}
-
-/* Sizes of blocks: 32, 48, 64, 96, 128, … The least class that holds n. */
-static unsigned block_class(uint32_t n, uint32_t *cap)
-{
-    if (n <= BLOCK_BYTES_MIN) {
-        *cap = BLOCK_BYTES_MIN;
-        return 0;
-    }
-    unsigned log2 = 31 - (unsigned)__builtin_clz(n - 1); /* 2^log2 < n <= 2^(log2 + 1) */
-    uint32_t low = 1u << log2;
-    bool half = n <= low + low / 2;
-    *cap = half ? low + low / 2 : low * 2;
-    return (log2 - 5) * 2 + (half ? 1 : 2);
-}
-
-static void block_free(struct memtable *m, struct block b)
-{
-    uint32_t cap;
-    unsigned class = block_class(b.cap, &cap);
-    struct block_free *f = (struct block_free *)(void *)b.p;
-    /* Behind a key: not a block of its own */
-    if (b.p == NULL || cap != b.cap)
-        return;
-    f->next = m->free[class];
-    m->free[class] = f;
-}
-
-/* Puts a body in a block, which may already hold one. own: the block may be given back. */
-static void block_put(struct memtable *m, struct block *b, struct bytes body, bool own)
-{
-    if (body.n > b->cap) {
-        if (own)
-            block_free(m, *b);
-        unsigned class = block_class((uint32_t)body.n, &b->cap);
-        struct block_free *f = m->free[class];
-        if (f) {
-            m->free[class] = f->next;
-            b->p = (uint8_t *)f;
-        } else {
-            b->p = alloc(m, b->cap);
-        }
-    }
-    if (body.n)
-        memcpy(b->p, body.p, body.n);
-    b->n = (uint32_t)body.n;
-}
-
-/* Bodies that could not be stored; far above what a mutation can hold. */
-#define BODY_BYTES_MAX (1u << 30)
-
-/* A write of a client that may have lost. */
-static void note_conflict(struct bytes met, struct bytes added, struct memtable_counts *counts)
-{
-    struct row_loss loss;
-    if (!row_conflicts(met, added, &loss, counts->conflicts ? NULL : counts->won))
-        return;
-    if (counts->conflicts++ == 0)
-        counts->loss = loss;
-}
-
-/* Merges a body into a block. */
-static err_t block_merge(struct memtable *m, struct block *b, struct bytes body, bool own,
-                         struct memtable_counts *counts)
-{
-    bool empty, is_no_newer;
-    if (b->n && body.n <= BODY_BYTES_MAX && row_replaces(bytes_of(b->p, b->n), body)) {
-        block_put(m, b, body, own);
-        return OK;
-    }
-    m->scratch.n = 0;
-    TRY(row_merge_noting(bytes_of(b->p, b->n), body, &m->scratch, &empty, &is_no_newer));
-    if (__builtin_expect(is_no_newer, 0) && counts)
-        note_conflict(bytes_of(b->p, b->n), body, counts);
-    if (m->scratch.n > BODY_BYTES_MAX)
-        return ERR_CORRUPT;
-    if (!empty)
-        block_put(m, b, buf_bytes(&m->scratch), own);
-    return OK;
 }
 
 /* --- Tables ----------------------------------------------------------------------------------- */
@@ -293,7 +192,7 @@ static struct memtable_entry *partition_for(struct memtable *m, struct table_con
         tree_locate(&c->partitions, &partition_rules, token_prefix(token), pk, &path);
     if (e)
         return e;
-    e = alloc(m, sizeof *e + pk.n);
+    e = body_memory_take(&m->bodies, sizeof *e + pk.n);
     *e = (struct memtable_entry){.item.key_n = (uint32_t)pk.n, .token = token};
     if (pk.n)
         memcpy(e->key, pk.p, pk.n);
@@ -303,7 +202,7 @@ static struct memtable_entry *partition_for(struct memtable *m, struct table_con
 }
 
 static err_t row_add(struct memtable *m, struct memtable_entry *e, const struct op *op,
-                     uint64_t seq, struct memtable_counts *counts)
+                     uint64_t seq, struct body_conflicts *conflicts)
 {
     if (op->ck.n > MUTATION_CK_MAX || op->body.n > BODY_BYTES_MAX)
         return ERR_CORRUPT;
@@ -312,22 +211,26 @@ static err_t row_add(struct memtable *m, struct memtable_entry *e, const struct 
     if (row) {
         if (seq > row->seq)
             row->seq = seq;
-        return block_merge(m, &row->body, op->body, row->body.p != row->key + row->item.key_n,
-                           counts);
+        return body_merge(&m->bodies, &row->body, op->body, conflicts);
     }
-    bool empty;
-    m->scratch.n = 0;
-    TRY(row_merge(op->body, BYTES_NULL, DELETION_NONE, &m->scratch, &empty));
-    if (empty)
+    bool says_nothing;
+    TRY(row_says_nothing(op->body, &says_nothing));
+    if (says_nothing)
         return OK;
-    size_t size = (sizeof *row + op->ck.n + m->scratch.n + 15) & ~(size_t)15;
-    row = alloc(m, size);
+    bool is_small = op->body.n < BODY_LARGE_BYTES;
+    size_t size = (sizeof *row + op->ck.n + (is_small ? op->body.n : 0) + 15) & ~(size_t)15;
+    row = body_memory_take(&m->bodies, size);
     row->item.key_n = (uint32_t)op->ck.n;
     row->seq = seq;
     if (op->ck.n)
         memcpy(row->key, op->ck.p, op->ck.n);
-    row->body = (struct block){row->key + op->ck.n, 0, (uint32_t)(size - sizeof *row - op->ck.n)};
-    block_put(m, &row->body, buf_bytes(&m->scratch), false);
+    row->body = (struct body){0};
+    if (is_small)
+        row->body = (struct body){.p = memcpy(row->key + op->ck.n, op->body.p, op->body.n),
+                                  .n = (uint32_t)op->body.n,
+                                  .cap = (uint32_t)(size - sizeof *row - op->ck.n)};
+    else
+        TRY(body_merge(&m->bodies, &row->body, op->body, NULL));
     tree_insert(&e->rows, &row_rules, &m->nodes, &path, row);
     m->entries++;
     return OK;
@@ -336,7 +239,7 @@ static err_t row_add(struct memtable *m, struct memtable_entry *e, const struct 
 static struct partition_extra *extra_for(struct memtable *m, struct memtable_entry *e, uint64_t seq)
 {
     if (e->extra == NULL) {
-        e->extra = alloc(m, sizeof *e->extra);
+        e->extra = body_memory_take(&m->bodies, sizeof *e->extra);
         *e->extra = (struct partition_extra){.deletion = DELETION_NONE};
     }
     if (seq > e->extra->seq)
@@ -346,23 +249,24 @@ static struct partition_extra *extra_for(struct memtable *m, struct memtable_ent
 
 /* A deletion of the partition, or of a range, that is newer than a row which comes now. */
 static void note_covered(const struct partition_extra *x, const struct op *op,
-                         struct memtable_counts *counts)
+                         struct body_conflicts *conflicts)
 {
     struct row_loss loss;
     struct deletion by = deletion_max(x->deletion, range_list_at(&x->ranges, op->ck));
-    if (row_is_covered(by, op->body, &loss) && counts->conflicts++ == 0)
-        counts->loss = loss;
+    if (row_is_covered(by, op->body, &loss) && conflicts->count++ == 0)
+        conflicts->loss = loss;
 }
 
 static err_t op_apply(struct memtable *m, struct memtable_entry *e, const struct op *op,
                       uint64_t seq, struct memtable_counts *counts)
 {
+    struct body_conflicts *conflicts = counts ? &counts->conflicts : NULL;
     if (counts)
         counts->rows += op->kind == OP_ROW || op->kind == OP_STATIC_ROW;
     if (op->kind == OP_ROW) {
         if (__builtin_expect(e->extra != NULL, 0) && counts)
-            note_covered(e->extra, op, counts);
-        return row_add(m, e, op, seq, counts);
+            note_covered(e->extra, op, conflicts);
+        return row_add(m, e, op, seq, conflicts);
     }
     struct partition_extra *x = extra_for(m, e, seq);
     size_t ranges = x->ranges.count;
@@ -380,7 +284,7 @@ static err_t op_apply(struct memtable *m, struct memtable_entry *e, const struct
             range_list_add(&x->ranges, &m->arena,
                            (struct range_tombstone){op->lower, op->upper, op->deletion});
         break;
-    case OP_STATIC_ROW: return block_merge(m, &x->static_row, op->body, true, counts);
+    case OP_STATIC_ROW: return body_merge(&m->bodies, &x->static_row, op->body, conflicts);
     default: return ERR_CORRUPT;
     }
     m->entries = m->entries - ranges + x->ranges.count;
@@ -441,7 +345,6 @@ static void partition_view(const struct memtable_entry *e, struct memtable_parti
         .token = e->token,
         .pk = bytes_of(e->key, e->item.key_n),
         .deletion = x ? x->deletion : DELETION_NONE,
-        .static_row = x ? bytes_of(x->static_row.p, x->static_row.n) : BYTES_NULL,
         .ranges = x ? &x->ranges : &no_ranges,
         .seq = x ? x->seq : 0,
         .rows_count = e->rows.count,
@@ -486,11 +389,24 @@ bool memtable_next(struct memtable_cursor *cursor, struct memtable_partition *ou
     return e != NULL;
 }
 
+static struct memtable_row body_view(const struct body *b, struct bytes ck, uint64_t seq)
+{
+    const struct layer *layers = body_layers(b);
+    return (struct memtable_row){ck, layers ? BYTES_NULL : bytes_of(b->p, b->n), seq, layers};
+}
+
 static void row_view(const struct row_item *row, struct memtable_row *out)
 {
-    out->ck = bytes_of(row->key, row->item.key_n);
-    out->body = bytes_of(row->body.p, row->body.n);
-    out->seq = row->seq;
+    *out = body_view(&row->body, bytes_of(row->key, row->item.key_n), row->seq);
+}
+
+bool memtable_static_row(const struct memtable_partition *p, struct memtable_row *out)
+{
+    const struct partition_extra *x = p->entry->extra;
+    if (x == NULL || x->static_row.n == 0)
+        return false;
+    *out = body_view(&x->static_row, BYTES_NULL, x->seq);
+    return true;
 }
 
 bool memtable_lone_row(const struct memtable_partition *p, struct memtable_row *out)

@@ -15,9 +15,9 @@
 #ifndef STORAGE_MEMORY_MEMTABLE_H
 #define STORAGE_MEMORY_MEMTABLE_H
 
-#include "cql/data/conflict.h"
 #include "cql/data/mutation.h"
 #include "cql/data/reconcile.h"
+#include "storage/memory/body.h"
 #include "storage/memory/tree.h"
 
 struct memtable;
@@ -49,11 +49,8 @@ err_t memtable_apply(struct memtable *m, const struct table *t, const struct mut
 struct memtable_counts {
     /* Rows written, static ones too. */
     uint64_t rows;
-    /* Those of them with row_conflicts() against what was in this memtable, and the first loss. */
-    uint64_t conflicts;
-    struct row_loss loss;
-    /* NULL, or what has won is appended: see row_conflicts(). */
-    struct buf *won;
+    /* Those of them that lost to what was in this memtable. */
+    struct body_conflicts conflicts;
 };
 /* Does the same for a write of a client, and adds to *counts, which may be NULL. */
 err_t memtable_apply_counted(struct memtable *m, const struct table *t,
@@ -80,8 +77,6 @@ struct memtable_partition {
     struct bytes pk;
     /* DELETION_NONE: there is none. */
     struct deletion deletion;
-    /* A body; n == 0: there is none. */
-    struct bytes static_row;
     /* Never NULL. Those that the partition deletion covers are gone. */
     const struct range_list *ranges;
     /* The highest that touched deletion, static row or ranges; 0: none did. Rows have their own. */
@@ -108,9 +103,19 @@ void memtable_seek_partition(const struct memtable *m, uint32_t slot, struct tok
 bool memtable_next(struct memtable_cursor *c, struct memtable_partition *out);
 
 struct memtable_row {
+    /* body is null where the row has layers (body.h). */
     struct bytes ck, body;
     uint64_t seq;
+    const struct layer *layers;
 };
+/* Gives a row its body if it has layers; that is valid until the scratch is used again. Returns
+ * ERR_CORRUPT. */
+MUST_USE static inline err_t memtable_row_whole(struct memtable_row *row, struct body_scratch *s)
+{
+    return row->layers ? layers_read(row->layers, NULL, s, &row->body) : OK;
+}
+/* Returns the static row, without clustering key; false if there is none. */
+bool memtable_static_row(const struct memtable_partition *p, struct memtable_row *out);
 /* Returns the row of a partition that holds one row and nothing else; else false. */
 bool memtable_lone_row(const struct memtable_partition *p, struct memtable_row *out);
 

@@ -94,6 +94,50 @@ static void pack_and_read(struct cur *c, struct dictionary *d)
     buf_free(&value);
 }
 
+/* Returns what is picked of a piece, in out. False: it is refused. */
+static bool pick_from(struct bytes stored, const struct row_pick *pick, struct buf *out)
+{
+    struct unpacker with = {0};
+    struct unpacked u = {0};
+    struct packed p;
+    bool is_read = piece_peek(stored, &p) && p.laid_bytes <= LAID_BYTES_MAX;
+    if (is_read && p.outline.n)
+        outline_bytes_of(p.outline, pick);
+    is_read = is_read && piece_pick(&p, &with, NULL, pick, &u, out) == OK &&
+              piece_unpack(&p, &with, NULL, &u);
+    unpacked_free(&u);
+    unpacker_free(&with);
+    return is_read;
+}
+
+/* Makes a row of the input, and picks elements from its sections, also with one byte changed. */
+static void pick_sections(struct cur *c)
+{
+    uint8_t how = cur_u8(c), change = cur_u8(c), from = cur_u8(c), to = cur_u8(c);
+    size_t at = cur_be16(c);
+    struct piece_maker m = {.packer.packing.way = (uint8_t)(PACK_PLAIN + how % 3), .bytes = 8};
+    struct cell_span span = span_of_elements(1, bytes_of(&from, 1), bytes_of(&to, 1));
+    struct row_pick pick = {&span, 1, how & 4 ? 3 : 0};
+    struct buf row = {0}, stored = {0}, got = {0}, expected = {0};
+    struct row_builder b;
+    row_begin(&b, &row, 0, LIVENESS_NONE, DELETION_NONE);
+    for (uint8_t i = 0; i < 200 && !cur_at_end(c); i++)
+        row_put_cell(&b, &(struct cell){1, CELL_HAS_PATH, .path = bytes_of(&i, 1),
+                                        .value = cur_take(c, 1 + *c->p % 40u)});
+    piece_put(&m, NULL, &(struct block_entry){.payload = row.p, .payload_n = (uint32_t)row.n},
+              bytes_str("key"), &stored);
+    REQUIRE(pick_from(buf_bytes(&stored), &pick, &got));
+    REQUIRE(row_pick(buf_bytes(&row), &pick, &expected) == OK);
+    REQUIRE(bytes_equal(buf_bytes(&got), buf_bytes(&expected)));
+    stored.p[at % stored.n] ^= change;
+    pick_from(buf_bytes(&stored), &pick, &got);
+    piece_maker_free(&m);
+    buf_free(&row);
+    buf_free(&stored);
+    buf_free(&got);
+    buf_free(&expected);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -102,6 +146,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     buf_put_str(&d.bytes, "words that rows have in common, and that pieces refer to");
     read_block(bytes_str("a key of a block"), bytes_of(data, size), &d);
     pack_and_read(&c, &d);
+    c = cur_of(bytes_of(data, size));
+    pick_sections(&c);
     dictionary_free(&d);
     return 0;
 }

@@ -348,18 +348,17 @@ static void plain_rows_are_what_cleaning_leaves(void **state)
         struct buf out = {0};
         bool empty;
         err_t err = row_clean(body, &f, &out, &empty);
-        if (row_is_plain(body)) {
+        if (row_is_plain(body, f.now_s)) {
             plain++;
             assert_int_equal(err, OK);
             assert_false(empty);
             assert_true(bytes_equal(body, buf_bytes(&out)));
         } else {
             others++;
-            struct row head;
-            bool expires = err == OK && row_decode(body, &head) == OK && head.marker.ttl > 0;
-            for (size_t i = 0; err == OK && i < count; i++)
-                expires |= cells[i].flags & CELL_EXPIRING;
-            assert_true(err != OK || empty || expires || !bytes_equal(body, buf_bytes(&out)));
+            bool is_far = false; // a time that is not looked into
+            for (size_t i = 0; i < count; i++)
+                is_far |= cells[i].timestamp == TIMESTAMP_NONE;
+            assert_true(err != OK || empty || is_far || !bytes_equal(body, buf_bytes(&out)));
         }
         free(exact);
         buf_free(&out);

@@ -251,7 +251,8 @@ static void tombstones_and_static_rows_are_kept(void **state)
     assert_true(memtable_find(m, 1, (struct token){1}, pk, &p));
     assert_true(deletion_is_none(p.deletion));
     assert_int_equal(p.seq, 0);
-    assert_int_equal(p.static_row.n, 0);
+    struct memtable_row row;
+    assert_false(memtable_static_row(&p, &row));
     assert_int_equal(p.ranges->count, 0);
 
     op_put_range_tombstone(&ops, bytes_str("a"), bytes_str("b"), (struct deletion){5, 1});
@@ -269,9 +270,8 @@ static void tombstones_and_static_rows_are_kept(void **state)
     assert_int_equal(p.ranges->count, 1);
     assert_int_equal(memtable_entries(m), 3); // what a flush has to get through
     assert_int_equal(range_list_at(p.ranges, bytes_str("b")).timestamp, 9);
-    assert_true(bytes_equal(p.static_row, buf_bytes(&body)));
+    assert_true(memtable_static_row(&p, &row) && bytes_equal(row.body, buf_bytes(&body)));
     assert_int_equal(p.seq, 12);
-    struct memtable_row row;
     assert_true(memtable_row_find(&p, bytes_str("ck"), &row)); // the reader's business
     assert_int_equal(row.seq, 10);
     memtable_free(m);

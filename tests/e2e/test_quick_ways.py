@@ -1,0 +1,88 @@
+"""What a shard does for a reader on its own node (rows put together, filters, aggregates, cells
+picked from large rows) against the general way, which a read at ALL takes: whole rows, merged by
+the coordinator. Both must give the same bytes, from memory, from files and from both."""
+
+import random
+
+import pytest
+
+import clusters
+
+COLUMNS = [f'c{i}' for i in range(40)]
+TABLE = ('(k int, at int, x double, t text, m map<int, text>, s set<text>, l list<int>, '
+         + ''.join(f'{c} int, ' for c in COLUMNS) + 'PRIMARY KEY ({}))')
+
+
+def a_map(r, count):
+    return '{' + ', '.join(f"{k}: 'value {r.random()}'" for k in r.sample(range(900), count)) + '}'
+
+
+def a_write(r, table, where):
+    using = r.choice(['', '', 'USING TTL 9999'])
+    column = r.choice(COLUMNS)
+    change = r.choice([
+        f'x = {r.choice([r.randrange(9), -0.0, "NaN", "null"])}', f"t = 'x{r.randrange(3)}'",
+        f'{column} = {r.randrange(5)}', f'm = m + {a_map(r, r.choice([1, 1, 9, 600]))}',
+        f'm = m - {{{r.randrange(900)}}}', f"s = {{'{r.randrange(3)}'}}", 'l = l + [1]',
+        ', '.join(f'{c} = {r.randrange(5)}' for c in COLUMNS)])
+    if r.random() < 0.03:
+        return f'DELETE {r.choice(["", "m"])} FROM {table} WHERE {where}'
+    return f'UPDATE {table} {using} SET {change} WHERE {where}'
+
+
+def a_select(r, table):
+    key, other = r.randrange(900), r.randrange(900)
+    what = r.choice([
+        'at, x', 'k, c3, c39, t', f'm[{key}]', f'm[{key}], m[{other}], x', f'm[{key}..{key + 30}]',
+        f'writetime(m[{key}]), m[..5], m[895..]', f'm[{key}], m', "s['1'], l", 'at', 'writetime(x)',
+        'avg(x), max(x), count(*), min(at), sum(c1)', f'count(m[{key}])', 'count(*)', 'at, max(t)',
+        f'JSON t, m[{key}]'])
+    where = [r.choice([f'k = {r.randrange(3)}'] * 3 + ['k IN (0, 2)', 'token(k) > token(0)'])]
+    if r.random() < 0.4:
+        where.append(r.choice(['x > 3', 'x <= 0', "t = 'x1' AND c2 < 3", f'm CONTAINS KEY {other}',
+                               "s CONTAINS '1'", 'c7 IN (1, 2)']))
+    limit = r.choice(['', '', 'LIMIT 3'])
+    return f'SELECT {what} FROM {table} WHERE {" AND ".join(where)} {limit} ALLOW FILTERING'
+
+
+@pytest.mark.slow
+def test_quick_ways_give_what_the_general_one_gives(make_cluster):
+    cluster = make_cluster({'dc1': 2}, 'dynamic_snitch=false')
+    node = cluster.nodes[0]
+    session = cluster.session(node)
+    cluster.keyspace(session, 'ks', dc1=2)
+    session.execute('CREATE TABLE ks.series ' + TABLE.format('k, at'))
+    session.execute('CREATE TABLE ks.single ' + TABLE.format('k'))
+    cluster.agree()
+    cluster.sees(node, 'ks.single')
+    r = random.Random(38)
+
+    def rows(text, level, page):
+        return repr(list(session.execute(clusters.statement(text, level, fetch_size=page))))
+
+    answers = set()
+    for step in range(5):
+        if step == 3:
+            session.execute('ALTER TABLE ks.series DROP c20')
+            session.execute('ALTER TABLE ks.series ADD c20 int')
+            cluster.agree()
+        for _ in range(100 if step % 2 == 0 else 0):
+            k = r.randrange(3)
+            rows(a_write(r, 'ks.series', f'k = {k} AND at = {r.randrange(12)}'), 'ALL', 1)
+            if r.random() < 0.3:
+                rows(a_write(r, 'ks.single', f'k = {k}'), 'ALL', 1)
+        if step % 2:
+            cluster.run('nodetool', node, 'flush')
+        for _ in range(60):
+            text, page = a_select(r, r.choice(['ks.series'] * 2 + ['ks.single'])), r.choice([2, 99])
+            expected = rows(text, 'ALL', page)
+            assert rows(text, 'ONE', page) == expected, text
+            answers.add(expected)
+    assert len(answers) > 100
+
+
+def test_inserted_collections_are_no_tombstones(cql):
+    cql.execute('CREATE TABLE tagged (k int, c int, tags set<int>, PRIMARY KEY (k, c))')
+    cql.execute(f'UPDATE tagged SET tags = {{1}} WHERE k = 0 AND c IN {tuple(range(1200))}')
+    result = cql.execute('SELECT tags FROM tagged WHERE k = 0')
+    assert len(list(result)) == 1200 and not result.response_future.warnings
