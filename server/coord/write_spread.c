@@ -488,6 +488,34 @@ static void move_sets(struct part *p, const struct part *was)
     }
 }
 
+/* A plain write of a table that has become transactional meanwhile would go past its rounds. So it
+ * is sent to nobody any more, and leaves no hint: its client hears that it may have been written. */
+static void give_up_if_outdated(struct coord_write *w, struct part *p)
+{
+    const struct table *was = p->mutation->table;
+    const struct table *t = schema_table_by_id(w->spread->view->schema, &was->id);
+    if (t == NULL || !table_is_transactional(t) || table_is_transactional(was) ||
+        w->spread->o.replay)
+        return;
+    uint32_t left = replicas_all(&p->all) & ~(p->out | p->acked | p->failed);
+    p->failed |= left;
+    p->answered |= left;
+    p->refused |= left;
+    for (uint16_t i = 0; i < p->all.count; i++)
+        if (left >> i & 1)
+            p->errs[i] = ERR_TIMED_OUT;
+    if (left && w->err == OK)
+        w->err = ERR_TIMED_OUT;
+}
+
+/* Asks those who have not taken it, by the view that judges now. */
+static void send_again(struct coord_write *w, struct message_queue *out)
+{
+    for (size_t i = 0; i < w->spread->o.count; i++)
+        give_up_if_outdated(w, &w->spread->parts[i]);
+    send_parts(w, out);
+}
+
 /* The newest view judges from now on, and who has not been asked is. */
 static void renew(struct coord_write *w, struct message_queue *out)
 {
@@ -504,7 +532,7 @@ static void renew(struct coord_write *w, struct message_queue *out)
         s->parts_left += !p->reached;
     }
     view_unref(old);
-    send_parts(w, out);
+    send_again(w, out);
 }
 
 /* A replica of p does not take what a view of that epoch judges. */
@@ -512,12 +540,15 @@ static void view_refused(struct coord_write *w, struct part *p, uint64_t epoch,
                          struct message_queue *out)
 {
     struct spread *s = w->spread;
-    if (epoch < s->view->epoch)
+    if (epoch < s->view->epoch) {
+        give_up_if_outdated(w, p);
         send_part(w, p, out);
-    else if (s->o.env->view->epoch > s->view->epoch)
+        judge(w, p, out);
+    } else if (s->o.env->view->epoch > s->view->epoch) {
         renew(w, out);
-    else if (!s->awaits_view)
+    } else if (!s->awaits_view) {
         await_view(w, s->view->epoch + 1, out);
+    }
 }
 
 void spread_take_over(struct coord_write *w, const struct coord_write_options *o, uint64_t epoch,
@@ -526,7 +557,7 @@ void spread_take_over(struct coord_write *w, const struct coord_write_options *o
     w->spread = spread_new(o);
     view_ref(w->spread->view);
     if (o->env->view->epoch > epoch)
-        send_parts(w, out);
+        send_again(w, out);
     else
         await_view(w, epoch + 1, out);
 }

@@ -442,6 +442,17 @@ static const struct uuid *table_id_of(struct message *m, struct mutation *w)
                : NULL;
 }
 
+/* True for a client's write that may have been judged before its table became transactional. */
+static bool may_pass_rounds(const struct view *v, struct message *m, const struct uuid *table_id)
+{
+    if (m->verb != VERB_WRITE || m->epoch == v->epoch ||
+        !(v->schema->marks & SCHEMA_HAS_TRANSACTIONS))
+        return false;
+    enum write_kind kind = container_of(m, struct message_write, head)->kind;
+    const struct table *t = schema_table_by_id(v->schema, table_id);
+    return (kind == WRITE_CLIENT || kind == WRITE_BATCH) && t && table_is_transactional(t);
+}
+
 /* False: m waits for a later view, or was refused. */
 static bool passes_another_epoch(struct shard *s, struct message *m)
 {
@@ -461,7 +472,7 @@ static bool passes_another_epoch(struct shard *s, struct message *m)
         return false;
     }
     const struct uuid *id = table_id_of(m, &w);
-    if (id == NULL || !(view_refuses(v, m->epoch, id) ||
+    if (id == NULL || !(view_refuses(v, m->epoch, id) || may_pass_rounds(v, m, id) ||
                         (m->verb == VERB_READ && view_refuses_unvoted(v, m->epoch, id))))
         return true;
     message_reply(&s->out, m, ERR_STALE_EPOCH);

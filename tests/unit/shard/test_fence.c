@@ -45,35 +45,46 @@ static void show(struct world *w, bool ours, uint64_t epoch)
     world_show(w, v);
 }
 
-static void test_a_write_that_waits_for_memory(void **state)
+static void begin(struct world *w, struct client *c)
 {
-    (void)state;
+    client_open(c, w, 0, 4);
+    client_query(c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+                    "'replication_factor': 1}");
+    client_query(c, "CREATE TABLE k.t (a int PRIMARY KEY, b text)");
+}
+
+/* Writes until one write waits for memory. */
+static void fill(struct world *w, struct client *c)
+{
     static char text[VALUE + 300];
-    struct world w;
-    struct client c;
     struct answer a = {.arrived = true};
-    uint32_t writes = 0;
-    world_start(&w);
-    w.remote = remote;
-    w.remote_ctx = &writes;
-    client_open(&c, &w, 0, 4);
-    client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
-                     "'replication_factor': 1}");
-    client_query(&c, "CREATE TABLE k.t (a int PRIMARY KEY, b text)");
-    show(&w, true, 100);
-    w.jobs_stuck = true;
+    w->jobs_stuck = true;
     for (int i = 0; i < ROWS_MAX && a.arrived; i++) {
         int n = snprintf(text, sizeof text, "INSERT INTO k.t (a, b) VALUES (%d, '", i);
         memset(text + n, 'x', VALUE);
         memcpy(text + n + VALUE, "')", 3);
-        client_query_send(&c, text);
-        a = client_receive(&c);
+        client_query_send(c, text);
+        a = client_receive(c);
     }
     assert_false(a.arrived);
+}
+
+static void test_a_write_that_waits_for_memory(void **state)
+{
+    (void)state;
+    struct world w;
+    struct client c;
+    uint32_t writes = 0;
+    world_start(&w);
+    w.remote = remote;
+    w.remote_ctx = &writes;
+    begin(&w, &c);
+    show(&w, true, 100);
+    fill(&w, &c);
     assert_int_equal(writes, 0);
     show(&w, false, 101);
     w.jobs_stuck = false;
-    a = client_receive(&c);
+    struct answer a = client_receive(&c);
     assert_true(a.arrived);
     assert_int_equal(a.e.opcode, OPCODE_RESULT);
     assert_int_equal(writes, 1);
@@ -81,8 +92,31 @@ static void test_a_write_that_waits_for_memory(void **state)
     world_stop(&w);
 }
 
+/* Applied now, it would go past the rounds of the table. */
+static void test_one_whose_table_becomes_transactional(void **state)
+{
+    (void)state;
+    struct world w;
+    struct client c, other;
+    world_start(&w);
+    begin(&w, &c);
+    fill(&w, &c);
+    client_open(&other, &w, 1, 4);
+    client_query(&other, "ALTER TABLE k.t WITH transactional_mode = 'full'");
+    w.jobs_stuck = false;
+    struct answer a = client_receive(&c);
+    assert_true(a.arrived);
+    assert_int_equal(a.e.opcode, OPCODE_ERROR);
+    assert_int_equal(load_be32(a.body.p), 0x1100); /* WRITE_TIMEOUT */
+    client_close(&other);
+    client_close(&c);
+    world_stop(&w);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_write_that_waits_for_memory)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_write_that_waits_for_memory),
+        cmocka_unit_test(test_one_whose_table_becomes_transactional)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

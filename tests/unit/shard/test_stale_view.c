@@ -15,6 +15,7 @@ enum { SECOND = 1000 * 1000, READ_TIMEOUT = 0x1200, WRITE_TIMEOUT = 0x1100 };
 struct neighbour {
     err_t answer; /* to reads */
     uint32_t reads, writes;
+    bool refuses_writes; /* as of an older view */
 };
 
 static void remote(struct world *w, struct message *m)
@@ -23,7 +24,7 @@ static void remote(struct world *w, struct message *m)
     assert_int_equal(m->node, 2);
     if (m->verb == VERB_WRITE) {
         n->writes++;
-        message_reply(&w->queue, m, OK);
+        message_reply(&w->queue, m, n->refuses_writes ? ERR_STALE_EPOCH : OK);
         return;
     }
     assert_int_equal(m->verb, VERB_READ);
@@ -133,9 +134,39 @@ static void test_an_update_that_reads_ends_when_its_time_is_over(void **state)
     end(&w, &c);
 }
 
+static void alter(struct world *w, const char *text)
+{
+    struct client other;
+    client_open(&other, w, 2, 4);
+    client_query(&other, text);
+    client_close(&other);
+}
+
+static void test_a_plain_write_is_given_up_when_its_table_gets_a_mode(void **state)
+{
+    (void)state;
+    struct world w;
+    struct client c;
+    struct neighbour n;
+    begin(&w, &c, &n);
+    n.refuses_writes = true;
+    client_query_send(&c, "INSERT INTO k.t (a) VALUES (1) USING CONSISTENCY ALL");
+    assert_false(client_receive(&c).arrived);
+    n.refuses_writes = false;
+    alter(&w, "ALTER TABLE k.t WITH transactional_mode = 'mixed_reads'");
+    world_show_neighbour(&w, true);
+    world_advance(&w, w.node.limits.write_timeout_us + SECOND);
+    struct answer a = client_receive(&c);
+    assert_int_equal(a.e.opcode, OPCODE_ERROR);
+    assert_int_equal(load_be32(a.body.p), WRITE_TIMEOUT);
+    assert_int_equal(n.writes, 1);
+    end(&w, &c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_plain_write_is_given_up_when_its_table_gets_a_mode),
         cmocka_unit_test(test_a_read_ends_when_its_time_is_over),
         cmocka_unit_test(test_a_read_goes_on_under_a_newer_view),
         cmocka_unit_test(test_an_update_that_reads_ends_when_its_time_is_over),
