@@ -27,13 +27,17 @@ static void statement_add(struct statement *s, struct arena *arena, struct token
     s->tokens[s->count++] = t;
 }
 
-/* Whether the `;` just added ends the statement: in a batch only the one after APPLY BATCH does. */
+/* Whether the `;` just added ends the statement: in a batch only the one after APPLY BATCH does,
+ * in a transaction that after COMMIT TRANSACTION. */
 static bool ends_statement(const struct statement *s, struct bytes text)
 {
     if (s->count == 0 || !token_is(text, s->tokens[0], "BEGIN"))
         return true;
-    return s->count >= 2 && token_is(text, s->tokens[s->count - 2], "APPLY") &&
-           token_is(text, s->tokens[s->count - 1], "BATCH");
+    if (s->count < 2)
+        return false;
+    struct token verb = s->tokens[s->count - 2], what = s->tokens[s->count - 1];
+    return (token_is(text, verb, "APPLY") && token_is(text, what, "BATCH")) ||
+           (token_is(text, verb, "COMMIT") && token_is(text, what, "TRANSACTION"));
 }
 
 /* Most commands of the shell end with their line. */

@@ -182,7 +182,7 @@ static bool is_table_slot(enum slot s)
 /* The table (or type) that the statement is about. */
 static bool find_place(struct request *r, const struct bound *b, struct place *out)
 {
-    for (; b; b = b->before)
+    for (; b && b->slot != SLOT_new_let; b = b->before)
         if (is_table_slot(b->slot)) {
             *out = (struct place){keyspace_before(r, b->token), token_value(r, b->token)};
             return true;
@@ -357,6 +357,13 @@ static void offer_columns(struct request *r, enum slot slot, const struct bound 
     }
 }
 
+static void offer_lets(struct request *r, const struct bound *b)
+{
+    for (; b; b = b->before)
+        if (b->slot == SLOT_new_let)
+            offer_name(r, token_value(r, b->token), "");
+}
+
 /* Columns that this CREATE TABLE declares. */
 static void offer_declared(struct request *r, const struct bound *bound)
 {
@@ -490,6 +497,7 @@ static void offer_property_value(struct request *r, const struct bound *b)
         {"memtable", NULL, "default", NULL},
         {"lost_writes", NULL, "count log warn", NULL},
         {"sloppy_quorum", "true false", NULL, NULL},
+        {"transactional_mode", NULL, "full mixed_reads off", NULL},
         {"tombstone_gc", NULL, NULL, "{'mode': '"},
         {"quorum", NULL, NULL, "{"},
     };
@@ -761,6 +769,7 @@ void offer_slot(struct request *r, enum slot slot, const struct bound *b)
     switch (slot) {
     case SLOT_new:
     case SLOT_new_column:
+    case SLOT_new_let:
     case SLOT_number:
     case SLOT_string: r->open = true; break;
     case SLOT_called:
@@ -769,6 +778,7 @@ void offer_slot(struct request *r, enum slot slot, const struct bound *b)
         r->open = true;
         break;
     case SLOT_keyspace_property: offer_keyspace_property(r, b); break;
+    case SLOT_let: offer_lets(r, b); break;
     case SLOT_key_column: offer_declared(r, b); break;
     case SLOT_property_value: offer_property_value(r, b); break;
     case SLOT_map_key: offer_map_key(r, b); break;
