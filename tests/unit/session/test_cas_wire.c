@@ -60,10 +60,14 @@ static int teardown(void **state)
     return 0;
 }
 
-static const char text[] = "UPDATE t SET v = ? WHERE k = ? IF v = ?";
+static const char update[] = "UPDATE t SET v = ? WHERE k = ? IF v = ?";
+static const char transaction[] = "BEGIN TRANSACTION LET x = (SELECT * FROM t WHERE k = ?); SELECT "
+                                  "x.v; UPDATE t SET v = x.v WHERE k = ?; DELETE FROM t WHERE k = "
+                                  "blob_as_int(0x00000007); INSERT INTO t (k, v) VALUES (9, ?); "
+                                  "COMMIT TRANSACTION";
 
 /* As its client's node sends it: v = 8 where k = 1, if there is no v. */
-static struct bytes sent(void)
+static struct bytes sent(const char *text)
 {
     static const struct bytes values[] = {
         {(const uint8_t *)"\0\0\0\10", 4}, {(const uint8_t *)"\0\0\0\1", 4}, {NULL, 0}};
@@ -99,7 +103,10 @@ static struct cas_verdict judge(struct message_cas *c)
 {
     struct cas_moment m = {
         .now = host.now, .random = &host.random, .timeuuid = &host.timeuuid, .arena = &c->answer};
-    assert_int_equal(cas_judge(c->run, &m, bytes_str(""), &c->verdict), OK);
+    struct bytes rows[] = {bytes_str(""), bytes_str(""), bytes_str(""), bytes_str("")};
+    struct built_mutation mutations[4];
+    assert_int_equal(transaction_judge(c->run, &m, rows, mutations, &c->verdict), OK);
+    c->verdict.mutation = mutations[0];
     return c->verdict;
 }
 
@@ -108,7 +115,7 @@ static void it_means_the_same_elsewhere(void **state)
     (void)state;
     struct message_cas there = {0}, back = {0};
     struct buf outcome = buf_in(&arena);
-    assert_int_equal(cas_take(&host, sent(), &there), OK);
+    assert_int_equal(cas_take(&host, sent(update), &there), OK);
     assert_int_equal(there.commit, CL_QUORUM);
     assert_true(bytes_equal_str(there.dc, "eu-west"));
     assert_true(judge(&there).applied && there.verdict.mutation.bytes.n > 0);
@@ -131,10 +138,8 @@ static void it_means_the_same_elsewhere(void **state)
     cas_forget(&there);
 }
 
-static void malformed_ones_are_refused(void **state)
+static void refuse_malformed(struct bytes whole)
 {
-    (void)state;
-    struct bytes whole = sent();
     for (size_t n = 0; n < whole.n; n++) {
         struct message_cas c = {0};
         assert_int_not_equal(cas_take(&host, bytes_of(whole.p, n), &c), OK);
@@ -151,11 +156,43 @@ static void malformed_ones_are_refused(void **state)
         }
 }
 
+static void malformed_ones_are_refused(void **state)
+{
+    (void)state;
+    refuse_malformed(sent(update));
+}
+
+static void a_transaction_has_the_same_partitions_elsewhere(void **state)
+{
+    (void)state;
+    const struct transaction_partition *p;
+    struct message_cas there = {0}, other = {0};
+    struct schema *s =
+        change(schema_ref(host.schema), "ALTER TABLE t WITH transactional_mode = 'full'");
+    struct view *v = six_view(&six, s, SIX);
+    session_host_free(&host);
+    memset(&host, 0, sizeof host);
+    session_host_init(&host, 0, &topology, &limits, v, 1, &out);
+    view_unref(v);
+    schema_unref(s);
+    assert_int_equal(cas_take(&host, sent(transaction), &there), OK);
+    assert_int_equal(transaction_partitions(there.run, &p), 4);
+    assert_int_equal(judge(&there).rows_count, 1);
+    cas_forget(&there);
+    struct bytes drawn =
+        sent("BEGIN TRANSACTION UPDATE t SET v = ? WHERE k = ?; UPDATE t SET v = ? "
+             "WHERE k = CAST(to_unix_timestamp(now()) AS int); COMMIT TRANSACTION");
+    host.now.wall.us += 1000000; /* the second key is another one there */
+    assert_int_equal(cas_take(&host, drawn, &other), ERR_NOT_FOUND);
+    cas_forget(&other);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_means_the_same_elsewhere),
         cmocka_unit_test(malformed_ones_are_refused),
+        cmocka_unit_test(a_transaction_has_the_same_partitions_elsewhere),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }
