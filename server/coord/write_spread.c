@@ -489,7 +489,7 @@ static void move_sets(struct part *p, const struct part *was)
 }
 
 /* A plain write of a table that has become transactional meanwhile would go past its rounds. So it
- * is sent to nobody any more, and leaves no hint: its client hears that it may have been written. */
+ * is sent to nobody any more, and leaves no hint: its client hears that it may be written. */
 static void give_up_if_outdated(struct coord_write *w, struct part *p)
 {
     const struct table *was = p->mutation->table;
