@@ -124,41 +124,46 @@ static uint32_t find_members(const struct replicas *all, const member_number *me
     return set;
 }
 
+/* Goes over what moves in all keyspaces that have tables. Zeroed at first, but for m.v. */
+struct all_moves {
+    struct moves m;
+    size_t next_keyspace;
+};
+
+static bool next_of_all(struct all_moves *a, struct replicas *all)
+{
+    const struct view *both = a->m.v;
+    struct token after, to;
+    while (!moves_next(&a->m, all, &after, &to)) {
+        const struct keyspace *ks = schema_next_keyspace(both->schema, &a->next_keyspace);
+        size_t first = 0;
+        if (ks == NULL)
+            return false;
+        if (schema_next_table(both->schema, ks, &first))
+            moves_begin(&a->m, both, ks);
+    }
+    return true;
+}
+
 bool moves_may_pass_over(const struct view *both, const member_number *members, size_t count)
 {
-    const struct keyspace *ks;
-    struct moves m;
     struct replicas all;
-    struct token after, to;
-    for (size_t i = 0, first; (ks = schema_next_keyspace(both->schema, &i));) {
-        first = 0;
-        if (schema_next_table(both->schema, ks, &first) == NULL)
-            continue;
-        for (moves_begin(&m, both, ks); moves_next(&m, &all, &after, &to);) {
-            uint32_t late = find_members(&all, members, count) & moves_gaining(&all);
-            /* Of the system's own keyspaces anything will do. */
-            if (late &&
-                (ks->is_system ? (all.after & ~late) == 0 : !replicas_can_wait_for(&all, late)))
-                return false;
-        }
+    for (struct all_moves a = {.m.v = both}; next_of_all(&a, &all);) {
+        uint32_t late = find_members(&all, members, count) & moves_gaining(&all);
+        /* Of the system's own keyspaces anything will do. */
+        if (late &&
+            (a.m.ks->is_system ? (all.after & ~late) == 0 : !replicas_can_wait_for(&all, late)))
+            return false;
     }
     return true;
 }
 
 bool moves_gives_up(const struct view *both, member_number member)
 {
-    const struct keyspace *ks;
-    struct moves m;
     struct replicas all;
-    struct token after, to;
-    for (size_t i = 0, first; (ks = schema_next_keyspace(both->schema, &i));) {
-        first = 0;
-        if (schema_next_table(both->schema, ks, &first) == NULL)
-            continue;
-        for (moves_begin(&m, both, ks); moves_next(&m, &all, &after, &to);)
-            if (find_members(&all, &member, 1) & moves_leaving(&all) & ~moves_dead(&all))
-                return true;
-    }
+    for (struct all_moves a = {.m.v = both}; next_of_all(&a, &all);)
+        if (find_members(&all, &member, 1) & moves_leaving(&all) & ~moves_dead(&all))
+            return true;
     return false;
 }
 
@@ -208,22 +213,14 @@ const char *moves_why(const struct member *m, const char **action)
 
 bool moves_may_all_sync(const struct view *both, const struct member **waits_for)
 {
-    const struct keyspace *ks;
-    for (size_t i = 0; (ks = schema_next_keyspace(both->schema, &i));) {
-        size_t first = 0;
-        if (schema_next_table(both->schema, ks, &first) == NULL)
+    struct replicas all;
+    for (struct all_moves a = {.m.v = both}; next_of_all(&a, &all);) {
+        uint32_t present = replicas_up(&all), lacking = moves_lacking(a.m.ks, &all);
+        if (moves_may_sync(a.m.ks, &all, present, lacking))
             continue;
-        struct moves m;
-        struct replicas all;
-        struct token after, to;
-        for (moves_begin(&m, both, ks); moves_next(&m, &all, &after, &to);) {
-            uint32_t present = replicas_up(&all), lacking = moves_lacking(ks, &all);
-            if (moves_may_sync(ks, &all, present, lacking))
-                continue;
-            if (waits_for)
-                *waits_for = first_absent(ks, &all, present, lacking);
-            return false;
-        }
+        if (waits_for)
+            *waits_for = first_absent(a.m.ks, &all, present, lacking);
+        return false;
     }
     return true;
 }
