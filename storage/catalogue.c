@@ -76,8 +76,7 @@ void catalogue_count_slots(struct catalogue *c)
 bool kept_list_has(const struct kept_list *l, const struct level_table *t)
 {
     for (size_t i = 0; i < l->count; i++)
-        if (l->tables[i].incarnation == t->incarnation &&
-            memcmp(&l->tables[i].id, &t->id, sizeof t->id) == 0)
+        if (record_is_of(t, &l->tables[i].id, l->tables[i].incarnation))
             return true;
     return false;
 }

@@ -36,6 +36,19 @@ static inline void catalogue_take(struct catalogue *c, uint32_t kv_slot)
 
 /* Returns the record of the table in this slot, or NULL. It is the catalogue's, until removed. */
 struct level_table *catalogue_find(const struct catalogue *c, uint32_t slot);
+/* True if the record is of this table and incarnation; false for NULL. */
+static inline bool record_is_of(const struct level_table *r, const struct uuid *id,
+                                uint64_t incarnation)
+{
+    return r && r->incarnation == incarnation && memcmp(&r->id, id, sizeof *id) == 0;
+}
+/* Returns the record of this table and incarnation, or NULL if nothing of it is stored. What an
+ * earlier one has left in its slot is emptied by the next flush. */
+static inline struct level_table *catalogue_record(const struct catalogue *c, const struct table *t)
+{
+    struct level_table *r = catalogue_find(c, t->slot);
+    return record_is_of(r, &t->id, t->incarnation) ? r : NULL;
+}
 /* Adds a copy of the record, or replaces the one of its slot. */
 void catalogue_set(struct catalogue *c, const struct level_table *t);
 /* Finds a database for one more table. False if all are taken. */

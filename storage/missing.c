@@ -120,12 +120,9 @@ static err_t empty_level(struct store *s, struct level_table *t, const struct ta
 
 static err_t discard_table(struct store *s, const struct table *table)
 {
-    struct level_table *t = catalogue_find(&s->tables, table->slot);
+    struct level_table *t = catalogue_record(&s->tables, table);
     memtable_drop_table(s->active, table->slot);
-    /* What is of an earlier table or incarnation is emptied by the next flush. */
-    bool is_this =
-        t && t->incarnation == table->incarnation && memcmp(&t->id, &table->id, sizeof t->id) == 0;
-    return is_this ? empty_level(s, t, table) : OK;
+    return t ? empty_level(s, t, table) : OK;
 }
 
 err_t store_discard(struct store *s, int64_t now_s)

@@ -272,23 +272,19 @@ bool store_copied_has(const struct store *s, const struct table *t, const struct
 
 void store_holds(const struct store *s, const struct table *t, bool *memory, bool *level)
 {
-    const struct level_table *x = catalogue_find(&s->tables, t->slot);
+    const struct level_table *x = catalogue_record(&s->tables, t);
     *memory = store_memtable_holds(s->active, t) || store_memtable_holds(s->frozen, t) ||
               store_copied_has(s, t, NULL);
-    *level = x && x->incarnation == t->incarnation &&
-             x->rows + x->statics + x->deletions + x->ranges > 0;
+    *level = x && x->rows + x->statics + x->deletions + x->ranges > 0;
 }
 
 /* Its record: among those that are kept, or still in its place when no flush came since. */
 static const struct level_table *find_kept(const struct store *s, const struct table *t)
 {
-    struct kept_table wanted = {t->id, t->incarnation};
-    struct kept_list list = {&wanted, 1};
     for (uint32_t i = 0; i < s->tables.kept_count; i++)
-        if (kept_list_has(&list, &s->tables.kept[i]))
+        if (record_is_of(&s->tables.kept[i], &t->id, t->incarnation))
             return &s->tables.kept[i];
-    const struct level_table *stored = catalogue_find(&s->tables, t->slot);
-    return stored && kept_list_has(&list, stored) ? stored : NULL;
+    return catalogue_record(&s->tables, t);
 }
 
 err_t store_open_kept(struct store *s, const struct table *t, struct store **out, struct fail *fail)
@@ -374,21 +370,12 @@ static err_t apply_mutation(struct store *s, struct bytes bytes, uint64_t seq,
     return err;
 }
 
-static bool deletes_at_large(struct bytes ops)
-{
-    struct op op;
-    for (struct cur c = cur_of(ops); !cur_at_end(&c) && op_next(&c, &op) == OK;)
-        if (op.kind == OP_PARTITION_DELETION || op.kind == OP_RANGE_TOMBSTONE)
-            return true;
-    return false;
-}
-
 /* Hints and batches that are done with are taken out also where room lacks. */
 static bool frees_room(struct store *s, struct bytes mutation)
 {
     struct mutation m;
     const struct table *t = mutation_decode(mutation, &m) == OK ? table_of(s, &m.table_id) : NULL;
-    return t && table_is_local(t) && deletes_at_large(m.ops);
+    return t && table_is_local(t) && mutation_deletes_at_large(&m);
 }
 
 static __attribute__((noinline)) err_t ask_for_room(struct store *s, struct bytes mutation)
@@ -450,7 +437,7 @@ err_t store_write_copied(struct store *s, struct bytes mutation)
     const struct table *t = table_of(s, &m.table_id);
     if (!t || t->incarnation != m.incarnation)
         return ERR_NOT_FOUND;
-    if (t->lists_count || deletes_at_large(m.ops))
+    if (t->lists_count || mutation_deletes_at_large(&m))
         return store_write_again(s, mutation, t->ks->durable_writes, &seq);
     TRY(take_room(s, mutation));
     if (s->copied.n + s->copying.n >= 2 * s->options.copied_bytes)
@@ -593,8 +580,8 @@ static struct kv_cursor **cursor_of(struct store *s, uint32_t kv_slot)
 
 err_t store_level_view(struct store *s, const struct table *t, struct level_view *out, bool *has)
 {
-    const struct level_table *stored = catalogue_find(&s->tables, t->slot);
-    *has = stored && stored->incarnation == t->incarnation && memcmp(&stored->id, &t->id, 16) == 0;
+    const struct level_table *stored = catalogue_record(&s->tables, t);
+    *has = stored != NULL;
     if (!*has)
         return OK;
     if (!s->reader_open) {
@@ -714,7 +701,7 @@ static int64_t period_ms(const struct store *s)
 
 bool store_flush_wanted(struct store *s, struct now now)
 {
-    if (s->job || !s->schema || s->checking || store_purge_running(s))
+    if (!s->schema || store_is_busy(s))
         return false;
     if (s->frozen || s->disk_full || (s->to_empty && !s->is_releasing) || s->late_count ||
         store_has_dead_entries(s) || memtable_pool_wants(s->pool, s->member))
@@ -823,8 +810,8 @@ void store_table_stats(const struct store *s, const struct table *t, struct stor
             .rows = c->rows,
             .tombstones = c->tombstones};
     }
-    const struct level_table *l = catalogue_find(&s->tables, t->slot);
-    if (l && l->incarnation == t->incarnation && memcmp(&l->id, &t->id, sizeof t->id) == 0) {
+    const struct level_table *l = catalogue_record(&s->tables, t);
+    if (l) {
         out->level_rows = l->rows;
         out->level_static_rows = l->statics;
         out->level_partition_deletions = l->deletions;

@@ -189,6 +189,10 @@ err_t read_memtable(const struct memtable *m, const struct read_command *cmd,
 
 /* --- Flush: begin, steps, end --- */
 
+/* True while a job has its turn to write the level: a flush, a purge, a check or an emptying. No
+ * other can begin then. */
+bool store_is_busy(const struct store *s);
+
 struct flush_job;
 /* True if a flush should begin now: memory is needed (memtable_pool.h), a table's
  * memtable_flush_period_in_ms is over, a table is to be emptied, or the last one failed. */

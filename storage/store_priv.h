@@ -212,8 +212,6 @@ void store_upkeep_look(struct store *s);
 void store_table_may_need_upkeep(struct store *s, const struct table *t);
 /* Adds what a flush has written. */
 void store_count_mortal(struct store *s, const struct mortal *more);
-/* True if so much of that may have expired that a walk is worth it. */
-bool store_much_has_expired(const struct store *s, struct now now);
 
 /* Reads the catalogue anew. */
 err_t store_tables_load(struct store *s) MUST_USE;
@@ -245,7 +243,6 @@ void store_indexes_flushed(struct store *s);
 /* Looks anew whether the level has rows that an index does not know. */
 void store_indexes_look(struct store *s);
 
-bool store_purge_running(const struct store *s);
 void purge_job_free(struct purge_job *j);
 
 /* What a read merges: memtables, newest first, over a level. Each may be NULL. */

@@ -4,6 +4,15 @@
 #include "cql/data/counter.h"
 #include "cql/data/row_priv.h"
 
+bool mutation_deletes_at_large(const struct mutation *m)
+{
+    struct op op;
+    for (struct cur c = cur_of(m->ops); !cur_at_end(&c) && op_next(&c, &op) == OK;)
+        if (op.kind == OP_PARTITION_DELETION || op.kind == OP_RANGE_TOMBSTONE)
+            return true;
+    return false;
+}
+
 int partition_compare(struct token a_token, struct bytes a_pk, struct token b_token,
                       struct bytes b_pk)
 {

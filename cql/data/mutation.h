@@ -42,6 +42,8 @@ err_t mutation_decode(struct bytes b, struct mutation *out) MUST_USE;
 err_t mutation_validate(struct bytes b) MUST_USE;
 /* Does the same for an update of counters (counter.h), which is no mutation that may be written. */
 err_t mutation_validate_update(struct bytes b) MUST_USE;
+/* True if the mutation deletes its partition, or a range of rows. */
+bool mutation_deletes_at_large(const struct mutation *m);
 
 /* How far a mutation was cut up. Zeroed at first. */
 struct mutation_cut {

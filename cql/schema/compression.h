@@ -4,12 +4,9 @@
 
 #include "cql/schema/schema.h"
 
-struct table_compression {
-    /* Snappy is taken for LZ4, and Deflate for Zstd. */
-    enum { COMPRESSED_NOT, COMPRESSED_LZ4, COMPRESSED_ZSTD } kind;
-    /* As the compressor counts it; of LZ4 0 is the fast one. */
-    int32_t level;
-};
-struct table_compression compression_of(const struct table_options *o);
+/* Reads it from the option's map, once for each table that is made. */
+struct table_compression compression_of_map(const struct option_map *m);
+/* Returns how the table's rows are packed. The entries of an index are packed as its table is. */
+struct table_compression compression_of(const struct table *t);
 
 #endif

@@ -158,10 +158,9 @@ err_t compression_read(struct arena *a, const struct option_map *given, struct o
     return OK;
 }
 
-struct table_compression compression_of(const struct table_options *o)
+struct table_compression compression_of_map(const struct option_map *m)
 {
     enum { LZ4_HIGH_LEVEL = 9, ZSTD_LEVEL = 3 };
-    const struct option_map *m = &o->compression;
     struct bytes class = option_map_get_str(m, "class");
     enum compressor compressor = class.p ? compressor_of(class) : NOOP;
     struct table_compression c = {COMPRESSED_NOT, 0};
@@ -178,4 +177,9 @@ struct table_compression compression_of(const struct table_options *o)
     if (level.p && option_int(level, &n))
         c.level = n;
     return c;
+}
+
+struct table_compression compression_of(const struct table *t)
+{
+    return (t->base ? t->base : t)->options.compressed;
 }

@@ -8,6 +8,7 @@
 
 #include "cql/base/md5.h"
 #include "cql/schema/compact.h"
+#include "cql/schema/compression.h"
 #include "cql/schema/index.h"
 #include "cql/schema/rounds.h"
 #include "cql/schema/schema_priv.h"
@@ -638,6 +639,7 @@ void schema_derive_table(struct table *t, struct arena *a)
     t->options.sloppy_quorum = sloppy_quorum_read(&t->options.extensions);
     t->options.transactional_mode = transactional_mode_read(&t->options.extensions);
     siblings_read(t);
+    t->options.compressed = compression_of_map(&t->options.compression);
     t->options.speculative = retry_policy_read(t->options.speculative_retry);
 }
 

@@ -123,6 +123,14 @@ struct retry_policy {
 int64_t retry_policy_delay_us(const struct retry_policy *p, int64_t percentile_us,
                               int64_t unknown_us);
 
+/* What `compression` asks of storage. */
+struct table_compression {
+    /* Snappy is taken for LZ4, and Deflate for Zstd. */
+    enum { COMPRESSED_NOT, COMPRESSED_LZ4, COMPRESSED_ZSTD } kind;
+    /* As the compressor counts it; of LZ4 0 is the fast one. */
+    int32_t level;
+};
+
 /* Every table option of Cassandra 5.0. Those marked * act here; the others are validated and
  * echoed. */
 struct table_options {
@@ -138,6 +146,7 @@ struct table_options {
     struct tombstone_gc tombstone_gc;           /* * read from extensions */
     struct auto_repair_option auto_repair;      /* * read from extensions */
     struct retry_policy speculative;            /* * read from speculative_retry */
+    struct table_compression compressed;        /* * read from compression */
     enum lost_writes lost_writes;               /* * read from extensions */
     enum transactional_mode transactional_mode; /* * read from extensions */
     /* * Other nodes may keep a write for replicas that are down, and that counts for a quorum

@@ -162,6 +162,8 @@ err_t counters_heal(struct shard *s, const struct table *t, const struct tree_en
 
 err_t counters_close_holes(struct shard *s, const struct table *t)
 {
+    if (store_is_busy(s->store))
+        return ERR_BUSY;
     TRY(forget_counted(s, t));
     return store_close_holes(s->store, t);
 }
@@ -649,15 +651,6 @@ static void end_turn(struct part *p)
     }
 }
 
-static bool deletes_at_large(struct bytes ops)
-{
-    struct op op;
-    for (struct cur c = cur_of(ops); !cur_at_end(&c) && op_next(&c, &op) == OK;)
-        if (op.kind == OP_PARTITION_DELETION || op.kind == OP_RANGE_TOMBSTONE)
-            return true;
-    return false;
-}
-
 /* The update comes back when it is decided. One that deletes a partition or a range looks at that
  * first, a piece a turn. */
 static bool lead_counter(struct part *p, struct message *m)
@@ -666,7 +659,7 @@ static bool lead_counter(struct part *p, struct message *m)
     struct request r;
     if (!accept(c, container_of(m, struct message_bytes, head), &r))
         return true;
-    if (!deletes_at_large(r.mutation.ops))
+    if (!mutation_deletes_at_large(&r.mutation))
         return lead(c, &r, c->shard->host.now.mono);
     struct look *l = calloc(1, sizeof *l);
     ensure(l != NULL);

@@ -130,7 +130,7 @@ static bool no_job_runs(const struct upkeep *u)
 
 static bool copy_has_file(const struct upkeep *u)
 {
-    return u->copy_ends && u->shard->file_jobs == 1 && store_copy_may_end(u->shard->store);
+    return u->copy_ends && u->shard->file_jobs == 1 && !store_is_busy(u->shard->store);
 }
 
 static void send_copy(struct upkeep *u)

@@ -100,14 +100,6 @@ err_t entries_of_mutation(struct memtable *m, const struct table *t, const struc
 
 /* --- In the level ----------------------------------------------------------------------------- */
 
-static struct level_table *find_record(const struct catalogue *tables, const struct table *t)
-{
-    struct level_table *r = catalogue_find(tables, t->slot);
-    return r && r->incarnation == t->incarnation && memcmp(&r->id, &t->id, sizeof t->id) == 0
-               ? r
-               : NULL;
-}
-
 static err_t make_record(struct catalogue *tables, const struct table *t, bool is_fresh,
                          struct level_table **out)
 {
@@ -126,7 +118,7 @@ static err_t begin_index(struct entries_writer *e, struct kv_txn *txn, struct ca
                          const struct index *x, const struct level_setup *setup,
                          const bool *is_fresh)
 {
-    struct level_table *r = find_record(tables, x->entries);
+    struct level_table *r = catalogue_record(tables, x->entries);
     if (r == NULL && is_fresh == NULL)
         return OK;
     if (r == NULL)
@@ -270,8 +262,8 @@ bool entries_are_built(const struct catalogue *tables, const struct index *x)
 {
     if (index_is_of_vectors(x->entries->base, x))
         return true;
-    const struct level_table *r = find_record(tables, x->entries);
-    return r ? r->tree_leaves == TREE_LEAVES : find_record(tables, x->entries->base) == NULL;
+    const struct level_table *r = catalogue_record(tables, x->entries);
+    return r ? r->tree_leaves == TREE_LEAVES : catalogue_record(tables, x->entries->base) == NULL;
 }
 
 const struct table *entries_find_unbuilt(const struct catalogue *tables,
@@ -340,7 +332,7 @@ err_t entries_build(struct entries_build *b, struct kv_txn *txn, struct catalogu
 {
     struct entries_writer e;
     struct level_writer rows = {0};
-    struct level_table *stored = find_record(tables, t);
+    struct level_table *stored = catalogue_record(tables, t);
     bool is_fresh = stored == NULL, done = is_fresh;
     if (memcmp(&b->table_id, &t->id, sizeof t->id) != 0)
         b->in_leaf = false;

@@ -30,17 +30,12 @@ static err_t give_turn(struct store *s)
     return store_tables_load(s); /* how many leaves a tree has may have changed */
 }
 
-static bool is_busy(const struct store *s)
-{
-    return s->job || s->checking || store_purge_running(s);
-}
-
 struct check_job *store_check_begin(struct store *s, const struct table *t, struct token after,
                                     struct token to, struct now now)
 {
     (void)now;
     const struct table *own = s->schema ? schema_table_by_id(s->schema, &t->id) : NULL;
-    if (is_busy(s) || !own)
+    if (store_is_busy(s) || !own)
         return NULL;
     struct check_job *j = calloc(1, sizeof *j);
     ensure(j != NULL);
@@ -55,23 +50,21 @@ struct check_job *store_check_begin(struct store *s, const struct table *t, stru
     return j;
 }
 
-static err_t record_of(struct kv_txn *txn, const struct table *t, struct level_table *out)
+static err_t read_record(struct kv_txn *txn, const struct table *t, struct level_table *out)
 {
     struct bytes value;
     uint8_t key[5] = {'t'};
     store_be32(key + 1, t->slot);
     TRY(kv_get(txn, LEVEL_META_SLOT, bytes_of(key, sizeof key), &value));
     TRY(level_table_decode(bytes_of(key, sizeof key), value, out));
-    return out->incarnation == t->incarnation && memcmp(&out->id, &t->id, sizeof t->id) == 0
-               ? OK
-               : ERR_NOT_FOUND;
+    return record_is_of(out, &t->id, t->incarnation) ? OK : ERR_NOT_FOUND;
 }
 
 static err_t check_some(struct check_job *j, struct kv_txn *txn, uint64_t work_max)
 {
     struct level_table record;
     struct level_writer w = {0};
-    err_t err = record_of(txn, j->table, &record);
+    err_t err = read_record(txn, j->table, &record);
     if (err == ERR_NOT_FOUND) {
         j->walk.leaf = j->walk.to; /* nothing is stored */
         return OK;
@@ -270,7 +263,7 @@ err_t store_heal(struct store *s, const struct table *t, const struct tree_entry
     struct level_writer w = {0};
     TRY(store_write_begin(s, &txn));
     __atomic_add_fetch(&s->heals, 1, __ATOMIC_RELAXED);
-    err_t err = record_of(txn, t, &record);
+    err_t err = read_record(txn, t, &record);
     if (err != OK) {
         kv_write_abort(txn);
         return err == ERR_NOT_FOUND ? OK : err;

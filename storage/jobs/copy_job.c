@@ -42,17 +42,10 @@ struct copy_job *store_compact_begin(struct store *s, struct fail *fail)
     return copy_begin(s, NULL, fail);
 }
 
-static const struct level_table *find_stored(const struct store *s, uint32_t slot,
-                                             const struct uuid *id, uint64_t incarnation)
-{
-    const struct level_table *t = catalogue_find(&s->tables, slot);
-    return t && t->incarnation == incarnation && memcmp(&t->id, id, sizeof *id) == 0 ? t : NULL;
-}
-
 struct copy_job *store_table_copy_begin(struct store *s, const struct table *t,
                                         const char *directory, struct fail *fail)
 {
-    const struct level_table *stored = find_stored(s, t->slot, &t->id, t->incarnation);
+    const struct level_table *stored = catalogue_record(&s->tables, t);
     if (!stored) {
         (void)fail_set(fail, ERR_NOT_FOUND, "nothing of the table is stored in shard %u",
                        s->options.shard);
@@ -107,11 +100,6 @@ err_t copy_job_step(struct copy_job *j, size_t bytes_max, bool *done, struct fai
     return OK;
 }
 
-bool store_copy_may_end(const struct store *s)
-{
-    return !s->job && !s->checking && !store_purge_running(s);
-}
-
 /* The copy becomes the store's environment. */
 static err_t swap(struct store *s, struct copy_job *j)
 {
@@ -126,12 +114,12 @@ static err_t swap(struct store *s, struct copy_job *j)
 static err_t finish(struct store *s, struct copy_job *j)
 {
     bool done;
-    ensure(store_copy_may_end(s));
+    ensure(!store_is_busy(s));
     TRY(kv_copy_step(j->copy, 0, &done));
     if (j->swaps)
         return swap(s, j);
-    const struct level_table *t = find_stored(s, j->only.slot, &j->only.id, j->only.incarnation);
-    if (t == NULL || t->kv_slot != j->only.kv_slot)
+    const struct level_table *t = catalogue_find(&s->tables, j->only.slot);
+    if (!record_is_of(t, &j->only.id, j->only.incarnation) || t->kv_slot != j->only.kv_slot)
         return ERR_BUSY;
     if (memcmp(t, &j->only, sizeof *t) == 0)
         return OK;

@@ -35,10 +35,8 @@ err_t copy_job_step(struct copy_job *j, size_t bytes_max, bool *done, struct fai
 struct copy_result {
     size_t bytes_before, bytes_after;
 };
-/* True if no other job has its turn, so that a copy which is done can end. */
-bool store_copy_may_end(const struct store *s);
-/* Frees the job, and gives it up unless it is `wanted` and done. Then store_copy_may_end() must be
- * true; what was written since the last step is copied, and the new file takes the place of the old
+/* Frees the job, and gives it up unless it is `wanted` and done. Then store_is_busy() must be
+ * false; what was written since the last step is copied, and the new file takes the place of the old
  * one. ERR_BUSY: the table was dropped or truncated meanwhile, and nothing is left of the copy. out
  * may be NULL. */
 err_t store_copy_end(struct store *s, struct copy_job *j, bool wanted, struct copy_result *out,

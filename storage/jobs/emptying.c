@@ -51,7 +51,7 @@ void emptying_free(struct emptying *e)
 bool emptying_begin(struct emptying *e, const struct token_map *tokens)
 {
     struct store *s = e->store;
-    if (s->job || !s->schema || s->checking || store_purge_running(s))
+    if (!s->schema || store_is_busy(s))
         return false;
     e->has_turn = s->checking = true;
     e->schema = schema_ref(s->schema);

@@ -551,15 +551,15 @@ static struct flush_job *job_begin(struct store *s, int64_t now_s)
 
 struct flush_job *store_flush_copied(struct store *s, struct now now)
 {
-    if ((s->copied.n < s->options.copied_bytes && !s->releases_more) || s->job || !s->schema ||
-        s->checking || store_purge_running(s))
+    if ((s->copied.n < s->options.copied_bytes && !s->releases_more) || !s->schema ||
+        store_is_busy(s))
         return NULL;
     return job_begin(s, wall_s(now.wall));
 }
 
 struct flush_job *store_flush_begin(struct store *s, struct now now)
 {
-    if (s->job || !s->schema || s->checking || store_purge_running(s))
+    if (!s->schema || store_is_busy(s))
         return NULL;
     if (!s->frozen) {
         if (!unlogged_or_newer(s))

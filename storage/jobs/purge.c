@@ -23,6 +23,9 @@ enum { WALKS_OF_CHECK = 64 };
 enum { PLACE_KEPT_US = 300 * 1000000, PLACE_BYTES = 16 };
 #define PLACE_KEY "purge/place"
 
+/* Less that may have expired is not worth a walk before its time. */
+enum { MORTAL_BYTES_MIN = 4 << 20 };
+
 struct purge_job {
     struct store *store;
     struct schema *schema;     /* while running */
@@ -87,10 +90,30 @@ static err_t place_keep(const struct purge_job *j, struct kv_txn *txn)
     return store_state_put_in(txn, bytes_str(PLACE_KEY), bytes_of(value, sizeof value));
 }
 
+void store_count_mortal(struct store *s, const struct mortal *more)
+{
+    s->mortal.bytes += more->bytes;
+    if (more->first_s && (s->mortal.first_s == 0 || more->first_s < s->mortal.first_s))
+        s->mortal.first_s = more->first_s;
+}
+
+/* True if so much of that may have expired that a walk is worth it. A file without blocks does not count its entries' bytes. */
+static bool much_has_expired(const struct store *s, struct now now)
+{
+    return s->mortal.bytes >= MORTAL_BYTES_MIN && s->mortal.first_s <= wall_s(now.wall) &&
+           s->mortal.bytes >= (s->has_blocks ? s->stored_bytes : kv_bytes(s->env)) / 3;
+}
+
+bool store_wants_walk(struct store *s, struct now now)
+{
+    return upkeep_is_wanted(s) || store_builds_indexes(s) || s->walks_for_mortal ||
+           much_has_expired(s, now);
+}
+
 struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag_s)
 {
     struct purge_job *j = s->purge;
-    if (s->job || !s->schema || s->checking || (j && j->running))
+    if (!s->schema || store_is_busy(s))
         return NULL;
     if (!j) {
         s->purge = j = calloc(1, sizeof *j);
@@ -105,7 +128,7 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
         j->place_kept = now.mono;
         j->renews = s->renews;
         s->renews = false;
-        s->walks_for_mortal = store_much_has_expired(s, now);
+        s->walks_for_mortal = much_has_expired(s, now);
         s->mortal.bytes = 0;
     }
     j->asks = s->asks;
@@ -134,9 +157,9 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
     return j;
 }
 
-bool store_purge_running(const struct store *s)
+bool store_is_busy(const struct store *s)
 {
-    return s->purge && s->purge->running;
+    return s->job || s->checking || (s->purge && s->purge->running);
 }
 
 bool purge_job_keeps_turn(const struct purge_job *j)

@@ -5,12 +5,8 @@
 #include "storage/jobs/flush_priv.h"
 #include "storage/sample.h"
 
-enum {
-    /* So often at most a dictionary goes by its age. */
-    RENEW_S_MIN = 24 * 3600,
-    /* Less that may have expired is not worth a walk before its time. */
-    MORTAL_BYTES_MIN = 4 << 20,
-};
+/* So often at most a dictionary goes by its age. */
+enum { RENEW_S_MIN = 24 * 3600 };
 
 struct level_setup store_setup(const struct store *s, const struct table *t)
 {
@@ -19,7 +15,7 @@ struct level_setup store_setup(const struct store *s, const struct table *t)
     struct level_setup setup = {.hash_seed = s->hash_seed,
                                 .has_blocks = __atomic_load_n(&s->has_blocks, __ATOMIC_RELAXED),
                                 .piece_bytes = s->options.piece_bytes};
-    struct table_compression c = compression_of(t->base ? &t->base->options : &t->options);
+    struct table_compression c = compression_of(t);
     if (setup.has_blocks)
         setup.packing =
             (struct packing){ways[c.kind], (int8_t)(c.level < INT8_MIN ? INT8_MIN : c.level)};
@@ -31,15 +27,6 @@ static const struct table *table_of(const struct schema *schema, const struct le
 {
     const struct table *table = t && schema ? flush_live_table(schema, t) : NULL;
     return table && table->incarnation == t->incarnation ? table : NULL;
-}
-
-static struct level_table *record_of(const struct store *s, const struct table *table)
-{
-    struct level_table *t = catalogue_find(&s->tables, table->slot);
-    return t && t->incarnation == table->incarnation &&
-                   memcmp(&t->id, &table->id, sizeof t->id) == 0
-               ? t
-               : NULL;
 }
 
 static bool wants_upkeep(const struct store *s, const struct level_table *t,
@@ -160,15 +147,8 @@ void store_upkeep_look(struct store *s)
 
 void store_table_may_need_upkeep(struct store *s, const struct table *table)
 {
-    const struct level_table *t = record_of(s, table);
+    const struct level_table *t = catalogue_record(&s->tables, table);
     s->needs_upkeep |= t && wants_upkeep(s, t, table);
-}
-
-void store_count_mortal(struct store *s, const struct mortal *more)
-{
-    s->mortal.bytes += more->bytes;
-    if (more->first_s && (s->mortal.first_s == 0 || more->first_s < s->mortal.first_s))
-        s->mortal.first_s = more->first_s;
 }
 
 void store_allow_blocks(struct store *s)
@@ -180,22 +160,14 @@ void store_allow_blocks(struct store *s)
     store_upkeep_look(s);
 }
 
-/* A file without blocks does not count its entries' bytes. */
-bool store_much_has_expired(const struct store *s, struct now now)
-{
-    return s->mortal.bytes >= MORTAL_BYTES_MIN && s->mortal.first_s <= wall_s(now.wall) &&
-           s->mortal.bytes >= (s->has_blocks ? s->stored_bytes : kv_bytes(s->env)) / 3;
-}
-
-bool store_wants_walk(struct store *s, struct now now)
+bool upkeep_is_wanted(struct store *s)
 {
     const struct map_damage *damage = s->memory ? map_memory_damage(s->memory) : NULL;
     if (damage) {
         s->asks.has_damage = true;
         s->asks.damage = *damage;
     }
-    return s->needs_upkeep || s->asks.has_damage || s->asks.slots.n || s->anew_out ||
-           store_builds_indexes(s) || s->walks_for_mortal || store_much_has_expired(s, now);
+    return s->needs_upkeep || s->asks.has_damage || s->asks.slots.n || s->anew_out;
 }
 
 void store_renew_dictionaries(struct store *s)
@@ -210,7 +182,7 @@ void store_pack_anew(struct store *s, const struct table *t)
 
 uint64_t store_bytes_to_pack(struct store *s, const struct table *table)
 {
-    const struct level_table *t = record_of(s, table);
+    const struct level_table *t = catalogue_record(&s->tables, table);
     bool is_asked = false;
     for (size_t at = 0; at < s->asks.slots.n; at += 4)
         is_asked |= load_be32(s->asks.slots.p + at) == table->slot;
@@ -218,58 +190,4 @@ uint64_t store_bytes_to_pack(struct store *s, const struct table *table)
         return 0;
     uint64_t bytes = store_table_bytes(s, table);
     return bytes - (t->blocks.repacks ? bytes / 256 * t->blocks.repacked : 0) + 1;
-}
-
-/* --- Holes ------------------------------------------------------------------------------------ */
-
-bool store_has_holes(const struct store *s, const struct table *table)
-{
-    if (table == NULL)
-        return s->holes_mark != 0;
-    const struct level_table *t = s->holes_mark ? record_of(s, table) : NULL;
-    return t && t->blocks.damages > t->blocks.healed && table->base == NULL;
-}
-
-bool store_holes_are_new(struct store *s, struct now now)
-{
-    bool are_new = s->holes_changed && s->holes_mark;
-    if (are_new)
-        s->holes_s = wall_s(now.wall);
-    s->holes_changed = false;
-    return are_new;
-}
-
-int64_t store_holes_s(const struct store *s)
-{
-    return s->holes_changed ? INT64_MAX : s->holes_s;
-}
-
-struct store_holes store_holes(const struct store *s, const struct table *table)
-{
-    const struct map_state *b = &record_of(s, table)->blocks;
-    return (struct store_holes){b->lost, level_token(b->holes_from), level_token(b->holes_to)};
-}
-
-err_t store_close_holes(struct store *s, const struct table *table)
-{
-    struct kv_txn *txn;
-    if (s->job || s->checking || store_purge_running(s))
-        return ERR_BUSY;
-    if (!store_has_holes(s, table))
-        return OK;
-    struct level_table t = *record_of(s, table);
-    bool changed = s->holes_changed;
-    t.blocks.healed = t.blocks.damages;
-    t.blocks.lost = 0;
-    store_reader_reset(s);
-    TRY(store_write_begin(s, &txn));
-    err_t err = level_table_put(txn, &t);
-    if (err != OK) {
-        kv_write_abort(txn);
-        return err;
-    }
-    TRY(kv_write_commit(txn));
-    err = store_tables_load(s);
-    s->holes_changed = changed; /* those of other tables are as old as they were */
-    return err;
 }

@@ -16,6 +16,8 @@ struct upkeep_asks {
     /* Of a job: tables before this slot need nothing. */
     uint32_t looked_at;
 };
+/* True if a walk has some of that to do. Takes note of damage that readers have met. */
+bool upkeep_is_wanted(struct store *s);
 /* Gives the store back what a job has not done of them, and zeroes *asks. */
 void upkeep_give_back(struct store *s, struct upkeep_asks *asks);
 

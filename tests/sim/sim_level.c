@@ -51,10 +51,10 @@ err_t __wrap_store_state_put(struct store *s, struct bytes key, struct bytes val
     return __real_store_state_put(s, key, value);
 }
 
-struct table_compression __wrap_compression_of(const struct table_options *o);
-struct table_compression __wrap_compression_of(const struct table_options *o)
+struct table_compression __wrap_compression_of(const struct table *t);
+struct table_compression __wrap_compression_of(const struct table *t)
 {
-    (void)o;
+    (void)t;
     static const struct table_compression ways[] = {
         {COMPRESSED_LZ4, 0}, {COMPRESSED_NOT, 0}, {COMPRESSED_ZSTD, 1}};
     return ways[way];

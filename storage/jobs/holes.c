@@ -1,0 +1,55 @@
+/* Which tables of a store have holes, and how these are closed: see "Blocks" in store.h.
+ * store_upkeep_look() notices them. */
+#include "storage/store_priv.h"
+
+bool store_has_holes(const struct store *s, const struct table *table)
+{
+    if (table == NULL)
+        return s->holes_mark != 0;
+    const struct level_table *t = s->holes_mark ? catalogue_record(&s->tables, table) : NULL;
+    return t && t->blocks.damages > t->blocks.healed && table->base == NULL;
+}
+
+bool store_holes_are_new(struct store *s, struct now now)
+{
+    bool are_new = s->holes_changed && s->holes_mark;
+    if (are_new)
+        s->holes_s = wall_s(now.wall);
+    s->holes_changed = false;
+    return are_new;
+}
+
+int64_t store_holes_s(const struct store *s)
+{
+    return s->holes_changed ? INT64_MAX : s->holes_s;
+}
+
+struct store_holes store_holes(const struct store *s, const struct table *table)
+{
+    const struct map_state *b = &catalogue_record(&s->tables, table)->blocks;
+    return (struct store_holes){b->lost, level_token(b->holes_from), level_token(b->holes_to)};
+}
+
+err_t store_close_holes(struct store *s, const struct table *table)
+{
+    struct kv_txn *txn;
+    if (store_is_busy(s))
+        return ERR_BUSY;
+    if (!store_has_holes(s, table))
+        return OK;
+    struct level_table t = *catalogue_record(&s->tables, table);
+    bool changed = s->holes_changed;
+    t.blocks.healed = t.blocks.damages;
+    t.blocks.lost = 0;
+    store_reader_reset(s);
+    TRY(store_write_begin(s, &txn));
+    err_t err = level_table_put(txn, &t);
+    if (err != OK) {
+        kv_write_abort(txn);
+        return err;
+    }
+    TRY(kv_write_commit(txn));
+    err = store_tables_load(s);
+    s->holes_changed = changed; /* those of other tables are as old as they were */
+    return err;
+}
