@@ -27,6 +27,14 @@ void catalogue_set(struct catalogue *c, const struct level_table *t)
     catalogue_take(c, t->kv_slot);
 }
 
+uint32_t catalogue_count(const struct catalogue *c)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; i < sizeof c->kv_used / sizeof *c->kv_used; i++)
+        count += (uint32_t)__builtin_popcountll(c->kv_used[i]);
+    return count;
+}
+
 bool catalogue_find_room(const struct catalogue *c, uint32_t *kv_slot)
 {
     uint32_t i = LEVEL_META_SLOT + 1;

@@ -51,6 +51,8 @@ static inline struct level_table *catalogue_record(const struct catalogue *c, co
 }
 /* Adds a copy of the record, or replaces the one of its slot. */
 void catalogue_set(struct catalogue *c, const struct level_table *t);
+/* Returns how many databases are taken. */
+uint32_t catalogue_count(const struct catalogue *c);
 /* Finds a database for one more table. False if all are taken. */
 bool catalogue_find_room(const struct catalogue *c, uint32_t *kv_slot);
 /* Forgets the record and frees its database for another table. */

@@ -387,8 +387,9 @@ static err_t read_slice(struct reader *r, struct slice slice, bool *limit_reache
         TRY(take_row(r, ck, &body));
         r->last_ck = ck;
         r->steps++;
+        r->from->tombstones_read += r->row.dead;
         /* A row that is gone without an atom to tell of is covered by another's tombstone. */
-        r->from->tombstones_read += r->row.dead ? r->row.dead : bytes_is_null(body);
+        r->from->covered_read += r->row.dead == 0 && bytes_is_null(body);
         bool is_live = true;
         if (cmd->with_tombstones)
             TRY(weigh_row(r, ck, body, &is_live));

@@ -618,6 +618,7 @@ uint64_t store_spread_value(uint32_t bucket)
 void store_count_read(struct store *s, const struct table *t, const struct read_sources *from)
 {
     s->rows_read += from->rows_read;
+    s->covered_read += from->covered_read;
     s->tombstones_read += from->tombstones_read;
     struct table_counter *c = table_counters_of(&s->counters, t->slot);
     c->reads++;
@@ -699,6 +700,15 @@ static int64_t period_ms(const struct store *s)
     return least;
 }
 
+/* A flush takes out the rows that deletions in memory cover. That is worth it once reads have spent
+ * as much on passing these as it costs: it writes at most a page for each entry. */
+static bool covers_much(const struct store *s)
+{
+    enum { ROWS_MIN = 100000, ROWS_OF_PAGE = 100 };
+    return s->covered_read >= ROWS_MIN &&
+           s->covered_read >= ROWS_OF_PAGE * (uint64_t)memtable_entries(s->active);
+}
+
 bool store_flush_wanted(struct store *s, struct now now)
 {
     if (!s->schema || store_is_busy(s))
@@ -711,7 +721,8 @@ bool store_flush_wanted(struct store *s, struct now now)
         return true;
     if (memtable_is_empty(s->active))
         return false;
-    if (__builtin_expect(s->room.wants_flush, 0) && !memtable_pool_is_flushing(s->pool))
+    if (__builtin_expect(s->room.wants_flush || covers_much(s), 0) &&
+        !memtable_pool_is_flushing(s->pool))
         return true;
     if (s->period_tables != memtable_tables_count(s->active)) {
         s->period_tables = memtable_tables_count(s->active);

@@ -73,6 +73,9 @@ struct store {
     /* How many tables period_ms is of; 0: none, look again. */
     size_t period_tables;
 
+    /* Rows that reads have passed since the last freeze as a deletion in memory covers them. */
+    uint64_t covered_read;
+
     /* Of the entries in memory (entries.h). */
     uint64_t entries_clock;
     /* Indexes of which a memtable lacks entries, as they were made after it had rows. */
@@ -250,8 +253,9 @@ struct read_sources {
     const struct memtable *memtables[2];
     const struct level_view *level;
     struct read_scratch *scratch;
-    /* Raised by what the read meets. */
-    uint64_t rows_read, tombstones_read;
+    /* Raised by what the read meets. Rows that the deletion of a partition or a range covers are no
+     * tombstones, as in Cassandra. */
+    uint64_t rows_read, tombstones_read, covered_read;
 };
 /* Does what store_read() does, of these sources. */
 err_t read_sources(struct read_sources *sources, const struct read_command *cmd,

@@ -399,7 +399,8 @@ static void refuse(struct session *s, const struct envelope *e)
     s->host->counters.requests++;
     if (e->length > max) {
         err = fail_set(&f, ERR_INVALID,
-                       "Request is too big: length %u exceeds maximum allowed length %u.",
+                       "Request is too big: length %u exceeds maximum allowed length %u. "
+                       "See native_transport_max_frame_size.",
                        e->length, max);
     } else if (s->rate_met) {
         s->host->counters.overloaded++;

@@ -22,12 +22,13 @@ static void take_turn(struct store *s)
     store_reader_reset(s);
 }
 
-static err_t give_turn(struct store *s)
+/* If the check has written, how many leaves a tree has may have changed. */
+static err_t give_turn(struct store *s, bool has_written)
 {
     s->checking = false;
     s->writers--;
     store_reader_reset(s);
-    return store_tables_load(s); /* how many leaves a tree has may have changed */
+    return has_written ? store_tables_load(s) : OK;
 }
 
 struct check_job *store_check_begin(struct store *s, const struct table *t, struct token after,
@@ -115,7 +116,7 @@ void check_job_only_look(struct check_job *j)
 
 err_t store_check_end(struct store *s, struct check_job *j, struct check_result *out)
 {
-    err_t err = give_turn(s);
+    err_t err = give_turn(s, j->walk.puts > 0);
     leaf_check_restart(&j->walk);
     j->walk.result.entries += j->walk.result.lost;
     j->walk.result.damaged += j->walk.result.lost;

@@ -3,14 +3,10 @@
 #include "storage/jobs/emptying.h"
 
 #include "cql/data/bucket.h"
-#include "storage/jobs/merge.h"
+#include "storage/jobs/flush_priv.h"
 #include "storage/level/hash_tree.h"
-#include "storage/store_priv.h"
 
 #include <stdlib.h>
-
-/* As of a purge (flush.c). A step looks at so many tables where nothing has to go. */
-enum { ENTRY_US = 4, WORK_MIN = 64, TABLES_MAX = 64 };
 
 struct emptying {
     struct store *store;
@@ -205,14 +201,13 @@ static err_t take_partition(struct emptying *e, const struct level_view *v,
 
 /* *changed: something has gone. */
 static err_t empty_some(struct emptying *e, struct level_writer *w, const struct merge_rules *rules,
-                        const struct token_set *tokens, uint64_t work_max, bool *table_done,
-                        bool *changed)
+                        const struct token_set *tokens, uint64_t work_max, uint64_t *work,
+                        bool *table_done, bool *changed)
 {
-    uint64_t work = 0;
     if (e->in_partition && !token_set_has(tokens, e->token))
         e->in_partition = false; /* this node is a replica of it again */
     kv_cursor_walks(w->view.map.kv);
-    while (merge_has_room(w, work, work_max)) {
+    while (merge_has_room(w, *work, work_max)) {
         err_t err = e->in_partition ? OK : take_partition(e, &w->view, tokens);
         if (err == ERR_NOT_FOUND) {
             *table_done = true;
@@ -222,7 +217,7 @@ static err_t empty_some(struct emptying *e, struct level_writer *w, const struct
         struct level_partition p = {.token = e->token, .pk = buf_bytes(&e->pk)};
         bool done;
         *changed = true;
-        TRY(purge_partition(w, rules, &p, &e->position, work_max, &work, &done));
+        TRY(purge_partition(w, rules, &p, &e->position, work_max, work, &done));
         e->in_partition = !done;
         e->partitions += done;
     }
@@ -231,7 +226,7 @@ static err_t empty_some(struct emptying *e, struct level_writer *w, const struct
 
 static err_t empty_in(struct emptying *e, struct kv_txn *txn, struct level_table *t,
                       const struct table *table, const struct token_set *tokens, uint64_t work_max,
-                      bool *table_done, bool *changed)
+                      uint64_t *work, bool *table_done, bool *changed)
 {
     struct merge_rules rules = {.table = table,
                                 .horizon_s = INT64_MAX,
@@ -253,7 +248,7 @@ static err_t empty_in(struct emptying *e, struct kv_txn *txn, struct level_table
         err = level_writer_begin(&w, txn, t, &setup);
     w.tree = &tree;
     if (err == OK)
-        err = empty_some(e, &w, &rules, tokens, work_max, table_done, changed);
+        err = empty_some(e, &w, &rules, tokens, work_max, work, table_done, changed);
     err = level_writer_end(&w, hash_tree_end(&tree, err));
     *changed |= w.puts > 0;
     if (rules.entries)
@@ -261,43 +256,51 @@ static err_t empty_in(struct emptying *e, struct kv_txn *txn, struct level_table
     return err == OK ? level_table_put(txn, t) : err;
 }
 
-static err_t step(struct emptying *e, uint64_t work_max, bool *done)
+/* Goes on with the table in hand, and with those behind it while the transaction has room. */
+static err_t empty_tables(struct emptying *e, struct kv_txn *txn, uint64_t work_max, bool *done,
+                          bool *changed)
 {
-    bool changed = false;
-    *done = false;
-    for (int i = 0; i < TABLES_MAX && !changed; i++) {
+    for (uint64_t work = 0; work < work_max; work += TABLE_WORK) {
         const struct table *table;
         const struct token_set *tokens;
         struct level_table *t = next_table(e, &table, &tokens);
+        bool table_done = false;
         *done = t == NULL;
         if (*done)
-            return OK;
-        struct kv_txn *txn;
-        bool table_done = false;
-        TRY(kv_write_begin(e->store->env, &txn));
-        err_t err = empty_in(e, txn, t, table, tokens, work_max, &table_done, &changed);
-        if (err != OK || !changed)
-            kv_write_abort(txn);
-        else
-            err = kv_write_commit(txn);
-        TRY(err);
-        if (table_done) {
-            e->at++;
-            forget_position(e);
-        }
+            break;
+        TRY(empty_in(e, txn, t, table, tokens, work_max, &work, &table_done, changed));
+        if (!table_done)
+            break;
+        e->at++;
+        forget_position(e);
     }
     return OK;
 }
 
+static err_t step(struct emptying *e, uint64_t work_max, bool *done)
+{
+    struct kv_txn *txn;
+    bool changed = false;
+    TRY(kv_write_begin(e->store->env, &txn));
+    err_t err = empty_tables(e, txn, work_max, done, &changed);
+    if (err == OK && changed)
+        return kv_write_commit(txn);
+    kv_write_abort(txn);
+    return err;
+}
+
 err_t emptying_step(struct emptying *e, int64_t budget_us, bool *done, struct fail *fail)
 {
-    uint64_t work_max = (uint64_t)(budget_us > 0 ? budget_us : 0) / ENTRY_US;
+    uint32_t at = e->at;
     reserve_lend(e->store->options.reserve, RESERVE_HALF);
-    err_t err = step(e, work_max < WORK_MIN ? WORK_MIN : work_max, done);
+    err_t err = step(e, walk_work_max(&e->tables, budget_us), done);
     reserve_take_back(e->store->options.reserve);
     if (err == OK)
         return OK;
-    forget_position(e); /* nothing of this step is stored */
+    /* Nothing of this step is stored. */
+    *done = false;
+    e->at = at;
+    forget_position(e);
     return fail_set(fail, err, "emptying ranges of shard %u: %s: %s", e->store->options.shard,
                     err_name(err), kv_error_text(e->store->env));
 }

@@ -24,6 +24,9 @@
  * the list of the freed pages fits into one. */
 enum { AT_ONCE_BYTES = 64 << 20, PIECE_BYTES = 4 << 20, SMALL_PIECE_BYTES = 512 << 10 };
 
+/* Small tables share a transaction, each for its bytes and so many more. */
+enum { TABLE_BYTES = 16 << 10 };
+
 enum flush_phase { FLUSH_TABLES, FLUSH_COPIED, FLUSH_MERGE, FLUSH_DONE };
 
 struct progress {
@@ -144,22 +147,26 @@ static err_t keep_one(struct progress *p, struct kv_txn *txn, uint32_t slot)
 }
 
 /* To free a table's pages at once LMDB needs room for their list, in one place. Where that lacks
- * the table goes piece by piece first; *is_small once the rest may go at once. */
+ * the table goes piece by piece first; *is_small once the rest may go at once. *freed grows by what
+ * goes in this transaction. */
 static err_t cut_one(struct flush_job *j, struct kv_txn *txn, const struct level_table *t,
-                     bool *is_small)
+                     size_t *freed, bool *is_small)
 {
     size_t piece = j->in_pieces ? SMALL_PIECE_BYTES : PIECE_BYTES;
-    *is_small = kv_slot_bytes(txn, t->kv_slot) <= (j->in_pieces ? piece : AT_ONCE_BYTES);
+    size_t bytes = kv_slot_bytes(txn, t->kv_slot);
+    *is_small = bytes <= (j->in_pieces ? piece : AT_ONCE_BYTES);
+    *freed += *is_small && !j->in_pieces ? bytes + TABLE_BYTES : PIECE_BYTES;
     j->release_bytes -= (int64_t)piece;
     return *is_small ? OK : kv_slot_cut(txn, t->kv_slot, piece);
 }
 
-/* Empties one that was kept, and is not wanted any more; its kv slot stays taken until the job
- * ends. */
-static err_t release_one(struct flush_job *j, struct progress *p, struct kv_txn *txn)
+/* Empties those that were kept, and are not wanted any more; their kv slots stay taken until the
+ * job ends. */
+static err_t release_kept(struct flush_job *j, struct progress *p, struct kv_txn *txn,
+                          size_t *freed)
 {
     bool is_small;
-    for (uint32_t i = 0; i < p->tables.kept_count; i++) {
+    for (uint32_t i = p->tables.kept_count; i-- > 0 && *freed < PIECE_BYTES;) {
         struct level_table t = p->tables.kept[i];
         if (kept_list_has(&j->keep, &t))
             continue;
@@ -167,23 +174,34 @@ static err_t release_one(struct flush_job *j, struct progress *p, struct kv_txn 
             j->leaves_some = true;
             continue;
         }
-        TRY(cut_one(j, txn, &t, &is_small));
+        TRY(cut_one(j, txn, &t, freed, &is_small));
         if (!is_small)
-            return OK;
+            break;
         p->tables.kept[i] = p->tables.kept[--p->tables.kept_count];
         TRY(kv_slot_empty(txn, t.kv_slot));
-        return level_kept_del(txn, &t);
+        TRY(level_kept_del(txn, &t));
     }
-    p->phase = FLUSH_COPIED;
     return OK;
 }
 
-/* Empties one dropped or truncated table, unless it is to be kept. The phase ends when there is
- * none left. */
-static err_t empty_one(struct flush_job *j, struct progress *p, struct kv_txn *txn)
+/* Its kv slot stays taken until the job ends: readers may still look into it. */
+static err_t drop_one(struct progress *p, struct kv_txn *txn, const struct level_table *t)
 {
+    uint32_t kv_slot = t->kv_slot, slot = t->slot;
+    TRY(kv_slot_empty(txn, kv_slot));
+    TRY(hash_tree_drop(txn, slot));
+    catalogue_remove(&p->tables, slot);
+    catalogue_take(&p->tables, kv_slot);
+    return level_table_del(txn, slot);
+}
+
+/* Empties some dropped or truncated tables, unless they are to be kept. The phase ends with a
+ * transaction that finds none. */
+static err_t empty_tables(struct flush_job *j, struct progress *p, struct kv_txn *txn)
+{
+    size_t freed = 0;
     bool is_small;
-    for (uint32_t i = 0; i < p->tables.cap; i++) {
+    for (uint32_t i = 0; i < p->tables.cap && freed < PIECE_BYTES; i++) {
         struct level_table *t = p->tables.by_slot[i];
         if (!t || !needs_emptying(j->schema, t))
             continue;
@@ -192,20 +210,14 @@ static err_t empty_one(struct flush_job *j, struct progress *p, struct kv_txn *t
             TRY(keep_one(p, txn, t->slot));
             continue;
         }
-        TRY(cut_one(j, txn, t, &is_small));
-        if (!is_small)
-            return OK;
-        if (table)
-            return store_table_empty(txn, t, table);
-        TRY(kv_slot_empty(txn, t->kv_slot));
-        TRY(hash_tree_drop(txn, t->slot));
-        /* Its kv slot stays taken until the job ends: readers may still look into it. */
-        uint32_t kv_slot = t->kv_slot, slot = t->slot;
-        catalogue_remove(&p->tables, slot);
-        catalogue_take(&p->tables, kv_slot);
-        return level_table_del(txn, slot);
+        TRY(cut_one(j, txn, t, &freed, &is_small));
+        if (is_small)
+            TRY(table ? store_table_empty(txn, t, table) : drop_one(p, txn, t));
     }
-    return release_one(j, p, txn);
+    TRY(release_kept(j, p, txn, &freed));
+    if (freed == 0)
+        p->phase = FLUSH_COPIED;
+    return OK;
 }
 
 static err_t table_for_write(struct progress *p, struct kv_txn *txn, const struct table *table,
@@ -234,6 +246,13 @@ void flush_counters_take(struct store *s, struct table_counters *c)
             table_counters_of(&s->counters, (uint32_t)i)->atoms_purged +=
                 c->by_slot[i]->atoms_purged;
     table_counters_free(c);
+}
+
+uint64_t walk_work_max(const struct catalogue *tables, int64_t budget_us)
+{
+    uint64_t work = (uint64_t)(budget_us > 0 ? budget_us : 0) / ENTRY_US;
+    uint64_t count = catalogue_count(tables), least = count > WORK_MIN ? count : WORK_MIN;
+    return work > least ? work : least;
 }
 
 struct horizons *flush_horizons(const struct store *s)
@@ -433,7 +452,7 @@ static err_t empty_some(struct flush_job *j, struct progress *p)
     struct kv_txn *txn;
     TRY(store_write_begin(j->store, &txn));
     reserve_lend(j->store->options.reserve, RESERVE_ALL);
-    err_t err = empty_one(j, p, txn);
+    err_t err = empty_tables(j, p, txn);
     if (err == OK && p->phase != FLUSH_TABLES && j->memtable)
         err = put_flushed(txn, j->store->flushed_seq);
     if (err == OK)
@@ -569,6 +588,7 @@ struct flush_job *store_flush_begin(struct store *s, struct now now)
         s->frozen_seq = s->seq;
         s->frozen_s = wall_s(now.wall);
         s->purge_waits = false;
+        s->covered_read = 0;
         s->active = memtable_new();
         memtable_take_huge(s->active, s->options.take_huge);
         s->active_seen = false;

@@ -9,6 +9,13 @@
  * of the commit (20,000 to 180,000 entries a second were measured, by the size of the batch).
  * Storage has no clock to look at. */
 enum { ENTRY_US = 4, WORK_MIN = 64 };
+/* A walk counts so many entries for a table that it comes to, whatever is in it. */
+enum { TABLE_WORK = 4 };
+
+/* Returns how many entries a step of a walk may look at. Each turn copies the catalogue and reads
+ * it anew, so it does at least as much work as there are tables: else a walk would cost their
+ * square. */
+uint64_t walk_work_max(const struct catalogue *tables, int64_t budget_us);
 
 /* Returns the table if the schema still has what the level stores for this record, or NULL. */
 const struct table *flush_live_table(const struct schema *schema, const struct level_table *t);

@@ -241,15 +241,14 @@ static bool is_round(const struct purge_job *j, struct token next)
 }
 
 static err_t purge_table(struct purge_job *j, struct level_writer *w, const struct table *table,
-                         struct entries_writer *entries, uint64_t work_max, bool *table_done)
+                         struct entries_writer *entries, uint64_t work_max, uint64_t *work,
+                         bool *table_done)
 {
     struct merge_rules rules = flush_rules(table, j->now_s, &j->counters);
     rules.entries = entries;
     rules.measures = large_is_watched(&j->large);
-    uint64_t work = 0;
-    *table_done = false;
     kv_cursor_walks(w->view.map.kv);
-    while (merge_has_room(w, work, work_max)) {
+    while (merge_has_room(w, *work, work_max)) {
         struct level_partition p;
         err_t err = purge_next(j, &w->view, &p);
         if (err == ERR_NOT_FOUND || (err == OK && !j->in_partition && is_round(j, p.token))) {
@@ -268,7 +267,7 @@ static err_t purge_table(struct purge_job *j, struct level_writer *w, const stru
         bool done;
         rules.horizon_s = horizon_for_purge(j->horizons, table, p.token, j->now_s);
         rules.checks_entries = tree_leaf(p.token) % WALKS_OF_CHECK == j->walk % WALKS_OF_CHECK;
-        TRY(purge_partition(w, &rules, &p, &j->position, work_max, &work, &done));
+        TRY(purge_partition(w, &rules, &p, &j->position, work_max, work, &done));
         if (done) {
             j->in_partition = false;
             large_note(&j->large, table, p.pk, &j->position.extent);
@@ -303,13 +302,15 @@ static err_t build_tree(struct purge_job *j, struct level_writer *w, const struc
 
 /* Goes on with a table, in a transaction. */
 static err_t purge_in(struct purge_job *j, struct kv_txn *txn, struct level_table *t,
-                      const struct table *table, uint64_t work_max, bool *table_done)
+                      const struct table *table, uint64_t work_max, uint64_t *work,
+                      bool *table_done)
 {
     struct level_writer w = {0};
     struct hash_tree_writer tree;
     struct entries_writer entries, *changes = NULL;
     struct level_setup setup = store_setup(j->store, table);
     bool builds = !has_tree(t, table);
+    TRY(kv_slot_create(txn, t->kv_slot));
     if (table->lists_count) {
         TRY(entries_open(&entries, txn, &j->tables, table, &setup, NULL));
         changes = &entries;
@@ -321,7 +322,7 @@ static err_t purge_in(struct purge_job *j, struct kv_txn *txn, struct level_tabl
     if (err == OK && builds)
         err = build_tree(j, &w, table, work_max);
     else if (err == OK)
-        err = purge_table(j, &w, table, changes, work_max, table_done);
+        err = purge_table(j, &w, table, changes, work_max, work, table_done);
     err = level_writer_end(&w, hash_tree_end(&tree, err));
     for (size_t i = 0; *table_done && i <= (changes ? entries.count : 0); i++)
         j->changed +=
@@ -387,6 +388,25 @@ static const struct table *next_table(struct purge_job *j, struct level_table **
     return NULL;
 }
 
+/* Goes on with the table in hand, and with those behind it while the transaction has room. */
+static err_t purge_tables(struct purge_job *j, struct kv_txn *txn, uint64_t work_max)
+{
+    struct level_table *t;
+    const struct table *table;
+    for (uint64_t work = 0; work < work_max && (table = next_table(j, &t)); work += TABLE_WORK) {
+        bool table_done = false;
+        uint64_t before = j->changed;
+        TRY(purge_in(j, txn, t, table, work_max, &work, &table_done));
+        if (!table_done)
+            break;
+        j->at++;
+        j->has_position = j->in_partition = false;
+        if (j->changed != before)
+            j->asks.looked_at = 0;
+    }
+    return OK;
+}
+
 static err_t purge_step(struct purge_job *j, uint64_t work_max, bool *done)
 {
     struct level_table *t = NULL;
@@ -416,17 +436,8 @@ static err_t purge_step(struct purge_job *j, uint64_t work_max, bool *done)
     j->has_begun = true;
     struct kv_txn *txn;
     TRY(kv_write_begin(j->store->env, &txn));
-    bool table_done = false;
     uint64_t before = j->changed;
-    err_t err = kv_slot_create(txn, t->kv_slot);
-    if (err == OK)
-        err = purge_in(j, txn, t, table, work_max, &table_done);
-    if (err == OK && table_done) {
-        j->at++;
-        j->has_position = j->in_partition = false;
-        if (j->changed != before)
-            j->asks.looked_at = 0;
-    }
+    err_t err = purge_tables(j, txn, work_max);
     bool keeps_place = j->now.us - j->place_kept.us >= PLACE_KEPT_US;
     if (err == OK && keeps_place)
         err = place_keep(j, txn);
@@ -442,11 +453,10 @@ static err_t purge_step(struct purge_job *j, uint64_t work_max, bool *done)
 
 err_t purge_job_step(struct purge_job *j, int64_t budget_us, bool *done, struct fail *fail)
 {
-    uint64_t work_max = (uint64_t)(budget_us > 0 ? budget_us : 0) / ENTRY_US;
     /* A failed step has changed nothing in the level but may have moved the position: then some is
      * purged by the next walk. */
     reserve_lend(j->store->options.reserve, RESERVE_HALF);
-    err_t err = purge_step(j, work_max < WORK_MIN ? WORK_MIN : work_max, done);
+    err_t err = purge_step(j, walk_work_max(&j->tables, budget_us), done);
     reserve_take_back(j->store->options.reserve);
     if (err != OK)
         return fail_set(fail, err, "purge of shard %u: %s: %s", j->store->options.shard,

@@ -22,7 +22,7 @@
 
 /* Of one transaction that makes entries equal: LMDB keeps the memory of the largest. */
 enum { CHANGES_MAX = 1024 };
-enum { SHED_BYTES = 32 << 20 };
+enum { SLOT_BYTES = 4096, SHED_BYTES = 32 << 20 };
 
 struct kv_copy {
     struct kv_env *from, *to;
@@ -224,6 +224,8 @@ static err_t copy_slot(struct kv_copy *c, struct kv_txn *to, size_t bytes_max, s
     kv_cursor_free(cursor);
     if (err != ERR_NOT_FOUND)
         return err;
+    if (c->key_bytes) /* however little the slot holds, it has a page of its own */
+        *bytes += SLOT_BYTES;
     c->slot++;
     c->key_bytes = 0;
     return OK;
