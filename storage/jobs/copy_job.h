@@ -36,9 +36,9 @@ struct copy_result {
     size_t bytes_before, bytes_after;
 };
 /* Frees the job, and gives it up unless it is `wanted` and done. Then store_is_busy() must be
- * false; what was written since the last step is copied, and the new file takes the place of the old
- * one. ERR_BUSY: the table was dropped or truncated meanwhile, and nothing is left of the copy. out
- * may be NULL. */
+ * false; what was written since the last step is copied, and the new file takes the place of the
+ * old one. ERR_BUSY: the table was dropped or truncated meanwhile, and nothing is left of the copy.
+ * out may be NULL. */
 err_t store_copy_end(struct store *s, struct copy_job *j, bool wanted, struct copy_result *out,
                      struct fail *fail) MUST_USE;
 /* Gives back some blocks of the file that a copy has left, the old one or its own; true if there

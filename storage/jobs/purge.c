@@ -97,7 +97,8 @@ void store_count_mortal(struct store *s, const struct mortal *more)
         s->mortal.first_s = more->first_s;
 }
 
-/* True if so much of that may have expired that a walk is worth it. A file without blocks does not count its entries' bytes. */
+/* True if so much of that may have expired that a walk is worth it. A file without blocks does not
+ * count its entries' bytes. */
 static bool much_has_expired(const struct store *s, struct now now)
 {
     return s->mortal.bytes >= MORTAL_BYTES_MIN && s->mortal.first_s <= wall_s(now.wall) &&
