@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Counts the instructions and allocations of a prepared one-row read and write, of a slice of 100
-rows, and of CREATE TABLE, under callgrind.
+"""Counts the instructions and allocations of a prepared one-row read and write, of requests to
+tables as applications have them, and of CREATE TABLE, under callgrind.
 
     HELENUSD=build/release/bin/helenusd run.py             count, compare with baseline.json
     UPDATE=1 HELENUSD=... run.py                           count, write baseline.json
@@ -31,8 +31,8 @@ from cqlwire import OP, Connection, string  # noqa: E402
 
 OPERATIONS = 1000
 WARM_UP = 300
-SLICES = 100
-SLICE_ROWS, PARTITION_ROWS = 100, 1000
+REQUESTS = 60
+SLICE_ROWS, PARTITION_ROWS, ELEMENTS, BATCH_ROWS = 100, 1000, 10000, 50
 # So many changes of the schema are kept one by one before all of it is written.
 CHANGES = 32
 TRIES = 3
@@ -130,14 +130,25 @@ def execute(connection, prepared, values):
     return body + connection.params("LOCAL_ONE", values, skip_metadata=True)
 
 
-def run(connection, bodies, in_flight):
+def batch(prepared, rows):
+    """The body of an unlogged BATCH at LOCAL_ONE."""
+    return struct.pack(">BH", 1, len(rows)) + b"".join(
+        b"\1" + string(prepared.query_id) + struct.pack(">H", len(values))
+        + b"".join(number(len(v)) + v for v in values) for values in rows) + struct.pack(">HI", 10, 0)
+
+
+def number(n):
+    return struct.pack(">i", n)
+
+
+def run(connection, bodies, in_flight, kind="EXECUTE"):
     """Executes them all, so many at a time; every answer must be a RESULT."""
     for i in range(0, len(bodies), in_flight):
         chunk = bodies[i:i + in_flight]
         # They arrive together: else the speed of the machine would say how many share a turn.
         connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
         for stream, body in enumerate(chunk):
-            connection.send(OP["EXECUTE"], body, stream)
+            connection.send(OP[kind], body, stream)
         connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 0)
         for _ in chunk:
             _, _, _, opcode, answer = connection.receive()
@@ -158,26 +169,47 @@ def connect(node):
     return Connection("127.0.0.1", node.port, timeout_s=60, login=login if login[0] else None)
 
 
-def write_slices(connection):
+def write_tables(connection):
     connection.query("CREATE TABLE counts.slices (k int, c int, v blob, PRIMARY KEY (k, c))")
-    insert = connection.prepare("INSERT INTO counts.slices (k, c, v) VALUES (0, ?, ?)")
-    run(connection, [execute(connection, insert, [struct.pack(">i", i), bytes([i % 251]) * 100])
-                     for i in range(PARTITION_ROWS)], 32)
+    connection.query("CREATE TABLE counts.series (k int, c int, v int, PRIMARY KEY (k, c)) "
+                     "WITH default_time_to_live = 2592000")
+    connection.query("CREATE TABLE counts.maps (k int PRIMARY KEY, m map<int, text>)")
+    for table, value in (("slices", lambda i: bytes([i % 251]) * 100), ("series", number)):
+        insert = connection.prepare(f"INSERT INTO counts.{table} (k, c, v) VALUES (0, ?, ?)")
+        run(connection, [execute(connection, insert, [number(i), value(i)])
+                         for i in range(PARTITION_ROWS)], 32)
+    connection.query("UPDATE counts.maps SET m = m + {%s} WHERE k = 0"
+                     % ", ".join(f"{i}: 'the value of {i}'" for i in range(ELEMENTS)))
 
 
-def measure_slices(node):
+def measure_tables(node):
     """One in flight, of rows that were written before the node started: it finds them in its
     files."""
     connection = connect(node)
-    select = connection.prepare("SELECT c, v FROM counts.slices WHERE k = 0 AND c >= ? "
-                                f"LIMIT {SLICE_ROWS}")
-    bodies = [execute(connection, select, [struct.pack(">i", i * 37 % 900)])
-              for i in range(2 * SLICES)]
-    run(connection, bodies, 1)
-    costs = measured(node, lambda: run(connection, bodies[:SLICES], 1),
-                     lambda: run(connection, bodies, 1), SLICES)
+    counts = {}
+
+    def count_as(name, bodies, kind="EXECUTE"):
+        run(connection, bodies, 1, kind)
+        costs = measured(node, lambda: run(connection, bodies[:REQUESTS], 1, kind),
+                         lambda: run(connection, bodies, 1, kind), REQUESTS)
+        counts.update(zip((f"{name}_instructions", f"{name}_allocations"), costs))
+
+    after = f"WHERE k = 0 AND c >= ? LIMIT {SLICE_ROWS}"
+    for name, text in (
+            ("slice", f"SELECT c, v FROM counts.slices {after}"),
+            ("slice_with_ttl", f"SELECT c, v FROM counts.series {after}"),
+            ("filter", "SELECT c FROM counts.series WHERE k = 0 AND v = ? ALLOW FILTERING"),
+            ("read_element", "SELECT m[?] FROM counts.maps WHERE k = 0"),
+            ("write_element", "UPDATE counts.maps SET m[?] = 'another value' WHERE k = 0")):
+        prepared = connection.prepare(text)
+        count_as(name, [execute(connection, prepared, [number(i * 37 % 900)])
+                        for i in range(2 * REQUESTS)])
+    insert = connection.prepare("INSERT INTO counts.series (k, c, v) VALUES (?, ?, ?)")
+    count_as("batch", [batch(insert, [[number(k + 1), number(c), number(c)]
+                                      for c in range(BATCH_ROWS)])
+                       for k in range(2 * REQUESTS)], "BATCH")
     connection.close()
-    return dict(zip(("slice_instructions", "slice_allocations"), costs))
+    return counts
 
 
 def measure_schema(node, connection):
@@ -225,7 +257,7 @@ def measure(node):
     rows = connection.query("SELECT count(*) FROM counts.t").rows
     if struct.unpack(">q", rows[0][0])[0] != WARM_UP + OPERATIONS:
         sys.exit(f"the writes that were counted did not all happen: {rows}")
-    write_slices(connection)
+    write_tables(connection)
     connection.close()
     return counts
 
@@ -262,7 +294,7 @@ def count(helenusd):
     folder = pathlib.Path(tempfile.mkdtemp(prefix="helenus-counts."))
     try:
         counts = {}
-        for measure_some in (measure, measure_slices):
+        for measure_some in (measure, measure_tables):
             node = Node(helenusd, folder)
             try:
                 counts.update(measure_some(node))
