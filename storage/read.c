@@ -6,6 +6,7 @@
  * asked about its own rows, and are only looked up where a memtable has a part of the partition
  * too, or where the caller wants the tombstones themselves. */
 #include "cql/data/bucket.h"
+#include "cql/data/plain.h"
 #include "storage/read_ranges.h"
 #include "storage/store_priv.h"
 
@@ -36,6 +37,7 @@ struct reader {
     struct source sources[SOURCES_MAX];
     size_t sources_count;
     struct row_reader row;
+    struct plain_shape shape;
     /* True if no tombstones are wanted, and partitions are read from end to end. */
     bool whole;
 
@@ -57,6 +59,11 @@ struct reader {
     struct read_ranges ranges;
     size_t ranges_bytes;
 };
+
+static uint32_t left_of(uint32_t used, uint32_t most)
+{
+    return used < most ? most - used : 0;
+}
 
 static bool used_up(const struct reader *r)
 {
@@ -114,12 +121,12 @@ static err_t find_deletion(struct reader *r)
 }
 
 /* True if a row need not be copied, as the reader has no use for it. It counts as read all the
- * same, and one that ends the chunk is not left out: so the reader learns how far the read is. */
-static inline bool is_rejected(const struct reader *r, struct bytes body)
+ * same. The last of the rows that the budget has left is copied in any case: so the reader learns
+ * how far the read is. */
+static inline bool is_rejected(struct reader *r, struct bytes body, uint32_t rows_left)
 {
     const struct projection *p = &r->cmd->projection;
-    return p->rejects && r->rows + 1 < r->budget->rows_max &&
-           r->scanned + 2 < r->budget->scanned_max && p->rejects(p->ctx, body);
+    return p->rejects && rows_left > 1 && p->rejects(p->ctx, &r->shape, body);
 }
 
 /* Rows have markers, static rows have none: *body without one, in a scratch buffer. */
@@ -250,58 +257,78 @@ static bool rows_may_pass(const struct reader *r)
            !r->cmd->partition_limit && !source_covers_itself(s);
 }
 
-static bool may_go_on(const struct reader *r)
+/* Rows of the lone source that go straight through. They are counted once, at the end. */
+struct passing {
+    struct source *from;
+    uint32_t count, count_max;
+    /* The answer is not to grow once it has so many bytes. */
+    size_t bytes_end;
+};
+
+static struct passing begin_passing(const struct reader *r)
 {
-    return r->lone->has_row && !source_row_is_large(r->lone) && !(r->steps > 0 && used_up(r));
+    uint32_t rows = left_of(r->rows, r->budget->rows_max);
+    uint32_t scanned = left_of(r->scanned, r->budget->scanned_max);
+    size_t end = r->bytes_max < SIZE_MAX - r->out_start ? r->out_start + r->bytes_max : SIZE_MAX;
+    return (struct passing){r->lone, 0, rows < scanned ? rows : scanned, end};
 }
 
-/* The lone source's row was put into the answer. */
-static inline err_t leave_passed_row(struct reader *r)
+static inline bool may_pass_next(const struct reader *r, const struct passing *x)
 {
-    struct source *s = r->lone;
-    use_seq(r, s->row.seq);
-    r->last_ck = s->row.ck;
-    r->scanned++;
-    r->steps++;
-    r->rows++;
-    r->live_rows++;
-    r->from->rows_read++;
-    return source_next_row(s);
+    return x->from->has_row && !source_row_is_large(x->from) && x->count < x->count_max &&
+           r->out->n < x->bytes_end;
+}
+
+static inline err_t leave_passed_row(struct reader *r, struct passing *x)
+{
+    use_seq(r, x->from->row.seq);
+    r->last_ck = x->from->row.ck;
+    x->count++;
+    return source_next_row(x->from);
+}
+
+static void count_passed(struct reader *r, uint32_t count)
+{
+    r->scanned += count;
+    r->steps += count;
+    r->rows += count;
+    r->live_rows += count;
+    r->from->rows_read += count;
 }
 
 static err_t pass_rows(struct reader *r)
 {
-    struct source *s = r->lone;
-    while (may_go_on(r)) {
-        struct bytes body = s->row.body;
-        if (!is_rejected(r, body)) {
+    struct passing x = begin_passing(r);
+    while (may_pass_next(r, &x)) {
+        struct bytes body = x.from->row.body;
+        if (!is_rejected(r, body, x.count_max - x.count)) {
             if (!read_row_passes(r->cmd, &body))
-                return OK;
+                break;
             begin_partition(r);
-            op_put_row(r->out, s->row.ck, body);
+            op_put_row(r->out, x.from->row.ck, body);
         }
-        TRY(leave_passed_row(r));
+        TRY(leave_passed_row(r, &x));
     }
+    count_passed(r, x.count);
     return OK;
 }
 
-/* Rows as the client gets them, up to the first one that is not so simple. */
+/* Rows as the reader takes them, up to the first one that is not so simple. */
 static err_t project_rows(struct reader *r)
 {
     const struct projection *p = &r->cmd->projection;
-    const struct source *s = r->lone;
+    const struct memtable_row *row = &r->lone->row;
+    struct passing x = begin_passing(r);
     struct buf *to = r->out;
     size_t before = to->n;
     bool begun = r->begun;
-    uint32_t count = 0;
     begin_partition(r);
     size_t begin = result_begin_projected(to);
-    while (may_go_on(r) && p->put(p->ctx, r->pk, s->row.ck, s->row.body, to)) {
-        count++;
-        TRY(leave_passed_row(r));
-    }
-    if (count) {
-        result_end_projected(to, begin, count, r->last_ck);
+    while (may_pass_next(r, &x) && p->put(p->ctx, &r->shape, r->pk, row->ck, row->body, to))
+        TRY(leave_passed_row(r, &x));
+    count_passed(r, x.count);
+    if (x.count) {
+        result_end_projected(to, begin, x.count, r->last_ck);
     } else {
         to->n = before;
         r->begun = begun;
@@ -568,7 +595,7 @@ static inline err_t pass_partition(struct reader *r, bool *passed)
     err_t err = source_lone_row(r->lone, &row);
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
-    if (!is_rejected(r, row.body)) {
+    if (!is_rejected(r, row.body, left_of(r->rows, r->budget->rows_max))) {
         if (!read_row_passes(r->cmd, &row.body))
             return OK;
         mark_partition(r);
@@ -743,6 +770,7 @@ err_t read_sources(struct read_sources *sources, const struct read_command *cmd,
         r.bucket_shift = bucket_shift_of_gc_grace(cmd->table->options.gc_grace_seconds);
     }
     r.sources_count = 0;
+    r.shape.n = r.shape.seen_n = 0;
     r.row = (struct row_reader){.cmd = cmd, .scratch = sources->scratch};
     r.whole = !cmd->with_tombstones && !cmd->table->statics_in_rows && cmd->slices_count == 1 &&
               cmd->slices[0].lower.n == 0 && bytes_equal(cmd->slices[0].upper, TOP);

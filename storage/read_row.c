@@ -110,6 +110,16 @@ static err_t read_any_cell(struct row_reader *r, const struct row_place *at, str
     return read_picked(r, at, &(struct row_pick){spans, 2, 0}, out);
 }
 
+/* Whatever the row's size is, and wherever its cells lie: see shares_pick. */
+static err_t read_to_compare(struct row_reader *r, const struct row_place *at, struct bytes *out)
+{
+    bool lives = false;
+    TRY(read_picked(r, at, r->cmd->projection.pick, out));
+    if (!bytes_is_null(*out))
+        TRY(row_is_live(*out, r->cmd->now_s, &lives));
+    return lives ? OK : read_picked(r, at, NULL, out);
+}
+
 err_t read_row(struct row_reader *r, struct source *const *having, size_t count,
                struct deletion covering, struct bytes *out)
 {
@@ -120,6 +130,8 @@ err_t read_row(struct row_reader *r, struct source *const *having, size_t count,
         r->met_large |= source_row_is_large(having[i]);
         is_wide |= source_row_is_large(having[i]) || having[i]->row.body.n >= WIDE_BYTES;
     }
+    if (r->cmd->shares_pick && r->cmd->with_tombstones)
+        return read_to_compare(r, &at, out);
     if (!is_wide || pick == NULL || (count == 1 && source_is_cheaper_whole(having[0], pick)))
         return read_picked(r, &at, NULL, out);
     TRY(read_picked(r, &at, pick, out));

@@ -68,7 +68,7 @@ err_t row_clean(struct bytes body, const struct row_filter *f, struct buf *out, 
 
 bool row_is_plain(struct bytes body, int64_t now_s)
 {
-    struct plain_walk w = plain_begin(body, now_s);
+    struct plain_walk w = plain_begin(body, now_s, NULL);
     bool lives = w.has_marker;
     for (struct plain_cell cell; plain_next(&w, &cell); lives = true)
         if (cell.flags & CELL_COMPLEX_DELETION)

@@ -36,18 +36,22 @@ struct read_position {
 };
 
 /* What a reader on the same node tells a shard, so that less is copied. A shard need not use any of
- * it, and each member may be NULL. Any thread may call the functions. */
+ * it, and each member may be NULL. Any thread may call the functions; it keeps a shape (plain.h)
+ * for them from row to row. */
+struct plain_shape;
 struct projection {
     /* Makes of a stored row what the reader is to get of it, and appends that to out. Returns
      * false, and leaves out as it was, when something in the row has expired, deletes or must be
      * put together. Only for a read of one key. */
-    bool (*put)(const void *ctx, struct bytes pk, struct bytes ck, struct bytes body,
-                struct buf *out);
+    bool (*put)(const void *ctx, struct plain_shape *shape, struct bytes pk, struct bytes ck,
+                struct bytes body, struct buf *out);
     /* True if the row lives, has no tombstone, and is of no use to the reader. */
-    bool (*rejects)(const void *ctx, struct bytes body);
+    bool (*rejects)(const void *ctx, struct plain_shape *shape, struct bytes body);
     const void *ctx;
     /* The cells that the reader looks at. A row may come without the others. */
     const struct row_pick *pick;
+    /* True if the others may well be large, so that it pays to tell other replicas of the pick. */
+    bool leaves_much;
 };
 
 /* What rows are to be like: ORDER BY … ANN OF. Those that are less alike than `least` are not
@@ -136,6 +140,10 @@ struct read_command {
     bool bodies_unneeded;
     /* True: tombstones and dead rows are wanted too, as a coordinator merges several answers. */
     bool with_tombstones;
+    /* True: projection.pick goes to other nodes too, and holds with tombstones. Then each row of
+     * which a picked cell or the marker lives comes with just these, and any other one whole. Such
+     * answers may be compared, as replicas that hold the same give the same; but not merged. */
+    bool shares_pick;
     /* The most live rows of each partition; 0: no limit. */
     uint32_t partition_limit;
     /* It stays on this node, and means nothing together with with_tombstones. */

@@ -16,7 +16,8 @@ enum {
     COMMAND_FIND = 128,
     COMMAND_SEARCH = 256,
     COMMAND_NEAR = 512,
-    COMMAND_FLAGS = 1023,
+    COMMAND_PICK = 1024,
+    COMMAND_FLAGS = 2047,
 };
 enum { SEARCH_OR_FAIL = 1, SEARCH_FLAGS = 1 };
 enum {
@@ -41,7 +42,7 @@ static unsigned command_flags(const struct read_command *c)
     return (c->is_range ? COMMAND_RANGE : 0u) | (c->start_inclusive ? COMMAND_START_INCLUSIVE : 0) |
            (c->end_exclusive ? COMMAND_END_EXCLUSIVE : 0) | (c->reversed ? COMMAND_REVERSED : 0) |
            (c->static_only ? COMMAND_STATIC_ONLY : 0) | (c->want_static ? COMMAND_WANT_STATIC : 0) |
-           (c->with_tombstones ? COMMAND_TOMBSTONES : 0);
+           (c->with_tombstones ? COMMAND_TOMBSTONES : 0) | (c->shares_pick ? COMMAND_PICK : 0);
 }
 
 static void encode_slices(const struct slice *slices, size_t count, struct buf *out)
@@ -86,6 +87,17 @@ static void encode_find(const struct find *f, unsigned flag, struct buf *out)
     encode_slices(f->ranges, f->ranges_count, out);
 }
 
+static void encode_pick(const struct row_pick *p, struct buf *out)
+{
+    buf_varint(out, p->count);
+    for (size_t i = 0; i < 2 * p->count; i++) {
+        const struct cell_key *key = i % 2 ? &p->spans[i / 2].to : &p->spans[i / 2].from;
+        buf_varint(out, key->column_id);
+        buf_u8(out, key->rank);
+        buf_lstr(out, key->path);
+    }
+}
+
 void read_command_encode(const struct read_command *c, struct buf *out)
 {
     buf_u8(out, READ_WIRE_VERSION);
@@ -106,6 +118,8 @@ void read_command_encode(const struct read_command *c, struct buf *out)
     encode_slices(c->slices, c->slices_count, out);
     if (c->find)
         encode_find(c->find, by, out);
+    if (c->shares_pick)
+        encode_pick(c->projection.pick, out);
 }
 
 /* A count of things that take at least item_bytes each, so that no promise makes us allocate what
@@ -191,6 +205,27 @@ static err_t decode_near(struct cur *c, struct arena *a, struct read_command *ou
     return OK;
 }
 
+static err_t decode_pick(struct cur *c, struct arena *a, struct read_command *out)
+{
+    struct row_pick *p = arena_new(a, struct row_pick);
+    if (!read_count(c, READ_SPANS_MAX, 6, &p->count))
+        return ERR_CORRUPT;
+    struct cell_span *spans = arena_array(a, struct cell_span, p->count);
+    for (size_t i = 0; i < 2 * p->count; i++) {
+        struct cell_key *key = i % 2 ? &spans[i / 2].to : &spans[i / 2].from;
+        uint64_t id = cur_varint(c);
+        key->column_id = (uint32_t)id;
+        key->rank = cur_u8(c);
+        key->path = cur_lstr(c);
+        if (id > UINT32_MAX || key->rank > RANK_END)
+            return ERR_CORRUPT;
+    }
+    p->spans = spans;
+    out->projection.pick = p;
+    out->shares_pick = true;
+    return OK;
+}
+
 static err_t decode_table(struct cur *c, const struct schema *schema, struct read_command *out)
 {
     struct bytes id = cur_take(c, sizeof(struct uuid));
@@ -240,6 +275,8 @@ err_t read_command_decode(struct bytes b, const struct schema *schema, struct ar
         TRY(decode_near(&c, a, out));
     else if (by)
         TRY(decode_find(&c, by == COMMAND_SEARCH, a, out));
+    if (flags & COMMAND_PICK)
+        TRY(by ? ERR_CORRUPT : decode_pick(&c, a, out));
     if (!cur_ok(&c) || !cur_at_end(&c))
         return ERR_CORRUPT;
     return table_err;

@@ -5,8 +5,8 @@
 
 #include "cql/data/read.h"
 
-/* The most keys and slices that a peer may ask for: more is ERR_CORRUPT. */
-enum { READ_KEYS_MAX = 65536, READ_SLICES_MAX = 65536 };
+/* The most keys, slices and spans of a pick that a peer may ask for: more is ERR_CORRUPT. */
+enum { READ_KEYS_MAX = 65536, READ_SLICES_MAX = 65536, READ_SPANS_MAX = 1024 };
 
 /* Appends
  *   command = version u8 (1), table id 16 bytes, incarnation varint, flags varint, now_s zigzag,
@@ -15,7 +15,9 @@ enum { READ_KEYS_MAX = 65536, READ_SLICES_MAX = 65536 };
  *             slices: count varint, (lower lstr, upper lstr) *
  *             with the flag of a search: slot varint, term lstr
  *             with that of a search of many terms, or one that may fail: slot varint, flags u8,
- *             term lstr, part lstr, ranges: count varint, (lower lstr, upper lstr) * */
+ *             term lstr, part lstr, ranges: count varint, (lower lstr, upper lstr) *
+ *             with that of a shared pick: count varint, and twice as many keys, from and to:
+ *             (column id varint, rank u8, path lstr) * */
 void read_command_encode(const struct read_command *c, struct buf *out);
 /* Decodes a command from bytes that may be hostile. Strings point into b, arrays are in a. Returns
  * ERR_NOT_FOUND when schema has no such table or another incarnation of it, and ERR_CORRUPT when

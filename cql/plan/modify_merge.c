@@ -165,7 +165,11 @@ static int compare_groups(const void *pa, const void *pb)
 static err_t group_changes(struct modify_changes *l, struct arena *arena, struct group **groups_out,
                            size_t *count_out)
 {
-    qsort(l->items, l->count, sizeof *l->items, compare_changes);
+    size_t in_order = 1; /* as the rows of a series mostly are */
+    while (in_order < l->count && compare_changes(&l->items[in_order - 1], &l->items[in_order]) < 0)
+        in_order++;
+    if (in_order < l->count)
+        qsort(l->items, l->count, sizeof *l->items, compare_changes);
     struct group *groups = arena_array(arena, struct group, l->count);
     size_t groups_count = 0, kept = 0;
     for (size_t i = 0; i < l->count; i++) {

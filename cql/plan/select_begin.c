@@ -190,7 +190,7 @@ static err_t make_command(struct select_run *r)
                  r->guard == NULL && r->masks == NULL;
     c->bodies_unneeded = counts_alone(r);
     select_project(r);
-    c->projection.pick = select_pick(r);
+    select_pick(r);
     return OK;
 }
 

@@ -64,7 +64,9 @@ void select_pick_compile(struct compile *c, struct select *q)
         if (x->kind != COLUMN_REGULAR)
             continue;
         bool is_whole = u.whole[x->index] || !in_parts[x->index] || q->masks;
-        leaves_out |= !q->needed[x->index] || !is_whole;
+        bool is_left = !q->needed[x->index] || !is_whole;
+        leaves_out |= is_left;
+        q->leaves_much |= is_left && (type_is_multicell(x->type) || x->type->id == TYPE_BLOB);
         if (q->needed[x->index])
             spans[count++] = is_whole ? span_of_column(x->id) : span_of_deletion(x->id);
     }
@@ -83,13 +85,15 @@ static struct bytes path_of(const struct select_run *r, const struct column *x, 
     return buf_bytes(&path);
 }
 
-const struct row_pick *select_pick(const struct select_run *r)
+void select_pick(struct select_run *r)
 {
     const struct select *q = r->select;
     if (q->pick.spans == NULL || r->command.find)
-        return NULL;
+        return;
+    r->command.projection.leaves_much = q->leaves_much;
+    r->command.projection.pick = &q->pick;
     if (q->parts_count == 0)
-        return &q->pick;
+        return;
     struct row_pick *pick = arena_new(r->env->arena, struct row_pick);
     struct cell_span *spans =
         arena_array(r->env->arena, struct cell_span, q->pick.count + q->parts_count);
@@ -103,5 +107,5 @@ const struct row_pick *select_pick(const struct select_run *r)
             x->id, from, s->kind == SELECTOR_ELEMENT ? from : path_of(r, x, s->slot2));
     }
     qsort(spans, pick->count, sizeof *spans, compare_spans);
-    return pick;
+    r->command.projection.pick = pick;
 }

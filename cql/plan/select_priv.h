@@ -99,6 +99,7 @@ struct select {
     struct row_pick pick;
     const struct selector *const *parts; /* elements and slices of columns */
     size_t parts_count;
+    bool leaves_much;             /* a collection or blob is not picked, or not all of it */
     bool static_rows;             /* a partition with only static content gives a row */
     const struct column **hiding; /* columns that are selected without their siblings */
     size_t hiding_count;
@@ -190,10 +191,9 @@ static inline err_t clustering_next(const struct column *c, struct cur *key, str
 /* These find out, as a select is compiled, what shards can do for it, and which cells it needs. */
 void select_project_compile(struct compile *c, struct select *q);
 void select_pick_compile(struct compile *c, struct select *q);
-/* Sets the functions of the command's projection, as far as this run allows. */
+/* These set the functions and the pick of the command's projection, as far as the run allows. */
 void select_project(struct select_run *r);
-/* Returns the pick of the command's projection, or NULL. */
-const struct row_pick *select_pick(const struct select_run *r);
+void select_pick(struct select_run *r);
 /* Feeds the aggregates with rows that the projection has put. */
 err_t select_aggregate_projected(struct select_run *r, struct bytes rows, uint32_t count) MUST_USE;
 
@@ -220,6 +220,7 @@ struct filter {
     const struct column *column;
     enum filter_op op;
     uint8_t folds; /* FOLD_…: what texts are put through first; key and value were already */
+    uint8_t slot;  /* not 0: shards may judge it, by this slot (select_project.c) */
     int32_t split; /* of LIKE: SPLIT_…; each word of value must match some word of the text */
     struct bytes key, value;
     struct bytes *values; /* IN, NOT_IN */

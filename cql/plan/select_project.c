@@ -96,24 +96,45 @@ void select_project_compile(struct compile *c, struct select *q)
 
 /* --- Rows ------------------------------------------------------------------------------------- */
 
+/* Returns false unless a cell is the single value of its column, or need not be looked at. */
+PLAIN_INLINE bool take_cell(const struct projected *p, struct plain_cell cell, struct bytes *values,
+                            bool *lives)
+{
+    uint8_t slot = cell.column_id < p->ids_count ? p->slots[cell.column_id] : DROPPED;
+    if (slot == DROPPED || (cell.flags && (slot != PASSED_OVER || (cell.flags & CELL_FORM))))
+        return false;
+    *lives |= !(cell.flags & CELL_COMPLEX_DELETION);
+    values[slot] = cell.value;
+    return true;
+}
+
+static __attribute__((noinline)) bool walk_cells(const struct select_run *r, struct bytes body,
+                                                 struct bytes *values)
+{
+    const struct projected p = *r->select->projected;
+    struct plain_walk w = plain_begin(body, r->command.now_s, NULL);
+    bool lives = w.has_marker;
+    for (struct plain_cell cell; plain_next(&w, &cell);)
+        if (!take_cell(&p, cell, values, &lives))
+            return false;
+    return cur_ok(&w.cur) && lives && !w.has_form;
+}
+
 /* Fills the slots of regular columns. False unless the row lives, has no tombstone that counts, and
  * has a single value for each of them or none. */
-static inline __attribute__((always_inline)) bool
-take_cells(const struct select_run *r, struct bytes body, struct bytes *values)
+PLAIN_INLINE bool take_cells(const struct select_run *r, struct plain_shape *shape,
+                             struct bytes body, struct bytes *values)
 {
     const struct projected *p = r->select->projected;
-    struct plain_walk w = plain_begin(body, r->command.now_s);
-    bool lives = w.has_marker;
     for (size_t i = p->keys_count; i < p->slots_count; i++)
         values[i].p = NULL;
-    for (struct plain_cell cell; plain_next(&w, &cell);) {
-        uint8_t slot = cell.column_id < p->ids_count ? p->slots[cell.column_id] : DROPPED;
-        if (slot == DROPPED || (cell.flags && (slot != PASSED_OVER || (cell.flags & CELL_FORM))))
+    if (!plain_shape_fits(shape, body, r->command.now_s))
+        return walk_cells(r, body, values);
+    bool lives = shape->has_marker;
+    for (size_t i = 0; i < shape->count; i++)
+        if (!take_cell(p, plain_shape_cell(shape, i, body), values, &lives))
             return false;
-        lives |= !(cell.flags & CELL_COMPLEX_DELETION);
-        values[slot] = cell.value;
-    }
-    return cur_ok(&w.cur) && lives && !w.has_form;
+    return lives && !shape->has_form;
 }
 
 /* What is made is in scratch. */
@@ -152,8 +173,8 @@ static bool take_ck(const struct select *q, struct bytes ck, struct scratch *s, 
     return true;
 }
 
-static bool put_row(const void *run, struct bytes pk, struct bytes ck, struct bytes body,
-                    struct buf *out)
+static bool put_row(const void *run, struct plain_shape *shape, struct bytes pk, struct bytes ck,
+                    struct bytes body, struct buf *out)
 {
     const struct select_run *r = run;
     const struct select *q = r->select;
@@ -161,7 +182,7 @@ static bool put_row(const void *run, struct bytes pk, struct bytes ck, struct by
     struct bytes values[DROPPED];
     struct scratch s;
     bool is_used = false;
-    bool can = take_cells(r, body, values) &&
+    bool can = take_cells(r, shape, body, values) &&
                (!q->needs_pk || pk_decode(pk, q->table->pk_count, values)) &&
                take_ck(q, ck, &s, &is_used, values);
     for (size_t i = 0, n = p->put_count; can && i < n; i++)
@@ -178,17 +199,15 @@ static bool is_of_cell(const struct filter *f)
     return x->kind == COLUMN_REGULAR && !f->folds && !type_is_multicell(x->type);
 }
 
-static bool rejects_row(const void *run, struct bytes body)
+static bool rejects_row(const void *run, struct plain_shape *shape, struct bytes body)
 {
     const struct select_run *r = run;
     struct bytes values[DROPPED];
-    if (!take_cells(r, body, values))
+    if (!take_cells(r, shape, body, values))
         return false;
     for (const struct filter *f = r->filters.items; f < r->filters.items + r->filters.count; f++) {
-        if (!is_of_cell(f))
-            continue;
-        const struct bytes *value = &values[r->select->projected->slots[f->column->id]];
-        if (value->p == NULL || !filter_matches(f, *value, NULL))
+        const struct bytes *value = &values[f->slot];
+        if (f->slot && (value->p == NULL || !filter_matches(f, *value, NULL)))
             return true;
     }
     return false;
@@ -207,9 +226,13 @@ void select_project(struct select_run *r)
         r->per_partition == UINT64_MAX)
         c->projection.put = put_row;
     /* A partition whose rows are all left out must not pass for one with static content only. */
-    for (size_t i = 0; i < r->filters.count && !q->static_rows; i++)
-        if (is_of_cell(&r->filters.items[i]))
+    for (size_t i = 0; i < r->filters.count && !q->static_rows; i++) {
+        struct filter *f = &r->filters.items[i];
+        if (is_of_cell(f)) {
+            f->slot = q->projected->slots[f->column->id];
             c->projection.rejects = rejects_row;
+        }
+    }
 }
 
 err_t select_aggregate_projected(struct select_run *r, struct bytes rows, uint32_t count)

@@ -58,7 +58,7 @@ static err_t take_cells(struct row_view *v, struct bytes body, bool is_static, u
 static bool take_plain_cells(struct row_view *v, struct bytes body)
 {
     const struct select *q = v->select;
-    struct plain_walk w = plain_begin(body, v->now_s);
+    struct plain_walk w = plain_begin(body, v->now_s, NULL);
     for (struct plain_cell cell; plain_next(&w, &cell);) {
         const struct column *c = table_column_by_id(q->table, cell.column_id);
         bool is_needed = c && q->needed[c->index] && c->kind != COLUMN_STATIC;

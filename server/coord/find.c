@@ -25,20 +25,9 @@ struct found {
     struct read_position end;
 };
 
-static uint32_t features_of_all(const struct unit *u)
-{
-    uint32_t least = FEATURES_KNOWN;
-    for (uint16_t i = 0; i < u->all.count; i++) {
-        const struct member *m = &u->view->members[u->all.nodes[i]];
-        if (u->all.nodes[i] != u->view->self && m->features < least)
-            least = m->features;
-    }
-    return least;
-}
-
 void unit_fit_find(struct unit *u)
 {
-    uint32_t known = features_of_all(u);
+    uint32_t known = unit_features(u);
     struct find f = *u->command.find;
     if (known < FEATURE_VECTORS)
         f.near = NULL;

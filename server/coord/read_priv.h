@@ -248,6 +248,8 @@ void unit_repair_reply(struct unit *u, struct repair_write *w, struct message_qu
 void unit_tick(struct unit *u, struct message_queue *out);
 /* Gives up the contacts that are back; the others come to nothing. */
 void unit_drop_contacts(struct unit *u);
+/* Returns the newest feature that all its replicas know. */
+uint32_t unit_features(const struct unit *u);
 
 /* --- sloppy.c --------------------------------------------------------------------------------- */
 

@@ -11,6 +11,8 @@
 
 #include "cql/data/bucket.h"
 #include "cql/data/consistency.h"
+#include "cql/data/read_wire.h"
+#include "server/cluster/features.h"
 #include "server/coord/outcome.h"
 #include "server/coord/window.h"
 
@@ -40,6 +42,17 @@ static uint32_t outstanding(const struct unit *u)
 static member_number number_of(const struct unit *u, uint16_t replica)
 {
     return u->view->members[u->all.nodes[replica]].number;
+}
+
+uint32_t unit_features(const struct unit *u)
+{
+    uint32_t least = FEATURES_KNOWN;
+    for (uint16_t i = 0; i < u->all.count; i++) {
+        const struct member *m = &u->view->members[u->all.nodes[i]];
+        if (u->all.nodes[i] != u->view->self && m->features < least)
+            least = m->features;
+    }
+    return least;
 }
 
 /* --- Replicas that are overloaded ------------------------------------------------------------- */
@@ -388,6 +401,14 @@ static void plan_speculation(struct unit *u, struct message_queue *out)
         u->speculate_at.us = r->o.env->now.mono.us + delay_us;
 }
 
+/* True if all replicas can leave out what the reader does not look at, and that is worth it. */
+static bool may_share_pick(const struct unit *u)
+{
+    const struct projection *p = &u->command.projection;
+    return p->leaves_much && p->pick->count <= READ_SPANS_MAX && (u->keyed || u->lone) &&
+           unit_features(u) >= FEATURE_PICKS;
+}
+
 void unit_read(struct unit *u, struct message_queue *out)
 {
     struct replicated *r = u->r;
@@ -415,6 +436,7 @@ void unit_read(struct unit *u, struct message_queue *out)
         u->phase = UNIT_FIND;
     u->command.with_tombstones = !u->lone && u->phase != UNIT_FIND;
     u->command.bodies_unneeded = u->phase == UNIT_FIND; /* which rows there are is enough */
+    u->command.shares_pick = may_share_pick(u);
     u->horizon_s = INT64_MIN;
     if (!u->lone && u->keyed && r->o.env->horizon_at)
         u->horizon_s = r->o.env->horizon_at(r->o.env->horizon_ctx, u->command.table, u->token,
@@ -769,7 +791,8 @@ static void resolve(struct unit *u, const struct replica_answer *answers, const 
         ready(u);
 }
 
-/* They differ: what came as a digest is asked for in full; what came in full is kept. */
+/* They differ: what came as a digest, or with picked cells, is asked for in full; what came in full
+ * is kept. */
 static void begin_full(struct unit *u, struct message_queue *out)
 {
     struct contact *all = u->contacts;
@@ -777,6 +800,7 @@ static void begin_full(struct unit *u, struct message_queue *out)
     err_t errs[REPLICAS_MAX];
     memcpy(errs, u->errs, sizeof errs);
     uint16_t ask_again[REPLICAS_MAX], count = 0;
+    u->command.shares_pick = false;
     begin_round(u, UNIT_FULL);
     u->failed = failed;
     u->asked = failed;
@@ -789,7 +813,7 @@ static void begin_full(struct unit *u, struct message_queue *out)
         /* Comes back unwanted */
         if (c->out)
             continue;
-        if (ok && !c->digest && !(u->acked & bit(c->replica))) {
+        if (ok && !c->digest && !c->command.shares_pick && !(u->acked & bit(c->replica))) {
             c->round = u->round;
             c->next = NULL;
             *end = c;

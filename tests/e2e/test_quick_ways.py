@@ -1,8 +1,9 @@
-"""What a shard does for a reader on its own node (rows put together, filters, aggregates, cells
-picked from large rows) against the general way, which a read at ALL takes: whole rows, merged by
-the coordinator. Both must give the same bytes, from memory, from files and from both."""
+"""What shards do for a reader (rows put together, filters, aggregates, cells picked from large
+rows) against the general way, which a read of a range at ALL takes: whole rows, merged by the
+coordinator. Both must give the same, from memory, from files and from both."""
 
 import random
+import re
 
 import pytest
 
@@ -75,10 +76,31 @@ def test_quick_ways_give_what_the_general_one_gives(make_cluster):
             cluster.run('nodetool', node, 'flush')
         for _ in range(60):
             text, page = a_select(r, r.choice(['ks.series'] * 2 + ['ks.single'])), r.choice([2, 99])
-            expected = rows(text, 'ALL', page)
-            assert rows(text, 'ONE', page) == expected, text
+            expected = rows(re.sub(r' k = (\d)', r' token(k) = token(\1)', text), 'ALL', page)
+            assert rows(text, r.choice(['ONE', 'ONE', 'ALL']), page) == expected, text
             answers.add(expected)
     assert len(answers) > 100
+
+
+@pytest.mark.slow
+def test_picked_cells_of_replicas_that_differ_are_not_merged(make_cluster):
+    """Each replica has one element alive, which the other one has deleted: the row is gone."""
+    cluster = make_cluster({'dc1': 2}, 'hinted_handoff_enabled=false')
+    session = cluster.session(cluster.nodes[0])
+    cluster.keyspace(session, 'ks', dc1=2)
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, m map<int, int>)')
+    cluster.agree()
+    cluster.sees(cluster.nodes[0], 'ks.t')
+    session.execute(clusters.statement('UPDATE ks.t SET m = m + {0: 0, 1: 1} WHERE k IN (0, 1)', 'ALL'))
+    for element, (node, other) in enumerate([cluster.nodes, cluster.nodes[::-1]]):
+        cluster.kill(other)
+        session = cluster.session(node)
+        session.execute(clusters.statement(f'DELETE m[{element}] FROM ks.t WHERE k IN (0, 1)'))
+        cluster.start(other)
+        cluster.sees(node, 'ks.t')
+    for k in (0, 1):
+        assert list(session.execute(clusters.statement(
+            f'SELECT m[{k}] FROM ks.t WHERE k = {k}', 'ALL'))) == []
 
 
 def test_inserted_collections_are_no_tombstones(cql):

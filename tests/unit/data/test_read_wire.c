@@ -108,6 +108,14 @@ static struct read_command random_command(struct fixture *f)
             find->or_fail = find->ranges_count == 0 || coin(f);
         }
         c.find = coin(f) ? find : random_near(f);
+    } else if (coin(f)) {
+        struct row_pick *pick = arena_new(&f->arena, struct row_pick);
+        struct cell_span *spans = arena_array(&f->arena, struct cell_span, 2);
+        spans[0] = span_of_column((uint32_t)prng_u64(&f->prng));
+        spans[1] = span_of_elements(7, random_bytes(f, 9), random_bytes(f, 9));
+        *pick = (struct row_pick){.spans = spans, .count = prng_below(&f->prng, 3)};
+        c.projection.pick = pick;
+        c.shares_pick = true;
     }
     return c;
 }
@@ -146,6 +154,12 @@ static void same_command(const struct read_command *x, const struct read_command
     assert_int_equal(x->keys_count, y->keys_count);
     for (size_t i = 0; i < x->keys_count; i++)
         assert_true(bytes_equal(x->keys[i], y->keys[i]));
+    assert_true(x->shares_pick == y->shares_pick);
+    const struct row_pick *a = x->projection.pick, *b = y->projection.pick;
+    assert_true(!x->shares_pick || a->count == b->count);
+    for (size_t i = 0; x->shares_pick && i < a->count; i++)
+        assert_true(cell_key_compare(&a->spans[i].from, &b->spans[i].from) == 0 &&
+                    cell_key_compare(&a->spans[i].to, &b->spans[i].to) == 0);
     assert_int_equal(x->slices_count, y->slices_count);
     for (size_t i = 0; i < x->slices_count; i++) {
         assert_true(bytes_equal(x->slices[i].lower, y->slices[i].lower));

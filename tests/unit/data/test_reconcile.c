@@ -3,6 +3,7 @@
 // buffer holds after.
 #include "cql/base/prng.h"
 #include "cql/data/conflict.h"
+#include "cql/data/plain.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -367,6 +368,43 @@ static void plain_rows_are_what_cleaning_leaves(void **state)
     assert_true(plain > 1000 && others > 1000);
 }
 
+// Whatever byte of a row is changed: if it still has the shape, the walk gives the same.
+static void rows_of_a_shape_are_walked_alike(void **state)
+{
+    (void)state;
+    const int64_t now_s = 1800000000, time = now_s * 1000000;
+    int fitting = 0, others = 0;
+    for (int64_t left_s = 1; left_s < 1 << 24; left_s *= 5) {
+        struct cell cells[] = {expiring(time + 300, 1 << 25, now_s + left_s, "value"),
+                               live(time, "other")};
+        struct buf row = {0};
+        struct row_builder b;
+        struct plain_shape shape;
+        cells[1].column_id = cells[0].column_id + 1;
+        row_begin(&b, &row, time, (struct liveness){time, 1 << 25, now_s + left_s, NULL},
+                  DELETION_NONE);
+        row_put_cell(&b, &cells[0]);
+        row_put_cell(&b, &cells[1]);
+        assert_true(plain_shape_learn(&shape, buf_bytes(&row), now_s));
+        for (size_t change = 0; change < row.n * 256; change++) {
+            row.p[change / 256] ^= (uint8_t)change;
+            shape.seen_n = 0;
+            bool fits = plain_shape_fits(&shape, buf_bytes(&row), now_s);
+            struct plain_walk w = plain_begin(buf_bytes(&row), now_s, NULL);
+            for (size_t i = 0; fits && i < shape.count; i++) {
+                struct plain_cell walked, known = plain_shape_cell(&shape, i, buf_bytes(&row));
+                assert_true(plain_next(&w, &walked) && walked.column_id == known.column_id &&
+                            walked.value.p == known.value.p && walked.value.n == known.value.n);
+            }
+            assert_true(!fits || (cur_ok(&w.cur) && cur_at_end(&w.cur)));
+            ++*(fits ? &fitting : &others);
+            row.p[change / 256] ^= (uint8_t)change;
+        }
+        buf_free(&row);
+    }
+    assert_true(fitting > 30000 && others > 30000);
+}
+
 // A row of few columns and times, so that many pairs of them are of one shape.
 static void random_row(struct prng *r, struct buf *out)
 {
@@ -462,6 +500,7 @@ int main(void)
         cmocka_unit_test(dropped_columns_go),
         cmocka_unit_test(malformed_rows_leave_nothing),
         cmocka_unit_test(plain_rows_are_what_cleaning_leaves),
+        cmocka_unit_test(rows_of_a_shape_are_walked_alike),
         cmocka_unit_test(replacing_is_what_merging_makes),
         cmocka_unit_test(what_has_won_is_bounded),
     };

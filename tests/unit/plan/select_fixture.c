@@ -1,6 +1,7 @@
 // See select_fixture.h.
 #include "tests/unit/plan/select_fixture.h"
 
+#include "cql/data/plain.h"
 #include "cql/data/reconcile.h"
 #include "cql/types/value.h"
 
@@ -123,6 +124,7 @@ struct reading {
     // RESULT_PROJECTED under way
     size_t begin;
     uint32_t projected;
+    struct plain_shape shape;
 };
 
 // As storage does: the first rows of a partition, as far as they can be.
@@ -133,7 +135,7 @@ static bool project(struct reading *r, const struct data_partition *p, struct by
     size_t before = r->out.n;
     if (!r->projected)
         r->begin = result_begin_projected(&r->out);
-    if (projection->put(projection->ctx, p->pk, ck, body, &r->out)) {
+    if (projection->put(projection->ctx, &r->shape, p->pk, ck, body, &r->out)) {
         r->projected++;
         r->d->projected++;
         return true;

@@ -85,7 +85,7 @@ static void test_projected_rows(void **state)
     data_write(d, "INSERT INTO t (k, c, d, v) VALUES (3, 1, 3, 3) USING TTL 1000");
     data_write(d, "INSERT INTO t (k, c, d, v) VALUES (3, 1, 4, 4)");
     EQ("SELECT d, v FROM t WHERE k = 3", "1|1; 2|null; 3|3; 4|4");
-    assert_int_equal(d->projected, 2);
+    assert_int_equal(d->projected, 4);
     PAGES("SELECT d, v FROM t WHERE k = 3", 1, "1|1 / 2|null / 3|3 / 4|4 / ");
     PAGES("SELECT d, v FROM t WHERE k = 3 ORDER BY c DESC, d DESC LIMIT 3", 2, "4|4; 3|3 / 2|null");
     EQ("SELECT d, m, v FROM t WHERE k = 3 LIMIT 1", "1|null|1");
