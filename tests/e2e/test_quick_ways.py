@@ -89,15 +89,17 @@ def test_picked_cells_of_replicas_that_differ_are_not_merged(make_cluster):
     session = cluster.session(cluster.nodes[0])
     cluster.keyspace(session, 'ks', dc1=2)
     session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, m map<int, int>)')
+    session.execute('CREATE TABLE ks.other (k int PRIMARY KEY)')  # to wait by, as reads repair
     cluster.agree()
-    cluster.sees(cluster.nodes[0], 'ks.t')
-    session.execute(clusters.statement('UPDATE ks.t SET m = m + {0: 0, 1: 1} WHERE k IN (0, 1)', 'ALL'))
+    cluster.sees(cluster.nodes[0], 'ks.other')
+    session.execute(clusters.statement(
+        'UPDATE ks.t SET m = m + {0: 0, 1: 1} WHERE k IN (0, 1)', 'ALL'))
     for element, (node, other) in enumerate([cluster.nodes, cluster.nodes[::-1]]):
         cluster.kill(other)
         session = cluster.session(node)
         session.execute(clusters.statement(f'DELETE m[{element}] FROM ks.t WHERE k IN (0, 1)'))
         cluster.start(other)
-        cluster.sees(node, 'ks.t')
+        cluster.sees(node, 'ks.other')
     for k in (0, 1):
         assert list(session.execute(clusters.statement(
             f'SELECT m[{k}] FROM ks.t WHERE k = {k}', 'ALL'))) == []
