@@ -344,12 +344,19 @@ bool table_purges_by_time(const struct table *t)
            only_expires(t) || replication_factor_total(&t->ks->replication) <= 1;
 }
 
+/* Of votes only witnesses of transactions are deleted, one for each, and one that comes back does
+ * no harm. */
+static bool goes_by_time(const struct table *t)
+{
+    return table_purges_by_time(t) || table_is_rounds(t);
+}
+
 /* Of a table that acts by time. */
 static int64_t horizon_by_time(const struct horizons *h, const struct table *t, int64_t now_s)
 {
     if (now_s > h->since_s && !table_is_local(t))
         now_s = h->since_s;
-    switch (t->options.tombstone_gc.mode) {
+    switch (table_is_rounds(t) ? TOMBSTONE_GC_IMMEDIATE : t->options.tombstone_gc.mode) {
     case TOMBSTONE_GC_DISABLED: return INT64_MIN;
     case TOMBSTONE_GC_IMMEDIATE: return now_s;
     default: return less(now_s, t->options.gc_grace_seconds);
@@ -377,7 +384,7 @@ static int64_t within(const struct horizons *h, const struct table *t, int64_t h
 static int64_t horizon_of_token(const struct horizons *h, const struct table *t, struct token token,
                                 int64_t now_s)
 {
-    if (table_purges_by_time(t))
+    if (goes_by_time(t))
         return horizon_by_time(h, t, now_s);
     const struct facts *f = map_get(&h->tables, id_bytes(&t->id));
     if (f == NULL)
@@ -436,6 +443,6 @@ int64_t horizon_of_range(const struct horizons *h, const struct table *t, struct
         *frozen_s = later > least ? later : least;
     }
     int64_t horizon_s =
-        table_purges_by_time(t) ? horizon_by_time(h, t, now_s) : horizon_by_repair(t, least);
+        goes_by_time(t) ? horizon_by_time(h, t, now_s) : horizon_by_repair(t, least);
     return within(h, t, horizon_s, now_s);
 }

@@ -10,7 +10,7 @@
 #define ROUNDS_TABLE "helenus_rounds"
 /* key: the serialised partition key, which gives it the partition's token. The others are as
  * server/paxos/state.h has them: each is only replaced by one of a higher ballot, which is the
- * timestamp of its cell. */
+ * timestamp of its cell. Witnesses of transactions are rows of it, too (server/paxos/cells.h). */
 #define ROUNDS_COLUMNS                                                                    \
     "key blob, table_id uuid, promised blob, accepted blob, committed blob, PRIMARY KEY " \
     "(key, table_id)"

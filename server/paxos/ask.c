@@ -1,19 +1,16 @@
 /* See ask.h. */
 #include "server/paxos/ask.h"
 
-#include "cql/data/read_wire.h"
+#include "server/paxos/intent.h"
 
-/* What messages have besides, and a short read command. */
-enum { REST_BYTES = 192 };
-
-static size_t bytes_of_proposal(const struct proposal *p)
-{
-    return BALLOT_BYTES * (1 + (size_t)p->chosen_count) + 1 + p->mutation.n;
-}
+/* What messages have besides. */
+enum { REST_BYTES = 160 };
+enum { HAS_CLAIM = 0x40, IS_JOINT = 0x80 };
+enum { IS_REFUSED = 1, IS_CLAIMED = 2, IS_WITNESSED = 4 };
 
 static void put_lstr_of(struct buf *out, const struct proposal *p)
 {
-    size_t bytes = bytes_of_proposal(p);
+    size_t bytes = proposal_bytes(p);
     buf_varint(out, ballot_is_none(p->ballot) ? 0 : bytes);
     if (!ballot_is_none(p->ballot))
         proposal_encode(out, p);
@@ -23,23 +20,34 @@ static err_t get_lstr_of(struct cur *c, struct proposal *out)
 {
     struct bytes b = cur_lstr(c);
     *out = (struct proposal){.mutation = BYTES_NULL};
-    return b.n ? proposal_decode(b, out) : OK;
+    if (b.n)
+        TRY(proposal_decode(b, out));
+    return proposal_is_intent(out) ? intent_check_parts(out->parts) : OK;
 }
 
 void ask_put(struct buf *out, const struct ask *a)
 {
-    buf_reserve(out, REST_BYTES + a->key.n + bytes_of_proposal(&a->proposal) +
-                         bytes_of_proposal(&a->base));
+    buf_reserve(out, REST_BYTES + a->key.n + a->command.n + proposal_bytes(&a->proposal) +
+                         proposal_bytes(&a->base));
     buf_be64(out, (uint64_t)a->token.value);
-    buf_u8(out, a->what);
+    buf_u8(out, (uint8_t)(a->what | (a->claim.who ? HAS_CLAIM : 0) | (a->is_joint ? IS_JOINT : 0)));
     buf_put(out, a->table_id.b, sizeof a->table_id.b);
     buf_varint(out, a->incarnation);
     buf_lstr(out, a->key);
-    if (a->what == ROUND_PREPARE || (a->what == ROUND_LOOK && !ballot_is_none(a->ballot)))
+    if (a->claim.who) {
+        buf_be64(out, a->claim.who);
+        buf_varint(out, a->claim.waited_us);
+        buf_varint(out, a->claim.holds_us);
+    }
+    if (a->is_joint) {
+        buf_put(out, a->rounds_id.b, sizeof a->rounds_id.b);
+        ballot_encode(out, a->about);
+        buf_varint(out, a->rows_bytes_max);
+    }
+    if (a->what == ROUND_PREPARE ||
+        (a->what == ROUND_LOOK && (a->is_joint || !ballot_is_none(a->ballot)))) {
         ballot_encode(out, a->ballot);
-    if (a->what == ROUND_PREPARE) {
-        if (a->command)
-            read_command_encode(a->command, out);
+        buf_put_bytes(out, a->command);
     }
     if (a->what == ROUND_ACCEPT || a->what == ROUND_COMMIT)
         put_lstr_of(out, &a->proposal);
@@ -60,23 +68,43 @@ static err_t check_mutation(const struct ask *a, struct bytes mutation)
     return is_its ? OK : ERR_CORRUPT;
 }
 
+static err_t get_joint(struct cur *c, struct ask *out)
+{
+    struct bytes id = cur_take(c, sizeof out->rounds_id.b);
+    out->is_joint = true;
+    out->about = ballot_decode(c);
+    uint64_t bytes = cur_varint(c);
+    if (!cur_ok(c) || out->about.us < 0 || bytes == 0 || bytes > ASK_ROWS_BYTES_MAX)
+        return ERR_CORRUPT;
+    memcpy(out->rounds_id.b, id.p, id.n);
+    out->rows_bytes_max = bytes;
+    return OK;
+}
+
 err_t ask_get(struct bytes b, struct ask *out)
 {
     struct cur c = cur_of(b);
-    *out = (struct ask){.token = {(int64_t)cur_be64(&c)}};
-    out->what = cur_u8(&c);
+    *out = (struct ask){.token = {(int64_t)cur_be64(&c)}, .rows_bytes_max = ASK_ROWS_BYTES_MAX};
+    uint8_t what = cur_u8(&c);
+    out->what = what & (HAS_CLAIM - 1);
     struct bytes id = cur_take(&c, sizeof out->table_id.b);
     out->incarnation = cur_varint(&c);
     out->key = cur_lstr(&c);
-    if (!cur_ok(&c) || out->what > ROUND_COMMIT || out->key.n == 0 ||
-        out->key.n > MUTATION_PK_MAX || token_of_key(out->key).value != out->token.value)
+    if (!cur_ok(&c) || out->what > (what & IS_JOINT ? ROUND_FORGET : ROUND_COMMIT) ||
+        out->key.n == 0 || out->key.n > MUTATION_PK_MAX ||
+        token_of_key(out->key).value != out->token.value)
         return ERR_CORRUPT;
     memcpy(out->table_id.b, id.p, id.n);
-    if (out->what == ROUND_LOOK && !cur_at_end(&c))
+    if (what & HAS_CLAIM) {
+        out->claim.who = cur_be64(&c);
+        out->claim.waited_us = cur_varint(&c);
+        out->claim.holds_us = cur_varint(&c);
+    }
+    if (what & IS_JOINT)
+        TRY(get_joint(&c, out));
+    if (out->what == ROUND_PREPARE || (out->what == ROUND_LOOK && !cur_at_end(&c))) {
         out->ballot = ballot_decode(&c);
-    if (out->what == ROUND_PREPARE) {
-        out->ballot = ballot_decode(&c);
-        out->command_bytes = cur_take(&c, cur_left(&c));
+        out->command = cur_take(&c, cur_left(&c));
     }
     if (out->what == ROUND_ACCEPT || out->what == ROUND_COMMIT) {
         TRY(get_lstr_of(&c, &out->proposal));
@@ -93,9 +121,10 @@ err_t ask_get(struct bytes b, struct ask *out)
 
 void ask_put_reply(struct buf *out, const struct round_reply *r, struct bytes rows)
 {
-    buf_reserve(out, REST_BYTES + bytes_of_proposal(&r->accepted) +
-                         bytes_of_proposal(&r->committed) + rows.n);
-    buf_u8(out, r->refused);
+    buf_reserve(out,
+                REST_BYTES + proposal_bytes(&r->accepted) + proposal_bytes(&r->committed) + rows.n);
+    buf_u8(out, (uint8_t)((r->refused ? IS_REFUSED : 0) | (r->is_claimed ? IS_CLAIMED : 0) |
+                          (r->is_witnessed ? IS_WITNESSED : 0)));
     ballot_encode(out, r->bound);
     ballot_encode(out, r->promised);
     put_lstr_of(out, &r->accepted);
@@ -106,7 +135,10 @@ void ask_put_reply(struct buf *out, const struct round_reply *r, struct bytes ro
 err_t ask_get_reply(struct bytes b, struct round_reply *out, struct bytes *rows)
 {
     struct cur c = cur_of(b);
-    *out = (struct round_reply){.refused = cur_u8(&c) != 0};
+    uint8_t flags = cur_u8(&c);
+    *out = (struct round_reply){.refused = (flags & IS_REFUSED) != 0,
+                                .is_claimed = (flags & IS_CLAIMED) != 0,
+                                .is_witnessed = (flags & IS_WITNESSED) != 0};
     out->bound = ballot_decode(&c);
     out->promised = ballot_decode(&c);
     TRY(get_lstr_of(&c, &out->accepted));

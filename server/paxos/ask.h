@@ -1,15 +1,25 @@
 /* What a proposer asks a voter, and the answer, as bytes of VERB_PAXOS.
  *
  *   request = token be64, ask u8, table id 16 bytes, incarnation varint, key lstr,
- *             LOOK: [ballot]; PREPARE: ballot, [read command (cql/data/read_wire.h)];
- *             ACCEPT: proposal lstr, base lstr; COMMIT: proposal lstr
- *   reply   = refused u8, bound ballot,
- *             promised ballot, accepted lstr, committed lstr, rows to the end */
+ *             with 0x40 in ask: who be64, waited us varint, holds us varint,
+ *             with 0x80 in ask: id of the table of rounds 16 bytes, ballot asked about,
+ *                               most bytes of rows varint,
+ *             LOOK: [ballot, [read command (cql/data/read_wire.h)]];
+ *             PREPARE: ballot, [read command];
+ *             ACCEPT: proposal lstr, base lstr; COMMIT: proposal lstr; FORGET: nothing
+ *   reply   = flags u8 (1 refused, 2 for a claim, 4 witnessed), bound ballot,
+ *             promised ballot, accepted lstr, committed lstr, rows to the end
+ *
+ * The two bits of ask, intents, FORGET and a LOOK for rows need FEATURE_TRANSACTIONS. */
 #ifndef SERVER_PAXOS_ASK_H
 #define SERVER_PAXOS_ASK_H
 
 #include "cql/data/read.h"
+#include "server/paxos/claims.h"
 #include "server/paxos/round.h"
+
+/* The most that an operation may read. */
+enum { ASK_ROWS_BYTES_MAX = 64 * 1024 * 1024 };
 
 struct ask {
     uint8_t what; /* enum round_ask */
@@ -20,9 +30,16 @@ struct ask {
     /* Of PREPARE. Of LOOK: the voter refuses all up to there from now on, for any partition. None:
      * it need not; FEATURE_REFUSALS is for others. */
     struct ballot ballot;
-    const struct read_command *command; /* of PREPARE, to be encoded; NULL: no rows are wanted */
-    struct bytes command_bytes;         /* decoded */
+    struct bytes command; /* encoded; empty: no rows are wanted */
     struct proposal proposal, base;
+    struct claim claim;
+    /* It is of a transaction over several partitions. Then the table of rounds is named, as votes
+     * outlast the partition's own table, and the incarnation says nothing. */
+    bool is_joint;
+    struct uuid rounds_id;
+    /* The transaction whose witness PREPARE asks for, or FORGET deletes; it may be none. */
+    struct ballot about;
+    size_t rows_bytes_max;
 };
 void ask_put(struct buf *out, const struct ask *a);
 /* Decodes a request, which may be hostile; *out points into b. Mutations in it are valid, and of

@@ -1,26 +1,8 @@
 /* The rounds of a batch: round.c decides, this file carries its questions to the voters and back,
  * and judges the operations one after another. */
 #include "server/cluster/features.h"
-#include "server/paxos/ask.h"
+#include "server/paxos/combined.h"
 #include "server/paxos/proposer_priv.h"
-
-#include <stdlib.h>
-
-enum {
-    /* Of a mutation: voters write it together with the one before, and a write may have 16 MiB. */
-    UPDATE_BYTES_MAX = 8 * 1024 * 1024 - 4096,
-    /* Once they have written so much, or have led to so much being copied, the others wait. */
-    TOGETHER_BYTES_MAX = 64 * 1024,
-    TOLD_BYTES_MAX = 16 * 1024 * 1024,
-    /* Voters that were not asked at first are asked when the others take four times as long as
-     * usual, and so long at least. */
-    PATIENCE_US_MIN = 10 * 1000,
-    /* Longer, where the last ones may save it that votes are written. */
-    PATIENCE_US_WITH_ALL = 50 * 1000,
-    /* Whose promise is so old has most likely given up. Younger ones are left alone, as voters
-     * refuse older ballots for all partitions at once. */
-    OLD_US = 2 * 1000 * 1000,
-};
 
 static struct batch *of_round(const struct round *r)
 {
@@ -36,79 +18,21 @@ void batch_leave_hints(struct batch *b)
 
 /* --- What is read ----------------------------------------------------------------------------- */
 
-static int compare_slices(const void *a, const void *b)
+/* Returns the command for the rows of all operations. Who only reads afterwards wants none. */
+static struct bytes command_of(struct batch *b)
 {
-    return bytes_compare(((const struct slice *)a)->lower, ((const struct slice *)b)->lower);
-}
-
-/* The rows of all operations. Each names whole rows, so that two slices are the same or apart. */
-static const struct read_command *command_of(struct batch *b)
-{
-    struct read_command *all = arena_new(&b->told, struct read_command);
-    size_t count = 0, kept = 0;
+    const struct read_command *commands[TOGETHER_MAX];
+    size_t count = 0;
+    if (b->round.is_read)
+        return BYTES_NULL;
     list_for_each(it, &b->operations)
     {
-        const struct message_cas *c = container_of(it, struct operation, turn)->cas;
-        if (c->run == NULL)
-            return NULL; /* who only reads afterwards wants no rows */
-        if (b->count == 1)
-            return cas_command(c->run);
-        *all = *cas_command(c->run);
-        count += all->slices_count;
+        commands[count++] = cas_command(container_of(it, struct operation, turn)->cas->run);
     }
-    struct slice *slices = arena_array(&b->told, struct slice, count + 1);
-    count = 0;
-    list_for_each(it, &b->operations)
-    {
-        const struct read_command *c =
-            cas_command(container_of(it, struct operation, turn)->cas->run);
-        memcpy(slices + count, c->slices, c->slices_count * sizeof *slices);
-        count += c->slices_count;
-    }
-    qsort(slices, count, sizeof *slices, compare_slices);
-    for (size_t i = 0; i < count; i++)
-        if (kept == 0 || !bytes_equal(slices[i].lower, slices[kept - 1].lower))
-            slices[kept++] = slices[i];
-    all->slices = slices;
-    all->slices_count = kept;
-    return all;
+    return combined_command(commands, count, &b->told);
 }
 
 /* --- Questions -------------------------------------------------------------------------------- */
-
-/* A question to one voter. */
-struct question {
-    struct message_bytes message;
-    uint32_t attempt;
-    uint8_t voter, what;
-    struct mono_us asked;
-};
-
-static void send(struct batch *b, uint8_t voter, const struct ask *a, struct bytes request)
-{
-    struct shard *s = b->proposer->shard;
-    const struct member *m = &b->view->members[b->all.nodes[voter]];
-    bool is_self = b->all.nodes[voter] == b->view->self;
-    struct question *q = calloc(1, sizeof *q);
-    ensure(q != NULL);
-    q->attempt = b->round.attempt;
-    q->voter = voter;
-    q->what = a->what;
-    q->asked = s->host.now.mono;
-    buf_put_bytes(&q->message.request, request);
-    q->message.head = (struct message){
-        .sender = &b->sender,
-        .from = s->id,
-        .to = is_self ? s->id : ENDPOINT_TOKEN,
-        .node = is_self ? 0 : m->number,
-        .verb = VERB_PAXOS,
-        .needs_reply = true,
-        .deadline = {s->host.now.mono.us + s->host.limits->write_timeout_us},
-        .epoch = b->view->epoch,
-    };
-    b->out++;
-    message_push(&s->out, &q->message.head);
-}
 
 /* A decision is being written: what was decided before it, by somebody else, is done with. */
 static void note_decision(struct batch *b)
@@ -131,7 +55,6 @@ static void ask_these_voters(struct round *r, enum round_ask what, uint32_t vote
                     .incarnation = b->incarnation,
                     .key = b->key,
                     .ballot = r->ballot};
-    struct buf request = {0};
     bool is_first = voters == r->asked; /* else others have answered already */
     if (is_first && (what == ROUND_PREPARE || what == ROUND_LOOK))
         arena_reset(&b->told);
@@ -147,11 +70,12 @@ static void ask_these_voters(struct round *r, enum round_ask what, uint32_t vote
         note_decision(b);
     if (is_first)
         b->asked = b->proposer->shard->host.now.mono;
-    ask_put(&request, &a);
-    for (uint8_t i = 0; i < b->all.count; i++)
-        if (voters >> i & 1)
-            send(b, i, &a, buf_bytes(&request));
-    buf_free(&request);
+    /* An update lays claim only once it was refused: one that is not applied would not give it
+     * up. */
+    if (b->who && what != ROUND_COMMIT)
+        a.claim = questions_claim(b->proposer, b->who, b->since,
+                                  what == ROUND_PREPARE && r->contentions ? b->trip_us : -1);
+    b->out += questions_send(b->proposer, &b->sender, &b->all, voters, &a, r->attempt, 0);
 }
 
 static bool is_majority(const struct round *r, uint32_t voters)
@@ -169,28 +93,14 @@ static bool is_written(const struct round *r, uint32_t voters)
 static struct ballot next_ballot(struct round *r, struct ballot above)
 {
     struct batch *b = of_round(r);
-    struct proposer *p = b->proposer;
-    /* Every other time it follows any bound: if one replica has it alone the others do without. */
-    p->last_us =
-        ballot_next_us(p->shard->host.now.wall.us, p->last_us, above.us, r->contentions % 2 == 0);
-    uint64_t self = view_own_number(b->view);
-    return (struct ballot){p->last_us, self << 48 | prng_u64(&p->shard->host.random) >> 16};
+    return questions_ballot(b->proposer, b->view, above, r->contentions);
 }
 
-/* Not where that is far ahead of the clock: voters would not do it. */
 static bool can_refuse(struct round *r)
 {
     struct batch *b = of_round(r);
-    struct proposer *p = b->proposer;
-    int64_t now_us = p->shard->host.now.wall.us;
-    bool is_of_earlier_life = r->promised.proposer == UINT64_MAX;
-    if (ballot_compare(b->refused, r->promised) > 0 ||
-        r->promised.us > now_us + (is_of_earlier_life ? PROMISE_AHEAD_US_MAX : -OLD_US))
-        return false;
-    p->refused = ballot_max(p->refused, (struct ballot){r->promised.us + 1, 0});
-    if (p->last_us < p->refused.us)
-        p->last_us = p->refused.us;
-    return true;
+    return ballot_compare(b->refused, r->promised) <= 0 &&
+           questions_can_refuse(b->proposer, r->promised);
 }
 
 /* --- Judging ---------------------------------------------------------------------------------- */
@@ -225,100 +135,41 @@ static err_t judge_one(struct batch *b, struct operation *o, struct bytes rows)
     return OK;
 }
 
-/* What a mutation changes, as the answer to a read. */
-static err_t as_result(struct batch *b, struct bytes mutation, struct bytes *out)
-{
-    struct mutation m;
-    struct buf result = buf_in(&b->told);
-    TRY(mutation_decode(mutation, &m));
-    buf_reserve(&result, m.pk.n + m.ops.n + 16);
-    result_begin_partition(&result, m.pk);
-    buf_put_bytes(&result, m.ops);
-    op_put_end(&result);
-    *out = buf_bytes(&result);
-    return OK;
-}
-
-static err_t add_to(struct batch *b, struct bytes *rows, struct bytes more)
-{
-    const struct read_command of_key = {.keys = &b->key, .keys_count = 1};
-    struct bytes both[] = {*rows, more};
-    struct buf merged = buf_in(&b->told);
-    buf_reserve(&merged, rows->n + more.n);
-    TRY(result_merge(both, 2, &of_key, &merged));
-    *rows = buf_bytes(&merged);
-    return OK;
-}
-
-/* One mutation of what all of them write. */
-static err_t as_mutation(struct batch *b, const struct table *t, struct bytes result,
-                         struct bytes *out)
-{
-    struct result_iter it = result_iter(result);
-    struct bytes pk;
-    struct cur ops;
-    struct buf m = buf_in(&b->told);
-    if (!result_next(&it, &pk, &ops) || cur_left(&ops) == 0)
-        return ERR_CORRUPT;
-    buf_reserve(&m, result.n + 128);
-    mutation_begin(&m, t, b->proposer->shard->host.now.wall, pk);
-    buf_put(&m, ops.p, cur_left(&ops) - 1); /* but for OP_END */
-    *out = buf_bytes(&m);
-    return OK;
-}
-
-/* Judges all of them in turn. An operation that is refused does not disturb the others. written:
- * what goes in front of theirs. */
-static err_t judge_all(struct batch *b, struct bytes rows, struct bytes written,
-                       struct bytes *mutation)
+/* Judges all of them in turn. An operation that is refused does not disturb the others. */
+static err_t judge_all(struct batch *b, struct combined *c, struct bytes *mutation)
 {
     uint32_t as = b->round.mine_count;
-    struct bytes change;
-    const struct table *table = NULL;
+    bool writes = false;
     list_for_each(it, &b->operations)
     {
         struct operation *o = container_of(it, struct operation, turn);
         const struct cas_verdict *v = &o->cas->verdict;
-        if (table && (written.n > TOGETHER_BYTES_MAX || arena_bytes(&b->told) > TOLD_BYTES_MAX))
+        if (writes && (c->bytes > TOGETHER_BYTES_MAX || arena_bytes(&b->told) > TOLD_BYTES_MAX))
             break;
         keep_verdict(o, as);
         /* Its client may have given it up, and have read since that it is not there. */
         bool is_late = o->deadline.us <= b->proposer->shard->host.now.mono.us;
-        o->err = is_late ? ERR_TIMED_OUT : judge_one(b, o, rows);
+        o->err = is_late ? ERR_TIMED_OUT : judge_one(b, o, c->rows);
         o->judged_as = as;
         o->is_judged = true;
         if (o->err != OK || !v->applied || v->mutation.bytes.n == 0)
             continue;
         o->is_proposed = true;
-        table = v->mutation.table;
-        if (b->count == 1 && written.n == 0) {
-            *mutation = arena_dup(&b->told, v->mutation.bytes);
-            return OK;
-        }
-        TRY(as_result(b, v->mutation.bytes, &change));
-        TRY(add_to(b, &rows, change));
-        TRY(add_to(b, &written, change));
+        writes = true;
+        TRY(combined_add(c, v->mutation.table, v->mutation.bytes, it->next != &b->operations));
     }
-    return table ? as_mutation(b, table, written, mutation) : OK;
+    return writes ? combined_mutation(c, b->proposer->shard->host.now.wall, &b->told, mutation)
+                  : OK;
 }
 
 static err_t judge(struct round *r, struct bytes *mutation)
 {
     struct batch *b = of_round(r);
-    const struct read_command of_key = {.keys = &b->key, .keys_count = 1};
-    struct bytes results[ROUND_VOTERS_MAX];
-    size_t count = 0;
-    struct buf merged = buf_in(&b->told);
-    for (uint8_t i = 0; i < b->all.count; i++)
-        if (r->yes >> i & 1)
-            results[count++] = b->rows[i];
-    TRY(result_merge(results, count, &of_key, &merged));
-    struct bytes rows = buf_bytes(&merged), carried = bytes_str("");
-    if (r->carries) {
-        TRY(as_result(b, r->open.mutation, &carried));
-        TRY(add_to(b, &rows, carried));
-    }
-    return judge_all(b, rows, carried, mutation);
+    struct combined c = {.arena = &b->told, .key = b->key};
+    TRY(combined_merge(b->rows, r->yes, b->key, &b->told, &c.rows));
+    if (r->carries)
+        TRY(combined_add(&c, NULL, r->open.mutation, true));
+    return judge_all(b, &c, mutation);
 }
 
 /* What is of a table as it was before a TRUNCATE is not to get into the new one. */
@@ -338,8 +189,7 @@ static void take_reply(struct sender *sender, struct message *m)
 {
     struct batch *b = container_of(sender, struct batch, sender);
     struct proposer *p = b->proposer;
-    struct question *q =
-        container_of(container_of(m, struct message_bytes, head), struct question, message);
+    struct question *q = question_of(m);
     struct round_reply reply;
     bool counts = b->partition && q->attempt == b->round.attempt;
     err_t err = m->err;
@@ -353,50 +203,25 @@ static void take_reply(struct sender *sender, struct message *m)
         b->is_too_large |= err == ERR_READ_FAILURE || err == ERR_INVALID;
         b->is_certain |= err == ERR_READ_FAILURE;
     }
-    struct mono_us now = p->shard->host.now.mono;
-    int64_t trip_us = now.us - b->asked.us;
-    struct latency *latency = p->shard->host.coord.latency;
-    if (latency && counts && err == OK && (q->what == ROUND_LOOK || q->what == ROUND_PREPARE))
-        latency_sample(latency, b->view->members[b->all.nodes[q->voter]].number,
-                       now.us - q->asked.us);
+    int64_t trip_us = p->shard->host.now.mono.us - b->asked.us;
+    if (counts && err == OK)
+        question_note_latency(p, q);
     if (counts)
         round_answer(&b->round, q->attempt, q->voter, err == OK ? &reply : NULL);
     if (counts && b->round.attempt != q->attempt) {
         b->trip_us = trip_us > b->trip_us ? trip_us : b->trip_us;
-        /* Without the patience with others before it: that would grow by itself. */
-        p->trip_us += (now.us - q->asked.us - p->trip_us) / 8;
+        question_note_trip(p, q);
     }
-    buf_free(&q->message.request);
-    buf_free(&q->message.reply);
-    free(q);
+    question_free(q);
     proposer_take_outcome(b);
     proposer_free_those_over(p);
 }
 
 /* --- Attempts --------------------------------------------------------------------------------- */
 
-/* The nearest majority. Who has been refused asks all; so does one for whom even these are far
- * away, as it would take another long trip to ask the others. */
-static uint32_t first_voters(const struct batch *b)
-{
-    const struct coord_env *e = &b->proposer->shard->host.coord;
-    struct contacts nearest;
-    uint32_t first = 0;
-    if (b->round.contentions || b->proposer->trip_us > PATIENCE_US_WITH_ALL ||
-        read_contacts(b->serial, e, &b->all, ~b->round.voters, &nearest, NULL) != OK)
-        return 0;
-    for (uint8_t i = 0; i < nearest.count; i++)
-        first |= UINT32_C(1) << nearest.replicas[i];
-    return is_majority(&b->round, first) ? first : 0;
-}
-
 struct mono_us batch_widens_at(const struct batch *b)
 {
-    int64_t us = 4 * b->proposer->trip_us;
-    int64_t least_us = b->round.waits ? PATIENCE_US_WITH_ALL : PATIENCE_US_MIN;
-    us = b->asked.us + (us < least_us ? least_us : us);
-    /* The shards of a thread wake it together. */
-    return (struct mono_us){(us / PATIENCE_US_MIN + 1) * PATIENCE_US_MIN};
+    return questions_widen_at(b->proposer, b->asked, b->round.waits);
 }
 
 /* Finds replicas and voters by the newest view. False if there is no such keyspace. */
@@ -416,7 +241,9 @@ static bool find_replicas(struct batch *b)
         local |= (uint32_t)b->view->members[b->all.nodes[i]].is_local_dc << i;
     b->round.replicas = up;
     b->round.voters = b->serial == CL_LOCAL_SERIAL ? up & local : up;
-    b->round.first = first_voters(b);
+    b->round.first = b->round.contentions
+                         ? 0
+                         : questions_first_voters(b->proposer, b->serial, &b->all, b->round.voters);
     b->round.everybody =
         b->view->features >= FEATURE_REFUSALS ? level_voters(b->serial, &b->all) : 0;
     b->again_at.us = INT64_MAX;

@@ -27,15 +27,20 @@ static void raise_floor(struct ceiling *c, int64_t us)
     c->floor = ballot_max(c->floor, (struct ballot){us, UINT64_MAX});
 }
 
-static err_t take_ceiling_cell(void *ctx, const struct cell *cell)
+static err_t take_ceiling_row(void *ctx, struct bytes key, struct bytes ck, const struct row *r)
 {
+    (void)key, (void)ck;
     struct ceiling *c = ctx;
     const struct column *column = table_column(table_of(c), bytes_str("in_progress_ballot"));
-    if (cell->column_id != column->id || cell->value.n != 16)
-        return OK;
-    c->stamp = cell->timestamp;
-    raise_floor(c, (uuid_ticks(cell->value) - TICKS_1970) / 10);
-    return OK;
+    struct cell_iter cells = row_cells(r);
+    struct cell cell;
+    while (cell_next(&cells, &cell)) {
+        if (cell.column_id != column->id || cell.value.n != 16)
+            continue;
+        c->stamp = cell.timestamp;
+        raise_floor(c, (uuid_ticks(cell.value) - TICKS_1970) / 10);
+    }
+    return cells.cur.bad ? ERR_CORRUPT : OK;
 }
 
 static const char row_key[] = "promises", lost_key[] = "promises-lost";
@@ -106,7 +111,7 @@ err_t ceiling_floor(struct ceiling *c, struct ballot *floor)
     arena_init(&a, 0);
     err_t err = store_read(c->shard->store, &command, &position, &budget, &a, &rows, &more, &seq);
     if (err == OK)
-        err = cells_read(buf_bytes(&rows), take_ceiling_cell, c);
+        err = cells_read_rows(buf_bytes(&rows), take_ceiling_row, c);
     if (err == OK)
         err = take_lost(c, &a);
     buf_free(&rows);

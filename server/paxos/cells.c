@@ -1,26 +1,75 @@
 /* See cells.h. */
 #include "server/paxos/cells.h"
 
-err_t cells_read(struct bytes result, err_t (*take)(void *ctx, const struct cell *cell), void *ctx)
+err_t cells_read_rows(struct bytes result,
+                      err_t (*take)(void *ctx, struct bytes key, struct bytes ck,
+                                    const struct row *r),
+                      void *ctx)
 {
     struct result_iter it = result_iter(result);
-    struct bytes pk;
+    struct bytes key;
     struct cur ops;
-    struct op op = {.kind = OP_ROW};
-    if (!result_next(&it, &pk, &ops))
-        return it.cur.bad ? ERR_CORRUPT : OK;
-    while (op.kind != OP_END) {
-        struct row row;
-        struct cell cell;
-        TRY(op_next(&ops, &op));
-        if (op.kind != OP_ROW)
+    while (result_next(&it, &key, &ops)) {
+        struct op op;
+        do {
+            struct row row;
+            TRY(op_next(&ops, &op));
+            if (op.kind != OP_ROW)
+                continue;
+            TRY(row_decode(op.body, &row));
+            TRY(take(ctx, key, op.ck, &row));
+        } while (op.kind != OP_END);
+        result_leave(&it, &ops);
+    }
+    return it.cur.bad ? ERR_CORRUPT : OK;
+}
+
+struct bytes cells_state_ck(const struct table *rounds, const struct uuid *table_id,
+                            struct arena *a)
+{
+    struct buf ck = buf_in(a);
+    const struct column *c = table_ck(rounds, 0);
+    type_key_encode(c->type, bytes_of(table_id->b, sizeof table_id->b), c->desc, &ck);
+    return buf_bytes(&ck);
+}
+
+struct bytes cells_witness_ck(const struct table *rounds, struct ballot id, struct arena *a)
+{
+    struct uuid as_id;
+    store_be64(as_id.b, (uint64_t)id.us);
+    store_be64(as_id.b + 8, id.proposer);
+    return cells_state_ck(rounds, &as_id, a);
+}
+
+err_t cells_get_state(const struct table *rounds, const struct row *r, struct round_state *out)
+{
+    struct cell_iter cells = row_cells(r);
+    struct cell cell;
+    while (cell_next(&cells, &cell)) {
+        const struct column *c = table_column_by_id(rounds, cell.column_id);
+        struct cur value = cur_of(cell.value);
+        if (c == NULL || !cell_is_live(&cell, 0))
             continue;
-        TRY(row_decode(op.body, &row));
-        struct cell_iter cells = row_cells(&row);
-        while (cell_next(&cells, &cell))
-            TRY(take(ctx, &cell));
-        if (cells.cur.bad)
+        if (bytes_equal_str(c->name, "accepted"))
+            TRY(proposal_decode(cell.value, &out->accepted));
+        else if (bytes_equal_str(c->name, "committed"))
+            TRY(proposal_decode(cell.value, &out->committed));
+        else
+            out->promised = ballot_decode(&value);
+        if (!cur_ok(&value))
             return ERR_CORRUPT;
     }
-    return OK;
+    return cells.cur.bad ? ERR_CORRUPT : OK;
+}
+
+struct read_command cells_command(const struct table *rounds, const struct bytes *key,
+                                  struct bytes ck, struct arena *a)
+{
+    struct slice *slice = arena_new(a, struct slice);
+    struct buf behind = buf_in(a);
+    buf_put_bytes(&behind, ck);
+    buf_u8(&behind, 0xFF);
+    *slice = (struct slice){ck, buf_bytes(&behind)};
+    return (struct read_command){
+        .table = rounds, .keys = key, .keys_count = 1, .slices = slice, .slices_count = 1};
 }

@@ -1,12 +1,27 @@
-/* What a read of the tables that keep votes has brought. */
+/* The rows of the tables that keep votes. */
 #ifndef SERVER_PAXOS_CELLS_H
 #define SERVER_PAXOS_CELLS_H
 
 #include "cql/data/read.h"
+#include "server/paxos/state.h"
 
-/* Gives each cell of the rows of the result's first partition to take(); ends with the first error.
- * ERR_CORRUPT. */
-err_t cells_read(struct bytes result, err_t (*take)(void *ctx, const struct cell *cell),
-                 void *ctx) MUST_USE;
+/* Gives each row of what a read has brought to take(); ends with the first error. ERR_CORRUPT. */
+err_t cells_read_rows(struct bytes result,
+                      err_t (*take)(void *ctx, struct bytes key, struct bytes ck,
+                                    const struct row *r),
+                      void *ctx) MUST_USE;
+
+/* Return the clustering key in a table of rounds: of the state of a table's partition, and of the
+ * witness of a transaction. A witness has the column `committed` alone, with the intent less its
+ * mutation. */
+struct bytes cells_state_ck(const struct table *rounds, const struct uuid *table_id,
+                            struct arena *a);
+struct bytes cells_witness_ck(const struct table *rounds, struct ballot id, struct arena *a);
+/* Sets what a row of a table of rounds has of a state, which points into it. ERR_CORRUPT. */
+err_t cells_get_state(const struct table *rounds, const struct row *r,
+                      struct round_state *out) MUST_USE;
+/* Returns the command that reads one row of a table of rounds. *key must outlive it. */
+struct read_command cells_command(const struct table *rounds, const struct bytes *key,
+                                  struct bytes ck, struct arena *a);
 
 #endif

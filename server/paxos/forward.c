@@ -9,6 +9,7 @@
 #include "server/paxos/forward.h"
 
 #include "cql/base/list.h"
+#include "cql/plan/transaction.h"
 #include "server/paxos/peer_clock.h"
 #include "server/session/cas_wire.h"
 
@@ -224,7 +225,7 @@ static bool take_outcome(struct sent *x, struct message *m)
         end_race(x, outcome);
     if (c == NULL)
         return false;
-    if (m->err != OK && (!is_unknown || c->run == NULL)) {
+    if (m->err != OK && (!is_unknown || c->run == NULL || !transaction_may_write(c->run))) {
         lead_here(f, c);
         return false;
     }

@@ -30,11 +30,12 @@ enum {
 struct operations {
     struct part part;
     struct shard *shard;
-    /* They found the memtables full. */
+    /* Operations, and questions to the voter, that found the memtables full. */
     struct message_queue parked;
     struct buf rows;
     struct forwards *forwards;
     struct proposer *proposer;
+    struct leftovers *leftovers;
     struct voter *voter;
 };
 
@@ -90,6 +91,10 @@ static bool try_here(struct operations *o, struct message_cas *c)
         err = voter_close(o->voter, c->table, c->token, c->key, &seq);
     if (err == ERR_OVERLOADED)
         return false;
+    if (err == ERR_BUSY) { /* it votes as a majority of one */
+        proposer_take(o->proposer, c);
+        return true;
+    }
     if (err == OK && c->run)
         err = judge(o, c, &seq);
     const struct built_mutation *built = &c->verdict.mutation;
@@ -123,6 +128,10 @@ static bool try_operation(struct operations *o, struct message_cas *c)
         message_reply(&s->out, &c->head, ERR_TIMED_OUT);
         return true;
     }
+    if (proposer_is_joint(c)) {
+        proposer_take(o->proposer, c);
+        return true;
+    }
     if (view_is_alone(e->view))
         return try_here(o, c);
     replicas_of(e, c->table->ks, c->token, &all);
@@ -154,12 +163,12 @@ static bool take_message(struct part *p, struct message *m)
         return false;
     if (shard_keeps_early(o->shard, m))
         return true;
-    if (m->verb == VERB_PAXOS)
-        voter_serve(o->voter, m);
+    if (m->verb == VERB_CAS)
+        take_operation(o, container_of(m, struct message_cas, head));
     else if (m->verb == VERB_JUDGE)
         forwards_serve(o->forwards, m);
-    else
-        take_operation(o, container_of(m, struct message_cas, head));
+    else if (!voter_serve(o->voter, m))
+        message_push(&o->parked, m);
     return true;
 }
 
@@ -168,7 +177,8 @@ static void end_turn(struct part *p)
     struct operations *o = of_part(p);
     while (o->parked.head) {
         struct message *m = message_pop(&o->parked);
-        if (try_operation(o, container_of(m, struct message_cas, head)))
+        if (m->verb == VERB_PAXOS ? voter_serve(o->voter, m)
+                                  : try_operation(o, container_of(m, struct message_cas, head)))
             continue;
         message_push_first(&o->parked, m);
         return;
@@ -181,12 +191,15 @@ static struct mono_us deadline(const struct part *p)
     struct mono_us due = proposer_deadline(o->proposer), slow = forwards_deadline(o->forwards);
     if (slow.us < due.us)
         due = slow;
+    if (leftovers_deadline(o->leftovers).us < due.us)
+        due = leftovers_deadline(o->leftovers);
     int64_t parked = o->shard->host.now.mono.us + PARKED_US;
     return o->parked.head && parked < due.us ? (struct mono_us){parked} : due;
 }
 
 static void tick(struct part *p)
 {
+    leftovers_tick(of_part(p)->leftovers);
     proposer_tick(of_part(p)->proposer);
     forwards_tick(of_part(p)->forwards);
 }
@@ -214,6 +227,7 @@ static void free_part(struct part *p)
     proposer_free(o->proposer);
     forwards_free(o->forwards);
     voter_free(o->voter);
+    leftovers_free(o->leftovers);
     buf_free(&o->rows);
     free(o);
 }
@@ -236,7 +250,8 @@ struct operations *operations_new(struct shard *s)
     o->shard = s;
     o->forwards = forwards_new(s, take_operation, o);
     o->proposer = proposer_new(s, o->forwards);
-    o->voter = voter_new(s);
+    o->leftovers = leftovers_new(s, o->proposer);
+    o->voter = voter_new(s, o->leftovers);
     shard_add_part(s, &o->part);
     return o;
 }

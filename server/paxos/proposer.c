@@ -5,8 +5,14 @@
  * before it had proposed anything gives its operations to the first live replica, and for a while
  * all that come for that partition: there they are led together. Nobody depends on that replica's
  * being the only one that leads: while nodes do not agree about who it is, they go on refusing each
- * other, and try again. */
+ * other, and try again.
+ *
+ * A transaction over several partitions waits in the queue of one of them: its first one, or the
+ * one where others were in the way. */
 #include "server/paxos/proposer_priv.h"
+
+#include "cql/base/hash.h"
+#include "cql/plan/transaction.h"
 
 #include <stdlib.h>
 
@@ -18,8 +24,7 @@ enum {
     AGAIN_US_MAX = 800 * 1000,
     AGAIN_DOUBLINGS = 6,
     TIMEOUT_US_DEFAULT = 1800 * 1000,
-    /* Operations of one round; and those that may wait for a partition. */
-    TOGETHER_MAX = 128,
+    /* Operations that may wait for a partition. */
     WAITING_MAX = 8192,
     /* After a refusal others are asked to lead for so long, or so many trips to the voters. */
     HOT_US = 1000 * 1000,
@@ -36,13 +41,17 @@ struct proposer *proposer_new(struct shard *s, struct forwards *f)
     p->missed.shard = s;
     p->due = MONO_NEVER;
     p->partitions.seed = prng_u64(&s->host.random);
+    p->finishing.seed = p->partitions.seed;
     list_init(&p->batches);
+    list_init(&p->leads);
+    list_init(&p->leads_over);
     return p;
 }
 
 void proposer_free(struct proposer *p)
 {
-    ensure(list_empty(&p->batches) && p->partitions.count == 0);
+    ensure(list_empty(&p->batches) && list_empty(&p->leads) && p->partitions.count == 0);
+    map_free(&p->finishing);
     map_free(&p->partitions);
     free(p);
 }
@@ -60,25 +69,47 @@ void proposer_be_due(struct proposer *p, struct mono_us when)
 
 /* --- Partitions that many nodes want ---------------------------------------------------------- */
 
-static struct hot *hot_of(struct proposer *p, const struct message_cas *c, uint64_t *partition)
+static struct hot *hot_of(struct proposer *p, const struct uuid *table_id, struct token token,
+                          uint64_t *partition)
 {
-    *partition = (uint64_t)c->token.value * 0x9E3779B97F4A7C15u ^ load_be64(c->table->id.b);
+    *partition = (uint64_t)token.value * 0x9E3779B97F4A7C15u ^ load_be64(table_id->b);
     return &p->hot[*partition % HOT_PARTITIONS];
 }
 
-static void make_hot(struct proposer *p, const struct message_cas *c, int64_t trip_us)
+void proposer_make_hot(struct proposer *p, const struct uuid *table_id, struct token token,
+                       int64_t trip_us)
 {
     uint64_t partition;
-    struct hot *h = hot_of(p, c, &partition);
+    struct hot *h = hot_of(p, table_id, token, &partition);
     int64_t us = HOT_TRIPS * trip_us < HOT_US ? HOT_US : HOT_TRIPS * trip_us;
     *h = (struct hot){partition, {now_of(p).us + (us < HOT_US_MAX ? us : HOT_US_MAX)}};
+    forwards_note_trip(p->forwards, trip_us);
 }
 
-static bool is_hot(struct proposer *p, const struct message_cas *c)
+static bool is_hot(struct proposer *p, const struct table *t, struct token token)
 {
     uint64_t partition;
-    const struct hot *h = hot_of(p, c, &partition);
+    const struct hot *h = hot_of(p, &t->id, token, &partition);
     return h->partition == partition && h->until.us > now_of(p).us;
+}
+
+/* Returns true if one of an operation's partitions is hot: it is of that one then. Of several all
+ * nodes take the same. */
+static bool find_hot(struct proposer *p, struct message_cas *c)
+{
+    const struct transaction_partition *all, *hot = NULL;
+    if (!proposer_is_joint(c))
+        return is_hot(p, c->table, c->token);
+    for (size_t i = transaction_partitions(c->run, &all); i--;)
+        if (is_hot(p, all[i].table, all[i].token) &&
+            (!hot || all[i].token.value < hot->token.value))
+            hot = &all[i];
+    if (hot == NULL)
+        return false;
+    c->table = hot->table;
+    c->key = hot->key;
+    c->token = hot->token;
+    return true;
 }
 
 /* Who joins the cluster or leaves it may be gone at any moment, and with it what became of an
@@ -116,8 +147,7 @@ static void leave(struct batch *b, struct operation *o)
         b->count--;
 }
 
-/* o has left its queue or batch. */
-static void answer(struct proposer *p, struct operation *o, err_t err, enum cas_stage stage)
+void proposer_answer(struct proposer *p, struct operation *o, err_t err, enum cas_stage stage)
 {
     struct message_cas *c = o->cas;
     c->stage = stage;
@@ -152,15 +182,22 @@ static void forget_verdicts(struct operation *o)
     o->earlier = NULL;
 }
 
+void proposer_put_back(struct partition *partition, struct operation *o)
+{
+    forget_verdicts(o);
+    list_push_front(&partition->waiting, &o->turn);
+    partition->waiting_count++;
+}
+
 /* An operation whose round was decided. */
 static void answer_decided(struct batch *b, struct operation *o, bool is_late)
 {
     bool wrote = o->err == OK && o->cas->verdict.applied;
     leave(b, o);
     if (is_late && wrote)
-        answer(b->proposer, o, ERR_TIMED_OUT, CAS_COMMIT_LATE);
+        proposer_answer(b->proposer, o, ERR_TIMED_OUT, CAS_COMMIT_LATE);
     else
-        answer(b->proposer, o, o->err, CAS_NOTHING_DONE);
+        proposer_answer(b->proposer, o, o->err, CAS_NOTHING_DONE);
 }
 
 /* Time is up for one, or for all. */
@@ -173,8 +210,8 @@ static void answer_late(struct batch *b, struct operation *o)
         return;
     }
     leave(b, o);
-    answer(b->proposer, o, ERR_TIMED_OUT,
-           o->is_proposed && r->mine_count ? CAS_UNKNOWN : CAS_NOTHING_DONE);
+    proposer_answer(b->proposer, o, ERR_TIMED_OUT,
+                    o->is_proposed && r->mine_count ? CAS_UNKNOWN : CAS_NOTHING_DONE);
 }
 
 static void answer_one(struct batch *b, struct operation *o)
@@ -188,7 +225,7 @@ static void answer_one(struct batch *b, struct operation *o)
             o->cas->decided =
                 (struct coord_decision){true, r->base.ballot.us, r->base.ballot.proposer};
         leave(b, o);
-        answer(b->proposer, o, r->err ? r->err : o->err, CAS_NOTHING_DONE);
+        proposer_answer(b->proposer, o, r->err ? r->err : o->err, CAS_NOTHING_DONE);
         return;
     case ROUND_APPLIED:
         if (take_verdict(o, r->settled)) {
@@ -197,9 +234,7 @@ static void answer_one(struct batch *b, struct operation *o)
         }
         /* There was no room for it in that round: it is the next one. */
         leave(b, o);
-        forget_verdicts(o);
-        list_push_front(&b->partition->waiting, &o->turn);
-        b->partition->waiting_count++;
+        proposer_put_back(b->partition, o);
         return;
     case ROUND_COMMIT_LATE:
     case ROUND_NOT_DONE:
@@ -230,17 +265,29 @@ void proposer_free_those_over(struct proposer *p)
         buf_free(&b->decided);
         free(b);
     }
+    leads_free_those_over(p);
 }
 
 /* Nobody votes on a table that was dropped or truncated since: who waited for them would hold up
  * all others. */
-static err_t may_begin(const struct proposer *p, const struct operation *o)
+err_t proposer_may_begin(const struct proposer *p, const struct operation *o)
 {
     const struct session_host *h = &p->shard->host;
-    const struct table *t = schema_table_by_id(h->schema, &o->cas->table->id);
+    const struct transaction_partition one = {.table = o->cas->table}, *all = &one;
+    size_t count = proposer_is_joint(o->cas) ? transaction_partitions(o->cas->run, &all) : 1;
     if (o->deadline.us <= h->now.mono.us)
         return ERR_TIMED_OUT;
-    return t && t->incarnation == o->cas->table->incarnation ? OK : ERR_NOT_FOUND;
+    for (size_t i = 0; i < count; i++) {
+        const struct table *t = schema_table_by_id(h->schema, &all[i].table->id);
+        if (t == NULL || t->incarnation != all[i].table->incarnation)
+            return ERR_NOT_FOUND;
+    }
+    return OK;
+}
+
+uint64_t proposer_who(const struct proposer *p, const struct partition *partition)
+{
+    return hash_bytes(partition->key, p->partitions.seed) | 1;
 }
 
 /* While a table is truncated or altered some may still know it as it was: what they write is not to
@@ -252,8 +299,9 @@ static bool go_together(const struct message_cas *a, const struct message_cas *b
 }
 
 static struct batch *new_batch(struct proposer *p, struct partition *partition,
-                               const struct message_cas *c)
+                               const struct operation *first)
 {
+    const struct message_cas *c = first->cas;
     size_t key = partition->key.n, ks = c->table->keyspace.n;
     struct batch *b = calloc(1, sizeof *b + key + ks + c->dc.n);
     ensure(b != NULL);
@@ -272,6 +320,8 @@ static struct batch *new_batch(struct proposer *p, struct partition *partition,
     b->table_id = c->table->id;
     b->incarnation = c->table->incarnation;
     b->token = c->token;
+    b->who = table_is_transactional(c->table) ? proposer_who(p, partition) : 0;
+    b->since = first->since;
     b->round.is_read = c->run == NULL;
     arena_init(&b->told, 0);
     list_init(&b->operations);
@@ -292,7 +342,8 @@ static bool give_away(struct proposer *p, struct batch *b, struct operation *o)
     return true;
 }
 
-/* The first one that waits, and all that can go with it. NULL: nobody waits any more. */
+/* The first one that waits, and all that can go with it. NULL: nobody waits any more, or a
+ * transaction over several partitions is the first. */
 static struct batch *gather(struct proposer *p, struct partition *partition)
 {
     struct batch *b = NULL;
@@ -300,18 +351,21 @@ static struct batch *gather(struct proposer *p, struct partition *partition)
     list_for_each_safe(it, tmp, &partition->waiting)
     {
         struct operation *o = container_of(it, struct operation, turn);
-        if (first && (b->count == partition->together || !go_together(first, o->cas)))
+        bool is_joint = proposer_is_joint(o->cas);
+        if (is_joint && first == NULL)
+            break;
+        if (first && (is_joint || b->count == partition->together || !go_together(first, o->cas)))
             continue;
         partition->waiting_count--;
-        err_t err = may_begin(p, o);
+        err_t err = proposer_may_begin(p, o);
         if (err != OK) {
             leave(NULL, o);
-            answer(p, o, err, CAS_NOTHING_DONE);
+            proposer_answer(p, o, err, CAS_NOTHING_DONE);
             continue;
         }
         if (b == NULL) {
             first = o->cas;
-            b = new_batch(p, partition, first);
+            b = new_batch(p, partition, o);
         }
         list_remove(&o->turn);
         list_push_back(&b->operations, &o->turn);
@@ -323,22 +377,32 @@ static struct batch *gather(struct proposer *p, struct partition *partition)
 /* Leads the next ones, as long as none are being led. A batch may end before this returns. */
 static void choose_next(struct proposer *p, struct partition *partition)
 {
-    struct batch *b;
     if (partition->is_choosing)
         return;
     partition->is_choosing = true;
-    while (partition->leading == NULL && (b = gather(p, partition)) != NULL) {
-        partition->leading = b;
+    while (!partition->is_led && !list_empty(&partition->waiting)) {
+        struct batch *b = gather(p, partition);
+        if (b == NULL) {
+            lead_begin(p, partition);
+            continue;
+        }
+        partition->is_led = true;
         const struct message_cas *c = container_of(b->operations.next, struct operation, turn)->cas;
         b->round.yields = b->round.is_read && leader_of(p, c) != NULL;
         batch_begin(b);
         proposer_take_outcome(b);
     }
     partition->is_choosing = false;
-    if (partition->leading)
+    if (partition->is_led)
         return;
     map_del(&p->partitions, partition->key);
     free(partition);
+}
+
+void proposer_go_on(struct proposer *p, struct partition *partition)
+{
+    partition->is_led = false;
+    choose_next(p, partition);
 }
 
 /* Nothing is led any more: the messages of the batch that are out matter to nobody. */
@@ -346,9 +410,8 @@ static void let_go(struct batch *b)
 {
     struct partition *partition = b->partition;
     b->partition = NULL;
-    partition->leading = NULL;
     end_if_over(b);
-    choose_next(b->proposer, partition);
+    proposer_go_on(b->proposer, partition);
 }
 
 /* The rows of all are too large to be read at once: half of the operations go first. Returns false
@@ -364,7 +427,7 @@ static bool take_fewer(struct batch *b)
         err_t err =
             fail_set(&o->cas->fail, ERR_INVALID, "The rows of a conditional update are too large");
         leave(b, o);
-        answer(p, o, err, CAS_NOTHING_DONE);
+        proposer_answer(p, o, err, CAS_NOTHING_DONE);
         round_end(&b->round);
         let_go(b);
         return true;
@@ -373,8 +436,7 @@ static bool take_fewer(struct batch *b)
     while (b->count > partition->together) {
         struct operation *o = container_of(b->operations.prev, struct operation, turn);
         leave(b, o);
-        list_push_front(&partition->waiting, &o->turn);
-        partition->waiting_count++;
+        proposer_put_back(partition, o);
     }
     b->again_at = now_of(p);
     proposer_be_due(p, b->again_at);
@@ -416,14 +478,14 @@ static void outbid(struct batch *b)
         highest->us += age_us < AGAIN_US_MAX ? age_us : AGAIN_US_MAX;
 }
 
-/* When who had no rival tries again. Voters that could not answer, as when their memory is full,
- * are given longer each time: attempts are few. */
-static struct mono_us when_unopposed(const struct batch *b)
+/* Voters that could not answer, as when their memory is full, are given longer each time: attempts
+ * are few. */
+struct mono_us proposer_when_unopposed(const struct proposer *p, uint32_t contentions)
 {
-    uint32_t doublings = b->round.contentions / 2;
+    uint32_t doublings = contentions / 2;
     int64_t us = (int64_t)AGAIN_US_MIN
                  << (doublings < AGAIN_DOUBLINGS ? doublings : AGAIN_DOUBLINGS);
-    return (struct mono_us){now_of(b->proposer).us + us};
+    return (struct mono_us){now_of(p).us + us};
 }
 
 /* Those that wait need not learn what becomes of the ones that are led here. */
@@ -449,8 +511,7 @@ static void wait_for_others(struct batch *b)
         proposer_be_due(p, b->again_at);
         return;
     }
-    make_hot(p, first, b->trip_us);
-    forwards_note_trip(p->forwards, b->trip_us);
+    proposer_make_hot(p, &b->table_id, b->token, b->trip_us);
     give_waiting_away(p, b->partition);
     list_for_each_safe(it, tmp, &b->operations)
     {
@@ -467,13 +528,15 @@ static void wait_for_others(struct batch *b)
     }
     first = container_of(b->operations.next, struct operation, turn)->cas;
     r->yields = !r->is_read && leader_of(p, first);
-    if (!r->is_opposed)
-        b->again_at = when_unopposed(b);
+    if (r->meets_intent)
+        b->again_at = finisher_meet(p, &b->meeting, &r->open, b->trip_us);
+    else if (!r->is_opposed)
+        b->again_at = proposer_when_unopposed(p, r->contentions);
     else if (!r->is_read && round_looks_again(r)) /* which disturbs nobody */
         b->again_at = now_of(p);
     else
         b->again_at = when_again(p, first, b->trip_us);
-    if (r->is_opposed && is_first(p, first))
+    if (r->is_opposed && !b->who && is_first(p, first)) /* claims do that for others */
         outbid(b);
     proposer_be_due(p, b->again_at);
 }
@@ -535,13 +598,35 @@ static struct mono_us deadline_of(const struct proposer *p, const struct message
     return (struct mono_us){by_client < by_node ? by_client : by_node};
 }
 
-void proposer_take(struct proposer *p, struct message_cas *c)
+/* Returns true if an operation of a hot partition has gone to where that is led. A transaction
+ * moves once, if need be to another shard of this node. */
+static bool hand_over(struct proposer *p, struct message_cas *c)
 {
-    const struct member *leader = is_hot(p, c) ? leader_of(p, c) : NULL;
+    if (c->stays || !find_hot(p, c))
+        return false;
+    const struct member *leader = leader_of(p, c);
     if (leader) {
         forwards_send(p->forwards, c, leader);
+        return true;
+    }
+    uint16_t shard = topology_shard(p->shard->host.topology, c->token);
+    c->stays = proposer_is_joint(c);
+    if (!c->stays || shard == p->shard->id)
+        return false;
+    c->head.to = shard;
+    message_push(&p->shard->out, &c->head);
+    return true;
+}
+
+void proposer_take(struct proposer *p, struct message_cas *c)
+{
+    err_t err = p->is_draining ? ERR_TIMED_OUT : proposer_is_joint(c) ? lead_check(p, c) : OK;
+    if (err != OK) {
+        message_reply(&p->shard->out, &c->head, err);
         return;
     }
+    if (hand_over(p, c))
+        return;
     struct partition *partition = find_partition(p, c);
     if (partition->waiting_count == WAITING_MAX) {
         message_reply(&p->shard->out, &c->head,
@@ -555,10 +640,13 @@ void proposer_take(struct proposer *p, struct message_cas *c)
     ensure(o != NULL);
     o->cas = c;
     o->deadline = deadline_of(p, c);
+    o->since.us = c->head.deadline.us - p->shard->host.limits->write_timeout_us;
+    if (o->since.us > now_of(p).us)
+        o->since = now_of(p);
     proposer_be_due(p, o->deadline);
     list_push_back(&partition->waiting, &o->turn);
     partition->waiting_count++;
-    if (partition->leading)
+    if (partition->is_led)
         return;
     choose_next(p, partition);
     proposer_free_those_over(p);
@@ -566,27 +654,36 @@ void proposer_take(struct proposer *p, struct message_cas *c)
 
 /* --- Time ------------------------------------------------------------------------------------- */
 
-static void end_late_ones(struct proposer *p, struct batch *b, struct list *operations)
+bool proposer_is_late(struct proposer *p, const struct operation *o)
 {
-    list_for_each_safe(it, tmp, operations)
+    if (p->is_draining || o->deadline.us <= now_of(p).us)
+        return true;
+    proposer_be_due(p, o->deadline);
+    return false;
+}
+
+void proposer_end_late(struct proposer *p, struct partition *partition)
+{
+    list_for_each_safe(it, tmp, &partition->waiting)
     {
         struct operation *o = container_of(it, struct operation, turn);
-        if (o->deadline.us > now_of(p).us) {
-            proposer_be_due(p, o->deadline);
-        } else if (operations == &b->operations) {
-            answer_late(b, o);
-        } else {
-            b->partition->waiting_count--;
-            leave(NULL, o);
-            answer(p, o, ERR_TIMED_OUT, CAS_NOTHING_DONE);
-        }
+        if (!proposer_is_late(p, o))
+            continue;
+        partition->waiting_count--;
+        leave(NULL, o);
+        proposer_answer(p, o, ERR_TIMED_OUT, CAS_NOTHING_DONE);
     }
 }
 
 static void tick_batch(struct proposer *p, struct batch *b)
 {
-    end_late_ones(p, b, &b->partition->waiting);
-    end_late_ones(p, b, &b->operations);
+    proposer_end_late(p, b->partition);
+    list_for_each_safe(it, tmp, &b->operations)
+    {
+        struct operation *o = container_of(it, struct operation, turn);
+        if (proposer_is_late(p, o))
+            answer_late(b, o);
+    }
     if (b->count == 0) {
         round_end(&b->round);
         let_go(b);
@@ -620,6 +717,7 @@ void proposer_tick(struct proposer *p)
         if (b->partition)
             tick_batch(p, b);
     }
+    leads_tick(p);
     proposer_free_those_over(p);
 }
 
@@ -630,21 +728,14 @@ struct mono_us proposer_deadline(const struct proposer *p)
 
 bool proposer_is_idle(const struct proposer *p)
 {
-    return list_empty(&p->batches) && p->partitions.count == 0 && p->first_rows == 0 &&
-           p->missed.writes == 0;
+    return list_empty(&p->batches) && list_empty(&p->leads) && p->partitions.count == 0 &&
+           p->first_rows == 0 && p->missed.writes == 0;
 }
 
 void proposer_drain(struct proposer *p)
 {
-    list_for_each(it, &p->batches)
-    {
-        struct batch *b = container_of(it, struct batch, link);
-        list_for_each(at, &b->operations) container_of(at, struct operation, turn)->deadline.us = 0;
-        if (b->partition == NULL)
-            continue;
-        list_for_each(at, &b->partition->waiting) container_of(at, struct operation, turn)
-            ->deadline.us = 0;
-    }
+    p->is_draining = true;
     p->due.us = 0;
     proposer_tick(p);
+    p->is_draining = false;
 }

@@ -1,11 +1,13 @@
 /* Conditional updates and SERIAL reads of partitions that have replicas on other nodes: a shard
  * leads those that its node's clients ask for, and whose token it owns, through their rounds. Those
  * of one partition that come while others are led wait, and then go together: up to 128 in one
- * round. Where other nodes want the same partition at the same time one of them leads for all. */
+ * round. Where other nodes want the same partition at the same time one of them leads for all.
+ * It also leads transactions over several partitions, and finishes those that others have left. */
 #ifndef SERVER_PAXOS_PROPOSER_H
 #define SERVER_PAXOS_PROPOSER_H
 
 #include "server/paxos/forward.h"
+#include "server/paxos/state.h"
 #include "server/session/cas.h"
 #include "server/shard/shard.h"
 
@@ -13,8 +15,13 @@ struct proposer;
 struct proposer *proposer_new(struct shard *s, struct forwards *f);
 /* No operation may be left. */
 void proposer_free(struct proposer *p);
+/* True for a transaction over several partitions, which always takes rounds. */
+bool proposer_is_joint(const struct message_cas *c);
 /* Takes an operation, which is answered when its outcome is known or its time is up. */
 void proposer_take(struct proposer *p, struct message_cas *c);
+/* Begins to finish the transaction of an intent or witness, unless that is being done. Whoever
+ * wants it done looks later whether it is. */
+void proposer_finish(struct proposer *p, const struct proposal *intent);
 /* Does what is due. */
 void proposer_tick(struct proposer *p);
 struct mono_us proposer_deadline(const struct proposer *p);

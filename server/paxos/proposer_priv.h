@@ -4,25 +4,37 @@
 
 #include "cql/base/list.h"
 #include "cql/base/map.h"
+#include "server/paxos/ask.h"
 #include "server/paxos/missed.h"
 #include "server/paxos/proposer.h"
-#include "server/paxos/round.h"
 
-enum { HOT_PARTITIONS = 256 };
+enum {
+    HOT_PARTITIONS = 256,
+    /* Operations of one round. */
+    TOGETHER_MAX = 128,
+    /* Of a mutation: voters write it together with the one before, and a write may have 16 MiB. */
+    UPDATE_BYTES_MAX = 8 * 1024 * 1024 - 4096,
+    /* Once they have written so much, or have led to so much being copied, the others wait. */
+    TOGETHER_BYTES_MAX = 64 * 1024,
+    TOLD_BYTES_MAX = 16 * 1024 * 1024,
+};
 
 struct proposer {
     struct shard *shard;
     struct forwards *forwards;
     struct map partitions; /* by table id and key: those that somebody waits for, or is led */
-    struct list batches;
-    int64_t last_us; /* of the newest ballot */
+    struct list batches, leads;
+    struct map finishing; /* leads, by the id of the transaction that they finish for others */
+    int64_t last_us;      /* of the newest ballot */
     /* What voters are asked to refuse: it is above the old promises that reads have met. */
     struct ballot refused;
-    int64_t trip_us;     /* that voters take to answer, as a moving average */
-    struct mono_us due;  /* nothing is due before */
-    struct batch *over;  /* to be freed */
+    int64_t trip_us;    /* that voters take to answer, as a moving average */
+    struct mono_us due; /* nothing is due before */
+    struct batch *over; /* to be freed */
+    struct list leads_over;
     uint32_t first_rows; /* reads of them: see first_row.c */
     struct missed missed;
+    bool is_draining;
     /* Where others were in the way lately, by hash. */
     struct hot {
         uint64_t partition;
@@ -35,7 +47,7 @@ struct partition {
     uint32_t waiting_count;
     /* So many go together at most: fewer for a while where their rows were too large. */
     uint32_t together;
-    struct batch *leading;
+    bool is_led;      /* by a batch or a lead */
     bool is_choosing; /* choose_next() is at work */
     struct bytes key; /* behind this struct: table id, then the partition's key */
 };
@@ -44,7 +56,10 @@ struct partition {
 struct operation {
     struct list turn; /* in its partition's queue, or among a batch's operations */
     struct message_cas *cas;
-    struct mono_us deadline;
+    struct mono_us since, deadline; /* about when its client asked; when it is answered */
+    /* Of a transaction over several partitions, while it is led: which parts of its lead they
+     * are. */
+    uint8_t *parts;
     /* How it was judged last, and as which proposal of its batch: cas->verdict, or an error. */
     err_t err;
     uint32_t judged_as;
@@ -58,6 +73,12 @@ struct operation {
         err_t err;
         struct cas_verdict verdict;
     } * earlier;
+};
+
+/* The intent that somebody has met last, and since when. */
+struct meeting {
+    struct ballot id;
+    struct mono_us since;
 };
 
 /* Operations that go through rounds together, each judged on what those before it have written. */
@@ -76,6 +97,10 @@ struct batch {
     struct mono_us again_at, asked; /* the next attempt; when voters were asked last */
     int64_t trip_us;                /* the longest until enough of them had answered */
     struct ballot refused;          /* the newest LOOK asked voters to refuse that */
+    /* For claims, which only those of transactional tables lay and heed: else `who` is 0. */
+    uint64_t who;
+    struct mono_us since;
+    struct meeting meeting;
     /* The view that judges this attempt, and the replicas by it. */
     struct view *view;
     struct replicas all;
@@ -93,6 +118,44 @@ struct batch {
     bool is_too_large, is_certain;
     struct batch *next_over;
 };
+
+/* questions.c: what batches and leads ask voters */
+
+/* A question to one voter. */
+struct question {
+    struct message_bytes message;
+    uint32_t attempt;
+    uint8_t part, voter, what;
+    member_number member;
+    struct mono_us asked;
+};
+static inline struct question *question_of(struct message *m)
+{
+    return container_of(container_of(m, struct message_bytes, head), struct question, message);
+}
+/* Asks these of the replicas, and returns how many they are. Each question comes back to the
+ * sender, with the attempt and the part. */
+uint32_t questions_send(struct proposer *p, struct sender *sender, const struct replicas *all,
+                        uint32_t voters, const struct ask *a, uint32_t attempt, uint32_t part);
+/* Note how long it took: for the choice of replicas; and, if it has ended a step, for patience. */
+void question_note_latency(struct proposer *p, const struct question *q);
+void question_note_trip(struct proposer *p, const struct question *q);
+void question_free(struct question *q);
+/* Returns a new ballot above that one. */
+struct ballot questions_ballot(struct proposer *p, const struct view *v, struct ballot above,
+                               uint32_t contentions);
+/* Returns true if LOOKs with p->refused have voters refuse all up to that promise from now on. */
+bool questions_can_refuse(struct proposer *p, struct ballot promised);
+/* Returns the nearest majority of the voters; 0: all are to be asked at once. */
+uint32_t questions_first_voters(const struct proposer *p, uint16_t serial,
+                                const struct replicas *all, uint32_t voters);
+/* Returns when those that were asked then take too long. for_all: more than a majority is
+ * wanted. */
+struct mono_us questions_widen_at(const struct proposer *p, struct mono_us asked, bool for_all);
+/* Returns the claim of who has waited since then, and has seen voters take trip_us; below 0: it
+ * lays none. */
+struct claim questions_claim(const struct proposer *p, uint64_t who, struct mono_us since,
+                             int64_t trip_us);
 
 /* batch.c: a batch's rounds */
 
@@ -113,6 +176,43 @@ void proposer_take_outcome(struct batch *b);
 /* Frees the batches that are over. Whoever was called from outside does so at the end, when nobody
  * looks at them any more. */
 void proposer_free_those_over(struct proposer *p);
+
+/* Answers an operation that has left its queue or batch, and frees it. */
+void proposer_answer(struct proposer *p, struct operation *o, err_t err, enum cas_stage stage);
+/* Returns why an operation that waits is not to begin any more, or OK. */
+err_t proposer_may_begin(const struct proposer *p, const struct operation *o);
+/* Has an operation that has left its batch or lead wait again, as the first one. */
+void proposer_put_back(struct partition *partition, struct operation *o);
+/* True if an operation's time is up. Else the proposer is due when it is. */
+bool proposer_is_late(struct proposer *p, const struct operation *o);
+/* Answers those that wait for the partition and whose time is up. */
+void proposer_end_late(struct proposer *p, struct partition *partition);
+/* Who led the partition is done with it: the next ones go. It may be freed. */
+void proposer_go_on(struct proposer *p, struct partition *partition);
+/* Returns what tells the claims of those who go through that partition's queue from others. */
+uint64_t proposer_who(const struct proposer *p, const struct partition *partition);
+/* Others were in the way in that partition: for a while its first replica leads for all. */
+void proposer_make_hot(struct proposer *p, const struct uuid *table_id, struct token token,
+                       int64_t trip_us);
+/* Returns when who had no rival tries again. */
+struct mono_us proposer_when_unopposed(const struct proposer *p, uint32_t contentions);
+
+/* lead.c: transactions over several partitions */
+
+/* Returns ERR_INVALID, with a message, if it is past a limit; ERR_STALE_EPOCH if a keyspace has no
+ * table of rounds. */
+err_t lead_check(const struct proposer *p, struct message_cas *c) MUST_USE;
+/* Leads the first one that waits, which is such a one, and all that can go with it. */
+void lead_begin(struct proposer *p, struct partition *partition);
+/* Does what is due for all leads. */
+void leads_tick(struct proposer *p);
+void leads_free_those_over(struct proposer *p);
+
+/* finisher.c */
+
+/* Sees to it that an intent that was met is finished, and returns when to look again. */
+struct mono_us finisher_meet(struct proposer *p, struct meeting *m, const struct proposal *intent,
+                             int64_t trip_us);
 
 /* first_row.c */
 

@@ -8,7 +8,7 @@ static void begin_attempt(struct round *r, int step)
     r->yes = r->no = 0;
     r->promised = (struct ballot){0};
     r->bound = (struct ballot){INT64_MAX, UINT64_MAX};
-    r->waits = r->is_late = r->is_opposed = false;
+    r->waits = r->is_late = r->is_opposed = r->meets_intent = false;
     r->base = r->open = (struct proposal){0};
 }
 
@@ -76,6 +76,15 @@ static void yield(struct round *r)
 {
     r->is_opposed = true;
     give_up(r);
+}
+
+/* Returns true if the attempt ends, as a transaction is to be finished first. */
+static bool meets_intent(struct round *r)
+{
+    r->meets_intent = proposal_is_intent(&r->open) && proposal_is_unfinished(&r->open, &r->base);
+    if (r->meets_intent)
+        yield(r);
+    return r->meets_intent;
 }
 
 /* --- Accept and commit ------------------------------------------------------------------------ */
@@ -193,15 +202,16 @@ static bool was_settled(struct round *r)
         commit_mine(r);
         return true;
     }
-    if (has_mine(r, &r->open)) {
+    if (!proposal_is_intent(&r->open) && has_mine(r, &r->open)) {
         r->is_own = true;
         r->proposal = r->open;
         propose(r);
         return true;
     }
     bool may_forget = false;
-    for (uint32_t i = 0; i < r->mine_count; i++)
-        may_forget |= proposal_may_forget(&r->base, r->mine[i]);
+    for (uint32_t i = 0; i < r->mine_count; i++) /* what is open may have carried many */
+        may_forget |=
+            proposal_may_forget(&r->base, r->mine[i]) || proposal_may_forget(&r->open, r->mine[i]);
     if (r->is_decided) /* others have been decided behind it since */
         r->outcome = ROUND_APPLIED;
     else if (may_forget)
@@ -216,9 +226,9 @@ static void judge(struct round *r)
         r->err = r->calls->judge(r, &mutation);
     bool writes = r->err == OK && mutation.n > 0;
     r->is_judged = true;
-    r->proposal = r->carries ? r->open : r->base;
-    if (writes || !r->carries)
-        r->proposal.mutation = writes ? mutation : BYTES_NULL;
+    r->proposal = r->carries ? r->open : proposal_behind(&r->base);
+    if (writes)
+        r->proposal.mutation = mutation;
     if (writes && r->mine_count == ROUND_ATTEMPTS_MAX) {
         r->outcome = ROUND_UNKNOWN;
         return;
@@ -239,13 +249,6 @@ static void judge(struct round *r)
     }
 }
 
-/* Who did not hear that its proposal was decided proposes it again. Nobody has to finish that: it
- * is written already. */
-static bool was_chosen(const struct round *r, const struct proposal *p)
-{
-    return p->chosen_count && proposal_has(&r->base, p->chosen[p->chosen_count - 1]);
-}
-
 /* A read waits for what was open when a majority first answered it. Once a ballot as high is
  * decided nothing of that can come any more, and whatever is open then began after the read did.
  * Returns true if it goes ahead so. Else busy proposers could keep it waiting for ever. */
@@ -264,9 +267,9 @@ static bool passes_newer(struct round *r)
 static void prepared(struct round *r)
 {
     r->is_judged = false; /* it may have been, on fewer answers */
-    if (was_settled(r) || passes_newer(r))
+    if (was_settled(r) || passes_newer(r) || meets_intent(r))
         return;
-    bool is_unfinished = r->open.mutation.n && !was_chosen(r, &r->open);
+    bool is_unfinished = proposal_is_unfinished(&r->open, &r->base);
     r->carries = is_unfinished && !r->is_read && r->calls->can_carry(r);
     if (!is_unfinished || r->carries) {
         judge(r);
@@ -316,7 +319,7 @@ static void looked(struct round *r)
         looked_for_mine(r);
     else if (!is_open(r))
         catch_up(r);
-    else if (passes_newer(r) || wait_for_others(r))
+    else if (passes_newer(r) || meets_intent(r) || wait_for_others(r))
         return;
     else if (may_be_nothing(r) && !refuse_it(r) && r->calls->can_refuse(r))
         begin_look(r);

@@ -13,7 +13,10 @@
  * one may be unfinished elsewhere, which an open promise says, a majority must accept something
  * newer before anybody is answered: so what was not there once does not come later. That is not
  * needed where all voters answer, none has accepted anything, and all refuse by now whatever was
- * promised. Nothing is written then: a partition that never had an update leaves no votes. */
+ * promised. Nothing is written then: a partition that never had an update leaves no votes.
+ *
+ * The intent of a transaction is neither taken along nor decided here: it ends the attempt, and
+ * whoever calls has it finished (joint.h). */
 #ifndef SERVER_PAXOS_ROUND_H
 #define SERVER_PAXOS_ROUND_H
 
@@ -26,12 +29,17 @@ enum round_ask {
     ROUND_PREPARE, /* the same, and promise r->ballot */
     ROUND_ACCEPT,  /* accept r->proposal on top of r->base */
     ROUND_COMMIT,  /* write r->proposal, which was decided */
+    ROUND_FORGET,  /* delete the witness of a transaction: see joint.h */
 };
 
 /* What a voter answers. What it points to must live until the next LOOK or PREPARE. */
 struct round_reply {
     /* Of PREPARE and ACCEPT: it knows a ballot that is as high. */
     bool refused;
+    /* It has refused for somebody who has waited longer: see claims.h. */
+    bool is_claimed;
+    /* It has a witness of the transaction that it was asked about. */
+    bool is_witnessed;
     /* The highest ballot that it knows: it accepts nothing below. */
     struct ballot bound;
     /* Of LOOK and PREPARE. */
@@ -104,6 +112,7 @@ struct round {
     /* A majority has answered, and the others may show that nothing is open; they took too long. */
     bool waits, is_late;
     bool is_opposed;                         /* another proposer was in the way of this attempt */
+    bool meets_intent;                       /* that is r->open */
     struct ballot commits[ROUND_VOTERS_MAX]; /* the newest that each voter has */
     /* The proposal is of this operation; and a majority has accepted that. */
     bool is_own, is_decided;

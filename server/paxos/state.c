@@ -74,6 +74,21 @@ void proposal_add(struct proposal *p, struct ballot b)
     p->chosen[p->chosen_count++] = b;
 }
 
+struct proposal proposal_behind(const struct proposal *p)
+{
+    struct proposal next = *p;
+    next.ballot = (struct ballot){0};
+    next.mutation = next.parts = BYTES_NULL;
+    return next;
+}
+
+bool proposal_is_unfinished(const struct proposal *open, const struct proposal *base)
+{
+    if (open->mutation.n == 0 && !proposal_is_intent(open))
+        return false;
+    return open->chosen_count == 0 || !proposal_has(base, open->chosen[open->chosen_count - 1]);
+}
+
 /* --- Bytes ------------------------------------------------------------------------------------ */
 
 void ballot_encode(struct buf *out, struct ballot b)
@@ -88,13 +103,25 @@ struct ballot ballot_decode(struct cur *c)
     return (struct ballot){us, cur_be64(c)};
 }
 
+enum { IS_INTENT = 0x80 };
+
+size_t proposal_bytes(const struct proposal *p)
+{
+    return BALLOT_BYTES * (1 + (size_t)p->chosen_count) + 1 +
+           (proposal_is_intent(p) ? 4 + p->parts.n : 0) + p->mutation.n;
+}
+
 void proposal_encode(struct buf *out, const struct proposal *p)
 {
-    buf_reserve(out, BALLOT_BYTES * (1 + (size_t)p->chosen_count) + 1 + p->mutation.n);
+    buf_reserve(out, proposal_bytes(p));
     ballot_encode(out, p->ballot);
-    buf_u8(out, (uint8_t)p->chosen_count);
+    buf_u8(out, (uint8_t)(p->chosen_count | (proposal_is_intent(p) ? IS_INTENT : 0)));
     for (uint32_t i = 0; i < p->chosen_count; i++)
         ballot_encode(out, p->chosen[i]);
+    if (proposal_is_intent(p)) {
+        buf_be32(out, (uint32_t)p->parts.n);
+        buf_put_bytes(out, p->parts);
+    }
     buf_put_bytes(out, p->mutation);
 }
 
@@ -102,11 +129,15 @@ err_t proposal_decode(struct bytes b, struct proposal *out)
 {
     struct cur c = cur_of(b);
     out->ballot = ballot_decode(&c);
-    out->chosen_count = cur_u8(&c);
+    uint8_t count = cur_u8(&c);
+    out->chosen_count = count & (IS_INTENT - 1);
     if (!cur_ok(&c) || out->ballot.us < 0 || out->chosen_count > CHOSEN_MAX)
         return ERR_CORRUPT;
     for (uint32_t i = 0; i < out->chosen_count; i++)
         out->chosen[i] = ballot_decode(&c);
+    out->parts = count & IS_INTENT ? cur_take(&c, cur_be32(&c)) : BYTES_NULL;
+    if ((count & IS_INTENT) && (out->parts.n == 0 || out->chosen_count == 0))
+        return ERR_CORRUPT;
     out->mutation = cur_take(&c, cur_left(&c));
     return cur_ok(&c) ? OK : ERR_CORRUPT;
 }

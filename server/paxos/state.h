@@ -56,7 +56,20 @@ struct proposal {
     uint32_t chosen_count;
     /* Empty: nothing is written, and older proposals are closed. */
     struct bytes mutation;
+    /* Of an intent: all partitions of its transaction (intent.h). Else empty. */
+    struct bytes parts;
 };
+/* True if p is one partition's share of a transaction. That a majority has accepted it does not
+ * decide it: see joint.h. */
+static inline bool proposal_is_intent(const struct proposal *p)
+{
+    return p->parts.n > 0;
+}
+/* Returns the id of an intent's transaction: the ballot under which that was first proposed. */
+static inline struct ballot intent_id(const struct proposal *p)
+{
+    return p->chosen[p->chosen_count - 1];
+}
 
 struct round_state {
     struct ballot promised;
@@ -87,12 +100,20 @@ bool proposal_has(const struct proposal *p, struct ballot b);
 bool proposal_may_forget(const struct proposal *p, struct ballot b);
 /* Adds an operation; the oldest one is forgotten if need be. */
 void proposal_add(struct proposal *p, struct ballot b);
+/* Returns a proposal that goes on from p and writes nothing. It has no ballot yet. */
+struct proposal proposal_behind(const struct proposal *p);
+/* True if somebody has to finish `open`, which was accepted above the decision `base`. Not so if it
+ * writes nothing, or if it is that decision once more: who did not hear that its proposal was
+ * decided proposes it again. */
+bool proposal_is_unfinished(const struct proposal *open, const struct proposal *base);
 
 /* Bytes: us be64, proposer be64. They sort as ballots do. */
 enum { BALLOT_BYTES = 16 };
 void ballot_encode(struct buf *out, struct ballot b);
 struct ballot ballot_decode(struct cur *c);
-/* Bytes: ballot, count u8, that many ballots, mutation to the end. Returns ERR_CORRUPT. */
+/* Bytes: ballot, count u8 (with 0x80 of an intent), that many ballots, [parts: length be32, bytes],
+ * mutation to the end. Decoding returns ERR_CORRUPT. */
+size_t proposal_bytes(const struct proposal *p);
 void proposal_encode(struct buf *out, const struct proposal *p);
 err_t proposal_decode(struct bytes b, struct proposal *out) MUST_USE;
 

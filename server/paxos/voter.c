@@ -6,7 +6,10 @@
  * once more before it promises anything, unless it is so old that repair must have brought it.
  *
  * An ACCEPT needs only the ballots of the state, which are recalled from the PREPARE before it; and
- * a COMMIT needs nothing, as storage keeps the newer of two decisions by itself. */
+ * a COMMIT needs nothing, as storage keeps the newer of two decisions by itself.
+ *
+ * The witness of an intent is in one mutation with the state that has it as committed: so no
+ * failure of power leaves a replica that has gone on and does not know of the transaction. */
 #include "server/paxos/voter.h"
 
 #include "cql/base/hash.h"
@@ -21,7 +24,6 @@
 #include <stdlib.h>
 
 enum {
-    READ_BYTES_MAX = 64 * 1024 * 1024,
     /* More is not kept for the next question. */
     KEEP_BYTES = 64 * 1024,
 };
@@ -31,15 +33,18 @@ struct voter {
     uint64_t seed; /* of the hashes of partitions */
     struct recall recall;
     struct ceiling ceiling;
+    struct claims claims;
+    struct leftovers *leftovers;
     struct arena arena; /* of the question at hand */
     struct buf rows, bytes;
 };
 
-struct voter *voter_new(struct shard *s)
+struct voter *voter_new(struct shard *s, struct leftovers *l)
 {
     struct voter *v = calloc(1, sizeof *v);
     ensure(v != NULL);
     v->shard = s;
+    v->leftovers = l;
     ceiling_begin(&v->ceiling, s);
     v->seed = prng_u64(&s->host.random);
     arena_init(&v->arena, 0);
@@ -54,6 +59,7 @@ void voter_free(struct voter *v)
     buf_free(&v->rows);
     buf_free(&v->bytes);
     recall_free(&v->recall);
+    claims_free(&v->claims);
     free(v);
 }
 
@@ -70,10 +76,12 @@ static void end_question(struct voter *v)
 struct vote {
     struct voter *voter;
     struct ask ask;
-    const struct table *table, *rounds;
+    const struct table *table; /* NULL: it was dropped, and a transaction is being finished */
+    const struct table *rounds;
     uint64_t partition; /* its hash */
     struct bytes ck;    /* of its row among the rounds */
     struct round_state state;
+    const struct proposal *witnessed; /* NULL, or the intent whose witness goes with the state */
     uint64_t seq; /* what is read and written is synced up to here before it is answered */
 };
 
@@ -85,10 +93,11 @@ static void note_seq(struct vote *x, uint64_t seq)
         x->seq = seq;
 }
 
-static err_t read_rows(struct vote *x, const struct read_command *c, struct buf *out)
+static err_t read_rows(struct vote *x, const struct read_command *c, size_t bytes_max,
+                       struct buf *out)
 {
     struct read_budget budget = {
-        .rows_max = UINT32_MAX, .bytes_max = READ_BYTES_MAX, .scanned_max = UINT32_MAX};
+        .rows_max = UINT32_MAX, .bytes_max = bytes_max, .scanned_max = UINT32_MAX};
     struct read_position position = {0};
     bool more;
     uint64_t seq = 0;
@@ -99,45 +108,44 @@ static err_t read_rows(struct vote *x, const struct read_command *c, struct buf 
     return more ? ERR_READ_FAILURE : OK;
 }
 
-static err_t take_cell(void *ctx, const struct cell *cell)
-{
-    struct vote *x = ctx;
-    const struct column *c = table_column_by_id(x->rounds, cell->column_id);
-    struct bytes value = arena_dup(&x->voter->arena, cell->value);
-    if (c == NULL || !cell_is_live(cell, 0))
-        return OK;
-    if (bytes_equal_str(c->name, "accepted"))
-        return proposal_decode(value, &x->state.accepted);
-    if (bytes_equal_str(c->name, "committed"))
-        return proposal_decode(value, &x->state.committed);
-    struct cur cur = cur_of(value);
-    x->state.promised = ballot_decode(&cur);
-    return cur_ok(&cur) ? OK : ERR_CORRUPT;
-}
-
 /* Says which state it is. */
 static void find_state(struct vote *x)
 {
-    struct buf ck = buf_in(&x->voter->arena);
-    const struct column *c = table_ck(x->rounds, 0);
-    type_key_encode(c->type, bytes_of(x->ask.table_id.b, sizeof x->ask.table_id.b), c->desc, &ck);
-    x->ck = buf_bytes(&ck);
+    x->ck = cells_state_ck(x->rounds, &x->ask.table_id, &x->voter->arena);
     x->partition = hash_bytes(x->ask.key, x->voter->seed ^ load_be64(x->ask.table_id.b));
+}
+
+/* Reads a row of the table of rounds into the voter's bytes. */
+static err_t read_row(struct vote *x, struct bytes ck)
+{
+    struct read_command command = cells_command(x->rounds, &x->ask.key, ck, &x->voter->arena);
+    return read_rows(x, &command, ASK_ROWS_BYTES_MAX, &x->voter->bytes);
+}
+
+static err_t take_state(void *ctx, struct bytes key, struct bytes ck, const struct row *r)
+{
+    (void)key, (void)ck;
+    struct vote *x = ctx;
+    return cells_get_state(x->rounds, r, &x->state);
 }
 
 static err_t read_state(struct vote *x)
 {
-    struct buf behind = buf_in(&x->voter->arena);
-    buf_put_bytes(&behind, x->ck);
-    buf_u8(&behind, 0xFF);
-    struct slice slice = {x->ck, buf_bytes(&behind)};
-    struct read_command command = {.table = x->rounds,
-                                   .keys = &x->ask.key,
-                                   .keys_count = 1,
-                                   .slices = &slice,
-                                   .slices_count = 1};
-    TRY(read_rows(x, &command, &x->voter->bytes));
-    return cells_read(buf_bytes(&x->voter->bytes), take_cell, x);
+    TRY(read_row(x, x->ck));
+    return cells_read_rows(arena_dup(&x->voter->arena, buf_bytes(&x->voter->bytes)), take_state, x);
+}
+
+static err_t take_witness(void *ctx, struct bytes key, struct bytes ck, const struct row *r)
+{
+    (void)key, (void)ck, (void)r;
+    *(bool *)ctx = true;
+    return OK;
+}
+
+static err_t read_witness(struct vote *x, bool *is_there)
+{
+    TRY(read_row(x, cells_witness_ck(x->rounds, x->ask.about, &x->voter->arena)));
+    return cells_read_rows(buf_bytes(&x->voter->bytes), take_witness, is_there);
 }
 
 static struct cell cell_of(const struct table *t, const char *name, int64_t us, struct bytes value)
@@ -161,7 +169,31 @@ static struct bytes bytes_of_proposal(const struct proposal *p, struct arena *a)
     return buf_bytes(&b);
 }
 
-/* Writes the members of the state that are others than before. */
+/* Appends the row of a witness, or what deletes it if there is no intent. Both have the time of the
+ * id, so the deletion wins whichever comes first. */
+static void put_witness(struct vote *x, struct ballot id, const struct proposal *intent,
+                        struct buf *out)
+{
+    struct arena *a = &x->voter->arena;
+    struct deletion deletion = {id.us, x->voter->shard->host.now.wall.us / 1000000};
+    struct buf body = buf_in(a);
+    struct row_builder b;
+    row_begin(&b, &body, id.us, LIVENESS_NONE, intent ? DELETION_NONE : deletion);
+    if (intent) {
+        struct proposal p = {
+            .ballot = id, .chosen = {id}, .chosen_count = 1, .parts = intent->parts};
+        struct cell cell = cell_of(x->rounds, "committed", id.us, bytes_of_proposal(&p, a));
+        row_put_cell(&b, &cell);
+    }
+    op_put_row(out, cells_witness_ck(x->rounds, id, a), buf_bytes(&body));
+}
+
+static struct leftover leftover_of(const struct vote *x, struct ballot id)
+{
+    return (struct leftover){x->rounds->id, x->ask.key, x->ck, id};
+}
+
+/* Writes the members of the state that are others than before, and the witness. */
 static err_t write_state(struct vote *x, const struct round_state *before)
 {
     struct arena *a = &x->voter->arena;
@@ -181,7 +213,7 @@ static err_t write_state(struct vote *x, const struct round_state *before)
     if (ballot_compare(s->committed.ballot, before->committed.ballot) != 0)
         cells[count++] = cell_of(x->rounds, "committed", s->committed.ballot.us,
                                  bytes_of_proposal(&s->committed, a));
-    if (count == 0)
+    if (count == 0 && x->witnessed == NULL)
         return OK;
     qsort(cells, count, sizeof *cells, compare_cells);
     row_begin(&b, &body, base, LIVENESS_NONE, DELETION_NONE);
@@ -189,10 +221,17 @@ static err_t write_state(struct vote *x, const struct round_state *before)
         row_put_cell(&b, &cells[i]);
     out->n = 0;
     mutation_begin(out, x->rounds, x->voter->shard->host.now.wall, x->ask.key);
-    op_put_row(out, x->ck, buf_bytes(&body));
+    if (x->witnessed)
+        put_witness(x, intent_id(x->witnessed), x->witnessed, out);
+    if (count)
+        op_put_row(out, x->ck, buf_bytes(&body));
     /* It may hold two mutations, each of which was small enough. */
     TRY(store_write_again(x->voter->shard->store, buf_bytes(out), true, &seq));
     note_seq(x, seq);
+    if (x->witnessed)
+        leftovers_note(x->voter->leftovers, leftover_of(x, intent_id(x->witnessed)),
+                       (struct ballot){0}, x->witnessed->ballot);
+    x->witnessed = NULL;
     return OK;
 }
 
@@ -251,7 +290,7 @@ static err_t write_decision(struct vote *x, const struct proposal *p)
         err = store_write(x->voter->shard->store, p->mutation, true, &seq);
     if (err != OK && err != ERR_NOT_FOUND)
         return err;
-    if (seq)
+    if (seq && x->table)
         shard_count_write(x->voter->shard, x->table, seq);
     note_seq(x, seq);
     recall_note_written(&x->voter->recall, x->partition, p->ballot);
@@ -264,7 +303,7 @@ static err_t write_decision(struct vote *x, const struct proposal *p)
 static bool is_too_old(const struct vote *x, const struct proposal *p)
 {
     struct mutation m;
-    if (p->mutation.n == 0 || mutation_decode(p->mutation, &m) != OK)
+    if (x->table == NULL || p->mutation.n == 0 || mutation_decode(p->mutation, &m) != OK)
         return true;
     int64_t age_us = x->voter->shard->host.now.wall.us - m.created.us;
     return age_us > table_grace_us(x->table) && age_us > (int64_t)ROUNDS_AGAIN_S * 1000000;
@@ -281,6 +320,26 @@ static err_t write_committed(struct vote *x)
     return OK;
 }
 
+static void witness(struct vote *x, const struct proposal *decision)
+{
+    if (proposal_is_intent(decision))
+        x->witnessed = decision;
+}
+
+/* Reads the state, and sees to it that what it has as decided is written. Repair may have brought
+ * that without its witness, too, which is written again while a deletion would still cover it. */
+static err_t read_and_complete(struct vote *x)
+{
+    const struct proposal *p = &x->state.committed;
+    TRY(read_state(x));
+    if (proposal_is_intent(p) && !recall_was_written(&x->voter->recall, x->partition, p->ballot) &&
+        p->ballot.us > x->voter->shard->host.now.wall.us - (int64_t)ROUNDS_AGAIN_S * 1000000) {
+        witness(x, p);
+        TRY(write_state(x, &x->state));
+    }
+    return write_committed(x);
+}
+
 /* --- Questions -------------------------------------------------------------------------------- */
 
 static void tell(const struct vote *x, struct round_reply *r)
@@ -292,27 +351,34 @@ static void tell(const struct vote *x, struct round_reply *r)
         r->accepted = *open;
 }
 
+static err_t promise(struct vote *x, struct round_reply *r)
+{
+    struct voter *v = x->voter;
+    int64_t ahead = x->ask.ballot.us - BALLOT_AHEAD_US_MAX;
+    if (ahead > v->shard->host.now.wall.us && ahead > round_state_bound(&x->state).us)
+        return ERR_INVALID;
+    r->is_claimed = !claims_admit(&v->claims, x->partition, &x->ask.claim, v->shard->host.now.mono);
+    r->refused = r->is_claimed || !round_state_promise(&x->state, x->ask.ballot);
+    return ballot_is_none(x->ask.about) ? OK : read_witness(x, &r->is_witnessed);
+}
+
 static err_t look_at_vote(struct vote *x, struct round_reply *r)
 {
     struct read_command command;
     tell(x, r);
-    if (x->ask.what == ROUND_LOOK) {
+    if (x->ask.what == ROUND_LOOK)
         refuse_older(x);
+    else
+        TRY(promise(x, r));
+    if (r->refused || x->ask.command.n == 0)
         return OK;
-    }
-    int64_t ahead = x->ask.ballot.us - BALLOT_AHEAD_US_MAX;
-    if (ahead > x->voter->shard->host.now.wall.us && ahead > round_state_bound(&x->state).us)
-        return ERR_INVALID;
-    r->refused = !round_state_promise(&x->state, x->ask.ballot);
-    if (r->refused || x->ask.command_bytes.n == 0)
-        return OK;
-    TRY(read_command_decode(x->ask.command_bytes, x->voter->shard->host.schema, &x->voter->arena,
+    TRY(read_command_decode(x->ask.command, x->voter->shard->host.schema, &x->voter->arena,
                             &command));
     if (command.table != x->table || command.keys_count != 1 ||
         !bytes_equal(command.keys[0], x->ask.key))
         return ERR_CORRUPT;
     shard_count_read(x->voter->shard, x->table);
-    return read_rows(x, &command, &x->voter->rows);
+    return read_rows(x, &command, x->ask.rows_bytes_max, &x->voter->rows);
 }
 
 static err_t accept(struct vote *x, struct round_reply *r)
@@ -321,6 +387,7 @@ static err_t accept(struct vote *x, struct round_reply *r)
     r->refused = !round_state_accept(&x->state, &x->ask.proposal, &x->ask.base);
     if (r->refused || ballot_compare(x->state.committed.ballot, committed) == 0)
         return OK;
+    witness(x, &x->ask.base);
     return write_committed(x);
 }
 
@@ -331,8 +398,7 @@ static err_t answer_accept(struct vote *x, struct round_reply *r)
         x->state = recalled_state(known);
         x->state.refused = ceiling_refused(&x->voter->ceiling);
     } else {
-        TRY(read_state(x));
-        TRY(write_committed(x));
+        TRY(read_and_complete(x));
         TRY(recall_promises(x));
     }
     const struct round_state before = x->state;
@@ -343,6 +409,9 @@ static err_t answer_accept(struct vote *x, struct round_reply *r)
     TRY(write_state(x, &before));
     if (known)
         recalled_take(known, &x->state);
+    if (proposal_is_intent(&x->ask.proposal))
+        leftovers_note(x->voter->leftovers, leftover_of(x, intent_id(&x->ask.proposal)),
+                       x->ask.proposal.ballot, (struct ballot){0});
     return OK;
 }
 
@@ -351,6 +420,7 @@ static err_t answer_commit(struct vote *x, struct round_reply *r)
     const struct round_state none = {0};
     struct recalled *known = recall_find(&x->voter->recall, x->partition);
     TRY(write_decision(x, &x->ask.proposal));
+    witness(x, &x->ask.proposal);
     x->state.committed = x->ask.proposal;
     r->bound = x->state.committed.ballot;
     TRY(write_state(x, &none));
@@ -359,16 +429,34 @@ static err_t answer_commit(struct vote *x, struct round_reply *r)
     return OK;
 }
 
+/* Nobody waits until that is synced: a witness that comes back is found by the leftovers. */
+static err_t answer_forget(struct vote *x)
+{
+    struct buf *out = &x->voter->bytes;
+    uint64_t seq;
+    if (ballot_is_none(x->ask.about))
+        return OK;
+    out->n = 0;
+    mutation_begin(out, x->rounds, x->voter->shard->host.now.wall, x->ask.key);
+    put_witness(x, x->ask.about, NULL, out);
+    TRY(store_write(x->voter->shard->store, buf_bytes(out), true, &seq));
+    leftovers_forget(x->voter->leftovers, leftover_of(x, x->ask.about));
+    return OK;
+}
+
 static err_t answer(struct vote *x, struct round_reply *r)
 {
     x->voter->rows.n = 0;
     find_state(x);
+    if (x->ask.what != ROUND_PREPARE)
+        claims_release(&x->voter->claims, x->partition, &x->ask.claim);
+    if (x->ask.what == ROUND_FORGET)
+        return answer_forget(x);
     if (x->ask.what == ROUND_ACCEPT)
         return answer_accept(x, r);
     if (x->ask.what == ROUND_COMMIT)
         return answer_commit(x, r);
-    TRY(read_state(x));
-    TRY(write_committed(x));
+    TRY(read_and_complete(x));
     TRY(recall_promises(x));
     const struct round_state before = x->state;
     TRY(look_at_vote(x, r));
@@ -392,16 +480,18 @@ static err_t close_open(struct vote *x, struct ballot stored)
 {
     const struct round_state before = x->state;
     const struct proposal *open = round_state_open(&x->state);
+    if ((open && proposal_is_intent(open)) ||
+        claims_have(&x->voter->claims, x->partition, x->voter->shard->host.now.mono))
+        return ERR_BUSY;
     if (open == NULL && ballot_compare(before.promised, before.committed.ballot) <= 0)
         return OK;
     if (open == NULL && ballot_compare(stored, before.committed.ballot) <= 0)
         return close_promise(x);
-    struct proposal closing = open ? *open : before.committed;
+    struct proposal closing = proposal_behind(open ? open : &before.committed);
     if (open)
         TRY(write_decision(x, open));
     closing.ballot =
         (struct ballot){round_state_bound(&before).us + 1, prng_u64(&x->voter->shard->host.random)};
-    closing.mutation = BYTES_NULL;
     round_state_commit(&x->state, &closing);
     TRY(write_state(x, &before));
     struct recalled *known = recall_find(&x->voter->recall, x->partition);
@@ -418,9 +508,7 @@ err_t voter_close(struct voter *v, const struct table *t, struct token token, st
                      .table = t,
                      .rounds = rounds_of(v->shard->host.schema, t->keyspace)};
     find_state(&x);
-    err_t err = read_state(&x);
-    if (err == OK)
-        err = write_committed(&x);
+    err_t err = read_and_complete(&x);
     const struct ballot stored = x.state.promised;
     if (err == OK)
         err = recall_promises(&x);
@@ -439,19 +527,20 @@ static err_t find_tables(struct vote *x, const struct message *m)
     const struct session_host *h = &x->voter->shard->host;
     struct replicas all;
     x->table = schema_table_by_id(h->schema, &x->ask.table_id);
-    if (x->table == NULL || x->table->incarnation != x->ask.incarnation)
+    if (x->ask.is_joint)
+        x->rounds = schema_table_by_id(h->schema, &x->ask.rounds_id);
+    else if (x->table && x->table->incarnation == x->ask.incarnation)
+        x->rounds = rounds_of(h->schema, x->table->keyspace);
+    if (x->rounds == NULL || !table_is_rounds(x->rounds))
         return ERR_NOT_FOUND;
-    x->rounds = rounds_of(h->schema, x->table->keyspace);
-    if (x->rounds == NULL)
-        return ERR_NOT_FOUND;
-    replicas_of(&h->coord, x->table->ks, x->ask.token, &all);
-    for (uint16_t i = 0; i < all.count; i++)
-        if (all.nodes[i] == all.view->self)
-            return view_refuses(h->coord.view, m->epoch, &x->ask.table_id) ? ERR_STALE_EPOCH : OK;
-    return ERR_STALE_EPOCH;
+    replicas_of(&h->coord, x->rounds->ks, x->ask.token, &all);
+    if (!replicas_have(&all, all.view->self) ||
+        view_refuses(h->coord.view, m->epoch, &x->rounds->id))
+        return ERR_STALE_EPOCH;
+    return OK;
 }
 
-void voter_serve(struct voter *v, struct message *m)
+bool voter_serve(struct voter *v, struct message *m)
 {
     struct message_bytes *b = container_of(m, struct message_bytes, head);
     struct vote x = {.voter = v};
@@ -461,12 +550,15 @@ void voter_serve(struct voter *v, struct message *m)
         err = find_tables(&x, m);
     if (err == OK)
         err = answer(&x, &r);
+    bool waits =
+        err == ERR_OVERLOADED && x.ask.is_joint && m->deadline.us > v->shard->host.now.mono.us;
     if (err == OK) {
         b->reply.n = 0;
         ask_put_reply(&b->reply, &r, buf_bytes(&v->rows));
         shard_answer_synced(v->shard, m, x.seq);
-    } else {
+    } else if (!waits) {
         message_reply(&v->shard->out, m, err);
     }
     end_question(v);
+    return !waits;
 }

@@ -4,16 +4,20 @@
 #ifndef SERVER_PAXOS_VOTER_H
 #define SERVER_PAXOS_VOTER_H
 
+#include "server/paxos/leftovers.h"
 #include "server/shard/shard.h"
 
 struct voter;
-struct voter *voter_new(struct shard *s);
+/* It tells l of the intents and witnesses that it stores. */
+struct voter *voter_new(struct shard *s, struct leftovers *l);
 void voter_free(struct voter *v);
-/* Answers a VERB_PAXOS, a struct message_bytes: now, or when that is synced. */
-void voter_serve(struct voter *v, struct message *m);
+/* Answers a VERB_PAXOS, a struct message_bytes: now, or when that is synced. False if it is to be
+ * served again when a flush has made room: the questions of one transaction may fill a memtable. */
+bool voter_serve(struct voter *v, struct message *m) MUST_USE;
 /* Ends what was begun in rounds on a partition that has no other replica any more: a proposal that
  * was accepted is written, and none that somebody still has in mind will be. What may be spoken of
- * from then on is synced up to *seq. ERR_OVERLOADED: there is no room until a flush has gone on. */
+ * from then on is synced up to *seq. ERR_OVERLOADED: there is no room until a flush has gone on.
+ * ERR_BUSY: a transaction has an intent there, or somebody a claim: only a round gets past them. */
 err_t voter_close(struct voter *v, const struct table *t, struct token token, struct bytes key,
                   uint64_t *seq) MUST_USE;
 

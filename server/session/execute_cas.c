@@ -242,9 +242,6 @@ static err_t begin(struct request *r, const struct modify_part *parts, size_t co
     size_t partitions = transaction_partitions(c->run, &p);
     for (size_t i = 0; i < partitions; i++)
         TRY(check_partition(r, &p[i]));
-    if (partitions > 1)
-        return fail_set(&r->fail, ERR_INVALID,
-                        "Transactions of several partitions are not built yet");
     return OK;
 }
 

@@ -1,5 +1,6 @@
-"""Registers, lists and counters while nodes are killed, frozen and cut off, join, leave and are
-replaced. The clients are Go's (go/judge), and Porcupine judges what they were told.
+"""Registers, lists, counters and transactions while nodes are killed, frozen and cut off, join,
+leave and are replaced. The clients are Go's (go/judge), and Porcupine judges what they were
+told.
 
 JUDGE_SECONDS says for how long, JUDGE_CLIENTS how many there are, JUDGE_SEED in which order nodes
 are disturbed."""
@@ -22,6 +23,16 @@ from test_nodetool import nodetool
 SECONDS = int(os.environ.get("JUDGE_SECONDS", "60"))
 CLIENTS = os.environ.get("JUDGE_CLIENTS", "64")
 LEAST, MOST = 3, 5  # nodes
+LIST = "(k int PRIMARY KEY, n int, l list<int>)"
+TABLES = (
+    "register (k int PRIMARY KEY, v int)",
+    "counter (k int PRIMARY KEY, n counter)",
+    f"list {LIST}",
+)
+TRANSACTIONAL = (
+    f"even {LIST} WITH transactional_mode = 'full'",
+    f"odd {LIST} WITH transactional_mode = 'mixed_reads'",
+)
 pytestmark = pytest.mark.skipif(not shutil.which("go"), reason="there is no go command")
 
 
@@ -158,8 +169,8 @@ class Disturber:
         return also and also.__name__
 
 
-def judge(make_machines, directory, seconds, clients, members_change):
-    """Fails unless all was well."""
+def judge(make_machines, directory, seconds, clients, members_change, *flags):
+    """Returns the judge's last line."""
     program = directory / "judge"
     subprocess.run(
         ["go", "build", "-o", program, "./judge"], cwd=helenus.HERE / "go", check=True
@@ -182,15 +193,11 @@ def judge(make_machines, directory, seconds, clients, members_change):
         "CREATE KEYSPACE judged WITH replication = "
         "{'class': 'NetworkTopologyStrategy', 'dc1': 3}"
     )
-    for table in (
-        "register (k int PRIMARY KEY, v int)",
-        "counter (k int PRIMARY KEY, n counter)",
-        "list (k int PRIMARY KEY, n int, l list<int>)",
-    ):
+    for table in TRANSACTIONAL if flags else TABLES:
         session.execute(f"CREATE TABLE judged.{table}")
     until = time.monotonic() + seconds
     clients = subprocess.Popen(
-        [program, "9042", str(seconds), clients, *m.addresses],
+        [program, *flags, "9042", str(seconds), clients, *m.addresses],
         cwd=directory,
         stdout=subprocess.PIPE,
         text=True,
@@ -206,15 +213,28 @@ def judge(make_machines, directory, seconds, clients, members_change):
     finally:
         clients.kill()
     print(said, ", ".join(f"{n} times {f.__name__}" for f, n in disturber.done.items()))
-    assert clients.returncode == 0 and said.endswith("ok\n"), said
+    assert (clients.returncode == 0) == said.endswith("ok\n"), said
+    return said.splitlines()[-1]
 
 
 @pytest.mark.slow
 def test_one_order_fits_all_answers(make_machines, tmp_path):
-    judge(make_machines, tmp_path, 6, "24", members_change=False)
+    assert judge(make_machines, tmp_path, 6, "24", members_change=False) == "ok"
 
 
 @pytest.mark.long
 @pytest.mark.timeout(SECONDS * 2 + 900)
 def test_one_order_while_members_change(make_machines, tmp_path):
-    judge(make_machines, tmp_path, SECONDS, CLIENTS, members_change=True)
+    assert judge(make_machines, tmp_path, SECONDS, CLIENTS, members_change=True) == "ok"
+
+
+@pytest.mark.long
+@pytest.mark.timeout(SECONDS * 3 + 900)
+def test_one_order_fits_all_transactions(make_machines, tmp_path):
+    assert judge(make_machines, tmp_path, SECONDS, CLIENTS, True, "-transactions") == "ok"
+
+
+@pytest.mark.long
+def test_torn_transactions_are_found(make_machines, tmp_path):
+    said = judge(make_machines, tmp_path, 10, "16", False, "-transactions", "-torn")
+    assert said.endswith("groups are wrong")

@@ -9,6 +9,7 @@ set(wraps compression_of store_tree_mutations coord_write_reply commitlog_sync s
     replicas_have view_new schema_ask_replication
     link_clock_moment gate_judge shard_message window_answered latency_score_us latency_is_silent
     round_state_promise proposal_has common_time_judge
+    joint_answer joint_attempt round_answer ask_put proposer_finish
     kv_write_begin kv_slot_empty kv_copy_note store_copy_end reserve_lend reserve_is_enough
     needs_check access_drop_role access_add_role change_outcome)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
@@ -36,6 +37,7 @@ endfunction()
 simulate(sim --seeds ${seeds})
 simulate(sim_indexes --indexes --seeds 12)
 simulate(sim_sloppy --sloppy --seeds 24)
+simulate(sim_transactions --transactions --seeds 6)
 simulate(sim_space --space --seeds 4)
 simulate(sim_changes --changes --seeds 20)
 simulate(sim_pressure --pressure --seeds 6)

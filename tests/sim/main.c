@@ -227,7 +227,8 @@ static void say_failure(const struct options *o, uint64_t seed, int status)
     if (WIFSIGNALED(status))
         printf("seed %llu failed: signal %d%s\n", (unsigned long long)seed, WTERMSIG(status),
                WTERMSIG(status) == SIGPROF ? " (it took too long)" : "");
-    printf("    repeat with: helenus-sim%s --seed %llu --trace%s%s%s\n",
+    printf("    repeat with: helenus-sim%s%s --seed %llu --trace%s%s%s\n",
+           sim_transactions ? " --transactions" : "",
            o->plant       ? ""
            : sim_changes  ? " --changes"
            : sim_sloppy   ? " --sloppy"
@@ -278,7 +279,7 @@ static int usage(void)
 {
     fprintf(stderr, "usage: helenus-sim --seed N [--seeds COUNT] [--jobs N] [--trace] [--plant BUG "
                     "[--harmless]] [--indexes | --sloppy | --changes | --access | --pressure |\n"
-                    "                   --space]\n"
+                    "                   --space] [--transactions]\n"
                     "bugs that can be planted:");
     for (uint32_t i = 0; plant_name(i); i++)
         fprintf(stderr, " %s", plant_name(i));
@@ -290,19 +291,14 @@ int main(int argc, char **argv)
 {
     /* LMDB clears 2 MB for each environment, of which it uses a little: fresh pages are clear. */
     mallopt(M_MMAP_THRESHOLD, 1 << 20);
-    static const struct option longs[] = {{"seed", required_argument, NULL, 's'},
-                                          {"seeds", required_argument, NULL, 'n'},
-                                          {"jobs", required_argument, NULL, 'j'},
-                                          {"trace", no_argument, NULL, 't'},
-                                          {"plant", required_argument, NULL, 'p'},
-                                          {"harmless", no_argument, NULL, 'h'},
-                                          {"indexes", no_argument, NULL, 'i'},
-                                          {"changes", no_argument, NULL, 'c'},
-                                          {"sloppy", no_argument, NULL, 'q'},
-                                          {"access", no_argument, NULL, 'a'},
-                                          {"pressure", no_argument, NULL, 'r'},
-                                          {"space", no_argument, NULL, 'D'},
-                                          {0}};
+    static const struct option longs[] = {
+        {"seed", required_argument, NULL, 's'},   {"seeds", required_argument, NULL, 'n'},
+        {"jobs", required_argument, NULL, 'j'},   {"trace", no_argument, NULL, 't'},
+        {"plant", required_argument, NULL, 'p'},  {"harmless", no_argument, NULL, 'h'},
+        {"indexes", no_argument, NULL, 'i'},      {"changes", no_argument, NULL, 'c'},
+        {"sloppy", no_argument, NULL, 'q'},       {"access", no_argument, NULL, 'a'},
+        {"pressure", no_argument, NULL, 'r'},     {"space", no_argument, NULL, 'D'},
+        {"transactions", no_argument, NULL, 'T'}, {0}};
     struct options o = {.seed = 1, .seeds = 1, .jobs = 1};
     for (int c; (c = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
         switch (c) {
@@ -315,6 +311,7 @@ int main(int argc, char **argv)
         case 'i': sim_searches = true; break;
         case 'c': sim_changes = true; break;
         case 'D': sim_space = true; break;
+        case 'T': sim_transactions = true; break;
         case 'q': sim_sloppy = true; break;
         case 'a': sim_access = true; break;
         case 'r': sim_pressure = true; break;

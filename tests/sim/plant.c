@@ -243,6 +243,7 @@ bool plant_set(const char *name, bool harmless)
                           i == PLANT_OLD_VOTES_DROPPED;
             sim_access = i >= PLANT_PERMITTED_FOR_GOOD && i <= PLANT_NO_MAJORITY;
             sim_pressure = i >= PLANT_LIMIT_FROM_PARSING && i <= PLANT_SILENCE_UNSEEN;
+            sim_transactions |= i >= PLANT_INTENT_OVERTAKEN && i <= PLANT_LEFTOVERS_STAY;
             sim_space |= i >= PLANT_ROWS_BEFORE_DROPS && i <= PLANT_COPY_FALLS_BEHIND;
             sim_changes = i >= PLANT_LACKING_PRESENT && i <= PLANT_DROPPED_EARLY;
             return true;

@@ -417,6 +417,9 @@ extern bool sim_pressure;
 void pressure_options(struct sim *s);
 /* True: most operations are of workload_space, and nothing else goes wrong; a mix of its own. */
 extern bool sim_space;
+/* True: all operations are of workload_transactions; a mix of its own, also with sim_changes. */
+extern bool sim_transactions;
+extern const struct sim_workload workload_transactions;
 extern const struct sim_workload workload_space;
 const struct sim_workload *sim_workload_at(uint32_t i); /* NULL behind the last */
 
@@ -467,6 +470,7 @@ enum {
     MODEL_ACCESS,
     MODEL_PRESSURE,
     MODEL_SPACE,
+    MODEL_TRANSACTIONS,
     MODELS_COUNT,
 };
 

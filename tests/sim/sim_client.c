@@ -17,7 +17,7 @@ static const struct sim_workload *const workloads[] = {
     &workload_registers, &workload_rows, &workload_collections, &workload_ddl,
     &workload_siblings,  &workload_once, &workload_counters,    &workload_cas};
 
-bool sim_searches, sim_sloppy, sim_access, sim_pressure, sim_space;
+bool sim_searches, sim_sloppy, sim_access, sim_pressure, sim_space, sim_transactions;
 
 const struct sim_workload *sim_workload_at(uint32_t i)
 {
@@ -26,6 +26,8 @@ const struct sim_workload *sim_workload_at(uint32_t i)
         return i == 0 ? &workload_access : NULL;
     if (sim_pressure)
         return i == 0 ? &workload_pressure : NULL;
+    if (sim_transactions && i == COUNT)
+        return &workload_transactions;
     return i < COUNT                    ? workloads[i]
            : i == COUNT && sim_space    ? &workload_space
            : i == COUNT && sim_searches ? &workload_indexes
@@ -150,6 +152,8 @@ static bool next_run(struct sim_client *c)
         op->workload = &workload_indexes;
     if (sim_sloppy)
         op->workload = sim_chance(&s->work, 50) ? &workload_sloppy : &workload_registers;
+    if (sim_transactions)
+        op->workload = &workload_transactions;
     if (sim_access)
         op->workload = &workload_access;
     if (sim_pressure)
@@ -251,6 +255,10 @@ static bool is_far(const struct sim_client *c, const struct sim_answer *a)
     bool change = o->late_nodes || o->going || c->sim->counts.gone || c->sim->counts.placed;
     int64_t trips = change ? 30 : 24;
     bool is_distant = o->dcs_count > 1 && trips * o->dc_latency_us > CAS_TIMEOUT_US;
+    /* Transactions that want the same partitions through different queues take turns. */
+    if (c->op.workload == &workload_transactions)
+        return (a->code == 0x1100 || a->code == 0x1200 || a->code == 0x1700) &&
+               (o->move_us || (o->dcs_count > 1 && 3 * trips * o->dc_latency_us > CAS_TIMEOUT_US));
     if (c->op.workload != &workload_cas)
         return false;
     if (a->code == 0x1200)

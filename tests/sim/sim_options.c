@@ -236,8 +236,9 @@ static void draw_clocks(struct sim *s)
     prng_init(&r, s->seed ^ 0xc10c);
     bool is_wanted =
         plant_is_any() ? plant_is_sought(PLANT_STALE_DELETES_HINT) : sim_chance(&r, 20);
-    if (!is_wanted || sim_changes || sim_sloppy || sim_access || sim_has_cas(s) || o->counts ||
-        o->oracle || o->gc_grace_s || o->factor[0] + o->factor[1] + o->factor[2] < 2)
+    if (!is_wanted || sim_changes || sim_sloppy || sim_access || sim_has_cas(s) ||
+        sim_transactions || o->counts || o->oracle || o->gc_grace_s ||
+        o->factor[0] + o->factor[1] + o->factor[2] < 2)
         return;
     o->steps_clock = o->hints = true;
     spare_other_faults(o);
@@ -453,7 +454,7 @@ void sim_options_draw(struct sim *s)
     draw_auto_repair(o, &r);
     draw_joins(o, &r);
     draw_moves(o, &r);
-    o->counts = s->seed % 5 == 2 && !sim_changes;
+    o->counts = s->seed % 5 == 2 && !sim_changes && !sim_transactions;
     if (o->counts && sim_chance(&r, 15))
         sim_options_forget(o);
     draw_goings(o, &r);

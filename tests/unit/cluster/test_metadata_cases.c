@@ -903,6 +903,9 @@ static void test_a_feature_that_is_wanted(void **state)
         assert_int_equal(metadata_schema_features(s, noted[i].schema), FEATURE_CQL6);
         schema_unref(noted[i].schema);
     }
+    /* They would take the intent of a transaction for a decision. */
+    state_of(0)->schema->marks |= SCHEMA_HAS_TRANSACTIONS;
+    assert_int_equal(metadata_schema_features(NULL, s), FEATURE_TRANSACTIONS);
     end();
 }
 

@@ -30,7 +30,7 @@ static bool can_read(struct world *w, const struct neighbour *n, const struct as
     if (n->rows_max == 0 || a->what != ROUND_PREPARE)
         return true;
     assert_int_equal(
-        read_command_decode(a->command_bytes, w->machines.control.view->schema, &w->arena, &c), OK);
+        read_command_decode(a->command, w->machines.control.view->schema, &w->arena, &c), OK);
     return c.slices_count <= n->rows_max;
 }
 

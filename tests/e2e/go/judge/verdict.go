@@ -140,9 +140,9 @@ func prepared(history []porcupine.Operation) []porcupine.Operation {
 }
 
 // A picture of a key's history, in which one sees where it goes wrong.
-func show(at place, history []porcupine.Operation) {
+func show(model porcupine.Model, name string, history []porcupine.Operation) {
 	_, info := porcupine.CheckOperationsVerbose(model, history, timeOfKey)
-	file, err := os.Create(fmt.Sprintf("judged-%d-%d.html", at.table, at.key))
+	file, err := os.Create("judged-" + name + ".html")
 	if err == nil && porcupine.Visualize(model, info, file) == nil {
 		fmt.Println("see", file.Name())
 	}
@@ -174,7 +174,7 @@ func judge(history []porcupine.Operation) {
 				lock.Lock()
 				if wrong++; wrong <= 5 {
 					fmt.Printf("%v: no order fits all answers: %v\n", at, verdict)
-					show(at, histories[at])
+					show(model, fmt.Sprintf("%d-%d", at.table, at.key), histories[at])
 				}
 				lock.Unlock()
 			}

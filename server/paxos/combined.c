@@ -1,0 +1,101 @@
+/* See combined.h. */
+#include "server/paxos/combined.h"
+
+#include "cql/data/read_wire.h"
+#include "cql/plan/transaction.h"
+
+struct bytes combined_command(const struct read_command *const *commands, size_t count,
+                              struct arena *a)
+{
+    struct buf out = buf_in(a);
+    if (count == 0)
+        return BYTES_NULL;
+    struct read_command all = *commands[count - 1];
+    if (count > 1) {
+        size_t total = 0;
+        for (size_t i = 0; i < count; i++)
+            total += commands[i]->slices_count;
+        struct slice *slices = arena_array(a, struct slice, total + 1), *at = slices;
+        for (size_t i = 0; i < count; i++) {
+            for (size_t k = 0; k < commands[i]->slices_count; k++)
+                *at++ = commands[i]->slices[k];
+            all.want_static |= commands[i]->want_static;
+        }
+        all.slices = slices;
+        all.slices_count = transaction_join_slices(slices, total);
+    }
+    read_command_encode(&all, &out);
+    return buf_bytes(&out);
+}
+
+static err_t merge(const struct bytes *results, size_t count, struct bytes key, struct arena *a,
+                   struct bytes *out)
+{
+    const struct read_command of_key = {.keys = &key, .keys_count = 1};
+    struct buf merged = buf_in(a);
+    TRY(result_merge(results, count, &of_key, &merged));
+    *out = buf_bytes(&merged);
+    return OK;
+}
+
+err_t combined_merge(const struct bytes *told, uint32_t voters, struct bytes key, struct arena *a,
+                     struct bytes *rows)
+{
+    struct bytes results[32];
+    size_t count = 0;
+    for (; voters; voters &= voters - 1)
+        results[count++] = told[__builtin_ctz(voters)];
+    return merge(results, count, key, a, rows);
+}
+
+/* Adds what a mutation changes to rows. */
+static err_t add_to(struct combined *c, struct bytes *rows, struct bytes mutation)
+{
+    struct mutation m;
+    struct buf result = buf_in(c->arena);
+    TRY(mutation_decode(mutation, &m));
+    buf_reserve(&result, m.pk.n + m.ops.n + 16);
+    result_begin_partition(&result, m.pk);
+    buf_put_bytes(&result, m.ops);
+    op_put_end(&result);
+    return merge((struct bytes[]){*rows, buf_bytes(&result)}, 2, c->key, c->arena, rows);
+}
+
+err_t combined_add(struct combined *c, const struct table *t, struct bytes mutation, bool is_read)
+{
+    c->table = t;
+    if (is_read)
+        TRY(add_to(c, &c->rows, mutation));
+    if (c->bytes == 0) {
+        c->only = mutation;
+        c->written = bytes_str("");
+        c->bytes = mutation.n;
+        return OK;
+    }
+    if (c->only.n)
+        TRY(add_to(c, &c->written, c->only));
+    c->only = BYTES_NULL;
+    TRY(add_to(c, &c->written, mutation));
+    c->bytes = c->written.n;
+    return c->bytes ? OK : ERR_CORRUPT;
+}
+
+err_t combined_mutation(const struct combined *c, struct wall_us now, struct arena *a,
+                        struct bytes *out)
+{
+    struct result_iter it = result_iter(c->written);
+    struct bytes pk;
+    struct cur ops;
+    struct buf m = buf_in(a);
+    if (c->only.n || c->bytes == 0) {
+        *out = c->bytes ? arena_dup(a, c->only) : BYTES_NULL;
+        return OK;
+    }
+    if (!result_next(&it, &pk, &ops) || cur_left(&ops) == 0)
+        return ERR_CORRUPT;
+    buf_reserve(&m, c->written.n + 128);
+    mutation_begin(&m, c->table, now, pk);
+    buf_put(&m, ops.p, cur_left(&ops) - 1); /* but for OP_END */
+    *out = buf_bytes(&m);
+    return OK;
+}

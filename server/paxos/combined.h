@@ -1,0 +1,33 @@
+/* The rows of one partition, on which operations that go together are judged one after another,
+ * each on what those before it write; and the one mutation of all of them. Pure. */
+#ifndef SERVER_PAXOS_COMBINED_H
+#define SERVER_PAXOS_COMBINED_H
+
+#include "cql/data/read.h"
+
+/* Returns one encoded command that reads all that these do, which are of the same partition. It is
+ * empty if there are none. */
+struct bytes combined_command(const struct read_command *const *commands, size_t count,
+                              struct arena *a);
+/* Merges what these voters have told: told[i] is of voter i. ERR_CORRUPT. */
+err_t combined_merge(const struct bytes *told, uint32_t voters, struct bytes key, struct arena *a,
+                     struct bytes *rows) MUST_USE;
+
+/* The caller sets the first three, and zeroes the others. */
+struct combined {
+    struct arena *arena;
+    struct bytes key, rows;
+    /* What is written so far, and how large that is: the only mutation, or all as rows. */
+    const struct table *table;
+    struct bytes only, written;
+    size_t bytes;
+};
+/* Adds a mutation of that table, which may be NULL if another one follows. It must stay until
+ * combined_mutation(). is_read: the rows are to show it. ERR_CORRUPT. */
+err_t combined_add(struct combined *c, const struct table *t, struct bytes mutation,
+                   bool is_read) MUST_USE;
+/* Makes one mutation in `a` of all that were added; it is empty if none was. ERR_CORRUPT. */
+err_t combined_mutation(const struct combined *c, struct wall_us now, struct arena *a,
+                        struct bytes *out) MUST_USE;
+
+#endif

@@ -1,0 +1,308 @@
+/* See leftovers.h. A note says only where to look: it stays until the rows there show nothing of
+ * its transaction any more. */
+#include "server/paxos/leftovers.h"
+
+#include "cql/base/map.h"
+#include "cql/schema/rounds.h"
+#include "server/paxos/cells.h"
+
+#include <stdlib.h>
+
+enum {
+    NOTES_BYTES_MAX = 2 * 1024 * 1024,
+    LEFT_US = 2 * 1000 * 1000,
+    TURNS_US = 1000 * 1000,
+    /* A transaction that could not be finished is tried again after twice as long, up to this. */
+    AGAIN_US_MAX = 8 * 1000 * 1000,
+    /* Notes are looked at so often, and so many at a time; the walk takes a step. */
+    LOOK_US = 50 * 1000,
+    LOOKS_MAX = 64,
+    STEP_ROWS = 256,
+    STEP_BYTES = 1024 * 1024,
+};
+#define WALK_EVERY_US (INT64_C(3600) * 1000 * 1000)
+
+struct note {
+    struct mono_us due;
+    int64_t waits_us;
+    struct leftover what;
+    struct ballot accepted, committed; /* the highest */
+    struct bytes name;                 /* behind this struct: all of `what`, which points into it */
+};
+
+struct leftovers {
+    struct shard *shard;
+    struct proposer *proposer;
+    struct map notes;
+    size_t notes_bytes;
+    struct mono_us due;
+    struct buf name;
+    /* The walk: whether one is under way, and where; what asks for the next one. */
+    bool is_walking, has_missed;
+    struct uuid table_id; /* none: the first table */
+    struct read_position position;
+    struct buf position_bytes;
+    uint64_t walked_epoch;
+    struct mono_us walked;
+};
+
+struct leftovers *leftovers_new(struct shard *s, struct proposer *p)
+{
+    struct leftovers *l = calloc(1, sizeof *l);
+    ensure(l != NULL);
+    l->shard = s;
+    l->proposer = p;
+    l->due = MONO_NEVER;
+    return l;
+}
+
+void leftovers_free(struct leftovers *l)
+{
+    size_t i = 0;
+    for (struct map_slot *slot; (slot = map_next(&l->notes, &i));)
+        free(slot->value);
+    map_free(&l->notes);
+    buf_free(&l->name);
+    buf_free(&l->position_bytes);
+    free(l);
+}
+
+/* --- Notes ------------------------------------------------------------------------------------ */
+
+static struct bytes name_of(struct leftovers *l, const struct leftover *x)
+{
+    l->name.n = 0;
+    buf_put_bytes(&l->name, x->ck);
+    buf_put_bytes(&l->name, x->key);
+    buf_put(&l->name, x->rounds_id.b, sizeof x->rounds_id.b);
+    ballot_encode(&l->name, x->id);
+    return buf_bytes(&l->name);
+}
+
+/* Returns NULL if there is no room for a new one. */
+static struct note *note_of(struct leftovers *l, struct leftover x)
+{
+    struct bytes name = name_of(l, &x);
+    if (l->notes.seed == 0)
+        l->notes.seed = prng_u64(&l->shard->host.random) | 1;
+    struct note *n = map_get(&l->notes, name);
+    if (n || l->notes_bytes > NOTES_BYTES_MAX)
+        return n;
+    n = calloc(1, sizeof *n + name.n);
+    ensure(n != NULL);
+    n->name = bytes_of(memcpy(n + 1, name.p, name.n), name.n);
+    n->what = (struct leftover){x.rounds_id, bytes_of(n->name.p + x.ck.n, x.key.n),
+                                bytes_of(n->name.p, x.ck.n), x.id};
+    n->waits_us = LEFT_US + (int64_t)prng_below(&l->shard->host.random, TURNS_US);
+    n->due.us = l->shard->host.now.mono.us + n->waits_us;
+    l->notes_bytes += sizeof *n + name.n;
+    map_put(&l->notes, n->name, n);
+    if (n->due.us < l->due.us)
+        l->due = n->due;
+    return n;
+}
+
+void leftovers_note(struct leftovers *l, struct leftover x, struct ballot accepted,
+                    struct ballot committed)
+{
+    struct note *n = note_of(l, x);
+    l->has_missed |= n == NULL;
+    if (n == NULL)
+        return;
+    n->accepted = ballot_max(n->accepted, accepted);
+    n->committed = ballot_max(n->committed, committed);
+}
+
+static void drop_note(struct leftovers *l, struct note *n)
+{
+    map_del(&l->notes, n->name);
+    l->notes_bytes -= sizeof *n + n->name.n;
+    free(n);
+}
+
+void leftovers_forget(struct leftovers *l, struct leftover x)
+{
+    struct note *n = map_get(&l->notes, name_of(l, &x));
+    if (n && ballot_compare(n->committed, n->accepted) >= 0)
+        drop_note(l, n);
+}
+
+/* --- What is stored --------------------------------------------------------------------------- */
+
+struct search {
+    struct leftovers *leftovers;
+    const struct table *rounds;
+    struct arena arena;
+    /* NULL: all that is found is noted. Else that transaction is finished if it is found. */
+    const struct ballot *id;
+    bool is_found;
+};
+
+static err_t take_row(void *ctx, struct bytes key, struct bytes ck, const struct row *r)
+{
+    struct search *s = ctx;
+    struct round_state state = {0};
+    TRY(cells_get_state(s->rounds, r, &state));
+    const struct proposal *p = round_state_open(&state);
+    if (p == NULL && proposal_is_intent(&state.committed) &&
+        bytes_equal(ck, cells_witness_ck(s->rounds, state.committed.ballot, &s->arena)))
+        p = &state.committed;
+    if (p == NULL || !proposal_is_intent(p))
+        return OK;
+    if (s->id == NULL) {
+        leftovers_note(s->leftovers, (struct leftover){s->rounds->id, key, ck, intent_id(p)},
+                       p->ballot, (struct ballot){0});
+    } else if (ballot_compare(intent_id(p), *s->id) == 0) {
+        s->is_found = true;
+        proposer_finish(s->leftovers->proposer, p);
+    }
+    return OK;
+}
+
+static err_t search_rows(struct search *s, const struct read_command *c, struct read_position *at,
+                         bool *more)
+{
+    struct read_budget budget = {
+        .rows_max = STEP_ROWS, .bytes_max = STEP_BYTES, .scanned_max = 4 * STEP_ROWS};
+    struct buf rows = buf_in(&s->arena);
+    uint64_t seq;
+    TRY(store_read(s->leftovers->shard->store, c, at, &budget, &s->arena, &rows, more, &seq));
+    return cells_read_rows(buf_bytes(&rows), take_row, s);
+}
+
+static err_t search_row(struct search *s, const struct bytes *key, struct bytes ck)
+{
+    struct read_command command = cells_command(s->rounds, key, ck, &s->arena);
+    struct read_position start = {0};
+    bool more;
+    return search_rows(s, &command, &start, &more);
+}
+
+/* Returns true if something may be left. A node that is no replica any more has nothing to do with
+ * it. */
+static bool finish_what_is_left(struct leftovers *l, const struct leftover *x)
+{
+    const struct session_host *h = &l->shard->host;
+    struct search s = {
+        .leftovers = l, .rounds = schema_table_by_id(h->schema, &x->rounds_id), .id = &x->id};
+    struct replicas all;
+    if (s.rounds == NULL)
+        return false;
+    replicas_of(&h->coord, s.rounds->ks, token_of_key(x->key), &all);
+    if (!replicas_have(&all, all.view->self))
+        return false;
+    arena_init(&s.arena, 0);
+    err_t err = search_row(&s, &x->key, x->ck);
+    if (err == OK && !s.is_found)
+        err = search_row(&s, &x->key, cells_witness_ck(s.rounds, x->id, &s.arena));
+    arena_free(&s.arena);
+    return err != OK || s.is_found;
+}
+
+static void look_at_notes(struct leftovers *l)
+{
+    int64_t now_us = l->shard->host.now.mono.us;
+    uint32_t looks = 0;
+    size_t i = 0;
+    for (struct map_slot *slot; (slot = map_next(&l->notes, &i));) {
+        struct note *n = slot->value;
+        if (n->due.us <= now_us && looks++ < LOOKS_MAX) {
+            if (!finish_what_is_left(l, &n->what)) {
+                drop_note(l, n);
+                continue;
+            }
+            n->due.us = now_us + n->waits_us;
+            n->waits_us *= n->waits_us < AGAIN_US_MAX / 2 ? 2 : 1;
+        }
+        if (n->due.us < l->due.us)
+            l->due = n->due;
+    }
+}
+
+/* --- The walk --------------------------------------------------------------------------------- */
+
+/* Returns the table of rounds with the next higher id, or NULL. */
+static const struct table *next_rounds(const struct schema *schema, const struct uuid *after)
+{
+    const struct table *next = NULL, *t;
+    for (size_t i = 0; (t = schema_next_table(schema, NULL, &i)) != NULL;)
+        if (table_is_rounds(t) && memcmp(&t->id, after, sizeof *after) > 0 &&
+            (next == NULL || memcmp(&t->id, &next->id, sizeof t->id) < 0))
+            next = t;
+    return next;
+}
+
+static void keep_position(struct leftovers *l)
+{
+    struct buf kept = {0};
+    buf_put_bytes(&kept, l->position.pk);
+    buf_put_bytes(&kept, l->position.ck);
+    buf_u8(&kept, 0);
+    l->position.pk.p = kept.p;
+    l->position.ck.p = kept.p + l->position.pk.n;
+    buf_free(&l->position_bytes);
+    l->position_bytes = kept;
+}
+
+static void take_step(struct leftovers *l)
+{
+    const struct schema *schema = l->shard->host.schema;
+    struct search s = {.leftovers = l,
+                       .rounds = l->position.set ? schema_table_by_id(schema, &l->table_id) : NULL};
+    bool more = false;
+    if (s.rounds == NULL) {
+        s.rounds = next_rounds(schema, &l->table_id);
+        l->position = (struct read_position){0};
+    }
+    l->is_walking = s.rounds != NULL;
+    if (!l->is_walking)
+        return;
+    l->table_id = s.rounds->id;
+    struct read_command command = read_command_of_table(s.rounds, 0);
+    arena_init(&s.arena, 0);
+    if (search_rows(&s, &command, &l->position, &more) != OK) { /* as while it is rebuilt */
+        l->has_missed = true;
+        more = false;
+    }
+    if (more)
+        keep_position(l);
+    else
+        l->position.set = false;
+    arena_free(&s.arena);
+}
+
+static void begin_walk_if_wanted(struct leftovers *l)
+{
+    const struct session_host *h = &l->shard->host;
+    int64_t since_us = h->now.mono.us - l->walked.us;
+    bool is_wanted = l->has_missed || l->walked_epoch != h->coord.view->epoch;
+    if (l->is_walking || since_us < (is_wanted ? LEFT_US : WALK_EVERY_US))
+        return;
+    l->is_walking = true;
+    l->has_missed = false;
+    l->table_id = (struct uuid){0};
+    l->walked_epoch = h->coord.view->epoch;
+    l->walked = l->due = h->now.mono;
+}
+
+void leftovers_tick(struct leftovers *l)
+{
+    const struct session_host *h = &l->shard->host;
+    bool is_first = l->walked_epoch == 0 && h->coord.view->features >= FEATURE_TRANSACTIONS;
+    if ((h->schema->marks & SCHEMA_HAS_ROUNDS) &&
+        (is_first || l->has_missed || (h->schema->marks & SCHEMA_HAS_TRANSACTIONS)))
+        begin_walk_if_wanted(l);
+    if (h->now.mono.us < l->due.us)
+        return;
+    l->due = MONO_NEVER;
+    look_at_notes(l);
+    if (l->is_walking && l->notes_bytes < NOTES_BYTES_MAX / 2)
+        take_step(l);
+    if (l->is_walking || l->due.us < h->now.mono.us + LOOK_US)
+        l->due.us = h->now.mono.us + LOOK_US;
+}
+
+struct mono_us leftovers_deadline(const struct leftovers *l)
+{
+    return l->due;
+}

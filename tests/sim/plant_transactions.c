@@ -1,0 +1,97 @@
+/* Planted bugs of transactions: see plant.c. */
+#include "server/paxos/ask.h"
+#include "server/paxos/joint.h"
+#include "server/paxos/proposer.h"
+#include "tests/sim/sim.h"
+
+/* --- What leaders and finishers hear ---------------------------------------------------------- */
+
+static void hide_witness(struct ballot id, struct round_reply *r)
+{
+    r->is_witnessed = false;
+    for (uint32_t i = 0; i < r->committed.chosen_count; i++)
+        r->committed.chosen[i].proposer ^= ballot_compare(r->committed.chosen[i], id) == 0;
+}
+
+void __real_joint_answer(struct joint *j, uint32_t attempt, uint32_t part, uint32_t voter,
+                         const struct round_reply *a);
+void __wrap_joint_answer(struct joint *j, uint32_t attempt, uint32_t part, uint32_t voter,
+                         const struct round_reply *a);
+void __wrap_joint_answer(struct joint *j, uint32_t attempt, uint32_t part, uint32_t voter,
+                         const struct round_reply *a)
+{
+    struct round_reply r = a ? *a : (struct round_reply){0};
+    bool finishes = !ballot_is_none(j->id);
+    if (plant_is(PLANT_INTENT_OVERTAKEN) && !finishes && proposal_is_intent(&r.accepted))
+        r.accepted = (struct proposal){0};
+    if (plant_is(PLANT_NO_WITNESS) && finishes)
+        hide_witness(j->id, &r);
+    if (plant_is(PLANT_LOOKS_ONCE) && !finishes && j->step == JOINT_CONFIRM) {
+        r.accepted = r.committed = (struct proposal){0};
+        r.refused = false;
+    }
+    __real_joint_answer(j, attempt, part, voter, a ? &r : NULL);
+}
+
+static bool are_the_same(struct joint *j, uint32_t part)
+{
+    (void)j, (void)part;
+    return true;
+}
+
+void __real_joint_attempt(struct joint *j);
+void __wrap_joint_attempt(struct joint *j);
+void __wrap_joint_attempt(struct joint *j)
+{
+    static struct joint_calls bent;
+    if (plant_is(PLANT_AGAIN_AT_ONCE) && j->leads && !j->is_decided)
+        j->id = (struct ballot){0};
+    if (plant_is(PLANT_LOOKS_ONCE)) {
+        bent = *j->calls;
+        bent.has_same_rows = are_the_same;
+        j->calls = &bent;
+    }
+    __real_joint_attempt(j);
+}
+
+/* --- An IF takes an intent along -------------------------------------------------------------- */
+
+void __real_round_answer(struct round *r, uint32_t attempt, uint32_t voter,
+                         const struct round_reply *a);
+void __wrap_round_answer(struct round *r, uint32_t attempt, uint32_t voter,
+                         const struct round_reply *a);
+void __wrap_round_answer(struct round *r, uint32_t attempt, uint32_t voter,
+                         const struct round_reply *a)
+{
+    struct round_reply bent = a ? *a : (struct round_reply){0};
+    if (plant_is(PLANT_INTENT_CARRIED))
+        bent.accepted.parts = BYTES_NULL;
+    __real_round_answer(r, attempt, voter, a ? &bent : NULL);
+}
+
+/* --- What voters are asked -------------------------------------------------------------------- */
+
+void __real_ask_put(struct buf *out, const struct ask *a);
+void __wrap_ask_put(struct buf *out, const struct ask *a);
+void __wrap_ask_put(struct buf *out, const struct ask *a)
+{
+    struct ask bent = *a;
+    bool is_intent = a->what == ROUND_ACCEPT && proposal_is_intent(&a->proposal);
+    if (plant_is(PLANT_READS_UNLOCKED) && is_intent && a->proposal.mutation.n == 0)
+        bent.what = ROUND_LOOK;
+    if (plant_is(PLANT_WRITTEN_AT_ONCE) && is_intent) { /* as a decision just before it */
+        bent.base.ballot = (struct ballot){a->proposal.ballot.us, a->proposal.ballot.proposer - 1};
+        bent.base.mutation = a->proposal.mutation;
+    }
+    __real_ask_put(out, &bent);
+}
+
+/* --- Only who meets an intent has it finished ------------------------------------------------- */
+
+void __real_proposer_finish(struct proposer *p, const struct proposal *intent);
+void __wrap_proposer_finish(struct proposer *p, const struct proposal *intent);
+void __wrap_proposer_finish(struct proposer *p, const struct proposal *intent)
+{
+    if (!plant_is(PLANT_LEFTOVERS_STAY))
+        __real_proposer_finish(p, intent);
+}

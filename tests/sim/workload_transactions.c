@@ -1,0 +1,342 @@
+/* Transactions, with IFs, SERIAL reads, plain writes and batches on the same rows.
+ *
+ *   bank      money moves between ten accounts in two tables, if there is enough; each sum is whole
+ *   lists     operations append their number to some of four lists, and read some: one order must
+ *             explain all answers, and keep real time (lists.h)
+ *   on call   each of two doctors leaves only if the other one is there; one always is
+ *
+ * After quiet no replica has an open intent or a witness, and plain reads show whole sums. */
+#include "cql/schema/rounds.h"
+#include "server/paxos/cells.h"
+#include "tests/sim/lists.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { ACCOUNTS = 10, BALANCE = 100, WARDS = 2 };
+enum { OPEN_BANK, MOVE, SUM, SCAN, APPEND, LOOK, LEAVE, COME_BACK };
+
+/* Who leads a transaction for another node may still do so, for so long, when that one has died. */
+#define LEADS_US (INT64_C(5) * 1000 * 1000)
+
+struct model {
+    bool is_open;
+    int32_t scanned, scanned_rows;
+    struct lists lists;
+};
+
+static struct model *model(struct sim *s)
+{
+    return s->models[MODEL_TRANSACTIONS];
+}
+
+static void begin(struct sim *s)
+{
+    s->models[MODEL_TRANSACTIONS] = calloc(1, sizeof(struct model));
+    ensure(model(s) != NULL);
+}
+
+static void end(struct sim *s)
+{
+    free(model(s));
+}
+
+static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
+{
+    static const char *const tables[] = {
+        "even (k int PRIMARY KEY, v int)", "odd (p int, k int, v int, PRIMARY KEY (p, k))",
+        "lists (k int PRIMARY KEY, l list<int>, n int)", "duty (k int PRIMARY KEY, away int)"};
+    char more[160];
+    if (i < 4)
+        snprintf(text, text_bytes,
+                 "CREATE TABLE IF NOT EXISTS ks.%s WITH transactional_mode = '%s'%s", tables[i],
+                 (s->seed + i) % 2 ? "full" : "mixed_reads",
+                 sim_table_options(s, more, sizeof more));
+    else /* the nodes make it themselves, but where the schema is given */
+        snprintf(text, text_bytes,
+                 "CREATE TABLE IF NOT EXISTS ks." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    return i < 4 || (i == 4 && !sim_has_cas(s));
+}
+
+/* --- Statements ------------------------------------------------------------------------------- */
+
+__attribute__((format(printf, 2, 3))) static void say(struct sim_op *op, const char *format, ...)
+{
+    size_t n = strlen(op->text);
+    va_list args;
+    va_start(args, format);
+    int more = vsnprintf(op->text + n, sizeof op->text - n, format, args);
+    va_end(args);
+    ensure(n + (size_t)more < sizeof op->text);
+}
+
+static const char *table_of(int account)
+{
+    return account % 2 ? "ks.odd" : "ks.even";
+}
+
+/* Some accounts share a partition. */
+static void say_where(struct sim_op *op, int account)
+{
+    say(op, account % 2 ? " WHERE k = %d AND p = %d" : " WHERE k = %d", account, account / 4);
+}
+
+static void say_let(struct sim_op *op, int account)
+{
+    say(op, " LET a%d = (SELECT v FROM %s", account, table_of(account));
+    say_where(op, account);
+    say(op, ");");
+}
+
+static void say_set(struct sim_op *op, int account, const char *how, int amount)
+{
+    say(op, " UPDATE %s SET v %s %d", table_of(account), how, amount);
+    say_where(op, account);
+    say(op, ";");
+}
+
+static void ask_bank(struct sim *s, struct sim_op *op, int kind)
+{
+    int from = (int)prng_below(&s->work, ACCOUNTS), amount = (int)sim_between(&s->work, 1, BALANCE);
+    int to = (from + (int)sim_between(&s->work, 1, ACCOUNTS - 1)) % ACCOUNTS;
+    op->kind = kind;
+    say(op, "BEGIN TRANSACTION");
+    if (kind == SUM) {
+        for (int i = 0; i < ACCOUNTS; i++)
+            say_let(op, i);
+        for (int i = 0; i < ACCOUNTS; i++)
+            say(op, "%s a%d.v", i ? "," : " SELECT", i);
+        say(op, "; COMMIT TRANSACTION");
+        return;
+    }
+    say_let(op, from);
+    if (kind == OPEN_BANK) {
+        say(op, " IF a%d IS NULL THEN", from);
+        for (int i = 0; i < ACCOUNTS; i++)
+            say_set(op, i, "=", BALANCE);
+    } else {
+        say(op, " IF a%d.v >= %d THEN", from, amount);
+        say_set(op, from, "-=", amount);
+        say_set(op, to, "+=", amount);
+    }
+    say(op, " END IF COMMIT TRANSACTION");
+}
+
+static void say_appends(struct sim_op *op, uint32_t writes)
+{
+    for (int i = 0; i < LISTS; i++)
+        if (writes >> i & 1)
+            say(op, " UPDATE ks.lists SET l = l + [%lld] WHERE k = %d;", (long long)op->b, i);
+}
+
+static void ask_lists_jointly(struct sim *s, struct sim_op *op, uint32_t reads, uint32_t writes)
+{
+    op->kind = APPEND;
+    op->b = lists_begin(&model(s)->lists, reads, writes);
+    say(op, "BEGIN TRANSACTION");
+    for (int i = 0; i < LISTS; i++)
+        if (reads >> i & 1)
+            say(op, " LET x%d = (SELECT l FROM ks.lists WHERE k = %d);", i, i);
+    for (int i = 0; i < LISTS; i++)
+        if (reads >> i & 1)
+            say(op, "%s x%d.l", reads & ((1u << i) - 1) ? "," : " SELECT", i);
+    say(op, reads ? ";" : "");
+    say_appends(op, writes);
+    say(op, " COMMIT TRANSACTION");
+}
+
+static void ask_lists(struct sim *s, struct sim_op *op)
+{
+    struct lists *l = &model(s)->lists;
+    uint32_t some = (uint32_t)sim_between(&s->work, 1, (1 << LISTS) - 1);
+    uint32_t others = (uint32_t)prng_below(&s->work, 1 << LISTS), one = some & -some;
+    int key = __builtin_ctz(one), dice = (int)prng_below(&s->work, 100);
+    op->kind = APPEND;
+    if (dice < 45) {
+        ask_lists_jointly(s, op, others, some & others ? some & others : one);
+    } else if (dice < 60) {
+        ask_lists_jointly(s, op, some, 0);
+    } else if (dice < 70) {
+        op->b = lists_begin(l, 0, some);
+        say(op, "BEGIN BATCH");
+        say_appends(op, some);
+        say(op, " APPLY BATCH");
+    } else if (dice < 85) {
+        op->b = lists_begin(l, 0, one);
+        say(op, "UPDATE ks.lists SET l = l + [%lld] WHERE k = %d%s", (long long)op->b, key,
+            dice % 2 ? " IF n = null" : "");
+    } else {
+        op->kind = dice < 95 ? APPEND : LOOK;
+        op->level = dice < 95 ? CL_SERIAL : CL_QUORUM;
+        op->b = op->kind == APPEND ? lists_begin(l, one, 0) : 0;
+        say(op, "SELECT l FROM ks.lists WHERE k = %d", key);
+    }
+}
+
+static void ask_duty(struct sim *s, struct sim_op *op, bool leaves)
+{
+    int doctor = (int)prng_below(&s->work, 2 * WARDS);
+    op->kind = leaves ? LEAVE : COME_BACK;
+    if (leaves)
+        say(op,
+            "BEGIN TRANSACTION LET me = (SELECT away FROM ks.duty WHERE k = %d);"
+            " LET other = (SELECT away FROM ks.duty WHERE k = %d); SELECT me.away, other.away;"
+            " IF other.away IS NULL THEN UPDATE ks.duty SET away = 1 WHERE k = %d; END IF"
+            " COMMIT TRANSACTION",
+            doctor, doctor ^ 1, doctor);
+    else
+        say(op, "UPDATE ks.duty SET away = null WHERE k = %d", doctor);
+}
+
+/* A run has more of one of the three than of the others, so that its rows are contended. */
+static bool next(struct sim *s, struct sim_op *op)
+{
+    uint64_t which = sim_chance(&s->work, 60) ? s->seed % 3 : prng_below(&s->work, 3);
+    sim_op_levels(s, op, true);
+    if (which == 0)
+        ask_bank(s, op, !model(s)->is_open ? OPEN_BANK : sim_chance(&s->work, 25) ? SUM : MOVE);
+    else if (which == 1 && model(s)->lists.count < LISTS_OPS_MAX - 1)
+        ask_lists(s, op);
+    else
+        ask_duty(s, op, sim_chance(&s->work, 60));
+    return true;
+}
+
+/* --- What is left ----------------------------------------------------------------------------- */
+
+struct searching {
+    struct sim_node *node;
+    const struct table *rounds;
+    struct arena arena;
+};
+
+static err_t check_row(void *ctx, struct bytes key, struct bytes ck, const struct row *r)
+{
+    struct searching *x = ctx;
+    struct round_state state = {0};
+    struct replicas all;
+    replicas_of(&x->node->machines.shards[0].host.coord, x->rounds->ks, token_of_key(key), &all);
+    if (!replicas_have(&all, all.view->self))
+        return OK;
+    TRY(cells_get_state(x->rounds, r, &state));
+    const struct proposal *open = round_state_open(&state);
+    if (open && proposal_is_intent(open))
+        sim_fail(x->node->sim, "node %u has an open intent after quiet", x->node->index);
+    if (bytes_equal(ck, cells_witness_ck(x->rounds, state.committed.ballot, &x->arena)))
+        sim_fail(x->node->sim, "node %u has a witness after quiet", x->node->index);
+    return OK;
+}
+
+static void check_nothing_is_left(struct sim_node *n, const struct shard *shard)
+{
+    struct searching x = {.node = n, .rounds = rounds_of(shard->host.schema, bytes_str("ks"))};
+    struct read_command all = read_command_of_table(x.rounds, 0);
+    struct read_budget budget = {
+        .rows_max = UINT32_MAX, .bytes_max = 64 << 20, .scanned_max = UINT32_MAX};
+    struct read_position start = {0};
+    bool more;
+    uint64_t seq;
+    arena_init(&x.arena, 0);
+    struct buf rows = buf_in(&x.arena);
+    if (store_read(shard->store, &all, &start, &budget, &x.arena, &rows, &more, &seq) != OK ||
+        cells_read_rows(buf_bytes(&rows), check_row, &x) != OK)
+        sim_fail(n->sim, "node %u: its votes cannot be read", n->index);
+    arena_free(&x.arena);
+}
+
+/* Scans come first: they finish nothing. */
+static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
+{
+    for (uint32_t k = 0; i == 0 && k < s->options.nodes_count; k++)
+        for (uint16_t shard = 0; shard < s->nodes[k].node.topology.shards; shard++)
+            check_nothing_is_left(&s->nodes[k], &s->nodes[k].machines.shards[shard]);
+    if (i < 2) {
+        op->kind = SCAN;
+        op->a = i;
+        say(op, "SELECT v FROM %s", table_of((int)i));
+    } else if (i == 2) {
+        ask_bank(s, op, SUM);
+    } else if (i < 5) {
+        ask_duty(s, op, true);
+    } else if (i == 5) {
+        ask_lists_jointly(s, op, (1 << LISTS) - 1, 0);
+    }
+    return i < 6;
+}
+
+/* --- Answers ---------------------------------------------------------------------------------- */
+
+static int32_t number_in(struct bytes value)
+{
+    return value.n == 4 ? (int32_t)load_be32(value.p) : 0;
+}
+
+static void check_sum(struct sim *s, int32_t sum, int32_t accounts, bool was_open)
+{
+    if ((accounts || was_open) && (sum != ACCOUNTS * BALANCE || accounts != ACCOUNTS))
+        sim_fail(s, "bank: %d accounts have %d together", accounts, sum);
+}
+
+static void take_accounts(struct sim *s, const struct sim_op *op, struct response *r,
+                          struct bytes *v)
+{
+    struct model *m = model(s);
+    int32_t sum = 0, accounts = 0;
+    for (uint32_t row = 0; row < r->rows_count; row++) {
+        row_next(&r->rows, r->metadata.columns_count, v);
+        for (uint32_t i = 0; i < r->metadata.columns_count; i++) {
+            if (number_in(v[i]) < 0)
+                sim_fail(s, "bank: an account has %d", number_in(v[i]));
+            sum += number_in(v[i]);
+            accounts += v[i].n == 4;
+        }
+    }
+    m->scanned += op->kind == SCAN ? sum : 0;
+    m->scanned_rows += op->kind == SCAN ? accounts : 0;
+    if (op->kind == SUM)
+        check_sum(s, sum, accounts, m->is_open);
+    else if (op->a == 1)
+        check_sum(s, m->scanned, m->scanned_rows, m->is_open);
+}
+
+static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
+{
+    struct model *m = model(s);
+    struct bytes v[ACCOUNTS] = {0};
+    /* Only conditional ones say in their errors that nothing was written. */
+    bool is_refused =
+        sim_answer_is_refused(a) ||
+        (a->code == 0x1100 && s->options.protocol_version == 5 && !a->lost &&
+         a->response->error.write_type && strcmp(a->response->error.write_type, "CAS") == 0);
+    if (!sim_answer_is_ok(a)) {
+        if (op->kind == APPEND)
+            lists_fail(&m->lists, op, is_refused, s->now_us + (a->lost ? LEADS_US : 0));
+        return false;
+    }
+    s->counts.reads_checked++;
+    m->is_open |= op->kind == OPEN_BANK;
+    if (op->kind == SUM || op->kind == SCAN)
+        take_accounts(s, op, a->response, v);
+    else if (a->response->rows_count)
+        row_next(&a->response->rows, a->response->metadata.columns_count, v);
+    if (op->kind == LEAVE && v[0].n && v[1].n)
+        sim_fail(s, "on call: both doctors are away");
+    if (op->kind == LOOK)
+        lists_glimpse(s, &m->lists, v[0]);
+    if (op->kind == APPEND)
+        lists_answer(s, &m->lists, op, v);
+    if (op->kind == APPEND && op->is_final)
+        lists_judge(s, &m->lists);
+    return false;
+}
+
+const struct sim_workload workload_transactions = {
+    .name = "transactions",
+    .begin = begin,
+    .setup = setup,
+    .next = next,
+    .done = done,
+    .verify = verify,
+    .end = end,
+};

@@ -1,0 +1,254 @@
+// The replicas of the world: what voter.c does, on lists in memory.
+#include "tests/unit/paxos/joint_world_priv.h"
+
+uint32_t rows_length(const struct rows *r)
+{
+    uint32_t n = OPS;
+    while (n && r->at[n - 1] == 0)
+        n--;
+    return n;
+}
+
+void rows_add(struct rows *r, struct bytes mutation)
+{
+    for (size_t i = 0; i < mutation.n; i += 2)
+        r->at[mutation.p[i] % OPS] = mutation.p[i + 1];
+}
+
+void rows_merge(struct rows *r, const struct rows *other)
+{
+    for (uint32_t i = 0; i < OPS; i++)
+        r->at[i] = r->at[i] ? r->at[i] : other->at[i];
+}
+
+void proposal_forget_older(struct proposal *p)
+{
+    if (p->chosen_count == 0)
+        return;
+    struct ballot last = p->chosen[p->chosen_count - 1];
+    for (p->chosen_count = 0; p->chosen_count < CHOSEN_MAX;)
+        p->chosen[p->chosen_count++] = last;
+}
+
+// --- Who counts ----------------------------------------------------------------------------------
+
+static void sets_by(const struct joint_world *w, uint32_t part, uint32_t epoch, uint32_t *before,
+                    uint32_t *after)
+{
+    *before = *after = w->sets[part];
+    if (part == 0 && epoch > 0)
+        *after = w->next;
+    if (epoch == 2 || IS_PLANTED(w, ONE_MAJORITY))
+        *before = *after;
+}
+
+uint32_t replicas_by(const struct joint_world *w, uint32_t part, uint32_t epoch)
+{
+    uint32_t before, after;
+    sets_by(w, part, epoch, &before, &after);
+    return before | after;
+}
+
+bool is_majority_by(const struct joint_world *w, uint32_t part, uint32_t epoch, uint32_t voters)
+{
+    uint32_t before, after;
+    sets_by(w, part, epoch, &before, &after);
+    return 2 * __builtin_popcount(voters & before) > __builtin_popcount(before) &&
+           2 * __builtin_popcount(voters & after) > __builtin_popcount(after);
+}
+
+// --- Writing -------------------------------------------------------------------------------------
+
+void replica_write(struct joint_world *w, uint32_t part, struct replica *v, struct bytes mutation)
+{
+    if (is_dropped(w, part))
+        return;
+    for (size_t i = 0; i < mutation.n; i += 2) {
+        uint8_t there = w->written[part].at[mutation.p[i] % OPS];
+        if (there && there != mutation.p[i + 1])
+            break_promise(w, "two were written in one place of a list");
+    }
+    rows_add(&w->written[part], mutation);
+    rows_add(&v->rows, mutation);
+}
+
+static struct witness *witness_of(struct replica *v, struct ballot id)
+{
+    for (uint32_t i = 0; i < v->witnesses_count; i++)
+        if (ballot_compare(v->witnesses[i].id, id) == 0)
+            return &v->witnesses[i];
+    return NULL;
+}
+
+static void put_witness(struct replica *v, struct witness x)
+{
+    struct witness *there = witness_of(v, x.id);
+    if (there)
+        there->is_deleted |= x.is_deleted;
+    else if (v->witnesses_count < WITNESSES)
+        v->witnesses[v->witnesses_count++] = x;
+}
+
+void replica_lose_power(struct joint_world *w, struct replica *v)
+{
+    struct ballot floor = {round_state_bound(&v->state).us + draw(w, 3), UINT64_MAX};
+    v->state.promised = IS_PLANTED(w, PROMISE_FORGOTTEN) ? (struct ballot){0} : floor;
+    v->state.refused = (struct ballot){0};
+}
+
+// The rows come first. Returns false if the power has failed behind them.
+static bool write_decided(struct joint_world *w, uint32_t part, struct replica *v,
+                          const struct proposal *p)
+{
+    replica_write(w, part, v, p->mutation);
+    if (w->tears && chance(w, w->tears)) {
+        if (IS_PLANTED(w, TORN_COMMIT))
+            round_state_commit(&v->state, p);
+        replica_lose_power(w, v);
+        return false;
+    }
+    if (proposal_is_intent(p) && !IS_PLANTED(w, NO_WITNESS))
+        put_witness(v, (struct witness){intent_id(p), p->parts, false});
+    return true;
+}
+
+// --- Questions -----------------------------------------------------------------------------------
+
+static void tell_state(struct joint_world *w, const struct mail *m, struct replica *v,
+                       struct round_reply *r)
+{
+    const struct proposal *open = round_state_open(&v->state);
+    const struct witness *witness = witness_of(v, m->about);
+    replica_write(w, m->part, v, v->state.committed.mutation); // repair may have brought it
+    r->promised = v->state.promised;
+    r->committed = v->state.committed;
+    if (open)
+        r->accepted = *open;
+    if (m->what == ROUND_LOOK) {
+        v->state.refused = ballot_max(v->state.refused, m->ballot);
+        return;
+    }
+    r->is_witnessed = witness && !witness->is_deleted;
+    r->refused = !round_state_promise(&v->state, m->ballot);
+}
+
+static bool take_proposal(struct joint_world *w, const struct mail *m, struct replica *v,
+                          struct round_reply *r)
+{
+    struct round_state next = v->state;
+    r->refused = !round_state_accept(&next, m->proposal, m->base);
+    if (r->refused)
+        return true;
+    if (ballot_compare(next.committed.ballot, v->state.committed.ballot) != 0 &&
+        !write_decided(w, m->part, v, m->base))
+        return false;
+    if (IS_PLANTED(w, WRITTEN_AT_ONCE) && proposal_is_intent(m->proposal))
+        replica_write(w, m->part, v, m->proposal->mutation);
+    v->state = next;
+    return true;
+}
+
+bool replica_serve(struct joint_world *w, const struct mail *m, struct round_reply *r)
+{
+    struct replica *v = &w->replicas[m->part][m->voter];
+    if (v->is_down || (is_dropped(w, m->part) &&
+                       (m->wants_rows || w->last == KEYSPACE_DROPPED || IS_PLANTED(w, VOTES_GO))))
+        return false;
+    if (m->part == 0 && m->epoch < v->epoch && !IS_PLANTED(w, OLD_VIEWS))
+        return false;
+    v->epoch = m->epoch > v->epoch ? m->epoch : v->epoch;
+    if (m->what == ROUND_LOOK || m->what == ROUND_PREPARE) {
+        tell_state(w, m, v, r);
+    } else if (m->what == ROUND_FORGET) {
+        put_witness(v, (struct witness){m->about, BYTES_NULL, true});
+    } else if (m->what == ROUND_ACCEPT) {
+        if (!take_proposal(w, m, v, r))
+            return false;
+    } else {
+        if (!write_decided(w, m->part, v, m->proposal))
+            return false;
+        round_state_commit(&v->state, m->proposal);
+    }
+    r->bound = round_state_bound(&v->state);
+    return true;
+}
+
+struct replica *replica_alone(struct joint_world *w, uint32_t part)
+{
+    uint32_t set = replicas_by(w, part, w->epoch), voter = (uint32_t)__builtin_ctz(set);
+    struct replica *v = &w->replicas[part][voter];
+    const struct proposal *open = round_state_open(&v->state);
+    if (set != 1u << voter || v->is_down || is_dropped(w, part))
+        return NULL;
+    v->epoch = w->epoch;
+    replica_write(w, part, v, v->state.committed.mutation);
+    if (open && proposal_is_intent(open))
+        return IS_PLANTED(w, ALONE_OVERTAKES) ? v : NULL;
+    if (open) {
+        struct proposal closing = proposal_behind(open);
+        replica_write(w, part, v, open->mutation);
+        closing.ballot = (struct ballot){round_state_bound(&v->state).us + 1, prng_u64(&w->random)};
+        round_state_commit(&v->state, &closing);
+    } else if (ballot_compare(v->state.promised, v->state.committed.ballot) > 0 &&
+               !IS_PLANTED(w, ALONE_KEEPS_PROMISE)) {
+        v->state.promised.proposer = UINT64_MAX;
+    }
+    return v;
+}
+
+// --- Repairs and moves ---------------------------------------------------------------------------
+
+// Promises are in memory, and stay where they are.
+void replica_repair(struct joint_world *w, uint32_t part, struct replica *to,
+                    const struct replica *from, bool with_votes)
+{
+    if (!is_dropped(w, part))
+        rows_merge(&to->rows, &from->rows);
+    if (!with_votes)
+        return;
+    if (ballot_compare(from->state.accepted.ballot, to->state.accepted.ballot) > 0)
+        to->state.accepted = from->state.accepted;
+    round_state_commit(&to->state, &from->state.committed);
+    for (uint32_t i = 0; i < from->witnesses_count; i++)
+        put_witness(to, from->witnesses[i]);
+}
+
+void replicas_move(struct joint_world *w, bool *is_copied)
+{
+    struct replica *all = w->replicas[0];
+    uint32_t up = 0, both = w->sets[0] | w->next;
+    if (w->epoch == 0 || *is_copied) {
+        w->epoch += w->epoch < 2;
+        return;
+    }
+    for (uint32_t i = 0; i < VOTERS; i++)
+        up |= (uint32_t)!all[i].is_down << i & both;
+    if ((w->next & ~up) ||
+        2 * __builtin_popcount(up & w->sets[0]) <= __builtin_popcount(w->sets[0]))
+        return;
+    for (uint32_t i = 0; i < VOTERS * VOTERS; i++) {
+        struct replica *to = &all[i / VOTERS], *from = &all[i % VOTERS];
+        if ((up >> i / VOTERS & 1) && (up >> i % VOTERS & 1)) {
+            to->epoch = 1;
+            replica_repair(w, 0, to, from, !IS_PLANTED(w, MOVED_VOTES));
+        }
+    }
+    *is_copied = true;
+}
+
+bool replica_leftover(const struct replica *v, struct ballot *id, struct bytes *parts)
+{
+    const struct proposal *open = round_state_open(&v->state);
+    if (open && proposal_is_intent(open)) {
+        *id = intent_id(open);
+        *parts = open->parts;
+        return true;
+    }
+    for (uint32_t i = 0; i < v->witnesses_count; i++) {
+        *id = v->witnesses[i].id;
+        *parts = v->witnesses[i].parts;
+        if (!v->witnesses[i].is_deleted)
+            return true;
+    }
+    return false;
+}

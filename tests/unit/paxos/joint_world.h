@@ -1,0 +1,59 @@
+// Transactions, IFs and SERIAL reads on two or three partitions, in a schedule that a seed draws.
+// The machines (joint.c, round.c) and the votes (state.c) are the real ones. Data are lists: an
+// operation reads those of its partitions, and appends its number to some.
+//
+// Messages are lost, doubled, or hundreds of steps late. Clocks differ. Leaders die, and replicas
+// lose their power, also within a commit. Repair brings rows, or votes. A range has one replica, or
+// gets others; a table or a keyspace is dropped. Transactions are led together.
+//
+// What clients were told must have an order that explains it and keeps real time. At the end a last
+// read must end, and neither intent nor witness may be left.
+#ifndef TESTS_UNIT_PAXOS_JOINT_WORLD_H
+#define TESTS_UNIT_PAXOS_JOINT_WORLD_H
+
+#include <stdint.h>
+
+// X(NAME, a seed that finds it, the rule that is left out). Seed 0: test_joint_histories.c does.
+#define JOINT_PLANTS                                                                           \
+    X(OWN_BALLOTS, 47495, "each partition is asked under a ballot of its own")                 \
+    X(OVERTAKES, 5, "who meets an intent proposes over it")                                    \
+    X(CARRIES, 8, "an IF takes an intent along")                                               \
+    X(TAKES_ALONG, 13, "a transaction takes an unfinished IF along")                           \
+    X(READS_UNLOCKED, 155, "partitions that are only read get no intent")                      \
+    X(FIRST_IS_ENOUGH, 9, "it is committed when the first partition has accepted")             \
+    X(WRITTEN_AT_ONCE, 1, "a replica writes the rows of an intent when it accepts that")       \
+    X(NO_WITNESS, 790, "replicas keep no witnesses")                                           \
+    X(FORGETS_EARLY, 198, "witnesses are deleted when COMMIT is sent")                         \
+    X(SEEN_IS_CHOSEN, 21, "intents that were seen everywhere are not proposed again")          \
+    X(ABORTS_BY_WORD, 1, "nothing has to be accepted in the place of an aborted intent")       \
+    X(AGAIN_AT_ONCE, 4, "who was refused tries again before its first attempt is finished")    \
+    X(OLD_ROWS, 5, "an IF that has met an intent is judged on the rows of before")             \
+    X(ALONE_OVERTAKES, 29, "the only replica judges an IF though an intent is open")           \
+    X(ALONE_KEEPS_PROMISE, 22, "the only replica judges an IF, and keeps older promises")      \
+    X(LOOKS_ONCE, 323, "who writes nothing answers after one look")                            \
+    X(FIRST_ROWS, 0, "it answers with the rows of the first look, whatever the second shows")  \
+    X(OPEN_PROMISES, 3063, "it does not close what was promised before")                       \
+    X(ONE_MAJORITY, 254, "while replicas move the new set alone is asked")                     \
+    X(OLD_VIEWS, 299, "replicas serve requests that were judged before the move")              \
+    X(MOVED_VOTES, 513, "a new replica gets the rows, but neither votes nor witnesses")        \
+    X(VOTES_GO, 42, "nobody votes on a table that was dropped")                                \
+    X(PROMISE_FORGOTTEN, 3835, "a replica forgets its promises when it starts again")          \
+    X(TORN_COMMIT, 0, "power may fail between the state and the witness")                      \
+    X(ABORTS_UNSURE, 0, "who finds no witness aborts, though that may just have been deleted") \
+    X(TOGETHER_BLIND, 21, "those that go together are all judged on the same rows")
+
+enum joint_plant {
+    JOINT_PLANT_NONE,
+#define X(name, seed, text) JOINT_PLANT_##name,
+    JOINT_PLANTS
+#undef X
+};
+
+struct joint_sums {
+    uint64_t done, not_done, unknown, together, finished, aborted;
+};
+
+// Plays one schedule, and adds to the sums. Returns NULL, or the promise that was broken.
+const char *joint_world_play(uint64_t seed, enum joint_plant plant, struct joint_sums *sums);
+
+#endif

@@ -1,0 +1,114 @@
+// What the files of the world share: see joint_world.h.
+#ifndef TESTS_UNIT_PAXOS_JOINT_WORLD_PRIV_H
+#define TESTS_UNIT_PAXOS_JOINT_WORLD_PRIV_H
+
+#include "cql/base/list.h"
+#include "cql/base/prng.h"
+#include "server/paxos/joint.h"
+#include "tests/unit/paxos/joint_world.h"
+
+enum { PARTS = 3, VOTERS = 4, OPS = 24, TASKS = 64, MAIL = 2048, WITNESSES = 64, TOGETHER = 3 };
+
+// The numbers of operations by their places; 0: none is there. A mutation is pairs of both.
+struct rows {
+    uint8_t at[OPS];
+};
+
+struct replica {
+    bool is_down;
+    uint32_t epoch;
+    struct round_state state;
+    struct rows rows;
+    struct witness {
+        struct ballot id;
+        struct bytes parts;
+        bool is_deleted;
+    } witnesses[WITNESSES];
+    uint32_t witnesses_count;
+};
+
+// What a client has asked, and was told. Its number is its index and one.
+struct op {
+    uint32_t parts, writes; // bits
+    bool has_condition;     // that the lists which it reads are of an even length together
+    uint32_t began, ended;  // 0: it has not ended
+    enum { OP_UNKNOWN, OP_DONE, OP_NOT_DONE } outcome;
+    // How it was judged last.
+    bool is_applied;
+    struct rows read[PARTS];
+};
+
+struct mail {
+    struct task *task;
+    uint32_t attempt, epoch;
+    uint8_t part, index, voter, what; // index: of the part in its transaction
+    bool is_lost, wants_rows;
+    struct ballot ballot, about;
+    const struct proposal *proposal, *base;
+};
+
+struct joint_world {
+    struct prng random;
+    struct arena arena;
+    enum joint_plant plant;
+    const char *broken;
+    uint32_t now, parts;
+    struct replica replicas[PARTS][VOTERS];
+    // The replicas of each partition. Those of the first one become `next`: in epoch 1 both count.
+    uint32_t sets[PARTS], next, epoch;
+    // What has become of the last partition.
+    enum { IS_THERE, TABLE_DROPPED, KEYSPACE_DROPPED } last;
+    // Of a thousand commits: in so many the power fails.
+    uint32_t tears;
+    // All that any replica has ever written.
+    struct rows written[PARTS];
+    struct op ops[OPS];
+    uint32_t ops_count;
+};
+
+static inline uint32_t draw(struct joint_world *w, uint32_t below)
+{
+    return (uint32_t)((prng_u64(&w->random) >> 32) * below >> 32);
+}
+static inline bool chance(struct joint_world *w, uint32_t of_1000)
+{
+    return draw(w, 1000) < of_1000;
+}
+#define IS_PLANTED(w, name) ((w)->plant == JOINT_PLANT_##name)
+static inline void break_promise(struct joint_world *w, const char *what)
+{
+    w->broken = w->broken ? w->broken : what;
+}
+static inline bool is_dropped(const struct joint_world *w, uint32_t part)
+{
+    return w->last != IS_THERE && part == w->parts - 1;
+}
+
+// joint_replicas.c
+
+uint32_t rows_length(const struct rows *r);
+void rows_add(struct rows *r, struct bytes mutation);
+void rows_merge(struct rows *r, const struct rows *other);
+// Has it remember its last operation only, as if many others had come just before.
+void proposal_forget_older(struct proposal *p);
+uint32_t replicas_by(const struct joint_world *w, uint32_t part, uint32_t epoch);
+bool is_majority_by(const struct joint_world *w, uint32_t part, uint32_t epoch, uint32_t voters);
+// False if there is no answer.
+bool replica_serve(struct joint_world *w, const struct mail *m, struct round_reply *r);
+// Returns the only replica of a partition, ready to judge an IF; NULL if that takes a round.
+struct replica *replica_alone(struct joint_world *w, uint32_t part);
+void replica_write(struct joint_world *w, uint32_t part, struct replica *v, struct bytes mutation);
+void replica_lose_power(struct joint_world *w, struct replica *v);
+void replica_repair(struct joint_world *w, uint32_t part, struct replica *to,
+                    const struct replica *from, bool with_votes);
+// Takes the next step of the move, if that can be.
+void replicas_move(struct joint_world *w, bool *is_copied);
+// Returns false if it has neither an open intent nor a witness.
+bool replica_leftover(const struct replica *v, struct ballot *id, struct bytes *parts);
+
+// joint_order.c
+
+// Judges the history, whose last operation has read all partitions that are left.
+void judge_history(struct joint_world *w);
+
+#endif
