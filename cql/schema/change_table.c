@@ -132,7 +132,8 @@ static err_t check_key_column(const struct schema_table_def *def, struct bytes n
     if (c->is_static)
         return fail_set(fail, ERR_INVALID, "Static column '%.*s' cannot be part of the PRIMARY KEY",
                         BYTES_FMT(name));
-    return before_count < def->pk_count ? OK : custom_check_order(c->type, fail);
+    bool has_order = before_count < def->pk_count || c->type->id == TYPE_CUSTOM;
+    return has_order ? OK : custom_check_order(c->type, fail);
 }
 
 static err_t check_keys(const struct schema_table_def *def, struct arena *scratch,

@@ -12,6 +12,7 @@
 #include "cql/schema/index.h"
 #include "cql/schema/rounds.h"
 #include "cql/schema/schema_priv.h"
+#include "cql/types/custom.h"
 #include "cql/types/key_form.h"
 
 #include <stdlib.h>
@@ -612,8 +613,10 @@ void schema_derive_table(struct table *t, struct arena *a)
         t->index_by_id[c->id] = (uint16_t)(i + 1);
         if (c->kind == COLUMN_PARTITION_KEY)
             t->pk_count++;
-        if (c->kind == COLUMN_CLUSTERING)
+        if (c->kind == COLUMN_CLUSTERING) {
             t->ck_count++;
+            c->type = custom_ordered(c->type, a);
+        }
         if (c->kind == COLUMN_STATIC)
             t->static_count++;
         if (type_is_multicell(c->type))
@@ -694,6 +697,14 @@ static bool has_classes(const struct table *t)
     return found;
 }
 
+static bool has_class_order(const struct table *t)
+{
+    bool found = false;
+    for (uint16_t i = 0; i < t->ck_count; i++)
+        found |= table_ck(t, i)->type->is_ordered;
+    return found;
+}
+
 void schema_seal_table(struct schema *s, const struct table *from)
 {
     struct schema_record *r = record_new();
@@ -714,7 +725,8 @@ void schema_seal_table(struct schema *s, const struct table *from)
         (!t->is_system && (t->has_forms || has_element_forms(t)) ? SCHEMA_HAS_FORMS : 0) |
         (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
         (table_is_transactional(t) ? SCHEMA_HAS_TRANSACTIONS : 0) |
-        (t->notes.count ? SCHEMA_HAS_NOTES : 0) | (has_classes(t) ? SCHEMA_HAS_CLASSES : 0);
+        (t->notes.count ? SCHEMA_HAS_NOTES : 0) | (has_classes(t) ? SCHEMA_HAS_CLASSES : 0) |
+        (has_class_order(t) ? SCHEMA_HAS_CLASS_ORDER : 0);
     if (!t->is_system) {
         struct buf field = {0}, text = {0};
         schema_encode_table(t, &field);

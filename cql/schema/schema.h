@@ -324,6 +324,7 @@ struct keyspace {
 #define SCHEMA_HAS_TRUNCATED       (1u << 23) /* a built-in table that was truncated */
 #define SCHEMA_HAS_NOTES           (1u << 24) /* comments, labels or constraints: notes.h */
 #define SCHEMA_HAS_CLASSES         (1u << 25) /* a custom type, or an index of words */
+#define SCHEMA_HAS_CLASS_ORDER     (1u << 26) /* a clustering column of a custom type */
 #define SCHEMA_HAS_TRANSACTIONS    (1u << 30) /* a table whose transactional_mode is not off */
 
 struct schema {

@@ -2,6 +2,9 @@
  * dynamic one each has its type before it: be16 ALIASED | alias, or a length be16 and a class. */
 #include "cql/types/custom.h"
 
+#include "cql/types/key.h"
+#include "cql/types/ops.h"
+
 #define MARSHAL "org.apache.cassandra.db.marshal."
 
 enum { PARTS_MAX = 64, ALIASED = 0x8000 };
@@ -14,6 +17,11 @@ struct custom {
 };
 
 static const char *const kinds[] = {"LexicalUUIDType", "CompositeType", "DynamicCompositeType"};
+static const char *const classes[] = {
+#define X(id, cql, protocol_id, length, class_name) class_name,
+#include "cql/types/types.def"
+#undef X
+};
 
 static bool take(struct bytes *rest, const char *text)
 {
@@ -26,11 +34,6 @@ static bool take(struct bytes *rest, const char *text)
 
 static const struct type *take_native(struct bytes *rest)
 {
-    static const char *const classes[] = {
-#define X(id, cql, protocol_id, length, class_name) class_name,
-#include "cql/types/types.def"
-#undef X
-    };
     take(rest, MARSHAL);
     for (enum type_id id = 0; id < TYPE_DURATION; id++)
         if (id != TYPE_COUNTER && take(rest, classes[id]))
@@ -95,9 +98,19 @@ const struct type *custom_type(struct bytes name, struct arena *a)
     return t;
 }
 
+const struct type *custom_ordered(const struct type *t, struct arena *a)
+{
+    if (t->id != TYPE_CUSTOM)
+        return t;
+    struct type *ordered = arena_new(a, struct type);
+    *ordered = *t;
+    ordered->is_ordered = true;
+    return ordered;
+}
+
 err_t custom_check_order(const struct type *t, struct fail *fail)
 {
-    return type_contains(t, TYPE_CUSTOM)
+    return type_contains(t, TYPE_CUSTOM) && !t->is_ordered
                ? fail_set(fail, ERR_INVALID, "The order of custom types is not implemented")
                : OK;
 }
@@ -118,6 +131,19 @@ static bool take_sized(struct bytes *v, struct bytes *out)
     return true;
 }
 
+/* Takes what tells the type of component i off v, and returns that type; NULL if it has none. */
+static const struct type *take_type(const struct custom *c, size_t i, struct bytes *v)
+{
+    struct bytes name;
+    if (c->kind == COMPOSITE)
+        return i < c->count ? c->parts[i] : NULL;
+    if (v->n < 2 || !(load_be16(v->p) & ALIASED))
+        return take_sized(v, &name) ? native_named(name) : NULL;
+    const struct type *type = aliased(c, v->p[1]);
+    *v = bytes_skip(*v, 2);
+    return type;
+}
+
 err_t custom_validate(const struct type *t, struct bytes v, struct fail *fail)
 {
     struct custom c;
@@ -126,14 +152,8 @@ err_t custom_validate(const struct type *t, struct bytes v, struct fail *fail)
     if (c.kind == LEXICAL && v.n != 0 && v.n != 16)
         return fail_set(fail, ERR_INVALID, "LexicalUUID should be 16 or 0 bytes (%zu)", v.n);
     for (size_t i = 0; c.kind != LEXICAL && v.n; i++, v = bytes_skip(v, 1)) {
-        const struct type *type = c.kind == COMPOSITE && i < c.count ? c.parts[i] : NULL;
+        const struct type *type = take_type(&c, i, &v);
         struct bytes part;
-        if (c.kind == DYNAMIC && v.n >= 2 && load_be16(v.p) & ALIASED) {
-            type = aliased(&c, v.p[1]);
-            v = bytes_skip(v, 2);
-        } else if (c.kind == DYNAMIC && take_sized(&v, &part)) {
-            type = native_named(part);
-        }
         if (type == NULL)
             return fail_set(fail, ERR_INVALID, "Component %zu has no type that is known", i);
         if (!take_sized(&v, &part) || v.n == 0)
@@ -142,6 +162,110 @@ err_t custom_validate(const struct type *t, struct bytes v, struct fail *fail)
     }
     return OK;
 }
+
+/* --- Order ---------------------------------------------------------------------------------------
+ * The key of an ordered type is that of a blob, of bytes that sort as Cassandra compares the
+ * values. A lexical UUID is two signed numbers. A composite is its components: of a dynamic one the
+ * name of its class and a 0, then its key, then its end as a signed byte. */
+
+static void put_lexical(struct bytes v, struct buf *out)
+{
+    for (size_t i = 0; i < v.n; i++)
+        buf_u8(out, v.p[i] ^ (i % 8 ? 0 : 0x80));
+}
+
+/* False if v is no value. */
+static bool put_sortable(const struct custom *c, struct bytes v, struct buf *out)
+{
+    if (c->kind == LEXICAL)
+        put_lexical(v, out);
+    for (size_t i = 0; c->kind != LEXICAL && v.n; i++, v = bytes_skip(v, 1)) {
+        const struct type *type = take_type(c, i, &v);
+        struct bytes part;
+        if (type == NULL || !take_sized(&v, &part) || v.n == 0)
+            return false;
+        if (c->kind == DYNAMIC)
+            buf_put(out, classes[type->id], strlen(classes[type->id]) + 1);
+        type_key_encode(type, part, false, out);
+        buf_u8(out, v.p[0] ^ 0x80);
+    }
+    return true;
+}
+
+void custom_key_encode(const struct type *t, struct bytes v, struct buf *out)
+{
+    struct custom c;
+    struct buf sortable = {0};
+    size_t start = out->n;
+    bool is_sorted = t->is_ordered && read_class(t->name, &c) && put_sortable(&c, v, &sortable);
+    escaped_key_encode(t, is_sorted ? buf_bytes(&sortable) : v, out);
+    if (t->is_ordered && !is_sorted)
+        out->p[start] = KEY_RAW;
+    buf_free(&sortable);
+}
+
+/* Takes the class of a dynamic component off a key, and appends it as a value has it: by its alias
+ * if it has one. */
+static const struct type *take_class(const struct custom *c, struct cur *key, struct buf *out)
+{
+    const uint8_t *end = memchr(key->p, 0, cur_left(key));
+    if (end == NULL)
+        return NULL;
+    struct bytes name = cur_take(key, (size_t)(end - key->p));
+    const struct type *type = native_named(name);
+    cur_u8(key);
+    for (size_t i = 0; i < c->count; i++)
+        if (c->parts[i] == type && aliased(c, c->aliases[i]) == type) {
+            buf_be16(out, ALIASED | c->aliases[i]);
+            return type;
+        }
+    buf_be16(out, (uint16_t)name.n);
+    buf_put_bytes(out, name);
+    return type;
+}
+
+err_t custom_key_decode(const struct type *t, uint8_t tag, struct cur *c, struct arena *a,
+                        struct bytes *out)
+{
+    struct custom class;
+    TRY(escaped_key_decode(t, tag, c, a, out));
+    if (!t->is_ordered)
+        return OK;
+    if (!read_class(t->name, &class))
+        return ERR_CORRUPT;
+    struct cur key = cur_of(*out);
+    struct buf v = buf_in(a);
+    if (class.kind == LEXICAL)
+        put_lexical(*out, &v);
+    for (size_t i = 0; class.kind != LEXICAL && !cur_at_end(&key); i++) {
+        const struct type *type =
+            class.kind == DYNAMIC ? take_class(&class, &key, &v) : take_type(&class, i, NULL);
+        struct bytes part;
+        if (type == NULL || type_key_decode(type, false, &key, a, &part) != OK ||
+            part.n > UINT16_MAX)
+            return ERR_CORRUPT;
+        buf_be16(&v, (uint16_t)part.n);
+        buf_put_bytes(&v, part);
+        buf_u8(&v, cur_u8(&key) ^ 0x80);
+    }
+    *out = buf_bytes(&v);
+    return cur_ok(&key) ? OK : ERR_CORRUPT;
+}
+
+int custom_compare(const struct type *t, struct bytes a, struct bytes b)
+{
+    if (!t->is_ordered)
+        return bytes_compare(a, b);
+    struct buf x = {0}, y = {0};
+    custom_key_encode(t, a, &x);
+    custom_key_encode(t, b, &y);
+    int order = bytes_compare(buf_bytes(&x), buf_bytes(&y));
+    buf_free(&x);
+    buf_free(&y);
+    return order;
+}
+
+/* --- Literals --------------------------------------------------------------------------------- */
 
 /* Takes what stands before the next colon off text. "\:" is a colon within it. */
 static struct bytes take_part(struct bytes *text, struct arena *a)

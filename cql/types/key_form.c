@@ -19,6 +19,7 @@ bool type_key_tells(const struct type *t)
     case TYPE_VARINT:
     case TYPE_TUPLE:
     case TYPE_UDT: return false;
+    case TYPE_CUSTOM: return !t->is_ordered;
     case TYPE_VECTOR:
         /* The lengths of elements may take more bytes than they need. */
         return type_fixed_length(t->params[0]) >= 0 && type_key_tells(t->params[0]);

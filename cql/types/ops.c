@@ -21,13 +21,15 @@ const struct type_ops type_ops[TYPE_COUNT] = {
     [TYPE_TEXT] = {NATIVE(text, text_to_literal, text_to_json, string_from_json), KEY(escaped)},
     [TYPE_BLOB] = {NATIVE(blob, blob_to_literal, blob_to_json, blob_from_json), KEY(escaped)},
     [TYPE_CUSTOM] = {.validate = custom_validate,
-                     .compare = blob_compare,
+                     .compare = custom_compare,
                      .to_text = blob_to_text,
                      .from_text = blob_from_text,
                      .to_literal = blob_to_literal,
                      .to_json = blob_to_json,
                      .from_json = blob_from_json,
-                     KEY(escaped)},
+                     .key_encode = custom_key_encode,
+                     .key_decode = custom_key_decode,
+                     .key_skip = escaped_key_skip},
     [TYPE_TINYINT] = {NATIVE(integer, NULL, plain_to_json, integer_from_json), KEY(fixed)},
     [TYPE_SMALLINT] = {NATIVE(integer, NULL, plain_to_json, integer_from_json), KEY(fixed)},
     [TYPE_INT] = {NATIVE(integer, NULL, plain_to_json, integer_from_json), KEY(fixed)},
@@ -162,8 +164,7 @@ int type_compare(const struct type *t, struct bytes a, struct bytes b)
     case TYPE_TEXT:
     case TYPE_ASCII:
     case TYPE_BLOB:
-    case TYPE_DURATION:
-    case TYPE_CUSTOM: return bytes_compare(a, b);
+    case TYPE_DURATION: return bytes_compare(a, b);
     default: break;
     }
     if (a.n == 0 || b.n == 0)

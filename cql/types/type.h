@@ -25,6 +25,7 @@ enum type_id {
 struct type {
     enum type_id id;
     bool frozen; /* LIST, SET, MAP, UDT: frozen<...>; TUPLE and VECTOR are always frozen (true) */
+    bool is_ordered;       /* CUSTOM: it has the order of its class, see custom.h */
     uint16_t params_count; /* LIST, SET, VECTOR: 1; MAP: 2; TUPLE, UDT: number of fields */
     uint32_t dimension;    /* VECTOR */
     const struct type *const *params; /* element types, field types */

@@ -60,6 +60,32 @@ def test_like_finds_words(make_node):
     assert '64 words' in refusal(c, f"SELECT k FROM ks.t WHERE bio LIKE '{'a ' * 65}'")
 
 
+def test_clustering_columns_have_the_order_of_their_class(make_node):
+    """That it is Cassandra's order test_sstables.py shows."""
+    node, c = started(make_node)
+    c.query("CREATE TABLE ks.t (k int, c 'CompositeType(DecimalType, Int32Type)', v int, "
+            'PRIMARY KEY (k, c))')
+    c.query('CREATE INDEX ON ks.t (c)')
+    c.query('CREATE MATERIALIZED VIEW ks.v AS SELECT * FROM ks.t WHERE k IS NOT NULL AND c IS NOT '
+            'NULL AND v IS NOT NULL PRIMARY KEY (v, c, k) WITH CLUSTERING ORDER BY (c DESC, k ASC)')
+    for k, key in enumerate(['-1:5', '2', '2.00:-1', '2:0', '10:0']):
+        c.query(f"INSERT INTO ks.t (k, c, v) VALUES (0, '{key}', {k})")
+        c.query(f"INSERT INTO ks.t (k, c, v) VALUES ({k + 1}, '{key}', 9)")
+    assert 'order of custom types' in refusal(
+        c, "CREATE TABLE ks.u (k int, c frozen<list<'LexicalUUIDType'>>, PRIMARY KEY (k, c))")
+    node.kill()
+    c = node.start().connect()
+    for query, wanted in [("v FROM ks.t WHERE k = 0", [0, 1, 2, 3, 4]),
+                          ("v FROM ks.t WHERE k = 0 AND c > '2' AND c < '3'", [2, 3]),
+                          ("v FROM ks.t WHERE k = 0 AND c IN ('10:0', '2.0:-1')", [2, 4]),
+                          ("v FROM ks.t WHERE c > '9' AND v < 9 ALLOW FILTERING", [4]),
+                          ("k FROM ks.t WHERE c = '2:0' AND v = 9 ALLOW FILTERING", [4]),
+                          ('k FROM ks.v WHERE v = 9', [5, 4, 3, 2, 1])]:
+        assert [r[0][3] for r in c.query('SELECT ' + query).rows] == wanted, query
+    assert c.query("SELECT c FROM ks.t WHERE k = 3").rows == [
+        [b'\0\6\0\0\0\2\0\xc8\0\0\4\xff\xff\xff\xff\0']]
+
+
 def test_custom_types_keep_their_values(make_node):
     node, c = started(make_node)
     c.query("CREATE TABLE ks.t (k 'LexicalUUIDType' PRIMARY KEY, "

@@ -2,6 +2,7 @@
  * value must come back equal from its key, two must sort as they compare; any bytes at all must be
  * refused or decode without harm. */
 #include "cql/base/arena.h"
+#include "cql/types/custom.h"
 #include "cql/types/key_form.h"
 #include "cql/types/value.h"
 
@@ -13,12 +14,18 @@
             abort(); \
     } while (0)
 
-/* A type by a byte: a native, or a collection, tuple or vector over another byte's native. */
+/* A type by a byte: a native, one that a class names, or a collection, tuple or vector over another
+ * byte's native. */
 static const struct type *pick_type(struct cur *c, struct arena *a)
 {
+    static const char *const classes[] = {"LexicalUUIDType",
+                                          "CompositeType(DecimalType, UTF8Type, BooleanType)",
+                                          "DynamicCompositeType(s => UTF8Type, v => IntegerType)"};
     uint8_t kind = cur_u8(c);
     if (kind < TYPE_LIST)
         return type_native((enum type_id)kind);
+    if (kind >= 253)
+        return custom_ordered(custom_type(bytes_str(classes[kind - 253]), a), a);
     const struct type *x = type_native((enum type_id)(cur_u8(c) % TYPE_LIST));
     const struct type *y = type_native((enum type_id)(cur_u8(c) % TYPE_LIST));
     switch (kind % 7) {

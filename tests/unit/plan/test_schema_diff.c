@@ -180,6 +180,7 @@ static void test_classes_mark_the_schema(void **state)
     (void)state;
     static const char *const texts[] = {
         "ALTER TABLE k.t ADD c list<'LexicalUUIDType'>", "CREATE TYPE k.v (a 'LexicalUUIDType')",
+        "CREATE TABLE k.ordered (k int, c 'LexicalUUIDType', PRIMARY KEY (k, c))",
         "CREATE CUSTOM INDEX ON k.t (b) USING 'org.apache.cassandra.index.sasi.SASIIndex' WITH "
         "OPTIONS = {'analyzed': 'true'}"};
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
@@ -190,6 +191,7 @@ static void test_classes_mark_the_schema(void **state)
         s = apply(s, texts[i]);
         struct schema *read = copy(s);
         assert_true(s->marks & read->marks & SCHEMA_HAS_CLASSES);
+        assert_int_equal((read->marks & SCHEMA_HAS_CLASS_ORDER) != 0, i == 2);
         schema_unref(read);
         schema_unref(s);
     }
