@@ -101,6 +101,9 @@ err_t response_decode(const struct envelope *e, struct bytes body, struct arena 
                       struct response *out, struct fail *fail) MUST_USE;
 /* Returns what the custom payload has under that key; null if nothing. */
 struct bytes response_payload(const struct response *r, const char *key);
+/* Returns the type that a class name of Cassandra's stands for, in a. It is CUSTOM, and points into
+ * the name, if anything in that is not understood. */
+const struct type *response_type_of_class(struct bytes name, struct arena *a);
 /* Reads an [option] into a type. Custom class names of Cassandra's own types (vectors, durations
  * before v5) come back as those types, other classes as CUSTOM. Collections and user types are
  * frozen only where a class name says so, as an [option] does not. Returns ERR_PROTOCOL when it is

@@ -244,6 +244,12 @@ static const struct type *type_of_class(struct bytes name, unsigned depth, struc
     return custom;
 }
 
+const struct type *response_type_of_class(struct bytes name, struct arena *a)
+{
+    bool too_deep;
+    return type_of_class(name, 0, a, &too_deep);
+}
+
 /* --- options ---------------------------------------------------------------------------------- */
 
 static err_t malformed(struct fail *fail)

@@ -97,6 +97,7 @@ struct admin_driver {
     int64_t (*tls_end_s)(void *ctx);
     const struct admin_snapshots *snapshots; /* NULL: it keeps none */
     const struct admin_backups *backups;     /* likewise */
+    const struct admin_sstables *sstables;   /* sstable_work.h; NULL: it reads none */
 };
 
 struct admin_options {

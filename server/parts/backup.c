@@ -4,6 +4,7 @@
 
 #include "cql/base/list.h"
 #include "server/cluster/features.h"
+#include "server/coord/import.h"
 #include "server/shard/shard.h"
 #include "storage/jobs/restore_map.h"
 
@@ -70,7 +71,7 @@ static void answer(struct task *t, err_t err)
 {
     struct message_admin *m = t->ask;
     t->ask = NULL;
-    if (err == OK)
+    if (err == OK && m->result == NULL)
         m->result = json_object();
     message_reply(&t->b->shard->out, &m->head, err);
 }
@@ -250,7 +251,7 @@ static void begin_read(struct task *t)
 /* --- Writing ---------------------------------------------------------------------------------- */
 
 /* The mutations of the next partitions. */
-static err_t make_batch(struct task *t, struct coord_mutation **out, size_t *count)
+static err_t map_partitions(struct task *t, const struct coord_mutation **out, size_t *count)
 {
     struct result_iter it = result_iter(bytes_skip(t->source->rows, t->at));
     struct coord_mutation *all = arena_array(&t->batch, struct coord_mutation, BATCH_MUTATIONS);
@@ -272,6 +273,30 @@ static err_t make_batch(struct task *t, struct coord_mutation **out, size_t *cou
     return it.cur.bad ? ERR_CORRUPT : OK;
 }
 
+/* A piece of an SSTable is one batch. */
+static err_t convert_piece(struct task *t, struct coord_write_options *o)
+{
+    struct bytes warning;
+    t->next = t->source->rows.n;
+    if (t->at == t->next)
+        return OK;
+    TRY(import_convert(t->table, t->source->rows, o, &warning, &t->ask->fail));
+    if (warning.n && t->ask->result == NULL)
+        t->ask->result = json_pack("{s:s#}", "warning", warning.p, (int)warning.n);
+    if (t->source->only_checks)
+        o->count = 0;
+    return OK;
+}
+
+static err_t make_batch(struct task *t, struct coord_write_options *o)
+{
+    if (t->source->was == NULL)
+        return convert_piece(t, o);
+    err_t err = map_partitions(t, &o->mutations, &o->count);
+    return err == OK ? OK
+                     : fail_set(&t->ask->fail, err, "A piece of %s is damaged", t->source->table);
+}
+
 static void end_write(struct task *t, err_t err)
 {
     if (t->ask)
@@ -284,27 +309,18 @@ static void write_moved(struct task *t, enum coord_progress progress);
 static void write_batch(struct task *t)
 {
     struct shard *s = t->b->shard;
-    struct coord_mutation *mutations;
-    size_t count;
-    arena_reset(&t->batch);
-    err_t err = make_batch(t, &mutations, &count);
-    if (err != OK || count == 0) {
-        if (err != OK)
-            fail_set(&t->ask->fail, err, "A piece of %s is damaged", t->source->table);
-        end_write(t, err);
-        return;
-    }
     struct coord_write_options o = {.env = env_of(t),
                                     .cl = t->source->cl,
                                     .type = "UNLOGGED_BATCH",
                                     .kind = WRITE_REPAIR,
-                                    .mutations = mutations,
-                                    .count = count,
                                     .deadline = {s->host.now.mono.us + WAIT_US},
                                     .arena = &t->batch,
                                     .sender = &t->sender};
-    err = coord_write_start(&t->write, &o, &s->out, &t->ask->fail);
-    if (err != OK)
+    arena_reset(&t->batch);
+    err_t err = make_batch(t, &o);
+    if (err == OK && o.count)
+        err = coord_write_start(&t->write, &o, &s->out, &t->ask->fail);
+    if (err != OK || o.count == 0)
         end_write(t, err);
     else
         write_moved(t, coord_write_progress(&t->write));
@@ -336,7 +352,8 @@ static void write_moved(struct task *t, enum coord_progress progress)
 
 static void begin_write(struct task *t)
 {
-    err_t err = restore_map_init(&t->map, t->source->was, t->table, &t->ask->fail);
+    const struct table *was = t->source->was;
+    err_t err = was ? restore_map_init(&t->map, was, t->table, &t->ask->fail) : OK;
     t->map.drops_forms = t->b->shard->host.coord.view->features < FEATURE_KEY_FORMS;
     t->source->rows_count = 0;
     if (err != OK)

@@ -35,9 +35,13 @@ void backup_read_free(struct backup_read *x);
 struct backup_write {
     const char *table;
     uint16_t cl;
-    const struct table *was; /* the table as it was then */
+    /* The table as it was then. NULL: the piece is one of an SSTable (server/coord/import.h), which
+     * is only looked at with only_checks. The result has a "warning" then, if there is one, and
+     * ERR_INVALID says that something is wrong with its file. */
+    const struct table *was;
+    bool only_checks;
     struct bytes rows;
-    uint64_t rows_count; /* reply */
+    uint64_t rows_count; /* reply, but of an SSTable */
 };
 
 /* ADMIN_BACKUP_SCHEMA: a CREATE statement. */

@@ -7,6 +7,7 @@
 #include "server/run/backups.h"
 #include "server/run/internode_keys.h"
 #include "server/run/snapshots.h"
+#include "server/run/sstables.h"
 #include "server/run/thread.h"
 
 #include <signal.h>
@@ -220,4 +221,5 @@ const struct admin_driver server_admin_driver = {
     .tls_end_s = tls_end_s,
     .snapshots = &admin_snapshots,
     .backups = &admin_backups,
+    .sstables = &server_sstables,
 };

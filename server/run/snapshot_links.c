@@ -31,6 +31,12 @@ static bool is_taken(const char *data_directory, const char *name, struct arena 
     return stat(join(a, data_directory, name), &s) == 0 && !S_ISDIR(s.st_mode);
 }
 
+const char *snapshot_links_keyspace(const char *data_directory, const char *name, struct arena *a)
+{
+    return arena_cstr(a, arena_printf(a, "%s/%s%s", data_directory, name,
+                                      is_taken(data_directory, name, a) ? "-keyspace" : ""));
+}
+
 const char *snapshot_links_place(const char *data_directory, const json_t *manifest,
                                  const json_t *table, struct arena *a)
 {
@@ -42,8 +48,7 @@ const char *snapshot_links_place(const char *data_directory, const json_t *manif
         return NULL;
     const char *keyspace = arena_cstr(a, bytes_of(name, (size_t)(dot - name)));
     struct buf path = buf_in(a);
-    buf_printf(&path, "%s/%s%s/%s-", data_directory, keyspace,
-               is_taken(data_directory, keyspace, a) ? "-keyspace" : "", dot + 1);
+    buf_printf(&path, "%s/%s-", snapshot_links_keyspace(data_directory, keyspace, a), dot + 1);
     for (; *id; id++)
         if (*id != '-')
             buf_u8(&path, (uint8_t)*id);

@@ -19,6 +19,8 @@
 
 #include <jansson.h>
 
+/* Returns the directory of a keyspace, in a. It need not be there. */
+const char *snapshot_links_keyspace(const char *data_directory, const char *name, struct arena *a);
 /* Returns that place, in a, for one of a manifest's tables. NULL: the manifest's texts are no names
  * of files, or the snapshot has no files. */
 const char *snapshot_links_place(const char *data_directory, const json_t *manifest,

@@ -254,6 +254,18 @@ static void put_transaction(struct request *r, struct entry *e)
     put_line(r, e, BYTES_NULL);
 }
 
+/* The text is "IMPORT keyspace.table", or null if the message was malformed. */
+static struct entry import_entry(struct bytes text)
+{
+    struct entry e = {"UPDATE", "DML", .operation = text};
+    const uint8_t *dot = text.n ? memchr(text.p, '.', text.n) : NULL;
+    if (dot) {
+        e.keyspace = bytes_skip(bytes_of(text.p, (size_t)(dot - text.p)), strlen("IMPORT "));
+        e.scope = bytes_skip(text, (size_t)(dot + 1 - text.p));
+    }
+    return e;
+}
+
 void audit_request(struct request *r, uint8_t opcode)
 {
     struct entry e = {0};
@@ -263,6 +275,8 @@ void audit_request(struct request *r, uint8_t opcode)
     }
     if (r->statement) {
         set_statement(r, &e, r->statement);
+    } else if (r->kind == REQUEST_IMPORT) {
+        e = import_entry(r->text);
     } else {
         struct bytes text = r->prepare ? r->prepare->form.text : r->text;
         e.operation = cql_redact(text, &r->arena);

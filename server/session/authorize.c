@@ -34,16 +34,36 @@ static void tell(struct request *r)
     r->fail = (struct fail){.arena = &r->arena};
 }
 
+static err_t check_datacenter(struct request *r)
+{
+    const struct session_access *a = r->host->access;
+    if (a->authenticates &&
+        !access_has_datacenter(r->host->coord.view->access, r->session->role, a->datacenter))
+        return fail_set(&r->fail, ERR_UNAUTHORIZED,
+                        "You do not have access to this datacenter (%.*s)",
+                        BYTES_FMT(a->datacenter));
+    return OK;
+}
+
+err_t authorize_import(struct request *r)
+{
+    const struct session *x = r->session;
+    if (!x->guarded)
+        return OK;
+    TRY(check_datacenter(r));
+    if (!r->host->access->authenticates ||
+        access_is_superuser(r->host->coord.view->access, x->role))
+        return OK;
+    return fail_set(&r->fail, ERR_UNAUTHORIZED, "Only superusers are allowed to import SSTables");
+}
+
 err_t authorize_slow(struct request *r, const struct statement *s, struct bytes keyspace)
 {
     struct session *x = r->session;
     const struct view *v = r->host->coord.view;
     const struct session_access *a = r->host->access;
     struct asker who = asker_of(r, keyspace);
-    if (a->authenticates && !access_has_datacenter(v->access, x->role, a->datacenter))
-        return fail_set(&r->fail, ERR_UNAUTHORIZED,
-                        "You do not have access to this datacenter (%.*s)",
-                        BYTES_FMT(a->datacenter));
+    TRY(check_datacenter(r));
     err_t err = needs_check(s, &who, &r->fail);
     if (err != OK && a->only_counts && s->kind != STATEMENT_ACCESS) {
         tell(r);

@@ -814,6 +814,7 @@ void execute_reply(struct sender *request, struct message *m)
         else
             change_reply(r, m);
         return;
+    case REQUEST_IMPORT: execute_import_reply(r, m); return;
     case REQUEST_LOGIN: login_reply(r, m); return;
     case REQUEST_TRACE: trace_reply(r, m); return;
     }

@@ -56,6 +56,7 @@ static void handle_options(struct session *s, const struct envelope *e)
     wire_put_cstring(out, "snappy");
     wire_put_cstring(out, "lz4");
     put_option(out, &count, "CQL_VERSION", bytes_str("3.4.7"));
+    put_option(out, &count, "HELENUS_IMPORT", bytes_str("1"));
     /* Shard-aware drivers (scylla-driver and its kin) route by these; the values are what they
      * parse. */
     struct arena a;
@@ -447,6 +448,7 @@ static void dispatch(struct request *r, struct bytes body)
         }
         break;
     }
+    case OPCODE_IMPORT: execute_import(r, body); return;
     default: {
         struct request_batch b;
         err = request_decode_batch(body, r->version, &r->arena, &b, fail);

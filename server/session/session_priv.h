@@ -141,6 +141,7 @@ enum request_kind {
     REQUEST_PREPARE,
     REQUEST_CHANGE,
     REQUEST_LOGIN,
+    REQUEST_IMPORT,
     REQUEST_TRACE /* the session's own: writes rows of a trace, answers nobody */
 };
 
@@ -360,6 +361,10 @@ void execute_write_timeout(struct request *r);
 /* Looks at a write that has a time at which it asks another node. */
 void execute_write_tick(struct request *r);
 
+/* execute_import.c */
+void execute_import(struct request *r, struct bytes body);
+void execute_import_reply(struct request *r, struct message *m);
+
 /* What SELECTs from tables and views share. */
 struct read_command;
 struct read_position;
@@ -454,6 +459,8 @@ static inline MUST_USE err_t authorize(struct request *r, const struct statement
         return OK;
     return authorize_slow(r, s, keyspace);
 }
+/* Returns OK if r's client may send IMPORT. */
+err_t authorize_import(struct request *r) MUST_USE;
 /* True if r's client sees masks in the place of values by s, one of r's statements. To be asked
  * where it has_masks. */
 bool authorize_masks(const struct request *r, const struct statement *s);

@@ -24,13 +24,14 @@ WIRE = TYPES + ["cql/wire"]
 TLS = BASE + ["cql/tls"]
 ACCESS = SCHEMA + ["cql/access"]
 PLAN = DATA + ["cql/access", "cql/func", "cql/lang", "cql/plan"]
+SSTABLE = DATA + ["cql/lang", "cql/wire", "cql/sstable"]
 LOG, MEMORY, BLOCKS = (DATA + [f"storage/{name}"] for name in ("log", "memory", "blocks"))
 LEVEL = BLOCKS + ["storage/level"]
 STORAGE = LOG + MEMORY + LEVEL + ["storage"]
 REPAIR = STORAGE + ["repair"]
 CLUSTER = DATA + ["cql/access", "server/cluster"]
 MESSAGE = CLUSTER + ["server/message"]
-COORD = MESSAGE + ["repair", "server/coord"]
+COORD = MESSAGE + ["cql/sstable", "repair", "server/coord"]
 SESSION = PLAN + MESSAGE + ["cql/wire", "server/coord", "server/session"]
 INTERNODE = COORD + ["server/internode"]
 SHARD = SESSION + REPAIR + ["server/shard"]
@@ -43,7 +44,7 @@ REPAIRER = PAXOS + ["server/repairer"]
 ADMIN = NODE + ["server/admin"]
 OS = BASE + ["server/os"]
 CONFIG = REPAIRER + OS + ["server/config"]
-RUN = ADMIN + OS + ["server/repairer", "server/config", "server/run", "cql/tls"]
+RUN = ADMIN + OS + ["server/repairer", "server/config", "server/run", "cql/tls", "cql/sstable"]
 CONNECTION = WIRE + ["client/connection"]
 CLIENT_IO = CONNECTION + ["client/io"]
 FORMAT = DATA + ["cql/wire", "client/format"]
@@ -63,6 +64,7 @@ ALLOWED = {
     "cql/tls": TLS,
     "cql/access": ACCESS,
     "cql/plan": PLAN,
+    "cql/sstable": SSTABLE,
     "storage/log": LOG,
     "storage/memory": MEMORY,
     "storage/blocks": BLOCKS,
@@ -92,7 +94,7 @@ ALLOWED = {
     "client/copy": COPY,
     "client/shell": CLIENT + ["client/shell"],
     "tools/cluster": CLIENT_IO + DATA + TLS + ["tools/cluster"],
-    "tools/migrate": CLIENT + ["client/shell", "tools/migrate"],
+    "tools/migrate": CLIENT + SSTABLE + ["client/shell", "tools/migrate"],
     "tools/nodetool": BASE + ["tools/nodetool"],
     "tools/stress": CLIENT_IO + DATA + ["tools/stress"],
     "tools/watching": ["tools/watching"],
@@ -106,7 +108,7 @@ ANYONE = {"cql/lang/keywords.def", "server/admin/metrics.def", "server/admin/hea
 
 # system header → the only files that may include it (regular expressions over paths)
 IO = r"^(server/(run|config|os)/|client/io/|client/shell/|tools/)"
-FILES = IO + r"|^storage/(log/disk|level/kv)"
+FILES = IO + r"|^storage/(log/disk|level/kv)|^cql/sstable/files"
 SYSTEM = {
     "ev.h": IO,
     "pthread.h": IO,

@@ -45,13 +45,15 @@ KINDS = {kind: re.compile(f"(?:{names})$") for kind, names in KINDS.items()}
 
 PURE = ["base", "types", "func", "schema", "data", "lang", "wire", "plan", "storage", "repair",
         "cluster", "message", "coord", "session", "shard", "control", "parts", "views", "node",
-        "internode", "paxos", "repairer", "admin", "connection", "format", "edit", "copy"]
+        "internode", "paxos", "repairer", "admin", "connection", "format", "edit", "copy",
+        "sstable"]
 # (library, object name) → the kinds of call that are its purpose
 EXEMPT = [
     # ensure() says what broke before it aborts.
     ("base", r".*", {"console"}),
     ("storage", r"kv\w*", {"lmdb", "file", "machine"}),
     ("storage", r"disk\w*", {"file"}),
+    ("sstable", r"files", {"file"}),
 ]
 
 

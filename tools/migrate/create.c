@@ -27,18 +27,32 @@ bool create_if_not_exists(struct bytes statement, struct buf *out)
     return false;
 }
 
-struct bytes create_with_replication(struct bytes statement, const char *map, struct arena *a)
+/* The map with its braces; null if the statement has none. */
+static struct bytes find_replication(struct bytes statement)
 {
     static const char name[] = "replication = ";
-    const uint8_t *at = find(statement, name), *end;
+    const uint8_t *at = find(statement, name);
     if (!at)
-        return statement;
+        return BYTES_NULL;
     at += sizeof name - 1;
-    end = memchr(at, '}', (size_t)(statement.p + statement.n - at));
-    if (!end)
+    const uint8_t *end = memchr(at, '}', (size_t)(statement.p + statement.n - at));
+    return end ? bytes_of(at, (size_t)(end + 1 - at)) : BYTES_NULL;
+}
+
+const char *create_replication(struct bytes statement, struct arena *a)
+{
+    struct bytes map = find_replication(statement);
+    return map.p ? arena_cstr(a, map) : NULL;
+}
+
+struct bytes create_with_replication(struct bytes statement, const char *map, struct arena *a)
+{
+    struct bytes old = find_replication(statement);
+    if (!old.p)
         return statement;
-    return arena_printf(a, "%.*s%s%.*s", (int)(at - statement.p), (const char *)statement.p, map,
-                        (int)(statement.p + statement.n - end - 1), (const char *)end + 1);
+    size_t at = (size_t)(old.p - statement.p);
+    return arena_printf(a, "%.*s%s%.*s", (int)at, (const char *)statement.p, map,
+                        BYTES_FMT(bytes_skip(statement, at + old.n)));
 }
 
 struct bytes create_unknown_property(struct bytes message)

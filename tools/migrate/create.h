@@ -7,6 +7,8 @@
 /* "CREATE TABLE a.b" as "CREATE TABLE IF NOT EXISTS a.b", and so on for all that can be created.
  * False: it is no such statement. */
 bool create_if_not_exists(struct bytes statement, struct buf *out);
+/* Returns the map behind "replication =" in a keyspace's statement, in a; NULL if it has none. */
+const char *create_replication(struct bytes statement, struct arena *a);
 /* A keyspace's statement with another map behind "replication =". */
 struct bytes create_with_replication(struct bytes statement, const char *map, struct arena *a);
 /* The property that a server's message names as unknown: "Unknown property 'x'"; null: it is about

@@ -114,6 +114,24 @@ static bool asks_for_help(int args_count, const char *const *args)
     return false;
 }
 
+/* The first of the names, which are all taken for keyspaces so far, are the servers. */
+static err_t take_hosts(struct migrate_options *o, struct fail *fail)
+{
+    for (int side = o->sstables ? TO : FROM; side < SIDES; side++) {
+        if (o->keyspaces_count == 0)
+            return fail_set(fail, ERR_CONFIG, "%s; see --help",
+                            o->sstables
+                                ? "TO is missing: the server to copy to"
+                                : "FROM and TO are missing: the servers to copy from and to");
+        o->hosts[side] = *o->keyspaces++;
+        o->keyspaces_count--;
+    }
+    if (o->sstables && (o->verify || o->mirror))
+        return fail_set(fail, ERR_CONFIG, "%s compares two servers: it does not go with --sstables",
+                        o->verify ? "--verify" : "--mirror");
+    return o->tag && !o->sstables ? fail_set(fail, ERR_CONFIG, "--tag needs --sstables") : OK;
+}
+
 err_t migrate_options_parse(int args_count, const char *const *args, struct arena *a,
                             struct migrate_options *out, struct fail *fail)
 {
@@ -126,12 +144,7 @@ err_t migrate_options_parse(int args_count, const char *const *args, struct aren
     bool only_names = false;
     for (int i = 1; i < args_count && !out->help; i++) {
         if (only_names || args[i][0] != '-') {
-            if (!out->hosts[FROM])
-                out->hosts[FROM] = args[i];
-            else if (!out->hosts[TO])
-                out->hosts[TO] = args[i];
-            else
-                out->keyspaces[out->keyspaces_count++] = args[i];
+            out->keyspaces[out->keyspaces_count++] = args[i];
             continue;
         }
         if (strcmp(args[i], "--") == 0) {
@@ -155,10 +168,7 @@ err_t migrate_options_parse(int args_count, const char *const *args, struct aren
             return fail_set(fail, ERR_CONFIG, "%s: %.*s", name, BYTES_FMT(why.message));
     }
     merge_logins(out, &specific);
-    if (!out->help && !out->hosts[TO])
-        return fail_set(fail, ERR_CONFIG,
-                        "FROM and TO are missing: the servers to copy from and to; see --help");
-    return OK;
+    return out->help ? OK : take_hosts(out, fail);
 }
 
 static void put_help(struct buf *out, const struct option *o)
@@ -185,13 +195,15 @@ static void put_help(struct buf *out, const struct option *o)
 
 void migrate_options_help(struct buf *out)
 {
-    buf_put_str(out,
-                "helenus-migrate [OPTION]... FROM TO [KEYSPACE]...: copies schema and rows from a "
-                "CQL server to another one while both serve\n\n"
-                "FROM and TO are HOST[:PORT], or several of one cluster with commas between them. "
-                "Without a keyspace all are copied but the servers' own.\n\n"
-                "A copy that was ended goes on where it was when it is started again. A run after "
-                "it brings what was written meanwhile, and with --mirror what was deleted.\n");
+    buf_put_str(
+        out, "helenus-migrate [OPTION]... FROM TO [KEYSPACE]...: copies schema and rows from a "
+             "CQL server to another one while both serve\n"
+             "helenus-migrate [OPTION]... --sstables DIRECTORY TO [KEYSPACE]...: copies them out "
+             "of Cassandra's files to Helenus\n\n"
+             "FROM and TO are HOST[:PORT], or several of one cluster with commas between them. "
+             "Without a keyspace all are copied but the servers' own.\n\n"
+             "A copy that was ended goes on where it was when it is started again. A run after "
+             "it brings what was written meanwhile, and with --mirror what was deleted.\n");
     for (int i = 0; i < OPTIONS_COUNT; i++)
         put_help(out, &options[i]);
     buf_put_str(out, "\nAn option of \"Where\" is for both servers; --from-username, "

@@ -9,13 +9,13 @@ enum side { FROM, TO, SIDES };
 
 struct migrate_options {
     bool help;
-    const char *hosts[SIDES]; /* "HOST[:PORT],…" */
+    const char *hosts[SIDES]; /* "HOST[:PORT],…"; with sstables FROM is NULL */
     const char **keyspaces;   /* as they are in the schema; none: all that are the users' */
     uint32_t keyspaces_count;
     struct arguments login[SIDES]; /* as cqlsh takes them */
 
     bool verify, leave_out, mirror;
-    const char *replication, *state, *consistency; /* NULL: not given */
+    const char *sstables, *tag, *replication, *state, *consistency; /* NULL: not given */
     int64_t threads, rate, latency, interval;
 };
 

@@ -88,17 +88,23 @@ err_t replicas_check(struct schema *s, struct fail *fail)
     struct nodes nodes;
     TRY(read_nodes(s, &nodes, fail));
     long local = count_in(&nodes, nodes.dcs[0]);
+    struct bytes example = arena_printf(
+        s->arena, "--replication \"{'class': 'NetworkTopologyStrategy', '%.*s': %ld}\"",
+        BYTES_FMT(nodes.dcs[0]), local < 3 ? local : 3);
     const char *advice = arena_cstr(
-        s->arena, arena_printf(s->arena,
-                               "add nodes, or give another replication, as in --replication "
-                               "\"{'class': 'NetworkTopologyStrategy', '%.*s': %ld}\"",
-                               BYTES_FMT(nodes.dcs[0]), local < 3 ? local : 3));
+        s->arena, arena_printf(s->arena, "add nodes, or give another replication, as in %.*s",
+                               BYTES_FMT(example)));
     for (uint32_t i = 0; i < s->keyspaces_count; i++) {
         const char *there, *map = s->options->replication;
         TRY(replication_at(s, TO, s->keyspaces[i], &there, fail));
         bool is_chosen = there || map;
-        if (!is_chosen)
+        if (!is_chosen && s->replications == NULL)
             TRY(replication_at(s, FROM, s->keyspaces[i], &map, fail));
+        else if (!is_chosen && (map = s->replications[i]) == NULL)
+            return fail_set(fail, ERR_INVALID,
+                            "TO has no keyspace %.*s, and the files do not tell its replication: "
+                            "make it, or give one, as in %.*s",
+                            BYTES_FMT(s->keyspaces[i]), BYTES_FMT(example));
         if (there || map)
             TRY(check_map(s, &nodes, s->keyspaces[i], there ? there : map, is_chosen,
                           there ? "add nodes, or ALTER KEYSPACE at TO; --replication is for "

@@ -4,6 +4,7 @@
 #include "client/shell/files.h"
 #include "tools/migrate/replicas.h"
 #include "tools/migrate/rows.h"
+#include "tools/migrate/sstables.h"
 #include "tools/migrate/worker.h"
 
 #include <signal.h>
@@ -13,6 +14,7 @@
 #include <unistd.h>
 
 enum { TICK_MS = 250, SAVE_TICKS = 4, SMALL_ROWS = 1000, USAGE = 2 };
+enum { TRIES = 20 /* without any progress */, BACKOFF_MAX_MS = 10000 };
 
 static struct run *signalled; /* the process has one run */
 
@@ -88,6 +90,42 @@ void run_fail(struct run *r, struct bytes why)
     r->stop = true;
 }
 
+static bool may_pass(err_t err)
+{
+    switch (err) {
+    case ERR_SERVER:
+    case ERR_UNAVAILABLE:
+    case ERR_OVERLOADED:
+    case ERR_BOOTSTRAPPING:
+    case ERR_WRITE_TIMEOUT:
+    case ERR_READ_TIMEOUT:
+    case ERR_READ_FAILURE:
+    case ERR_WRITE_FAILURE:
+    case ERR_UNPREPARED:
+    case ERR_CLIENT_TIMEOUT:
+    case ERR_LOST:
+    case ERR_IO:
+    case ERR_FULL: return true;
+    default: return false;
+    }
+}
+
+bool run_try_again(struct run *r, uint32_t *tries, err_t err, struct bytes why)
+{
+    if (r->stop)
+        return false;
+    if (!may_pass(err) || ++*tries == TRIES) {
+        run_fail(r, why);
+        return false;
+    }
+    if (*tries == 3) /* what passes at once is nobody's concern */
+        run_say(r, stderr, "%.*s; it is tried again", BYTES_FMT(why));
+    int64_t ms = *tries < 7 ? INT64_C(100) << *tries : BACKOFF_MAX_MS;
+    for (; ms > 0 && !r->stop; ms -= 100)
+        nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
+    return true;
+}
+
 /* --- progress --------------------------------------------------------------------------------- */
 
 struct progress {
@@ -144,16 +182,14 @@ static void say_end(struct run *r, const struct progress *p)
 
 /* --- the file of the state -------------------------------------------------------------------- */
 
-/* Named after the servers as they were given, unless the user names one. */
-static const char *state_path(const struct migrate_options *o, struct arena *a)
+const char *run_state_path(const struct migrate_options *o, const char *from, struct arena *a)
 {
     if (o->state)
         return o->state;
     const char *home = getenv("XDG_STATE_HOME");
     if (!home || *home != '/')
         home = path_expand(bytes_str("~/.local/state"), a);
-    struct bytes path =
-        arena_printf(a, "%s/helenus/migrate-%s-to-%s", home, o->hosts[FROM], o->hosts[TO]);
+    struct bytes path = arena_printf(a, "%s/helenus/migrate-%s-to-%s", home, from, o->hosts[TO]);
     char *name = arena_cstr(a, path);
     for (char *p = name + strlen(home) + sizeof "/helenus"; *p; p++)
         if (*p == '/')
@@ -161,8 +197,7 @@ static const char *state_path(const struct migrate_options *o, struct arena *a)
     return name;
 }
 
-/* Two runs at a time would count counters twice. The lock ends with the process. */
-static err_t lock_state(const char *path, struct arena *a, struct fail *fail)
+err_t run_lock_state(const char *path, struct arena *a, struct fail *fail)
 {
     const char *name = (const char *)arena_printf(a, "%s.lock", path).p;
     if (!directory_make_for(path, a))
@@ -275,7 +310,7 @@ static void watch_latency(struct run *r, struct schema *s)
     arena_free(&a);
 }
 
-static bool workers_left(struct run *r)
+bool run_has_workers(struct run *r)
 {
     pthread_mutex_lock(&r->lock);
     bool left = r->workers > 0;
@@ -293,7 +328,7 @@ static void go(struct run *r, struct schema *s, const struct state *state, const
     struct worker **workers = arena_array(s->arena, struct worker *, r->workers);
     for (uint32_t i = 0; i < (uint32_t)r->options->threads; i++)
         workers[i] = worker_start(r, i);
-    for (unsigned tick = 1; workers_left(r); tick++) {
+    for (unsigned tick = 1; run_has_workers(r); tick++) {
         nanosleep(&(struct timespec){.tv_nsec = tick < 10 ? 1000000 * tick : TICK_MS * 1000000},
                   NULL);
         if (!r->stop)
@@ -338,15 +373,31 @@ static err_t prepare(struct run *r, struct schema *s, struct state *state, const
     TRY(schema_find_keyspaces(s, fail));
     if (!o->verify) {
         TRY(replicas_check(s, fail));
-        TRY(lock_state(path, s->arena, fail));
+        TRY(run_lock_state(path, s->arena, fail));
         TRY(load_state(path, o->mirror, s->arena, state, fail));
         TRY(schema_copy(s, fail));
     }
     TRY(schema_find_tables(s, fail));
-    if (s->refused && !o->leave_out && !o->verify)
-        return fail_set(fail, ERR_INVALID,
-                        "TO cannot take this, so no row is copied; --leave-out copies the rest");
+    TRY(schema_check_refused(s, fail));
     return plan(r, s, state, fail);
+}
+
+/* Like sstables_run(). */
+static err_t copy(struct run *r, struct schema *s, int *status, struct fail *fail)
+{
+    const struct migrate_options *o = r->options;
+    const char *path = run_state_path(o, o->hosts[FROM], s->arena);
+    struct state state = {0};
+    err_t err = prepare(r, s, &state, path, fail);
+    if (err == OK && r->jobs_count) {
+        go(r, s, &state, path);
+        *status = finish(r, &state, path);
+    } else if (err == OK) {
+        *status = 0;
+        run_say(r, stderr, "FROM has no table to copy");
+    }
+    state_free(&state);
+    return err;
 }
 
 int migrate_run(const struct migrate_options *o)
@@ -356,11 +407,10 @@ int migrate_run(const struct migrate_options *o)
     struct arena a;
     arena_init(&a, 0);
     struct fail fail = {.arena = &a};
-    struct state state = {0};
     int status = USAGE;
     pthread_mutex_init(&r.lock, NULL);
     pace_init(&r.pace, o->rate, o->latency, (uint32_t)o->threads, &r.stop);
-    err_t err = server_load(o, FROM, &a, &servers[FROM], &fail);
+    err_t err = o->sstables ? OK : server_load(o, FROM, &a, &servers[FROM], &fail);
     if (err == OK)
         err = server_load(o, TO, &a, &servers[TO], &fail);
     if (err == OK) {
@@ -368,25 +418,16 @@ int migrate_run(const struct migrate_options *o)
         signal(SIGINT, on_signal);
         signal(SIGTERM, on_signal);
         struct schema s = {.options = o, .arena = &a, .net = net_new(NULL)};
-        for (int side = FROM; side < SIDES; side++)
+        for (int side = o->sstables ? TO : FROM; side < SIDES; side++)
             s.servers[side] = r.servers[side] = &servers[side];
-        const char *path = state_path(o, &a);
         status = 1;
-        err = prepare(&r, &s, &state, path, &fail);
-        if (err == OK && r.jobs_count) {
-            go(&r, &s, &state, path);
-            status = finish(&r, &state, path);
-        } else if (err == OK) {
-            status = 0;
-            run_say(&r, stderr, "FROM has no table to copy");
-        }
+        err = o->sstables ? sstables_run(&r, &s, &status, &fail) : copy(&r, &s, &status, &fail);
         if (s.refused && !o->leave_out)
             status = 1;
         net_free(s.net);
     }
     if (err != OK)
         fprintf(stderr, "helenus-migrate: %.*s\n", BYTES_FMT(fail.message));
-    state_free(&state);
     arena_free(&a);
     return status;
 }

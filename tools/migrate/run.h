@@ -53,5 +53,15 @@ void run_reached(struct run *r, struct job *job, uint32_t range, int64_t token,
 void run_say(struct run *r, FILE *f, const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* Ends the run. */
 void run_fail(struct run *r, struct bytes why);
+/* Takes a failure and its text, and counts it. If it may pass, it waits the longer the more tries
+ * there were and returns true; else, and after too many, it ends the run. */
+bool run_try_again(struct run *r, uint32_t *tries, err_t err, struct bytes why);
+bool run_has_workers(struct run *r);
+
+/* Returns the file of the state, in a: the user's, or one that is named after `from` and TO. */
+const char *run_state_path(const struct migrate_options *o, const char *from, struct arena *a);
+/* Refuses a second run at a time, which would count counters twice. The lock ends with the
+ * process. */
+err_t run_lock_state(const char *path, struct arena *a, struct fail *fail) MUST_USE;
 
 #endif

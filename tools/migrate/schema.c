@@ -27,6 +27,14 @@ void schema_refuse(struct schema *s, const char *what, struct bytes keyspace, st
             BYTES_FMT(name), BYTES_FMT(why));
 }
 
+err_t schema_check_refused(const struct schema *s, struct fail *fail)
+{
+    if (s->refused && !s->options->leave_out && !s->options->verify)
+        return fail_set(fail, ERR_INVALID,
+                        "TO cannot take this, so no row is copied; --leave-out copies the rest");
+    return OK;
+}
+
 /* --- servers and keyspaces -------------------------------------------------------------------- */
 
 err_t schema_check_servers(struct schema *s, struct fail *fail)
@@ -54,7 +62,7 @@ err_t schema_check_servers(struct schema *s, struct fail *fail)
     return same ? fail_set(fail, ERR_CONFIG, "FROM and TO are one cluster") : OK;
 }
 
-static bool is_of_the_server(struct bytes keyspace)
+bool schema_is_of_the_server(struct bytes keyspace)
 {
     return bytes_equal_str(keyspace, "system") || bytes_starts_with(keyspace, bytes_str("system_"));
 }
@@ -68,7 +76,7 @@ err_t schema_find_keyspaces(struct schema *s, struct fail *fail)
     s->keyspaces = arena_array(s->arena, struct bytes, r.rows_count + 1);
     bool *seen = arena_array(s->arena, bool, o->keyspaces_count + 1);
     while (server_row(&r, row)) {
-        bool wanted = o->keyspaces_count == 0 && !is_of_the_server(row[0]);
+        bool wanted = o->keyspaces_count == 0 && !schema_is_of_the_server(row[0]);
         for (uint32_t i = 0; i < o->keyspaces_count; i++)
             if (bytes_equal_str(row[0], o->keyspaces[i]))
                 wanted = seen[i] = true;
@@ -78,7 +86,7 @@ err_t schema_find_keyspaces(struct schema *s, struct fail *fail)
     for (uint32_t i = 0; i < o->keyspaces_count; i++) {
         if (!seen[i])
             return fail_set(fail, ERR_NOT_FOUND, "FROM has no keyspace %s", o->keyspaces[i]);
-        if (is_of_the_server(bytes_str(o->keyspaces[i])))
+        if (schema_is_of_the_server(bytes_str(o->keyspaces[i])))
             return fail_set(fail, ERR_CONFIG, "%s is the server's own", o->keyspaces[i]);
     }
     return OK;

@@ -10,7 +10,9 @@ struct schema_table {
     uint8_t id[16];     /* TO's: another one after it was dropped and made again */
 };
 
-/* Both sides, each with a connection. */
+struct found;
+
+/* Both sides, each with a connection; of SSTables only TO. */
 struct schema {
     const struct migrate_options *options;
     const struct server *servers[SIDES];
@@ -19,11 +21,15 @@ struct schema {
     struct arena *arena; /* of all that is returned */
     struct bytes *keyspaces;
     uint32_t keyspaces_count;
+    /* Of SSTables: the map of each keyspace as the files have it, or NULL. Else FROM is asked. */
+    const char **replications;
     struct schema_table *tables;
     uint32_t tables_count;
     uint32_t refused; /* what TO cannot take; each was named on standard error */
 };
 
+/* True of a keyspace that servers make themselves. */
+bool schema_is_of_the_server(struct bytes keyspace);
 /* Refuses clusters that cannot be copied between: of another partitioner, or one and the same. */
 err_t schema_check_servers(struct schema *s, struct fail *fail) MUST_USE;
 /* Finds the keyspaces to copy: those that were named, which must be there, or all of the users'. */
@@ -32,5 +38,10 @@ err_t schema_find_keyspaces(struct schema *s, struct fail *fail) MUST_USE;
 err_t schema_copy(struct schema *s, struct fail *fail) MUST_USE;
 /* The tables that both sides have; names those that cannot be copied. */
 err_t schema_find_tables(struct schema *s, struct fail *fail) MUST_USE;
+/* In place of these, for SSTables: makes at TO what is not there, names what TO refuses or lacks,
+ * and notes in the tables what TO has. */
+err_t schema_make_found(struct schema *s, const struct found *f, struct fail *fail) MUST_USE;
+/* Returns an error if something was refused, and rows are not to be copied all the same. */
+err_t schema_check_refused(const struct schema *s, struct fail *fail) MUST_USE;
 
 #endif

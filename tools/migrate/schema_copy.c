@@ -3,8 +3,7 @@
 
 #include "tools/migrate/create.h"
 
-/* Creates one thing; without the properties that TO does not know, each of which is named. */
-static err_t create(struct schema *s, const char *what, struct bytes keyspace, struct bytes name,
+err_t schema_create(struct schema *s, const char *what, struct bytes keyspace, struct bytes name,
                     struct bytes statement, struct fail *fail)
 {
     struct buf text = buf_in(s->arena);
@@ -53,7 +52,8 @@ err_t schema_copy(struct schema *s, struct fail *fail)
             bool keyspace = strcmp(what, "keyspace") == 0;
             if (keyspace && s->options->replication)
                 row[3] = create_with_replication(row[3], s->options->replication, s->arena);
-            TRY(create(s, what, s->keyspaces[i], keyspace ? BYTES_NULL : row[2], row[3], fail));
+            TRY(schema_create(s, what, s->keyspaces[i], keyspace ? BYTES_NULL : row[2], row[3],
+                              fail));
         }
     }
     return OK;

@@ -5,14 +5,7 @@
 #include "tools/migrate/rows.h"
 #include "tools/migrate/writer.h"
 
-#include <time.h>
-
-enum {
-    TRIES = 20, /* without any progress */
-    CHECKPOINT_WRITES = 2000,
-    CHECKPOINT_MS = 500,
-    BACKOFF_MAX_MS = 10000,
-};
+enum { CHECKPOINT_WRITES = 2000, CHECKPOINT_MS = 500 };
 
 struct worker {
     struct run *run;
@@ -210,45 +203,14 @@ static err_t go_through_range(struct worker *w, struct job *job, struct fail *fa
 
 /* --- the thread ------------------------------------------------------------------------------- */
 
-static bool may_pass(err_t err)
-{
-    switch (err) {
-    case ERR_SERVER:
-    case ERR_UNAVAILABLE:
-    case ERR_OVERLOADED:
-    case ERR_BOOTSTRAPPING:
-    case ERR_WRITE_TIMEOUT:
-    case ERR_READ_TIMEOUT:
-    case ERR_READ_FAILURE:
-    case ERR_WRITE_FAILURE:
-    case ERR_UNPREPARED:
-    case ERR_CLIENT_TIMEOUT:
-    case ERR_LOST:
-    case ERR_IO:
-    case ERR_FULL: return true;
-    default: return false;
-    }
-}
-
 /* False: the run is over. */
 static bool try_again(struct worker *w, const struct job *job, err_t err, const struct fail *fail)
 {
     const struct table *t = job->table;
-    if (w->run->stop)
-        return false;
-    struct bytes why = arena_printf(&w->arena, "%.*s.%.*s: %.*s", BYTES_FMT(t->keyspace),
-                                    BYTES_FMT(t->name), BYTES_FMT(fail->message));
-    if (!may_pass(err) || ++w->tries == TRIES) {
-        run_fail(w->run, why);
-        return false;
-    }
-    if (w->tries == 3) /* what passes at once is nobody's concern */
-        run_say(w->run, stderr, "%.*s; it is tried again", BYTES_FMT(why));
     disconnect(w);
-    int64_t ms = w->tries < 7 ? INT64_C(100) << w->tries : BACKOFF_MAX_MS;
-    for (; ms > 0 && !w->run->stop; ms -= 100)
-        nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
-    return true;
+    return run_try_again(w->run, &w->tries, err,
+                         arena_printf(fail->arena, "%.*s.%.*s: %.*s", BYTES_FMT(t->keyspace),
+                                      BYTES_FMT(t->name), BYTES_FMT(fail->message)));
 }
 
 static void *work(void *context)

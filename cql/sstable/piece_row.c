@@ -1,0 +1,361 @@
+/* One row of a file as a body of cql/data/row.h. The file has its columns by name, simple ones
+ * first, and a body by id: the cells of each column are made as they come, and the columns put in
+ * order at the end. */
+#include "cql/sstable/piece_priv.h"
+
+#include "cql/data/counter.h"
+#include "cql/types/key_form.h"
+
+#include <stdlib.h>
+
+/* The flags of a cell in a file. */
+enum {
+    IS_DELETED = 0x01,
+    EXPIRES = 0x02,
+    IS_EMPTY = 0x04,
+    HAS_ROWS_TIMESTAMP = 0x08,
+    HAS_ROWS_TTL = 0x10,
+};
+/* Of fewer columns a row tells by a bit each which are missing. */
+enum { BITMAP_COLUMNS = 64 };
+/* A row's form that is longer than SHORT_FORM_BYTES stands only in its first cells (row.h). */
+enum { SHORT_FORM_BYTES = 16, LONG_FORMS_BYTES = 128 << 10 };
+
+/* The cells of one column in x->cells. */
+struct span {
+    uint32_t column_id, at, n;
+};
+
+struct row_reading {
+    struct conversion *x;
+    struct cur in;
+    uint8_t flags;
+    /* As the file has it. */
+    struct liveness marker;
+    struct deletion deletion;
+    /* The base timestamp is the marker's, or else that of the first cell. */
+    struct row_builder cells;
+    bool is_in_order;
+};
+
+/* --- Times ------------------------------------------------------------------------------------ */
+
+static int64_t read_timestamp(const struct conversion *x, struct cur *c)
+{
+    return (int64_t)(layout_vint(c) + (uint64_t)x->layout.least_timestamp);
+}
+
+static int64_t read_seconds(const struct conversion *x, struct cur *c)
+{
+    return (uint32_t)(layout_vint(c) + x->layout.least_deletion_s);
+}
+
+static int32_t read_ttl(const struct conversion *x, struct cur *c)
+{
+    uint32_t ttl = (uint32_t)(layout_vint(c) + x->layout.least_ttl_s);
+    c->bad |= ttl == 0 || ttl > INT32_MAX;
+    return (int32_t)(ttl & INT32_MAX);
+}
+
+static void check_seconds(const struct conversion *x, int64_t seconds, struct cur *c)
+{
+    c->bad |= !x->layout.has_unsigned_times && seconds > INT32_MAX;
+}
+
+struct deletion conversion_deletion(const struct conversion *x, struct deletion d, struct cur *c)
+{
+    if (deletion_is_none(d))
+        return DELETION_NONE;
+    check_seconds(x, d.local_deletion_s, c);
+    if (d.local_deletion_s < x->least_deletion_s)
+        d.local_deletion_s = x->least_deletion_s;
+    return d;
+}
+
+struct deletion conversion_read_deletion(const struct conversion *x, struct cur *c)
+{
+    struct deletion d = {.timestamp = read_timestamp(x, c)};
+    d.local_deletion_s = read_seconds(x, c);
+    return conversion_deletion(x, d, c);
+}
+
+/* True if what expires at that second has done so, and could be purged too soon. It deletes older
+ * values, as a tombstone does. */
+static bool is_long_expired(const struct conversion *x, int64_t seconds)
+{
+    return seconds < x->least_deletion_s && seconds <= wall_s(x->to->now);
+}
+
+/* --- Cells ------------------------------------------------------------------------------------ */
+
+/* Reads a cell as the file has it, with the flags of row.h. */
+static void read_cell(struct row_reading *r, const struct layout_column *from, struct cell *out)
+{
+    struct cur *c = &r->in;
+    uint8_t flags = cur_u8(c);
+    *out = (struct cell){.local_deletion_s = LOCAL_DELETION_NEVER};
+    out->timestamp = flags & HAS_ROWS_TIMESTAMP ? r->marker.timestamp : read_timestamp(r->x, c);
+    if (flags & HAS_ROWS_TTL) {
+        out->ttl = r->marker.ttl;
+        out->local_deletion_s = r->marker.local_deletion_s;
+        c->bad |= out->ttl == 0;
+    } else if (flags & (IS_DELETED | EXPIRES)) {
+        out->local_deletion_s = read_seconds(r->x, c);
+        check_seconds(r->x, out->local_deletion_s, c);
+        out->ttl = flags & EXPIRES ? read_ttl(r->x, c) : 0;
+    }
+    if (from->is_complex)
+        out->path = layout_value(c, -1);
+    out->value = flags & IS_EMPTY ? bytes_str("") : layout_value(c, from->value_bytes);
+    out->flags = flags & IS_DELETED ? CELL_TOMBSTONE : out->ttl ? CELL_EXPIRING : 0;
+    c->bad |= flags >= HAS_ROWS_TTL << 1;
+}
+
+/* Cassandra keeps a count of numbers, these numbers, and *shards* that are laid out as our entries
+ * are. The numbers mark shards as global (negative) or local. Local ones, which were written before
+ * Cassandra 2.1, add up when they meet. */
+static err_t convert_counter(struct conversion *x, int64_t covered_us, struct cell *cell)
+{
+    struct cur c = cur_of(cell->value);
+    int count = (int16_t)cur_be16(&c);
+    for (int i = 0; i < abs(count); i++)
+        if ((int16_t)cur_be16(&c) >= 0 && count > 0 && cur_ok(&c))
+            return fail_set(x->fail, ERR_INVALID,
+                            "it has counters with local shards, as Cassandra wrote them before "
+                            "2.1: these could be counted twice");
+    if (!cur_ok(&c) || cur_left(&c) % COUNTER_ENTRY_BYTES || cell->ttl)
+        return ERR_CORRUPT;
+    x->counter.n = 0;
+    counter_union(bytes_of(c.p, cur_left(&c)), bytes_str(""), covered_us, &x->counter);
+    cell->value = buf_bytes(&x->counter);
+    cell->timestamp = TIMESTAMP_NONE;
+    for (size_t i = 0; i < cell->value.n; i += COUNTER_ENTRY_BYTES) {
+        int64_t clock = (int64_t)load_be64(cell->value.p + i + COUNTER_ID_BYTES);
+        cell->timestamp = clock > cell->timestamp ? clock : cell->timestamp;
+    }
+    /* Whoever counts on, or deletes, needs a later clock. */
+    return cell->timestamp < INT64_MAX / 2 ? OK : ERR_CORRUPT;
+}
+
+/* Encodes the path of an element, and puts its form into x->cell_form. *value_type is that of the
+ * element's value. */
+static err_t convert_path(struct conversion *x, const struct column *c, struct cell *cell,
+                          const struct type **value_type)
+{
+    const struct type *t = c->type;
+    cell->flags |= CELL_HAS_PATH;
+    if (t->id == TYPE_UDT) {
+        if (cell->path.n != 2 || load_be16(cell->path.p) >= t->params_count)
+            return ERR_CORRUPT;
+        *value_type = t->params[load_be16(cell->path.p)];
+        return OK;
+    }
+    const struct type *key = t->id == TYPE_LIST ? type_native(TYPE_TIMEUUID) : t->params[0];
+    *value_type = t->id == TYPE_SET ? type_native(TYPE_EMPTY) : t->params[t->params_count - 1];
+    if (t->id != TYPE_LIST)
+        TRY(conversion_check(x, c, key, cell->path));
+    else if (cell->path.n != 16)
+        return ERR_CORRUPT;
+    if (x->to->keeps_forms && !type_path_tells(key))
+        key_form_put(key, cell->path, &x->cell_form);
+    x->path.n = 0;
+    type_key_encode(key, cell->path, false, &x->path);
+    cell->path = buf_bytes(&x->path);
+    return OK;
+}
+
+/* Gives a live cell the form of its path, if it has one, and those of its row. */
+static void add_form(struct conversion *x, struct cell *cell)
+{
+    if (x->form.n && (x->form.n <= SHORT_FORM_BYTES || x->cells.n <= LONG_FORMS_BYTES)) {
+        if ((cell->flags & CELL_HAS_PATH) && x->cell_form.n == 0)
+            buf_u8(&x->cell_form, 0);
+        buf_put_bytes(&x->cell_form, x->form);
+    }
+    cell->form = x->cell_form.n ? key_forms_trimmed(buf_bytes(&x->cell_form)) : BYTES_NULL;
+    cell->flags |= cell->form.n ? CELL_FORM : 0;
+}
+
+static err_t put_cell(struct row_reading *r, const struct cell *cell)
+{
+    if (r->cells.base_timestamp == TIMESTAMP_NONE)
+        r->cells.base_timestamp = cell->timestamp;
+    row_put_cell(&r->cells, cell);
+    return conversion_check_size(r->x, r->x->cells.n);
+}
+
+/* covered_us: the newest deletion over the cell within its row. */
+static err_t convert_cell(struct row_reading *r, const struct column *c, int64_t covered_us,
+                          struct cell *cell)
+{
+    struct conversion *x = r->x;
+    const struct type *type = c->type;
+    cell->column_id = c->id;
+    x->cell_form.n = 0;
+    if (cell->path.p)
+        TRY(convert_path(x, c, cell, &type));
+    if (c->type->id == TYPE_COUNTER)
+        cell->flags |= CELL_COUNTER;
+    if ((cell->flags & CELL_EXPIRING) && is_long_expired(x, cell->local_deletion_s))
+        cell->flags ^= CELL_EXPIRING | CELL_TOMBSTONE;
+    if (cell->flags & CELL_TOMBSTONE) {
+        if (cell->local_deletion_s < x->least_deletion_s)
+            cell->local_deletion_s = x->least_deletion_s;
+        cell->value = BYTES_NULL;
+        return put_cell(r, cell);
+    }
+    if (cell->flags & CELL_COUNTER)
+        TRY(convert_counter(x, covered_us, cell));
+    else
+        TRY(conversion_check(x, c, type, cell->value));
+    add_form(x, cell);
+    return cell->timestamp > covered_us ? put_cell(r, cell) : OK;
+}
+
+/* --- Columns ---------------------------------------------------------------------------------- */
+
+static void end_span(struct row_reading *r, uint32_t column_id, size_t at)
+{
+    struct buf *spans = &r->x->spans;
+    struct span s = {column_id, (uint32_t)at, (uint32_t)(r->x->cells.n - at)};
+    if (s.n == 0)
+        return;
+    if (spans->n)
+        r->is_in_order &=
+            ((const struct span *)(void *)(spans->p + spans->n))[-1].column_id < column_id;
+    buf_put(spans, &s, sizeof s);
+}
+
+static err_t convert_column(struct row_reading *r, const struct layout_column *from,
+                            const struct match *m)
+{
+    size_t at = r->x->cells.n;
+    struct deletion covering = r->deletion;
+    if (from->is_complex && (r->flags & LAYOUT_HAS_COMPLEX_DELETIONS)) {
+        struct deletion d = conversion_read_deletion(r->x, &r->in);
+        if (m->column && d.timestamp > m->dropped_us && d.timestamp > covering.timestamp) {
+            covering = d;
+            TRY(put_cell(r, &(struct cell){.column_id = m->column->id,
+                                           .flags = CELL_COMPLEX_DELETION,
+                                           .timestamp = d.timestamp,
+                                           .local_deletion_s = d.local_deletion_s}));
+        }
+    }
+    for (uint64_t left = from->is_complex ? layout_vint(&r->in) : 1; left; left--) {
+        struct cell cell;
+        read_cell(r, from, &cell);
+        if (!cur_ok(&r->in))
+            return ERR_CORRUPT;
+        if (m->column && cell.timestamp > m->dropped_us && cell.timestamp > covering.timestamp)
+            TRY(convert_cell(r, m->column, covering.timestamp, &cell));
+    }
+    end_span(r, m->column ? m->column->id : 0, at);
+    return cur_ok(&r->in) ? OK : ERR_CORRUPT;
+}
+
+/* Of many columns a row lists the numbers of those that it has, or of those that it lacks:
+ * whichever are fewer. */
+static err_t convert_listed(struct row_reading *r, const struct layout_columns *all,
+                            const struct match *matches)
+{
+    uint64_t missing = layout_vint(&r->in), next = 0;
+    if (missing > all->count)
+        return ERR_CORRUPT;
+    bool lists_present = all->count - missing < all->count / 2u;
+    uint64_t listed = lists_present ? all->count - missing : missing;
+    struct cur list = r->in;
+    for (uint64_t i = 0; i < listed && cur_ok(&r->in); i++)
+        layout_vint(&r->in);
+    for (uint64_t i = 0; i < listed + !lists_present; i++) {
+        uint64_t number = i < listed ? layout_vint(&list) : all->count;
+        if (!cur_ok(&r->in) || number < next || (i < listed && number >= all->count))
+            return ERR_CORRUPT;
+        for (next = lists_present ? number : next; next < number + lists_present; next++)
+            TRY(convert_column(r, &all->items[next], &matches[next]));
+        next = number + 1;
+    }
+    return OK;
+}
+
+static err_t convert_columns(struct row_reading *r, const struct layout_columns *all,
+                             const struct match *matches)
+{
+    bool has_all = r->flags & LAYOUT_HAS_ALL_COLUMNS;
+    if (!has_all && all->count >= BITMAP_COLUMNS)
+        return convert_listed(r, all, matches);
+    uint64_t missing = has_all ? 0 : layout_vint(&r->in);
+    for (uint16_t i = 0; i < all->count; i++, missing >>= 1)
+        if (!(missing & 1))
+            TRY(convert_column(r, &all->items[i], &matches[i]));
+    return missing ? ERR_CORRUPT : OK;
+}
+
+/* --- The row ---------------------------------------------------------------------------------- */
+
+static int compare_spans(const void *a, const void *b)
+{
+    const struct span *x = a, *y = b;
+    return (x->column_id > y->column_id) - (x->column_id < y->column_id);
+}
+
+static struct liveness marker_of(struct row_reading *r)
+{
+    struct conversion *x = r->x;
+    struct liveness m = r->marker;
+    if (m.timestamp <= r->deletion.timestamp)
+        return LIVENESS_NONE;
+    /* There is no tombstone of a marker: it expires later, but not after now. */
+    if (m.ttl && is_long_expired(x, m.local_deletion_s))
+        m.local_deletion_s =
+            x->least_deletion_s < wall_s(x->to->now) ? x->least_deletion_s : wall_s(x->to->now);
+    if (x->form.n) {
+        x->cell_form.n = 0;
+        buf_lstr(&x->cell_form, x->form);
+        m.form = x->cell_form.p;
+    }
+    return m;
+}
+
+static void put_body(struct row_reading *r)
+{
+    struct conversion *x = r->x;
+    struct liveness marker = marker_of(r);
+    struct span *spans = (void *)x->spans.p;
+    size_t count = x->spans.n / sizeof *spans;
+    int64_t base = r->cells.base_timestamp;
+    if (marker.timestamp == TIMESTAMP_NONE && deletion_is_none(r->deletion) && count == 0)
+        return;
+    row_begin(&r->cells, &x->body, base == TIMESTAMP_NONE ? r->deletion.timestamp : base, marker,
+              r->deletion);
+    if (!r->is_in_order)
+        qsort(spans, count, sizeof *spans, compare_spans);
+    for (size_t i = 0; i < count; i++)
+        buf_put(&x->body, x->cells.p + spans[i].at, spans[i].n);
+}
+
+err_t conversion_row(struct conversion *x, const struct layout_item *row)
+{
+    struct row_reading r = {.x = x,
+                            .in = cur_of(row->body),
+                            .flags = row->flags,
+                            .marker = LIVENESS_NONE,
+                            .deletion = DELETION_NONE,
+                            .is_in_order = true};
+    x->body.n = x->cells.n = x->spans.n = 0;
+    if (r.flags & LAYOUT_HAS_TIMESTAMP)
+        r.marker.timestamp = read_timestamp(x, &r.in);
+    if (r.flags & LAYOUT_HAS_TTL) {
+        r.marker.ttl = read_ttl(x, &r.in);
+        r.marker.local_deletion_s = read_seconds(x, &r.in);
+        check_seconds(x, r.marker.local_deletion_s, &r.in);
+    }
+    if (r.flags & LAYOUT_HAS_DELETION)
+        r.deletion = conversion_read_deletion(x, &r.in);
+    r.cells = (struct row_builder){.out = &x->cells, .base_timestamp = r.marker.timestamp};
+    TRY(row->kind == LAYOUT_ROW ? convert_columns(&r, &x->layout.regulars, x->regulars)
+                                : convert_columns(&r, &x->layout.statics, x->statics));
+    if (!cur_ok(&r.in) || !cur_at_end(&r.in))
+        return ERR_CORRUPT;
+    put_body(&r);
+    return OK;
+}

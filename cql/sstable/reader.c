@@ -1,0 +1,304 @@
+/* See reader.h. */
+#include "cql/sstable/reader.h"
+
+#include "cql/lang/parse.h"
+#include "cql/sstable/piece.h"
+
+#include <stdlib.h>
+#include <zlib.h>
+
+enum {
+    PIECE_BYTES = 256 << 10,
+    STATISTICS_BYTES_MAX = 16 << 20,
+    STATEMENT_BYTES_MAX = 4096,
+    VERIFY_READ_BYTES = 256 << 10,
+    VERIFY_STEP_BYTES = 8 << 20,
+};
+/* The parts of Statistics.db that are needed. */
+enum { PART_VALIDATION = 0, PART_HEADER = 3 };
+
+/* --- The name --------------------------------------------------------------------------------- */
+
+static bool ends_with(struct bytes text, const char *end)
+{
+    size_t n = strlen(end);
+    return text.n >= n && bytes_equal_str(bytes_skip(text, text.n - n), end);
+}
+
+bool sstable_is_named(struct bytes name)
+{
+    return ends_with(name, "-Data.db") && name.p[0] != '.';
+}
+
+static err_t check_version(struct bytes name, bool *has_unsigned_times, struct fail *fail)
+{
+    static const char advice[] = "only nb, oa and da are read, which Cassandra writes since 4.0; "
+                                 "its nodetool upgradesstables makes them of older ones";
+    bool is_big = ends_with(name, "-big-Data.db"), is_bti = ends_with(name, "-bti-Data.db");
+    *has_unsigned_times = (is_big && bytes_starts_with(name, bytes_str("oa-"))) ||
+                          (is_bti && bytes_starts_with(name, bytes_str("da-")));
+    if (*has_unsigned_times || (is_big && bytes_starts_with(name, bytes_str("nb-"))))
+        return OK;
+    if ((is_big || is_bti) && name.p[2] == '-')
+        return fail_set(fail, ERR_INVALID, "it is of version %.2s (%s): %s", (const char *)name.p,
+                        is_big ? "big" : "bti", advice);
+    return fail_set(fail, ERR_INVALID, "its name is that of a version before Cassandra 3.0: %s",
+                    advice);
+}
+
+/* --- Statistics.db ---------------------------------------------------------------------------- */
+
+/* Medusa encrypts with the AWS Encryption SDK, whose messages begin with version 1 and type 0x80,
+ * or with version 2 and a suite that ends in 0x78. A sound file begins with zeros. */
+static bool is_encrypted(struct bytes file)
+{
+    return file.n > 3 &&
+           ((file.p[0] == 1 && file.p[1] == 0x80) || (file.p[0] == 2 && file.p[2] == 0x78));
+}
+
+/* The file is a count, a list of kinds and places, and the parts, each with its CRC behind it.
+ * Returns null if the part is missing or damaged. */
+static struct bytes find_part(struct bytes file, uint32_t wanted)
+{
+    struct cur c = cur_of(file);
+    uint32_t count = cur_be32(&c);
+    cur_be32(&c);
+    struct bytes list = cur_take(&c, 8 * (size_t)count);
+    uint32_t crc = cur_be32(&c);
+    if (!cur_ok(&c) || crc32_z(crc32_z(0, file.p, 4), list.p, list.n) != crc)
+        return BYTES_NULL;
+    for (size_t i = 0; i < list.n; i += 8) {
+        size_t at = load_be32(list.p + i + 4),
+               end = i + 8 < list.n ? load_be32(list.p + i + 12) : file.n;
+        if (load_be32(list.p + i) != wanted)
+            continue;
+        if (end > file.n || at + 4 > end ||
+            crc32_z(0, file.p + at, end - 4 - at) != load_be32(file.p + end - 4))
+            break;
+        return bytes_of(file.p + at, end - 4 - at);
+    }
+    return BYTES_NULL;
+}
+
+/* *header is in the arena. */
+static err_t read_statistics(struct sstable *s, const struct components *files,
+                             struct bytes *header, struct fail *fail)
+{
+    int64_t size = files->bytes[COMPONENT_STATISTICS];
+    if (size > STATISTICS_BYTES_MAX)
+        return fail_set(fail, ERR_CORRUPT, "Statistics.db has more than %d MiB",
+                        STATISTICS_BYTES_MAX >> 20);
+    struct buf file = buf_in(&s->arena);
+    TRY(components_read(files, COMPONENT_STATISTICS, 0, size < 0 ? 0 : (size_t)size, &file, fail));
+    if (is_encrypted(buf_bytes(&file)))
+        return fail_set(fail, ERR_INVALID,
+                        "it is encrypted, and encrypted backups are not read: have `medusa "
+                        "download` decrypt it");
+    struct bytes validation = find_part(buf_bytes(&file), PART_VALIDATION);
+    *header = find_part(buf_bytes(&file), PART_HEADER);
+    if (bytes_is_null(*header) || validation.n < 2 || load_be16(validation.p) > validation.n - 2)
+        return fail_set(fail, ERR_CORRUPT, "Statistics.db fails its checksums");
+    struct bytes partitioner = bytes_of(validation.p + 2, load_be16(validation.p));
+    if (!ends_with(partitioner, ".Murmur3Partitioner"))
+        return fail_set(fail, ERR_INVALID,
+                        "its partitioner is %.*s: only Murmur3Partitioner is read",
+                        BYTES_FMT(partitioner));
+    return OK;
+}
+
+/* --- Dropped columns -------------------------------------------------------------------------- */
+
+static void put_drop(struct bytes line, struct buf *out)
+{
+    struct arena a;
+    struct ast_statement *s;
+    arena_init(&a, 0);
+    struct fail fail = {.arena = &a};
+    if (cql_parse(line, &a, &s, &fail) == OK && s->kind == AST_ALTER_TABLE &&
+        s->alter_table.kind == AST_ALTER_TABLE_DROP && s->alter_table.timestamp)
+        for (size_t i = 0; i < s->alter_table.names_count; i++)
+            piece_put_drop(out, s->alter_table.names[i].text,
+                           strtoll(arena_cstr(&a, s->alter_table.timestamp->source), NULL, 10));
+    arena_free(&a);
+}
+
+/* Cassandra gives each ALTER TABLE a line of its own. */
+static void put_drops(struct bytes schema, struct buf *out)
+{
+    while (schema.n && out->n < LAYOUT_HEADER_BYTES_MAX) {
+        const uint8_t *end = memchr(schema.p, '\n', schema.n);
+        struct bytes line = bytes_of(schema.p, end ? (size_t)(end + 1 - schema.p) : schema.n);
+        if (line.n < STATEMENT_BYTES_MAX && bytes_starts_with(line, bytes_str("ALTER TABLE ")))
+            put_drop(line, out);
+        schema = bytes_skip(schema, line.n);
+    }
+}
+
+/* --- Opening ---------------------------------------------------------------------------------- */
+
+static err_t go_to(struct sstable *s, uint64_t position, struct fail *fail)
+{
+    if (position > s->chunks.data_bytes)
+        return fail_set(fail, ERR_CORRUPT, "it is shorter than it was");
+    s->position = s->window_end = position;
+    if (sstable_is_done(s))
+        return OK;
+    s->at = position % s->chunks.chunk_bytes;
+    TRY(chunks_read(&s->chunks, position / s->chunks.chunk_bytes, &s->window, fail));
+    s->window_end += s->window.n - s->at;
+    return OK;
+}
+
+err_t sstable_open(const struct components *files, const struct sstable_options *o,
+                   struct sstable *out, struct fail *fail)
+{
+    *out = (struct sstable){.piece_bytes = o->piece_bytes ? o->piece_bytes : PIECE_BYTES};
+    arena_init(&out->arena, 0);
+    struct piece_head head = {.leaves_out = o->leaves_out};
+    struct buf drops = buf_in(&out->arena);
+    TRY(check_version(o->name, &head.has_unsigned_times, fail));
+    TRY(read_statistics(out, files, &head.header, fail));
+    TRY(layout_read(head.header, head.has_unsigned_times, &out->arena, &out->layout, fail));
+    put_drops(o->schema, &drops);
+    head.drops = buf_bytes(&drops);
+    piece_put_head(&out->head, &head);
+    TRY(chunks_open(files, &out->chunks, fail));
+    return go_to(out, o->position, fail);
+}
+
+void sstable_close(struct sstable *s)
+{
+    chunks_close(&s->chunks);
+    buf_free(&s->head);
+    buf_free(&s->window);
+    buf_free(&s->partition);
+    buf_free(&s->marker);
+    arena_free(&s->arena);
+}
+
+/* --- Verifying -------------------------------------------------------------------------------- */
+
+/* The digest is a CRC in decimal digits. */
+static err_t verify_digest(struct sstable *s, struct buf *read, bool *done, struct fail *fail)
+{
+    const struct components *files = s->chunks.files;
+    uint64_t size = (uint64_t)files->bytes[COMPONENT_DATA], left = size - s->verified_bytes;
+    TRY(components_read(files, COMPONENT_DATA, s->verified_bytes,
+                        left < VERIFY_READ_BYTES ? left : VERIFY_READ_BYTES, read, fail));
+    s->crc = (uint32_t)crc32_z(s->crc, buf_bytes(read).p, read->n);
+    s->verified_bytes += read->n;
+    *done = s->verified_bytes == size;
+    if (!*done)
+        return OK;
+    int64_t digits = files->bytes[COMPONENT_DIGEST];
+    TRY(components_read(files, COMPONENT_DIGEST, 0, digits < 16 ? (size_t)digits : 16, read, fail));
+    buf_u8(read, 0);
+    return strtoull((const char *)read->p, NULL, 10) == s->crc
+               ? OK
+               : fail_set(fail, ERR_CORRUPT, "Data.db fails the checksum in Digest.crc32");
+}
+
+static err_t verify_chunk(struct sstable *s, struct buf *read, bool *done, struct fail *fail)
+{
+    read->n = 0;
+    TRY(chunks_read(&s->chunks, s->verified_bytes / s->chunks.chunk_bytes, read, fail));
+    s->verified_bytes += read->n;
+    *done = s->verified_bytes == s->chunks.data_bytes;
+    return OK;
+}
+
+err_t sstable_verify(struct sstable *s, bool *done, struct fail *fail)
+{
+    struct buf read = {0};
+    uint64_t end = s->verified_bytes + VERIFY_STEP_BYTES;
+    err_t err = OK;
+    for (*done = false; err == OK && !*done && s->verified_bytes < end;)
+        err = s->chunks.files->bytes[COMPONENT_DIGEST] < 0 ? verify_chunk(s, &read, done, fail)
+                                                           : verify_digest(s, &read, done, fail);
+    buf_free(&read);
+    return err;
+}
+
+/* --- Cutting ---------------------------------------------------------------------------------- */
+
+static uint64_t offset_of(const struct sstable *s)
+{
+    return s->window_end - (s->window.n - s->at);
+}
+
+/* Doubles what is left to read in the window, so that a long item is not looked at too often. */
+static err_t widen(struct sstable *s, struct fail *fail)
+{
+    size_t left = s->window.n - s->at;
+    if (s->window_end == s->chunks.data_bytes)
+        return fail_set(fail, ERR_CORRUPT, "its data ends within what begins at byte %llu",
+                        (unsigned long long)offset_of(s));
+    if (left >= LAYOUT_ROW_BYTES_MAX)
+        return fail_set(fail, ERR_CORRUPT, "the row at byte %llu of its data has more than %d MiB",
+                        (unsigned long long)offset_of(s), LAYOUT_ROW_BYTES_MAX >> 20);
+    memmove(s->window.p, s->window.p + s->at, left);
+    s->window.n = left;
+    s->at = 0;
+    while (s->window.n <= 2 * left && s->window.n < LAYOUT_ROW_BYTES_MAX &&
+           s->window_end < s->chunks.data_bytes) {
+        size_t before = s->window.n;
+        TRY(chunks_read(&s->chunks, s->window_end / s->chunks.chunk_bytes, &s->window, fail));
+        s->window_end += s->window.n - before;
+    }
+    return OK;
+}
+
+/* *out is all of the item, in the window. */
+static err_t take_item(struct sstable *s, struct layout_item *item, struct bytes *out,
+                       struct fail *fail)
+{
+    for (;;) {
+        struct cur c = cur_of(bytes_skip(buf_bytes(&s->window), s->at));
+        const uint8_t *from = c.p;
+        if (layout_next(&s->layout, s->is_within, &c, item)) {
+            *out = bytes_of(from, (size_t)(c.p - from));
+            s->at += out->n;
+            return OK;
+        }
+        if (!c.bad)
+            return fail_set(fail, ERR_CORRUPT, "its data is damaged at byte %llu",
+                            (unsigned long long)offset_of(s));
+        TRY(widen(s, fail));
+    }
+}
+
+static void note_item(struct sstable *s, const struct layout_item *item, struct bytes bytes)
+{
+    s->is_within = item->kind != LAYOUT_END;
+    s->rows_within += item->kind == LAYOUT_ROW;
+    if (item->kind == LAYOUT_PARTITION) {
+        s->partition.n = s->marker.n = 0;
+        buf_put_bytes(&s->partition, bytes);
+    } else if (item->kind == LAYOUT_MARKER) {
+        s->marker.n = 0;
+        buf_put(&s->marker, bytes.p, item->begins ? bytes.n : 0);
+    } else if (item->kind == LAYOUT_END) {
+        s->position = offset_of(s);
+        s->rows += s->rows_within;
+        s->rows_within = 0;
+    }
+}
+
+err_t sstable_next(struct sstable *s, struct buf *out, struct fail *fail)
+{
+    buf_put_bytes(out, buf_bytes(&s->head));
+    if (s->is_within) {
+        buf_put_bytes(out, buf_bytes(&s->partition));
+        buf_put_bytes(out, buf_bytes(&s->marker));
+    }
+    size_t end = out->n + s->piece_bytes;
+    for (size_t ends = 0; out->n < end && ends < PIECE_PARTITIONS_MAX && !sstable_is_done(s);) {
+        struct layout_item item;
+        struct bytes bytes = BYTES_NULL;
+        TRY(take_item(s, &item, &bytes, fail));
+        note_item(s, &item, bytes);
+        buf_put_bytes(out, bytes);
+        ends += item.kind == LAYOUT_END;
+    }
+    return OK;
+}

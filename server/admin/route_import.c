@@ -1,0 +1,210 @@
+/* nodetool import and refresh: Cassandra's SSTables on this node's machine are read aside
+ * (server/run/sstables.h), and the shards write their pieces to all replicas, as they do a backup's
+ * (server/parts/backup.h).
+ *
+ * nodetool asks for the files, and then for one after the other. A request works for about two
+ * seconds and says how far it came; the next one goes on there. So the node keeps nothing between
+ * two of them, and whoever asks can show progress, and stop. */
+#include "cql/data/consistency.h"
+#include "server/admin/admin_priv.h"
+#include "server/admin/route_tools.h"
+#include "server/admin/sstable_work.h"
+#include "server/parts/backup.h"
+
+enum { WORK_US = 2 * 1000 * 1000 };
+
+static const struct table *take_table(struct admin_request *r)
+{
+    const struct admin_driver *d = r->admin->options.driver;
+    const char *keyspace = admin_text(r, "keyspace"), *name = admin_text(r, "table");
+    const struct table *t = keyspace && name ? schema_table(r->admin->control->view->schema,
+                                                            bytes_str(keyspace), bytes_str(name))
+                                             : NULL;
+    if (keyspace == NULL || name == NULL)
+        admin_refuse(r, 400, "keyspace and table are required");
+    else if (t == NULL)
+        admin_refuse(r, 404, "Unknown keyspace/cf pair (%s.%s)", keyspace, name);
+    else if (t->is_system || t->is_virtual || t->is_hidden)
+        admin_refuse(r, 400, "%s.%s is the cluster's own table", keyspace, name);
+    else if (d == NULL || d->sstables == NULL)
+        admin_refuse(r, 501, "this node cannot read SSTables");
+    return r->answered ? NULL : t;
+}
+
+static bool is_absolute(struct admin_request *r, const char *path)
+{
+    if (path == NULL || *path != '/')
+        admin_refuse(r, 400, "%s is no absolute path on the node's machine", path ? path : "that");
+    return !r->answered;
+}
+
+/* --- Which files there are -------------------------------------------------------------------- */
+
+static void listed(struct admin_request *r)
+{
+    struct sstable_search *x = r->state;
+    if (r->done && x->err != OK)
+        admin_refuse_err(r, x->err, x->fail.message);
+    else if (r->done)
+        admin_answer(r, json_pack("{s:O,s:o}", "files", x->found, "place",
+                                  json_of(bytes_str(x->place ? x->place : ""))));
+    json_decref(x->found);
+    arena_free(&x->arena);
+}
+
+/* POST {"keyspace", "table", "directories": […], or none for the table's own} → {"files": [paths of
+ * Data.db], "place": the table's own directory} */
+void route_sstables(struct admin_request *r)
+{
+    const struct table *t = take_table(r);
+    struct sstable_search *x = arena_new(&r->arena, struct sstable_search);
+    if (t == NULL)
+        return;
+    x->directories_count = admin_list(r, "directories", &x->directories);
+    for (size_t i = 0; i < x->directories_count; i++)
+        if (!is_absolute(r, x->directories[i]))
+            return;
+    const struct admin_options *o = &r->admin->options;
+    x->data_directory = o->driver->directory(o->ctx);
+    x->keyspace = admin_text(r, "keyspace");
+    x->table = admin_text(r, "table");
+    x->id = t->id;
+    arena_init(&x->arena, 0);
+    x->fail.arena = &x->arena;
+    r->state = x;
+    r->goes_on = true;
+    admin_do_aside(r, o->driver->sstables->find, x, listed);
+}
+
+/* --- One file --------------------------------------------------------------------------------- */
+
+struct importing {
+    struct sstable_work file;
+    const char *table; /* "keyspace.table" */
+    bool only_checks, removes;
+    struct mono_us until;
+    uint64_t began_at;
+    struct backup_write writes[SSTABLE_WORK_PIECES];
+    uint16_t shard;
+    struct bytes warning;
+};
+
+static void do_with_file(struct admin_request *r, enum sstable_task task, admin_route *then)
+{
+    struct importing *x = r->state;
+    x->file.task = task;
+    admin_do_aside(r, r->admin->options.driver->sstables->work, &x->file, then);
+}
+
+static void closed(struct admin_request *r)
+{
+    (void)r;
+}
+
+/* Answers, unless that is done, and lets the file go. */
+static void end(struct admin_request *r, struct bytes problem)
+{
+    struct importing *x = r->state;
+    const struct sstable_work *f = &x->file;
+    json_t *answer = json_pack("{s:I,s:I,s:I,s:o,s:o}", "position", (json_int_t)f->position,
+                               "length", (json_int_t)f->length, "rows", (json_int_t)f->rows,
+                               "problem", json_of(problem), "warning", json_of(x->warning));
+    do_with_file(r, SSTABLE_CLOSE, closed);
+    if (r->done && !r->answered)
+        admin_answer(r, answer);
+    else
+        json_decref(answer);
+}
+
+static void end_well(struct admin_request *r)
+{
+    end(r, bytes_str(""));
+}
+
+static void removed(struct admin_request *r)
+{
+    struct importing *x = r->state;
+    if (x->file.err != OK)
+        x->warning = x->file.fail.message;
+    end_well(r);
+}
+
+static void flushed(struct admin_request *r)
+{
+    if (r->done && !admin_refuse_failed(r))
+        do_with_file(r, SSTABLE_REMOVE, removed);
+    else
+        end_well(r);
+}
+
+static admin_route pieces_read;
+
+static void pieces_written(struct admin_request *r)
+{
+    struct importing *x = r->state;
+    for (uint32_t i = 0; i < r->answers_count; i++) {
+        const struct message_admin *m = &r->answers[i];
+        const char *warning = json_string_value(json_object_get(m->result, "warning"));
+        if (m->head.err == ERR_INVALID) {
+            end(r, m->fail.message);
+            return;
+        }
+        if (warning && x->warning.n == 0)
+            x->warning = arena_dup(&r->arena, bytes_str(warning));
+    }
+    bool is_whole = x->file.position == x->file.length;
+    bool has_worked = r->admin->now.mono.us > x->until.us && x->file.position > x->began_at;
+    if (r->done == NULL || admin_refuse_failed(r) || (has_worked && !is_whole))
+        end_well(r);
+    else if (!is_whole)
+        do_with_file(r, SSTABLE_READ, pieces_read);
+    else if (x->removes) /* not before its rows are on the disk, however the log is synced */
+        admin_ask_shards(r, ADMIN_FLUSH, NULL, flushed);
+    else
+        end_well(r);
+}
+
+static void pieces_read(struct admin_request *r)
+{
+    struct importing *x = r->state;
+    uint16_t shards[SSTABLE_WORK_PIECES];
+    if (r->done == NULL || x->file.err != OK || x->file.pieces_count == 0) {
+        end(r, x->file.err != OK ? x->file.fail.message : bytes_str(""));
+        return;
+    }
+    for (uint32_t i = 0; i < x->file.pieces_count; i++)
+        shards[i] = x->shard = (uint16_t)((x->shard + 1) % r->admin->node->topology.shards);
+    admin_ask(r, shards, x->file.pieces_count, ADMIN_BACKUP_WRITE, NULL, pieces_written);
+    for (uint32_t i = 0; i < x->file.pieces_count; i++) {
+        x->writes[i] = (struct backup_write){.table = x->table,
+                                             .cl = CL_LOCAL_QUORUM,
+                                             .rows = buf_bytes(&x->file.pieces[i]),
+                                             .only_checks = x->only_checks};
+        r->answers[i].data = bytes_of(&x->writes[i], sizeof x->writes[i]);
+    }
+}
+
+/* POST {"keyspace", "table", "file": the path of a Data.db, "position": where to go on, "verify":
+ * check the whole file's checksum first, "check": write nothing, "remove": the files once all is
+ * written} → {"position": reached, "length": at which it ends, "rows": of this request, "problem":
+ * why the file cannot be imported, or "", "warning"}. What fails in the cluster is an error. */
+void route_import(struct admin_request *r)
+{
+    struct importing *x = arena_new(&r->arena, struct importing);
+    int64_t position;
+    x->file.path = admin_text(r, "file");
+    if (take_table(r) == NULL || !is_absolute(r, x->file.path) ||
+        !admin_number(r, "position", 0, 0, INT64_MAX, &position))
+        return;
+    x->table = arena_cstr(&r->arena, arena_printf(&r->arena, "%s.%s", admin_text(r, "keyspace"),
+                                                  admin_text(r, "table")));
+    x->began_at = x->file.position = (uint64_t)position;
+    x->file.verifies = admin_flag(r, "verify");
+    x->only_checks = admin_flag(r, "check");
+    x->removes = admin_flag(r, "remove") && !x->only_checks;
+    x->until.us = r->admin->now.mono.us + WORK_US;
+    x->warning = bytes_str("");
+    r->state = x;
+    r->goes_on = true;
+    do_with_file(r, SSTABLE_READ, pieces_read);
+}

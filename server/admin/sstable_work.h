@@ -1,0 +1,48 @@
+/* What route_import.c has the driver do with Cassandra's files, aside from control's thread. Only
+ * the thread that does the work touches its struct meanwhile. */
+#ifndef SERVER_ADMIN_SSTABLE_WORK_H
+#define SERVER_ADMIN_SSTABLE_WORK_H
+
+#include "cql/schema/schema.h"
+
+#include <jansson.h>
+
+struct sstable_search {
+    const char *const *directories;
+    size_t directories_count; /* 0: those of the table in the data directory */
+    const char *data_directory, *keyspace, *table;
+    struct uuid id;
+    /* What came of it. The asker frees `found`, an array of paths, and the arena. */
+    json_t *found;
+    const char *place; /* the table's own directory; NULL if others were named */
+    err_t err;
+    struct fail fail;
+    struct arena arena;
+};
+
+/* So many pieces are written at a time. */
+enum { SSTABLE_WORK_PIECES = 4 };
+
+/* It begins zeroed, but for path, position and verifies. The last task is SSTABLE_CLOSE, which
+ * frees all that it holds. */
+struct sstable_work {
+    enum sstable_task { SSTABLE_READ, SSTABLE_REMOVE, SSTABLE_CLOSE } task;
+    const char *path;
+    bool verifies;
+    /* After SSTABLE_READ: the next pieces, and how far the reader is with them. */
+    struct buf pieces[SSTABLE_WORK_PIECES];
+    uint32_t pieces_count;
+    uint64_t position, length, rows;
+    err_t err;
+    struct fail fail;
+    /* The driver's own. */
+    struct sstable_files *files;
+    struct arena arena;
+};
+
+struct admin_sstables {
+    void (*find)(void *search);
+    void (*work)(void *work);
+};
+
+#endif

@@ -1,0 +1,345 @@
+"""Cassandra's files come in, by helenus-migrate --sstables, nodetool import and refresh. What the
+real Cassandra read from them (sstables/record.py) is what Helenus holds, byte for byte, with write
+times and TTLs."""
+
+import json
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import tarfile
+import time
+
+import pytest
+
+import clusters
+import helenus
+from sstables import record, write
+
+import cqlwire  # isort: skip (helenus.py finds it)
+
+ONE = "{'class': 'SimpleStrategy', 'replication_factor': 1}"
+IMPORT = 0x49
+VIEWS = ('--materialized-views-enabled', 'true')
+
+
+@pytest.fixture
+def files(tmp_path):
+    """<version>/<keyspace>/<table>-<id>/snapshots/one: three nodes' data directories."""
+    with tarfile.open(pathlib.Path(__file__).with_name('sstables') / 'cassandra.tar.xz') as archive:
+        archive.extractall(tmp_path / 'files')
+    return tmp_path / 'files'
+
+
+@pytest.fixture
+def node(make_node):
+    return make_node(*VIEWS).start()
+
+
+@pytest.fixture(autouse=True)
+def state(tmp_path, monkeypatch):
+    monkeypatch.setenv('XDG_STATE_HOME', str(tmp_path / 'state'))
+
+
+def run(program, *words, status=0):
+    done = subprocess.run([helenus.binary().with_name(program), *map(str, words)],
+                          capture_output=True, text=True, timeout=200)
+    assert done.returncode == status, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+def migrate(node, directory, *words, status=0):
+    return run('helenus-migrate', '--sstables', directory, f'{node.host}:{node.port}', *words,
+               status=status)
+
+
+def nodetool(node, *words, status=0):
+    return run('nodetool', '-h', node.host, '-p', node.admin_port, *words, status=status)
+
+
+def snapshot(files, version, table):
+    [found] = files.glob(f'{version}/*/{table}-*/snapshots/one')
+    return found
+
+
+def compare(connection, files, pattern):
+    """Asks what Cassandra was asked about the tables "keyspace.table" that match."""
+    answers = json.loads((files / 'answers.json').read_text())
+    asked = [q for q in answers if re.search(f' FROM ({pattern})( |$)', q.replace('"', ''))]
+    assert asked
+    for query in asked:
+        rows, wanted = record.ask(connection, query, answers[query]['at']), answers[query]['rows']
+        assert rows == wanted and wanted, query
+
+
+def plain_table(node, options=''):
+    """The table of sstables/write.py."""
+    c = node.connect()
+    c.query(f'CREATE KEYSPACE ks WITH replication = {ONE}')
+    c.query(f'CREATE TABLE ks.t (k int, c int, v blob, PRIMARY KEY (k, c)) {options}')
+    return c
+
+
+def numbers(connection, query):
+    return [int.from_bytes(row[0], 'big', signed=True) for row in connection.query(query).rows]
+
+
+def one_row(k):
+    return write.partition(k) + write.row(0, b'v') + write.END
+
+
+def test_snapshots_of_three_nodes(node, files):
+    assert 'do not tell its replication' in migrate(node, files, status=1)
+    for _ in range(2):  # again changes nothing, counters included
+        said = migrate(node, files, '--replication', ONE)
+        assert re.fullmatch(r'\d+ rows in .* s; (\d+) of \1 SSTables are at TO\n', said)
+        compare(node.connect(), files, '.*')
+        node.kill()
+        node.start()
+
+
+@pytest.mark.slow
+def test_rows_reach_all_replicas(make_cluster, files):
+    cluster = make_cluster({'dc1': 3}, 'materialized_views_enabled=true')
+    first, last = cluster.nodes[0], cluster.nodes[-1]
+    three = "{'class': 'NetworkTopologyStrategy', 'dc1': 3}"
+    late = snapshot(files, 'da', 'n').rename(files.with_name('late'))
+    run('helenus-migrate', '--sstables', files, f'{first}:{cluster.port}', '--replication', three,
+        'oa', 'counted')
+    run('nodetool', '-h', first, 'import', 'counted', 'n', late)
+    cluster.kill(*cluster.nodes[:-1])
+    connection = cluster.wire(last)
+    clusters.eventually(lambda: run('nodetool', '-h', last, 'status').count('\nDN') == 2)
+    compare(connection, files, r'(oa|counted)\..*')
+
+
+def test_nodetool_import_and_refresh(node, files):
+    """Into tables that the user has made, and that know nothing of dropped columns."""
+    c = node.connect()
+    for keyspace in 'da', 'counted':
+        c.query(f'CREATE KEYSPACE {keyspace} WITH replication = {ONE}')
+    c.query('CREATE TABLE da.dropped (k int PRIMARY KEY, a int, z int, again text)')
+    c.query('CREATE TABLE counted.n (k int, c int, s counter static, a counter, b counter, '
+            'PRIMARY KEY (k, c))')
+    dropped = snapshot(files, 'da', 'dropped')
+    said = nodetool(node, 'import', '-cd', '-e', '-c', '-t', '-l', '-r', 'da', 'dropped', dropped)
+    assert said.endswith('Imported 2 of 2 SSTables into da.dropped: 3 rows\n')
+    compare(c, files, r'da\.dropped')
+    assert len(list(dropped.glob('*-Data.db'))) == 2
+
+    older = [snapshot(files, version, 'n') for version in ('nb', 'oa')]
+    nodetool(node, 'import', '-q', 'counted', 'n', *older)
+    assert {p.name for d in older for p in d.iterdir()} == {'manifest.json', 'schema.cql'}
+    said = nodetool(node, 'refresh', 'counted', 'n')
+    place = pathlib.Path(re.fullmatch(r'No new SSTables were found for \S+ in (.*)\n', said)[1])
+    shutil.copytree(snapshot(files, 'da', 'n'), place)
+    nodetool(node, 'refresh', 'counted', 'n')
+    assert not list(place.glob('*.db'))
+    compare(c, files, r'counted\.n')
+    # It goes on counting from there.
+    [before] = numbers(c, 'SELECT a FROM counted.n WHERE k = 0 AND c = 2')
+    c.query('UPDATE counted.n SET a = a + 5 WHERE k = 0 AND c = 2')
+    assert numbers(c, 'SELECT a FROM counted.n WHERE k = 0 AND c = 2') == [before + 5]
+
+    for words, text in ((('da', 'none', dropped), 'Unknown keyspace/cf pair (da.none)'),
+                        (('da', 'dropped', 'here'), 'here is no absolute path'),
+                        (('da', 'dropped', dropped / 'none'), 'No such file or directory'),
+                        (('system', 'local', dropped), "is the cluster's own table"),
+                        (('-ri', 'da', 'dropped', dropped), 'indexes are not read')):
+        assert text in nodetool(node, 'import', *words, status=1)
+
+
+def test_files_that_do_not_fit_the_table(node, tmp_path):
+    c = plain_table(node)
+    path = write.write(tmp_path / 'ks/t', 1, write.partition(1) + write.row(0, b'\xff') + write.END)
+    for i, (columns, text) in enumerate((
+            ('k text, c int, v blob, PRIMARY KEY (k, c))', 'another partition key'),
+            ('k int PRIMARY KEY, v blob)', 'other clustering columns'),
+            ('k int, c int, v blob, PRIMARY KEY (k, c)) WITH CLUSTERING ORDER BY (c DESC)',
+             'another order'),
+            ('k int, c int, v text, PRIMARY KEY (k, c))', 'column v is blob, and that of the'),
+            ('k int, c int, v blob static, PRIMARY KEY (k, c))', 'column v is a regular one'),
+            ('k int, c int, PRIMARY KEY (k, c))', 'has the column v, which ks.t5 lacks'))):
+        c.query(f'CREATE TABLE ks.t{i} ({columns}')
+        said = nodetool(node, 'import', 'ks', f't{i}', path.parent, status=1)
+        assert f'{path}: ' in said and text in said and path.exists()
+    path.parent.rename(tmp_path / 'ks/t5')
+    assert 'left out, as the table lacks it: v' in migrate(node, tmp_path / 'ks', '--leave-out')
+    assert numbers(c, 'SELECT k FROM ks.t5') == [1]
+
+
+def test_deletions_wait_for_what_they_delete(node, files):
+    """Also where they could be purged at once, and the older file comes later."""
+    older = files / 'older/nb/purged'
+    older.mkdir(parents=True)
+    newer = snapshot(files, 'nb', 'purged')
+    (newer / 'manifest.json').unlink()
+    for path in newer.glob('nb-1-*'):
+        path.rename(older / path.name)
+    migrate(node, newer, '--replication', ONE)
+    time.sleep(1.01 - time.time() % 1)  # what was deleted in this second may not go yet
+    nodetool(node, 'flush')
+    nodetool(node, 'garbagecollect')
+    migrate(node, older)
+    compare(node.connect(), files, r'nb\.purged')
+
+
+def medusa_backup(files, version, root, name, differential):
+    backup = root / 'prefix' / f'node-{version}' / name
+    data = (backup.parent if differential else backup) / 'data'
+    manifest = []
+    for found in files.glob(f'{version}/*/*/snapshots/one'):
+        keyspace, table = found.parts[-4:-2]
+        shutil.copytree(found, data / keyspace / table, dirs_exist_ok=True,
+                        ignore=shutil.ignore_patterns('schema.cql', 'manifest.json'))
+        manifest.append({'keyspace': keyspace, 'columnfamily': table, 'objects': [
+            {'path': str(p.relative_to(root)), 'MD5': '', 'size': p.stat().st_size}
+            for p in (data / keyspace / table).rglob('*') if p.is_file()]})
+    (backup / 'meta').mkdir(parents=True)
+    shutil.copy(files / 'driver.cql', backup / 'meta/schema.cql')
+    (backup / 'meta/manifest.json').write_text(json.dumps(manifest))
+    if differential:
+        (backup / 'meta/differential').write_text('differential')
+    return data
+
+
+def test_backups_of_medusa(node, files, tmp_path):
+    root = tmp_path / 'bucket'
+    data = medusa_backup(files, 'nb', root, 'monday', differential=True)
+    # What only another backup names is no part of this one.
+    write.write(next(data.glob('nb/base-*')), 99, one_row(1))
+    for version in 'oa', 'da':
+        medusa_backup(files, version, root, 'monday', differential=False)
+    unfinished = root / 'prefix/node-nb/tuesday/meta'
+    unfinished.mkdir(parents=True)
+    shutil.copy(files / 'driver.cql', unfinished / 'schema.cql')
+    assert 'choose with --tag: monday, tuesday' in migrate(node, root, status=1)
+    assert 'nothing of the tag sunday' in migrate(node, root, '--tag', 'monday,sunday', status=1)
+    assert 'the backup is not complete' in migrate(node, root, '--tag', 'tuesday', status=1)
+    said = migrate(node, root, '--tag', 'monday', 'nb', 'counted')
+    assert 'left out, as the table lacks it: gone' in said
+    # Medusa's schema does not tell that a column was dropped before it was added again.
+    compare(node.connect(), files, r'nb\.(?!dropped).*|counted\.n')
+
+
+def test_damaged_and_foreign_files_are_named(node, files, tmp_path):
+    c, place = plain_table(node), tmp_path / 'data/ks/t-0123'
+    wanted = {}
+
+    def add(text, data=None, **named):
+        path = write.write(place, len(wanted), data or one_row(len(wanted)), **named)
+        wanted[path] = text
+        return lambda component: path.with_name(path.name.replace('Data.db', component))
+
+    def change(path, at, new):
+        old = path.read_bytes()
+        at %= len(old)
+        path.write_bytes(old[:at] + new + old[at + len(new):])
+
+    change(add('Data.db fails the checksum in Digest.crc32', chunk=16)('Data.db'), -6, b'?')
+    of = add('Data.db fails its checksum in the chunk at byte 0')
+    change(of('Data.db'), 9, b'?')
+    of('Digest.crc32').unlink()
+    add('Statistics.db is missing')('Statistics.db').unlink()
+    add('CompressionInfo.db or CRC.db is missing')('CompressionInfo.db').unlink()
+    change(add('Statistics.db fails its checksums')('Statistics.db'), -9, b'?')
+    change(add('it is encrypted')('Statistics.db'), 0, b'\x02\x05\x78')
+    change(add('chunks of 2147483647 bytes')('CompressionInfo.db'), 19, b'\x7f\xff\xff\xff')
+    change(add('CompressionInfo.db is damaged')('CompressionInfo.db'), 27, b'\x7f')
+    change(add('has no chunk at byte')('CompressionInfo.db'), -8, b'\x7f')
+    add('its partitioner is org.apache.cassandra.dht.RandomPartitioner',
+        partitioner='RandomPartitioner')
+    add('it is encrypted (EncryptingLZ4Compressor)', compressor='EncryptingLZ4Compressor')
+    add('compressor BrotliCompressor is none', compressor='BrotliCompressor')
+    add('its data ends within', write.partition(1) + write.row(0, b'v'))
+    add('its data is damaged at byte 18', write.partition(1) + b'\x03')
+    add('its data is damaged, in or behind',
+        write.partition(1) + b'\x24\0\0\0\0\0\2\0\0' + write.END)
+    add('has more than 64 MiB', write.partition(1) + b'\x24\0\0\0\0\0' + write.vint(1 << 40)
+        + bytes(70 << 20), chunk=1 << 20)
+    for name, text in (('me-1-big', 'it is of version me (big)'),
+                       ('ks-t-ka-1', 'before Cassandra 3'),
+                       ('ca-1-bti', 'it is of version ca (bti)')):
+        (place / f'{name}-Data.db').write_bytes(b'old')
+        wanted[place / f'{name}-Data.db'] = text
+    write.write(place, 100, one_row(100))
+    for command in (lambda: migrate(node, tmp_path / 'data', status=1),
+                    lambda: nodetool(node, 'import', 'ks', 't', place, status=1)):
+        c.query('TRUNCATE ks.t')
+        said = command()
+        for path, text in wanted.items():
+            assert re.search(f'^{re.escape(str(path))}: .*{re.escape(text)}', said, re.M), said
+        assert f'1 of {len(wanted) + 1} SSTables' in said
+        assert numbers(c, 'SELECT k FROM ks.t') == [100]
+    assert set(place.glob('*-Data.db')) == set(wanted)
+    gone = next(snapshot(files, 'nb', 'thin').glob('*-Data.db'))
+    gone.unlink()
+    assert f'{gone}: it is missing' in migrate(node, gone.parent, '--replication', ONE, status=1)
+
+
+def test_a_partition_of_many_pieces(node, tmp_path):
+    """Its deletions hold across their ends; a row may be larger than a piece."""
+    c, value = plain_table(node), bytes(1000)
+    old = write.partition(1) + b''.join(write.row(i, b'old') for i in range(0, 3000, 2)) + write.END
+    new = (write.partition(1) + write.marker(1, 0, 5)
+           + b''.join(write.row(i, value, 9) for i in range(1, 1000, 2))
+           + write.marker(2, 1000, 5, 6)
+           + b''.join(write.row(i, value, 9) for i in range(1001, 2000, 2))
+           + write.marker(6, 2000, 6) + write.row(5000, bytes(3 << 20)) + write.END)
+    for number, data in enumerate((old, new)):
+        write.write(tmp_path / 'ks/t', number, data)
+    assert migrate(node, tmp_path / 'ks').startswith('2501 rows')
+    assert numbers(c, 'SELECT c FROM ks.t') == [*range(1, 2000, 2), *range(2002, 3000, 2), 5000]
+    # A range that does not end does so with its partition.
+    write.write(tmp_path / 'open', 1, write.partition(1) + write.marker(1, 2, 10) + write.END)
+    assert 'rows do not pair' in nodetool(node, 'import', 'ks', 't', tmp_path / 'open')
+    assert numbers(c, 'SELECT c FROM ks.t') == [1]
+
+
+@pytest.mark.slow
+def test_goes_on_where_it_was(node, tmp_path):
+    """After a kill of itself, and of the node."""
+    c, count = plain_table(node), 30_000
+    write.write(tmp_path / 'ks/t', 1, b''.join(map(one_row, range(count))))
+    state = tmp_path / 'noted'
+    command = [helenus.binary().with_name('helenus-migrate'), '--sstables', tmp_path / 'ks',
+               '--state', state, '-i', '1', f'{node.host}:{node.port}']
+    with subprocess.Popen([*command, '--rate', '100'], stderr=subprocess.PIPE, text=True) as slow:
+        try:
+            while not re.match(r'\d+ %, 0 of 1 SSTables; [1-9]', line := slow.stderr.readline()):
+                assert line
+            clusters.eventually(lambda: 'Data.db' in state.read_text())
+        finally:
+            slow.send_signal(signal.SIGKILL)
+    with subprocess.Popen([*command, '--rate=20000'], stderr=subprocess.PIPE, text=True) as again:
+        assert 'it goes on where it was' in again.stderr.readline()
+        node.kill()
+        node.start()
+        said = again.stderr.read()
+    assert again.returncode == 0, said
+    assert 0 < int(re.search(r'(\d+) rows in', said)[1]) < count
+    c = node.connect()
+    assert numbers(c, 'SELECT count(*) FROM ks.t') == [count]
+    assert 'Data.db' not in state.read_text()
+
+
+def test_only_superusers_import(make_node, tmp_path):
+    node = make_node('--authenticator', 'PasswordAuthenticator').start()
+    c = node.connect(login=('cassandra', 'cassandra'))
+    c.query(f'CREATE KEYSPACE ks WITH replication = {ONE}')
+    c.query('CREATE TABLE ks.t (k int, c int, v blob, PRIMARY KEY (k, c))')
+    c.query("CREATE ROLE bob WITH LOGIN = true AND PASSWORD = 'bob'")
+    c.query('GRANT ALL ON KEYSPACE ks TO bob')
+    write.write(tmp_path / 'ks/t', 1, one_row(1))
+    assert 'Only superusers' in migrate(node, tmp_path / 'ks', '-u', 'bob', '-p', 'bob', status=1)
+    assert numbers(c, 'SELECT k FROM ks.t') == []
+    migrate(node, tmp_path / 'ks', '-u', 'cassandra', '-p', 'cassandra')
+    assert numbers(c, 'SELECT k FROM ks.t') == [1]
+    # Requests that helenus-migrate would not send are refused, and the connection goes on.
+    for keyspace, table, piece, text in (('system', 'local', b'', "cluster's own table"),
+                                         ('ks', 'none', b'', 'does not exist'),
+                                         ('ks', 't', b'\x09', 'does not know'),
+                                         ('ks', 't', b'\1\0\1\0\0', 'list of columns is damaged')):
+        with pytest.raises(cqlwire.CqlError, match=text):
+            c.call(IMPORT, b'\0\1' + cqlwire.string(keyspace) + cqlwire.string(table) + piece)

@@ -1,0 +1,218 @@
+/* See sstables.h. */
+#include "tools/migrate/sstables.h"
+
+#include "client/shell/files.h"
+#include "cql/base/hash.h"
+#include "cql/base/map.h"
+#include "cql/types/value.h"
+#include "tools/migrate/rows.h"
+#include "tools/migrate/sender.h"
+
+#include <errno.h>
+#include <time.h>
+#include <unistd.h>
+
+#define HEADING "helenus-migrate 1 sstables\n"
+
+enum { LOOK_NS = 10 * 1000 * 1000, SECOND_NS = 1000 * 1000 * 1000 };
+
+/* --- The state -------------------------------------------------------------------------------- */
+
+/* A line without its position. */
+static void put_identity(const struct found_file *f, struct buf *out)
+{
+    buf_u8(out, ' ');
+    uuid_print(f->table->id, out);
+    buf_printf(out, " %llu %lld ", (unsigned long long)f->bytes, (long long)f->modified_s);
+    for (const char *p = f->path; *p; p++)
+        buf_u8(out, *p == '\n' ? '?' : (uint8_t)*p);
+    buf_u8(out, '\n');
+}
+
+static void take_positions(struct sending *all, char *lines, struct arena *a)
+{
+    struct map by_identity = {0};
+    for (size_t i = 0; i < all->count; i++) {
+        struct buf identity = buf_in(a);
+        put_identity(all->parcels[i].file, &identity);
+        map_put(&by_identity, buf_bytes(&identity), &all->parcels[i]);
+    }
+    for (char *end, *rest; (end = strchr(lines, '\n')); lines = end + 1) {
+        uint64_t position = strtoull(lines, &rest, 10);
+        struct parcel *p =
+            rest < end ? map_get(&by_identity, bytes_of(rest, (size_t)(end + 1 - rest))) : NULL;
+        if (p == NULL)
+            continue;
+        p->position = position;
+        p->share = position == POSITION_DONE;
+        all->run->resumed = true;
+    }
+    map_free(&by_identity);
+}
+
+static err_t load_state(struct sending *all, const char *path, struct arena *a, struct fail *fail)
+{
+    struct bytes text;
+    if (access(path, F_OK) != 0)
+        return OK;
+    if (!file_read(path, a, &text))
+        return fail_set(fail, ERR_IO, "%s cannot be read", path);
+    if (!bytes_starts_with(text, bytes_str(HEADING)))
+        return fail_set(fail, ERR_CORRUPT, "%s is no state of helenus-migrate --sstables", path);
+    take_positions(all, arena_cstr(a, bytes_skip(text, strlen(HEADING))), a);
+    if (all->run->resumed)
+        run_say(all->run, stderr, "the last run did not end: it goes on where it was");
+    return OK;
+}
+
+/* A run that has reached its end begins anew the next time. */
+static void save_state(struct sending *all, const char *path, bool has_ended)
+{
+    struct arena a;
+    arena_init(&a, 0);
+    struct buf text = buf_in(&a);
+    buf_put_str(&text, HEADING);
+    pthread_mutex_lock(&all->run->lock);
+    for (size_t i = 0; i < all->count && !has_ended; i++) {
+        if (all->parcels[i].position == 0)
+            continue;
+        buf_printf(&text, "%llu", (unsigned long long)all->parcels[i].position);
+        put_identity(all->parcels[i].file, &text);
+    }
+    pthread_mutex_unlock(&all->run->lock);
+    if (!file_write_private(path, buf_bytes(&text), &a))
+        run_fail(all->run, arena_printf(&a, "%s cannot be written", path));
+    arena_free(&a);
+}
+
+/* --- Progress --------------------------------------------------------------------------------- */
+
+struct tally {
+    size_t done, failed;
+    double percent, seconds;
+    unsigned long long rows;
+};
+
+static struct tally tally_of(struct sending *all)
+{
+    struct tally t = {.seconds = (double)(clock_mono_ns() - all->started_ns) / 1e9};
+    double bytes = 1, done_bytes = 0;
+    pthread_mutex_lock(&all->run->lock);
+    for (size_t i = 0; i < all->count; i++) {
+        const struct parcel *p = &all->parcels[i];
+        t.done += p->position == POSITION_DONE;
+        t.failed += p->has_failed;
+        bytes += (double)p->file->bytes;
+        done_bytes += (double)p->file->bytes * (p->has_failed ? 1 : p->share);
+    }
+    t.rows = all->run->totals.rows;
+    pthread_mutex_unlock(&all->run->lock);
+    t.percent = 100 * done_bytes / bytes;
+    return t;
+}
+
+static void say_progress(struct sending *all, bool is_terminal)
+{
+    struct tally t = tally_of(all);
+    pthread_mutex_lock(&all->run->lock);
+    fprintf(stderr, "%s%.0f %%, %zu of %zu SSTables; %llu rows, %.0f rows/s%s",
+            is_terminal ? "\r\033[K" : "", t.percent, t.done, all->count, t.rows,
+            (double)t.rows / t.seconds, is_terminal ? "" : "\n");
+    all->run->line = is_terminal;
+    pthread_mutex_unlock(&all->run->lock);
+}
+
+/* --- The run ---------------------------------------------------------------------------------- */
+
+/* The largest come first, so that no sender is left with one at the end. */
+static int compare_parcels(const void *a, const void *b)
+{
+    const struct found_file *x = ((const struct parcel *)a)->file,
+                            *y = ((const struct parcel *)b)->file;
+    return x->bytes != y->bytes ? (x->bytes > y->bytes ? -1 : 1) : strcmp(x->path, y->path);
+}
+
+/* The rows of a view come with those of its table. */
+static void plan(struct sending *all, const struct found *f, struct arena *a)
+{
+    all->parcels = arena_array(a, struct parcel, f->files_count);
+    for (size_t i = 0; i < f->files_count; i++)
+        if (f->files[i].table->is_at_to)
+            all->parcels[all->count++].file = &f->files[i];
+    qsort(all->parcels, all->count, sizeof *all->parcels, compare_parcels);
+}
+
+static void go(struct sending *all, const char *path, struct arena *a)
+{
+    struct run *r = all->run;
+    bool is_terminal = isatty(STDERR_FILENO);
+    uint32_t count = r->workers = (uint32_t)r->options->threads;
+    pthread_t *threads = arena_array(a, pthread_t, count);
+    all->started_ns = clock_mono_ns();
+    for (uint32_t i = 0; i < count; i++)
+        ensure(pthread_create(&threads[i], NULL, sender_work, all) == 0);
+    for (int64_t second = 1; run_has_workers(r);) {
+        nanosleep(&(struct timespec){.tv_nsec = LOOK_NS}, NULL);
+        if (clock_mono_ns() - all->started_ns < second * SECOND_NS)
+            continue;
+        save_state(all, path, false);
+        if (is_terminal || second % r->options->interval == 0)
+            say_progress(all, is_terminal);
+        second++;
+    }
+    for (uint32_t i = 0; i < count; i++)
+        pthread_join(threads[i], NULL);
+}
+
+static int finish(struct sending *all, const struct found *f, const char *path)
+{
+    struct run *r = all->run;
+    struct tally t = tally_of(all);
+    bool has_ended = t.done + t.failed == all->count;
+    save_state(all, path, has_ended);
+    run_say(r, stderr, "%llu rows in %.1f s; %zu of %zu SSTables are at TO", t.rows, t.seconds,
+            t.done, all->count);
+    if (t.failed + f->problems)
+        run_say(r, stderr, "%zu could not be read or taken: each is named above",
+                t.failed + f->problems);
+    if (r->failure[0])
+        run_say(r, stderr, "helenus-migrate: %s", r->failure);
+    if (!has_ended)
+        run_say(r, stderr, "not all is copied: the same command goes on where this one ended");
+    return t.done < all->count || f->problems || r->failure[0];
+}
+
+static err_t connect_to(struct schema *s, struct fail *fail)
+{
+    TRY(server_connect(s->servers[TO], s->net, 0, (struct connection_owner){0}, &s->connections[TO],
+                       fail));
+    if (bytes_is_null(connection_supported(net_machine(s->connections[TO]), "HELENUS_IMPORT")))
+        return fail_set(fail, ERR_CONFIG,
+                        "TO takes no SSTables: it is no Helenus, or an older one");
+    return OK;
+}
+
+err_t sstables_run(struct run *r, struct schema *s, int *status, struct fail *fail)
+{
+    const struct migrate_options *o = r->options;
+    struct arena *a = s->arena;
+    struct sending all = {.run = r};
+    struct found f;
+    char *real = realpath(o->sstables, NULL);
+    if (real == NULL)
+        return fail_set(fail, ERR_NOT_FOUND, "%s: %s", o->sstables, strerror(errno));
+    const char *directory = arena_cstr(a, bytes_str(real));
+    free(real);
+    TRY(found_below(directory, o, a, &f, fail));
+    TRY(connect_to(s, fail));
+    struct bytes from = arena_printf(a, "sstables-%08x", crc32c(0, directory, strlen(directory)));
+    const char *path = run_state_path(o, (const char *)from.p, a);
+    TRY(run_lock_state(path, a, fail));
+    TRY(schema_make_found(s, &f, fail));
+    TRY(schema_check_refused(s, fail));
+    plan(&all, &f, a);
+    TRY(load_state(&all, path, a, fail));
+    go(&all, path, a);
+    *status = finish(&all, &f, path);
+    return OK;
+}

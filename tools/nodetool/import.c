@@ -1,0 +1,124 @@
+/* Cassandra's SSTables: import, refresh. The node reads the files, about two seconds' worth for
+ * each request (server/admin/route_import.c). */
+#include "tools/nodetool/commands.h"
+
+enum { PROGRESS_MS = 10 * 1000 };
+
+struct import {
+    struct nodetool *n;
+    bool verifies, checks, removes;
+    int64_t said_ms;
+    long long rows, files, failed;
+};
+
+static json_t *of_table(const struct nodetool *n)
+{
+    return json_pack("{s:s,s:s}", "keyspace", nodetool_word(n, 0), "table", nodetool_word(n, 1));
+}
+
+static void say_progress(struct import *x, const char *path, bool checks, const json_t *answer)
+{
+    struct nodetool *n = x->n;
+    int64_t now_ms = n->now_ms ? n->now_ms(n) : 0;
+    if (now_ms - x->said_ms < PROGRESS_MS)
+        return;
+    x->said_ms = now_ms;
+    buf_printf(n->out, "%s: %.0f %% %s\n", path,
+               100 * json_number(answer, "position") / json_number(answer, "length"),
+               checks ? "checked" : "imported");
+    if (n->flush)
+        n->flush(n);
+}
+
+/* POST import: {"position", "length", "rows", "problem", "warning"}. Goes through a file once;
+ * false if it has a problem, which is named, or the node has refused. */
+static bool go_through(struct import *x, const char *path, bool checks, long long *rows)
+{
+    struct nodetool *n = x->n;
+    bool is_done = false, has_warned = checks;
+    *rows = 0;
+    for (json_int_t position = 0; !is_done;) {
+        json_t *args = of_table(n);
+        json_object_update_new(args, json_pack("{s:s,s:I,s:b,s:b,s:b}", "file", path, "position",
+                                               position, "verify", x->verifies && position == 0,
+                                               "check", checks, "remove", x->removes));
+        json_t *a = nodetool_ask(n, NODETOOL_POST, "import", args);
+        if (a == NULL)
+            return false;
+        bool has_problem = *json_text(a, "problem"), warns = *json_text(a, "warning");
+        position = json_int(a, "position");
+        is_done = position >= json_int(a, "length");
+        *rows += json_int(a, "rows");
+        if (has_problem)
+            buf_printf(n->err, "%s: %s\n", path, json_text(a, "problem"));
+        else if (warns && !has_warned)
+            buf_printf(n->out, "Warning: %s: %s\n", path, json_text(a, "warning"));
+        has_warned |= warns;
+        if (!has_problem && !is_done)
+            say_progress(x, path, checks, a);
+        json_decref(a);
+        if (has_problem)
+            return false;
+    }
+    return true;
+}
+
+static void import_file(struct import *x, const char *path)
+{
+    struct nodetool *n = x->n;
+    long long rows;
+    if ((x->checks && !go_through(x, path, true, &rows)) || !go_through(x, path, false, &rows)) {
+        x->failed++;
+        return;
+    }
+    x->files++;
+    x->rows += rows;
+    buf_printf(n->out, "%s: %lld rows\n", path, rows);
+    if (n->flush)
+        n->flush(n);
+}
+
+/* POST sstables: {"files", "place"} */
+static int import_all(struct import *x)
+{
+    struct nodetool *n = x->n;
+    json_t *args = of_table(n), *directories = json_array();
+    for (uint32_t i = 2; i < n->options->words_count; i++)
+        json_array_append_new(directories, json_string(nodetool_word(n, i)));
+    json_object_set_new(args, "directories", directories);
+    json_t *a = nodetool_ask(n, NODETOOL_POST, "sstables", args);
+    if (a == NULL)
+        return n->status;
+    const json_t *files = json_object_get(a, "files");
+    x->said_ms = n->now_ms ? n->now_ms(n) : 0;
+    for (size_t i = 0; i < json_array_size(files) && n->status == EXIT_FINE; i++)
+        if (json_is_string(json_array_get(files, i)))
+            import_file(x, json_string_value(json_array_get(files, i)));
+    if (json_array_size(files))
+        buf_printf(n->out, "Imported %lld of %zu SSTables into %s.%s: %lld rows\n", x->files,
+                   json_array_size(files), nodetool_word(n, 0), nodetool_word(n, 1), x->rows);
+    else
+        buf_printf(n->out, "No new SSTables were found for %s/%s%s%s\n", nodetool_word(n, 0),
+                   nodetool_word(n, 1), *json_text(a, "place") ? " in " : "",
+                   json_text(a, "place"));
+    json_decref(a);
+    return x->failed && n->status == EXIT_FINE ? (n->status = EXIT_REFUSED) : n->status;
+}
+
+/* The other options of Cassandra's ask for what is so anyway: see commands.def. */
+int command_import(struct nodetool *n)
+{
+    bool is_quick = nodetool_has(n, "-q");
+    if (nodetool_without(n, "-ri",
+                         "Cassandra's indexes are not read: rows are indexed as they come"))
+        return n->status;
+    return import_all(&(struct import){.n = n,
+                                       .verifies = !is_quick && !nodetool_has(n, "-v"),
+                                       .checks = !is_quick && nodetool_has(n, "-e"),
+                                       .removes = !nodetool_has(n, "-cd")});
+}
+
+int command_refresh(struct nodetool *n)
+{
+    return import_all(&(struct import){.n = n, .verifies = true, .removes = true});
+}
