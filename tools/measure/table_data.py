@@ -105,7 +105,7 @@ def metrics(r: Random, count: int) -> Table:
     def key(r: Random) -> Values:
         return r.choice(keys)
 
-    of_one = "FROM {} WHERE name = ? AND day = ?"
+    of_one, too_high = "FROM {} WHERE name = ? AND day = ?", "value > 99 ALLOW FILTERING"
     return Table(
         "metrics",
         "name text, day date, at timestamp, value double, PRIMARY KEY ((name, day), at)",
@@ -118,6 +118,7 @@ def metrics(r: Random, count: int) -> Table:
                 "the newest", f"SELECT at, value {of_one} ORDER BY at DESC LIMIT 1", 64, 1, key
             ),
             Request("avg and max of 5,000", f"SELECT avg(value), max(value) {of_one}", 4, 1, key),
+            Request("filter of 5,000", f"SELECT at {of_one} AND {too_high}", 4, 0, key),
         ],
         ("default_time_to_live = 2592000",),
     )
@@ -236,6 +237,44 @@ def features(r: Random, count: int) -> Table:
     )
 
 
+def followers(r: Random, count: int) -> Table:
+    text = b"some value of forty bytes, more or less"
+    entries = (int32(4) + int32(i) + int32(len(text)) + text for i in range(count))
+    seen = int32(count) + b"".join(entries)
+
+    def key(r: Random) -> Values:
+        return [int32(r.randrange(count))]
+
+    return Table(
+        "followers",
+        "id int PRIMARY KEY, seen map<int, text>",
+        "id, seen",
+        [[int32(0), seen, in_a_rush(0, r)]],
+        1,
+        [
+            Request("put into a map", "UPDATE {} SET seen[?] = 'new' WHERE id = 0", 32, 0, key),
+            Request("one element", "SELECT seen[?] FROM {} WHERE id = 0", 32, 1, key),
+        ],
+    )
+
+
+def files(r: Random, count: int) -> Table:
+    def key(r: Random) -> Values:
+        return [int32(r.randrange(count))]
+
+    return Table(
+        "files",
+        "id int PRIMARY KEY, name text, body blob",
+        "id, name, body",
+        ([int32(i), b"a.jpg", r.randbytes(500_000), in_a_rush(i, r)] for i in range(count)),
+        1,
+        [
+            Request("the blob", "SELECT body FROM {} WHERE id = ?", 4, 1, key),
+            Request("the name beside it", "SELECT name FROM {} WHERE id = ?", 32, 1, key),
+        ],
+    )
+
+
 def random_values(r: Random, count: int) -> Table:
     by_key = "SELECT value FROM {} WHERE id = ?"
     return Table(
@@ -263,4 +302,6 @@ def tables(rows: int, packages: list[Package]) -> list[Table]:
         catalogue(Random(5), some),
         features(Random(6), scaled(20_000)),
         random_values(Random(7), rows),
+        followers(Random(8), scaled(10_000)),
+        files(Random(9), scaled(200)),
     ]

@@ -31,6 +31,7 @@ sys.path.append(str(ROOT / "tests/e2e"))
 FLUSHES, LOAD_IN_FLIGHT, REQUESTS = 4, 16, 50_000
 DEFAULT, ZSTD, CASSANDRA = "Helenus", "Helenus, Zstd", "Cassandra"
 RANDOM, SERIES = "random", "metrics"
+MADE_UP = RANDOM, "followers", "files"  # their bytes say nothing of applications
 RANDOM_BYTES_MAX = 170
 STILL_S = 3  # for so long Cassandra's folder must not change
 
@@ -243,7 +244,7 @@ class Tables:
         return {
             table: r["bytes_per_row"] / self.of(CASSANDRA)[table]["bytes_per_row"]
             for table, r in self.of(title).items()
-            if table != RANDOM
+            if table not in MADE_UP
         }
 
     def goals(self) -> list[Goal]:
