@@ -1,6 +1,8 @@
 /* Options and lines of `nodetool repair`. See options.h. */
 #include "repair/options.h"
 
+#include "cql/schema/cdc.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -230,23 +232,30 @@ static int table_compare(const void *a, const void *b)
     return bytes_compare(x->name, y->name);
 }
 
+static void add_table(const struct table **list, size_t *n, const struct table *t)
+{
+    for (size_t k = 0; k < *n; k++)
+        if (list[k] == t)
+            return;
+    if (t && !t->is_virtual)
+        list[(*n)++] = t;
+}
+
+/* A table is repaired with its log, or replicas would have changes that they do not tell of. */
 err_t repair_options_tables(const struct repair_options *o, const struct schema *schema,
                             const struct keyspace *ks, const struct table ***out, size_t *count,
                             struct fail *fail)
 {
     size_t n = 0, max = o->tables.count ? o->tables.count : schema_tables_count(schema, ks);
-    const struct table **list = arena_array(o->arena, const struct table *, max);
+    const struct table **list = arena_array(o->arena, const struct table *, 2 * max);
     for (size_t i = 0, next = 0; i < max; i++) {
         const struct table *t = o->tables.count ? schema_table(schema, ks->name, o->tables.items[i])
                                                 : schema_next_table(schema, ks, &next);
-        bool is_known = false;
         if (t == NULL)
             return fail_set(fail, ERR_INVALID, "Unknown keyspace/cf pair (%.*s.%.*s)",
                             BYTES_FMT(ks->name), BYTES_FMT(o->tables.items[i]));
-        for (size_t k = 0; k < n; k++)
-            is_known |= list[k] == t;
-        if (!is_known && !t->is_virtual)
-            list[n++] = t;
+        add_table(list, &n, t);
+        add_table(list, &n, cdc_log_of(schema, t));
     }
     if (n)
         qsort(list, n, sizeof *list, table_compare);

@@ -1,6 +1,7 @@
 /* One shard's storage put together; store.h says how it is used. */
 #include "storage/store_priv.h"
 
+#include "cql/data/attached.h"
 #include "storage/log/log_record.h"
 
 #include <stdlib.h>
@@ -370,6 +371,17 @@ static err_t apply_mutation(struct store *s, struct bytes bytes, uint64_t seq,
     return err;
 }
 
+/* What is attached to a mutation shares its record of the log. That of a table which is gone is
+ * passed over. */
+static __attribute__((noinline)) void apply_attached(struct store *s, struct bytes mutation,
+                                                     uint64_t seq)
+{
+    const struct table *written = s->last_table;
+    for (struct cur c = cur_of(attached_list(mutation)); !cur_at_end(&c) && cur_ok(&c);)
+        s->writes += apply_mutation(s, cur_lstr(&c), seq, NULL) == OK;
+    s->last_table = written;
+}
+
 /* Hints and batches that are done with are taken out also where room lacks. */
 static bool frees_room(struct store *s, struct bytes mutation)
 {
@@ -405,6 +417,8 @@ static err_t write_one(struct store *s, struct bytes mutation, bool log, uint64_
     if (memtable_pool_is_full(s->pool, s->member))
         return ERR_OVERLOADED;
     TRY(apply_mutation(s, mutation, log ? s->seq + 1 : 0, loss));
+    if (attached_any(mutation))
+        apply_attached(s, mutation, log ? s->seq + 1 : 0);
     s->writes++;
     if (log) {
         *seq = ++s->seq;
@@ -525,9 +539,13 @@ err_t store_replay(struct store *s, uint64_t seq, struct bytes mutation)
      * may have the end only. */
     if (seq != s->seq + 1 && !(s->rebuilding && s->seq == 0))
         return ERR_CORRUPT;
-    err_t err = is_outdated(s, mutation) ? OK : apply_mutation(s, mutation, seq, NULL);
-    if (err != OK && err != ERR_NOT_FOUND)
-        return err;
+    if (!is_outdated(s, mutation)) {
+        err_t err = apply_mutation(s, mutation, seq, NULL);
+        if (err != OK && err != ERR_NOT_FOUND)
+            return err;
+        if (attached_any(mutation)) /* a log outlives the TRUNCATE of its table */
+            apply_attached(s, mutation, seq);
+    }
     s->seq = s->taken_seq = s->synced_seq = seq;
     return OK;
 }

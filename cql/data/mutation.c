@@ -1,6 +1,7 @@
 /* Mutations and partition keys to bytes and back, and the check of bytes that others made. */
 #include "cql/data/mutation.h"
 
+#include "cql/data/attached.h"
 #include "cql/data/counter.h"
 #include "cql/data/row_priv.h"
 
@@ -46,7 +47,7 @@ err_t mutation_decode(struct bytes b, struct mutation *out)
         return ERR_CORRUPT;
     struct bytes mandatory = cur_lstr(&c);
     cur_lstr(&c); /* optional extensions: none is known here */
-    if (mandatory.n)
+    if (mandatory.n && *mandatory.p != ATTACHED_TAG)
         return ERR_CORRUPT;
     struct bytes id = cur_take(&c, sizeof out->table_id.b);
     if (id.p)
@@ -129,14 +130,26 @@ static err_t validate(struct bytes b, bool is_update)
     return OK;
 }
 
+static err_t validate_attached(struct bytes list)
+{
+    for (struct cur c = cur_of(list); !cur_at_end(&c);) {
+        struct bytes one = cur_lstr(&c);
+        if (!cur_ok(&c) || validate(one, false) != OK || attached_any(one))
+            return ERR_CORRUPT;
+    }
+    return OK;
+}
+
 err_t mutation_validate(struct bytes b)
 {
-    return validate(b, false);
+    TRY(validate(b, false));
+    return attached_any(b) ? validate_attached(attached_list(b)) : OK;
 }
 
 err_t mutation_validate_update(struct bytes b)
 {
-    return validate(b, true);
+    TRY(validate(b, true));
+    return attached_any(b) ? ERR_CORRUPT : OK;
 }
 
 /* --- In pieces -------------------------------------------------------------------------------- */

@@ -6,7 +6,8 @@
  *              table id 16 bytes, incarnation varint, created wall_us be64, token be64 (signed),
  *              pk lstr, op* to the end
  *
- * Both extensions are empty now; a mutation with a mandatory one is refused. */
+ * The one extension that there is is mandatory: attached.h. A mutation with another mandatory one
+ * is refused. */
 #ifndef CQL_DATA_MUTATION_H
 #define CQL_DATA_MUTATION_H
 

@@ -39,6 +39,7 @@ struct cas_moment {
     struct now now;
     struct prng *random;
     struct timeuuid_gen *timeuuid;
+    const struct change_logs *logs;
     struct arena *arena;
 };
 

@@ -2,6 +2,7 @@
  * ddl_table.c, indexes in ddl_index.c. */
 #include "cql/plan/ddl_priv.h"
 #include "cql/plan/type_resolve.h"
+#include "cql/schema/cdc.h"
 
 bool plan_is_ddl(enum ast_statement_kind kind)
 {
@@ -251,13 +252,9 @@ err_t plan_unimplemented(const struct ast_statement *st, struct fail *fail)
 
 /* --- Entry ------------------------------------------------------------------------------------ */
 
-err_t plan_ddl(const struct ast_statement *st, const struct schema *schema, struct bytes keyspace,
-               const struct schema_env *env, struct arena *arena, struct schema_change *change,
-               struct fail *fail)
+static err_t run_statement(struct ddl d, const struct ast_statement *st)
 {
-    struct ddl d = {schema, keyspace, env, arena, change, fail};
-    *change = (struct schema_change){0};
-    if (schema->marks & SCHEMA_HAS_VIEWS &&
+    if (d.schema->marks & SCHEMA_HAS_VIEWS &&
         (st->kind == AST_CREATE_TABLE || st->kind == AST_ALTER_TABLE || st->kind == AST_DROP_TABLE))
         TRY(ddl_check_views(&d, st));
     switch (st->kind) {
@@ -286,8 +283,39 @@ err_t plan_ddl(const struct ast_statement *st, const struct schema *schema, stru
     case AST_DROP_AGGREGATE:
     case AST_CREATE_TRIGGER: return ddl_function(&d, st);
     case AST_DROP_TRIGGER: return absent_trigger(&d, &st->trigger);
-    default: return plan_unimplemented(st, fail);
+    default: return plan_unimplemented(st, d.fail);
     }
+}
+
+static void warn_of_boolean_cdc(struct ddl *d, const struct ast_properties *with)
+{
+    const struct schema_event *e = &d->change->event;
+    const struct table *t = schema_table(d->change->schema, e->keyspace, e->name);
+    for (size_t i = 0; d->env->warnings && t && t->options.cdc && i < with->items_count; i++)
+        if (bytes_equal_str(with->items[i].name.text, "cdc") && !with->items[i].is_map)
+            value_put(d->env->warnings,
+                      bytes_str("cdc = true has no effect here: only cdc = {'enabled': true} makes "
+                                "a log of the table's changes"));
+}
+
+err_t plan_ddl(const struct ast_statement *st, const struct schema *schema, struct bytes keyspace,
+               const struct schema_env *env, struct arena *arena, struct schema_change *change,
+               struct fail *fail)
+{
+    struct ddl d = {schema, keyspace, env, arena, change, fail};
+    struct schema_change logs;
+    *change = (struct schema_change){0};
+    TRY(run_statement(d, st));
+    if (change->schema == NULL || change->event.target != SCHEMA_TARGET_TABLE)
+        return OK;
+    if (st->kind == AST_CREATE_TABLE || st->kind == AST_ALTER_TABLE)
+        warn_of_boolean_cdc(&d, st->kind == AST_CREATE_TABLE ? &st->create_table.with
+                                                             : &st->alter_table.with);
+    if (!(change->schema->marks & SCHEMA_HAS_CHANGES) && !(schema->marks & SCHEMA_HAS_CHANGES))
+        return OK;
+    err_t err = cdc_follow_tables(schema, change->schema, &logs, fail);
+    ddl_take_step(&d, &logs);
+    return err == OK ? OK : ddl_give_up(&d, err);
 }
 
 err_t plan_truncate_table(const struct ast_statement *st, const struct schema *schema,

@@ -20,6 +20,10 @@ static err_t find_source(struct ddl *d, const struct ast_qualified_name *n,
                         "Cannot use CREATE TABLE LIKE on a materialized view '%.*s.%.*s'.",
                         BYTES_FMT(keyspace), BYTES_FMT(name));
     *out = schema_table(d->schema, keyspace, name);
+    if (*out && (*out)->is_log)
+        return fail_set(d->fail, ERR_INVALID,
+                        "Cannot use CREATE TABLE LIKE on a CDC log '%.*s.%.*s'.",
+                        BYTES_FMT(keyspace), BYTES_FMT(name));
     if (*out == NULL || (*out)->is_hidden)
         return fail_set(d->fail, ERR_INVALID, "Source Table '%.*s.%.*s' doesn't exist",
                         BYTES_FMT(keyspace), BYTES_FMT(name));

@@ -2,6 +2,7 @@
  * (DescribeStatement). */
 #include "cql/plan/describe.h"
 
+#include "cql/schema/cdc.h"
 #include "cql/schema/describe.h"
 #include "cql/schema/notes.h"
 #include "cql/types/value.h"
@@ -128,6 +129,13 @@ static void put_table(struct describe *d, const struct table *t)
         qsort(sorted, t->indexes_count, sizeof(struct index *), index_order);
     for (size_t i = 0; i < t->indexes_count; i++)
         put_index(d, t, sorted[i]);
+    const struct table *log = t->options.changes.enabled ? cdc_log_of(d->schema, t) : NULL;
+    if (log == NULL)
+        return;
+    text = buf_in(d->arena);
+    describe_log_options(log, &text);
+    put_element(d, t->keyspace, "table", log->name);
+    put_value(d, buf_bytes(&text));
 }
 
 static void put_type(struct describe *d, const struct user_type *ut)
@@ -250,7 +258,7 @@ static void keyspace_with_parts(struct describe *d, const struct keyspace *ks)
     struct sorted tables = sorted_tables(d, ks);
     for (size_t i = 0; i < tables.count; i++) {
         const struct table *t = tables.items[i];
-        if (t->is_hidden)
+        if (t->is_hidden || t->is_log)
             continue;
         put_table(d, t);
         put_views_of(d, t);

@@ -396,8 +396,7 @@ err_t modify_read_answer(struct modify_run *r, size_t index, struct bytes result
     return keep_rows(rows, &ops, r->env->arena);
 }
 
-/* The row as it was read; null when there is none. Rows come in order. */
-static struct bytes existing_row(const struct existing_rows *rows, struct bytes ck)
+struct bytes modify_existing_row(const struct existing_rows *rows, struct bytes ck)
 {
     size_t low = 0, high = rows->count;
     while (low < high) {
@@ -441,6 +440,7 @@ static struct liveness marker_of(const struct work *w)
 }
 
 struct builder {
+    bool logs; /* some table logs its changes */
     struct modify_changes changes;
     struct modify_cells cells;
 };
@@ -569,7 +569,7 @@ static err_t build_partition(struct builder *b, struct work *w, struct bytes pk,
     bool rows = m->kind == MODIFY_INSERT || m->regular.count || whole;
     for (size_t i = 0; rows && i < w->cks_count; i++)
         TRY(build_row(b, w, pk, w->cks[i], w->ck_forms ? w->ck_forms[i] : BYTES_NULL,
-                      existing ? existing_row(existing, w->cks[i]) : BYTES_NULL));
+                      existing ? modify_existing_row(existing, w->cks[i]) : BYTES_NULL));
     /* Once for each row that is named, so that lists and counters grow as often: as in Cassandra */
     size_t times = w->cks_count ? w->cks_count : 1;
     for (size_t i = 0; m->statics.count && i < times; i++)
@@ -585,6 +585,7 @@ static err_t build_work(struct modify_run *r, struct builder *b, struct work *w)
     b->cells.timestamp = w->timestamp;
     b->cells.ttl = w->ttl;
     b->cells.context = &w->context;
+    b->logs |= w->modify->table->options.changes.enabled;
     bool reads = needs_read(w->modify);
     for (size_t i = 0; i < w->keys_count; i++)
         TRY(build_partition(b, w, w->keys[i], reads ? &r->answers[w->reads_first + i] : NULL));
@@ -599,6 +600,8 @@ err_t modify_build(struct modify_run *r, struct built_mutation **out, size_t *co
     TRY(modify_merge(&b.changes, r->env, out, count));
     for (size_t i = 0; r->env->guard && i < *count; i++)
         TRY(r->env->guard(r->env->guard_ctx, (*out)[i].table, (*out)[i].bytes, modify_is_timed(r)));
+    if (__builtin_expect(b.logs, 0))
+        TRY(modify_log(r, *out, *count));
     if (r->batch == MODIFY_ALONE)
         return OK;
     struct modify **modifies = arena_array(r->env->arena, struct modify *, r->works_count + 1);

@@ -195,6 +195,9 @@ static err_t check_statement(struct compile *c, const struct modify *m)
 {
     if (m->table->is_view)
         return fail_set(c->fail, ERR_INVALID, "Cannot directly modify a materialized view");
+    if (m->table->is_log)
+        return fail_set(c->fail, ERR_INVALID,
+                        "Cannot directly modify a CDC log: writes to its table do");
     if (m->table->is_counter && m->timestamp)
         return fail_set(c->fail, ERR_INVALID,
                         "Cannot provide custom timestamp for counter updates");
@@ -259,6 +262,7 @@ err_t modify_compile_one(struct compile *c, const struct ast_statement *ast, str
     if (m->table->notes.count)
         TRY(constraints_compile(c, m));
     find_single_row(c, m);
+    modify_log_compile(m);
     c->keyspace = session_keyspace;
     c->reads_rows = false;
     *out = m;

@@ -8,6 +8,7 @@
  *   context.c         those on columns that keep siblings
  *   request_id.c      executions that can be repeated
  *   modify_merge.c    changes to the same partition joined into one mutation
+ *   modify_log.c      the rows that log these mutations
  *   modify_batch.c    what a batch may hold, and the warnings about its size */
 #ifndef CQL_PLAN_MODIFY_PRIV_H
 #define CQL_PLAN_MODIFY_PRIV_H
@@ -141,6 +142,9 @@ struct existing_rows {
     size_t count;
 };
 
+/* Returns the body of a row as it was read; null when there is none. */
+struct bytes modify_existing_row(const struct existing_rows *rows, struct bytes ck);
+
 /* What USING CONTEXT gave. */
 struct context {
     bool any; /* false: null, as nothing was there */
@@ -203,6 +207,13 @@ err_t modify_changes_add(struct modify_changes *l, struct exec_env *env,
 /* Joins the changes into mutations, in the order in which their partitions first appear. */
 err_t modify_merge(struct modify_changes *l, struct exec_env *env, struct built_mutation **out,
                    size_t *count) MUST_USE;
+
+/* --- modify_log.c */
+/* Has a statement read the rows that it changes, if its table logs images of them. */
+void modify_log_compile(struct modify *m);
+/* Attaches the rows of their logs to those mutations of the run whose tables have any. */
+err_t modify_log(const struct modify_run *r, struct built_mutation *mutations,
+                 size_t count) MUST_USE;
 
 /* --- modify_batch.c */
 /* Batches are judged by Cassandra's dataSize(), which counts so much for a partition, a row, a

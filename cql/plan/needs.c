@@ -6,6 +6,7 @@
 #include "cql/plan/condition.h"
 #include "cql/plan/transaction_priv.h"
 #include "cql/plan/type_resolve.h"
+#include "cql/schema/cdc.h"
 #include "cql/schema/index.h"
 
 struct check {
@@ -61,7 +62,7 @@ static bool is_readable_by_all(const struct table *t)
                                          "table_estimates"};
     if (bytes_equal_str(t->keyspace, "system_schema") ||
         bytes_equal_str(t->keyspace, "system_virtual_schema") ||
-        bytes_equal_str(t->keyspace, "system_traces") || needs_guard(t))
+        bytes_equal_str(t->keyspace, "system_traces") || needs_guard(t) || table_tells_streams(t))
         return true;
     for (size_t i = 0; i < sizeof system / sizeof *system; i++)
         if (bytes_equal_str(t->keyspace, "system") && bytes_equal_str(t->name, system[i]))
@@ -69,13 +70,13 @@ static bool is_readable_by_all(const struct table *t)
     return false;
 }
 
-/* A view shows what its base table holds. */
+/* A view, and a log, shows what its base table holds. */
 static err_t need_table(const struct check *c, enum permission p, const struct table *t)
 {
     const struct mview *v = t->is_view ? schema_view(c->schema, t->keyspace, t->name) : NULL;
     if (p == PERMISSION_SELECT && is_readable_by_all(t))
         return OK;
-    return need(c, p, resource_data(c->arena, t->keyspace, v ? v->base : t->name));
+    return need(c, p, resource_data(c->arena, t->keyspace, v ? v->base : cdc_base_name(t)));
 }
 
 /* Whoever calls an aggregate calls what it is made of. */
@@ -135,6 +136,8 @@ static err_t need_select(const struct check *c, const struct statement *s)
     const struct table *t = s->table;
     const struct restrictions *w = s->select->where;
     TRY(need_table(c, PERMISSION_SELECT, t));
+    if (t->logs_masked) /* a log has no masks of its own */
+        TRY(need_table(c, PERMISSION_UNMASK, t));
     TRY(need_called(c, s));
     if (!s->has_masks)
         return OK;
@@ -205,7 +208,8 @@ static err_t need_in(const struct check *c, enum permission p, const struct ast_
     struct bytes ks = ast_name_present(n->keyspace) ? n->keyspace.text : c->who->keyspace;
     if (bytes_is_null(ks) || access_is_system_keyspace(ks))
         return OK;
-    return need(c, p, resource_data(c->arena, ks, table));
+    const struct table *t = schema_table(c->schema, ks, table);
+    return need(c, p, resource_data(c->arena, ks, t ? cdc_base_name(t) : table));
 }
 
 /* Returns null if there is none; then the statement itself says so. */

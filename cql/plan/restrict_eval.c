@@ -4,6 +4,7 @@
 #include "cql/plan/term_priv.h"
 
 #include "cql/data/mutation.h"
+#include "cql/data/streams.h"
 #include "cql/types/key_form.h"
 #include "cql/types/value.h"
 
@@ -187,7 +188,9 @@ static err_t serialise_key(const struct table *t, struct bytes *components, stru
         total += components[i].n + (count > 1 ? 3 : 0);
     if (total > MUTATION_PK_MAX)
         return check_key(bytes_of("", total), env);
-    if (count == 1)
+    if (__builtin_expect(t->is_log, 0))
+        *out = stream_key_of_id(components[0], arena_alloc(env->arena, STREAM_ID_BYTES));
+    else if (count == 1)
         *out = components[0];
     else {
         struct buf key = buf_in(env->arena);

@@ -2,6 +2,7 @@
 #ifndef CQL_PLAN_SELECT_PRIV_H
 #define CQL_PLAN_SELECT_PRIV_H
 
+#include "cql/data/streams.h"
 #include "cql/func/func.h"
 #include "cql/plan/restrict.h"
 #include "cql/plan/select.h"
@@ -153,6 +154,7 @@ struct row_view {
     struct bytes pk, ck;
     struct bytes *pk_values, *ck_values; /* decoded components */
     struct cell_ref *cells;              /* by column index */
+    uint8_t stream_id[STREAM_ID_BYTES];  /* the key's value in a log */
 };
 
 void row_view_init(struct row_view *v, const struct select *s, int64_t now_s, struct arena *a);

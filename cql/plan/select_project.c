@@ -81,7 +81,7 @@ static bool find_put(struct compile *c, const struct select *q, struct projected
 void select_project_compile(struct compile *c, struct select *q)
 {
     const struct table *t = q->table;
-    if (t->pk_count + t->ck_count > KEYS_MAX)
+    if (t->pk_count + t->ck_count > KEYS_MAX || t->is_log) /* whose key is not its value */
         return;
     struct projected *p = arena_new(c->arena, struct projected);
     p->ids_count = t->next_column_id;

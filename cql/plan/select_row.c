@@ -79,9 +79,11 @@ err_t row_view_partition(struct row_view *v, struct bytes pk)
     v->pk = pk;
     v->static_seen++;
     row_view_no_row(v);
-    if (v->select->needs_pk && !pk_decode(pk, v->select->table->pk_count, v->pk_values))
-        return ERR_CORRUPT;
-    return OK;
+    if (!v->select->needs_pk)
+        return OK;
+    if (__builtin_expect(v->select->table->is_log, 0))
+        pk = stream_id_of_key(pk, v->stream_id);
+    return pk_decode(pk, v->select->table->pk_count, v->pk_values) ? OK : ERR_CORRUPT;
 }
 
 err_t row_view_static(struct row_view *v, struct bytes body)

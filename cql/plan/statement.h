@@ -153,6 +153,12 @@ struct function_limits {
     int64_t warn_us, fail_us;
 };
 
+/* What writes to tables that log their changes go by: the newest of both. */
+struct change_logs {
+    const struct schema *schema;
+    const struct streams *streams; /* cql/data/streams.h; may be NULL */
+};
+
 /* An execution depends on nothing but this, its statement and the schema. */
 struct exec_env {
     struct now now;
@@ -169,9 +175,10 @@ struct exec_env {
     uint16_t values_count;
     uint8_t protocol_version;
     const struct batch_limits *batch_limits;
-    struct buf *warnings; /* value_put() each; may be NULL */
-    bool masks;           /* masked columns are not shown as they are: see mask.h */
-    bool key_forms;       /* all nodes know forms of keys: cql/types/key_form.h */
+    const struct change_logs *logs; /* of the thread on which mutations are built */
+    struct buf *warnings;           /* value_put() each; may be NULL */
+    bool masks;                     /* masked columns are not shown as they are: see mask.h */
+    bool key_forms;                 /* all nodes know forms of keys: cql/types/key_form.h */
     /* NULL, or looks at each mutation that is built, which it may refuse. is_timed: the statement
      * says its timestamp. */
     err_t (*guard)(void *ctx, const struct table *t, struct bytes mutation, bool is_timed);

@@ -6,6 +6,7 @@
 #include "cql/plan/term_priv.h"
 
 #include "cql/data/mutation.h"
+#include "cql/data/streams.h"
 #include "cql/func/java/java.h"
 #include "cql/types/key_form.h"
 
@@ -172,6 +173,25 @@ static const struct func *token_of_view(const struct func *token, const struct t
     return f;
 }
 
+/* token() of the id of a stream, in a log. */
+static err_t call_token_of_log(const struct func *f, struct func_env *env, const struct bytes *args,
+                               struct bytes *out)
+{
+    const struct func *token = (const void *)f->data;
+    uint8_t room[STREAM_ID_BYTES];
+    struct bytes key = stream_key_of_id(args[0], room);
+    return token->call(token, env, &key, out);
+}
+
+static const struct func *token_of_log(const struct func *token, struct arena *a)
+{
+    struct func *f = arena_new(a, struct func);
+    *f = *token;
+    f->call = call_token_of_log;
+    f->data = (intptr_t)token;
+    return f;
+}
+
 static err_t resolve(struct compile *c, const struct ast_term *t, const struct type *receiver,
                      const struct func **out)
 {
@@ -203,6 +223,9 @@ static err_t resolve(struct compile *c, const struct ast_term *t, const struct t
     if (*out && c->table && c->table->is_view && c->table->has_forms &&
         bytes_equal_str((*out)->name, "token"))
         *out = token_of_view(*out, c->table, c->arena);
+    if (*out && c->table && c->table->is_log && !(*out)->is_users && (*out)->args_count == 1 &&
+        bytes_equal_str((*out)->name, "token"))
+        *out = token_of_log(*out, c->arena);
     if (*out == NULL && t->kind == AST_TERM_CAST)
         return fail_set(c->fail, ERR_INVALID, "%.*s cannot be cast to %.*s",
                         BYTES_FMT(args[0].text), BYTES_FMT(t->convert.type->name));

@@ -417,6 +417,10 @@ static err_t set_timestamp(const struct cas_run *r, const struct touched *p, str
             r->env.fail, ERR_INVALID,
             "Nothing can be newer than what the row has: its timestamp is the last one");
     w->timestamp = p->newest >= r->env.timestamp_us ? p->newest + 1 : r->env.timestamp_us;
+    /* Who follows a log must find a deletion, too, behind what it has met. */
+    if (w->modify->table->options.changes.enabled && w->timestamp < INT64_MAX &&
+        w->timestamp == p->newest + 1)
+        w->timestamp++;
     /* What is deleted does not cover what is written with it, as it does in a plain batch. */
     if (r->is_conditional || r->transaction)
         w->timestamp -= deletes_at_large(w->modify);
@@ -469,6 +473,7 @@ err_t transaction_judge(struct cas_run *r, const struct cas_moment *m, const str
     r->env.now = m->now;
     r->env.random = m->random;
     r->env.timeuuid = m->timeuuid;
+    r->env.logs = m->logs;
     r->env.arena = m->arena;
     for (size_t i = 0; i < r->count; i++) {
         mutations[i] = (struct built_mutation){0};

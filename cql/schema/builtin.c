@@ -1,5 +1,6 @@
 /* The keyspaces that every node has, built from the rows of builtin.def. */
 #include "cql/base/md5.h"
+#include "cql/schema/cdc.h"
 #include "cql/schema/schema_priv.h"
 
 enum compaction { SIZE_TIERED, SIZE_TIERED_2, LEVELED, TIME_WINDOW, VIRTUAL };
@@ -127,11 +128,13 @@ static void add_table(struct schema *s, struct keyspace *ks, const struct builti
     t->keyspace = ks->name;
     t->name = bytes_str(b->name);
     t->id = system_table_id(&s->arena, b);
-    t->slot = ks->is_virtual ? 0 : (uint32_t)(b - builtin_tables) + 1;
+    t->is_virtual = b->compaction == VIRTUAL;
+    t->slot = ks->is_virtual || t->is_virtual ? 0 : (uint32_t)(b - builtin_tables) + 1;
     bool of_system = bytes_equal_str(ks->name, "system");
     bool is_ours = of_system && (bytes_equal_str(t->name, "hints") ||
                                  bytes_equal_str(t->name, "repaired_ranges"));
-    t->is_hidden = is_ours || bytes_starts_with(t->name, bytes_str("scylla_"));
+    t->is_hidden =
+        is_ours || bytes_starts_with(t->name, bytes_str("scylla_")) || table_tells_streams(t);
     t->is_stored = is_ours || (of_system && bytes_equal_str(t->name, "batches"));
     t->options = options_of(&s->arena, b);
     struct bytes columns = bytes_str(b->columns);

@@ -20,6 +20,14 @@ void change_done(const struct schema *s, struct schema *next, enum schema_event_
                  enum schema_target target, struct bytes keyspace, struct bytes name,
                  struct schema_change *change);
 
+/* --- change_table.c */
+/* Indexes of columns are 16 bits wide, with room for marks. */
+#define TABLE_COLUMNS_MAX 32000
+/* Gives the slot of a new table of `next`, which is made of s. ERR_INVALID: there can be no
+ * more. */
+err_t change_take_slot(const struct schema *s, struct schema *next, uint32_t *slot,
+                       struct fail *fail) MUST_USE;
+
 /* --- change_index.c */
 /* Returns ERR_INVALID if the column has indexes. what is "Cannot drop" or "Can't rename". */
 err_t change_check_indexes(const struct table *t, const struct column *c, const char *what,

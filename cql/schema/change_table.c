@@ -7,8 +7,6 @@
 #include "cql/types/custom.h"
 
 #define TABLE_NAME_BYTES_MAX 222
-/* Indexes of columns are 16 bits wide, with room for marks. */
-#define COLUMNS_MAX 32000
 
 /* What Cassandra prints for a column or a type in most messages: without quotes around what needs
  * them. */
@@ -317,6 +315,17 @@ static err_t check_transactional(const struct table *t, struct fail *fail)
     return OK;
 }
 
+err_t change_take_slot(const struct schema *s, struct schema *next, uint32_t *slot,
+                       struct fail *fail)
+{
+    TRY(schema_check_room(s, fail));
+    if (next->next_slot >= SCHEMA_SLOTS_MAX)
+        return fail_set(fail, ERR_INVALID, "No more tables can be created: there have been %u",
+                        SCHEMA_SLOTS_MAX);
+    *slot = next->next_slot++;
+    return OK;
+}
+
 static err_t create_table(const struct schema *s, struct schema *next,
                           const struct schema_table_def *def, const struct schema_env *env,
                           struct fail *fail)
@@ -334,16 +343,12 @@ static err_t create_table(const struct schema *s, struct schema *next,
     TRY(check_columns(def, &t->options, &t->is_counter, fail));
     TRY(table_id(s, def, env, &t->id, fail));
     TRY(change_check_table_name(def->keyspace, def->name, fail));
-    if (def->columns_count > COLUMNS_MAX)
+    if (def->columns_count > TABLE_COLUMNS_MAX)
         return fail_set(fail, ERR_INVALID, "A table may have at most %d columns (got %zu)",
-                        COLUMNS_MAX, def->columns_count);
-    TRY(schema_check_room(s, fail));
-    if (next->next_slot >= SCHEMA_SLOTS_MAX)
-        return fail_set(fail, ERR_INVALID, "No more tables can be created: there have been %u",
-                        SCHEMA_SLOTS_MAX);
+                        TABLE_COLUMNS_MAX, def->columns_count);
+    TRY(change_take_slot(s, next, &t->slot, fail));
     t->name = arena_dup(a, def->name);
     t->is_compact = def->compact_storage;
-    t->slot = next->next_slot++;
     /* An id that was given may have been another table's: its writes are not of this one. */
     if (memcmp(&t->id, &env->new_table_id, sizeof t->id) != 0)
         t->incarnation = (uint64_t)t->slot << 32;
@@ -461,9 +466,9 @@ static err_t add_column(struct schema *next, struct table *t, const struct schem
                         "least one clustering column");
     TRY(check_udt_fields(c->type, " for column ", c->name, fail));
     TRY(check_readded(t, c, fail));
-    if (t->columns_count >= COLUMNS_MAX)
+    if (t->columns_count >= TABLE_COLUMNS_MAX)
         return fail_set(fail, ERR_INVALID, "A table may have at most %d columns (got %d)",
-                        COLUMNS_MAX, t->columns_count + 1);
+                        TABLE_COLUMNS_MAX, t->columns_count + 1);
     const struct dropped_column *before = find_dropped(t, c->name);
     if (!before && t->next_column_id >= SCHEMA_COLUMN_ID_MAX)
         return fail_set(fail, ERR_INVALID,

@@ -20,6 +20,7 @@ static err_t view_id(const struct schema_properties *with, const struct schema_e
 static err_t check_own_options(const struct schema_properties *with, struct fail *fail)
 {
     static const char *const names[] = {"siblings", "lost_writes", "sloppy_quorum"};
+    const struct schema_property *cdc = properties_find(with, "cdc");
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (properties_find(with, names[i]))
             return fail_set(fail, ERR_CONFIG,
@@ -32,6 +33,9 @@ static err_t check_own_options(const struct schema_properties *with, struct fail
             fail, ERR_CONFIG,
             "Option 'transactional_mode' is one of tables: a materialized view has what "
             "its base table holds");
+    if (cdc && cdc->is_map)
+        return fail_set(fail, ERR_INVALID,
+                        "Cannot enable CDC for a materialized view: follow its base table");
     return OK;
 }
 

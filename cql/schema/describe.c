@@ -2,6 +2,7 @@
  * is Cassandra's. */
 #include "cql/schema/describe.h"
 
+#include "cql/schema/cdc.h"
 #include "cql/schema/compact.h"
 #include "cql/schema/notes.h"
 #include "cql/schema/schema_priv.h"
@@ -321,6 +322,7 @@ static void put_extensions(const struct option_map *m, struct buf *out)
     for (size_t i = 0; i < m->count; i++) {
         if (bytes_equal_str(m->items[i].key, "tombstone_gc") ||
             bytes_equal_str(m->items[i].key, "auto_repair") ||
+            bytes_starts_with(m->items[i].key, bytes_str("cdc")) ||
             bytes_equal_str(m->items[i].key, "lost_writes") ||
             bytes_equal_str(m->items[i].key, "siblings") ||
             bytes_equal_str(m->items[i].key, "transactional_mode") ||
@@ -354,6 +356,19 @@ static void put_auto_repair(const struct option_map *extensions, struct buf *out
                o.enabled ? "true" : "false", o.priority);
 }
 
+static void put_cdc(const struct table_options *o, struct buf *out)
+{
+    struct arena a;
+    if (!o->changes.is_given) {
+        put_bool("cdc", o->cdc, out);
+        return;
+    }
+    arena_init(&a, 0);
+    struct option_map m = cdc_option_map(&o->changes, &a);
+    put_map("cdc", &m, out);
+    arena_free(&a);
+}
+
 static void put_siblings(const struct table *t, struct buf *out)
 {
     struct buf names = {0};
@@ -372,7 +387,7 @@ static void table_options(const struct table *t, bool is_view, struct buf *out)
     put_auto_repair(&o->extensions, out);
     put_double("bloom_filter_fp_chance", o->bloom_filter_fp_chance, out);
     put_map("caching", &o->caching, out);
-    put_bool("cdc", o->cdc, out);
+    put_cdc(o, out);
     put_text("comment", o->comment, out);
     put_map("compaction", &o->compaction, out);
     put_map("compression", &o->compression, out);
@@ -474,6 +489,9 @@ static void warning(const struct table *t, struct buf *out)
         buf_put_str(
             out,
             " is a virtual table and cannot be recreated with CQL.\nStructure, for reference:\n");
+    } else if (t->is_log) {
+        buf_put_str(out, "/* Do NOT execute this statement: a CDC log is made by the option cdc of "
+                         "its table.\n\n");
     } else if (t->is_compact) {
         buf_put_str(out, "/*\nWarning: Table ");
         qualified_name(t->keyspace, t->name, out);
@@ -499,8 +517,17 @@ void describe_table(const struct table *t, bool with_internals, struct buf *out)
         buf_put_str(out, "\n*/");
     if (with_internals)
         alters_of_dropped(t, out);
-    if (t->is_compact && !t->is_virtual)
+    if ((t->is_compact && !t->is_virtual) || t->is_log)
         buf_put_str(out, "\n*/");
+}
+
+void describe_log_options(const struct table *log, struct buf *out)
+{
+    buf_put_str(out, "ALTER TABLE ");
+    qualified_name(log->keyspace, log->name, out);
+    buf_put_str(out, " WITH ");
+    table_options(log, false, out);
+    buf_u8(out, ';');
 }
 
 void describe_compact_table(const struct table *t, struct buf *out)

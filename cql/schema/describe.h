@@ -16,6 +16,9 @@ void describe_table(const struct table *t, bool with_internals, struct buf *out)
 /* The statement that makes a table WITH COMPACT STORAGE, which describe_table() shows in a comment
  * only, as Cassandra does. */
 void describe_compact_table(const struct table *t, struct buf *out);
+/* The statement that gives the log of a table its options: describe_table() shows a log in a
+ * comment only, as its base table makes it. */
+void describe_log_options(const struct table *log, struct buf *out);
 void describe_index(const struct table *t, const struct index *x, struct buf *out);
 void describe_type(const struct user_type *ut, struct buf *out);
 

@@ -2,6 +2,7 @@
  * bytes, and what differs there by what DESCRIBE says. */
 #include "cql/schema/diff.h"
 
+#include "cql/schema/cdc.h"
 #include "cql/schema/describe.h"
 
 #include <stdlib.h>
@@ -98,12 +99,25 @@ static void tell_views(const struct diff *d, const struct schema *before,
     }
 }
 
+/* The tables that tell of streams are listed with the first log, and until the last is gone. */
+static void tell_streams(const struct diff *d, bool are_listed)
+{
+    static const char *const names[] = {CDC_TIMES_TABLE, CDC_STREAMS_TABLE};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        d->sink(d->ctx, &(struct schema_event){.kind = are_listed ? SCHEMA_CREATED : SCHEMA_DROPPED,
+                                               .target = SCHEMA_TARGET_TABLE,
+                                               .keyspace = bytes_str("system_distributed"),
+                                               .name = bytes_str(names[i])});
+}
+
 void schema_diff(const struct schema *before, const struct schema *after,
                  void (*sink)(void *ctx, const struct schema_event *e), void *ctx)
 {
     const struct diff d = {sink, ctx};
     struct schema_record *was, *is;
     struct shared_range a = shared_list_all(&before->items), b = shared_list_all(&after->items);
+    if ((before->marks ^ after->marks) & SCHEMA_HAS_CHANGES)
+        tell_streams(&d, after->marks & SCHEMA_HAS_CHANGES);
     while (shared_next_change(&a, &b, &was, &is)) {
         if (is || was->key.kind == RECORD_REST)
             continue;

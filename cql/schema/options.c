@@ -616,7 +616,7 @@ err_t table_options_apply(struct arena *a, const struct schema_properties *p, bo
     TRY(policy_option(a, p, "speculative_retry", &o->speculative_retry, fail));
     TRY(policy_option(a, p, "additional_write_policy", &o->additional_write_policy, fail));
     TRY(double_option(p, "crc_check_chance", &o->crc_check_chance, fail));
-    TRY(properties_bool(p, "cdc", &o->cdc, fail));
+    TRY(cdc_option_apply(a, p, is_new, o, fail));
     TRY(read_repair_option(p, &o->read_repair, fail));
     TRY(tombstone_gc_option(a, p, &o->extensions, fail));
     TRY(auto_repair_option(a, p, &o->extensions, fail));

@@ -29,6 +29,10 @@ err_t table_options_check(const struct schema_properties *p, const struct table_
 err_t siblings_apply(struct arena *a, const struct schema_properties *p, struct table *t,
                      struct fail *fail);
 
+/* Takes the option cdc over into o: Cassandra's boolean, or ScyllaDB's map. */
+err_t cdc_option_apply(struct arena *a, const struct schema_properties *p, bool is_new,
+                       struct table_options *o, struct fail *fail);
+
 /* Make of what is given what is kept: with the full name of the class, and thresholds filled in. */
 err_t compaction_read(struct arena *a, const struct option_map *given, struct option_map *out,
                       struct fail *fail);

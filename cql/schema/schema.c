@@ -633,7 +633,7 @@ void schema_derive_table(struct table *t, struct arena *a)
     }
     for (size_t i = 0; i < t->lists_count; i++)
         ensure(index_read(t, &t->indexes[i]));
-    t->is_virtual = t->ks->is_virtual;
+    t->is_virtual |= t->ks->is_virtual;
     t->is_system = t->ks->is_system;
     t->is_hidden |= !t->is_system && bytes_equal_str(t->name, ROUNDS_TABLE) && has_rounds(t);
     t->options.tombstone_gc = tombstone_gc_read(&t->options.extensions);
@@ -643,6 +643,8 @@ void schema_derive_table(struct table *t, struct arena *a)
     t->options.transactional_mode = transactional_mode_read(&t->options.extensions);
     siblings_read(t);
     t->options.compressed = compression_of_map(&t->options.compression);
+    t->options.changes = cdc_option_read(&t->options.extensions);
+    cdc_read_log(t);
     t->options.speculative = retry_policy_read(t->options.speculative_retry);
 }
 
@@ -723,6 +725,7 @@ void schema_seal_table(struct schema *s, const struct table *from)
         (t->lists_count > t->indexes_count ? SCHEMA_HAS_VIEW_ENTRIES : 0) |
         (t->options.sloppy_quorum ? SCHEMA_HAS_SLOPPY : 0) | (t->has_masks ? SCHEMA_HAS_MASKS : 0) |
         (!t->is_system && (t->has_forms || has_element_forms(t)) ? SCHEMA_HAS_FORMS : 0) |
+        (t->options.changes.is_given || t->is_log ? SCHEMA_HAS_CHANGES : 0) |
         (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
         (table_is_transactional(t) ? SCHEMA_HAS_TRANSACTIONS : 0) |
         (t->notes.count ? SCHEMA_HAS_NOTES : 0) | (has_classes(t) ? SCHEMA_HAS_CLASSES : 0) |

@@ -109,6 +109,17 @@ enum lost_writes { LOST_WRITES_WARN, LOST_WRITES_COUNT, LOST_WRITES_LOG };
  * only where it is not `off`. */
 enum transactional_mode { TRANSACTIONAL_OFF, TRANSACTIONAL_MIXED_READS, TRANSACTIONAL_FULL };
 
+/* cdc = {…}: whether a table's changes are logged, and how (cdc.h). It is ScyllaDB's option, and is
+ * kept in extensions as "cdc" once it is given. */
+struct cdc_option {
+    bool is_given, enabled, postimage;
+    /* 'delta': 'keys' */
+    bool keys_only;
+    enum { CDC_PREIMAGE_NONE, CDC_PREIMAGE_CHANGED, CDC_PREIMAGE_FULL } preimage;
+    /* Of the rows of the log; 0: they stay. */
+    int32_t ttl_s;
+};
+
 /* speculative_retry, as read from its text. MIN and MAX are of a percentile and a fixed delay. */
 enum retry_kind { RETRY_NEVER, RETRY_ALWAYS, RETRY_FIXED, RETRY_PERCENTILE, RETRY_MIN, RETRY_MAX };
 struct retry_policy {
@@ -149,6 +160,7 @@ struct table_options {
     struct table_compression compressed;        /* * read from compression */
     enum lost_writes lost_writes;               /* * read from extensions */
     enum transactional_mode transactional_mode; /* * read from extensions */
+    struct cdc_option changes;                  /* * read from extensions */
     /* * Other nodes may keep a write for replicas that are down, and that counts for a quorum
      * (server/coord/sloppy.c). Our own, too, and in extensions only where it is true. */
     bool sloppy_quorum;
@@ -200,6 +212,9 @@ struct table {
     bool is_hidden;
     /* True of what mview_table() makes. */
     bool is_view;
+    /* True of the log of another table's changes (cdc.h); and if that has values which are masked
+     * there. */
+    bool is_log, logs_masked;
     struct table_options options;
     struct keyspace *ks;
     /* Comments, labels and constraints: see notes.h. */
@@ -322,6 +337,7 @@ struct keyspace {
 #define SCHEMA_HAS_MASKS           (1u << 20) /* a table with masked columns */
 #define SCHEMA_HAS_FORMS           (1u << 22) /* a table whose keys have forms: types/key_form.h */
 #define SCHEMA_HAS_TRUNCATED       (1u << 23) /* a built-in table that was truncated */
+#define SCHEMA_HAS_CHANGES         (1u << 21) /* the option cdc = {…}, or a log: cdc.h */
 #define SCHEMA_HAS_NOTES           (1u << 24) /* comments, labels or constraints: notes.h */
 #define SCHEMA_HAS_CLASSES         (1u << 25) /* a custom type, or an index of words */
 #define SCHEMA_HAS_CLASS_ORDER     (1u << 26) /* a clustering column of a custom type */
@@ -435,10 +451,11 @@ static inline bool table_is_made(const struct table *t)
     return table_is_local(t) && !t->is_stored;
 }
 /* Returns for how long a tombstone of the table is kept at least, by its mode of tombstone_gc;
- * INT64_MAX: for ever. A write that is older could bring back what was deleted and purged. */
+ * INT64_MAX: for ever. A write that is older could bring back what was deleted and purged. In a
+ * log nothing is deleted, however soon what has expired goes. */
 static inline int64_t table_grace_us(const struct table *t)
 {
-    switch (t->options.tombstone_gc.mode) {
+    switch (t->is_log ? TOMBSTONE_GC_TIMEOUT : t->options.tombstone_gc.mode) {
     case TOMBSTONE_GC_DISABLED: return INT64_MAX;
     case TOMBSTONE_GC_IMMEDIATE: return 0;
     default: return (int64_t)t->options.gc_grace_seconds * 1000000;

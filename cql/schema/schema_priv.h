@@ -92,6 +92,11 @@ enum transactional_mode transactional_mode_read(const struct option_map *extensi
 void transactional_mode_write(struct arena *a, struct option_map *extensions,
                               enum transactional_mode mode);
 const char *transactional_mode_name(unsigned mode);
+/* Returns the option cdc = {…} of extensions; it is zeroed where there is none. */
+struct cdc_option cdc_option_read(const struct option_map *extensions);
+/* Write into a table's extensions that it is a log, and read is_log and logs_masked of them. */
+void cdc_mark_log(struct arena *a, struct table *log, bool has_masked_values);
+void cdc_read_log(struct table *t);
 /* Marks the columns of t that keep siblings, as its extensions say. */
 void siblings_read(struct table *t);
 /* Appends their names, parted by commas. Returns false if there are none. */

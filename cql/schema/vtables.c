@@ -3,6 +3,7 @@
  * their defaults) are null here too. */
 #include "cql/schema/vtables.h"
 
+#include "cql/schema/cdc.h"
 #include "cql/schema/compact.h"
 #include "cql/schema/index.h"
 #include "cql/schema/notes.h"
@@ -340,13 +341,18 @@ static void dropped_column_rows(struct rows *r, const struct table *t)
 
 /* --- All -------------------------------------------------------------------------------------- */
 
+static bool is_listed(const struct rows *r, const struct table *t)
+{
+    return !t->is_hidden || (r->s->marks & SCHEMA_HAS_CHANGES && table_tells_streams(t));
+}
+
 static void each_table(struct rows *r, void (*rows)(struct rows *, const struct table *))
 {
     const struct table *t = r->name.p ? schema_table(r->s, r->ks->name, r->name) : NULL;
-    if (t && !t->is_hidden)
+    if (t && is_listed(r, t))
         rows(r, t);
     for (size_t i = 0; r->name.p == NULL && (t = schema_next_table(r->s, r->ks, &i));)
-        if (!t->is_hidden)
+        if (is_listed(r, t))
             rows(r, t);
 }
 
@@ -500,6 +506,23 @@ static void labels(struct rows *r)
     note_rows(r, NOTE_LABEL);
 }
 
+static void log_row(struct rows *r, const struct table *t)
+{
+    if (!t->is_log)
+        return;
+    begin(r);
+    set(r, "keyspace_name", t->keyspace);
+    set(r, "table_name", t->name);
+    set_str(r, "partitioner", "com.scylladb.dht.CDCPartitioner");
+    end(r);
+}
+
+static void logs(struct rows *r)
+{
+    if (r->s->marks & SCHEMA_HAS_CHANGES)
+        each_table(r, log_row);
+}
+
 static void nothing(struct rows *r)
 {
     (void)r;
@@ -516,6 +539,7 @@ static const struct schema_source {
     {"system_schema", "dropped_columns", false, dropped_columns},
     {"system_schema", "types", false, types},
     {"system_schema", "column_masks", false, column_masks},
+    {"system_schema", "scylla_tables", false, logs},
     {"system_schema", "triggers", false, nothing},
     {"system_schema", "views", false, views},
     {"system", "built_views", false, built_views},

@@ -106,7 +106,7 @@ static json_t *lost_tables(const struct admin *a, const struct schema *was, cons
     const struct table *t, *next;
     while (schema_next_change(&c, &t, &next)) {
         if (t == NULL || !table_is_lost(t, next) || t->is_system || table_is_rounds(t) ||
-            !t->options.allow_auto_snapshot)
+            t->is_log || !t->options.allow_auto_snapshot)
             continue;
         if (manifests == NULL)
             manifests = kept_manifests(a);

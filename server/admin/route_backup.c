@@ -162,10 +162,11 @@ static struct bytes keyspace_of(const char *table)
     return bytes_of(table, (size_t)(strchr(table, '.') - table));
 }
 
-/* What replicas have voted on (cql/schema/rounds.h) is of this cluster, and of now. */
+/* What replicas have voted on (cql/schema/rounds.h) is of this cluster, and of now; so are the
+ * streams of a log of changes. */
 static bool is_users(const struct table *t)
 {
-    return !t->is_system && !t->is_virtual && !t->is_hidden;
+    return !t->is_system && !t->is_virtual && !t->is_hidden && !t->is_log;
 }
 
 /* --- The schema ------------------------------------------------------------------------------- */
@@ -216,7 +217,7 @@ static void add_keyspace(const struct schema *s, const struct keyspace *ks, stru
                 add_statement(list, ks->name, &b, cql);
             }
     for (size_t i = 0; (t = schema_next_table(s, ks, &i));)
-        if (!t->is_hidden)
+        if (is_users(t))
             add_table(t, &b, list, cql);
     for (size_t i = 0; (v = schema_next_view(s, ks, &i));) {
         describe_view(s, v, &b);

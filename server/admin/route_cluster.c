@@ -3,6 +3,7 @@
 #include "server/admin/route_tools.h"
 
 #include "cql/data/mutation.h"
+#include "cql/data/streams.h"
 
 /* --- ring ------------------------------------------------------------------------------------- */
 
@@ -318,6 +319,8 @@ static err_t key_of_text(struct admin_request *r, const struct table *t, const c
                             UINT16_MAX);
         rest = bytes_skip(rest, n + (colon != NULL));
     }
+    if (t->is_log)
+        parts[0] = stream_key_of_id(parts[0], arena_alloc(&r->arena, STREAM_ID_BYTES));
     pk_encode(out, parts, t->pk_count);
     return OK;
 }

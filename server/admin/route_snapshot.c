@@ -135,8 +135,8 @@ struct taking {
     uint16_t shard;           /* the one that copies */
 };
 
-/* The tables asked for that clients' rows are in: a node's own (hints, batches), and votes, say
- * nothing later. */
+/* The tables asked for that clients' rows are in: a node's own (hints, batches), votes, and logs
+ * of changes say nothing later. */
 static json_t *names_to_take(struct admin_request *r)
 {
     const struct schema *s = r->admin->control->view->schema;
@@ -145,7 +145,8 @@ static json_t *names_to_take(struct admin_request *r)
     for (size_t i = 0; (t = schema_next_table(s, NULL, &i));) {
         struct bytes name =
             arena_printf(&r->arena, "%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
-        if (!table_is_local(t) && !table_is_rounds(t) && is_asked(r, arena_cstr(&r->arena, name)))
+        if (!table_is_local(t) && !table_is_rounds(t) && !t->is_log &&
+            is_asked(r, arena_cstr(&r->arena, name)))
             json_array_append_new(names, json_of(name));
     }
     return names;

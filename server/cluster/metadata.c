@@ -445,6 +445,7 @@ void metadata_tick(struct metadata *m, struct now now)
     metadata_proposals_expire(m);
     metadata_join_tick(m);
     metadata_voters_tick(m);
+    metadata_streams_tick(m);
     metadata_marks_tick(m);
     metadata_drive(m);
 }

@@ -42,6 +42,7 @@ enum metadata_kind {
     METADATA_ACCEPT_LOSS = 8, /* … may lose what only the dead member had */
     METADATA_FEATURES = 9,    /* what only newer programs know may be used: features.h */
     METADATA_ACCESS = 10,     /* roles changed, or the schema by a role */
+    METADATA_STREAMS = 11,    /* a generation of the streams of logs of changes */
 };
 
 enum {
@@ -107,7 +108,8 @@ struct metadata_state {
     struct owed_list missed; /* by members that changes went on without */
     struct bytes extra;      /* encoded optional fields of a newer version, kept as they are */
     struct schema *schema;
-    struct access *access; /* NULL: no role was ever made */
+    struct access *access;   /* NULL: no role was ever made */
+    struct streams *streams; /* NULL: no table ever had a log of its changes */
 };
 struct metadata_state *metadata_state_ref(struct metadata_state *s);
 void metadata_state_unref(struct metadata_state *s);
@@ -246,6 +248,13 @@ void metadata_set_address(struct metadata *m, const struct uuid *host_id, struct
 
 /* Where a member was last, before this node started: by that it is known to who replaces it. */
 void metadata_set_last_address(struct metadata *m, const struct uuid *host_id, struct address a);
+
+/* What the next generation of streams is to be like (cql/data/streams.h). */
+struct metadata_streams {
+    uint32_t shards, ignore_msb;
+    int64_t delay_us; /* from when it is proposed until it begins */
+};
+void metadata_set_streams(struct metadata *m, struct metadata_streams rules);
 
 /* How long a host has been down; 0: it is up. */
 int64_t metadata_down_us(struct metadata *m, const struct uuid *host_id);

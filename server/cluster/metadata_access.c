@@ -64,6 +64,8 @@ err_t metadata_access_make(struct metadata *m, struct proposal *p, bool *done, s
         put_entry(m, p, schema, access);
         err =
             metadata_features_first(m, p, needed > FEATURE_ACCESS ? needed : FEATURE_ACCESS, fail);
+        if (schema)
+            metadata_streams_first(m, p, schema);
     }
     schema_unref(schema);
     access_unref(access);

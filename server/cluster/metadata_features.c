@@ -28,6 +28,7 @@ uint32_t metadata_schema_features(const struct schema *before, const struct sche
         {SCHEMA_HAS_TRUNCATED, FEATURE_TRUNCATED},
         {SCHEMA_HAS_NOTES | SCHEMA_HAS_CLASSES, FEATURE_CQL6},
         {SCHEMA_HAS_TRANSACTIONS, FEATURE_TRANSACTIONS},
+        {SCHEMA_HAS_CHANGES, FEATURE_CHANGES},
         {SCHEMA_HAS_CLASS_ORDER, FEATURE_CLASS_ORDER},
     };
     uint32_t needed = FEATURE_NONE;

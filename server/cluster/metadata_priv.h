@@ -195,7 +195,7 @@ struct proposal {
     bool was_lent;      /* metadata_lend.c: a voter was asked to put it through */
     bool is_borrowed;   /* … of another node: it has that value, and nobody here hears of it */
     uint32_t overtaken; /* entries of others that came first */
-    /* value is not the change yet, but the entry FEATURES that has to come before it */
+    /* value is not the change yet, but the entry FEATURES or STREAMS that has to come before it */
     bool opens_gate;
 };
 
@@ -346,7 +346,9 @@ struct metadata {
     struct list queue; /* struct proposal; only the first has a value */
     uint32_t queue_count;
     struct attempt attempt;
-    struct list unsent, sent; /* struct pending */
+    struct metadata_streams streams;
+    struct mono_us streams_due; /* when they are compared with the members next */
+    struct list unsent, sent;   /* struct pending */
     uint32_t pending_count;
     struct buf sending; /* taken by metadata_next_send() */
     uint64_t next_id, next_later;
@@ -521,6 +523,16 @@ err_t metadata_features_fit(const struct metadata *m, const struct metadata_stat
 void metadata_features_tell(struct metadata *m);
 /* Before next is persisted: metadata_options.keep_features(). */
 err_t metadata_features_keep(struct metadata *m, const struct metadata_state *next) MUST_USE;
+
+/* metadata_streams.c */
+err_t metadata_apply_streams(struct metadata_state *s, struct cur *c, struct fail *fail) MUST_USE;
+/* Where `next` is the first schema with a log of changes: makes p->value the entry of the first
+ * generation, after which the change is made anew. */
+void metadata_streams_first(struct metadata *m, struct proposal *p, const struct schema *next);
+/* The entry of a proposal of kind STREAMS. *done: none is needed any more. */
+void metadata_streams_make(struct metadata *m, struct proposal *p, bool *done);
+/* Proposes the next generation if it is due, and this node is the one to. */
+void metadata_streams_tick(struct metadata *m);
 
 /* voters.c */
 void metadata_voters_tick(struct metadata *m);

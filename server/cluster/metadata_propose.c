@@ -162,6 +162,7 @@ static err_t make_schema(struct metadata *m, struct proposal *p, bool *done, str
         if (metadata_schema_features(base, next) > m->state->features ||
             metadata_can_use(m, needed))
             err = metadata_features_first(m, p, needed, fail);
+        metadata_streams_first(m, p, next);
     }
     if (next)
         schema_unref(next);
@@ -211,6 +212,7 @@ static bool make(struct metadata *m, struct proposal *p)
     case METADATA_SCHEMA: err = make_schema(m, p, &done, &fail); break;
     case METADATA_JOIN: err = metadata_join_make(m, p, &done, &fail); break;
     case METADATA_VOTERS: make_voters(m, p, &done); break;
+    case METADATA_STREAMS: metadata_streams_make(m, p, &done); break;
     default: err = metadata_change_make(m, p, &done, &fail);
     }
     if (err == OK && p->value.n > METADATA_ENTRY_MAX)

@@ -10,12 +10,14 @@
  *                                         state as version 1 or 2, 5 the changes of membership
  *                                         (change.c) if there are any, 7 the number of features, 9
  *                                         the roles (cql/access) if there ever were any, 11 what
- *                                         members have missed (owed.c) if they have
+ *                                         members have missed (owed.c) if they have, 13 the
+ *                                         generations of streams if there are any
  *
  * Tags ascend; who does not know an even one keeps it, and who does not know an odd one refuses the
  * whole.
  * Names and schema have their lengths in front, counts are varints. A state shares its schema with
  * the one before, and copies the rest: an entry changes one or the other. */
+#include "cql/data/streams.h"
 #include "server/cluster/metadata_priv.h"
 
 #include <stdlib.h>
@@ -27,7 +29,8 @@ enum {
     FIELD_CHANGES = 5,
     FIELD_FEATURES = 7,
     FIELD_ACCESS = 9,
-    FIELD_MISSED = 11
+    FIELD_MISSED = 11,
+    FIELD_STREAMS = 13
 };
 
 struct metadata_state *metadata_state_ref(struct metadata_state *s)
@@ -42,6 +45,7 @@ void metadata_state_unref(struct metadata_state *s)
         return;
     schema_unref(s->schema);
     access_unref(s->access);
+    streams_unref(s->streams);
     arena_free(&s->arena);
     free(s);
 }
@@ -138,6 +142,7 @@ struct metadata_state *metadata_state_new(const struct metadata_state *before)
     s->refs = 1;
     s->schema = NULL;
     s->access = before && before->access ? access_ref(before->access) : NULL;
+    streams_ref(s->streams);
     arena_init(&s->arena, 0);
     if (before == NULL)
         return s;
@@ -254,6 +259,10 @@ void metadata_state_encode(const struct metadata_state *s, struct buf *out)
     if (s->missed.count) {
         owed_put(&body, &s->missed);
         put_field(out, FIELD_MISSED, &body, &extra);
+    }
+    if (s->streams) {
+        streams_put(&body, s->streams);
+        put_field(out, FIELD_STREAMS, &body, &extra);
     }
     buf_put(out, extra.p, cur_left(&extra));
     buf_free(&body);
@@ -464,6 +473,9 @@ static err_t read_field(struct metadata_state *s, uint64_t tag, struct bytes bod
     case FIELD_FEATURES: return read_features(body, s, fail);
     case FIELD_ACCESS: return access_decode(body, &s->access, fail);
     case FIELD_MISSED: return read_missed(body, s, fail);
+    case FIELD_STREAMS:
+        s->streams = streams_read(&c);
+        return s->streams && cur_at_end(&c) ? OK : corrupt(fail, "bad streams");
     default:
         if (tag % 2)
             return newer(fail);

@@ -2,6 +2,7 @@
  * dear to make, the ring and the placements, is then shared with the view before. */
 #include "server/cluster/view.h"
 
+#include "cql/data/streams.h"
 #include "cql/schema/rounds.h"
 
 #include <stdio.h>
@@ -216,6 +217,7 @@ err_t view_new(const struct view_input *in, struct view **out, struct fail *fail
     arena_init(&v->arena, 1024);
     v->schema = schema_ref(in->schema);
     v->access = in->access ? access_ref(in->access) : NULL;
+    v->streams = streams_ref(in->streams);
     v->missed = owed_copy(&in->missed, &v->arena, NULL, NULL);
     struct sorted s = sort_members(in, &v->arena);
     err_t err = make_rings(v, in, &s, fail);
@@ -255,6 +257,7 @@ void view_unref(struct view *v)
         view_unref(v->next);
     schema_unref(v->schema);
     access_unref(v->access);
+    streams_unref(v->streams);
     arena_free(&v->arena);
     free(v);
 }

@@ -57,6 +57,9 @@ struct member {
     struct uuid schema_version;
     /* How many features its program knows (features.h), as it announces. */
     uint32_t features;
+    /* How it divides its tokens among shards, as it announces. shards 0: that is not known. */
+    uint16_t shards;
+    uint8_t ignore_msb;
     /* This node's failure detector thinks so. It is always true of this node itself. */
     bool up;
     /* It is up, not just for a moment, and says that its port for clients is open. */
@@ -132,7 +135,8 @@ struct view {
     /* The number of the newest entry of the metadata log that the view knows. */
     uint64_t epoch;
     struct schema *schema;
-    struct access *access; /* the roles; NULL: there are none */
+    struct access *access;   /* the roles; NULL: there are none */
+    struct streams *streams; /* of logs of changes (cql/data/streams.h); NULL: there are none */
     /* Its node i is members[i]. */
     struct ring *ring;
     /* While ranges change their replicas `ring` is made of these two (ring_join()). Else NULL. */
@@ -161,12 +165,13 @@ struct view {
     struct view *next;
 };
 
-/* What control knows and a view is made of. Everything is copied but the schema and the roles, to
- * which the view takes references. */
+/* What control knows and a view is made of. Everything is copied but schema, roles and streams,
+ * to which the view takes references. */
 struct view_input {
     uint64_t epoch;
     struct schema *schema;
     struct access *access;
+    struct streams *streams;
     struct uuid cluster_id, self;
     uint32_t features;
     const struct member *members; /* in any order */

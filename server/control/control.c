@@ -64,6 +64,13 @@ static void announce_features(struct control *c)
     gossip_announce(c->gossip, GOSSIP_FEATURES, bytes_of(value, sizeof value));
 }
 
+static void announce_shards(struct control *c)
+{
+    uint8_t value[3] = {[2] = c->node->topology.ignore_msb};
+    store_be16(value, c->node->topology.shards);
+    gossip_announce(c->gossip, GOSSIP_SHARDS, bytes_of(value, sizeof value));
+}
+
 static void announce_bytes(struct control *c, enum gossip_key key, uint64_t bytes)
 {
     uint8_t value[8];
@@ -100,6 +107,7 @@ static void start_gossip(struct control *c, struct now now)
     gossip_announce(c->gossip, GOSSIP_CLUSTER_NAME, n->cluster_name);
     announce_bytes(c, GOSSIP_ROOM, c->options.free_bytes);
     announce_features(c);
+    announce_shards(c);
     trust_announce(c);
     control_announce_status(c);
 }

@@ -52,6 +52,8 @@ struct control_options {
     bool masks_enabled;
     /* Changes of membership go on without a member that has been down for so long; 0: 30 s. */
     int64_t pass_over_us;
+    /* cdc_generation_delay. */
+    int64_t generation_delay_us;
     /* The threads get pulses. Without them the node knows of no trouble of theirs. */
     bool sends_pulses;
     /* Free on the disk at the start, for who lets this node join. 0: not known. */

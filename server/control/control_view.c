@@ -69,6 +69,8 @@ static struct member make_member(struct control *c, const struct metadata_member
         out.up = out.told = true;
         out.takes_clients = c->serves;
         out.disk = c->disk;
+        out.shards = c->node->topology.shards;
+        out.ignore_msb = c->node->topology.ignore_msb;
         out.troubles = c->troubles.set;
         if (c->is_back && c->now.mono.us - c->started.us < MEMBER_BACK_US)
             out.up_since = c->started;
@@ -86,6 +88,11 @@ static struct member make_member(struct control *c, const struct metadata_member
         out.schema_version = shown_version(c);
     struct bytes features = gossip_value(c->gossip, &m->host_id, GOSSIP_FEATURES);
     out.features = features.n == 2 ? load_be16(features.p) : FEATURE_NONE;
+    struct bytes shards = gossip_value(c->gossip, &m->host_id, GOSSIP_SHARDS);
+    if (shards.n >= 3 && shards.p[2] < 64) {
+        out.shards = load_be16(shards.p);
+        out.ignore_msb = shards.p[2];
+    }
     out.up =
         !out.is_dead && !address_is_none(out.internode) && gossip_is_up(c->gossip, &m->host_id);
     peers_note(c, &out);
@@ -215,6 +222,7 @@ static struct view *view_of(struct control *c, const struct changes *q, bool bot
                             .epoch = s->epoch,
                             .schema = s->schema,
                             .access = s->access,
+                            .streams = s->streams,
                             .cluster_id = s->cluster_id,
                             .features = s->features,
                             .members = l.members,
@@ -270,6 +278,26 @@ struct view *control_view_with(struct control *c, const struct changes *q)
     return v;
 }
 
+/* A stream is to lie in one shard on each of its replicas: so a range has as many as is a multiple
+ * of all members' shards, where that is not too many. */
+static struct metadata_streams streams_for(const struct control *c, const struct view *v)
+{
+    enum { COMMON_SHARDS_MAX = 256 };
+    struct metadata_streams rules = {c->node->topology.shards, c->node->topology.ignore_msb,
+                                     c->options.generation_delay_us};
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        const struct member *m = &v->members[i];
+        uint32_t common = rules.shards;
+        if (m->shards == 0 || m->ignore_msb != rules.ignore_msb)
+            continue;
+        while (common % m->shards && common <= COMMON_SHARDS_MAX)
+            common += rules.shards;
+        if (common <= COMMON_SHARDS_MAX)
+            rules.shards = common;
+    }
+    return rules;
+}
+
 void control_make_view(struct control *c)
 {
     struct arena a;
@@ -278,6 +306,7 @@ void control_make_view(struct control *c)
     arena_free(&a);
     make_events(c, c->view, v);
     moves_note(c, c->view, v);
+    metadata_set_streams(c->metadata, streams_for(c, v->next ? v->next : v));
     if (c->told)
         view_unref(c->told);
     c->told = c->view;

@@ -228,14 +228,18 @@ static void start_keys(struct coord_read *r, const struct read_position *positio
 /* True if the node is alone, or every node has such a table for itself. */
 static bool is_local(const struct coord_env *e, const struct table *t)
 {
-    return view_is_alone(e->view) || t->ks->is_virtual || t->ks->is_access ||
-           t->ks->replication.class == REPLICATION_LOCAL;
+    return view_is_alone(e->view) || table_is_local(t);
 }
 
 err_t coord_read_check(const struct coord_env *e, uint16_t cl, const struct table *t,
                        struct fail *fail)
 {
-    return is_local(e, t) ? coord_check(cl, t->ks, e->topology, false, fail) : OK;
+    if (!is_local(e, t))
+        return OK;
+    /* Every node has all of a made table, whatever replicas its keyspace has. */
+    bool is_everywhere = __builtin_expect(t->is_virtual, 0) && !t->ks->is_virtual;
+    return coord_check(is_everywhere && cl != CL_ANY ? CL_ONE : cl, t->ks, e->topology, false,
+                       fail);
 }
 
 void coord_read_set_replicated(struct coord_read *read, struct replicated *r)

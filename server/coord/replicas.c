@@ -3,6 +3,7 @@
  * DynamicEndpointSnitch.sortByProximityWithBadness. */
 #include "server/coord/replicas.h"
 
+#include "cql/data/attached.h"
 #include "cql/data/consistency.h"
 #include "server/coord/latency.h"
 
@@ -13,10 +14,9 @@ static void add_self(struct replicas *out)
     out->before = out->after = replicas_all(out);
 }
 
-void replicas_of(const struct coord_env *e, const struct keyspace *ks, struct token token,
+void replicas_in(const struct view *v, const struct keyspace *ks, struct token token,
                  struct replicas *out)
 {
-    const struct view *v = e->view;
     out->view = v;
     out->replication = out->next_replication = &ks->replication;
     out->before = out->after = 0;
@@ -45,6 +45,35 @@ void replicas_of(const struct coord_env *e, const struct keyspace *ks, struct to
         out->before = sets.before;
         out->after = sets.after;
     }
+}
+
+/* True if `all`, the replicas of a token, have another one of the keyspace in the same shards. */
+static bool have_together(const struct replicas *all, const struct keyspace *ks, struct token token,
+                          struct token other)
+{
+    struct replicas others;
+    replicas_in(all->view, ks, other, &others);
+    bool same =
+        others.count == all->count && others.before == all->before && others.after == all->after;
+    for (uint16_t i = 0; same && i < all->count; i++) {
+        const struct member *m = &all->view->members[all->nodes[i]];
+        same = others.nodes[i] == all->nodes[i] &&
+               (m->shards == 0 || token_shard(token, m->shards, m->ignore_msb) ==
+                                      token_shard(other, m->shards, m->ignore_msb));
+    }
+    return same;
+}
+
+bool replicas_lack_attached(const struct replicas *all, struct token token, struct bytes mutation)
+{
+    struct bytes bytes;
+    struct mutation m;
+    for (struct cur c = cur_of(attached_list(mutation)); attached_next(&c, &bytes, &m);) {
+        const struct table *t = schema_table_by_id(all->view->schema, &m.table_id);
+        if (t && !have_together(all, t->ks, token, m.token))
+            return true;
+    }
+    return false;
 }
 
 bool replicas_have(const struct replicas *all, uint32_t node)

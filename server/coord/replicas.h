@@ -131,10 +131,19 @@ struct replicas {
         uint32_t voters;
     } noted;
 };
-/* Finds the replicas of a token under e's view: this node alone for LocalStrategy, none for a
+/* Finds the replicas of a token under a view: this node alone for LocalStrategy, none for a
  * keyspace that the view does not have. */
-void replicas_of(const struct coord_env *e, const struct keyspace *ks, struct token token,
+void replicas_in(const struct view *v, const struct keyspace *ks, struct token token,
                  struct replicas *out);
+/* The same under the newest view. */
+static inline void replicas_of(const struct coord_env *e, const struct keyspace *ks,
+                               struct token token, struct replicas *out)
+{
+    replicas_in(e->view, ks, token, out);
+}
+/* True if something is attached to a mutation of that token (cql/data/attached.h) which they do not
+ * store with it: it has other replicas, or on one of them another shard. */
+bool replicas_lack_attached(const struct replicas *all, struct token token, struct bytes mutation);
 /* True if a node, an index into the view's members, is one of them. */
 bool replicas_have(const struct replicas *all, uint32_t node);
 /* Returns those of them that are up, so far as the view knows. */

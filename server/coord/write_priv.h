@@ -46,6 +46,7 @@ struct part {
     /* Were sent it by way of another replica; and were sent it once more, by a second one. */
     uint32_t passed, twice;
     bool reached;
+    bool is_followed; /* what is attached to the mutation has parts of its own */
     err_t errs[REPLICAS_MAX];
 };
 
@@ -61,6 +62,7 @@ struct spread {
     /* A replica has refused the view, or may have gone, and a newer one is awaited. */
     bool awaits_view;
     bool is_last_view; /* time was up before a newer one came */
+    bool is_renewed;   /* the view is not the one that it began with */
     /* Decided badly: the part that cannot reach the level. NULL: the batchlog could not be
      * written. */
     const struct part *short_of;

@@ -16,6 +16,7 @@
  * when all is over. */
 #include "server/coord/write_priv.h"
 
+#include "cql/data/attached.h"
 #include "cql/data/consistency.h"
 #include "repair/hints.h"
 #include "repair/local.h"
@@ -231,6 +232,8 @@ static bool newer_view_may_do(const struct spread *s, const struct part *p)
            level_awaits_view(s->o.cl, &p->all, p->failed & ~(p->kept | p->keeping), p->errs);
 }
 
+static void follow(struct coord_write *w, struct part *p, struct message_queue *out);
+
 /* After something became known of p. */
 static void judge(struct coord_write *w, struct part *p, struct message_queue *out)
 {
@@ -239,6 +242,8 @@ static void judge(struct coord_write *w, struct part *p, struct message_queue *o
         return;
     if (is_reached(s, p)) {
         p->reached = true;
+        if (attached_any(p->mutation->bytes))
+            follow(w, p, out);
         if (--s->parts_left == 0)
             decide(s, NULL);
     } else if (!is_possible(s, p)) {
@@ -376,6 +381,40 @@ static void send_parts(struct coord_write *w, struct message_queue *out)
         judge(w, &s->parts[i], out);
 }
 
+static void begin_part(const struct spread *s, struct part *p, const struct coord_mutation *m)
+{
+    p->mutation = m;
+    replicas_in(s->view, m->table->ks, m->token, &p->all);
+    level_note(s->o.cl, &p->all);
+}
+
+/* A change has reached its level. Where the rows of its log have not done so with it, they become
+ * parts that must: only now, so that they are never there without the change. */
+static void follow(struct coord_write *w, struct part *p, struct message_queue *out)
+{
+    struct spread *s = w->spread;
+    struct bytes change = p->mutation->bytes, bytes;
+    struct mutation m;
+    if (p->is_followed ||
+        (!s->is_renewed && !replicas_lack_attached(&p->all, p->mutation->token, change)))
+        return;
+    p->is_followed = true;
+    if (w->schema == NULL)
+        coord_write_keep_schema(w, s->view->schema);
+    for (struct cur c = cur_of(attached_list(change)); attached_next(&c, &bytes, &m);) {
+        const struct table *log = schema_table_by_id(w->schema, &m.table_id);
+        if (log == NULL || log->incarnation != m.incarnation)
+            continue;
+        struct coord_mutation *rows = arena_new(s->o.arena, struct coord_mutation);
+        struct part *added = &s->parts[s->o.count++];
+        *rows = (struct coord_mutation){log, m.token, bytes};
+        begin_part(s, added, rows);
+        s->parts_left++;
+        send_part(w, added, out);
+        judge(w, added, out);
+    }
+}
+
 /* Replicas whose forwarder is silent are sent their copies by one of themselves. */
 static void pass_again(struct coord_write *w, struct part *p, struct message_queue *out)
 {
@@ -404,19 +443,28 @@ void coord_write_tick(struct coord_write *w, struct message_queue *out)
 
 /* --- Start ------------------------------------------------------------------------------------ */
 
+/* So many parts a write may come to have: see follow(). */
+static size_t parts_at_most(const struct coord_write_options *o)
+{
+    size_t count = o->count;
+    for (size_t i = 0; i < o->count; i++) {
+        struct bytes mutation = o->mutations[i].bytes;
+        if (attached_any(mutation))
+            for (struct cur c = cur_of(attached_list(mutation)); cur_lstr(&c).n;)
+                count++;
+    }
+    return count;
+}
+
 static struct spread *spread_new(const struct coord_write_options *o)
 {
     struct spread *s = arena_new(o->arena, struct spread);
     s->o = *o;
     s->view = o->env->view;
-    s->parts = arena_array(o->arena, struct part, o->count);
+    s->parts = arena_array(o->arena, struct part, parts_at_most(o));
     s->parts_left = o->count;
-    for (size_t i = 0; i < o->count; i++) {
-        struct part *p = &s->parts[i];
-        p->mutation = &o->mutations[i];
-        replicas_of(o->env, p->mutation->table->ks, p->mutation->token, &p->all);
-        level_note(o->cl, &p->all);
-    }
+    for (size_t i = 0; i < o->count; i++)
+        begin_part(s, &s->parts[i], &o->mutations[i]);
     return s;
 }
 
@@ -522,11 +570,11 @@ static void renew(struct coord_write *w, struct message_queue *out)
     struct spread *s = w->spread;
     struct view *old = s->view;
     s->view = view_ref(s->o.env->view);
+    s->is_renewed = true;
     s->parts_left = 0;
     for (size_t i = 0; i < s->o.count; i++) {
         struct part *p = &s->parts[i], was = *p;
-        replicas_of(s->o.env, p->mutation->table->ks, p->mutation->token, &p->all);
-        level_note(s->o.cl, &p->all);
+        begin_part(s, p, p->mutation);
         move_sets(p, &was);
         p->reached = p->reached && s->decided;
         s->parts_left += !p->reached;

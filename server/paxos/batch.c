@@ -118,8 +118,7 @@ static err_t judge_one(struct batch *b, struct operation *o, struct bytes rows)
 {
     struct message_cas *c = o->cas;
     struct session_host *h = &b->proposer->shard->host;
-    struct cas_moment m = {
-        .now = h->now, .random = &h->random, .timeuuid = &h->timeuuid, .arena = &c->answer};
+    struct cas_moment m = cas_moment_of(h, &c->answer);
     if (b->round.mine_count == 0) {
         o->earlier = NULL;
         arena_reset(&c->answer);

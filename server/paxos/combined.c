@@ -1,6 +1,7 @@
 /* See combined.h. */
 #include "server/paxos/combined.h"
 
+#include "cql/data/attached.h"
 #include "cql/data/read_wire.h"
 #include "cql/plan/transaction.h"
 
@@ -64,6 +65,9 @@ static err_t add_to(struct combined *c, struct bytes *rows, struct bytes mutatio
 err_t combined_add(struct combined *c, const struct table *t, struct bytes mutation, bool is_read)
 {
     c->table = t;
+    c->attached.arena = c->arena;
+    if (attached_any(mutation))
+        buf_put_bytes(&c->attached, attached_list(mutation));
     if (is_read)
         TRY(add_to(c, &c->rows, mutation));
     if (c->bytes == 0) {
@@ -76,8 +80,8 @@ err_t combined_add(struct combined *c, const struct table *t, struct bytes mutat
         TRY(add_to(c, &c->written, c->only));
     c->only = BYTES_NULL;
     TRY(add_to(c, &c->written, mutation));
-    c->bytes = c->written.n;
-    return c->bytes ? OK : ERR_CORRUPT;
+    c->bytes = c->written.n + c->attached.n;
+    return c->written.n ? OK : ERR_CORRUPT;
 }
 
 err_t combined_mutation(const struct combined *c, struct wall_us now, struct arena *a,
@@ -97,5 +101,10 @@ err_t combined_mutation(const struct combined *c, struct wall_us now, struct are
     mutation_begin(&m, c->table, now, pk);
     buf_put(&m, ops.p, cur_left(&ops) - 1); /* but for OP_END */
     *out = buf_bytes(&m);
+    if (c->attached.n) {
+        m = buf_in(a);
+        attached_put(&m, *out, buf_bytes(&c->attached));
+        *out = buf_bytes(&m);
+    }
     return OK;
 }

@@ -21,6 +21,8 @@ struct combined {
     const struct table *table;
     struct bytes only, written;
     size_t bytes;
+    /* All that was attached to them (cql/data/attached.h), which counts in `bytes`. */
+    struct buf attached;
 };
 /* Adds a mutation of that table, which may be NULL if another one follows. It must stay until
  * combined_mutation(). is_read: the rows are to show it. ERR_CORRUPT. */

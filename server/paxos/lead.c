@@ -100,8 +100,7 @@ static err_t judge_transaction(struct lead *l, struct operation *o, const struct
 {
     struct message_cas *c = o->cas;
     struct session_host *h = &l->proposer->shard->host;
-    struct cas_moment m = {
-        .now = h->now, .random = &h->random, .timeuuid = &h->timeuuid, .arena = &c->answer};
+    struct cas_moment m = cas_moment_of(h, &c->answer);
     struct bytes rows[TRANSACTION_PARTITIONS_MAX];
     size_t bytes = 0;
     /* Its client may have given it up, and have read since that it is not there. */

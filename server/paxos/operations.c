@@ -13,6 +13,7 @@
 #include "server/paxos/proposer.h"
 #include "server/paxos/voter.h"
 #include "server/session/cas.h"
+#include "server/shard/attached.h"
 
 #include <stdlib.h>
 
@@ -66,8 +67,7 @@ static err_t read_rows(struct operations *o, const struct read_command *c, uint3
 static err_t judge(struct operations *o, struct message_cas *c, uint64_t *seq)
 {
     struct session_host *h = &o->shard->host;
-    struct cas_moment m = {
-        .now = h->now, .random = &h->random, .timeuuid = &h->timeuuid, .arena = &c->answer};
+    struct cas_moment m = cas_moment_of(h, &c->answer);
     err_t err = read_rows(o, cas_command(c->run), UINT32_MAX, &c->answer, seq);
     if (err == ERR_OVERLOADED)
         return fail_set(&c->fail, ERR_INVALID, "The rows of a conditional update are too large");
@@ -100,8 +100,8 @@ static bool try_here(struct operations *o, struct message_cas *c)
     const struct built_mutation *built = &c->verdict.mutation;
     if (err == OK && c->verdict.applied && built->bytes.n) {
         struct row_loss loss; /* there is none: it is newer than all that was read */
-        err = store_write_of_client(s->store, built->bytes, built->table->ks->durable_writes,
-                                    &written, &loss);
+        err = store_write_of_client(s->store, shard_mutation(s, built->bytes),
+                                    built->table->ks->durable_writes, &written, &loss);
         if (err == ERR_OVERLOADED) {
             arena_reset(&c->answer);
             return false;

@@ -20,6 +20,7 @@
 #include "server/paxos/ceiling.h"
 #include "server/paxos/cells.h"
 #include "server/paxos/recall.h"
+#include "server/shard/attached.h"
 
 #include <stdlib.h>
 
@@ -287,7 +288,8 @@ static err_t write_decision(struct vote *x, const struct proposal *p)
     uint64_t seq = 0;
     err_t err = OK;
     if (p->mutation.n)
-        err = store_write(x->voter->shard->store, p->mutation, true, &seq);
+        err = store_write(x->voter->shard->store, shard_mutation(x->voter->shard, p->mutation),
+                          true, &seq);
     if (err != OK && err != ERR_NOT_FOUND)
         return err;
     if (seq && x->table)

@@ -180,7 +180,7 @@ static void add_keyspace(struct planner *p, const struct keyspace *ks)
     struct buf sets = sets_of(p, k->placement);
     const struct range_set *all = (const struct range_set *)(void *)sets.p;
     for (size_t n = 0; (t = schema_next_table(p->v->schema, ks, &n));)
-        for (size_t i = 0; i < sets.n / sizeof *all; i++) {
+        for (size_t i = 0; !t->is_virtual && i < sets.n / sizeof *all; i++) {
             struct repair_range *ranges = (struct repair_range *)(void *)all[i].ranges.p;
             size_t count = all[i].ranges.n / sizeof *ranges;
             for (size_t at = 0; at < count; at += UNIT_RANGES_MAX)

@@ -295,7 +295,8 @@ static const struct table *const *tables_alone(struct rebuilder *r, size_t *coun
         if (ks->is_virtual || !k || !k->placement || !is_alone(r->view, k->placement))
             continue;
         for (size_t n = 0; (t = schema_next_table(s, ks, &n));)
-            buf_put(&out, &t, sizeof t);
+            if (!t->is_virtual)
+                buf_put(&out, &t, sizeof t);
     }
     *count = out.n / sizeof(struct table *);
     return (const struct table *const *)(const void *)out.p;

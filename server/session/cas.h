@@ -10,6 +10,7 @@
 #include "server/coord/coord_read.h"
 #include "server/coord/replicas.h"
 #include "server/message/message.h"
+#include "server/session/session.h"
 
 /* How far an operation had come when it failed, which decides what its client is told. */
 enum cas_stage {
@@ -56,6 +57,12 @@ struct message_cas {
     enum cas_stage stage; /* with an error */
     uint16_t contentions; /* when it is late: how often its round gave way to another */
 };
+
+/* Returns the present moment of a shard, for judging there. What is made lives in a. */
+static inline struct cas_moment cas_moment_of(struct session_host *h, struct arena *a)
+{
+    return (struct cas_moment){h->now, &h->random, &h->timeuuid, &h->logs, a};
+}
 
 /* Returns the only replica of a range, which judges alone: nobody votes. NULL: there are others, or
  * it runs an older program. */

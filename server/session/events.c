@@ -73,6 +73,7 @@ void session_view_changed(struct session_host *h, struct view *view,
     struct view *old = h->coord.view;
     h->coord.view = view_ref(view);
     h->schema = view->schema;
+    h->logs = (struct change_logs){view->schema, view->streams};
     if (old->access != view->access)
         login_view_changed(h);
     view_unref(old);

@@ -102,6 +102,7 @@ void execute_set_env(struct request *r, const struct query_params *p)
         .arena = &r->arena,
         .protocol_version = r->version,
         .batch_limits = &h->limits->batches,
+        .logs = &h->logs,
         .function_limits = &h->limits->functions,
         .warnings = &r->warnings,
         .key_forms = h->coord.view->features >= FEATURE_KEY_FORMS,

@@ -2,6 +2,7 @@
  * needs before it can be built, one after another; its mutations; the coordinator's verdict on
  * them. */
 #include "cql/data/consistency.h"
+#include "cql/schema/cdc.h"
 #include "server/coord/outcome.h"
 #include "server/session/denylist.h"
 #include "server/session/guardrails.h"
@@ -30,13 +31,13 @@ static err_t send_read(struct request *r, const struct read_command *command)
 {
     static const struct read_position start;
     struct session_host *h = r->host;
-    if (r->consistency == CL_ANY)
+    if (r->consistency == CL_ANY && !cdc_has_images(command->table))
         return fail_set(&r->fail, ERR_INVALID,
                         "Write operation require a read but consistency ANY is not supported on "
                         "reads");
     struct coord_read_options o = {
         .env = &h->coord,
-        .cl = r->consistency,
+        .cl = r->consistency == CL_ANY ? CL_ONE : r->consistency,
         .command = command,
         .position = &start,
         .may_be_sloppy = r->statement == NULL || !r->statement->is_strict,

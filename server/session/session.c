@@ -24,6 +24,7 @@ void session_host_init(struct session_host *h, uint16_t shard, const struct topo
     h->topology = t;
     h->limits = limits;
     h->schema = view->schema;
+    h->logs = (struct change_logs){view->schema, view->streams};
     h->out = out;
     h->spares_due = h->look_due = MONO_NEVER;
     prng_init(&h->random, seed);

@@ -60,6 +60,7 @@ struct session_host {
     const struct session_access *access; /* how clients are checked; NULL: they are not */
     const struct zones *zones;           /* for timestamps in statements; NULL: UTC */
     struct schema *schema;               /* the view's */
+    struct change_logs logs;             /* likewise */
     struct uuid host_id;
     /* The node's address as an inet value, and the port with which traces call the coordinator. */
     struct bytes address;

@@ -7,6 +7,7 @@
 #include "server/cluster/features.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_settings.h"
+#include "server/shard/attached.h"
 #include "server/shard/overload.h"
 #include "server/shard/sampler.h"
 #include "server/shard/writes_for_others.h"
@@ -283,6 +284,7 @@ void shard_free(struct shard *s)
     shard_settings_free(s);
     buf_free(&s->log.batch);
     buf_free(&s->said);
+    buf_free(&s->placed);
     store_close(s->store);
     horizons_free(s->horizons);
     repair_records_free(s->records);
@@ -392,10 +394,11 @@ static err_t write_of(struct shard *s, struct message_write *w, uint64_t *seq)
         return write_for_others(s, w, seq);
     if (w->kind == WRITE_REPAIR)
         return store_write_again(s->store, w->mutation, w->log, seq);
+    struct bytes mutation = shard_mutation(s, w->mutation);
     if (w->kind != WRITE_CLIENT && w->kind != WRITE_BATCH)
-        return store_write(s->store, w->mutation, w->log, seq);
+        return store_write(s->store, mutation, w->log, seq);
     loss.reason = LOSS_NONE;
-    err_t err = store_write_of_client(s->store, w->mutation, w->log, seq, &loss);
+    err_t err = store_write_of_client(s->store, mutation, w->log, seq, &loss);
     if (__builtin_expect(loss.reason != LOSS_NONE, 0))
         w->loss = write_loss_new(&loss, store_won(s->store));
     return err;

@@ -45,6 +45,8 @@ struct shard {
     struct message_queue waiting;
     /* Writes that found both memtables full. They are applied as a flush makes room. */
     struct message_queue parked;
+    /* The last mutation that shard_place_attached() has made. */
+    struct buf placed;
     /* Messages of a later epoch than the shard's view. They wait for that. */
     struct message_queue early;
     /* Reads that wait, as the shard is behind: see overload.h. */

@@ -3,6 +3,7 @@
  * made for each first page. */
 #include "server/views/vtables_make.h"
 
+#include "cql/schema/cdc.h"
 #include "cql/schema/vtables.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
@@ -360,6 +361,8 @@ static void make(const struct vtables *all, const struct view *v, const struct t
         make_peers(n, v, t, mk);
     else if (t->ks->is_access)
         vtables_make_access(mk, t, v->access);
+    else if (table_tells_streams(t))
+        vtables_make_streams(mk, t, v->streams, BYTES_NULL);
 }
 
 static struct maker maker_new(const struct vtables *v)
@@ -444,6 +447,20 @@ static bool answer_narrow(struct vtables *v, struct shard *s, struct message_rea
     }
     arena_free(&a);
     return narrow;
+}
+
+/* The streams of one generation are made for the read alone, too: all together may be millions. */
+static bool answer_streams(struct vtables *v, struct shard *s, struct message_read *r)
+{
+    const struct read_command *c = r->command;
+    if (!table_tells_streams(c->table) || c->is_range || c->keys_count != 1)
+        return false;
+    struct maker mk = maker_new(v);
+    vtables_make_streams(&mk, c->table, s->host.coord.view->streams, c->keys[0]);
+    arena_free(&mk.arena);
+    answer(s, r, mk.rows);
+    memtable_free(mk.rows);
+    return true;
 }
 
 /* --- system_views.clients --------------------------------------------------------------------- */
@@ -898,7 +915,7 @@ static void read_made(struct part *p, struct message_read *r)
             forget_rows(x);
         return;
     }
-    if (answer_narrow(v, s, r))
+    if (answer_narrow(v, s, r) || answer_streams(v, s, r))
         return;
     answer(s, r, made_rows(v, s->host.coord.view, t));
 }

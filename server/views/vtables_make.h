@@ -83,6 +83,10 @@ struct asked_table {
 /* Puts the rows of a table of system_auth; all may be NULL. */
 struct access;
 void vtables_make_access(struct maker *mk, const struct table *t, const struct access *all);
+/* Puts the rows of a table that tells of streams; all may be NULL. time: the one partition of
+ * streams that is wanted; null: all. */
+void vtables_make_streams(struct maker *mk, const struct table *t, const struct streams *all,
+                          struct bytes time);
 /* Adds such tables to the shard's made tables. They must live as long as the shard. */
 void vtables_add(struct shard *s, const struct asked_table *tables, size_t count);
 /* Add what is told of tables (vtables_tables.c) and of the node itself (vtables_node.c). */

@@ -39,6 +39,7 @@ TRIES = 3
 TOLERANCE = 0.05
 # A change waits for the disk again and again, and what the node does meanwhile is counted too.
 SCHEMA_TOLERANCE = 0.25
+LOGGED_TIMES_MAX = 1.8
 START_LIMIT_S = 120
 ALLOCATORS = {"malloc", "calloc", "realloc", "aligned_alloc", "posix_memalign", "memalign", "mmap",
               "reallocarray", "strdup", "strndup"}
@@ -232,6 +233,23 @@ def measure_schema(node, connection):
     return counts
 
 
+def measure_logged(node):
+    """How many times the instructions of a write it takes to a table that logs its changes, with 32
+    in flight. Each has a timestamp of its own, and so adds a row to the log."""
+    connection = connect(node)
+    costs = []
+    for name, options in ("plain", ""), ("logged", "WITH cdc = {'enabled': true}"):
+        connection.query(f"CREATE TABLE counts.{name} (k int PRIMARY KEY, v blob) {options}")
+        insert = connection.prepare(f"INSERT INTO counts.{name} (k, v) VALUES (?, ?)")
+        many = [execute(connection, insert, [struct.pack(">i", i), bytes([i % 251]) * 100])
+                for i in range(WARM_UP + OPERATIONS)]
+        run(connection, many, 32)
+        costs.append(measured(node, lambda: run(connection, many[:WARM_UP], 32),
+                              lambda: run(connection, many, 32), OPERATIONS)[0])
+    connection.close()
+    return costs[1] / costs[0]
+
+
 def measure(node):
     connection = connect(node)
     connection.query("CREATE KEYSPACE counts WITH replication = "
@@ -290,6 +308,12 @@ def prove():
         sys.exit("the comparison does not find what it is for")
 
 
+def check_logged(times):
+    print(f"a write to a table with a log of its changes takes {times:.2f} times the instructions")
+    if times > LOGGED_TIMES_MAX:
+        sys.exit(f"that is more than {LOGGED_TIMES_MAX}")
+
+
 def count(helenusd):
     folder = pathlib.Path(tempfile.mkdtemp(prefix="helenus-counts."))
     try:
@@ -298,6 +322,8 @@ def count(helenusd):
             node = Node(helenusd, folder)
             try:
                 counts.update(measure_some(node))
+                if measure_some is measure_slices:
+                    check_logged(measure_logged(node))
             finally:
                 node.stop()
         return counts

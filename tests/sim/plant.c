@@ -246,6 +246,8 @@ bool plant_set(const char *name, bool harmless)
             sim_transactions |= i >= PLANT_INTENT_OVERTAKEN && i <= PLANT_LEFTOVERS_STAY;
             sim_space |= i >= PLANT_ROWS_BEFORE_DROPS && i <= PLANT_COPY_FALLS_BEHIND;
             sim_changes = i >= PLANT_LACKING_PRESENT && i <= PLANT_DROPPED_EARLY;
+            sim_logs = i == PLANT_LOG_ROWS_STRANDED || i == PLANT_LOG_NOT_AWAITED;
+            sim_changes |= sim_logs;
             return true;
         }
     return false;
@@ -452,14 +454,14 @@ void __wrap_lane_send(struct lane *l, struct now now, struct message *m, struct 
 
 /* --- While replicas move only the old ones judge ---------------------------------------------- */
 
-void __real_replicas_of(const struct coord_env *e, const struct keyspace *ks, struct token token,
+void __real_replicas_in(const struct view *v, const struct keyspace *ks, struct token token,
                         struct replicas *out);
-void __wrap_replicas_of(const struct coord_env *e, const struct keyspace *ks, struct token token,
+void __wrap_replicas_in(const struct view *v, const struct keyspace *ks, struct token token,
                         struct replicas *out);
-void __wrap_replicas_of(const struct coord_env *e, const struct keyspace *ks, struct token token,
+void __wrap_replicas_in(const struct view *v, const struct keyspace *ks, struct token token,
                         struct replicas *out)
 {
-    __real_replicas_of(e, ks, token, out);
+    __real_replicas_in(v, ks, token, out);
     if (plant_is(PLANT_HINTS_TO_OLD))
         plant_note_replicas(token, out);
     if (planted == PLANT_OLD_SET_ONLY)

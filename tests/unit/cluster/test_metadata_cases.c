@@ -936,7 +936,7 @@ static void test_fields_of_a_newer_version(void **state)
     metadata_state_encode(state_of(0), &b);
     check_fields(buf_bytes(&b), "", 0, OK);
     check_fields(buf_bytes(&b), "\x08\x02xy\x0a\x00", 6, OK);
-    check_fields(buf_bytes(&b), "\x0d\x02xy", 4, ERR_CONFIG);
+    check_fields(buf_bytes(&b), "\x63\x02xy", 4, ERR_CONFIG);
     check_fields(buf_bytes(&b), "\x06\x02xy", 4, ERR_CORRUPT); /* out of order */
     check_fields(buf_bytes(&b), "\x08\x03xy", 4, ERR_CORRUPT);
     buf_free(&b);

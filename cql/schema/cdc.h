@@ -1,0 +1,71 @@
+/* Tables WITH cdc = {'enabled': true}, and their logs, in ScyllaDB's layout: each write to such a
+ * *base* table adds rows to the table <name>_scylla_cdc_log, which is an ordinary one but for its
+ * partition key (cql/data/streams.h).
+ *
+ * Who writes a log needs none of its columns: its id follows from the base table's, and so do the
+ * ids of its columns. */
+#ifndef CQL_SCHEMA_CDC_H
+#define CQL_SCHEMA_CDC_H
+
+#include "cql/schema/cdc_names.h"
+#include "cql/schema/change.h"
+
+/* The ids of the columns that every log has. */
+enum {
+    CDC_COLUMN_STREAM_ID = 1,
+    CDC_COLUMN_TIME,
+    CDC_COLUMN_SEQUENCE,
+    CDC_COLUMN_OPERATION,
+    CDC_COLUMN_TTL,
+    CDC_COLUMN_END,
+    CDC_COLUMNS_END
+};
+/* What a log may have for a column c: c, cdc$deleted_c, and cdc$deleted_elements_c. */
+enum cdc_aspect { CDC_VALUE, CDC_DELETED, CDC_DELETED_ELEMENTS, CDC_ASPECTS };
+static inline uint32_t cdc_column_id(uint32_t base_column_id, enum cdc_aspect aspect)
+{
+    return CDC_COLUMNS_END + (base_column_id - 1) * CDC_ASPECTS + aspect;
+}
+
+/* Returns the id of a table's log, and for that of a log the base table's. */
+static inline struct uuid cdc_other_id(struct uuid id)
+{
+    store_be32(id.b + 12, ~load_be32(id.b + 12));
+    return id;
+}
+/* Returns the log of a table, also while nothing is written to it; NULL if it has none. */
+static inline const struct table *cdc_log_of(const struct schema *s, const struct table *base)
+{
+    struct uuid id = cdc_other_id(base->id);
+    const struct table *log = schema_table_by_id(s, &id);
+    return log && log->is_log ? log : NULL;
+}
+/* Returns the name of t, or that of its base table if t is a log. */
+static inline struct bytes cdc_base_name(const struct table *t)
+{
+    return bytes_of(t->name.p, t->name.n - (t->is_log ? strlen(CDC_LOG_SUFFIX) : 0));
+}
+/* True of those two tables of system_distributed. They are made, not stored, and are listed in
+ * system_schema once some table has the option. */
+static inline bool table_tells_streams(const struct table *t)
+{
+    return t->is_virtual && bytes_equal_str(t->keyspace, "system_distributed");
+}
+/* True if a write to the table must read the rows that it changes. */
+static inline bool cdc_has_images(const struct table *t)
+{
+    const struct cdc_option *o = &t->options.changes;
+    return o->enabled && (o->preimage != CDC_PREIMAGE_NONE || o->postimage);
+}
+
+/* Makes, changes and drops logs as their base tables demand that were changed between `before` and
+ * `after`. step->schema is NULL if there is nothing to do. Returns ERR_INVALID for a table that can
+ * have no log, and for a change that a log cannot have; ERR_UNAUTHORIZED if one in use was
+ * dropped. */
+err_t cdc_follow_tables(const struct schema *before, const struct schema *after,
+                        struct schema_change *step, struct fail *fail) MUST_USE;
+
+/* Returns the option as DESCRIBE shows it, in a. */
+struct option_map cdc_option_map(const struct cdc_option *o, struct arena *a);
+
+#endif

@@ -1,0 +1,24 @@
+/* The names and numbers by which readers know a log of changes (cdc.h). */
+#ifndef CQL_SCHEMA_CDC_NAMES_H
+#define CQL_SCHEMA_CDC_NAMES_H
+
+#define CDC_LOG_SUFFIX "_scylla_cdc_log"
+/* The tables of system_distributed that tell the generations of streams. */
+#define CDC_TIMES_TABLE   "cdc_generation_timestamps"
+#define CDC_STREAMS_TABLE "cdc_streams_descriptions_v2"
+
+/* The values of cdc$operation. */
+enum cdc_operation {
+    CDC_PREIMAGE,
+    CDC_UPDATE,
+    CDC_INSERT,
+    CDC_ROW_DELETE,
+    CDC_PARTITION_DELETE,
+    CDC_FROM_INCLUSIVE,
+    CDC_FROM_EXCLUSIVE,
+    CDC_TO_INCLUSIVE,
+    CDC_TO_EXCLUSIVE,
+    CDC_POSTIMAGE
+};
+
+#endif
