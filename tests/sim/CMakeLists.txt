@@ -1,6 +1,6 @@
 # The simulator. Planted bugs (plant.c), sim_level.c and sim_memo.c stand in front of the functions named here, by the linker, and only in this program.
 set(wraps compression_of store_tree_mutations coord_write_reply commitlog_sync store_synced_seq commitlog_trim store_replay store_state_put range_list_add
-    row_merge hint_is_useless hint_outcome_of coord_write_is_settled level_reached replicas_of view_refuses lane_send
+    row_merge hint_is_useless hint_outcome_of coord_write_is_settled level_reached replicas_in view_refuses lane_send
     result_digest result_diff_behind result_resolve store_read
     horizon_for_purge merge_partition purge_partition repair_session_new store_tree_rows atom_sum_body
     move_plan_make move_plan_counts rebuild_tell horizons_stand store_write store_write_again store_write_of_client
@@ -11,6 +11,7 @@ set(wraps compression_of store_tree_mutations coord_write_reply commitlog_sync s
     round_state_promise proposal_has common_time_judge
     joint_answer joint_attempt round_answer ask_put proposer_finish
     kv_write_begin kv_slot_empty kv_copy_note store_copy_end reserve_lend reserve_is_enough
+    shard_place_attached replicas_lack_attached
     needs_check access_drop_role access_add_role change_outcome)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources} ${CMAKE_SOURCE_DIR}/server/run/alive.c)
@@ -40,6 +41,7 @@ simulate(sim_sloppy --sloppy --seeds 24)
 simulate(sim_transactions --transactions --seeds 6)
 simulate(sim_space --space --seeds 4)
 simulate(sim_changes --changes --seeds 20)
+simulate(sim_logs --logs --changes --seeds 8)
 simulate(sim_pressure --pressure --seeds 6)
 simulate(sim_access --access --seeds 24)
 if(NOT HELENUS_SANITIZE)

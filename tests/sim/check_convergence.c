@@ -188,7 +188,7 @@ static void check_table(struct sim *s, const struct view *v, const struct table 
 void check_convergence(struct sim *s)
 {
     static const char *const tables[] = {"registers", "rows", "collections"};
-    if (s->options.nodes_count == 1 || sim_access || sim_pressure) /* whose data do not matter */
+    if (s->options.nodes_count == 1 || sim_access || sim_pressure || sim_logs) /* without these */
         return;
     const struct view *v = s->nodes[0].machines.shards[0].host.coord.view;
     for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {

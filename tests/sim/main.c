@@ -230,6 +230,7 @@ static void say_failure(const struct options *o, uint64_t seed, int status)
     printf("    repeat with: helenus-sim%s%s --seed %llu --trace%s%s%s\n",
            sim_transactions ? " --transactions" : "",
            o->plant       ? ""
+           : sim_logs     ? (sim_changes ? " --logs --changes" : " --logs")
            : sim_changes  ? " --changes"
            : sim_sloppy   ? " --sloppy"
            : sim_space    ? " --space"
@@ -279,7 +280,7 @@ static int usage(void)
 {
     fprintf(stderr, "usage: helenus-sim --seed N [--seeds COUNT] [--jobs N] [--trace] [--plant BUG "
                     "[--harmless]] [--indexes | --sloppy | --changes | --access | --pressure |\n"
-                    "                   --space] [--transactions]\n"
+                    "                   --space] [--transactions] [--logs]\n"
                     "bugs that can be planted:");
     for (uint32_t i = 0; plant_name(i); i++)
         fprintf(stderr, " %s", plant_name(i));
@@ -291,14 +292,21 @@ int main(int argc, char **argv)
 {
     /* LMDB clears 2 MB for each environment, of which it uses a little: fresh pages are clear. */
     mallopt(M_MMAP_THRESHOLD, 1 << 20);
-    static const struct option longs[] = {
-        {"seed", required_argument, NULL, 's'},   {"seeds", required_argument, NULL, 'n'},
-        {"jobs", required_argument, NULL, 'j'},   {"trace", no_argument, NULL, 't'},
-        {"plant", required_argument, NULL, 'p'},  {"harmless", no_argument, NULL, 'h'},
-        {"indexes", no_argument, NULL, 'i'},      {"changes", no_argument, NULL, 'c'},
-        {"sloppy", no_argument, NULL, 'q'},       {"access", no_argument, NULL, 'a'},
-        {"pressure", no_argument, NULL, 'r'},     {"space", no_argument, NULL, 'D'},
-        {"transactions", no_argument, NULL, 'T'}, {0}};
+    static const struct option longs[] = {{"seed", required_argument, NULL, 's'},
+                                          {"seeds", required_argument, NULL, 'n'},
+                                          {"jobs", required_argument, NULL, 'j'},
+                                          {"trace", no_argument, NULL, 't'},
+                                          {"plant", required_argument, NULL, 'p'},
+                                          {"harmless", no_argument, NULL, 'h'},
+                                          {"indexes", no_argument, NULL, 'i'},
+                                          {"changes", no_argument, NULL, 'c'},
+                                          {"sloppy", no_argument, NULL, 'q'},
+                                          {"access", no_argument, NULL, 'a'},
+                                          {"pressure", no_argument, NULL, 'r'},
+                                          {"space", no_argument, NULL, 'D'},
+                                          {"transactions", no_argument, NULL, 'T'},
+                                          {"logs", no_argument, NULL, 'L'},
+                                          {0}};
     struct options o = {.seed = 1, .seeds = 1, .jobs = 1};
     for (int c; (c = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
         switch (c) {
@@ -310,6 +318,7 @@ int main(int argc, char **argv)
         case 'h': o.harmless = true; break;
         case 'i': sim_searches = true; break;
         case 'c': sim_changes = true; break;
+        case 'L': sim_logs = true; break;
         case 'D': sim_space = true; break;
         case 'T': sim_transactions = true; break;
         case 'q': sim_sloppy = true; break;

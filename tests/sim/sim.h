@@ -362,6 +362,7 @@ struct sim_op {
     uint32_t tries;
     bool elsewhere;         /* it goes on through another node */
     bool is_weak_batch;     /* it is to be a logged batch, at a level that promises less */
+    bool may_contend;       /* it has a condition, though it is not of workload_cas */
     bool is_change;         /* of the schema: it may fail in more ways */
     int64_t start_us;       /* of the page */
     int64_t first_start_us; /* of its first page */
@@ -421,6 +422,9 @@ extern bool sim_space;
 extern bool sim_transactions;
 extern const struct sim_workload workload_transactions;
 extern const struct sim_workload workload_space;
+/* True: all operations are of workload_logs; a mix of its own, with or without sim_changes. */
+extern bool sim_logs;
+extern const struct sim_workload workload_logs;
 const struct sim_workload *sim_workload_at(uint32_t i); /* NULL behind the last */
 
 void sim_op_int(struct sim_op *op, int32_t v);
@@ -471,6 +475,7 @@ enum {
     MODEL_PRESSURE,
     MODEL_SPACE,
     MODEL_TRANSACTIONS,
+    MODEL_LOGS,
     MODELS_COUNT,
 };
 

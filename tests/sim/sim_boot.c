@@ -194,6 +194,7 @@ static void start_control(struct sim_node *n, struct fail *fail)
         .num_tokens = n->node.own_tokens_count,
         .phi_threshold = 8,
         .pass_over_us = s->options.pass_over_us,
+        .generation_delay_us = 10000000,
         .sends_pulses = s->options.pulses,
     };
     if (n->replaces)

@@ -17,13 +17,15 @@ static const struct sim_workload *const workloads[] = {
     &workload_registers, &workload_rows, &workload_collections, &workload_ddl,
     &workload_siblings,  &workload_once, &workload_counters,    &workload_cas};
 
-bool sim_searches, sim_sloppy, sim_access, sim_pressure, sim_space, sim_transactions;
+bool sim_searches, sim_sloppy, sim_access, sim_pressure, sim_space, sim_transactions, sim_logs;
 
 const struct sim_workload *sim_workload_at(uint32_t i)
 {
     enum { COUNT = sizeof workloads / sizeof *workloads };
     if (sim_access)
         return i == 0 ? &workload_access : NULL;
+    if (sim_logs)
+        return i == 0 ? &workload_logs : NULL;
     if (sim_pressure)
         return i == 0 ? &workload_pressure : NULL;
     if (sim_transactions && i == COUNT)
@@ -156,6 +158,8 @@ static bool next_run(struct sim_client *c)
         op->workload = &workload_transactions;
     if (sim_access)
         op->workload = &workload_access;
+    if (sim_logs)
+        op->workload = &workload_logs;
     if (sim_pressure)
         op->workload = &workload_pressure;
     return op->workload->next(s, op);
@@ -259,7 +263,7 @@ static bool is_far(const struct sim_client *c, const struct sim_answer *a)
     if (c->op.workload == &workload_transactions)
         return (a->code == 0x1100 || a->code == 0x1200 || a->code == 0x1700) &&
                (o->move_us || (o->dcs_count > 1 && 3 * trips * o->dc_latency_us > CAS_TIMEOUT_US));
-    if (c->op.workload != &workload_cas)
+    if (c->op.workload != &workload_cas && !c->op.may_contend)
         return false;
     if (a->code == 0x1200)
         return o->move_us && is_distant;

@@ -417,7 +417,9 @@ void sim_options_draw(struct sim *s)
     struct prng r;
     prng_init(&r, s->seed ^ 0x0907);
     *o = (struct sim_options){0};
-    draw_topology(o, &r);
+    do /* streams are of the metadata log */
+        draw_topology(o, &r);
+    while (sim_logs && o->oracle);
     draw_levels(o, &r);
     draw_faults(o, &r);
     if (sim_sloppy)
@@ -469,6 +471,10 @@ void sim_options_draw(struct sim *s)
     draw_pulses(s);
     draw_leaps(s);
     draw_orphans(s);
+    if (sim_logs) { /* a clock that is far off has its writes refused */
+        o->steps_clock = o->counts = o->forgets = false;
+        o->jump_us = o->leap_us = 0;
+    }
     make_smaller(s);
     plant_options(o);
     if (sim_pressure)

@@ -1,0 +1,191 @@
+/* A table that logs its changes, with --logs: a mix of its own. Each write adds rows that no other
+ * does: alone, in a logged batch, or with a condition.
+ *
+ * A read of the log sees what was acknowledged before it as a read of the table would. In the end
+ * each row is in both or in neither, whatever its client was told, and is logged once, in the
+ * stream that readers look for it in. */
+#include "cql/data/streams.h"
+#include "cql/types/value.h"
+#include "tests/sim/sim.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { KEYS = 64, ROWS_MAX = 3000 };
+enum { WRITE, READ_LOG, READ_TABLE };
+
+struct logged {
+    int32_t key;
+    int64_t start_us, acked_us; /* SIM_NEVER: it was not */
+    bool is_strong, is_conditional, is_stored;
+};
+struct model {
+    struct logged rows[ROWS_MAX];
+    int32_t count;
+};
+
+static struct model *model(struct sim *s)
+{
+    return s->models[MODEL_LOGS];
+}
+
+static void begin(struct sim *s)
+{
+    s->models[MODEL_LOGS] = calloc(1, sizeof(struct model));
+    ensure(model(s) != NULL);
+}
+
+static void end(struct sim *s)
+{
+    free(model(s));
+}
+
+static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
+{
+    if (i == 0) /* the keyspace */
+        return workload_registers.setup(s, i, text, text_bytes);
+    snprintf(text, text_bytes,
+             "CREATE TABLE IF NOT EXISTS ks.logged (k int, i int, PRIMARY KEY (k, i)) WITH cdc = "
+             "{'enabled': true}");
+    return i == 1;
+}
+
+static void read_of(struct sim_op *op, int kind)
+{
+    op->kind = kind;
+    snprintf(op->text, sizeof op->text, "%s",
+             kind == READ_TABLE
+                 ? "SELECT i FROM ks.logged"
+                 : "SELECT i, \"cdc$stream_id\", \"cdc$time\" FROM ks.logged_scylla_cdc_log");
+}
+
+static void add_row(struct sim *s, struct sim_op *op, bool is_conditional)
+{
+    struct model *m = model(s);
+    /* Few partitions have conditions, so that these meet and are decided together. */
+    int32_t key = (int32_t)prng_below(&s->work, is_conditional ? 4 : KEYS);
+    m->rows[m->count] =
+        (struct logged){key, s->now_us, SIM_NEVER, op->strong, is_conditional, false};
+    sim_op_int(op, key);
+    sim_op_int(op, m->count++);
+    op->b = m->count;
+}
+
+static bool next(struct sim *s, struct sim_op *op)
+{
+    static const char insert[] = "INSERT INTO ks.logged (k, i) VALUES (?, ?)";
+    bool writes = model(s)->count + 2 <= ROWS_MAX && sim_chance(&s->work, 80);
+    sim_op_levels(s, op, writes);
+    if (!writes) {
+        read_of(op, READ_LOG);
+        return true;
+    }
+    bool is_conditional = sim_has_cas(s) && sim_chance(&s->work, 50);
+    op->kind = WRITE;
+    op->a = model(s)->count;
+    op->may_contend = is_conditional;
+    add_row(s, op, is_conditional);
+    if (is_conditional || sim_chance(&s->work, 80)) {
+        snprintf(op->text, sizeof op->text, "%s%s", insert, is_conditional ? " IF NOT EXISTS" : "");
+        return true;
+    }
+    add_row(s, op, false);
+    snprintf(op->text, sizeof op->text, "BEGIN BATCH %s; %s; APPLY BATCH", insert, insert);
+    return true;
+}
+
+static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
+{
+    (void)s;
+    read_of(op, i == 0 ? READ_TABLE : READ_LOG);
+    return i < 2;
+}
+
+static int32_t row_of(struct sim *s, struct bytes value)
+{
+    int32_t i = value.n == 4 ? value_i32(value) : -1;
+    if (i < 0 || i >= model(s)->count)
+        sim_fail(s, "row %d was read, which nobody wrote", (int)i);
+    return i;
+}
+
+/* True if readers of the generation of that time find the row in that stream. */
+static bool is_in_its_stream(struct sim *s, const struct sim_op *op, int32_t key, struct bytes id,
+                             struct bytes time)
+{
+    const struct view *v = s->nodes[op->node].machines.shards[0].host.coord.view;
+    const struct stream_generation *g = streams_at(v->streams, uuid_time_ms(time) * 1000);
+    uint8_t pk[4], stream[STREAM_ID_BYTES], wanted[STREAM_ID_BYTES];
+    if (g == NULL)
+        return false;
+    store_be32(pk, (uint32_t)key);
+    stream_key_for(g, token_of_key(bytes_of(pk, sizeof pk)), stream);
+    return bytes_equal(id, stream_id_of_key(bytes_of(stream, sizeof stream), wanted));
+}
+
+/* seen: how often the log has the row, and `found` how often in its stream. */
+static void judge_at_end(struct sim *s, int32_t i, unsigned seen, unsigned found)
+{
+    const struct logged *x = &model(s)->rows[i];
+    const struct sim_options *o = &s->options;
+    /* Who is cut off for long may not know that a generation has begun. */
+    bool all_knew = o->partition_us + o->clog_us + o->pause_us == 0;
+    bool is_kept = (x->is_strong && x->acked_us != SIM_NEVER) || sim_keeps_weak(s, x->start_us);
+    if (is_kept && x->is_stored != (seen > 0))
+        sim_fail(s, "row %d of key %d is in the %s only", (int)i, (int)x->key,
+                 x->is_stored ? "table" : "log");
+    if (x->is_strong && x->acked_us != SIM_NEVER && !x->is_stored)
+        sim_fail(s, "row %d of key %d was acknowledged, and is gone", (int)i, (int)x->key);
+    if (found > 1 || (seen && found == 0 && all_knew))
+        sim_fail(s, "row %d of key %d is %u times in its stream", (int)i, (int)x->key, found);
+}
+
+static void check_log(struct sim *s, const struct sim_op *op, struct response *r)
+{
+    static uint8_t seen[ROWS_MAX], found[ROWS_MAX];
+    struct model *m = model(s);
+    struct bytes v[3];
+    memset(seen, 0, sizeof seen);
+    memset(found, 0, sizeof found);
+    for (uint32_t k = 0; k < r->rows_count && row_next(&r->rows, 3, v); k++) {
+        int32_t i = row_of(s, v[0]);
+        seen[i] = 1;
+        found[i] += op->is_final && is_in_its_stream(s, op, m->rows[i].key, v[1], v[2]);
+    }
+    s->counts.reads_checked++;
+    for (int32_t i = 0; i < m->count; i++) {
+        const struct logged *x = &m->rows[i];
+        if (op->is_final)
+            judge_at_end(s, i, seen[i], found[i]);
+        else if (!seen[i] && op->strong && x->is_strong && x->acked_us < op->start_us &&
+                 !x->is_conditional)
+            sim_fail(s, "row %d of key %d, acknowledged at %.6f s, is missing in the log at %s",
+                     (int)i, (int)x->key, (double)x->acked_us / 1e6, consistency_name(op->level));
+    }
+}
+
+static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
+{
+    struct model *m = model(s);
+    struct bytes value;
+    if (!sim_answer_is_ok(a))
+        return false;
+    if (op->kind == READ_LOG)
+        check_log(s, op, a->response);
+    for (uint32_t k = 0; op->kind == READ_TABLE && k < a->response->rows_count; k++)
+        if (row_next(&a->response->rows, 1, &value))
+            m->rows[row_of(s, value)].is_stored = true;
+    for (int64_t i = op->a; op->kind == WRITE && i < op->b; i++)
+        m->rows[i].acked_us = s->now_us;
+    return false;
+}
+
+const struct sim_workload workload_logs = {
+    .name = "logs",
+    .begin = begin,
+    .setup = setup,
+    .next = next,
+    .done = done,
+    .verify = verify,
+    .end = end,
+};
