@@ -144,7 +144,7 @@ bool is_shell_command(struct bytes word)
         "CAPTURE", "CLEAR",  "CLS",    "CONSISTENCY", "COPY",    "DESC",   "DESCRIBE",
         "EXIT",    "EXPAND", "HELP",   "HISTORY",     "LOGIN",   "PAGING", "QUIT",
         "SERIAL",  "SHOW",   "SOURCE", "TRACING",     "UNICODE", "DEBUG",  "REPORT",
-        "TIMING",  "PAGER",  "OUTPUT", "?",
+        "TIMING",  "PAGER",  "OUTPUT", "FOLLOW",      "?",
     };
     for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++)
         if (bytes_equal_nocase(word, bytes_str(commands[i])))

@@ -597,6 +597,8 @@ static void offer_map_key(struct request *r, const struct bound *b)
     } else if (bytes_equal_str(property, "compression")) {
         offer_map_keys(r, b,
                        "chunk_length_in_kb class enabled max_compressed_length min_compress_ratio");
+    } else if (bytes_equal_str(property, "cdc")) {
+        offer_map_keys(r, b, "delta enabled postimage preimage ttl");
     } else if (bytes_equal_str(property, "tombstone_gc")) {
         offer_map_keys(r, b, "mode propagation_delay_in_seconds");
     } else if (bytes_equal_str(property, "quorum")) {
@@ -629,6 +631,10 @@ static void offer_map_value(struct request *r, const struct bound *b)
          "DeflateCompressor LZ4Compressor NoopCompressor SnappyCompressor ZstdCompressor"},
         {"compression", "enabled", "false true"},
         {"tombstone_gc", "mode", "disabled immediate repair timeout"},
+        {"cdc", "delta", "full keys"},
+        {"cdc", "enabled", "false true"},
+        {"cdc", "postimage", "false true"},
+        {"cdc", "preimage", "false full true"},
         {"caching", "keys", "ALL NONE"},
         {"caching", "rows_per_partition", "ALL NONE"},
     };

@@ -198,6 +198,19 @@ static bool parse_capture(struct walk *w, struct command *out)
     return out->off || at_end(w) || take_string(w, &out->argument);
 }
 
+static bool parse_follow(struct walk *w, struct command *out)
+{
+    out->kind = COMMAND_FOLLOW;
+    if (!take_name(w, &out->argument))
+        return false;
+    if (take_word(w, ".")) {
+        out->argument2 = out->argument;
+        if (!take_name(w, &out->argument))
+            return false;
+    }
+    return !take_word(w, "limit") || take_kind(w, TOKEN_WHOLE_NUMBER, &out->what);
+}
+
 static bool plain(struct command *out, enum command_kind kind)
 {
     out->kind = kind;
@@ -222,6 +235,8 @@ static bool parse_arguments(struct walk *w, struct command *out)
         w->at = w->end;
         return plain(out, COMMAND_COPY);
     }
+    if (is_word(word, "follow"))
+        return parse_follow(w, out);
     if (is_word(word, "login"))
         return parse_login(w, out);
     if (is_word(word, "debug"))

@@ -18,7 +18,8 @@ enum command_kind {
     COMMAND_SOURCE,        /* argument: the file */
     COMMAND_CAPTURE,       /* argument: the file, or null; or off */
     COMMAND_COPY,
-    COMMAND_LOGIN, /* argument: the user; argument2: the password or null */
+    COMMAND_FOLLOW, /* argument: the table; argument2: keyspace or null; what: LIMIT or null */
+    COMMAND_LOGIN,  /* argument: the user; argument2: the password or null */
     COMMAND_DEBUG,
     COMMAND_HELP, /* tokens [topics, topics_end) */
     COMMAND_TRACING,
@@ -38,7 +39,7 @@ struct command {
     struct bytes word; /* as it was typed ("help" for "?") */
     struct bytes text; /* the statement without its end, and with it: */
     struct bytes text_with_end;
-    struct bytes what; /* DESCRIBE */
+    struct bytes what; /* DESCRIBE, FOLLOW */
     struct bytes argument,
         argument2; /* unquoted; null when not given; level, switch, number, file … */
     bool off;      /* CAPTURE OFF */

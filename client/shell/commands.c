@@ -329,6 +329,7 @@ void command_run(struct shell *s, const struct statement *st, const struct comma
     case COMMAND_SHOW_REPLICAS: replicas_show(s, c); break;
     case COMMAND_SOURCE: source(s, c); break;
     case COMMAND_COPY: shell_copy(s, c->text); break;
+    case COMMAND_FOLLOW: follow_run(s, c); break;
     case COMMAND_LOGIN: login(s, c); break;
     case COMMAND_HELP: help_topics(s, &s->input->splitter, c); break;
     case COMMAND_UNICODE: help_unicode(); break;

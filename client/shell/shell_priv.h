@@ -143,6 +143,7 @@ void command_run(struct shell *s, const struct statement *st,
                  const struct command *c);                    /* commands.c */
 void describe_run(struct shell *s, const struct command *c);  /* describe.c */
 void replicas_show(struct shell *s, const struct command *c); /* replicas.c */
+void follow_run(struct shell *s, const struct command *c);    /* follow.c */
 void help_topics(struct shell *s, const struct splitter *t, const struct command *c); /* help.c */
 void help_unicode(void);
 void shell_copy(struct shell *s, struct bytes text); /* commands.c */

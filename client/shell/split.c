@@ -9,9 +9,10 @@
 #include <stdlib.h>
 
 static const char *const newline_commands[] = {
-    "help",    "?",     "consistency", "serial",  "describe", "desc",   "show",   "source",
-    "capture", "login", "debug",       "tracing", "report",   "expand", "paging", "exit",
-    "quit",    "clear", "cls",         "history", "unicode",  "output", "pager",  "timing",
+    "help",   "?",       "consistency", "serial", "describe", "desc",    "show",
+    "source", "capture", "login",       "debug",  "tracing",  "report",  "expand",
+    "paging", "exit",    "quit",        "clear",  "cls",      "history", "unicode",
+    "output", "pager",   "timing",      "follow",
 };
 static const char *const reserved[] = {
     "add",      "allow",    "alter",        "and",          "apply",  "asc",         "authorize",
