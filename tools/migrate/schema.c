@@ -290,6 +290,13 @@ static err_t find_table(struct schema *s, struct table *from, struct fail *fail)
 {
     struct response r;
     struct bytes row[1];
+    TRY(schema_ask(s, FROM, &r, fail,
+                   "SELECT kind FROM system_schema.columns WHERE keyspace_name = '%.*s' AND "
+                   "table_name = '%.*s' AND column_name = 'cdc$stream_id'",
+                   BYTES_FMT(from->keyspace), BYTES_FMT(from->name)));
+    /* A log of changes is of FROM's ring, and is not copied. */
+    if (server_row(&r, row) && bytes_equal_str(row[0], "partition_key"))
+        return OK;
     TRY(schema_ask(s, TO, &r, fail,
                    "SELECT id FROM system_schema.tables WHERE keyspace_name = '%.*s' AND "
                    "table_name = '%.*s'",

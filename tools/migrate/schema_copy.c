@@ -26,6 +26,23 @@ err_t schema_create(struct schema *s, const char *what, struct bytes keyspace, s
     }
 }
 
+/* A table that logs its changes takes no writes with old times: it is made without its log. */
+static struct bytes without_log(struct schema *s, struct bytes keyspace, struct bytes name,
+                                struct bytes statement)
+{
+    static const char option[] = "AND cdc = {";
+    const uint8_t *at = memmem(statement.p, statement.n, option, strlen(option)),
+                  *end = at ? memchr(at, '}', (size_t)(statement.p + statement.n - at)) : NULL;
+    if (end == NULL)
+        return statement;
+    fprintf(stderr,
+            "table %.*s.%.*s: its log of changes is not copied. After the last run, at TO: ALTER "
+            "TABLE ... WITH %.*s\n",
+            BYTES_FMT(keyspace), BYTES_FMT(name), (int)(end - at - 3), (const char *)at + 4);
+    create_without_property(statement, bytes_str("cdc"), s->arena, &statement);
+    return statement;
+}
+
 err_t schema_copy(struct schema *s, struct fail *fail)
 {
     for (uint32_t i = 0; i < s->keyspaces_count; i++) {
@@ -52,6 +69,11 @@ err_t schema_copy(struct schema *s, struct fail *fail)
             bool keyspace = strcmp(what, "keyspace") == 0;
             if (keyspace && s->options->replication)
                 row[3] = create_with_replication(row[3], s->options->replication, s->arena);
+            bool table = strcmp(what, "table") == 0;
+            if (table && bytes_starts_with(row[3], bytes_str("ALTER TABLE "))) /* of a log */
+                continue;
+            if (table)
+                row[3] = without_log(s, s->keyspaces[i], row[2], row[3]);
             TRY(schema_create(s, what, s->keyspaces[i], keyspace ? BYTES_NULL : row[2], row[3],
                               fail));
         }
