@@ -75,8 +75,7 @@ err_t transaction_touch(struct cas_run *r, const struct table *t, struct bytes k
     return OK;
 }
 
-/* Returns an array with room for one more than count, which has what items had. */
-static void *with_room(void *items, size_t count, size_t *cap, size_t size, struct arena *a)
+void *array_with_room(void *items, size_t count, size_t *cap, size_t size, struct arena *a)
 {
     if (count < *cap)
         return items;
@@ -97,7 +96,7 @@ err_t transaction_want(struct cas_run *r, struct touched *p, struct slice slice)
 {
     size_t *count = &p->partition->command.slices_count;
     TRY(count_named(r));
-    p->slices = with_room(p->slices, *count, &p->slices_cap, sizeof slice, r->env.arena);
+    p->slices = array_with_room(p->slices, *count, &p->slices_cap, sizeof slice, r->env.arena);
     p->slices[(*count)++] = slice;
     return OK;
 }
@@ -163,7 +162,8 @@ static err_t add_write(struct cas_run *r, const struct work *all, size_t key)
     struct touched *p;
     TRY(transaction_touch(r, m->table, all->keys[key], &p));
     struct modify_run *writes = &p->writes;
-    writes->works = with_room(writes->works, writes->works_count, &p->works_cap, sizeof *all, a);
+    writes->works =
+        array_with_room(writes->works, writes->works_count, &p->works_cap, sizeof *all, a);
     struct work *w = &writes->works[writes->works_count++];
     *w = *all;
     w->keys = &p->partition->key;
@@ -361,7 +361,7 @@ static err_t take_ops(struct touched *p, struct cur *ops, struct arena *a)
             if (!is_named(&p->partition->command, op.ck))
                 break;
             TRY(meet_body(p, op.body, a));
-            rows->items = with_room(rows->items, rows->count, &cap, sizeof *rows->items, a);
+            rows->items = array_with_room(rows->items, rows->count, &cap, sizeof *rows->items, a);
             rows->items[rows->count++] = (struct existing_row){op.ck, op.body};
             break;
         }

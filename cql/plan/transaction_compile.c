@@ -60,9 +60,10 @@ static err_t compile_select(struct compile *c, const struct ast_statement *ast, 
     struct statement *part = arena_new(c->arena, struct statement);
     struct bytes session_keyspace = c->keyspace;
     *part = (struct statement){.schema = s->schema, .ast = ast};
-    TRY(select_compile(c, ast, part));
+    err_t err = select_compile(c, ast, part);
     c->keyspace = session_keyspace;
     statement_unref(part->base); /* of a view, which is refused here */
+    TRY(err);
     TRY(check_part(c, ast, part->table, &ast->select.using));
     const struct select *q = part->select;
     if (q->aggregates_count)
@@ -89,6 +90,28 @@ static int find_let(const struct transaction *t, struct bytes name)
     return -1;
 }
 
+static struct bytes column_key(struct compile *c, uint16_t let, struct bytes name)
+{
+    struct buf key = buf_in(c->arena);
+    buf_reserve(&key, name.n + 2);
+    buf_be16(&key, let);
+    buf_put_bytes(&key, name);
+    return buf_bytes(&key);
+}
+
+/* Of two columns of one name the first is meant. */
+static err_t note_columns(struct compile *c, const struct statement *let)
+{
+    struct transaction *t = c->transaction;
+    t->columns_count += let->result_count;
+    if (t->columns_count > UINT16_MAX)
+        return fail_set(c->fail, ERR_INVALID,
+                        "The LETs of a transaction may select at most %d columns", UINT16_MAX);
+    for (size_t i = let->result_count; i-- > 0;)
+        map_put(&t->columns, column_key(c, t->lets_count, let->result[i].name), &let->result[i]);
+    return OK;
+}
+
 static err_t compile_let(struct compile *c, const struct ast_let *ast, struct statement *s)
 {
     struct transaction *t = c->transaction;
@@ -105,6 +128,7 @@ static err_t compile_let(struct compile *c, const struct ast_let *ast, struct st
     /* What depends on values is checked when they are known. */
     if (q->limit == NULL && !restrict_names_rows(q->where))
         return transaction_refuse_rows(s, t->lets_count, true, c->fail);
+    TRY(note_columns(c, s->selects[t->lets_count]));
     t->lets_count++;
     return OK;
 }
@@ -129,17 +153,14 @@ static err_t compile_answer(struct compile *c, const struct ast_statement *ast, 
 static err_t refer_to_column(struct compile *c, struct bytes name, struct reference *x,
                              struct receiver *r)
 {
-    const struct statement *s = c->transaction->statement, *let = s->selects[x->let];
-    for (uint16_t i = 0; i < let->result_count; i++) {
-        const struct column_spec *spec = &let->result[i];
-        if (!bytes_equal(spec->name, name))
-            continue;
-        x->column = i;
-        *r = (struct receiver){spec->keyspace, spec->table, spec->name, spec->type, NULL};
-        return OK;
-    }
-    return fail_set(c->fail, ERR_INVALID, "Column '%.*s' does not exist in tuple '%.*s'.",
-                    BYTES_FMT(name), BYTES_FMT(s->ast->transaction.lets[x->let].name.text));
+    const struct statement *s = c->transaction->statement;
+    const struct column_spec *spec = map_get(&c->transaction->columns, column_key(c, x->let, name));
+    if (spec == NULL)
+        return fail_set(c->fail, ERR_INVALID, "Column '%.*s' does not exist in tuple '%.*s'.",
+                        BYTES_FMT(name), BYTES_FMT(s->ast->transaction.lets[x->let].name.text));
+    x->column = (uint16_t)(spec - s->selects[x->let]->result);
+    *r = (struct receiver){spec->keyspace, spec->table, spec->name, spec->type, NULL};
+    return OK;
 }
 
 static err_t refer_to_field(struct compile *c, struct bytes name, struct reference_step *step,
@@ -240,9 +261,9 @@ err_t transaction_compile_value(struct compile *c, const struct ast_term *ast,
                         "A transaction may have at most %d markers and references in its writes",
                         UINT16_MAX);
     note_decides(c, x);
-    x->next = t->values;
-    t->values = x;
-    *out = x->term = arena_new(c->arena, struct term);
+    t->values = array_with_room(t->values, t->values_count, &t->values_cap, sizeof x, c->arena);
+    t->values[t->values_count] = x;
+    *out = arena_new(c->arena, struct term);
     **out = (struct term){.kind = TERM_MARKER,
                           .has_marker = true,
                           .type = r->type,
@@ -263,7 +284,7 @@ static struct bytes shown_name(struct compile *c, const struct reference *x)
         if (key == NULL) {
             buf_printf(&name, ".0x%04x", x->steps[i].field);
         } else if (term_is_constant(key) && !bytes_is_null(term_constant(key))) {
-            buf_u8(&name, '[');
+            buf_put_str(&name, "[0x");
             type_to_text(type_native(TYPE_BLOB), term_constant(key), &name);
             buf_u8(&name, ']');
         } else {
@@ -327,29 +348,26 @@ static err_t compile_test(struct compile *c, const struct ast_test *ast, struct 
 
 /* --- Writes, and the whole -------------------------------------------------------------------- */
 
-/* Marks the references of a write, which come before `end`, that are added or subtracted. */
-static void find_operands(struct transaction *t, const struct reference *end,
-                          const struct modify_ops *ops)
+/* Marks the references that are added or subtracted. */
+static void find_operands(struct compile *c, const struct modify_ops *ops)
 {
     for (size_t i = 0; i < ops->count; i++) {
         const struct modify_op *op = &ops->items[i];
-        if (op->kind != MODIFY_OP_INCREASE && op->kind != MODIFY_OP_DECREASE)
-            continue;
-        for (struct reference *x = t->values; x != end; x = x->next)
-            x->is_operand |= x->term == op->value;
+        if ((op->kind == MODIFY_OP_INCREASE || op->kind == MODIFY_OP_DECREASE) &&
+            term_is_marker(op->value) && op->value->index >= c->binds_count)
+            c->transaction->values[op->value->index - c->binds_count]->is_operand = true;
     }
 }
 
 static err_t compile_write(struct compile *c, const struct ast_statement *ast, struct statement *s)
 {
-    const struct reference *before = c->transaction->values;
     struct modify *m;
     TRY(modify_compile_one(c, ast, &m));
     if (m->conditions)
         return refuse(c, ast, "Updates within transactions may not specify their own conditions");
     TRY(check_part(c, ast, m->table, modify_using_of(ast)));
-    find_operands(c->transaction, before, &m->regular);
-    find_operands(c->transaction, before, &m->statics);
+    find_operands(c, &m->regular);
+    find_operands(c, &m->statics);
     s->modifies[s->modifies_count++] = m;
     return OK;
 }
@@ -382,6 +400,23 @@ static err_t check_size(struct compile *c, const struct ast_transaction *ast)
     return OK;
 }
 
+static err_t compile_parts(struct compile *c, const struct ast_transaction *ast,
+                           struct statement *s)
+{
+    struct transaction *t = c->transaction;
+    for (size_t i = 0; i < ast->lets_count; i++)
+        TRY(compile_let(c, &ast->lets[i], s));
+    if (ast->select)
+        TRY(compile_answer(c, ast->select, s));
+    else if (ast->selectors_count)
+        TRY(compile_shown(c, ast, s));
+    for (size_t i = 0; i < ast->tests_count; i++)
+        TRY(compile_test(c, &ast->tests[i], &t->tests[t->tests_count++]));
+    for (size_t i = 0; i < ast->writes_count; i++)
+        TRY(compile_write(c, ast->writes[i], s));
+    return OK;
+}
+
 err_t transaction_compile(struct compile *c, const struct ast_statement *statement,
                           struct statement *s)
 {
@@ -396,16 +431,9 @@ err_t transaction_compile(struct compile *c, const struct ast_statement *stateme
     s->needs_rounds = true;
     s->selects = arena_array(c->arena, const struct statement *, ast->lets_count + 1);
     s->modifies = arena_array(c->arena, struct modify *, ast->writes_count + 1);
-    for (size_t i = 0; i < ast->lets_count; i++)
-        TRY(compile_let(c, &ast->lets[i], s));
-    if (ast->select)
-        TRY(compile_answer(c, ast->select, s));
-    else if (ast->selectors_count)
-        TRY(compile_shown(c, ast, s));
-    for (size_t i = 0; i < ast->tests_count; i++)
-        TRY(compile_test(c, &ast->tests[i], &t->tests[t->tests_count++]));
-    for (size_t i = 0; i < ast->writes_count; i++)
-        TRY(compile_write(c, ast->writes[i], s));
+    err_t err = compile_parts(c, ast, s);
+    map_free(&t->columns);
+    TRY(err);
     find_table(c, s);
     return OK;
 }

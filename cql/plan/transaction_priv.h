@@ -28,11 +28,8 @@ struct reference {
     struct reference_step *steps;
     size_t steps_count;
     const struct type *type;
-    /* Of one in a write: what stands for it there, and whether that is added or subtracted, so
-     * that null changes nothing. */
-    struct term *term;
+    /* Of one in a write: it is added or subtracted, so that null changes nothing. */
     bool is_operand;
-    struct reference *next;
 };
 
 struct test {
@@ -48,12 +45,15 @@ struct transaction {
     struct reference **shown; /* NULL, or one for each column of the statement's result */
     struct test *tests;
     size_t tests_count;
-    /* The references in writes, the last one first. To their terms they are bind variables, which
-     * are numbered behind those of the text. */
-    struct reference *values;
+    /* The references in writes. To their terms they are bind variables, which are numbered behind
+     * those of the text. */
+    struct reference **values;
     uint16_t values_count;
     /* For each LET: a condition or a write depends on a value of it that may be masked. */
     bool *unmasks;
+    /* While it is compiled: the column_specs of LETs, by their number and name; room in values. */
+    struct map columns;
+    size_t columns_count, values_cap;
 };
 
 /* Fills s from BEGIN TRANSACTION. Returns ERR_INVALID with Cassandra's texts. */
@@ -111,6 +111,8 @@ struct cas_run {
 };
 
 /* transaction.c */
+/* Returns an array with room for one more than count, which has what items had. */
+void *array_with_room(void *items, size_t count, size_t *cap, size_t size, struct arena *a);
 /* Finds the partition, and adds it if it is new. There is room for as many as cas_begin() has
  * counted. Returns ERR_INVALID where they are too many. */
 err_t transaction_touch(struct cas_run *r, const struct table *t, struct bytes key,

@@ -11,6 +11,8 @@ enum {
     CHUNK_BYTES = 16 * 1024,
     /* Of what LETs and the answer hold together. */
     SHOWN_BYTES_MAX = 64 * 1024 * 1024,
+    /* Of the rows that they look at, which many of them may do with the same ones. */
+    LOOKED_BYTES_MAX = 256 * 1024 * 1024,
 };
 
 /* --- Beginning -------------------------------------------------------------------------------- */
@@ -83,7 +85,7 @@ struct found {
 struct judging {
     struct cas_run *run;
     struct buf chunk; /* of the rows that a SELECT is being given */
-    size_t shown_bytes;
+    size_t shown_bytes, looked_bytes;
     /* For each LET: what is there, and what the client may see of it. */
     struct found *real, *seen;
 };
@@ -95,6 +97,16 @@ static err_t check_bytes(const struct judging *j, size_t more)
     return fail_set(j->run->env.fail, ERR_INVALID,
                     "The LETs and the answer of a transaction may have at most %d MiB",
                     SHOWN_BYTES_MAX >> 20);
+}
+
+static err_t look_at(struct judging *j, struct bytes body, bool *is_live)
+{
+    j->looked_bytes += body.n;
+    if (j->looked_bytes > LOOKED_BYTES_MAX)
+        return fail_set(j->run->env.fail, ERR_INVALID,
+                        "The SELECTs of a transaction may look at %d MiB of rows at most",
+                        LOOKED_BYTES_MAX >> 20);
+    return row_is_live(body, j->run->env.now_s, is_live);
 }
 
 /* Ends the chunk, gives it to the SELECT, and begins the next one. */
@@ -112,18 +124,17 @@ static err_t give_partition(struct judging *j, struct select_run *run, const str
 {
     const struct existing_rows *rows = &p->existing;
     struct bytes key = p->partition->key;
-    int64_t now_s = j->run->env.now_s;
     bool is_live = false;
     j->chunk.n = 0;
     result_begin_partition(&j->chunk, key);
     if (x->wants_static && !bytes_is_null(rows->static_body))
-        TRY(row_is_live(rows->static_body, now_s, &is_live));
+        TRY(look_at(j, rows->static_body, &is_live));
     if (is_live)
         op_put_static_row(&j->chunk, rows->static_body);
     for (size_t i = 0; i < x->slices_count && *wants; i++) {
         size_t end = existing_rows_from(rows, x->slices[i].upper);
         for (size_t k = existing_rows_from(rows, x->slices[i].lower); k < end && *wants; k++) {
-            TRY(row_is_live(rows->items[k].body, now_s, &is_live));
+            TRY(look_at(j, rows->items[k].body, &is_live));
             if (is_live)
                 op_put_row(&j->chunk, rows->items[k].ck, rows->items[k].body);
             if (j->chunk.n > CHUNK_BYTES)
@@ -248,10 +259,10 @@ err_t transaction_judge_reads(struct cas_run *r, struct cas_verdict *v)
         TRY(eval_reference(t->tests[i].reference, j.real, &r->env, &have));
         v->applied = holds(&t->tests[i], have, r->compared[i]);
     }
-    struct bytes *value = r->values + t->statement->binds_count + t->values_count;
-    for (const struct reference *x = t->values; x && v->applied; x = x->next) {
-        TRY(eval_reference(x, j.real, &r->env, --value));
-        if (x->is_operand && bytes_is_null(*value))
+    for (uint16_t i = 0; i < t->values_count && v->applied; i++) {
+        struct bytes *value = &r->values[t->statement->binds_count + i];
+        TRY(eval_reference(t->values[i], j.real, &r->env, value));
+        if (t->values[i]->is_operand && bytes_is_null(*value))
             *value = bytes_unset();
     }
     return OK;
