@@ -366,6 +366,10 @@ static err_t set_storage(struct config_values *v, struct config *c)
                                                             : "commitlog_segment_size",
             "commitlog_total_space must have room for two segments of commitlog_segment_size");
     c->commitlog_sync = modes[config_number(v, "commitlog_sync")];
+    const char *access = config_text(v, "commitlog_disk_access_mode");
+    c->log.syncs_seldom = c->commitlog_sync == SYNC_PERIODIC;
+    c->log.is_direct =
+        !c->log.syncs_seldom && (!strcasecmp(access, "auto") || !strcasecmp(access, "direct"));
     const char *lag = "periodic_commitlog_sync_lag_block";
     c->commitlog_lag_block_us =
         config_text(v, lag) ? config_number(v, lag) : c->commitlog_sync_period_us * 3 / 2;

@@ -31,7 +31,7 @@ enum { PART_BEFORE_NEXT = 4 };      /* of a segment that is full: the next one i
 enum { FILL_BYTES = 128 << 10 };
 /* Of a page that is written in part the system reads the rest first, from the disk where a segment
  * is written again that memory has forgotten. So the first write to a page goes on to its end. */
-enum { PAGE_BYTES = 4096 };
+enum { PAGE_BYTES = DISK_BLOCK_BYTES };
 /* The kernel writes whole pages (up to 64 KiB), and a write that failed may have spoilt what was
  * synced in the same one. */
 enum { REWRITE_ALIGN = 64 << 10 };
@@ -492,6 +492,8 @@ static err_t next_segment(struct commitlog *l, size_t content_bytes, struct fail
     struct segment made;
     err_t err = new_file(l, LOG_HEADER_BYTES + content_bytes, &x.file, &made, x.path);
     if (err == OK) {
+        if (l->options.is_direct)
+            disk_direct_begin(x.file, made.bytes);
         err = commitlog_write_header(l->disk, x.file, &h);
         if (err != OK)
             commitlog_next_discard(&x);
@@ -540,7 +542,7 @@ static err_t go_on(struct commitlog *l, struct fail *fail)
     struct disk_file *before = l->current;
     uint8_t header[LOG_HEADER_BYTES];
     log_header_store(header, &h);
-    err_t err = l->disk->ops->write(l->next.file, 0, bytes_of(header, sizeof header));
+    err_t err = disk_write(l->next.file, 0, bytes_of(header, sizeof header));
     if (err == ERR_DISK_FULL)
         return no_space(l, fail);
     if (err != OK)
@@ -587,7 +589,7 @@ static err_t write_batches(struct commitlog *l, const struct commitlog_batch *ba
     ensure(log_batch_seal(l->write.p, l->write.n, &s->header, s->end));
     uint64_t end = s->end + l->write.n;
     fill(s, &l->write);
-    err_t err = l->disk->ops->write(l->current, s->end, buf_bytes(&l->write));
+    err_t err = disk_write(l->current, s->end, buf_bytes(&l->write));
     if (err == ERR_DISK_FULL)
         return fail_set(fail, ERR_DISK_FULL, "commit log in %s: %s", l->directory, disk_text(l));
     if (err != OK)
@@ -736,7 +738,7 @@ struct commitlog_next *commitlog_next_begin(struct commitlog *l)
         return NULL;
     const struct segment *newest = &l->segments[l->segments_count - 1];
     struct commitlog_next *n = &l->next;
-    if (n->file ? n->filled == n->bytes
+    if (n->file ? n->filled == n->bytes || l->options.syncs_seldom
                 : newest->end <= l->options.segment_bytes / PART_BEFORE_NEXT ||
                       l->next_failed == newest->number + 1)
         return NULL;
@@ -746,6 +748,7 @@ struct commitlog_next *commitlog_next_begin(struct commitlog *l)
         return n;
     n->disk = l->disk;
     n->bytes = l->options.segment_bytes;
+    n->is_direct = l->options.is_direct;
     n->header = (struct log_segment_header){
         .directory_id = l->options.directory_id, .number = newest->number + 1, .is_early = true};
     n->is_new = l->spares_count == 0;
@@ -777,7 +780,7 @@ err_t commitlog_finish(struct commitlog *l, struct fail *fail)
     l->write.n = 0;
     log_mark_put(&l->write, l->synced_end);
     ensure(log_batch_seal(l->write.p, l->write.n, &s->header, s->end));
-    if (l->disk->ops->write(l->current, s->end, buf_bytes(&l->write)) != OK)
+    if (disk_write(l->current, s->end, buf_bytes(&l->write)) != OK)
         return final_error(l, fail, "a write");
     l->marked_end = l->synced_end;
     s->end += l->write.n;

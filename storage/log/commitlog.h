@@ -25,6 +25,12 @@ struct commitlog_options {
     uint32_t shards;
     /* Of the node's data directory: segments of another are refused. */
     struct uuid directory_id;
+    /* Segments are written past the system's cache where it lets them (disk_direct.h). That is for
+     * a log that syncs after each append, and never in the background. */
+    bool is_direct;
+    /* The log is synced in the background, and few wait for that: a new segment is not written with
+     * zeros before its turn, which makes syncs quicker but has the disk write each byte twice. */
+    bool syncs_seldom;
 };
 
 /* Opens the log, or creates it, without a replay. disk makes the system calls (disk.h) and outlives

@@ -11,7 +11,7 @@ err_t commitlog_write_header(struct disk *d, struct disk_file *f,
 {
     uint8_t header[LOG_HEADER_BYTES];
     log_header_store(header, h);
-    TRY(d->ops->write(f, 0, bytes_of(header, sizeof header)));
+    TRY(disk_write(f, 0, bytes_of(header, sizeof header)));
     return d->ops->sync(f);
 }
 
@@ -37,14 +37,17 @@ static err_t make(struct commitlog_next *n)
         TRY(ops->preallocate(n->file, n->bytes));
     TRY(ops->size(n->file, &size));
     n->filled = n->is_new ? LOG_HEADER_BYTES : n->bytes;
+    if (n->is_direct)
+        disk_direct_begin(n->file, size);
     return size == n->bytes ? commitlog_write_header(n->disk, n->file, &n->header) : ERR_IO;
 }
 
 static err_t fill(struct commitlog_next *n)
 {
     static uint8_t zeros[STEP_BYTES]; /* never written: it takes no memory */
-    uint64_t left = n->bytes - n->filled, some = left < STEP_BYTES ? left : STEP_BYTES;
-    TRY(n->disk->ops->write(n->file, n->filled, bytes_of(zeros, (size_t)some)));
+    uint64_t left = n->bytes - n->filled, step = STEP_BYTES - n->filled % DISK_BLOCK_BYTES;
+    uint64_t some = left < step ? left : step;
+    TRY(disk_write(n->file, n->filled, bytes_of(zeros, (size_t)some)));
     n->filled += some;
     return n->disk->ops->sync(n->file);
 }

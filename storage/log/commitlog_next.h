@@ -4,7 +4,7 @@
 #ifndef STORAGE_LOG_COMMITLOG_NEXT_H
 #define STORAGE_LOG_COMMITLOG_NEXT_H
 
-#include "storage/log/disk.h"
+#include "storage/log/disk_direct.h"
 #include "storage/log/log_record.h"
 
 enum { LOG_PATH_BYTES = 1024 + 64 };
@@ -23,6 +23,7 @@ struct commitlog_next {
     /* There is no file of that name yet; else it is the spare one of this number. */
     bool is_new;
     uint64_t spare;
+    bool is_direct; /* as in commitlog_options */
 };
 
 /* Writes the header and syncs the file. */

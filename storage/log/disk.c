@@ -1,9 +1,12 @@
 /* The real file system behind disk.h. */
 #include "storage/log/disk.h"
 
+#include "storage/log/disk_direct.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -30,6 +33,29 @@ static struct real_file *real(struct disk_file *f)
     return (struct real_file *)f;
 }
 
+static err_t transfer_failed(struct disk_file *f)
+{
+    err_t err = failed(f->disk);
+    return f->direct && errno == EINVAL ? ERR_INVALID : err;
+}
+
+/* A child process does not get it: open(2) warns of a fork during direct I/O from its heap. */
+uint8_t *disk_blocks_new(size_t bytes)
+{
+    void *p = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (p == MAP_FAILED)
+        return NULL;
+    if (madvise(p, bytes, MADV_DONTFORK) == 0)
+        return p;
+    munmap(p, bytes);
+    return NULL;
+}
+
+void disk_blocks_free(uint8_t *blocks, size_t bytes)
+{
+    munmap(blocks, bytes);
+}
+
 static err_t real_open(struct disk *d, const char *path, bool create, struct disk_file **out)
 {
     int fd = open(path, O_RDWR | O_CLOEXEC | (create ? O_CREAT | O_TRUNC : 0), 0600);
@@ -45,6 +71,7 @@ static err_t real_open(struct disk *d, const char *path, bool create, struct dis
 
 static void real_close(struct disk_file *f)
 {
+    disk_direct_free(f);
     close(real(f)->fd);
     free(f);
 }
@@ -71,7 +98,7 @@ static err_t real_write(struct disk_file *f, uint64_t offset, struct bytes data)
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0)
-            return failed(f->disk);
+            return transfer_failed(f);
         if (n == 0) {
             errno = ENOSPC;
             return failed(f->disk);
@@ -90,12 +117,22 @@ static err_t real_read(struct disk_file *f, uint64_t offset, void *p, size_t n, 
         if (r < 0 && errno == EINTR)
             continue;
         if (r < 0)
-            return failed(f->disk);
+            return transfer_failed(f);
         if (r == 0)
             break;
         *got += (size_t)r;
     }
     return OK;
+}
+
+/* What the cache has of the file it forgets now: else each write would have to make it do so. */
+static bool real_set_direct(struct disk_file *f, bool on)
+{
+    if (fcntl(real(f)->fd, F_SETFL, on ? O_DIRECT : 0) != 0)
+        return false;
+    if (on)
+        (void)posix_fadvise(real(f)->fd, 0, 0, POSIX_FADV_DONTNEED);
+    return true;
 }
 
 static err_t real_size(struct disk_file *f, uint64_t *out)
@@ -193,6 +230,7 @@ static const struct disk_ops real_ops = {
     .truncate = real_truncate,
     .write = real_write,
     .read = real_read,
+    .set_direct = real_set_direct,
     .size = real_size,
     .data_end = real_data_end,
     .sync = real_sync,

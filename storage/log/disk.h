@@ -26,6 +26,10 @@ struct disk_ops {
     err_t (*write)(struct disk_file *f, uint64_t offset, struct bytes data);
     /* Reads n bytes; *got is less at the end of the file. */
     err_t (*read)(struct disk_file *f, uint64_t offset, void *p, size_t n, size_t *got);
+    /* Has writes and reads go past the system's cache, or through it again; false if the system
+     * refuses. Direct ones are of whole blocks, in memory of disk_blocks_new(), and may still be
+     * refused, with ERR_INVALID. disk_direct.h sees to all that. */
+    bool (*set_direct)(struct disk_file *f, bool on);
     err_t (*size)(struct disk_file *f, uint64_t *out);
     /* Returns an offset behind which all bytes are zeros that need not be read: the size, or less
      * for a preallocated file. */
@@ -54,7 +58,12 @@ struct disk {
 
 struct disk_file {
     struct disk *disk;
+    struct disk_direct *direct; /* NULL: it is written through the cache */
 };
+
+/* Returns memory for direct I/O, or NULL. It is resident once it is used. */
+uint8_t *disk_blocks_new(size_t bytes);
+void disk_blocks_free(uint8_t *blocks, size_t bytes);
 
 /* Makes d the real disk. There is nothing to free. */
 void disk_real_init(struct disk *d);

@@ -5,7 +5,7 @@
  * A failed sync does what Linux does: it is told once, and what it should have written counts as
  * clean from then on. Reads still see it, no later sync writes it, and it may be gone after the
  * next power loss; only writing it again helps. */
-#include "storage/log/disk.h"
+#include "storage/log/disk_direct.h"
 
 #include <errno.h>
 
@@ -53,6 +53,7 @@ struct disk_sim {
 struct sim_file {
     struct disk_file base;
     struct inode *inode;
+    bool is_direct;
 };
 
 static struct disk_sim *sim(struct disk *d)
@@ -220,6 +221,7 @@ static err_t sim_open(struct disk *d, const char *path, bool create, struct disk
 
 static void sim_close(struct disk_file *f)
 {
+    disk_direct_free(f);
     inode_unref(((struct sim_file *)f)->inode);
     free(f);
 }
@@ -241,9 +243,23 @@ static err_t sim_truncate(struct disk_file *f, uint64_t size)
     return OK;
 }
 
+static bool sim_set_direct(struct disk_file *f, bool on)
+{
+    ((struct sim_file *)f)->is_direct = on;
+    return true;
+}
+
+/* A direct write is as any other until it is synced: the disk's own cache has it. */
+static void check_direct(struct disk_file *f, uint64_t offset, const void *p, size_t n)
+{
+    ensure(!((struct sim_file *)f)->is_direct ||
+           (offset | n | (uintptr_t)p) % DISK_BLOCK_BYTES == 0);
+}
+
 static err_t sim_write(struct disk_file *f, uint64_t offset, struct bytes data)
 {
     struct inode *i = ((struct sim_file *)f)->inode;
+    check_direct(f, offset, data.p, data.n);
     sim(f->disk)->writes++;
     err_t err = operation(sim(f->disk));
     if (err != OK)
@@ -261,6 +277,7 @@ static err_t sim_write(struct disk_file *f, uint64_t offset, struct bytes data)
 
 static err_t sim_read(struct disk_file *f, uint64_t offset, void *p, size_t n, size_t *got)
 {
+    check_direct(f, offset, p, n);
     TRY(operation(sim(f->disk)));
     struct inode *i = ((struct sim_file *)f)->inode;
     *got = offset >= i->now_bytes ? 0
@@ -378,6 +395,7 @@ static const struct disk_ops sim_ops = {
     .truncate = sim_truncate,
     .write = sim_write,
     .read = sim_read,
+    .set_direct = sim_set_direct,
     .size = sim_size,
     .data_end = sim_size,
     .sync = sim_sync,

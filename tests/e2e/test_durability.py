@@ -1,8 +1,11 @@
 """kill -9 in the middle of a load: after the restart everything acknowledged is there. And how fast
 and small it is."""
 
+import contextlib
 import os
+import pathlib
 import random
+import re
 import statistics
 import struct
 import threading
@@ -151,15 +154,43 @@ def kill_loop(node, rounds, seed, shortest_s=0.05, longest_s=0.6):
     assert load.done > rounds * 20
 
 
-@pytest.mark.parametrize('sync', ['group', 'batch', 'periodic'])
-def test_kill_loop(make_node, sync):
+def takes_direct_writes(directory):
+    path = directory / 'direct'
+    try:
+        os.close(os.open(path, os.O_CREAT | os.O_WRONLY | os.O_DIRECT))
+    except OSError:
+        return False
+    finally:
+        path.unlink(missing_ok=True)
+    return True
+
+
+def writes_log_directly(node):
+    process = pathlib.Path(f'/proc/{node.process.pid}')
+    flags = []
+    for fd in (process / 'fd').iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            if re.search(r'commitlog-\d+\.log$', os.readlink(fd)):
+                info = (process / 'fdinfo' / fd.name).read_text()
+                flags.append(int(re.search(r'flags:\s*(\d+)', info)[1], 8))
+    assert flags
+    return all(f & os.O_DIRECT for f in flags)
+
+
+@pytest.mark.parametrize('sync, access, is_direct', [
+    ('group', None, True), ('batch', 'standard', False), ('periodic', 'direct', False)])
+def test_kill_loop(make_node, sync, access, is_direct):
     """Killing the process loses nothing in any mode: what was given to the system stays (only power
     loss differs)."""
     program = helenus.binary()
     # Where syncs go on in the background, most kills are to meet one, or a segment begun early.
     often = ['--commitlog-sync-period', '5ms', '--commitlog-segment-size', '1MiB']
-    kill_loop(make_node('--commitlog-sync', sync, *small_memtable(str(program)),
-                        *(often if sync == 'periodic' else [])), 12 if sync == 'group' else 4, 1)
+    node = make_node('--commitlog-sync', sync, *small_memtable(str(program)),
+                     *(['--commitlog-disk-access-mode', access] if access else []),
+                     *(often if sync == 'periodic' else []))
+    kill_loop(node, 12 if sync == 'group' else 4, 1)
+    node.connect().query('INSERT INTO ks.t (p, k) VALUES (0, -1)')
+    assert writes_log_directly(node) == (is_direct and takes_direct_writes(node.directory.parent))
 
 
 @pytest.mark.long

@@ -223,14 +223,18 @@ static err_t append_shards(struct commitlog *l, struct prng *r, struct world *w,
 }
 
 /* A node's life until the first final error. What it finds in the log it shows: from then on the
- * world counts on it. images: how many power losses are tried after each step. */
+ * world counts on it. images: how many power losses are tried after each step. The seed also says
+ * how the log is written and synced. */
 static void live(struct disk_sim *s, uint64_t seed, struct world *w, int images)
 {
     struct prng r;
     prng_init(&r, seed);
     struct fail f = {.arena = &fail_arena};
     struct commitlog *l = NULL;
-    if (commitlog_open(disk_sim_disk(s), &options, &l, &f) != OK)
+    struct commitlog_options o = options;
+    o.is_direct = seed % 8 == 2 || seed % 8 == 3;
+    o.syncs_seldom = seed % 8 == 1;
+    if (commitlog_open(disk_sim_disk(s), &o, &l, &f) != OK)
         return;
     struct seen seen = {0};
     err_t err = commitlog_replay(l, see, NULL, &seen, &f);
@@ -271,7 +275,7 @@ static void live(struct disk_sim *s, uint64_t seed, struct world *w, int images)
 static void test_power_loss(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 6; seed++) {
+    for (uint64_t seed = 1; seed <= 7; seed++) {
         struct disk_sim *s = disk_sim_new();
         struct world w = {0};
         live(s, seed, &w, 3);
@@ -307,7 +311,7 @@ static void check_every_call(uint64_t seed)
 static void test_every_call_fails(void **state)
 {
     (void)state;
-    check_every_call(99);
+    check_every_call(99); /* with direct writes, and through the cache after their first error */
     check_every_call(97); /* with syncs in the background */
 }
 
@@ -347,6 +351,7 @@ static void check_restarts(uint64_t seed)
 static void test_restarts_after_failures(void **state)
 {
     (void)state;
+    check_restarts(3);
     check_restarts(7);
     check_restarts(5);
 }
