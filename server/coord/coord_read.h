@@ -55,7 +55,7 @@ struct coord_read;
 
 /* What reads leave for the next ones of the same endpoint, so that a read allocates nothing:
  * buffers of results, memory of positions. A zeroed one is empty. */
-enum { COORD_SPARES_MAX = 32 };
+enum { COORD_SPARES_MAX = 128 };
 struct coord_spares {
     uint32_t count;
     size_t bytes; /* of the buffers */
