@@ -332,7 +332,7 @@ void store_set_log_disk_full(struct store *s, bool full)
 }
 
 /* Writes to one table mostly follow each other. */
-static const struct table *table_of(struct store *s, const struct uuid *id)
+const struct table *store_table_of(struct store *s, const struct uuid *id)
 {
     if (s->last_table && memcmp(&s->last_table->id, id, sizeof *id) == 0)
         return s->last_table;
@@ -346,7 +346,7 @@ static err_t apply_mutation(struct store *s, struct bytes bytes, uint64_t seq,
 {
     struct mutation m;
     TRY(mutation_decode(bytes, &m));
-    const struct table *t = table_of(s, &m.table_id);
+    const struct table *t = store_table_of(s, &m.table_id);
     if (!t || t->incarnation != m.incarnation)
         return ERR_NOT_FOUND;
     struct table_counter *c = table_counters_of(&s->counters, t->slot);
@@ -386,7 +386,8 @@ static __attribute__((noinline)) void apply_attached(struct store *s, struct byt
 static bool frees_room(struct store *s, struct bytes mutation)
 {
     struct mutation m;
-    const struct table *t = mutation_decode(mutation, &m) == OK ? table_of(s, &m.table_id) : NULL;
+    const struct table *t =
+        mutation_decode(mutation, &m) == OK ? store_table_of(s, &m.table_id) : NULL;
     return t && table_is_local(t) && mutation_deletes_at_large(&m);
 }
 
@@ -448,7 +449,7 @@ err_t store_write_copied(struct store *s, struct bytes mutation)
     struct mutation m;
     uint64_t seq;
     TRY(mutation_decode(mutation, &m));
-    const struct table *t = table_of(s, &m.table_id);
+    const struct table *t = store_table_of(s, &m.table_id);
     if (!t || t->incarnation != m.incarnation)
         return ERR_NOT_FOUND;
     if (t->lists_count || mutation_deletes_at_large(&m))
@@ -524,8 +525,9 @@ uint64_t store_synced_seq(const struct store *s)
 static bool is_outdated(struct store *s, struct bytes mutation)
 {
     struct mutation m;
-    const struct table *t =
-        s->rebuilding && mutation_decode(mutation, &m) == OK ? table_of(s, &m.table_id) : NULL;
+    const struct table *t = s->rebuilding && mutation_decode(mutation, &m) == OK
+                                ? store_table_of(s, &m.table_id)
+                                : NULL;
     return t && !table_is_local(t) && replication_factor_total(&t->ks->replication) > 1 &&
            t->options.tombstone_gc.mode != TOMBSTONE_GC_DISABLED &&
            wall_s(m.created) < s->damaged_s - t->options.gc_grace_seconds;

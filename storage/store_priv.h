@@ -186,6 +186,10 @@ static inline struct table_counter *table_counters_of(struct table_counters *c, 
 }
 void table_counters_free(struct table_counters *c);
 
+/* Returns the table that mutations with this id are of, or NULL. It is store_table_written() from
+ * then on. */
+const struct table *store_table_of(struct store *s, const struct uuid *id);
+
 /* Does what store_state_put() does, in a transaction of a job. */
 err_t store_state_put_in(struct kv_txn *txn, struct bytes key, struct bytes value) MUST_USE;
 /* Writes the record of the format, unless it is there. */

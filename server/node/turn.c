@@ -3,6 +3,7 @@
 
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_metrics.h"
+#include "server/shard/ahead.h"
 #include "server/shard/overload.h"
 
 #include <stdlib.h>
@@ -216,8 +217,10 @@ void turn_deliver(struct turn *t)
     int64_t until = t->now.mono.us + TURN_US_MAX;
     unsigned n = 0;
     struct message_queue *local = turn_local(t);
-    for (struct message *m; (m = message_pop(local));) {
-        deliver(t, m);
+    for (uint32_t seen = 0; local->head; seen--) {
+        if (seen == 0)
+            seen = local->head->next ? shards_ask_ahead(t->machines->shards, local->head) : 1;
+        deliver(t, message_pop(local));
         if (++n % MESSAGES_PER_CLOCK == 0 && t->clock(t).us > until)
             return;
     }

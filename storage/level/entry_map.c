@@ -36,6 +36,7 @@ void map_memory_forget(struct map_memory *m)
     for (size_t i = 0; i < PIECES_MAX; i++)
         if (m->pieces[i])
             m->pieces[i]->address = NULL;
+    m->is_found = 0;
     m->kv_at = NULL;
 }
 
@@ -274,19 +275,52 @@ static bool is_here(const struct entry_map *m, const struct cursor *c, struct by
            bytes_compare(key, entry_key(p->unpacked.entries)) >= 0 && !is_barred(m, p);
 }
 
+static struct bytes least_key(struct bytes key)
+{
+    return bytes_compare(key, MAP_FIRST_KEY) < 0 ? MAP_FIRST_KEY : key;
+}
+
+err_t entry_map_find_ahead(const struct entry_map *m, const uint8_t token[8], struct bytes *out)
+{
+    struct bytes key;
+    m->memory->kv_at = NULL;
+    TRY(kv_seek(m->kv, least_key(bytes_of(token, 8)), &key, out));
+    uint64_t number = load_be64(token);
+    m->memory->found[number % FOUND_MAX] = (struct found_block){m->slot, number, key, *out};
+    m->memory->is_found |= 1u << number % FOUND_MAX;
+    return OK;
+}
+
+/* The first block of a token is that of all its keys which are not behind the block's own. */
+static const struct found_block *found_ahead(const struct entry_map *m, struct bytes key)
+{
+    if (m->memory->is_found == 0 || key.n < 8)
+        return NULL;
+    uint64_t number = load_be64(key.p);
+    const struct found_block *f = &m->memory->found[number % FOUND_MAX];
+    bool is_it = m->memory->is_found >> number % FOUND_MAX & 1 && f->token == number &&
+                 f->slot == m->slot && bytes_compare(key, f->key) <= 0;
+    return is_it ? f : NULL;
+}
+
 static err_t find_piece(const struct entry_map *m, struct cursor *c, struct bytes key)
 {
     struct bytes block_key, value;
-    if (bytes_compare(key, MAP_FIRST_KEY) < 0)
-        key = MAP_FIRST_KEY;
+    key = least_key(key);
     c->slot = m->slot;
     c->piece = NULL;
     m->memory->kv_at = NULL;
-    err_t err = kv_seek(m->kv, key, &block_key, &value);
-    if (err == ERR_NOT_FOUND)
-        return enter_tail(m, c);
-    TRY(err);
-    m->memory->kv_at = c;
+    const struct found_block *found = found_ahead(m, key);
+    if (found) {
+        block_key = found->key;
+        value = found->value;
+    } else {
+        err_t err = kv_seek(m->kv, key, &block_key, &value);
+        if (err == ERR_NOT_FOUND)
+            return enter_tail(m, c);
+        TRY(err);
+        m->memory->kv_at = c;
+    }
     map_parse(m, block_key, value, &c->block);
     return enter_piece(m, c, block_find(&c->block, key));
 }

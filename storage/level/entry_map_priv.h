@@ -43,12 +43,20 @@ struct cursor {
     struct block block;
 };
 
-enum { PIECES_MAX = 3 * MAP_CURSORS + 1, DICTIONARIES_MAX = 32 };
+enum { PIECES_MAX = 3 * MAP_CURSORS + 1, DICTIONARIES_MAX = 32, FOUND_MAX = 16 };
 
 struct map_memory {
     struct cursor cursors[MAP_CURSORS];
     /* The cursor by which LMDB's own was moved last. */
     const struct cursor *kv_at;
+    /* What entry_map_find_ahead() has found, by the token's last bits; a bit for each of them that
+     * is of this snapshot. */
+    uint32_t is_found;
+    struct found_block {
+        uint32_t slot;
+        uint64_t token; /* as keys begin */
+        struct bytes key, value;
+    } found[FOUND_MAX];
     struct piece *pieces[PIECES_MAX];
     struct unpacker unpacker;
     struct known_dictionary {

@@ -352,6 +352,14 @@ static void partition_view(const struct memtable_entry *e, struct memtable_parti
     };
 }
 
+bool memtable_ahead(const struct memtable *m, uint32_t slot, struct token token,
+                    struct tree_ahead *out)
+{
+    const struct table_content *c = table_get(m, slot);
+    *out = c ? tree_ahead_begin(&c->partitions, token_prefix(token)) : (struct tree_ahead){0};
+    return out->steps > 0;
+}
+
 bool memtable_find(const struct memtable *m, uint32_t slot, struct token token, struct bytes pk,
                    struct memtable_partition *out)
 {

@@ -88,6 +88,10 @@ struct memtable_partition {
 /* Returns one partition; false if it is not here. O(log n). */
 bool memtable_find(const struct memtable *m, uint32_t slot, struct token token, struct bytes pk,
                    struct memtable_partition *out);
+/* Begins to ask memory for what that would look at. False: there is nothing, and *out is at its
+ * end. */
+bool memtable_ahead(const struct memtable *m, uint32_t slot, struct token token,
+                    struct tree_ahead *out);
 
 /* A place between two partitions of a slot. */
 struct memtable_cursor {

@@ -189,6 +189,32 @@ void *tree_locate(const struct tree *t, const struct tree_rules *r, uint64_t pre
     }
 }
 
+/* A step for each inner node; one for the leaf's prefixes, one for its pointer. */
+struct tree_ahead tree_ahead_begin(const struct tree *t, uint64_t prefix)
+{
+    if (t->height == 0)
+        return (struct tree_ahead){0};
+    __builtin_prefetch(t->root);
+    return (struct tree_ahead){t->root, prefix, t->height + 1u, 0};
+}
+
+bool tree_ahead_step(struct tree_ahead *a)
+{
+    const struct tree_node *n = a->node;
+    if (a->steps == 0)
+        return false;
+    if (a->steps > 2) {
+        a->node = children(n)[search_prefix(n, 1, a->prefix + 1) - 1];
+        ask_leaf(a->node);
+    } else if (a->steps == 2) {
+        a->at = search_prefix(n, 0, a->prefix);
+        __builtin_prefetch(items(n) + a->at);
+    } else if (a->at < n->count && n->prefix[a->at] == a->prefix) {
+        ask_item(items(n)[a->at]);
+    }
+    return --a->steps > 0;
+}
+
 /* Puts (prefix, item, child) at index i of a node that has room; child only of inner nodes. */
 static void node_put(struct tree_node *n, uint32_t i, uint64_t prefix, void *item,
                      struct tree_node *child)

@@ -75,6 +75,17 @@ void *tree_locate(const struct tree *t, const struct tree_rules *r, uint64_t pre
 void tree_insert(struct tree *t, const struct tree_rules *r, struct tree_memory *m,
                  struct tree_path *path, void *item);
 
+/* A way down a tree of partitions that only asks memory for what tree_locate() will look at, a step
+ * at a time. It is valid until the tree changes. A zeroed one is at its end. */
+struct tree_ahead {
+    const struct tree_node *node;
+    uint64_t prefix;
+    uint32_t steps, at; /* steps that are left; the place in the leaf */
+};
+struct tree_ahead tree_ahead_begin(const struct tree *t, uint64_t prefix);
+/* Looks at what the step before has asked for, and asks for the next. False: that was the last. */
+bool tree_ahead_step(struct tree_ahead *a);
+
 /* A place between two items, or before or behind all. */
 struct tree_pos {
     /* NULL at height 0. */

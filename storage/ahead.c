@@ -1,0 +1,62 @@
+/* See ahead.h. */
+#include "storage/ahead.h"
+
+#include "storage/store_priv.h"
+
+/* What a shard has with fewer rows is mostly in some cache. */
+enum { ROWS_MIN = 1024 };
+enum { LINE_BYTES = 64, BLOCK_HEADS_BYTES = 3 * LINE_BYTES };
+
+bool store_ahead_write(struct store *s, struct bytes mutation, struct store_ahead *out)
+{
+    struct mutation m;
+    if (memtable_entries(s->active) < ROWS_MIN || mutation_decode(mutation, &m) != OK)
+        return false;
+    const struct table *t = store_table_of(s, &m.table_id);
+    out->block = BYTES_NULL;
+    return t && memtable_ahead(s->active, t->slot, m.token, &out->tree);
+}
+
+/* LMDB's pages that lead to blocks are few, so they are searched at once. */
+static struct bytes block_of(struct store *s, const struct table *t, struct token token)
+{
+    struct level_view view;
+    struct bytes block;
+    uint8_t start[8];
+    bool has_level;
+    if (store_level_view(s, t, &view, &has_level) != OK || !has_level)
+        return BYTES_NULL;
+    token_store(token, start);
+    err_t err = entry_map_find_ahead(&view.map, start, &block);
+    if (err != OK && err != ERR_NOT_FOUND) /* LMDB refuses the rest of the transaction */
+        store_reader_reset(s);
+    return err == OK ? block : BYTES_NULL;
+}
+
+bool store_ahead_read(struct store *s, const struct table *t, struct bytes pk,
+                      struct store_ahead *out)
+{
+    /* No snapshot is opened for this: while a job writes, each read has its own. */
+    const struct level_table *stored = s->reader_open ? catalogue_find(&s->tables, t->slot) : NULL;
+    bool in_level = stored && stored->rows >= ROWS_MIN;
+    if (!in_level && memtable_entries(s->active) < ROWS_MIN)
+        return false;
+    struct token token = token_of_key(pk);
+    out->block = in_level ? block_of(s, t, token) : BYTES_NULL;
+    return memtable_ahead(s->active, t->slot, token, &out->tree) || out->block.n;
+}
+
+void store_ahead_run(struct store_ahead *all, size_t count)
+{
+    /* Each block has a page of its own, whose address the processor has to look up first: it does
+     * that for several at once only if they are asked for one right after the other. */
+    for (size_t at = 0; at < BLOCK_HEADS_BYTES; at += LINE_BYTES)
+        for (size_t i = 0; i < count; i++)
+            if (at < all[i].block.n)
+                __builtin_prefetch(all[i].block.p + at);
+    for (bool more = true; more;) {
+        more = false;
+        for (size_t i = 0; i < count; i++)
+            more |= tree_ahead_step(&all[i].tree);
+    }
+}
