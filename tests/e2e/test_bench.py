@@ -77,6 +77,16 @@ def test_large_in_small(tmp_path):
     assert 'bytes written to disk a row' in done.stdout
 
 
+@pytest.mark.long
+def test_transactions(tmp_path):
+    done = subprocess.run(command(tmp_path, '--transactions', '--quick'), capture_output=True,
+                          text=True, timeout=280)
+    assert done.returncode == 0, done.stdout + done.stderr
+    results = json.loads((tmp_path / 'result.json').read_text())['results']
+    assert len(results) == 7 and all(r['per_s'] > 0 and r['alone_ms'] > 0 for r in results)
+    assert '5 partitions' in done.stdout and processes_of(tmp_path) == []
+
+
 @pytest.mark.slow
 def test_tables(tmp_path):
     done = subprocess.run(command(tmp_path, '--tables', '--quick', '--rows', '5000'),

@@ -16,8 +16,8 @@ sys.path.append(str(ROOT / "tests/golden"))
 import cqlwire  # type: ignore[import-not-found]  # noqa: E402
 
 VERSION, PAGE_ROWS = 4, 5000
-ONE = struct.pack(">H", cqlwire.CL["ONE"])
 HAS_VALUES, SKIP_METADATA, HAS_PAGE_SIZE = 1, 2, 4
+NO_METADATA = 4
 HAS_WARNINGS, PREPARED, UNLOGGED, ROWS = 8, b"\1", 1, 2
 
 
@@ -27,9 +27,11 @@ def encoded(values: list[bytes]) -> bytes:
 
 
 class Pipeline:
-    def __init__(self, server: Server) -> None:
+    def __init__(self, server: Server, level: str = "ONE") -> None:
         self.title = server.title
-        self.connection = cqlwire.Connection("127.0.0.1", server.port, VERSION, timeout_s=300)
+        self.level = struct.pack(">H", cqlwire.CL[level])
+        host = server.hosts.split(",")[0]
+        self.connection = cqlwire.Connection(host, server.port, VERSION, timeout_s=300)
 
     def __enter__(self) -> Pipeline:
         return self
@@ -53,7 +55,7 @@ class Pipeline:
                 yield (
                     struct.pack(">BH", UNLOGGED, len(some))
                     + before.join([b"", *some])
-                    + ONE
+                    + self.level
                     + b"\0"
                 )
 
@@ -61,7 +63,8 @@ class Pipeline:
 
     def execute(self, statement: str, values: Iterable[bytes], in_flight: int, rows: int) -> int:
         """Runs the statement with each of the values; returns how often."""
-        before = self.prepare(statement) + ONE + bytes([HAS_VALUES | SKIP_METADATA | HAS_PAGE_SIZE])
+        flags = bytes([HAS_VALUES | SKIP_METADATA | HAS_PAGE_SIZE])
+        before = self.prepare(statement) + self.level + flags
         behind = PAGE_ROWS.to_bytes(4)
         return self.run("EXECUTE", (before + v + behind for v in values), in_flight, rows)
 
@@ -95,7 +98,15 @@ class Pipeline:
             r.strings()
         if opcode != cqlwire.OP["RESULT"]:
             raise Failure(f"{self.title} answered {self.connection.error(r, [])}")
-        # Flags and the number of columns stand before that of the rows.
-        found = int.from_bytes(r.take(12)[8:]) if r.int() == ROWS else 0
+        found = self.count_rows(r) if r.int() == ROWS else 0
         if found != rows:
             raise Failure(f"{self.title} answered with {found} rows, not {rows}")
+
+    def count_rows(self, r: cqlwire.Reader) -> int:
+        """Only the answer to an IF has its columns, though they are not wanted."""
+        flags, columns = r.int(), r.int()
+        if not flags & NO_METADATA:
+            r.string(), r.string()
+            for _ in range(columns):
+                r.string(), r.type()
+        return int(r.int())
