@@ -112,19 +112,19 @@ def test_python_while_tables_change(changing, version):
 
 # --- Nodes that join, leave and are replaced
 
-def client_of(driver, directory):
+def client_of(driver, directory, name):
     """What builds it, and what runs it, PORT and HOST apart."""
-    go = str(directory / 'follow')
-    java = ['mvn', '-q', '-B', 'exec:java', '-Dmain=helenus.Follow']
+    go = str(directory / name)
+    java = ['mvn', '-q', '-B', 'exec:java', f'-Dmain=helenus.{name.title()}']
     return {'java': (['mvn', '-q', '-B', 'compile'], java),
-            'go': (['go', 'build', '-o', go, './follow'], [go]),
-            'node': (['npm', 'ci', '--no-audit', '--no-fund'], ['node', 'follow.js'])}[driver]
+            'go': (['go', 'build', '-o', go, f'./{name}'], [go]),
+            'node': (['npm', 'ci', '--no-audit', '--no-fund'], ['node', f'{name}.js'])}[driver]
 
 
 @pytest.mark.parametrize('driver', ['java', 'go', 'node'])
 def test_members_change(make_cluster, tmp_path, driver):
     """The client knows one node at first, which is replaced in the end."""
-    build, command = client_of(driver, tmp_path)
+    build, command = client_of(driver, tmp_path, 'follow')
     if not shutil.which(build[0]):
         pytest.skip(f'{build[0]} is not installed')
     subprocess.run(build, cwd=helenus.HERE / driver, check=True, timeout=600)
@@ -162,3 +162,22 @@ def test_members_change(make_cluster, tmp_path, driver):
     printed = without_colours(said.read_text())
     print(printed)
     assert 'ok' in printed.split('\n'), printed
+
+
+# --- Transactions
+
+@pytest.mark.parametrize('driver', ['java', 'go', 'node'])
+def test_transactions(make_cluster, tmp_path, driver):
+    cluster = make_cluster({'us-east': 2, 'eu-west': 1})
+    session = cluster.session(cluster.of('eu-west')[0])
+    cluster.keyspace(session, 'bank')
+    session.execute('CREATE TABLE bank.accounts (name text PRIMARY KEY, balance int) '
+                    "WITH transactional_mode = 'full'")
+    cluster.agree()
+    build, command = client_of(driver, tmp_path, 'bank')
+    arguments = [str(cluster.port), cluster.of('us-east')[0]]
+    if driver == 'java':
+        arguments = [f'-Dexec.args={" ".join(arguments)}']
+    run(driver, [build, command + arguments])
+    balances = dict(map(tuple, session.execute('SELECT * FROM bank.accounts')))
+    assert balances == {'ada': 10, 'bob': 90}

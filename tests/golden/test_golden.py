@@ -22,7 +22,7 @@ def address():
 
 
 @pytest.mark.parametrize('path', sorted(HERE.glob('*.cql')) + sorted(
-    HERE.glob('cassandra6/*_errors.cql')), ids=lambda p: p.stem)
+    HERE.glob('cassandra6/*.cql')), ids=lambda p: p.stem)
 def test_golden(address, path):
     passed, failed, report = run.compare([path], *address,
                                          run.expected_failures(HERE / 'expected_failures.txt'))

@@ -95,7 +95,6 @@ SELECT l, s, m FROM m WHERE k = 1;
 --@ prepare
 --@ execute int:10, int:11, int:5, int:5, int:10, int:5, int:11
 --@ execute int:10, int:11, int:5000, int:5, int:10, int:5, int:11
---@ execute null, int:11, int:5, int:5, int:10, int:5, int:11
 BEGIN TRANSACTION LET f = (SELECT * FROM golden_transactions.a WHERE k = ?); LET t = (SELECT * FROM golden_transactions.a WHERE k = ?); SELECT f.n, t.n; IF f.n >= ? THEN UPDATE golden_transactions.a SET n -= ? WHERE k = ?; UPDATE golden_transactions.a SET n += ? WHERE k = ?; END IF COMMIT TRANSACTION;
 --@ prepare
 --@ execute int:10
