@@ -36,7 +36,7 @@ void ask_put(struct buf *out, const struct ask *a)
     buf_lstr(out, a->key);
     if (a->claim.who) {
         buf_be64(out, a->claim.who);
-        buf_varint(out, a->claim.waited_us);
+        buf_zigzag(out, a->claim.since_us);
         buf_varint(out, a->claim.holds_us);
     }
     if (a->is_joint) {
@@ -97,7 +97,7 @@ err_t ask_get(struct bytes b, struct ask *out)
     memcpy(out->table_id.b, id.p, id.n);
     if (what & HAS_CLAIM) {
         out->claim.who = cur_be64(&c);
-        out->claim.waited_us = cur_varint(&c);
+        out->claim.since_us = cur_zigzag(&c);
         out->claim.holds_us = cur_varint(&c);
     }
     if (what & IS_JOINT)

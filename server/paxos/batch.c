@@ -73,7 +73,7 @@ static void ask_these_voters(struct round *r, enum round_ask what, uint32_t vote
     /* An update lays claim only once it was refused: one that is not applied would not give it
      * up. */
     if (b->who && what != ROUND_COMMIT)
-        a.claim = questions_claim(b->proposer, b->who, b->since,
+        a.claim = questions_claim(b->proposer, b->who, b->since_us,
                                   what == ROUND_PREPARE && r->contentions ? b->trip_us : -1);
     b->out += questions_send(b->proposer, &b->sender, &b->all, voters, &a, r->attempt, 0);
 }

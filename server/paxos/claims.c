@@ -7,11 +7,11 @@
 
 /* A claim takes the place of another partition's. */
 enum { PLACES = 512 };
-#define WAITED_US_MAX (INT64_C(1) << 40)
 
 struct held_claim {
     uint64_t partition, who;
-    struct mono_us since, until;
+    int64_t since_us;
+    struct mono_us until;
 };
 
 void claims_free(struct claims *c)
@@ -40,13 +40,12 @@ bool claims_admit(struct claims *c, uint64_t partition, const struct claim *x, s
         c->held = calloc(PLACES, sizeof *c->held);
     ensure(c->held != NULL);
     struct held_claim *h = &c->held[partition % PLACES];
-    int64_t since_us =
-        now.us - (x->waited_us < WAITED_US_MAX ? (int64_t)x->waited_us : WAITED_US_MAX);
-    if (claims_have(c, partition, now) && h->who != x->who && h->since.us <= since_us)
+    bool is_older = x->since_us != h->since_us ? x->since_us < h->since_us : x->who < h->who;
+    if (claims_have(c, partition, now) && h->who != x->who && !is_older)
         return false;
     int64_t holds_us = x->holds_us < CLAIM_US_MAX ? (int64_t)x->holds_us : CLAIM_US_MAX;
     if (holds_us)
-        *h = (struct held_claim){partition, x->who, {since_us}, {now.us + holds_us}};
+        *h = (struct held_claim){partition, x->who, x->since_us, {now.us + holds_us}};
     claims_release(c, partition, x);
     return true;
 }

@@ -1,8 +1,12 @@
 /* Older ones first. Who wants several partitions needs the promises of all at once, and would never
- * get them while others keep taking one or another. So a PREPARE says how long its operations have
- * waited, and lays claim to the partition for some trips: meanwhile the voter promises nothing to
- * anybody who has waited less. That decides nothing, and a claim may be forgotten at any time: it
- * only keeps the oldest one from starving. Pure. */
+ * get them while others keep taking one or another. So a PREPARE says since when its operations
+ * have waited, and lays claim to the partition for some trips: meanwhile the voter promises nothing
+ * to anybody who came later. That decides nothing, and a claim may be forgotten at any time: it
+ * only keeps the oldest one from starving.
+ *
+ * All voters must agree on who is older, however long messages take: else two would each hold some
+ * of them for ever. So that is told as a moment, by the time of ballots, which follows the clock
+ * that is furthest ahead among those who contend. Pure. */
 #ifndef SERVER_PAXOS_CLAIMS_H
 #define SERVER_PAXOS_CLAIMS_H
 
@@ -16,7 +20,7 @@ enum { CLAIM_US_MAX = 1000 * 1000 };
 struct claim {
     /* Tells one asker from others. 0: it neither claims, nor heeds claims. */
     uint64_t who;
-    uint64_t waited_us;
+    int64_t since_us;
     /* 0: it lays no claim, and gives up the one that it has. */
     uint64_t holds_us;
 };

@@ -62,7 +62,7 @@ void proposer_finish(struct proposer *p, const struct proposal *intent)
     l->joint.id = id;
     l->joint.highest = intent->ballot;
     l->who = prng_u64(&h->random) | 1;
-    l->since = h->now.mono;
+    l->since_us = questions_now_us(p);
     l->deadline.us = h->now.mono.us + FINISHING_US_MAX;
     proposer_be_due(p, l->deadline);
     lead_attempt(l);

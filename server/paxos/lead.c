@@ -448,8 +448,8 @@ static void take_along(struct lead *l, const struct gathering *g, struct operati
     o->parts = arena_alloc(&l->arena, count);
     for (size_t i = 0; i < count; i++)
         o->parts[i] = (uint8_t)find_part(g, &all[i]);
-    if (o->since.us < l->since.us)
-        l->since = o->since;
+    if (o->since_us < l->since_us)
+        l->since_us = o->since_us;
     list_remove(&o->turn);
     list_push_back(&l->operations, &o->turn);
 }
@@ -468,7 +468,7 @@ void lead_begin(struct proposer *p, struct partition *partition)
     if (g.writer && !bytes_is_null(g.writer->dc))
         l->local_dc = arena_dup(&l->arena, g.writer->dc);
     l->who = proposer_who(p, partition);
-    l->since = MONO_NEVER;
+    l->since_us = INT64_MAX;
     l->partition = partition;
     partition->is_led = true;
     while (!list_empty(&g.operations))

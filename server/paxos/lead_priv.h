@@ -39,7 +39,7 @@ struct lead {
     struct bytes local_dc;
     /* Of its claims. */
     uint64_t who;
-    struct mono_us since;
+    int64_t since_us;
     struct mono_us again_at, asked; /* the next attempt; when voters were asked last */
     int64_t trip_us;                /* the longest until enough of them had answered */
     uint32_t out;                   /* messages */

@@ -36,17 +36,17 @@ static struct ask ask_of(const struct lead *l, const struct lead_part *part, enu
 {
     /* Who decides what others have left is not done with the partition by that. */
     bool claims = what == ROUND_PREPARE || l->joint.step == JOINT_CLEAR;
-    struct mono_us since = {l->since.us - (ballot_is_none(l->joint.id) ? 0 : FINISHING_US)};
-    return (struct ask){.what = (uint8_t)what,
-                        .token = part->token,
-                        .table_id = part->name.table_id,
-                        .key = part->name.key,
-                        .claim =
-                            questions_claim(l->proposer, l->who, since, claims ? l->trip_us : -1),
-                        .is_joint = true,
-                        .rounds_id = part->name.rounds_id,
-                        .about = l->joint.id,
-                        .rows_bytes_max = part->bytes_max};
+    int64_t since_us = l->since_us - (ballot_is_none(l->joint.id) ? 0 : FINISHING_US);
+    return (struct ask){
+        .what = (uint8_t)what,
+        .token = part->token,
+        .table_id = part->name.table_id,
+        .key = part->name.key,
+        .claim = questions_claim(l->proposer, l->who, since_us, claims ? l->trip_us : -1),
+        .is_joint = true,
+        .rounds_id = part->name.rounds_id,
+        .about = l->joint.id,
+        .rows_bytes_max = part->bytes_max};
 }
 
 static void send(struct lead *l, uint32_t part, uint32_t voters, const struct ask *a)

@@ -321,7 +321,7 @@ static struct batch *new_batch(struct proposer *p, struct partition *partition,
     b->incarnation = c->table->incarnation;
     b->token = c->token;
     b->who = table_is_transactional(c->table) ? proposer_who(p, partition) : 0;
-    b->since = first->since;
+    b->since_us = first->since_us;
     b->round.is_read = c->run == NULL;
     arena_init(&b->told, 0);
     list_init(&b->operations);
@@ -640,9 +640,9 @@ void proposer_take(struct proposer *p, struct message_cas *c)
     ensure(o != NULL);
     o->cas = c;
     o->deadline = deadline_of(p, c);
-    o->since.us = c->head.deadline.us - p->shard->host.limits->write_timeout_us;
-    if (o->since.us > now_of(p).us)
-        o->since = now_of(p);
+    int64_t waited_us =
+        p->shard->host.limits->write_timeout_us - (c->head.deadline.us - now_of(p).us);
+    o->since_us = questions_now_us(p) - (waited_us > 0 ? waited_us : 0);
     proposer_be_due(p, o->deadline);
     list_push_back(&partition->waiting, &o->turn);
     partition->waiting_count++;

@@ -56,7 +56,8 @@ struct partition {
 struct operation {
     struct list turn; /* in its partition's queue, or among a batch's operations */
     struct message_cas *cas;
-    struct mono_us since, deadline; /* about when its client asked; when it is answered */
+    int64_t since_us; /* about when its client asked, by the time of ballots */
+    struct mono_us deadline;
     /* Of a transaction over several partitions, while it is led: which parts of its lead they
      * are. */
     uint8_t *parts;
@@ -99,7 +100,7 @@ struct batch {
     struct ballot refused;          /* the newest LOOK asked voters to refuse that */
     /* For claims, which only those of transactional tables lay and heed: else `who` is 0. */
     uint64_t who;
-    struct mono_us since;
+    int64_t since_us;
     struct meeting meeting;
     /* The view that judges this attempt, and the replicas by it. */
     struct view *view;
@@ -144,6 +145,8 @@ void question_free(struct question *q);
 /* Returns a new ballot above that one. */
 struct ballot questions_ballot(struct proposer *p, const struct view *v, struct ballot above,
                                uint32_t contentions);
+/* Returns the time of ballots. */
+int64_t questions_now_us(const struct proposer *p);
 /* Returns true if LOOKs with p->refused have voters refuse all up to that promise from now on. */
 bool questions_can_refuse(struct proposer *p, struct ballot promised);
 /* Returns the nearest majority of the voters; 0: all are to be asked at once. */
@@ -154,7 +157,7 @@ uint32_t questions_first_voters(const struct proposer *p, uint16_t serial,
 struct mono_us questions_widen_at(const struct proposer *p, struct mono_us asked, bool for_all);
 /* Returns the claim of who has waited since then, and has seen voters take trip_us; below 0: it
  * lays none. */
-struct claim questions_claim(const struct proposer *p, uint64_t who, struct mono_us since,
+struct claim questions_claim(const struct proposer *p, uint64_t who, int64_t since_us,
                              int64_t trip_us);
 
 /* batch.c: a batch's rounds */

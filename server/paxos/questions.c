@@ -83,6 +83,11 @@ struct ballot questions_ballot(struct proposer *p, const struct view *v, struct 
     return (struct ballot){p->last_us, self << 48 | prng_u64(&p->shard->host.random) >> 16};
 }
 
+int64_t questions_now_us(const struct proposer *p)
+{
+    return ballot_next_us(p->shard->host.now.wall.us, p->last_us, 0, false);
+}
+
 /* Not where that is far ahead of the clock: voters would not do it. */
 bool questions_can_refuse(struct proposer *p, struct ballot promised)
 {
@@ -120,10 +125,10 @@ struct mono_us questions_widen_at(const struct proposer *p, struct mono_us asked
     return (struct mono_us){(us / PATIENCE_US_MIN + 1) * PATIENCE_US_MIN};
 }
 
-struct claim questions_claim(const struct proposer *p, uint64_t who, struct mono_us since,
+struct claim questions_claim(const struct proposer *p, uint64_t who, int64_t since_us,
                              int64_t trip_us)
 {
-    struct claim c = {.who = who, .waited_us = (uint64_t)(p->shard->host.now.mono.us - since.us)};
+    struct claim c = {.who = who, .since_us = since_us};
     if (trip_us >= 0)
         c.holds_us =
             (uint64_t)(CLAIM_TRIPS * (trip_us > p->trip_us ? trip_us : p->trip_us) + CLAIM_US_MORE);

@@ -55,7 +55,8 @@ static bool all_have_heard(const struct sim *s)
         if (!is_awake(s, n))
             return false;
         for (uint16_t k = 0; k < n->node.topology.shards; k++)
-            if (n->machines.shards[k].host.coord.view->epoch != s->ring.epoch)
+            if (n->machines.shards[k].host.coord.view->epoch != s->ring.epoch ||
+                shard_is_fenced(&n->machines.shards[k])) /* it empties what it had of a range */
                 return false;
     }
     return true;

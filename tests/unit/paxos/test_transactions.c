@@ -371,11 +371,11 @@ static void a_dropped_keyspace_has_accepted(void **state)
 
 // --- Claims --------------------------------------------------------------------------------------
 
-static struct round_reply claim(uint64_t who, uint64_t waited_us, int64_t above_us)
+static struct round_reply claim(uint64_t who, int64_t waited_us, int64_t above_us)
 {
     return ask((struct ask){.what = ROUND_PREPARE,
                             .ballot = {w.now.wall.us + above_us, who},
-                            .claim = {who, waited_us, 5 * STEP_US}},
+                            .claim = {who, -waited_us, 5 * STEP_US}},
                P);
 }
 
@@ -384,6 +384,7 @@ static void older_ones_go_first(void **state)
     (void)state;
     assert_false(claim(1, 500, 1).refused);
     assert_true(claim(2, 400, 2).is_claimed);
+    assert_true(claim(2, 500, 2).is_claimed); // of two that are as old one is first
     assert_false(claim(1, 300, 3).refused);
     struct round_reply r = claim(3, 600, -9); // its ballot is too low, but the next one is not
     assert_true(r.refused && !r.is_claimed);

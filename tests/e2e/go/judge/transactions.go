@@ -87,7 +87,7 @@ func (i step4) run(s *gocql.Session) (read [listsOfGroup][]int, err error) {
 	}
 	switch {
 	case i.isTransaction: // the driver prepares what begins with BEGIN only if it ends with this word
-		err = s.Query(fmt.Sprintf("BEGIN TRANSACTION %s SELECT %s; %s COMMIT TRANSACTION -- batch", strings.Join(lets, " "),
+		err = s.Query(fmt.Sprintf("BEGIN TRANSACTION %s SELECT %s; %s COMMIT TRANSACTION -- batch\n", strings.Join(lets, " "),
 			strings.Join(selected, ", "), strings.Join(updates, " ")), values...).Scan(into...)
 	case i.reads != 0:
 		text := lets[0][strings.Index(lets[0], "(")+1 : len(lets[0])-2]
