@@ -3,10 +3,49 @@
 
 #include <stdlib.h>
 
-static int compare_tokens(const void *x, const void *y)
+/* Merges two ascending runs. Of equal tokens that of `a` comes first. */
+static void merge(const struct ring_token *a, size_t a_count, const struct ring_token *b,
+                  size_t b_count, struct ring_token *out)
 {
-    const struct ring_token *a = x, *b = y;
-    return (a->token.value > b->token.value) - (a->token.value < b->token.value);
+    const struct ring_token *a_end = a + a_count, *b_end = b + b_count;
+    while (a < a_end && b < b_end) {
+        bool takes_b = b->token.value < a->token.value;
+        *out++ = *(takes_b ? b : a);
+        a += !takes_b;
+        b += takes_b;
+    }
+    memcpy(out, a, (size_t)(a_end - a) * sizeof *a);
+    memcpy(out + (a_end - a), b, (size_t)(b_end - b) * sizeof *b);
+}
+
+/* Returns where the ascending run ends that begins at `from`. */
+static size_t run_end(const struct ring_token *tokens, size_t from, size_t count)
+{
+    size_t end = from < count ? from + 1 : count;
+    while (end < count && tokens[end - 1].token.value <= tokens[end].token.value)
+        end++;
+    return end;
+}
+
+/* Sorts the tokens, which come in ascending runs, by merging these. Equal ones keep their order. */
+static void sort_tokens(struct ring *r)
+{
+    size_t count = r->tokens_count;
+    struct ring_token *spare = malloc((count + 1) * sizeof *spare), *from = r->tokens, *to = spare;
+    ensure(spare != NULL);
+    while (run_end(from, 0, count) < count) {
+        for (size_t at = 0, middle, end; at < count; at = end) {
+            middle = run_end(from, at, count);
+            end = run_end(from, middle, count);
+            merge(from + at, middle - at, from + middle, end - middle, to + at);
+        }
+        struct ring_token *merged = to;
+        to = from;
+        from = merged;
+    }
+    if (from == spare)
+        memcpy(r->tokens, spare, count * sizeof *spare);
+    free(spare);
 }
 
 static int compare_dcs(const void *x, const void *y)
@@ -44,15 +83,21 @@ static void add_dcs(struct ring *r)
 /* A rack is known by its first node: the same name in another datacenter is another rack. */
 static void number_racks(struct ring *r)
 {
+    uint16_t firsts[RING_NODES_MAX];
+    uint32_t firsts_count = 0;
     for (uint32_t i = 0; i < r->nodes_count; i++) {
         struct ring_node *node = &r->nodes[i];
         struct ring_dc *dc = find_dc(r, node->dc);
         node->dc_index = (uint16_t)(dc - r->dcs);
         uint32_t j = 0;
-        while (j < i && !(r->nodes[j].dc_index == node->dc_index &&
-                          bytes_equal(r->nodes[j].rack, node->rack)))
+        while (j < firsts_count && !(r->nodes[firsts[j]].dc_index == node->dc_index &&
+                                     bytes_equal(r->nodes[firsts[j]].rack, node->rack)))
             j++;
-        node->rack_index = j < i ? r->nodes[j].rack_index : (uint16_t)dc->racks_count++;
+        if (j == firsts_count) {
+            firsts[firsts_count++] = (uint16_t)i;
+            node->rack_index = (uint16_t)dc->racks_count++;
+        }
+        node->rack_index = r->nodes[firsts[j]].rack_index;
     }
 }
 
@@ -64,7 +109,7 @@ static err_t add_tokens(struct ring *r, struct fail *fail)
             r->tokens[n++] =
                 (struct ring_token){.token = r->nodes[i].tokens[j], .node = (uint16_t)i};
     r->tokens_count = n;
-    qsort(r->tokens, n, sizeof *r->tokens, compare_tokens);
+    sort_tokens(r);
     for (uint32_t i = 1; i < n; i++)
         if (r->tokens[i].token.value == r->tokens[i - 1].token.value)
             return fail_set(fail, ERR_INVALID, "Token %lld is claimed twice",
@@ -110,7 +155,7 @@ static void add_cuts(struct ring *r, const struct token *cuts, uint32_t count)
             r->tokens[r->tokens_count++] =
                 (struct ring_token){cuts[i], r->tokens[next % owned].node};
     }
-    qsort(r->tokens, r->tokens_count, sizeof *r->tokens, compare_tokens);
+    sort_tokens(r);
 }
 
 err_t ring_new(const struct ring_node *nodes, size_t count, struct ring **out, struct fail *fail)
@@ -173,7 +218,7 @@ static void take_tokens(struct ring *r, const struct ring *from, const uint16_t 
         else
             r->tokens[r->tokens_count++] = t;
     }
-    qsort(r->tokens, r->tokens_count, sizeof *r->tokens, compare_tokens);
+    sort_tokens(r);
 }
 
 struct ring *ring_join(const struct ring_node *nodes, size_t count, const struct ring *before,

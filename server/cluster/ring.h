@@ -96,6 +96,8 @@ struct placement {
     struct placement_sets {
         uint32_t before, after; /* a bit for each replica, in their order */
     } * sets;
+    /* With sets: references to the two placements that it was joined of. */
+    struct placement *before, *after;
 };
 /* Places the replicas on a ring, to which it keeps a reference. LocalStrategy places nothing on a
  * ring and must not be asked for. */
@@ -103,8 +105,8 @@ struct placement *placement_new(struct ring *ring, const struct replication *r);
 /* Makes the placement that counts while replicas go over from one placement to another: each range
  * has the replicas of `before`, and behind them those that only `after` has. ring: ring_join() of
  * the rings of the two. NULL if a range would have more than PLACEMENT_SETS_MAX replicas. */
-struct placement *placement_join(struct ring *ring, const struct placement *before,
-                                 const struct placement *after);
+struct placement *placement_join(struct ring *ring, struct placement *before,
+                                 struct placement *after);
 /* Change a placement that nobody else has yet. The first takes a node out of the replicas of range
  * i; the second takes it out of all ranges of two sets that only `after` would give it. */
 void placement_leave_out(struct placement *p, uint32_t i, uint16_t node);

@@ -14,7 +14,7 @@
 #include <stdlib.h>
 
 /* Choices drawn, and tokens looked at for them at most. */
-enum { CHOICES = 24, LOOKED_AT_MAX = 2 * 1000 * 1000 };
+enum { CHOICES = 24, LOOKED_AT_MAX = 40 * 1000 };
 
 #define WHOLE 18446744073709551616.0 /* all tokens */
 
@@ -296,7 +296,10 @@ static double judge(const struct allocation *a, struct bytes dc, struct bytes ra
 static void choose_best(struct allocation *a, struct bytes dc, struct bytes rack, uint32_t count,
                         uint32_t factor, struct prng *random, struct token *out)
 {
-    size_t tokens = a->ranges_count + count, choices = LOOKED_AT_MAX / (tokens * factor);
+    size_t tokens = count;
+    for (size_t i = 0; i < a->all_count; i++)
+        tokens += bytes_equal(a->all[i].dc, dc) ? a->all[i].tokens_count : 0;
+    size_t choices = LOOKED_AT_MAX / tokens;
     choices = choices < 1 ? 1 : choices > CHOICES ? CHOICES : choices;
     struct token *mine = calloc(count, sizeof *mine);
     struct range *ranges = calloc(a->ranges_count + 1, sizeof *ranges);
@@ -305,7 +308,7 @@ static void choose_best(struct allocation *a, struct bytes dc, struct bytes rack
     settle_dues(a, count);
     for (size_t i = 0; i < choices; i++) {
         choose(a, count, random, ranges, mine);
-        double worst = judge(a, dc, rack, mine, count, factor);
+        double worst = choices == 1 ? 0 : judge(a, dc, rack, mine, count, factor);
         if (i == 0 || worst < best) {
             best = worst;
             memcpy(out, mine, count * sizeof *out);
