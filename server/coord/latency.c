@@ -27,6 +27,9 @@ enum {
     EXTRA_PART = 10,
     EXTRA_MIN = 100,
     STRAGGLER_SAMPLES_MIN = 10,
+    /* So often it must have been late. Reads that were under way together count once: one pause
+     * holds up all that a scan asks. */
+    STRAGGLER_DELAYS_MIN = 3,
     STRAGGLER_US = 20 * 1000, /* who is faster is none, */
     STRAGGLER_TIMES = 5,      /* nor who takes no longer than so many times what others do */
 };
@@ -42,8 +45,9 @@ struct latency_node {
     /* Of this period, and of the one before. */
     struct latency_period {
         int64_t us;
-        uint32_t count;
+        uint32_t count, delays;
     } now, before;
+    struct mono_us delayed; /* when the last of the delays ended */
 };
 
 struct latency {
@@ -181,6 +185,10 @@ void latency_answered(struct latency *l, struct latency_question *q, err_t err, 
         n->last = 0;
         n->probe_us = n->has_timed_out || 2 * us < n->mean_us ? PROBE_US_MIN : n->probe_us;
     }
+    if (us >= STRAGGLER_US && q->sent.us >= n->delayed.us) {
+        n->now.delays++;
+        n->delayed = now;
+    }
     latency_sample(l, q->node, us);
 }
 
@@ -212,6 +220,11 @@ static int64_t recent_us(const struct latency *l, const struct member *m)
     return count < STRAGGLER_SAMPLES_MIN ? -1 : (n->now.us + n->before.us) / count;
 }
 
+static bool is_often_late(const struct latency_node *n)
+{
+    return n->now.delays + n->before.delays >= STRAGGLER_DELAYS_MIN;
+}
+
 struct straggler latency_straggler(const struct latency *l, const struct view *v)
 {
     struct straggler s = {0};
@@ -219,7 +232,7 @@ struct straggler latency_straggler(const struct latency *l, const struct view *v
     uint32_t others = 0;
     for (uint32_t i = 0; i < v->members_count; i++) {
         int64_t us = recent_us(l, &v->members[i]);
-        if (us > s.us)
+        if (us > s.us && is_often_late(find_node(l, v->members[i].number)))
             s = (struct straggler){.member = v->members[i].number, .us = us};
     }
     for (uint32_t i = 0; i < v->members_count; i++) {

@@ -9,10 +9,21 @@
 
 #include <cmocka.h>
 
+/* So many reads are asked at once, and answered after that time. */
+static void together(struct cluster *c, member_number node, int64_t us, int count)
+{
+    struct latency_question q[20];
+    for (int i = 0; i < count; i++)
+        latency_asked(c->env.latency, &q[i], node, false, c->env.now.mono);
+    c->env.now.mono.us += us;
+    for (int i = 0; i < count; i++)
+        latency_answered(c->env.latency, &q[i], OK, c->env.now.mono);
+}
+
 static void sample(struct cluster *c, member_number node, int64_t us, int times)
 {
     for (int i = 0; i < times; i++)
-        latency_sample(c->env.latency, node, us);
+        together(c, node, us, 1);
 }
 
 static member_number straggler(const struct cluster *c)
@@ -47,6 +58,12 @@ static void test_straggler(void **state)
     assert_int_equal(straggler(&c), MEMBER_NONE); /* there is nobody to compare it with */
     sample(&c, 1, 100, 20);
     assert_int_equal(straggler(&c), 3);
+    /* One pause is none, however many reads it holds up. */
+    latency_begin_period(c.env.latency);
+    latency_begin_period(c.env.latency);
+    sample(&c, 1, 100, 20);
+    together(&c, 3, 67000, 20);
+    assert_int_equal(straggler(&c), MEMBER_NONE);
     latency_free(c.env.latency);
     cluster_free(&c);
 }
