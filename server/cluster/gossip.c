@@ -9,7 +9,11 @@
  *     that speaks for the first time, and whoever asks the seeds says his own at once: far away
  *     nodes are known before they have joined;
  *   - a node that has been silent for half the time that convicts, or went down lately, is asked
- *     itself: so loss alone convicts nobody, and who came back is up again at once. */
+ *     itself: so loss alone convicts nobody, and who came back is up again at once.
+ *
+ * In a large cluster a node talks with its neighbours (gossip_near.c), in briefs (gossip_brief.c),
+ * and asks others itself only when it has a reason to doubt them. */
+#include "server/cluster/features.h"
 #include "server/cluster/gossip_priv.h"
 
 #include <stdlib.h>
@@ -23,6 +27,8 @@ enum {
      * lately. */
     ONE_WAY_AFTER_US = 1000 * 1000,
     ONE_WAY_HEARD_US = 5 * 1000 * 1000,
+    /* All nodes of a large cluster together tell their gauges once in so long. */
+    GAUGES_US = 250 * 1000,
 };
 
 /* --- Begin and end ---------------------------------------------------------------------------- */
@@ -76,9 +82,38 @@ void gossip_free(struct gossip *g)
     free(g->nodes);
     map_free(&g->by_id);
     buf_free(&g->status);
+    for (unsigned key = 0; key < GOSSIP_KEYS_MAX; key++)
+        buf_free(&g->held[key]);
     free((void *)g->options.seeds);
     free((void *)g->options.last);
     free(g);
+}
+
+static void set_own(struct gossip *g, enum gossip_key key, struct bytes value)
+{
+    uint64_t changed = g->self->changed;
+    if (g->self->values[key].version && bytes_equal(node_value(g->self, key), value))
+        return;
+    node_set_own(g, key, value);
+    if (!gossip_is_large(g))
+        g->push_due |= key != GOSSIP_VITALS; /* they can wait for a round */
+    else if (!gossip_is_gauge(key))
+        near_note_news(g, g->self, changed);
+}
+
+/* The first time is drawn, as nodes that have started together must not tell together. */
+static void release_gauges(struct gossip *g)
+{
+    int64_t gap_us = (int64_t)g->nodes_count * GAUGES_US;
+    if (g->held_keys && g->held_until.us == 0)
+        g->held_until.us = g->now.mono.us + (int64_t)prng_below(&g->random, (uint64_t)gap_us);
+    if (g->held_keys == 0 || g->now.mono.us < g->held_until.us)
+        return;
+    for (unsigned key = 0; key < GOSSIP_KEYS_MAX; key++)
+        if (g->held_keys >> key & 1)
+            set_own(g, key, buf_bytes(&g->held[key]));
+    g->held_keys = 0;
+    g->held_until.us = g->now.mono.us + gap_us;
 }
 
 void gossip_announce(struct gossip *g, enum gossip_key key, struct bytes value)
@@ -90,28 +125,34 @@ void gossip_announce(struct gossip *g, enum gossip_key key, struct bytes value)
         buf_put_bytes(&g->status, value);
         return;
     }
-    if (g->self->values[key].version && bytes_equal(node_value(g->self, key), value))
-        return;
-    node_set_own(g, key, value);
-    g->push_due |= key != GOSSIP_VITALS; /* they change all the time, and can wait for a round */
-}
-
-/* A node's state to all live peers, or some of them drawn anew. */
-static void spread(struct gossip *g, struct node *of, size_t peers_max)
-{
-    size_t start = prng_below(&g->random, g->nodes_count), count = 0;
-    for (size_t i = 0; i < g->nodes_count && count < peers_max; i++) {
-        struct node *n = g->nodes[(start + i) % g->nodes_count];
-        if (n == g->self || n == of || !n->up || address_is_none(n->address))
-            continue;
-        say_state(g, n->address, of);
-        count++;
+    g->held_keys &= ~(1u << key);
+    if (gossip_is_gauge(key) && gossip_is_large(g) && g->self->values[key].version) {
+        g->held[key].n = 0;
+        buf_put_bytes(&g->held[key], value);
+        g->held_keys |= 1u << key;
+    } else {
+        set_own(g, key, value);
     }
 }
 
-static void push(struct gossip *g, size_t peers_max)
+/* Tells a node's whole state to all live peers; in a large cluster to the neighbours. */
+static void spread(struct gossip *g, struct node *of)
 {
-    spread(g, g->self, peers_max);
+    if (gossip_is_large(g)) {
+        near_note_news(g, of, 0);
+        near_tell_news(g, true);
+        return;
+    }
+    for (size_t i = 0; i < g->nodes_count; i++) {
+        struct node *n = g->nodes[i];
+        if (n != g->self && n != of && n->up && !address_is_none(n->address))
+            say_state(g, n->address, of);
+    }
+}
+
+static void push(struct gossip *g)
+{
+    spread(g, g->self);
     g->push_due = false;
 }
 
@@ -120,7 +161,7 @@ static void go_quiet(struct gossip *g)
     g->status.n = 0;
     buf_put_bytes(&g->status, node_value(g->self, GOSSIP_STATUS));
     node_set_own(g, GOSSIP_STATUS, bytes_str("shutdown"));
-    push(g, SIZE_MAX);
+    push(g);
     g->quiet = true;
 }
 
@@ -159,6 +200,14 @@ void gossip_forget(struct gossip *g, const struct uuid *host_id)
         node_forget(g, n);
 }
 
+static struct node *node_up_at(const struct gossip *g, struct address a)
+{
+    for (size_t i = 0; i < g->nodes_count; i++)
+        if (g->nodes[i]->up && address_equal(g->nodes[i]->address, a))
+            return g->nodes[i];
+    return NULL;
+}
+
 static void miss(struct gossip *g, struct node *n)
 {
     if (!address_equal(n->unreached, n->address))
@@ -178,6 +227,14 @@ void gossip_unreached(struct gossip *g, struct now now, struct address peer)
     for (size_t i = 0; i < g->nodes_count && !g->quiet; i++)
         if (g->nodes[i] != g->self && address_equal(g->nodes[i]->address, peer))
             miss(g, g->nodes[i]);
+}
+
+void gossip_doubt(struct gossip *g, struct now now, struct address peer)
+{
+    g->now = now;
+    struct node *n = node_up_at(g, peer);
+    if (n && n != g->self && !g->quiet)
+        say_probe(g, n);
 }
 
 void gossip_reached(struct gossip *g, struct now now, struct address peer,
@@ -243,7 +300,7 @@ static void take_states(struct gossip *g, struct address from, const struct goss
     size_t gaps_count = 0;
     for (uint16_t i = 0; i < m->states_count; i++) {
         struct gossip_state s = gossip_take_state(&c);
-        if (node_take_state(g, &m->sender, &s))
+        if (node_take_state(g, m, &s))
             continue;
         const struct node *n = node_find(g, &s.host_id);
         bool goes_on = n && n->generation == s.generation;
@@ -263,9 +320,12 @@ static void send_probes(struct gossip *g)
     if (!g->probes_due)
         return;
     g->probes_due = false;
-    for (size_t i = 0; i < g->nodes_count; i++)
-        if (g->nodes[i]->probe_due)
-            say_probe(g, g->nodes[i]);
+    for (size_t i = 0; i < g->nodes_count; i++) {
+        struct node *n = g->nodes[i];
+        n->probe_due &= !(n->up && gossip_is_large(g));
+        if (n->probe_due)
+            say_probe(g, n);
+    }
 }
 
 err_t gossip_receive(struct gossip *g, struct now now, struct address from, struct bytes message)
@@ -278,6 +338,8 @@ err_t gossip_receive(struct gossip *g, struct now now, struct address from, stru
     bool is_new = node_find(g, &m.sender.host_id) == NULL;
     if (m.kind == GOSSIP_SYN)
         say_ack(g, from, &m);
+    else if (m.kind == GOSSIP_BRIEF)
+        brief_take(g, from, &m);
     else
         take_states(g, from, &m);
     if (m.kind == GOSSIP_ACK && m.digests_count)
@@ -285,8 +347,10 @@ err_t gossip_receive(struct gossip *g, struct now now, struct address from, stru
     struct node *n = node_find(g, &m.sender.host_id);
     if (n && n->generation == m.sender.generation)
         node_hear(g, n, m.sender.heartbeat, 0, true);
-    if (n && is_new && n->up)
-        spread(g, n, GOSSIP_PUSH_MAX);
+    if (n && is_new && n->up && !gossip_is_large(g)) /* there it is news like any other */
+        spread(g, n);
+    if (g->has_farewell) /* requests to it would fail in a moment */
+        near_tell_news(g, true);
     send_probes(g);
     return OK;
 }
@@ -295,7 +359,7 @@ err_t gossip_receive(struct gossip *g, struct now now, struct address from, stru
 
 struct census {
     size_t live_count, dead_count;
-    struct node *live, *dead; /* one of each, drawn */
+    struct node *live, *dead; /* one of each, drawn; or the neighbour whose turn it is */
 };
 
 static struct census take_census(struct gossip *g)
@@ -310,6 +374,10 @@ static struct census take_census(struct gossip *g)
         else if (!n->up && prng_below(&g->random, ++c.dead_count) == 0)
             c.dead = n;
     }
+    struct node *near[GOSSIP_NEAR_MAX];
+    size_t near_count = gossip_is_large(g) ? near_find(g, near) : 0;
+    if (near_count)
+        c.live = near[g->round_turn++ % near_count];
     return c;
 }
 
@@ -338,6 +406,22 @@ static void ask_seeds(struct gossip *g)
     ask_some(g, g->options.last, g->options.last_count);
 }
 
+/* Begins an exchange. n: who lives there, or NULL if that is not known. */
+static void exchange(struct gossip *g, struct address to, const struct node *n)
+{
+    struct bytes features = n ? node_value(n, GOSSIP_FEATURES) : BYTES_NULL;
+    if (gossip_is_large(g) && features.n == 2 && load_be16(features.p) >= FEATURE_BRIEFS)
+        brief_say(g, to, false);
+    else
+        say_syn(g, to);
+}
+
+static void ask_a_seed(struct gossip *g)
+{
+    struct address seed = g->options.seeds[prng_below(&g->random, g->options.seeds_count)];
+    exchange(g, seed, node_up_at(g, seed));
+}
+
 /* Gossiper.GossipTask: one live node; one dead one with probability dead / (live + 1); and when
  * that was no seed, or there are fewer live nodes than seeds, a seed with probability seeds / (live
  * + dead). */
@@ -346,28 +430,23 @@ static void speak(struct gossip *g)
     struct census c = take_census(g);
     size_t seeds_count = g->options.seeds_count;
     if (c.live)
-        say_syn(g, c.live->address);
+        exchange(g, c.live->address, c.live);
     if (c.dead && prng_below(&g->random, c.live_count + 1) < c.dead_count)
-        say_syn(g, c.dead->address);
+        exchange(g, c.dead->address, c.dead);
     if (c.live == NULL)
         ask_seeds(g);
     else if (seeds_count && (!is_seed(g, c.live->address) || c.live_count < seeds_count) &&
              prng_below(&g->random, c.live_count + c.dead_count) < seeds_count)
-        say_syn(g, g->options.seeds[prng_below(&g->random, seeds_count)]);
+        ask_a_seed(g);
 }
 
-/* How long ago a node may have been alive. Two intervals are taken off for the round that notices
- * it and the times on the wire. */
-static int64_t silence_limit_us(const struct gossip *g)
+static void convict(struct gossip *g)
 {
-    int64_t max_us = g->options.silent_us_max, limit_us = max_us - 2 * g->options.interval_us;
-    return limit_us > max_us / 2 ? limit_us : max_us / 2;
-}
-
-static void convict(struct gossip *g, int64_t limit_us)
-{
+    int64_t limit_us = node_silence_limit_us(g);
     for (size_t i = 0; i < g->nodes_count; i++) {
         struct node *n = g->nodes[i];
+        if (n->trusted && gossip_is_large(g)) /* nobody waits for its own word yet */
+            n->trusted_at = g->now.mono;
         bool is_overdue = n->trusted && g->now.mono.us - n->trusted_at.us >= GOSSIP_TRUST_US;
         if (n != g->self && n->up &&
             (is_overdue || arrivals_silence_us(&n->arrivals, g->now.mono) >= limit_us ||
@@ -376,31 +455,36 @@ static void convict(struct gossip *g, int64_t limit_us)
     }
 }
 
-/* Those who may be dead, and those who went down lately and may be back. */
-static void probe(struct gossip *g, int64_t limit_us)
+static bool is_to_be_asked(const struct gossip *g, const struct node *n)
 {
-    size_t start = prng_below(&g->random, g->nodes_count), count = 0;
-    for (size_t i = 0; i < g->nodes_count && count < GOSSIP_PROBES_MAX; i++) {
+    if (n->up)
+        return node_is_doubtful(g, n) || (n->trusted && !gossip_is_large(g));
+    return !gossip_is_large(g) &&
+           g->now.mono.us - n->down_at.us < LATELY_INTERVALS * g->options.interval_us;
+}
+
+/* Those who may be dead, and those who went down lately and may be back. */
+static void probe(struct gossip *g)
+{
+    size_t start = prng_below(&g->random, g->nodes_count);
+    size_t left = gossip_is_large(g) ? GOSSIP_PROBES_LARGE_MAX : GOSSIP_PROBES_MAX;
+    for (size_t i = 0; i < g->nodes_count && left; i++) {
         struct node *n = g->nodes[(start + i) % g->nodes_count];
-        int64_t down_us = g->now.mono.us - n->down_at.us;
-        bool due = n->up
-                       ? n->trusted || arrivals_silence_us(&n->arrivals, g->now.mono) > limit_us / 2
-                       : down_us < LATELY_INTERVALS * g->options.interval_us;
-        if (n == g->self || n->forgotten || !due || node_is_shutdown(n))
+        if (n == g->self || n->forgotten || !is_to_be_asked(g, n) || node_is_shutdown(n))
             continue;
         say_probe(g, n);
-        count++;
+        left--;
     }
 }
 
 static void do_round(struct gossip *g, bool may_convict)
 {
-    int64_t limit_us = silence_limit_us(g);
+    release_gauges(g);
     g->self->heartbeat = ++g->self->version;
     if (may_convict)
-        convict(g, limit_us);
+        convict(g);
     speak(g);
-    probe(g, limit_us);
+    probe(g);
 }
 
 static bool is_lonely(const struct gossip *g)
@@ -426,7 +510,9 @@ void gossip_tick(struct gossip *g, struct now now)
     if (round_due || ask_due)
         g->ask_at.us = now.mono.us + g->options.interval_us / ASKS_PER_INTERVAL;
     if (g->push_due)
-        push(g, GOSSIP_PUSH_MAX);
+        push(g);
+    if (g->has_news && now.mono.us >= g->news_at.us)
+        near_tell_news(g, false);
 }
 
 struct mono_us gossip_deadline(const struct gossip *g)
@@ -435,6 +521,8 @@ struct mono_us gossip_deadline(const struct gossip *g)
         return MONO_NEVER;
     if (g->push_due)
         return g->now.mono;
+    if (g->has_news && g->news_at.us < g->round_at.us)
+        return g->news_at.us < g->now.mono.us ? g->now.mono : g->news_at;
     return is_lonely(g) && g->ask_at.us < g->round_at.us ? g->ask_at : g->round_at;
 }
 
@@ -509,10 +597,8 @@ struct address gossip_address(const struct gossip *g, const struct uuid *host_id
 
 const struct uuid *gossip_host_at(const struct gossip *g, struct address a)
 {
-    for (size_t i = 0; i < g->nodes_count; i++)
-        if (g->nodes[i]->up && address_equal(g->nodes[i]->address, a))
-            return &g->nodes[i]->host_id;
-    return NULL;
+    const struct node *n = node_up_at(g, a);
+    return n ? &n->host_id : NULL;
 }
 
 size_t gossip_nodes_count(const struct gossip *g)
@@ -523,8 +609,8 @@ size_t gossip_nodes_count(const struct gossip *g)
 /* Forgotten ones are passed over: few, and only nodetool asks. */
 struct gossip_node gossip_node_at(const struct gossip *g, size_t index, struct now now)
 {
-    size_t i = 0;
-    for (; i < g->nodes_count; i++)
+    size_t i = g->forgotten_count ? 0 : index;
+    for (; g->forgotten_count && i < g->nodes_count; i++)
         if (!g->nodes[i]->forgotten && index-- == 0)
             break;
     ensure(i < g->nodes_count);
@@ -542,7 +628,7 @@ struct gossip_node gossip_node_at(const struct gossip *g, size_t index, struct n
 bool gossip_is_awaited(const struct gossip *g, const struct uuid *host_id)
 {
     const struct node *n = node_find(g, host_id);
-    return n && n->trusted;
+    return n && n->trusted && !gossip_is_large(g);
 }
 
 int64_t gossip_silence_us(const struct gossip *g, const struct uuid *host_id, struct now now)

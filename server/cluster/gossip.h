@@ -57,7 +57,7 @@ enum gossip_event_kind {
 /* What has changed. Of a node's events from one message RESTARTED and NEW come first, then CHANGED,
  * and UP last. A node that is NEW is up when it is heard from itself, or when others have heard
  * from it in the last seconds; if its own word does not come soon after that, it is DOWN until it
- * does. */
+ * does. In a large cluster the word of others is enough. */
 struct gossip_event {
     enum gossip_event_kind kind;
     struct uuid host_id;
@@ -77,7 +77,8 @@ struct gossip *gossip_new(const struct gossip_options *o, struct now now);
 void gossip_free(struct gossip *g);
 /* Announces a value of this node, of at most GOSSIP_VALUE_MAX bytes. It goes out with the next
  * round, which is due at once, unless the value is the same as before. Gossip announces ADDRESS
- * itself. */
+ * itself. In a large cluster new values of LOAD, ROOM and VITALS wait, up to a second for every
+ * four nodes. */
 enum { GOSSIP_VALUE_MAX = 16 * 1024 };
 void gossip_announce(struct gossip *g, enum gossip_key key, struct bytes value);
 /* Disables gossip, as nodetool disablegossip asks: the node says STATUS shutdown, and then neither
@@ -96,11 +97,14 @@ err_t gossip_receive(struct gossip *g, struct now now, struct address from,
  * it, and it is heard from itself with a newer heartbeat: up means reachable in both directions. It
  * is asked for some seconds. */
 void gossip_unreached(struct gossip *g, struct now now, struct address peer);
+/* Says that some other connection with that address has failed. The node is asked, so that it is
+ * soon known whether it is unreached. */
+void gossip_doubt(struct gossip *g, struct now now, struct address peer);
 /* Says that a connection to that address was made, and who has answered. Any other node that was
  * thought to be there is down at once. */
 void gossip_reached(struct gossip *g, struct now now, struct address peer,
                     const struct uuid *host_id);
-/* Announces STATUS shutdown to all nodes that seem alive, because this one stops. That must be sent
+/* Announces STATUS shutdown at once, because this node stops. That must be sent
  * before the links are closed. After it gossip is silent for good. */
 void gossip_shut_down(struct gossip *g, struct now now);
 /* Forgets a node that was removed from the cluster, and takes nothing of its generation any
@@ -124,6 +128,8 @@ bool gossip_next_event(struct gossip *g, struct gossip_event *out);
 /* --- What is known ---------------------------------------------------------------------------- */
 
 bool gossip_is_up(const struct gossip *g, const struct uuid *host_id);
+/* True while many nodes are heard of for the first time, one after the other. */
+bool gossip_is_crowded(const struct gossip *g);
 /* True if the node lives, as new heartbeats show, and connections to it fail nevertheless. */
 bool gossip_is_one_way(const struct gossip *g, const struct uuid *host_id);
 /* Returns from when on clients may be told that a node is up. That is at once the first time that
@@ -154,7 +160,7 @@ struct gossip_node {
 size_t gossip_nodes_count(const struct gossip *g);
 /* Returns the node of an index below gossip_nodes_count(). They are in no order. */
 struct gossip_node gossip_node_at(const struct gossip *g, size_t index, struct now now);
-/* True if a node is up by others' word alone, so far. */
+/* True if a node is up by others' word alone, and its own is waited for. */
 bool gossip_is_awaited(const struct gossip *g, const struct uuid *host_id);
 /* Returns how long ago the node is known to have lived, by itself or through others; -1 if no
  * heartbeat of it was heard of since this node started. */

@@ -1,10 +1,7 @@
 /* Gossip's messages as bytes: see gossip_codec.h. */
 #include "server/cluster/gossip_codec.h"
 
-/* Far above what a node can count to, and far from where adding to it overflows. */
-#define VERSION_MAX ((uint64_t)1 << 62)
-
-enum { FLAG_COMPLETE = 1 };
+enum { FLAG_COMPLETE = 1, FLAG_ANSWER = 1 };
 
 /* --- Addresses -------------------------------------------------------------------------------- */
 
@@ -88,11 +85,33 @@ struct gossip_state gossip_take_state(struct cur *states)
     return s;
 }
 
+struct gossip_bucket gossip_take_bucket(struct cur *buckets)
+{
+    struct gossip_bucket b = {.count = cur_varint(buckets)};
+    buckets->bad |= b.count > MEMBERS_MAX;
+    b.beats = cur_take(buckets, buckets->bad ? 0 : 2 * (size_t)b.count).p;
+    b.check = cur_be64(buckets);
+    return b;
+}
+
+static bool take_brief(struct cur *c, struct gossip_message *out)
+{
+    uint8_t flags = cur_u8(c);
+    out->is_answer = flags & FLAG_ANSWER;
+    out->bucket_bits = cur_u8(c);
+    out->buckets = *c;
+    if ((flags & ~FLAG_ANSWER) || out->bucket_bits > GOSSIP_BUCKET_BITS_MAX)
+        return false;
+    for (uint32_t i = 0; i < 1u << out->bucket_bits && cur_ok(c); i++)
+        gossip_take_bucket(c);
+    return cur_ok(c) && cur_at_end(c);
+}
+
 static bool check_digests(struct cur *c, uint16_t count)
 {
     for (uint16_t i = 0; i < count; i++) {
         struct gossip_digest d = gossip_take_digest(c);
-        if (!cur_ok(c) || d.version > VERSION_MAX)
+        if (!cur_ok(c) || d.version > GOSSIP_VERSION_MAX)
             return false;
     }
     return true;
@@ -109,8 +128,8 @@ static bool check_entry(const struct gossip_entry *e)
 static bool check_state(struct cur *c)
 {
     struct gossip_state s = take_head(c);
-    if (!cur_ok(c) || s.generation == 0 || s.upto < s.since || s.upto > VERSION_MAX ||
-        s.heartbeat > VERSION_MAX || s.age_us > GOSSIP_AGE_US_MAX)
+    if (!cur_ok(c) || s.generation == 0 || s.upto < s.since || s.upto > GOSSIP_VERSION_MAX ||
+        s.heartbeat > GOSSIP_VERSION_MAX || s.age_us > GOSSIP_AGE_US_MAX)
         return false;
     uint32_t keys = 0;
     uint64_t version = s.since;
@@ -138,7 +157,7 @@ static bool take_sender(struct cur *c, struct gossip_sender *s)
     s->host_id = take_uuid(c);
     s->generation = cur_be32(c);
     s->heartbeat = cur_varint(c);
-    return take_address(c, &s->address) && s->generation != 0 && s->heartbeat <= VERSION_MAX;
+    return take_address(c, &s->address) && s->generation != 0 && s->heartbeat <= GOSSIP_VERSION_MAX;
 }
 
 err_t gossip_message_decode(struct bytes in, struct gossip_message *out)
@@ -146,9 +165,11 @@ err_t gossip_message_decode(struct bytes in, struct gossip_message *out)
     struct cur c = cur_of(in);
     uint8_t version = cur_u8(&c), kind = cur_u8(&c);
     *out = (struct gossip_message){.kind = kind};
-    if (version != GOSSIP_FORMAT || kind < GOSSIP_SYN || kind > GOSSIP_STATES ||
+    if (version != GOSSIP_FORMAT || kind < GOSSIP_SYN || kind > GOSSIP_BRIEF ||
         !take_sender(&c, &out->sender))
         return ERR_CORRUPT;
+    if (kind == GOSSIP_BRIEF)
+        return take_brief(&c, out) ? OK : ERR_CORRUPT;
     if (kind == GOSSIP_SYN) {
         uint8_t flags = cur_u8(&c);
         if (flags & ~FLAG_COMPLETE)
@@ -185,6 +206,12 @@ void gossip_put_sender(struct buf *out, enum gossip_kind kind, const struct goss
 void gossip_put_flags(struct buf *out, bool is_complete)
 {
     buf_u8(out, is_complete ? FLAG_COMPLETE : 0);
+}
+
+void gossip_put_brief(struct buf *out, bool is_answer, uint8_t bucket_bits)
+{
+    buf_u8(out, is_answer ? FLAG_ANSWER : 0);
+    buf_u8(out, bucket_bits);
 }
 
 size_t gossip_begin_count(struct buf *out)

@@ -3,8 +3,11 @@
  * Two rules keep everybody's knowledge going one way, whatever is lost, doubled or late on the
  * network: of a node only a higher generation, or a higher version within one, replaces what is
  * known; and a node is up only after it was itself heard from, with a heartbeat newer than those
- * that were known when it went down, and never while dialling it fails. */
+ * that were known when it went down, and never while dialling it fails. In a large cluster, where
+ * not all can ask all, such a heartbeat will do when others have just heard it. */
 #include "server/cluster/gossip_priv.h"
+
+#include "cql/base/hash.h"
 
 #include <stdlib.h>
 
@@ -58,10 +61,24 @@ static void clear_values(struct gossip *g, struct node *n)
         n->values[key] = (struct value){0};
     }
     n->address = (struct address){0};
-    n->version = n->heartbeat = n->heartbeat_down = n->heartbeat_unreached = 0;
-    n->falls = 0;
-    n->is_one_way = false;
+    n->version = n->changed = n->heartbeat = n->heartbeat_down = n->heartbeat_unreached = 0;
+    n->falls = n->dc_mark = 0;
+    n->is_one_way = n->has_news = false;
     arrivals_free(&n->arrivals);
+}
+
+/* Returns where in the table a node of that place is, or belongs. */
+static size_t find_place(const struct gossip *g, uint64_t place)
+{
+    size_t low = 0, high = g->nodes_count;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        if (g->nodes[middle]->place < place)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
 }
 
 static void remove_node(struct gossip *g, struct node *n)
@@ -69,9 +86,10 @@ static void remove_node(struct gossip *g, struct node *n)
     clear_values(g, n);
     g->forgotten_count -= n->forgotten;
     map_del(&g->by_id, id_key(&n->host_id));
-    struct node *last = g->nodes[--g->nodes_count];
-    g->nodes[n->index] = last;
-    last->index = n->index;
+    size_t at = find_place(g, n->place);
+    while (g->nodes[at] != n)
+        at++;
+    memmove(g->nodes + at, g->nodes + at + 1, (--g->nodes_count - at) * sizeof(struct node *));
     node_free(n);
 }
 
@@ -107,10 +125,13 @@ struct node *node_add(struct gossip *g, const struct uuid *host_id)
     struct node *n = calloc(1, sizeof *n);
     ensure(n != NULL);
     n->host_id = *host_id;
-    n->index = (uint32_t)g->nodes_count;
+    n->place = gossip_mix(gossip_mix(load_be64(host_id->b)) + load_be64(host_id->b + 8));
     n->down_at = g->now.mono;
-    g->nodes[g->nodes_count++] = n;
+    size_t at = find_place(g, n->place);
+    memmove(g->nodes + at + 1, g->nodes + at, (g->nodes_count++ - at) * sizeof(struct node *));
+    g->nodes[at] = n;
     map_put(&g->by_id, id_key(&n->host_id), n);
+    near_note_new(g);
     return n;
 }
 
@@ -135,6 +156,10 @@ static void set_value(struct gossip *g, struct node *n, unsigned key, uint64_t v
     g->values_bytes -= v->n;
     free(v->p);
     *v = (struct value){.version = version, .p = p, .n = (uint32_t)value.n};
+    if (n->changed < version)
+        n->changed = version;
+    if (key == GOSSIP_DC)
+        n->dc_mark = (uint32_t)hash_bytes(value, 0);
     if (key == GOSSIP_ADDRESS)
         ensure(gossip_get_address(value, &n->address) == OK);
 }
@@ -149,6 +174,32 @@ void node_set_own(struct gossip *g, enum gossip_key key, struct bytes value)
 bool node_is_shutdown(const struct node *n)
 {
     return bytes_starts_with(node_value(n, GOSSIP_STATUS), bytes_str("shutdown"));
+}
+
+/* Two intervals are taken off for the round that notices it and the times on the wire. */
+int64_t node_silence_limit_us(const struct gossip *g)
+{
+    int64_t max_us = g->options.silent_us_max, limit_us = max_us - 2 * g->options.interval_us;
+    return limit_us > max_us / 2 ? limit_us : max_us / 2;
+}
+
+/* Heartbeats take some seconds through a large cluster. */
+bool node_is_doubtful(const struct gossip *g, const struct node *n)
+{
+    int64_t limit_us = node_silence_limit_us(g);
+    return arrivals_silence_us(&n->arrivals, g->now.mono) >
+           (gossip_is_large(g) ? limit_us / 4 * 3 : limit_us / 2);
+}
+
+uint64_t node_age_us(const struct gossip *g, const struct node *n)
+{
+    uint64_t us = n == g->self ? 0 : (uint64_t)arrivals_silence_us(&n->arrivals, g->now.mono);
+    return us < GOSSIP_AGE_US_MAX ? us : GOSSIP_AGE_US_MAX;
+}
+
+void node_put_digest(const struct node *n, struct buf *out)
+{
+    gossip_put_digest(out, &(struct gossip_digest){n->host_id, n->generation, n->version});
 }
 
 void node_mark_down(struct gossip *g, struct node *n)
@@ -205,7 +256,7 @@ void node_hear(struct gossip *g, struct node *n, uint64_t heartbeat, int64_t age
         return;
     n->probe_due = g->probes_due = true;
     /* Its own word takes a few times the way to it, which may be long. */
-    if (n->confirmed || n->was_trusted || age_us >= GOSSIP_TRUST_US ||
+    if (((n->confirmed || n->was_trusted) && !gossip_is_large(g)) || age_us >= GOSSIP_TRUST_US ||
         address_is_none(n->address) || is_out_of_reach(g, n))
         return;
     n->trusted = n->was_trusted = true;
@@ -287,10 +338,12 @@ static void meet_self(struct gossip *g, const struct gossip_state *s)
     }
 }
 
-static void take_values(struct gossip *g, struct node *n, const struct gossip_state *s,
+/* True if some are new that others may wait for. */
+static bool take_values(struct gossip *g, struct node *n, const struct gossip_state *s,
                         uint32_t had_keys)
 {
     struct cur c = s->values;
+    bool is_news = false;
     for (uint8_t i = 0; i < s->values_count; i++) {
         struct gossip_entry e = gossip_take_entry(&c);
         had_keys &= ~(1u << e.key);
@@ -298,12 +351,14 @@ static void take_values(struct gossip *g, struct node *n, const struct gossip_st
             continue;
         set_value(g, n, e.key, e.version, e.value);
         gossip_event(g, GOSSIP_CHANGED, n, e.key);
+        is_news |= !gossip_is_gauge(e.key);
     }
     for (unsigned key = 0; key < GOSSIP_KEYS_MAX; key++)
         if (had_keys & 1u << key)
             gossip_event(g, GOSSIP_CHANGED, n, key);
     if (n->version < s->upto)
         n->version = s->upto;
+    return is_news;
 }
 
 /* n begins anew. Returns the keys it had before. */
@@ -333,9 +388,10 @@ static bool is_others(const struct node *n, const struct gossip_state *s)
            !address_equal(address, n->address);
 }
 
-bool node_take_state(struct gossip *g, const struct gossip_sender *by, const struct gossip_state *s)
+bool node_take_state(struct gossip *g, const struct gossip_message *in,
+                     const struct gossip_state *s)
 {
-    if (!node_can_be(g, by, &s->host_id, s->generation))
+    if (!node_can_be(g, &in->sender, &s->host_id, s->generation))
         return true;
     struct node *n = map_get(&g->by_id, id_key(&s->host_id));
     if (n == g->self) {
@@ -356,9 +412,14 @@ bool node_take_state(struct gossip *g, const struct gossip_sender *by, const str
     if (n == NULL && (n = node_add(g, &s->host_id)) == NULL)
         return true;
     uint32_t had_keys = begins ? begin_generation(g, n, s->generation) : 0;
-    take_values(g, n, s, had_keys);
-    if (n->up && node_is_shutdown(n))
+    uint64_t changed = n->changed;
+    /* What an ACK brings is mostly old to the others. */
+    if (take_values(g, n, s, had_keys) && in->kind == GOSSIP_STATES && gossip_is_large(g))
+        near_note_news(g, n, changed);
+    if (n->up && node_is_shutdown(n)) {
+        g->has_farewell |= n->has_news;
         node_mark_down(g, n);
+    }
     node_hear(g, n, s->heartbeat, (int64_t)s->age_us, false);
     return true;
 }

@@ -1,5 +1,5 @@
 /* The inside of gossip: the table of nodes (gossip_nodes.c), what is said (gossip_say.c), and when
- * (gossip.c). */
+ * (gossip.c); and what a large cluster does in another way (gossip_near.c, gossip_brief.c). */
 #ifndef SERVER_CLUSTER_GOSSIP_PRIV_H
 #define SERVER_CLUSTER_GOSSIP_PRIV_H
 
@@ -8,18 +8,20 @@
 #include "server/cluster/gossip_codec.h"
 
 enum {
-    /* So many live peers are told of an announcement at once. */
-    GOSSIP_PUSH_MAX = 16,
+    /* So many neighbours has a node of a large cluster. */
+    GOSSIP_NEAR_MAX = 6,
     /* A SYN has no more digests: bigger clusters are compared a part at a time, another each
      * round. */
     GOSSIP_DIGESTS_SENT_MAX = 1024,
     /* One message has no more states than this, but the one that crosses it is still whole. */
     GOSSIP_STATES_BYTES_MAX = 256 * 1024,
+    GOSSIP_NEWS_BYTES_MAX = 16 * 1024, /* likewise of one that nobody has asked for */
     /* A new node that others have heard so lately is up, if its own word comes within as long. */
     GOSSIP_TRUST_US = 8 * 1000 * 1000,
     /* So many silent nodes are asked in one round, and so many seeds at once by a node that knows
      * nobody. */
     GOSSIP_PROBES_MAX = 32,
+    GOSSIP_PROBES_LARGE_MAX = 2,
     GOSSIP_SEEDS_MAX = 8,
 };
 
@@ -31,15 +33,21 @@ struct value {
 
 struct node {
     struct uuid host_id;
-    uint32_t index; /* of gossip.nodes */
+    uint64_t place; /* a hash of it, the same on all nodes: gossip.nodes ascend by it */
     uint32_t generation;
+    uint32_t dc_mark;   /* a hash of values[DC] */
+    uint64_t changed;   /* the version of its newest value */
     uint64_t version;   /* all that the node changed up to this is known */
     uint64_t heartbeat; /* the newest that was heard of */
-    struct value values[GOSSIP_KEYS_MAX];
+    struct arrivals arrivals;
     struct address address; /* values[ADDRESS] */
     bool up;
     bool confirmed; /* was up once, by its own word */
-    /* Up because others hear from it, until its own word comes or is overdue; once a generation. */
+    /* What it changed after news_since is to be passed on to neighbours. */
+    bool has_news;
+    uint64_t news_since;
+    /* Up because others hear from it. In a small cluster that is so once a generation, until its
+     * own word comes or is overdue. */
     bool trusted, was_trusted;
     struct mono_us trusted_at;
     bool forgotten; /* only host_id and generation count: nothing up to it is heard */
@@ -64,7 +72,7 @@ struct node {
     struct mono_us ghost_at;
     uint32_t ghost_generation;
     uint64_t mark; /* is in the message being answered, when it is gossip.mark */
-    struct arrivals arrivals;
+    struct value values[GOSSIP_KEYS_MAX];
 };
 
 struct outgoing {
@@ -93,6 +101,17 @@ struct gossip {
     struct mono_us started, round_at;
     struct mono_us ask_at; /* the seeds, while nobody is known */
 
+    bool has_news, has_farewell;    /* some node; and it has said that it stops */
+    struct mono_us news_at;         /* they are not passed on before */
+    uint32_t round_turn, news_turn; /* neighbours take turns */
+    /* When a node was last heard of for the first time, and how many were shortly before. */
+    struct mono_us new_at;
+    uint32_t new_count;
+    /* Values that change all the time and wait, a bit for each key; and until when. */
+    struct buf held[GOSSIP_KEYS_MAX];
+    uint32_t held_keys;
+    struct mono_us held_until;
+
     struct outgoing *out;
     size_t out_count, out_capacity, out_taken;
     struct gossip_event *events;
@@ -102,6 +121,26 @@ struct gossip {
 static inline bool uuid_equal(const struct uuid *a, const struct uuid *b)
 {
     return memcmp(a->b, b->b, sizeof a->b) == 0;
+}
+
+/* True if the cluster is large, or may be on its way there. */
+static inline bool gossip_is_large(const struct gossip *g)
+{
+    return g->nodes_count - g->forgotten_count > MEMBERS_FEW || gossip_is_crowded(g);
+}
+
+/* True of values that change all the time, and that nobody waits for. */
+static inline bool gossip_is_gauge(unsigned key)
+{
+    return key == GOSSIP_VITALS || key == GOSSIP_LOAD || key == GOSSIP_ROOM;
+}
+
+/* The finalizer of SplitMix64. Places and checks are made with it, so it never changes. */
+static inline uint64_t gossip_mix(uint64_t x)
+{
+    x = (x ^ x >> 30) * 0xbf58476d1ce4e5b9;
+    x = (x ^ x >> 27) * 0x94d049bb133111eb;
+    return x ^ x >> 31;
 }
 
 /* --- gossip_nodes.c: what is known ------------------------------------------------------------ */
@@ -120,13 +159,20 @@ static inline struct bytes node_value(const struct node *n, unsigned key)
 /* Sets a value that this node itself announces. */
 void node_set_own(struct gossip *g, enum gossip_key key, struct bytes value);
 bool node_is_shutdown(const struct node *n);
+/* Returns how long a node may be silent before it is down. */
+int64_t node_silence_limit_us(const struct gossip *g);
+/* True if it has been silent for so long that it had better be asked. */
+bool node_is_doubtful(const struct gossip *g, const struct node *n);
+/* Returns how old its newest heartbeat is, as messages say it. */
+uint64_t node_age_us(const struct gossip *g, const struct node *n);
+void node_put_digest(const struct node *n, struct buf *out);
 void node_mark_down(struct gossip *g, struct node *n);
 /* Takes a heartbeat of n, which left it age_us ago. is_own: n itself said it, so it can be
  * reached. */
 void node_hear(struct gossip *g, struct node *n, uint64_t heartbeat, int64_t age_us, bool is_own);
 /* Takes a node's state, unless nothing of it is wanted. False: more must be asked for first, and
  * nothing was taken. */
-bool node_take_state(struct gossip *g, const struct gossip_sender *by,
+bool node_take_state(struct gossip *g, const struct gossip_message *in,
                      const struct gossip_state *s);
 /* True if the sender is believed that the node of that host id has this generation. */
 bool node_can_be(const struct gossip *g, const struct gossip_sender *by, const struct uuid *host_id,
@@ -137,6 +183,12 @@ void gossip_event(struct gossip *g, enum gossip_event_kind kind, const struct no
 
 /* --- gossip_say.c: messages ------------------------------------------------------------------- */
 
+/* Begins a message, which is valid until the next one is begun. */
+struct buf *say_begin(struct gossip *g, struct address to, enum gossip_kind kind);
+/* Sends a SYN with these digests only. */
+void say_digests(struct gossip *g, struct address to, struct bytes digests, size_t digests_count);
+/* Sends what is new of the nodes that have news, unasked. */
+void say_news(struct gossip *g, struct address to);
 /* Sends the digests of all nodes, or of some that are drawn anew each time. */
 void say_syn(struct gossip *g, struct address to);
 /* Sends n a SYN about it and this node only, which it answers if it lives; not more than twice an
@@ -149,5 +201,20 @@ void say_ack(struct gossip *g, struct address to, const struct gossip_message *s
 void say_states(struct gossip *g, struct address to, const struct gossip_message *ack);
 /* Asks for what these digests say is lacking: an ACK without states. */
 void say_request(struct gossip *g, struct address to, struct bytes digests, size_t digests_count);
+
+/* --- gossip_near.c, gossip_brief.c: large clusters -------------------------------------------- */
+
+/* Notes that a node is heard of for the first time. */
+void near_note_new(struct gossip *g);
+/* Finds this node's neighbours, and returns how many there are. */
+size_t near_find(const struct gossip *g, struct node *out[GOSSIP_NEAR_MAX]);
+/* Notes that what n has changed after that version is to be passed on. */
+void near_note_news(struct gossip *g, struct node *n, uint64_t since);
+/* Passes the news on, to some neighbours or to all. */
+void near_tell_news(struct gossip *g, bool to_all);
+/* Sends a brief of all nodes. */
+void brief_say(struct gossip *g, struct address to, bool is_answer);
+/* Takes a brief's heartbeats, answers it, and has digests exchanged where more is new. */
+void brief_take(struct gossip *g, struct address from, const struct gossip_message *m);
 
 #endif

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-static struct buf *begin(struct gossip *g, struct address to, enum gossip_kind kind)
+struct buf *say_begin(struct gossip *g, struct address to, enum gossip_kind kind)
 {
     if (g->out_count == g->out_capacity) {
         g->out_capacity = g->out_capacity ? g->out_capacity * 2 : 16;
@@ -22,29 +22,19 @@ static struct buf *begin(struct gossip *g, struct address to, enum gossip_kind k
     return &o->message;
 }
 
-static void put_digest(struct buf *b, const struct node *n)
-{
-    gossip_put_digest(b, &(struct gossip_digest){n->host_id, n->generation, n->version});
-}
-
 /* --- SYN -------------------------------------------------------------------------------------- */
 
-/* This node's own first, then the others in an order drawn anew, so that no node is always the one
- * cut off at the end. The table itself is shuffled: its order means nothing. */
+/* This node's own first, then the others from a place that is drawn anew, so that no node is always
+ * the one cut off at the end. */
 static size_t put_digests(struct gossip *g, struct buf *b)
 {
-    size_t count = 1;
-    put_digest(b, g->self);
+    size_t count = 1, start = prng_below(&g->random, g->nodes_count);
+    node_put_digest(g->self, b);
     for (size_t i = 0; i < g->nodes_count && count < GOSSIP_DIGESTS_SENT_MAX; i++) {
-        size_t k = i + prng_below(&g->random, g->nodes_count - i);
-        struct node *n = g->nodes[k];
-        g->nodes[k] = g->nodes[i];
-        g->nodes[k]->index = (uint32_t)k;
-        g->nodes[i] = n;
-        n->index = (uint32_t)i;
+        const struct node *n = g->nodes[(start + i) % g->nodes_count];
         if (n == g->self || n->forgotten)
             continue;
-        put_digest(b, n);
+        node_put_digest(n, b);
         count++;
     }
     return count;
@@ -52,10 +42,19 @@ static size_t put_digests(struct gossip *g, struct buf *b)
 
 void say_syn(struct gossip *g, struct address to)
 {
-    struct buf *b = begin(g, to, GOSSIP_SYN);
+    struct buf *b = say_begin(g, to, GOSSIP_SYN);
     gossip_put_flags(b, g->nodes_count - g->forgotten_count <= GOSSIP_DIGESTS_SENT_MAX);
     size_t at = gossip_begin_count(b);
     gossip_end_count(b, at, put_digests(g, b));
+}
+
+void say_digests(struct gossip *g, struct address to, struct bytes digests, size_t digests_count)
+{
+    struct buf *b = say_begin(g, to, GOSSIP_SYN);
+    gossip_put_flags(b, false);
+    size_t at = gossip_begin_count(b);
+    buf_put_bytes(b, digests);
+    gossip_end_count(b, at, digests_count);
 }
 
 void say_probe(struct gossip *g, struct node *n)
@@ -66,11 +65,11 @@ void say_probe(struct gossip *g, struct node *n)
         return;
     n->was_probed = true;
     n->probed = g->now.mono;
-    struct buf *b = begin(g, n->address, GOSSIP_SYN);
+    struct buf *b = say_begin(g, n->address, GOSSIP_SYN);
     gossip_put_flags(b, false);
     size_t at = gossip_begin_count(b);
-    put_digest(b, g->self);
-    put_digest(b, n);
+    node_put_digest(g->self, b);
+    node_put_digest(n, b);
     gossip_end_count(b, at, 2);
 }
 
@@ -92,12 +91,6 @@ static size_t changed_keys(const struct node *n, uint64_t since, uint8_t keys[GO
     return count;
 }
 
-static uint64_t age_us(const struct gossip *g, const struct node *n)
-{
-    uint64_t us = (uint64_t)arrivals_silence_us(&n->arrivals, g->now.mono);
-    return us < GOSSIP_AGE_US_MAX ? us : GOSSIP_AGE_US_MAX;
-}
-
 /* Whole, or up to where the message is full: then the rest is asked for with the next exchange. */
 static void put_state(const struct gossip *g, struct buf *b, const struct node *n, uint64_t since)
 {
@@ -111,7 +104,7 @@ static void put_state(const struct gossip *g, struct buf *b, const struct node *
         .since = since,
         .upto = sent == count ? n->version : n->values[keys[sent - 1]].version,
         .heartbeat = n->heartbeat,
-        .age_us = n == g->self ? 0 : age_us(g, n),
+        .age_us = node_age_us(g, n),
         .values_count = (uint8_t)sent,
     };
     gossip_put_state(b, &s);
@@ -172,7 +165,7 @@ static bool want(struct gossip *g, const struct gossip_sender *by, struct gossip
 
 void say_ack(struct gossip *g, struct address to, const struct gossip_message *syn)
 {
-    struct buf *b = begin(g, to, GOSSIP_ACK);
+    struct buf *b = say_begin(g, to, GOSSIP_ACK);
     struct cur c = syn->digests;
     size_t at = gossip_begin_count(b), count = 0;
     for (uint16_t i = 0; i < syn->digests_count; i++) {
@@ -202,7 +195,7 @@ void say_ack(struct gossip *g, struct address to, const struct gossip_message *s
 
 void say_states(struct gossip *g, struct address to, const struct gossip_message *ack)
 {
-    struct buf *b = begin(g, to, GOSSIP_STATES);
+    struct buf *b = say_begin(g, to, GOSSIP_STATES);
     struct cur c = ack->digests;
     size_t at = gossip_begin_count(b), count = 0;
     g->mark++;
@@ -219,15 +212,33 @@ void say_states(struct gossip *g, struct address to, const struct gossip_message
 
 void say_state(struct gossip *g, struct address to, struct node *n)
 {
-    struct buf *b = begin(g, to, GOSSIP_STATES);
+    struct buf *b = say_begin(g, to, GOSSIP_STATES);
     size_t at = gossip_begin_count(b);
     put_state(g, b, n, 0);
     gossip_end_count(b, at, 1);
 }
 
+void say_news(struct gossip *g, struct address to)
+{
+    struct buf *b = say_begin(g, to, GOSSIP_STATES);
+    size_t at = gossip_begin_count(b), count = 0, start = prng_below(&g->random, g->nodes_count);
+    if (g->self->has_news) {
+        put_state(g, b, g->self, g->self->news_since);
+        count++;
+    }
+    for (size_t i = 0; i < g->nodes_count && b->n < GOSSIP_NEWS_BYTES_MAX; i++) {
+        const struct node *n = g->nodes[(start + i) % g->nodes_count];
+        if (!n->has_news || n == g->self)
+            continue;
+        put_state(g, b, n, n->news_since);
+        count++;
+    }
+    gossip_end_count(b, at, count);
+}
+
 void say_request(struct gossip *g, struct address to, struct bytes digests, size_t digests_count)
 {
-    struct buf *b = begin(g, to, GOSSIP_ACK);
+    struct buf *b = say_begin(g, to, GOSSIP_ACK);
     size_t at = gossip_begin_count(b);
     buf_put_bytes(b, digests);
     gossip_end_count(b, at, digests_count);

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { KEY_MAX = 32 };
+enum { KEY_MAX = 32, ENTRIES_FEW = 4 };
 
 static struct bytes slot_key(uint64_t slot, char *out)
 {
@@ -45,11 +45,18 @@ static void keep(struct metadata *m, uint64_t epoch, struct bytes value)
     m->kept_bytes += value.n;
 }
 
+/* While a large cluster is being made its state is small, and one write for who takes it. */
+static bool is_state_cheaper(const struct metadata *m, uint64_t epoch)
+{
+    return m->state->members_count > MEMBERS_FEW && epoch + ENTRIES_FEW < m->state->epoch &&
+           !metadata_state_holds_data(m->state);
+}
+
 struct news metadata_log_news(struct metadata *m, uint64_t epoch, struct buf *scratch)
 {
     uint64_t newest = m->state->epoch, oldest = newest - m->kept_count + 1;
     scratch->n = 0;
-    if (epoch == 0 || epoch + 1 < oldest) {
+    if (epoch == 0 || epoch + 1 < oldest || is_state_cheaper(m, epoch)) {
         metadata_state_encode(m->state, scratch);
         return (struct news){.is_snapshot = true, .body = buf_bytes(scratch)};
     }
@@ -130,6 +137,7 @@ static void become(struct metadata *m, struct metadata_state *next)
     metadata_event_add(m, METADATA_APPLIED);
     if (!was_member) {
         m->joining.is_active = false;
+        metadata_marks_join(m);
         metadata_event_add(m, METADATA_JOINED);
     }
 }

@@ -54,10 +54,17 @@ static void send(struct metadata *m, struct host *h, uint64_t mark)
     h->mark_asked |= mark == 0;
 }
 
+/* Where many join at once, those after a new member are others in a moment. */
+void metadata_marks_join(struct metadata *m)
+{
+    if (m->state->members_count > MEMBERS_FEW)
+        m->marks.asks_from = metadata_after_us(m, MARK_US);
+}
+
 void metadata_marks_ask(struct metadata *m)
 {
     struct host *h;
-    for (uint32_t k = 0; (h = holder_at(m, k)); k++)
+    for (uint32_t k = 0; metadata_is_due(m, m->marks.asks_from) && (h = holder_at(m, k)); k++)
         if (h->up && !h->mark_heard && !h->mark_asked && !address_is_none(h->address))
             send(m, h, 0);
 }

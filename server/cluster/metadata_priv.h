@@ -320,7 +320,7 @@ struct recovery {
 struct marks {
     uint64_t own, loaded; /* on disk now, and at the start */
     uint64_t first;       /* of this life; 0: there is none yet */
-    struct mono_us due;
+    struct mono_us due, asks_from;
     bool others_changed; /* not on disk yet */
     /* All who could tell of an earlier life have: those who come later need not be waited for */
     bool is_checked;
@@ -478,6 +478,8 @@ err_t metadata_marks_load(struct metadata *m, struct bytes own, struct bytes oth
                           struct fail *fail) MUST_USE;
 void metadata_marks_tick(struct metadata *m);
 struct mono_us metadata_marks_deadline(const struct metadata *m);
+/* This node has just become a member. */
+void metadata_marks_join(struct metadata *m);
 /* Somebody is up: it may have to be asked. */
 void metadata_marks_ask(struct metadata *m);
 void metadata_marks_answer(struct metadata *m, const struct metadata_request *r,

@@ -16,13 +16,17 @@ static struct proposal *first(const struct metadata *m)
     return list_empty(&m->queue) ? NULL : container_of(m->queue.next, struct proposal, link);
 }
 
-bool metadata_is_voter(const struct metadata *m)
+static bool is_voter(const struct metadata *m, member_number member)
 {
-    member_number self = metadata_self(m);
     for (uint8_t i = 0; i < m->state->voters_count; i++)
-        if (m->state->voters[i] == self)
+        if (m->state->voters[i] == member)
             return true;
     return false;
+}
+
+bool metadata_is_voter(const struct metadata *m)
+{
+    return is_voter(m, metadata_self(m));
 }
 
 static int majority(const struct metadata *m)
@@ -325,15 +329,19 @@ struct pending *metadata_tell(struct metadata *m, const struct uuid *host_id, ui
 }
 
 /* The entry just applied, to all members: they apply it within a round trip. Who is down hears of
- * the epoch by gossip when it is back. */
-static void tell_all(struct metadata *m)
+ * the epoch by gossip when it is back. So do most members of a large cluster, which get the entry
+ * from their neighbours: only the voters are told there, and whose entry it is. */
+static void tell_all(struct metadata *m, member_number proposer)
 {
     struct buf scratch = {0};
     uint64_t base = m->state->epoch - 1;
     struct news n = metadata_log_news(m, base, &scratch);
     for (uint32_t i = 0; i < m->state->members_count; i++) {
         const struct metadata_member *member = &m->state->members[i];
-        if (member->number != metadata_self(m) && metadata_host_get(m, &member->host_id)->up)
+        bool is_told = m->state->members_count <= MEMBERS_FEW || member->number == proposer ||
+                       is_voter(m, member->number);
+        if (is_told && member->number != metadata_self(m) &&
+            metadata_host_get(m, &member->host_id)->up)
             send_news(m, &member->host_id, &n, base);
     }
     buf_free(&scratch);
@@ -504,7 +512,7 @@ static void decided(struct metadata *m, struct bytes value)
     uint64_t epoch = m->state->epoch + 1;
     err_t err = metadata_log_commit(m, value, known_outcome(m, value), &fail);
     if (err == OK) {
-        tell_all(m);
+        tell_all(m, load_be16(value.p + METADATA_ENTRY_PROPOSER_AT));
     } else {
         struct proposal *p = first(m);
         if (p && p->made_on == epoch && bytes_equal(buf_bytes(&p->value), value)) {

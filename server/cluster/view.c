@@ -8,48 +8,45 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* A member of the input, by which they are sorted. */
+struct place {
+    member_number number;
+    uint16_t at;
+};
+
 static int by_number(const void *a, const void *b)
 {
-    const struct member *x = a, *y = b;
+    const struct place *x = a, *y = b;
     return (x->number > y->number) - (x->number < y->number);
 }
 
-/* Members in the order of their numbers, each with its tokens. */
-struct sorted {
-    struct member *members;
-    struct ring_node *nodes, *next; /* next: with the tokens that they will have, or NULL */
-};
+static const struct place *sort_members(const struct view_input *in, struct arena *a)
+{
+    struct place *order = arena_array(a, struct place, in->members_count);
+    bool ascends = true;
+    for (size_t i = 0; i < in->members_count; i++) {
+        order[i] = (struct place){in->members[i].number, (uint16_t)i};
+        ascends &= i == 0 || order[i - 1].number < order[i].number;
+    }
+    if (!ascends)
+        qsort(order, in->members_count, sizeof *order, by_number);
+    return order;
+}
 
 static struct ring_node *nodes_of(const struct view_input *in, const struct token *const *tokens,
-                                  const uint32_t *tokens_count, const size_t *order,
+                                  const uint32_t *tokens_count, const struct place *order,
                                   struct arena *a)
 {
     struct ring_node *nodes = arena_array(a, struct ring_node, in->members_count);
     for (size_t i = 0; i < in->members_count; i++) {
-        const struct member *m = &in->members[order[i]];
+        const struct member *m = &in->members[order[i].at];
         nodes[i] = (struct ring_node){.host_id = m->host_id,
                                       .dc = m->dc,
                                       .rack = m->rack,
-                                      .tokens = tokens[order[i]],
-                                      .tokens_count = tokens_count[order[i]]};
+                                      .tokens = tokens[order[i].at],
+                                      .tokens_count = tokens_count[order[i].at]};
     }
     return nodes;
-}
-
-static struct sorted sort_members(const struct view_input *in, struct arena *a)
-{
-    struct sorted s = {.members = arena_array(a, struct member, in->members_count)};
-    size_t *order = arena_array(a, size_t, in->members_count);
-    for (size_t i = 0; i < in->members_count; i++)
-        s.members[i] = in->members[i];
-    qsort(s.members, in->members_count, sizeof *s.members, by_number);
-    for (size_t i = 0; i < in->members_count; i++)
-        while (in->members[order[i]].number != s.members[i].number)
-            order[i]++;
-    s.nodes = nodes_of(in, in->tokens, in->tokens_count, order, a);
-    if (in->next_tokens)
-        s.next = nodes_of(in, in->next_tokens, in->next_tokens_count, order, a);
-    return s;
 }
 
 /* Leaves out those without tokens. */
@@ -62,34 +59,46 @@ static size_t owners(const struct ring_node *nodes, size_t count, struct ring_no
     return n;
 }
 
-static err_t make_two_rings(struct view *v, const struct view *before, const struct sorted *s,
-                            size_t count, struct fail *fail)
+static err_t make_two_rings(struct view *v, const struct view_input *in, const struct place *order,
+                            struct arena *a, struct fail *fail)
 {
-    struct ring_node *some = arena_array(&v->arena, struct ring_node, count);
+    const struct view *before = in->before;
+    size_t count = in->members_count;
+    struct ring_node *nodes = nodes_of(in, in->tokens, in->tokens_count, order, a);
+    struct ring_node *next = nodes_of(in, in->next_tokens, in->next_tokens_count, order, a);
+    struct ring_node *some = arena_array(a, struct ring_node, count);
     struct ring *was = before == NULL        ? NULL
                        : before->ring_before ? before->ring_before
                                              : before->ring;
     const struct owed_list none = {0};
-    size_t n = owners(s->nodes, count, some);
+    size_t n = owners(nodes, count, some);
     TRY(owed_ring(&v->missed, was, some, n, &v->ring_before, fail));
-    n = owners(s->next, count, some);
+    n = owners(next, count, some);
     TRY(owed_ring(&none, before ? before->ring_after : NULL, some, n, &v->ring_after, fail));
     if (before && before->ring_before == v->ring_before && before->ring_after == v->ring_after)
         v->ring = ring_ref(before->ring);
     else
-        v->ring = ring_join(s->nodes, count, v->ring_before, v->ring_after);
+        v->ring = ring_join(nodes, count, v->ring_before, v->ring_after);
     return OK;
 }
 
-static err_t make_rings(struct view *v, const struct view_input *in, const struct sorted *s,
-                        struct fail *fail)
+static err_t make_rings(struct view *v, const struct view_input *in, const struct place *order,
+                        struct arena *a, struct fail *fail)
 {
-    if (s->next)
-        return make_two_rings(v, in->before, s, in->members_count, fail);
-    struct ring *made = in->before == NULL       ? NULL
-                        : in->before->ring_after ? in->before->ring_after
-                                                 : in->before->ring;
-    return owed_ring(&v->missed, made, s->nodes, in->members_count, &v->ring, fail);
+    const struct view *before = in->before;
+    if (in->has_same_tokens) {
+        v->ring = ring_ref(before->ring);
+        v->ring_before = before->ring_before ? ring_ref(before->ring_before) : NULL;
+        v->ring_after = before->ring_after ? ring_ref(before->ring_after) : NULL;
+        return OK;
+    }
+    if (in->next_tokens)
+        return make_two_rings(v, in, order, a, fail);
+    struct ring *made = before == NULL       ? NULL
+                        : before->ring_after ? before->ring_after
+                                             : before->ring;
+    return owed_ring(&v->missed, made, nodes_of(in, in->tokens, in->tokens_count, order, a),
+                     in->members_count, &v->ring, fail);
 }
 
 static bool is_placed_alike(const struct view *v, const struct view_keyspace *a,
@@ -130,13 +139,33 @@ static struct placement *find_placement(const struct view *v, const struct view 
     return NULL;
 }
 
-/* NULL: a range has too many replicas. */
-static struct placement *make_placement(const struct view *v, const struct view_keyspace *k)
+/* Places a keyspace on one ring, of which nobody has missed anything. The view before may have done
+ * so, also as one of its two sets. */
+static struct placement *place(const struct view *before, struct ring *ring, struct bytes keyspace,
+                               const struct replication *r)
 {
+    const struct view_keyspace *was =
+        before && before->missed.count == 0 ? view_keyspace(before, keyspace) : NULL;
+    struct placement *p = was ? was->placement : NULL;
+    struct placement *old = p && p->sets ? p->before : p, *next = p ? p->after : NULL;
+    if (old && old->ring == ring && replication_is_same(was->replication, r))
+        return placement_ref(old);
+    if (next && next->ring == ring && replication_is_same(was->next_replication, r))
+        return placement_ref(next);
+    return placement_new(ring, r);
+}
+
+/* NULL: a range has too many replicas. */
+static struct placement *make_placement(const struct view *v, const struct view *last,
+                                        const struct view_keyspace *k)
+{
+    struct ring *ring = v->ring_after ? v->ring_before : v->ring;
+    struct placement *before = v->missed.count
+                                   ? owed_place(&v->missed, ring, k->name, k->replication)
+                                   : place(last, ring, k->name, k->replication);
     if (v->ring_after == NULL)
-        return owed_place(&v->missed, v->ring, k->name, k->replication);
-    struct placement *before = owed_place(&v->missed, v->ring_before, k->name, k->replication);
-    struct placement *after = placement_new(v->ring_after, k->next_replication);
+        return before;
+    struct placement *after = place(last, v->ring_after, k->name, k->next_replication);
     struct placement *both = placement_join(v->ring, before, after);
     placement_unref(before);
     placement_unref(after);
@@ -160,7 +189,7 @@ static err_t place_keyspace(struct view *v, const struct view_input *in, const s
     if (ks->replication.class != REPLICATION_LOCAL && !ks->is_virtual && !ks->is_access &&
         v->members_count) {
         struct placement *p = find_placement(v, before, k);
-        k->placement = p ? placement_ref(p) : make_placement(v, k);
+        k->placement = p ? placement_ref(p) : make_placement(v, before, k);
         if (k->placement == NULL)
             return fail_set(fail, ERR_INVALID, "Some ranges of keyspace %.*s have over %d replicas",
                             BYTES_FMT(ks->name), PLACEMENT_SETS_MAX);
@@ -173,29 +202,33 @@ static err_t place_keyspace(struct view *v, const struct view_input *in, const s
     return OK;
 }
 
-static struct member copy_member(struct arena *a, const struct member *m, struct bytes local_dc)
+/* Datacenters and racks are the ring's strings. Most members have the version of the one before. */
+static void copy_member(struct view *v, uint32_t i, const struct member *m, struct bytes local_dc)
 {
-    struct member c = *m;
-    c.dc = arena_dup(a, m->dc);
-    c.rack = arena_dup(a, m->rack);
-    c.release_version = arena_dup(a, m->release_version);
-    c.is_local_dc = bytes_equal(m->dc, local_dc);
-    return c;
+    struct member *c = &v->members[i];
+    *c = *m;
+    c->dc = v->ring->nodes[i].dc;
+    c->rack = v->ring->nodes[i].rack;
+    c->release_version =
+        i && m->release_version.n && bytes_equal(m->release_version, c[-1].release_version)
+            ? c[-1].release_version
+            : arena_dup(&v->arena, m->release_version);
+    c->is_local_dc = bytes_equal(m->dc, local_dc);
 }
 
-static void copy_members(struct view *v, const struct view_input *in, const struct sorted *s)
+static void copy_members(struct view *v, const struct view_input *in, const struct place *order)
 {
     struct bytes local_dc = BYTES_NULL;
     v->self = UINT32_MAX;
     for (uint32_t i = 0; i < in->members_count; i++)
-        if (memcmp(&s->members[i].host_id, &in->self, sizeof in->self) == 0) {
+        if (memcmp(&in->members[order[i].at].host_id, &in->self, sizeof in->self) == 0) {
             v->self = i;
-            local_dc = s->members[i].dc;
+            local_dc = in->members[order[i].at].dc;
         }
     v->members_count = (uint32_t)in->members_count;
     v->members = arena_array(&v->arena, struct member, in->members_count);
     for (uint32_t i = 0; i < v->members_count; i++)
-        v->members[i] = copy_member(&v->arena, &s->members[i], local_dc);
+        copy_member(v, i, &in->members[order[i].at], local_dc);
     for (uint32_t i = 0; i < v->members_count; i++) {
         v->has_behind |= v->members[i].lacks_hints || v->members[i].up_since.us;
         v->has_lagging |= member_lags(&v->members[i]);
@@ -219,10 +252,13 @@ err_t view_new(const struct view_input *in, struct view **out, struct fail *fail
     v->access = in->access ? access_ref(in->access) : NULL;
     v->streams = streams_ref(in->streams);
     v->missed = owed_copy(&in->missed, &v->arena, NULL, NULL);
-    struct sorted s = sort_members(in, &v->arena);
-    err_t err = make_rings(v, in, &s, fail);
+    struct arena a;
+    arena_init(&a, 1024);
+    const struct place *order = sort_members(in, &a);
+    err_t err = make_rings(v, in, order, &a, fail);
     if (err == OK)
-        copy_members(v, in, &s);
+        copy_members(v, in, order);
+    arena_free(&a);
     const struct keyspace *ks;
     for (size_t i = 0; err == OK && (ks = schema_next_keyspace(v->schema, &i));)
         err = place_keyspace(v, in, ks, fail);
@@ -264,7 +300,10 @@ void view_unref(struct view *v)
 
 const struct member *view_member(const struct view *v, member_number number)
 {
-    uint32_t low = 0, high = v->members_count;
+    /* Its place is lower than its number by as many as have gone. */
+    uint32_t high = number < v->members_count ? number : v->members_count;
+    uint32_t gone = high ? v->members[v->members_count - 1].number - v->members_count : 0;
+    uint32_t low = number > gone + 1 ? number - gone - 1 : 0;
     while (low < high) {
         uint32_t mid = (low + high) / 2;
         if (v->members[mid].number < number)

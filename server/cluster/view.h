@@ -31,6 +31,9 @@ static inline bool address_equal(struct address a, struct address b)
  * "this node". */
 typedef uint16_t member_number;
 enum { MEMBER_NONE = 0, MEMBERS_MAX = 4000 };
+/* Up to so many nodes each keeps connections with all others. A cluster of more is *large*: a node
+ * dials another when it has something for it, and gossips with a few neighbours. */
+enum { MEMBERS_FEW = 17 };
 
 /* What a node lacks since a file of it was set aside, or was an old copy. */
 enum member_lacks {
@@ -70,6 +73,8 @@ struct member {
     bool is_local_dc;
     /* While it is up: a bit for each enum trouble that it tells of. */
     uint8_t troubles;
+    /* It says that it keeps hints which others should have had by now. */
+    bool keeps_hints;
     /* Others keep hints for it that it should have had by now. */
     bool lacks_hints;
     /* What it had and has not got back. */
@@ -191,6 +196,8 @@ struct view_input {
     /* The last view, or NULL. Its ring and placements are shared where they are the same, and
      * placed_epoch goes on from there. */
     const struct view *before;
+    /* It is known to have these members with these tokens, which need not be compared. */
+    bool has_same_tokens;
 };
 /* Makes a view with one reference. ERR_INVALID when it can have no ring, as ring_new() says, or
  * when a range would have more replicas than placement_join() takes. */

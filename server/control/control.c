@@ -9,6 +9,7 @@ enum {
     /* a member that not all peers answer serves after so long with what it knows */
     ALONE_US = 2 * 1000 * 1000,
     BEHIND_US = 1000 * 1000, /* between two looks at who is ahead */
+    VALUES_US = 100 * 1000,  /* new values of a large cluster's members come into one view */
 };
 
 /* A request about the log, on its way. */
@@ -33,6 +34,12 @@ uint64_t control_peer_epoch(const struct control *c, const struct uuid *host_id)
 {
     struct bytes v = gossip_value(c->gossip, host_id, GOSSIP_EPOCH);
     return v.n == 8 ? load_be64(v.p) : 0;
+}
+
+bool control_is_large(const struct control *c)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    return s && s->members_count > MEMBERS_FEW;
 }
 
 static bool is_alone(const struct control *c)
@@ -421,6 +428,16 @@ static void maybe_catch_up(struct control *c, const struct uuid *id)
         metadata_catch_up(c->metadata, c->now, gossip_address(c->gossip, id), epoch);
 }
 
+/* In a large cluster a node does not dial whom it has heard of: it asks the next who speaks. */
+static void hear_epoch(struct control *c, const struct uuid *id)
+{
+    uint64_t epoch = control_peer_epoch(c, id);
+    if (c->heard_epoch < epoch)
+        c->heard_epoch = epoch;
+    if (!control_is_large(c) && !gossip_is_crowded(c->gossip))
+        maybe_catch_up(c, id);
+}
+
 /* What others have decided is told once. It may not have come, or have found no room here. */
 static void look_behind(struct control *c)
 {
@@ -428,6 +445,10 @@ static void look_behind(struct control *c)
     if (s == NULL || c->now.mono.us < c->behind_due.us)
         return;
     c->behind_due.us = c->now.mono.us + BEHIND_US;
+    bool was_behind = c->behind_epoch > s->epoch;
+    c->behind_epoch = c->heard_epoch;
+    if (control_is_large(c) && !was_behind) /* its neighbours have a second for it */
+        return;
     for (uint32_t i = 0; i < s->members_count; i++)
         if (gossip_is_up(c->gossip, &s->members[i].host_id))
             maybe_catch_up(c, &s->members[i].host_id);
@@ -448,13 +469,17 @@ static bool handle_gossip_events(struct control *c)
             continue;
         }
         if (e.kind == GOSSIP_CHANGED && e.key == GOSSIP_EPOCH)
-            maybe_catch_up(c, &e.host_id);
+            hear_epoch(c, &e.host_id);
         else if (e.kind == GOSSIP_CHANGED && e.key == GOSSIP_MOVES)
             moves_look_soon(c);
         else if (e.kind == GOSSIP_CHANGED && (e.key == GOSSIP_LOAD || e.key == GOSSIP_ROOM))
             tell_room(c, &e.host_id);
+        else if (e.kind == GOSSIP_CHANGED && control_is_large(c))
+            control_view_by(c, (struct mono_us){c->now.mono.us + VALUES_US});
         else
             c->view_is_old = true;
+        if (e.kind != GOSSIP_CHANGED || (e.key != GOSSIP_LOAD && e.key != GOSSIP_ROOM))
+            control_note_heard(c, &e.host_id);
         if (e.kind != GOSSIP_CHANGED || e.key == GOSSIP_ADDRESS || e.key == GOSSIP_FEATURES)
             tell_metadata(c, &e.host_id);
     }
@@ -593,9 +618,11 @@ void control_see_clocks(struct control *c, struct now system)
                                                 .is_new = starts && c->is_new});
 }
 
-static void hear_clock(struct control *c, struct address peer, uint64_t departure_us)
+static void hear_peer(struct control *c, struct address peer, uint64_t departure_us)
 {
     const struct uuid *id = gossip_host_at(c->gossip, peer);
+    if (id && control_is_large(c) && !gossip_is_crowded(c->gossip))
+        maybe_catch_up(c, id);
     bool is_member = id && gossip_value(c->gossip, id, GOSSIP_CLUSTER_ID).n > 0;
     common_time_hear(&c->time, c->now.mono, peer, is_member, departure_us);
 }
@@ -611,7 +638,7 @@ static void handle_gossip(struct control *c, struct message *m)
      * it. */
     if (cur_ok(&in) &&
         gossip_receive(c->gossip, c->now, b->from_address, bytes_of(in.p, cur_left(&in))) == OK)
-        hear_clock(c, b->from_address, departure_us);
+        hear_peer(c, b->from_address, departure_us);
     message_bytes_free(b);
 }
 
@@ -653,6 +680,10 @@ void control_message(struct control *c, struct now now, struct message *m)
             handle_metadata_request(c, m);
         break;
     case VERB_BEHIND: handle_behind(c, m); break;
+    case VERB_BROKEN:
+        gossip_doubt(c->gossip, now, container_of(m, struct message_broken, head)->peer);
+        message_free(m);
+        break;
     case VERB_PROGRESS:
         progress_take(c, container_of(m, struct message_progress, head));
         message_free(m);
@@ -712,6 +743,7 @@ void control_tick(struct control *c, struct now now)
         c->view_is_old = true;
     }
     look_behind(c);
+    peers_save(c);
     moves_tick(c);
     control_settle(c);
 }
@@ -728,6 +760,8 @@ struct mono_us control_deadline(const struct control *c)
         d = y;
     if (pulses_deadline(&c->pulses).us < d.us)
         d = pulses_deadline(&c->pulses);
+    if (c->view_due.us && c->view_due.us < d.us)
+        d = c->view_due;
     if (c->founds_by.us && c->founds_by.us < d.us)
         d = c->founds_by;
     if (!c->ready && c->started.us + ALONE_US > c->now.mono.us && c->started.us + ALONE_US < d.us)

@@ -94,11 +94,13 @@ struct control_options {
 };
 
 struct control_change;
+enum { CONTROL_HEARD_MAX = 16 };
 
 /* Where a member was last. */
 struct control_peer {
     struct uuid host_id;
     struct address internode, native;
+    member_number number; /* as it was looked up last */
 };
 
 struct control {
@@ -115,7 +117,10 @@ struct control {
     bool serves;
     /* Something has changed since the view was made. */
     bool view_is_old;
-    /* Not 0: it will be old then, as clients are to hear of a member that is up. */
+    /* The nodes of which gossip has had news since. If they are more, all count as such. */
+    struct uuid heard[CONTROL_HEARD_MAX];
+    uint32_t heard_count;
+    /* Not 0: it will be old then: see control_view_by(). */
     struct mono_us view_due;
     /* So many receivers of the view have not taken it over. */
     uint32_t pending;
@@ -133,10 +138,19 @@ struct control {
     uint64_t text_epoch;
     /* When control_moves.c looks again, and when it last saw all up that a sync needs. */
     struct mono_us moves_due, moves_could_sync;
-    /* When it looks again whether others are ahead. */
+    /* When it looks again whether others are ahead; the highest epoch that any has told, and what
+     * that was at the last look. */
     struct mono_us behind_due;
+    uint64_t heard_epoch, behind_epoch;
     /* When it looks again for changes that can go on without the others. */
     struct mono_us moves_apart;
+    /* The look for them that is under way, which takes turns in a large cluster: the queue with
+     * those planned that were found, their plan, and how many were looked at; 0: none is. */
+    struct {
+        struct changes queue;
+        struct change_plan plan;
+        uint8_t done;
+    } apart;
     /* The epoch of the step in which it said for whom it waits. */
     uint64_t moves_waited;
     struct change_passed moves_passed; /* of whom the log was told that they are passed over */
@@ -169,8 +183,9 @@ struct control {
     struct control_peer *peers;
     uint32_t peers_count, peers_next;
     enum disk_usage disk; /* of this node, as it was told last */
-    /* True if they are not on disk yet. */
+    /* True if they are not on disk yet; and when they may be written next. */
     bool peers_changed;
+    struct mono_us peers_due;
     /* The driver gives all machines the monotonic clock plus time.offset_us as their wall clock. */
     struct common_time time;
     struct mono_us time_due; /* when it is judged next */

@@ -242,11 +242,11 @@ static bool is_holder(const struct metadata_state *s, const struct metadata_memb
     return x == NULL || x->kind == CHANGE_LEAVE;
 }
 
-uint32_t changes_missing(const struct control *c, uint64_t epoch, bool all)
+uint32_t changes_missing(const struct control *c, uint64_t epoch, bool all, uint32_t most)
 {
     const struct metadata_state *s = metadata_current(c->metadata);
     uint32_t n = 0;
-    for (uint32_t i = 0; i < s->members_count; i++) {
+    for (uint32_t i = 0; i < s->members_count && n < most; i++) {
         const struct metadata_member *m = &s->members[i];
         bool must = all && is_holder(s, m);
         if (control_is_self(c, &m->host_id) || (!must && !gossip_is_up(c->gossip, &m->host_id)))
@@ -289,7 +289,8 @@ static bool settle(struct control *c, struct control_change *x)
     if (!x->decided || c->served_epoch < x->epoch)
         return false;
     struct message_change *m = x->m;
-    uint32_t n = changes_missing(c, x->epoch, m->truncate);
+    uint32_t n =
+        changes_missing(c, x->epoch, m->truncate, c->now.mono.us < x->until.us ? 1 : MEMBERS_MAX);
     if (m->about_roles && (n == 0 || c->now.mono.us >= x->until.us))
         warn_of_absent(c, m);
     if (n == 0) {

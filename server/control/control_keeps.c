@@ -57,16 +57,32 @@ static enum member_lacks lacks_of(struct bytes said)
                                             : LACKS_ROWS;
 }
 
+void keeps_note(const struct control *c, struct member *m)
+{
+    m->keeps_hints = gossip_value(c->gossip, &m->host_id, GOSSIP_KEEPS).n > 0;
+    m->lacks = lacks_of(gossip_value(c->gossip, &m->host_id, GOSSIP_LACKS));
+}
+
+static int by_number(const void *number, const void *member)
+{
+    return *(const member_number *)number - ((const struct member *)member)->number;
+}
+
 void keeps_mark(const struct control *c, struct member *members, size_t count)
 {
+    for (size_t i = 0; i < count; i++)
+        members[i].lacks_hints = members[i].lacks_lost_hints = false;
     for (size_t i = 0; i < count; i++) {
+        if (!members[i].keeps_hints)
+            continue;
         struct bytes v = gossip_value(c->gossip, &members[i].host_id, GOSSIP_KEEPS);
-        members[i].lacks = lacks_of(gossip_value(c->gossip, &members[i].host_id, GOSSIP_LACKS));
-        for (size_t k = 0; k + 2 <= v.n; k += 2)
-            for (size_t n = 0; n < count; n++)
-                if (members[n].number == load_be16(v.p + k)) {
-                    members[n].lacks_hints |= members[i].up;
-                    members[n].lacks_lost_hints |= !members[i].up;
-                }
+        for (size_t k = 0; k + 2 <= v.n; k += 2) {
+            member_number number = load_be16(v.p + k);
+            struct member *m = bsearch(&number, members, count, sizeof *members, by_number);
+            if (m) {
+                m->lacks_hints |= members[i].up;
+                m->lacks_lost_hints |= !members[i].up;
+            }
+        }
     }
 }

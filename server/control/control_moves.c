@@ -29,6 +29,9 @@ enum {
     SHORT_US = 3 * 1000 * 1000,
     PASS_OVER_US = 30 * 1000 * 1000,
     GIVER_TIMES = 10,
+    /* Changes are tried on rings of so many tokens together in a turn; the next comes soon. */
+    TURN_TOKENS = 8 * 1024,
+    TURN_GAP_US = 10 * 1000,
     LONG_US = 60 * 1000 * 1000
 };
 #define AWAY_US (600ll * 1000 * 1000)
@@ -197,6 +200,13 @@ static struct change_plan make_plan(const struct control *c)
     struct changes q = *queue_of(c);
     struct change_plan p = {.step = CHANGE_COPY};
     for (uint8_t i = 0; i < q.count; i++)
+        if ((q.items[i].is_planned = can_begin(c, &q.items[i])))
+            p.ids[p.count++] = q.items[i].id;
+    /* Mostly all fit together, which is found out for the price of one. */
+    if (p.count && metadata_plan_fits(metadata_current(c->metadata), &q))
+        return p;
+    p.count = 0;
+    for (uint8_t i = 0; i < q.count; i++)
         q.items[i].is_planned = false;
     for (uint8_t i = 0; i < q.count; i++)
         if (can_begin(c, &q.items[i]))
@@ -357,29 +367,46 @@ static bool can_go(struct control *c, struct changes *q, bool *givers)
     return may && !waits(c, q, NULL) && !misses_too_much(c, q);
 }
 
-/* The changes that can go on though somebody is down. */
-static struct change_plan plan_apart(struct control *c)
+/* Adds the next change to the plan of those that can go on though somebody is down, if it can. */
+static void try_apart(struct control *c)
 {
-    struct changes q = *queue_of(c);
-    struct change_plan p = {.step = CHANGE_COPY};
-    for (uint8_t i = 0; i < q.count; i++)
-        q.items[i].is_planned = false;
-    for (uint8_t i = 0; i < q.count; i++) {
-        bool place = q.items[i].kind == CHANGE_PLACE, givers;
-        if (place ? p.count : !can_begin(c, &q.items[i]))
-            continue;
-        q.items[i].is_planned = true;
-        if (can_go(c, &q, &givers)) {
-            p.ids[p.count++] = q.items[i].id;
-            p.passed = q.passed;
-            p.passes_givers = givers;
-        } else {
-            q.items[i].is_planned = false;
-        }
-        if (place && p.count) /* it goes alone */
-            break;
+    struct changes *q = &c->apart.queue;
+    struct change_plan *p = &c->apart.plan;
+    struct change *x = &q->items[c->apart.done++];
+    bool place = x->kind == CHANGE_PLACE, givers;
+    if (place ? p->count : !can_begin(c, x))
+        return;
+    x->is_planned = true;
+    x->is_planned = can_go(c, q, &givers);
+    if (!x->is_planned)
+        return;
+    p->ids[p->count++] = x->id;
+    p->passed = q->passed;
+    p->passes_givers = givers;
+    if (place) /* it goes alone */
+        c->apart.done = q->count;
+}
+
+/* Goes on making c->apart.plan, and returns true when it is made. */
+static bool plan_apart(struct control *c)
+{
+    struct changes *q = &c->apart.queue;
+    if (c->apart.done == 0 || q->changed_epoch != queue_of(c)->changed_epoch) {
+        *q = *queue_of(c);
+        c->apart.plan = (struct change_plan){.step = CHANGE_COPY};
+        c->apart.done = 0;
+        for (uint8_t i = 0; i < q->count; i++)
+            q->items[i].is_planned = false;
     }
-    return p;
+    for (uint32_t tokens = 0; c->apart.done < q->count && tokens < TURN_TOKENS;
+         tokens += c->view->ring->tokens_count)
+        try_apart(c);
+    if (c->apart.done < q->count) {
+        c->moves_due.us = c->now.mono.us + TURN_GAP_US;
+        return false;
+    }
+    c->apart.done = 0;
+    return true;
 }
 
 static bool is_same_plan(const struct change_plan *a, const struct change_plan *b)
@@ -400,8 +427,10 @@ static bool has_plan_apart(struct control *c, struct change_plan *out)
 {
     if (c->now.mono.us - c->moves_could_sync.us <= SHORT_US || c->now.mono.us < c->moves_apart.us)
         return false;
+    if (!plan_apart(c))
+        return false;
     c->moves_apart.us = c->now.mono.us + APART_US;
-    *out = plan_apart(c);
+    *out = c->apart.plan;
     struct change_plan now = plan_under_way(c, CHANGE_COPY);
     return out->count && (!is_same_plan(out, &now) || (out->passes_givers && !knows_givers(c)));
 }
@@ -441,8 +470,10 @@ static void go_on(struct control *c)
     bool can = can_sync(c), done = can && are_done(c, false);
     if (done && !may_still_pass_over(c))
         can = done = false;
-    if (can)
+    if (can) {
         c->moves_could_sync = c->now.mono;
+        c->apart.done = 0;
+    }
     if (done)
         propose(c, plan_under_way(c, step + 1));
     else if (has_better_plan(c, &next))
@@ -525,7 +556,7 @@ void moves_settle(struct control *c)
 {
     if (c->farewell_by.us == 0 || c->left ||
         (c->now.mono.us < c->farewell_by.us &&
-         changes_missing(c, metadata_current(c->metadata)->epoch + 1, false) > 0))
+         changes_missing(c, metadata_current(c->metadata)->epoch + 1, false, 1) > 0))
         return;
     c->left = true;
     buf_put_str(&c->notes, "this node has left the cluster: it can be stopped\n");

@@ -9,6 +9,9 @@
 #define FORMAT_VERSION 1
 #define KEY            "control/peers"
 
+/* A large cluster's are written once in so long at most: they come by the hundred. */
+enum { LARGE_SAVE_US = 5 * 1000 * 1000 };
+
 /* Members are asked for in one order: mostly it is the next. */
 static struct control_peer *find(struct control *c, const struct uuid *id)
 {
@@ -68,17 +71,27 @@ static void put_address(struct buf *out, struct address a)
     buf_free(&b);
 }
 
+static bool is_member(const struct metadata_state *s, struct control_peer *p)
+{
+    const struct metadata_member *m = metadata_state_member(s, p->number);
+    if (m == NULL || memcmp(&m->host_id, &p->host_id, sizeof p->host_id) != 0)
+        m = metadata_state_member_by_id(s, &p->host_id);
+    p->number = m ? m->number : MEMBER_NONE;
+    return m != NULL;
+}
+
 void peers_save(struct control *c)
 {
     const struct metadata_state *s = metadata_current(c->metadata);
-    if (!c->peers_changed)
+    if (!c->peers_changed || c->now.mono.us < c->peers_due.us)
         return;
+    c->peers_due.us = control_is_large(c) ? c->now.mono.us + LARGE_SAVE_US : 0;
     c->peers_changed = false;
     struct buf b = {0};
     buf_u8(&b, FORMAT_VERSION);
     for (uint32_t i = 0; i < c->peers_count; i++) {
-        const struct control_peer *p = &c->peers[i];
-        if (metadata_state_member_by_id(s, &p->host_id) == NULL)
+        struct control_peer *p = &c->peers[i];
+        if (!is_member(s, p))
             continue;
         buf_put(&b, p->host_id.b, sizeof p->host_id.b);
         put_address(&b, p->internode);
@@ -97,7 +110,7 @@ void peers_forget(struct control *c)
     for (uint32_t i = 0; s && i < c->peers_count; i++) {
         const struct uuid *id = &c->peers[i].host_id;
         /* Who was removed for dead may be alive, and must hear that it is. */
-        if (metadata_state_member_by_id(s, id) == NULL &&
+        if (!is_member(s, &c->peers[i]) &&
             bytes_equal_str(gossip_value(c->gossip, id, GOSSIP_STATUS), "shutdown"))
             gossip_forget(c->gossip, id);
         else
@@ -123,6 +136,7 @@ void peers_note(struct control *c, struct member *m)
         return;
     if (p == NULL)
         p = add(c, &m->host_id);
+    p->number = m->number;
     p->internode = m->internode;
     p->native = m->native;
     c->peers_changed = true;

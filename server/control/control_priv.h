@@ -16,8 +16,8 @@ void change_outcome(struct control *c, const struct metadata_event *e);
  * was published, or heard of the members. */
 void changes_settle(struct control *c);
 /* Returns how many members other than this one do not say that they serve the epoch; those that are
- * down count where all holders must. */
-uint32_t changes_missing(const struct control *c, uint64_t epoch, bool all);
+ * down count where all holders must. It counts no further than to `most`. */
+uint32_t changes_missing(const struct control *c, uint64_t epoch, bool all, uint32_t most);
 struct mono_us changes_deadline(const struct control *c);
 
 /* --- control_found.c: a node that knows no cluster -------------------------------------------- */
@@ -33,6 +33,9 @@ void found_refused(struct control *c, struct address peer);
 
 /* True if that is this node's host id. */
 bool control_is_self(const struct control *c, const struct uuid *host_id);
+
+/* True if the cluster has more than MEMBERS_FEW members. */
+bool control_is_large(const struct control *c);
 
 /* Runs the machines, publishes a new view, answers: after anything that may have moved them. */
 void control_settle(struct control *c);
@@ -101,13 +104,19 @@ void room_free(struct control *c);
 void keeps_take(struct control *c, const struct message_keeps *m);
 /* Takes what a shard of this node has lost, and tells the others. */
 void lacks_take(struct control *c, const struct message_lacks *m);
-/* Marks those of the members for which any of them keeps hints, and those that have lost rows. */
+/* Notes whether the member says that it keeps hints, and what it has lost. */
+void keeps_note(const struct control *c, struct member *m);
+/* Marks those of the members, which ascend by number, for which any of them keeps hints. */
 void keeps_mark(const struct control *c, struct member *members, size_t count);
 
 /* Returns the view as it would be if the planned changes of q were in the step BOTH, with one
  * reference; NULL: a range would have too many replicas. */
 struct view *control_view_with(struct control *c, const struct changes *q);
 
+/* Notes that gossip has news of a node, so that the next view has it made anew. */
+void control_note_heard(struct control *c, const struct uuid *host_id);
+/* Has the view made anew at that time at the latest. */
+void control_view_by(struct control *c, struct mono_us at);
 /* Makes the view anew from gossip and log, and events of what has changed since the last one. */
 void control_make_view(struct control *c);
 

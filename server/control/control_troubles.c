@@ -68,9 +68,9 @@ void troubles_review(struct control *c)
 
 /* --- Links of one direction ------------------------------------------------------------------- */
 
-static bool says_unreached(const struct control *c, const struct uuid *by, member_number member)
+/* v: what a node says with GOSSIP_UNREACHED. */
+static bool says_unreached(struct bytes v, member_number member)
 {
-    struct bytes v = gossip_value(c->gossip, by, GOSSIP_UNREACHED);
     for (size_t i = 0; i + 2 <= v.n; i += 2)
         if (load_be16(v.p + i) == member)
             return true;
@@ -81,25 +81,25 @@ void control_count_unreached(const struct control *c, uint32_t *counts)
 {
     const struct view *v = c->view;
     for (uint32_t i = 0; i < v->members_count; i++) {
-        const struct uuid *by = &v->members[i].host_id;
-        if (!v->members[i].up || gossip_value(c->gossip, by, GOSSIP_UNREACHED).n == 0)
+        struct bytes said = gossip_value(c->gossip, &v->members[i].host_id, GOSSIP_UNREACHED);
+        if (!v->members[i].up || said.n == 0)
             continue;
         for (uint32_t k = 0; k < v->members_count; k++)
-            counts[k] += says_unreached(c, by, v->members[k].number);
+            counts[k] += says_unreached(said, v->members[k].number);
     }
 }
 
 void unreached_review(struct control *c)
 {
-    const struct uuid *self = &c->node->host_id;
+    struct bytes said = gossip_value(c->gossip, &c->node->host_id, GOSSIP_UNREACHED);
     struct buf value = {0};
     for (uint32_t i = 0; i < c->view->members_count; i++) {
         const struct member *m = &c->view->members[i];
         char address[ADDRESS_TEXT_MAX];
-        bool is = gossip_is_one_way(c->gossip, &m->host_id);
+        bool is = !m->up && gossip_is_one_way(c->gossip, &m->host_id);
         if (is)
             buf_be16(&value, m->number);
-        if (is == says_unreached(c, self, m->number))
+        if (is == says_unreached(said, m->number))
             continue;
         address_format(m->internode, address);
         if (is)
@@ -109,7 +109,7 @@ void unreached_review(struct control *c)
             buf_printf(&c->remarks, "%s is no longer a node that lives and is not reached\n",
                        address);
     }
-    if (value.n || gossip_value(c->gossip, self, GOSSIP_UNREACHED).n)
+    if (value.n || said.n)
         gossip_announce(c->gossip, GOSSIP_UNREACHED, value.n ? buf_bytes(&value) : bytes_str(""));
     buf_free(&value);
 }

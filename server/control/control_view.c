@@ -15,13 +15,42 @@ static struct address known_address(const struct control *c, const struct uuid *
     return a;
 }
 
+void control_note_heard(struct control *c, const struct uuid *host_id)
+{
+    if (c->heard_count > CONTROL_HEARD_MAX ||
+        (c->heard_count && memcmp(&c->heard[c->heard_count - 1], host_id, sizeof *host_id) == 0))
+        return;
+    if (c->heard_count < CONTROL_HEARD_MAX)
+        c->heard[c->heard_count] = *host_id;
+    c->heard_count++;
+}
+
+/* Returns another member as the present view has it, if neither gossip, the log nor the time that
+ * has passed can have made anything else of it; else NULL. Mostly that is so of all but one. */
+static const struct member *unchanged_member(const struct control *c,
+                                             const struct metadata_member *m)
+{
+    if (c->view == NULL || c->view->epoch != metadata_current(c->metadata)->epoch ||
+        c->heard_count > CONTROL_HEARD_MAX || control_is_self(c, &m->host_id))
+        return NULL;
+    for (uint32_t i = 0; i < c->heard_count; i++)
+        if (memcmp(&c->heard[i], &m->host_id, sizeof m->host_id) == 0)
+            return NULL;
+    const struct member *was = view_member(c->view, m->number);
+    return was && was->up_since.us == 0 && was->up == was->takes_clients ? was : NULL;
+}
+
 /* Older programs do not say how many features they know. Who was not heard of yet may be one. */
 static bool has_old_member(const struct control *c, const struct metadata_state *s)
 {
-    for (uint32_t i = 0; i < s->members_count; i++)
-        if (!control_is_self(c, &s->members[i].host_id) &&
-            gossip_value(c->gossip, &s->members[i].host_id, GOSSIP_FEATURES).n == 0)
+    for (uint32_t i = 0; i < s->members_count; i++) {
+        const struct metadata_member *m = &s->members[i];
+        const struct member *same = unchanged_member(c, m);
+        if (same ? same->features == FEATURE_NONE
+                 : !control_is_self(c, &m->host_id) &&
+                       gossip_value(c->gossip, &m->host_id, GOSSIP_FEATURES).n == 0)
             return true;
+    }
     return false;
 }
 
@@ -39,17 +68,24 @@ static struct uuid shown_version(struct control *c)
     return c->text_version;
 }
 
+void control_view_by(struct control *c, struct mono_us at)
+{
+    if (c->view_due.us == 0 || at.us < c->view_due.us)
+        c->view_due = at;
+}
+
 static bool is_steady(struct control *c, const struct uuid *id)
 {
     struct mono_us at = gossip_steady_at(c->gossip, id);
     if (at.us <= c->now.mono.us)
         return true;
-    if (c->view_due.us == 0 || at.us < c->view_due.us)
-        c->view_due = at;
+    control_view_by(c, at);
     return false;
 }
 
-static struct member make_member(struct control *c, const struct metadata_member *m)
+/* shown: the version of the schema, as shown_version() has it. */
+static struct member make_member(struct control *c, const struct metadata_member *m,
+                                 const struct uuid *shown)
 {
     const struct change *x = change_of_member(&metadata_current(c->metadata)->changes, m->number);
     bool is_dead = x && change_dead(x) == m->number;
@@ -61,11 +97,12 @@ static struct member make_member(struct control *c, const struct metadata_member
                          .is_leaving = x && x->kind == CHANGE_LEAVE,
                          .is_dead = is_dead,
                          .is_lost = is_dead && x->loss_accepted};
+    keeps_note(c, &out);
     if (control_is_self(c, &m->host_id)) {
         out.internode = c->node->internode;
         out.native = c->node->native;
         out.release_version = c->node->release_version;
-        out.schema_version = shown_version(c);
+        out.schema_version = *shown;
         out.up = out.told = true;
         out.takes_clients = c->serves;
         out.disk = c->disk;
@@ -85,7 +122,7 @@ static struct member make_member(struct control *c, const struct metadata_member
     /* Equal epochs have equal schemas. It may show the version in the other way for a moment, when
      * the last older program is gone. */
     if (control_peer_epoch(c, &m->host_id) == metadata_current(c->metadata)->epoch)
-        out.schema_version = shown_version(c);
+        out.schema_version = *shown;
     struct bytes features = gossip_value(c->gossip, &m->host_id, GOSSIP_FEATURES);
     out.features = features.n == 2 ? load_be16(features.p) : FEATURE_NONE;
     struct bytes shards = gossip_value(c->gossip, &m->host_id, GOSSIP_SHARDS);
@@ -195,13 +232,16 @@ static struct listed list_members(struct control *c, const struct changes *q, bo
                        .next = arena_array(a, const struct token *, s->members_count),
                        .tokens_count = arena_array(a, uint32_t, s->members_count),
                        .next_count = arena_array(a, uint32_t, s->members_count)};
+    struct uuid shown = shown_version(c);
+    bool shows_same = c->view && memcmp(&shown, view_schema_version(c->view), sizeof shown) == 0;
     for (uint32_t i = 0; i < s->members_count; i++) {
         const struct metadata_member *m = &s->members[i];
         bool before = change_counts_before(q, m->number);
         bool after = change_counts_after(q, m->number);
         if (!before && !(both && after))
             continue;
-        l.members[l.count] = make_member(c, m);
+        const struct member *same = shows_same ? unchanged_member(c, m) : NULL;
+        l.members[l.count] = same ? *same : make_member(c, m, &shown);
         l.members[l.count].is_passed = change_passes_over(&q->passed, m->number);
         l.tokens[l.count] = l.next[l.count] = m->tokens;
         l.tokens_count[l.count] = before ? m->tokens_count : 0;
@@ -234,6 +274,8 @@ static struct view *view_of(struct control *c, const struct changes *q, bool bot
                                         .step_epoch = q->step_epoch,
                                         .since_epoch = q->since_epoch,
                                         .since_s = q->since_s}};
+    in.has_same_tokens = q == &s->changes && before && before->epoch == s->epoch &&
+                         both == (before->ring_after != NULL);
     if (both) {
         in.next_tokens = l.next;
         in.next_tokens_count = l.next_count;
@@ -265,7 +307,7 @@ static struct view *new_view(struct control *c, struct arena *a)
         v = view_of(c, &s->changes, false, c->view, a);
     ensure(v != NULL); /* the log admits no ring that is not one */
     if (s->changes.step == CHANGE_COPY)
-        v->next = view_of(c, &s->changes, true, c->view ? c->view->next : NULL, a);
+        v->next = view_of(c, &s->changes, true, c->view && c->view->next ? c->view->next : v, a);
     return v;
 }
 
@@ -312,6 +354,7 @@ void control_make_view(struct control *c)
     c->told = c->view;
     c->view = v;
     c->view_is_old = false;
+    c->heard_count = 0;
     peers_forget(c);
     peers_save(c);
 }

@@ -35,7 +35,7 @@ bool moves_next(struct moves *m, struct replicas *all, struct token *after, stru
     while (m->next <= ring->tokens_count) {
         if (!ring_piece(ring, m->next++, after, to))
             continue;
-        struct placement_sets sets = placement_sets(m->placement, *to);
+        struct placement_sets sets = m->placement->sets[(m->next - 1) % ring->tokens_count];
         if (sets.before == sets.after && !m->votes)
             continue;
         struct coord_env e = {.view = (struct view *)(uintptr_t)m->v};
@@ -216,7 +216,8 @@ bool moves_may_all_sync(const struct view *both, const struct member **waits_for
     struct replicas all;
     for (struct all_moves a = {.m.v = both}; next_of_all(&a, &all);) {
         uint32_t present = replicas_up(&all), lacking = moves_lacking(a.m.ks, &all);
-        if (moves_may_sync(a.m.ks, &all, present, lacking))
+        if ((present == replicas_all(&all) && lacking == 0) ||
+            moves_may_sync(a.m.ks, &all, present, lacking))
             continue;
         if (waits_for)
             *waits_for = first_absent(a.m.ks, &all, present, lacking);

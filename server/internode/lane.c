@@ -10,8 +10,6 @@
 enum {
     ACCEPTED_MAX = 4 * MEMBERS_MAX,
     DIALLED_MAX = 2 * MEMBERS_MAX,
-    /* A larger cluster's other members are dialled when there is something for them. */
-    DIALLED_AHEAD_MAX = 256,
     TIMEOUT_US_DEFAULT = 10 * 1000 * 1000,
     BEHIND_AGAIN_US = 1000 * 1000,
     BACKOFF_US_MIN = 50 * 1000,
@@ -652,6 +650,20 @@ static void probe_later(struct lane *l, struct now now, struct peer *p)
         dial(l, now, p);
 }
 
+/* In a large cluster control has no connection of its own with most members, by which it would
+ * notice that one is gone. */
+static void tell_broken(struct lane *l, const struct peer *p, struct message_queue *out)
+{
+    if (l->o.is_control || l->shut || p->member == NULL || !p->member->up ||
+        l->view->members_count <= MEMBERS_FEW)
+        return;
+    struct message_broken *m = calloc(1, sizeof *m);
+    ensure(m != NULL);
+    m->head = (struct message){.from = l->o.endpoint, .to = ENDPOINT_CONTROL, .verb = VERB_BROKEN};
+    m->peer = link_peer(p->link);
+    message_push(out, &m->head);
+}
+
 void lane_broke(struct lane *l, struct now now, struct link *link, bool refused,
                 struct message_queue *out)
 {
@@ -670,6 +682,7 @@ void lane_broke(struct lane *l, struct now now, struct link *link, bool refused,
         peer_free(l, p);
     } else {
         note_deadline(l, p);
+        tell_broken(l, p, out);
         if (link_is_elsewhere(link))
             l->elsewhere = link_peer(link);
         if (refused || !p->ends_well)
@@ -851,16 +864,17 @@ static void find_members(struct lane *l)
 }
 
 /* Members that have come up are dialled at once: connecting takes three times as long as a request
- * that finds a connection. */
+ * that finds a connection. Of a large cluster only those are that were talked to before. */
 static void meet(struct lane *l, struct now now, const struct view *before)
 {
     const struct view *v = l->view;
-    for (uint32_t i = 0; i < v->members_count && l->by_address.count < DIALLED_AHEAD_MAX; i++) {
-        const struct member *m = &v->members[i];
-        if (i == v->self || !m->up || was_up(before, m))
-            continue;
-        struct peer *p = peer_at(l, m->internode);
-        if (p)
+    for (uint32_t i = 0; v->members_count <= MEMBERS_FEW && i < v->members_count; i++)
+        if (i != v->self && v->members[i].up && !was_up(before, &v->members[i]))
+            peer_at(l, v->members[i].internode);
+    list_for_each(it, &l->peers)
+    {
+        struct peer *p = container_of(it, struct peer, all);
+        if (p->member && p->member->up && !was_up(before, p->member))
             dial(l, now, p);
     }
 }

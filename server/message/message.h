@@ -279,6 +279,12 @@ struct message_behind {
     uint64_t epoch;
 };
 
+/* VERB_BROKEN: a lane of a large cluster tells control, one way, whose connection has failed. */
+struct message_broken {
+    struct message head;
+    struct address peer;
+};
+
 /* VERB_MOVED: shard 0 tells control that this node has done its part of a step of a change of
  * membership (server/cluster/change.h), and how many bytes that moved. Or each shard of a node that
  * leaves tells it that all which it keeps for others is handed over. */

@@ -186,11 +186,11 @@ static void give_up(struct cluster *c, struct flight *f, size_t asker, err_t err
     buf_free(&f->copy.request);
     buf_free(&f->copy.reply);
     free(f);
-    if (b == NULL)
-        return;
-    struct message_queue back = {0};
-    message_reply(&back, &b->head, err);
-    control_message(&n->control, c->now, &b->head);
+    if (b) {
+        struct message_queue back = {0};
+        message_reply(&back, &b->head, err);
+        control_message(&n->control, c->now, &b->head);
+    }
     carry(c, asker);
 }
 
