@@ -8,8 +8,11 @@
 #include <ev.h>
 #include <time.h>
 
-static const double PAUSE_S = 0.005, CONNECT_TIMEOUT_S = 2;
-enum { TAG_LOCAL = 1, TAG_PEERS, TAG_ALL };
+static const double PAUSE_S = 0.005, PAUSE_MANY_S = 0.05, CONNECT_TIMEOUT_S = 2;
+enum { TAG_LOCAL = 1, TAG_PEERS, TAG_ALL, TAG_GOSSIP };
+/* Questions cost the nodes what their start needs: of those that wait for peers only the first are
+ * asked. */
+enum { ASKED_MAX = 16 };
 
 struct waiter;
 struct asked {
@@ -22,7 +25,7 @@ struct asked {
 struct waiter {
     struct net *net;
     struct asked *asked;
-    size_t count;
+    size_t count, turn; /* of the process that is looked at though its node may not be asked */
     double until;
     const volatile bool *cancelled;
     bool some_gone;
@@ -44,7 +47,8 @@ static bool knows_peers(const struct probe *p)
 static void judge(struct asked *k)
 {
     struct probe *p = k->probe;
-    if (!p->ready && knows_peers(p) && (p->reaches_all || !p->peers_wanted)) {
+    if (!p->ready && knows_peers(p) && (p->reaches_all || !p->peers_wanted) &&
+        p->heard >= p->heard_wanted) {
         p->ready = true;
         p->ready_us = probe_clock_us() - p->since_us;
     }
@@ -55,6 +59,16 @@ static uint32_t set_count(struct bytes set)
 {
     struct cur c = cur_of(set);
     return bytes_is_null(set) ? 0 : cur_be32(&c);
+}
+
+static void take_gossip(struct probe *p, struct response *r)
+{
+    uint32_t count = 0;
+    struct bytes status;
+    while (r->metadata.columns_count == 1 && row_next(&r->rows, 1, &status))
+        count += bytes_equal_str(status, "NORMAL");
+    p->heard = r->rows_count;
+    p->reaches_all = count > p->peers_wanted;
 }
 
 static void on_answer(void *context, struct connection *m, const struct connection_answer *answer)
@@ -75,6 +89,8 @@ static void on_answer(void *context, struct connection *m, const struct connecti
         r.opcode == OPCODE_RESULT && r.kind == RESULT_ROWS) {
         if (answer->tag == TAG_ALL)
             k->probe->reaches_all = true;
+        else if (answer->tag == TAG_GOSSIP)
+            take_gossip(k->probe, &r);
         else if (answer->tag == TAG_PEERS)
             k->probe->peers = r.rows_count;
         else if (r.metadata.columns_count == 1 && r.rows_count == 1 && row_next(&r.rows, 1, &v))
@@ -108,15 +124,24 @@ static void put_question(struct asked *k, uint64_t tag, const char *text, enum c
     k->outstanding++;
 }
 
-static void go_on(struct waiter *w, struct asked *k)
+static void look(struct probe *p)
 {
     struct process_sample s;
-    process_look(&k->probe->process, &s);
-    k->probe->gone = s.state == PROCESS_GONE;
+    process_look(&p->process, &s);
+    p->gone = s.state == PROCESS_GONE;
+}
+
+static void go_on(struct waiter *w, struct asked *k)
+{
+    look(k->probe);
     if (k->probe->gone || k->connecting || k->outstanding)
         return;
     if (k->c && connection_state(net_machine(k->c)) == CONNECTION_READY) {
-        if (k->probe->peers_wanted && knows_peers(k->probe)) {
+        if ((k->probe->peers_wanted >= PROBE_FEW || k->probe->heard_wanted) &&
+            knows_peers(k->probe)) {
+            /* A scan would have each node dial all others. */
+            put_question(k, TAG_GOSSIP, "SELECT status FROM system_views.gossip_info", CL_ONE);
+        } else if (k->probe->peers_wanted && knows_peers(k->probe)) {
             /* A table that every cluster has, on two replicas, and that is empty in a new one: all
              * ranges of all nodes are asked for. */
             put_question(k, TAG_ALL, "SELECT session_id FROM system_traces.sessions LIMIT 1",
@@ -143,9 +168,11 @@ static void on_timer(struct ev_loop *loop, ev_timer *timer, int events)
     (void)events;
     struct waiter *w = timer->data;
     bool all = true;
-    for (size_t i = 0; i < w->count; i++) {
+    if (w->count > ASKED_MAX)
+        look(w->asked[w->turn++ % w->count].probe);
+    for (size_t i = 0, asked = 0; i < w->count; i++) {
         struct asked *k = &w->asked[i];
-        if (!k->probe->ready && !k->probe->gone)
+        if (!k->probe->ready && !k->probe->gone && (!k->probe->peers_wanted || asked++ < ASKED_MAX))
             go_on(w, k);
         all = all && k->probe->ready;
         w->some_gone = w->some_gone || k->probe->gone;
@@ -167,7 +194,8 @@ bool probe_wait(struct probe *probes, size_t count, double timeout_s,
     for (size_t i = 0; i < count; i++)
         w.asked[i] = (struct asked){.probe = &probes[i], .waiter = &w};
     struct ev_loop *loop = net_loop(w.net);
-    ev_timer_init(&w.timer, on_timer, 0, PAUSE_S);
+    ev_timer_init(&w.timer, on_timer, 0,
+                  count > ASKED_MAX || (count && probes->heard_wanted) ? PAUSE_MANY_S : PAUSE_S);
     w.timer.data = &w;
     ev_timer_start(loop, &w.timer);
     ev_run(loop, 0);

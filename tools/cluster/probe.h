@@ -4,6 +4,9 @@
 
 #include "tools/cluster/process.h"
 
+/* With more nodes than these a cluster's nodes do not keep connections with all others. */
+enum { PROBE_FEW = 17 };
+
 struct probe {
     const char *address;
     uint16_t port;
@@ -14,12 +17,13 @@ struct probe {
     struct process_id process; /* when it is gone there is nothing to wait for */
     /* Rows of system.peers_v2 without which it is not ready; not 0: it must reach them all, too */
     uint32_t peers_wanted;
-    int64_t since_us; /* monotonic: what ready_us counts from */
+    uint32_t heard_wanted; /* likewise rows of system_views.gossip_info */
+    int64_t since_us;      /* monotonic: what ready_us counts from */
 
     bool ready, gone;
     bool answers;     /* CQL at all */
-    bool reaches_all; /* a read at ALL succeeds on it */
-    uint32_t peers, tokens;
+    bool reaches_all; /* a read at ALL succeeds on it; of more than a few: it has all as NORMAL */
+    uint32_t peers, tokens, heard;
     int64_t ready_us;
 };
 

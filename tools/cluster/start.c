@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 enum { LOG_LINES = 20, LOG_BYTES = 8192, SHARD_AWARE_PORT = 19042, ENDING_MS_MAX = 10000 };
+enum { WAVE_NODES = 8, WAVE_S_MAX = 3 };
 
 /* --- Programs --------------------------------------------------------------------------------- */
 
@@ -211,20 +212,38 @@ static err_t find_work(struct starting *s, const bool *chosen)
     return commands_check_ports(c, p, idle);
 }
 
-static err_t start_processes(struct starting *s, const char *helenusd)
+static err_t start_process(struct starting *s, uint32_t i, const char *helenusd)
 {
     struct commands *c = s->c;
     const struct plan *p = &s->h->plan;
+    uint32_t n = s->nodes[i];
+    s->probes[i] = (struct probe){.address = p->nodes[n].address,
+                                  .port = p->native_port,
+                                  .owner = home_path(s->h, n, "data/cql.sock", c->a),
+                                  .peers_wanted = s->all_run ? p->nodes_count - 1 : 0,
+                                  .since_us = probe_clock_us()};
+    return process_start(helenusd, home_path(s->h, n, "helenus.yaml", c->a),
+                         home_path(s->h, n, "helenusd.log", c->a),
+                         home_path(s->h, n, "process", c->a), &s->probes[i].process, c->fail);
+}
+
+/* New nodes all turn to the first one, which would get too little of the machine among very many
+ * that start. So they come in waves, each when it has heard of most of those before. */
+static void await_wave(struct starting *s, uint32_t started)
+{
+    struct probe first = s->probes[0];
+    first.peers_wanted = 0;
+    first.heard_wanted = started > WAVE_NODES ? started - WAVE_NODES / 2 : 1;
+    (void)!probe_wait(&first, 1, WAVE_S_MAX, s->c->cancelled);
+}
+
+static err_t start_processes(struct starting *s, const char *helenusd)
+{
+    bool in_waves = s->count > PROBE_FEW && s->c->o->command == CLUSTER_CREATE;
     for (uint32_t i = 0; i < s->count; i++) {
-        uint32_t n = s->nodes[i];
-        s->probes[i] = (struct probe){.address = p->nodes[n].address,
-                                      .port = p->native_port,
-                                      .owner = home_path(s->h, n, "data/cql.sock", c->a),
-                                      .peers_wanted = s->all_run ? p->nodes_count - 1 : 0,
-                                      .since_us = probe_clock_us()};
-        TRY(process_start(helenusd, home_path(s->h, n, "helenus.yaml", c->a),
-                          home_path(s->h, n, "helenusd.log", c->a),
-                          home_path(s->h, n, "process", c->a), &s->probes[i].process, c->fail));
+        TRY(start_process(s, i, helenusd));
+        if (in_waves && i % WAVE_NODES == 0)
+            await_wave(s, i + 1);
     }
     return OK;
 }

@@ -1,0 +1,83 @@
+"""A cluster of more nodes than keep connections with each other: it is made, gets a table, is
+restarted node by node under load, and grows by a fifth at once.
+
+    HELENUS_NODES=100 pytest -m long -rP tests/e2e/test_cluster_many.py
+
+prints the figures of the manual. No time is asserted: a loaded machine may take any."""
+
+import os
+import pathlib
+import time
+
+import pytest
+
+import clusters
+from test_cluster_join import Load
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
+
+NODES = int(os.environ.get('HELENUS_NODES', 40))
+
+
+def cpu_s(cluster):
+    """What the nodes that run have used."""
+    rows = [pathlib.Path(f'/proc/{cluster.pid(n)}/stat').read_text().rpartition(')')[2].split()
+            for n in cluster.nodes]
+    return sum(int(r[11]) + int(r[12]) for r in rows) / os.sysconf('SC_CLK_TCK')
+
+
+def sockets(cluster, node):
+    count = 0
+    for path in pathlib.Path(f'/proc/{cluster.pid(node)}/fd').iterdir():
+        try:
+            count += os.readlink(path).startswith('socket')
+        except FileNotFoundError:
+            pass
+    return count
+
+
+class Phase:
+    """Prints how long its block took."""
+
+    def __init__(self, what):
+        self.what = what
+
+    def __enter__(self):
+        self.began = time.monotonic()
+
+    def __exit__(self, *_):
+        print(f'{self.what}: {time.monotonic() - self.began:.2f} s', flush=True)
+
+
+def test_many_nodes(make_cluster):
+    with Phase(f'{NODES} nodes are made'):
+        cluster = make_cluster({'a': NODES // 2, 'b': NODES // 2}, timeout_s=280)
+    resident = sum(map(cluster.rss_bytes, cluster.nodes)) / NODES
+    held = sorted(sockets(cluster, n) for n in cluster.nodes)[NODES // 2]
+    print(f'{cpu_s(cluster):.1f} s of CPU, {resident / 1e6:.1f} MB and {held} sockets a node')
+    assert held < 80  # with all others they would be four for each
+
+    first = cluster.nodes[0]
+    session = cluster.session(first)
+    cluster.keyspace(session, 'ks', a=3, b=3)
+    with Phase('a table is created, and the driver sees that all agree'):
+        result = session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v int)')
+    assert result.response_future.is_schema_agreed
+    assert len({cluster.schema_version(n) for n in cluster.nodes}) == 1
+
+    load = Load(session, 0)
+    load.start()
+    with Phase('each other node is restarted'):
+        for node in cluster.nodes[1:]:
+            cluster.run('restart', '--timeout', '280', node)
+    with Phase(f'{NODES // 5} nodes join'):
+        added = cluster.add(f'a:{NODES // 10}', f'b:{NODES // 10}')
+    cluster.kill(cluster.nodes[3])
+    later = load.next + 200
+    clusters.eventually(lambda: load.next > later, 120, 'requests beside a dead node')
+    written = load.stop()
+    print(f'{2 * len(written)} requests meanwhile, of which none failed')
+
+    rows = cluster.session(added[-1]).execute(
+        clusters.statement('SELECT k FROM ks.t', 'LOCAL_QUORUM'))
+    assert {k for k, in rows} == set(written)
