@@ -45,6 +45,7 @@ simulate(sim_logs --logs --changes --seeds 8)
 simulate(sim_pressure --pressure --seeds 6)
 simulate(sim_access --access --seeds 24)
 if(NOT HELENUS_SANITIZE)
+    simulate(sim_large --large 20 --seeds 2)
     helenus_test(sim_plants sim NEEDS helenus-sim COMMAND ${Python3_EXECUTABLE}
         ${CMAKE_CURRENT_SOURCE_DIR}/plants.py $<TARGET_FILE:helenus-sim> --seeds 500 --jobs 2)
     set_tests_properties(sim_plants PROPERTIES TIMEOUT 900 PROCESSORS 2)

@@ -74,7 +74,9 @@ static void run_seed(const struct options *o, uint64_t seed, struct progress *p)
 {
     static struct sim s;
     /* Of its own time: how busy the machine is says nothing. */
-    setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = SEED_SECONDS_MAX}, NULL);
+    setitimer(ITIMER_PROF,
+              &(struct itimerval){.it_value.tv_sec = SEED_SECONDS_MAX * (1 + sim_large / 32)},
+              NULL);
     uint64_t hash = run(seed, o->trace, true, &s);
     if (seed % TWICE_EVERY == 0 && run(seed, false, false, &s) != hash)
         sim_fail(&s, "it took another course the second time");
@@ -227,11 +229,14 @@ static void say_failure(const struct options *o, uint64_t seed, int status)
     if (WIFSIGNALED(status))
         printf("seed %llu failed: signal %d%s\n", (unsigned long long)seed, WTERMSIG(status),
                WTERMSIG(status) == SIGPROF ? " (it took too long)" : "");
+    char large[24];
+    snprintf(large, sizeof large, " --large %u", sim_large);
     printf("    repeat with: helenus-sim%s%s --seed %llu --trace%s%s%s\n",
            sim_transactions ? " --transactions" : "",
            o->plant       ? ""
            : sim_logs     ? (sim_changes ? " --logs --changes" : " --logs")
            : sim_changes  ? " --changes"
+           : sim_large    ? large
            : sim_sloppy   ? " --sloppy"
            : sim_space    ? " --space"
            : sim_searches ? " --indexes"
@@ -280,7 +285,7 @@ static int usage(void)
 {
     fprintf(stderr, "usage: helenus-sim --seed N [--seeds COUNT] [--jobs N] [--trace] [--plant BUG "
                     "[--harmless]] [--indexes | --sloppy | --changes | --access | --pressure |\n"
-                    "                   --space] [--transactions] [--logs]\n"
+                    "                   --space | --large NODES] [--transactions] [--logs]\n"
                     "bugs that can be planted:");
     for (uint32_t i = 0; plant_name(i); i++)
         fprintf(stderr, " %s", plant_name(i));
@@ -306,6 +311,7 @@ int main(int argc, char **argv)
                                           {"space", no_argument, NULL, 'D'},
                                           {"transactions", no_argument, NULL, 'T'},
                                           {"logs", no_argument, NULL, 'L'},
+                                          {"large", required_argument, NULL, 'N'},
                                           {0}};
     struct options o = {.seed = 1, .seeds = 1, .jobs = 1};
     for (int c; (c = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
@@ -321,6 +327,7 @@ int main(int argc, char **argv)
         case 'L': sim_logs = true; break;
         case 'D': sim_space = true; break;
         case 'T': sim_transactions = true; break;
+        case 'N': sim_large = (uint32_t)strtoul(optarg, NULL, 10); break;
         case 'q': sim_sloppy = true; break;
         case 'a': sim_access = true; break;
         case 'r': sim_pressure = true; break;
@@ -328,6 +335,7 @@ int main(int argc, char **argv)
         }
     }
     if (optind != argc || o.jobs < 1 || o.jobs > JOBS_MAX || o.seeds < 1 ||
+        (sim_large && (sim_large < 4 * SIM_DCS_MAX || sim_large > SIM_NODES_MAX)) ||
         (o.plant && !plant_set(o.plant, o.harmless)))
         return usage();
     uint64_t known = o.plant ? plant_seed() : 0;

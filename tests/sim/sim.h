@@ -28,8 +28,11 @@
 #include "storage/log/disk.h"
 
 enum {
-    SIM_NODES_MAX = 7,
-    SIM_DCS_MAX = 3,
+    /* A cluster has so many at most, and with --large so many. */
+    SIM_NODES_FEW = 7,
+    SIM_DCS_FEW = 3,
+    SIM_NODES_MAX = 300,
+    SIM_DCS_MAX = 5,
     SIM_SHARDS_MAX = 16,
     SIM_LOOPS_MAX = 4,
     SIM_THREADS_MAX = SIM_LOOPS_MAX + TURN_SERVICES + 1, /* one for passwords */
@@ -209,7 +212,7 @@ struct sim_thread {
  * sets of replicas count. */
 struct sim_ring {
     uint64_t epoch;
-    const struct token *tokens[SIM_NODES_MAX], *next[SIM_NODES_MAX];
+    const struct token *tokens[SIM_NODES_FEW], *next[SIM_NODES_FEW];
 };
 struct sim_link;     /* sim_lane.c: a connection with another node */
 struct sim_session { /* a client's connection at its node */
@@ -259,8 +262,8 @@ struct sim_node {
     struct view *view;    /* with the oracle: the newest */
     struct sim_ring ring; /* … what the node has heard of, and when it hears the next */
     int64_t hears_at, shards_hear_at;
-    bool thinks_down[SIM_NODES_MAX];
-    int64_t notices_at[SIM_NODES_MAX];
+    bool thinks_down[SIM_NODES_FEW];
+    int64_t notices_at[SIM_NODES_FEW];
 };
 
 void sim_node_init(struct sim *s, uint32_t index);
@@ -425,6 +428,13 @@ extern const struct sim_workload workload_space;
 /* True: all operations are of workload_logs; a mix of its own, with or without sim_changes. */
 extern bool sim_logs;
 extern const struct sim_workload workload_logs;
+/* Not 0: the cluster has so many nodes, in five datacenters of three racks. */
+extern uint32_t sim_large;
+/* Returns the index of the node at that address. */
+static inline int sim_node_at(struct address a)
+{
+    return (a.ip[1] << 8 | a.ip[3]) - 1;
+}
 const struct sim_workload *sim_workload_at(uint32_t i); /* NULL behind the last */
 
 void sim_op_int(struct sim_op *op, int32_t v);

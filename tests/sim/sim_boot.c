@@ -24,7 +24,7 @@ static int remove_one(const char *path, const struct stat *st, int type, struct 
     return remove(path);
 }
 
-static const char *const dc_names[SIM_DCS_MAX] = {"dc1", "dc2", "dc3"};
+static const char *const dc_names[SIM_DCS_MAX] = {"dc1", "dc2", "dc3", "dc4", "dc5"};
 static const char *const rack_names[] = {"rack1", "rack2", "rack3"};
 
 static struct token *draw_tokens(struct sim *s, struct arena *a, uint32_t count)
@@ -75,7 +75,10 @@ void sim_node_init(struct sim *s, uint32_t index)
     n->mono_offset_us = sim_between(&s->schedule, 1, 1000000000);
     n->skew_us = sim_between(&s->schedule, -o->skew_us_max, o->skew_us_max);
     uint8_t *address = arena_alloc(&n->arena, 4);
-    memcpy(address, (uint8_t[]){127, 0, (uint8_t)(1 + o->node_dc[index]), (uint8_t)(1 + index)}, 4);
+    memcpy(address,
+           (uint8_t[]){127, (uint8_t)((1 + index) >> 8), (uint8_t)(1 + o->node_dc[index]),
+                       (uint8_t)(1 + index)},
+           4);
     n->node = (struct node){
         .topology = {.shards = o->node_shards[index],
                      .ignore_msb = 8,

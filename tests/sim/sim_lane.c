@@ -164,7 +164,7 @@ static void dial(struct sim_thread *t, struct link *link)
 {
     struct sim *s = t->node->sim;
     struct address a = link_peer(link);
-    int peer = a.ip[3] - 1;
+    int peer = sim_node_at(a);
     if (peer < 0 || (uint32_t)peer >= s->nodes_made)
         sim_fail(s, "node %u dials an address that no node has", t->node->index);
     struct sim_link *x = link_made(t->node, t, peer);

@@ -11,7 +11,7 @@
 #include "server/parts/hinter.h"
 #include "tests/sim/sim.h"
 
-enum { LOOK_US = 50000, HASTE_US = 500, HEAR_US_MAX = 100000, COPIES_MAX = 2 * 5 * SIM_DCS_MAX };
+enum { LOOK_US = 50000, HASTE_US = 500, HEAR_US_MAX = 100000, COPIES_MAX = 2 * 5 * SIM_DCS_FEW };
 
 enum move_step { MOVE_NONE, MOVE_BOTH, MOVE_COPIED, MOVE_SPREAD };
 

@@ -5,6 +5,7 @@
 enum { RANGES_MAX = 16, SHARDS_MAX = 3 }; /* see make_smaller() */
 
 bool sim_changes;
+uint32_t sim_large;
 
 static uint16_t draw_shards(struct prng *r)
 {
@@ -17,9 +18,9 @@ static void draw_topology(struct sim_options *o, struct prng *r)
     /* A third of all runs are of one node: they are fast, and storage has its own histories. */
     bool cluster = !sim_chance(r, 33) || sim_changes;
     o->oracle = cluster && sim_chance(r, 30) && !sim_changes;
-    o->dcs_count = cluster ? (uint32_t)sim_between(r, 1, SIM_DCS_MAX) : 1;
+    o->dcs_count = cluster ? (uint32_t)sim_between(r, 1, SIM_DCS_FEW) : 1;
     o->nodes_count =
-        cluster ? (uint32_t)sim_between(r, o->dcs_count < 2 ? 2 : o->dcs_count, SIM_NODES_MAX) : 1;
+        cluster ? (uint32_t)sim_between(r, o->dcs_count < 2 ? 2 : o->dcs_count, SIM_NODES_FEW) : 1;
     if (sim_changes && o->nodes_count < o->dcs_count + 2)
         o->nodes_count = o->dcs_count + 2;
     for (uint32_t d = 0; d < o->dcs_count; d++) {
@@ -411,6 +412,49 @@ static void draw_space(struct sim_options *o, struct prng *r)
         o->node_shards[i] = o->node_loops[i] = (uint16_t)sim_between(r, 1, 2);
 }
 
+/* In the place of all others. Nodes die, stop for a while and are cut off, a datacenter at a time
+ * too; in odd seeds a twentieth of them join meanwhile, in even ones two go. */
+static void draw_large(struct sim *s, struct prng *r)
+{
+    struct sim_options *o = &s->options;
+    bool joins = s->seed % 2;
+    *o = (struct sim_options){.nodes_count = sim_large,
+                              .dcs_count = SIM_DCS_MAX,
+                              .factor = {3, 3, 2, 2, 2},
+                              .num_tokens = 2,
+                              .late_nodes = joins ? sim_large / 20 : 0,
+                              .going = joins ? 0 : 2,
+                              .dying = (uint32_t)prng_below(r, 4),
+                              .sync_mode = SYNC_GROUP,
+                              .memtable_bytes_max = o->memtable_bytes_max,
+                              .segment_bytes = o->segment_bytes,
+                              .log_bytes_max = o->log_bytes_max,
+                              .clients_count = 4,
+                              .operations = 600,
+                              .think_us = 150000,
+                              .prepared = o->prepared,
+                              .protocol_version = o->protocol_version,
+                              .write_level = CL_QUORUM,
+                              .read_level = CL_QUORUM,
+                              .hints = true,
+                              .read_repair = true,
+                              .monotonic = true,
+                              .common_time = true,
+                              .latency_us_min = o->latency_us_min,
+                              .latency_us_max = o->latency_us_max,
+                              .dc_latency_us = sim_between(r, 1000, 40000),
+                              .sync_us_max = o->sync_us_max,
+                              .kill_us = sim_between(r, 1000000, 4000000),
+                              .pause_us = sim_between(r, 2000000, 6000000),
+                              .reset_us = sim_between(r, 500000, 2000000),
+                              .partition_us = sim_between(r, 10000000, 20000000)};
+    for (uint32_t i = 0; i < sim_large; i++) {
+        o->node_dc[i] = (uint8_t)(i % SIM_DCS_MAX);
+        o->node_rack[i] = (uint8_t)(i / SIM_DCS_MAX % 3);
+        o->node_shards[i] = o->node_loops[i] = 1;
+    }
+}
+
 void sim_options_draw(struct sim *s)
 {
     struct sim_options *o = &s->options;
@@ -481,6 +525,8 @@ void sim_options_draw(struct sim *s)
         pressure_options(s);
     if (sim_space)
         draw_space(o, &r);
+    if (sim_large)
+        draw_large(s, &r);
     s->has_faults = o->kill_us || o->away_us || o->pause_us || o->jump_us || o->slow_disk_us ||
                     o->disk_error_us || o->disk_full_us || o->reset_us || o->partition_us ||
                     o->clog_us || o->stick_us || o->dying || o->leaves_out || sim_space;

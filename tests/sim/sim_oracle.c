@@ -36,8 +36,8 @@ static struct uuid table_id(struct sim *s)
 static struct view *view_of(struct sim_node *n, struct schema *schema)
 {
     struct sim *s = n->sim;
-    struct member members[SIM_NODES_MAX] = {0};
-    uint32_t counts[SIM_NODES_MAX];
+    struct member members[SIM_NODES_FEW] = {0};
+    uint32_t counts[SIM_NODES_FEW];
     for (uint32_t i = 0; i < s->options.nodes_count; i++) {
         const struct node *o = &s->nodes[i].node;
         members[i] = (struct member){.number = (member_number)(i + 1),

@@ -65,7 +65,7 @@ static void describe_nodes(const struct sim *s)
         printf(", %u members, down:", v->members_count);
         for (uint32_t k = 0; k < v->members_count; k++)
             if (!v->members[k].up)
-                printf(" %u", v->members[k].internode.ip[3] - 1);
+                printf(" %d", sim_node_at(v->members[k].internode));
         printf("; lanes wait for:");
         for (uint32_t k = 0; k < n->threads_count; k++)
             if (n->threads[k].turn.lane) {
@@ -196,7 +196,7 @@ static void step(struct sim *s)
     plant_time(1700000000 + e.at_us / 1000000);
     sim_hash_u64(s, (uint64_t)e.at_us);
     e.run(s, e.ctx, e.n);
-    if (s->events_count % EVENTS_PER_CHECK == 0) {
+    if (s->events_count % (EVENTS_PER_CHECK * (1 + sim_large / 8)) == 0) {
         check_bounds(s);
         check_progress(s);
     }
@@ -215,6 +215,7 @@ uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s)
     prng_init(&s->faults, seed ^ 0xfa017);
     prng_init(&s->work, seed ^ 0x3023);
     sim_options_draw(s);
+    s->events_max *= 1 + sim_large / 32;
     sim_memo_begin(how->memo);
     s->operations_left = s->options.operations;
     s->nodes_made = s->options.nodes_count;

@@ -47,7 +47,7 @@ struct seat {
     uint64_t epoch;
     uint32_t node_life;
     uint64_t partitions;
-    bool cut[SIM_NODES_MAX][SIM_NODES_MAX];
+    bool cut[SIM_NODES_FEW][SIM_NODES_FEW];
 };
 struct model {
     struct role roles[ROLES];

@@ -20,7 +20,7 @@ struct order {
     int64_t acked_us;               /* SIM_NEVER: it was not */
     uint32_t takers;                /* replicas that have it */
     uint32_t keepers;               /* nodes that have it for others */
-    uint32_t deaths[SIM_NODES_MAX]; /* of each node until then */
+    uint32_t deaths[SIM_NODES_FEW]; /* of each node until then */
     bool is_strong, is_strict;
 };
 struct model {
