@@ -308,7 +308,8 @@ bool repair_records_forget(struct repair_records *r, const struct table *records
     size_t i = 0;
     while ((slot = map_next(&r->tables, &i))) {
         struct table_facts *f = slot->value;
-        if (are_of(f, schema_table_by_id(s, &f->table_id)))
+        if (are_of(f, schema_table_by_id(s, &f->table_id)) ||
+            horizon_is_of_keyspace(s, &f->table_id))
             continue;
         /* All of the table go: what was recorded of a later incarnation, which can hardly be, is
          * recorded again by its next repair. */
@@ -328,8 +329,9 @@ void repair_records_teach(const struct repair_records *r, const struct schema *s
     for (size_t i = 0; (slot = map_next(&r->tables, &i));) {
         const struct table_facts *f = slot->value;
         const struct table *t = schema_table_by_id(s, &f->table_id);
-        for (size_t k = 0; t && k < f->count; k++)
-            if (f->facts[k].incarnation == t->incarnation)
+        bool is_of_keyspace = horizon_is_of_keyspace(s, &f->table_id);
+        for (size_t k = 0; k < f->count; k++)
+            if (t ? f->facts[k].incarnation == t->incarnation : is_of_keyspace)
                 horizons_repaired(h, &f->table_id, f->facts[k].after, f->facts[k].to,
                                   f->facts[k].frozen_s);
     }

@@ -17,7 +17,7 @@
 enum { REPAIR_FACTS_MAX = 4096 };
 
 struct repair_fact {
-    struct uuid table_id;
+    struct uuid table_id; /* or horizon_keyspace_id(), with the incarnation 0 */
     uint64_t incarnation; /* of the table when it was repaired: one truncated since is another */
     struct token after, to;
     int64_t frozen_s; /* the earliest wall second at which a replica froze */

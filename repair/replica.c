@@ -7,6 +7,7 @@
 #include "repair/replica.h"
 
 #include "cql/types/value.h"
+#include "storage/horizon.h"
 
 #include <stdlib.h>
 
@@ -312,8 +313,9 @@ static enum repair_step check(struct member *x, const struct repair_message *m,
     return step;
 }
 
-static enum repair_step end(struct now now, struct member *x, const struct repair_message *m,
-                            struct repair_ask *ask, err_t *err)
+/* t: the session's table, or NULL if it is gone. */
+static enum repair_step end(struct now now, struct member *x, const struct table *t,
+                            const struct repair_message *m, struct repair_ask *ask, err_t *err)
 {
     bool counts = m->well && x->holds && x->all_replicas;
     x->ended = true;
@@ -322,6 +324,9 @@ static enum repair_step end(struct now now, struct member *x, const struct repai
         return refuse(err, OK);
     ask_begin(x, ASK_REPAIRED, ask);
     ask->frozen_s = m->frozen_s < x->frozen_s ? m->frozen_s : x->frozen_s;
+    if (m->is_whole && t)
+        ask->keyspace_id = horizon_keyspace_id(t->keyspace);
+    ask->is_whole = m->is_whole && t;
     return REPLICA_ASK;
 }
 
@@ -388,7 +393,7 @@ enum repair_step repair_replica_request(struct repair_replica *r, struct now now
     case REPAIR_FLUSH: return flush(r, now, x, schema, m.round, ask, err, reply);
     case REPAIR_HOLD: return hold(x, m.cutoff_s, ask, err);
     case REPAIR_CHECK: return check(x, &m, ask, err);
-    case REPAIR_END: return end(now, x, &m, ask, err);
+    case REPAIR_END: return end(now, x, t, &m, ask, err);
     default: return content(x, &m, ask, err);
     }
 }

@@ -56,6 +56,9 @@ struct repair_ask {
     struct bytes mutations;
     int64_t horizon_s, frozen_s;
     bool all_replicas;
+    /* REPAIRED: the fact is one of the table's whole keyspace, which has this id. */
+    bool is_whole;
+    struct uuid keyspace_id;
 };
 
 /* What to do with a request. All pointers live until the next call with the same r. */

@@ -238,9 +238,14 @@ static bool all_up(const struct schedule *s, const struct unit *u)
     return true;
 }
 
+int64_t schedule_grace_s(int64_t gc_grace_s)
+{
+    return gc_grace_s > 0 ? gc_grace_s : GRACE_NONE_S;
+}
+
 static int64_t grace_of(const struct unit *u)
 {
-    return u->u.gc_grace_s > 0 ? u->u.gc_grace_s : GRACE_NONE_S;
+    return schedule_grace_s(u->u.gc_grace_s);
 }
 
 static int64_t interval_of(const struct schedule *s, const struct unit *u)

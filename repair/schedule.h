@@ -52,6 +52,9 @@ struct schedule_options {
     struct windows windows; /* nothing is begun outside; empty: always */
 };
 
+/* Returns the time within which a table of that gc_grace_seconds is to be repaired. */
+int64_t schedule_grace_s(int64_t gc_grace_s);
+
 /* now: of the start. */
 struct schedule *schedule_new(const struct schedule_options *o, const struct permits_options *p,
                               struct now now);

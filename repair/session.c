@@ -279,7 +279,7 @@ static size_t suspects_now(const struct repair_session *s)
     return left < REPAIR_RANGES_MAX ? left : REPAIR_RANGES_MAX;
 }
 
-static void step_message(const struct repair_session *s, struct repair_message *m)
+static void step_message(const struct repair_session *s, size_t part, struct repair_message *m)
 {
     const struct repair_session_options *o = &s->o;
     switch (s->phase) {
@@ -307,6 +307,9 @@ static void step_message(const struct repair_session *s, struct repair_message *
     case PHASE_END:
         *m = (struct repair_message){
             .kind = REPAIR_END, .well = !s->failed, .frozen_s = s->frozen_s};
+        m->is_whole = o->whole_for >> part & 1;
+        if (m->is_whole && o->whole_frozen_s < m->frozen_s)
+            m->frozen_s = o->whole_frozen_s;
         break;
     default: *m = (struct repair_message){.kind = REPAIR_FLUSH, .round = s->round}; break;
     }
@@ -327,7 +330,7 @@ static void step_pump(struct repair_session *s, struct now now)
             p->prepared = true;
         p->step = ASK_OUT;
         struct repair_message m;
-        step_message(s, &m);
+        step_message(s, i, &m);
         repair_session_send(s, OWNER_PHASE, i, (uint32_t)s->phase, &m);
     }
 }

@@ -41,7 +41,11 @@ struct repair_session_options {
     const uint16_t *participants; /* member numbers; self first */
     size_t participants_count;
     bool all_replicas; /* every replica of the ranges takes part: the outcome moves the horizon */
-    bool preview;      /* count, move nothing */
+    /* Not 0: all other tables of the keyspace have just been repaired, and none froze before
+     * whole_frozen_s. These participants, a bit for each in their order, record that for all. */
+    uint64_t whole_for;
+    int64_t whole_frozen_s;
+    bool preview; /* count, move nothing */
     /* Every participant recomputes its leaves from what is stored, before sums are asked for */
     bool full;
     uint32_t leaf_entries; /* about how many entries a leaf has; 0: few, or not known */

@@ -96,7 +96,7 @@ static void cur_ranges(struct cur *c, struct arena *a, struct repair_message *m)
 
 /* --- Requests --------------------------------------------------------------------------------- */
 
-enum { FLAG_FULL = 1, FLAG_PREVIEW = 2, FLAG_ALL = 4, FLAG_WELL = 1 };
+enum { FLAG_FULL = 1, FLAG_PREVIEW = 2, FLAG_ALL = 4, FLAG_WELL = 1, FLAG_WHOLE = 2 };
 
 void repair_message_put(struct buf *out, const struct repair_message *m)
 {
@@ -132,7 +132,7 @@ void repair_message_put(struct buf *out, const struct repair_message *m)
         put_ranges(out, m->ranges, m->ranges_count);
         break;
     case REPAIR_END:
-        buf_u8(out, m->well ? FLAG_WELL : 0);
+        buf_u8(out, (uint8_t)((m->well ? FLAG_WELL : 0) | (m->is_whole ? FLAG_WHOLE : 0)));
         buf_zigzag(out, m->frozen_s);
         break;
     }
@@ -228,9 +228,10 @@ err_t repair_message_decode(struct bytes b, struct arena *a, struct repair_messa
         break;
     case REPAIR_END:
         flags = cur_u8(&c);
-        if (flags > FLAG_WELL)
+        if (flags > (FLAG_WELL | FLAG_WHOLE))
             c.bad = true;
         out->well = flags & FLAG_WELL;
+        out->is_whole = flags & FLAG_WHOLE;
         out->frozen_s = cur_zigzag(&c);
         break;
     default: return ERR_CORRUPT;

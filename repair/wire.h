@@ -34,8 +34,10 @@
  *   TAKE     such mutations → nothing: writes them there
  *   HEAL     pk lstr, keys → nothing
  *   CHECK    round varint, ranges → nothing; ERR_BUSY until their leaves are recomputed
- *   END      flags u8 (1: all went well), frozen_s zigzag → nothing: records the fact where it
- *            counts, lets go of everything */
+ *   END      flags u8 (1: all went well; 2: so did the sessions of all other tables of the
+ *            keyspace for these ranges, none of which froze before; only to who knows
+ *            FEATURE_WHOLE_REPAIRS), frozen_s zigzag → nothing: records the fact where it counts,
+ *            lets go of everything */
 enum repair_kind {
     REPAIR_PREPARE = 1,
     REPAIR_HOLD,
@@ -78,7 +80,7 @@ struct repair_message {
     uint64_t round;             /* FLUSH, CHECK */
     int64_t cutoff_s;           /* HOLD */
     int64_t frozen_s;           /* END */
-    bool well;                  /* END */
+    bool well, is_whole;        /* END */
     const struct token *bounds; /* SUMS: ascending */
     size_t bounds_count;        /* at least 2 */
     struct bytes position;      /* ENTRIES, LEAVES */

@@ -38,8 +38,9 @@ struct hold {
 struct horizons {
     /* By the table's id: struct facts. later: what froze since horizons stand. */
     struct map tables, later;
-    int64_t since_s;   /* INT64_MAX: they do not stand */
-    struct map voting; /* names of keyspaces, in `names` */
+    bool has_keyspaces; /* some of the ids are, or were, those of keyspaces */
+    int64_t since_s;    /* INT64_MAX: they do not stand */
+    struct map voting;  /* names of keyspaces, in `names` */
     struct arena names;
     struct hold *holds;
     size_t holds_count, holds_cap;
@@ -127,6 +128,7 @@ struct horizons *horizons_copy(const struct horizons *h)
     for (size_t i = 0; (slot = map_next(&h->voting, &i));)
         horizons_set_votes(copy, slot->key, true);
     copy->since_s = h->since_s;
+    copy->has_keyspaces = h->has_keyspaces;
     tables_copy(&h->tables, &copy->tables);
     tables_copy(&h->later, &copy->later);
     if (h->holds_count) {
@@ -139,6 +141,33 @@ struct horizons *horizons_copy(const struct horizons *h)
 }
 
 /* --- Facts ------------------------------------------------------------------------------------ */
+
+/* Such an id is this, and the token of the name. */
+static const char keyspace_mark[8] = {'k', 'e', 'y', 's', 'p', 'a', 'c', 'e'};
+
+static bool is_keyspace_id(const struct uuid *id)
+{
+    return memcmp(id->b, keyspace_mark, sizeof keyspace_mark) == 0;
+}
+
+struct uuid horizon_keyspace_id(struct bytes keyspace)
+{
+    struct uuid id;
+    memcpy(id.b, keyspace_mark, sizeof keyspace_mark);
+    store_be64(id.b + sizeof keyspace_mark, (uint64_t)token_of_key(keyspace).value);
+    return id;
+}
+
+bool horizon_is_of_keyspace(const struct schema *schema, const struct uuid *id)
+{
+    const struct keyspace *ks;
+    for (size_t i = 0; is_keyspace_id(id) && (ks = schema_next_keyspace(schema, &i));) {
+        struct uuid its = horizon_keyspace_id(ks->name);
+        if (memcmp(&its, id, sizeof its) == 0)
+            return true;
+    }
+    return false;
+}
 
 static int64_t less(int64_t a, int64_t b)
 {
@@ -250,6 +279,7 @@ static void add_fact(struct map *tables, const struct uuid *table_id, struct int
 void horizons_repaired(struct horizons *h, const struct uuid *table_id, struct token after,
                        struct token to, int64_t frozen_s)
 {
+    h->has_keyspaces |= is_keyspace_id(table_id);
     if (after.value < to.value)
         add_fact(h->since_s == INT64_MAX ? &h->tables : &h->later, table_id,
                  (struct interval){after, to, frozen_s});
@@ -294,7 +324,7 @@ static void tables_forget(struct map *tables, const struct schema *schema)
             f->has_incarnation = true;
             f->incarnation = t->incarnation;
         }
-        if (t && f->incarnation == t->incarnation)
+        if (t ? f->incarnation == t->incarnation : horizon_is_of_keyspace(schema, &f->table_id))
             continue;
         map_del(tables, id_bytes(&f->table_id));
         facts_free(f);
@@ -381,19 +411,46 @@ static int64_t within(const struct horizons *h, const struct table *t, int64_t h
     return horizon_s < limit_s ? horizon_s : limit_s;
 }
 
+/* The earliest freeze that is recorded in a range under an id, INT64_MIN if some of it has none. */
+static int64_t least_freeze_of(const struct map *tables, const struct uuid *id, struct token after,
+                               struct token to)
+{
+    const struct facts *f = map_get(tables, id_bytes(id));
+    if (f == NULL || after.value >= to.value)
+        return INT64_MIN;
+    struct token at = after;
+    int64_t least = INT64_MAX;
+    for (size_t i = search(f, after); i < f->count && at.value < to.value; i++) {
+        if (f->items[i].after.value > at.value)
+            break;
+        if (f->items[i].frozen_s < least)
+            least = f->items[i].frozen_s;
+        at = f->items[i].to;
+    }
+    return at.value < to.value ? INT64_MIN : least;
+}
+
+/* By the repairs of the table, or by those of its keyspace if that is later. */
+static int64_t least_freeze(const struct horizons *h, const struct map *tables,
+                            const struct table *t, struct token after, struct token to)
+{
+    int64_t own = least_freeze_of(tables, &t->id, after, to);
+    if (!h->has_keyspaces)
+        return own;
+    struct uuid id = horizon_keyspace_id(t->keyspace);
+    int64_t of_all = least_freeze_of(tables, &id, after, to);
+    return of_all > own ? of_all : own;
+}
+
 static int64_t horizon_of_token(const struct horizons *h, const struct table *t, struct token token,
                                 int64_t now_s)
 {
     if (goes_by_time(t))
         return horizon_by_time(h, t, now_s);
-    const struct facts *f = map_get(&h->tables, id_bytes(&t->id));
-    if (f == NULL)
+    if (h->tables.count == 0 || token.value == INT64_MIN)
         return INT64_MIN;
-    /* The interval with token in (after, to]: the first that ends behind the token before it. */
-    size_t i = token.value == INT64_MIN ? f->count : search(f, (struct token){token.value - 1});
-    if (i == f->count || f->items[i].after.value >= token.value)
-        return INT64_MIN;
-    return horizon_by_repair(t, f->items[i].frozen_s);
+    return horizon_by_repair(
+        t, least_freeze(h, &h->tables, t, (struct token){token.value - 1}, token));
 }
 
 int64_t horizon_at(const struct horizons *h, const struct table *t, struct token token,
@@ -415,34 +472,23 @@ int64_t horizon_for_purge(const struct horizons *h, const struct table *t, struc
     return horizon_s;
 }
 
-/* The earliest freeze in a range, INT64_MIN if some of it has none. */
-static int64_t least_freeze(const struct map *tables, const struct table *t, struct token after,
-                            struct token to)
-{
-    const struct facts *f = map_get(tables, id_bytes(&t->id));
-    if (f == NULL || after.value >= to.value)
-        return INT64_MIN;
-    struct token at = after;
-    int64_t least = INT64_MAX;
-    for (size_t i = search(f, after); i < f->count && at.value < to.value; i++) {
-        if (f->items[i].after.value > at.value)
-            break;
-        if (f->items[i].frozen_s < least)
-            least = f->items[i].frozen_s;
-        at = f->items[i].to;
-    }
-    return at.value < to.value ? INT64_MIN : least;
-}
-
 int64_t horizon_of_range(const struct horizons *h, const struct table *t, struct token after,
                          struct token to, int64_t now_s, int64_t *frozen_s)
 {
-    int64_t least = least_freeze(&h->tables, t, after, to);
+    int64_t least = least_freeze(h, &h->tables, t, after, to);
     if (frozen_s) {
-        int64_t later = least_freeze(&h->later, t, after, to);
+        int64_t later = least_freeze(h, &h->later, t, after, to);
         *frozen_s = later > least ? later : least;
     }
     int64_t horizon_s =
         goes_by_time(t) ? horizon_by_time(h, t, now_s) : horizon_by_repair(t, least);
     return within(h, t, horizon_s, now_s);
+}
+
+int64_t horizon_frozen_s(const struct horizons *h, const struct uuid *id, struct token after,
+                         struct token to)
+{
+    int64_t least = least_freeze_of(&h->tables, id, after, to);
+    int64_t later = least_freeze_of(&h->later, id, after, to);
+    return later > least ? later : least;
 }

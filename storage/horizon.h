@@ -39,6 +39,11 @@ bool table_purges_by_time(const struct table *t);
  * frozen_s. Where a later freeze is recorded it stays. */
 void horizons_repaired(struct horizons *h, const struct uuid *table_id, struct token after,
                        struct token to, int64_t frozen_s);
+/* Returns the id under which a repair of all tables of a keyspace is recorded. It counts for each
+ * of them, also for those that are made later: these hold no deletion of before. */
+struct uuid horizon_keyspace_id(struct bytes keyspace);
+/* True if that is the id of a keyspace which the schema has. */
+bool horizon_is_of_keyspace(const struct schema *schema, const struct uuid *id);
 /* Lets all horizons stand where they were at that time, or go on if it is INT64_MAX: repairs
  * that froze since are remembered, but nothing is purged by them yet. Tables of this node alone
  * go on. */
@@ -68,5 +73,8 @@ int64_t horizon_for_purge(const struct horizons *h, const struct table *t, struc
  * was never repaired. */
 int64_t horizon_of_range(const struct horizons *h, const struct table *t, struct token after,
                          struct token to, int64_t now_s, int64_t *frozen_s);
+/* Returns that earliest freeze as it is recorded under the id of a table or a keyspace alone. */
+int64_t horizon_frozen_s(const struct horizons *h, const struct uuid *id, struct token after,
+                         struct token to);
 
 #endif

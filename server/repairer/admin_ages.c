@@ -97,7 +97,10 @@ static void note_born(void *ctx, const struct auto_repair_unit *u, const struct 
 static json_int_t born_of(const json_t *born, const struct table *t, int64_t now_s)
 {
     char id[33];
+    struct uuid whole = horizon_keyspace_id(t->keyspace);
     const json_t *v = json_object_get(born, hexadecimal(&t->id, id));
+    if (v == NULL)
+        v = json_object_get(born, hexadecimal(&whole, id));
     return v ? json_integer_value(v) : now_s;
 }
 

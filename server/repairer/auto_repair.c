@@ -1,6 +1,7 @@
 /* Automatic repair's driver: see auto_repair.h.
  *
- * A session is a command of the repairer for one table and the unit's ranges. What it came to is
+ * A session is a command of the repairer for the unit's table, or all of its keyspace, and its
+ * ranges. What it came to is
  * read from this node's own record, which the session left at its end: so a restart knows it, and
  * one that was not recorded counts as not done. */
 #include "server/repairer/auto_repair.h"
@@ -246,20 +247,40 @@ static struct auto_repair_unit *unit_of(const struct auto_repair *a, uint64_t ke
     return map_get(&a->by_key, bytes_of(&key, sizeof key));
 }
 
-/* When all of it was last repaired with all replicas, as this node has it on record. INT64_MIN:
- * never, or the table is gone. */
+/* When all of a unit's ranges of a table were last repaired with all replicas, as this node has it
+ * on record; with NULL, of its keyspace as a whole. INT64_MIN: never. */
+static int64_t frozen_of(const struct auto_repair *a, const struct auto_repair_unit *u,
+                         const struct table *t)
+{
+    const struct horizons *h = a->shard->horizons;
+    int64_t least = INT64_MAX;
+    for (const struct repair_range *x = u->ranges; x < u->ranges + u->ranges_count; x++) {
+        int64_t frozen_s;
+        if (t)
+            horizon_of_range(h, t, x->after, x->to, wall_s(now_of(a).wall), &frozen_s);
+        else
+            frozen_s = horizon_frozen_s(h, &u->table_id, x->after, x->to);
+        least = frozen_s < least ? frozen_s : least;
+    }
+    return least;
+}
+
+/* Likewise of the unit, INT64_MIN also if its table is gone. A keyspace that was never repaired as
+ * a whole may have been table by table. */
 static int64_t repaired_s(const struct auto_repair *a, const struct auto_repair_unit *u)
 {
-    const struct table *t = schema_table_by_id(env_of(a)->view->schema, &u->table_id);
-    int64_t least = INT64_MAX;
-    for (size_t i = 0; t && i < u->ranges_count; i++) {
-        int64_t frozen_s = INT64_MIN;
-        horizon_of_range(a->shard->horizons, t, u->ranges[i].after, u->ranges[i].to,
-                         wall_s(now_of(a).wall), &frozen_s);
-        if (frozen_s < least)
-            least = frozen_s;
+    const struct schema *schema = env_of(a)->view->schema;
+    const struct table *t = schema_table_by_id(schema, &u->table_id);
+    const struct keyspace *ks = u->is_whole ? schema_keyspace(schema, u->keyspace) : NULL;
+    int64_t least = t || ks ? frozen_of(a, u, t) : INT64_MIN;
+    if (ks == NULL || least != INT64_MIN)
+        return least;
+    least = INT64_MAX;
+    for (size_t i = 0; least != INT64_MIN && (t = schema_next_table(schema, ks, &i));) {
+        int64_t frozen_s = frozen_of(a, u, t);
+        least = frozen_s < least ? frozen_s : least;
     }
-    return t && u->ranges_count ? least : INT64_MIN;
+    return least == INT64_MAX ? INT64_MIN : least;
 }
 
 static void tell_members(struct auto_repair *a)
@@ -282,7 +303,7 @@ static void make_plan(struct auto_repair *a)
     map_free(&a->by_key);
     a->by_key = (struct map){0};
     arena_reset(&a->arena);
-    auto_repair_plan_make(v, a->settings.ignore_dcs, a->since_s, &a->arena, &a->plan);
+    auto_repair_plan_make(v, a->settings.ignore_dcs, a->since_s, true, &a->arena, &a->plan);
     a->epoch = v->epoch;
     schedule_units_begin(a->schedule);
     for (size_t i = 0; i < a->plan.count; i++) {
@@ -405,12 +426,13 @@ static void start(struct auto_repair *a, uint64_t key, bool forced)
     repair_options_init(&o, &arena);
     struct bytes table = u->table;
     o.incremental = true;
-    o.tables = (struct repair_names){.items = &table, .count = 1};
+    o.tables = (struct repair_names){.items = &table, .count = !u->is_whole};
     o.ranges = u->ranges;
     o.ranges_count = u->ranges_count;
     struct repairer_command c = {.keyspace = u->keyspace,
                                  .options = &o,
                                  .automatic = true,
+                                 .is_whole = u->is_whole,
                                  .bytes_per_s = schedule_rate(a->schedule),
                                  .over = command_over,
                                  .ctx = x};
@@ -641,6 +663,19 @@ struct auto_repair *auto_repair_of(const struct shard *s)
 
 /* --- What is shown ---------------------------------------------------------------------------- */
 
+/* Forces the units of a table, or of all. One that has none of its own is part of those of its
+ * keyspace. */
+static size_t force(struct auto_repair *a, const struct keyspace *ks, struct bytes table)
+{
+    struct uuid whole = horizon_keyspace_id(ks->name);
+    const struct table *t;
+    size_t count = 0;
+    for (size_t i = 0; (t = schema_next_table(env_of(a)->view->schema, ks, &i));)
+        if (table.n == 0 || bytes_equal(t->name, table))
+            count += schedule_force(a->schedule, &t->id);
+    return table.n && count ? count : count + schedule_force(a->schedule, &whole);
+}
+
 err_t auto_repair_force(struct auto_repair *a, struct bytes keyspace, struct bytes table,
                         size_t *count, struct fail *fail)
 {
@@ -655,10 +690,7 @@ err_t auto_repair_force(struct auto_repair *a, struct bytes keyspace, struct byt
     if (ks && table.n && schema_table(schema, keyspace, table) == NULL)
         return fail_set(fail, ERR_NOT_FOUND, "Unknown keyspace/cf pair (%.*s.%.*s)",
                         BYTES_FMT(keyspace), BYTES_FMT(table));
-    const struct table *t;
-    for (size_t i = 0; (t = schema_next_table(schema, ks, &i));)
-        if (table.n == 0 || bytes_equal(t->name, table))
-            *count += schedule_force(a->schedule, &t->id);
+    *count = ks ? force(a, ks, table) : schedule_force(a->schedule, NULL);
     return OK;
 }
 

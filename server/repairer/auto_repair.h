@@ -67,6 +67,8 @@ err_t auto_repair_force(struct auto_repair *a, struct bytes keyspace, struct byt
 
 struct auto_repair_unit {
     uint64_t key;
+    /* It is of all tables of its keyspace: the id is horizon_keyspace_id(), and the name "*". */
+    bool is_whole;
     struct uuid table_id;
     struct bytes keyspace, table;
     struct repair_range *ranges;
@@ -94,8 +96,11 @@ struct auto_repair_plan {
 };
 /* Makes all units that this node replicates, in the arena. Nodes of the datacenters ignored_dcs
  * (names set apart by commas) begin none. since_s says when automatic repair was first on here:
- * nothing counts as unrepaired for longer. */
+ * nothing counts as unrepaired for longer. With wholes, a keyspace of more than
+ * AUTO_REPAIR_TABLES_FEW tables has units of them all, unless a table is not to be repaired; only
+ * those that are more urgent than most have units of their own besides. */
+enum { AUTO_REPAIR_TABLES_FEW = 32 };
 void auto_repair_plan_make(const struct view *v, const char *ignored_dcs, int64_t since_s,
-                           struct arena *a, struct auto_repair_plan *out);
+                           bool wholes, struct arena *a, struct auto_repair_plan *out);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "server/coord/replicas.h"
 #include "server/repairer/repair_plan.h"
+#include "storage/horizon.h"
 
 #include <stdlib.h>
 
@@ -20,6 +21,10 @@ struct planner {
     struct arena *a;
     const char *ignored_dcs;
     int64_t since_s;
+    bool wholes;
+    /* The sets that were found last, and of which placement: keyspaces mostly share theirs. */
+    const struct placement *placement;
+    struct buf sets;
     struct buf units, of_schedule;
 };
 
@@ -34,13 +39,15 @@ static bool set_of(const struct view *v, const uint16_t *nodes, uint16_t count,
                    struct range_set *out)
 {
     bool own = false;
-    out->count = 0;
-    for (uint16_t i = 0; i < count && out->count < REPLICAS_MAX; i++) {
+    out->count = count < REPLICAS_MAX ? count : REPLICAS_MAX;
+    for (size_t i = 0; i < out->count; i++)
         own |= nodes[i] == v->self;
-        out->replicas[out->count++] = v->members[nodes[i]].number;
-    }
+    if (!own)
+        return false;
+    for (size_t i = 0; i < out->count; i++)
+        out->replicas[i] = v->members[nodes[i]].number;
     qsort(out->replicas, out->count, sizeof *out->replicas, by_number);
-    return own && out->count > 1;
+    return out->count > 1;
 }
 
 static struct range_set *find_set(struct planner *p, struct buf *sets, const struct range_set *like)
@@ -64,11 +71,11 @@ static struct buf sets_of(struct planner *p, const struct placement *placement)
     for (uint32_t i = 0; i <= ring->tokens_count; i++) {
         struct token after, to;
         struct range_set set;
-        uint16_t count;
         if (!ring_piece(ring, i, &after, &to))
             continue;
-        const uint16_t *nodes = placement_replicas(placement, to, &count);
-        if (set_of(p->v, nodes, count, &set))
+        size_t range = i % ring->tokens_count;
+        if (set_of(p->v, placement->nodes + range * placement->width, placement->counts[range],
+                   &set))
             repair_plan_add_range(&find_set(p, &sets, &set)->ranges, after, to);
     }
     return sets;
@@ -141,31 +148,62 @@ static int64_t created_s(const struct uuid *id)
     return (int64_t)(ticks / 10000000) - 12219292800; /* from 1582-10-15 */
 }
 
-static void add_unit(struct planner *p, const struct table *t, const struct range_set *set,
-                     struct repair_range *ranges, size_t count)
+/* u and x say what is repaired, and how urgently. */
+static void add_unit(struct planner *p, struct auto_repair_unit u, struct schedule_unit x)
 {
-    struct auto_repair_unit u = {.table_id = t->id,
-                                 .keyspace = arena_dup(p->a, t->keyspace),
-                                 .table = arena_dup(p->a, t->name),
-                                 .ranges = ranges,
-                                 .ranges_count = count,
-                                 .replicas_count = set->count};
-    u.replicas = arena_array(p->a, member_number, set->count);
-    memcpy(u.replicas, set->replicas, set->count * sizeof *u.replicas);
-    u.key = key_of(&u);
-    int64_t created = created_s(&t->id);
-    struct schedule_unit x = {.key = u.key,
-                              .table_id = t->id,
-                              .replicas = u.replicas,
-                              .replicas_count = u.replicas_count,
-                              .rank = rank_of(p, &u),
-                              .gc_grace_s = t->options.gc_grace_seconds,
-                              .born_s = created > p->since_s ? created : p->since_s,
-                              .repaired_s = INT64_MIN,
-                              .priority = t->options.auto_repair.priority,
-                              .enabled = t->options.auto_repair.enabled};
+    x.key = u.key = key_of(&u);
+    x.table_id = u.table_id;
+    x.replicas = u.replicas;
+    x.replicas_count = u.replicas_count;
+    x.rank = rank_of(p, &u);
+    x.born_s = x.born_s > p->since_s ? x.born_s : p->since_s;
+    x.repaired_s = INT64_MIN;
     buf_put(&p->units, &u, sizeof u);
     buf_put(&p->of_schedule, &x, sizeof x);
+}
+
+/* Adds units like u and x for each of the sets. */
+static void add_units(struct planner *p, const struct buf *sets, struct auto_repair_unit u,
+                      struct schedule_unit x)
+{
+    struct range_set *all = (struct range_set *)(void *)sets->p;
+    u.keyspace = arena_dup(p->a, u.keyspace);
+    u.table = arena_dup(p->a, u.table);
+    for (size_t i = 0; i < sets->n / sizeof *all; i++) {
+        size_t count = all[i].ranges.n / sizeof *u.ranges;
+        u.replicas = all[i].replicas;
+        u.replicas_count = all[i].count;
+        for (size_t at = 0; at < count; at += UNIT_RANGES_MAX) {
+            u.ranges = (struct repair_range *)(void *)all[i].ranges.p + at;
+            u.ranges_count = count - at < UNIT_RANGES_MAX ? count - at : UNIT_RANGES_MAX;
+            add_unit(p, u, x);
+        }
+    }
+}
+
+/* True if the keyspace is repaired as a whole; *out says when. Its grace is that of most tables
+ * (Boyer and Moore's vote), and it is as old as the oldest. */
+static bool is_whole(const struct schema *s, const struct keyspace *ks, struct schedule_unit *out)
+{
+    const struct table *t;
+    size_t votes = 0;
+    *out = (struct schedule_unit){.born_s = INT64_MAX,
+                                  .enabled = schema_tables_count(s, ks) > AUTO_REPAIR_TABLES_FEW};
+    for (size_t i = 0; out->enabled && (t = schema_next_table(s, ks, &i));) {
+        if (votes == 0)
+            out->gc_grace_s = t->options.gc_grace_seconds;
+        votes = out->gc_grace_s == t->options.gc_grace_seconds ? votes + 1 : votes - 1;
+        if (created_s(&t->id) < out->born_s)
+            out->born_s = created_s(&t->id);
+        out->enabled = t->options.auto_repair.enabled;
+    }
+    return out->enabled;
+}
+
+static bool is_more_urgent(const struct table *t, const struct schedule_unit *whole)
+{
+    return t->options.auto_repair.priority > 0 ||
+           schedule_grace_s(t->options.gc_grace_seconds) < schedule_grace_s(whole->gc_grace_s);
 }
 
 static void add_keyspace(struct planner *p, const struct keyspace *ks)
@@ -177,9 +215,21 @@ static void add_keyspace(struct planner *p, const struct keyspace *ks)
         replication_factor_total(&ks->replication) < 2 ||
         schema_next_table(p->v->schema, ks, &any) == NULL)
         return;
-    struct buf sets = sets_of(p, k->placement);
-    const struct range_set *all = (const struct range_set *)(void *)sets.p;
+    if (p->placement != k->placement)
+        p->sets = sets_of(p, k->placement);
+    p->placement = k->placement;
+    struct buf sets = p->sets;
+    struct schedule_unit whole;
+    bool has_whole = p->wholes && is_whole(p->v->schema, ks, &whole);
+    if (has_whole)
+        add_units(p, &sets,
+                  (struct auto_repair_unit){.is_whole = true,
+                                            .table_id = horizon_keyspace_id(ks->name),
+                                            .keyspace = ks->name,
+                                            .table = bytes_str("*")},
+                  whole);
     for (size_t n = 0; (t = schema_next_table(p->v->schema, ks, &n));)
+<<<<<<< HEAD
         for (size_t i = 0; !t->is_virtual && i < sets.n / sizeof *all; i++) {
             struct repair_range *ranges = (struct repair_range *)(void *)all[i].ranges.p;
             size_t count = all[i].ranges.n / sizeof *ranges;
@@ -187,15 +237,26 @@ static void add_keyspace(struct planner *p, const struct keyspace *ks)
                 add_unit(p, t, &all[i], ranges + at,
                          count - at < UNIT_RANGES_MAX ? count - at : UNIT_RANGES_MAX);
         }
+=======
+        if (!has_whole || is_more_urgent(t, &whole))
+            add_units(p, &sets,
+                      (struct auto_repair_unit){
+                          .table_id = t->id, .keyspace = t->keyspace, .table = t->name},
+                      (struct schedule_unit){.gc_grace_s = t->options.gc_grace_seconds,
+                                             .born_s = created_s(&t->id),
+                                             .priority = t->options.auto_repair.priority,
+                                             .enabled = t->options.auto_repair.enabled});
+>>>>>>> 116c4eb1 (Repair a keyspace of many tables as a whole)
 }
 
 void auto_repair_plan_make(const struct view *v, const char *ignored_dcs, int64_t since_s,
-                           struct arena *a, struct auto_repair_plan *out)
+                           bool wholes, struct arena *a, struct auto_repair_plan *out)
 {
     struct planner p = {.v = v,
                         .a = a,
                         .ignored_dcs = ignored_dcs,
                         .since_s = since_s,
+                        .wholes = wholes,
                         .units = buf_in(a),
                         .of_schedule = buf_in(a)};
     *out = (struct auto_repair_plan){0};

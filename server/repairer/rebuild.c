@@ -338,7 +338,7 @@ static void begin_round(struct rebuilder *r)
     r->waits_for[0] = 0;
     r->plan = (struct auto_repair_plan){0};
     if (r->knows)
-        auto_repair_plan_make(r->view, "", 0, &r->arena, &r->plan);
+        auto_repair_plan_make(r->view, "", 0, false, &r->arena, &r->plan);
     ask_shards(r);
 }
 

@@ -457,8 +457,8 @@ static void repaired(struct repair_shard *r, struct message_repair *m)
     uint64_t seq = 0;
     err_t err = OK;
     for (size_t i = 0; i < a->ranges_count && err == OK; i++) {
-        struct repair_fact fact = {.table_id = a->table_id,
-                                   .incarnation = a->incarnation,
+        struct repair_fact fact = {.table_id = a->is_whole ? a->keyspace_id : a->table_id,
+                                   .incarnation = a->is_whole ? 0 : a->incarnation,
                                    .after = a->ranges[i].after,
                                    .to = a->ranges[i].to,
                                    .frozen_s = a->frozen_s,

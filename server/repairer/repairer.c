@@ -269,6 +269,20 @@ static uint32_t leaf_entries(const struct shard *s, const struct table *t)
     return n < UINT32_MAX ? (uint32_t)n : UINT32_MAX;
 }
 
+/* Of the sessions of a whole keyspace only the last is recorded, for all. An older program records
+ * its table, and repairs the others by itself. */
+static void record_whole(const struct command *c, struct repair_session_options *o)
+{
+    bool is_last;
+    if (!command_is_whole(c, &is_last, &o->whole_frozen_s))
+        return;
+    o->all_replicas &= is_last;
+    for (size_t i = 0; o->all_replicas && i < o->participants_count; i++)
+        if (i == 0 ||
+            view_member(command_view(c), o->participants[i])->features >= FEATURE_WHOLE_REPAIRS)
+            o->whole_for |= UINT64_C(1) << i;
+}
+
 struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_t group,
                                     size_t table, int64_t bytes_per_s)
 {
@@ -305,6 +319,7 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
         .memory_max = command_session_memory(c, group),
         .request_us = REQUEST_US,
     };
+    record_whole(c, &so);
     x->machine = repair_session_new(&so, now_of(r));
     x->due = true;
     list_push_back(&r->sessions, &x->item);

@@ -72,6 +72,9 @@ struct repairer_command {
     /* Copied. */
     const struct repair_options *options;
     bool automatic;
+    /* The options name all tables and ranges of the same replicas, and that is recorded as one fact
+     * of the keyspace, by the last session: see horizon_keyspace_id(). */
+    bool is_whole;
     /* What a change of membership wants; MOVE_NONE: the options say what is repaired. */
     enum move_kind move;
     /* Bounds the rows that the command moves, if that is less than the node may move. 0: no

@@ -11,6 +11,8 @@ enum {
      * waits. */
     MOVE_SESSIONS = 8,
     FAR_SESSIONS = 4,
+    WHOLE_SESSIONS = 8,
+    WHOLE_FAR_SESSIONS = 32,
     SESSION_MEMORY_MAX = 4 * 1024 * 1024,
     /* With other datacenters: what a round trip holds. */
     FAR_SESSION_MEMORY_MAX = 16 * 1024 * 1024,
@@ -59,6 +61,10 @@ struct command {
     enum move_kind move;
     bool moves;  /* it is part of a change of membership, of which no history is kept */
     bool is_far; /* some of those who take part are in other datacenters */
+    /* As struct repairer_command has it; no history is kept of its sessions. And their earliest
+     * freeze. */
+    bool is_whole;
+    int64_t frozen_s;
     int64_t bytes_per_s;
     enum repair_command_state state;
     err_t err;
@@ -105,6 +111,13 @@ struct bytes command_keyspace(const struct command *c)
 static size_t units(const struct command *c)
 {
     return c->plan.groups_count * c->plan.tables_count;
+}
+
+bool command_is_whole(const struct command *c, bool *is_last, int64_t *frozen_s)
+{
+    *is_last = c->ended + 1 == units(c) && c->failed == 0;
+    *frozen_s = c->frozen_s;
+    return c->is_whole;
 }
 
 static struct now now_of(const struct command *c)
@@ -269,10 +282,10 @@ static bool is_gone(const struct command *c, size_t table)
 }
 
 /* While members change nothing need be moved of such a table. What is written after it was emptied
- * is judged by a view that knows of the change. */
+ * is judged by a view that knows of the change. Nor does it fail the repair of a whole keyspace. */
 static bool is_needless(const struct command *c, size_t table)
 {
-    return c->moves && is_gone(c, table);
+    return (c->moves || c->is_whole) && is_gone(c, table);
 }
 
 /* Of a table that is gone, or a replica that is down by now: why it cannot be begun. */
@@ -326,6 +339,8 @@ static uint32_t sessions_max(const struct command *c)
     uint32_t threads = c->options.job_threads > 0 ? (uint32_t)c->options.job_threads : 1;
     if (c->moves)
         return MOVE_SESSIONS;
+    if (c->is_whole)
+        return c->is_far ? WHOLE_FAR_SESSIONS : WHOLE_SESSIONS;
     bool waits = c->is_far && !c->automatic && c->options.parallelism == REPAIR_PARALLEL;
     return waits && threads < FAR_SESSIONS ? FAR_SESSIONS : threads;
 }
@@ -360,7 +375,7 @@ static void begin_unit(struct command *c, size_t unit)
     if (table == 0)
         c->groups[group].id = x->id;
     c->running++;
-    if (!c->moves)
+    if (!c->moves && !c->is_whole)
         history_session_began(r->history, c, group, table, &x->id);
 }
 
@@ -373,13 +388,19 @@ static void begin_late_unit(struct command *c)
     begin_unit(c, unit);
 }
 
+/* The last session of a whole keyspace waits for all others. */
+static bool has_next(const struct command *c)
+{
+    return c->next < units(c) && (!c->is_whole || c->next + 1 < units(c) || c->ended == c->next);
+}
+
 /* Begins what may begin; ends the command when nothing is left. */
 static void advance(struct command *c)
 {
     if (c->state != REPAIR_COMMAND_RUNNING)
         return;
     bool stops = c->cancelled || c->repairer->drained;
-    while (c->running < sessions_max(c) && c->next < units(c) && !stops)
+    while (c->running < sessions_max(c) && has_next(c) && !stops)
         begin_unit(c, c->next++);
     while (c->running < sessions_max(c) && c->late.n && c->again.us <= now_of(c).mono.us && !stops)
         begin_late_unit(c);
@@ -388,13 +409,13 @@ static void advance(struct command *c)
 }
 
 /* An operator's repair waits until another one, mostly an automatic one, is not in its way any
- * more. The others are begun again by those who want them. What moves while members change waits
- * where others know already that its table is gone. */
+ * more; so does that of a whole keyspace. The others are begun again by those who want them.
+ * What moves while members change waits where others know already that its table is gone. */
 static bool comes_later(struct command *c, size_t unit, err_t err, const char *why)
 {
     struct mono_us now = now_of(c).mono;
-    bool waits =
-        c->moves ? err == ERR_STALE || err == ERR_NOT_FOUND : err == ERR_OVERLAPS && !c->automatic;
+    bool waits = c->moves ? err == ERR_STALE || err == ERR_NOT_FOUND
+                          : err == ERR_OVERLAPS && (!c->automatic || c->is_whole);
     if (err != ERR_OVERLAPS && !waits)
         c->went_on = now;
     int64_t waited_us = now.us - c->went_on.us;
@@ -477,7 +498,9 @@ void command_session_over(struct command *c, struct repair_run *x,
     progress_add(&c->done, &outcome->progress);
     c->groups[x->group].bytes_moved += outcome->progress.bytes_moved;
     progress_add(&r->stats.moved, &outcome->progress);
-    if (!c->moves)
+    if (err == OK && !is_needless(c, x->table) && outcome->frozen_s < c->frozen_s)
+        c->frozen_s = outcome->frozen_s;
+    if (!c->moves && !c->is_whole)
         history_session_ended(r->history, c, x->table, &x->id, err != OK ? why : NULL);
     c->running--;
     if (!comes_later(c, x->group * c->plan.tables_count + x->table, err, why))
@@ -569,6 +592,7 @@ static struct command *command_new(struct repairer *r, const struct repairer_com
     c->ctx = q->ctx;
     c->began = repairer_env(r)->now;
     c->went_on = c->began.mono;
+    c->frozen_s = wall_s(c->began.wall);
     coord_timeuuid(repairer_env(r), c->id.b);
     list_push_front(&r->commands, &c->item);
     r->commands_count++;
@@ -613,7 +637,7 @@ size_t command_session_memory(const struct command *c, size_t group)
     bool is_far = group_is_far(c, &c->plan.groups[group]);
     if (c->moves)
         return is_far ? SESSION_MEMORY_MAX : MOVE_MEMORY_MAX;
-    return is_far ? FAR_SESSION_MEMORY_MAX : SESSION_MEMORY_MAX;
+    return is_far && !c->is_whole ? FAR_SESSION_MEMORY_MAX : SESSION_MEMORY_MAX;
 }
 
 err_t repairer_start(struct repairer *r, const struct repairer_command *q, uint32_t *number,
@@ -647,6 +671,7 @@ err_t repairer_start(struct repairer *r, const struct repairer_command *q, uint3
         c->groups[i].tables_left = c->plan.tables_count;
         c->is_far |= group_is_far(c, &c->plan.groups[i]);
     }
+    c->is_whole = q->is_whole && c->plan.groups_count == 1;
     r->active_count++;
     say_start(c);
     *number = c->number;

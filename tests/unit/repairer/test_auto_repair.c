@@ -2,7 +2,10 @@
  * level without anyone asking. (When and in which order: tests/unit/repair/test_schedule.c.) */
 #include "server/repairer/auto_repair.h"
 
+#include "repair/record.h"
+#include "server/cluster/features.h"
 #include "server/shard/shard.h"
+#include "storage/horizon.h"
 #include "tests/unit/repairer/repair_world.h"
 
 #include <setjmp.h>
@@ -40,7 +43,7 @@ static void test_units(void **state)
     repair_world_query(&r, 0, "ALTER TABLE k.u WITH auto_repair = {'enabled': 'false'}");
     repair_world_views(&r, false);
     for (int i = 0; i < REPAIR_NODES; i++)
-        auto_repair_plan_make(r.nodes[i].shards[0].host.coord.view, "", 1000, &a, &plans[i]);
+        auto_repair_plan_make(r.nodes[i].shards[0].host.coord.view, "", 1000, true, &a, &plans[i]);
     size_t first[REPAIR_NODES] = {0}, tables = 0;
     for (int i = 0; i < REPAIR_NODES; i++)
         for (size_t k = 0; k < plans[i].count; k++) {
@@ -68,7 +71,7 @@ static void test_units(void **state)
     struct bytes dc = view_self(r.nodes[0].shards[0].host.coord.view)->dc;
     char names[64];
     snprintf(names, sizeof names, "other, %.*s", BYTES_FMT(dc));
-    auto_repair_plan_make(r.nodes[0].shards[0].host.coord.view, names, 1000, &a, &plans[0]);
+    auto_repair_plan_make(r.nodes[0].shards[0].host.coord.view, names, 1000, true, &a, &plans[0]);
     for (size_t k = 0; k < plans[0].count; k++)
         assert_int_equal(plans[0].of_schedule[k].rank, SCHEDULE_NO_DUTY);
     arena_free(&a);
@@ -267,6 +270,115 @@ static void test_down(void **state)
     repair_world_stop(&r);
 }
 
+/* --- Many tables ------------------------------------------------------------------------------ */
+
+/* The earliest freeze that a node's last shard has on record for all of a table. */
+static int64_t frozen_at(struct repair_world *r, int node, const char *table)
+{
+    const struct shard *s = &r->nodes[node].shards[WORLD_SHARDS - 1];
+    int64_t frozen_s;
+    horizon_of_range(s->horizons, schema_table(s->host.schema, bytes_str("k"), bytes_str(table)),
+                     TOKEN_MIN, TOKEN_MAX, 0, &frozen_s);
+    return frozen_s;
+}
+
+static size_t facts_at(struct repair_world *r, int node)
+{
+    size_t i = 0;
+    while (repair_records_next(r->nodes[node].shards[0].records, NULL, &i))
+        ;
+    return i;
+}
+
+static void start_with_many_tables(struct repair_world *r, uint32_t features)
+{
+    repair_world_start(r, 3);
+    for (int i = 0; i < AUTO_REPAIR_TABLES_FEW; i++)
+        repair_world_query(r, 0, "CREATE TABLE k.m%d (a int PRIMARY KEY)", i);
+    r->features = features;
+    repair_world_views(r, false);
+    repair_world_advance(r, second_us);
+}
+
+static void force_keyspace(struct repair_world *r, size_t units)
+{
+    size_t count;
+    assert_int_equal(auto_repair_force(at(r, 0), bytes_str("k"), bytes_str(""), &count, NULL), OK);
+    assert_int_equal(count, units);
+    repair_world_advance(r, 25 * second_us); /* a permit takes its time */
+}
+
+/* They are one unit, and leave one fact, which counts for each. */
+static void test_many_tables(void **state)
+{
+    (void)state;
+    struct repair_world r;
+    start_with_many_tables(&r, FEATURE_WHOLE_REPAIRS);
+    diverge(&r, 0);
+    force_keyspace(&r, 1);
+    assert_true(repair_world_is_level(&r, "t"));
+    repair_world_query(&r, 0, "DROP TABLE k.m1");
+    repair_world_query(&r, 0, "ALTER TABLE k.m2 WITH gc_grace_seconds = 3600");
+    repair_world_views(&r, false);
+    repair_world_advance(&r, second_us);
+    for (int i = 0; i < REPAIR_NODES; i++) {
+        assert_int_equal(facts_at(&r, i), 1);
+        assert_true(found(&r, i, "*").repaired_s > 0);
+        assert_int_equal(frozen_at(&r, i, "m0"), found(&r, i, "*").repaired_s);
+        assert_int_equal(found(&r, i, "m2").count, 1); /* it is more urgent than the others */
+        assert_int_equal(found(&r, i, "t").count, 0);
+    }
+    read_tables(&r);
+    /* A table that is not to be repaired would be in the fact. */
+    repair_world_query(&r, 0, "ALTER TABLE k.u WITH auto_repair = {'enabled': 'false'}");
+    repair_world_views(&r, false);
+    repair_world_advance(&r, second_us);
+    assert_int_equal(found(&r, 0, "*").count, 0);
+    assert_int_equal(found(&r, 0, "t").count, 1);
+    repair_world_stop(&r);
+}
+
+/* While one table cannot be repaired nothing is recorded. */
+static void test_one_of_many_is_held(void **state)
+{
+    (void)state;
+    struct repair_world r;
+    struct buf request = {0}, reply = {0};
+    start_with_many_tables(&r, FEATURE_WHOLE_REPAIRS);
+    const struct table *t =
+        schema_table(r.nodes[0].shards[0].host.schema, bytes_str("k"), bytes_str("m3"));
+    repair_message_put(
+        &request, &(struct repair_message){.kind = REPAIR_PREPARE,
+                                           .session = {{1}},
+                                           .table_id = t->id,
+                                           .incarnation = t->incarnation,
+                                           .gc_grace_s = t->options.gc_grace_seconds,
+                                           .ranges = &(struct repair_range){TOKEN_MIN, TOKEN_MAX},
+                                           .ranges_count = 1});
+    assert_int_equal(repair_world_ask(&r, 1, 2, buf_bytes(&request), &reply), OK);
+    int64_t began_s = wall_s(r.nodes[0].shards[0].host.now.wall);
+    force_keyspace(&r, 1);
+    assert_int_equal(facts_at(&r, 0), 0);
+    repair_world_advance(&r, 90 * second_us); /* the other session's lease ends */
+    assert_in_range(frozen_at(&r, 2, "m3"), began_s, began_s + 25);
+    buf_free(&request);
+    buf_free(&reply);
+    repair_world_stop(&r);
+}
+
+/* Older programs take part, and record the last table alone. */
+static void test_many_tables_with_older_nodes(void **state)
+{
+    (void)state;
+    struct repair_world r;
+    start_with_many_tables(&r, FEATURE_WHOLE_REPAIRS - 1);
+    force_keyspace(&r, 1);
+    assert_true(frozen_at(&r, 0, "m0") > 0);
+    assert_int_equal(frozen_at(&r, 1, "m0"), INT64_MIN);
+    assert_true(frozen_at(&r, 1, "u") > 0);
+    repair_world_stop(&r);
+}
+
 /* --- Sparing the clients ---------------------------------------------------------------------- */
 
 /* A second in which clients of every node were served that fast, by shards other than the
@@ -384,6 +496,9 @@ int main(void)
         cmocka_unit_test(test_settings),
         cmocka_unit_test(test_unasked),
         cmocka_unit_test(test_down),
+        cmocka_unit_test(test_many_tables),
+        cmocka_unit_test(test_one_of_many_is_held),
+        cmocka_unit_test(test_many_tables_with_older_nodes),
         cmocka_unit_test(test_clients_are_spared),
         cmocka_unit_test(test_kept),
     };
