@@ -42,7 +42,7 @@ struct permit {
     uint16_t slot;
     int64_t next_us;    /* WAITING: next attempt; HOLDING: next renewal */
     int64_t trusted_us; /* HOLDING: until when */
-    struct vote *votes; /* as members */
+    struct vote *votes; /* as lenders */
     size_t votes_count;
 };
 
@@ -248,9 +248,32 @@ static int64_t trust_us(const struct permits *p)
     return p->o.lease_us / 4 * 3;
 }
 
+static size_t lenders_count(const struct permits *p)
+{
+    return p->members_count < PERMIT_LENDERS_MAX ? p->members_count : PERMIT_LENDERS_MAX;
+}
+
+static const struct member_entry *lender_at(const struct permits *p, size_t i)
+{
+    return &p->members[i * p->members_count / lenders_count(p)];
+}
+
+static void renew_votes(const struct permits *p, struct permit *w)
+{
+    struct vote *votes = grown(NULL, lenders_count(p), sizeof *votes);
+    for (size_t i = 0; i < lenders_count(p); i++) {
+        uint16_t member = lender_at(p, i)->m.number;
+        const struct vote *old = vote_of(w, member);
+        votes[i] = old ? *old : (struct vote){.member = member, .granted_us = INT64_MIN};
+    }
+    free(w->votes);
+    w->votes = votes;
+    w->votes_count = lenders_count(p);
+}
+
 static size_t majority(const struct permits *p)
 {
-    return p->members_count / 2 + 1;
+    return lenders_count(p) / 2 + 1;
 }
 
 static void take_vote(struct permits *p, struct permit *w, struct now now, uint16_t member,
@@ -340,9 +363,9 @@ static void fail_attempt(struct permits *p, struct permit *w, struct now now)
 
 static const struct member_entry *first_living(const struct permits *p)
 {
-    for (size_t i = 0; i < p->members_count; i++)
-        if (p->members[i].m.up || p->members[i].m.number == p->o.self)
-            return &p->members[i];
+    for (size_t i = 0; i < lenders_count(p); i++)
+        if (lender_at(p, i)->m.up || lender_at(p, i)->m.number == p->o.self)
+            return lender_at(p, i);
     return NULL;
 }
 
@@ -452,10 +475,7 @@ uint32_t permits_want(struct permits *p, struct now now, uint32_t urgency)
     struct permit *w = &p->permits[p->permits_count++];
     *w = (struct permit){.handle = ++p->next_handle, .urgency = urgency};
     draw_id(p, w);
-    w->votes = grown(NULL, p->members_count, sizeof *w->votes);
-    w->votes_count = p->members_count;
-    for (size_t i = 0; i < p->members_count; i++)
-        w->votes[i] = (struct vote){.member = p->members[i].m.number, .granted_us = INT64_MIN};
+    renew_votes(p, w);
     uint32_t handle = w->handle;
     begin_attempt(p, w, now);
     return handle;
@@ -572,19 +592,6 @@ struct mono_us permits_deadline(const struct permits *p)
 }
 
 /* --- Members ---------------------------------------------------------------------------------- */
-
-static void renew_votes(const struct permits *p, struct permit *w)
-{
-    struct vote *votes = grown(NULL, p->members_count, sizeof *votes);
-    for (size_t i = 0; i < p->members_count; i++) {
-        const struct vote *old = vote_of(w, p->members[i].m.number);
-        votes[i] =
-            old ? *old : (struct vote){.member = p->members[i].m.number, .granted_us = INT64_MIN};
-    }
-    free(w->votes);
-    w->votes = votes;
-    w->votes_count = p->members_count;
-}
 
 void permits_set_members(struct permits *p, const struct permits_member *members, size_t count,
                          uint32_t slots)

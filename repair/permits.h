@@ -12,6 +12,9 @@
  * Being first is no office: if two nodes think differently of who it is, one of them finds the
  * slots taken and tries again.
  *
+ * Of more than PERMIT_LENDERS_MAX members only so many lend, spread evenly over their numbers. When
+ * members come or go these are others, and for one lease more repairs than slots may run.
+ *
  * A machine: the driver carries requests and answers (server/repairer/auto_repair.h). Clocks may
  * show any time but must run equally fast: a holder trusts its lease for three quarters of it, so
  * by a quarter. */
@@ -23,7 +26,7 @@
 
 struct permits;
 
-enum { PERMIT_SLOTS_MAX = 1024, PERMIT_REQUEST_BYTES = 16 };
+enum { PERMIT_SLOTS_MAX = 1024, PERMIT_LENDERS_MAX = 11, PERMIT_REQUEST_BYTES = 16 };
 
 struct permits_options {
     uint16_t self;      /* member number */

@@ -325,6 +325,39 @@ static void test_windows(void **state)
     assert_int_equal(windows_change_us(&w, monday), 3600 * second_us - 30 * second_us);
 }
 
+/* Of many members a few are asked, and most of those suffice. */
+static void test_many_members(void **state)
+{
+    (void)state;
+    enum { MEMBERS = 1000, SELF = 500 };
+    struct permits_member all[MEMBERS];
+    struct now now = {{1000000}, {1000000}};
+    struct permits_options o = {.self = SELF,
+                                .lease_us = 60000000,
+                                .retry_us = 1000000,
+                                .request_us = 1000000,
+                                .fresh = true};
+    for (uint16_t i = 0; i < MEMBERS; i++)
+        all[i] = (struct permits_member){.number = i + 1, .up = i >= 300};
+    struct permits *asker = permits_new(&o, now);
+    permits_set_members(asker, all, MEMBERS, 30);
+    uint32_t permit = permits_want(asker, now, 1), asked = 0;
+    for (struct permits_send s; permits_next_send(asker, now, &s); asked++) {
+        struct buf reply = {0};
+        o.self = s.to;
+        struct permits *lender = permits_new(&o, now);
+        permits_set_members(lender, all, MEMBERS, 30);
+        err_t err =
+            permits_request(lender, now, SELF, bytes_of(s.request, sizeof s.request), &reply);
+        permits_reply(asker, now, s.id, err, buf_bytes(&reply));
+        buf_free(&reply);
+        permits_free(lender);
+    }
+    assert_int_equal(permits_state(asker, permit), PERMIT_HELD);
+    assert_in_range(asked, PERMIT_LENDERS_MAX / 2 + 1, PERMIT_LENDERS_MAX);
+    permits_free(asker);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -335,6 +368,7 @@ int main(void)
         cmocka_unit_test(test_first_start),
         cmocka_unit_test(test_no_majority),
         cmocka_unit_test(test_hostile),
+        cmocka_unit_test(test_many_members),
         cmocka_unit_test(test_windows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
