@@ -510,7 +510,10 @@ static bool take_message(struct lane *l, struct now now, struct peer *p, struct 
 static void look_who_dialled(const struct lane *l, struct peer *p)
 {
     struct uuid id = link_peer_id(p->link);
-    const struct member *m = l->view ? view_member_by_id(l->view, &id) : NULL;
+    const struct member *m = l->view ? view_member(l->view, p->dialler) : NULL;
+    if (l->view && (m == NULL || memcmp(&m->host_id, &id, sizeof id) != 0))
+        m = view_member_by_id(l->view, &id);
+    p->dialler = m ? m->number : MEMBER_NONE;
     p->is_stranger = l->view && view_self(l->view) && (m == NULL || m->is_dead);
 }
 

@@ -23,6 +23,7 @@ struct peer {
     bool accepted;
     /* Who dialled is no member, or is declared dead: only questions of membership are answered. */
     bool is_stranger;
+    member_number dialler; /* who has dialled, as it was found last */
     /* See lane_retire(). A dialled one is not in lane.by_address any more. */
     bool is_retired;
     /* The driver was told to dial it, or brought it. */
