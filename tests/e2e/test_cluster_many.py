@@ -1,7 +1,8 @@
 """A cluster of more nodes than keep connections with each other: it is made, gets a table, is
-restarted node by node under load, and grows by a fifth at once.
+restarted node by node under load, and grows by a fifth at once; it has nodes of an earlier
+version. And a keyspace of many tables is repaired.
 
-    HELENUS_NODES=100 pytest -m long -rP tests/e2e/test_cluster_many.py
+    HELENUS_NODES=100 HELENUS_TABLES=500 pytest -m long -rP tests/e2e/test_cluster_many.py
 
 prints the figures of the manual. No time is asserted: a loaded machine may take any."""
 
@@ -11,12 +12,16 @@ import time
 
 import pytest
 
+import admin
 import clusters
+import helenus
 from test_cluster_join import Load
+from test_cluster_upgrade import earlier  # noqa: F401
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 NODES = int(os.environ.get('HELENUS_NODES', 40))
+TABLES = int(os.environ.get('HELENUS_TABLES', 100))
 
 
 def cpu_s(cluster):
@@ -81,3 +86,47 @@ def test_many_nodes(make_cluster):
     rows = cluster.session(added[-1]).execute(
         clusters.statement('SELECT k FROM ks.t', 'LOCAL_QUORUM'))
     assert {k for k, in rows} == set(written)
+
+
+def test_with_earlier_nodes(make_cluster, earlier):  # noqa: F811
+    """Every second node gets this program, which gossips in another way among so many."""
+    cluster = make_cluster({'a': 20}, 'num_tokens=4', timeout_s=280, program=earlier)
+    session = cluster.session(cluster.nodes[0])
+    cluster.keyspace(session, 'ks', a=3)
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v int)')
+    load = Load(session, 0)
+    load.start()
+    cluster.use(helenus.binary())
+    for node in cluster.nodes[1::2]:
+        cluster.run('restart', '--timeout', '280', node)
+    for i in 0, 1:
+        cluster.session(cluster.nodes[i]).execute(f'CREATE TABLE ks.u{i} (k int PRIMARY KEY)')
+        cluster.agree()
+    time.sleep(12)  # whom heartbeats do not reach is down by then
+    load.stop()
+    for node in cluster.nodes[:2]:
+        cluster.session(node).execute(clusters.statement('SELECT count(*) FROM ks.t', 'ALL'))
+
+
+def test_many_tables(make_cluster):
+    """Each node's part of a keyspace is repaired with one repair for each set of replicas."""
+    cluster = make_cluster({'a': 6}, 'num_tokens=256')
+    first = cluster.nodes[0]
+    cluster.keyspace(cluster.session(first), 'ks', a=3)
+    wire = cluster.wire(first)
+    for i in range(TABLES):
+        wire.query(f'CREATE TABLE ks.t{i} (k int PRIMARY KEY, v int)')
+    for i in range(10 * TABLES):
+        wire.query(f'INSERT INTO ks.t{i // 10} (k, v) VALUES ({i}, 0)')
+    wire.close()
+    api = admin.Admin(first, cluster.directory / first / 'data')
+
+    def units():
+        return api.get('autorepairstatus', units='true', keyspace='ks')['units']
+    clusters.eventually(lambda: {u['table'] for u in units()} == {'*'}, what='units of all tables')
+    before_s = cpu_s(cluster)
+    with Phase(f'all ranges that a node has of {TABLES} tables are repaired'):
+        assert 1 <= api.post('autorepair', action='force', keyspace='ks')['units'] <= 10
+        clusters.eventually(lambda: all(u['repaired_at'] for u in units()), 1500, pause_s=0.2)
+    resident = max(map(cluster.rss_bytes, cluster.nodes))
+    print(f'{cpu_s(cluster) - before_s:.1f} s of CPU, at most {resident / 1e6:.0f} MB a node')
