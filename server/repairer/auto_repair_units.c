@@ -229,16 +229,7 @@ static void add_keyspace(struct planner *p, const struct keyspace *ks)
                                             .table = bytes_str("*")},
                   whole);
     for (size_t n = 0; (t = schema_next_table(p->v->schema, ks, &n));)
-<<<<<<< HEAD
-        for (size_t i = 0; !t->is_virtual && i < sets.n / sizeof *all; i++) {
-            struct repair_range *ranges = (struct repair_range *)(void *)all[i].ranges.p;
-            size_t count = all[i].ranges.n / sizeof *ranges;
-            for (size_t at = 0; at < count; at += UNIT_RANGES_MAX)
-                add_unit(p, t, &all[i], ranges + at,
-                         count - at < UNIT_RANGES_MAX ? count - at : UNIT_RANGES_MAX);
-        }
-=======
-        if (!has_whole || is_more_urgent(t, &whole))
+        if (!t->is_virtual && (!has_whole || is_more_urgent(t, &whole)))
             add_units(p, &sets,
                       (struct auto_repair_unit){
                           .table_id = t->id, .keyspace = t->keyspace, .table = t->name},
@@ -246,7 +237,6 @@ static void add_keyspace(struct planner *p, const struct keyspace *ks)
                                              .born_s = created_s(&t->id),
                                              .priority = t->options.auto_repair.priority,
                                              .enabled = t->options.auto_repair.enabled});
->>>>>>> 116c4eb1 (Repair a keyspace of many tables as a whole)
 }
 
 void auto_repair_plan_make(const struct view *v, const char *ignored_dcs, int64_t since_s,
