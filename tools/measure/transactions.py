@@ -40,6 +40,7 @@ class Work:
 IF = Work("IF", "UPDATE bench.plain SET n = 1 WHERE k = ? IF n >= 0", rows=1)
 WORKS = (
     IF,
+    Work("plain, mode full", "UPDATE bench.accounts SET n = 1 WHERE k = ?"),
     Work("1 partition", transaction(ADD)),
     Work(
         "2 partitions",
@@ -50,7 +51,6 @@ WORKS = (
     Work("5 partitions", transaction(ADD * 5), (0, 1, 2, 3, 4)),
     Work("2, only read", transaction("SELECT n FROM bench.accounts WHERE k IN (?, ?); "), (0, 1), 2),
     Work("2, one is hot", transaction(ADD * 2), (0, 1), is_hot=True),
-    Work("plain, mode full", "UPDATE bench.accounts SET n = 1 WHERE k = ?"),
 )
 
 
@@ -58,6 +58,7 @@ class Transactions:
     def __init__(self, bench: Bench) -> None:
         self.bench = bench
         self.options = bench.options
+        self.notes: list[str] = []
         self.turn = itertools.cycle(range(1, self.options.rows))
 
     def values(self, work: Work, seconds: float) -> Iterator[bytes]:
@@ -101,7 +102,7 @@ class Transactions:
             say(f"  warming up {state.spent_s:5.0f} s  {server.title:20} {number(per_s):>12}/s")
         server.pin(self.bench.server_cpus)
         if not state.warm:
-            say(f"{server.title} is measured before it is warm.")
+            self.notes.append(f"{server.title} was not warm yet: it can do better than this.")
 
     def measure(self, server: Server, pipeline: Pipeline, work: Work) -> dict[str, Any]:
         self.burst(pipeline, work, IN_FLIGHT, self.options.warmup)
@@ -129,7 +130,7 @@ class Transactions:
                     f"{work.name:18} {r['server']:16} {r['alone_ms']:9.2f} {r['per_s']:12,.0f} "
                     f"{r['cpu_us']:9.1f} {r['cpu_us'] / max(of_if[r['server']], 1e-9):11.2f}"
                 )
-        return "\n".join(lines)
+        return "\n".join(lines + self.notes)
 
     def run(self) -> str:
         for server in (s for s in self.bench.servers if s.name != "helenus-periodic"):
