@@ -24,9 +24,8 @@ static inline bool cas_is_wanted(const struct modify_part *parts, size_t count)
 err_t cas_begin(const struct modify_part *parts, size_t count, enum modify_batch batch,
                 const struct exec_env *env, struct cas_run **run) MUST_USE;
 
-/* Its first partition. */
+/* Returns the table of its first partition. */
 const struct table *cas_table(const struct cas_run *r);
-struct bytes cas_key(const struct cas_run *r);
 
 /* Returns what to read: the rows that the statements name and the static row, with tombstones. */
 const struct read_command *cas_command(const struct cas_run *r);

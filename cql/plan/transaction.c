@@ -27,11 +27,6 @@ const struct table *cas_table(const struct cas_run *r)
     return r->partitions[0].table;
 }
 
-struct bytes cas_key(const struct cas_run *r)
-{
-    return r->partitions[0].key;
-}
-
 const struct read_command *cas_command(const struct cas_run *r)
 {
     return &r->partitions[0].command;

@@ -91,7 +91,7 @@ static struct bytes sent(const char *text)
         .serial = CL_SERIAL, .commit = CL_QUORUM, .env = &env, .parts = &part, .parts_count = 1};
     assert_int_equal(cas_begin(&part, 1, MODIFY_ALONE, &env, &c.run), OK);
     c.table = cas_table(c.run);
-    c.key = cas_key(c.run);
+    c.key = cas_command(c.run)->keys[0];
     c.token = token_of_key(c.key);
     struct buf b = buf_in(&arena);
     cas_put(&b, &c, bytes_str("eu-west"));
