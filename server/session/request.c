@@ -448,7 +448,11 @@ static void dispatch(struct request *r, struct bytes body)
         }
         break;
     }
-    case OPCODE_IMPORT: execute_import(r, body); return;
+    case OPCODE_IMPORT:
+        if (r->trace)
+            trace_write_begin(r, "Import a piece of an SSTable", NULL, 0);
+        execute_import(r, body);
+        return;
     default: {
         struct request_batch b;
         err = request_decode_batch(body, r->version, &r->arena, &b, fail);

@@ -91,12 +91,12 @@ def one_row(k):
 
 def test_snapshots_of_three_nodes(node, files):
     assert 'do not tell its replication' in migrate(node, files, status=1)
-    for _ in range(2):  # again changes nothing, counters included
-        said = migrate(node, files, '--replication', ONE)
-        assert re.fullmatch(r'\d+ rows in .* s; (\d+) of \1 SSTables are at TO\n', said)
-        compare(node.connect(), files, '.*')
-        node.kill()
-        node.start()
+    said = migrate(node, files, '--replication', ONE)
+    assert re.fullmatch(r'\d+ rows in .* s; (\d+) of \1 SSTables are at TO\n', said)
+    node.kill()
+    node.start()
+    migrate(node, files, 'counted', 'oa')  # a second time changes nothing
+    compare(node.connect(), files, '.*')
 
 
 @pytest.mark.slow
@@ -325,7 +325,9 @@ def test_goes_on_where_it_was(node, tmp_path):
 
 
 def test_only_superusers_import(make_node, tmp_path):
-    node = make_node('--authenticator', 'PasswordAuthenticator').start()
+    node = make_node('--authenticator', 'PasswordAuthenticator',
+                     '--audit-logging-options.enabled', 'true').start()
+    nodetool(node, 'settraceprobability', 1)
     c = node.connect(login=('cassandra', 'cassandra'))
     c.query(f'CREATE KEYSPACE ks WITH replication = {ONE}')
     c.query('CREATE TABLE ks.t (k int, c int, v blob, PRIMARY KEY (k, c))')
@@ -336,9 +338,11 @@ def test_only_superusers_import(make_node, tmp_path):
     assert numbers(c, 'SELECT k FROM ks.t') == []
     migrate(node, tmp_path / 'ks', '-u', 'cassandra', '-p', 'cassandra')
     assert numbers(c, 'SELECT k FROM ks.t') == [1]
+    clusters.eventually(lambda: any('|ks:ks|scope:t|operation:IMPORT ks.t\n' in path.read_text()
+                                    for path in node.directory.glob('audit/*')))
     # Requests that helenus-migrate would not send are refused, and the connection goes on.
     for keyspace, table, piece, text in (('system', 'local', b'', "cluster's own table"),
-                                         ('ks', 'none', b'', 'does not exist'),
+                                         ('k' * 60000, 't' * 60000, b'', 'table kkk'),
                                          ('ks', 't', b'\x09', 'does not know'),
                                          ('ks', 't', b'\1\0\1\0\0', 'list of columns is damaged')):
         with pytest.raises(cqlwire.CqlError, match=text):

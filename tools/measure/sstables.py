@@ -68,7 +68,7 @@ def measure(rows: int, width: int, programs: pathlib.Path, directory: pathlib.Pa
     node = plan["nodes"][0]["address"]
     before, began = children_seconds(), time.monotonic()
     run(programs / "helenus-migrate", "--sstables", files, f"{node}:{plan['native_port']}",
-        "--replication", REPLICATION, "--state", directory / "state")
+        "--replication", REPLICATION, "--state", directory.with_name("state"))
     took, reader_s = time.monotonic() - began, children_seconds() - before
     run(programs / "nodetool", "-h", node, "flush")
     flushed, node_s = time.monotonic() - began, cpu_s(directory, node)

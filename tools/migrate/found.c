@@ -121,6 +121,14 @@ static bool is_medusas_backup(struct search *s, const char *path)
     return exists(join(s, path, "meta/schema.cql")) || exists(join(s, path, "meta/manifest.json"));
 }
 
+static bool has_backups(struct search *s, const char *path, const char **names, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (is_medusas_backup(s, join(s, path, names[i])))
+            return true;
+    return false;
+}
+
 static void walk(struct search *s, const char *path, unsigned depth)
 {
     const char **names;
@@ -136,18 +144,15 @@ static void walk(struct search *s, const char *path, unsigned depth)
     }
     /* The schema of a table without files is made too. */
     bool is_place = exists(join(s, path, "schema.cql")) && exists(join(s, path, "manifest.json"));
-    bool has_backups = false;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count; i++)
         is_place |= sstable_is_named(bytes_str(names[i]));
-        has_backups |= !strchr(names[i], '.') && is_medusas_backup(s, join(s, path, names[i]));
-    }
     if (is_place)
         add_place(s, path, false);
     for (size_t i = 0; i < count; i++) {
         const char *child = join(s, path, names[i]);
         struct stat st;
         /* Beside a node's backups `data` has the files of all that are differential. */
-        bool is_shared = has_backups && strcmp(names[i], "data") == 0;
+        bool is_shared = strcmp(names[i], "data") == 0 && has_backups(s, path, names, count);
         if (!is_shared && strcmp(names[i], "lost+found") != 0 && stat(child, &st) == 0 &&
             S_ISDIR(st.st_mode) && is_new(s, &st))
             walk(s, child, depth + 1);
