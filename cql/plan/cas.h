@@ -49,6 +49,9 @@ struct cas_verdict {
     bool wants_first;
     /* Applied, by cas_judge(): what to write; its bytes are empty when that is nothing. */
     struct built_mutation mutation;
+    /* Applied: those of its mutations to which rows of logs are attached. */
+    struct built_mutation *logged;
+    uint32_t logged_count;
     /* The answer. Only that of an IF has columns of its own, `[applied]` first; other rows have
      * those of their statement. Rows are as the protocol has them. */
     struct column_spec *columns;

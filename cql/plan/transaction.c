@@ -6,6 +6,7 @@
 #include "cql/plan/transaction_priv.h"
 
 #include "cql/base/map.h"
+#include "cql/data/attached.h"
 #include "cql/plan/select_priv.h"
 #include "cql/types/value.h"
 
@@ -448,7 +449,7 @@ static err_t build(struct cas_run *r, struct touched *p, const struct cas_moment
 }
 
 static err_t build_all(struct cas_run *r, const struct cas_moment *m,
-                       struct built_mutation *mutations)
+                       struct built_mutation *mutations, struct cas_verdict *v)
 {
     size_t bytes = 0;
     for (size_t i = 0; i < r->count; i++) {
@@ -457,6 +458,11 @@ static err_t build_all(struct cas_run *r, const struct cas_moment *m,
         bytes += mutations[i].bytes.n;
         if (bytes > MODIFY_BYTES_MAX)
             return modify_refuse_bytes(&r->env);
+        if (!attached_any(mutations[i].bytes))
+            continue;
+        if (v->logged == NULL)
+            v->logged = arena_array(m->arena, struct built_mutation, r->count);
+        v->logged[v->logged_count++] = mutations[i];
     }
     return OK;
 }
@@ -478,7 +484,7 @@ err_t transaction_judge(struct cas_run *r, const struct cas_moment *m, const str
         TRY(transaction_judge_reads(r, out));
     else if (r->is_conditional)
         TRY(conditions_judge(r, m->arena, out));
-    return out->applied ? build_all(r, m, mutations) : OK;
+    return out->applied ? build_all(r, m, mutations, out) : OK;
 }
 
 err_t cas_judge(struct cas_run *r, const struct cas_moment *m, struct bytes rows,

@@ -1,4 +1,4 @@
-/* See missed.h. Writing a mutation again changes nothing where it is. */
+/* See missed.h. */
 #include "server/paxos/missed.h"
 
 #include <stdlib.h>
@@ -7,13 +7,33 @@ struct missed_one {
     struct sender sender;
     struct missed *missed;
     struct arena arena;
-    struct coord_mutation mutation;
+    struct buf mutations; /* struct coord_mutation each */
     struct coord_write write;
+    /* NULL, or who waits for the write, and for that sequence number. */
+    struct message_cas *cas;
+    uint64_t seq;
 };
 
-static void end_if_over(struct missed_one *x)
+static void answer(struct missed_one *x, err_t err)
 {
-    if (coord_write_progress(&x->write) != COORD_ENDED)
+    struct shard *s = x->missed->shard;
+    if (x->cas == NULL)
+        return;
+    if (err == OK) {
+        shard_answer_synced(s, &x->cas->head, x->seq);
+    } else {
+        x->cas->stage = CAS_COMMIT_LATE;
+        message_reply(&s->out, &x->cas->head, ERR_TIMED_OUT);
+    }
+    x->cas = NULL;
+}
+
+static void go_on(struct missed_one *x)
+{
+    enum coord_progress progress = coord_write_progress(&x->write);
+    if (x->cas && progress != COORD_WAIT)
+        answer(x, coord_write_err(&x->write, &(struct fail){.arena = &x->arena}));
+    if (progress != COORD_ENDED)
         return;
     coord_write_end(&x->write);
     x->missed->writes--;
@@ -25,36 +45,76 @@ static void take_reply(struct sender *sender, struct message *m)
 {
     struct missed_one *x = container_of(sender, struct missed_one, sender);
     coord_write_reply(&x->write, m, &x->missed->shard->out);
-    end_if_over(x);
+    go_on(x);
+}
+
+/* Adds a mutation to x, which is made with the first one. */
+static struct missed_one *add(struct missed *m, struct missed_one *x, struct coord_mutation one)
+{
+    if (x == NULL) {
+        x = calloc(1, sizeof *x);
+        ensure(x != NULL);
+        arena_init(&x->arena, 0);
+        x->sender.reply = take_reply;
+        x->missed = m;
+        x->mutations = buf_in(&x->arena);
+    }
+    one.bytes = arena_dup(&x->arena, one.bytes);
+    buf_put(&x->mutations, &one, sizeof one);
+    return x;
+}
+
+static void start(struct missed_one *x, uint16_t cl, struct mono_us deadline)
+{
+    struct shard *s = x->missed->shard;
+    struct coord_write_options o = {
+        .env = &s->host.coord,
+        .cl = cl,
+        .type = "SIMPLE",
+        .mutations = (const void *)x->mutations.p,
+        .count = x->mutations.n / sizeof *o.mutations,
+        .deadline = deadline,
+        .arena = &x->arena,
+        .sender = &x->sender,
+    };
+    x->missed->writes++;
+    err_t err = coord_write_start(&x->write, &o, &s->out, &(struct fail){.arena = &x->arena});
+    if (err != OK) {
+        x->write.pending = 0;
+        answer(x, err);
+    }
+    coord_write_keep_schema(&x->write, s->host.schema);
+    go_on(x);
 }
 
 void missed_write(struct missed *m, const struct uuid *table_id, struct token token,
                   struct bytes mutation)
 {
-    struct session_host *h = &m->shard->host;
+    const struct session_host *h = &m->shard->host;
     const struct table *t = schema_table_by_id(h->schema, table_id);
-    if (t == NULL)
-        return;
-    struct missed_one *x = calloc(1, sizeof *x);
-    ensure(x != NULL);
-    arena_init(&x->arena, 0);
-    x->sender.reply = take_reply;
-    x->missed = m;
-    x->mutation = (struct coord_mutation){t, token, arena_dup(&x->arena, mutation)};
-    struct coord_write_options o = {
-        .env = &h->coord,
-        .cl = CL_ANY,
-        .type = "SIMPLE",
-        .mutations = &x->mutation,
-        .count = 1,
-        .deadline = {h->now.mono.us + h->limits->write_timeout_us},
-        .arena = &x->arena,
-        .sender = &x->sender,
-    };
-    struct fail fail = {.arena = &x->arena};
-    m->writes++;
-    if (coord_write_start(&x->write, &o, &m->shard->out, &fail) != OK)
-        x->write.pending = 0;
-    coord_write_keep_schema(&x->write, h->schema);
-    end_if_over(x);
+    if (t)
+        start(add(m, NULL, (struct coord_mutation){t, token, mutation}), CL_ANY,
+              (struct mono_us){h->now.mono.us + h->limits->write_timeout_us});
+}
+
+bool missed_await_logs(struct missed *m, struct message_cas *c, uint64_t seq)
+{
+    const struct session_host *h = &m->shard->host;
+    struct missed_one *x = NULL;
+    for (size_t i = 0; i < c->verdict.logged_count; i++) {
+        const struct built_mutation *one = &c->verdict.logged[i];
+        const struct table *t = schema_table_by_id(h->schema, &one->table->id);
+        struct replicas all;
+        if (t == NULL)
+            continue;
+        replicas_of(&h->coord, t->ks, one->token, &all);
+        if (replicas_lack_attached(&all, one->token, one->bytes))
+            x = add(m, x, (struct coord_mutation){t, one->token, one->bytes});
+    }
+    if (x == NULL)
+        return false;
+    x->cas = c;
+    x->seq = seq;
+    start(x, c->commit, c->head.deadline);
+    return true;
 }

@@ -1,7 +1,10 @@
-/* Replicas that were down, or did not answer, when a decision was to be written, are left hints. */
+/* Decisions that are written once more, as ordinary writes, which changes nothing where they are:
+ * so replicas that were down, or did not answer, are left hints; and the rows that log a change
+ * reach their level where their stream has other replicas (server/coord/write_spread.c). */
 #ifndef SERVER_PAXOS_MISSED_H
 #define SERVER_PAXOS_MISSED_H
 
+#include "server/session/cas.h"
 #include "server/shard/shard.h"
 
 /* The writes of a shard that see to it. */
@@ -9,8 +12,12 @@ struct missed {
     struct shard *shard;
     uint32_t writes;
 };
-/* Writes a decided mutation once more as an ordinary write, which leaves the hints. */
+/* Writes a decided mutation for the hints. */
 void missed_write(struct missed *m, const struct uuid *table_id, struct token token,
                   struct bytes mutation);
+/* Takes an operation that was applied and has reached its level, if the rows that log it have not
+ * done so with it. It is answered when they have, and the shard has synced up to seq. False: there
+ * is nothing to wait for. */
+bool missed_await_logs(struct missed *m, struct message_cas *c, uint64_t seq);
 
 #endif

@@ -109,10 +109,11 @@ static bool try_here(struct operations *o, struct message_cas *c)
         if (err == OK)
             shard_count_write(s, built->table, written);
     }
+    seq = written > seq ? written : seq;
     if (err != OK)
         message_reply(&s->out, m, err);
-    else
-        shard_answer_synced(s, m, written > seq ? written : seq);
+    else if (!proposer_awaits_logs(o->proposer, c, seq))
+        shard_answer_synced(s, m, seq);
     if (o->rows.cap > KEEP_BYTES)
         buf_free(&o->rows);
     return true;

@@ -154,8 +154,13 @@ void proposer_answer(struct proposer *p, struct operation *o, err_t err, enum ca
     free(o);
     if (err == OK && c->run && c->verdict.wants_first)
         first_row_read(p, c);
-    else
+    else if (err != OK || !proposer_awaits_logs(p, c, 0))
         message_reply(&p->shard->out, &c->head, err);
+}
+
+bool proposer_awaits_logs(struct proposer *p, struct message_cas *c, uint64_t seq)
+{
+    return c->verdict.logged_count && missed_await_logs(&p->missed, c, seq);
 }
 
 /* How an operation was judged in the proposal with which the round stands or fails; false: not at

@@ -19,6 +19,8 @@ void proposer_free(struct proposer *p);
 bool proposer_is_joint(const struct message_cas *c);
 /* Takes an operation, which is answered when its outcome is known or its time is up. */
 void proposer_take(struct proposer *p, struct message_cas *c);
+/* Takes an operation that was applied, if missed_await_logs() does. */
+bool proposer_awaits_logs(struct proposer *p, struct message_cas *c, uint64_t seq);
 /* Begins to finish the transaction of an intent or witness, unless that is being done. Whoever
  * wants it done looks later whether it is. */
 void proposer_finish(struct proposer *p, const struct proposal *intent);

@@ -322,7 +322,7 @@ def count(helenusd):
             node = Node(helenusd, folder)
             try:
                 counts.update(measure_some(node))
-                if measure_some is measure_slices:
+                if measure_some is measure_tables:
                     check_logged(measure_logged(node))
             finally:
                 node.stop()

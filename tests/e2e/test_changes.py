@@ -134,6 +134,24 @@ def test_images(cql):
         (PRE, {'p': 1, 'q': 2, 'v': 3}), (PARTITION, {'p': 1, 'q': 2})]
 
 
+def test_transactions(cql):
+    cql.execute("CREATE TABLE t (p int PRIMARY KEY, v int) WITH transactional_mode = 'full' AND "
+                "cdc = {'enabled': true, 'preimage': true, 'postimage': true}")
+    move = ('BEGIN TRANSACTION LET a = (SELECT v FROM t WHERE p = 1); IF a.v >= 5 THEN '
+            'UPDATE t SET v -= 5 WHERE p = 1; UPDATE t SET v += 5 WHERE p = 2; END IF '
+            'COMMIT TRANSACTION')
+    assert told(cql, 'INSERT INTO t (p, v) VALUES (2, 0)')[0] == (INSERT, {'p': 2, 'v': 0})
+    cql.execute('INSERT INTO t (p, v) VALUES (1, 105)')
+    assert sorted(told(cql, move), key=lambda row: row[1]['p']) == [
+        (operation, {'p': p, 'v': v}) for p, was, now in [(1, 105, 100), (2, 0, 5)]
+        for operation, v in [(PRE, was), (UPDATE, now), (POST, now)]]
+    cql.execute(f'TRUNCATE {LOG}')
+    for answer in [cql.execute_async(move) for _ in range(25)]:  # many are decided together
+        answer.result()
+    assert [r['v'] for r in rows(cql, f'SELECT * FROM {LOG}') if r['p'] == 1] == [
+        v for was in range(100, 0, -5) for v in (was, was - 5, was - 5)]
+
+
 def test_times(cql):
     cql.execute("CREATE TABLE t (p int PRIMARY KEY, v int) WITH cdc = {'enabled': true, 'ttl': 70}")
     at = time.time_ns() // 1000

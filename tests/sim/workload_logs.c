@@ -17,7 +17,7 @@ enum { WRITE, READ_LOG, READ_TABLE };
 struct logged {
     int32_t key;
     int64_t start_us, acked_us; /* SIM_NEVER: it was not */
-    bool is_strong, is_conditional, is_stored;
+    bool is_strong, is_stored;
 };
 struct model {
     struct logged rows[ROWS_MAX];
@@ -40,13 +40,20 @@ static void end(struct sim *s)
     free(model(s));
 }
 
+/* Then all writes go through rounds, and a batch is a transaction. */
+static bool is_transactional(const struct sim *s)
+{
+    return s->seed % 4 == 3;
+}
+
 static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
 {
     if (i == 0) /* the keyspace */
         return workload_registers.setup(s, i, text, text_bytes);
     snprintf(text, text_bytes,
              "CREATE TABLE IF NOT EXISTS ks.logged (k int, i int, PRIMARY KEY (k, i)) WITH cdc = "
-             "{'enabled': true}");
+             "{'enabled': true}%s",
+             is_transactional(s) ? " AND transactional_mode = 'mixed_reads'" : "");
     return i == 1;
 }
 
@@ -64,8 +71,7 @@ static void add_row(struct sim *s, struct sim_op *op, bool is_conditional)
     struct model *m = model(s);
     /* Few partitions have conditions, so that these meet and are decided together. */
     int32_t key = (int32_t)prng_below(&s->work, is_conditional ? 4 : KEYS);
-    m->rows[m->count] =
-        (struct logged){key, s->now_us, SIM_NEVER, op->strong, is_conditional, false};
+    m->rows[m->count] = (struct logged){key, s->now_us, SIM_NEVER, op->strong, false};
     sim_op_int(op, key);
     sim_op_int(op, m->count++);
     op->b = m->count;
@@ -83,7 +89,7 @@ static bool next(struct sim *s, struct sim_op *op)
     bool is_conditional = sim_has_cas(s) && sim_chance(&s->work, 50);
     op->kind = WRITE;
     op->a = model(s)->count;
-    op->may_contend = is_conditional;
+    op->may_contend = is_conditional || is_transactional(s);
     add_row(s, op, is_conditional);
     if (is_conditional || sim_chance(&s->work, 80)) {
         snprintf(op->text, sizeof op->text, "%s%s", insert, is_conditional ? " IF NOT EXISTS" : "");
@@ -157,8 +163,7 @@ static void check_log(struct sim *s, const struct sim_op *op, struct response *r
         const struct logged *x = &m->rows[i];
         if (op->is_final)
             judge_at_end(s, i, seen[i], found[i]);
-        else if (!seen[i] && op->strong && x->is_strong && x->acked_us < op->start_us &&
-                 !x->is_conditional)
+        else if (!seen[i] && op->strong && x->is_strong && x->acked_us < op->start_us)
             sim_fail(s, "row %d of key %d, acknowledged at %.6f s, is missing in the log at %s",
                      (int)i, (int)x->key, (double)x->acked_us / 1e6, consistency_name(op->level));
     }
