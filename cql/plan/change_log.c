@@ -61,6 +61,8 @@ struct logging {
     enum cdc_operation operation;
     int32_t ttl;
     struct buf cells; /* struct log_cell each */
+    uint8_t cell_head[24];
+    size_t cell_head_bytes;
     /* The mutation of the generation, the list of those before it, and the bytes both may have. */
     const struct stream_generation *generation;
     struct buf ck, body, mutation, list;
@@ -172,11 +174,25 @@ static int compare_cells(const void *pa, const void *pb)
     return (a->id > b->id) - (a->id < b->id);
 }
 
-static void put_cell(struct row_builder *b, struct cell *c, uint32_t id, struct bytes value)
+/* The cells of all rows are alike but for column and value: what stands between the two is encoded
+ * once, as that of a cell with a small id and an empty value. */
+static void find_cell_head(struct logging *l)
 {
-    c->column_id = id;
-    c->value = value;
-    row_put_cell(b, c);
+    struct row_builder b = {.out = &l->body};
+    row_put_cell(&b, &(struct cell){.flags = l->option->ttl_s ? CELL_EXPIRING : 0,
+                                    .ttl = l->option->ttl_s,
+                                    .local_deletion_s = l->env->now_s + l->option->ttl_s});
+    l->cell_head_bytes = l->body.n - 2;
+    memcpy(l->cell_head, l->body.p + 1, sizeof l->cell_head);
+}
+
+static inline void put_cell(struct logging *l, uint32_t id, struct bytes value)
+{
+    struct buf *out = &l->body;
+    buf_reserve(out, 20 + sizeof l->cell_head + value.n);
+    buf_varint(out, id);
+    memcpy(out->p + out->n, l->cell_head, sizeof l->cell_head);
+    out->n = (size_t)(lstr_store(out->p + out->n + l->cell_head_bytes, value) - out->p);
 }
 
 static void put_body(struct logging *l, bool is_last)
@@ -185,23 +201,19 @@ static void put_body(struct logging *l, bool is_last)
     size_t count = COUNT(l->cells, struct log_cell), sorted = 1;
     uint8_t operation = (uint8_t)l->operation, ttl[8];
     struct row_builder b;
-    struct cell c = {.flags = l->option->ttl_s ? CELL_EXPIRING : 0,
-                     .ttl = l->option->ttl_s,
-                     .timestamp = l->time,
-                     .local_deletion_s = l->env->now_s + l->option->ttl_s};
     while (sorted < count && cells[sorted - 1].id < cells[sorted].id)
         sorted++;
     if (sorted < count)
         qsort(cells, count, sizeof *cells, compare_cells);
     store_be64(ttl, (uint64_t)l->ttl);
     row_begin(&b, &l->body, l->time, LIVENESS_NONE, DELETION_NONE);
-    put_cell(&b, &c, CDC_COLUMN_OPERATION, bytes_of(&operation, 1));
+    put_cell(l, CDC_COLUMN_OPERATION, bytes_of(&operation, 1));
     if (l->ttl)
-        put_cell(&b, &c, CDC_COLUMN_TTL, bytes_of(ttl, sizeof ttl));
+        put_cell(l, CDC_COLUMN_TTL, bytes_of(ttl, sizeof ttl));
     if (is_last)
-        put_cell(&b, &c, CDC_COLUMN_END, bytes_of(&yes, 1));
+        put_cell(l, CDC_COLUMN_END, bytes_of(&yes, 1));
     for (size_t i = 0; i < count; i++)
-        put_cell(&b, &c, cells[i].id, cells[i].value);
+        put_cell(l, cells[i].id, cells[i].value);
 }
 
 static err_t end_row(struct logging *l, bool is_last)
@@ -619,26 +631,32 @@ static err_t put_group(struct logging *l, const struct atom *first, const struct
     return end_row(l, true);
 }
 
-/* A buffer whose first bytes are there already: most changes need no more. */
-static struct buf buf_of(struct arena *a, size_t bytes)
-{
-    return (struct buf){.p = arena_alloc(a, bytes), .cap = bytes, .arena = a};
-}
+/* Where the buffers begin. Most changes need no more. */
+struct scratch {
+    struct op ops[2];
+    struct atom atoms[12];
+    struct log_cell cells[16];
+    struct bytes pk[4];
+    uint8_t ck[64], body[1024], mutation[1024], list[1024];
+};
+#define BUF_OF(a, array) ((struct buf){.p = (void *)(array), .cap = sizeof(array), .arena = (a)})
 
-static err_t begin(struct logging *l, struct bytes mutation)
+static err_t begin(struct logging *l, struct bytes mutation, struct scratch *s)
 {
     struct arena *a = l->arena;
+    size_t pk_bytes = l->table->pk_count * sizeof *l->pk;
     TRY(mutation_decode(mutation, &l->base));
-    l->pk = arena_alloc(a, l->table->pk_count * sizeof *l->pk);
+    l->pk = pk_bytes <= sizeof s->pk ? s->pk : arena_alloc(a, pk_bytes);
     if (!pk_decode(l->base.pk, l->table->pk_count, l->pk))
         return ERR_CORRUPT;
     l->hash = hash_bytes(l->base.ops, (uint64_t)l->base.token.value);
-    l->ops = buf_of(a, sizeof(struct op));
-    l->cells = buf_of(a, 8 * sizeof(struct log_cell));
-    l->ck = buf_of(a, 32);
-    l->body = buf_of(a, mutation.n + 128);
-    l->mutation = buf_of(a, mutation.n + 192);
-    l->list = buf_of(a, mutation.n + 192);
+    l->ops = BUF_OF(a, s->ops);
+    l->cells = BUF_OF(a, s->cells);
+    l->ck = BUF_OF(a, s->ck);
+    l->body = BUF_OF(a, s->body);
+    l->mutation = BUF_OF(a, s->mutation);
+    l->list = BUF_OF(a, s->list);
+    find_cell_head(l);
     return OK;
 }
 
@@ -653,10 +671,11 @@ err_t change_log_attach(struct built_mutation *m, const struct change_before *be
                         .arena = env->arena,
                         .deletion = DELETION_NONE,
                         .room = *room};
-    struct buf atoms = buf_of(env->arena, 4 * sizeof(struct atom)), out = buf_in(env->arena);
+    struct scratch scratch;
+    struct buf atoms = BUF_OF(env->arena, scratch.atoms), out = buf_in(env->arena);
     if (l.log == NULL) /* it was dropped while the statement ran */
         return OK;
-    TRY(begin(&l, m->bytes));
+    TRY(begin(&l, m->bytes, &scratch));
     TRY(take_apart(&l, &atoms));
     if (cdc_has_images(m->table))
         hash_rows_before(&l);

@@ -5,54 +5,54 @@
 #include "repair/local.h"
 #include "server/shard/shard.h"
 
-/* True if this shard is one that stores the partition of m. */
-static bool is_own(const struct shard *s, const struct table *t, const struct mutation *m)
+/* True if this shard is one that stores the partition of m, or the store passes over m anyway. */
+static bool is_own(const struct shard *s, const struct mutation *m)
 {
     const struct coord_env *e = &s->host.coord;
     struct replicas all;
     if (topology_shard(e->topology, m->token) != s->id)
         return false;
-    if (view_is_alone(e->view))
-        return true;
-    replicas_of(e, t->ks, m->token, &all);
-    return replicas_have(&all, e->view->self);
+    const struct table *t =
+        view_is_alone(e->view) ? NULL : schema_table_by_id(e->view->schema, &m->table_id);
+    if (t)
+        replicas_of(e, t->ks, m->token, &all);
+    return t == NULL || replicas_have(&all, e->view->self);
 }
 
 /* A coordinator that was cut off may not have heard of the generation that has begun, and nobody
  * reads the streams that it knows any more. True if key is that of the right one then. */
-static bool is_misdirected(const struct shard *s, const struct mutation *change,
-                           const struct mutation *rows, uint8_t *key)
+static bool is_misdirected(const struct shard *s, struct bytes change, const struct mutation *rows,
+                           uint8_t *key)
 {
     const struct streams *streams = s->host.coord.view->streams;
     struct cur ops = cur_of(rows->ops);
+    struct mutation m;
     struct op op;
     struct row row;
     if (streams == NULL || streams->count == 1 || op_next(&ops, &op) != OK || op.kind != OP_ROW ||
-        row_decode(op.body, &row) != OK)
+        row_decode(op.body, &row) != OK || mutation_decode(change, &m) != OK)
         return false;
     const struct stream_generation *g = streams_at(streams, row.base_timestamp);
     if (g)
-        stream_key_for(g, change->token, key);
+        stream_key_for(g, m.token, key);
     return g && !bytes_equal(rows->pk, bytes_of(key, STREAM_ID_BYTES));
 }
 
 /* Returns what the store is to apply for one that is attached to a change: that itself, or another
  * one in a. */
-static struct bytes place(struct shard *s, const struct mutation *change, struct bytes bytes,
+static struct bytes place(struct shard *s, struct bytes change, struct bytes bytes,
                           struct mutation rows, struct arena *a)
 {
     struct coord_env *e = &s->host.coord;
-    const struct table *log = schema_table_by_id(e->view->schema, &rows.table_id);
     struct buf moved = buf_in(a), batch = buf_in(a);
     uint8_t key[STREAM_ID_BYTES], id[16];
-    if (log == NULL || log->incarnation != rows.incarnation) /* the store passes over it */
-        return bytes;
     if (is_misdirected(s, change, &rows, key)) {
-        rows.token = mutation_begin(&moved, log, rows.created, bytes_of(key, sizeof key));
+        const struct table log = {.id = rows.table_id, .incarnation = rows.incarnation};
+        rows.token = mutation_begin(&moved, &log, rows.created, bytes_of(key, sizeof key));
         buf_put_bytes(&moved, rows.ops);
         bytes = buf_bytes(&moved);
     }
-    if (is_own(s, log, &rows))
+    if (is_own(s, &rows))
         return bytes;
     coord_timeuuid(e, id);
     batch_put(&batch, local_batches_table(e->view->schema), id, &bytes, 1, e->now.wall, a);
@@ -62,16 +62,14 @@ static struct bytes place(struct shard *s, const struct mutation *change, struct
 struct bytes shard_place_attached(struct shard *s, struct bytes mutation)
 {
     struct bytes had = attached_list(mutation), bytes;
-    struct mutation change, rows;
+    struct mutation rows;
     struct arena a;
-    if (mutation_decode(mutation, &change) != OK)
-        return mutation;
     arena_init(&a, 0);
     struct buf list = buf_in(&a);
     const uint8_t *taken = had.p; /* what is before this is in the list */
     struct cur c = cur_of(had);
     for (const uint8_t *at = c.p; attached_next(&c, &bytes, &rows); at = c.p) {
-        struct bytes placed = place(s, &change, bytes, rows, &a);
+        struct bytes placed = place(s, mutation, bytes, rows, &a);
         if (placed.p == bytes.p)
             continue;
         buf_put(&list, taken, (size_t)(at - taken));

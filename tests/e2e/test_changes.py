@@ -228,7 +228,8 @@ def read_as_java(session, table, level='ONE'):
     after generation, each stream by itself for the time of its generation."""
     def after(begins):
         return rows(session, 'SELECT min(time) FROM system_distributed.cdc_generation_timestamps '
-                    "WHERE key='timestamps' AND time>?", begins, level='QUORUM')[0]['system.min(time)']
+                    "WHERE key='timestamps' AND time>?", begins,
+                    level='QUORUM')[0]['system.min(time)']
 
     def seconds(moment):
         return moment.replace(tzinfo=datetime.UTC).timestamp()
