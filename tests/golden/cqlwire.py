@@ -184,10 +184,17 @@ class Connection:
         self.buffer += data
 
     def exactly(self, n):
+        pieces = []
         while len(self.buffer) < n:
-            self.fill()
+            pieces.append(self.buffer)
+            n, self.buffer = n - len(self.buffer), b''
+            try:
+                self.fill()
+            except OSError:
+                self.buffer = b''.join(pieces)  # after a timeout the next call goes on
+                raise
         out, self.buffer = self.buffer[:n], self.buffer[n:]
-        return out
+        return b''.join([*pieces, out])
 
     def envelope_bytes(self, n):
         if not self.framed:
