@@ -8,13 +8,20 @@ static void garbagecollect_answer(struct admin_request *r)
         admin_answer(r, json_object());
 }
 
+/* A walk leaves what has expired since the last flush. Where this one has failed, as on a full
+ * disk, it frees what it can all the same. */
+static void purge_flushed(struct admin_request *r)
+{
+    admin_ask_shards(r, ADMIN_PURGE, NULL, garbagecollect_answer);
+}
+
 /* {} when tombstones and expired data that may go are gone from the level of every shard.
  * Arguments: keyspace, tables: checked; the walk takes in all of them, as it costs one look at the
  * level either way. */
 void route_garbagecollect(struct admin_request *r)
 {
     if (request_check_tables(r))
-        admin_ask_shards(r, ADMIN_PURGE, NULL, garbagecollect_answer);
+        admin_ask_shards(r, ADMIN_FLUSH, NULL, purge_flushed);
 }
 
 static void cleaned(struct admin_request *r)

@@ -940,8 +940,7 @@ static void maybe_begin_purge(struct shard *s)
     if (s->purge_out || s->flush_out || s->file_jobs || s->draining ||
         now.mono.us < s->purge_due.us)
         return;
-    bool asked = s->purge_asked.head || s->purge_asks.head;
-    s->purge.job = store_purge_begin(s->store, now, asked ? 0 : s->node->purge_lag_s);
+    s->purge.job = store_purge_begin(s->store, now, s->node->purge_lag_s);
     if (s->purge.job == NULL)
         return;
     s->purge_due.us = now.mono.us + s->node->purge_period_us;

@@ -100,6 +100,22 @@ def test_garbagecollect(make_node):
     assert len(c.query('SELECT * FROM k.t WHERE p = 1').rows) == 10
 
 
+@pytest.mark.slow
+def test_garbagecollect_takes_what_expired_since_the_last_flush(make_node):
+    node = make_node('--shards', '1')
+    c = node.start().connect()
+    c.query(KEYSPACE % 1)
+    c.query('CREATE TABLE k.t (p int PRIMARY KEY) WITH gc_grace_seconds = 0')
+    c.query('CREATE TABLE k.u (p int PRIMARY KEY)')
+    c.query('INSERT INTO k.t (p) VALUES (1) USING TTL 1')
+    expired = time.time() + 2  # and its second is over
+    nodetool(node, 'flush')
+    c.query('INSERT INTO k.u (p) VALUES (1)')
+    time.sleep(max(0, expired - time.time()))
+    nodetool(node, 'garbagecollect')
+    assert 'Space used (live): 0\n' in nodetool(node, 'tablestats', 'k.t')
+
+
 def test_stale_start(make_node):
     node = make_node()
     node.start()
