@@ -200,6 +200,10 @@ err_t outcome_of_shard(const struct coord_env *e, uint16_t cl, const char *write
                         BYTES_FMT(table->keyspace), BYTES_FMT(table->name));
     if (err == ERR_NOT_FOUND || err == ERR_STALE)
         return outcome_table_is_gone(write_type != NULL, fail);
+    if (err == ERR_INVALID && write_type && !(table && table->is_counter))
+        return fail_set(fail, err,
+                        "The write is too large: a partition takes at once as much as "
+                        "native_transport_max_frame_size says, and at most 60 MiB");
     if (err_protocol_code(err) != 0)
         return err;
     add_failing(&o, self ? self->internode : (struct address){0}, err);

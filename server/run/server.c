@@ -87,6 +87,14 @@ static void open_room(struct server *s, uint32_t shards)
     reserve_lend(room_share(s->room, SHARE_STATE), RESERVE_ALL);
 }
 
+/* What a client may send may be written, as far as it can go to another node in one message. */
+static size_t mutation_bytes_max(const struct config *c)
+{
+    enum { LEAST = 16 << 20, MOST = LINK_REQUEST_MAX - (4 << 20) };
+    size_t bytes = c->limits.frame_bytes_max;
+    return bytes < LEAST ? LEAST : bytes > MOST ? MOST : bytes;
+}
+
 static err_t open_stores(struct server *s, struct store **stores, const char *path, uint32_t count,
                          struct fail *fail)
 {
@@ -97,6 +105,7 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
             .shard = i,
             .directory = arena_cstr(&s->arena, arena_printf(&s->arena, "%s/shards/%03u", path, i)),
             .map_bytes = s->config->level_map_bytes,
+            .mutation_bytes_max = mutation_bytes_max(s->config),
             .pool = s->memtables,
             .room = s->room,
             .reserve = room_share(s->room, SHARE_LEVELS),

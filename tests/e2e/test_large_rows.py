@@ -78,3 +78,27 @@ def test_a_node_joins(two_of_three):
     cluster.moved()
     cluster.kill(*cluster.nodes[:2])
     check(cluster, cluster.nodes[2])
+
+
+def test_a_write_as_large_as_a_request_may_be(make_cluster):
+    """It reaches the other replica, also as a hint."""
+    cluster = make_cluster({'dc1': 2}, 'native_transport_max_frame_size=64MiB',
+                           'hinted_handoff_throttle=0KiB', 'auto_repair.enabled=false',
+                           'read_request_timeout=60s', 'write_request_timeout=60s')
+    here, there = cluster.nodes
+    session, large = cluster.session(here), bytes(50 << 20)
+    cluster.keyspace(session, 'ks', dc1=2)
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v blob)')
+    cluster.agree(cluster.nodes)
+    wire = cluster.wire(here, version=4, timeout_s=120)
+    wire.query('UPDATE ks.t SET v = ? WHERE k = 1', [large], cl='ALL')
+    cluster.kill(there)
+    wire.query('UPDATE ks.t SET v = ? WHERE k = 2', [large])
+    cluster.start(there)
+    clusters.eventually(lambda: 'does not have any' in cluster.run('nodetool', here,
+                                                                   'listpendinghints'), 120)
+    cluster.kill(here)
+    wire = cluster.wire(there, version=4, timeout_s=120)
+    for k in (1, 2):
+        is_whole = wire.query(f'SELECT v FROM ks.t WHERE k = {k}').rows == [[large]]
+        assert is_whole, k

@@ -171,3 +171,17 @@ def test_many_requests_at_once(server, keyspace):
             assert seen == set(range(1000))
     count = int.from_bytes(c.query(f'SELECT count(*) FROM {keyspace}.t').rows[0][0], 'big')
     assert count == 40_000 - refused if server.controlled else count >= 40_000 - refused
+
+
+@pytest.mark.slow
+def test_large_writes_follow_the_frame_size(make_node):
+    c = make_node('--native-transport-max-frame-size', '18MiB', '--write-request-timeout',
+                  '60s').start().connect(4, timeout_s=120)
+    c.query("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+            "'replication_factor': 1}")
+    c.query('CREATE TABLE k.t (k int PRIMARY KEY, a blob, b blob)')
+    c.query('UPDATE k.t SET a = ? WHERE k = 1', [bytes(17 << 20)])
+    for columns, size in (('a = :v', 19 << 20), ('a = :v, b = :v', 10 << 20)):
+        with pytest.raises(cqlwire.CqlError) as e:
+            c.query(f'UPDATE k.t SET {columns} WHERE k = 1', [bytes(size)], names=['v'])
+        assert 'native_transport_max_frame_size' in e.value.message

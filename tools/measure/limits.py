@@ -120,10 +120,10 @@ def rows(c: Course) -> None:
         except cqlwire.CqlError as e:
             step.note = refusal(e, "native_transport_max_frame_size")
     node = start(
-        c, "native_transport_max_frame_size=64MiB", "commitlog_segment_size=128MiB"
+        c, "native_transport_max_frame_size=64MiB"
     )
     node.query(table)
-    with c.step("… with larger limits; three reads", size):
+    with c.step("… with a larger limit; three reads", size):
         write(node, 0, value)
         check(node)
 
