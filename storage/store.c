@@ -206,7 +206,7 @@ static void table_changed(struct store *s, const struct table *was, const struct
         (store_memtable_holds(s->active, was) || store_memtable_holds(s->frozen, was)))
         s->lost_seq = s->seq;
     if (was && memtable_table_find(s->active, was->slot, &m)) {
-        s->period_tables = 0;
+        s->period_is_stale = true;
         if (table_is_lost(was, is))
             memtable_drop_table(s->active, was->slot);
     }
@@ -340,6 +340,14 @@ const struct table *store_table_of(struct store *s, const struct uuid *id)
     return s->last_table = t && t->base ? NULL : t; /* entries follow from rows */
 }
 
+/* The table has rows in the active memtable. */
+static void note_period(struct store *s, const struct table *t)
+{
+    int64_t period = t->options.memtable_flush_period_in_ms;
+    if (__builtin_expect(period > 0, 0) && (s->period_ms == 0 || period < s->period_ms))
+        s->period_ms = period;
+}
+
 /* loss: NULL unless a client writes. */
 static err_t apply_mutation(struct store *s, struct bytes bytes, uint64_t seq,
                             struct row_loss *loss)
@@ -351,6 +359,7 @@ static err_t apply_mutation(struct store *s, struct bytes bytes, uint64_t seq,
         return ERR_NOT_FOUND;
     struct table_counter *c = table_counters_of(&s->counters, t->slot);
     c->writes++;
+    note_period(s, t);
     struct memtable_counts counts = {0};
     if (__builtin_expect(t->options.lost_writes == LOST_WRITES_LOG, 0)) {
         s->won.n = 0;
@@ -706,18 +715,16 @@ bool store_keep_cell(const void *table, uint32_t column_id, int64_t timestamp)
 
 /* --- When to flush ---------------------------------------------------------------------------- */
 
-/* The shortest memtable_flush_period_in_ms of the tables with data; 0: none. */
-static int64_t period_ms(const struct store *s)
+static void note_all_periods(struct store *s)
 {
     struct memtable_table m;
-    int64_t least = 0;
+    s->period_ms = 0;
+    s->period_is_stale = false;
     for (size_t i = 0; memtable_table_next(s->active, &i, &m);) {
         const struct table *t = schema_table_by_id(s->schema, &m.table_id);
-        int64_t period = t ? t->options.memtable_flush_period_in_ms : 0;
-        if (period > 0 && (least == 0 || period < least))
-            least = period;
+        if (t)
+            note_period(s, t);
     }
-    return least;
 }
 
 /* A flush takes out the rows that deletions in memory cover. That is worth it once reads have spent
@@ -744,10 +751,8 @@ bool store_flush_wanted(struct store *s, struct now now)
     if (__builtin_expect(s->room.wants_flush || covers_much(s), 0) &&
         !memtable_pool_is_flushing(s->pool))
         return true;
-    if (s->period_tables != memtable_tables_count(s->active)) {
-        s->period_tables = memtable_tables_count(s->active);
-        s->period_ms = period_ms(s);
-    }
+    if (s->period_is_stale)
+        note_all_periods(s);
     int64_t period = s->period_ms;
     if (period == 0)
         return false;

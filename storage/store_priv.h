@@ -70,8 +70,8 @@ struct store {
     bool active_seen;
     /* The shortest flush period of the tables in it; 0: none. */
     int64_t period_ms;
-    /* How many tables period_ms is of; 0: none, look again. */
-    size_t period_tables;
+    /* True if one of them has changed, so that all are to be looked at again. */
+    bool period_is_stale;
 
     /* Rows that reads have passed since the last freeze as a deletion in memory covers them. */
     uint64_t covered_read;

@@ -592,7 +592,7 @@ struct flush_job *store_flush_begin(struct store *s, struct now now)
         s->active = memtable_new();
         memtable_take_huge(s->active, s->options.take_huge);
         s->active_seen = false;
-        s->period_tables = 0;
+        s->period_ms = 0;
         store_indexes_frozen(s);
     }
     /* What came since could be older than what is purged. */

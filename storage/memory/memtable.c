@@ -91,11 +91,6 @@ size_t memtable_entries(const struct memtable *m)
     return m->entries;
 }
 
-size_t memtable_tables_count(const struct memtable *m)
-{
-    return m->tables_count;
-}
-
 /* --- Tables ----------------------------------------------------------------------------------- */
 
 /* The first table with a slot >= slot. */

@@ -36,8 +36,6 @@ size_t memtable_bytes(const struct memtable *m);
 bool memtable_is_empty(const struct memtable *m);
 /* Returns the number of partitions, rows and range tombstones, those of dropped tables too. */
 size_t memtable_entries(const struct memtable *m);
-/* Returns how many tables it has anything of. */
-size_t memtable_tables_count(const struct memtable *m);
 
 /* Merges in a mutation of t, whose ops are valid, or at least safe to decode. seq is its log
  * sequence number: each entry remembers the highest that touched it. If the memtable holds an older

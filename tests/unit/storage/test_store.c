@@ -725,6 +725,8 @@ static void test_flush_period(void **state)
     n.now.mono.us += 1000000;
     assert_true(store_flush_wanted(n.store, n.now));
     node_flush(&n);
+    put_numbers(&n, quiet, bytes_str("p"), 0, 1, 2);
+    assert_false(store_flush_wanted(n.store, n.now));
     n.now.mono.us += 60ll * 1000000;
     assert_false(store_flush_wanted(n.store, n.now));
     node_free(&n);
