@@ -6,6 +6,7 @@
 #include "server/run/server.h"
 
 #include "server/config/config_address.h"
+#include "server/config/machine.h"
 #include "server/config/superuser_file.h"
 #include "server/os/log.h"
 #include "server/parts/upkeep.h"
@@ -25,6 +26,7 @@
 #include "server/run/shard_fault.h"
 #include "server/run/snapshots.h"
 #include "server/run/zone_files.h"
+#include "storage/level/kv_ahead.h"
 #include "storage/log/disk.h"
 #include "storage/memory/memtable_pool.h"
 
@@ -99,6 +101,8 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
                          struct fail *fail)
 {
     shard_fault_watch();
+    /* Memtables and requests take about a quarter. */
+    kv_ahead_share_memory((size_t)(machine_of_process().memory_bytes / 4 * 3 / count));
     s->memtables = memtable_pool_new(s->config->memtable_bytes, count);
     for (uint32_t i = 0; i < count; i++) {
         struct store_options o = {

@@ -343,6 +343,7 @@ err_t kv_open(const struct kv_options *o, struct kv_env **out, struct fail *fail
         kv_close(e);
         return err;
     }
+    kv_ahead_look_at_size(e);
     *out = e;
     return OK;
 }
@@ -442,8 +443,10 @@ err_t kv_write_commit(struct kv_txn *t)
     }
     note_commit(e, 0);
     err_t err = kv_translate(e, mdb_txn_commit(t->txn));
-    if (err == OK)
+    if (err == OK) {
         note_commit(e, kv_last_commit(e) + 1);
+        kv_ahead_look_at_size(e);
+    }
     for (size_t i = 0; i < t->created_count && err == OK; i++)
         __atomic_store_n(&e->dbi[t->created[i].slot], t->created[i].dbi, __ATOMIC_RELEASE);
     free(t->created);

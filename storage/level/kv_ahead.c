@@ -32,6 +32,8 @@ enum { WAITS_MIN = 8, ASKING_TXNS = 32 };
 /* So many pages a scan asks for at once. */
 enum { SCAN_PAGES = 64 };
 
+static size_t memory_of_file = SIZE_MAX;
+
 static uint16_t u16_at(const uint8_t *p)
 {
     uint16_t v;
@@ -128,12 +130,25 @@ static void stop_reading_around(struct kv_env *e, const MDB_envinfo *info)
         __atomic_store_n(&e->is_large, true, __ATOMIC_RELAXED);
 }
 
+void kv_ahead_share_memory(size_t bytes)
+{
+    memory_of_file = bytes;
+}
+
+void kv_ahead_look_at_size(struct kv_env *e)
+{
+    MDB_envinfo info;
+    if (!__atomic_load_n(&e->is_large, __ATOMIC_RELAXED) && mdb_env_info(e->env, &info) == 0 &&
+        info.me_last_pgno * e->page_bytes > memory_of_file)
+        stop_reading_around(e, &info);
+}
+
 void kv_ahead_end(struct kv_txn *t)
 {
     struct kv_env *e = kv_txn_env(t);
     MDB_envinfo info;
     struct kv_waits now = waits_so_far();
-    if (e->is_large) {
+    if (__atomic_load_n(&e->is_large, __ATOMIC_RELAXED)) {
         if (now.count - e->waits.count >= WAITS_MIN)
             e->asking = ASKING_TXNS;
         return;

@@ -3,12 +3,19 @@
  * which keys come next can have many of them read at once instead.
  *
  * The system reads much around each page that it waits for. That is good after a start, as all will
- * soon be in memory, and bad when it throws out what was needed: once a file's flushes have read
- * more than all of it, nothing is read around any more, and what comes next is asked for. */
+ * soon be in memory, and bad when it throws out what was needed: once a file is larger than its
+ * part of the memory, or its flushes have read more than all of it, nothing is read around any
+ * more, and what comes next is asked for. */
 #ifndef STORAGE_LEVEL_KV_AHEAD_H
 #define STORAGE_LEVEL_KV_AHEAD_H
 
 #include "storage/level/kv.h"
+
+/* Says how much memory each file of the process may count on, before any is opened. Without this
+ * call it is as much as it likes. */
+void kv_ahead_share_memory(size_t bytes);
+/* Looks whether the file is larger than that. For who has opened it, or has committed. */
+void kv_ahead_look_at_size(struct kv_env *e);
 
 /* How a slot's tree was at the last commit before the transaction began. Valid until that ends. */
 struct kv_ahead {

@@ -192,14 +192,10 @@ static struct kv_env *cold_env(char *directory, size_t n)
     assert_true(fd >= 0);
     assert_int_equal(posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED), 0);
     close(fd);
+    kv_ahead_share_memory(4096);
     assert_int_equal(kv_open(&o, &e, &fail), OK);
-    struct kv_txn *t;
-    struct kv_ahead a;
-    assert_int_equal(kv_write_begin(e, &t), OK);
-    kv_ahead_open(t, SLOT, &a);
-    kv_write_abort(t);
-    assert_int_equal(madvise((void *)(uintptr_t)a.map, a.pages * a.page_bytes, MADV_RANDOM), 0);
-    e->is_large = true;
+    kv_ahead_share_memory(SIZE_MAX);
+    assert_true(e->is_large); /* before anything is written, or read in vain */
     return e;
 }
 
