@@ -234,9 +234,6 @@ static int table_compare(const void *a, const void *b)
 
 static void add_table(const struct table **list, size_t *n, const struct table *t)
 {
-    for (size_t k = 0; k < *n; k++)
-        if (list[k] == t)
-            return;
     if (t && !t->is_virtual)
         list[(*n)++] = t;
 }
@@ -260,7 +257,10 @@ err_t repair_options_tables(const struct repair_options *o, const struct schema 
     if (n)
         qsort(list, n, sizeof *list, table_compare);
     *out = list;
-    *count = n;
+    *count = 0;
+    for (size_t i = 0; i < n; i++) /* each once */
+        if (i == 0 || list[i] != list[i - 1])
+            list[(*count)++] = list[i];
     return OK;
 }
 
