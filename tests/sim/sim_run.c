@@ -205,11 +205,12 @@ static void step(struct sim *s)
 
 uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s)
 {
-    *s = (struct sim){.seed = seed,
-                      .directory = how->directory,
-                      .trace = how->trace,
-                      .now_us = 1000000,
-                      .events_max = 20000000};
+    memset(s, 0, sizeof *s); /* it is too large for a literal on the stack */
+    s->seed = seed;
+    s->directory = how->directory;
+    s->trace = how->trace;
+    s->now_us = 1000000;
+    s->events_max = 20000000;
     prng_init(&s->schedule, seed ^ 0x5c4ed);
     prng_init(&s->network, seed ^ 0x2e7);
     prng_init(&s->faults, seed ^ 0xfa017);
