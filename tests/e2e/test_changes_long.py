@@ -6,6 +6,7 @@ import concurrent.futures
 import json
 import os
 import random
+import re
 import shutil
 import subprocess
 import threading
@@ -15,6 +16,7 @@ import pytest
 
 import helenus
 from clusters import eventually, statement, terminate
+from test_backup import nodetool
 from test_changes import (AFTER, DELETE, FROM, INSERT, ON, PARTITION, THROUGH, TIMES, UNTIL,
                           read_as_java)
 
@@ -144,3 +146,23 @@ def test_libraries_rebuild_a_table(make_cluster, tmp_path):
     finally:
         for follower in followers:
             terminate(follower)
+
+
+def test_expired_rows_leave_the_disk_without_a_repair(make_cluster):
+    cluster = make_cluster({'dc1': 2}, 'auto_repair.enabled=false')
+    node, log = cluster.nodes[0], 't_scylla_cdc_log'
+    session = cluster.session(node)
+    cluster.keyspace(session, 'k')
+    session.execute("CREATE TABLE k.t (p int PRIMARY KEY) WITH cdc = {'enabled': true, 'ttl': 20}")
+    for p in range(500):
+        session.execute(statement(f'INSERT INTO k.t (p) VALUES ({p})', 'ALL'))
+
+    def stored():
+        return int(re.search(r'Space used \(live\): (\d+)',
+                             nodetool(node, 'tablestats', f'k.{log}'))[1])
+
+    nodetool(node, 'flush')
+    before = stored()
+    assert before > 0
+    eventually(lambda: (nodetool(node, 'garbagecollect', 'k', log), stored() < before / 2)[1], 300,
+               pause_s=5)
