@@ -38,6 +38,7 @@ void ask_put(struct buf *out, const struct ask *a)
         buf_be64(out, a->claim.who);
         buf_zigzag(out, a->claim.since_us);
         buf_varint(out, a->claim.holds_us);
+        buf_u8(out, a->claim.finishes);
     }
     if (a->is_joint) {
         buf_put(out, a->rounds_id.b, sizeof a->rounds_id.b);
@@ -99,6 +100,7 @@ err_t ask_get(struct bytes b, struct ask *out)
         out->claim.who = cur_be64(&c);
         out->claim.since_us = cur_zigzag(&c);
         out->claim.holds_us = cur_varint(&c);
+        out->claim.finishes = cur_u8(&c) != 0;
     }
     if (what & IS_JOINT)
         TRY(get_joint(&c, out));

@@ -1,7 +1,7 @@
 /* What a proposer asks a voter, and the answer, as bytes of VERB_PAXOS.
  *
  *   request = token be64, ask u8, table id 16 bytes, incarnation varint, key lstr,
- *             with 0x40 in ask: who be64, since us zigzag, holds us varint,
+ *             with 0x40 in ask: who be64, since us zigzag, holds us varint, finishes u8,
  *             with 0x80 in ask: id of the table of rounds 16 bytes, ballot asked about,
  *                               most bytes of rows varint,
  *             LOOK: [ballot, [read command (cql/data/read_wire.h)]];

@@ -129,7 +129,7 @@ static err_t judge_one(struct batch *b, struct operation *o, struct bytes rows)
     if (c->verdict.applied && c->verdict.mutation.bytes.n > UPDATE_BYTES_MAX)
         return fail_set(&c->fail, ERR_INVALID,
                         "A conditional update of data with several replicas may have at most %d "
-                        "bytes",
+                        "bytes, as may what a transaction writes in a partition",
                         UPDATE_BYTES_MAX);
     return OK;
 }
@@ -209,7 +209,8 @@ static void take_reply(struct sender *sender, struct message *m)
         round_answer(&b->round, q->attempt, q->voter, err == OK ? &reply : NULL);
     if (counts && b->round.attempt != q->attempt) {
         b->trip_us = trip_us > b->trip_us ? trip_us : b->trip_us;
-        question_note_trip(p, q);
+        if (!b->who || b->round.step != AT_AGAIN) /* claims must last for a whole trip */
+            question_note_trip(p, q);
     }
     question_free(q);
     proposer_take_outcome(b);

@@ -4,6 +4,10 @@
  * to anybody who came later. That decides nothing, and a claim may be forgotten at any time: it
  * only keeps the oldest one from starving.
  *
+ * An older one takes the claim at once, but is promised nothing before the one that had it has
+ * asked again, or its time is over: that one may be proposing by then, and would have to be
+ * finished.
+ *
  * All voters must agree on who is older, however long messages take: else two would each hold some
  * of them for ever. So that is told as a moment, by the time of ballots, which follows the clock
  * that is furthest ahead among those who contend. Pure. */
@@ -23,6 +27,8 @@ struct claim {
     int64_t since_us;
     /* 0: it lays no claim, and gives up the one that it has. */
     uint64_t holds_us;
+    /* It finishes a transaction, for which others wait: it goes before them, and at once. */
+    bool finishes;
 };
 
 /* Those of a voter. Zeroed: there are none. */

@@ -45,7 +45,8 @@ struct forwards {
         member_number member;
         struct peer_clock clock;
         int64_t took_us; /* for an operation, at the most; forgotten with the next ones */
-    } clocks[CLOCKS];    /* by number, modulo */
+        struct mono_us answered;
+    } clocks[CLOCKS]; /* by number, modulo */
     /* Updates that may have been applied, and may be yet: they wait for their time to be up. */
     struct list lost;
     int64_t trip_us; /* the last one that is known */
@@ -60,6 +61,7 @@ struct sent {
     struct message_cas *cas; /* NULL: it does not wait any more */
     struct served *twin;     /* NULL, or a copy of that read, which waits in its place */
     member_number member;
+    bool is_joint; /* of several partitions */
     struct mono_us began, slow_at;
 };
 
@@ -170,6 +172,7 @@ static void has_answered(struct forwards *f, const struct sent *x)
 {
     struct known_clock *k = known_of(f, x->member);
     int64_t took_us = f->shard->host.now.mono.us - x->began.us;
+    k->answered = f->shard->host.now.mono;
     k->took_us -= k->took_us / 8;
     if (took_us > k->took_us)
         k->took_us = took_us;
@@ -286,6 +289,7 @@ void forwards_send(struct forwards *f, struct message_cas *c, const struct membe
     x->forwards = f;
     x->cas = c;
     x->member = m->number;
+    x->is_joint = cas_is_joint(c);
     x->began = s->host.now.mono;
     x->slow_at.us = x->began.us + slow_us(f, m->number);
     cas_put(&x->message.request, c, s->host.topology->local_dc);
@@ -387,6 +391,9 @@ void forwards_tick(struct forwards *f)
     {
         struct sent *x = container_of(it, struct sent, link);
         struct message_cas *c = x->cas;
+        /* A transaction waits there for its turn: whoever answers others meanwhile is at work. */
+        if (x->is_joint && x->slow_at.us < known_of(f, x->member)->answered.us + SLOW_US_MAX)
+            x->slow_at.us = known_of(f, x->member)->answered.us + SLOW_US_MAX;
         if (x->slow_at.us > now_us) { /* those behind it may be with a member that is closer */
             f->due = x->slow_at.us < f->due.us ? x->slow_at : f->due;
             continue;

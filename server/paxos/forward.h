@@ -4,8 +4,16 @@
 #ifndef SERVER_PAXOS_FORWARD_H
 #define SERVER_PAXOS_FORWARD_H
 
+#include "cql/plan/transaction.h"
 #include "server/session/cas.h"
 #include "server/shard/shard.h"
+
+/* True for a transaction over several partitions, which always takes rounds. */
+static inline bool cas_is_joint(const struct message_cas *c)
+{
+    const struct transaction_partition *all;
+    return c->run && transaction_partitions(c->run, &all) > 1;
+}
 
 struct forwards;
 /* take() gets each operation that is to be judged here: another node's, or one that comes back

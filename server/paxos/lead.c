@@ -30,12 +30,6 @@ static struct operation *operation_of(struct list *turn)
     return container_of(turn, struct operation, turn);
 }
 
-bool proposer_is_joint(const struct message_cas *c)
-{
-    const struct transaction_partition *all;
-    return c->run && transaction_partitions(c->run, &all) > 1;
-}
-
 err_t lead_check(const struct proposer *p, struct message_cas *c)
 {
     const struct schema *schema = p->shard->host.schema;
@@ -275,6 +269,11 @@ bool lead_may_go_on(struct lead *l)
         may_be_led(l->proposer, operation_of(it)) != OK;
     for (uint32_t i = 0; i < l->joint.count; i++) /* of one whose time was up, too */
         is_hindered |= l->parts[i].command.n == 0 && l->told_attempt;
+    if (l->joint.is_claimed && !list_empty(&l->partition->waiting)) {
+        /* It is not its turn yet: those that have come meanwhile need not wait for the next one. */
+        questions_ballot(l->proposer, l->view, l->joint.highest, l->joint.contentions);
+        is_hindered = true;
+    }
     if (!is_hindered && share_anew(l))
         return true;
     struct operation *first = operation_of(l->operations.next);
@@ -367,14 +366,18 @@ static uint32_t find_part(const struct gathering *g, const struct transaction_pa
     return i;
 }
 
+static bool is_same_level(const struct message_cas *a, const struct message_cas *b)
+{
+    return a->commit == b->commit && (!level_is_local(a->commit) || bytes_equal(a->dc, b->dc));
+}
+
 /* While a table is altered some may still know it as it was: they do not go with the others. */
 static bool fits(const struct gathering *g, const struct message_cas *c)
 {
     const struct transaction_partition *all;
     size_t parts = g->count, bytes = g->keys_bytes;
-    if (!proposer_is_joint(c) ||
-        (g->writer && transaction_may_write(c->run) &&
-         (c->commit != g->writer->commit || !bytes_equal(c->dc, g->writer->dc))))
+    if (!cas_is_joint(c) ||
+        (g->writer && transaction_may_write(c->run) && !is_same_level(c, g->writer)))
         return false;
     for (size_t i = transaction_partitions(c->run, &all); i--;) {
         uint32_t at = find_part(g, &all[i]);
@@ -407,7 +410,7 @@ static void gather_joint(struct proposer *p, struct partition *partition, struct
     {
         struct operation *o = operation_of(it);
         if (g->operations_count == partition->together || ++looked_at > LOOKED_AT_MAX ||
-            (g->count == 0 && !proposer_is_joint(o->cas)))
+            (g->count == 0 && !cas_is_joint(o->cas)))
             return;
         if (g->count && !fits(g, o->cas))
             continue;

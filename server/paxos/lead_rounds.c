@@ -4,9 +4,6 @@
 
 #include <stdlib.h>
 
-/* Who finishes counts as so much older than it is: all others wait for that. */
-#define FINISHING_US (INT64_C(3600) * 1000 * 1000)
-
 static struct lead *of_joint(const struct joint *j)
 {
     return container_of((struct joint *)j, struct lead, joint);
@@ -36,17 +33,18 @@ static struct ask ask_of(const struct lead *l, const struct lead_part *part, enu
 {
     /* Who decides what others have left is not done with the partition by that. */
     bool claims = what == ROUND_PREPARE || l->joint.step == JOINT_CLEAR;
-    int64_t since_us = l->since_us - (ballot_is_none(l->joint.id) ? 0 : FINISHING_US);
-    return (struct ask){
-        .what = (uint8_t)what,
-        .token = part->token,
-        .table_id = part->name.table_id,
-        .key = part->name.key,
-        .claim = questions_claim(l->proposer, l->who, since_us, claims ? l->trip_us : -1),
-        .is_joint = true,
-        .rounds_id = part->name.rounds_id,
-        .about = l->joint.id,
-        .rows_bytes_max = part->bytes_max};
+    struct claim claim =
+        questions_claim(l->proposer, l->who, l->since_us, claims ? l->trip_us : -1);
+    claim.finishes = !ballot_is_none(l->joint.id);
+    return (struct ask){.what = (uint8_t)what,
+                        .token = part->token,
+                        .table_id = part->name.table_id,
+                        .key = part->name.key,
+                        .claim = claim,
+                        .is_joint = true,
+                        .rounds_id = part->name.rounds_id,
+                        .about = l->joint.id,
+                        .rows_bytes_max = part->bytes_max};
 }
 
 static void send(struct lead *l, uint32_t part, uint32_t voters, const struct ask *a)
@@ -210,10 +208,21 @@ static void take_answer(struct lead *l, struct question *q)
     if (err == OK)
         question_note_latency(p, q);
     joint_answer(&l->joint, q->attempt, q->part, q->voter, err == OK ? &reply : NULL);
-    if (l->joint.attempt == q->attempt || err != OK)
+    /* A refusal may come from nearby, however far away a majority is. */
+    if (l->joint.attempt == q->attempt || err != OK || reply.refused)
         return;
     l->trip_us = trip_us > l->trip_us ? trip_us : l->trip_us;
     question_note_trip(p, q);
+}
+
+/* Who is always refused from nearby would never learn how long a trip takes, and its claims would
+ * end before they have arrived everywhere. So late answers from other datacenters count, too. */
+static void note_distance(struct lead *l, const struct question *q)
+{
+    struct proposer *p = l->proposer;
+    const struct member *m = view_member(l->view, q->member);
+    if (m && !m->is_local_dc && p->shard->host.now.mono.us - q->asked.us > p->trip_us)
+        question_note_trip(p, q);
 }
 
 static void take_reply(struct sender *sender, struct message *m)
@@ -229,6 +238,8 @@ static void take_reply(struct sender *sender, struct message *m)
     if (q->attempt == l->joint.attempt && q->what != ROUND_FORGET) {
         take_answer(l, q);
         see_progress(l);
+    } else if (l->joint.is_opposed && q->what == ROUND_PREPARE && m->err == OK) {
+        note_distance(l, q);
     }
     question_free(q);
     free_if_over(l);
@@ -290,6 +301,8 @@ void lead_attempt(struct lead *l)
     for (uint32_t i = 0; i < l->joint.count; i++)
         find_replicas(l, &l->parts[i], &l->joint.parts[i]);
     l->again_at = MONO_NEVER;
+    if (l->trip_us < l->proposer->trip_us)
+        l->trip_us = l->proposer->trip_us;
     joint_attempt(&l->joint);
     see_progress(l);
 }

@@ -70,7 +70,10 @@ static err_t judge(struct operations *o, struct message_cas *c, uint64_t *seq)
     struct cas_moment m = cas_moment_of(h, &c->answer);
     err_t err = read_rows(o, cas_command(c->run), UINT32_MAX, &c->answer, seq);
     if (err == ERR_OVERLOADED)
-        return fail_set(&c->fail, ERR_INVALID, "The rows of a conditional update are too large");
+        return fail_set(&c->fail, ERR_INVALID,
+                        "The rows of a conditional update are too large: it, or a transaction, may "
+                        "read at most %d bytes",
+                        READ_BYTES_MAX);
     TRY(err);
     TRY(cas_judge(c->run, &m, arena_dup(&c->answer, buf_bytes(&o->rows)), &c->verdict));
     if (!c->verdict.wants_first)
@@ -129,7 +132,7 @@ static bool try_operation(struct operations *o, struct message_cas *c)
         message_reply(&s->out, &c->head, ERR_TIMED_OUT);
         return true;
     }
-    if (proposer_is_joint(c)) {
+    if (cas_is_joint(c)) {
         proposer_take(o->proposer, c);
         return true;
     }

@@ -98,7 +98,7 @@ static bool is_hot(struct proposer *p, const struct table *t, struct token token
 static bool find_hot(struct proposer *p, struct message_cas *c)
 {
     const struct transaction_partition *all, *hot = NULL;
-    if (!proposer_is_joint(c))
+    if (!cas_is_joint(c))
         return is_hot(p, c->table, c->token);
     for (size_t i = transaction_partitions(c->run, &all); i--;)
         if (is_hot(p, all[i].table, all[i].token) &&
@@ -279,7 +279,7 @@ err_t proposer_may_begin(const struct proposer *p, const struct operation *o)
 {
     const struct session_host *h = &p->shard->host;
     const struct transaction_partition one = {.table = o->cas->table}, *all = &one;
-    size_t count = proposer_is_joint(o->cas) ? transaction_partitions(o->cas->run, &all) : 1;
+    size_t count = cas_is_joint(o->cas) ? transaction_partitions(o->cas->run, &all) : 1;
     if (o->deadline.us <= h->now.mono.us)
         return ERR_TIMED_OUT;
     for (size_t i = 0; i < count; i++) {
@@ -356,7 +356,7 @@ static struct batch *gather(struct proposer *p, struct partition *partition)
     list_for_each_safe(it, tmp, &partition->waiting)
     {
         struct operation *o = container_of(it, struct operation, turn);
-        bool is_joint = proposer_is_joint(o->cas);
+        bool is_joint = cas_is_joint(o->cas);
         if (is_joint && first == NULL)
             break;
         if (first && (is_joint || b->count == partition->together || !go_together(first, o->cas)))
@@ -429,8 +429,10 @@ static bool take_fewer(struct batch *b)
         return false;
     if (b->count == 1) {
         struct operation *o = container_of(b->operations.next, struct operation, turn);
-        err_t err =
-            fail_set(&o->cas->fail, ERR_INVALID, "The rows of a conditional update are too large");
+        err_t err = fail_set(&o->cas->fail, ERR_INVALID,
+                             "The rows of a conditional update are too large: it, or a "
+                             "transaction, may read at most %d bytes",
+                             ASK_ROWS_BYTES_MAX);
         leave(b, o);
         proposer_answer(p, o, err, CAS_NOTHING_DONE);
         round_end(&b->round);
@@ -615,7 +617,7 @@ static bool hand_over(struct proposer *p, struct message_cas *c)
         return true;
     }
     uint16_t shard = topology_shard(p->shard->host.topology, c->token);
-    c->stays = proposer_is_joint(c);
+    c->stays = cas_is_joint(c);
     if (!c->stays || shard == p->shard->id)
         return false;
     c->head.to = shard;
@@ -625,7 +627,7 @@ static bool hand_over(struct proposer *p, struct message_cas *c)
 
 void proposer_take(struct proposer *p, struct message_cas *c)
 {
-    err_t err = p->is_draining ? ERR_TIMED_OUT : proposer_is_joint(c) ? lead_check(p, c) : OK;
+    err_t err = p->is_draining ? ERR_TIMED_OUT : cas_is_joint(c) ? lead_check(p, c) : OK;
     if (err != OK) {
         message_reply(&p->shard->out, &c->head, err);
         return;

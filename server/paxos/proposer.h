@@ -15,8 +15,6 @@ struct proposer;
 struct proposer *proposer_new(struct shard *s, struct forwards *f);
 /* No operation may be left. */
 void proposer_free(struct proposer *p);
-/* True for a transaction over several partitions, which always takes rounds. */
-bool proposer_is_joint(const struct message_cas *c);
 /* Takes an operation, which is answered when its outcome is known or its time is up. */
 void proposer_take(struct proposer *p, struct message_cas *c);
 /* Takes an operation that was applied, if missed_await_logs() does. */

@@ -200,8 +200,39 @@ static void orphan_batches(struct sim_options *o)
     o->think_us = 100000;
 }
 
+/* Many clients on the same rows, in a small cluster whose messages are held up. */
+static void contend(struct sim_options *o)
+{
+    *o = (struct sim_options){.nodes_count = 4,
+                              .dcs_count = 1,
+                              .oracle = true,
+                              .factor = {3},
+                              .node_shards = {1, 1, 1, 1},
+                              .node_loops = {1, 1, 1, 1},
+                              .num_tokens = 2,
+                              .sync_mode = SYNC_GROUP,
+                              .memtable_bytes_max = 1 << 20,
+                              .segment_bytes = 1 << 18,
+                              .log_bytes_max = 1 << 21,
+                              .clients_count = SIM_CLIENTS_MAX,
+                              .operations = 800,
+                              .think_us = o->think_us / 4,
+                              .protocol_version = 5,
+                              .write_level = CL_QUORUM,
+                              .read_level = CL_QUORUM,
+                              .skew_us_max = o->skew_us_max,
+                              .latency_us_min = 50,
+                              .latency_us_max = 3000,
+                              .sync_us_max = o->sync_us_max,
+                              .kill_us = o->kill_us / 4,
+                              .reset_us = 50000,
+                              .clog_us = o->clog_us / 8};
+}
+
 void plant_options(struct sim_options *o)
 {
+    if (sought >= PLANT_INTENT_OVERTAKEN && sought <= PLANT_LEFTOVERS_STAY)
+        contend(o);
     if (sought == PLANT_EMPTIED_AT_LEVEL)
         orphan_batches(o);
     if (sought == PLANT_HORIZON_MOVES || sought == PLANT_NOT_EMPTIED)

@@ -386,9 +386,10 @@ static void older_ones_go_first(void **state)
     assert_true(claim(2, 400, 2).is_claimed);
     assert_true(claim(2, 500, 2).is_claimed); // of two that are as old one is first
     assert_false(claim(1, 300, 3).refused);
+    assert_true(claim(3, 600, 4).is_claimed); // the other one may be proposing
+    assert_true(claim(1, 500, 4).is_claimed);
     struct round_reply r = claim(3, 600, -9); // its ballot is too low, but the next one is not
     assert_true(r.refused && !r.is_claimed);
-    assert_true(claim(1, 500, 4).is_claimed);
     ask((struct ask){.what = ROUND_FORGET, .claim = {.who = 3}}, P);
     assert_false(claim(2, 400, 5).refused);
     world_advance(&w, 5 * STEP_US);
