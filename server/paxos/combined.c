@@ -87,7 +87,6 @@ err_t combined_add(struct combined *c, const struct table *t, struct bytes mutat
 err_t combined_mutation(const struct combined *c, struct wall_us now, struct arena *a,
                         struct bytes *out)
 {
-    struct result_iter it = result_iter(c->written);
     struct bytes pk;
     struct cur ops;
     struct buf m = buf_in(a);
@@ -95,6 +94,7 @@ err_t combined_mutation(const struct combined *c, struct wall_us now, struct are
         *out = c->bytes ? arena_dup(a, c->only) : BYTES_NULL;
         return OK;
     }
+    struct result_iter it = result_iter(c->written);
     if (!result_next(&it, &pk, &ops) || cur_left(&ops) == 0)
         return ERR_CORRUPT;
     buf_reserve(&m, c->written.n + 128);

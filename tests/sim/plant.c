@@ -227,11 +227,6 @@ static void contend(struct sim_options *o)
                               .kill_us = o->kill_us / 4,
                               .reset_us = 50000,
                               .clog_us = o->clog_us / 8};
-    if (sought == PLANT_LOOKS_ONCE) { /* who finds others at work does not only look */
-        o->clients_count = 3;
-        o->think_us = 10000;
-        o->clog_us = 30000;
-    }
 }
 
 void plant_options(struct sim_options *o)

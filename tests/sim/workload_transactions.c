@@ -193,10 +193,7 @@ static void ask_duty(struct sim *s, struct sim_op *op, bool leaves)
 static bool next(struct sim *s, struct sim_op *op)
 {
     uint64_t which = sim_chance(&s->work, 60) ? s->seed % 3 : prng_below(&s->work, 3);
-    if (plant_is_sought(PLANT_LOOKS_ONCE))
-        which = 0;
-    if (plant_is_sought(PLANT_INTENT_CARRIED) || plant_is_sought(PLANT_NO_WITNESS) ||
-        plant_is_sought(PLANT_READS_UNLOCKED))
+    if (plant_is_sought(PLANT_INTENT_CARRIED) || plant_is_sought(PLANT_NO_WITNESS))
         which = 1;
     sim_op_levels(s, op, true);
     if (which == 0)
