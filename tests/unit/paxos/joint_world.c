@@ -833,8 +833,7 @@ static void sweep_all(struct schedule *s)
         }
         if (++tries > 4 * WITNESSES)
             break_promise(w, "an intent or a witness stays for ever");
-        s->clock_us =
-            round_state_bound(&w->replicas[part][i % VOTERS].state).us + s->clock_us / 2 + 12;
+        s->clock_us += 1000; // past all promises, as time goes by
         begin_finishing(s, id, parts);
         settle(s);
         i = 0;

@@ -375,7 +375,7 @@ static struct round_reply claim(uint64_t who, int64_t waited_us, int64_t above_u
 {
     return ask((struct ask){.what = ROUND_PREPARE,
                             .ballot = {w.now.wall.us + above_us, who},
-                            .claim = {who, -waited_us, 5 * STEP_US}},
+                            .claim = {who, -waited_us, 5 * STEP_US, false}},
                P);
 }
 
