@@ -297,22 +297,15 @@ int main(int argc, char **argv)
 {
     /* LMDB clears 2 MB for each environment, of which it uses a little: fresh pages are clear. */
     mallopt(M_MMAP_THRESHOLD, 1 << 20);
-    static const struct option longs[] = {{"seed", required_argument, NULL, 's'},
-                                          {"seeds", required_argument, NULL, 'n'},
-                                          {"jobs", required_argument, NULL, 'j'},
-                                          {"trace", no_argument, NULL, 't'},
-                                          {"plant", required_argument, NULL, 'p'},
-                                          {"harmless", no_argument, NULL, 'h'},
-                                          {"indexes", no_argument, NULL, 'i'},
-                                          {"changes", no_argument, NULL, 'c'},
-                                          {"sloppy", no_argument, NULL, 'q'},
-                                          {"access", no_argument, NULL, 'a'},
-                                          {"pressure", no_argument, NULL, 'r'},
-                                          {"space", no_argument, NULL, 'D'},
-                                          {"transactions", no_argument, NULL, 'T'},
-                                          {"logs", no_argument, NULL, 'L'},
-                                          {"large", required_argument, NULL, 'N'},
-                                          {0}};
+    static const struct option longs[] = {
+        {"seed", required_argument, NULL, 's'},   {"seeds", required_argument, NULL, 'n'},
+        {"jobs", required_argument, NULL, 'j'},   {"trace", no_argument, NULL, 't'},
+        {"plant", required_argument, NULL, 'p'},  {"harmless", no_argument, NULL, 'h'},
+        {"indexes", no_argument, NULL, 'i'},      {"changes", no_argument, NULL, 'c'},
+        {"sloppy", no_argument, NULL, 'q'},       {"access", no_argument, NULL, 'a'},
+        {"pressure", no_argument, NULL, 'r'},     {"space", no_argument, NULL, 'D'},
+        {"transactions", no_argument, NULL, 'T'}, {"logs", no_argument, NULL, 'L'},
+        {"large", required_argument, NULL, 'N'},  {0}};
     struct options o = {.seed = 1, .seeds = 1, .jobs = 1};
     for (int c; (c = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
         switch (c) {
