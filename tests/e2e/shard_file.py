@@ -18,7 +18,7 @@ META, TREES = 0, 4095
 BLOCK, PAGE_BYTES, PIECES_MAX = 2, 4080, 48
 OWN = bytes(11)
 WAYS = {1: 'plain', 2: 'lz4', 3: 'zstd'}
-PLANES, DICTIONARY, STRIDE = 4, 8, 16
+PLANES, DICTIONARY, STRIDE, SECTIONS = 4, 8, 16, 32
 HEADER, STATIC_ROW, RANGE_TOMBSTONE, ROW = 1, 2, 3, 4
 KEY_BYTES_MAX = 511
 
@@ -164,8 +164,9 @@ class Table:
         assert not heads.left() and count <= PIECES_MAX and (count == 1 or len(value) <= PAGE_BYTES)
         self.block_bytes += len(value)
 
-    def piece(self, bound, piece, count, is_large):
-        c = Cursor(checked(bound, piece))
+    def unpacked(self, packed):
+        """The flags, and what was laid out, of what follows the checksum of a piece."""
+        c = Cursor(packed)
         flags = c.number(1)
         way = WAYS[flags & 3]
         dictionary = self.dictionaries[c.number(4), 0] if flags & DICTIONARY else b''
@@ -179,6 +180,27 @@ class Table:
         if stride:
             self.forms.add('stride')
             laid = without_stride(laid, stride)
+        return flags, laid
+
+    def of_sections(self, bound, piece):
+        self.forms.add('sections')
+        c = Cursor(piece)
+        c.take(9 if piece[4] & DICTIONARY else 5)
+        size, outline, payload, end = c.varint(), Cursor(c.lstr()), b'', 0
+        places = [(c.number(4), c.number(4)) for _ in range(outline.number(4))]
+        checked(bound, piece[:c.at])
+        for section_end, crc in places:
+            section, end = c.take(section_end - end), section_end
+            length = int.from_bytes(outline.take(13)[:4]) - len(payload)
+            assert crc32c(section) == crc
+            payload += section if len(section) == length else self.unpacked(section)[1]
+        assert len(payload) == size and not c.left()
+        return payload
+
+    def piece(self, bound, piece, count, is_large):
+        if piece[4] & SECTIONS:
+            return [(bound, self.of_sections(bound, piece))]
+        flags, laid = self.unpacked(checked(bound, piece))
         if is_large:
             self.forms.add('large')
             return [(bound, laid)]
