@@ -477,9 +477,10 @@ static void read_memtable(const struct memtable *m, bool reversed, struct buf *o
         result_begin_partition(out, p.pk);
         if (!deletion_is_none(p.deletion))
             op_put_partition_deletion(out, p.deletion);
-        if (p.static_row.n) {
+        struct memtable_row row;
+        if (memtable_static_row(&p, &row)) {
             body.n = 0;
-            assert_int_equal(row_merge(p.static_row, BYTES_NULL, p.deletion, &body, &empty), OK);
+            assert_int_equal(row_merge(row.body, BYTES_NULL, p.deletion, &body, &empty), OK);
             if (!empty)
                 op_put_static_row(out, buf_bytes(&body));
         }
@@ -487,7 +488,6 @@ static void read_memtable(const struct memtable *m, bool reversed, struct buf *o
         for (const struct range_tombstone *r; (r = range_walk_next(&ranges));)
             op_put_range_tombstone(out, r->lower, r->upper, r->deletion);
         struct memtable_rows rows;
-        struct memtable_row row;
         memtable_rows_begin(&p, bytes_of("", 0), bytes_of("\xff", 1), reversed, &rows);
         while (memtable_rows_next(&rows, &row)) {
             body.n = 0;

@@ -63,7 +63,10 @@ static struct cas_run *begin(const char *text)
 static struct cas_verdict judge(struct cas_run *run, const struct bytes *rows)
 {
     struct cas_verdict v;
-    struct cas_moment m = {{.wall = {NOW_S * 1000000}}, &f.random, &f.timeuuid, &f.arena};
+    struct cas_moment m = {.now.wall = {NOW_S * 1000000},
+                           .random = &f.random,
+                           .timeuuid = &f.timeuuid,
+                           .arena = &f.arena};
     assert_int_equal(transaction_judge(run, &m, rows, mutations, &v), OK);
     return v;
 }
