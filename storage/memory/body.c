@@ -242,8 +242,9 @@ static err_t add_layer(struct body_memory *m, struct body *b, struct bytes added
     return OK;
 }
 
-err_t body_merge(struct body_memory *m, struct body *b, struct bytes added,
-                 struct body_conflicts *conflicts)
+/* The merge of what does not just take the place of a small body. */
+static __attribute__((noinline)) err_t merge(struct body_memory *m, struct body *b,
+                                             struct bytes added, struct body_conflicts *conflicts)
 {
     bool says_nothing, is_no_newer;
     if (added.n > BODY_BYTES_MAX)
@@ -251,16 +252,16 @@ err_t body_merge(struct body_memory *m, struct body *b, struct bytes added,
     TRY(row_says_nothing(added, &says_nothing));
     if (says_nothing)
         return OK;
-    if (__builtin_expect(b->n > FLAT_BYTES_MAX && b->cap && stays_apart(b->n, added.n), 0))
+    if (b->n > FLAT_BYTES_MAX && b->cap && stays_apart(b->n, added.n))
         begin_layers(m, b, bytes_of(b->p, b->n));
-    if (__builtin_expect(body_layers(b) != NULL, 0))
+    if (body_layers(b))
         return add_layer(m, b, added, conflicts);
     struct bytes met = bytes_of(b->p, b->n), merged = added;
-    if (met.n && !row_replaces(met, added)) {
+    if (met.n) {
         struct buf *to = m->scratch.merged;
         to->n = 0;
         TRY(row_merge_noting(met, added, to, &says_nothing, &is_no_newer));
-        if (__builtin_expect(is_no_newer, 0) && conflicts)
+        if (is_no_newer && conflicts)
             note_conflict(met, added, conflicts);
         merged = says_nothing ? met : buf_bytes(to);
     }
@@ -268,5 +269,14 @@ err_t body_merge(struct body_memory *m, struct body *b, struct bytes added,
         begin_layers(m, b, merged);
     else if (merged.p != b->p)
         put_flat(m, b, merged);
+    return OK;
+}
+
+err_t body_merge(struct body_memory *m, struct body *b, struct bytes added,
+                 struct body_conflicts *conflicts)
+{
+    if (b->cap == 0 || added.n >= BODY_LARGE_BYTES || !row_replaces(bytes_of(b->p, b->n), added))
+        return merge(m, b, added, conflicts);
+    put_flat(m, b, added);
     return OK;
 }
