@@ -39,7 +39,6 @@ TRIES = 3
 TOLERANCE = 0.05
 # A change waits for the disk again and again, and what the node does meanwhile is counted too.
 SCHEMA_TOLERANCE = 0.25
-LOGGED_TIMES_MAX = 1.8
 START_LIMIT_S = 120
 ALLOCATORS = {"malloc", "calloc", "realloc", "aligned_alloc", "posix_memalign", "memalign", "mmap",
               "reallocarray", "strdup", "strndup"}
@@ -193,7 +192,9 @@ def measure_tables(node):
         run(connection, bodies, 1, kind)
         costs = measured(node, lambda: run(connection, bodies[:REQUESTS], 1, kind),
                          lambda: run(connection, bodies, 1, kind), REQUESTS)
-        counts.update(zip((f"{name}_instructions", f"{name}_allocations"), costs))
+        counts[f"{name}_instructions"] = costs[0]
+        if name == "slice":  # the others allocate, or let memtables grow
+            counts["slice_allocations"] = costs[1]
 
     after = f"WHERE k = 0 AND c >= ? LIMIT {SLICE_ROWS}"
     for name, text in (
@@ -233,25 +234,17 @@ def measure_schema(node, connection):
     return counts
 
 
-def measure_logged(node):
-    """How many times the instructions of a write it takes to a table that logs its changes, with 32
-    in flight. Each has a timestamp of its own, and so adds a row to the log."""
-    connection = connect(node)
-    writes = []
-    for name, options in ("plain", ""), ("logged", "WITH cdc = {'enabled': true}"):
-        connection.query(f"CREATE TABLE counts.{name} (k int PRIMARY KEY, v blob) {options}")
-        insert = connection.prepare(f"INSERT INTO counts.{name} (k, v) VALUES (?, ?)")
-        writes.append([execute(connection, insert, [struct.pack(">i", i), bytes([i % 251]) * 100])
-                       for i in range(WARM_UP + OPERATIONS)])
-        run(connection, writes[-1], 32)
-    for _ in range(TRIES):  # on a busy machine the node's timers count more
-        plain, logged = (measured(node, lambda: run(connection, many[:WARM_UP], 32),
-                                  lambda: run(connection, many, 32), OPERATIONS)[0]
-                         for many in writes)
-        if logged <= LOGGED_TIMES_MAX * plain:
-            break
-    connection.close()
-    return logged / plain
+def measure_logged(node, connection):
+    """A write to a table that logs its changes, with 32 in flight. Each has a timestamp of its own,
+    and so adds a row to the log."""
+    connection.query("CREATE TABLE counts.logged (k int PRIMARY KEY, v blob) "
+                     "WITH cdc = {'enabled': true}")
+    insert = connection.prepare("INSERT INTO counts.logged (k, v) VALUES (?, ?)")
+    many = [execute(connection, insert, [number(i), bytes([i % 251]) * 100])
+            for i in range(WARM_UP + OPERATIONS)]
+    run(connection, many, 32)
+    return measured(node, lambda: run(connection, many[:WARM_UP], 32),
+                    lambda: run(connection, many, 32), OPERATIONS)[0]
 
 
 def measure(node):
@@ -276,6 +269,7 @@ def measure(node):
             for kind, cost in zip(("instructions", "allocations"), costs):
                 counts[f"{name}_{in_flight}_in_flight_{kind}"] = cost
     counts.update(measure_schema(node, connection))
+    counts["logged_write_32_in_flight_instructions"] = measure_logged(node, connection)
     rows = connection.query("SELECT count(*) FROM counts.t").rows
     if struct.unpack(">q", rows[0][0])[0] != WARM_UP + OPERATIONS:
         sys.exit(f"the writes that were counted did not all happen: {rows}")
@@ -312,12 +306,6 @@ def prove():
         sys.exit("the comparison does not find what it is for")
 
 
-def check_logged(times):
-    print(f"a write to a table with a log of its changes takes {times:.2f} times the instructions")
-    if times > LOGGED_TIMES_MAX:
-        sys.exit(f"that is more than {LOGGED_TIMES_MAX}")
-
-
 def count(helenusd):
     folder = pathlib.Path(tempfile.mkdtemp(prefix="helenus-counts."))
     try:
@@ -326,8 +314,6 @@ def count(helenusd):
             node = Node(helenusd, folder)
             try:
                 counts.update(measure_some(node))
-                if measure_some is measure_tables:
-                    check_logged(measure_logged(node))
             finally:
                 node.stop()
         return counts
