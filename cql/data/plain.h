@@ -112,7 +112,7 @@ PLAIN_INLINE void plain_pass_expiry(struct plain_walk *w)
     uint64_t end_s = cur_wide_varint(c);
     if (end_s > INT64_MAX || (int64_t)end_s <= w->now_s)
         plain_give_up(w);
-    for (size_t n = 1; w->shape && n < (size_t)(c->p - from); n++)
+    for (size_t n = 1; w->shape && cur_ok(c) && n < (size_t)(c->p - from); n++)
         if ((int64_t)(end_s >> 7 * n << 7 * n) > w->now_s)
             plain_free_digits(w, from, n);
 }

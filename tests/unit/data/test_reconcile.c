@@ -385,6 +385,7 @@ static void rows_of_a_shape_are_walked_alike(void **state)
                   DELETION_NONE);
         row_put_cell(&b, &cells[0]);
         row_put_cell(&b, &cells[1]);
+        assert_false(plain_shape_learn(&shape, buf_bytes(&row), now_s + left_s));
         assert_true(plain_shape_learn(&shape, buf_bytes(&row), now_s));
         for (size_t change = 0; change < row.n * 256; change++) {
             row.p[change / 256] ^= (uint8_t)change;
