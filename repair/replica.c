@@ -22,7 +22,7 @@ struct member {
     uint64_t incarnation;
     struct repair_range *ranges; /* ascending, disjoint */
     size_t ranges_count;
-    bool full, all_replicas;
+    bool full, all_replicas, with_others;
     bool holds, ended;
     int64_t cutoff_s, frozen_s;
     struct mono_us lease; /* until then; 0: it is given up */
@@ -137,7 +137,8 @@ static void ask_begin(const struct member *m, enum repair_ask_kind kind, struct 
                                .ranges_count = m->ranges_count,
                                .horizon_s = m->cutoff_s,
                                .frozen_s = m->frozen_s,
-                               .all_replicas = m->all_replicas};
+                               .all_replicas = m->all_replicas,
+                               .with_others = m->with_others};
     if (kind == ASK_FLUSH || kind == ASK_TAKE) {
         ask->ranges = NULL;
         ask->ranges_count = 0;
@@ -193,6 +194,7 @@ static struct member *member_new(const struct repair_message *m, uint16_t from, 
                          .ranges_count = m->ranges_count,
                          .full = m->full,
                          .all_replicas = m->all_replicas && !m->preview,
+                         .with_others = m->with_others,
                          .cutoff_s = INT64_MIN};
     x->ranges = malloc(m->ranges_count * sizeof *x->ranges);
     ensure(x->ranges != NULL);
@@ -335,8 +337,9 @@ static enum repair_step content(struct member *x, const struct repair_message *m
                                 struct repair_ask *ask, err_t *err)
 {
     static const enum repair_ask_kind asks[] = {
-        [REPAIR_SUMS] = ASK_SUMS, [REPAIR_ENTRIES] = ASK_ENTRIES, [REPAIR_ROWS] = ASK_ROWS,
-        [REPAIR_HEAL] = ASK_HEAL, [REPAIR_LEAVES] = ASK_LEAVES,   [REPAIR_TAKE] = ASK_TAKE};
+        [REPAIR_SUMS] = ASK_SUMS,    [REPAIR_ENTRIES] = ASK_ENTRIES, [REPAIR_ROWS] = ASK_ROWS,
+        [REPAIR_HEAL] = ASK_HEAL,    [REPAIR_LEAVES] = ASK_LEAVES,   [REPAIR_TAKE] = ASK_TAKE,
+        [REPAIR_TABLES] = ASK_TABLES};
     bool within = true;
     bool writes = m->kind == REPAIR_HEAL || m->kind == REPAIR_TAKE;
     bool has_ranges = m->kind == REPAIR_ENTRIES || m->kind == REPAIR_LEAVES;
@@ -346,6 +349,8 @@ static enum repair_step content(struct member *x, const struct repair_message *m
         within = covers(x, m->bounds[0], m->bounds[m->bounds_count - 1]);
     else if (has_ranges)
         within = covers_all(x, m);
+    else if (m->kind == REPAIR_TABLES)
+        within = x->with_others;
     else if (m->kind != REPAIR_TAKE)
         within =
             m->token.value > INT64_MIN && covers(x, (struct token){m->token.value - 1}, m->token);
@@ -354,6 +359,8 @@ static enum repair_step content(struct member *x, const struct repair_message *m
     ask_begin(x, asks[m->kind], ask);
     ask->bounds = m->bounds;
     ask->bounds_count = m->bounds_count;
+    ask->tables = m->tables;
+    ask->tables_count = m->tables_count;
     if (has_ranges) {
         ask->ranges = m->ranges;
         ask->ranges_count = m->ranges_count;
@@ -408,7 +415,8 @@ void repair_replica_answer(const struct repair_ask *ask, const struct repair_ans
         if (a->lacks)
             buf_u8(reply, 1);
         break;
-    case ASK_SUMS: repair_put_sums(reply, a->sums, ask->bounds_count - 1); break;
+    case ASK_SUMS:
+    case ASK_TABLES: repair_put_sums(reply, a->sums, repair_ask_sums(ask)); break;
     case ASK_ENTRIES: repair_put_entries(reply, a->more, a->position, a->bytes); break;
     case ASK_ROWS: repair_put_rows(reply, a->done, a->bytes); break;
     case ASK_LEAVES: repair_put_leaves(reply, a->more, a->position, a->done, a->bytes); break;

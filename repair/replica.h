@@ -28,6 +28,7 @@ enum repair_ask_kind {
     ASK_CHECK,    /* recompute the leaves of the ranges (store_check_begin) */
     ASK_HOLD,     /* horizons_hold() of the ranges */
     ASK_SUMS,     /* store_tree_sums() */
+    ASK_TABLES,   /* likewise, one for each of `tables` */
     ASK_ENTRIES,  /* store_tree_entries(): merged by the driver in tree_entry_compare() order */
     ASK_ROWS,     /* store_tree_rows() */
     ASK_LEAVES,   /* store_tree_mutations(), of one shard after another */
@@ -43,7 +44,10 @@ struct repair_ask {
     const struct repair_range *ranges; /* FLUSH, TAKE: none; SUMS: bounds instead */
     size_t ranges_count;
     const struct token *bounds;
-    size_t bounds_count;    /* of ranges: count + 1 */
+    size_t bounds_count; /* of ranges: count + 1 */
+    const struct repair_table *tables;
+    size_t tables_count;
+    bool with_others;       /* FLUSH: whatever table has something in memory */
     struct token after, to; /* ENTRIES: where the first of the ranges begins and the last ends */
     /* ENTRIES: as the replica machine gave it last (opaque to the other node), or empty */
     struct bytes position;
@@ -60,6 +64,12 @@ struct repair_ask {
     bool is_whole;
     struct uuid keyspace_id;
 };
+
+/* Returns how many sums answer it. */
+static inline size_t repair_ask_sums(const struct repair_ask *a)
+{
+    return a->kind == ASK_SUMS ? a->bounds_count - 1 : a->tables_count;
+}
 
 /* What to do with a request. All pointers live until the next call with the same r. */
 enum repair_step {
@@ -81,7 +91,7 @@ void repair_replica_set_horizons(struct repair_replica *r, repair_horizon_of *of
  * ENTRIES, operations of ROWS. */
 struct repair_answer {
     err_t err;
-    const struct tree_sum *sums; /* bounds_count - 1 */
+    const struct tree_sum *sums; /* repair_ask_sums() */
     /* ENTRIES: merged tree_entry_put() form; ROWS: operations; LEAVES: mutations. */
     struct bytes bytes;
     struct bytes position; /* ENTRIES, LEAVES: where to go on; empty when !more */

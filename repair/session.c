@@ -85,6 +85,13 @@ struct repair_session *repair_session_new(const struct repair_session_options *o
     s->o.ranges_count = ranges_join(ranges, o->ranges_count);
     s->o.ranges = ranges;
     s->o.participants = NULL;
+    s->o.others = NULL;
+    s->others = calloc(o->others_count + 1, sizeof *s->others);
+    ensure(s->others != NULL && o->others_count <= REPAIR_TABLES_MAX);
+    for (size_t i = 0; i < o->others_count; i++) {
+        s->others[i] = (struct repair_table){o->others[i]->id, o->others[i]->incarnation};
+        s->outcome.agrees[i] = true;
+    }
     if (s->o.memory_max == 0)
         s->o.memory_max = MEMORY_DEFAULT;
     s->created = now.wall;
@@ -126,6 +133,8 @@ void repair_session_free(struct repair_session *s)
     spans_free(&s->suspects);
     free(s->slots);
     free(s->parts);
+    free(s->others);
+    free(s->others_sums);
     free((void *)s->o.ranges);
     schema_unref((struct schema *)s->o.schema);
     free(s);
@@ -137,6 +146,7 @@ static const char *const phase_names[] = {
     [PHASE_PREPARE] = "preparing",
     [PHASE_FLUSH] = "flushing",
     [PHASE_HOLD] = "agreeing on what is purged",
+    [PHASE_TABLES] = "comparing other tables",
     [PHASE_SUMS] = "comparing hash trees",
     [PHASE_LEAVES] = "copying what is missing as a whole",
     [PHASE_FLUSH_AGAIN] = "flushing what was under way",
@@ -154,10 +164,10 @@ void repair_session_progress(const struct repair_session *s, struct repair_progr
 {
     *out = s->progress;
     static const uint8_t begins[] = {
-        [PHASE_PREPARE] = 0, [PHASE_FLUSH] = 2,        [PHASE_HOLD] = 5,        [PHASE_SUMS] = 10,
-        [PHASE_LEAVES] = 15, [PHASE_FLUSH_AGAIN] = 20, [PHASE_SUMS_AGAIN] = 25, [PHASE_PARTS] = 27,
-        [PHASE_ROWS] = 30,   [PHASE_FLUSH_ROWS] = 95,  [PHASE_HEAL] = 96,       [PHASE_CHECK] = 97,
-        [PHASE_END] = 99,    [PHASE_OVER] = 100};
+        [PHASE_PREPARE] = 0, [PHASE_FLUSH] = 2,   [PHASE_HOLD] = 5,         [PHASE_TABLES] = 7,
+        [PHASE_SUMS] = 10,   [PHASE_LEAVES] = 15, [PHASE_FLUSH_AGAIN] = 20, [PHASE_SUMS_AGAIN] = 25,
+        [PHASE_PARTS] = 27,  [PHASE_ROWS] = 30,   [PHASE_FLUSH_ROWS] = 95,  [PHASE_HEAL] = 96,
+        [PHASE_CHECK] = 97,  [PHASE_END] = 99,    [PHASE_OVER] = 100};
     out->percent = begins[s->phase];
     if (s->phase == PHASE_LEAVES)
         out->percent = (uint16_t)(15 + 5 * s->empty_next / s->empty.count);
@@ -250,7 +260,7 @@ static bool takes_part(const struct repair_session *s, const struct part *p, enu
         return p->prepared;
     if (phase == PHASE_FLUSH_ROWS)
         return p->wrote;
-    return s->parts_count > 0;
+    return phase != PHASE_TABLES || s->o.others_count > 0;
 }
 
 void repair_session_begin_phase(struct repair_session *s, enum phase phase)
@@ -292,11 +302,16 @@ static void step_message(const struct repair_session *s, size_t part, struct rep
                                      .full = o->full,
                                      .preview = o->preview,
                                      .all_replicas = o->all_replicas,
+                                     .with_others = o->others_count > 0,
                                      .ranges = o->ranges,
                                      .ranges_count = o->ranges_count};
         break;
     case PHASE_HOLD:
         *m = (struct repair_message){.kind = REPAIR_HOLD, .cutoff_s = s->cutoff_s};
+        break;
+    case PHASE_TABLES:
+        *m = (struct repair_message){
+            .kind = REPAIR_TABLES, .tables = s->others, .tables_count = o->others_count};
         break;
     case PHASE_CHECK:
         *m = (struct repair_message){.kind = REPAIR_CHECK,
@@ -355,21 +370,40 @@ static void step_busy(struct repair_session *s, struct now now, size_t part)
         p->backoff_us = BUSY_US_MAX;
 }
 
+static err_t take_flushed(struct repair_session *s, struct part *p, struct bytes body)
+{
+    int64_t horizon_s, frozen_s;
+    TRY(repair_flushed_decode(body, &horizon_s, &frozen_s));
+    p->round = s->round;
+    p->wrote = false;
+    if (s->phase == PHASE_FLUSH) {
+        p->horizon_s = horizon_s;
+        p->frozen_s = frozen_s;
+    }
+    return OK;
+}
+
+static err_t compare_others(struct repair_session *s, struct bytes body)
+{
+    struct tree_sum sums[REPAIR_TABLES_MAX];
+    TRY(repair_sums_decode(body, sums, s->o.others_count));
+    s->progress.bytes_compared += body.n;
+    if (s->others_sums == NULL)
+        s->others_sums = copy(sums, s->o.others_count * sizeof *sums);
+    for (size_t i = 0; i < s->o.others_count; i++)
+        s->outcome.agrees[i] &= tree_sum_equal(sums[i], s->others_sums[i]);
+    return OK;
+}
+
 static void step_done(struct repair_session *s, size_t part, struct bytes body)
 {
     struct part *p = &s->parts[part];
-    if (is_flush(s->phase)) {
-        int64_t horizon_s, frozen_s;
-        if (repair_flushed_decode(body, &horizon_s, &frozen_s) != OK) {
-            repair_session_fail(s, part, ERR_CORRUPT, "answered what cannot be read");
-            return;
-        }
-        p->round = s->round;
-        p->wrote = false;
-        if (s->phase == PHASE_FLUSH) {
-            p->horizon_s = horizon_s;
-            p->frozen_s = frozen_s;
-        }
+    err_t err = is_flush(s->phase)         ? take_flushed(s, p, body)
+                : s->phase == PHASE_TABLES ? compare_others(s, body)
+                                           : OK;
+    if (err != OK) {
+        repair_session_fail(s, part, ERR_CORRUPT, "answered what cannot be read");
+        return;
     }
     p->lacks |= s->phase == PHASE_PREPARE && body.n;
     p->step = ASK_DONE;
@@ -443,7 +477,8 @@ void repair_session_advance(struct repair_session *s)
         agree(s);
         repair_session_begin_phase(s, PHASE_HOLD);
         break;
-    case PHASE_HOLD: compare_all(s); break;
+    case PHASE_HOLD: repair_session_begin_phase(s, PHASE_TABLES); break;
+    case PHASE_TABLES: compare_all(s); break;
     case PHASE_SUMS: copy_or_go_on(s); break;
     case PHASE_LEAVES:
         if (s->in_bulk)

@@ -19,6 +19,11 @@
  * What one of two participants has and this node has nothing of is copied in bulk (LEAVES) before
  * the second flush.
  *
+ * A session may also compare *other* tables, by one sum each (TABLES, before its own SUMS). Those
+ * that agree are repaired with it; nothing is moved of the rest, which need sessions of their own.
+ * That takes no cut-off and no exclusion: equal sums are equal atoms, and what a participant leaves
+ * out behind its own horizon was compared before.
+ *
  * The cut-off (what both sides take for purged) is the highest horizon of all participants, said in
  * PREPARE's second round; all hold their purge at it until END. Memory is bounded by options; bytes
  * moved are throttled. A participant that fails, or is lost, ends the session as failed, with its
@@ -36,6 +41,9 @@ struct repair_session_options {
     struct uuid id, parent;
     const struct schema *schema; /* a reference is taken */
     const struct table *table;   /* of schema */
+    /* Further tables to compare, up to REPAIR_TABLES_MAX; all participants know TABLES */
+    const struct table *const *others;
+    size_t others_count;
     const struct repair_range *ranges;
     size_t ranges_count;
     const uint16_t *participants; /* member numbers; self first */
@@ -110,6 +118,8 @@ struct repair_outcome {
     uint64_t lacking;
     /* Likewise of those that were full: the others have what they had, but they lack some. */
     uint64_t full;
+    /* With OK: which of the other tables are the same at all participants. */
+    bool agrees[REPAIR_TABLES_MAX];
 };
 void repair_session_progress(const struct repair_session *s, struct repair_progress *out);
 void repair_session_outcome(const struct repair_session *s, struct repair_outcome *out);

@@ -11,6 +11,7 @@ enum phase {
     PHASE_PREPARE,
     PHASE_FLUSH,
     PHASE_HOLD,
+    PHASE_TABLES,
     PHASE_SUMS,
     PHASE_LEAVES,
     PHASE_FLUSH_AGAIN,
@@ -184,6 +185,9 @@ struct repair_session {
     size_t slots_count, slots_used, slots_out, slots_ready, slot_hint;
     size_t ready_from; /* no ready slot is before */
     bool failed, cancelled;
+    /* The other tables, and their sums as the first to answer has them. */
+    struct repair_table *others;
+    struct tree_sum *others_sums;
     /* Sums: the level under way, of which spans[at …] and in it from `next` are still to be asked
      * for. */
     struct spans level, below, leaves, suspects;

@@ -96,7 +96,8 @@ static void cur_ranges(struct cur *c, struct arena *a, struct repair_message *m)
 
 /* --- Requests --------------------------------------------------------------------------------- */
 
-enum { FLAG_FULL = 1, FLAG_PREVIEW = 2, FLAG_ALL = 4, FLAG_WELL = 1, FLAG_WHOLE = 2 };
+enum { FLAG_FULL = 1, FLAG_PREVIEW = 2, FLAG_ALL = 4, FLAG_OTHERS = 8 }; /* of PREPARE */
+enum { FLAG_WELL = 1, FLAG_WHOLE = 2 };                                  /* of END */
 
 void repair_message_put(struct buf *out, const struct repair_message *m)
 {
@@ -108,12 +109,20 @@ void repair_message_put(struct buf *out, const struct repair_message *m)
         buf_put(out, m->table_id.b, sizeof m->table_id.b);
         buf_varint(out, m->incarnation);
         buf_varint(out, (uint64_t)m->gc_grace_s);
-        buf_u8(out, (uint8_t)((m->full ? FLAG_FULL : 0) | (m->preview ? FLAG_PREVIEW : 0) |
-                              (m->all_replicas ? FLAG_ALL : 0)));
+        buf_u8(out,
+               (uint8_t)((m->full ? FLAG_FULL : 0) | (m->preview ? FLAG_PREVIEW : 0) |
+                         (m->all_replicas ? FLAG_ALL : 0) | (m->with_others ? FLAG_OTHERS : 0)));
         put_ranges(out, m->ranges, m->ranges_count);
         break;
     case REPAIR_FLUSH: buf_varint(out, m->round); break;
     case REPAIR_HOLD: buf_zigzag(out, m->cutoff_s); break;
+    case REPAIR_TABLES:
+        buf_varint(out, m->tables_count);
+        for (size_t i = 0; i < m->tables_count; i++) {
+            buf_put(out, m->tables[i].id.b, sizeof m->tables[i].id.b);
+            buf_varint(out, m->tables[i].incarnation);
+        }
+        break;
     case REPAIR_SUMS: put_bounds(out, m->bounds, m->bounds_count); break;
     case REPAIR_TAKE: buf_put_bytes(out, m->mutations); break;
     case REPAIR_LEAVES:
@@ -152,13 +161,30 @@ static void cur_prepare(struct cur *c, struct arena *a, struct repair_message *m
     m->incarnation = cur_varint(c);
     uint64_t gc_grace = cur_varint(c);
     uint8_t flags = cur_u8(c);
-    if (gc_grace > INT32_MAX || flags > (FLAG_FULL | FLAG_PREVIEW | FLAG_ALL))
+    if (gc_grace > INT32_MAX || flags > (FLAG_FULL | FLAG_PREVIEW | FLAG_ALL | FLAG_OTHERS))
         c->bad = true;
     m->gc_grace_s = (int32_t)gc_grace;
     m->full = flags & FLAG_FULL;
     m->preview = flags & FLAG_PREVIEW;
     m->all_replicas = flags & FLAG_ALL;
+    m->with_others = flags & FLAG_OTHERS;
     cur_ranges(c, a, m);
+}
+
+static void cur_tables(struct cur *c, struct arena *a, struct repair_message *m)
+{
+    uint64_t count = cur_varint(c);
+    if (count == 0 || count > REPAIR_TABLES_MAX) {
+        c->bad = true;
+        return;
+    }
+    struct repair_table *tables = arena_array(a, struct repair_table, count);
+    for (size_t i = 0; i < count; i++) {
+        cur_uuid(c, &tables[i].id);
+        tables[i].incarnation = cur_varint(c);
+    }
+    m->tables = tables;
+    m->tables_count = count;
 }
 
 /* The keys of one partition, ascending, to the end. */
@@ -214,6 +240,7 @@ err_t repair_message_decode(struct bytes b, struct arena *a, struct repair_messa
     case REPAIR_PREPARE: cur_prepare(&c, a, out); break;
     case REPAIR_FLUSH: out->round = cur_varint(&c); break;
     case REPAIR_HOLD: out->cutoff_s = cur_zigzag(&c); break;
+    case REPAIR_TABLES: cur_tables(&c, a, out); break;
     case REPAIR_SUMS:
         out->bounds = cur_bounds(&c, a, REPAIR_SUMS_MAX + 1, false, &out->bounds_count);
         break;

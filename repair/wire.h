@@ -16,12 +16,15 @@
 
 /*   PREPARE  parent 16, table 16, incarnation varint, gc_grace varint, flags u8, ranges → 1 u8 if
  *            it lacks rows that it had there (store_lacks()), else nothing: registers, holds all
- *            purging there
+ *            purging there. Flag 8: TABLES will be asked, so FLUSH is of all tables
  *   FLUSH    round varint → horizon_s zigzag, frozen_s zigzag; ERR_BUSY until a freeze of that
  *            round or a later one is flushed. Round 1 is the session's freeze: frozen_s is no later
  *            than it, horizon_s is as of this reply
  *   HOLD     cut-off zigzag → nothing: holds the purge there. With `full` ERR_BUSY until the ranges
  *            are checked
+ *   TABLES   count varint, of each its id 16 and incarnation varint → 16 bytes each: the sum of
+ *            that table over the session's ranges, above the participant's own horizons. Of one
+ *            that is large there, or unknown, a sum that no other participant has
  *   SUMS     bounds → 16 bytes each
  *   ENTRIES  bytes varint, position lstr, ranges → more u8, position lstr, entries
  *            (tree_entry_put())
@@ -49,7 +52,8 @@ enum repair_kind {
     REPAIR_END,
     REPAIR_CHECK,
     REPAIR_LEAVES, /* only to who knows it: FEATURE_LEAVES */
-    REPAIR_TAKE
+    REPAIR_TAKE,
+    REPAIR_TABLES /* likewise: FEATURE_MANY_TABLES */
 };
 
 enum {
@@ -57,12 +61,18 @@ enum {
     REPAIR_RANGES_MAX = 4096,
     REPAIR_SUMS_MAX = 1024, /* of one request */
     REPAIR_KEYS_MAX = 1024,
+    REPAIR_TABLES_MAX = 256,
     REPAIR_CHUNK_MAX = 1 << 20, /* bytes that may be asked for at once */
     REPAIR_POSITION_MAX = MUTATION_CK_MAX + MUTATION_PK_MAX + 64
 };
 
 struct repair_range {
     struct token after, to; /* (after, to], after < to */
+};
+
+struct repair_table {
+    struct uuid id;
+    uint64_t incarnation;
 };
 
 /* A request. Of a decoded one, bytes point into it and arrays into the arena given. */
@@ -73,7 +83,7 @@ struct repair_message {
     struct uuid parent, table_id;
     uint64_t incarnation;
     int32_t gc_grace_s;
-    bool full, preview, all_replicas;
+    bool full, preview, all_replicas, with_others;
     /* PREPARE, CHECK, ENTRIES, LEAVES: ascending, disjoint, at least one */
     const struct repair_range *ranges;
     size_t ranges_count;
@@ -90,7 +100,9 @@ struct repair_message {
     struct bytes keys;                  /* flat */
     const struct tree_entry *keys_list; /* decoded; encoding takes `keys` */
     size_t keys_count;
-    struct bytes mutations; /* TAKE */
+    struct bytes mutations;            /* TAKE */
+    const struct repair_table *tables; /* TABLES: at least one */
+    size_t tables_count;
 };
 void repair_message_put(struct buf *out, const struct repair_message *m);
 /* ERR_CORRUPT when anything is malformed, out of order or over a limit above. */

@@ -10,16 +10,17 @@
 #include <stdlib.h>
 
 enum {
-    SUMS_WORK_MAX = 256,       /* entries a turn, of … */
-    SUMS_RUNS_MAX = 64,        /* … so many runs of ranges */
-    CHUNK_BYTES = 32 * 1024,   /* of entries or rows at once */
-    TAKE_ROWS = 128,           /* written in a turn */
-    TAKE_RETRY_US = 2 * 1000,  /* while there is no room */
-    TURN_BYTES = 8 * 1024,     /* … a turn, about: small answers come together */
-    ANSWER_BYTES = 256,        /* that one takes as long as */
-    CHECK_ROWS_FIRST = 4096,   /* a check begins with as many leaves as have about so many */
-    CHECK_US_MIN = 20 * 1000,  /* a part that took less is followed by a larger one */
-    CHECK_US_MAX = 100 * 1000, /* … more: a smaller */
+    SUMS_WORK_MAX = 256,           /* entries a turn, of … */
+    SUMS_RUNS_MAX = 64,            /* … so many runs of ranges */
+    SMALL_ENTRIES_MAX = 16 * 1024, /* of a table in a shard that is summed among others */
+    CHUNK_BYTES = 32 * 1024,       /* of entries or rows at once */
+    TAKE_ROWS = 128,               /* written in a turn */
+    TAKE_RETRY_US = 2 * 1000,      /* while there is no room */
+    TURN_BYTES = 8 * 1024,         /* … a turn, about: small answers come together */
+    ANSWER_BYTES = 256,            /* that one takes as long as */
+    CHECK_ROWS_FIRST = 4096,       /* a check begins with as many leaves as have about so many */
+    CHECK_US_MIN = 20 * 1000,      /* a part that took less is followed by a larger one */
+    CHECK_US_MAX = 100 * 1000,     /* … more: a smaller */
     CHECK_RETRY_US = 1000 * 1000,
 };
 
@@ -27,7 +28,7 @@ struct repair_shard {
     struct part part;
     struct sender checks_sender;
     struct shard *shard;
-    struct message_queue work;  /* SUMS, ENTRIES, ROWS, LEAVES: the first one is under way */
+    struct message_queue work;  /* SUMS, TABLES, ENTRIES, ROWS, LEAVES: in turn */
     struct message_queue takes; /* TAKE: likewise */
     struct mono_us takes_due;
     struct message_queue checks; /* CHECK: the first one is under way */
@@ -116,10 +117,15 @@ static err_t position_get(struct bytes b, struct tree_position *out)
 /* --- Sums, entries, rows ---------------------------------------------------------------------- */
 
 /* Of the schema that the shard has now. */
+static const struct table *find_table(const struct repair_shard *r, struct repair_table wanted)
+{
+    const struct table *t = schema_table_by_id(r->shard->host.schema, &wanted.id);
+    return t && t->incarnation == wanted.incarnation ? t : NULL;
+}
+
 static const struct table *table_of(const struct repair_shard *r, const struct repair_ask *a)
 {
-    const struct table *t = schema_table_by_id(r->shard->host.schema, &a->table_id);
-    return t && t->incarnation == a->incarnation ? t : NULL;
+    return find_table(r, (struct repair_table){a->table_id, a->incarnation});
 }
 
 /* What cannot be read on this node is like nothing on any other. */
@@ -163,6 +169,51 @@ static err_t sums_chunk(struct repair_shard *r, const struct table *t, struct me
         m->at.range = end; /* also where nothing is stored */
     }
     *more = m->at.range < count;
+    return OK;
+}
+
+static bool is_small(const struct repair_shard *r, const struct table *t)
+{
+    struct store_table_stats x;
+    store_table_stats(r->shard->store, t, &x);
+    uint64_t deletions = x.level_partition_deletions + x.level_range_tombstones;
+    return x.level_rows + x.level_static_rows + deletions <= SMALL_ENTRIES_MAX;
+}
+
+/* Adds the next range of a table to its sum, or a part of it. */
+static err_t sum_next_range(struct repair_shard *r, const struct table *t, struct message_repair *m,
+                            bool *more)
+{
+    const struct shard *s = r->shard;
+    const struct repair_range *x = &m->ask->ranges[m->range];
+    int64_t horizon_s =
+        horizon_of_range(s->horizons, t, x->after, x->to, wall_s(s->host.now.wall), NULL);
+    m->at.range = 0;
+    return store_tree_sums(s->store, t, (struct token[]){x->after, x->to}, 1, horizon_s, salt_of(r),
+                           SUMS_WORK_MAX, &m->at, &m->sums[m->done], more);
+}
+
+/* A large table would hold up the answer for all others, and then mostly be summed once more. */
+static err_t tables_chunk(struct repair_shard *r, struct message_repair *m, bool *more)
+{
+    const struct repair_ask *a = m->ask;
+    for (int runs = 0; runs < SUMS_RUNS_MAX && m->done < a->tables_count; runs++) {
+        const struct table *t = find_table(r, a->tables[m->done]);
+        if (t && (m->range || m->at.begun || is_small(r, t))) {
+            TRY(sum_next_range(r, t, m, more));
+            if (*more)
+                return OK;
+            if (++m->range < a->ranges_count)
+                continue;
+        } else {
+            tree_sum_add(&m->sums[m->done], (struct tree_sum){.low = salt_of(r)});
+            tree_position_free(&m->at);
+            m->at = (struct tree_position){0};
+        }
+        m->range = 0;
+        m->done++;
+    }
+    *more = m->done < a->tables_count;
     return OK;
 }
 
@@ -258,11 +309,13 @@ static bool work_on(struct repair_shard *r, struct message_repair *m, size_t *by
         err = ERR_NOT_FOUND;
     else if (m->ask->kind == ASK_SUMS)
         err = sums_chunk(r, t, m, &more);
+    else if (m->ask->kind == ASK_TABLES)
+        err = tables_chunk(r, m, &more);
     else if (m->ask->kind == ASK_ENTRIES || m->ask->kind == ASK_LEAVES)
         err = entries_chunk(r, t, m);
     else
         err = rows_chunk(r, t, m, &more);
-    *bytes = m->ask->kind == ASK_SUMS ? TURN_BYTES : ANSWER_BYTES + m->bytes.n - before;
+    *bytes = m->sums ? TURN_BYTES : ANSWER_BYTES + m->bytes.n - before;
     if (err == OK && more)
         return false;
     answer(r, m, err);
@@ -495,7 +548,7 @@ static bool is_flushed(const struct repair_shard *r, const struct repair_ask *a)
     bool in_memory = true, in_level;
     if (t)
         store_holds(s->store, t, &in_memory, &in_level);
-    return !in_memory && !s->flush_out && !s->purge_out && !s->file_jobs;
+    return !a->with_others && !in_memory && !s->flush_out && !s->purge_out && !s->file_jobs;
 }
 
 static void take_ask(struct repair_shard *r, struct message *m)
@@ -516,6 +569,7 @@ static void take_ask(struct repair_shard *r, struct message *m)
     case ASK_CHECK: ask_check(r, x); return;
     case ASK_TAKE: message_push(&r->takes, m); return;
     case ASK_SUMS:
+    case ASK_TABLES:
     case ASK_ENTRIES:
     case ASK_LEAVES:
     case ASK_ROWS: message_push(&r->work, m); return;

@@ -284,7 +284,7 @@ static void record_whole(const struct command *c, struct repair_session_options 
 }
 
 struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_t group,
-                                    size_t table, int64_t bytes_per_s)
+                                    size_t table, size_t others, int64_t bytes_per_s)
 {
     const struct repair_plan *plan = command_plan(c);
     const struct repair_options *o = command_options(c);
@@ -295,6 +295,7 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
     x->command = c;
     x->group = group;
     x->table = table;
+    x->others = others;
     coord_timeuuid(repairer_env(r), x->id.b);
     list_init(&x->held);
     const struct member *other =
@@ -304,6 +305,8 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
         .parent = command_id(c),
         .schema = command_view(c)->schema,
         .table = plan->tables[table],
+        .others = plan->tables + table + 1,
+        .others_count = others,
         .ranges = g->ranges,
         .ranges_count = g->ranges_count,
         .participants = g->participants,

@@ -2,6 +2,8 @@
  * a time), and what it says meanwhile, in Cassandra's words. See repairer.h. */
 #include "server/repairer/repairer_priv.h"
 
+#include "server/cluster/features.h"
+
 #include <stdlib.h>
 
 enum {
@@ -52,7 +54,8 @@ struct command {
     struct repair_plan plan;
     struct group_state *groups;
     size_t next, ended, failed; /* of groups × tables */
-    /* Sessions whose ranges another repair had: they are begun again from `again` on. */
+    /* Sessions whose ranges another repair had, and those of tables that were found to differ: they
+     * are begun from `again` on. */
     struct buf late; /* size_t each; malloc'ed */
     struct mono_us again;
     struct mono_us went_on; /* when a session that met no other repair ended last */
@@ -359,7 +362,21 @@ static int64_t share_of(const struct command *c, uint32_t sessions)
     return share == 0 || (own && own < share) ? own : share;
 }
 
-static void begin_unit(struct command *c, size_t unit)
+/* How many of the next tables a session takes along: of a whole keyspace, all but the last. */
+static size_t others_to_compare(const struct command *c)
+{
+    if (!c->is_whole || c->next == units(c))
+        return 0;
+    const struct repair_group *g = &c->plan.groups[0];
+    for (size_t i = 1; i < g->participants_count; i++)
+        if (view_member(c->view, g->participants[i])->features < FEATURE_MANY_TABLES)
+            return 0;
+    size_t left = units(c) - c->next - 1;
+    return left < REPAIR_TABLES_MAX ? left : REPAIR_TABLES_MAX;
+}
+
+/* is_next: the units behind it are not begun yet. */
+static void begin_unit(struct command *c, size_t unit, bool is_next)
 {
     struct repairer *r = c->repairer;
     size_t group = unit / c->plan.tables_count, table = unit % c->plan.tables_count;
@@ -371,7 +388,10 @@ static void begin_unit(struct command *c, size_t unit)
         unit_ended(c, group, needless ? OK : ERR_UNAVAILABLE, why);
         return;
     }
-    struct repair_run *x = repair_run_start(r, c, group, table, share_of(c, r->sessions_count + 1));
+    size_t others = is_next ? others_to_compare(c) : 0;
+    struct repair_run *x =
+        repair_run_start(r, c, group, table, others, share_of(c, r->sessions_count + 1));
+    c->next += others;
     if (table == 0)
         c->groups[group].id = x->id;
     c->running++;
@@ -385,7 +405,13 @@ static void begin_late_unit(struct command *c)
     c->late.n -= sizeof unit;
     c->repairer->late_count--;
     memcpy(&unit, c->late.p + c->late.n, sizeof unit);
-    begin_unit(c, unit);
+    begin_unit(c, unit, false);
+}
+
+static void add_late_unit(struct command *c, size_t unit)
+{
+    buf_put(&c->late, &unit, sizeof unit);
+    c->repairer->late_count++;
 }
 
 /* The last session of a whole keyspace waits for all others. */
@@ -401,7 +427,7 @@ static void advance(struct command *c)
         return;
     bool stops = c->cancelled || c->repairer->drained;
     while (c->running < sessions_max(c) && has_next(c) && !stops)
-        begin_unit(c, c->next++);
+        begin_unit(c, c->next++, true);
     while (c->running < sessions_max(c) && c->late.n && c->again.us <= now_of(c).mono.us && !stops)
         begin_late_unit(c);
     if (c->running == 0 && ((c->next == units(c) && c->late.n == 0) || stops))
@@ -426,8 +452,7 @@ static bool comes_later(struct command *c, size_t unit, err_t err, const char *w
         buf_printf(&b, "Waits, as %s", why);
         say(c, REPAIR_LINE_NOTIFICATION, &b);
     }
-    buf_put(&c->late, &unit, sizeof unit);
-    c->repairer->late_count++;
+    add_late_unit(c, unit);
     c->again.us = now.us + (waited_us < 4 * AGAIN_US_MIN   ? AGAIN_US_MIN
                             : waited_us < 4 * AGAIN_US_MAX ? waited_us / 4
                                                            : AGAIN_US_MAX);
@@ -498,12 +523,18 @@ void command_session_over(struct command *c, struct repair_run *x,
     progress_add(&c->done, &outcome->progress);
     c->groups[x->group].bytes_moved += outcome->progress.bytes_moved;
     progress_add(&r->stats.moved, &outcome->progress);
-    if (err == OK && !is_needless(c, x->table) && outcome->frozen_s < c->frozen_s)
+    if (outcome->err == OK && outcome->frozen_s < c->frozen_s)
         c->frozen_s = outcome->frozen_s;
     if (!c->moves && !c->is_whole)
         history_session_ended(r->history, c, x->table, &x->id, err != OK ? why : NULL);
     c->running--;
-    if (!comes_later(c, x->group * c->plan.tables_count + x->table, err, why))
+    size_t unit = x->group * c->plan.tables_count + x->table;
+    for (size_t i = 0; i < x->others; i++)
+        if (outcome->err == OK && outcome->agrees[i])
+            unit_ended(c, x->group, OK, NULL);
+        else
+            add_late_unit(c, unit + 1 + i);
+    if (!comes_later(c, unit, err, why))
         unit_ended(c, x->group, err, why);
     advance(c);
 }

@@ -49,6 +49,7 @@ static void copy_ask(struct gather *g, const struct repair_ask *ask)
     g->ask = *ask;
     g->ask.ranges = copy(a, ask->ranges, ask->ranges_count * sizeof *ask->ranges);
     g->ask.bounds = copy(a, ask->bounds, ask->bounds_count * sizeof *ask->bounds);
+    g->ask.tables = copy(a, ask->tables, ask->tables_count * sizeof *ask->tables);
     g->ask.position = arena_dup(a, ask->position);
     g->ask.pk = arena_dup(a, ask->pk);
     struct tree_entry *keys = copy(a, ask->keys, ask->keys_count * sizeof *keys);
@@ -218,9 +219,10 @@ static err_t merge_entries(struct gather *g, struct repair_answer *a)
 
 static void add_sums(struct gather *g, struct repair_answer *a)
 {
-    struct tree_sum *sums = arena_array(&g->arena, struct tree_sum, g->ask.bounds_count);
+    size_t count = repair_ask_sums(&g->ask);
+    struct tree_sum *sums = arena_array(&g->arena, struct tree_sum, count);
     for (size_t i = 0; i < g->count; i++)
-        for (size_t k = 0; k + 1 < g->ask.bounds_count; k++)
+        for (size_t k = 0; k < count; k++)
             tree_sum_add(&sums[k], g->parts[i].sums[k]);
     a->sums = sums;
 }
@@ -257,7 +259,8 @@ static void merge(struct gather *g, struct repair_answer *a)
         for (size_t i = 0; i < g->count; i++)
             a->lacks |= g->parts[i].lacks;
         return;
-    case ASK_SUMS: add_sums(g, a); return;
+    case ASK_SUMS:
+    case ASK_TABLES: add_sums(g, a); return;
     case ASK_ENTRIES: a->err = merge_entries(g, a); return;
     case ASK_LEAVES: take_leaves(g, a); return;
     case ASK_ROWS:
@@ -339,8 +342,8 @@ void gather_start(struct repairer *r, const struct repair_ask *ask, struct messa
             .needs_reply = true,
             .deadline = {ask->kind == ASK_RELEASE ? 0 : repairer_env(r)->now.mono.us + EARLY_US},
             .epoch = ask->kind == ASK_TAKE ? to->head.epoch : repairer_env(r)->view->epoch};
-        if (ask->kind == ASK_SUMS)
-            part->sums = arena_array(&g->arena, struct tree_sum, ask->bounds_count);
+        if (repair_ask_sums(ask))
+            part->sums = arena_array(&g->arena, struct tree_sum, repair_ask_sums(ask));
     }
     g->bytes_max = ask->bytes_max;
     if (g->count > 1) {

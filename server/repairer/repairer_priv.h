@@ -49,8 +49,8 @@ struct repair_run {
     struct repairer *repairer;
     struct repair_session *machine;
     struct command *command;
-    /* Indices into the command's plan. */
-    size_t group, table;
+    /* Indices into the command's plan, and how many tables behind that one it compares too. */
+    size_t group, table, others;
     /* Requests that wait for others to be answered first: struct send. */
     struct list held;
     /* The number of requests on their way; asking: of them those that are not rows, by
@@ -88,7 +88,7 @@ void repairer_answer(struct repairer *r, struct message_bytes *to, err_t err, st
 void repairer_serve_waiting(struct repairer *r);
 /* Makes a session, which asks for the first time at the end of this turn or the next. */
 struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_t group,
-                                    size_t table, int64_t bytes_per_s);
+                                    size_t table, size_t others, int64_t bytes_per_s);
 /* Cancels a session, which ends when all that it has sent has come back. why: see repair_run. */
 void repair_run_cancel(struct repair_run *x, const char *why);
 

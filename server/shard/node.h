@@ -144,13 +144,13 @@ struct message_repair {
     const struct repair_ask *ask;
     /* CHECK: nothing is put right. */
     bool only_look;
-    /* Reply to SUMS: added to, in the asker's memory, which has room for bounds_count - 1. */
+    /* Reply to SUMS and TABLES: added to, in the asker's memory, which has repair_ask_sums(). */
     struct tree_sum *sums;
     /* Reply to ENTRIES and ROWS, and where ENTRIES go on if there are more: malloc'ed by the shard,
      * freed by the asker. */
     struct buf bytes, position;
     bool more;
-    /* Reply to ROWS: so many of the keys were looked up. */
+    /* Reply to ROWS: so many of the keys were looked up. Of TABLES: so many are summed. */
     size_t done;
     /* Reply to HOLD: the shard has lost rows of the ranges. */
     bool lacks;

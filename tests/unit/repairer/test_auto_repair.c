@@ -4,6 +4,7 @@
 
 #include "repair/record.h"
 #include "server/cluster/features.h"
+#include "server/repairer/repairer_priv.h"
 #include "server/shard/shard.h"
 #include "storage/horizon.h"
 #include "tests/unit/repairer/repair_world.h"
@@ -338,6 +339,56 @@ static void test_many_tables(void **state)
     repair_world_stop(&r);
 }
 
+static uint64_t sessions_begun(struct repair_world *r)
+{
+    uint64_t all = 0;
+    for (int i = 0; i < REPAIR_NODES; i++)
+        all += repair_world_repairer(r, i)->stats.sessions;
+    return all;
+}
+
+static void assert_repaired_in(struct repair_world *r, uint64_t wanted)
+{
+    uint64_t before = sessions_begun(r);
+    int64_t began_s = wall_s(r->nodes[0].shards[0].host.now.wall);
+    force_keyspace(r, 1);
+    assert_int_equal(sessions_begun(r) - before, wanted);
+    for (int i = 0; i < REPAIR_NODES; i++)
+        assert_true(frozen_at(r, i, "m7") >= began_s);
+}
+
+/* One session serves all that agree, and the last table has its own, which is recorded. */
+static void test_many_tables_in_one_session(void **state)
+{
+    (void)state;
+    struct repair_world r;
+    start_with_many_tables(&r, FEATURE_MANY_TABLES);
+    for (int i = 0; i < AUTO_REPAIR_TABLES_FEW; i++)
+        repair_world_query(&r, 0, "INSERT INTO k.m%d (a) VALUES (%d)", i, i);
+    assert_repaired_in(&r, 2);
+    /* Each of the replicas differs once, and only in memory. */
+    diverge(&r, 0);
+    repair_world_only(&r, 2);
+    repair_world_query(&r, 1, "DELETE FROM k.m7 WHERE a = 7");
+    repair_world_only(&r, 4);
+    repair_world_query(&r, 2, "INSERT INTO k.m8 (a) VALUES (9)");
+    repair_world_heal(&r);
+    assert_repaired_in(&r, 2 + 3);
+    assert_true(repair_world_is_level(&r, "t"));
+    assert_true(repair_world_is_level(&r, "m7") && repair_world_is_level(&r, "m8"));
+    assert_repaired_in(&r, 2);
+    /* More tables than a request names. */
+    for (int i = 0; i < REPAIR_TABLES_MAX; i++)
+        repair_world_query(&r, 0, "CREATE TABLE k.n%d (a int PRIMARY KEY)", i);
+    repair_world_views(&r, false);
+    repair_world_advance(&r, second_us);
+    assert_repaired_in(&r, 3);
+    r.features = FEATURE_MANY_TABLES - 1;
+    repair_world_views(&r, false);
+    assert_repaired_in(&r, REPAIR_TABLES_MAX + AUTO_REPAIR_TABLES_FEW + 2);
+    repair_world_stop(&r);
+}
+
 /* While one table cannot be repaired nothing is recorded. */
 static void test_one_of_many_is_held(void **state)
 {
@@ -497,6 +548,7 @@ int main(void)
         cmocka_unit_test(test_unasked),
         cmocka_unit_test(test_down),
         cmocka_unit_test(test_many_tables),
+        cmocka_unit_test(test_many_tables_in_one_session),
         cmocka_unit_test(test_one_of_many_is_held),
         cmocka_unit_test(test_many_tables_with_older_nodes),
         cmocka_unit_test(test_clients_are_spared),
