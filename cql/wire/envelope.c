@@ -67,7 +67,12 @@ size_t envelope_begin(struct buf *out, uint8_t version, uint8_t flags, int16_t s
 
 void envelope_end(struct buf *out, size_t at)
 {
-    store_be32(out->p + at + 5, (uint32_t)(out->n - at - ENVELOPE_HEADER_BYTES));
+    envelope_end_with(out, at, 0);
+}
+
+void envelope_end_with(struct buf *out, size_t at, size_t more)
+{
+    store_be32(out->p + at + 5, (uint32_t)(out->n + more - at - ENVELOPE_HEADER_BYTES));
 }
 
 struct bytes wire_string(struct cur *c)

@@ -47,6 +47,8 @@ bool opcode_is_request(uint8_t opcode);
 size_t envelope_begin(struct buf *out, uint8_t version, uint8_t flags, int16_t stream,
                       uint8_t opcode, bool response);
 void envelope_end(struct buf *out, size_t at);
+/* Does so for a body of which so many more bytes will be sent from elsewhere. */
+void envelope_end_with(struct buf *out, size_t at, size_t more);
 
 /* These read the primitives of bodies: a [string], a [long string], a [short bytes]. What is longer
  * than the rest of the body sets c->bad, and the result is then empty. */

@@ -217,7 +217,7 @@ enum admission session_admit(struct session *s, const struct envelope *e, bool w
     enum admission a = ADMISSION_YES;
     s->crowded = false;
     s->rate_met = 0;
-    if (s->logging_in || s->out.n - s->out_sent + s->pending.n >= s->output_max)
+    if (s->logging_in || output_bytes(&s->output) >= s->output_max)
         a = ADMISSION_LATER;
     else if (s->ready && e->opcode != OPCODE_OPTIONS && e->opcode != OPCODE_REGISTER)
         a = window_is_open(s) ? memory_for(s, e, whole) : ADMISSION_LATER;

@@ -156,12 +156,10 @@ void execute_select_respond(struct request *r)
     struct buf *out = request_begin_response(r, OPCODE_RESULT, &at);
     if (out == NULL)
         return;
-    buf_reserve(out, r->rows.n + 256);
     buf_be32(out, RESULT_ROWS);
     execute_put_metadata(r, paging_state, out);
     buf_be32(out, count);
-    buf_put_bytes(out, buf_bytes(&r->rows));
-    request_end_response(r, out, at);
+    request_end_with_rows(r, out, at);
 }
 
 /* Memory is scarce: a page ends early, a small result does not matter. Only what is large and not

@@ -393,6 +393,22 @@ void request_end_response(struct request *r, struct buf *out, size_t at)
     session_touch_output(s);
 }
 
+/* Large rows are not copied where they go out as they are. */
+void request_end_with_rows(struct request *r, struct buf *out, size_t at)
+{
+    struct session *s = r->session;
+    if (r->rows.n <= SESSION_SPARE_ROWS_BYTES_MAX || s->framing ||
+        s->compression != COMPRESSION_NONE) {
+        buf_put_bytes(out, buf_bytes(&r->rows));
+        request_end_response(r, out, at);
+        return;
+    }
+    session_answered(s, r->rows.n);
+    envelope_end_with(out, at, r->rows.n);
+    output_take(&s->output, &r->rows);
+    session_touch_output(s);
+}
+
 void request_fail(struct request *r, err_t err)
 {
     ensure(err != OK);

@@ -101,8 +101,7 @@ static void session_free(struct session *s)
     buf_free(&s->in);
     buf_free(&s->envelopes);
     buf_free(&s->scratch);
-    buf_free(&s->pending);
-    buf_free(&s->out);
+    output_free(&s->output);
     arena_free(&s->arena);
     free((void *)s->keyspace.p);
     free(s);
@@ -178,16 +177,10 @@ void session_end(struct session *s)
     session_touch_output(s);
 }
 
-/* What a slow reader makes us keep. */
-static size_t output_bytes(const struct session *s)
-{
-    return s->out.n - s->out_sent + s->pending.n;
-}
-
 /* Behind what may not begin yet a little more is read: there may be a heartbeat. */
 bool session_wants_input(const struct session *s)
 {
-    return !s->closing && output_bytes(s) < s->output_max &&
+    return !s->closing && output_bytes(&s->output) < s->output_max &&
            !(s->held && s->in.n + s->envelopes.n >= SESSION_INPUT_KEEP);
 }
 
@@ -200,7 +193,7 @@ static void count_bytes(struct session *s)
         input = s->held ? 0 : input;
         input = input > s->reserved ? input : s->reserved;
     }
-    size_t now = output_bytes(s) + input;
+    size_t now = output_bytes(&s->output) + input;
     s->host->sessions_bytes += now - s->bytes_counted;
     s->bytes_counted = now;
     session_host_give_back(s->host);
@@ -224,30 +217,17 @@ struct session *session_next_output(struct session_host *h)
 
 struct buf *session_envelopes(struct session *s)
 {
-    return s->framing ? &s->pending : &s->out;
+    return s->framing ? &s->output.unframed : &s->output.last;
 }
 
 struct bytes session_output(struct session *s)
 {
-    if (s->pending.n) {
-        frame_encode_envelopes(buf_bytes(&s->pending), s->compression == COMPRESSION_LZ4, &s->out);
-        if (s->pending.cap > SESSION_INPUT_KEEP)
-            buf_free(&s->pending);
-        s->pending.n = 0;
-    }
-    return bytes_of(s->out.p + s->out_sent, s->out.n - s->out_sent);
+    return output_next(&s->output, s->compression == COMPRESSION_LZ4);
 }
 
 void session_sent(struct session *s, size_t n)
 {
-    s->out_sent += n;
-    ensure(s->out_sent <= s->out.n);
-    if (s->out_sent == s->out.n) {
-        if (s->out.cap > SESSION_INPUT_KEEP)
-            buf_free(&s->out);
-        s->out.n = s->out_sent = 0;
-        s->drained++;
-    }
+    s->drained += output_sent(&s->output, n);
     count_bytes(s);
 }
 
@@ -268,7 +248,7 @@ void session_error(struct session *s, uint8_t version, int16_t stream, const str
 static void error_old_header(struct session *s, uint8_t version, int16_t stream,
                              const struct fail *f)
 {
-    struct buf *out = &s->out;
+    struct buf *out = &s->output.last;
     buf_u8(out, version | ENVELOPE_RESPONSE);
     buf_u8(out, 0);
     buf_u8(out, (uint8_t)stream);
@@ -435,7 +415,7 @@ static inline bool may_begin_at_once(const struct session *s, const struct envel
     const struct session_limits *l = h->limits;
     size_t memory = h->requests_bytes + h->sessions_bytes + e->length;
     return whole && e->length <= SESSION_INPUT_KEEP && s->in_flight < s->window &&
-           s->in_flight < l->requests_max && output_bytes(s) < s->output_max &&
+           s->in_flight < l->requests_max && output_bytes(&s->output) < s->output_max &&
            memory <= h->leased_bytes && memory <= l->memory_bytes_max && list_empty(&h->starved) &&
            s->starved_since.us == 0 && !s->paced;
 }
@@ -556,7 +536,7 @@ static size_t take_input(struct session *s, struct bytes in)
 static void answer_heartbeats(struct session *s, struct buf *kept)
 {
     size_t from = s->looked_ahead, to = from;
-    while (!s->closing && output_bytes(s) < s->output_max &&
+    while (!s->closing && output_bytes(&s->output) < s->output_max &&
            kept->n - from >= ENVELOPE_HEADER_BYTES) {
         struct envelope e = envelope_decode(kept->p + from);
         size_t n = ENVELOPE_HEADER_BYTES + (size_t)e.length;

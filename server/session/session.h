@@ -143,7 +143,7 @@ void session_receive(struct session *s, struct bytes in);
 /* Goes on with what was kept. It is to be called whenever session_next_output() has given s. */
 void session_resume(struct session *s);
 /* Returns what is to be sent now, valid until the next call on this session. session_sent() removes
- * what was sent. */
+ * what was sent; then there may be more. */
 struct bytes session_output(struct session *s);
 void session_sent(struct session *s, size_t n);
 /* Returns false while its output is above its bound, or too much input waits for its turn: the

@@ -7,6 +7,7 @@
 #include "cql/wire/response.h"
 #include "server/session/cas.h"
 #include "server/session/guardrails.h"
+#include "server/session/output.h"
 #include "server/session/session.h"
 
 enum { EVENT_TOPOLOGY = 1, EVENT_STATUS = 2, EVENT_SCHEMA = 4 };
@@ -33,9 +34,7 @@ struct session {
     struct buf in;        /* raw bytes not taken apart yet */
     struct buf envelopes; /* v5: payload of frames that were not self-contained */
     struct buf scratch;
-    struct buf pending; /* v5: envelopes to be framed */
-    struct buf out;     /* bytes for the socket, from out_sent on */
-    size_t out_sent;
+    struct output output;
     uint32_t output_max;   /* unsent output above which it is not read from */
     struct arena arena;    /* driver name and so on: bounded by STARTUP */
     struct bytes keyspace; /* malloc'ed, or null */
@@ -248,6 +247,8 @@ void request_free(struct request *r);
  * nobody listens. request_end_response() closes it. */
 struct buf *request_begin_response(struct request *r, uint8_t opcode, size_t *at);
 void request_end_response(struct request *r, struct buf *out, size_t at);
+/* Closes it with r's rows as its last bytes. */
+void request_end_with_rows(struct request *r, struct buf *out, size_t at);
 /* Notes that r has been answered while messages are out: it no longer counts as one of its
  * session's. */
 void request_leave_session(struct request *r);

@@ -1,5 +1,6 @@
 """Many connections, slow readers and much work at once do not grow or stop the server."""
 
+import random
 import resource
 import socket
 import struct
@@ -70,6 +71,37 @@ def test_ten_thousand_idle_connections(make_node):
             break
         assert time.monotonic() < limit, f'{left} connections are left'
         time.sleep(0.1)
+
+
+@pytest.mark.parametrize('version, large', [(4, 1000), (4, 300_000), (5, 300_000)])
+def test_reader_that_is_always_behind(make_node, version, large):
+    """Its output is never empty, and yet what it was sent is let go. Large answers, which go out
+    as they were made, keep their place among small ones."""
+    node = make_node('--native-transport-max-output-size=8MiB')  # more than a socket takes
+    node.start()
+    c = node.connect(version)
+    c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
+            "'replication_factor': 1}")
+    c.query('CREATE TABLE ks.t (k int PRIMARY KEY, v blob)')
+    values = [random.Random(1).randbytes(n) for n in (100_000, large)]
+    for k, value in enumerate(values):
+        c.query(f'INSERT INTO ks.t (k, v) VALUES ({k}, ?)', [value])
+    c.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+
+    def ask(stream):
+        text = cqlwire.long_string(f'SELECT v FROM ks.t WHERE k = {stream % 2}')
+        c.send(OP['QUERY'], text + c.params('ONE'), stream)
+
+    for stream in range(1000):
+        ask(stream)
+    before, peak, taken = node.rss_bytes(), 0, 0
+    while taken < 300 << 20:
+        _, _, stream, _, body = c.receive()
+        assert body.endswith(values[stream % 2])
+        ask(stream)
+        taken += len(body)
+        peak = max(peak, node.rss_bytes())
+    assert peak - before < 100 << 20 or helenus.sanitized(node.program)
 
 
 @pytest.mark.parametrize('rows, row_bytes, requests', [(1000, 1024, 250), (20, 1 << 20, 100)])

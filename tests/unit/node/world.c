@@ -321,9 +321,12 @@ void client_query_send(struct client *c, const char *text)
 
 static void take_output(struct client *c)
 {
-    struct bytes out = session_output(c->session);
-    buf_put_bytes(&c->in, out);
-    session_sent(c->session, out.n);
+    struct bytes out;
+    do {
+        out = session_output(c->session);
+        buf_put_bytes(&c->in, out);
+        session_sent(c->session, out.n);
+    } while (session_output(c->session).n);
 }
 
 struct answer client_receive(struct client *c)
