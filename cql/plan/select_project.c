@@ -27,6 +27,8 @@ struct projected {
     /* The slots that make a row, in their order; NULL: rows are not put together. */
     uint8_t *put;
     size_t put_count;
+    /* By aggregate: which value of such a row is its argument. */
+    uint8_t *argument_at;
 };
 
 /* --- Compiling -------------------------------------------------------------------------------- */
@@ -56,13 +58,22 @@ static bool add_put(struct projected *p, const struct selector *s)
     return true;
 }
 
+/* Likewise of an aggregate's argument, unless another one has the same. */
+static bool add_argument(struct projected *p, const struct selector *s, uint8_t *at)
+{
+    if (s->args_count != 1 || !add_put(p, s->args[0]))
+        return false;
+    const uint8_t *first = memchr(p->put, p->put[p->put_count - 1], p->put_count);
+    *at = (uint8_t)(first - p->put);
+    p->put_count -= *at + 1u < p->put_count;
+    return true;
+}
+
 /* Of a select of nothing but aggregates, a row is their arguments. */
 static bool find_put(struct compile *c, const struct select *q, struct projected *p)
 {
-    size_t most = q->selectors_count;
-    for (size_t i = 0; i < q->selectors_count; i++)
-        most += q->selectors[i]->args_count;
-    p->put = arena_array(c->arena, uint8_t, most);
+    p->put = arena_array(c->arena, uint8_t, q->selectors_count + q->aggregates_count);
+    p->argument_at = arena_array(c->arena, uint8_t, q->aggregates_count);
     for (size_t i = 0; i < q->selectors_count; i++) {
         const struct selector *s = q->selectors[i];
         if (!q->is_aggregate ? !add_put(p, s)
@@ -71,9 +82,9 @@ static bool find_put(struct compile *c, const struct select *q, struct projected
     }
     for (uint16_t i = 0; i < q->aggregates_count; i++) {
         const struct selector *s = q->aggregates[i];
-        for (size_t k = 0; s->kind == SELECTOR_AGGREGATE && k < s->args_count; k++)
-            if (!add_put(p, s->args[k]))
-                return false;
+        if (s->kind == SELECTOR_AGGREGATE && s->args_count &&
+            !add_argument(p, s, &p->argument_at[i]))
+            return false;
     }
     return !q->needs_static && !q->count_only && p->put_count <= SLOTS_MAX;
 }
@@ -247,13 +258,12 @@ err_t select_aggregate_projected(struct select_run *r, struct bytes rows, uint32
         }
         if (!cur_ok(&c))
             return ERR_CORRUPT;
-        const struct bytes *own = args;
         for (uint16_t i = 0; i < q->aggregates_count; i++) {
             const struct selector *s = q->aggregates[i];
             if (s->kind == SELECTOR_COUNT_ROWS)
                 continue;
-            TRY(s->func->add(s->func, &r->aggregate_env, r->states[i], own));
-            own += s->args_count;
+            TRY(s->func->add(s->func, &r->aggregate_env, r->states[i],
+                             &args[q->projected->argument_at[i]]));
         }
     }
     return OK;

@@ -36,8 +36,8 @@ def a_select(r, table):
     what = r.choice([
         'at, x', 'k, c3, c39, t', f'm[{key}]', f'm[{key}], m[{other}], x', f'm[{key}..{key + 30}]',
         f'writetime(m[{key}]), m[..5], m[895..]', f'm[{key}], m', "s['1'], l", 'at', 'writetime(x)',
-        'avg(x), max(x), count(*), min(at), sum(c1)', f'count(m[{key}])', 'count(*)', 'at, max(t)',
-        f'JSON t, m[{key}]'])
+        'avg(x), min(at), count(*), max(x), sum(c1), max(at)', f'count(m[{key}])', 'count(*)',
+        'at, max(t)', f'JSON t, m[{key}]'])
     where = [r.choice([f'k = {r.randrange(3)}'] * 3 + ['k IN (0, 2)', 'token(k) > token(0)'])]
     if r.random() < 0.4:
         where.append(r.choice(['x > 3', 'x <= 0', "t = 'x1' AND c2 < 3", f'm CONTAINS KEY {other}',
