@@ -396,20 +396,23 @@ err_t modify_read_answer(struct modify_run *r, size_t index, struct bytes result
     return keep_rows(rows, &ops, r->env->arena);
 }
 
-struct bytes modify_existing_row(const struct existing_rows *rows, struct bytes ck)
+size_t existing_rows_from(const struct existing_rows *rows, struct bytes ck)
 {
     size_t low = 0, high = rows->count;
     while (low < high) {
         size_t mid = (low + high) / 2;
-        int order = bytes_compare(rows->items[mid].ck, ck);
-        if (order == 0)
-            return rows->items[mid].body;
-        if (order < 0)
+        if (bytes_compare(rows->items[mid].ck, ck) < 0)
             low = mid + 1;
         else
             high = mid;
     }
-    return BYTES_NULL;
+    return low;
+}
+
+struct bytes modify_existing_row(const struct existing_rows *rows, struct bytes ck)
+{
+    size_t i = existing_rows_from(rows, ck);
+    return i < rows->count && bytes_equal(rows->items[i].ck, ck) ? rows->items[i].body : BYTES_NULL;
 }
 
 /* --- Building --------------------------------------------------------------------------------- */

@@ -250,13 +250,6 @@ err_t conditions_begin(struct cas_run *run)
 
 /* --- Judging ---------------------------------------------------------------------------------- */
 
-static struct bytes body_of_row(const struct conditional *r, struct bytes ck)
-{
-    const struct existing_rows *rows = &r->partition->existing;
-    size_t i = existing_rows_from(rows, ck);
-    return i < rows->count && bytes_equal(rows->items[i].ck, ck) ? rows->items[i].body : BYTES_NULL;
-}
-
 /* Is there a live marker, or something live in a column that is looked at. */
 static err_t body_exists(const struct conditional *r, struct bytes body, bool *out)
 {
@@ -311,7 +304,7 @@ static err_t judge_all(struct conditional *r, struct row_view *v, struct arena *
     }
     for (size_t i = 0; i < r->rows_count && *holds; i++) {
         struct bytes ck = r->rows[i]->ck;
-        TRY(view_body(r, v, ck, body_of_row(r, ck), a, &exists));
+        TRY(view_body(r, v, ck, modify_existing_row(&r->partition->existing, ck), a, &exists));
         TRY(judge_row(r->rows[i], exists, v, a, holds));
     }
     return OK;
@@ -381,7 +374,7 @@ static err_t answer_rows(const struct conditional *r, struct row_view *view, str
     bool exists, any = false;
     for (size_t i = 0; i < r->rows_count; i++) {
         struct bytes ck = r->rows[i]->ck;
-        TRY(view_body(r, view, ck, body_of_row(r, ck), a, &exists));
+        TRY(view_body(r, view, ck, modify_existing_row(&r->partition->existing, ck), a, &exists));
         if (exists)
             TRY(answer_row(r, view, a, v));
         any |= exists;

@@ -144,6 +144,8 @@ struct existing_rows {
 
 /* Returns the body of a row as it was read; null when there is none. */
 struct bytes modify_existing_row(const struct existing_rows *rows, struct bytes ck);
+/* Returns the place of the first of the rows whose clustering key is not below ck. */
+size_t existing_rows_from(const struct existing_rows *rows, struct bytes ck);
 
 /* What USING CONTEXT gave. */
 struct context {

@@ -377,19 +377,6 @@ static err_t take_rows(struct touched *p, struct bytes result, struct arena *a)
     return bytes_equal(pk, p->partition->key) ? take_ops(p, &ops, a) : ERR_CORRUPT;
 }
 
-size_t existing_rows_from(const struct existing_rows *rows, struct bytes ck)
-{
-    size_t low = 0, high = rows->count;
-    while (low < high) {
-        size_t mid = (low + high) / 2;
-        if (bytes_compare(rows->items[mid].ck, ck) < 0)
-            low = mid + 1;
-        else
-            high = mid;
-    }
-    return low;
-}
-
 /* --- Mutations -------------------------------------------------------------------------------- */
 
 /* True if the statement deletes whole rows or collections and no single cells. */

@@ -119,8 +119,6 @@ err_t transaction_touch(struct cas_run *r, const struct table *t, struct bytes k
                         struct touched **out) MUST_USE;
 /* Has these rows of it read. Returns ERR_INVALID where the run names too many. */
 err_t transaction_want(struct cas_run *r, struct touched *p, struct slice slice) MUST_USE;
-/* Returns the place of the first of the rows whose clustering key is not below ck. */
-size_t existing_rows_from(const struct existing_rows *rows, struct bytes ck);
 
 /* transaction_read.c */
 /* Evaluates what the LETs and the SELECT of r->transaction read, and its IF compares with. */
