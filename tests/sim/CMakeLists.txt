@@ -21,10 +21,10 @@ foreach(name ${wraps})
 endforeach()
 set_target_properties(helenus-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
-# 120 seeds in the sanitized build, where they find most; fewer in the plain one, which the long tier runs at length (tools/test).
+# A seed takes ten times as long in the sanitized build. The long tier runs both at length (tools/test).
 set(seeds 100)
 if(HELENUS_SANITIZE)
-    set(seeds 120)
+    set(seeds 40)
 endif()
 # Shorter stacks of allocations than other tests keep (a failing seed is repeated with whole ones), and none kept after their function: the
 # same code runs in the unit tests with these.
