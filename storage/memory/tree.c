@@ -108,7 +108,7 @@ static inline uint32_t search_prefix(const struct tree_node *n, uint32_t from, u
         return from;
     while (left > 1) {
         uint32_t half = left / 2;
-        p = p[half - 1] < prefix ? p + half : p;
+        p += half & -(uint32_t)(p[half - 1] < prefix); /* of `?:` gcc makes a branch */
         left -= half;
     }
     return (uint32_t)(p - n->prefix) + (*p < prefix);
