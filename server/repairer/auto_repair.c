@@ -23,7 +23,9 @@ enum {
     REQUEST_US = 5 * 1000 * 1000,       /* of a permit's request */
     RATE_LEAST = 64 * 1024,
     STATE_BYTES_MAX = 8192,
-    PLAN_US = 100, /* for each unit of the last plan: so long the next one waits */
+    /* So long the next plan waits, for each unit of the last one and each table that it saw. */
+    PLAN_UNIT_US = 100,
+    PLAN_TABLE_US = 10,
 };
 
 static const char state_key[] = "auto_repair";
@@ -313,7 +315,8 @@ static void make_plan(struct auto_repair *a)
         schedule_unit_put(a->schedule, &a->plan.of_schedule[i]);
     }
     schedule_units_end(a->schedule);
-    a->plan_due.us = now_of(a).mono.us + (int64_t)a->plan.count * PLAN_US;
+    a->plan_due.us = now_of(a).mono.us +
+                     (int64_t)(a->plan.count * PLAN_UNIT_US + a->plan.tables * PLAN_TABLE_US);
 }
 
 /* What other nodes' sessions have left on record here. */

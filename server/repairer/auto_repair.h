@@ -93,6 +93,8 @@ struct auto_repair_plan {
     /* As many as units. repaired_s is left to the caller. */
     struct schedule_unit *of_schedule;
     size_t count;
+    /* How many tables they are of. */
+    size_t tables;
 };
 /* Makes all units that this node replicates, in the arena. Nodes of the datacenters ignored_dcs
  * (names set apart by commas) begin none. since_s says when automatic repair was first on here:

@@ -26,6 +26,7 @@ struct planner {
     const struct placement *placement;
     struct buf sets;
     struct buf units, of_schedule;
+    size_t tables;
 };
 
 static int by_number(const void *a, const void *b)
@@ -219,6 +220,7 @@ static void add_keyspace(struct planner *p, const struct keyspace *ks)
         p->sets = sets_of(p, k->placement);
     p->placement = k->placement;
     struct buf sets = p->sets;
+    p->tables += schema_tables_count(p->v->schema, ks);
     struct schedule_unit whole;
     bool has_whole = p->wholes && is_whole(p->v->schema, ks, &whole);
     if (has_whole)
@@ -257,5 +259,6 @@ void auto_repair_plan_make(const struct view *v, const char *ignored_dcs, int64_
         add_keyspace(&p, ks);
     out->units = (struct auto_repair_unit *)(void *)p.units.p;
     out->of_schedule = (struct schedule_unit *)(void *)p.of_schedule.p;
+    out->tables = p.tables;
     out->count = p.units.n / sizeof *out->units;
 }
