@@ -117,14 +117,14 @@ err_t boot_control(struct machines *m, const struct control_options *o, struct n
 }
 
 err_t boot_log(struct machines *m, struct store **stores, struct schema *schema, struct disk *disk,
-               const struct commitlog_options *o, replay_apply_all *apply_all, uint64_t *records,
-               struct fail *fail)
+               const struct commitlog_options *o, const struct replay_threads *threads,
+               uint64_t *records, struct fail *fail)
 {
     uint32_t shards = m->node->topology.shards;
     for (uint32_t i = 0; i < shards; i++)
         store_set_schema(stores[i], schema);
     TRY(commitlog_open(disk, o, &m->log, fail));
-    return replay_log(m->log, stores, shards, m->loops_count, apply_all, records, fail);
+    return replay_log(m->log, stores, shards, m->loops_count, threads, records, fail);
 }
 
 void boot_add_parts(struct shard *s)

@@ -1,7 +1,7 @@
 /* The commit log's replay at start. A segment's records are sorted by shard, and the shards dealt
  * into shares, which may be applied at once: records of different shards do not touch each other.
- * Within a share one shard comes after another, as the processor's cache holds more of one memtable
- * than of all. */
+ * Meanwhile the next segment is read. Within a share one shard comes after another, as the
+ * processor's cache holds more of one memtable than of all. */
 #ifndef SERVER_NODE_REPLAY_H
 #define SERVER_NODE_REPLAY_H
 
@@ -14,6 +14,7 @@ struct replay_share {
     uint32_t first; /* of its shards */
     size_t count;
     err_t err;
+    void *thread; /* for replay_threads */
 };
 
 /* Applies the records of a share to its shards' stores; share->err says how it went. */
@@ -23,14 +24,17 @@ struct replay_progress {
     size_t done, all;
 };
 struct replay_progress replay_progress(const struct replay_share *share);
-/* Calls replay_apply() for each of the shares, on threads of its own, say, and returns when all are
- * applied. */
-typedef void replay_apply_all(struct replay_share *shares, uint32_t count);
+/* begin() has replay_apply() called for each of the shares, on threads of its own, say; end()
+ * returns when all are applied. */
+struct replay_threads {
+    void (*begin)(struct replay_share *shares, uint32_t count);
+    void (*end)(struct replay_share *shares, uint32_t count);
+};
 
-/* Applies to stores[0 … shards - 1] what the log holds for them, in so many shares. apply_all may
+/* Applies to stores[0 … shards - 1] what the log holds for them, in so many shares. threads may
  * be NULL: then one share is applied after the other. *records: how many records there were. */
 err_t replay_log(struct commitlog *log, struct store **stores, uint32_t shards,
-                 uint32_t shares_count, replay_apply_all *apply_all, uint64_t *records,
+                 uint32_t shares_count, const struct replay_threads *threads, uint64_t *records,
                  struct fail *fail) MUST_USE;
 
 #endif

@@ -246,22 +246,26 @@ static void tell_progress(struct replay_progress p)
     log_info("commitlog", "%s", text);
 }
 
-static void apply_at_once(struct replay_share *shares, uint32_t count)
+static void begin_shares(struct replay_share *shares, uint32_t count)
 {
-    pthread_t *threads = calloc(count, sizeof *threads);
-    bool *started = calloc(count, sizeof *started);
-    ensure(threads && started);
-    for (uint32_t i = 1; i < count; i++)
-        started[i] = shares[i].count >= RECORDS_PER_THREAD_MIN &&
-                     pthread_create(&threads[i], NULL, apply, &shares[i]) == 0;
-    for (uint32_t i = 0; i < count; i++)
-        if (!started[i])
-            replay_apply(&shares[i]);
-    for (uint32_t i = 0; i < count; i++)
-        if (started[i])
-            pthread_join(threads[i], NULL);
-    free(threads);
-    free(started);
+    for (struct replay_share *s = shares; s < shares + count; s++) {
+        s->thread = s->count >= RECORDS_PER_THREAD_MIN ? malloc(sizeof(pthread_t)) : NULL;
+        if (s->thread && pthread_create(s->thread, NULL, apply, s) != 0) {
+            free(s->thread);
+            s->thread = NULL;
+        }
+    }
+}
+
+static void end_shares(struct replay_share *shares, uint32_t count)
+{
+    for (struct replay_share *s = shares; s < shares + count; s++) {
+        if (s->thread)
+            pthread_join(*(pthread_t *)s->thread, NULL);
+        else
+            replay_apply(s);
+        free(s->thread);
+    }
     tell_progress(replay_progress(shares));
 }
 
@@ -274,7 +278,7 @@ static err_t open_log(struct server *s, const char *path, struct store **stores,
     uint64_t records;
     disk_real_init(&s->disk);
     TRY(boot_log(&s->machines, stores, s->machines.control.view->schema, &s->disk, &o,
-                 apply_at_once, &records, fail));
+                 &(struct replay_threads){begin_shares, end_shares}, &records, fail));
     if (records)
         log_info("commitlog", "replayed %llu records", (unsigned long long)records);
     return OK;

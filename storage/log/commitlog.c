@@ -384,35 +384,33 @@ static err_t close_before(struct commitlog *l, const struct segment *s, struct s
 err_t commitlog_replay(struct commitlog *l,
                        err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq,
                                       struct bytes mutation),
-                       err_t (*segment_end)(void *ctx), void *ctx, struct fail *fail)
+                       err_t (*segment_end)(void *ctx, bool wait), void *ctx, struct fail *fail)
 {
     ensure(!l->replayed);
     struct replay r = {.log = l, .apply = apply, .ctx = ctx};
     r.last_seq = calloc(l->options.shards, sizeof *r.last_seq);
     ensure(r.last_seq != NULL);
-    struct buf content = {0};
+    struct buf contents[2] = {{0}};
     err_t err = OK;
     for (size_t i = 0; i < l->segments_count && err == OK; i++) {
+        struct buf *content = &contents[i % 2];
         struct segment *s = r.segment = &l->segments[i];
         bool last = i + 1 == l->segments_count, open = !last && s[1].header.is_early;
-        err = read_segment(l, s, &content, fail);
+        err = read_segment(l, s, content, fail);
         if (err != OK)
             break;
         const char *why = NULL;
         struct log_extent extent;
         r.why = NULL;
-        err = log_scan(buf_bytes(&content), &s->header, last || open ? 0 : s[1].header.previous_end,
+        err = log_scan(buf_bytes(content), &s->header, last || open ? 0 : s[1].header.previous_end,
                        replay_record, &r, &extent, &why);
         s->end = extent.end;
         if (err == OK && segment_end)
-            err = segment_end(ctx);
+            err = segment_end(ctx, last || open);
         if (err == ERR_CORRUPT && (why || r.why))
             err = corrupt(l, fail, s->number, why ? why : r.why, s->end);
-        else if (err != OK && fail && !fail->message.p)
-            fail_set(fail, err, "commit log in %s: replay stopped: %s", l->directory,
-                     err_name(err));
         if (err == OK && (last || open))
-            err = rewrite_tail(l, s, buf_bytes(&content), &extent, fail);
+            err = rewrite_tail(l, s, buf_bytes(content), &extent, fail);
         if (err == OK && open) {
             bool whole = extent.end == s[1].header.previous_end;
             err = close_before(l, s, &s[1], whole, fail);
@@ -420,7 +418,12 @@ err_t commitlog_replay(struct commitlog *l,
                 break;
         }
     }
-    buf_free(&content);
+    if (err != OK && segment_end)
+        (void)!segment_end(ctx, true);
+    if (err != OK && fail && !fail->message.p)
+        fail_set(fail, err, "commit log in %s: replay stopped: %s", l->directory, err_name(err));
+    buf_free(&contents[0]);
+    buf_free(&contents[1]);
     free(r.last_seq);
     l->replayed = err == OK;
     return err;

@@ -43,11 +43,13 @@ void commitlog_close(struct commitlog *l);
  * once, before the first append. An error of apply ends it and is returned. When it returns OK, all
  * that apply was given is on the disk, whatever became of the syncs of the process before; when the
  * disk refuses that, ERR_IO. segment_end, unless it is NULL, is called after the last record of
- * each segment, and what apply was given stays valid until that has returned. */
+ * each segment. What apply was given stays valid until the next such call has returned, so it may
+ * be worked on while the next segment is read; with `wait` only until this one has. */
 err_t commitlog_replay(struct commitlog *l,
                        err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq,
                                       struct bytes mutation),
-                       err_t (*segment_end)(void *ctx), void *ctx, struct fail *fail) MUST_USE;
+                       err_t (*segment_end)(void *ctx, bool wait), void *ctx,
+                       struct fail *fail) MUST_USE;
 
 /* One shard's records as made by store_log_take(). */
 struct commitlog_batch {
