@@ -284,7 +284,7 @@ static void record_whole(const struct command *c, struct repair_session_options 
 }
 
 struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_t group,
-                                    size_t table, size_t others, int64_t bytes_per_s)
+                                    size_t table, size_t others)
 {
     const struct repair_plan *plan = command_plan(c);
     const struct repair_options *o = command_options(c);
@@ -318,7 +318,6 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
         .spares_full = command_move(c) == MOVE_SYNC,
         .in_bulk = other && other->features >= FEATURE_LEAVES,
         .leaf_entries = leaf_entries(r->shard, plan->tables[table]),
-        .bytes_per_s = bytes_per_s,
         .memory_max = command_session_memory(c, group),
         .request_us = REQUEST_US,
     };
@@ -375,6 +374,7 @@ static void take_answer(struct sender *sender, struct message *m)
 static void ask_next(struct repair_run *x)
 {
     struct repair_request q;
+    repair_session_set_rate(x->machine, command_session_rate(x->command));
     while (repair_session_next(x->machine, now_of(x->repairer), &q)) {
         struct send *h = calloc(1, sizeof *h);
         ensure(h != NULL);

@@ -348,17 +348,16 @@ static uint32_t sessions_max(const struct command *c)
     return waits && threads < FAR_SESSIONS ? FAR_SESSIONS : threads;
 }
 
-/* Sessions that run at a time share what may be moved. */
-static int64_t share_of(const struct command *c, uint32_t sessions)
+int64_t command_session_rate(const struct command *c)
 {
     int64_t of_node = c->repairer->shard->stream_bytes_per_s,
             own = c->moves ? c->repairer->pace.rate : c->bytes_per_s;
     int64_t far = c->is_far ? c->repairer->shard->inter_dc_bytes_per_s : 0;
     if (far && (of_node == 0 || far < of_node))
         of_node = far;
-    int64_t share = of_node ? of_node / sessions + 1 : 0;
+    int64_t share = of_node ? of_node / c->repairer->sessions_count + 1 : 0;
     if (own)
-        own = own / sessions_max(c) + 1;
+        own = own / c->running + 1;
     return share == 0 || (own && own < share) ? own : share;
 }
 
@@ -389,8 +388,7 @@ static void begin_unit(struct command *c, size_t unit, bool is_next)
         return;
     }
     size_t others = is_next ? others_to_compare(c) : 0;
-    struct repair_run *x =
-        repair_run_start(r, c, group, table, others, share_of(c, r->sessions_count + 1));
+    struct repair_run *x = repair_run_start(r, c, group, table, others);
     c->next += others;
     if (table == 0)
         c->groups[group].id = x->id;
@@ -781,34 +779,11 @@ bool repairer_line(const struct repairer *r, uint32_t number, uint64_t n, struct
     return true;
 }
 
-static void tell_rate(const struct command *c)
-{
-    struct repairer *r = c->repairer;
-    list_for_each(it, &r->sessions)
-    {
-        struct repair_run *x = container_of(it, struct repair_run, item);
-        if (x->command == c)
-            repair_session_set_rate(x->machine, share_of(c, r->sessions_count));
-    }
-}
-
 void repairer_set_rate(struct repairer *r, uint32_t number, int64_t bytes_per_s)
 {
     struct command *c = find_command(r, number);
-    if (c == NULL || c->state != REPAIR_COMMAND_RUNNING)
-        return;
-    c->bytes_per_s = bytes_per_s;
-    tell_rate(c);
-}
-
-void commands_pace_changed(struct repairer *r)
-{
-    list_for_each(it, &r->commands)
-    {
-        const struct command *c = container_of(it, struct command, item);
-        if (c->moves && c->state == REPAIR_COMMAND_RUNNING)
-            tell_rate(c);
-    }
+    if (c)
+        c->bytes_per_s = bytes_per_s;
 }
 
 err_t repairer_cancel(struct repairer *r, uint32_t number)

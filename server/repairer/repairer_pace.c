@@ -31,12 +31,9 @@ void repairer_pace_view_changed(struct repairer *r)
 
 void repairer_note_latency(struct repairer *r, int64_t p99_us, uint64_t requests, bool quiet)
 {
-    int64_t before = r->pace.rate;
     pace_note(&r->pace, p99_us, requests, quiet);
     if (requests == 0)
         r->pace.rate = 0; /* there is nobody to spare */
-    if (r->pace.rate != before)
-        commands_pace_changed(r);
 }
 
 static bool may_go(const struct repairer *r, const struct message *m)

@@ -88,7 +88,7 @@ void repairer_answer(struct repairer *r, struct message_bytes *to, err_t err, st
 void repairer_serve_waiting(struct repairer *r);
 /* Makes a session, which asks for the first time at the end of this turn or the next. */
 struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_t group,
-                                    size_t table, size_t others, int64_t bytes_per_s);
+                                    size_t table, size_t others);
 /* Cancels a session, which ends when all that it has sent has come back. why: see repair_run. */
 void repair_run_cancel(struct repair_run *x, const char *why);
 
@@ -115,8 +115,6 @@ struct message *repairer_pace_next(struct repairer *r);
 struct mono_us repairer_pace_deadline(const struct repairer *r);
 
 /* repairer_command.c */
-/* Tells the commands that copy for a change of members how fast they may go. */
-void commands_pace_changed(struct repairer *r);
 /* Tells the command that a session of it has ended. x is no longer among the repairer's sessions,
  * and is freed afterwards. */
 void command_session_over(struct command *c, struct repair_run *x,
@@ -129,6 +127,9 @@ enum move_kind command_move(const struct command *c);
  * those that have ended, and *is_last says whether all others have, and well. */
 bool command_is_whole(const struct command *c, bool *is_last, int64_t *frozen_s);
 struct uuid command_id(const struct command *c);
+/* Returns how many bytes a second each of its sessions may move now; 0: any. Those that run share
+ * what the node and the command may. */
+int64_t command_session_rate(const struct command *c);
 /* Returns the memory that one session of that group may take. */
 size_t command_session_memory(const struct command *c, size_t group);
 struct bytes command_keyspace(const struct command *c);

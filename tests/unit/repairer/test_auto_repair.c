@@ -515,6 +515,29 @@ static void test_clients_are_spared(void **state)
     repair_world_stop(&r);
 }
 
+/* As by nodetool setstreamthroughput. */
+static void test_new_rate_holds_at_once(void **state)
+{
+    (void)state;
+    struct repair_world r;
+    struct repair_end e;
+    char value[801] = {0}, text[200];
+    err_t err;
+    memset(value, 'x', sizeof value - 1);
+    repair_world_start(&r, 3);
+    diverge_by(&r, 0, 1500, value);
+    r.nodes[0].shards[0].stream_bytes_per_s = 64 * 1024;
+    uint32_t number = repair_world_begin(&r, 0, "", text, sizeof text, &err);
+    repair_world_advance(&r, 5 * second_us);
+    assert_true(repair_world_info(&r, 0, number, &e));
+    assert_int_equal(e.info.state, REPAIR_COMMAND_RUNNING);
+    r.nodes[0].shards[0].stream_bytes_per_s = 0;
+    repair_world_advance(&r, 10 * second_us); /* of the 37 s that it would have taken */
+    assert_true(repair_world_info(&r, 0, number, &e));
+    assert_int_equal(e.info.state, REPAIR_COMMAND_COMPLETED);
+    repair_world_stop(&r);
+}
+
 /* What an operator changed holds after a restart. */
 static void test_kept(void **state)
 {
@@ -552,6 +575,7 @@ int main(void)
         cmocka_unit_test(test_one_of_many_is_held),
         cmocka_unit_test(test_many_tables_with_older_nodes),
         cmocka_unit_test(test_clients_are_spared),
+        cmocka_unit_test(test_new_rate_holds_at_once),
         cmocka_unit_test(test_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
