@@ -39,16 +39,23 @@ void jobs_message(struct jobs *j, struct message *m)
 
 static bool is_urgent(const struct message *m)
 {
+    if (m->verb != VERB_FLUSH)
+        return m->verb == VERB_PURGE && container_of(m, const struct message_purge, head)->urgent;
     const struct message_flush *f = container_of(m, const struct message_flush, head);
     return __atomic_load_n(&f->urgent, __ATOMIC_RELAXED) || flush_job_is_urgent(f->job);
 }
 
-static bool any_is_urgent(const struct jobs *j)
+static bool has_urgent(const struct message_queue *q)
 {
-    for (const struct message *m = j->flushes.head; m; m = m->next)
+    for (const struct message *m = q->head; m; m = m->next)
         if (is_urgent(m))
             return true;
     return false;
+}
+
+static bool any_is_urgent(const struct jobs *j)
+{
+    return has_urgent(&j->flushes) || has_urgent(&j->others);
 }
 
 static bool is_idle(const struct jobs *j)

@@ -9,7 +9,7 @@
  * job whose step fails ends, also on a full disk: its shard begins another one, with the schema of
  * then.
  *
- * A step is one LMDB transaction. While no flush is urgent the thread rests after each as long as
+ * A step is one LMDB transaction. While no job is urgent the thread rests after each as long as
  * it took, so that the loops on the same processors, and the log on the same disk, have half of the
  * time for themselves. Smaller steps would not spare them: what holds up the log is each sync of a
  * level, less so what it writes. */

@@ -442,7 +442,8 @@ static void begin_step(struct ranges_given_up *g, const struct token_map *tokens
                                               .to = ENDPOINT_JOBS,
                                               .verb = VERB_PURGE,
                                               .needs_reply = true},
-                                     .emptying = g->walk};
+                                     .emptying = g->walk,
+                                     .urgent = g->is_back};
     g->step_out = true;
     s->file_jobs++;
     message_push(&s->out, &g->step.head);

@@ -116,6 +116,8 @@ struct message_purge {
     struct purge_job *job;
     /* NULL: it is a purge. */
     struct emptying *emptying;
+    /* Requests wait for the walk's end: it is not to spare the clients. */
+    bool urgent;
     /* Reply: the walk is at its end. Else it goes on when the shard has begun it again. */
     bool done;
 };

@@ -1,4 +1,4 @@
-// Background jobs spare the clients: rests between steps, unless a flush is urgent.
+// Background jobs spare the clients: rests between steps, unless one is urgent.
 #include "tests/unit/node/world.h"
 
 #include <setjmp.h>
@@ -101,11 +101,27 @@ static void does_not_rest_when_urgent(void **state)
     assert_int_equal(finish(&b), 1);
 }
 
+/* Requests wait while ranges are emptied that the node has again. */
+static void does_not_rest_before_urgent_emptying(void **state)
+{
+    (void)state;
+    struct jobs jobs;
+    struct message_purge step = {.head = {.verb = VERB_PURGE}};
+    jobs_init(&jobs);
+    jobs.rest.us = 1000;
+    jobs_message(&jobs, &step.head);
+    assert_int_equal(jobs_deadline(&jobs).us, 1000);
+    step.urgent = true;
+    assert_int_equal(jobs_deadline(&jobs).us, 0);
+    jobs_free(&jobs);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rests_as_long_as_it_worked),
         cmocka_unit_test(does_not_rest_when_urgent),
+        cmocka_unit_test(does_not_rest_before_urgent_emptying),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
