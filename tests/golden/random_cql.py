@@ -618,7 +618,7 @@ class Generator:
             return f'{name} IS NOT NULL'
         if self.chance(0.03) and kind == 'text':
             return f"{name} LIKE 'a%'"
-        operator = self.pick('=', '=', '=', '>', '>=', '<', '<=', '!=')
+        operator = self.pick('=', '=', '=', '>', '>=', '<', '<=')   # 5.0 refuses !=
         return f'{name} {operator} {self.put(self.hot(t, c))}'
 
     def cast(self, name, kind, targets):

@@ -24,6 +24,7 @@ SETTINGS = [
     "hinted_handoff_enabled=false",
     "auto_repair.enabled=false",
     "auto_snapshot=false",
+    "stream_throughput_outbound=0B/s",
 ]
 
 
