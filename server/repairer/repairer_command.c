@@ -15,6 +15,9 @@ enum {
     FAR_SESSIONS = 4,
     WHOLE_SESSIONS = 8,
     WHOLE_FAR_SESSIONS = 32,
+    /* Further tables of a session, times its ranges: their sums are one answer, which must not be
+     * late. */
+    OTHERS_RANGES_MAX = 32 * 1024,
     SESSION_MEMORY_MAX = 4 * 1024 * 1024,
     /* With other datacenters: what a round trip holds. */
     FAR_SESSION_MEMORY_MAX = 16 * 1024 * 1024,
@@ -370,8 +373,9 @@ static size_t others_to_compare(const struct command *c)
     for (size_t i = 1; i < g->participants_count; i++)
         if (view_member(c->view, g->participants[i])->features < FEATURE_MANY_TABLES)
             return 0;
-    size_t left = units(c) - c->next - 1;
-    return left < REPAIR_TABLES_MAX ? left : REPAIR_TABLES_MAX;
+    size_t left = units(c) - c->next - 1, most = OTHERS_RANGES_MAX / g->ranges_count;
+    most = most < REPAIR_TABLES_MAX ? most : REPAIR_TABLES_MAX;
+    return left < most ? left : most;
 }
 
 /* is_next: the units behind it are not begun yet. */
