@@ -209,7 +209,8 @@ def test_a_cluster(cluster):
     here = cluster.of('us-east')[0]
     session = cluster.session(here)
     cluster.keyspace(session, 'ks')
-    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v int)')
+    # Else a third replica is asked when one is slow.
+    session.execute("CREATE TABLE ks.t (k int PRIMARY KEY, v int) WITH speculative_retry = 'NONE'")
 
     def sources(text, level):
         # Not at the default, LOCAL_ONE: both replicas of a trace may live in the other datacenter.
