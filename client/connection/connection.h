@@ -68,7 +68,7 @@ void connection_sent(struct connection *c, size_t n);
 
 enum connection_state connection_state(const struct connection *c);
 /* When FAILED; lives as long as c. */
-const struct fail *connection_failure(const struct connection *c);
+const struct fail *connection_failure(const struct connection *c) PURE;
 /* When FAILED: the failure is an ERROR that the server answered, not a finding of ours. */
 bool connection_refused(const struct connection *c);
 uint8_t connection_retry_version(const struct connection *c); /* when FAILED; 0: do not */

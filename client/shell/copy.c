@@ -360,8 +360,8 @@ static bool find_table(struct copy_job *j)
         if (exists)
             copy_fail(j, "Column family %.*s not found\n", BYTES_FMT(j->table));
         else
-            copy_fail(j, "Keyspace %.*s not found.\n",
-                      BYTES_FMT(quote_as_python(j->keyspace, &j->arena)));
+            copy_fail(j, "Keyspace %s not found.\n",
+                      arena_cstr(&j->arena, quote_as_python(j->keyspace, &j->arena)));
         return false;
     }
     qsort(j->columns, j->columns_count, sizeof *j->columns, compare_columns);

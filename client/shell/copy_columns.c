@@ -135,13 +135,13 @@ static bool look_below(struct import *im, const struct header *h, struct bytes r
             full += filled[i] == below.count;
         if (full > 1) {
             copy_fail(im->j,
-                      "%.*s was left out: line %llu names columns, but those above it look like "
+                      "%s was left out: line %llu names columns, but those above it look like "
                       "rows\n",
-                      BYTES_FMT(copy_source_name(s)), (unsigned long long)s->line);
+                      copy_source_name(s), (unsigned long long)s->line);
             return false;
         }
-        copy_warn(im->j, "the header of %.*s is in line %llu; what is above it was left out\n",
-                  BYTES_FMT(copy_source_name(s)), (unsigned long long)s->line);
+        copy_warn(im->j, "the header of %s is in line %llu; what is above it was left out\n",
+                  copy_source_name(s), (unsigned long long)s->line);
         *found_out = copy_source_mark(s, raw);
         im->titles += n;
         break;
@@ -167,8 +167,8 @@ static bool read_header(struct import *im, struct bytes *raw, struct header *out
     if (other) {
         csv_reader_delimit(&s->csv, (struct csv_char){{(uint8_t)other}, 1});
         s->delimited = true;
-        copy_warn(j, "%.*s has %s between its cells and was read so; WITH DELIMITER = %s says it\n",
-                  BYTES_FMT(copy_source_name(s)), delimiter_name(other), delimiter_name(other));
+        copy_warn(j, "%s has %s between its cells and was read so; WITH DELIMITER = %s says it\n",
+                  copy_source_name(s), delimiter_name(other), delimiter_name(other));
     }
     copy_source_return(s, at, raw);
     s->quotes_tell = !csv_quotes_needlessly(&s->csv, j->options.text[COPY_NULL]);
@@ -185,12 +185,11 @@ static void compare_with_list(struct import *im, const struct header *h)
         struct bytes name = j->columns[h->column[i]].name;
         for (uint32_t k = 0; k < j->names_count; k++)
             if (k != i && bytes_equal(j->names[k], name)) {
-                copy_warn(
-                    j,
-                    "%.*s has '%.*s' where the list of columns has '%.*s'; cells were taken in "
-                    "the order of the list: %.*s\n",
-                    BYTES_FMT(copy_source_name(&im->source)), BYTES_FMT(name),
-                    BYTES_FMT(j->names[i]), BYTES_FMT(joined(j, j->names, j->names_count)));
+                copy_warn(j,
+                          "%s has '%.*s' where the list of columns has '%.*s'; cells were taken in "
+                          "the order of the list: %s\n",
+                          copy_source_name(&im->source), BYTES_FMT(name), BYTES_FMT(j->names[i]),
+                          arena_cstr(&j->arena, joined(j, j->names, j->names_count)));
                 return;
             }
     }
@@ -209,10 +208,10 @@ static void warn_of_header(struct import *im, const struct header *h)
 {
     struct copy_job *j = im->j;
     copy_warn(j,
-              "the header of %.*s has '%.*s', which is no column; cells were taken in the table's "
-              "order: %.*s\n",
-              BYTES_FMT(copy_source_name(&im->source)), BYTES_FMT(h->cells[h->wrong]),
-              BYTES_FMT(joined(j, j->names, j->names_count)));
+              "the header of %s has '%.*s', which is no column; cells were taken in the table's "
+              "order: %s\n",
+              copy_source_name(&im->source), BYTES_FMT(h->cells[h->wrong]),
+              arena_cstr(&j->arena, joined(j, j->names, j->names_count)));
 }
 
 /* Of a header that cannot be in the table's order what is no column is left out. False: it names a
@@ -231,13 +230,13 @@ static bool leave_out_unknown(struct import *im, struct header *h)
     h->wrong = header_wrong(h->column, h->skip, h->count);
     if (h->wrong < h->count) {
         copy_fail(j,
-                  "%.*s was left out: its header has '%.*s' twice; a list of columns behind the "
+                  "%s was left out: its header has '%.*s' twice; a list of columns behind the "
                   "table's name says which is which\n",
-                  BYTES_FMT(copy_source_name(&im->source)), BYTES_FMT(h->cells[h->wrong]));
+                  copy_source_name(&im->source), BYTES_FMT(h->cells[h->wrong]));
         return false;
     }
-    copy_warn(j, "%.*s of %.*s is no column and was left out\n", BYTES_FMT(buf_bytes(&names)),
-              BYTES_FMT(copy_source_name(&im->source)));
+    copy_warn(j, "%.*s of %s is no column and was left out\n", BYTES_FMT(buf_bytes(&names)),
+              copy_source_name(&im->source));
     return true;
 }
 
@@ -269,9 +268,8 @@ bool columns_of_header(struct import *im, struct bytes raw)
     if (h.count == 1 && j->names_count > 1)
         other = header_delimiter(&im->source.csv.dialect, raw, 0);
     if (other) {
-        copy_fail(j, "%.*s has %s between its cells: WITH DELIMITER = %s\n",
-                  BYTES_FMT(copy_source_name(&im->source)), delimiter_name(other),
-                  delimiter_name(other));
+        copy_fail(j, "%s has %s between its cells: WITH DELIMITER = %s\n",
+                  copy_source_name(&im->source), delimiter_name(other), delimiter_name(other));
         return false;
     }
     warn_of_header(im, &h);
@@ -340,8 +338,7 @@ bool columns_next_header(struct import *im, struct bytes *raw)
         im->rewrite = true;
         return true;
     }
-    copy_fail(j, "%.*s was left out: its header %s\n", BYTES_FMT(copy_source_name(&im->source)),
-              why);
+    copy_fail(j, "%s was left out: its header %s\n", copy_source_name(&im->source), why);
     copy_source_skip_file(&im->source);
     return true;
 }
@@ -365,11 +362,10 @@ void columns_check_first(struct import *im)
     struct copy_job *j = im->j;
     struct header h = match_header(im);
     if (h.wrong == h.count && !h.skip[0])
-        copy_warn(
-            j,
-            "the first line of %.*s names columns, but was taken for a row; WITH HEADER = true "
-            "says that it is none\n",
-            BYTES_FMT(copy_source_name(&im->source)));
+        copy_warn(j,
+                  "the first line of %s names columns, but was taken for a row; WITH HEADER = true "
+                  "says that it is none\n",
+                  copy_source_name(&im->source));
 }
 
 /* Is there an escape character in front of what ends a cell or its quotes? */
@@ -394,14 +390,13 @@ void columns_hint(struct import *im, struct bytes raw)
         return;
     char other = cells < expected ? header_delimiter(d, raw, expected) : 0;
     if (other) {
-        copy_warn(im->j, "%.*s seems to have %s between its cells: WITH DELIMITER = %s\n",
-                  BYTES_FMT(copy_source_name(&im->source)), delimiter_name(other),
-                  delimiter_name(other));
+        copy_warn(im->j, "%s seems to have %s between its cells: WITH DELIMITER = %s\n",
+                  copy_source_name(&im->source), delimiter_name(other), delimiter_name(other));
     } else if (has_escape(d, raw)) {
         copy_warn(im->j,
-                  "in line %llu of %.*s, %.*s takes the meaning from what is behind it; "
+                  "in line %llu of %s, %.*s takes the meaning from what is behind it; "
                   "WITH ESCAPE = '%.*s' is for files where it does not\n",
-                  (unsigned long long)im->source.line, BYTES_FMT(copy_source_name(&im->source)),
+                  (unsigned long long)im->source.line, copy_source_name(&im->source),
                   (int)d->escape.n, d->escape.p, (int)d->quote.n, d->quote.p);
     } else {
         return;
@@ -422,9 +417,9 @@ void columns_check_times(struct import *im, const struct bytes *cells)
                        n / 100 % 100 <= 12 && n % 100 >= 1 && n % 100 <= 31;
         if (cell.n == 8 && !is_date)
             continue;
-        copy_warn(im->j, "%.*s in line %llu of %.*s was taken for milliseconds since 1970; %s\n",
+        copy_warn(im->j, "%.*s in line %llu of %s was taken for milliseconds since 1970; %s\n",
                   BYTES_FMT(cell), (unsigned long long)im->source.line,
-                  BYTES_FMT(copy_source_name(&im->source)),
+                  copy_source_name(&im->source),
                   is_date ? "WITH DATETIMEFORMAT = '%Y%m%d' reads it as a date"
                           : "if these are seconds they lack three zeros");
         im->times_warned = true;

@@ -52,11 +52,10 @@ err_t customs_read(struct import *im, const struct bytes **cells, struct fail *f
         if (im->two_ways[i].p == NULL)
             im->two_ways[i] = arena_printf(
                 &im->j->arena,
-                "Column '%.*s' can be read in more than one way, first in line %llu of %.*s "
+                "Column '%.*s' can be read in more than one way, first in line %llu of %s "
                 "(%.*s): %.*s",
                 BYTES_FMT(im->columns[i].name), (unsigned long long)im->source.line,
-                BYTES_FMT(copy_source_name(&im->source)), BYTES_FMT((*cells)[i]),
-                BYTES_FMT(plain[i]));
+                copy_source_name(&im->source), BYTES_FMT((*cells)[i]), BYTES_FMT(plain[i]));
         return fail_set(fail, ERR_INVALID, "%.*s", BYTES_FMT(im->two_ways[i]));
     }
     *cells = plain;

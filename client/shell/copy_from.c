@@ -246,10 +246,10 @@ static void explain_bytes(struct import *im, struct bytes raw, struct fail *fail
     if (im->not_utf8.p == NULL)
         im->not_utf8 =
             arena_printf(&im->j->arena,
-                         "Text that is no UTF-8, first in line %zu of %.*s, byte %zu (0x%02x); "
+                         "Text that is no UTF-8, first in line %zu of %s, byte %zu (0x%02x); "
                          "ENCODING = 'latin1' or "
                          "'cp1252' reads Latin-1 or Windows' form of it",
-                         line, BYTES_FMT(copy_source_name(&im->source)), column, raw.p[at]);
+                         line, copy_source_name(&im->source), column, raw.p[at]);
     fail->message = im->not_utf8;
 }
 

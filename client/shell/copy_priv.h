@@ -132,6 +132,6 @@ void copy_source_return(struct copy_source *s, struct copy_mark to, struct bytes
 /* Leaves out what is left of the open file. */
 void copy_source_skip_file(struct copy_source *s);
 /* 'people.csv', as messages name the open file. In the job's arena. */
-struct bytes copy_source_name(const struct copy_source *s);
+const char *copy_source_name(const struct copy_source *s);
 
 #endif

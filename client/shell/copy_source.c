@@ -89,8 +89,8 @@ static enum copy_read next_pattern(struct copy_source *s, struct buf *why)
         return COPY_READ_RECORD;
     }
     if (glob(path, 0, NULL, &g) != 0 || g.gl_pathc == 0) {
-        buf_printf(why, "Can't open %.*s for reading: no matching file found",
-                   BYTES_FMT(quote_as_python(one, a)));
+        buf_printf(why, "Can't open %s for reading: no matching file found",
+                   arena_cstr(a, quote_as_python(one, a)));
         globfree(&g);
         return COPY_READ_ERROR;
     }
@@ -196,9 +196,10 @@ static bool fill(struct copy_source *s, struct buf *into, struct buf *why)
     return true;
 }
 
-struct bytes copy_source_name(const struct copy_source *s)
+const char *copy_source_name(const struct copy_source *s)
 {
-    return s->path ? quote_as_python(bytes_str(s->path), &s->job->arena) : bytes_str("STDIN");
+    struct arena *a = &s->job->arena;
+    return s->path ? arena_cstr(a, quote_as_python(bytes_str(s->path), a)) : "STDIN";
 }
 
 static bool decode(struct copy_source *s, struct buf *why)
@@ -209,8 +210,7 @@ static bool decode(struct copy_source *s, struct buf *why)
     memmove(s->coded.p, s->coded.p + used, s->coded.n);
     if (!bad && (s->coded.n == 0 || !s->end_of_file))
         return true;
-    buf_printf(why, "%.*s has bytes that are no %s", BYTES_FMT(copy_source_name(s)),
-               encoding_name(s->encoding));
+    buf_printf(why, "%s has bytes that are no %s", copy_source_name(s), encoding_name(s->encoding));
     return false;
 }
 
@@ -230,7 +230,7 @@ static bool start(struct copy_source *s, struct buf *why)
     if (s->encoding == ENCODING_UTF8)
         return true;
     if (mark)
-        copy_warn(s->job, "%.*s is in %s and read as such\n", BYTES_FMT(copy_source_name(s)),
+        copy_warn(s->job, "%s is in %s and read as such\n", copy_source_name(s),
                   encoding_name(s->encoding));
     if (s->fd < 0 && s->encoding != ENCODING_LATIN1 && s->encoding != ENCODING_CP1252) {
         buf_printf(why, "%s is read from files only", encoding_name(s->encoding));
@@ -386,8 +386,8 @@ enum copy_read copy_source_next(struct copy_source *s, struct bytes *raw, struct
                 continue;
             s->first = s->at_start;
             if (s->csv.unclosed)
-                copy_warn(s->job, "%.*s ends inside of quotes that open in line %llu or later\n",
-                          BYTES_FMT(copy_source_name(s)), (unsigned long long)s->line);
+                copy_warn(s->job, "%s ends inside of quotes that open in line %llu or later\n",
+                          copy_source_name(s), (unsigned long long)s->line);
             if (!s->at_start)
                 return r;
             if (!first_record(s, *raw))

@@ -242,8 +242,8 @@ static bool begin(struct follow *f, struct bytes keyspace, struct bytes table)
     struct arena *a = &s->arena;
     struct bytes log = arena_printf(a, "%.*s" CDC_LOG_SUFFIX, BYTES_FMT(table));
     struct bytes text = arena_printf(
-        a, "SELECT id FROM system_schema.tables WHERE keyspace_name = %.*s AND table_name = %.*s",
-        BYTES_FMT(query_quote(a, keyspace)), BYTES_FMT(query_quote(a, log)));
+        a, "SELECT id FROM system_schema.tables WHERE keyspace_name = %s AND table_name = %s",
+        arena_cstr(a, query_quote(a, keyspace)), arena_cstr(a, query_quote(a, log)));
     struct buf name = buf_in(a);
     bool has_log = false;
     if (!query_rows(s, text, true, take_found, &has_log) ||

@@ -116,9 +116,9 @@ static void run_query(struct shell *s, struct names_list *l, const char *table)
     struct buf text = buf_in(a);
     buf_printf(&text, "SELECT %s FROM %s", from->columns, table);
     if (from->of_keyspace)
-        buf_printf(&text, " WHERE keyspace_name = %.*s", BYTES_FMT(query_quote(a, l->keyspace)));
+        buf_printf(&text, " WHERE keyspace_name = %s", arena_cstr(a, query_quote(a, l->keyspace)));
     if (from->of_table != NULL)
-        buf_printf(&text, " AND %s = %.*s", from->of_table, BYTES_FMT(query_quote(a, l->table)));
+        buf_printf(&text, " AND %s = %s", from->of_table, arena_cstr(a, query_quote(a, l->table)));
     struct gather g = {s, l, s->names.generation};
     query_rows(s, buf_bytes(&text), false, from->row, &g);
 }
@@ -153,10 +153,10 @@ static void leave_hidden_out(struct shell *s, struct names_list *l)
         return;
     query_rows(s,
                arena_printf(a,
-                            "SELECT flags FROM system_schema.tables WHERE keyspace_name = %.*s AND "
-                            "table_name = %.*s",
-                            BYTES_FMT(query_quote(a, l->keyspace)),
-                            BYTES_FMT(query_quote(a, l->table))),
+                            "SELECT flags FROM system_schema.tables WHERE keyspace_name = %s AND "
+                            "table_name = %s",
+                            arena_cstr(a, query_quote(a, l->keyspace)),
+                            arena_cstr(a, query_quote(a, l->table))),
                false, take_flags, &hidden);
     if (before != s->names.generation || hidden == HIDDEN_NONE)
         return;

@@ -212,8 +212,8 @@ void replicas_show(struct shell *s, const struct command *c)
         return;
     if (keyspace.p != NULL) {
         struct bytes text = arena_printf(
-            &s->arena, "SELECT replication FROM system_schema.keyspaces WHERE keyspace_name = %.*s",
-            BYTES_FMT(query_quote(&s->arena, keyspace)));
+            &s->arena, "SELECT replication FROM system_schema.keyspaces WHERE keyspace_name = %s",
+            arena_cstr(&s->arena, query_quote(&s->arena, keyspace)));
         if (!query_rows(s, text, true, replication_row, &ring))
             return;
     }

@@ -131,7 +131,8 @@ bool query_page(struct shell *s, struct bytes text, const struct query_params *p
 typedef void query_row_fn(void *context, const struct response *r, const struct bytes *values);
 bool query_rows(struct shell *s, struct bytes text, bool loud, query_row_fn *row, void *context);
 /* The value of a column, null when there is none of that name. */
-struct bytes query_value(const struct response *r, const struct bytes *values, const char *name);
+struct bytes query_value(const struct response *r, const struct bytes *values,
+                         const char *name) PURE;
 /* Prints the failure of a request that has no answer. */
 void query_print_failure(struct shell *s, err_t err, const struct fail *fail);
 /* 'x', quotes doubled. */

@@ -58,7 +58,7 @@ enum split_state splitter_feed(struct splitter *s, struct bytes line);
 /* Is a token still open (string, name, comment)? */
 bool splitter_open(const struct splitter *s);
 
-struct bytes splitter_token(const struct splitter *s, size_t i);
+struct bytes splitter_token(const struct splitter *s, size_t i) PURE;
 /* From its first token to its last, the end token included when with_end. */
 struct bytes splitter_statement(const struct splitter *s, const struct statement *st,
                                 bool with_end);

@@ -84,8 +84,8 @@ static void event_row(void *context, const struct response *r, const struct byte
 
 static struct bytes select_of(struct trace *t, const char *table)
 {
-    return arena_printf(&t->s->arena, "SELECT * FROM system_traces.%s WHERE session_id = %.*s",
-                        table, BYTES_FMT(uuid_text(&t->s->arena, t->session.id)));
+    return arena_printf(&t->s->arena, "SELECT * FROM system_traces.%s WHERE session_id = %s", table,
+                        arena_cstr(&t->s->arena, uuid_text(&t->s->arena, t->session.id)));
 }
 
 static int local_offset_s(void)
@@ -121,7 +121,8 @@ static bool print_trace(struct shell *s, struct bytes id, double limit_s, bool p
         return false;
     t.session.local_offset_s = local_offset_s();
     if (t.count == 0) {
-        shell_error(s, "No rows for session %.*s found.", BYTES_FMT(uuid_text(&s->arena, id)));
+        shell_error(s, "No rows for session %s found.",
+                    arena_cstr(&s->arena, uuid_text(&s->arena, id)));
         return true;
     }
     struct buf out = {0};
@@ -139,7 +140,7 @@ void trace_show(struct shell *s, struct bytes id, bool partial)
         return;
     terminal_cancelled = false;
     if (!print_trace(s, id, 2, partial))
-        shell_error(s, "Session %.*s wasn't found.", BYTES_FMT(uuid_text(&s->arena, id)));
+        shell_error(s, "Session %s wasn't found.", arena_cstr(&s->arena, uuid_text(&s->arena, id)));
 }
 
 void trace_after_statement(struct shell *s, const struct bytes *ids, size_t count)

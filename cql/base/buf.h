@@ -35,7 +35,7 @@ static inline uint8_t *buf_extend(struct buf *b, size_t n)
     b->n += n;
     return p;
 }
-static inline struct bytes buf_bytes(const struct buf *b)
+static inline PURE struct bytes buf_bytes(const struct buf *b)
 {
     return (struct bytes){b->p ? b->p : (const uint8_t *)"", b->n};
 }

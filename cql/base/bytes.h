@@ -14,16 +14,28 @@ struct bytes {
 };
 
 #define BYTES_NULL ((struct bytes){0})
-/* printf arguments for "%.*s". */
-#define BYTES_FMT(b) (int)(b).n, (const char *)(b).p
 
-static inline struct bytes bytes_of(const void *p, size_t n)
+/* Marks a function that has no side effects, so that a call of it may stand in BYTES_FMT(). */
+#define PURE __attribute__((pure))
+
+/* The two printf arguments for "%.*s". They evaluate b twice, so gcc refuses a b that has side
+ * effects, as every call does that is not PURE. Put such a value in a variable first, or print
+ * arena_cstr() of it with "%s". */
+#ifdef __clang__
+#define BYTES_FMT(b) (int)(b).n, (const char *)(b).p
+#else
+int bytes_fmt_misuse(void) __attribute__((error("the argument of BYTES_FMT() has side effects")));
+#define BYTES_FMT(b) \
+    (__builtin_constant_p((b).n * 0) ? (int)(b).n : bytes_fmt_misuse()), (const char *)(b).p
+#endif
+
+static inline PURE struct bytes bytes_of(const void *p, size_t n)
 {
     return (struct bytes){(const uint8_t *)p, n};
 }
 
 /* The bytes of a C string without its NUL. */
-static inline struct bytes bytes_str(const char *s)
+static inline PURE struct bytes bytes_str(const char *s)
 {
     return (struct bytes){(const uint8_t *)s, strlen(s)};
 }
@@ -67,7 +79,7 @@ static inline bool bytes_starts_with(struct bytes a, struct bytes prefix)
 }
 
 /* The rest of b after its first n bytes; n <= b.n. */
-static inline struct bytes bytes_skip(struct bytes b, size_t n)
+static inline PURE struct bytes bytes_skip(struct bytes b, size_t n)
 {
     return (struct bytes){b.p + n, b.n - n};
 }

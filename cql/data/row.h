@@ -106,7 +106,7 @@ struct liveness {
 };
 #define LIVENESS_NONE ((struct liveness){TIMESTAMP_NONE, 0, LOCAL_DELETION_NEVER, NULL})
 /* Returns the marker's form; null if it has none. */
-struct bytes liveness_form(struct liveness m);
+struct bytes liveness_form(struct liveness m) PURE;
 
 enum {
     CELL_TOMBSTONE = 1,
@@ -153,7 +153,7 @@ struct cell {
     /* Only set where flags has CELL_FORM: cell_form(). */
     struct bytes form;
 };
-static inline struct bytes cell_form(const struct cell *c)
+static inline PURE struct bytes cell_form(const struct cell *c)
 {
     return c->flags & CELL_FORM ? c->form : BYTES_NULL;
 }

@@ -109,7 +109,7 @@ void candidates_of_casts(struct candidates *l)
     for (size_t i = 0; i < 8; i++) { /* not to counter */
         enum type_id to = func_numeric_types[i];
         struct bytes name =
-            arena_printf(l->arena, "cast_as_%.*s", BYTES_FMT(type_name(type_native(to), l->arena)));
+            arena_printf(l->arena, "cast_as_%s", type_text(type_native(to), l->arena));
         if (!bytes_equal(name, l->name))
             continue;
         for (size_t j = 0; j < 9; j++)

@@ -379,9 +379,9 @@ err_t check_arg_type(const struct func_call *call, uint16_t i, const char *wante
         return OK;
     return fail_set(fail, ERR_INVALID,
                     "Function system.%.*s requires an argument of type %s, but found argument %.*s "
-                    "of type %.*s",
+                    "of type %s",
                     BYTES_FMT(call->name), wanted, BYTES_FMT(call->args[i].text),
-                    BYTES_FMT(fail ? type_name(found, fail->arena) : BYTES_NULL));
+                    fail ? type_text(found, fail->arena) : "");
 }
 
 err_t func_find(const struct func_call *call, struct arena *a, const struct func **out,

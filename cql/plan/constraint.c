@@ -50,8 +50,9 @@ static err_t find_kind(struct compile *c, const struct ast_check *ast, const str
     if (!ast->is_call)
         return fail_set(
             c->fail, ERR_INVALID,
-            "Constraint %.*s was not specified on a column it operates on: %.*s but on: %.*s",
-            BYTES_FMT(text_of(x, name, c->arena)), BYTES_FMT(column->name), BYTES_FMT(name));
+            "Constraint %s was not specified on a column it operates on: %.*s but on: %.*s",
+            arena_cstr(c->arena, text_of(x, name, c->arena)), BYTES_FMT(column->name),
+            BYTES_FMT(name));
     for (x->kind = CONSTRAINT_LENGTH; x->kind < CONSTRAINT_KINDS; x->kind++)
         if (bytes_equal_nocase(name, bytes_str(constraint_name(x->kind))) &&
             ast->compares == (x->kind != CONSTRAINT_JSON))
@@ -80,9 +81,9 @@ static err_t check_type(struct compile *c, const struct constraint *x, const str
     if (wanted == NULL)
         return OK;
     return fail_set(c->fail, ERR_INVALID,
-                    "Constraint '%.*s' can be used only for columns of %s but it was %.*s",
-                    BYTES_FMT(text_of(x, column->name, c->arena)), wanted,
-                    BYTES_FMT(type_name(column->type, c->arena)));
+                    "Constraint '%s' can be used only for columns of %s but it was %s",
+                    arena_cstr(c->arena, text_of(x, column->name, c->arena)), wanted,
+                    type_text(column->type, c->arena));
 }
 
 static err_t read_value(struct compile *c, const struct ast_term *literal,
@@ -152,12 +153,12 @@ static err_t check_pair(struct compile *c, const struct constraint *x, const str
     bool is_odd = has_equal || (x->op & y->op & UNEQUAL);
     if (!is_odd && holds(x, column, y->value) && holds(y, column, x->value))
         return OK;
-    return fail_set(c->fail, ERR_INVALID, "Constraints %sof %s %s: %.*s, %.*s",
+    return fail_set(c->fail, ERR_INVALID, "Constraints %sof %s %s: %s, %s",
                     is_odd ? "combination " : "",
                     x->kind == CONSTRAINT_VALUE ? "scalar" : constraint_name(x->kind),
                     is_odd ? "is not supported" : "are not satisfiable",
-                    BYTES_FMT(text_of(x, column->name, c->arena)),
-                    BYTES_FMT(text_of(y, column->name, c->arena)));
+                    arena_cstr(c->arena, text_of(x, column->name, c->arena)),
+                    arena_cstr(c->arena, text_of(y, column->name, c->arena)));
 }
 
 /* What a write of these gives is not the value that they then have. */
@@ -185,10 +186,10 @@ err_t constraints_declare(struct compile *c, struct bytes table, const struct co
     if (type_is_multicell(column->type))
         return fail_set(
             c->fail, ERR_INVALID,
-            "Constraint cannot be defined on the column %.*s of type %.*s for the table %.*s.%.*s. "
+            "Constraint cannot be defined on the column %.*s of type %s for the table %.*s.%.*s. "
             "When using collections, constraints can be used only of frozen collections.",
-            BYTES_FMT(column->name), BYTES_FMT(type_name(column->type, c->arena)),
-            BYTES_FMT(c->keyspace), BYTES_FMT(table));
+            BYTES_FMT(column->name), type_text(column->type, c->arena), BYTES_FMT(c->keyspace),
+            BYTES_FMT(table));
     TRY(check_column(column, c->fail));
     for (size_t i = 0; i < count; i++) {
         TRY(declare(c, i < checks->items_count ? &checks->items[i] : &(struct ast_check){0}, column,
@@ -310,8 +311,9 @@ static err_t check_rule(const struct rule *r, const struct column *column, struc
             "Value for column '%.*s' violated JSON constraint as it is not a valid JSON.",
             BYTES_FMT(column->name));
     if (x->kind == CONSTRAINT_VALUE && (v.n == 0 || !holds(x, column, v)))
-        return fail_set(env->fail, ERR_INVALID, UNSATISFIED ". It should be %.*s",
-                        BYTES_FMT(column->name), BYTES_FMT(text_of(x, column->name, env->arena)));
+        return fail_set(env->fail, ERR_INVALID, UNSATISFIED ". It should be %s",
+                        BYTES_FMT(column->name),
+                        arena_cstr(env->arena, text_of(x, column->name, env->arena)));
     if (!is_length(x->kind))
         return OK;
     size_t n =

@@ -39,8 +39,8 @@ static err_t check_argument(struct compile *c, const struct ast_term *call,
 {
     struct bytes name = call->call.function.name.text;
     if (arg->kind != AST_TERM_COLUMN)
-        return fail_set(c->fail, ERR_INVALID, "%.*s() takes a column that keeps siblings, not %.*s",
-                        BYTES_FMT(name), BYTES_FMT(compile_text(c, arg)));
+        return fail_set(c->fail, ERR_INVALID, "%.*s() takes a column that keeps siblings, not %s",
+                        BYTES_FMT(name), arena_cstr(c->arena, compile_text(c, arg)));
     const struct column *column = table_column(c->table, arg->column.text);
     if (column == NULL)
         return table_fail_undefined(c->table, arg->column.text, c->fail);

@@ -138,19 +138,20 @@ static err_t check_declarations(struct ddl *d, const struct ast_create_table *ct
     err_t err = OK;
     for (size_t i = 0; i < ct->columns_count && err == OK; i++)
         if (map_put(&seen, ct->columns[i].name.text, &ct->columns[i]))
-            err = fail_set(
-                d->fail, ERR_INVALID, "Duplicate column '%.*s' declaration for table '%.*s'",
-                BYTES_FMT(ct->columns[i].name.text), BYTES_FMT(written_name(d, &ct->name)));
+            err =
+                fail_set(d->fail, ERR_INVALID, "Duplicate column '%.*s' declaration for table '%s'",
+                         BYTES_FMT(ct->columns[i].name.text),
+                         arena_cstr(d->arena, written_name(d, &ct->name)));
     map_free(&seen);
     TRY(err);
     if (ct->primary_keys_count == 0)
         return fail_set(d->fail, ERR_INVALID,
-                        "No PRIMARY KEY specifed for table '%.*s' (exactly one required)",
-                        BYTES_FMT(written_name(d, &ct->name)));
+                        "No PRIMARY KEY specifed for table '%s' (exactly one required)",
+                        arena_cstr(d->arena, written_name(d, &ct->name)));
     if (ct->primary_keys_count > 1)
         return fail_set(d->fail, ERR_INVALID,
-                        "Multiple PRIMARY KEY specified for table '%.*s' (exactly one required)",
-                        BYTES_FMT(written_name(d, &ct->name)));
+                        "Multiple PRIMARY KEY specified for table '%s' (exactly one required)",
+                        arena_cstr(d->arena, written_name(d, &ct->name)));
     TRY(check_key_count(d, ct->with.clustering_order_count));
     for (size_t i = 0; i < ct->with.clustering_order_count; i++)
         for (size_t j = 0; j < i; j++)
@@ -158,9 +159,9 @@ static err_t check_declarations(struct ddl *d, const struct ast_create_table *ct
                             ct->with.clustering_order[j].column.text))
                 return fail_set(
                     d->fail, ERR_INVALID,
-                    "Duplicate column '%.*s' in CLUSTERING ORDER BY clause for table '%.*s'",
+                    "Duplicate column '%.*s' in CLUSTERING ORDER BY clause for table '%s'",
                     BYTES_FMT(ct->with.clustering_order[i].column.text),
-                    BYTES_FMT(written_name(d, &ct->name)));
+                    arena_cstr(d->arena, written_name(d, &ct->name)));
     return OK;
 }
 

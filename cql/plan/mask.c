@@ -28,34 +28,35 @@ static err_t check_function(struct compile *c, const struct ast_mask *m, const s
     if (f == NULL)
         return fail_set(c->fail, ERR_INVALID,
                         "Unable to find masking function for %.*s, no declared function matches "
-                        "the signature %.*s",
-                        BYTES_FMT(column), BYTES_FMT(written(c, m)));
+                        "the signature %s",
+                        BYTES_FMT(column), arena_cstr(c->arena, written(c, m)));
     if (f->is_aggregate)
         return fail_set(c->fail, ERR_INVALID,
-                        "Aggregate function %.*s cannot be used for masking table columns",
-                        BYTES_FMT(written(c, m)));
+                        "Aggregate function %s cannot be used for masking table columns",
+                        arena_cstr(c->arena, written(c, m)));
     if (!f->is_users && !bytes_starts_with(f->name, bytes_str("mask_")))
         return fail_set(c->fail, ERR_INVALID,
-                        "Not-masking function %.*s cannot be used for masking table columns",
-                        BYTES_FMT(written(c, m)));
+                        "Not-masking function %s cannot be used for masking table columns",
+                        arena_cstr(c->arena, written(c, m)));
     if (f->is_users && ast_name_present(m->function.keyspace) &&
         !bytes_equal(m->function.keyspace.text, c->keyspace))
         return fail_set(c->fail, ERR_INVALID,
-                        "Masking function %.*s doesn't belong to the same keyspace as the table "
+                        "Masking function %s doesn't belong to the same keyspace as the table "
                         "%.*s.%.*s",
-                        BYTES_FMT(written(c, m)), BYTES_FMT(c->keyspace), BYTES_FMT(table));
+                        arena_cstr(c->arena, written(c, m)), BYTES_FMT(c->keyspace),
+                        BYTES_FMT(table));
     if (!type_equal(f->result, type))
         return fail_set(c->fail, ERR_INVALID,
-                        "Masking function %.*s return type is %.*s. This is different to the type "
-                        "of the masked column %.*s of type %.*s. Masking functions can only be "
+                        "Masking function %s return type is %s. This is different to the type "
+                        "of the masked column %.*s of type %s. Masking functions can only be "
                         "attached to table columns if they return the same data type as the "
                         "masked column.",
-                        BYTES_FMT(written(c, m)), BYTES_FMT(type_name(f->result, c->arena)),
-                        BYTES_FMT(column), BYTES_FMT(type_name(type, c->arena)));
+                        arena_cstr(c->arena, written(c, m)), type_text(f->result, c->arena),
+                        BYTES_FMT(column), type_text(type, c->arena));
     if (f->is_users)
         return fail_set(c->fail, ERR_INVALID,
-                        "Masking by a function of a user is not supported: %.*s",
-                        BYTES_FMT(written(c, m)));
+                        "Masking by a function of a user is not supported: %s",
+                        arena_cstr(c->arena, written(c, m)));
     return OK;
 }
 
@@ -75,8 +76,8 @@ err_t mask_declare(struct compile *c, const struct ast_mask *m, struct bytes tab
         struct term *term;
         TRY(term_compile(c, m->args.items[i], &r, &term));
         if (!term_is_constant(term))
-            return fail_set(c->fail, ERR_INVALID, "The arguments of a mask must be constants: %.*s",
-                            BYTES_FMT(written(c, m)));
+            return fail_set(c->fail, ERR_INVALID, "The arguments of a mask must be constants: %s",
+                            arena_cstr(c->arena, written(c, m)));
         mask->args[i] = (struct mask_arg){f->args[i + 1], term_constant(term)};
     }
     *out = mask;

@@ -32,7 +32,7 @@ struct bytes needs_resource(const struct ast_resource *r, const struct schema *s
 /* True if there is such a thing. */
 bool needs_resource_exists(struct bytes resource, const struct schema *s, const struct access *a);
 /* Returns the name of who asks, for messages. */
-struct bytes asker_name(const struct asker *who);
+struct bytes asker_name(const struct asker *who) PURE;
 
 /* Returns the option of that kind which a statement about a role has, or NULL. */
 const struct ast_role_option *role_option_of(const struct ast_role *r,

@@ -147,8 +147,8 @@ static err_t add_relation(struct compile *c, const struct restrict_input *in,
         return fail_set(c->fail, ERR_INVALID, "Cannot use %s with %s",
                         restrict_statement_name(in->statement), ast_operator_text(rel->op));
     if (rel->op == AST_OP_IS_NOT_NULL)
-        return fail_set(c->fail, ERR_INVALID, "Unsupported restriction: %.*s",
-                        BYTES_FMT(relation_text(rel, c->arena)));
+        return fail_set(c->fail, ERR_INVALID, "Unsupported restriction: %s",
+                        arena_cstr(c->arena, relation_text(rel, c->arena)));
     TRY(relation_compile(c, in->table, rel, &added));
     const struct column *column = added->columns[0];
     if (rel->key && column->type->frozen && (!in->allow_filtering || c->of_view))
@@ -161,8 +161,8 @@ static err_t add_relation(struct compile *c, const struct restrict_input *in,
         (in->statement != RESTRICT_SELECT || !restriction_has_index(r->table, added)))
         return fail_set(
             c->fail, ERR_INVALID,
-            "LIKE restriction is only supported on properly indexed columns. %.*s is not valid.",
-            BYTES_FMT(relation_text(rel, c->arena)));
+            "LIKE restriction is only supported on properly indexed columns. %s is not valid.",
+            arena_cstr(c->arena, relation_text(rel, c->arena)));
     if (rel->kind == AST_RELATION_TOKEN)
         return restriction_merge_token(c, in->table, r->token, added, &r->token);
     if (added->columns[0]->kind == COLUMN_PARTITION_KEY)
@@ -238,8 +238,8 @@ static err_t check_pk(struct compile *c, const struct restrict_input *in, struct
                             "The token function cannot be used in WHERE clauses for %s statements",
                             name);
         if (open)
-            return fail_set(c->fail, ERR_INVALID, "Some partition key parts are missing: %.*s",
-                            BYTES_FMT(open_columns(c, r->pk, t->columns, t->pk_count)));
+            return fail_set(c->fail, ERR_INVALID, "Some partition key parts are missing: %s",
+                            arena_cstr(c->arena, open_columns(c, r->pk, t->columns, t->pk_count)));
         if (r->pk_has_slice)
             return fail_set(c->fail, ERR_INVALID,
                             "Only EQ and IN relation are supported on the partition key (unless "
@@ -288,9 +288,9 @@ static err_t check_ck(struct compile *c, const struct restrict_input *in, struct
                 restrict_statement_name(in->statement));
         bool may_end_early = table_is_dense(t) && r->ck_count > 0;
         if (!in->only_static && r->ck_count < t->ck_count && !may_end_early)
-            return fail_set(
-                c->fail, ERR_INVALID, "Some clustering keys are missing: %.*s",
-                BYTES_FMT(open_columns(c, r->ck, t->columns + t->pk_count, t->ck_count)));
+            return fail_set(c->fail, ERR_INVALID, "Some clustering keys are missing: %s",
+                            arena_cstr(c->arena, open_columns(c, r->ck, t->columns + t->pk_count,
+                                                              t->ck_count)));
         if (!may_end_early)
             return OK;
     }

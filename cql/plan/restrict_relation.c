@@ -248,13 +248,13 @@ static err_t tuple_columns(struct compile *c, const struct table *t, const struc
             continue;
         for (size_t j = 0; j < i; j++)
             if (columns[j] == col)
-                return fail_set(c->fail, ERR_INVALID,
-                                "Column \"%.*s\" appeared twice in a relation: %.*s",
-                                BYTES_FMT(col->name), BYTES_FMT(relation_text(r, c->arena)));
+                return fail_set(
+                    c->fail, ERR_INVALID, "Column \"%.*s\" appeared twice in a relation: %s",
+                    BYTES_FMT(col->name), arena_cstr(c->arena, relation_text(r, c->arena)));
         return fail_set(c->fail, ERR_INVALID,
                         "Clustering columns must appear in the PRIMARY KEY order in multi-column "
-                        "relations: %.*s",
-                        BYTES_FMT(relation_text(r, c->arena)));
+                        "relations: %s",
+                        arena_cstr(c->arena, relation_text(r, c->arena)));
     }
     *out = columns;
     return OK;
@@ -296,8 +296,8 @@ static err_t compile_tuple_value(struct compile *c, const struct table *t,
     }
     if (items_count != count)
         return fail_set(c->fail, ERR_INVALID,
-                        "Expected %zu elements in value tuple, but got %zu: %.*s", count,
-                        items_count, BYTES_FMT(term_text(value, c->arena)));
+                        "Expected %zu elements in value tuple, but got %zu: %s", count, items_count,
+                        arena_cstr(c->arena, term_text(value, c->arena)));
     struct term **terms = arena_array(c->arena, struct term *, count);
     for (size_t i = 0; i < count; i++) {
         struct receiver r = receiver_of_column(t, columns[i]);
@@ -411,8 +411,8 @@ err_t relation_compile(struct compile *c, const struct table *t, const struct as
                        struct restriction **out)
 {
     if (r->op == AST_OP_NEQ && (r->kind == AST_RELATION_TUPLE || r->kind == AST_RELATION_TOKEN))
-        return fail_set(c->fail, ERR_INVALID, "Unsupported \"!=\" relation: %.*s",
-                        BYTES_FMT(relation_text(r, c->arena)));
+        return fail_set(c->fail, ERR_INVALID, "Unsupported \"!=\" relation: %s",
+                        arena_cstr(c->arena, relation_text(r, c->arena)));
     switch (r->kind) {
     case AST_RELATION_TUPLE: TRY(compile_tuple_relation(c, t, r, out)); break;
     case AST_RELATION_TOKEN: return compile_token(c, t, r, out);

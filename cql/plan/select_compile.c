@@ -258,11 +258,11 @@ static err_t compile_group_function(struct selection *s, const struct ast_term *
     s->select->terms_count = groups.terms_count;
     s->terms_cap = own.terms_cap;
     if ((*selector)->has_aggregate)
-        return fail_set(
-            c->fail, ERR_INVALID,
-            "Aggregate functions are not supported within the GROUP BY clause, got: %.*s",
-            BYTES_FMT((*selector)->func ? func_full_name((*selector)->func, c->arena)
-                                        : bytes_str("system.count")));
+        return fail_set(c->fail, ERR_INVALID,
+                        "Aggregate functions are not supported within the GROUP BY clause, got: %s",
+                        arena_cstr(c->arena, (*selector)->func
+                                                 ? func_full_name((*selector)->func, c->arena)
+                                                 : bytes_str("system.count")));
     if (groups.columns_count == 0)
         return fail_set(c->fail, ERR_INVALID,
                         "GROUP BY functions must have one clustering column name as parameter");
@@ -296,8 +296,8 @@ static err_t group_column(struct selection *s, const struct ast_term *ast,
     if (ast->kind != AST_TERM_COLUMN)
         return fail_set(
             c->fail, ERR_INVALID,
-            "Only columns of the PRIMARY KEY and functions of them can be grouped by, got %.*s",
-            BYTES_FMT(term_text(ast, c->arena)));
+            "Only columns of the PRIMARY KEY and functions of them can be grouped by, got %s",
+            arena_cstr(c->arena, term_text(ast, c->arena)));
     TRY(table_find_column(q->table, ast->column.text, column, c->fail));
     if ((*column)->kind != COLUMN_PARTITION_KEY && (*column)->kind != COLUMN_CLUSTERING)
         return fail_set(

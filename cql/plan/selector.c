@@ -90,9 +90,9 @@ static err_t type_or_expected(struct selection *s, const struct ast_term *ast,
         *out = expected;
     if (*out == NULL)
         return fail_set(s->c->fail, ERR_INVALID,
-                        "Cannot infer type for term %.*s in selection clause (try using a cast to "
+                        "Cannot infer type for term %s in selection clause (try using a cast to "
                         "force a type)",
-                        BYTES_FMT(compile_text(s->c, ast)));
+                        arena_cstr(s->c->arena, compile_text(s->c, ast)));
     return OK;
 }
 
@@ -171,8 +171,8 @@ static err_t compile_call(struct selection *s, const struct ast_term *ast, struc
     struct ast_term *const *args = call_args(ast, &count);
     TRY(call_resolve(s->c, ast, NULL, &f));
     if (f == NULL)
-        return fail_set(s->c->fail, ERR_INVALID, "Unknown function '%.*s'",
-                        BYTES_FMT(call_name(ast, s->c->arena)));
+        return fail_set(s->c->fail, ERR_INVALID, "Unknown function '%s'",
+                        arena_cstr(s->c->arena, call_name(ast, s->c->arena)));
     if (context_is_function(f))
         return context_compile_selector(s, ast, f, out);
     struct selector *call =
@@ -216,8 +216,8 @@ static err_t compile_cast(struct selection *s, const struct ast_term *ast, struc
     struct selector *cast = new_selector(s, SELECTOR_CALL, to, 1);
     TRY(arg(s, cast, 0, ast->convert.operand, NULL));
     const struct type *from = cast->args[0]->type;
-    cast->name = arena_printf(s->c->arena, "cast(%.*s as %.*s)", BYTES_FMT(cast->args[0]->name),
-                              BYTES_FMT(type_name(to, s->c->arena)));
+    cast->name = arena_printf(s->c->arena, "cast(%.*s as %s)", BYTES_FMT(cast->args[0]->name),
+                              type_text(to, s->c->arena));
     if (type_equal(from, to)) {
         /* To Cassandra the type of a DESC column is another one, so that such a cast is one, and
          * named so. */
@@ -248,8 +248,8 @@ static err_t compile_hint(struct selection *s, const struct ast_term *ast, struc
     r.name = text;
     TRY(term_test(s->c, ast->convert.operand, &r, &test));
     if (test == ASSIGN_NO)
-        return fail_set(s->c->fail, ERR_INVALID, "Cannot assign value %.*s to %.*s of type %.*s",
-                        BYTES_FMT(text), BYTES_FMT(text), BYTES_FMT(type_name(type, s->c->arena)));
+        return fail_set(s->c->fail, ERR_INVALID, "Cannot assign value %.*s to %.*s of type %s",
+                        BYTES_FMT(text), BYTES_FMT(text), type_text(type, s->c->arena));
     struct selector *same = new_selector(s, SELECTOR_SAME, type, 1);
     TRY(arg(s, same, 0, ast->convert.operand, type));
     struct buf name = buf_in(s->c->arena);
@@ -266,8 +266,8 @@ static err_t compile_hint(struct selection *s, const struct ast_term *ast, struc
 
 static err_t wrong_type(struct selection *s, const struct ast_term *ast, const struct type *type)
 {
-    return fail_set(s->c->fail, ERR_INVALID, "Cannot assign value %.*s to a selection of type %.*s",
-                    BYTES_FMT(compile_text(s->c, ast)), BYTES_FMT(type_name(type, s->c->arena)));
+    return fail_set(s->c->fail, ERR_INVALID, "Cannot assign value %s to a selection of type %s",
+                    arena_cstr(s->c->arena, compile_text(s->c, ast)), type_text(type, s->c->arena));
 }
 
 static err_t compile_items(struct selection *s, const struct ast_term *ast, enum selector_kind kind,
@@ -294,8 +294,8 @@ static err_t compile_list(struct selection *s, const struct ast_term *ast,
             type = type_vector(s->c->arena, type->params[0], (uint32_t)count);
         if (type->dimension != count)
             return fail_set(s->c->fail, ERR_INVALID,
-                            "Unable to create a vector selector of type %.*s from %zu elements",
-                            BYTES_FMT(type_name(type, s->c->arena)), count);
+                            "Unable to create a vector selector of type %s from %zu elements",
+                            type_text(type, s->c->arena), count);
         return compile_items(s, ast, SELECTOR_VECTOR, type, "[", "]", out);
     }
     if (type->id != TYPE_LIST)
@@ -316,8 +316,8 @@ static err_t compile_set(struct selection *s, const struct ast_term *ast,
     if (type->id != TYPE_SET)
         return wrong_type(s, ast, type);
     if (type->params[0]->id == TYPE_DURATION)
-        return fail_set(s->c->fail, ERR_INVALID, "Durations are not allowed inside sets: %.*s",
-                        BYTES_FMT(type_name(type, s->c->arena)));
+        return fail_set(s->c->fail, ERR_INVALID, "Durations are not allowed inside sets: %s",
+                        type_text(type, s->c->arena));
     return compile_items(s, ast, SELECTOR_SET, type, "{", "}", out);
 }
 
@@ -349,9 +349,9 @@ static err_t compile_udt_entries(struct selection *s, const struct ast_term *ast
     for (size_t i = 0; i < ast->entries.items_count; i++) {
         const struct ast_term *key = ast->entries.items[i].key;
         if (key->kind != AST_TERM_COLUMN)
-            return fail_set(s->c->fail, ERR_INVALID,
-                            "%.*s is not a valid field identifier of type %.*s ",
-                            BYTES_FMT(compile_text(s->c, key)), BYTES_FMT(type->name));
+            return fail_set(
+                s->c->fail, ERR_INVALID, "%s is not a valid field identifier of type %.*s ",
+                arena_cstr(s->c->arena, compile_text(s->c, key)), BYTES_FMT(type->name));
         uint16_t field = 0;
         while (field < type->params_count &&
                !bytes_equal(type->field_names[field], key->column.text))
@@ -380,8 +380,8 @@ static err_t compile_map(struct selection *s, const struct ast_term *ast,
     if (type->id != TYPE_MAP)
         return wrong_type(s, ast, type);
     if (type->params[0]->id == TYPE_DURATION)
-        return fail_set(s->c->fail, ERR_INVALID, "Durations are not allowed as map keys: %.*s",
-                        BYTES_FMT(type_name(type, s->c->arena)));
+        return fail_set(s->c->fail, ERR_INVALID, "Durations are not allowed as map keys: %s",
+                        type_text(type, s->c->arena));
     size_t count = ast->entries.items_count;
     struct selector *map = new_selector(s, SELECTOR_MAP, type, 2 * count);
     struct buf name = buf_in(s->c->arena);
@@ -412,13 +412,13 @@ static err_t compile_field(struct selection *s, const struct ast_term *ast, stru
     struct bytes text = compile_text(s->c, of), name = ast->access.field.text;
     if (type->id != TYPE_UDT)
         return fail_set(s->c->fail, ERR_INVALID,
-                        "Invalid field selection: %.*s of type %.*s is not a user type",
-                        BYTES_FMT(text), BYTES_FMT(type_name(type, s->c->arena)));
+                        "Invalid field selection: %.*s of type %s is not a user type",
+                        BYTES_FMT(text), type_text(type, s->c->arena));
     while (field->field < type->params_count && !bytes_equal(type->field_names[field->field], name))
         field->field++;
     if (field->field == type->params_count)
-        return fail_set(s->c->fail, ERR_INVALID, "%.*s of type %.*s has no field %.*s",
-                        BYTES_FMT(text), BYTES_FMT(type_name(type, s->c->arena)), BYTES_FMT(name));
+        return fail_set(s->c->fail, ERR_INVALID, "%.*s of type %s has no field %.*s",
+                        BYTES_FMT(text), type_text(type, s->c->arena), BYTES_FMT(name));
     field->type = type->params[field->field];
     field->name =
         arena_printf(s->c->arena, "%.*s.%.*s", BYTES_FMT(field->args[0]->name), BYTES_FMT(name));
@@ -436,9 +436,9 @@ static err_t compile_access(struct selection *s, const struct ast_term *ast, str
     if (!type_is_collection(of->type))
         return fail_set(s->c->fail, ERR_INVALID,
                         element
-                            ? "Invalid element selection: %.*s is of type %.*s is not a collection"
-                            : "Invalid slice selection: %.*s of type %.*s is not a collection",
-                        BYTES_FMT(text), BYTES_FMT(type_name(of->type, s->c->arena)));
+                            ? "Invalid element selection: %.*s is of type %s is not a collection"
+                            : "Invalid slice selection: %.*s of type %s is not a collection",
+                        BYTES_FMT(text), type_text(of->type, s->c->arena));
     if (of->type->id == TYPE_LIST)
         return fail_set(s->c->fail, ERR_INVALID,
                         "%s selection is only allowed on sets and maps, but %.*s is a list",
@@ -533,6 +533,6 @@ err_t selector_compile(struct selection *s, const struct ast_term *ast, const st
     case AST_TERM_TTL: return compile_times(s, ast, out);
     default: break;
     }
-    return fail_set(s->c->fail, ERR_INVALID, "%.*s cannot be selected",
-                    BYTES_FMT(compile_text(s->c, ast)));
+    return fail_set(s->c->fail, ERR_INVALID, "%s cannot be selected",
+                    arena_cstr(s->c->arena, compile_text(s->c, ast)));
 }

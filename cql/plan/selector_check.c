@@ -39,8 +39,8 @@ static err_t check_call(struct compile *c, const struct table *t, const struct a
         return OK;
     TRY(call_resolve(c, ast, NULL, &f));
     if (f == NULL)
-        return fail_set(c->fail, ERR_INVALID, "Unknown function '%.*s'",
-                        BYTES_FMT(call_name(ast, c->arena)));
+        return fail_set(c->fail, ERR_INVALID, "Unknown function '%s'",
+                        arena_cstr(c->arena, call_name(ast, c->arena)));
     return OK;
 }
 

@@ -130,16 +130,15 @@ static err_t check_element(struct compile *c, const struct ast_term *t, const st
     TRY(term_test(c, t, r, &test));
     if (test != ASSIGN_NO)
         return OK;
-    return fail_set(c->fail, ERR_INVALID,
-                    "Invalid %s literal for %.*s: %s %.*s is not of type %.*s", collection,
-                    BYTES_FMT(name), role, BYTES_FMT(term_text(t, c->arena)),
-                    BYTES_FMT(type_name(r->type, c->arena)));
+    return fail_set(c->fail, ERR_INVALID, "Invalid %s literal for %.*s: %s %s is not of type %s",
+                    collection, BYTES_FMT(name), role, arena_cstr(c->arena, term_text(t, c->arena)),
+                    type_text(r->type, c->arena));
 }
 
 static err_t refuse_literal(struct compile *c, const char *kind, const struct receiver *r)
 {
-    return fail_set(c->fail, ERR_INVALID, "Invalid %s literal for %.*s of type %.*s", kind,
-                    BYTES_FMT(r->name), BYTES_FMT(type_name(r->type, c->arena)));
+    return fail_set(c->fail, ERR_INVALID, "Invalid %s literal for %.*s of type %s", kind,
+                    BYTES_FMT(r->name), type_text(r->type, c->arena));
 }
 
 static err_t compile_elements(struct compile *c, const struct ast_term *t, const struct receiver *r,
@@ -216,18 +215,18 @@ static err_t compile_tuple(struct compile *c, const struct ast_term *t, const st
     for (size_t i = 0; i < l->items_count; i++) {
         if (i >= r->type->params_count)
             return fail_set(c->fail, ERR_INVALID,
-                            "Invalid tuple literal for %.*s: too many elements. Type %.*s expects "
+                            "Invalid tuple literal for %.*s: too many elements. Type %s expects "
                             "%u but got %zu",
-                            BYTES_FMT(r->name), BYTES_FMT(type_name(r->type, c->arena)),
-                            r->type->params_count, l->items_count);
+                            BYTES_FMT(r->name), type_text(r->type, c->arena), r->type->params_count,
+                            l->items_count);
         struct receiver part =
             receiver_part(c, r, r->type->params[i], "%.*s[%zu]", BYTES_FMT(r->name), i);
         enum assignment test;
         TRY(term_test(c, l->items[i], &part, &test));
         if (test == ASSIGN_NO)
             return fail_set(c->fail, ERR_INVALID,
-                            "Invalid tuple literal for %.*s: component %zu is not of type %.*s",
-                            BYTES_FMT(r->name), i, BYTES_FMT(type_name(part.type, c->arena)));
+                            "Invalid tuple literal for %.*s: component %zu is not of type %s",
+                            BYTES_FMT(r->name), i, type_text(part.type, c->arena));
     }
     for (size_t i = 0; i < l->items_count; i++) {
         struct receiver part =
@@ -270,9 +269,8 @@ static err_t compile_udt(struct compile *c, const struct ast_term *t, const stru
             TRY(term_test(c, values[i], &part, &test));
         if (test == ASSIGN_NO)
             return fail_set(c->fail, ERR_INVALID,
-                            "Invalid user type literal for %.*s: field %.*s is not of type %.*s",
-                            BYTES_FMT(r->name), BYTES_FMT(name),
-                            BYTES_FMT(type_name(part.type, c->arena)));
+                            "Invalid user type literal for %.*s: field %.*s is not of type %s",
+                            BYTES_FMT(r->name), BYTES_FMT(name), type_text(part.type, c->arena));
     }
     for (uint16_t i = 0; i < r->type->params_count; i++) {
         struct bytes name = r->type->field_names[i];
@@ -302,15 +300,14 @@ static err_t compile_hint(struct compile *c, const struct ast_term *t, const str
     if (test == ASSIGN_NO) {
         struct buf raw = buf_in(c->arena);
         plan_print_raw_type(t->convert.type, BYTES_NULL, &raw);
-        return fail_set(c->fail, ERR_INVALID, "Cannot cast value %.*s to type %.*s",
-                        BYTES_FMT(term_text(t->convert.operand, c->arena)),
+        return fail_set(c->fail, ERR_INVALID, "Cannot cast value %s to type %.*s",
+                        arena_cstr(c->arena, term_text(t->convert.operand, c->arena)),
                         BYTES_FMT(buf_bytes(&raw)));
     }
     TRY(term_test(c, t, r, &test));
     if (test == ASSIGN_NO)
-        return fail_set(c->fail, ERR_INVALID, "Cannot assign value %.*s to %.*s of type %.*s",
-                        BYTES_FMT(text), BYTES_FMT(r->name),
-                        BYTES_FMT(type_name(r->type, c->arena)));
+        return fail_set(c->fail, ERR_INVALID, "Cannot assign value %.*s to %.*s of type %s",
+                        BYTES_FMT(text), BYTES_FMT(r->name), type_text(r->type, c->arena));
     return term_compile(c, t->convert.operand, r, out);
 }
 
@@ -325,8 +322,8 @@ static err_t refuse_result(struct compile *c, const struct ast_term *t, const st
             t->binary.op, BYTES_FMT(result), BYTES_FMT(r->name), BYTES_FMT(type));
     return fail_set(
         c->fail, ERR_INVALID,
-        "Type error: cannot assign result of function %.*s (type %.*s) to %.*s (type %.*s)",
-        BYTES_FMT(func_full_name(f, c->arena)), BYTES_FMT(result), BYTES_FMT(r->name),
+        "Type error: cannot assign result of function %s (type %.*s) to %.*s (type %.*s)",
+        arena_cstr(c->arena, func_full_name(f, c->arena)), BYTES_FMT(result), BYTES_FMT(r->name),
         BYTES_FMT(type));
 }
 
@@ -336,8 +333,8 @@ static err_t compile_call(struct compile *c, const struct ast_term *t, const str
     const struct func *f;
     TRY(call_resolve(c, t, r->type, &f));
     if (f == NULL)
-        return fail_set(c->fail, ERR_INVALID, "Unknown function %.*s called",
-                        BYTES_FMT(call_name(t, c->arena)));
+        return fail_set(c->fail, ERR_INVALID, "Unknown function %s called",
+                        arena_cstr(c->arena, call_name(t, c->arena)));
     if (f->is_aggregate)
         return fail_set(c->fail, ERR_INVALID,
                         "Aggregation function are not supported in the where clause");
@@ -372,10 +369,9 @@ static err_t compile_literal(struct compile *c, const struct ast_term *t, const 
         if (l->kind == AST_LITERAL_NULL)
             return fail_set(c->fail, ERR_INVALID,
                             "Invalid null value for counter increment/decrement");
-        return fail_set(c->fail, ERR_INVALID,
-                        "Invalid %s constant (%.*s) for \"%.*s\" of type %.*s",
+        return fail_set(c->fail, ERR_INVALID, "Invalid %s constant (%.*s) for \"%.*s\" of type %s",
                         literal_kind_name(l->kind), BYTES_FMT(l->text), BYTES_FMT(r->name),
-                        BYTES_FMT(type_name(r->type, c->arena)));
+                        type_text(r->type, c->arena));
     }
     if (r->type->id == TYPE_TIMESTAMP && l->kind == AST_LITERAL_STRING &&
         bytes_equal_nocase(l->text, bytes_str("now")))
@@ -409,8 +405,8 @@ err_t term_compile(struct compile *c, const struct ast_term *t, const struct rec
         break;
     default: break;
     }
-    return fail_set(c->fail, ERR_INVALID, "%.*s cannot be used as a value",
-                    BYTES_FMT(term_text(t, c->arena)));
+    return fail_set(c->fail, ERR_INVALID, "%s cannot be used as a value",
+                    arena_cstr(c->arena, term_text(t, c->arena)));
 }
 
 bool term_is_marker(const struct term *t)

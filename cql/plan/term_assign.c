@@ -22,8 +22,8 @@ static err_t test_list(struct compile *c, const struct ast_term *t, const struct
 {
     if (r->type->id != TYPE_LIST && r->type->id != TYPE_VECTOR)
         return fail_set(c->fail, ERR_INVALID,
-                        "Unexpected receiver type '%.*s'; only list and vector are expected",
-                        BYTES_FMT(type_name(r->type, c->arena)));
+                        "Unexpected receiver type '%s'; only list and vector are expected",
+                        type_text(r->type, c->arena));
     *out = ASSIGN_NO;
     if (r->type->id == TYPE_VECTOR && t->elements.items_count != r->type->dimension)
         return OK;

@@ -115,8 +115,8 @@ static err_t run(const struct body *body, struct func_env *env, const struct byt
     if (env->steps != before && env->warnings && before <= java_steps_in(env->warn_us) &&
         env->steps > java_steps_in(env->warn_us))
         value_put(env->warnings,
-                  arena_printf(&heap, "User defined function %.*s ran longer than %lldms",
-                               BYTES_FMT(signature_text(body->of, &heap)),
+                  arena_printf(&heap, "User defined function %s ran longer than %lldms",
+                               arena_cstr(&heap, signature_text(body->of, &heap)),
                                (long long)env->warn_us / 1000));
     if (err == OK && state && result.n) {
         state->room.n = 0;

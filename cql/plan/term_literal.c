@@ -138,10 +138,9 @@ static err_t parse_tuple(struct compile *c, struct bytes text, const struct type
     for (size_t i = 0; i < text.n; i++)
         total += text.p[i] == ':' && (i == 0 || text.p[i - 1] != '\\');
     if (total > type->params_count)
-        return fail_set(
-            c->fail, ERR_INVALID,
-            "Invalid tuple literal: too many elements. Type %.*s expects %u but got %zu",
-            BYTES_FMT(type_name(type, c->arena)), type->params_count, total);
+        return fail_set(c->fail, ERR_INVALID,
+                        "Invalid tuple literal: too many elements. Type %s expects %u but got %zu",
+                        type_text(type, c->arena), type->params_count, total);
     for (size_t i = 0; count < total; count++, i++) {
         field.n = 0;
         for (; i < text.n && text.p[i] != ':'; i++) {

@@ -253,9 +253,9 @@ err_t transaction_compile_value(struct compile *c, const struct ast_term *ast,
     if (!type_equal_ignoring_frozen(r->type, x->type) &&
         type_test(c->arena, r->type, x->type) == ASSIGN_NO)
         return fail_set(c->fail, ERR_INVALID,
-                        "Invalid reference type %.*s (%.*s) for \"%.*s\" of type %.*s",
-                        BYTES_FMT(type_name(x->type, c->arena)), BYTES_FMT(own.name),
-                        BYTES_FMT(r->name), BYTES_FMT(type_name(r->type, c->arena)));
+                        "Invalid reference type %s (%.*s) for \"%.*s\" of type %s",
+                        type_text(x->type, c->arena), BYTES_FMT(own.name), BYTES_FMT(r->name),
+                        type_text(r->type, c->arena));
     if (c->binds_count + t->values_count >= UINT16_MAX)
         return fail_set(c->fail, ERR_INVALID,
                         "A transaction may have at most %d markers and references in its writes",

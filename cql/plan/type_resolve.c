@@ -275,16 +275,16 @@ static err_t check_element(struct resolver *r, const struct ast_type *t,
     if (!frozen && element->kind != AST_TYPE_FROZEN) {
         if (is_collection(element))
             return fail_set(r->fail, ERR_INVALID,
-                            "Non-frozen collections are not allowed inside collections: %.*s",
-                            BYTES_FMT(raw_text(r, t, frozen)));
+                            "Non-frozen collections are not allowed inside collections: %s",
+                            arena_cstr(r->arena, raw_text(r, t, frozen)));
         if (element->kind == AST_TYPE_USER)
             return fail_set(r->fail, ERR_INVALID,
-                            "Non-frozen UDTs are not allowed inside collections: %.*s",
-                            BYTES_FMT(raw_text(r, t, frozen)));
+                            "Non-frozen UDTs are not allowed inside collections: %s",
+                            arena_cstr(r->arena, raw_text(r, t, frozen)));
     }
     if (is_native(element, "counter"))
-        return fail_set(r->fail, ERR_INVALID, "Counters are not allowed inside collections: %.*s",
-                        BYTES_FMT(raw_text(r, t, frozen)));
+        return fail_set(r->fail, ERR_INVALID, "Counters are not allowed inside collections: %s",
+                        arena_cstr(r->arena, raw_text(r, t, frozen)));
     return OK;
 }
 
@@ -294,13 +294,13 @@ static err_t resolve_collection(struct resolver *r, const struct ast_type *t, bo
     const struct ast_type *value = t->args[t->args_count - 1];
     TRY(check_element(r, t, value, frozen));
     if (t->kind == AST_TYPE_SET && is_native(value, "duration"))
-        return fail_set(r->fail, ERR_INVALID, "Durations are not allowed inside sets: %.*s",
-                        BYTES_FMT(raw_text(r, t, frozen)));
+        return fail_set(r->fail, ERR_INVALID, "Durations are not allowed inside sets: %s",
+                        arena_cstr(r->arena, raw_text(r, t, frozen)));
     const struct type *key_type = NULL, *value_type;
     if (t->kind == AST_TYPE_MAP) {
         if (is_native(t->args[0], "duration"))
-            return fail_set(r->fail, ERR_INVALID, "Durations are not allowed as map keys: %.*s",
-                            BYTES_FMT(raw_text(r, t, frozen)));
+            return fail_set(r->fail, ERR_INVALID, "Durations are not allowed as map keys: %s",
+                            arena_cstr(r->arena, raw_text(r, t, frozen)));
         TRY(check_element(r, t, t->args[0], frozen));
     }
     TRY(resolve(r, value, frozen, &value_type));
@@ -386,8 +386,8 @@ static err_t resolve(struct resolver *r, const struct ast_type *t, bool frozen,
         if (!supports_freezing(t))
             return fail_set(r->fail, ERR_SYNTAX,
                             "frozen<> is only allowed on collections, tuples, and user-defined "
-                            "types (got %.*s)",
-                            BYTES_FMT(raw_text(r, t->args[0], true)));
+                            "types (got %s)",
+                            arena_cstr(r->arena, raw_text(r, t->args[0], true)));
         return resolve(r, t->args[0], true, out);
     }
     ensure(!"a kind of type");

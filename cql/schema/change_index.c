@@ -173,8 +173,7 @@ static err_t check_folds(struct arena *a, const struct index *x, const struct co
                         BYTES_FMT(buf_bytes(&text)));
     }
     if (type->id != TYPE_TEXT && type->id != TYPE_ASCII)
-        return fail_set(fail, ERR_INVALID, "CQL type %.*s cannot be analyzed.",
-                        BYTES_FMT(type_name(type, a)));
+        return fail_set(fail, ERR_INVALID, "CQL type %s cannot be analyzed.", type_text(type, a));
     for (size_t i = 0; i < folds.count; i++) {
         struct bytes key = folds.items[i].key, value = folds.items[i].value;
         if (value.n == 0)
@@ -204,8 +203,8 @@ static err_t check_vector_options(struct arena *a, const struct index *x, const 
     for (size_t i = 0; i < m->count; i++)
         any |= is_of_vectors(m->items[i].key);
     if (any && type->id != TYPE_VECTOR)
-        return fail_set(fail, ERR_INVALID, "CQL type %.*s cannot have vector options",
-                        BYTES_FMT(type_name(type, a)));
+        return fail_set(fail, ERR_INVALID, "CQL type %s cannot have vector options",
+                        type_text(type, a));
     if (option_map_get_str(m, "maximum_node_connections").p)
         return fail_set(fail, ERR_INVALID,
                         "Maximum node connections cannot be set without " NODE_LINKS_TEXT);
@@ -240,7 +239,7 @@ static err_t check_sai_type(struct arena *a, const struct type *type, struct fai
         (type->id != TYPE_BLOB && type->id != TYPE_DURATION && type->id != TYPE_COUNTER &&
          type->id != TYPE_EMPTY && type->id != TYPE_CUSTOM))
         return OK;
-    return fail_set(fail, ERR_INVALID, "Unsupported type: %.*s", BYTES_FMT(type_name(type, a)));
+    return fail_set(fail, ERR_INVALID, "Unsupported type: %s", type_text(type, a));
 }
 
 static err_t check_sai(struct arena *a, const struct table *t, const struct index *x,
@@ -319,8 +318,8 @@ static err_t check_analyzer(const struct index *x, const struct column *c, struc
                               !bytes_equal_str(name, "NoOpAnalyzer")))
         return fail_set(fail, ERR_CONFIG, "Unable to find analyzer class '%.*s'", BYTES_FMT(class));
     if (!is_text && !bytes_equal_str(name, "NoOpAnalyzer"))
-        return fail_set(fail, ERR_CONFIG, "%.*s does not support type %.*s", BYTES_FMT(name),
-                        BYTES_FMT(fail ? type_name(c->type, fail->arena) : BYTES_NULL));
+        return fail_set(fail, ERR_CONFIG, "%.*s does not support type %s", BYTES_FMT(name),
+                        fail ? type_text(c->type, fail->arena) : "");
     struct bytes delimiter = option_map_get_str(m, "delimiter");
     if (takes_apart && delimiter.p && words_split_at(delimiter) == SPLIT_NONE)
         return fail_set(fail, ERR_CONFIG, "Only single character delimiters supported, was %.*s",

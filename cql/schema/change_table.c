@@ -10,11 +10,6 @@
 
 /* What Cassandra prints for a column or a type in most messages: without quotes around what needs
  * them. */
-static struct bytes printed(const struct type *t, struct arena *a)
-{
-    return type_name(t, a);
-}
-
 err_t change_check_table_name(struct bytes keyspace, struct bytes name, struct fail *fail)
 {
     if (!change_is_word(name))
@@ -115,9 +110,8 @@ static err_t check_key_column(const struct schema_table_def *def, struct bytes n
                 "Invalid non-frozen user-defined type \"%.*s.%.*s\" for PRIMARY KEY column '%.*s'",
                 BYTES_FMT(c->type->keyspace), BYTES_FMT(c->type->name), BYTES_FMT(name));
         return fail_set(fail, ERR_INVALID,
-                        "Invalid non-frozen collection type %.*s for PRIMARY KEY column '%.*s'",
-                        BYTES_FMT(fail ? printed(c->type, fail->arena) : BYTES_NULL),
-                        BYTES_FMT(name));
+                        "Invalid non-frozen collection type %s for PRIMARY KEY column '%.*s'",
+                        fail ? type_text(c->type, fail->arena) : "", BYTES_FMT(name));
     }
     if (c->type->id == TYPE_COUNTER)
         return fail_set(fail, ERR_INVALID,
@@ -426,11 +420,10 @@ static err_t check_readded(const struct table *t, const struct schema_column_def
     if (!can_replace(d->type, c->type))
         return fail_set(
             fail, ERR_INVALID,
-            "Cannot add a column '%.*s' of type %.*s, incompatible with previously dropped column "
-            "'%.*s' of type "
-            "%.*s",
-            BYTES_FMT(c->name), BYTES_FMT(fail ? printed(c->type, fail->arena) : BYTES_NULL),
-            BYTES_FMT(c->name), BYTES_FMT(fail ? printed(d->type, fail->arena) : BYTES_NULL));
+            "Cannot add a column '%.*s' of type %s, incompatible with previously dropped column "
+            "'%.*s' of type %s",
+            BYTES_FMT(c->name), fail ? type_text(c->type, fail->arena) : "", BYTES_FMT(c->name),
+            fail ? type_text(d->type, fail->arena) : "");
     if ((d->kind == COLUMN_STATIC) != c->is_static)
         return fail_set(fail, ERR_INVALID,
                         "Cannot re-add previously dropped column '%.*s' of kind %s, incompatible "

@@ -461,11 +461,11 @@ static inline int64_t table_grace_us(const struct table *t)
     default: return (int64_t)t->options.gc_grace_seconds * 1000000;
     }
 }
-static inline const struct column *table_pk(const struct table *t, uint16_t i)
+static inline PURE const struct column *table_pk(const struct table *t, uint16_t i)
 {
     return &t->columns[i];
 }
-static inline const struct column *table_ck(const struct table *t, uint16_t i)
+static inline PURE const struct column *table_ck(const struct table *t, uint16_t i)
 {
     return &t->columns[t->pk_count + i];
 }

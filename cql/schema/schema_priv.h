@@ -67,7 +67,7 @@ void option_map_put_str(struct arena *a, struct option_map *m, const char *key, 
 void option_map_del(struct option_map *m, struct bytes key);
 /* Return null if there is no such key. */
 struct bytes option_map_get(const struct option_map *m, struct bytes key);
-struct bytes option_map_get_str(const struct option_map *m, const char *key);
+struct bytes option_map_get_str(const struct option_map *m, const char *key) PURE;
 
 /* Returns Cassandra's defaults, in a. */
 struct table_options table_options_default(struct arena *a);

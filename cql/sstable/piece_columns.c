@@ -116,9 +116,9 @@ static err_t check_column(struct conversion *x, const struct layout_column *from
         return fail_set(x->fail, ERR_INVALID, "its column %.*s is %s, and that of the table is not",
                         BYTES_FMT(c->name), kind == COLUMN_STATIC ? "static" : "a regular one");
     if (from->is_complex != type_is_multicell(c->type) || !fits(c->type, from->type, false))
-        return fail_set(x->fail, ERR_INVALID, "its column %.*s is %.*s, and that of the table %.*s",
-                        BYTES_FMT(c->name), BYTES_FMT(type_name(from->type, x->arena)),
-                        BYTES_FMT(type_name(c->type, x->arena)));
+        return fail_set(x->fail, ERR_INVALID, "its column %.*s is %s, and that of the table %s",
+                        BYTES_FMT(c->name), type_text(from->type, x->arena),
+                        type_text(c->type, x->arena));
     return OK;
 }
 

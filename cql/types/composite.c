@@ -170,8 +170,7 @@ static err_t vector_short(const struct type *t, struct fail *fail)
 {
     if (fail == NULL)
         return ERR_INVALID;
-    return fail_set(fail, ERR_INVALID, "Not enough bytes to read a %.*s",
-                    BYTES_FMT(type_name(t, fail->arena)));
+    return fail_set(fail, ERR_INVALID, "Not enough bytes to read a %s", type_text(t, fail->arena));
 }
 
 err_t vector_validate(const struct type *t, struct bytes v, struct fail *fail)
@@ -191,8 +190,8 @@ err_t vector_validate(const struct type *t, struct bytes v, struct fail *fail)
         return OK;
     if (fail == NULL)
         return ERR_INVALID;
-    return fail_set(fail, ERR_INVALID, "Unexpected %zu extraneous bytes after %.*s value",
-                    cur_left(&c), BYTES_FMT(type_name(t, fail->arena)));
+    return fail_set(fail, ERR_INVALID, "Unexpected %zu extraneous bytes after %s value",
+                    cur_left(&c), type_text(t, fail->arena));
 }
 
 int vector_compare(const struct type *t, struct bytes a, struct bytes b)

@@ -35,7 +35,7 @@ struct json_member {
     struct json value;
     struct bytes key;
 };
-static inline struct bytes json_key(const struct json *child)
+static inline PURE struct bytes json_key(const struct json *child)
 {
     return ((const struct json_member *)child)->key;
 }

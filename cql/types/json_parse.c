@@ -234,8 +234,8 @@ static bool parse_escape(struct parser *p, struct buf *out)
     const char *at = *p->p ? strchr(from, *p->p) : NULL;
     if (at == NULL)
         return bad(p, p->p,
-                   arena_printf(p->arena, "Unrecognized character escape %.*s",
-                                BYTES_FMT(character_text(p))));
+                   arena_printf(p->arena, "Unrecognized character escape %s",
+                                arena_cstr(p->arena, character_text(p))));
     buf_u8(out, (uint8_t)to[at - from]);
     p->p++;
     return true;
@@ -258,9 +258,9 @@ static bool parse_text(struct parser *p, const char *unclosed_text, struct bytes
         if (*p->p != '\\')
             return bad(p, p->p,
                        arena_printf(p->arena,
-                                    "Illegal unquoted character (%.*s): has to be escaped using "
+                                    "Illegal unquoted character (%s): has to be escaped using "
                                     "backslash to be included in string value",
-                                    BYTES_FMT(character_text(p))));
+                                    arena_cstr(p->arena, character_text(p))));
         p->p++;
         if (!parse_escape(p, &text))
             return false;

@@ -13,8 +13,8 @@ static err_t mismatch(const struct json *j, const char *expected, struct arena *
 {
     if (fail == NULL)
         return ERR_INVALID;
-    return fail_set(fail, ERR_INVALID, "%s, but got a %s: %.*s", expected, json_java_class(j),
-                    BYTES_FMT(json_java_text(j, a)));
+    return fail_set(fail, ERR_INVALID, "%s, but got a %s: %s", expected, json_java_class(j),
+                    arena_cstr(a, json_java_text(j, a)));
 }
 
 err_t json_value(const struct type *t, const struct json *j, struct arena *a, struct bytes *out,
@@ -79,8 +79,9 @@ err_t number_from_json(const struct type *t, const struct json *j, struct arena 
         return OK;
     if (fail == NULL)
         return ERR_INVALID;
-    return fail_set(fail, ERR_INVALID, "Value '%.*s' is not a valid representation of a %s value",
-                    BYTES_FMT(json_java_text(j, a)), t->id == TYPE_VARINT ? "varint" : "decimal");
+    return fail_set(fail, ERR_INVALID, "Value '%s' is not a valid representation of a %s value",
+                    arena_cstr(a, json_java_text(j, a)),
+                    t->id == TYPE_VARINT ? "varint" : "decimal");
 }
 
 err_t boolean_from_json(const struct type *t, const struct json *j, struct arena *a,
@@ -177,9 +178,8 @@ err_t list_from_json(const struct type *t, const struct json *j, struct arena *a
         return mismatch(j, is_set ? "Expected a list (representing a set)" : "Expected a list", a,
                         fail);
     if (is_vector && j->count != t->dimension)
-        return fail_set(fail, ERR_INVALID,
-                        "List had incorrect size: expected %u but given %u; %.*s", t->dimension,
-                        j->count, BYTES_FMT(json_java_text(j, a)));
+        return fail_set(fail, ERR_INVALID, "List had incorrect size: expected %u but given %u; %s",
+                        t->dimension, j->count, arena_cstr(a, json_java_text(j, a)));
     struct buf b = buf_in(a);
     if (!is_vector)
         collection_begin(&b, j->count);
@@ -227,9 +227,9 @@ err_t tuple_from_json(const struct type *t, const struct json *j, struct arena *
     if (j->kind != JSON_LIST)
         return mismatch(j, "Expected a list representation of a tuple", a, fail);
     if (j->count != t->params_count)
-        return fail_set(fail, ERR_INVALID, "Tuple %s items (expected %u): %.*s",
+        return fail_set(fail, ERR_INVALID, "Tuple %s items (expected %u): %s",
                         j->count > t->params_count ? "contains extra" : "is missing",
-                        t->params_count, BYTES_FMT(json_java_text(j, a)));
+                        t->params_count, arena_cstr(a, json_java_text(j, a)));
     struct buf b = buf_in(a);
     unsigned i = 0;
     for (const struct json *child = j->first; child; child = child->next) {

@@ -233,8 +233,8 @@ err_t type_from_text(const struct type *t, struct bytes text, struct arena *a, s
 {
     *out = BYTES_NULL;
     if (type_ops[t->id].from_text == NULL)
-        return fail_set(fail, ERR_INVALID, "A literal of type %.*s cannot be read from a text",
-                        BYTES_FMT(fail ? type_name(t, fail->arena) : bytes_str("")));
+        return fail_set(fail, ERR_INVALID, "A literal of type %s cannot be read from a text",
+                        fail ? type_text(t, fail->arena) : "");
     if (text.n == 0 && empty_text_is_empty(t)) {
         *out = bytes_of(arena_alloc(a, 1), 0);
         return OK;

@@ -86,6 +86,7 @@ int type_fixed_length(const struct type *t);
  * errors print them. */
 void type_print(const struct type *t, struct buf *out);
 struct bytes type_name(const struct type *t, struct arena *a); /* the same, in a */
+const char *type_text(const struct type *t, struct arena *a);  /* and as a C string, for messages */
 /* "org.apache.cassandra.db.marshal.ListType(org.apache.cassandra.db.marshal.Int32Type)": for custom
  * ids on the wire. */
 void type_print_class(const struct type *t, struct buf *out);

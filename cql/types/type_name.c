@@ -99,6 +99,11 @@ struct bytes type_name(const struct type *t, struct arena *a)
     return buf_bytes(&out);
 }
 
+const char *type_text(const struct type *t, struct arena *a)
+{
+    return arena_cstr(a, type_name(t, a));
+}
+
 /* plain: within something frozen, where FrozenType is not repeated. */
 static void print_class(const struct type *t, bool plain, struct buf *out)
 {

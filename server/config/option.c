@@ -266,7 +266,7 @@ static bool parse_enum(const char *allowed, struct bytes text, int64_t *out, str
     }
 }
 
-static bool printable(struct bytes text)
+static PURE bool printable(struct bytes text)
 {
     for (size_t i = 0; i < text.n; i++)
         if (text.p[i] < ' ' || text.p[i] == 0x7f)

@@ -14,7 +14,7 @@ struct planner {
     struct fail *fail;
 };
 
-static const struct member *self_of(const struct planner *p)
+static PURE const struct member *self_of(const struct planner *p)
 {
     return view_self(p->v);
 }
@@ -303,9 +303,9 @@ static err_t check_dcs(const struct planner *p)
         return OK;
     if (!names_have(dcs, self_of(p)->dc))
         return fail_set(p->fail, ERR_INVALID,
-                        "the local data center must be part of the repair; requested [%.*s] but DC "
+                        "the local data center must be part of the repair; requested [%s] but DC "
                         "is %.*s",
-                        BYTES_FMT(names_text(p, dcs)), BYTES_FMT(self_of(p)->dc));
+                        arena_cstr(p->a, names_text(p, dcs)), BYTES_FMT(self_of(p)->dc));
     struct buf missing = buf_in(p->a);
     for (size_t i = 0; i < dcs->count; i++)
         if (ring_dc(p->v->ring, dcs->items[i]) == NULL)

@@ -245,8 +245,10 @@ err_t cas_take_outcome(struct bytes b, struct message_cas *c)
             return ERR_CORRUPT;
         c->stage = (enum cas_stage)stage;
         return ERR_TIMED_OUT;
-    case OUTCOME_REFUSED:
-        return fail_set(&c->fail, ERR_INVALID, "%.*s", BYTES_FMT(cur_take(&in, cur_left(&in))));
+    case OUTCOME_REFUSED: {
+        struct bytes why = cur_take(&in, cur_left(&in));
+        return fail_set(&c->fail, ERR_INVALID, "%.*s", BYTES_FMT(why));
+    }
     case OUTCOME_ANSWER: break;
     default: return ERR_CORRUPT;
     }

@@ -127,14 +127,15 @@ static void warn(struct request *r, const struct table *t, const struct write_lo
         return;
     }
     struct buf text = buf_in(a);
-    buf_printf(&text, "This write lost: %.*s has ", BYTES_FMT(node_of(r, loss, a)));
+    buf_printf(&text, "This write lost: %s has ", arena_cstr(a, node_of(r, loss, a)));
     if (loss->row.reason == LOSS_TIE)
         buf_printf(&text, "another value of %.*s.%.*s with the same timestamp, which wins",
                    BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
     else
-        buf_printf(&text, "a %s of %.*s.%.*s that is %.*s newer",
+        buf_printf(&text, "a %s of %.*s.%.*s that is %s newer",
                    loss->row.reason == LOSS_DELETED ? "deletion" : "value", BYTES_FMT(t->keyspace),
-                   BYTES_FMT(t->name), BYTES_FMT(duration(loss->row.met_us - loss->row.own_us, a)));
+                   BYTES_FMT(t->name),
+                   arena_cstr(a, duration(loss->row.met_us - loss->row.own_us, a)));
     if (s->losses_untold)
         buf_printf(&text, ", and %u more", s->losses_untold);
     value_put(&r->warnings, buf_bytes(&text));

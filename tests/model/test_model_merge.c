@@ -371,10 +371,9 @@ static void naive_row(const struct world *w, int pk, int ck, struct deletion cov
                       const struct view *v, struct buf *out)
 {
     size_t start = out->n;
-    if (ck == STATIC)
-        buf_printf(out, "  static");
-    else
-        buf_printf(out, "  row %.*s", BYTES_FMT(ck_bytes(ck)));
+    buf_put_str(out, ck == STATIC ? "  static" : "  row ");
+    if (ck != STATIC)
+        buf_put_bytes(out, ck_bytes(ck));
     size_t content = out->n;
     struct deletion active = covering;
     const struct atom *row = best(w, ROW_TOMBSTONE, pk, ck, 0, -1);
@@ -432,8 +431,8 @@ static void naive_partition(const struct world *w, int pk, const struct view *v,
         if (d.timestamp == run.timestamp && d.local_deletion_s == run.local_deletion_s)
             continue;
         if (!deletion_is_none(run)) {
-            buf_printf(out, "  range %.*s-%.*s", BYTES_FMT(bound_bytes(begun)),
-                       BYTES_FMT(bound_bytes(position)));
+            struct bytes from = bound_bytes(begun), to = bound_bytes(position);
+            buf_printf(out, "  range %.*s-%.*s", BYTES_FMT(from), BYTES_FMT(to));
             print_deletion(out, "", run);
             buf_u8(out, '\n');
         }

@@ -297,7 +297,8 @@ bool sim_member_failed(struct sim_node *n)
     bool joins = n->replaces || (is_late && s->counts.cancels);
     if (!joins && !sim_is_forgotten(s, n))
         return false;
-    sim_trace(s, "node %u: %.*s", n->index, BYTES_FMT(buf_bytes(&control_of(n)->failed)));
+    struct bytes why = buf_bytes(&control_of(n)->failed);
+    sim_trace(s, "node %u: %.*s", n->index, BYTES_FMT(why));
     sim_node_kill(n, false);
     n->dead = true;
     n->returned |= !joins; /* its disk says so now: it would not start once more */

@@ -154,8 +154,8 @@ static err_t no_such_name(const char *name, const char **names, size_t count, st
     if (nearest)
         return fail_set(fail, ERR_NOT_FOUND, "there is no cluster %s; is it %s that is meant?",
                         name, nearest);
-    return fail_set(fail, ERR_NOT_FOUND, "there is no cluster %s; there is %.*s", name,
-                    BYTES_FMT(joined(names, count, a)));
+    return fail_set(fail, ERR_NOT_FOUND, "there is no cluster %s; there is %s", name,
+                    arena_cstr(a, joined(names, count, a)));
 }
 
 static err_t find_name(const char *name, struct arena *a, struct home *out, struct fail *fail)
@@ -168,8 +168,8 @@ static err_t find_name(const char *name, struct arena *a, struct home *out, stru
                         "there is no cluster yet: helenus-cluster create --dc "
                         "NAME:NODES makes one");
     if (!name && count > 1)
-        return fail_set(fail, ERR_NOT_FOUND, "which cluster? Give --name, one of %.*s",
-                        BYTES_FMT(joined(names, count, a)));
+        return fail_set(fail, ERR_NOT_FOUND, "which cluster? Give --name, one of %s",
+                        arena_cstr(a, joined(names, count, a)));
     if (!name)
         name = names[0];
     bool found = false;

@@ -279,10 +279,10 @@ int command_snapshot(struct nodetool *n)
         return n->status;
     struct bytes what = word_list(n);
     buf_printf(n->out,
-               "Requested creating snapshot(s) for %.*s with snapshot name [%s] and options "
+               "Requested creating snapshot(s) for %s with snapshot name [%s] and options "
                "{skipFlush=%s%s%s}\n",
-               BYTES_FMT(list ? arena_printf(n->arena, "[%s]", list) : what), json_text(a, "tag"),
-               skip ? "true" : "false", ttl ? ", ttl=" : "", ttl ? ttl : "");
+               arena_cstr(n->arena, list ? arena_printf(n->arena, "[%s]", list) : what),
+               json_text(a, "tag"), skip ? "true" : "false", ttl ? ", ttl=" : "", ttl ? ttl : "");
     buf_printf(n->out, "Snapshot directory: %s\n", json_text(a, "tag"));
     json_decref(a);
     return n->status;

@@ -45,7 +45,7 @@ struct value java_decode(struct machine *m, const struct type *t, struct bytes b
     if (bytes_is_null(b) || (b.n == 0 && kind != K_STRING && kind != K_BUFFER))
         return whole(K_NULL, 0);
     if ((lengths[kind] && b.n != lengths[kind]) || (kind == K_DECIMAL && b.n < 5))
-        java_throw(m, "a value of %zu bytes is no %.*s", b.n, BYTES_FMT(type_name(t, m->heap)));
+        java_throw(m, "a value of %zu bytes is no %s", b.n, type_text(t, m->heap));
     struct value v;
     switch (kind) {
     case K_BOOLEAN: return whole(kind, b.p[0] != 0);
@@ -76,8 +76,7 @@ static struct bytes encode_items(struct machine *m, const struct type *t, struct
     if (t->id != TYPE_VECTOR)
         collection_begin(&b, v.o->count / t->params_count);
     else if (v.o->count != t->dimension)
-        java_throw(m, "a list of %u elements is no %.*s", v.o->count,
-                   BYTES_FMT(type_name(t, m->heap)));
+        java_throw(m, "a list of %u elements is no %s", v.o->count, type_text(t, m->heap));
     for (uint32_t i = 0; i < v.o->count; i++) {
         struct bytes item =
             java_encode(m, t->params[i % t->params_count], java_present(m, v.o->items[i]), false);
@@ -92,7 +91,7 @@ static struct bytes encode_items(struct machine *m, const struct type *t, struct
         return all;
     java_spend(m, all.n);
     if (collection_sort(t, all, m->heap, &all) != OK)
-        java_throw(m, "the result is no %.*s", BYTES_FMT(type_name(t, m->heap)));
+        java_throw(m, "the result is no %s", type_text(t, m->heap));
     return all;
 }
 
@@ -119,8 +118,7 @@ struct bytes java_encode(struct machine *m, const struct type *t, struct value v
     bool has_type = v.kind == K_TUPLE || v.kind == K_UDT || v.kind == K_OPAQUE;
     if (v.kind != java_kind_of(t) ||
         (has_type && v.o->type != t && !type_equal_ignoring_frozen(v.o->type, t)))
-        java_throw(m, "java.lang.ClassCastException: the value is no %.*s",
-                   BYTES_FMT(type_name(t, m->heap)));
+        java_throw(m, "java.lang.ClassCastException: the value is no %s", type_text(t, m->heap));
     struct bytes b;
     switch (v.kind) {
     case K_BOOLEAN: return value_of_bool(m->heap, v.i);
@@ -140,6 +138,6 @@ struct bytes java_encode(struct machine *m, const struct type *t, struct value v
     default: b = v.o->bytes;
     }
     if ((t->id == TYPE_ASCII || t->id == TYPE_TIMEUUID) && type_validate(t, b, NULL) != OK)
-        java_throw(m, "the value is no %.*s", BYTES_FMT(type_name(t, m->heap)));
+        java_throw(m, "the value is no %s", type_text(t, m->heap));
     return b;
 }

@@ -549,8 +549,8 @@ static inline uint32_t field_of_kind(struct machine *m, const struct value *v, e
 {
     uint32_t i = field_of(m, v);
     if (java_kind_of(v[0].o->type->params[i]) != kind)
-        java_throw(m, "CodecNotFoundException: the field is of the type %.*s",
-                   BYTES_FMT(type_name(v[0].o->type->params[i], m->heap)));
+        java_throw(m, "CodecNotFoundException: the field is of the type %s",
+                   type_text(v[0].o->type->params[i], m->heap));
     return i;
 }
 
@@ -586,8 +586,8 @@ static const struct type *argument_type(struct machine *m, struct value which)
 static struct value blank(struct machine *m, const struct type *t, enum kind kind)
 {
     if (java_kind_of(t) != kind)
-        java_throw(m, "java.lang.IllegalStateException: %.*s is no %s",
-                   BYTES_FMT(type_name(t, m->heap)), kind == K_UDT ? "UDT" : "tuple");
+        java_throw(m, "java.lang.IllegalStateException: %s is no %s", type_text(t, m->heap),
+                   kind == K_UDT ? "UDT" : "tuple");
     return java_decode(m, t, bytes_of("\xff\xff\xff\xff", 4));
 }
 

@@ -356,8 +356,10 @@ static enum flow attempt(struct machine *m, const struct node *n)
 static _Noreturn void throw_new(struct machine *m, const struct node *n)
 {
     struct value given = n->a ? eval(m, n->a) : whole(K_NULL, 0);
-    if (n->exception.n == 0)
-        java_throw(m, "%.*s", BYTES_FMT(java_present(m, given).o->bytes));
+    if (n->exception.n == 0) {
+        struct bytes text = java_present(m, given).o->bytes;
+        java_throw(m, "%.*s", BYTES_FMT(text));
+    }
     struct bytes why = given.kind == K_NULL        ? bytes_str("")
                        : given.kind == K_EXCEPTION ? given.o->bytes
                                                    : java_utf8(m, given);

@@ -417,7 +417,8 @@ static int64_t timestamp_in(const struct buf *text, uint32_t pk, uint32_t ck, ui
                             const struct world *w)
 {
     char place[32], cell[16];
-    snprintf(place, sizeof place, "%.*s %.*s m", BYTES_FMT(w->pks[pk]), BYTES_FMT(ck_of(ck)));
+    struct bytes key = ck_of(ck);
+    snprintf(place, sizeof place, "%.*s %.*s m", BYTES_FMT(w->pks[pk]), BYTES_FMT(key));
     snprintf(cell, sizeof cell, " %u@", column);
     const char *line = text->n ? strstr((const char *)text->p, place) : NULL;
     const char *end = line ? strchr(line, '\n') : NULL;

@@ -316,7 +316,7 @@ static const char *cast(const char *text, enum type_id to)
     const struct func *f;
     env();
     struct bytes v = parse(text, &from);
-    struct bytes name = arena_printf(&a, "cast_as_%.*s", BYTES_FMT(type_name(type_native(to), &a)));
+    struct bytes name = arena_printf(&a, "cast_as_%s", type_text(type_native(to), &a));
     err_t err = func_resolve(BYTES_NULL, name, &from, 1, NULL, NULL, 0, &a, &f, &failure);
     return err != OK ? message(err) : f ? call_func(f, &v) : "none";
 }

@@ -178,8 +178,9 @@ static void refused(struct link_identity a, struct link_identity b, bool full, c
     assert_int_equal(shake(&p, 7), why ? ERR_PROTOCOL : OK);
     assert_int_equal(link_state(p.b), why ? LINK_CLOSED : LINK_OPEN);
     if (why) {
-        if (!contains(link_why(p.a), why))
-            fail_msg("%.*s", BYTES_FMT(link_why(p.a)));
+        struct bytes given = link_why(p.a);
+        if (!contains(given, why))
+            fail_msg("%.*s", BYTES_FMT(given));
         assert_true(contains(link_why(p.b), why));
         assert_false(say(p.b, far, bytes_str("x")));
     }
