@@ -222,6 +222,12 @@ static void list_append(struct modify_cells *l, const struct column *c, struct b
         push_value(l, c, list_path(l, ticks++), elem);
 }
 
+int64_t modify_element_ticks(struct bytes uuid)
+{
+    int64_t ticks = uuid_ticks(uuid);
+    return ticks < PREPEND_REFERENCE_TICKS ? 2 * PREPEND_REFERENCE_TICKS - ticks : ticks;
+}
+
 static void list_prepend(struct modify_cells *l, const struct column *c, struct bytes list)
 {
     struct collection_iter it = collection_iter(c->type, list);

@@ -124,6 +124,8 @@ void modify_cells_push(struct modify_cells *cells, const struct cell *cell);
 /* Appends a value whose path is a new time UUID. */
 void modify_cells_push_named(struct modify_cells *cells, const struct column *c,
                              struct bytes value);
+/* Returns when the list element with that time UUID was appended or prepended, in ticks. */
+int64_t modify_element_ticks(struct bytes uuid);
 /* Returns how many bytes a body with these cells takes at most. */
 size_t modify_cells_bytes(const struct modify_cells *cells);
 

@@ -2,7 +2,8 @@
  *
  * The new cells of a partition get a timestamp above all that was met in the rows that were read
  * there (and in the static row where that is written): so whatever clocks said before, what was
- * applied is seen. List elements are appended behind those that are there, likewise. */
+ * applied is seen. List elements are appended behind those that are there, and prepended before
+ * them, likewise. */
 #include "cql/plan/transaction_priv.h"
 
 #include "cql/base/map.h"
@@ -127,11 +128,14 @@ static void finish_command(struct touched *p)
     c->slices_count = c->slices_count ? transaction_join_slices(p->slices, c->slices_count) : 1;
 }
 
-static bool appends_to_lists(const struct modify_ops *ops)
+static bool extends_lists(const struct modify_ops *ops)
 {
-    for (size_t i = 0; i < ops->count; i++)
-        if (ops->items[i].kind == MODIFY_OP_ADD && ops->items[i].column->type->id == TYPE_LIST)
+    for (size_t i = 0; i < ops->count; i++) {
+        const struct modify_op *op = &ops->items[i];
+        if ((op->kind == MODIFY_OP_ADD || op->kind == MODIFY_OP_PREPEND) &&
+            op->column->type->id == TYPE_LIST)
             return true;
+    }
     return false;
 }
 
@@ -172,7 +176,7 @@ static err_t add_write(struct cas_run *r, const struct work *all, size_t key)
     }
     p->partition->is_written = true;
     p->writes_static |= m->statics.count > 0;
-    p->appends |= appends_to_lists(&m->regular) || appends_to_lists(&m->statics);
+    p->extends_lists |= extends_lists(&m->regular) || extends_lists(&m->statics);
     if (w->cks_count == 0) /* it takes room as a row does */
         TRY(count_named(r));
     for (size_t i = 0; i < w->cks_count; i++)
@@ -290,7 +294,7 @@ static void meet(struct touched *p, int64_t timestamp)
         p->newest = timestamp;
 }
 
-/* Raises newest_ticks by the name of a list's element. */
+/* Raises newest_ticks to the time at which a list's element was added. */
 static err_t meet_element(struct touched *p, const struct cell *cell, struct arena *a)
 {
     const struct column *c = table_column_by_id(p->partition->table, cell->column_id);
@@ -299,8 +303,8 @@ static err_t meet_element(struct touched *p, const struct cell *cell, struct are
     if (c == NULL || c->type->id != TYPE_LIST || !(cell->flags & CELL_HAS_PATH))
         return OK;
     TRY(type_key_decode(type_native(TYPE_TIMEUUID), false, &path, a, &uuid));
-    if (uuid.n == 16 && uuid_ticks(uuid) > p->newest_ticks)
-        p->newest_ticks = uuid_ticks(uuid);
+    if (uuid.n == 16 && modify_element_ticks(uuid) > p->newest_ticks)
+        p->newest_ticks = modify_element_ticks(uuid);
     return OK;
 }
 
@@ -314,7 +318,7 @@ static err_t meet_body(struct touched *p, struct bytes body, struct arena *a)
     struct cell_iter it = row_cells(&row);
     while (cell_next(&it, &cell)) {
         meet(p, cell.timestamp);
-        if (p->appends)
+        if (p->extends_lists)
             TRY(meet_element(p, &cell, a));
     }
     return it.cur.bad ? ERR_CORRUPT : OK;
