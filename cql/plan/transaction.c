@@ -139,6 +139,20 @@ static bool extends_lists(const struct modify_ops *ops)
     return false;
 }
 
+/* True for `c += x` and `c -= x` on numbers and texts: the new value is computed from the old. */
+static bool computes(const struct modify_op *op)
+{
+    return op->kind == MODIFY_OP_INCREASE || op->kind == MODIFY_OP_DECREASE;
+}
+
+static bool any_computes(const struct modify_ops *ops)
+{
+    for (size_t i = 0; i < ops->count; i++)
+        if (computes(&ops->items[i]))
+            return true;
+    return false;
+}
+
 /* A deletion of many rows must be newer than each of them, where transactions promise that. */
 static err_t want_deleted(struct cas_run *r, struct touched *p, const struct work *w)
 {
@@ -177,6 +191,7 @@ static err_t add_write(struct cas_run *r, const struct work *all, size_t key)
     p->partition->is_written = true;
     p->writes_static |= m->statics.count > 0;
     p->extends_lists |= extends_lists(&m->regular) || extends_lists(&m->statics);
+    p->computes |= any_computes(&m->regular) || any_computes(&m->statics);
     if (w->cks_count == 0) /* it takes room as a row does */
         TRY(count_named(r));
     for (size_t i = 0; i < w->cks_count; i++)
@@ -184,19 +199,42 @@ static err_t add_write(struct cas_run *r, const struct work *all, size_t key)
     return want_deleted(r, p, w);
 }
 
+/* The statement and the operation that write a column of a row. */
+struct writer {
+    const struct work *work;
+    const struct modify_op *op;
+};
+
+/* All writes of a run see the rows as they were, and have one timestamp. So of two writes of one
+ * column, one is lost. A batch allows that for given values, as in Cassandra. */
+static err_t check_second_writer(const struct cas_run *r, const struct writer *first,
+                                 const struct writer *second)
+{
+    if (r->transaction && first->work != second->work)
+        return fail_set(r->env.fail, ERR_INVALID,
+                        "Transaction contains multiple updates to the same key and fields");
+    if (computes(first->op) || computes(second->op))
+        return fail_set(r->env.fail, ERR_INVALID,
+                        "Column %.*s of one row is updated twice, and one of the updates computes "
+                        "the new value from the old one. Combine them into one update",
+                        BYTES_FMT(first->op->column->name));
+    return OK;
+}
+
 /* Notes in `set` that w writes these columns of a row; ck is null for the static one. */
-static err_t claim(struct cas_run *r, struct map *set, struct work *w, struct bytes ck,
+static err_t claim(struct cas_run *r, struct map *set, const struct work *w, struct bytes ck,
                    const struct modify_ops *ops)
 {
     for (size_t i = 0; i < ops->count; i++) {
         struct buf place = buf_in(r->env.arena);
+        struct writer *writer = arena_new(r->env.arena, struct writer);
+        *writer = (struct writer){w, &ops->items[i]};
         buf_reserve(&place, ck.n + 4);
         buf_be32(&place, ops->items[i].column->id);
         buf_put_bytes(&place, ck);
-        const struct work *before = map_put(set, buf_bytes(&place), w);
-        if (before && before != w)
-            return fail_set(r->env.fail, ERR_INVALID,
-                            "Transaction contains multiple updates to the same key and fields");
+        const struct writer *before = map_put(set, buf_bytes(&place), writer);
+        if (before)
+            TRY(check_second_writer(r, before, writer));
         r->claimed_bytes += place.cap + 64;
         if (r->claimed_bytes > MODIFY_BYTES_MAX)
             return modify_refuse_bytes(&r->env);
@@ -204,13 +242,19 @@ static err_t claim(struct cas_run *r, struct map *set, struct work *w, struct by
     return OK;
 }
 
-/* All writes of a transaction see the rows as they were, and have one timestamp: of two on one
- * column one would be lost. */
+static bool may_overlap(const struct cas_run *r, const struct touched *p)
+{
+    if (p->writes.works_count != 1)
+        return r->transaction || p->computes;
+    const struct modify *m = p->writes.works[0].modify;
+    return p->computes && m->regular.count + m->statics.count > 1;
+}
+
 static err_t check_overlaps(struct cas_run *r, struct touched *p)
 {
     struct map set = {0};
     err_t err = OK;
-    for (size_t i = 0; p->writes.works_count > 1 && i < p->writes.works_count && err == OK; i++) {
+    for (size_t i = 0; i < p->writes.works_count && err == OK; i++) {
         struct work *w = &p->writes.works[i];
         err = claim(r, &set, w, bytes_str(""), &w->modify->statics);
         for (size_t k = 0; k < w->cks_count && err == OK; k++)
@@ -246,7 +290,7 @@ static err_t find_partitions(struct cas_run *r)
         TRY(transaction_begin_reads(r));
     for (size_t i = 0; i < r->count; i++) {
         finish_command(&r->touched[i]);
-        if (r->transaction)
+        if (may_overlap(r, &r->touched[i]))
             TRY(check_overlaps(r, &r->touched[i]));
     }
     return OK;

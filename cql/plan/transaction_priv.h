@@ -76,7 +76,7 @@ struct touched {
     size_t works_cap;
     struct slice *slices; /* of partition->command */
     size_t slices_cap;
-    bool extends_lists, writes_static;
+    bool extends_lists, computes, writes_static;
     struct conditional *conditional; /* modify_cas.c; NULL: no IF is about it */
     /* Of the answer being judged. */
     struct existing_rows existing;

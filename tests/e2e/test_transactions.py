@@ -118,6 +118,22 @@ def test_time(tables):
     assert rows(cql, 'SELECT v FROM r') == []
 
 
+@pytest.mark.parametrize('text', [
+    'BEGIN BATCH UPDATE r SET v -= 30 {row} IF v >= 30; UPDATE r SET v += 30 {row}; APPLY BATCH',
+    'BEGIN BATCH UPDATE r SET v -= 30 {row}; UPDATE r SET v += 30 {row}; APPLY BATCH',
+    'BEGIN BATCH UPDATE r SET v = 1 {row}; UPDATE r SET v += 30 {row}; APPLY BATCH',
+    'BEGIN BATCH UPDATE r SET s -= 30 {row}; UPDATE r SET s += 30 WHERE k = 1; APPLY BATCH',
+    'UPDATE r SET v -= 1, v -= 2 {row}', txn('UPDATE r SET v -= 1, v -= 2 {row};')])
+def test_no_addition_is_lost(tables, text):
+    cql = tables
+    cql.execute('INSERT INTO r (k, c, s, v) VALUES (1, 1, 100, 100)')
+    refused(cql, 'is updated twice', text.format(row='WHERE k = 1 AND c = 1'))
+    cql.execute('BEGIN BATCH UPDATE r SET v += 1, s -= 1 WHERE k = 1 AND c IN (1, 1);'
+                'UPDATE r SET v = 5 WHERE k = 1 AND c = 2; UPDATE r SET v = 6 WHERE k = 1 AND c = 2;'
+                'APPLY BATCH')
+    assert rows(cql, 'SELECT s, v FROM r') == [(99, 101), (99, 6)]
+
+
 def test_batches(tables):
     cql = tables
     cql.execute('CREATE TABLE plain (k int PRIMARY KEY, v int)')
