@@ -160,6 +160,35 @@ static err_t take_apart(struct logging *l, struct buf *atoms)
     return OK;
 }
 
+static uint64_t hash_atom(const struct op *op, const struct atom *x, uint64_t hash)
+{
+    const struct cell *c = &x->cell;
+    int64_t numbers[] = {x->time, x->kind, x->ttl, c->column_id, c->column_id ? c->flags : 0};
+    hash = hash_bytes(bytes_of(numbers, sizeof numbers), hash);
+    if (op->kind == OP_ROW)
+        hash = hash_bytes(op->ck, hash);
+    if (op->kind == OP_RANGE_TOMBSTONE)
+        hash = hash_bytes(op->upper, hash_bytes(op->lower, hash));
+    return c->column_id ? hash_bytes(c->value, hash_bytes(c->path, hash)) : hash;
+}
+
+/* Hashes what the mutation says. The bytes of a deletion or a TTL also have the second in which the
+ * statement came, which differs when it is sent again: then the atoms are hashed without that. */
+static uint64_t hash_change(const struct logging *l, const struct atom *first,
+                            const struct atom *end)
+{
+    uint64_t hash = (uint64_t)l->base.token.value;
+    const struct atom *x = first;
+    while (x < end && x->kind < ATOM_ROW && x->ttl == 0 &&
+           (x->cell.column_id == 0 || cell_is_live(&x->cell, 0)))
+        x++;
+    if (x == end)
+        return hash_bytes(l->base.ops, hash);
+    for (x = first; x < end; x++)
+        hash = hash_atom(&ITEMS(l->ops, struct op)[x->op], x, hash);
+    return hash;
+}
+
 /* --- Rows of the log -------------------------------------------------------------------------- */
 
 static void set(struct logging *l, const struct column *c, enum cdc_aspect aspect, struct bytes v)
@@ -649,7 +678,6 @@ static err_t begin(struct logging *l, struct bytes mutation, struct scratch *s)
     l->pk = pk_bytes <= sizeof s->pk ? s->pk : arena_alloc(a, pk_bytes);
     if (!pk_decode(l->base.pk, l->table->pk_count, l->pk))
         return ERR_CORRUPT;
-    l->hash = hash_bytes(l->base.ops, (uint64_t)l->base.token.value);
     l->ops = BUF_OF(a, s->ops);
     l->cells = BUF_OF(a, s->cells);
     l->ck = BUF_OF(a, s->ck);
@@ -677,9 +705,10 @@ err_t change_log_attach(struct built_mutation *m, const struct change_before *be
         return OK;
     TRY(begin(&l, m->bytes, &scratch));
     TRY(take_apart(&l, &atoms));
+    const struct atom *x = ITEMS(atoms, struct atom), *end = x + COUNT(atoms, struct atom), *next;
+    l.hash = hash_change(&l, x, end);
     if (cdc_has_images(m->table))
         hash_rows_before(&l);
-    const struct atom *x = ITEMS(atoms, struct atom), *end = x + COUNT(atoms, struct atom), *next;
     for (; x < end; x = next) {
         for (next = x + 1; next < end && next->time == x->time;)
             next++;

@@ -2,6 +2,7 @@
 what its libraries ask for, who may read, tools. test_changes_long.py has the libraries."""
 
 import concurrent.futures
+import contextlib
 import datetime
 import json
 import re
@@ -165,6 +166,23 @@ def test_times(cql):
             cql.execute(f'INSERT INTO t (p) VALUES (2) USING TIMESTAMP {wrong}')
     late = cql.execute(f'INSERT INTO t (p) VALUES (2) USING TIMESTAMP {at - 31_000_000}')
     assert 'more than 30 s old' in late.response_future.warnings[0]
+
+
+def test_a_write_that_is_sent_again_is_logged_once(server, cql, keyspace):
+    cql.execute(f'CREATE TABLE t (p int, c int, v int, s set<int>, PRIMARY KEY (p, c)) WITH {ON}')
+    at = time.time_ns() // 1000
+    using = f'{keyspace}.t USING TIMESTAMP {at}'
+    writes = [f'UPDATE {using}{ttl} SET {change} WHERE p = 1 AND c = {c}' for c in (1, 2)
+              for ttl, change in [(' AND TTL 100', 'v = 1'), (' AND TTL 100', 'v = 2'),
+                                  (' AND TTL 200', 'v = 1'), ('', 'v = null'), ('', 's = {1}'),
+                                  ('', 's = {2}'), ('', 's -= {1}'), ('', 's -= {2}')]]
+    writes += [f'DELETE FROM {using} WHERE p = 1{rows}'
+               for rows in ('', ' AND c = 1', ' AND c = 2', ' AND c > 1', ' AND c > 2')]
+    with contextlib.closing(server.wire(5)) as wire:
+        for later_s in 0, 2:
+            for text in writes:
+                wire.query(text, now_in_seconds=at // 1000000 + later_s)
+    assert len({r['cdc$time'] for r in rows(cql, f'SELECT * FROM {LOG}')}) == len(writes)
 
 
 def test_the_log_follows_its_table(cql, keyspace):
