@@ -10,9 +10,11 @@ static inline bool marker_is_live(struct liveness m, int64_t now_s)
     return m.timestamp != TIMESTAMP_NONE && (m.ttl == 0 || m.local_deletion_s > now_s);
 }
 
-static bool is_purged(const struct row_filter *f, int64_t local_deletion_s, int32_t ttl_s)
+static bool is_purged(const struct row_filter *f, int64_t timestamp, int64_t local_deletion_s,
+                      int32_t ttl_s)
 {
-    return bucket_is_purgeable(local_deletion_s, ttl_s, f->bucket_shift, f->horizon_s);
+    return bucket_is_purgeable(local_deletion_s, ttl_s, f->bucket_shift, f->horizon_s) &&
+           (f->kept_from_us == NULL || timestamp < *f->kept_from_us);
 }
 
 static bool cell_stays(const struct cell *c, const struct row_filter *f)
@@ -21,7 +23,7 @@ static bool cell_stays(const struct cell *c, const struct row_filter *f)
         return false;
     if (cell_is_live(c, f->now_s))
         return true;
-    return !f->live_only && !is_purged(f, c->local_deletion_s, c->ttl);
+    return !f->live_only && !is_purged(f, c->timestamp, c->local_deletion_s, c->ttl);
 }
 
 err_t row_clean(struct bytes body, const struct row_filter *f, struct buf *out, bool *out_empty)
@@ -31,13 +33,13 @@ err_t row_clean(struct bytes body, const struct row_filter *f, struct buf *out, 
     TRY(row_decode(body, &r));
     struct deletion deletion = r.deletion;
     uint64_t dropped = 0;
-    if (f->live_only || is_purged(f, deletion.local_deletion_s, 0)) {
+    if (f->live_only || is_purged(f, deletion.timestamp, deletion.local_deletion_s, 0)) {
         dropped += !deletion_is_none(deletion);
         deletion = DELETION_NONE;
     }
     struct liveness marker = r.marker;
     if (!marker_is_live(marker, f->now_s) &&
-        (f->live_only || is_purged(f, marker.local_deletion_s, marker.ttl))) {
+        (f->live_only || is_purged(f, marker.timestamp, marker.local_deletion_s, marker.ttl))) {
         dropped += marker.timestamp != TIMESTAMP_NONE;
         marker = LIVENESS_NONE;
     }

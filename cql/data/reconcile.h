@@ -43,6 +43,8 @@ struct row_filter {
     /* Tombstones and expired atoms for which bucket_is_purgeable() at this horizon; INT64_MIN:
      * none. */
     int64_t horizon_s;
+    /* NULL, or the timestamp from which on such atoms stay, whatever the horizon. */
+    const int64_t *kept_from_us;
     /* bucket_shift_of_gc_grace() of the table. */
     uint8_t bucket_shift;
     /* True: every tombstone, and every atom that has expired at now_s. */

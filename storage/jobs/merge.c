@@ -53,6 +53,7 @@ struct merge {
     struct body_scratch layers;
     uint64_t work, *corrupt;
     struct partition_extent *extent; /* NULL: it is not counted */
+    int64_t *covers_from_us;         /* of the position; NULL where rows are copied */
 };
 
 /* What is damaged cannot be taken out of the leaf's sums. */
@@ -85,10 +86,51 @@ static bool covers(struct deletion d, struct deletion other)
     return !deletion_is_none(d) && other.timestamp <= d.timestamp;
 }
 
-static bool is_purged(const struct merge_rules *r, struct deletion d)
+/* Returns the timestamp from which on tombstones stay though the horizon has passed them; or NULL.
+ *
+ * A transaction writes above all timestamps that its majority shows. If that had purged a tombstone
+ * from the future, the copy on another replica would cover what the transaction writes. So in
+ * transactional tables the timestamp must be behind the horizon, too. */
+static const int64_t *kept_from(const struct merge_rules *r, int64_t covers_from_us, int64_t *us)
 {
+    int64_t horizon_us;
+    *us = covers_from_us;
+    if (table_is_transactional(r->table) &&
+        !__builtin_mul_overflow(r->horizon_s, 1000000, &horizon_us) && horizon_us < *us)
+        *us = horizon_us;
+    return *us == INT64_MAX ? NULL : us;
+}
+
+static bool is_purged(const struct merge *m, struct deletion d)
+{
+    const struct merge_rules *r = m->rules;
+    int64_t us;
     return !deletion_is_none(d) &&
-           bucket_is_purgeable(d.local_deletion_s, 0, r->bucket_shift, r->horizon_s);
+           bucket_is_purgeable(d.local_deletion_s, 0, r->bucket_shift, r->horizon_s) &&
+           (kept_from(r, *m->covers_from_us, &us) == NULL || d.timestamp < us);
+}
+
+/* Returns the oldest timestamp of what lives in a body; INT64_MAX if nothing does. */
+static int64_t oldest_live(struct bytes body, int64_t now_s)
+{
+    struct row row;
+    struct cell c;
+    if (body.n == 0 || row_decode(body, &row) != OK)
+        return INT64_MAX;
+    bool has_marker = row.marker.timestamp != TIMESTAMP_NONE && row.marker.local_deletion_s > now_s;
+    int64_t oldest = has_marker ? row.marker.timestamp : INT64_MAX;
+    for (struct cell_iter it = row_cells(&row); cell_next(&it, &c);)
+        if (cell_is_live(&c, now_s) && c.timestamp < oldest)
+            oldest = c.timestamp;
+    return oldest;
+}
+
+/* Notes if a stored partition or range tombstone covers something of the memtable. */
+static void note_covered(struct merge *m, struct deletion stored, struct bytes added)
+{
+    if (m->mem && !deletion_is_none(stored) && stored.timestamp < *m->covers_from_us &&
+        oldest_live(added, m->rules->now_s) <= stored.timestamp)
+        *m->covers_from_us = stored.timestamp;
 }
 
 static err_t merge_init(struct merge *m, struct token token, struct bytes pk)
@@ -186,6 +228,10 @@ static err_t put_body(struct merge *m, enum level_kind kind, struct bytes ck, st
     TRY(row_merge(stored, added, covering, &m->merged, &empty));
     if (!empty) {
         struct row_filter f = filter_of(m->rules);
+        bool may_cover = m->mem && stored.n && !row_is_plain(stored, f.now_s);
+        int64_t us;
+        f.kept_from_us =
+            kept_from(m->rules, may_cover ? oldest_live(added, f.now_s) : INT64_MAX, &us);
         TRY(row_clean(buf_bytes(&m->merged), &f, &m->cleaned, &empty));
     }
     /* stored points into the transaction: it is hashed before anything is put. */
@@ -263,6 +309,7 @@ static err_t merge_static(struct merge *m)
     if (is_new && added.n == 0)
         return OK;
     m->work++;
+    note_covered(m, m->header.deletion, added);
     return write_body(m, LEVEL_STATIC, BYTES_NULL, stored, added, is_new, damaged, m->deletion);
 }
 
@@ -280,7 +327,7 @@ static struct range_walk new_ranges(const struct merge *m, const struct merge_po
                               BYTES_NULL, false);
 }
 
-static err_t covering_of(struct merge *m, struct bytes ck, struct deletion *out)
+static err_t covering_of(struct merge *m, struct bytes ck, struct bytes added, struct deletion *out)
 {
     struct deletion stored;
     if (!m->mem && !m->is_copied) {
@@ -296,6 +343,7 @@ static err_t covering_of(struct merge *m, struct bytes ck, struct deletion *out)
         err = OK;
     }
     TRY(err);
+    note_covered(m, deletion_max(m->header.deletion, stored), added);
     *out = deletion_max(deletion_max(m->deletion, mem_range_at(m, ck)), stored);
     return OK;
 }
@@ -371,7 +419,7 @@ static err_t merge_row(struct merge *m, struct bytes ck, struct bytes stored, st
 {
     bool is_new = bytes_is_null(stored) && m->w->table->rows == 0, damaged = false;
     struct deletion covering;
-    TRY(covering_of(m, ck, &covering));
+    TRY(covering_of(m, ck, added, &covering));
     if (bytes_is_null(stored) && !is_new)
         TRY(stored_body(m, LEVEL_ROW, ck, &stored, &is_new, &damaged));
     return write_body(m, LEVEL_ROW, ck, stored, added, is_new, damaged, covering);
@@ -445,7 +493,7 @@ static err_t clean_ranges(struct merge *m, struct merge_position *pos, uint64_t 
         m->work++;
         if (err == OK) {
             position_set_ck(pos, e.ck);
-            bool purged = is_purged(m->rules, r.deletion);
+            bool purged = is_purged(m, r.deletion);
             *m->rules->purged += purged;
             if (covers(m->deletion, r.deletion) || purged) {
                 hash_tree_deletion(m->w->tree, LEVEL_RANGE, r.lower, r.deletion, r.upper, true);
@@ -570,7 +618,7 @@ static err_t merge_range(struct merge *m, const struct range_tombstone *r,
     for (const struct range_tombstone *run; err == OK && (run = range_walk_next(&runs));) {
         if (covers(m->deletion, run->deletion))
             continue;
-        if (is_purged(m->rules, run->deletion))
+        if (is_purged(m, run->deletion))
             ++*m->rules->purged;
         else
             err = put_range(m, run, t.damaged);
@@ -604,7 +652,7 @@ static err_t merge_ranges(struct merge *m, struct merge_position *pos, uint64_t 
 static err_t merge_header(struct merge *m, struct bytes pk)
 {
     struct level_header h = {.deletion = m->deletion, .pk = m->prefix.is_long ? pk : BYTES_NULL};
-    if (is_purged(m->rules, h.deletion)) {
+    if (is_purged(m, h.deletion)) {
         ++*m->rules->purged;
         h.deletion = DELETION_NONE;
     }
@@ -653,7 +701,9 @@ static err_t merge_run(struct merge *m, struct token token, struct bytes pk,
     TRY(enter(m, token, pk));
     if (m->rules->measures)
         m->extent = &pos->extent;
+    m->covers_from_us = &pos->covers_from_us;
     if (pos->phase == MERGE_BEGIN) {
+        pos->covers_from_us = INT64_MAX;
         pos->extent = (struct partition_extent){.bytes = pk.n};
         TRY(put_long_key(m, pk));
         pos->phase = MERGE_ROWS;
@@ -708,7 +758,7 @@ static err_t merge_copied_row(struct merge *m, const struct op *op)
     bool is_new, damaged;
     m->work++;
     if (kind == LEVEL_ROW)
-        TRY(covering_of(m, ck, &covering));
+        TRY(covering_of(m, ck, op->body, &covering));
     TRY(stored_body(m, kind, ck, &stored, &is_new, &damaged));
     return write_body(m, kind, ck, stored, op->body, is_new, damaged, covering);
 }

@@ -4,7 +4,8 @@
  *
  * The level stays canonical: nothing stored is covered by a stored tombstone. So rows are cleaned
  * first, and the tombstone that covers them is stored last: in between, the frozen memtable still
- * has it for readers, and the log for a crash.
+ * has it for readers, and the log for a crash. For the same reason a flush purges no stored
+ * tombstone that covers a write of its memtable: readers and a replay still meet that write.
  *
  * A call that has room ends further than it began: the position moves with all that is looked at,
  * whether that changes or not. */
@@ -56,6 +57,9 @@ struct merge_position {
     size_t entries;
     /* Of the partition so far, if rules ask for it: what a merge wrote, or a purge left. */
     struct partition_extent extent;
+    /* The oldest timestamp of a stored partition or range tombstone that covers a write of the
+     * memtable; INT64_MAX: there is none. */
+    int64_t covers_from_us;
     struct buf ck;
 };
 /* Copies a position into one that has its own ck. */

@@ -1178,6 +1178,108 @@ static void test_purge_waits_for_memtable(void **state)
     node_free(&n);
 }
 
+static size_t live_rows(struct node *n, const struct table *t)
+{
+    struct read_command cmd = read_command_of_table(t, wall_s(n->now.wall));
+    struct buf out = {0};
+    check_ok(node_read(n, &cmd, 1000, &out), NULL, "read");
+    size_t count = count_rows(buf_bytes(&out));
+    buf_free(&out);
+    return count;
+}
+
+enum { OF_PARTITION, OF_RANGE, OF_ROW, OF_CELL, EXPIRED_CELL, TOMBSTONE_KINDS };
+
+/* Stores a tombstone over the row "c" of the partition "p". */
+static void store_tombstone(struct node *n, const struct table *t, int kind, int64_t timestamp)
+{
+    struct deletion d = {timestamp, wall_s(n->now.wall) + 1};
+    struct buf ops = {0}, body = {0};
+    struct row_builder b;
+    row_begin(&b, &body, timestamp, LIVENESS_NONE, kind == OF_ROW ? d : DELETION_NONE);
+    if (kind >= OF_CELL)
+        row_put_cell(&b, &(struct cell){.column_id = t->columns[t->columns_count - 1].id,
+                                        .flags = kind == OF_CELL ? CELL_TOMBSTONE : CELL_EXPIRING,
+                                        .ttl = kind == EXPIRED_CELL,
+                                        .timestamp = timestamp,
+                                        .local_deletion_s = d.local_deletion_s});
+    if (kind == OF_PARTITION)
+        op_put_partition_deletion(&ops, d);
+    else if (kind == OF_RANGE)
+        op_put_range_tombstone(&ops, bytes_str("a"), bytes_str("z"), d);
+    else
+        op_put_row(&ops, bytes_str("c"), buf_bytes(&body));
+    check_ok(node_write(n, t, bytes_str("p"), &ops), NULL, "write");
+    node_flush(n);
+    buf_free(&ops);
+    buf_free(&body);
+}
+
+static void put_lone_cell(struct node *n, const struct table *t, int64_t timestamp)
+{
+    struct buf ops = {0}, body = {0};
+    struct row_builder b;
+    row_begin(&b, &body, timestamp, LIVENESS_NONE, DELETION_NONE);
+    row_put_cell(&b, &(struct cell){.column_id = t->columns[t->columns_count - 1].id,
+                                    .timestamp = timestamp,
+                                    .local_deletion_s = LOCAL_DELETION_NEVER,
+                                    .value = bytes_str("late")});
+    op_put_row(&ops, bytes_str("c"), buf_bytes(&body));
+    /* A flush looks at the stored range tombstones that a new one touches. */
+    op_put_range_tombstone(&ops, bytes_str("x"), bytes_str("y"),
+                           (struct deletion){timestamp, wall_s(n->now.wall)});
+    check_ok(node_write(n, t, bytes_str("p"), &ops), NULL, "write");
+    buf_free(&ops);
+    buf_free(&body);
+}
+
+/* Until a flush has ended, readers merge its memtable with what it has made of the level. */
+static void test_flush_keeps_tombstones_over_its_memtable(void **state)
+{
+    (void)state;
+    for (int kind = 0; kind < TOMBSTONE_KINDS; kind++) {
+        struct node n;
+        node_init(&n, 8 << 20);
+        const struct table *t = node_table(&n, "t", "gc_grace_seconds", "20");
+        store_tombstone(&n, t, kind, n.now.wall.us + 10);
+        put_lone_cell(&n, t, n.now.wall.us);
+        n.now.wall.us += 100 * 1000000ll;
+        node_sync(&n);
+        struct flush_job *j = store_flush_begin(n.store, n.now);
+        for (bool done = false; !done;) {
+            check_ok(flush_job_step(j, 1, &done, NULL), NULL, "step");
+            assert_int_equal(live_rows(&n, t), 0);
+        }
+        store_flush_end(n.store, j, OK);
+        node_purge(&n);
+        assert_int_equal(live_rows(&n, t), 0);
+        put_lone_cell(&n, t, 1); /* nothing covers it: the walk has purged the tombstone */
+        assert_int_equal(live_rows(&n, t), 1);
+        node_free(&n);
+    }
+}
+
+static void test_transactional_tables_keep_tombstones_from_the_future(void **state)
+{
+    (void)state;
+    for (int kind = 0; kind < TOMBSTONE_KINDS; kind++) {
+        struct node n;
+        node_init(&n, 8 << 20);
+        const struct table *t = node_table(&n, "t", "transactional_mode", "full");
+        int64_t month_us = 30 * 86400 * 1000000ll;
+        store_tombstone(&n, t, kind, n.now.wall.us + 2 * month_us);
+        for (size_t purged = 0; purged < 2; purged++) {
+            n.now.wall.us += (1 + (int64_t)purged) * month_us;
+            put_lone_cell(&n, t, 1);
+            node_flush(&n);
+            node_purge(&n);
+            put_lone_cell(&n, t, 2);
+            assert_int_equal(live_rows(&n, t), purged);
+        }
+        node_free(&n);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1188,6 +1290,8 @@ int main(void)
         cmocka_unit_test(test_truncate_and_drop),
         cmocka_unit_test(test_truncate_is_lost),
         cmocka_unit_test(test_purge_waits_for_memtable),
+        cmocka_unit_test(test_flush_keeps_tombstones_over_its_memtable),
+        cmocka_unit_test(test_transactional_tables_keep_tombstones_from_the_future),
         cmocka_unit_test(test_pages_of_a_step),
         cmocka_unit_test(test_column_added_again),
         cmocka_unit_test(test_dropped_column_and_purge),
