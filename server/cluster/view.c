@@ -3,6 +3,7 @@
 #include "server/cluster/view.h"
 
 #include "cql/data/streams.h"
+#include "cql/schema/outdated.h"
 #include "cql/schema/rounds.h"
 
 #include <stdio.h>
@@ -199,7 +200,22 @@ static err_t place_keyspace(struct view *v, const struct view_input *in, const s
         k->placed_epoch = was->placed_epoch;
     if (rounds_of(v->schema, ks->name))
         k->votes_epoch = was && was->votes_epoch ? was->votes_epoch : v->epoch;
+    k->tables_epoch = was ? was->tables_epoch : v->epoch;
     return OK;
+}
+
+static void note_outdated_tables(struct view *v, const struct schema *before)
+{
+    struct schema_changes c = schema_changes(before, v->schema);
+    const struct table *was, *is;
+    while (schema_next_change(&c, &was, &is)) {
+        struct view_keyspace *k = is ? map_get(&v->keyspaces, is->keyspace) : NULL;
+        /* A table that is new to this node may have been altered, too, in an epoch that it skips. */
+        bool is_new = is && (was == NULL || table_is_lost(was, is));
+        if (k && (is_new ? table_is_transactional(is) || is->options.changes.enabled
+                         : table_is_outdated(was, is)))
+            k->tables_epoch = v->epoch;
+    }
 }
 
 /* Datacenters and racks are the ring's strings. Most members have the version of the one before. */
@@ -262,6 +278,8 @@ err_t view_new(const struct view_input *in, struct view **out, struct fail *fail
     const struct keyspace *ks;
     for (size_t i = 0; err == OK && (ks = schema_next_keyspace(v->schema, &i));)
         err = place_keyspace(v, in, ks, fail);
+    if (err == OK && in->before && in->before->schema != v->schema)
+        note_outdated_tables(v, in->before->schema);
     if (err == OK)
         *out = v;
     else
@@ -350,6 +368,14 @@ bool view_refuses_unvoted(const struct view *v, uint64_t epoch, const struct uui
         return false;
     const struct view_keyspace *k = keyspace_of(v, table_id);
     return k && epoch < k->votes_epoch;
+}
+
+bool view_refuses_outdated(const struct view *v, uint64_t epoch, const struct uuid *table_id)
+{
+    if (epoch >= v->epoch)
+        return false;
+    const struct view_keyspace *k = keyspace_of(v, table_id);
+    return k && epoch < k->tables_epoch;
 }
 
 void address_format(struct address a, char *out)

@@ -125,6 +125,8 @@ struct view_keyspace {
     /* The epoch since when its replicas vote on conditional updates (cql/schema/rounds.h); 0: they
      * do not. */
     uint64_t votes_epoch;
+    /* The epoch since when no change has outdated a table of it (cql/schema/outdated.h). */
+    uint64_t tables_epoch;
 };
 
 /* Changes of membership that are under way: see server/cluster/change.h. Zeroed: none are. */
@@ -228,6 +230,10 @@ bool view_refuses(const struct view *v, uint64_t epoch, const struct uuid *table
 /* True if whoever judged a read of that table by a view of that epoch did not know that there are
  * votes, and so did not look for what they have decided. It is refused like the others. */
 bool view_refuses_unvoted(const struct view *v, uint64_t epoch, const struct uuid *table_id);
+/* True if a write or a vote that was planned by a view of that epoch may have been planned with an
+ * outdated table (cql/schema/outdated.h). It is refused like the others, and its coordinator looks
+ * at the newer table before it asks again. */
+bool view_refuses_outdated(const struct view *v, uint64_t epoch, const struct uuid *table_id);
 /* Returns how that keyspace is placed, or NULL if the view does not know it. */
 static inline const struct view_keyspace *view_keyspace(const struct view *v, struct bytes name)
 {

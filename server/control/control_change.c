@@ -10,6 +10,7 @@
 #include "cql/plan/access_change.h"
 #include "cql/plan/ddl.h"
 #include "cql/schema/change.h"
+#include "cql/schema/outdated.h"
 #include "server/cluster/schema_env.h"
 #include "server/control/control_priv.h"
 
@@ -27,6 +28,9 @@ struct control_change {
     bool decided;
     uint64_t epoch; /* to be served by everybody */
     struct mono_us until;
+    /* It drops or outdates a table, and so many members that have not heard of that may still
+     * acknowledge writes to the old one at a quorum. 0: it does not. */
+    uint32_t stale_quorum;
 };
 
 static void trace(struct control *c, struct message_change *m, enum trace_step step, uint64_t a)
@@ -155,6 +159,28 @@ static err_t change_schema(struct control *c, struct message_change *m, const st
     return OK;
 }
 
+/* Returns the fewest replicas that are a quorum, be it that of one datacenter. */
+static uint32_t least_quorum(const struct replication *r)
+{
+    int32_t least = replication_factor_total(r);
+    for (size_t i = 0; i < r->dcs_count; i++)
+        if (r->dcs[i].factor && r->dcs[i].factor < least)
+            least = r->dcs[i].factor;
+    return (uint32_t)least / 2 + 1;
+}
+
+static uint32_t find_stale_quorum(const struct schema *before, const struct schema *after)
+{
+    const struct table *was, *is;
+    if (after == NULL)
+        return 0;
+    for (struct schema_changes c = schema_changes(before, after);
+         schema_next_change(&c, &was, &is);)
+        if (was && (is == NULL || table_is_outdated(was, is)))
+            return least_quorum(&was->ks->replication);
+    return 0;
+}
+
 /* metadata_proposal.change */
 static err_t make_change(void *tag, struct schema *base, struct now now, struct schema **out)
 {
@@ -168,6 +194,7 @@ static err_t make_change(void *tag, struct schema *base, struct now now, struct 
     struct statement *s;
     TRY(statement_compile(m->text, base, m->keyspace, NULL, &s, &m->fail));
     err_t err = m->truncate ? truncate_table(m, s, base, out) : change_schema(c, m, s, base, out);
+    x->stale_quorum = find_stale_quorum(base, *out);
     if (err != OK) { /* names that the failure tells may be the statement's */
         m->fail.keyspace = arena_dup(m->arena, m->fail.keyspace);
         m->fail.name = arena_dup(m->arena, m->fail.name);
@@ -207,6 +234,7 @@ static err_t make_by_role(void *tag, const struct metadata_state *base, struct n
         err = m->truncate ? truncate_table(m, s, base->schema, schema)
                           : change_schema(c, m, s, base->schema, schema);
     }
+    x->stale_quorum = find_stale_quorum(base->schema, *schema);
     if (err != OK) {
         m->fail.keyspace = arena_dup(m->arena, m->fail.keyspace);
         m->fail.name = arena_dup(m->arena, m->fail.name);
@@ -284,6 +312,20 @@ static void warn_of_absent(struct control *c, struct message_change *m)
                                BYTES_FMT(buf_bytes(&names))));
 }
 
+/* Replicas that know of the change refuse writes to the old table. Those that are cut off together
+ * with a coordinator cannot know. */
+static void warn_of_stale_quorum(struct control *c, const struct control_change *x)
+{
+    uint32_t missing = changes_missing(c, x->epoch, true, MEMBERS_MAX);
+    if (missing >= x->stale_quorum)
+        value_put(&x->m->warnings,
+                  arena_printf(x->m->arena,
+                               "%u of the nodes did not confirm this change. If they are running "
+                               "but cut off, they may acknowledge writes to the table as it was "
+                               "before, even at a quorum, until they are back",
+                               missing));
+}
+
 static bool settle(struct control *c, struct control_change *x)
 {
     if (!x->decided || c->served_epoch < x->epoch)
@@ -293,6 +335,8 @@ static bool settle(struct control *c, struct control_change *x)
         changes_missing(c, x->epoch, m->truncate, c->now.mono.us < x->until.us ? 1 : MEMBERS_MAX);
     if (m->about_roles && (n == 0 || c->now.mono.us >= x->until.us))
         warn_of_absent(c, m);
+    if (x->stale_quorum && (n == 0 || c->now.mono.us >= x->until.us))
+        warn_of_stale_quorum(c, x);
     if (n == 0) {
         answer(c, x, OK);
         return true;

@@ -63,7 +63,9 @@ struct counting;
 struct coord_write {
     uint32_t pending; /* messages that are out */
     bool is_sloppy;   /* stand-ins were asked to keep something of it */
-    err_t err;        /* the first failure of a replica */
+    /* It was given up, as a table has changed since it was planned (cql/schema/outdated.h). */
+    bool is_outdated;
+    err_t err; /* the first failure of a replica */
     /* Not 0: coord_write_tick() is wanted then, as a node that is silent for so long is not waited
      * for while another would do. */
     struct mono_us due;
@@ -106,6 +108,8 @@ void coord_write_tick(struct coord_write *w, struct message_queue *out);
 void coord_write_timeout(struct coord_write *w);
 /* Returns OK, or how a write has failed that is decided. All that the client is told is in fail. */
 err_t coord_write_err(const struct coord_write *w, struct fail *fail) MUST_USE;
+/* Returns the options of a write that was given up as outdated. They live in its arena. */
+const struct coord_write_options *coord_write_outdated(const struct coord_write *w);
 /* True if a logged batch, or its replay, has come so far that the batchlog may let it go: see
  * batchlog.c. */
 bool coord_write_is_settled(struct coord_write *w);

@@ -152,6 +152,12 @@ err_t coord_write_err(const struct coord_write *w, struct fail *fail)
     return outcome_of_shard(o->env, o->cl, o->type, NULL, w->err, fail);
 }
 
+const struct coord_write_options *coord_write_outdated(const struct coord_write *w)
+{
+    ensure(w->is_outdated);
+    return &w->spread->o;
+}
+
 void coord_write_keep_schema(struct coord_write *w, struct schema *s)
 {
     w->schema = schema_ref(s);

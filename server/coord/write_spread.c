@@ -18,6 +18,7 @@
 
 #include "cql/data/attached.h"
 #include "cql/data/consistency.h"
+#include "cql/schema/outdated.h"
 #include "repair/hints.h"
 #include "repair/local.h"
 #include "server/coord/outcome.h"
@@ -536,15 +537,18 @@ static void move_sets(struct part *p, const struct part *was)
     }
 }
 
-/* A plain write of a table that has become transactional meanwhile would go past its rounds. So it
- * is sent to nobody any more, and leaves no hint: its client hears that it may be written. */
+/* A write that was planned with an outdated table would bypass the table's rounds or its log. So it
+ * is sent to nobody any more, and leaves no hint: its client hears that it may be written. Only one
+ * that was acknowledged already, and lacks nothing but rows of the log, goes on. */
 static void give_up_if_outdated(struct coord_write *w, struct part *p)
 {
-    const struct table *was = p->mutation->table;
-    const struct table *t = schema_table_by_id(w->spread->view->schema, &was->id);
-    if (t == NULL || !table_is_transactional(t) || table_is_transactional(was) ||
-        w->spread->o.replay)
+    const struct spread *s = w->spread;
+    const struct table *t = schema_outdating(s->view->schema, p->mutation->table);
+    bool is_plain =
+        !s->o.replay && s->o.kind != WRITE_REPAIR && !table_is_transactional(p->mutation->table);
+    if (t == NULL || !is_plain || (!table_is_transactional(t) && s->decided && !s->short_of))
         return;
+    w->is_outdated = true;
     uint32_t left = replicas_all(&p->all) & ~(p->out | p->acked | p->failed);
     p->failed |= left;
     p->answered |= left;

@@ -263,6 +263,9 @@ void batch_begin(struct batch *b)
 
 void batch_again(struct batch *b)
 {
-    if (find_replicas(b))
+    const struct message_cas *first = container_of(b->operations.next, struct operation, turn)->cas;
+    if (!b->round.is_decided && cas_is_outdated(first, b->proposer->shard->host.schema))
+        round_end(&b->round);
+    else if (find_replicas(b))
         round_again(&b->round);
 }

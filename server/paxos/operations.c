@@ -128,7 +128,7 @@ static bool try_operation(struct operations *o, struct message_cas *c)
     struct shard *s = o->shard;
     struct coord_env *e = &s->host.coord;
     struct replicas all;
-    if (c->head.deadline.us <= s->host.now.mono.us) {
+    if (c->head.deadline.us <= s->host.now.mono.us || cas_is_outdated(c, s->host.schema)) {
         message_reply(&s->out, &c->head, ERR_TIMED_OUT);
         return true;
     }

@@ -280,7 +280,7 @@ err_t proposer_may_begin(const struct proposer *p, const struct operation *o)
     const struct session_host *h = &p->shard->host;
     const struct transaction_partition one = {.table = o->cas->table}, *all = &one;
     size_t count = cas_is_joint(o->cas) ? transaction_partitions(o->cas->run, &all) : 1;
-    if (o->deadline.us <= h->now.mono.us)
+    if (o->deadline.us <= h->now.mono.us || cas_is_outdated(o->cas, h->schema))
         return ERR_TIMED_OUT;
     for (size_t i = 0; i < count; i++) {
         const struct table *t = schema_table_by_id(h->schema, &all[i].table->id);

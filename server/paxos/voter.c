@@ -539,7 +539,10 @@ static err_t find_tables(struct vote *x, const struct message *m)
     if (!replicas_have(&all, all.view->self) ||
         view_refuses(h->coord.view, m->epoch, &x->rounds->id))
         return ERR_STALE_EPOCH;
-    return OK;
+    bool is_decided = x->ask.what == ROUND_COMMIT || x->ask.what == ROUND_FORGET;
+    return !is_decided && view_refuses_outdated(h->coord.view, m->epoch, &x->rounds->id)
+               ? ERR_STALE_EPOCH
+               : OK;
 }
 
 bool voter_serve(struct voter *v, struct message *m)

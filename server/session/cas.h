@@ -6,6 +6,7 @@
 #define SERVER_SESSION_CAS_H
 
 #include "cql/plan/transaction.h"
+#include "cql/schema/outdated.h"
 #include "server/cluster/features.h"
 #include "server/coord/coord_read.h"
 #include "server/coord/replicas.h"
@@ -62,6 +63,21 @@ struct message_cas {
 static inline struct cas_moment cas_moment_of(struct session_host *h, struct arena *a)
 {
     return (struct cas_moment){h->now, &h->random, &h->timeuuid, &h->logs, a};
+}
+
+/* True if the operation was planned with a table that the schema has outdated since. A read needs
+ * only the right voters. */
+static inline bool cas_is_outdated(const struct message_cas *c, const struct schema *s)
+{
+    const struct transaction_partition *all;
+    if (c->run == NULL) {
+        const struct table *t = c->serial == CL_SERIAL ? NULL : schema_outdating(s, c->table);
+        return t && table_is_transactional(t);
+    }
+    for (size_t i = transaction_partitions(c->run, &all); i--;)
+        if (schema_outdating(s, all[i].table))
+            return true;
+    return false;
 }
 
 /* Returns the only replica of a range, which judges alone: nobody votes. NULL: there are others, or

@@ -2,7 +2,9 @@
  * needs before it can be built, one after another; its mutations; the coordinator's verdict on
  * them. */
 #include "cql/data/consistency.h"
+#include "cql/plan/change_log.h"
 #include "cql/schema/cdc.h"
+#include "cql/schema/outdated.h"
 #include "server/coord/outcome.h"
 #include "server/session/denylist.h"
 #include "server/session/guardrails.h"
@@ -75,6 +77,48 @@ void execute_write_tick(struct request *r)
     note_due(r);
 }
 
+/* Makes mutations fit the tables of the newest schema. Rows of a log can be added to the same
+ * mutation, so replicas that have it already are not changed twice. That is not enough for rounds,
+ * nor for images, which need rows that were not read: then the client is told of a timeout. */
+static err_t catch_up_with_tables(struct request *r, struct coord_write_options *o)
+{
+    struct coord_mutation *all = arena_array(&r->arena, struct coord_mutation, o->count);
+    size_t room = MODIFY_BYTES_MAX;
+    for (size_t i = 0; i < o->count; i++) {
+        const struct coord_mutation *was = &o->mutations[i];
+        const struct table *t = schema_table_by_id(r->host->schema, &was->table->id);
+        struct built_mutation m = {.table = t, .token = was->token, .bytes = was->bytes};
+        if (t == NULL)
+            return outcome_table_is_gone(true, &r->fail);
+        if (table_is_outdated(was->table, t) && (table_is_transactional(t) || cdc_has_images(t) ||
+                                                 change_log_attach(&m, NULL, &room, &r->env) != OK))
+            return outcome_silence(r->consistency, r->write_type, &r->fail);
+        all[i] = (struct coord_mutation){t, m.token, m.bytes};
+    }
+    o->mutations = all;
+    return OK;
+}
+
+static err_t start_write(struct request *r, const struct coord_write_options *o)
+{
+    TRY(coord_write_start(&r->write, o, r->host->out, &r->fail));
+    r->refs = r->write.pending + r->reads_out;
+    note_due(r);
+    if (r->is_watched)
+        request_sent(r);
+    return OK;
+}
+
+/* Starts a write whose tables may have changed since its statement was compiled. */
+static err_t start_late_write(struct request *r, struct coord_write_options o)
+{
+    TRY(catch_up_with_tables(r, &o));
+    coord_write_end(&r->write);
+    TRY(start_write(r, &o));
+    coord_write_keep_schema(&r->write, r->host->schema);
+    return OK;
+}
+
 /* Sends the next read the statement needs before it can be built, or builds and writes. */
 static err_t modify_advance(struct request *r)
 {
@@ -130,12 +174,7 @@ static err_t modify_advance(struct request *r)
                                     .kind = r->env.request_id.p ? WRITE_BATCH : WRITE_CLIENT,
                                     .may_be_sloppy = may_be_sloppy,
                                     .counts = r->counts};
-    TRY(coord_write_start(&r->write, &o, h->out, &r->fail));
-    r->refs = r->write.pending + r->reads_out;
-    note_due(r);
-    if (r->is_watched)
-        request_sent(r);
-    return OK;
+    return __builtin_expect(reads_count != 0, 0) ? start_late_write(r, o) : start_write(r, &o);
 }
 
 static void write_failure(struct request *r, err_t err)
@@ -145,9 +184,26 @@ static void write_failure(struct request *r, err_t err)
     request_fail(r, err);
 }
 
+/* Replicas have refused the write as outdated. Once all have answered it is sent again with what it
+ * lacked. Returns false if the client is to be answered now. Some replica may have applied it, so
+ * whatever stops it here is a timeout. */
+static bool writes_again(struct request *r)
+{
+    if (r->answered)
+        return false;
+    if (r->write.pending)
+        return true;
+    if (start_late_write(r, *coord_write_outdated(&r->write)) == OK)
+        return coord_write_progress(&r->write) == COORD_WAIT;
+    write_failure(r, outcome_silence(r->consistency, r->write_type, &r->fail));
+    return false;
+}
+
 /* The write is decided, or over. */
 static void answer_write(struct request *r)
 {
+    if (__builtin_expect(r->write.is_outdated, 0) && writes_again(r))
+        return;
     if (!r->answered) {
         err_t err = coord_write_err(&r->write, &r->fail);
         if (__builtin_expect(r->write.is_sloppy, 0) && err == OK)

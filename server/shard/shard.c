@@ -445,15 +445,16 @@ static const struct uuid *table_id_of(struct message *m, struct mutation *w)
                : NULL;
 }
 
-/* True for a client's write that may have been judged before its table became transactional. */
-static bool may_pass_rounds(const struct view *v, struct message *m, const struct uuid *table_id)
+/* Hints and repairs carry what was written before: only a client's write can be outdated. */
+static bool view_refuses_message(const struct view *v, struct message *m, const struct uuid *id)
 {
-    if (m->verb != VERB_WRITE || m->epoch == v->epoch ||
-        !(v->schema->marks & SCHEMA_HAS_TRANSACTIONS))
-        return false;
+    if (view_refuses(v, m->epoch, id))
+        return true;
+    if (m->verb != VERB_WRITE)
+        return m->verb == VERB_READ && view_refuses_unvoted(v, m->epoch, id);
     enum write_kind kind = container_of(m, struct message_write, head)->kind;
-    const struct table *t = schema_table_by_id(v->schema, table_id);
-    return (kind == WRITE_CLIENT || kind == WRITE_BATCH) && t && table_is_transactional(t);
+    return (kind == WRITE_CLIENT || kind == WRITE_BATCH || kind == WRITE_KEEP) &&
+           view_refuses_outdated(v, m->epoch, id);
 }
 
 /* False: m waits for a later view, or was refused. */
@@ -475,8 +476,7 @@ static bool passes_another_epoch(struct shard *s, struct message *m)
         return false;
     }
     const struct uuid *id = table_id_of(m, &w);
-    if (id == NULL || !(view_refuses(v, m->epoch, id) || may_pass_rounds(v, m, id) ||
-                        (m->verb == VERB_READ && view_refuses_unvoted(v, m->epoch, id))))
+    if (id == NULL || !view_refuses_message(v, m, id))
         return true;
     message_reply(&s->out, m, ERR_STALE_EPOCH);
     return false;

@@ -113,10 +113,32 @@ static void test_one_whose_table_becomes_transactional(void **state)
     world_stop(&w);
 }
 
+/* Applied as it is, it would be missing in the log. */
+static void test_one_whose_table_gets_a_log(void **state)
+{
+    (void)state;
+    struct world w;
+    struct client c, other;
+    world_start(&w);
+    begin(&w, &c);
+    fill(&w, &c);
+    client_open(&other, &w, 1, 4);
+    client_query(&other, "ALTER TABLE k.t WITH cdc = {'enabled': true}");
+    w.jobs_stuck = false;
+    struct answer a = client_receive(&c);
+    assert_true(a.arrived);
+    assert_int_equal(a.e.opcode, OPCODE_RESULT);
+    a = client_query(&other, "SELECT count(*) FROM k.t_scylla_cdc_log");
+    assert_int_equal(load_be64(a.body.p + a.body.n - 8), 1);
+    client_close(&other);
+    client_close(&c);
+    world_stop(&w);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_write_that_waits_for_memory),
-        cmocka_unit_test(test_one_whose_table_becomes_transactional)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_write_that_waits_for_memory),
+                                       cmocka_unit_test(test_one_whose_table_becomes_transactional),
+                                       cmocka_unit_test(test_one_whose_table_gets_a_log)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
