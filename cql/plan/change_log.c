@@ -76,12 +76,6 @@ static const uint8_t yes = 1;
 
 /* --- Atoms ------------------------------------------------------------------------------------ */
 
-/* A collection that is replaced is deleted a microsecond before its new elements are written. */
-static int64_t time_of(const struct cell *c)
-{
-    return c->timestamp + (c->flags & CELL_COMPLEX_DELETION && c->timestamp < INT64_MAX);
-}
-
 static struct atom *add_atom(struct buf *atoms, int64_t time, enum atom_kind kind, uint32_t op)
 {
     uint32_t index = (uint32_t)COUNT(*atoms, struct atom);
@@ -106,12 +100,12 @@ static err_t add_atoms_of_row(struct buf *atoms, const struct op *op, uint32_t i
     while (cell_next(&it, &c)) {
         int32_t ttl = c.flags & CELL_EXPIRING ? c.ttl : 0;
         /* Elements that expire come behind the deletion of their collection, which does not. */
-        bool is_inserted = time_of(&c) == row.marker.timestamp && ttl == row.marker.ttl &&
+        bool is_inserted = attached_time_of(&c) == row.marker.timestamp && ttl == row.marker.ttl &&
                            !(ttl && c.flags & CELL_HAS_PATH);
         enum atom_kind kind = op->kind == OP_STATIC_ROW ? ATOM_STATIC
                               : is_inserted             ? ATOM_INSERT
                                                         : ATOM_UPDATE;
-        struct atom *x = add_atom(atoms, time_of(&c), kind, index);
+        struct atom *x = add_atom(atoms, attached_time_of(&c), kind, index);
         x->ttl = ttl;
         x->cell = c;
     }
@@ -249,8 +243,7 @@ static err_t end_row(struct logging *l, bool is_last)
 {
     uint8_t time[16], number[4];
     l->ck.n = l->body.n = 0;
-    uuid_of_ticks(l->time * 10 + INT64_C(0x01B21DD213814000), l->hash >> 2 | UINT64_C(1) << 63,
-                  time);
+    uuid_of_ticks(attached_ticks_of(l->time), l->hash >> 2 | UINT64_C(1) << 63, time);
     store_be32(number, l->rows - 1);
     type_key_encode(type_native(TYPE_TIMEUUID), bytes_of(time, sizeof time), false, &l->ck);
     type_key_encode(type_native(TYPE_INT), bytes_of(number, sizeof number), false, &l->ck);
@@ -448,7 +441,7 @@ static err_t body_until(struct logging *l, const struct op *op, int64_t time, st
     row_begin(&b, &body, time, row.marker.timestamp <= time ? row.marker : LIVENESS_NONE,
               row.deletion.timestamp <= time ? row.deletion : DELETION_NONE);
     for (struct cell_iter it = row_cells(&row); cell_next(&it, &c);)
-        if (time_of(&c) <= time)
+        if (attached_time_of(&c) <= time)
             row_put_cell(&b, &c);
     *out = buf_bytes(&body);
     return OK;

@@ -13,6 +13,7 @@
 #include "cql/data/consistency.h"
 #include "cql/data/read_wire.h"
 #include "server/cluster/features.h"
+#include "server/coord/mend.h"
 #include "server/coord/outcome.h"
 #include "server/coord/window.h"
 
@@ -567,32 +568,26 @@ static void send_repair(struct unit *u, struct repair_batch *batch, uint16_t rep
 {
     struct replicated *r = u->r;
     struct repair_write *w = arena_new(&batch->arena, struct repair_write);
-    uint16_t node = u->all.nodes[replica];
     *w = (struct repair_write){
-        .unit = u, .batch = batch, .round = u->round, .replica = (uint8_t)replica};
-    w->message = (struct message_write){.head = {.sender = r->o.sender,
-                                                 .part = r->read,
-                                                 .from = r->o.env->self,
-                                                 .verb = VERB_WRITE,
-                                                 .needs_reply = true,
-                                                 .epoch = u->view->epoch},
-                                        .mutation = x->mutation,
-                                        .token = x->token,
-                                        .log = r->ks->durable_writes,
-                                        .kind = WRITE_REPAIR};
-    if (node == u->view->self) {
-        w->message.head.to = topology_shard(r->o.env->topology, x->token);
-    } else {
-        w->message.head.to = ENDPOINT_TOKEN;
-        w->message.head.node = u->view->members[node].number;
-        w->message.head.deadline = r->o.deadline;
-    }
+        .unit = u,
+        .batch = batch,
+        .round = u->round,
+        .replica = (uint8_t)replica,
+        .message = {.head = {.sender = r->o.sender, .part = r->read}, .mutation = x->mutation}};
+    struct mend mend = {.env = r->o.env,
+                        .view = u->view,
+                        .all = &u->all,
+                        .table = u->command.table,
+                        .token = x->token,
+                        .target = replica,
+                        .sources = u->asked & ~bit(replica),
+                        .deadline = r->o.deadline};
     r->o.env->metrics.read_repairs++;
     u->repairs_left[replica]++;
     batch->out++;
     u->out++;
     r->out++;
-    message_push(out, &w->message.head);
+    mend_send(&mend, &w->message, out);
 }
 
 /* Notes where the chunk begins that is being mended, should it have to be read again. */

@@ -392,9 +392,9 @@ static err_t write_of(struct shard *s, struct message_write *w, uint64_t *seq)
     struct row_loss loss;
     if (__builtin_expect(w->kind == WRITE_KEEP, 0))
         return write_for_others(s, w, seq);
-    if (w->kind == WRITE_REPAIR)
-        return store_write_again(s->store, w->mutation, w->log, seq);
     struct bytes mutation = shard_mutation(s, w->mutation);
+    if (w->kind == WRITE_REPAIR)
+        return store_write_again(s->store, mutation, w->log, seq);
     if (w->kind != WRITE_CLIENT && w->kind != WRITE_BATCH)
         return store_write(s->store, mutation, w->log, seq);
     loss.reason = LOSS_NONE;

@@ -1,0 +1,34 @@
+/* Writes that give a replica what other replicas have: the repairs of a read, and of an operation
+ * that is judged in rounds.
+ *
+ * A change is never to be stored without the rows that log it (cql/data/attached.h). So where the
+ * table has a log, those rows are first read from the replicas that have the change, and go with it
+ * in one mutation. */
+#ifndef SERVER_COORD_MEND_H
+#define SERVER_COORD_MEND_H
+
+#include "server/coord/replicas.h"
+#include "server/message/message.h"
+
+struct mend {
+    struct coord_env *env;
+    struct view *view; /* whose members `all` are */
+    const struct replicas *all;
+    const struct table *table;
+    struct token token;
+    /* The replica that is mended, as an index into all->nodes; and those that have the data. */
+    uint16_t target;
+    uint32_t sources;
+    struct mono_us deadline;
+};
+
+/* Writes w->mutation to the target. The caller has set that, and the sender and part of w->head; w
+ * comes back to the sender once, with the outcome. m is copied, and so is what it points to. */
+void mend_send(const struct mend *m, struct message_write *w, struct message_queue *out);
+
+/* Does the same with what the first of the sources has now of the rows of a command. That is of one
+ * key and with tombstones, and must live until w is back. */
+void mend_copy(const struct mend *m, const struct read_command *rows, struct message_write *w,
+               struct message_queue *out);
+
+#endif
