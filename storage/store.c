@@ -400,11 +400,20 @@ static bool frees_room(struct store *s, struct bytes mutation)
     return t && table_is_local(t) && mutation_deletes_at_large(&m);
 }
 
+enum { RESERVED_BYTES_MAX = 1024 * 1024 };
+
 static __attribute__((noinline)) err_t ask_for_room(struct store *s, struct bytes mutation)
 {
     err_t err = disk_is_full(s) ? ERR_DISK_FULL : store_admit(s);
+    if (err == OK)
+        s->room.reserved_bytes = 0;
     if (err != OK && !disk_is_full(s) && frees_room(s, mutation))
         return OK;
+    if (err != OK && s->room.takes_reserved && !s->log_disk_full &&
+        s->room.reserved_bytes + mutation.n <= RESERVED_BYTES_MAX) {
+        s->room.reserved_bytes += mutation.n;
+        return OK;
+    }
     s->room.refused += err == ERR_DISK_FULL;
     return err;
 }
@@ -449,6 +458,19 @@ err_t store_write_again(struct store *s, struct bytes mutation, bool log, uint64
     err_t err = store_write(s, mutation, log, seq);
     s->options.mutation_bytes_max = max;
     return err;
+}
+
+err_t store_write_reserved(struct store *s, struct bytes mutation, uint64_t *seq)
+{
+    s->room.takes_reserved = true;
+    err_t err = store_write_again(s, mutation, true, seq);
+    s->room.takes_reserved = false;
+    return err;
+}
+
+bool store_is_full(const struct store *s)
+{
+    return s->room.refuses || disk_is_full(s);
 }
 
 /* What searches know of a table in memory follows its memtable, and so does what a deletion has to

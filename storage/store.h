@@ -136,6 +136,11 @@ err_t store_write(struct store *s, struct bytes mutation, bool log, uint64_t *se
 /* Does the same with rows that are stored already, at another replica or in a snapshot: many writes
  * may have made one bigger than mutation_bytes_max. */
 err_t store_write_again(struct store *s, struct bytes mutation, bool log, uint64_t *seq) MUST_USE;
+/* Does what store_write_again() does, through the log. While the store is full it still takes 1 MiB
+ * of such mutations, unless the log has no space either: they are for what reads need written. */
+err_t store_write_reserved(struct store *s, struct bytes mutation, uint64_t *seq) MUST_USE;
+/* True if writes are refused with ERR_DISK_FULL. */
+bool store_is_full(const struct store *s);
 /* Takes rows that another replica stores, for the level itself: they go through no log and no
  * memtable, and are not read before the next flush. A crash before that forgets them, so nobody may
  * rely on them earlier. Errors are those of store_write(). */

@@ -169,6 +169,9 @@ struct store {
         struct mono_us lacks_since;
         bool wants_flush, refuses;
         uint64_t refused;
+        /* What store_write_reserved() has taken since the store is full; and that it is at work. */
+        size_t reserved_bytes;
+        bool takes_reserved;
         /* Of the level, as of that commit. */
         size_t file_bytes, used_bytes, kept_bytes;
         uint64_t commit;

@@ -76,7 +76,7 @@ void store_look_at_room(struct store *s, struct mono_us now)
 struct store_room store_room(const struct store *s)
 {
     const struct room_verdict *v = &s->room.verdict;
-    bool refuses = s->room.refuses || s->disk_full || s->log_disk_full;
+    bool refuses = store_is_full(s);
     size_t file_bytes = s->room.file_bytes, used_bytes = s->room.used_bytes;
     return (struct store_room){.shard = s->options.shard,
                                .lack = !refuses  ? ROOM_ENOUGH

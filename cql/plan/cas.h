@@ -40,6 +40,9 @@ struct cas_moment {
     struct timeuuid_gen *timeuuid;
     const struct change_logs *logs;
     struct arena *arena;
+    /* The second by which it is judged what has expired, and from which TTLs count, unless the
+     * client has given one. 0: that in which the request came. */
+    int64_t time_s;
 };
 
 struct cas_verdict {

@@ -19,7 +19,7 @@
 #include <stdlib.h>
 
 enum {
-    /* How far a timestamp may be ahead of the clock, or behind the present generation. */
+    /* How far a client's timestamp may be ahead of the clock, or behind the present generation. */
     LEEWAY_US = 5 * 1000 * 1000,
     /* The libraries read each stretch of time once, when it is so old. */
     CONFIDENCE_US = 30 * 1000 * 1000,
@@ -615,12 +615,13 @@ static err_t begin_group(struct logging *l, int64_t time)
     const struct streams *streams = l->env->logs->streams;
     const struct stream_generation *g = streams_at(streams, time);
     int64_t now_us = l->env->now.wall.us;
+    int64_t leeway_us = l->env->has_timestamps_of_nodes ? NODES_APART_S * 1000000 : LEEWAY_US;
     uint8_t key[STREAM_ID_BYTES];
     l->time = time;
     l->rows = 0;
-    if (time > now_us + LEEWAY_US)
+    if (time > now_us + leeway_us)
         return refuse_time(l, "more than 5 s ahead of the server's clock");
-    if (g == NULL || (time < now_us - LEEWAY_US && g != streams_at(streams, now_us)))
+    if (g == NULL || (time < now_us - leeway_us && g != streams_at(streams, now_us)))
         return refuse_time(l, "before the present generation of streams");
     if (time < now_us - CONFIDENCE_US)
         warn_of_age(l);

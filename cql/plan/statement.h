@@ -179,6 +179,9 @@ struct exec_env {
     struct buf *warnings;           /* value_put() each; may be NULL */
     bool masks;                     /* masked columns are not shown as they are: see mask.h */
     bool key_forms;                 /* all nodes know forms of keys: cql/types/key_form.h */
+    bool is_now_given;              /* now_s is the client's now_in_seconds */
+    /* The timestamps were chosen by some node's clock, which may be another one than `now`. */
+    bool has_timestamps_of_nodes;
     /* NULL, or looks at each mutation that is built, which it may refuse. is_timed: the statement
      * says its timestamp. */
     err_t (*guard)(void *ctx, const struct table *t, struct bytes mutation, bool is_timed);

@@ -464,16 +464,21 @@ static err_t build(struct cas_run *r, struct touched *p, const struct cas_moment
     struct timeuuid_gen gen = *m->timeuuid;
     struct built_mutation *built;
     size_t count;
+    bool is_of_nodes = true; /* an IF on another table may have the driver's timestamp */
     if (p->newest_ticks > gen.last_ticks)
         gen.last_ticks = p->newest_ticks;
     for (size_t i = 0; i < p->writes.works_count; i++) {
         struct work *w = &p->writes.works[i];
         TRY(set_timestamp(r, p, w));
+        is_of_nodes &= !w->is_timed && (table_is_transactional(w->modify->table) ||
+                                        r->transaction || w->timestamp > r->env.timestamp_us);
         w->env.now = m->now;
+        w->env.now_s = r->env.now_s;
         w->env.random = m->random;
         w->env.timeuuid = &gen;
         w->env.arena = m->arena;
     }
+    r->env.has_timestamps_of_nodes = is_of_nodes;
     TRY(modify_build(&p->writes, &built, &count));
     if (p->newest_ticks <= m->timeuuid->last_ticks) /* else it is ahead of the clock */
         m->timeuuid->last_ticks = gen.last_ticks;
@@ -507,6 +512,8 @@ err_t transaction_judge(struct cas_run *r, const struct cas_moment *m, const str
 {
     *out = (struct cas_verdict){.applied = true};
     r->env.now = m->now;
+    if (m->time_s && !r->env.is_now_given)
+        r->env.now_s = r->first.now_s = m->time_s;
     r->env.random = m->random;
     r->env.timeuuid = m->timeuuid;
     r->env.logs = m->logs;

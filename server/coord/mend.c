@@ -4,6 +4,7 @@
  */
 #include "server/coord/mend.h"
 
+#include "cql/base/list.h"
 #include "cql/data/attached.h"
 #include "cql/data/result_diff.h"
 #include "cql/data/streams.h"

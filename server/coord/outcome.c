@@ -210,6 +210,17 @@ err_t outcome_of_shard(const struct coord_env *e, uint16_t cl, const char *write
     return tell(&o, fail);
 }
 
+err_t outcome_of_replicas(uint16_t cl, const char *write_type, const struct replicas *all,
+                          uint32_t failed, err_t err, struct fail *fail)
+{
+    struct outcome o = {.cl = cl, .write_type = write_type};
+    level_count(cl, all, 0, &o.required, &o.received);
+    for (uint16_t i = 0; i < all->count; i++)
+        if (failed >> i & 1)
+            add_failing(&o, all->view->members[all->nodes[i]].internode, err);
+    return tell(&o, fail);
+}
+
 /* --- Writes of a cluster: see write_spread.c -------------------------------------------------- */
 
 static err_t batchlog_err(const struct spread *s, struct fail *fail)

@@ -21,6 +21,9 @@ err_t outcome_silence(uint16_t cl, const char *write_type, struct fail *fail) MU
  * coord_read_err() and coord_write_err() have done this. table: what was read, or NULL. */
 err_t outcome_of_shard(const struct coord_env *e, uint16_t cl, const char *write_type,
                        const struct table *table, err_t err, struct fail *fail) MUST_USE;
+/* These of the replicas have answered with err, and the others are too few for the level. */
+err_t outcome_of_replicas(uint16_t cl, const char *write_type, const struct replicas *all,
+                          uint32_t failed, err_t err, struct fail *fail) MUST_USE;
 /* The table was dropped or truncated while a request for it was under way. */
 err_t outcome_table_is_gone(bool is_write, struct fail *fail) MUST_USE;
 /* A read cannot go on where other nodes have its rows now. */

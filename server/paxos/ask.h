@@ -10,7 +10,8 @@
  *   reply   = flags u8 (1 refused, 2 for a claim, 4 witnessed), bound ballot,
  *             promised ballot, accepted lstr, committed lstr, rows to the end
  *
- * The two bits of ask, intents, FORGET and a LOOK for rows need FEATURE_TRANSACTIONS. */
+ * These two bits of ask, intents, FORGET and a LOOK for rows need FEATURE_TRANSACTIONS. Its bit 0x20
+ * is is_for_read, and needs FEATURE_ROUND_TIME. */
 #ifndef SERVER_PAXOS_ASK_H
 #define SERVER_PAXOS_ASK_H
 
@@ -33,6 +34,8 @@ struct ask {
     struct bytes command; /* encoded; empty: no rows are wanted */
     struct proposal proposal, base;
     struct claim claim;
+    /* Who asks has nothing new to write: it reads, or finishes what others have left. */
+    bool is_for_read;
     /* It is of a transaction over several partitions. Then the table of rounds is named, as votes
      * outlast the partition's own table, and the incarnation says nothing. */
     bool is_joint;

@@ -46,6 +46,22 @@ static void note_decision(struct batch *b)
     buf_put_bytes(&b->decided, r->proposal.mutation);
 }
 
+/* What voters have told before is needed no more. */
+static void begin_telling(struct batch *b)
+{
+    arena_reset(&b->told);
+    b->write_back = (struct write_back){.shard = b->proposer->shard,
+                                        .sender = &b->sender,
+                                        .view = b->view,
+                                        .all = &b->all,
+                                        .serial = b->serial,
+                                        .table_id = b->table_id,
+                                        .key = b->key,
+                                        .arena = &b->told,
+                                        .attempt = b->round.attempt,
+                                        .rows = b->rows};
+}
+
 static void ask_these_voters(struct round *r, enum round_ask what, uint32_t voters)
 {
     struct batch *b = of_round(r);
@@ -54,10 +70,11 @@ static void ask_these_voters(struct round *r, enum round_ask what, uint32_t vote
                     .table_id = b->table_id,
                     .incarnation = b->incarnation,
                     .key = b->key,
-                    .ballot = r->ballot};
+                    .ballot = r->ballot,
+                    .is_for_read = b->only_reads && b->view->features >= FEATURE_ROUND_TIME};
     bool is_first = voters == r->asked; /* else others have answered already */
     if (is_first && (what == ROUND_PREPARE || what == ROUND_LOOK))
-        arena_reset(&b->told);
+        begin_telling(b);
     if (what == ROUND_PREPARE)
         a.command = command_of(b);
     if (what == ROUND_LOOK && b->round.everybody)
@@ -118,7 +135,7 @@ static err_t judge_one(struct batch *b, struct operation *o, struct bytes rows)
 {
     struct message_cas *c = o->cas;
     struct session_host *h = &b->proposer->shard->host;
-    struct cas_moment m = cas_moment_of(h, &c->answer);
+    struct cas_moment m = cas_moment_of(h, b->round.time_s, &c->answer);
     if (b->round.mine_count == 0) {
         o->earlier = NULL;
         arena_reset(&c->answer);
@@ -168,6 +185,8 @@ static err_t judge(struct round *r, struct bytes *mutation)
     TRY(combined_merge(b->rows, r->yes, b->key, &b->told, &c.rows));
     if (r->carries)
         TRY(combined_add(&c, NULL, r->open.mutation, true));
+    r->time_s = cas_time(&b->proposer->shard->host, proposals_time(&r->base, &r->open));
+    r->must_record = cas_must_record(c.rows, r->time_s, r->base.time_s);
     return judge_all(b, &c, mutation);
 }
 
@@ -184,35 +203,78 @@ static const struct round_calls calls = {ask_these_voters, is_majority, is_writt
 
 /* --- Answers ---------------------------------------------------------------------------------- */
 
-static void take_reply(struct sender *sender, struct message *m)
+static bool is_current(const struct batch *b, uint32_t attempt)
 {
-    struct batch *b = container_of(sender, struct batch, sender);
-    struct proposer *p = b->proposer;
-    struct question *q = question_of(m);
+    return b->partition && attempt == b->round.attempt && b->round.outcome == ROUND_GOES_ON;
+}
+
+/* Gives the round the answers that were held, as long as it is at that step. */
+static void pass_on(struct batch *b, uint32_t attempt)
+{
     struct round_reply reply;
-    bool counts = b->partition && q->attempt == b->round.attempt;
-    err_t err = m->err;
-    b->out--;
-    if (q->what == ROUND_COMMIT && q->attempt == b->decided_attempt && err == OK)
-        b->written |= UINT32_C(1) << q->voter;
-    if (counts && err == OK)
-        err = ask_get_reply(arena_dup(&b->told, buf_bytes(&q->message.reply)), &reply,
-                            &b->rows[q->voter]);
-    if (counts && q->what == ROUND_PREPARE) {
+    struct bytes bytes, rows;
+    uint32_t voter;
+    while (is_current(b, attempt) && write_back_next(&b->write_back, &voter, &bytes)) {
+        bool is_yes = bytes.n && question_get_reply(b->proposer, bytes, &reply, &rows) == OK;
+        round_answer(&b->round, attempt, voter, is_yes ? &reply : NULL);
+    }
+}
+
+static void take_answer(struct batch *b, struct question *q)
+{
+    struct proposer *p = b->proposer;
+    struct round_reply reply;
+    struct bytes bytes = arena_dup(&b->told, buf_bytes(&q->message.reply));
+    int64_t trip_us = p->shard->host.now.mono.us - b->asked.us;
+    err_t err = q->message.head.err;
+    if (err == OK)
+        err = question_get_reply(p, bytes, &reply, &b->rows[q->voter]);
+    if (q->what == ROUND_PREPARE) {
         b->is_too_large |= err == ERR_READ_FAILURE || err == ERR_INVALID;
         b->is_certain |= err == ERR_READ_FAILURE;
     }
-    int64_t trip_us = p->shard->host.now.mono.us - b->asked.us;
-    if (counts && err == OK)
+    b->write_back.full |= (uint32_t)(err == ERR_DISK_FULL) << q->voter;
+    if (err == OK)
         question_note_latency(p, q);
-    if (counts)
+    if (err == OK && !reply.refused && q->what <= ROUND_PREPARE) {
+        b->out += write_back_take(&b->write_back, q->voter, bytes);
+        pass_on(b, q->attempt);
+    } else {
         round_answer(&b->round, q->attempt, q->voter, err == OK ? &reply : NULL);
-    if (counts && b->round.attempt != q->attempt) {
+    }
+    if (b->round.attempt != q->attempt) {
         b->trip_us = trip_us > b->trip_us ? trip_us : b->trip_us;
         if (!b->who || b->round.step != AT_AGAIN) /* claims must last for a whole trip */
             question_note_trip(p, q);
     }
+}
+
+static void take_question(struct batch *b, struct question *q)
+{
+    if (q->what == ROUND_COMMIT && q->attempt == b->decided_attempt && q->message.head.err == OK)
+        b->written |= UINT32_C(1) << q->voter;
+    if (b->partition && q->attempt == b->round.attempt)
+        take_answer(b, q);
     question_free(q);
+}
+
+static void take_written_back(struct batch *b, struct message *m)
+{
+    uint32_t attempt, part;
+    write_back_whose(m, &attempt, &part);
+    b->out += write_back_reply(is_current(b, attempt) ? &b->write_back : NULL, m);
+    pass_on(b, attempt);
+}
+
+static void take_reply(struct sender *sender, struct message *m)
+{
+    struct batch *b = container_of(sender, struct batch, sender);
+    struct proposer *p = b->proposer;
+    b->out--;
+    if (m->verb == VERB_WRITE)
+        take_written_back(b, m);
+    else
+        take_question(b, question_of(m));
     proposer_take_outcome(b);
     proposer_free_those_over(p);
 }

@@ -146,7 +146,7 @@ static err_t write_row(struct ceiling *c, int64_t us, uint64_t *seq)
                                 .value = bytes_of(uuid, sizeof uuid)});
     mutation_begin(&mutation, t, c->shard->host.now.wall, bytes_str(row_key));
     op_put_row(&mutation, buf_bytes(&ck), buf_bytes(&body));
-    err_t err = store_write(c->shard->store, buf_bytes(&mutation), true, seq);
+    err_t err = store_write_reserved(c->shard->store, buf_bytes(&mutation), seq);
     if (err == OK)
         c->stamp = stamp;
     buf_free(&mutation);

@@ -29,6 +29,45 @@ struct bytes combined_command(const struct read_command *const *commands, size_t
     return buf_bytes(&out);
 }
 
+static struct slice slice_of(const struct op *op, struct arena *a)
+{
+    struct buf behind = buf_in(a);
+    if (op->kind == OP_RANGE_TOMBSTONE)
+        return (struct slice){arena_dup(a, op->lower), arena_dup(a, op->upper)};
+    /* The deletion of the partition and its static row come with any slice. */
+    struct bytes ck = op->kind == OP_ROW ? op->ck : bytes_str("");
+    buf_put_bytes(&behind, ck);
+    buf_u8(&behind, LEAST_CLUSTERING);
+    return (struct slice){bytes_of(behind.p, ck.n), buf_bytes(&behind)};
+}
+
+err_t combined_command_of(const struct table *t, struct bytes mutation, struct arena *a,
+                          struct read_command *out)
+{
+    struct mutation m;
+    struct op op;
+    struct buf slices = buf_in(a);
+    TRY(mutation_decode(mutation, &m));
+    struct cur c = cur_of(m.ops);
+    do {
+        TRY(op_next(&c, &op));
+        struct slice slice = slice_of(&op, a);
+        buf_put(&slices, &slice, sizeof slice);
+    } while (!cur_at_end(&c));
+    struct bytes *key = arena_new(a, struct bytes);
+    struct slice *all = (struct slice *)(void *)slices.p;
+    *key = arena_dup(a, m.pk);
+    *out =
+        (struct read_command){.table = t,
+                              .keys = key,
+                              .keys_count = 1,
+                              .slices = all,
+                              .slices_count = transaction_join_slices(all, slices.n / sizeof *all),
+                              .want_static = t->static_count > 0,
+                              .with_tombstones = true};
+    return OK;
+}
+
 static err_t merge(const struct bytes *results, size_t count, struct bytes key, struct arena *a,
                    struct bytes *out)
 {

@@ -9,6 +9,10 @@
  * empty if there are none. */
 struct bytes combined_command(const struct read_command *const *commands, size_t count,
                               struct arena *a);
+/* Makes the command that reads, with tombstones, the rows that a mutation of that table writes. It
+ * lives in a. ERR_CORRUPT. */
+err_t combined_command_of(const struct table *t, struct bytes mutation, struct arena *a,
+                          struct read_command *out) MUST_USE;
 /* Merges what these voters have told: told[i] is of voter i. ERR_CORRUPT. */
 err_t combined_merge(const struct bytes *told, uint32_t voters, struct bytes key, struct arena *a,
                      struct bytes *rows) MUST_USE;

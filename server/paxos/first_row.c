@@ -19,7 +19,7 @@ static err_t consume(void *ctx, struct bytes result, bool more, bool *want_more)
     struct first_row *x = ctx;
     struct message_cas *c = x->cas;
     struct session_host *h = &x->proposer->shard->host;
-    struct cas_moment m = cas_moment_of(h, &c->answer);
+    struct cas_moment m = cas_moment_of(h, 0, &c->answer);
     TRY(cas_show_first(c->run, &m, result, &c->verdict, &x->is_found));
     *want_more = !x->is_found;
     return OK;

@@ -60,6 +60,9 @@ static void propose(struct joint *j, struct joint_part *p, struct proposal what)
 {
     p->proposal = what;
     p->proposal.ballot = j->ballot;
+    p->proposal.time_s = proposals_time(&p->base, &p->open);
+    if (p->proposal.time_s < j->time_s)
+        p->proposal.time_s = j->time_s;
     ask(j, p, ROUND_ACCEPT, same_voters(p));
 }
 
@@ -233,7 +236,7 @@ static void confirm(struct joint *j)
     begin_step(j, JOINT_CONFIRM);
     each_part(p, j)
     {
-        if (has_promises && !look_will_do(j, p)) {
+        if (has_promises && (p->must_record || !look_will_do(j, p))) {
             propose(j, p, proposal_behind(&p->base));
             continue;
         }
@@ -253,6 +256,7 @@ static void propose_intents(struct joint *j)
         p->own.ballot = j->id;
         p->own.mutation = p->mutation;
         p->own.parts = j->names;
+        p->own.time_s = j->time_s;
         proposal_add(&p->own, j->id);
         propose(j, p, p->own);
     }
@@ -260,14 +264,20 @@ static void propose_intents(struct joint *j)
 
 static void judge(struct joint *j)
 {
-    bool writes = false;
+    bool writes = false, must_record = false;
     each_part(p, j) p->mutation = BYTES_NULL;
     j->err = j->calls->judge(j);
-    each_part(p, j) writes |= p->mutation.n > 0;
+    each_part(p, j)
+    {
+        writes |= p->mutation.n > 0;
+        must_record |= p->must_record;
+    }
     if (j->err != OK)
         end_with(j, ROUND_NOT_DONE);
     else if (writes)
         propose_intents(j);
+    else if (must_record && j->step == JOINT_LOOK)
+        begin_asking(j, JOINT_PREPARE);
     else
         confirm(j);
 }

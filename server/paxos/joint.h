@@ -38,6 +38,8 @@ struct joint_part {
 
     /* What judge() wants written here. It must live as long as the transaction has this id. */
     struct bytes mutation;
+    /* judge() wants j->time_s decided here, even if nothing is written. */
+    bool must_record;
     /* What was asked in this step, of whom, and what they have said. */
     enum round_ask what;
     uint32_t asked, yes, no;
@@ -82,6 +84,7 @@ struct joint {
     /* Of who leads: what intents say of the partitions; and that judge() never writes. */
     struct bytes names;
     bool only_reads;
+    int64_t time_s; /* by judge(): the second that its proposals record at least */
     /* The transaction whose fate is open, or that is committed. None: nothing that was proposed can
      * be committed any more. */
     struct ballot id;

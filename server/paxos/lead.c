@@ -94,7 +94,7 @@ static err_t judge_transaction(struct lead *l, struct operation *o, const struct
 {
     struct message_cas *c = o->cas;
     struct session_host *h = &l->proposer->shard->host;
-    struct cas_moment m = cas_moment_of(h, &c->answer);
+    struct cas_moment m = cas_moment_of(h, l->joint.time_s, &c->answer);
     struct bytes rows[TRANSACTION_PARTITIONS_MAX];
     size_t bytes = 0;
     /* Its client may have given it up, and have read since that it is not there. */
@@ -131,16 +131,29 @@ static err_t judge_and_add(struct lead *l, struct operation *o, struct combined 
     return OK;
 }
 
+static void find_time(struct lead *l)
+{
+    struct joint *j = &l->joint;
+    int64_t latest_s = 0;
+    for (uint32_t i = 0; i < j->count; i++) {
+        int64_t time_s = proposals_time(&j->parts[i].base, &j->parts[i].open);
+        latest_s = time_s > latest_s ? time_s : latest_s;
+    }
+    j->time_s = cas_time(&l->proposer->shard->host, latest_s);
+}
+
 err_t lead_judge(struct lead *l)
 {
     struct joint *j = &l->joint;
     struct combined *changes = arena_array(&l->told, struct combined, j->count);
     size_t bytes = 0;
+    find_time(l);
     for (uint32_t i = 0; i < j->count; i++) {
         struct lead_part *part = &l->parts[i];
         TRY(combined_merge(part->told, j->parts[i].yes, part->name.key, &l->told, &part->rows));
         changes[i] =
             (struct combined){.arena = &l->told, .key = part->name.key, .rows = part->rows};
+        j->parts[i].must_record = cas_must_record(part->rows, j->time_s, j->parts[i].base.time_s);
     }
     list_for_each(it, &l->operations)
     {
@@ -285,6 +298,12 @@ bool lead_may_go_on(struct lead *l)
     return false;
 }
 
+static bool has_part(const struct operation *o, uint32_t part)
+{
+    const struct transaction_partition *all;
+    return memchr(o->parts, (int)part, transaction_partitions(o->cas->run, &all)) != NULL;
+}
+
 /* Has those that have not moved yet go to where the partition is led that has refused. Returns
  * false if there are none. */
 static bool join_others(struct lead *l)
@@ -296,9 +315,7 @@ static bool join_others(struct lead *l)
     list_for_each_safe(it, tmp, &l->operations)
     {
         struct operation *o = operation_of(it);
-        const struct transaction_partition *all;
-        size_t count = transaction_partitions(o->cas->run, &all);
-        if (o->cas->stays || memchr(o->parts, (int)l->joint.obstacle, count) == NULL)
+        if (o->cas->stays || !has_part(o, l->joint.obstacle))
             continue;
         list_remove(it);
         message_push(&moving, &o->cas->head);
@@ -329,6 +346,25 @@ static struct mono_us when_next(struct lead *l)
     return (struct mono_us){h->now.mono.us + us};
 }
 
+/* Returns true if full disks are why the attempt has come to nothing. The operations on their
+ * partition are told so, and the others begin anew. */
+static bool tell_of_full_disks(struct lead *l)
+{
+    uint32_t part = l->joint.obstacle;
+    const struct write_back *w = &l->parts[part].write_back;
+    if (!ballot_is_none(l->joint.id) || !questions_lack_room(w, l->joint.parts[part].voters))
+        return false;
+    list_for_each_safe(it, tmp, &l->operations)
+    {
+        struct operation *o = operation_of(it);
+        if (has_part(o, part) && (l->joint.only_reads || transaction_may_write(o->cas->run)))
+            answer_led(l, o, questions_tell_full(w, o->cas), CAS_NOTHING_DONE);
+    }
+    l->partition->together = 1; /* or a writer would hold up readers again */
+    disband(l);
+    return true;
+}
+
 static void take_leading(struct lead *l)
 {
     const struct joint *j = &l->joint;
@@ -339,7 +375,7 @@ static void take_leading(struct lead *l)
         while (!list_empty(&l->operations))
             answer_as_known(l, operation_of(l->operations.next));
         disband(l);
-    } else if (j->step == JOINT_AGAIN && l->again_at.us == INT64_MAX) {
+    } else if (j->step == JOINT_AGAIN && l->again_at.us == INT64_MAX && !tell_of_full_disks(l)) {
         if (!ballot_is_none(j->id) || !j->is_opposed || !join_others(l))
             lead_again_at(l, when_next(l));
     }

@@ -15,6 +15,7 @@ struct lead_part {
     struct replicas all;
     /* What is read in this attempt, what each voter has told in this step, and what was judged. */
     struct bytes command, told[ROUND_VOTERS_MAX], rows;
+    struct write_back write_back;
     /* Its share of what may be read. */
     size_t bytes_max;
     bool is_too_large;

@@ -41,6 +41,8 @@ static struct ask ask_of(const struct lead *l, const struct lead_part *part, enu
                         .table_id = part->name.table_id,
                         .key = part->name.key,
                         .claim = claim,
+                        .is_for_read = (l->joint.only_reads || !l->joint.leads) &&
+                                       l->view->features >= FEATURE_ROUND_TIME,
                         .is_joint = true,
                         .rounds_id = part->name.rounds_id,
                         .about = l->joint.id,
@@ -59,8 +61,20 @@ static void begin_telling(struct lead *l)
     l->told_attempt = l->joint.attempt;
     arena_reset(&l->told);
     for (uint32_t i = 0; i < l->joint.count; i++) {
-        l->parts[i].command = BYTES_NULL;
-        l->parts[i].is_too_large = false;
+        struct lead_part *part = &l->parts[i];
+        part->command = BYTES_NULL;
+        part->is_too_large = false;
+        part->write_back = (struct write_back){.shard = l->proposer->shard,
+                                               .sender = &l->sender,
+                                               .view = l->view,
+                                               .all = &part->all,
+                                               .serial = CL_SERIAL,
+                                               .table_id = part->name.table_id,
+                                               .key = part->name.key,
+                                               .arena = &l->told,
+                                               .attempt = l->told_attempt,
+                                               .part = i,
+                                               .rows = part->told};
     }
     if (ballot_is_none(l->joint.id))
         lead_find_commands(l);
@@ -195,19 +209,38 @@ void leads_free_those_over(struct proposer *p)
     }
 }
 
+/* Gives the machine the answers that were held, as long as it is at that step. */
+static void pass_on(struct lead *l, uint32_t attempt, uint32_t part)
+{
+    struct round_reply reply;
+    struct bytes bytes, rows;
+    uint32_t voter;
+    while (l->joint.attempt == attempt &&
+           write_back_next(&l->parts[part].write_back, &voter, &bytes)) {
+        bool is_yes = bytes.n && question_get_reply(l->proposer, bytes, &reply, &rows) == OK;
+        joint_answer(&l->joint, attempt, part, voter, is_yes ? &reply : NULL);
+    }
+}
+
 static void take_answer(struct lead *l, struct question *q)
 {
     struct proposer *p = l->proposer;
     struct lead_part *part = &l->parts[q->part];
     struct round_reply reply;
+    struct bytes bytes = arena_dup(&l->told, buf_bytes(&q->message.reply));
     int64_t trip_us = p->shard->host.now.mono.us - l->asked.us;
     err_t err = q->message.head.err;
     if (err == OK)
-        err = ask_get_reply(arena_dup(&l->told, buf_bytes(&q->message.reply)), &reply,
-                            &part->told[q->voter]);
+        err = question_get_reply(p, bytes, &reply, &part->told[q->voter]);
+    part->write_back.full |= (uint32_t)(err == ERR_DISK_FULL) << q->voter;
     if (err == OK)
         question_note_latency(p, q);
-    joint_answer(&l->joint, q->attempt, q->part, q->voter, err == OK ? &reply : NULL);
+    if (err == OK && !reply.refused && q->attempt == l->told_attempt) {
+        l->out += write_back_take(&part->write_back, q->voter, bytes);
+        pass_on(l, q->attempt, q->part);
+    } else {
+        joint_answer(&l->joint, q->attempt, q->part, q->voter, err == OK ? &reply : NULL);
+    }
     /* A refusal may come from nearby, however far away a majority is. */
     if (l->joint.attempt == q->attempt || err != OK || reply.refused)
         return;
@@ -225,13 +258,10 @@ static void note_distance(struct lead *l, const struct question *q)
         question_note_trip(p, q);
 }
 
-static void take_reply(struct sender *sender, struct message *m)
+static void take_question(struct lead *l, struct question *q)
 {
-    struct lead *l = container_of(sender, struct lead, sender);
-    struct proposer *p = l->proposer;
-    struct question *q = question_of(m);
     struct lead_part *part = &l->parts[q->part];
-    l->out--;
+    const struct message *m = &q->message.head;
     if (q->what == ROUND_COMMIT && q->attempt == part->decided_attempt && m->err == OK)
         part->unwritten &= ~(UINT32_C(1) << q->voter);
     part->is_too_large |= m->err == ERR_READ_FAILURE && q->attempt >= l->told_attempt;
@@ -242,6 +272,28 @@ static void take_reply(struct sender *sender, struct message *m)
         note_distance(l, q);
     }
     question_free(q);
+}
+
+static void take_written_back(struct lead *l, struct message *m)
+{
+    uint32_t attempt, part;
+    write_back_whose(m, &attempt, &part);
+    bool is_current = attempt == l->joint.attempt;
+    l->out += write_back_reply(is_current ? &l->parts[part].write_back : NULL, m);
+    pass_on(l, attempt, part);
+    if (is_current)
+        see_progress(l);
+}
+
+static void take_reply(struct sender *sender, struct message *m)
+{
+    struct lead *l = container_of(sender, struct lead, sender);
+    struct proposer *p = l->proposer;
+    l->out--;
+    if (m->verb == VERB_WRITE)
+        take_written_back(l, m);
+    else
+        take_question(l, question_of(m));
     free_if_over(l);
     proposer_free_those_over(p);
 }

@@ -64,10 +64,11 @@ static err_t read_rows(struct operations *o, const struct read_command *c, uint3
     return more && rows_max == UINT32_MAX ? ERR_OVERLOADED : OK;
 }
 
+/* Returns ERR_BUSY if it has seen something expired that only a round can record. */
 static err_t judge(struct operations *o, struct message_cas *c, uint64_t *seq)
 {
     struct session_host *h = &o->shard->host;
-    struct cas_moment m = cas_moment_of(h, &c->answer);
+    struct cas_moment m = cas_moment_of(h, cas_time(h, c->recorded_s), &c->answer);
     err_t err = read_rows(o, cas_command(c->run), UINT32_MAX, &c->answer, seq);
     if (err == ERR_OVERLOADED)
         return fail_set(&c->fail, ERR_INVALID,
@@ -75,12 +76,23 @@ static err_t judge(struct operations *o, struct message_cas *c, uint64_t *seq)
                         "read at most %d bytes",
                         READ_BYTES_MAX);
     TRY(err);
+    if (!view_is_alone(h->coord.view) &&
+        cas_must_record(buf_bytes(&o->rows), m.time_s, c->recorded_s))
+        return ERR_BUSY;
     TRY(cas_judge(c->run, &m, arena_dup(&c->answer, buf_bytes(&o->rows)), &c->verdict));
     if (!c->verdict.wants_first)
         return OK;
     bool found;
     TRY(read_rows(o, cas_first_command(c->run), FIRST_ROWS_MAX, &c->answer, seq));
     return cas_show_first(c->run, &m, buf_bytes(&o->rows), &c->verdict, &found);
+}
+
+static void have_voted(struct operations *o, struct message_cas *c)
+{
+    if (rounds_of(o->shard->host.schema, c->table->keyspace))
+        proposer_take(o->proposer, c);
+    else /* nobody can vote yet */
+        message_reply(&o->shard->out, &c->head, ERR_STALE_EPOCH);
 }
 
 /* Judges it here and now. False: there is no room until a flush has gone on. */
@@ -91,15 +103,15 @@ static bool try_here(struct operations *o, struct message_cas *c)
     uint64_t seq = 0, written = 0;
     err_t err = OK;
     if (__builtin_expect(rounds_of(s->host.schema, c->table->keyspace) != NULL, 0))
-        err = voter_close(o->voter, c->table, c->token, c->key, &seq);
+        err = voter_close(o->voter, c, &seq);
     if (err == ERR_OVERLOADED)
         return false;
-    if (err == ERR_BUSY) { /* it votes as a majority of one */
-        proposer_take(o->proposer, c);
-        return true;
-    }
     if (err == OK && c->run)
         err = judge(o, c, &seq);
+    if (err == ERR_BUSY || (err == OK && c->wanted_s > c->recorded_s)) {
+        have_voted(o, c); /* by a majority of one */
+        return true;
+    }
     const struct built_mutation *built = &c->verdict.mutation;
     if (err == OK && c->verdict.applied && built->bytes.n) {
         struct row_loss loss; /* there is none: it is newer than all that was read */
@@ -144,10 +156,8 @@ static bool try_operation(struct operations *o, struct message_cas *c)
         return try_here(o, c);
     if (sole && forwards_can(o->forwards, c, sole))
         forwards_send(o->forwards, c, sole);
-    else if (rounds_of(s->host.schema, c->table->keyspace))
-        proposer_take(o->proposer, c);
-    else /* nobody can vote yet */
-        message_reply(&s->out, &c->head, ERR_STALE_EPOCH);
+    else
+        have_voted(o, c);
     return true;
 }
 

@@ -229,6 +229,7 @@ static void answer_one(struct batch *b, struct operation *o)
             !r->has_passed) /* nothing else was under way */
             o->cas->decided =
                 (struct coord_decision){true, r->base.ballot.us, r->base.ballot.proposer};
+        o->cas->recorded_s = round_recorded_s(r);
         leave(b, o);
         proposer_answer(b->proposer, o, r->err ? r->err : o->err, CAS_NOTHING_DONE);
         return;
@@ -295,12 +296,18 @@ uint64_t proposer_who(const struct proposer *p, const struct partition *partitio
     return hash_bytes(partition->key, p->partitions.seed) | 1;
 }
 
+static bool only_reads(const struct message_cas *c)
+{
+    return c->run == NULL || !transaction_may_write(c->run);
+}
+
 /* While a table is truncated or altered some may still know it as it was: what they write is not to
  * be mixed with the others'. */
 static bool go_together(const struct message_cas *a, const struct message_cas *b)
 {
     return a->table == b->table && a->serial == b->serial && a->commit == b->commit &&
-           (a->run == NULL) == (b->run == NULL) && bytes_equal(a->dc, b->dc);
+           (a->run == NULL) == (b->run == NULL) && only_reads(a) == only_reads(b) &&
+           bytes_equal(a->dc, b->dc);
 }
 
 static struct batch *new_batch(struct proposer *p, struct partition *partition,
@@ -328,6 +335,7 @@ static struct batch *new_batch(struct proposer *p, struct partition *partition,
     b->who = table_is_transactional(c->table) ? proposer_who(p, partition) : 0;
     b->since_us = first->since_us;
     b->round.is_read = c->run == NULL;
+    b->only_reads = only_reads(c);
     arena_init(&b->told, 0);
     list_init(&b->operations);
     list_push_back(&p->batches, &b->link);
@@ -375,6 +383,10 @@ static struct batch *gather(struct proposer *p, struct partition *partition)
         list_remove(&o->turn);
         list_push_back(&b->operations, &o->turn);
         b->count++;
+        if (o->cas->wanted_s > b->round.time_s) {
+            b->round.time_s = o->cas->wanted_s;
+            b->round.must_record = true;
+        }
     }
     return b;
 }
@@ -450,6 +462,23 @@ static bool take_fewer(struct batch *b)
     return true;
 }
 
+/* Full disks do not go away within the time of an operation. Returns true if they are why the
+ * attempt has come to nothing, and all were told so. */
+static bool tell_of_full_disks(struct batch *b)
+{
+    if (b->round.mine_count || !questions_lack_room(&b->write_back, b->round.voters))
+        return false;
+    while (!list_empty(&b->operations)) {
+        struct operation *o = container_of(b->operations.next, struct operation, turn);
+        leave(b, o);
+        proposer_answer(b->proposer, o, questions_tell_full(&b->write_back, o->cas),
+                        CAS_NOTHING_DONE);
+    }
+    round_end(&b->round);
+    let_go(b);
+    return true;
+}
+
 /* True if this node is the first live one of those that vote and stay. */
 static bool is_first(const struct proposer *p, const struct message_cas *c)
 {
@@ -511,7 +540,7 @@ static void wait_for_others(struct batch *b)
     struct proposer *p = b->proposer;
     struct round *r = &b->round;
     const struct message_cas *first = container_of(b->operations.next, struct operation, turn)->cas;
-    if (take_fewer(b))
+    if (take_fewer(b) || tell_of_full_disks(b))
         return;
     if (!r->is_opposed && p->shard->host.coord.view->epoch > b->view->epoch) {
         b->again_at = now_of(p); /* only its view was too old */

@@ -7,6 +7,7 @@
 #include "server/paxos/ask.h"
 #include "server/paxos/missed.h"
 #include "server/paxos/proposer.h"
+#include "server/paxos/write_back.h"
 
 enum {
     HOT_PARTITIONS = 256,
@@ -91,6 +92,7 @@ struct batch {
     struct list operations;
     uint32_t count;
     uint16_t serial, commit;
+    bool only_reads; /* SERIAL reads, or transactions without writes */
     struct uuid table_id;
     uint64_t incarnation;
     struct bytes keyspace, key, local_dc; /* behind this struct */
@@ -109,6 +111,7 @@ struct batch {
     /* What voters told in this attempt, and what was made of it. */
     struct arena told;
     struct bytes rows[ROUND_VOTERS_MAX];
+    struct write_back write_back;
     /* What was decided last, in which attempt, and which replicas have written it. */
     struct buf decided;
     uint32_t decided_attempt, written;
@@ -138,6 +141,13 @@ static inline struct question *question_of(struct message *m)
  * sender, with the attempt and the part. */
 uint32_t questions_send(struct proposer *p, struct sender *sender, const struct replicas *all,
                         uint32_t voters, const struct ask *a, uint32_t attempt, uint32_t part);
+/* Decodes an answer, of which *out and *rows point into b. Returns ERR_CORRUPT. */
+err_t question_get_reply(const struct proposer *p, struct bytes b, struct round_reply *out,
+                         struct bytes *rows) MUST_USE;
+/* True if so many of the voters have no room on their disks that the others are no majority. */
+bool questions_lack_room(const struct write_back *w, uint32_t voters);
+/* Tells an operation so, and returns the error. */
+err_t questions_tell_full(const struct write_back *w, struct message_cas *c) MUST_USE;
 /* Note how long it took: for the choice of replicas; and, if it has ended a step, for patience. */
 void question_note_latency(struct proposer *p, const struct question *q);
 void question_note_trip(struct proposer *p, const struct question *q);

@@ -1,5 +1,6 @@
 /* Questions to voters, as batches and leads both ask them: whom first, under which ballot, and how
  * long the answers are waited for. */
+#include "server/coord/outcome.h"
 #include "server/paxos/proposer_priv.h"
 
 #include <stdlib.h>
@@ -51,6 +52,27 @@ uint32_t questions_send(struct proposer *p, struct sender *sender, const struct 
         message_push(&s->out, &q->message.head);
     }
     return (uint32_t)__builtin_popcount(voters);
+}
+
+err_t question_get_reply(const struct proposer *p, struct bytes b, struct round_reply *out,
+                         struct bytes *rows)
+{
+    TRY(ask_get_reply(b, out, rows));
+    out->accepted.time_s = cas_believe_time(&p->shard->host, out->accepted.time_s);
+    out->committed.time_s = cas_believe_time(&p->shard->host, out->committed.time_s);
+    return OK;
+}
+
+bool questions_lack_room(const struct write_back *w, uint32_t voters)
+{
+    return w->full && !level_reached(w->serial, w->all, voters & ~w->full, false);
+}
+
+err_t questions_tell_full(const struct write_back *w, struct message_cas *c)
+{
+    bool writes = c->run && transaction_may_write(c->run);
+    return outcome_of_replicas(w->serial, writes ? "CAS" : NULL, w->all, w->full, ERR_DISK_FULL,
+                               &c->fail);
 }
 
 void question_note_latency(struct proposer *p, const struct question *q)

@@ -106,6 +106,9 @@ static void propose(struct round *r)
     r->attempt++;
     r->yes = r->no = 0;
     r->proposal.ballot = r->ballot;
+    r->proposal.time_s = proposals_time(&r->base, &r->open);
+    if (r->proposal.time_s < r->time_s)
+        r->proposal.time_s = r->time_s;
     ask_first(r, ROUND_ACCEPT, voters);
 }
 
@@ -156,6 +159,16 @@ static bool is_open(const struct round *r)
            !(r->yes == r->everybody && refuse_it(r));
 }
 
+static bool lacks_time(const struct round *r)
+{
+    return r->must_record && r->base.time_s < r->time_s;
+}
+
+int64_t round_recorded_s(const struct round *r)
+{
+    return r->step == AT_COMMIT ? r->proposal.time_s : r->base.time_s;
+}
+
 /* Something is open, but once all have answered it may be seen that nobody has accepted it. */
 static bool may_be_nothing(const struct round *r)
 {
@@ -165,7 +178,7 @@ static bool may_be_nothing(const struct round *r)
 /* Returns true if the others are waited for. */
 static bool wait_for_others(struct round *r)
 {
-    r->waits = may_be_nothing(r) && refuse_it(r) && r->yes != r->everybody;
+    r->waits = !lacks_time(r) && may_be_nothing(r) && refuse_it(r) && r->yes != r->everybody;
     if (r->waits)
         ask_others(r);
     return r->waits;
@@ -239,7 +252,7 @@ static void judge(struct round *r)
         r->mine[r->mine_count++] = r->ballot;
         proposal_add(&r->proposal, r->ballot);
         propose(r);
-    } else if (is_open(r)) {
+    } else if (is_open(r) || lacks_time(r)) {
         if (!wait_for_others(r))
             propose(r);
     } else if (r->is_read) {
@@ -254,7 +267,7 @@ static void judge(struct round *r)
  * Returns true if it goes ahead so. Else busy proposers could keep it waiting for ever. */
 static bool passes_newer(struct round *r)
 {
-    if (!r->is_read || !is_open(r))
+    if (!r->is_read || !is_open(r) || lacks_time(r))
         return false;
     if (ballot_is_none(r->awaited))
         r->awaited = ballot_max(r->promised, r->open.ballot);
@@ -317,11 +330,11 @@ static void looked(struct round *r)
 {
     if (!r->is_read)
         looked_for_mine(r);
-    else if (!is_open(r))
+    else if (!is_open(r) && !lacks_time(r))
         catch_up(r);
     else if (passes_newer(r) || meets_intent(r) || wait_for_others(r))
         return;
-    else if (may_be_nothing(r) && !refuse_it(r) && r->calls->can_refuse(r))
+    else if (!lacks_time(r) && may_be_nothing(r) && !refuse_it(r) && r->calls->can_refuse(r))
         begin_look(r);
     else if (r->yields)
         yield(r);

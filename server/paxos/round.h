@@ -80,7 +80,8 @@ struct round_calls {
      * LOOK has the voters refuse all up to there. */
     bool (*can_refuse)(struct round *r);
     /* Judges the operation on the rows that the voters r->yes have told, with r->open applied if
-     * r->carries. *mutation has then both; it is empty when the operation writes nothing. */
+     * r->carries. *mutation has then both; it is empty when the operation writes nothing. It sets
+     * r->time_s and r->must_record. */
     err_t (*judge)(struct round *r, struct bytes *mutation);
 };
 
@@ -99,6 +100,10 @@ struct round {
      * proposal was refused looks what has become of that: if nothing, it is at AT_AGAIN with a
      * mine_count of 0, and may be judged anew anywhere. */
     bool yields;
+    /* The second that its proposals record at least; and whether that must be decided even where
+     * nothing is written. The caller sets them for a read. */
+    int64_t time_s;
+    bool must_record;
     enum round_outcome outcome;
     err_t err;
 
@@ -145,6 +150,8 @@ void round_widen(struct round *r);
 void round_again(struct round *r);
 /* True if round_again() will only look: who was in its way may have settled what it waits for. */
 bool round_looks_again(const struct round *r);
+/* Returns the second that is recorded for the partition, of a read that may go ahead. */
+int64_t round_recorded_s(const struct round *r);
 /* Ends it, as time is up. Nothing is asked after that. */
 void round_end(struct round *r);
 

@@ -103,11 +103,11 @@ struct ballot ballot_decode(struct cur *c)
     return (struct ballot){us, cur_be64(c)};
 }
 
-enum { IS_INTENT = 0x80 };
+enum { HAS_TIME = 0x40, IS_INTENT = 0x80 };
 
 size_t proposal_bytes(const struct proposal *p)
 {
-    return BALLOT_BYTES * (1 + (size_t)p->chosen_count) + 1 +
+    return BALLOT_BYTES * (1 + (size_t)p->chosen_count) + 1 + (p->time_s ? 8 : 0) +
            (proposal_is_intent(p) ? 4 + p->parts.n : 0) + p->mutation.n;
 }
 
@@ -115,9 +115,12 @@ void proposal_encode(struct buf *out, const struct proposal *p)
 {
     buf_reserve(out, proposal_bytes(p));
     ballot_encode(out, p->ballot);
-    buf_u8(out, (uint8_t)(p->chosen_count | (proposal_is_intent(p) ? IS_INTENT : 0)));
+    buf_u8(out, (uint8_t)(p->chosen_count | (p->time_s ? HAS_TIME : 0) |
+                          (proposal_is_intent(p) ? IS_INTENT : 0)));
     for (uint32_t i = 0; i < p->chosen_count; i++)
         ballot_encode(out, p->chosen[i]);
+    if (p->time_s)
+        buf_be64(out, (uint64_t)p->time_s);
     if (proposal_is_intent(p)) {
         buf_be32(out, (uint32_t)p->parts.n);
         buf_put_bytes(out, p->parts);
@@ -130,11 +133,14 @@ err_t proposal_decode(struct bytes b, struct proposal *out)
     struct cur c = cur_of(b);
     out->ballot = ballot_decode(&c);
     uint8_t count = cur_u8(&c);
-    out->chosen_count = count & (IS_INTENT - 1);
+    out->chosen_count = count & (HAS_TIME - 1);
     if (!cur_ok(&c) || out->ballot.us < 0 || out->chosen_count > CHOSEN_MAX)
         return ERR_CORRUPT;
     for (uint32_t i = 0; i < out->chosen_count; i++)
         out->chosen[i] = ballot_decode(&c);
+    out->time_s = count & HAS_TIME ? (int64_t)cur_be64(&c) : 0;
+    if ((count & HAS_TIME) && out->time_s <= 0)
+        return ERR_CORRUPT;
     out->parts = count & IS_INTENT ? cur_take(&c, cur_be32(&c)) : BYTES_NULL;
     if ((count & IS_INTENT) && (out->parts.n == 0 || out->chosen_count == 0))
         return ERR_CORRUPT;

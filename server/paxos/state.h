@@ -58,6 +58,9 @@ struct proposal {
     struct bytes mutation;
     /* Of an intent: all partitions of its transaction (intent.h). Else empty. */
     struct bytes parts;
+    /* No later operation judges what has expired by an earlier second (server/session/cas.h). It is
+     * 0 without FEATURE_ROUND_TIME. */
+    int64_t time_s;
 };
 /* True if p is one partition's share of a transaction. That a majority has accepted it does not
  * decide it: see joint.h. */
@@ -102,6 +105,11 @@ bool proposal_may_forget(const struct proposal *p, struct ballot b);
 void proposal_add(struct proposal *p, struct ballot b);
 /* Returns a proposal that goes on from p and writes nothing. It has no ballot yet. */
 struct proposal proposal_behind(const struct proposal *p);
+/* Returns the later time of a decision and of what is open above it. */
+static inline int64_t proposals_time(const struct proposal *base, const struct proposal *open)
+{
+    return open->time_s > base->time_s ? open->time_s : base->time_s;
+}
 /* True if somebody has to finish `open`, which was accepted above the decision `base`. Not so if it
  * writes nothing, or if it is that decision once more: who did not hear that its proposal was
  * decided proposes it again. */
@@ -111,8 +119,8 @@ bool proposal_is_unfinished(const struct proposal *open, const struct proposal *
 enum { BALLOT_BYTES = 16 };
 void ballot_encode(struct buf *out, struct ballot b);
 struct ballot ballot_decode(struct cur *c);
-/* Bytes: ballot, count u8 (with 0x80 of an intent), that many ballots, [parts: length be32, bytes],
- * mutation to the end. Decoding returns ERR_CORRUPT. */
+/* Bytes: ballot, count u8 (with 0x80 of an intent, with 0x40 if it has a time), that many ballots,
+ * [time_s be64], [parts: length be32, bytes], mutation to the end. Decoding returns ERR_CORRUPT. */
 size_t proposal_bytes(const struct proposal *p);
 void proposal_encode(struct buf *out, const struct proposal *p);
 err_t proposal_decode(struct bytes b, struct proposal *out) MUST_USE;

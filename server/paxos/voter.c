@@ -14,11 +14,13 @@
 
 #include "cql/base/hash.h"
 #include "cql/data/read_wire.h"
+#include "cql/data/result_diff.h"
 #include "cql/schema/rounds.h"
 #include "server/cluster/features.h"
 #include "server/paxos/ask.h"
 #include "server/paxos/ceiling.h"
 #include "server/paxos/cells.h"
+#include "server/paxos/combined.h"
 #include "server/paxos/recall.h"
 #include "server/shard/attached.h"
 
@@ -107,6 +109,14 @@ static err_t read_rows(struct vote *x, const struct read_command *c, size_t byte
                    &seq));
     note_seq(x, seq);
     return more ? ERR_READ_FAILURE : OK;
+}
+
+/* Reads are to go on when the disk is full, so what they need written may use the reserve. */
+static err_t write_mutation(struct vote *x, struct bytes mutation, uint64_t *seq)
+{
+    struct store *s = x->voter->shard->store;
+    return x->ask.is_for_read ? store_write_reserved(s, mutation, seq)
+                              : store_write_again(s, mutation, true, seq);
 }
 
 /* Says which state it is. */
@@ -226,8 +236,7 @@ static err_t write_state(struct vote *x, const struct round_state *before)
         put_witness(x, intent_id(x->witnessed), x->witnessed, out);
     if (count)
         op_put_row(out, x->ck, buf_bytes(&body));
-    /* It may hold two mutations, each of which was small enough. */
-    TRY(store_write_again(x->voter->shard->store, buf_bytes(out), true, &seq));
+    TRY(write_mutation(x, buf_bytes(out), &seq));
     note_seq(x, seq);
     if (x->witnessed)
         leftovers_note(x->voter->leftovers, leftover_of(x, intent_id(x->witnessed)),
@@ -288,8 +297,7 @@ static err_t write_decision(struct vote *x, const struct proposal *p)
     uint64_t seq = 0;
     err_t err = OK;
     if (p->mutation.n)
-        err = store_write(x->voter->shard->store, shard_mutation(x->voter->shard, p->mutation),
-                          true, &seq);
+        err = write_mutation(x, shard_mutation(x->voter->shard, p->mutation), &seq);
     if (err != OK && err != ERR_NOT_FOUND)
         return err;
     if (seq && x->table)
@@ -301,14 +309,47 @@ static err_t write_decision(struct vote *x, const struct proposal *p)
 
 /* As for hints: what is older could bring back what was deleted, and purged, since. But others
  * build on a decision while it is new, so the few replicas that have written it cannot be all:
- * nothing is purged so soon (cql/schema/rounds.h). */
-static bool is_too_old(const struct vote *x, const struct proposal *p)
+ * nothing is purged so soon (cql/schema/rounds.h). A proposal that somebody has finished late is as
+ * new as the ballot under which it was decided. */
+bool decision_is_too_old(const struct table *t, const struct proposal *p, int64_t now_us)
 {
     struct mutation m;
-    if (x->table == NULL || p->mutation.n == 0 || mutation_decode(p->mutation, &m) != OK)
-        return true;
-    int64_t age_us = x->voter->shard->host.now.wall.us - m.created.us;
-    return age_us > table_grace_us(x->table) && age_us > (int64_t)ROUNDS_AGAIN_S * 1000000;
+    if (p->mutation.n == 0 || mutation_decode(p->mutation, &m) != OK ||
+        m.incarnation != t->incarnation)
+        return false;
+    int64_t age_us = now_us - (m.created.us > p->ballot.us ? m.created.us : p->ballot.us);
+    return age_us > table_grace_us(t) && age_us > (int64_t)ROUNDS_AGAIN_S * 1000000;
+}
+
+/* Whoever tells of a decision that is too old has first given a majority its rows as they are now
+ * (write_back.h). */
+static bool is_too_old(const struct vote *x, const struct proposal *p)
+{
+    return x->table && decision_is_too_old(x->table, p, x->voter->shard->host.now.wall.us);
+}
+
+/* True if the store has all that a mutation would write. */
+static bool is_stored(struct vote *x, struct bytes mutation)
+{
+    struct arena *a = &x->voter->arena;
+    struct read_command command;
+    struct buf stored = buf_in(a), lacking = buf_in(a);
+    struct combined with = {.arena = a, .key = x->ask.key};
+    if (combined_command_of(x->table, mutation, a, &command) != OK ||
+        read_rows(x, &command, ASK_ROWS_BYTES_MAX, &stored) != OK)
+        return false;
+    with.rows = buf_bytes(&stored);
+    return combined_add(&with, NULL, mutation, true) == OK &&
+           result_diff(&command, (struct wall_us){0}, with.rows, buf_bytes(&stored), &lacking) ==
+               OK &&
+           lacking.n == 0;
+}
+
+/* After a start each decision is written once more. A full disk has no room for all of them. */
+static bool need_not_write(struct vote *x, const struct proposal *p)
+{
+    return p->mutation.n == 0 || x->table == NULL || is_too_old(x, p) ||
+           (store_is_full(x->voter->shard->store) && is_stored(x, p->mutation));
 }
 
 static err_t write_committed(struct vote *x)
@@ -316,7 +357,7 @@ static err_t write_committed(struct vote *x)
     const struct proposal *p = &x->state.committed;
     if (ballot_is_none(p->ballot) || recall_was_written(&x->voter->recall, x->partition, p->ballot))
         return OK;
-    if (!is_too_old(x, p))
+    if (!need_not_write(x, p))
         return write_decision(x, p);
     recall_note_written(&x->voter->recall, x->partition, p->ballot);
     return OK;
@@ -359,6 +400,9 @@ static err_t promise(struct vote *x, struct round_reply *r)
     int64_t ahead = x->ask.ballot.us - BALLOT_AHEAD_US_MAX;
     if (ahead > v->shard->host.now.wall.us && ahead > round_state_bound(&x->state).us)
         return ERR_INVALID;
+    /* It would not accept, and a promise that stays open is in the way of reads. */
+    if (!x->ask.is_for_read && store_is_full(v->shard->store))
+        return ERR_DISK_FULL;
     r->is_claimed = !claims_admit(&v->claims, x->partition, &x->ask.claim, v->shard->host.now.mono);
     r->refused = r->is_claimed || !round_state_promise(&x->state, x->ask.ballot);
     return ballot_is_none(x->ask.about) ? OK : read_witness(x, &r->is_witnessed);
@@ -421,7 +465,8 @@ static err_t answer_commit(struct vote *x, struct round_reply *r)
 {
     const struct round_state none = {0};
     struct recalled *known = recall_find(&x->voter->recall, x->partition);
-    TRY(write_decision(x, &x->ask.proposal));
+    if (!x->ask.is_for_read || !is_too_old(x, &x->ask.proposal))
+        TRY(write_decision(x, &x->ask.proposal));
     witness(x, &x->ask.proposal);
     x->state.committed = x->ask.proposal;
     r->bound = x->state.committed.ballot;
@@ -441,7 +486,7 @@ static err_t answer_forget(struct vote *x)
     out->n = 0;
     mutation_begin(out, x->rounds, x->voter->shard->host.now.wall, x->ask.key);
     put_witness(x, x->ask.about, NULL, out);
-    TRY(store_write(x->voter->shard->store, buf_bytes(out), true, &seq));
+    TRY(write_mutation(x, buf_bytes(out), &seq));
     leftovers_forget(x->voter->leftovers, leftover_of(x, x->ask.about));
     return OK;
 }
@@ -502,13 +547,14 @@ static err_t close_open(struct vote *x, struct ballot stored)
     return OK;
 }
 
-err_t voter_close(struct voter *v, const struct table *t, struct token token, struct bytes key,
-                  uint64_t *seq)
+err_t voter_close(struct voter *v, struct message_cas *c, uint64_t *seq)
 {
-    struct vote x = {.voter = v,
-                     .ask = {.token = token, .table_id = t->id, .key = key},
-                     .table = t,
-                     .rounds = rounds_of(v->shard->host.schema, t->keyspace)};
+    const struct table *t = c->table;
+    struct vote x = {
+        .voter = v,
+        .ask = {.token = c->token, .table_id = t->id, .key = c->key, .is_for_read = c->run == NULL},
+        .table = t,
+        .rounds = rounds_of(v->shard->host.schema, t->keyspace)};
     find_state(&x);
     err_t err = read_and_complete(&x);
     const struct ballot stored = x.state.promised;
@@ -518,6 +564,7 @@ err_t voter_close(struct voter *v, const struct table *t, struct token token, st
         err = close_open(&x, stored);
     if (x.seq > *seq)
         *seq = x.seq;
+    c->recorded_s = cas_believe_time(&v->shard->host, x.state.committed.time_s);
     end_question(v);
     return err;
 }

@@ -5,6 +5,7 @@
 #define SERVER_PAXOS_VOTER_H
 
 #include "server/paxos/leftovers.h"
+#include "server/session/cas.h"
 #include "server/shard/shard.h"
 
 struct voter;
@@ -17,8 +18,12 @@ bool voter_serve(struct voter *v, struct message *m) MUST_USE;
 /* Ends what was begun in rounds on a partition that has no other replica any more: a proposal that
  * was accepted is written, and none that somebody still has in mind will be. What may be spoken of
  * from then on is synced up to *seq. ERR_OVERLOADED: there is no room until a flush has gone on.
- * ERR_BUSY: a transaction has an intent there, or somebody a claim: only a round gets past them. */
-err_t voter_close(struct voter *v, const struct table *t, struct token token, struct bytes key,
-                  uint64_t *seq) MUST_USE;
+ * ERR_BUSY: a transaction has an intent there, or somebody a claim: only a round gets past them.
+ * The partition is that of c, whose recorded_s is set. */
+err_t voter_close(struct voter *v, struct message_cas *c, uint64_t *seq) MUST_USE;
+
+/* True if a decision is not written any more by a replica that learns of it at now_us: what deleted
+ * its rows since may have been purged. False if it writes nothing. */
+bool decision_is_too_old(const struct table *t, const struct proposal *p, int64_t now_us);
 
 #endif

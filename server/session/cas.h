@@ -5,6 +5,7 @@
 #ifndef SERVER_SESSION_CAS_H
 #define SERVER_SESSION_CAS_H
 
+#include "cql/data/expiry.h"
 #include "cql/plan/transaction.h"
 #include "cql/schema/outdated.h"
 #include "server/cluster/features.h"
@@ -50,19 +51,56 @@ struct message_cas {
     struct schema *schema;
     struct statement **statements;
     size_t statements_count;
+    /* Of a read: 0, or the second that is to be recorded for the partition at least. */
+    int64_t wanted_s;
     /* Reply. */
     struct cas_verdict verdict;
     /* Of a read: what was decided last. Unknown if another node has looked. */
     struct coord_decision decided;
+    int64_t recorded_s;   /* of a read; 0 if another node has looked */
     struct bytes specs;   /* null, or the verdict's columns as the client gets them */
     enum cas_stage stage; /* with an error */
     uint16_t contentions; /* when it is late: how often its round gave way to another */
 };
 
 /* Returns the present moment of a shard, for judging there. What is made lives in a. */
-static inline struct cas_moment cas_moment_of(struct session_host *h, struct arena *a)
+static inline struct cas_moment cas_moment_of(struct session_host *h, int64_t time_s,
+                                              struct arena *a)
 {
-    return (struct cas_moment){h->now, &h->random, &h->timeuuid, &h->logs, a};
+    return (struct cas_moment){h->now, &h->random, &h->timeuuid, &h->logs, a, time_s};
+}
+
+/* --- Expiry ---------------------------------------------------------------------------------------
+ *
+ * Once an operation has seen something expired, no later one may see it alive, whatever the clock of
+ * the node that judges it. So each decision records the second at which it was judged, and nothing
+ * in its partition is judged at an earlier one. An operation that writes nothing has its second
+ * recorded, too, if it has seen something expired that lives at the recorded second and may still
+ * live by another node's clock. */
+
+/* Returns a recorded second, or 0 if it is so far ahead that a clock must have been wrong. */
+static inline int64_t cas_believe_time(const struct session_host *h, int64_t recorded_s)
+{
+    return recorded_s <= wall_s(h->now.wall) + NODES_APART_S ? recorded_s : 0;
+}
+/* Returns the second at which to judge; 0 while some member cannot record one. */
+static inline int64_t cas_time(const struct session_host *h, int64_t recorded_s)
+{
+    int64_t now_s = wall_s(h->now.wall);
+    if (h->coord.view->features < FEATURE_ROUND_TIME)
+        return 0;
+    return recorded_s > now_s ? recorded_s : now_s;
+}
+/* Returns the second up to which all nodes agree on what has expired. */
+static inline int64_t cas_agreed_time(int64_t time_s, int64_t recorded_s)
+{
+    return recorded_s > time_s - NODES_APART_S ? recorded_s : time_s - NODES_APART_S;
+}
+/* True if an operation that is judged on these rows at time_s must have that recorded. */
+static inline bool cas_must_record(struct bytes rows, int64_t time_s, int64_t recorded_s)
+{
+    return time_s > recorded_s &&
+           result_first_expiry(rows, cas_agreed_time(time_s, recorded_s)) <= time_s;
 }
 
 /* True if the operation was planned with a table that the schema has outdated since. A read needs

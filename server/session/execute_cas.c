@@ -337,7 +337,7 @@ static void judge_nothing(struct request *r)
 {
     struct session_host *h = r->host;
     struct message_cas *c = r->cas;
-    struct cas_moment m = cas_moment_of(h, &c->answer);
+    struct cas_moment m = cas_moment_of(h, 0, &c->answer);
     err_t err = transaction_judge(c->run, &m, NULL, NULL, &c->verdict);
     if (err == OK) {
         respond(r);

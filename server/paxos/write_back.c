@@ -1,0 +1,251 @@
+/* See write_back.h. */
+#include "server/paxos/write_back.h"
+
+#include "cql/data/result_diff.h"
+#include "server/coord/mend.h"
+#include "server/paxos/combined.h"
+#include "server/paxos/voter.h"
+
+#include <stdlib.h>
+
+/* A message to a voter that lacks something. It may outlive its step. */
+struct written_back {
+    struct message_write message;
+    struct arena arena;
+    struct view *view;
+    uint32_t attempt, part, voter;
+    /* What the voter has then, in the step's arena; null: the rows of an old decision are copied. */
+    struct bytes rows;
+    struct read_command command;
+};
+
+/* What the voters that have answered show together. */
+struct shown {
+    const struct table *table;
+    struct read_command command;
+    struct proposal base; /* the newest decision */
+    uint32_t have_base;
+    bool is_base_old;
+    struct bytes rows; /* merged; null where all are the same */
+};
+
+static uint32_t bit(uint32_t voter)
+{
+    return UINT32_C(1) << voter;
+}
+
+static bool is_majority(const struct write_back *w, uint32_t voters)
+{
+    return voters && level_reached(w->serial, w->all, voters, false);
+}
+
+static uint32_t lowest(uint32_t voters)
+{
+    return (uint32_t)__builtin_ctz(voters);
+}
+
+/* --- What is shown ---------------------------------------------------------------------------- */
+
+static err_t find_base(const struct write_back *w, struct shown *s)
+{
+    struct round_reply r;
+    struct bytes rows;
+    for (uint32_t left = w->told; left; left &= left - 1) {
+        TRY(ask_get_reply(w->replies[lowest(left)], &r, &rows));
+        int order = ballot_compare(r.committed.ballot, s->base.ballot);
+        if (order > 0) {
+            s->base = r.committed;
+            s->have_base = 0;
+        }
+        s->have_base |= order >= 0 ? bit(lowest(left)) : 0;
+    }
+    /* The clock of a voter may be ahead. */
+    int64_t us = w->shard->host.now.wall.us + (int64_t)NODES_APART_S * 1000000;
+    s->is_base_old = decision_is_too_old(s->table, &s->base, us);
+    return OK;
+}
+
+static bool are_rows_equal(const struct write_back *w)
+{
+    for (uint32_t left = w->told & (w->told - 1); left; left &= left - 1)
+        if (!bytes_equal(w->rows[lowest(left)], w->rows[lowest(w->told)]))
+            return false;
+    return true;
+}
+
+/* The newest decision is often still on its way to some voter. The rounds bring it there. */
+static err_t add_base(const struct write_back *w, const struct shown *s, struct bytes *rows)
+{
+    struct combined c = {.arena = w->arena, .key = w->key, .rows = *rows};
+    struct mutation m;
+    if (s->is_base_old || s->base.mutation.n == 0)
+        return OK;
+    TRY(mutation_decode(s->base.mutation, &m));
+    if (m.incarnation == s->table->incarnation)
+        TRY(combined_add(&c, NULL, s->base.mutation, true));
+    *rows = c.rows;
+    return OK;
+}
+
+/* Finds the mutation that a voter lacks of the rows; it is empty if there is none. */
+static err_t find_lack(const struct write_back *w, const struct shown *s, uint32_t voter,
+                       struct bytes *mutation)
+{
+    const struct coord_env *e = &w->shard->host.coord;
+    struct bytes own = w->rows[voter], all = s->rows;
+    struct buf out = buf_in(w->arena);
+    *mutation = BYTES_NULL;
+    if (bytes_is_null(all) || bytes_equal(own, all))
+        return OK;
+    TRY(add_base(w, s, &own));
+    TRY(add_base(w, s, &all));
+    int64_t horizon_s =
+        e->horizon_at(e->horizon_ctx, s->table, token_of_key(w->key), wall_s(e->now.wall));
+    TRY(result_diff_behind(&s->command, e->now.wall, all, own, horizon_s, &out));
+    *mutation = buf_bytes(&out);
+    return OK;
+}
+
+static bool lacks_old_base(const struct write_back *w, const struct shown *s, uint32_t voter)
+{
+    return s->is_base_old && !((s->have_base | w->copied) & bit(voter));
+}
+
+/* --- Mending ---------------------------------------------------------------------------------- */
+
+static void free_written(struct written_back *x)
+{
+    arena_free(&x->arena);
+    view_unref(x->view);
+    free(x);
+}
+
+/* Sends a voter the mutation; or, if that is empty, the rows of the old decision. */
+static err_t mend_voter(struct write_back *w, const struct shown *s, uint32_t voter,
+                        struct bytes mutation)
+{
+    struct session_host *h = &w->shard->host;
+    struct written_back *x = malloc(sizeof *x);
+    ensure(x != NULL);
+    *x = (struct written_back){.message.head.sender = w->sender,
+                               .view = view_ref(w->view),
+                               .attempt = w->attempt,
+                               .part = w->part,
+                               .voter = voter};
+    arena_init(&x->arena, 0);
+    struct mend m = {.env = &h->coord,
+                     .view = w->view,
+                     .all = w->all,
+                     .table = s->table,
+                     .token = token_of_key(w->key),
+                     .target = (uint16_t)voter,
+                     .sources = mutation.n ? w->told & ~bit(voter) : s->have_base,
+                     .deadline = {h->now.mono.us + h->limits->write_timeout_us}};
+    err_t err = mutation.n
+                    ? mutation_validate(mutation)
+                    : combined_command_of(s->table, s->base.mutation, &x->arena, &x->command);
+    if (err != OK) {
+        free_written(x);
+        return err;
+    }
+    w->mending |= bit(voter);
+    h->coord.metrics.read_repairs++;
+    if (mutation.n) {
+        x->rows = s->rows;
+        x->message.mutation = arena_dup(&x->arena, mutation);
+        mend_send(&m, &x->message, &w->shard->out);
+    } else {
+        x->command.now_s = wall_s(h->now.wall);
+        mend_copy(&m, &x->command, &x->message, &w->shard->out);
+    }
+    return OK;
+}
+
+static err_t judge_told(struct write_back *w)
+{
+    struct shown s = {.table = schema_table_by_id(w->view->schema, &w->table_id)};
+    struct bytes lacks[ROUND_VOTERS_MAX];
+    uint32_t whole = 0;
+    if (s.table == NULL) { /* it was dropped, and a transaction is being finished */
+        w->is_stable = true;
+        return OK;
+    }
+    s.command = (struct read_command){.table = s.table, .keys = &w->key, .keys_count = 1};
+    TRY(find_base(w, &s));
+    if (!are_rows_equal(w))
+        TRY(combined_merge(w->rows, w->told, w->key, w->arena, &s.rows));
+    for (uint32_t left = w->told; left; left &= left - 1) {
+        uint32_t voter = lowest(left);
+        TRY(find_lack(w, &s, voter, &lacks[voter]));
+        whole |= lacks[voter].n || lacks_old_base(w, &s, voter) ? 0 : bit(voter);
+    }
+    w->is_stable = is_majority(w, whole);
+    for (uint32_t left = w->told & ~(whole | w->mending | w->failed); left && !w->is_stable;
+         left &= left - 1)
+        TRY(mend_voter(w, &s, lowest(left), lacks[lowest(left)]));
+    return OK;
+}
+
+/* After something has become known. Returns how many messages were sent. */
+static uint32_t go_on(struct write_back *w)
+{
+    uint32_t before = w->mending;
+    if (w->is_stable || w->held == 0 || !is_majority(w, w->told))
+        return 0;
+    /* Voters that cannot be mended may have gone on to the rounds before. */
+    if (judge_told(w) != OK || (!w->is_stable && w->mending == 0))
+        w->failed |= w->held;
+    return (uint32_t)__builtin_popcount(w->mending & ~before);
+}
+
+/* --- The owner's calls ------------------------------------------------------------------------ */
+
+uint32_t write_back_take(struct write_back *w, uint32_t voter, struct bytes reply)
+{
+    w->replies[voter] = reply;
+    w->told |= bit(voter);
+    w->held |= bit(voter);
+    w->is_stable = false;
+    return go_on(w);
+}
+
+void write_back_whose(struct message *m, uint32_t *attempt, uint32_t *part)
+{
+    const struct written_back *x = container_of(m, struct written_back, message.head);
+    *attempt = x->attempt;
+    *part = x->part;
+}
+
+uint32_t write_back_reply(struct write_back *w, struct message *m)
+{
+    struct written_back *x = container_of(m, struct written_back, message.head);
+    uint32_t voter = x->voter;
+    struct bytes rows = x->rows;
+    err_t err = m->err;
+    free_written(x);
+    if (w == NULL)
+        return 0;
+    w->mending &= ~bit(voter);
+    w->full |= err == ERR_DISK_FULL ? bit(voter) : 0;
+    if (err != OK) {
+        w->failed |= bit(voter);
+        w->told &= ~(w->held & bit(voter));
+    } else if (bytes_is_null(rows)) {
+        w->copied |= bit(voter);
+    } else if (w->held) { /* else the operation may have been judged, and its rows must stay */
+        w->rows[voter] = rows;
+    }
+    return go_on(w);
+}
+
+bool write_back_next(struct write_back *w, uint32_t *voter, struct bytes *reply)
+{
+    uint32_t failed = w->held & w->failed, ready = failed ? failed : w->is_stable ? w->held : 0;
+    if (ready == 0)
+        return false;
+    *voter = lowest(ready);
+    *reply = failed ? BYTES_NULL : w->replies[*voter];
+    w->held &= ~bit(*voter);
+    w->told &= ~(failed & bit(*voter));
+    return true;
+}
