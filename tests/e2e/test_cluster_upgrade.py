@@ -1,7 +1,8 @@
 """Three nodes of an earlier version get this one, one by one, under load: no request fails, and
 nothing is lost. Then the cluster grows and shrinks.
 
-HELENUS_UPGRADE_FROM names the earlier helenusd, or the commit to build it from."""
+HELENUS_UPGRADE_FROM names the earlier helenusd, or the commit to build it from. Without it the test
+runs once for each of RELEASES."""
 
 import os
 import pathlib
@@ -10,6 +11,7 @@ import subprocess
 
 import pytest
 from cassandra.policies import RetryPolicy
+from cassandra.protocol import ConfigurationException, SyntaxException
 
 import clusters
 import helenus
@@ -19,13 +21,15 @@ from test_nodetool import nodetool
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
-OLDEST = 'aefcd1d4806b247e4a1cad69bf5d574a015612e9'
+# The oldest that must work, and the latest.
+RELEASES = ['aefcd1d4806b247e4a1cad69bf5d574a015612e9', '96b775a3f9d4784deaaf841e7dc25156056d9419']
+WANTED = [os.environ['HELENUS_UPGRADE_FROM']] if 'HELENUS_UPGRADE_FROM' in os.environ else RELEASES
 
 
-@pytest.fixture(scope='module')
-def earlier(tmp_path_factory):
+@pytest.fixture(scope='module', params=WANTED, ids=lambda wanted: pathlib.Path(wanted).name[:8])
+def earlier(request, tmp_path_factory):
     """The earlier helenusd. What is built is kept in build/earlier."""
-    wanted = os.environ.get('HELENUS_UPGRADE_FROM', OLDEST)
+    wanted = request.param
     if os.access(wanted, os.X_OK):
         return pathlib.Path(wanted).resolve()
 
@@ -67,6 +71,35 @@ def all_answers(cluster, nodes):
     return [[own(n, q) for q in record_cluster.QUESTIONS] for n in nodes]
 
 
+def make_accounts(session):
+    """False if the earlier version has no transactions."""
+    try:
+        session.execute("CREATE TABLE ks.accounts (k int PRIMARY KEY, balance int) WITH "
+                        "transactional_mode = 'full' AND cdc = {'enabled': true}")
+    except (SyntaxException, ConfigurationException):
+        return False
+    for k in range(2):
+        session.execute(f'INSERT INTO ks.accounts (k, balance) VALUES ({k}, 100)')
+    return True
+
+
+def transfer_through_each(cluster):
+    """Each node moves 1 between the accounts, and the next one sees it."""
+    for node in cluster.nodes:
+        cluster.sees(node, 'ks.rows')
+    seen = []
+    for node in cluster.nodes:
+        c = cluster.wire(node)
+        seen += c.query('BEGIN TRANSACTION SELECT balance FROM ks.accounts WHERE k = 0; '
+                        'UPDATE ks.accounts SET balance -= 1 WHERE k = 0; '
+                        'UPDATE ks.accounts SET balance += 1 WHERE k = 1; COMMIT TRANSACTION').rows
+        assert sum(int.from_bytes(row[0], 'big')
+                   for row in c.query('SELECT balance FROM ks.accounts').rows) == 200
+        c.close()
+    balances = [int.from_bytes(row[0], 'big') for row in seen]
+    assert balances == [balances[0] - i for i in range(len(balances))]
+
+
 def test_one_by_one(make_cluster, earlier):
     cluster = make_cluster({'dc1': 3}, 'dynamic_snitch=false', 'num_tokens=8', program=earlier)
     first, second, third = cluster.nodes
@@ -84,6 +117,7 @@ def test_one_by_one(make_cluster, earlier):
 
     session = cluster.aware('dc1', retry=RetryPolicy())
     session.execute(ledger.TABLE)
+    has_transactions = make_accounts(session)
     cluster.agree()
     with ledger.Ledger([session] * 3) as load:
         load.progress()
@@ -93,6 +127,8 @@ def test_one_by_one(make_cluster, earlier):
             load.progress()
             cluster.start(node)
             cluster.reached_by(session)
+            if has_transactions:
+                transfer_through_each(cluster)
             load.progress()
         clusters.eventually(lambda: all_answers(cluster, cluster.nodes) == [expected] * 3, 60,
                             'what was kept for the third is there')

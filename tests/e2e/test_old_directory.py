@@ -1,6 +1,7 @@
 """Directories that earlier versions wrote open with this one and hold every row: one node's
 (directories/v*.tar.gz) and those of three (directories/three-*.tar.gz). Those named v2 are of
-commit 563ed6ae, and have the keyspace `more` of directories/record_features.py."""
+commit 563ed6ae, and have the keyspace `more` of directories/record_features.py. Those named v3
+are of commit 96b775a3, and also have the keyspace `packed` of directories/record_packed.py."""
 
 import json
 import pathlib
@@ -12,6 +13,7 @@ import pytest
 
 import admin
 import clusters
+import shard_file
 from test_snapshots import nodetool
 
 DIRECTORIES = sorted((pathlib.Path(__file__).resolve().parent / 'directories').glob('v*.tar.gz'))
@@ -45,6 +47,10 @@ def differences(connection, answers):
     return wrong
 
 
+def has_keyspace(answers, name):
+    return any(f' {name}.' in answer['query'] for answer in answers)
+
+
 def test_every_row_is_there(make_node, recorded):
     answers = json.loads((recorded / 'answers.json').read_text())
     assert sum(len(a['rows']) for a in answers) > 300
@@ -70,15 +76,18 @@ def test_every_row_is_there_in_blocks(make_node, recorded):
     node = make_node('--cluster-name', 'recorded', directory_of_node=recorded / 'data').start()
     nodetool(node, 'flush')
     ratios = r'Compression Ratio: (\S+)'
-    assert set(re.findall(ratios, nodetool(node, 'tablestats', 'ks'))) == {'-1.00000'}
+    if not has_keyspace(answers, 'packed'):  # the version that recorded it had no blocks
+        assert set(re.findall(ratios, nodetool(node, 'tablestats', 'ks'))) == {'-1.00000'}
     nodetool(node, 'upgradesstables')
     assert any(0 < float(r) < 1 for r in re.findall(ratios, nodetool(node, 'tablestats', 'ks')))
     assert not differences(node.connect(), answers)
     node.kill()
     assert not differences(node.start().connect(), answers)
     assert 'all is well' in nodetool(node, 'verify', '-f')
-    if any('more.' in answer['query'] for answer in answers):
+    if has_keyspace(answers, 'more'):
         work_goes_on(node.connect(), 'ONE')
+    if has_keyspace(answers, 'packed'):
+        transactions_go_on(node.connect(), 'ONE')
 
 
 def work_goes_on(c, level):
@@ -108,6 +117,53 @@ def work_goes_on(c, level):
     for a in 0, 11:  # below a range tombstone that was flushed, and one that was not
         ask(f'INSERT INTO more.groups (k, a, b) VALUES (0, {a}, 9) USING TIMESTAMP 99')
         assert 9 not in numbers(f'SELECT b FROM more.groups WHERE k = 0 AND a = {a}')
+
+
+def transactions_go_on(c, level):
+    """Writes into `packed` that build on what was recorded there."""
+    def numbers(query):
+        return sorted(int.from_bytes(row[0], 'big') for row in c.query(query, cl=level).rows)
+
+    assert numbers('SELECT balance FROM packed.accounts') == [80, 100, 120]
+    assert numbers('''BEGIN TRANSACTION LET a = (SELECT balance FROM packed.accounts WHERE k = 0);
+        SELECT a.balance; IF a.balance = 80 THEN
+            UPDATE packed.accounts SET balance -= 5 WHERE k = 0;
+            UPDATE packed.accounts SET balance += 5 WHERE k = 2;
+        END IF COMMIT TRANSACTION''') == [80]
+    assert numbers('SELECT balance FROM packed.accounts') == [75, 100, 125]
+    logged = 'SELECT "cdc$operation" FROM packed.orders_scylla_cdc_log'
+    before = numbers(logged)
+    c.query("INSERT INTO packed.orders (k, c, note) VALUES (9, 9, 'new')", cl=level)
+    assert numbers(logged) == sorted([*before, 2, 9])  # an insert and its postimage
+
+
+@pytest.fixture
+def packed(tmp_path):
+    return extracted(DIRECTORIES[0].parent / 'v3.tar.gz', tmp_path)
+
+
+def test_blocks_of_each_form_are_recorded(packed):
+    forms = set()
+    for path in packed.glob('data/shards/*/data.mdb'):
+        with shard_file.ShardFile(path.parent) as f:
+            forms.update(*(f.table(record).forms for record in f.records().values()))
+    assert forms >= {'plain', 'lz4', 'zstd', 'lz4 with a dictionary', 'zstd with a dictionary',
+                     'planes without rests', 'large', 'sections'}
+
+
+def test_a_snapshot_is_restored(make_node, packed):
+    saved = json.loads((packed / 'saved.json').read_text())
+    node = make_node('--cluster-name', 'recorded', directory_of_node=packed / 'data').start()
+    c = node.connect()
+    c.query('DROP KEYSPACE packed')
+    nodetool(node, 'restoresnapshot', '-t', 'recorded')
+    assert not differences(c, saved)
+
+
+def test_a_backup_is_restored(make_node, packed):
+    node = make_node().start()
+    nodetool(node, 'restorebackup', str(packed / 'backup'))
+    assert not differences(node.connect(), json.loads((packed / 'saved.json').read_text()))
 
 
 def test_work_goes_on(make_node, tmp_path):
@@ -176,9 +232,11 @@ def test_three_nodes_come_back(make_cluster, tmp_path, archive):
     for answer in answers:
         clusters.eventually(lambda a=answer: own_rows(cluster, third, a['query']) == a['rows'], 60,
                             f'{answer["query"]} on the third')
-    if any('more.' in answer['query'] for answer in answers):
+    if has_keyspace(answers, 'more'):
         for node in cluster.nodes:
             cluster.sees(node, 'ks.rows')
         c = cluster.wire(third)
         work_goes_on(c, 'QUORUM')
+        if has_keyspace(answers, 'packed'):
+            transactions_go_on(c, 'QUORUM')
         c.close()

@@ -146,13 +146,14 @@ QUESTIONS = [
 ]
 
 
-def answers(connection):
+def answers(connection, questions):
     """Each question with its rows, values in hexadecimal digits."""
     return [{'query': q, 'rows': [[v if v is None else v.hex() for v in row]
-                                  for row in connection.query(q).rows]} for q in QUESTIONS]
+                                  for row in connection.query(q).rows]} for q in questions]
 
 
-def main():
+def main(between=lambda node, scratch: ()):
+    """between() runs after the first half. It returns the names of what it has put into scratch."""
     name = sys.argv[1]
     out = HERE / f'{name}.tar.gz'
     if out.exists():
@@ -164,12 +165,13 @@ def main():
         for statement in [*SCHEMA.strip().split('\n'), *first_half()]:
             c.query(statement)
         c.close()
+        others = between(node, pathlib.Path(scratch))
         assert node.terminate() == 0
         node.start()
         c = node.connect()
         for statement in second_half():
             c.query(statement)
-        found = answers(c)
+        found = answers(c, QUESTIONS)
         c.close()
         node.kill()
         (pathlib.Path(scratch) / 'answers.json').write_text(json.dumps(found, indent=0))
@@ -177,7 +179,7 @@ def main():
         subprocess.run(['tar', '--create', '--sparse', '--sort=name', '--owner=0', '--group=0',
                         '--numeric-owner', '--mtime=@0',
                         '--use-compress-program=gzip -9n', '--file', out, '-C', scratch,
-                        'answers.json', 'data'], check=True)
+                        'answers.json', 'data', *others], check=True)
     print(f'{out}: {out.stat().st_size} bytes, {sum(len(a["rows"]) for a in found)} rows')
 
 

@@ -86,7 +86,8 @@ def write(cluster, statements, level):
     session.cluster.shutdown()
 
 
-def main():
+def main(between=lambda cluster: None):
+    """between() runs before the third node is killed."""
     out = HERE / f'{sys.argv[1]}.tar.gz'
     if out.exists():
         sys.exit(f'{out} exists: what was recorded stays')
@@ -97,6 +98,7 @@ def main():
         try:
             write(cluster, before(), 'ALL')
             print(cluster.run('nodetool', first, 'repair', 'ks'))
+            between(cluster)
             cluster.kill(third)
             cluster.sees(first, 'ks.rows')
             write(cluster, without_the_third(), 'QUORUM')

@@ -63,24 +63,24 @@ def rows(part):
            f'(a, b) > ({1 + 5 * part}, 1) AND (a, b) < ({3 + 5 * part}, 1)')
 
 
-def one():
+def one(**hooks):
     first, second = record.first_half, record.second_half
     replication = "{'class': 'SimpleStrategy', 'replication_factor': 1}"
     record.OPTIONS += ('--materialized-views-enabled', 'true')
     record.first_half = lambda: [*first(), *schema(replication), *rows(0)]
     record.second_half = lambda: [*second(), *rows(1)]
     record.QUESTIONS += QUESTIONS
-    record.main()
+    record.main(**hooks)
 
 
-def three():
+def three(**hooks):
     before, without = record_cluster.before, record_cluster.without_the_third
     replication = "{'class': 'NetworkTopologyStrategy', 'dc1': 3}"
     record_cluster.SETTINGS += ('materialized_views_enabled=true',)
     record_cluster.before = lambda: [*before(), *schema(replication), *rows(0)]
     record_cluster.without_the_third = lambda: [*without(), *rows(1)]
     record_cluster.QUESTIONS += QUESTIONS
-    record_cluster.main()
+    record_cluster.main(**hooks)
 
 
 if __name__ == '__main__':
