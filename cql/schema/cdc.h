@@ -10,21 +10,27 @@
 #include "cql/schema/cdc_names.h"
 #include "cql/schema/change.h"
 
-/* The ids of the columns that every log has. */
+/* The ids of the columns that every log has. All column ids of a log are stored in its rows, so
+ * none of the numbers here may change (storage/FORMAT.md, "Change logs"). */
 enum {
     CDC_COLUMN_STREAM_ID = 1,
-    CDC_COLUMN_TIME,
-    CDC_COLUMN_SEQUENCE,
-    CDC_COLUMN_OPERATION,
-    CDC_COLUMN_TTL,
-    CDC_COLUMN_END,
+    CDC_COLUMN_TIME = 2,
+    CDC_COLUMN_SEQUENCE = 3,
+    CDC_COLUMN_OPERATION = 4,
+    CDC_COLUMN_TTL = 5,
+    CDC_COLUMN_END = 6,
     CDC_COLUMNS_END
 };
 /* What a log may have for a column c: c, cdc$deleted_c, and cdc$deleted_elements_c. */
-enum cdc_aspect { CDC_VALUE, CDC_DELETED, CDC_DELETED_ELEMENTS, CDC_ASPECTS };
+enum cdc_aspect { CDC_VALUE = 0, CDC_DELETED = 1, CDC_DELETED_ELEMENTS = 2, CDC_ASPECTS };
+/* The ids from the first on belong to the base table's columns: so many to each. */
+#define CDC_BASE_IDS_FIRST 7
+#define CDC_BASE_IDS_EACH  3
+_Static_assert(CDC_COLUMNS_END <= CDC_BASE_IDS_FIRST && CDC_ASPECTS <= CDC_BASE_IDS_EACH,
+               "a new column of change logs needs an id that no stored column has");
 static inline uint32_t cdc_column_id(uint32_t base_column_id, enum cdc_aspect aspect)
 {
-    return CDC_COLUMNS_END + (base_column_id - 1) * CDC_ASPECTS + aspect;
+    return CDC_BASE_IDS_FIRST + (base_column_id - 1) * CDC_BASE_IDS_EACH + aspect;
 }
 
 /* Returns the id of a table's log, and for that of a log the base table's. */

@@ -336,6 +336,46 @@ static void test_ids_of_columns_and_slots(void **state)
     assert_true(schema_table(f->schema, bytes_str("i"), bytes_str("t"))->slot > slot);
 }
 
+/* Rows on disk have these ids: see "Change logs" in storage/FORMAT.md. */
+static void test_column_ids_of_change_logs(void **state)
+{
+    static const struct {
+        const char *name;
+        uint32_t id;
+    } stored[] = {
+        {"cdc$stream_id", 1},
+        {"cdc$time", 2},
+        {"cdc$batch_seq_no", 3},
+        {"cdc$operation", 4},
+        {"cdc$ttl", 5},
+        {"cdc$end_of_batch", 6},
+        {"k", 7},
+        {"c", 10},
+        {"v", 13},
+        {"cdc$deleted_v", 14},
+        {"s", 19}, /* 16 and 17 were those of `gone` */
+        {"cdc$deleted_s", 20},
+        {"cdc$deleted_elements_s", 21},
+    };
+    struct fixture *f = *state;
+    outcome(f, "CREATE KEYSPACE i WITH replication = {'class': 'SimpleStrategy', "
+               "'replication_factor': 1}");
+    outcome(f, "CREATE TABLE i.t (v int, gone int, c int, k int, PRIMARY KEY (k, c)) "
+               "WITH cdc = {'enabled': true}");
+    outcome(f, "ALTER TABLE i.t DROP gone");
+    outcome(f, "ALTER TABLE i.t ADD s set<int>");
+    const struct table *log =
+        schema_table(f->schema, bytes_str("i"), bytes_str("t_scylla_cdc_log"));
+    assert_non_null(log);
+    assert_int_equal(log->columns_count, sizeof stored / sizeof *stored);
+    for (size_t i = 0; i < log->columns_count; i++)
+        assert_int_equal(table_column(log, bytes_str(stored[i].name))->id, stored[i].id);
+    struct uuid id = schema_table(f->schema, bytes_str("i"), bytes_str("t"))->id;
+    for (size_t i = 12; i < sizeof id.b; i++)
+        id.b[i] ^= 0xFF;
+    assert_memory_equal(log->id.b, id.b, sizeof id.b);
+}
+
 /* Long lists are refused before anything is compared with everything. */
 static void test_long_lists(void **state)
 {
@@ -458,6 +498,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_our_own_answers, setup, teardown),
         cmocka_unit_test_setup_teardown(test_types_that_grow_too_big, setup, teardown),
         cmocka_unit_test_setup_teardown(test_ids_of_columns_and_slots, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_column_ids_of_change_logs, setup, teardown),
         cmocka_unit_test_setup_teardown(test_long_lists, setup, teardown),
         cmocka_unit_test_setup_teardown(test_truncate, setup, teardown),
         cmocka_unit_test_setup_teardown(test_id_again, setup, teardown),
