@@ -58,6 +58,7 @@ struct cas_verdict {
     uint16_t columns_count;
     struct buf rows;
     uint32_t rows_count;
+    struct buf warnings; /* for its client: value_put() each */
 };
 
 /* Judges the whole answer to cas_command(), which may have other rows of the partition besides. It

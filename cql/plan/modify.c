@@ -344,6 +344,31 @@ err_t modify_begin(const struct modify_part *parts, size_t count, enum modify_ba
     return OK;
 }
 
+static bool reads_list(const struct modify_ops *ops)
+{
+    for (size_t i = 0; ops->needs_read && i < ops->count; i++)
+        if (ops->items[i].kind == MODIFY_OP_REMOVE_VALUES ||
+            ops->items[i].kind == MODIFY_OP_SET_INDEX ||
+            ops->items[i].kind == MODIFY_OP_DELETE_INDEX)
+            return true;
+    return false;
+}
+
+bool modify_target(const struct modify_run *r, size_t index, struct modify_target *out)
+{
+    if (index >= r->works_count)
+        return false;
+    const struct work *w = &r->works[index];
+    const struct modify *m = w->modify;
+    *out = (struct modify_target){.table = m->table,
+                                  .keys = w->keys,
+                                  .keys_count = w->keys_count,
+                                  .timestamp = w->timestamp,
+                                  .is_timed = m->timestamp || r->is_timed,
+                                  .reads_list = reads_list(&m->regular) || reads_list(&m->statics)};
+    return true;
+}
+
 /* --- Reads ------------------------------------------------------------------------------------ */
 
 size_t modify_reads(const struct modify_run *r, const struct read_command **commands)
@@ -602,7 +627,7 @@ err_t modify_build(struct modify_run *r, struct built_mutation **out, size_t *co
         TRY(build_work(r, &b, &r->works[i]));
     TRY(modify_merge(&b.changes, r->env, out, count));
     for (size_t i = 0; r->env->guard && i < *count; i++)
-        TRY(r->env->guard(r->env->guard_ctx, (*out)[i].table, (*out)[i].bytes, modify_is_timed(r)));
+        TRY(r->env->guard->write(r->env->guard, r->env, (*out)[i].table, (*out)[i].bytes));
     if (__builtin_expect(b.logs, 0))
         TRY(modify_log(r, *out, *count));
     if (r->batch == MODIFY_ALONE)

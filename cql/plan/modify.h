@@ -43,6 +43,18 @@ enum modify_batch {
 err_t modify_begin(const struct modify_part *parts, size_t count, enum modify_batch batch,
                    struct exec_env *env, struct modify_run **run) MUST_USE;
 
+/* What one INSERT, UPDATE or DELETE of a run is about to write. */
+struct modify_target {
+    const struct table *table;
+    const struct bytes *keys; /* of its partitions */
+    size_t keys_count;
+    int64_t timestamp;
+    bool is_timed;   /* the timestamp is that of a USING TIMESTAMP */
+    bool reads_list; /* it names elements of a list by index or value */
+};
+/* Describes statement number `index` of the run. Returns false if there are no more. */
+bool modify_target(const struct modify_run *r, size_t index, struct modify_target *out);
+
 /* Returns the reads that must be answered before mutations can be built, as elements of lists are
  * named by index or value: their number, usually 0, and a command for each, of one partition. */
 size_t modify_reads(const struct modify_run *r, const struct read_command **commands);

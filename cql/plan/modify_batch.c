@@ -80,7 +80,8 @@ static struct table_names table_names_of(const struct built_mutation *mutations,
                                 .text = buf_in(a)};
     buf_u8(&names.text, '[');
     for (size_t i = 0; i < count; i++)
-        table_names_add(&names, mutations[i].table);
+        if (mutations[i].bytes.n)
+            table_names_add(&names, mutations[i].table);
     buf_u8(&names.text, ']');
     return names;
 }
@@ -96,11 +97,13 @@ static size_t count_partitions(const struct built_mutation *mutations, size_t co
                                struct arena *a)
 {
     struct token *tokens = arena_array(a, struct token, count);
+    size_t written = 0;
     for (size_t i = 0; i < count; i++)
-        tokens[i] = mutations[i].token;
-    qsort(tokens, count, sizeof *tokens, compare_partitions);
-    size_t different = count ? 1 : 0;
-    for (size_t i = 1; i < count; i++)
+        if (mutations[i].bytes.n)
+            tokens[written++] = mutations[i].token;
+    qsort(tokens, written, sizeof *tokens, compare_partitions);
+    size_t different = written ? 1 : 0;
+    for (size_t i = 1; i < written; i++)
         different += tokens[i].value != tokens[i - 1].value;
     return different;
 }

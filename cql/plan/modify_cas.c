@@ -34,6 +34,11 @@ struct conditional {
     const struct mask *masks; /* of the table's columns where they are in force; else NULL */
 };
 
+const struct modify_run *transaction_writes(const struct cas_run *r)
+{
+    return r->modify;
+}
+
 /* --- Conditions by row ------------------------------------------------------------------------ */
 
 static err_t mixed(struct exec_env *env, const struct conditional_row *have,

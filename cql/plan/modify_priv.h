@@ -231,7 +231,7 @@ enum {
 /* Checks what Cassandra checks of a batch's statements together. */
 err_t modify_check_batch(struct modify *const *modifies, size_t count, enum modify_batch batch,
                          bool has_timestamp, struct fail *fail) MUST_USE;
-/* Warns of, or refuses, a batch by its mutations. */
+/* Warns of, or refuses, a batch by its mutations, of which some may be empty. */
 err_t modify_check_batch_size(const struct built_mutation *mutations, size_t count,
                               enum modify_batch batch, struct exec_env *env) MUST_USE;
 /* Warns of a logged batch over tables that keep tombstones for no time. */

@@ -24,6 +24,7 @@ struct select_options {
 /* What a SELECT's WHERE asks for, as far as guardrails look at it. */
 struct select_shape {
     bool keys_in, clusterings_in; /* an IN on the partition key, on clustering columns */
+    bool is_one_row;              /* it names a whole primary key */
     bool uses_index;
     size_t values_filtered; /* columns outside the key that rows are filtered by */
 };
@@ -89,6 +90,8 @@ err_t select_consume(struct select_run *r, struct bytes result, bool more,
  * is not paged. */
 bool select_shorten_page(struct select_run *r);
 
+/* Returns the command for messages, also of a run that is finished. */
+const struct read_command *select_asked(const struct select_run *r);
 /* Appends what the run reads as a statement, as Cassandra's warnings show it. If it names its
  * partitions, that is what it reads of the one with the token. */
 void select_put_text(const struct select_run *r, struct token token, struct buf *out);

@@ -255,6 +255,8 @@ struct select_shape select_shape(const struct statement *s)
     const struct restrictions *w = s->select->where;
     return (struct select_shape){.keys_in = w->pk_has_in,
                                  .clusterings_in = w->ck_has_in,
+                                 .is_one_row = !w->is_key_range && !w->pk_has_in && !w->ck_has_in &&
+                                               restrict_names_rows(w),
                                  .uses_index = w->uses_index,
                                  .values_filtered = w->filters ? w->others_count : 0};
 }

@@ -71,6 +71,11 @@ static void put_order_and_limits(const struct select_run *r, struct buf *out)
         buf_printf(out, " PER PARTITION LIMIT %llu", (unsigned long long)r->per_partition);
 }
 
+const struct read_command *select_asked(const struct select_run *r)
+{
+    return &r->command;
+}
+
 void select_put_text(const struct select_run *r, struct token token, struct buf *out)
 {
     const struct table *t = r->select->table;

@@ -159,6 +159,30 @@ struct change_logs {
     const struct streams *streams; /* cql/data/streams.h; may be NULL */
 };
 
+struct exec_env;
+struct select_run; /* select.h */
+
+/* How much a SELECT has read. */
+struct read_extent {
+    const struct statement *statement;
+    const struct select_run *run;
+    uint32_t rows; /* of its answer */
+    uint64_t answer_bytes, read_bytes;
+    /* Of the partition with the most, which has this token. */
+    uint64_t tombstones;
+    struct token token;
+};
+
+/* The server's checks of what an execution builds and reads. Each may add warnings to env, or
+ * refuse: its error ends the execution before anything is written. */
+struct exec_guard {
+    /* Is called with each mutation that is built. */
+    err_t (*write)(const struct exec_guard *g, struct exec_env *env, const struct table *t,
+                   struct bytes mutation);
+    /* Is called at the end of each SELECT of a transaction. */
+    err_t (*read)(const struct exec_guard *g, struct exec_env *env, const struct read_extent *x);
+};
+
 /* An execution depends on nothing but this, its statement and the schema. */
 struct exec_env {
     struct now now;
@@ -179,12 +203,9 @@ struct exec_env {
     struct buf *warnings;           /* value_put() each; may be NULL */
     bool masks;                     /* masked columns are not shown as they are: see mask.h */
     bool key_forms;                 /* all nodes know forms of keys: cql/types/key_form.h */
-    /* NULL, or looks at each mutation that is built, which it may refuse. is_timed: the statement
-     * says its timestamp. */
-    err_t (*guard)(void *ctx, const struct table *t, struct bytes mutation, bool is_timed);
-    void *guard_ctx;
-    uint64_t function_steps; /* that the calls in its terms share: func_env.steps */
-    size_t function_sharers; /* above 1: so many statements divide the steps among them */
+    const struct exec_guard *guard; /* may be NULL; else `warnings` is set */
+    uint64_t function_steps;        /* that the calls in its terms share: func_env.steps */
+    size_t function_sharers;        /* above 1: so many statements divide the steps among them */
     const struct function_limits *function_limits; /* NULL: a call has only its own steps */
     struct fail *fail;
 };

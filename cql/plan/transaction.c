@@ -425,6 +425,7 @@ static err_t build(struct cas_run *r, struct touched *p, const struct cas_moment
         w->env.random = m->random;
         w->env.timeuuid = &gen;
         w->env.arena = m->arena;
+        w->env.warnings = r->env.warnings;
     }
     TRY(modify_build(&p->writes, &built, &count));
     if (p->newest_ticks <= m->timeuuid->last_ticks) /* else it is ahead of the clock */
@@ -451,6 +452,8 @@ static err_t build_all(struct cas_run *r, const struct cas_moment *m,
             v->logged = arena_array(m->arena, struct built_mutation, r->count);
         v->logged[v->logged_count++] = mutations[i];
     }
+    if (r->modify->batch != MODIFY_ALONE)
+        TRY(modify_check_batch_size(mutations, r->count, r->modify->batch, &r->env));
     return OK;
 }
 
@@ -463,6 +466,8 @@ err_t transaction_judge(struct cas_run *r, const struct cas_moment *m, const str
     r->env.timeuuid = m->timeuuid;
     r->env.logs = m->logs;
     r->env.arena = m->arena;
+    out->warnings = buf_in(m->arena);
+    r->env.warnings = &out->warnings;
     for (size_t i = 0; i < r->count; i++) {
         mutations[i] = (struct built_mutation){0};
         TRY(take_rows(&r->touched[i], rows[i], m->arena));

@@ -26,6 +26,11 @@ struct transaction_partition {
  * every node. There is none if an IN is empty, and such a run is sent to no shard. */
 size_t transaction_partitions(const struct cas_run *r, const struct transaction_partition **out);
 
+/* Returns its INSERTs, UPDATEs and DELETEs, for modify_target(). */
+const struct modify_run *transaction_writes(const struct cas_run *r);
+/* Returns what number `index` of the statement's `selects` asks for; NULL if that is nothing. */
+const struct read_command *transaction_read(const struct cas_run *r, uint16_t index);
+
 /* False if it has no INSERT, UPDATE or DELETE: no verdict will have anything to write. */
 bool transaction_may_write(const struct cas_run *r);
 

@@ -85,11 +85,8 @@ struct touched {
 
 /* What a LET or SELECT reads. */
 struct reading {
-    struct touched **partitions;
-    size_t partitions_count;
-    const struct slice *slices;
-    size_t slices_count;
-    bool wants_static;
+    const struct read_command *command; /* NULL: it reads nothing */
+    struct touched **partitions;        /* for each of the command's keys */
 };
 
 struct cas_run {

@@ -44,11 +44,7 @@ static err_t begin_reading(struct cas_run *r, uint16_t index)
     const struct read_command *c = select_command(run);
     if (c == NULL)
         return OK;
-    *x = (struct reading){.partitions = arena_array(r->env.arena, struct touched *, c->keys_count),
-                          .partitions_count = c->keys_count,
-                          .slices = c->slices,
-                          .slices_count = c->slices_count,
-                          .wants_static = c->want_static};
+    *x = (struct reading){c, arena_array(r->env.arena, struct touched *, c->keys_count)};
     for (size_t i = 0; i < c->keys_count; i++) {
         TRY(transaction_touch(r, c->table, c->keys[i], &x->partitions[i]));
         for (size_t k = 0; k < c->slices_count; k++)
@@ -73,6 +69,11 @@ err_t transaction_begin_reads(struct cas_run *r)
     return OK;
 }
 
+const struct read_command *transaction_read(const struct cas_run *r, uint16_t index)
+{
+    return r->readings[index].command;
+}
+
 /* --- SELECTs ---------------------------------------------------------------------------------- */
 
 /* The row that a LET has found. */
@@ -86,6 +87,7 @@ struct judging {
     struct cas_run *run;
     struct buf chunk; /* of the rows that a SELECT is being given */
     size_t shown_bytes, looked_bytes;
+    uint64_t live_bytes, tombstones; /* of the partition that a SELECT is being given */
     /* For each LET: what is there, and what the client may see of it. */
     struct found *real, *seen;
 };
@@ -106,7 +108,10 @@ static err_t look_at(struct judging *j, struct bytes body, bool *is_live)
         return fail_set(j->run->env.fail, ERR_INVALID,
                         "The SELECTs of a transaction may look at %d MiB of rows at most",
                         LOOKED_BYTES_MAX >> 20);
-    return row_is_live(body, j->run->env.now_s, is_live);
+    TRY(row_is_live(body, j->run->env.now_s, is_live));
+    j->live_bytes += *is_live ? body.n : 0;
+    j->tombstones += !*is_live;
+    return OK;
 }
 
 /* Ends the chunk, gives it to the SELECT, and begins the next one. */
@@ -119,15 +124,16 @@ static err_t give_chunk(struct judging *j, struct select_run *run, struct bytes 
     return check_bytes(j, run->rows->n);
 }
 
-static err_t give_partition(struct judging *j, struct select_run *run, const struct reading *x,
+static err_t give_partition(struct judging *j, struct select_run *run, const struct read_command *x,
                             const struct touched *p, bool *wants)
 {
     const struct existing_rows *rows = &p->existing;
     struct bytes key = p->partition->key;
     bool is_live = false;
+    j->live_bytes = j->tombstones = 0;
     j->chunk.n = 0;
     result_begin_partition(&j->chunk, key);
-    if (x->wants_static && !bytes_is_null(rows->static_body))
+    if (x->want_static && !bytes_is_null(rows->static_body))
         TRY(look_at(j, rows->static_body, &is_live));
     if (is_live)
         op_put_static_row(&j->chunk, rows->static_body);
@@ -145,33 +151,42 @@ static err_t give_partition(struct judging *j, struct select_run *run, const str
 }
 
 /* Executes SELECT number `index`, and appends its rows. */
-static err_t select_rows(struct judging *j, uint16_t index, bool masks, struct buf *rows,
+static err_t select_rows(struct judging *j, uint16_t index, struct exec_env env, struct buf *rows,
                          uint32_t *count)
 {
     const struct reading *x = &j->run->readings[index];
-    struct exec_env env = j->run->env;
+    struct read_extent read = {.statement = j->run->transaction->statement->selects[index]};
     struct select_run *run;
     struct bytes no_page;
     bool wants = true;
-    env.masks = masks;
-    TRY(select_begin(j->run->transaction->statement->selects[index], &env,
-                     &(struct select_options){0}, rows, &run));
+    TRY(select_begin(read.statement, &env, &(struct select_options){0}, rows, &run));
     select_search_nothing(run);
-    for (size_t i = 0; i < x->partitions_count && wants; i++)
-        TRY(give_partition(j, run, x, x->partitions[i], &wants));
+    for (size_t i = 0; x->command && i < x->command->keys_count && wants; i++) {
+        TRY(give_partition(j, run, x->command, x->partitions[i], &wants));
+        read.read_bytes += j->live_bytes;
+        if (j->tombstones > read.tombstones) {
+            read.tombstones = j->tombstones;
+            read.token = x->partitions[i]->partition->token;
+        }
+    }
     TRY(select_consume(run, BYTES_NULL, false, &wants));
     TRY(select_finish(run, count, &no_page));
     j->shown_bytes += rows->n;
-    return check_bytes(j, 0);
+    TRY(check_bytes(j, 0));
+    read.run = run;
+    read.rows = *count;
+    read.answer_bytes = rows->n;
+    return env.guard ? env.guard->read(env.guard, &env, &read) : OK;
 }
 
-static err_t find_row(struct judging *j, uint16_t let, bool masks, struct found *out)
+static err_t find_row(struct judging *j, uint16_t let, const struct exec_env *env,
+                      struct found *out)
 {
     const struct statement *s = j->run->transaction->statement->selects[let];
     struct arena *a = j->run->env.arena;
     struct buf row = buf_in(a);
     uint32_t count;
-    TRY(select_rows(j, let, masks, &row, &count));
+    TRY(select_rows(j, let, *env, &row, &count));
     out->exists = count > 0;
     out->values = arena_array(a, struct bytes, s->result_count);
     struct cur c = cur_of(buf_bytes(&row));
@@ -189,9 +204,14 @@ static err_t find_rows(struct judging *j)
     j->real = arena_array(env->arena, struct found, t->lets_count + 1u);
     j->seen = env->masks ? arena_array(env->arena, struct found, t->lets_count + 1u) : j->real;
     for (uint16_t i = 0; i < t->lets_count; i++) {
-        TRY(find_row(j, i, false, &j->real[i]));
-        if (env->masks)
-            TRY(find_row(j, i, true, &j->seen[i]));
+        TRY(find_row(j, i, env, &j->seen[i]));
+        if (!env->masks)
+            continue;
+        struct exec_env unmasked = *env; /* of the same rows, which were checked and warned of */
+        unmasked.masks = false;
+        unmasked.guard = NULL;
+        unmasked.warnings = NULL;
+        TRY(find_row(j, i, &unmasked, &j->real[i]));
     }
     return OK;
 }
@@ -236,7 +256,7 @@ static err_t answer(struct judging *j, struct cas_verdict *v)
     const struct transaction *t = j->run->transaction;
     v->rows = buf_in(env->arena);
     if (t->statement->selects_count > t->lets_count)
-        return select_rows(j, t->lets_count, env->masks, &v->rows, &v->rows_count);
+        return select_rows(j, t->lets_count, *env, &v->rows, &v->rows_count);
     for (uint16_t i = 0; i < t->statement->result_count; i++) {
         struct bytes value;
         TRY(eval_reference(t->shown[i], j->seen, env, &value));

@@ -132,7 +132,7 @@ static void avoid(struct forwards *f, member_number member)
 
 bool forwards_can(const struct forwards *f, const struct message_cas *c, const struct member *m)
 {
-    return !c->stays && c->env && m->up && m->features >= FEATURE_JUDGES &&
+    return !c->stays && c->env && m->up && cas_may_go_to(c, m->features) &&
            !is_avoided(f, m->number);
 }
 
@@ -292,7 +292,7 @@ void forwards_send(struct forwards *f, struct message_cas *c, const struct membe
     x->is_joint = cas_is_joint(c);
     x->began = s->host.now.mono;
     x->slow_at.us = x->began.us + slow_us(f, m->number);
-    cas_put(&x->message.request, c, s->host.topology->local_dc);
+    cas_put(&x->message.request, c, s->host.topology->local_dc, m->features);
     peer_clock_put_limit(&x->message.request, clock_of(f, m->number), c->head.deadline,
                          s->host.now.mono);
     x->message.head = (struct message){.sender = &x->sender,
@@ -368,7 +368,7 @@ static void begin_race(struct sent *rival)
     struct served *x = served_new(f, &c->head, answer_twin);
     rival->cas = NULL;
     struct buf copy = buf_in(&c->memory);
-    cas_put(&copy, c, f->shard->host.topology->local_dc);
+    cas_put(&copy, c, f->shard->host.topology->local_dc, FEATURES_KNOWN);
     if (cas_take(&f->shard->host, buf_bytes(&copy), &x->cas) != OK) {
         served_free(x);
         lead_here(f, c);

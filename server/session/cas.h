@@ -46,6 +46,7 @@ struct message_cas {
      * answer, and references to what `run` uses. Null, or 0, of this node's own. */
     struct bytes dc;
     uint8_t version;
+    bool tells_all; /* its node reads warnings and all kinds of errors: FEATURE_JUDGED_CHECKS */
     struct schema *schema;
     struct statement **statements;
     size_t statements_count;

@@ -3,11 +3,16 @@
 
 #include "cql/base/md5.h"
 #include "server/cluster/features.h"
+#include "server/session/checks.h"
 #include "server/session/session_priv.h"
 
-enum { IS_READ = 1, IS_MASKED = 2, ARENA_BYTES = 4096, PARTS_MAX = 65535 };
+enum { ARENA_BYTES = 4096, PARTS_MAX = 65535 };
+enum { IS_READ = 1, IS_MASKED = 2, TELLS_ALL = 4, HAS_CHECKS = 8, FLAGS_ALL = 15 };
 enum { VALUE_NULL, VALUE_UNSET, VALUE_BYTES };
-enum { OUTCOME_ANSWER, OUTCOME_LATE, OUTCOME_REFUSED };
+enum { OUTCOME_ANSWER, OUTCOME_LATE, OUTCOME_REFUSED, OUTCOME_WARNED, OUTCOME_FAILED };
+/* The errors of OUTCOME_FAILED, by their numbers there. */
+static const err_t failures[] = {ERR_FUNCTION_FAILURE, ERR_READ_SIZE, ERR_TOMBSTONES};
+enum { FAILURES = sizeof failures / sizeof *failures };
 
 /* --- Operations ------------------------------------------------------------------------------- */
 
@@ -47,12 +52,21 @@ static bool sum_up(const struct cas_run *run, const struct statement *first, uin
     return true;
 }
 
-void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc)
+bool cas_may_go_to(const struct message_cas *c, uint32_t features)
+{
+    /* Older judges would skip the checks, and may put masked values into their errors. */
+    bool is_checked = c->parts && (c->env->guard || c->env->masks);
+    return features >= (is_checked ? FEATURE_JUDGED_CHECKS : FEATURE_JUDGES);
+}
+
+void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc, uint32_t features)
 {
     const struct modify_part *parts = c->parts;
     const struct exec_env *env = c->env;
     buf_be64(out, (uint64_t)c->token.value);
-    buf_u8(out, (uint8_t)((parts ? 0 : IS_READ) | (env->masks ? IS_MASKED : 0)));
+    buf_u8(out, (uint8_t)((parts ? 0 : IS_READ) | (env->masks ? IS_MASKED : 0) |
+                          (features >= FEATURE_JUDGED_CHECKS ? TELLS_ALL : 0) |
+                          (parts && env->guard ? HAS_CHECKS : 0)));
     buf_u8(out, (uint8_t)c->serial);
     buf_u8(out, (uint8_t)c->commit);
     buf_u8(out, env->protocol_version);
@@ -63,6 +77,8 @@ void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc)
     buf_lstr(out, c->key);
     if (parts == NULL)
         return;
+    if (env->guard)
+        checks_put(out, checks_of_guard(env->guard));
     buf_zigzag(out, env->now_s);
     buf_zigzag(out, env->timestamp_us);
     buf_varint(out, c->parts_count);
@@ -165,7 +181,7 @@ err_t cas_take(struct session_host *h, struct bytes b, struct message_cas *c)
     struct bytes id = cur_take(&in, sizeof(struct uuid));
     uint64_t incarnation = cur_varint(&in);
     c->key = cur_lstr(&in);
-    if (!cur_ok(&in) || flags > (IS_READ | IS_MASKED) || version < PROTOCOL_VERSION_MIN ||
+    if (!cur_ok(&in) || flags > FLAGS_ALL || version < PROTOCOL_VERSION_MIN ||
         version > PROTOCOL_VERSION_MAX || !level_is_serial(c->serial) || c->commit >= CL_COUNT ||
         c->key.n == 0 || c->key.n > MUTATION_PK_MAX || token_of_key(c->key).value != c->token.value)
         return ERR_CORRUPT;
@@ -176,6 +192,7 @@ err_t cas_take(struct session_host *h, struct bytes b, struct message_cas *c)
         return ERR_NOT_FOUND;
     c->schema = schema_ref(h->schema);
     c->version = version;
+    c->tells_all = (flags & TELLS_ALL) != 0;
     if (flags & IS_READ)
         return cur_at_end(&in) ? OK : ERR_CORRUPT;
     struct exec_env env = {.now = h->now,
@@ -188,6 +205,13 @@ err_t cas_take(struct session_host *h, struct bytes b, struct message_cas *c)
                            .masks = (flags & IS_MASKED) != 0,
                            .key_forms = h->coord.view->features >= FEATURE_KEY_FORMS,
                            .fail = &c->fail};
+    if (flags & HAS_CHECKS) {
+        struct checks *checks = arena_new(&c->memory, struct checks);
+        if (!checks_take(&in, checks))
+            return ERR_CORRUPT;
+        env.guard = &checks->guard;
+        env.batch_limits = &checks->batches;
+    }
     return take_update(h, &in, (enum modify_batch)batch, &env, c);
 }
 
@@ -202,6 +226,53 @@ void cas_forget(struct message_cas *c)
 }
 
 /* --- Outcomes --------------------------------------------------------------------------------- */
+
+static bool put_failure(struct buf *out, const struct fail *f)
+{
+    uint8_t number = 0;
+    while (number < FAILURES && failures[number] != f->err)
+        number++;
+    if (number == FAILURES)
+        return false;
+    buf_u8(out, OUTCOME_FAILED);
+    buf_u8(out, number);
+    buf_lstr(out, f->message);
+    buf_lstr(out, f->keyspace);
+    buf_lstr(out, f->name);
+    buf_be16(out, f->args_count);
+    for (uint16_t i = 0; i < f->args_count; i++)
+        buf_lstr(out, f->args[i]);
+    return true;
+}
+
+static err_t take_failure(struct cur *in, struct fail *f)
+{
+    uint8_t number = cur_u8(in);
+    struct bytes message = cur_lstr(in), keyspace = cur_lstr(in), name = cur_lstr(in);
+    uint16_t count = cur_be16(in);
+    if (number >= FAILURES || count > cur_left(in))
+        return ERR_CORRUPT;
+    struct bytes *args = arena_array(f->arena, struct bytes, count + 1u);
+    for (uint16_t i = 0; i < count; i++)
+        args[i] = arena_dup(f->arena, cur_lstr(in));
+    if (!cur_ok(in) || !cur_at_end(in))
+        return ERR_CORRUPT;
+    f->keyspace = arena_dup(f->arena, keyspace);
+    f->name = arena_dup(f->arena, name);
+    f->args = args;
+    f->args_count = count;
+    return fail_set(f, failures[number], "%.*s", BYTES_FMT(message));
+}
+
+static bool take_warnings(struct cur *in, struct buf *out)
+{
+    struct bytes all = cur_lstr(in);
+    struct cur each = cur_of(all);
+    while (cur_ok(&each) && !cur_at_end(&each))
+        (void)cur_take(&each, cur_be32(&each));
+    buf_put_bytes(out, all);
+    return cur_ok(&each);
+}
 
 bool cas_put_outcome(struct buf *out, const struct message_cas *c, err_t err)
 {
@@ -219,10 +290,13 @@ bool cas_put_outcome(struct buf *out, const struct message_cas *c, err_t err)
         return true;
     }
     if (err != OK)
-        return false;
+        return c->tells_all && c->fail.err == err && put_failure(out, &c->fail);
     struct buf specs = {0};
+    bool warns = c->tells_all && v->warnings.n > 0;
     result_put_specs(&specs, v->columns, v->columns_count, c->version);
-    buf_u8(out, OUTCOME_ANSWER);
+    buf_u8(out, warns ? OUTCOME_WARNED : OUTCOME_ANSWER);
+    if (warns)
+        buf_lstr(out, buf_bytes(&v->warnings));
     buf_be16(out, v->columns_count);
     buf_be32(out, v->rows_count);
     buf_lstr(out, buf_bytes(&specs));
@@ -236,7 +310,7 @@ err_t cas_take_outcome(struct bytes b, struct message_cas *c)
     struct cur in = cur_of(b);
     struct cas_verdict *v = &c->verdict;
     uint8_t kind = cur_u8(&in), stage;
-    *v = (struct cas_verdict){0};
+    *v = (struct cas_verdict){.warnings = buf_in(&c->answer)};
     switch (kind) {
     case OUTCOME_LATE:
         stage = cur_u8(&in);
@@ -249,6 +323,11 @@ err_t cas_take_outcome(struct bytes b, struct message_cas *c)
         struct bytes why = cur_take(&in, cur_left(&in));
         return fail_set(&c->fail, ERR_INVALID, "%.*s", BYTES_FMT(why));
     }
+    case OUTCOME_FAILED: return take_failure(&in, &c->fail);
+    case OUTCOME_WARNED:
+        if (!take_warnings(&in, &v->warnings))
+            return ERR_CORRUPT;
+        break;
     case OUTCOME_ANSWER: break;
     default: return ERR_CORRUPT;
     }

@@ -1,8 +1,8 @@
 /* See denylist.h. The texts are Cassandra's, where a key is shown with its token. */
 #include "server/session/denylist.h"
 
-#include "cql/data/mutation.h"
 #include "cql/types/ops.h"
+#include "server/session/checks.h"
 #include "server/session/session_priv.h"
 
 #include <stdlib.h>
@@ -150,28 +150,17 @@ err_t denylist_read(struct request *r, const struct read_command *c)
     return OK;
 }
 
-err_t denylist_write(struct request *r, const struct coord_mutation *mutations, size_t count)
+err_t denylist_write(struct request *r, const struct modify_target *x)
 {
     const struct denylist *d = r->host->denylist;
-    struct mutation m;
-    for (size_t i = 0; d->writes && i < count; i++) {
-        const struct table *t = mutations[i].table;
-        const struct denied_table *denied = find(d, t);
-        if (denied == NULL)
-            continue;
-        TRY(mutation_decode(mutations[i].bytes, &m));
-        if (has(denied, mutations[i].token, m.pk))
-            return refuse(r, "write to", t, mutations[i].token, m.pk);
+    const struct denied_table *denied = d->writes ? find(d, x->table) : NULL;
+    for (size_t i = 0; denied && i < x->keys_count; i++) {
+        struct token token = token_of_key(x->keys[i]);
+        if (has(denied, token, x->keys[i]))
+            return refuse(r, r->kind == REQUEST_CAS ? "CAS write to" : "write to", x->table, token,
+                          x->keys[i]);
     }
     return OK;
-}
-
-err_t denylist_cas(struct request *r, const struct table *t, struct bytes key)
-{
-    const struct denylist *d = r->host->denylist;
-    const struct denied_table *denied = d->writes ? find(d, t) : NULL;
-    struct token token = token_of_key(key);
-    return denied && has(denied, token, key) ? refuse(r, "CAS write to", t, token, key) : OK;
 }
 
 void session_take_denylist(struct session_host *h, struct message *m)

@@ -36,12 +36,11 @@ void denylist_settle(struct denylist *d);
 struct denylist *denylist_ref(struct denylist *d);
 void denylist_unref(struct denylist *d); /* or NULL */
 
+struct modify_target;
 struct request;
 struct read_command;
 /* Return ERR_INVALID for a request that may not be. r's host has a list. */
 err_t denylist_read(struct request *r, const struct read_command *c) MUST_USE;
-err_t denylist_write(struct request *r, const struct coord_mutation *mutations,
-                     size_t count) MUST_USE;
-err_t denylist_cas(struct request *r, const struct table *t, struct bytes key) MUST_USE;
+err_t denylist_write(struct request *r, const struct modify_target *x) MUST_USE;
 
 #endif

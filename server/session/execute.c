@@ -4,8 +4,7 @@
  * prepared statement, control's schema change. */
 #include "server/cluster/features.h"
 #include "server/coord/outcome.h"
-#include "server/session/denylist.h"
-#include "server/session/guardrails.h"
+#include "server/session/checks.h"
 #include "server/session/report.h"
 #include "server/session/trace.h"
 
@@ -120,19 +119,15 @@ err_t execute_set_deadline(struct request *r, int64_t default_us)
 
 /* --- SELECT ----------------------------------------------------------------------------------- */
 
-/* As Cassandra says it: of several partitions the one with the most is named. */
-static void warn_of_tombstones(struct request *r, uint32_t rows)
+/* False if checks_selected() has nothing to say. */
+static bool may_have_read_much(const struct request *r)
 {
-    uint64_t tombstones = coord_read_tombstones(r->read);
-    int64_t most = r->host->coord.limits ? r->host->coord.limits->tombstones_warn : 0;
-    if (__builtin_expect(most <= 0 || tombstones <= (uint64_t)most, 1))
-        return;
-    struct buf text = buf_in(&r->arena);
-    buf_printf(&text, "Read %u live rows and %llu tombstone cells for query ", rows,
-               (unsigned long long)tombstones);
-    select_put_text(r->run, coord_read_tombstones_token(r->read), &text);
-    buf_printf(&text, " (see tombstone_warn_threshold)");
-    value_put(&r->warnings, buf_bytes(&text));
+    const struct coord_limits *l = r->host->coord.limits;
+    if (r->session && guardrails_any(r))
+        return true;
+    return r->read && l &&
+           (l->read_bytes_warn > 0 ||
+            coord_read_tombstones(r->read) > (uint64_t)l->tombstones_warn);
 }
 
 void execute_select_respond(struct request *r)
@@ -142,15 +137,11 @@ void execute_select_respond(struct request *r)
     err_t err = select_finish(r->run, &count, &paging_state);
     if (err == OK && r->rows.n > r->host->limits->frame_bytes_max && r->rows.n > 256u * 1024 * 1024)
         err = fail_set(&r->fail, ERR_INVALID, "The result is larger than 256 MiB: use paging");
-    if (err == OK && r->session && guardrails_any(r))
-        err = guardrails_rows(r, select_command(r->run));
+    if (err == OK && __builtin_expect(may_have_read_much(r), 0))
+        err = checks_selected(r, count);
     if (err != OK) {
         request_fail(r, err);
         return;
-    }
-    if (r->read) {
-        warn_of_tombstones(r, count);
-        guardrails_warn_of_bytes(r);
     }
     size_t at;
     struct buf *out = request_begin_response(r, OPCODE_RESULT, &at);
@@ -228,10 +219,8 @@ static err_t select_start(struct request *r, const struct query_params *p)
     const struct read_position *position = select_position(r->run);
     if (c == NULL)
         return OK;
-    if (__builtin_expect(guardrails_any(r), 0))
-        TRY(guardrails_read(r, c, p->page_size));
-    if (__builtin_expect(h->denylist != NULL, 0))
-        TRY(denylist_read(r, c));
+    if (__builtin_expect(guardrails_any(r) || h->denylist, 0))
+        TRY(checks_read(r, s, c, p->page_size));
     if (s->base) {
         TRY(execute_set_deadline(r, h->limits->range_timeout_us));
         uint64_t rows = h->count_rows ? h->count_rows(h->count_ctx, s->base->table) : 0;
@@ -407,7 +396,7 @@ void execute_read_failure(struct request *r, err_t err)
     const struct table *t = r->statement ? r->statement->table : NULL;
     err = outcome_of_shard(&r->host->coord, r->consistency, NULL, t, err, &r->fail);
     r->host->counters.timeouts += err == ERR_READ_TIMEOUT;
-    guardrails_tell_of_bytes(r);
+    checks_tell_of_bytes(r);
     request_fail(r, err);
 }
 

@@ -1,12 +1,12 @@
 /* What is judged in rounds, from compiled statement to response: transactions, statements with an
- * IF, and plain writes of transactional tables. Levels and guardrails are judged here, all else
- * happens in the shard of this node that owns the first partition's token (server/paxos). */
+ * IF, and plain writes of transactional tables. Levels, and what the statements name, are checked
+ * here. All else happens in the shard of this node that owns the first partition's token
+ * (server/paxos), which gets the checks of what is read and built with the message (checks.h). */
 #include "cql/data/consistency.h"
 #include "cql/lang/parse.h"
 #include "cql/schema/rounds.h"
 #include "server/coord/outcome.h"
-#include "server/session/denylist.h"
-#include "server/session/guardrails.h"
+#include "server/session/checks.h"
 #include "server/session/session_priv.h"
 
 enum { CAS_ARENA_BYTES = 4096 };
@@ -70,13 +70,8 @@ static err_t check_partition(struct request *r, const struct transaction_partiti
 {
     const struct table *t = p->table;
     struct replicas all;
-    if (__builtin_expect(r->host->denylist != NULL, 0))
-        TRY(p->is_written ? denylist_cas(r, t, p->key) : denylist_read(r, &p->command));
     if (table_is_local(t))
-        return fail_set(&r->fail, ERR_UNAUTHORIZED, "%.*s keyspace is not user-modifiable.",
-                        BYTES_FMT(t->keyspace));
-    if (p->is_written && r->cas_kind == CAS_OF_TRANSACTION)
-        TRY(guardrails_disks(r, p));
+        return checks_refuse_table(r, t);
     TRY(check_kinds(r->cas, t->ks, &r->fail));
     replicas_of(&r->host->coord, t->ks, p->token, &all);
     return check_replicas(r->cas, &all, &r->fail);
@@ -189,22 +184,19 @@ static struct message_cas *new_message(struct request *r, uint16_t serial)
     return c;
 }
 
-/* A plain write is built here once for nothing, where there may be something to say of it: so it
- * meets the guardrails and warnings of any other write. One that needs rows cannot be. */
-static err_t look_at_write(struct request *r, const struct modify_part *parts, size_t count,
-                           enum modify_batch batch, uint16_t serial)
+/* Makes the checks of a SELECT for each that the statement has, and those of a write. */
+static err_t check_statements(struct request *r, const struct statement *s, uint16_t serial)
 {
-    const struct read_command *reads;
-    struct built_mutation *built;
-    bool is_watched = guardrails_watch_writes(r);
-    if (r->cas_kind != CAS_OF_PLAIN)
-        return is_watched ? guardrails_write(r, serial) : OK;
-    if (!is_watched && count == 1 && parts[0].statement->modifies_count == 1)
-        return OK;
-    TRY(modify_begin(parts, count, batch, &r->env, &r->modify));
-    if (is_watched)
-        TRY(guardrails_write(r, serial));
-    return modify_reads(r->modify, &reads) ? OK : modify_build(r->modify, &built, &count);
+    const struct cas_run *run = r->cas->run;
+    for (uint16_t i = 0; i < s->selects_count; i++)
+        if (transaction_read(run, i))
+            TRY(checks_read(r, s->selects[i], transaction_read(run, i), 0));
+    return transaction_may_write(run) ? checks_write(r, transaction_writes(run), serial) : OK;
+}
+
+static void take_warnings(struct request *r)
+{
+    buf_put_bytes(&r->warnings, buf_bytes(&r->cas->verdict.warnings));
 }
 
 static bool has_transactional_table(const struct modify_part *parts)
@@ -221,18 +213,20 @@ static err_t begin(struct request *r, const struct modify_part *parts, size_t co
                         "Accord transactions are disabled. (See accord.enabled in cassandra.yaml)");
     if (r->cas_kind != CAS_OF_IF || has_transactional_table(parts)) /* not the driver's */
         r->env.timestamp_us = timestamps_next(&h->timestamps, h->now);
-    TRY(look_at_write(r, parts, count, batch, serial));
+    checks_attach(r, parts, count);
     struct message_cas *c = new_message(r, serial);
     struct exec_env env = r->env;
     env.arena = &c->memory;
     env.fail = &c->fail;
-    env.warnings = NULL;
-    env.guard = NULL;
+    c->verdict.warnings = buf_in(&c->memory);
+    env.warnings = &c->verdict.warnings;
     err_t err = cas_begin(parts, count, batch, &env, &c->run);
+    take_warnings(r);
     if (err != OK) {
         r->fail = c->fail;
         return err;
     }
+    TRY(check_statements(r, parts[0].statement, serial));
     c->parts =
         memcpy(arena_array(&c->memory, struct modify_part, count), parts, count * sizeof *parts);
     c->parts_count = count;
@@ -317,6 +311,7 @@ static void respond(struct request *r)
 {
     const struct cas_verdict *v = &r->cas->verdict;
     size_t at;
+    take_warnings(r);
     if (r->cas_kind == CAS_OF_PLAIN ||
         (r->cas_kind == CAS_OF_TRANSACTION && r->statement->result_count == 0)) {
         execute_respond_void(r);
@@ -343,7 +338,7 @@ static void judge_nothing(struct request *r)
         respond(r);
     } else {
         r->fail = c->fail;
-        request_fail(r, err);
+        request_fail(r, checks_tell(r, err));
     }
     execute_finish(r);
 }
@@ -407,9 +402,20 @@ static err_t tell_late(struct request *r, enum cas_stage stage, uint16_t content
                     "Operation timed out - received only 0 responses.");
 }
 
+static err_t tell_failure(struct request *r, err_t err)
+{
+    const struct message_cas *c = r->cas;
+    bool is_told = c->fail.err == err && !bytes_is_null(c->fail.message);
+    if (is_told)
+        r->fail = c->fail;
+    if (err == ERR_TIMED_OUT)
+        return tell_late(r, c->stage, c->contentions);
+    return is_told ? checks_tell(r, err)
+                   : outcome_of_shard(&r->host->coord, r->consistency, "CAS", NULL, err, &r->fail);
+}
+
 void execute_cas_reply(struct request *r, struct message *m)
 {
-    struct message_cas *c = r->cas;
     if (m->verb == VERB_CHANGE) {
         take_rounds_table(r, m);
         return;
@@ -423,12 +429,7 @@ void execute_cas_reply(struct request *r, struct message *m)
     if (m->err == OK) {
         respond(r);
     } else if (!r->answered) {
-        bool is_told = c->fail.err == m->err && !bytes_is_null(c->fail.message);
-        if (is_told)
-            r->fail = c->fail;
-        request_fail(r, m->err == ERR_TIMED_OUT ? tell_late(r, c->stage, c->contentions)
-                                                : outcome_of_shard(&r->host->coord, r->consistency,
-                                                                   "CAS", NULL, m->err, &r->fail));
+        request_fail(r, tell_failure(r, m->err));
     }
     execute_finish(r);
 }

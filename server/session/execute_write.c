@@ -4,8 +4,7 @@
 #include "cql/data/consistency.h"
 #include "cql/schema/cdc.h"
 #include "server/coord/outcome.h"
-#include "server/session/denylist.h"
-#include "server/session/guardrails.h"
+#include "server/session/checks.h"
 #include "server/session/report.h"
 #include "server/session/trace.h"
 
@@ -90,14 +89,8 @@ static err_t modify_advance(struct request *r)
     bool may_be_sloppy = r->statement == NULL || !r->statement->is_strict, is_sloppy = false;
     for (size_t i = 0; i < count; i++) {
         const struct table *t = built[i].table;
-        if (t->ks->is_access)
-            return fail_set(&r->fail, ERR_UNAUTHORIZED,
-                            "%.*s.%.*s shows the cluster's roles and cannot be written: use CREATE "
-                            "ROLE, ALTER ROLE, DROP ROLE, GRANT and REVOKE. " LOST_PASSWORD,
-                            BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
         if (table_is_local(t))
-            return fail_set(&r->fail, ERR_UNAUTHORIZED, "%.*s keyspace is not user-modifiable.",
-                            BYTES_FMT(t->keyspace));
+            return checks_refuse_table(r, t);
         is_sloppy |= t->options.sloppy_quorum;
         mutations[i] =
             (struct coord_mutation){.table = t, .token = built[i].token, .bytes = built[i].bytes};
@@ -106,8 +99,6 @@ static err_t modify_advance(struct request *r)
         execute_respond_void(r);
         return OK;
     }
-    if (__builtin_expect(h->denylist != NULL, 0))
-        TRY(denylist_write(r, mutations, count));
     if (r->measured == LATENCY_BATCH)
         histogram_record(&h->counters.batches[strcmp(r->write_type, "BATCH") != 0], (int64_t)count,
                          1);
@@ -189,8 +180,10 @@ static void modify_execute(struct request *r, const struct modify_part *parts, s
 {
     r->kind = REQUEST_WRITE;
     err_t err = modify_begin(parts, count, batch, &r->env, &r->modify);
-    if (err == OK && __builtin_expect(guardrails_watch_writes(r), 0))
-        err = guardrails_write(r, serial_consistency);
+    if (err == OK && __builtin_expect(checks_watch_writes(r), 0)) {
+        checks_attach(r, parts, count);
+        err = checks_write(r, r->modify, serial_consistency);
+    }
     if (err != OK) {
         execute_fail(r, err);
         return;

@@ -38,24 +38,20 @@ bool guardrails_hold(const struct request *r)
 
 /* --- Texts ------------------------------------------------------------------------------------ */
 
-struct blanks {
-    struct bytes what;
-    int64_t value, threshold;
-    bool warns;
-};
-
-static void put_blank(struct buf *out, const char *name, const struct blanks *b)
+static void put_blank(struct buf *out, const char *name, const struct guardrail_blanks *b)
 {
     if (strncmp(name, "what", 4) == 0)
         buf_put_bytes(out, b->what);
     else if (strncmp(name, "kind", 4) == 0)
         buf_put_str(out, b->warns ? "warning" : "failure");
+    else if (*name == 'v' && b->is_masked)
+        buf_put_str(out, "****");
     else
         buf_printf(out, "%lld", (long long)(*name == 'v' ? b->value : b->threshold));
 }
 
 static struct bytes text_of(struct arena *a, const char *name, const char *text, const char *reason,
-                            const struct blanks *b)
+                            const struct guardrail_blanks *b)
 {
     struct buf out = buf_in(a);
     buf_printf(&out, "Guardrail %s violated: ", name);
@@ -81,10 +77,17 @@ err_t guardrails_flag(struct request *r, enum guardrail_flag flag, struct bytes 
 {
     if (!r->host->access->guardrails->refused[flag])
         return OK;
-    struct blanks b = {.what = what};
+    struct guardrail_blanks b = {.what = what};
     const char *text =
         arena_cstr(&r->arena, arena_printf(&r->arena, "%s is not allowed", flags[flag].what));
     return refuse(r, text_of(&r->arena, flags[flag].name, text, flags[flag].reason, &b));
+}
+
+struct bytes guardrails_text(enum guardrail_bound bound, const struct guardrail_blanks *b,
+                             struct arena *a)
+{
+    return text_of(a, bounds[bound].name, b->warns ? bounds[bound].warning : bounds[bound].failure,
+                   bounds[bound].reason, b);
 }
 
 struct bytes guardrails_excess(const struct guardrails *g, enum guardrail_bound bound,
@@ -100,10 +103,9 @@ struct bytes guardrails_excess(const struct guardrails *g, enum guardrail_bound 
             threshold = now.us + (bounds[bound].is_least ? -threshold : threshold);
         if (bounds[bound].is_least ? value >= threshold : value <= threshold)
             continue;
-        struct blanks b = {what, value, threshold, warns};
         *fails = !warns;
-        return text_of(a, bounds[bound].name, warns ? bounds[bound].warning : bounds[bound].failure,
-                       bounds[bound].reason, &b);
+        return guardrails_text(bound,
+                               &(struct guardrail_blanks){what, value, threshold, warns, false}, a);
     }
     return BYTES_NULL;
 }
@@ -247,7 +249,7 @@ static err_t check_table_options(struct request *r, const struct ast_properties 
     if (!ends_with(class, "TimeWindowCompactionStrategy") || !keeps_for_ever)
         return OK;
     TRY(guardrails_flag(r, GUARD_ZERO_TTL_ON_TWCS, BYTES_NULL));
-    struct blanks none = {0};
+    struct guardrail_blanks none = {0};
     if (g->warns_of_zero_ttl)
         value_put(&r->warnings,
                   text_of(&r->arena, "zero_ttl_on_twcs",

@@ -1,6 +1,7 @@
 /* Guardrails: what nobody may do but superusers, whatever he was granted. Cassandra's options and
  * texts (guardrails.def); they hold on open nodes, too. A session asks for each statement once
- * (authorize.c), and for what depends on values at each execution: only where something is set. */
+ * (authorize.c), and for what depends on values at each execution (checks.h): only where something
+ * is set. */
 #ifndef SERVER_SESSION_GUARDRAILS_H
 #define SERVER_SESSION_GUARDRAILS_H
 
@@ -47,14 +48,12 @@ struct guardrails {
     /* These follow from the others. Something is set for which each statement is looked at; the
      * terms of indexes and full disks are not, as few writes have to do with them. */
     bool any;
-    /* Some bound of what a write holds is set, or of what a read asks for. */
+    /* A bound of the values or collections that a write holds is set. */
     bool looks_into_writes;
     /* What counts as all of the disk (data_disk_usage_max_disk_size); 0: what there is. */
     int64_t disk_bytes_max;
 };
 
-struct query_params;
-struct read_command;
 struct request;
 struct statement;
 /* Returns ERR_INVALID if r's client, who is no superuser, may not have s executed. keyspace is for
@@ -63,20 +62,17 @@ err_t guardrails_check(struct request *r, const struct statement *s,
                        struct bytes keyspace) MUST_USE;
 /* Returns text, a CREATE or ALTER of a table or view, without the properties that are ignored. */
 struct bytes guardrails_rewrite(struct request *r, struct bytes text);
-/* Do the same for an execution: a read whose command is made, and a write, before anything is sent.
- * guardrails_write() has what it builds looked at, too. */
-err_t guardrails_read(struct request *r, const struct read_command *c, int32_t page_size) MUST_USE;
-err_t guardrails_write(struct request *r, uint16_t serial_consistency) MUST_USE;
-/* Refuses, or warns of, a write of a transaction to replicas whose disks are full. */
-struct transaction_partition;
-err_t guardrails_disks(struct request *r, const struct transaction_partition *p) MUST_USE;
-/* … for the rows of an answer. */
-err_t guardrails_rows(struct request *r, const struct read_command *c) MUST_USE;
-/* Warns r's client if its read took many bytes from a replica, and words the failure of one that
- * took too many. These hold for superusers too (read_thresholds_enabled). */
-void guardrails_warn_of_bytes(struct request *r);
-void guardrails_tell_of_bytes(struct request *r);
 
+/* What fills the blanks of a guardrail's text. */
+struct guardrail_blanks {
+    struct bytes what;
+    int64_t value, threshold;
+    bool warns;
+    bool is_masked; /* the value is not shown */
+};
+/* Returns the warning, or the error, about a value beyond a bound. */
+struct bytes guardrails_text(enum guardrail_bound bound, const struct guardrail_blanks *b,
+                             struct arena *a);
 /* Returns what is to be said of a value beyond a bound; null: it is within. *fails is true where it
  * is beyond the failure threshold. */
 struct bytes guardrails_excess(const struct guardrails *g, enum guardrail_bound bound,
@@ -93,7 +89,7 @@ err_t guardrails_set(struct guardrails *g, struct bytes name, const struct bytes
 /* Sets what follows from the others. */
 void guardrails_settle(struct guardrails *g);
 
-/* For the files of guardrails. */
+/* For the files of guardrails and checks. */
 /* True if guardrails hold for r's client. */
 bool guardrails_hold(const struct request *r);
 err_t guardrails_flag(struct request *r, enum guardrail_flag flag, struct bytes what) MUST_USE;

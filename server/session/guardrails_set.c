@@ -59,13 +59,15 @@ void guardrails_settle(struct guardrails *g)
 {
     bool any = g->refuses_use || g->refuses_drop_compact || g->rows_warn || g->rows_fail ||
                g->warns_of_zero_ttl;
-    g->looks_into_writes = g->refused[GUARD_READ_BEFORE_WRITE];
+    g->looks_into_writes = false;
     for (int i = 0; i < GUARD_FLAGS; i++)
         any |= g->refused[i];
     for (int i = 0; i < GUARD_BOUNDS; i++) {
         bool is_set = !is_apart(i) && (g->bounds[i].warn > 0 || g->bounds[i].fail > 0);
         any |= is_set;
-        g->looks_into_writes |= is_set;
+        g->looks_into_writes |=
+            is_set && (i == GUARD_COLUMN_VALUE_SIZE || i == GUARD_ITEMS_PER_COLLECTION ||
+                       i == GUARD_COLLECTION_SIZE);
     }
     for (int i = 0; i < GUARD_VALUES; i++)
         any |= g->values[i].warned.count || g->values[i].disallowed.count ||

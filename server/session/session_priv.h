@@ -428,19 +428,17 @@ void login_tick(struct session_host *h);
 /* Sends r's message_password to the endpoint that knows the role. */
 void login_ask(struct request *r);
 
-/* Appends which tokens a read of a range wants, in Cassandra's words. */
-void read_put_range(const struct read_command *c, struct buf *out);
 /* True if guardrails are set for which each statement of r's session is looked at. */
 static inline bool guardrails_any(const struct request *r)
 {
     return __builtin_expect(r->session->guarded, 0) && r->host->access->guardrails &&
            r->host->access->guardrails->any;
 }
-/* False if guardrails_write() has nothing to look at. */
-static inline bool guardrails_watch_writes(const struct request *r)
+/* False if checks_write() and checks_attach() have nothing to look at in a plain write. */
+static inline bool checks_watch_writes(const struct request *r)
 {
     const struct session_host *h = r->host;
-    return guardrails_any(r) || h->coord.view->has_full_disks ||
+    return guardrails_any(r) || h->coord.view->has_full_disks || h->denylist ||
            h->schema->marks & SCHEMA_HAS_INDEXES;
 }
 

@@ -190,8 +190,8 @@ def test_values(make_node):
     assert not wrong, wrong
     with pytest.raises(InvalidRequest, match='USE statements prohibited'):
         s.execute('USE g')
-    with pytest.raises(InvalidRequest, match='column_value_size'):  # whose values are bound
-        s.execute(s.prepare("UPDATE g.t SET v = ? WHERE k = 1 AND c = 1 IF w = 'x'"), ('y' * 17,))
+    with pytest.raises(InvalidRequest, match='column_value_size'):  # whose condition holds
+        s.execute(s.prepare('UPDATE g.t SET v = ? WHERE k = 1 AND c = 1 IF w = null'), ('y' * 17,))
     s.default_fetch_size = 101
     with pytest.raises(InvalidRequest, match='page size 101 exceeds fail threshold of 100'):
         s.execute('SELECT * FROM g.t')

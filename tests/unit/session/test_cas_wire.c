@@ -3,6 +3,7 @@
 #include "cql/lang/parse.h"
 #include "cql/plan/ddl.h"
 #include "server/session/cas_wire.h"
+#include "server/session/checks.h"
 #include "server/session/session_priv.h"
 #include "tests/unit/cluster/six_members.h"
 
@@ -67,7 +68,7 @@ static const char transaction[] = "BEGIN TRANSACTION LET x = (SELECT * FROM t WH
                                   "COMMIT TRANSACTION";
 
 /* As its client's node sends it: v = 8 where k = 1, if there is no v. */
-static struct bytes sent(const char *text)
+static struct bytes sent_to(uint32_t features, const struct checks *checks, const char *text)
 {
     static const struct bytes values[] = {
         {(const uint8_t *)"\0\0\0\10", 4}, {(const uint8_t *)"\0\0\0\1", 4}, {NULL, 0}};
@@ -83,6 +84,7 @@ static struct bytes sent(const char *text)
                            .values_count = 3,
                            .protocol_version = 5,
                            .batch_limits = &limits.batches,
+                           .guard = checks ? &checks->guard : NULL,
                            .fail = &fail};
     assert_int_equal(
         statement_compile(bytes_str(text), host.schema, bytes_str("ks"), NULL, &s, &fail), OK);
@@ -94,19 +96,32 @@ static struct bytes sent(const char *text)
     c.key = cas_command(c.run)->keys[0];
     c.token = token_of_key(c.key);
     struct buf b = buf_in(&arena);
-    cas_put(&b, &c, bytes_str("eu-west"));
+    bool may_go = cas_may_go_to(&c, features);
+    if (may_go)
+        cas_put(&b, &c, bytes_str("eu-west"), features);
     statement_unref(s);
-    return buf_bytes(&b);
+    return may_go ? buf_bytes(&b) : BYTES_NULL;
 }
 
-static struct cas_verdict judge(struct message_cas *c)
+static struct bytes sent(const char *text)
+{
+    return sent_to(FEATURES_KNOWN, NULL, text);
+}
+
+static err_t try_judge(struct message_cas *c)
 {
     struct cas_moment m = {
         .now = host.now, .random = &host.random, .timeuuid = &host.timeuuid, .arena = &c->answer};
     struct bytes rows[] = {bytes_str(""), bytes_str(""), bytes_str(""), bytes_str("")};
     struct built_mutation mutations[4];
-    assert_int_equal(transaction_judge(c->run, &m, rows, mutations, &c->verdict), OK);
+    err_t err = transaction_judge(c->run, &m, rows, mutations, &c->verdict);
     c->verdict.mutation = mutations[0];
+    return err;
+}
+
+static struct cas_verdict judge(struct message_cas *c)
+{
+    assert_int_equal(try_judge(c), OK);
     return c->verdict;
 }
 
@@ -151,7 +166,7 @@ static void refuse_malformed(struct bytes whole)
             struct bytes copy = arena_dup(&arena, whole);
             ((uint8_t *)copy.p)[i] ^= (uint8_t)(1 << bit);
             if (cas_take(&host, copy, &c) == OK && c.run)
-                judge(&c);
+                assert_true(try_judge(&c) == OK || c.fail.err == ERR_INVALID);
             cas_forget(&c);
         }
 }
@@ -159,7 +174,84 @@ static void refuse_malformed(struct bytes whole)
 static void malformed_ones_are_refused(void **state)
 {
     (void)state;
+    struct checks checks = checks_none();
     refuse_malformed(sent(update));
+    refuse_malformed(sent_to(FEATURES_KNOWN, &checks, update));
+}
+
+/* Takes an outcome as its client's node does; what *c gets lives in `arena`. */
+static err_t take_back(struct bytes outcome, struct message_cas *c)
+{
+    *c = (struct message_cas){.fail.arena = &arena};
+    arena_init(&c->answer, 0);
+    err_t err = cas_take_outcome(outcome, c);
+    struct buf warnings = buf_in(&arena);
+    buf_put_bytes(&warnings, buf_bytes(&c->verdict.warnings));
+    c->verdict.warnings = warnings;
+    arena_free(&c->answer);
+    return err;
+}
+
+/* Whatever becomes of its bytes, the warnings that are taken can be told apart. */
+static void survive_malformed(struct bytes whole)
+{
+    struct message_cas c;
+    for (size_t i = 0; i < whole.n; i++)
+        for (int bit = 0; bit <= 8; bit++) { /* 8: it is cut off there */
+            struct bytes copy = arena_dup(&arena, bytes_of(whole.p, bit < 8 ? whole.n : i));
+            if (bit < 8)
+                ((uint8_t *)copy.p)[i] ^= (uint8_t)(1 << bit);
+            if (take_back(copy, &c) != OK)
+                continue;
+            struct cur each = cur_of(buf_bytes(&c.verdict.warnings));
+            while (cur_ok(&each) && !cur_at_end(&each))
+                (void)cur_take(&each, cur_be32(&each));
+            assert_true(cur_ok(&each));
+        }
+}
+
+static void thresholds_go_there_and_warnings_come_back(void **state)
+{
+    (void)state;
+    struct message_cas there = {0}, back;
+    struct buf outcome = buf_in(&arena);
+    struct checks checks = checks_none();
+    checks.thresholds[CHECKED_VALUE_BYTES].warn = 3;
+    assert_true(bytes_is_null(sent_to(FEATURE_JUDGED_CHECKS - 1, &checks, update)));
+    assert_int_equal(cas_take(&host, sent_to(FEATURES_KNOWN, &checks, update), &there), OK);
+    assert_true(judge(&there).applied);
+    assert_true(cas_put_outcome(&outcome, &there, OK));
+    assert_int_equal(take_back(buf_bytes(&outcome), &back), OK);
+    assert_true(bytes_equal_str(bytes_skip(buf_bytes(&back.verdict.warnings), 4),
+                                "Guardrail column_value_size violated: Value of column 'v' has "
+                                "size 4, this exceeds the warning threshold of 3."));
+    survive_malformed(buf_bytes(&outcome));
+    cas_forget(&there);
+}
+
+static void function_failures_come_back_to_nodes_that_read_them(void **state)
+{
+    (void)state;
+    const struct bytes args[] = {bytes_str("int"), bytes_str("text")};
+    struct message_cas there = {0}, older = {0}, back;
+    struct buf outcome = buf_in(&arena);
+    assert_int_equal(cas_take(&host, sent(update), &there), OK);
+    assert_int_equal(cas_take(&host, sent_to(FEATURE_JUDGED_CHECKS - 1, NULL, update), &older), OK);
+    there.fail = older.fail = (struct fail){.err = ERR_FUNCTION_FAILURE,
+                                            .message = bytes_str("why"),
+                                            .keyspace = bytes_str("ks"),
+                                            .name = bytes_str("f"),
+                                            .args = args,
+                                            .args_count = 2};
+    assert_false(cas_put_outcome(&outcome, &older, ERR_FUNCTION_FAILURE));
+    assert_true(cas_put_outcome(&outcome, &there, ERR_FUNCTION_FAILURE));
+    assert_int_equal(take_back(buf_bytes(&outcome), &back), ERR_FUNCTION_FAILURE);
+    assert_true(bytes_equal_str(back.fail.message, "why") && bytes_equal_str(back.fail.name, "f") &&
+                bytes_equal_str(back.fail.keyspace, "ks"));
+    assert_true(back.fail.args_count == 2 && bytes_equal(back.fail.args[1], args[1]));
+    survive_malformed(buf_bytes(&outcome));
+    cas_forget(&there);
+    cas_forget(&older);
 }
 
 static void a_transaction_has_the_same_partitions_elsewhere(void **state)
@@ -192,6 +284,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_means_the_same_elsewhere),
         cmocka_unit_test(malformed_ones_are_refused),
+        cmocka_unit_test(thresholds_go_there_and_warnings_come_back),
+        cmocka_unit_test(function_failures_come_back_to_nodes_that_read_them),
         cmocka_unit_test(a_transaction_has_the_same_partitions_elsewhere),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
