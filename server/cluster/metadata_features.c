@@ -38,7 +38,7 @@ uint32_t metadata_schema_features(const struct schema *before, const struct sche
     return needed;
 }
 
-/* Unlike what somebody asks for, what only saves space waits for members that are down. */
+/* Unlike what somebody asks for, what comes into force by itself waits for members that are down. */
 static bool metadata_all_know(struct metadata *m, uint32_t feature)
 {
     for (uint32_t i = 0; i < m->state->members_count; i++) {
@@ -61,9 +61,12 @@ uint32_t metadata_features_for(struct metadata *m, const struct schema *s)
         if (s->marks & wants[i].mark && needed < wants[i].feature &&
             metadata_can_use(m, wants[i].feature))
             needed = wants[i].feature;
-    if (s->next_slot > SCHEMA_SLOT_USER_FIRST && needed < FEATURE_BLOCKS &&
-        metadata_all_know(m, FEATURE_BLOCKS))
-        needed = FEATURE_BLOCKS;
+    /* Any user's table may need these, without a change of the schema that says so. */
+    static const uint32_t of_any[] = {FEATURE_BLOCKS, FEATURE_ROUND_TIME};
+    for (size_t i = 0; i < sizeof of_any / sizeof *of_any; i++)
+        if (s->next_slot > SCHEMA_SLOT_USER_FIRST && needed < of_any[i] &&
+            metadata_all_know(m, of_any[i]))
+            needed = of_any[i];
     return needed;
 }
 

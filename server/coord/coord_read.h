@@ -31,6 +31,7 @@ struct coord_decision {
     bool is_known;
     int64_t us;
     uint64_t proposer;
+    int64_t time_s; /* the second that decisions have recorded; it holds even without is_known */
 };
 #define COORD_NOTHING_DECIDED ((struct coord_decision){.is_known = true})
 
@@ -47,6 +48,10 @@ struct coord_whole {
     /* Nobody has looked for decisions, as there were no votes yet: the caller is asked anyway. */
     bool is_unvoted;
     struct coord_decision decided;
+    /* Expiry must not run backwards (server/session/cas.h). A node that is alone judges it at the
+     * moment of the read. A cluster reads by agreed_s, and asks its caller about an answer in which
+     * something expires until near_s. 0: it goes by the second of the command. */
+    int64_t agreed_s, near_s;
 };
 /* The most that such a chunk may have. */
 #define COORD_WHOLE_BYTES_MAX ((size_t)64 * 1024 * 1024)
@@ -133,6 +138,10 @@ enum coord_progress coord_read_reply(struct coord_read *r, struct message *m,
  * tells it (NULL: nobody could look). If that was so before too, the answer is true; else the
  * replicas are asked again. */
 bool coord_read_asks(const struct coord_read *r);
+/* Returns the first second after after_s at which something in that answer expires, if that is no
+ * later than near_s; else INT64_MAX. The answer is read again if the time that is told has reached
+ * one. */
+int64_t coord_read_expiry(const struct coord_read *r, int64_t after_s);
 enum coord_progress coord_read_told(struct coord_read *r, const struct coord_decision *d,
                                     struct message_queue *out);
 /* Gives what is asked from now on until then, for a read that may take any time as long as replicas

@@ -113,8 +113,10 @@ static void send_stream(struct coord_read *r, struct stream *s, uint16_t to,
         .bytes_max = n == 1 ? CHUNK_BYTES_MAX : SHARED_CHUNK_BYTES_MAX,
         .scanned_max = CHUNK_SCANNED_MAX,
         .marks = r->o.command->is_range && !whole_answer ? &s->message.marks : NULL};
-    if (__builtin_expect(r->o.whole.rows_max != 0, 0))
+    if (__builtin_expect(r->o.whole.rows_max != 0, 0)) {
         s->message.budget = read_whole_budget(&r->o.whole, false);
+        s->message.is_of_now = r->o.whole.agreed_s != 0;
+    }
     if (s->message.budget.rows_max == 0)
         s->message.budget.rows_max = 1;
     if (__builtin_expect(r->o.command->find != NULL, 0) && s->command.find == NULL &&
@@ -614,6 +616,11 @@ enum coord_progress coord_read_progress(const struct coord_read *r)
 bool coord_read_asks(const struct coord_read *r)
 {
     return r->replicated && replicated_asks(r->replicated);
+}
+
+int64_t coord_read_expiry(const struct coord_read *r, int64_t after_s)
+{
+    return replicated_expiry(r->replicated, after_s);
 }
 
 enum coord_progress coord_read_told(struct coord_read *r, const struct coord_decision *d,

@@ -101,6 +101,7 @@ struct unit {
     bool keyed;          /* it is a key: there are digests, and speculation */
     bool is_refused;     /* a search in its key costs more than reading it */
     bool is_merged;      /* of answers that may be of different moments, which matters */
+    bool is_timely;      /* the caller knows of nothing in its chunk that has expired */
     uint16_t spare;      /* index into all.nodes of the one for speculation, or UINT16_MAX */
     uint32_t round, out; /* messages, of all rounds */
     uint32_t asked, acked, failed;
@@ -225,6 +226,7 @@ enum coord_progress replicated_reply(struct replicated *r, struct message *m,
                                      struct message_queue *out);
 enum coord_progress replicated_tick(struct replicated *r, struct message_queue *out);
 bool replicated_asks(const struct replicated *r);
+int64_t replicated_expiry(const struct replicated *r, int64_t after_s);
 enum coord_progress replicated_told(struct replicated *r, const struct coord_decision *d,
                                     struct message_queue *out);
 struct mono_us replicated_deadline(const struct replicated *r);

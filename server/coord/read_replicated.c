@@ -12,6 +12,8 @@
 #include "server/coord/outcome.h"
 #include "server/coord/read_priv.h"
 
+#include "cql/data/expiry.h"
+
 #include <stdatomic.h>
 #include <stdlib.h>
 
@@ -439,11 +441,27 @@ static void begin_again(struct replicated *r, struct unit *u, struct message_que
     unit_read_again(u, out);
 }
 
+static int64_t near_expiry(const struct unit *u, int64_t after_s)
+{
+    const struct coord_whole *w = &u->r->o.whole;
+    if (w->near_s == 0 || u->is_timely)
+        return INT64_MAX;
+    int64_t first_s = result_first_expiry(buf_bytes(&u->chunk), after_s);
+    return first_s <= w->near_s ? first_s : INT64_MAX;
+}
+
+/* True if the chunk of u is not to be fed before the caller has told what was decided. */
+static bool waits_for_caller(const struct unit *u)
+{
+    const struct coord_whole *w = &u->r->o.whole;
+    return u->is_merged || w->is_unvoted || near_expiry(u, w->agreed_s) != INT64_MAX;
+}
+
 static void advance(struct replicated *r, struct message_queue *out)
 {
     struct unit *u;
     while (!r->stopped && (u = next_ready(r)) != NULL) {
-        if (__builtin_expect(u->is_merged | r->o.whole.is_unvoted, 0))
+        if (__builtin_expect(r->o.whole.can_ask, 0) && waits_for_caller(u))
             return;
         bool last = !u->more && r->units_count == 1 && r->planned_all;
         if (__builtin_expect(falls_short(r, u), 0)) {
@@ -552,7 +570,12 @@ enum coord_progress replicated_tick(struct replicated *r, struct message_queue *
 bool replicated_asks(const struct replicated *r)
 {
     const struct unit *u = r->o.whole.can_ask && !r->stopped ? next_ready(r) : NULL;
-    return u && (u->is_merged || r->o.whole.is_unvoted);
+    return u && waits_for_caller(u);
+}
+
+int64_t replicated_expiry(const struct replicated *r, int64_t after_s)
+{
+    return near_expiry(next_ready(r), after_s);
 }
 
 enum coord_progress replicated_told(struct replicated *r, const struct coord_decision *d,
@@ -562,11 +585,18 @@ enum coord_progress replicated_told(struct replicated *r, const struct coord_dec
     const struct coord_decision was = r->o.whole.decided;
     if (replicated_asks(r)) {
         struct unit *u = next_ready(r);
+        struct coord_whole *w = &r->o.whole;
+        bool is_same =
+            d && d->is_known && was.is_known && d->us == was.us && d->proposer == was.proposer;
+        bool is_true = d && (is_same || !(u->is_merged || w->is_unvoted)) &&
+                       near_expiry(u, w->agreed_s) > d->time_s;
         u->is_merged = false;
-        r->o.whole.is_unvoted &= d == NULL;
-        r->o.whole.decided = d ? *d : (struct coord_decision){0};
-        if (d == NULL || !d->is_known || !was.is_known || d->us != was.us ||
-            d->proposer != was.proposer) {
+        u->is_timely = true;
+        w->is_unvoted &= d == NULL;
+        w->decided = d ? *d : (struct coord_decision){0};
+        if (w->agreed_s && w->agreed_s < w->decided.time_s)
+            w->agreed_s = w->decided.time_s;
+        if (!is_true) {
             r->disagreed = 0;
             begin_again(r, u, out);
         }

@@ -415,7 +415,12 @@ void unit_read(struct unit *u, struct message_queue *out)
     struct replicated *r = u->r;
     struct contacts contacts;
     unit_drop_contacts(u);
-    u->is_merged = false;
+    u->is_merged = u->is_timely = false;
+    if (__builtin_expect(r->o.whole.agreed_s != 0, 0)) {
+        u->command.now_s = r->o.whole.agreed_s;
+        u->command.projection.put = NULL; /* they go by the reader's second */
+        u->command.projection.rejects = NULL;
+    }
     begin_round(u, u->keyed ? UNIT_READ : UNIT_FULL);
     bool is_sloppy = u->command.table->options.sloppy_quorum && sloppy_reads(u);
     u->avoided |= u->full;

@@ -68,7 +68,8 @@ static err_t read_rows(struct operations *o, const struct read_command *c, uint3
 static err_t judge(struct operations *o, struct message_cas *c, uint64_t *seq)
 {
     struct session_host *h = &o->shard->host;
-    struct cas_moment m = cas_moment_of(h, cas_time(h, c->recorded_s), &c->answer);
+    int64_t time_s = cas_time(h, c->decided.time_s);
+    struct cas_moment m = cas_moment_of(h, time_s, &c->answer);
     err_t err = read_rows(o, cas_command(c->run), UINT32_MAX, &c->answer, seq);
     if (err == ERR_OVERLOADED)
         return fail_set(&c->fail, ERR_INVALID,
@@ -77,7 +78,7 @@ static err_t judge(struct operations *o, struct message_cas *c, uint64_t *seq)
                         READ_BYTES_MAX);
     TRY(err);
     if (!view_is_alone(h->coord.view) &&
-        cas_must_record(buf_bytes(&o->rows), m.time_s, c->recorded_s))
+        cas_must_record(buf_bytes(&o->rows), time_s, c->decided.time_s))
         return ERR_BUSY;
     TRY(cas_judge(c->run, &m, arena_dup(&c->answer, buf_bytes(&o->rows)), &c->verdict));
     if (!c->verdict.wants_first)
@@ -108,7 +109,7 @@ static bool try_here(struct operations *o, struct message_cas *c)
         return false;
     if (err == OK && c->run)
         err = judge(o, c, &seq);
-    if (err == ERR_BUSY || (err == OK && c->wanted_s > c->recorded_s)) {
+    if (err == ERR_BUSY || (err == OK && c->wanted_s > c->decided.time_s)) {
         have_voted(o, c); /* by a majority of one */
         return true;
     }

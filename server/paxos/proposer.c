@@ -228,8 +228,8 @@ static void answer_one(struct batch *b, struct operation *o)
         if (r->is_read && ballot_is_none(r->ballot) &&
             !r->has_passed) /* nothing else was under way */
             o->cas->decided =
-                (struct coord_decision){true, r->base.ballot.us, r->base.ballot.proposer};
-        o->cas->recorded_s = round_recorded_s(r);
+                (struct coord_decision){true, r->base.ballot.us, r->base.ballot.proposer, 0};
+        o->cas->decided.time_s = round_recorded_s(r);
         leave(b, o);
         proposer_answer(b->proposer, o, r->err ? r->err : o->err, CAS_NOTHING_DONE);
         return;

@@ -564,7 +564,7 @@ err_t voter_close(struct voter *v, struct message_cas *c, uint64_t *seq)
         err = close_open(&x, stored);
     if (x.seq > *seq)
         *seq = x.seq;
-    c->recorded_s = cas_believe_time(&v->shard->host, x.state.committed.time_s);
+    c->decided.time_s = cas_believe_time(&v->shard->host, x.state.committed.time_s);
     end_question(v);
     return err;
 }

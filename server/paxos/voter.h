@@ -19,7 +19,7 @@ bool voter_serve(struct voter *v, struct message *m) MUST_USE;
  * was accepted is written, and none that somebody still has in mind will be. What may be spoken of
  * from then on is synced up to *seq. ERR_OVERLOADED: there is no room until a flush has gone on.
  * ERR_BUSY: a transaction has an intent there, or somebody a claim: only a round gets past them.
- * The partition is that of c, whose recorded_s is set. */
+ * The partition is that of c, whose decided.time_s is set. */
 err_t voter_close(struct voter *v, struct message_cas *c, uint64_t *seq) MUST_USE;
 
 /* True if a decision is not written any more by a replica that learns of it at now_us: what deleted

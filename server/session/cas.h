@@ -56,18 +56,19 @@ struct message_cas {
     int64_t wanted_s;
     /* Reply. */
     struct cas_verdict verdict;
-    /* Of a read: what was decided last. Unknown if another node has looked. */
+    /* Of a read: what was decided last. Unknown, and without a time, if another node has looked. */
     struct coord_decision decided;
-    int64_t recorded_s;   /* of a read; 0 if another node has looked */
     struct bytes specs;   /* null, or the verdict's columns as the client gets them */
     enum cas_stage stage; /* with an error */
     uint16_t contentions; /* when it is late: how often its round gave way to another */
 };
 
-/* Returns the present moment of a shard, for judging there. What is made lives in a. */
+/* Returns the present moment of a shard, for judging there; time_s is that of cas_time(). What is
+ * made lives in a. */
 static inline struct cas_moment cas_moment_of(struct session_host *h, int64_t time_s,
                                               struct arena *a)
 {
+    time_s = time_s ? time_s : wall_s(h->now.wall);
     return (struct cas_moment){h->now, &h->random, &h->timeuuid, &h->logs, a, time_s};
 }
 
@@ -84,7 +85,8 @@ static inline int64_t cas_believe_time(const struct session_host *h, int64_t rec
 {
     return recorded_s <= wall_s(h->now.wall) + NODES_APART_S ? recorded_s : 0;
 }
-/* Returns the second at which to judge; 0 while some member cannot record one. */
+/* Returns the second at which to judge, and which to record; 0 until FEATURE_ROUND_TIME is in
+ * force. */
 static inline int64_t cas_time(const struct session_host *h, int64_t recorded_s)
 {
     int64_t now_s = wall_s(h->now.wall);

@@ -7,7 +7,7 @@
 #include "server/session/session_priv.h"
 
 enum { ARENA_BYTES = 4096, PARTS_MAX = 65535 };
-enum { IS_READ = 1, IS_MASKED = 2, TELLS_ALL = 4, HAS_CHECKS = 8, FLAGS_ALL = 15 };
+enum { IS_READ = 1, IS_MASKED = 2, TELLS_ALL = 4, HAS_CHECKS = 8, HAS_NOW = 16, FLAGS_ALL = 31 };
 enum { VALUE_NULL, VALUE_UNSET, VALUE_BYTES };
 enum { OUTCOME_ANSWER, OUTCOME_LATE, OUTCOME_REFUSED, OUTCOME_WARNED, OUTCOME_FAILED };
 /* The errors of OUTCOME_FAILED, by their numbers there. */
@@ -66,7 +66,8 @@ void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc, uint
     buf_be64(out, (uint64_t)c->token.value);
     buf_u8(out, (uint8_t)((parts ? 0 : IS_READ) | (env->masks ? IS_MASKED : 0) |
                           (features >= FEATURE_JUDGED_CHECKS ? TELLS_ALL : 0) |
-                          (parts && env->guard ? HAS_CHECKS : 0)));
+                          (parts && env->guard ? HAS_CHECKS : 0) |
+                          (env->is_now_given && features >= FEATURE_ROUND_TIME ? HAS_NOW : 0)));
     buf_u8(out, (uint8_t)c->serial);
     buf_u8(out, (uint8_t)c->commit);
     buf_u8(out, env->protocol_version);
@@ -202,6 +203,8 @@ err_t cas_take(struct session_host *h, struct bytes b, struct message_cas *c)
                            .protocol_version = version,
                            .batch_limits = &h->limits->batches,
                            .function_limits = &h->limits->functions,
+                           /* An older node does not say whose second it is. */
+                           .is_now_given = (flags & HAS_NOW) || !c->tells_all,
                            .masks = (flags & IS_MASKED) != 0,
                            .key_forms = h->coord.view->features >= FEATURE_KEY_FORMS,
                            .fail = &c->fail};

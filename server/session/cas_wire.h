@@ -7,7 +7,7 @@
  *               count varint, (keyspace value, text lstr, count varint, value *) *, and with
  *               transactional tables 16 bytes that sum up its partitions and columns
  *   flags     = 1: a read | 2: masks are in force | 4: outcomes 3 and 4 are understood |
- *               8: it has checks (checks.h)
+ *               8: it has checks (checks.h) | 16: now_s is the client's now_in_seconds
  *   value     = 0: null, 1: unset, or its length + 2 as a varint and its bytes
  *   outcome   = 0, answer
  *             | 1 (late), stage u8 and, if there were any, contentions be16
@@ -17,7 +17,8 @@
  *               the function's keyspace lstr, name lstr, count be16, argument type lstr *
  *   answer    = columns be16, rows be32, specs lstr, rows to the end
  *
- * The flags 4 and 8 go only to nodes that know FEATURE_JUDGED_CHECKS. */
+ * The flags 4 and 8 go only to nodes that know FEATURE_JUDGED_CHECKS, 16 to those that know
+ * FEATURE_ROUND_TIME. */
 #ifndef SERVER_SESSION_CAS_WIRE_H
 #define SERVER_SESSION_CAS_WIRE_H
 

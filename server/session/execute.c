@@ -94,6 +94,7 @@ void execute_set_env(struct request *r, const struct query_params *p)
     r->env = (struct exec_env){
         .now = h->now,
         .now_s = p->has_now ? p->now_s : wall_s(h->now.wall),
+        .is_now_given = p->has_now,
         .timestamp_us =
             p->has_timestamp ? p->timestamp_us : timestamps_next(&h->timestamps, h->now),
         .random = &h->random,
@@ -352,10 +353,8 @@ static bool is_out(const struct request *r, enum coord_progress progress)
 /* The read wants to know what was decided. Nothing is while the keyspace still has no votes. */
 static void look_at_decided(struct request *r, enum coord_progress *progress)
 {
-    if (r->cas || execute_needs_barrier(r, select_command(r->run))) {
-        execute_look_again(r);
+    if (execute_look_again(r))
         return;
-    }
     *progress = coord_read_told(r->read, &COORD_NOTHING_DECIDED, r->host->out);
     execute_charge_chunks(r);
     r->refs = is_out(r, *progress);
@@ -428,8 +427,19 @@ static void look_reply(struct request *r, err_t err)
 static void barrier_reply(struct request *r, struct message *m)
 {
     r->refs = 0;
+    /* Full disks do not go away while a client waits. */
+    bool is_told = m->err == ERR_READ_FAILURE && r->cas->fail.err == m->err && !r->answered;
+    if (is_told)
+        r->fail = r->cas->fail;
+    if (r->is_looking && is_told) {
+        coord_read_cancel(r->read);
+        request_fail(r, m->err);
+        r->answered = true;
+        request_leave_session(r);
+    }
     if (r->is_looking) {
-        look_reply(r, m->err);
+        /* Once the table of rounds is made, the rows are read again, and then it can look. */
+        look_reply(r, m->verb == VERB_CHANGE ? ERR_STALE_EPOCH : m->err);
         return;
     }
     if (m->err != OK || r->answered) {
@@ -444,7 +454,7 @@ static void barrier_reply(struct request *r, struct message *m)
 
 static void select_reply(struct request *r, struct message *m)
 {
-    if (__builtin_expect(m->verb == VERB_CAS, 0)) {
+    if (__builtin_expect(m->verb == VERB_CAS || m->verb == VERB_CHANGE, 0)) {
         barrier_reply(r, m);
         return;
     }

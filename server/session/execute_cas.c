@@ -264,15 +264,37 @@ err_t execute_barrier(struct request *r, const struct read_command *c)
     return OK;
 }
 
-void execute_look_again(struct request *r)
+/* Returns the last second, up to that of the request, at which something has expired that the read
+ * has found alive; 0 if there is none. */
+static int64_t last_expiry(const struct request *r)
 {
+    int64_t last_s = 0;
+    for (int64_t s; (s = coord_read_expiry(r->read, last_s)) <= r->env.now_s;)
+        last_s = s;
+    return last_s;
+}
+
+bool execute_look_again(struct request *r)
+{
+    const struct read_command *c = select_command(r->run);
+    int64_t wanted_s = last_expiry(r);
+    bool has_votes = execute_needs_barrier(r, c);
+    if (r->cas == NULL && !has_votes && wanted_s == 0)
+        return false;
     if (r->cas == NULL)
-        new_look(r, select_command(r->run));
+        new_look(r, c);
     r->is_looking = true;
-    r->cas->stays = false;
-    r->cas->decided.is_known = false;
+    if (!has_votes && wanted_s) {
+        make_rounds_table(r, c->table->keyspace);
+        return true;
+    }
+    /* Another node would not tell the time that is recorded. */
+    r->cas->stays = coord_read_expiry(r->read, 0) != INT64_MAX;
+    r->cas->wanted_s = wanted_s;
+    r->cas->decided = (struct coord_decision){0};
     arena_reset(&r->cas->answer);
     send(r);
+    return true;
 }
 
 struct coord_whole execute_whole(struct request *r, const struct read_command *c, size_t page_bytes)
@@ -282,13 +304,17 @@ struct coord_whole execute_whole(struct request *r, const struct read_command *c
         return (struct coord_whole){0};
     uint32_t rows = select_rows_in_all(r->run);
     bool may_be_short = select_may_be_short(r->run);
+    int64_t recorded_s = r->cas ? r->cas->decided.time_s : 0, now_s = r->env.now_s;
+    bool keeps_time = !r->env.is_now_given && !c->table->ks->is_system && cas_time(r->host, 0);
     return (struct coord_whole){
         .rows_max = rows,
         .bytes_max = may_be_short && rows != UINT32_MAX ? page_bytes : COORD_WHOLE_BYTES_MAX,
         .may_be_short = may_be_short,
         .can_ask = true,
         .is_unvoted = r->cas == NULL,
-        .decided = r->cas ? r->cas->decided : COORD_NOTHING_DECIDED};
+        .decided = r->cas ? r->cas->decided : COORD_NOTHING_DECIDED,
+        .agreed_s = keeps_time ? cas_agreed_time(now_s, recorded_s) : 0,
+        .near_s = keeps_time ? now_s + NODES_APART_S : 0};
 }
 
 /* The columns of an IF come with every answer: they depend on it, so nobody was told them. */

@@ -392,8 +392,9 @@ void execute_cas_reply(struct request *r, struct message *m);
 bool execute_needs_barrier(const struct request *r, const struct read_command *c);
 /* Sends what a SERIAL read of one partition waits for: a VERB_CAS without a run. */
 err_t execute_barrier(struct request *r, const struct read_command *c) MUST_USE;
-/* Sends that for the read that is under way, mostly once more: see coord_read_asks(). */
-void execute_look_again(struct request *r);
+/* Sends that for the read that is under way, mostly once more: see coord_read_asks().
+ * Returns false if there is nothing to look at, as the keyspace has no votes. */
+bool execute_look_again(struct request *r);
 /* Says in how large a piece a SERIAL read gets its partition, or its page, as it was at one moment:
  * what comes in several would show half of an update that others make meanwhile. Of a range it
  * returns zeros. */

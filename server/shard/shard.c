@@ -691,11 +691,25 @@ static void handle_scan(struct shard *s, struct message *m)
     scan_start(&s->scans, r);
 }
 
+/* The shard may have judged an update by a later second while a SERIAL read was on its way. */
+static __attribute__((noinline)) void catch_up_with_clock(struct shard *s, struct message_read *r)
+{
+    if (r->command->now_s >= wall_s(s->host.now.wall))
+        return;
+    struct read_command *c = arena_new(&r->arena, struct read_command);
+    *c = *r->command;
+    c->now_s = wall_s(s->host.now.wall);
+    c->projection = (struct projection){0};
+    r->command = c;
+}
+
 static inline void read_stored(struct shard *s, struct message_read *r)
 {
     struct message *m = &r->head;
     uint64_t seq = 0, tombstones = store_tombstones_read(s->store);
     int64_t own_s = INT64_MIN;
+    if (__builtin_expect(r->is_of_now, 0))
+        catch_up_with_clock(s, r);
     if (r->command->with_tombstones) {
         own_s = horizon_of_read(s, r);
         r->budget.horizon_s = own_s > r->horizon_s ? own_s : r->horizon_s;

@@ -886,7 +886,7 @@ static void test_a_feature_that_is_wanted(void **state)
     cluster_run(&w, 30 * SECOND, NULL);
     assert_int_equal(wish(0, "while_down")->outcome, WISH_OK);
     assert_int_equal(state_of(0)->features, FEATURE_KEY_FORMS);
-    w.machines[2].features = FEATURES_KNOWN;
+    w.machines[2].features = FEATURE_ROUND_TIME - 1;
     machine_start(&w.machines[2]);
     cluster_run(&w, 5 * SECOND, NULL);
     assert_int_equal(wish(1, "last")->outcome, WISH_OK);
