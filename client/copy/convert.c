@@ -7,6 +7,7 @@
 
 #include "cql/types/calendar.h"
 #include "cql/types/value.h"
+#include "cql/base/utf8.h"
 
 #include <math.h>
 
@@ -383,9 +384,7 @@ static struct bytes without_escapes(struct bytes text, struct arena *scratch)
             buf_u8(&out, text.p[i++]);
             continue;
         }
-        if (c >= 0x80)
-            buf_u8(&out, (uint8_t)(0xC0 | c >> 6));
-        buf_u8(&out, (uint8_t)(c < 0x80 ? c : 0x80 | (c & 0x3F)));
+        utf8_put(&out, c);
         i += n;
     }
     return buf_bytes(&out);

@@ -4,6 +4,7 @@
 #include "client/copy/encoding.h"
 
 #include "cql/types/ops.h"
+#include "cql/base/utf8.h"
 
 static const struct {
     const char *name; /* in messages */
@@ -69,25 +70,6 @@ enum encoding encoding_by_mark(struct bytes start, size_t *mark_bytes)
     return ENCODING_UTF8;
 }
 
-static void put_utf8(uint32_t c, struct buf *out)
-{
-    if (c < 0x80) {
-        buf_u8(out, (uint8_t)c);
-    } else if (c < 0x800) {
-        buf_u8(out, (uint8_t)(0xC0 | c >> 6));
-        buf_u8(out, (uint8_t)(0x80 | (c & 0x3F)));
-    } else if (c < 0x10000) {
-        buf_u8(out, (uint8_t)(0xE0 | c >> 12));
-        buf_u8(out, (uint8_t)(0x80 | (c >> 6 & 0x3F)));
-        buf_u8(out, (uint8_t)(0x80 | (c & 0x3F)));
-    } else {
-        buf_u8(out, (uint8_t)(0xF0 | c >> 18));
-        buf_u8(out, (uint8_t)(0x80 | (c >> 12 & 0x3F)));
-        buf_u8(out, (uint8_t)(0x80 | (c >> 6 & 0x3F)));
-        buf_u8(out, (uint8_t)(0x80 | (c & 0x3F)));
-    }
-}
-
 static uint32_t unit(const uint8_t *p, unsigned width, bool big)
 {
     uint32_t v = 0;
@@ -114,7 +96,7 @@ static size_t decode_wide(struct bytes b, unsigned width, bool big, struct buf *
             c = 0xFFFD;
             *bad = true;
         }
-        put_utf8(c, out);
+        utf8_put(out, c);
     }
     return i;
 }
@@ -136,7 +118,7 @@ size_t encoding_decode(enum encoding e, struct bytes text, struct buf *out, bool
         if (e == ENCODING_CP1252 && c >= 0x80 && c < 0xA0)
             c = windows[c - 0x80];
         *bad |= c == 0 && text.p[i] != 0;
-        put_utf8(c == 0 && text.p[i] != 0 ? 0xFFFD : c, out);
+        utf8_put(out, c == 0 && text.p[i] != 0 ? 0xFFFD : c);
     }
     return text.n;
 }

@@ -6,6 +6,7 @@
 
 #include "client/format/format.h"
 #include "cql/types/value.h"
+#include "cql/base/utf8.h"
 
 struct painter {
     const struct format_options *o;
@@ -31,8 +32,6 @@ static inline uint32_t width_end(const struct width *w)
 {
     return w->total + w->cluster;
 }
-/* The code point at p (n > 0 bytes) and its length; length 0 when there is no valid UTF-8. */
-size_t utf8_read(const uint8_t *p, size_t n, uint32_t *code_point);
 
 static inline void paint_begin(struct painter *p, enum format_kind kind)
 {

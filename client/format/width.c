@@ -193,20 +193,6 @@ void width_feed(struct width *w, uint32_t c)
     }
 }
 
-size_t utf8_read(const uint8_t *p, size_t n, uint32_t *code_point)
-{
-    if (p[0] < 0x80) {
-        *code_point = p[0];
-        return 1;
-    }
-    utf8proc_int32_t c;
-    utf8proc_ssize_t used = utf8proc_iterate(p, n > 4 ? 4 : (utf8proc_ssize_t)n, &c);
-    if (used <= 0 || c < 0)
-        return 0;
-    *code_point = (uint32_t)c;
-    return (size_t)used;
-}
-
 uint32_t format_width(struct bytes text)
 {
     struct width w = {0};

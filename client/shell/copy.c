@@ -5,6 +5,7 @@
 #include "client/shell/files.h"
 #include "client/shell/hidden.h"
 #include "client/shell/ini.h"
+#include "cql/base/utf8.h"
 
 #include <errno.h>
 #include <ev.h>
@@ -22,30 +23,14 @@ struct mono_us copy_now(void)
     return (struct mono_us){(int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000};
 }
 
-/* What a file has in it, or a server says, does not get to control the terminal. */
-static void put_harmless(struct bytes text, struct buf *out)
-{
-    bool valid = encoding_valid_utf8(text) == text.n;
-    for (size_t i = 0; i < text.n; i++) {
-        uint8_t c = text.p[i];
-        bool later = valid && c == 0xC2 && text.p[i + 1] < 0xA0; /* U+0080 to U+009F */
-        if (later)
-            c = text.p[++i];
-        if (later || c == 0x7F || (c < 0x20 && c != '\n' && c != '\t') || (c >= 0x80 && !valid))
-            buf_printf(out, "\\x%02x", c);
-        else
-            buf_u8(out, c);
-    }
-}
-
 static void print(struct copy_job *j, int stream, const char *fmt, va_list args)
 {
     char *text = NULL;
     struct buf shown = {0};
     int n = vasprintf(&text, fmt, args);
     ensure(n >= 0);
-    if (stream != 1)
-        put_harmless(bytes_of(text, (size_t)n), &shown);
+    if (stream != 1) /* it may quote a file or the server */
+        utf8_put_lines(&shown, bytes_of(text, (size_t)n));
     j->c->print(j->c->context, stream, stream == 1 ? bytes_of(text, (size_t)n) : buf_bytes(&shown));
     buf_free(&shown);
     free(text);

@@ -3,6 +3,7 @@
 #include "cql/types/json.h"
 #include "cql/types/number.h"
 #include "cql/types/ops.h"
+#include "cql/base/utf8.h"
 
 #define SOURCE    "[Source: REDACTED (`StreamReadFeature.INCLUDE_SOURCE_IN_LOCATION` disabled); line: "
 #define ANY_VALUE "(JSON String, Number, Array, Object or token 'null', 'true' or 'false')"
@@ -190,18 +191,6 @@ static bool hex4(struct parser *p, uint32_t *out)
     return true;
 }
 
-static void put_utf8(struct buf *out, uint32_t c)
-{
-    if (c < 0x80) {
-        buf_u8(out, (uint8_t)c);
-        return;
-    }
-    int more = c < 0x800 ? 1 : c < 0x10000 ? 2 : 3;
-    buf_u8(out, (uint8_t)(0xF0 << (3 - more) | c >> (6 * more)));
-    while (more-- > 0)
-        buf_u8(out, (uint8_t)(0x80 | ((c >> (6 * more)) & 0x3F)));
-}
-
 /* Half a surrogate pair is no character: Java writes a question mark for it. */
 static bool parse_unicode(struct parser *p, struct buf *out)
 {
@@ -218,7 +207,7 @@ static bool parse_unicode(struct parser *p, struct buf *out)
         else
             p->p = again;
     }
-    put_utf8(out, c >= 0xD800 && c < 0xE000 ? '?' : c);
+    utf8_put(out, c >= 0xD800 && c < 0xE000 ? '?' : c);
     return true;
 }
 

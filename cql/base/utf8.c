@@ -1,0 +1,98 @@
+/* See utf8.h. */
+#include "cql/base/utf8.h"
+
+size_t utf8_read(const uint8_t *p, size_t n, uint32_t *code_point)
+{
+    static const uint32_t least[] = {[2] = 0x80, [3] = 0x800, [4] = 0x10000};
+    *code_point = p[0];
+    if (p[0] < 0x80)
+        return 1;
+    size_t length = p[0] < 0xE0 ? 2 : p[0] < 0xF0 ? 3 : 4;
+    if (p[0] < 0xC0 || p[0] >= 0xF8 || n < length)
+        return 0;
+    uint32_t c = p[0] & (0x7Fu >> length);
+    for (size_t i = 1; i < length; i++) {
+        if ((p[i] & 0xC0) != 0x80)
+            return 0;
+        c = c << 6 | (p[i] & 0x3Fu);
+    }
+    if (c < least[length] || c > 0x10FFFF || (c >= 0xD800 && c < 0xE000))
+        return 0;
+    *code_point = c;
+    return length;
+}
+
+bool utf8_is_well_formed(struct bytes text)
+{
+    uint32_t c;
+    for (size_t n; text.n; text = bytes_skip(text, n))
+        if ((n = utf8_read(text.p, text.n, &c)) == 0)
+            return false;
+    return true;
+}
+
+void utf8_put(struct buf *out, uint32_t c)
+{
+    if (c < 0x80) {
+        buf_u8(out, (uint8_t)c);
+        return;
+    }
+    int more = c < 0x800 ? 1 : c < 0x10000 ? 2 : 3;
+    buf_u8(out, (uint8_t)(0xF0 << (3 - more) | c >> (6 * more)));
+    while (more-- > 0)
+        buf_u8(out, (uint8_t)(0x80 | (c >> (6 * more) & 0x3F)));
+}
+
+bool utf8_is_control(uint32_t c)
+{
+    return c < 0x20 || (c >= 0x7F && c < 0xA0) || c == 0x2028 || c == 0x2029;
+}
+
+void utf8_put_repaired(struct buf *out, struct bytes text)
+{
+    while (text.n) {
+        uint32_t c;
+        size_t n = utf8_read(text.p, text.n, &c);
+        utf8_put(out, n && c ? c : 0xFFFD);
+        text = bytes_skip(text, n ? n : 1);
+    }
+}
+
+/* The length of the start of text that is ASCII without control characters. */
+static size_t plain_bytes(struct bytes text)
+{
+    size_t n = 0;
+    while (n < text.n && text.p[n] >= ' ' && text.p[n] < 0x7F)
+        n++;
+    return n;
+}
+
+static void put_escaped(struct buf *out, struct bytes text, bool keeps_line_ends)
+{
+    while (text.n) {
+        uint32_t c = ' ';
+        size_t n = plain_bytes(text);
+        if (n == 0)
+            n = utf8_read(text.p, text.n, &c);
+        bool ends_line = c == '\n' || bytes_starts_with(text, bytes_str("\r\n"));
+        if (n && (!utf8_is_control(c) || c == '\t' || (ends_line && keeps_line_ends)))
+            buf_put(out, text.p, n);
+        else if (c == '\n' || c == '\r')
+            buf_put_str(out, c == '\n' ? "\\n" : "\\r");
+        else if (n == 0 || c < ' ')
+            buf_printf(out, "\\x%02x", text.p[0]);
+        else
+            buf_printf(out, "\\u%04x", c);
+        text = bytes_skip(text, n ? n : 1);
+    }
+}
+
+void utf8_put_line(struct buf *out, struct bytes text)
+{
+    put_escaped(out, text, false);
+}
+
+void utf8_put_lines(struct buf *out, struct bytes text)
+{
+    put_escaped(out, text, true);
+}
