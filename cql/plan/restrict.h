@@ -115,6 +115,12 @@ bool restrict_names_rows(const struct restrictions *r);
  * and unset values, "Key may not be empty", and keys of more than MUTATION_PK_MAX bytes. */
 err_t restrict_eval_keys(const struct restrictions *r, struct exec_env *env, struct bytes **keys,
                          size_t *count) MUST_USE;
+/* The two steps of restrict_eval_keys(), for a SELECT: it refuses an empty key only if it has rows
+ * to read. */
+err_t restrict_eval_any_keys(const struct restrictions *r, struct exec_env *env,
+                             struct bytes **keys, size_t *count) MUST_USE;
+err_t restrict_refuse_empty_keys(const struct bytes *keys, size_t count,
+                                 struct exec_env *env) MUST_USE;
 /* Evaluates the clustering keys of the rows: encoded, ascending, without duplicates, each of at
  * most MUTATION_PK_MAX bytes. For a table without clustering columns, or when none is restricted,
  * that is the empty key. restrict_names_rows() must hold. *forms is left alone, or, if it is not

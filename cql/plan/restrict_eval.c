@@ -166,13 +166,11 @@ static size_t sort_values(const struct type *type, struct bytes *values, size_t 
     return kept;
 }
 
-static err_t check_key(struct bytes key, struct exec_env *env)
+static err_t check_length(size_t length, struct exec_env *env)
 {
-    if (key.n == 0)
-        return fail_set(env->fail, ERR_INVALID, "Key may not be empty");
-    if (key.n > MUTATION_PK_MAX)
+    if (length > MUTATION_PK_MAX)
         return fail_set(env->fail, ERR_INVALID, "Key length of %zu is longer than maximum of %d",
-                        key.n, MUTATION_PK_MAX);
+                        length, MUTATION_PK_MAX);
     return OK;
 }
 
@@ -186,8 +184,7 @@ static err_t serialise_key(const struct table *t, struct bytes *components, stru
             components[i] = key_canonical(table_pk(t, i)->type, components[i], env->arena);
     for (uint16_t i = 0; i < count; i++)
         total += components[i].n + (count > 1 ? 3 : 0);
-    if (total > MUTATION_PK_MAX)
-        return check_key(bytes_of("", total), env);
+    TRY(check_length(total, env));
     if (__builtin_expect(t->is_log, 0))
         *out = stream_key_of_id(components[0], arena_alloc(env->arena, STREAM_ID_BYTES));
     else if (count == 1)
@@ -198,7 +195,7 @@ static err_t serialise_key(const struct table *t, struct bytes *components, stru
         pk_encode(&key, components, count);
         *out = buf_bytes(&key);
     }
-    return check_key(*out, env);
+    return OK;
 }
 
 err_t restrict_product_check(size_t have, size_t factor, size_t bytes_each, const char *what,
@@ -230,6 +227,8 @@ static err_t filter_by_token(const struct restrictions *r, struct exec_env *env,
     bool any;
     size_t kept = 0;
     TRY(restrict_eval_tokens(r, env, &range, &any));
+    /* The empty key has the least token, which a range without a lower bound includes. */
+    range.start_inclusive |= range.start.value == INT64_MIN;
     for (size_t i = 0; any && i < *count; i++)
         if (token_in_range(token_of_key(keys[i]), &range))
             keys[kept++] = keys[i];
@@ -269,8 +268,8 @@ static err_t eval_product(const struct restrictions *r, struct exec_env *env, st
     return OK;
 }
 
-err_t restrict_eval_keys(const struct restrictions *r, struct exec_env *env, struct bytes **keys,
-                         size_t *count)
+err_t restrict_eval_any_keys(const struct restrictions *r, struct exec_env *env,
+                             struct bytes **keys, size_t *count)
 {
     uint16_t n = r->table->pk_count;
     if (r->pk_has_in)
@@ -288,6 +287,21 @@ err_t restrict_eval_keys(const struct restrictions *r, struct exec_env *env, str
         TRY(serialise_key(r->table, components, env, *keys));
     }
     return r->token ? filter_by_token(r, env, *keys, count) : OK;
+}
+
+err_t restrict_refuse_empty_keys(const struct bytes *keys, size_t count, struct exec_env *env)
+{
+    for (size_t i = 0; i < count; i++)
+        if (keys[i].n == 0)
+            return fail_set(env->fail, ERR_INVALID, "Key may not be empty");
+    return OK;
+}
+
+err_t restrict_eval_keys(const struct restrictions *r, struct exec_env *env, struct bytes **keys,
+                         size_t *count)
+{
+    TRY(restrict_eval_any_keys(r, env, keys, count));
+    return restrict_refuse_empty_keys(*keys, *count, env);
 }
 
 /* --- Tokens ----------------------------------------------------------------------------------- */

@@ -164,7 +164,7 @@ static err_t make_command(struct select_run *r)
         c->end_exclusive = range.end_exclusive;
     } else {
         struct bytes *keys;
-        TRY(restrict_eval_keys(q->where, env, &keys, &c->keys_count));
+        TRY(restrict_eval_any_keys(q->where, env, &keys, &c->keys_count));
         c->keys = keys;
         r->nothing = c->keys_count == 0;
     }
@@ -179,6 +179,9 @@ static err_t make_command(struct select_run *r)
     else if (r->per_partition <= INT32_MAX && !q->where->filters && !q->groups)
         c->partition_limit = (uint32_t)r->per_partition;
     TRY(filters_make(q->where, env, &r->filters));
+    /* After an empty IN of clustering keys Cassandra still reads the static columns. */
+    if (!r->nothing || (c->want_static && restrict_names_rows(q->where)))
+        TRY(restrict_refuse_empty_keys(c->keys, c->keys_count, env));
     if (__builtin_expect(q->table->indexes_count > 0, 0) && select_may_search(r))
         TRY(select_find(r));
     if (__builtin_expect(r->guard != NULL, 0)) { /* the first row may not be for the reader */
