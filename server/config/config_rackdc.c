@@ -1,9 +1,13 @@
-/* The files of snitches: see config_rackdc.h. The form is that of java.util.Properties:
- * comments begin with # or !, a name ends at =, : or white space, a line that ends with a backslash
- * goes on in the next, a backslash takes away the meaning of what follows. */
+/* The files of snitches: see config_rackdc.h. The format is that of java.util.Properties:
+ * comments begin with # or !, a name ends at =, : or white space, lines end with LF, CR or both,
+ * and a line that ends with a backslash continues in the next. Escapes are \t, \n, \r, \f and
+ * UTF-16 code units in hexadecimal; a backslash before any other character stands for that one.
+ *
+ * Java reads the bytes as ISO-8859-1. So does this reader, except that it takes a name or value
+ * that is well-formed UTF-8 as UTF-8, and skips a byte-order mark. */
 #include "server/config/config_rackdc.h"
 
-#include "cql/base/buf.h"
+#include "cql/base/utf8.h"
 #include "server/config/config_address.h"
 #include "server/os/log.h"
 #include "server/os/whole_file.h"
@@ -16,60 +20,103 @@ enum { FILE_BYTES_MAX = 64 << 10 };
 
 static bool is_blank(uint8_t c)
 {
-    return c == ' ' || c == '\t' || c == '\f' || c == '\r';
+    return c == ' ' || c == '\t' || c == '\f';
 }
 
-/* Takes one logical line off text: its bytes, continued lines joined, escapes kept as pairs. Counts
- * lines. */
+/* Takes one line off text, and returns it without its leading blanks and its line end. */
+static struct bytes take_physical_line(struct bytes *text)
+{
+    size_t start = 0, end;
+    while (start < text->n && is_blank(text->p[start]))
+        start++;
+    for (end = start; end < text->n && text->p[end] != '\n' && text->p[end] != '\r';)
+        end++;
+    struct bytes line = bytes_of(text->p + start, end - start);
+    *text = bytes_skip(*text, end);
+    *text = bytes_skip(*text, bytes_starts_with(*text, bytes_str("\r\n")) ? 2 : text->n > 0);
+    return line;
+}
+
+/* Takes one logical line off text, with continued lines joined and escapes left in. A comment gives
+ * an empty line. Counts physical lines. */
 static struct bytes take_line(struct bytes *text, struct arena *a, unsigned *line)
 {
     struct buf b = buf_in(a);
-    bool more = true;
-    while (more && text->n) {
-        while (text->n && is_blank(text->p[0]))
-            *text = bytes_skip(*text, 1);
-        more = false;
-        bool comment = b.n == 0 && text->n && (text->p[0] == '#' || text->p[0] == '!');
-        for (; text->n && text->p[0] != '\n' && !more; *text = bytes_skip(*text, 1)) {
-            bool ends = text->p[0] == '\\' && !comment;
-            size_t next = ends && text->n > 1 && text->p[1] == '\r' ? 2 : 1;
-            if (ends && (text->n == next || text->p[next] == '\n')) {
-                more = true;
-                *text = bytes_skip(*text, next - 1);
-                continue;
-            }
-            buf_u8(&b, text->p[0]);
-            if (ends && text->n > 1) {
-                *text = bytes_skip(*text, 1);
-                buf_u8(&b, text->p[0]);
-            }
-        }
-        if (text->n)
-            *text = bytes_skip(*text, 1);
+    for (bool continues = true; continues && text->n;) {
+        struct bytes part = take_physical_line(text);
+        size_t backslashes = 0;
         ++*line;
-        if (comment)
-            b.n = 0;
+        if (b.n == 0 && part.n && (part.p[0] == '#' || part.p[0] == '!'))
+            break;
+        while (backslashes < part.n && part.p[part.n - 1 - backslashes] == '\\')
+            backslashes++;
+        continues = backslashes % 2;
+        buf_put(&b, part.p, part.n - continues);
     }
     return buf_bytes(&b);
 }
 
-/* The bytes of raw with escapes taken for what they stand for. */
+/* Takes a backslash, a u and four hexadecimal digits off text. False if they are not there. */
+static bool take_code_unit(struct bytes *text, uint32_t *out)
+{
+    char digits[5] = {0};
+    if (text->n < 6 || !bytes_starts_with(*text, bytes_str("\\u")))
+        return false;
+    memcpy(digits, text->p + 2, 4);
+    *out = (uint32_t)strtoul(digits, NULL, 16);
+    *text = bytes_skip(*text, 6);
+    return strspn(digits, "0123456789abcdefABCDEF") == 4;
+}
+
+/* Takes one code unit or a surrogate pair. False if that is malformed, half a pair or NUL. */
+static bool take_code_point(struct bytes *text, uint32_t *out)
+{
+    uint32_t low;
+    if (!take_code_unit(text, out))
+        return false;
+    if (*out < 0xD800 || *out >= 0xE000)
+        return *out != 0;
+    if (*out >= 0xDC00 || !take_code_unit(text, &low) || low < 0xDC00 || low >= 0xE000)
+        return false;
+    *out = 0x10000 + ((*out - 0xD800) << 10) + (low - 0xDC00);
+    return true;
+}
+
+/* Returns raw as UTF-8, with its escapes resolved; NULL if one of them is malformed. */
 static const char *unescaped(struct bytes raw, struct arena *a)
 {
     static const char letters[] = "tnrf", meanings[] = "\t\n\r\f";
     struct buf b = buf_in(a);
-    for (size_t i = 0; i < raw.n; i++) {
-        uint8_t c = raw.p[i];
-        if (c == '\\' && i + 1 < raw.n) {
-            c = raw.p[++i];
-            const char *letter = c ? strchr(letters, c) : NULL;
+    bool is_utf8 = utf8_is_well_formed(raw);
+    while (raw.n) {
+        uint32_t c;
+        if (bytes_starts_with(raw, bytes_str("\\u"))) {
+            if (!take_code_point(&raw, &c))
+                return NULL;
+        } else {
+            bool is_escaped = raw.p[0] == '\\' && raw.n > 1;
+            raw = bytes_skip(raw, is_escaped);
+            const char *letter = is_escaped ? strchr(letters, raw.p[0]) : NULL;
+            c = raw.p[0];
+            raw = bytes_skip(raw, is_utf8 ? utf8_read(raw.p, raw.n, &c) : 1);
             c = letter ? (uint8_t)meanings[letter - letters] : c;
         }
-        buf_u8(&b, c);
+        utf8_put(&b, c);
     }
     return arena_cstr(a, buf_bytes(&b));
 }
 
+/* Cassandra trims the names of datacenters and racks, after Java has resolved the escapes. */
+static const char *trimmed(struct bytes text, struct arena *a)
+{
+    while (text.n && text.p[0] <= ' ')
+        text = bytes_skip(text, 1);
+    while (text.n && text.p[text.n - 1] <= ' ')
+        text.n--;
+    return arena_cstr(a, text);
+}
+
+/* *name and *value are NULL if they have a malformed escape. */
 static void split(struct bytes line, struct arena *a, const char **name, const char **value)
 {
     size_t n = 0;
@@ -80,11 +127,8 @@ static void split(struct bytes line, struct arena *a, const char **name, const c
         n++;
     if (n < line.n && (line.p[n] == '=' || line.p[n] == ':'))
         n++;
-    while (n < line.n && is_blank(line.p[n]))
-        n++;
-    while (line.n > n && is_blank(line.p[line.n - 1]))
-        line.n--;
     *value = unescaped(bytes_skip(line, n), a);
+    *value = *value ? trimmed(bytes_str(*value), a) : NULL;
 }
 
 static bool is_clean(const char *text)
@@ -125,11 +169,9 @@ static err_t take_topology(const char *file, unsigned line, const char *name, co
         return fail_set(fail, err, "%s:%u: no name server has answered for %s", file, line, name);
     if (is_default ? out->is_own : err != OK || !address_equal(named, *node))
         return OK;
-    const char *colon = strchr(value, ':'), *end = colon;
-    while (end && end > value && is_blank((uint8_t)end[-1]))
-        end--;
-    out->dc = arena_cstr(a, bytes_of(value, colon ? (size_t)(end - value) : 0));
-    out->rack = colon ? colon + 1 + strspn(colon + 1, " \t") : "";
+    const char *colon = strchr(value, ':');
+    out->dc = trimmed(bytes_of(value, colon ? (size_t)(colon - value) : 0), a);
+    out->rack = trimmed(bytes_str(colon ? colon + 1 : ""), a);
     out->is_own = !is_default;
     if (!is_clean(out->dc) || !is_clean(out->rack))
         return fail_set(fail, ERR_CONFIG, "%s:%u: %s: DATACENTER:RACK is expected", file, line,
@@ -142,6 +184,8 @@ err_t rackdc_parse(const char *file, struct bytes text, const struct address *no
 {
     *out = (struct rackdc){0};
     unsigned line = 0;
+    if (bytes_starts_with(text, bytes_str("\xEF\xBB\xBF")))
+        text = bytes_skip(text, 3);
     while (text.n) {
         unsigned at = line + 1;
         struct bytes l = take_line(&text, a, &line);
@@ -151,6 +195,10 @@ err_t rackdc_parse(const char *file, struct bytes text, const struct address *no
         if (memchr(l.p, 0, l.n))
             return fail_set(fail, ERR_CONFIG, "%s:%u: not a text", file, at);
         split(l, a, &name, &value);
+        if (name == NULL || value == NULL)
+            return fail_set(fail, ERR_CONFIG,
+                            "%s:%u: malformed \\uXXXX escape; a backslash is written \\\\", file,
+                            at);
         TRY(node ? take_topology(file, at, name, value, node, a, out, fail)
                  : take_value(file, at, name, value, out, fail));
     }

@@ -292,6 +292,9 @@ static void test_snitches_that_are_refused(void **state)
         {"dc=a\n", "DC or rack not found in snitch properties, check your configuration in: "},
         {"rack=a\n", "DC or rack not found"},
         {"", "DC or rack not found"},
+        {"rack=a\rdc=\\u00f\n", RACKDC_FILE ":2: malformed \\uXXXX escape"},
+        {"rack=a\r\ndc=\\ud834x\n", RACKDC_FILE ":2: malformed \\uXXXX escape"},
+        {"dc=a\\u0000b\n", RACKDC_FILE ":1: malformed \\uXXXX escape"},
         {"rack=a\ndc=\n", RACKDC_FILE ":2: dc: a name is expected"},
         {"#dc=a\\\nrack=a\ndc=a\\tb\n", RACKDC_FILE ":3: dc: a name is expected"},
     };
@@ -314,6 +317,12 @@ static void test_properties(void **state)
         {"d\\\nc=a\nrack=b\\", "a", "b"},
         {"dc==a\nrack::b\n", "=a", ":b"},
         {"dc=a\nrack=b\nprefer_local=yes\nunknown=1\n", "a", "b"},
+        {"dc=Z\\u00fcrich\nr\\u0061ck:\\uD834\\udd1e\\\\u0041", "Zürich", "𝄞\\u0041"},
+        {"dc=Z\xFCrich\nrack=\\\xE9", "Zürich", "é"},
+        {"# Z\xFCrich\ndc=Zürich\nrack=\\é\\u00e9", "Zürich", "éé"},
+        {"\uFEFFdc=a\r\nrack=b\r\n", "a", "b"},
+        {"#c\rdc=a\\\r  #b\rrack=c\r", "a#b", "c"},
+        {"dc=\\u00\\\n  fc\\ \nrack=\\tb\\\n\nc", "ü", "b"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct rackdc r;
@@ -332,10 +341,11 @@ static void test_properties(void **state)
     // Whatever bytes there are, nothing breaks.
     uint32_t x = 1;
     for (int i = 0; i < 20000; i++) {
-        static const char alphabet[] = "dcrak=: \\\n\r#!\0\t";
+        static const char alphabet[] = "dcrak=: \\\n\r#!\0\tu8\xC3\xBC";
         uint8_t text[24];
         for (size_t k = 0; k < sizeof text; k++)
-            text[k] = (uint8_t)alphabet[((x = x * 1664525 + 1013904223) >> 16) % 15];
+            text[k] =
+                (uint8_t)alphabet[((x = x * 1664525 + 1013904223) >> 16) % (sizeof alphabet - 1)];
         struct rackdc r;
         err_t err = rackdc_parse("f", bytes_of(text, sizeof text), NULL, &arena, &r, &fail);
         assert_true(err == OK || err == ERR_CONFIG);
