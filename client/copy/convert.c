@@ -5,9 +5,10 @@
  * underscores between digits. */
 #include "client/copy/convert_priv.h"
 
+#include "client/copy/csv.h"
+#include "cql/base/utf8.h"
 #include "cql/types/calendar.h"
 #include "cql/types/value.h"
-#include "cql/base/utf8.h"
 
 #include <math.h>
 
@@ -505,6 +506,8 @@ err_t convert_cell(const struct convert *options, const struct type *t, struct b
     *null = like_null && !quoted;
     if (*null)
         return OK;
+    if (options->escaped_formulas)
+        cell = csv_unescape_formula(cell);
     err_t err = convert_value(&c, t, cell, out);
     if (err == OK) {
         /* Whatever the server would refuse (a timeuuid that is none) is found here, where it costs

@@ -11,6 +11,7 @@ struct convert {
     struct bytes decimal_sep, thousands_sep; /* "." and "" */
     struct bytes bool_true, bool_false;      /* in any case; the usual words are known besides */
     bool text_escapes;             /* texts have \\, \n, \x1b … in them, as cqlsh writes them */
+    bool escaped_formulas;         /* see csv_is_formula() */
     struct bytes timestamp_format; /* as strptime takes it */
     /* Offset of a local time (seconds since 1970 as if it were UTC); NULL: UTC. For timestamps
      * without a zone. */

@@ -264,6 +264,19 @@ bool csv_is_mark(struct bytes field)
            (field.n >= 5 && bytes_equal_nocase(bytes_of(field.p, 4), bytes_str("sep=")));
 }
 
+bool csv_is_formula(struct bytes field)
+{
+    size_t i = 0;
+    while (i < field.n && (field.p[i] == '\'' || field.p[i] == ' '))
+        i++;
+    return i < field.n && field.p[i] && strchr("=+-@\t\r\n", field.p[i]);
+}
+
+struct bytes csv_unescape_formula(struct bytes field)
+{
+    return csv_is_formula(field) && field.p[0] == '\'' ? bytes_skip(field, 1) : field;
+}
+
 bool csv_quotes_needlessly(const struct csv_reader *r, struct bytes null_text)
 {
     for (uint32_t i = 0; i < r->fields_count; i++) {

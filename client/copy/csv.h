@@ -17,6 +17,7 @@ struct csv_char {
 struct csv_dialect {
     struct csv_char delimiter, quote;
     struct csv_char escape; /* none: a quote inside quotes is doubled */
+    bool escapes_formulas;  /* see csv_is_formula() */
 };
 /* ERR_INVALID when text is neither one character nor stands for one (\t, \\, \x01); what: the
  * option's name for the message. */
@@ -58,5 +59,11 @@ void csv_write_field(const struct csv_dialect *d, struct bytes field, bool quote
 /* True if field must be in quotes as the first one of a file: readers would take its first bytes
  * for a byte-order mark or, with "sep=;", for what a spreadsheet says of its delimiter. */
 bool csv_is_mark(struct bytes field);
+
+/* True if a spreadsheet could evaluate field as a formula, or could once the apostrophes and blanks
+ * at its start are removed. With escapes_formulas such a text gets one more apostrophe in front. */
+bool csv_is_formula(struct bytes field);
+/* Returns field without the apostrophe that escapes_formulas has put in front of it. */
+struct bytes csv_unescape_formula(struct bytes field);
 
 #endif

@@ -3,8 +3,8 @@
  * there. */
 #include "client/copy/encoding.h"
 
-#include "cql/types/ops.h"
 #include "cql/base/utf8.h"
+#include "cql/types/ops.h"
 
 static const struct {
     const char *name; /* in messages */

@@ -100,8 +100,14 @@ static err_t parse_dialect(struct copy_options *o, struct fail *fail)
 {
     TRY(csv_char_of(o->text[COPY_DELIMITER], "delimiter", &o->dialect.delimiter, fail));
     TRY(csv_char_of(o->text[COPY_QUOTE], "quotechar", &o->dialect.quote, fail));
-    /* Quotes are doubled */
-    if (bytes_equal(o->text[COPY_QUOTE], o->text[COPY_ESCAPE]))
+    bool doubles_quotes = bytes_equal(o->text[COPY_QUOTE], o->text[COPY_ESCAPE]);
+    /* A spreadsheet knows no escape character: it would end a cell at an escaped quote, and could
+     * take the rest of the text for a formula. */
+    o->dialect.escapes_formulas = o->number[COPY_ESCAPEFORMULAS] != 0;
+    if (o->dialect.escapes_formulas && o->given[COPY_ESCAPE] && !doubles_quotes)
+        return fail_set(fail, ERR_INVALID,
+                        "ESCAPEFORMULAS doubles quotes, as spreadsheets expect: leave ESCAPE out");
+    if (doubles_quotes || o->dialect.escapes_formulas)
         return OK;
     return csv_char_of(o->text[COPY_ESCAPE], "escapechar", &o->dialect.escape, fail);
 }

@@ -676,8 +676,9 @@ static void offer_files(struct request *r)
 static void offer_copy_option(struct request *r, const struct bound *b)
 {
     static const char both[] =
-        "BOOLSTYLE CONFIGFILE DATETIMEFORMAT DECIMALSEP DELIMITER ENCODING ESCAPE HEADER "
-        "MAXATTEMPTS NULL NUMPROCESSES QUOTE RATEFILE REPORTFREQUENCY TEXTESCAPES THOUSANDSSEP ";
+        "BOOLSTYLE CONFIGFILE DATETIMEFORMAT DECIMALSEP DELIMITER ENCODING ESCAPE "
+        "ESCAPEFORMULAS HEADER MAXATTEMPTS NULL NUMPROCESSES QUOTE RATEFILE REPORTFREQUENCY "
+        "TEXTESCAPES THOUSANDSSEP ";
     static const char from[] =
         "CHUNKSIZE ERRFILE INGESTRATE MAXBATCHSIZE MAXINSERTERRORS MAXPARSEERRORS MAXROWS "
         "MINBATCHSIZE PREPAREDSTATEMENTS SKIPCOLS SKIPROWS TTL";
@@ -705,7 +706,7 @@ static void offer_copy_value(struct request *r, const struct bound *b)
 {
     struct bytes option = b && b->slot == SLOT_copy_option ? token_value(r, b->token) : BYTES_NULL;
     if (bytes_equal_str(option, "header") || bytes_equal_str(option, "preparedstatements") ||
-        bytes_equal_str(option, "textescapes"))
+        bytes_equal_str(option, "textescapes") || bytes_equal_str(option, "escapeformulas"))
         offer_list(r, "false true", false);
     else if (bytes_equal_str(option, "errfile") || bytes_equal_str(option, "configfile") ||
              bytes_equal_str(option, "ratefile"))

@@ -39,7 +39,8 @@ static struct bytes *header_cells(struct import *im, uint32_t *count)
     while (*count > 1 && text_trim(csv->fields[*count - 1]).n == 0)
         --*count;
     for (uint32_t i = 0; i < *count; i++)
-        cells[i] = arena_dup(a, csv->fields[i]);
+        cells[i] = arena_dup(a, csv->dialect.escapes_formulas ? csv_unescape_formula(csv->fields[i])
+                                                              : csv->fields[i]);
     return cells;
 }
 

@@ -632,6 +632,7 @@ static bool set_up(struct import *im)
                                    .bool_true = o->bool_true,
                                    .bool_false = o->bool_false,
                                    .text_escapes = o->number[COPY_TEXTESCAPES] != 0,
+                                   .escaped_formulas = o->dialect.escapes_formulas,
                                    .timestamp_format = o->text[COPY_DATETIMEFORMAT],
                                    .zone_offset_s = local_offset};
     char unknown = strptime_unknown(o->text[COPY_DATETIMEFORMAT]);

@@ -5,6 +5,7 @@
 #include "client/copy/cell.h"
 #include "client/shell/copy_priv.h"
 #include "client/shell/files.h"
+#include "cql/base/utf8.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -72,11 +73,22 @@ static bool open_file(struct export *ex)
     return true;
 }
 
+/* A terminal gets the rows' control characters as escapes; a pipe gets them as they are. */
+static void print_out(struct export *ex)
+{
+    const struct copy_context *c = ex->j->c;
+    struct buf shown = {0};
+    if (c->tty)
+        utf8_put_lines(&shown, buf_bytes(&ex->out));
+    c->print(c->context, 1, buf_bytes(c->tty ? &shown : &ex->out));
+    buf_free(&shown);
+}
+
 static void flush_out(struct export *ex)
 {
     size_t done = 0;
     if (ex->path == NULL && ex->out.n)
-        ex->j->c->print(ex->j->c->context, 1, buf_bytes(&ex->out));
+        print_out(ex);
     while (ex->path != NULL && ex->fd >= 0 && done < ex->out.n) {
         ssize_t n = write(ex->fd, ex->out.p + done, ex->out.n - done);
         if (n < 0 && errno != EINTR) {
@@ -101,8 +113,15 @@ static void close_file(struct export *ex)
 
 static void write_header(struct export *ex)
 {
-    if (ex->j->options.number[COPY_HEADER])
-        csv_write(&ex->j->options.dialect, ex->j->names, NULL, ex->j->names_count, &ex->out);
+    struct copy_job *j = ex->j;
+    if (!j->options.number[COPY_HEADER])
+        return;
+    struct bytes *names = arena_array(&j->arena, struct bytes, j->names_count);
+    for (uint32_t i = 0; i < j->names_count; i++)
+        names[i] = j->options.dialect.escapes_formulas && csv_is_formula(j->names[i])
+                       ? arena_printf(&j->arena, "'%.*s", BYTES_FMT(j->names[i]))
+                       : j->names[i];
+    csv_write(&j->options.dialect, names, NULL, j->names_count, &ex->out);
 }
 
 static void write_row(struct export *ex)

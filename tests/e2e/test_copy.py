@@ -167,8 +167,30 @@ TEXTS = ['', 'C:\\temp', '\\\\server\\share\\', 'two\nlines', 'three\r\n\r\nline
          '\\.', '😀 ä']
 
 
+def test_formulas_can_be_escaped(shell, cql, keyspace, tmp_path):
+    """Python's reader doubles quotes and knows no escape character, like a spreadsheet."""
+    table = f'{keyspace}.x'
+    cql.execute('CREATE TABLE x (a int PRIMARY KEY, "=b" text)')
+    formulas = ['=1+2', '+1', '-1', '@SUM(A1)', '\t=1', '\r=1', ' =1', "'=1"]
+    others = ["'a", 'a=1', 'a",=1+2', 'a\\",=1+2']
+    texts = {-i: text for i, text in enumerate(formulas + others)}
+    for a, text in texts.items():
+        cql.execute('INSERT INTO x (a, "=b") VALUES (%s, %s)', (a, text))
+    options = 'WITH ESCAPEFORMULAS=true AND HEADER=true'
+    assert shell(f"COPY {table} TO 'x.csv' {options}").status == 0
+    with open(tmp_path / 'x.csv', newline='') as file:
+        header, *cells = csv.reader(file)
+    assert header == ['a', "'=b"]
+    assert dict(cells) == {str(a): "'" * (text in formulas) + text for a, text in texts.items()}
+    cql.execute('TRUNCATE x')
+    done = shell(f"COPY {table} FROM 'x.csv' {options}")
+    assert done.status == 0 and not done.err, done
+    assert {row[0]: row[1] for row in cql.execute('SELECT * FROM x')} == texts
+    assert b'leave ESCAPE out' in shell(f"COPY {table} TO 'x.csv' {options} AND ESCAPE='^'").err
+
+
 @pytest.mark.parametrize('options', ['', "WITH ESCAPE='\"'", "WITH NULL='NULL'",
-                                     'WITH TEXTESCAPES=true',
+                                     'WITH TEXTESCAPES=true', 'WITH ESCAPEFORMULAS=true',
                                      'WITH HEADER=true AND MAXOUTPUTSIZE=3'])
 def test_texts_come_back(shell, cql, keyspace, table, tmp_path, options):
     """Empty ones, too, and as keys; a formula stays the text that it is."""

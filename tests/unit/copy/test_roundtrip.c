@@ -280,6 +280,7 @@ static void choose_options(struct world *w)
                                       .escape = one("\\")};
     if (below(w, 2))
         w->dialect.escape.n = 0;
+    w->dialect.escapes_formulas = w->dialect.escape.n == 0 && below(w, 2);
     const char *format = times[below(w, 3)];
     bool separators = below(w, 4) == 0;
     w->format = format_options_default();
@@ -298,6 +299,7 @@ static void choose_options(struct world *w)
                                   .bool_true = w->format.bool_true,
                                   .bool_false = w->format.bool_false,
                                   .text_escapes = w->format.text_escapes,
+                                  .escaped_formulas = w->dialect.escapes_formulas,
                                   .timestamp_format = bytes_str(format ? format : times[1])};
 }
 
