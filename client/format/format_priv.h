@@ -5,8 +5,8 @@
 #define CLIENT_FORMAT_FORMAT_PRIV_H
 
 #include "client/format/format.h"
-#include "cql/types/value.h"
 #include "cql/base/utf8.h"
+#include "cql/types/value.h"
 
 struct painter {
     const struct format_options *o;

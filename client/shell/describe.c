@@ -1,6 +1,7 @@
 /* DESCRIBE: the server answers, the shell lays it out (as cqlsh 6.2 does since Cassandra 4.0). */
 #include "client/shell/shell_priv.h"
 
+#include "cql/base/utf8.h"
 #include "cql/data/consistency.h"
 
 #include <stdlib.h>
@@ -75,7 +76,9 @@ static void add_name(struct listing *l, struct bytes name)
         l->names = names;
         l->cap = cap;
     }
-    l->names[l->count++] = name;
+    struct buf shown = buf_in(&l->s->arena);
+    utf8_put_line(&shown, name);
+    l->names[l->count++] = buf_bytes(&shown);
 }
 
 static void print_names(struct listing *l)
@@ -108,7 +111,7 @@ static void list_row(struct listing *l, const struct response *r, const struct b
 static void element_row(struct listing *l, const struct response *r, const struct bytes *values)
 {
     shell_print(l->s, "\n");
-    shell_put(l->s, query_value(r, values, "create_statement"));
+    shell_put_data(l->s, query_value(r, values, "create_statement"));
     shell_print(l->s, "\n");
 }
 
@@ -219,7 +222,7 @@ void describe_run(struct shell *s, const struct command *c)
     end_list(&l);
     for (uint16_t i = 0; i < r.warnings_count; i++) {
         shell_put(s, bytes_str(i == 0 ? "\nWarnings :\n" : ""));
-        shell_put(s, r.warnings[i]);
+        shell_put_data(s, r.warnings[i]);
         shell_put(s, bytes_str("\n\n"));
     }
 }

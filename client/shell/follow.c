@@ -126,7 +126,7 @@ static void print(struct follow *f, const struct change *x)
     else
         put_line(s, x, &out);
     f->has_heading = true;
-    shell_put(s, buf_bytes(&out));
+    (s->session.output == OUTPUT_TABLE ? shell_put : shell_put_data)(s, buf_bytes(&out));
     f->changes_left -= !bytes_is_null(value_of(x, "cdc$end_of_batch"));
 }
 

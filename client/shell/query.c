@@ -1,6 +1,7 @@
 /* Statements for the server and what they answer: pages, warnings, traces, errors. */
 #include "client/shell/shell_priv.h"
 
+#include "cql/base/utf8.h"
 #include "cql/data/consistency.h"
 
 #include <time.h>
@@ -142,7 +143,7 @@ static void show_page(struct run *run, const struct response *r, bool first)
     }
     if (first)
         pager_begin(s, buf_bytes(&out), run->more);
-    shell_put(s, buf_bytes(&out));
+    (s->session.output == OUTPUT_TABLE ? shell_put : shell_put_data)(s, buf_bytes(&out));
     buf_free(&out);
     run->rows += r->rows_count;
 }
@@ -158,7 +159,7 @@ static void keep_warnings(struct run *run, const struct response *r)
 {
     for (uint16_t i = 0; i < r->warnings_count; i++) {
         struct bytes w = r->warnings[i];
-        buf_put_bytes(&run->warnings, w);
+        utf8_put_lines(&run->warnings, w);
         buf_put_str(&run->warnings, "\n\n");
     }
 }

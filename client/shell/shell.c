@@ -5,6 +5,7 @@
 #include "client/io/output.h"
 #include "client/shell/files.h"
 #include "client/shell/shell_priv.h"
+#include "cql/base/utf8.h"
 #include "cql/types/zone.h"
 
 #include <errno.h>
@@ -29,6 +30,18 @@ void shell_put(struct shell *s, struct bytes text)
     if (text.n > 0 && fwrite(text.p, 1, text.n, to) != text.n && s->capture != NULL)
         s->capture_error = errno;
     check_written();
+}
+
+void shell_put_data(struct shell *s, struct bytes text)
+{
+    if (s->capture != NULL || !isatty(STDOUT_FILENO)) {
+        shell_put(s, text);
+        return;
+    }
+    struct buf shown = {0};
+    utf8_put_lines(&shown, text);
+    shell_put(s, buf_bytes(&shown));
+    buf_free(&shown);
 }
 
 void shell_put_aside(struct shell *s, struct bytes text)
@@ -94,17 +107,14 @@ void shell_error(struct shell *s, const char *format, ...)
     const struct input *in = s->input;
     if (in != NULL && !in->tty)
         buf_printf(&text, "%s:%zu:", in->name, in->line);
-    va_list args, again;
+    va_list args;
+    char *message;
     va_start(args, format);
-    va_copy(again, args);
-    int n = vsnprintf(NULL, 0, format, args);
-    if (n > 0) {
-        buf_reserve(&text, (size_t)n + 1);
-        vsnprintf((char *)text.p + text.n, (size_t)n + 1, format, again);
-        text.n += (size_t)n;
-    }
-    va_end(again);
+    int n = vasprintf(&message, format, args);
     va_end(args);
+    ensure(n >= 0);
+    utf8_put_lines(&text, bytes_of(message, (size_t)n));
+    free(message);
     buf_put_str(&text, format_reset(&o));
     buf_u8(&text, '\n');
     fflush(stdout);

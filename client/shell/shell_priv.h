@@ -69,6 +69,9 @@ struct shell {
 
 /* To the results: standard output, the pager, or the file that CAPTURE names. */
 void shell_put(struct shell *s, struct bytes text);
+/* The same for text that holds users' data unescaped, such as CSV or a CREATE statement. Files and
+ * pipes get it as it is; a terminal gets its control characters as escapes. */
+void shell_put_data(struct shell *s, struct bytes text);
 /* What is told beside a result: where that goes, but to standard error unless OUTPUT is TABLE. */
 void shell_put_aside(struct shell *s, struct bytes text);
 /* To standard output, whatever CAPTURE says. */

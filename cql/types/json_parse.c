@@ -1,9 +1,9 @@
 /* JSON into a tree, by Jackson's rules and in its words, as clients of Cassandra read them: what
  * follows the value is ignored, numbers keep their text. See json.h. */
+#include "cql/base/utf8.h"
 #include "cql/types/json.h"
 #include "cql/types/number.h"
 #include "cql/types/ops.h"
-#include "cql/base/utf8.h"
 
 #define SOURCE    "[Source: REDACTED (`StreamReadFeature.INCLUDE_SOURCE_IN_LOCATION` disabled); line: "
 #define ANY_VALUE "(JSON String, Number, Array, Object or token 'null', 'true' or 'false')"

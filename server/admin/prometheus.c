@@ -1,6 +1,8 @@
 /* See prometheus.h. */
 #include "server/admin/prometheus.h"
 
+#include "cql/base/utf8.h"
+
 #include <stdarg.h>
 
 enum { LABELS_MAX = 8 };
@@ -35,21 +37,22 @@ static void put_value(struct buf *out, double value)
         buf_printf(out, " %.15g\n", value);
 }
 
-/* Backslash, quote and end of line are escaped; what is not UTF-8 would make the whole answer
- * unreadable, so other bytes than ASCII are left out where they are not part of a well-formed name:
- * names of datacenters and tables were checked when they were made. */
+/* Backslashes, quotes and line feeds are escaped, and other control characters but the tab are left
+ * out. An ill-formed byte becomes U+FFFD, because Prometheus refuses an answer that is not UTF-8. */
 static void put_label(struct buf *out, const char *name, struct bytes value)
 {
     buf_put_str(out, name);
     buf_put_str(out, "=\"");
-    for (size_t i = 0; i < value.n; i++) {
-        uint8_t c = value.p[i];
+    while (value.n) {
+        uint32_t c;
+        size_t n = utf8_read(value.p, value.n, &c);
         if (c == '\\' || c == '"')
             buf_u8(out, '\\');
         if (c == '\n')
             buf_put_str(out, "\\n");
-        else if (c >= ' ' || c == '\t')
-            buf_u8(out, c);
+        else if (n == 0 || c == '\t' || !utf8_is_control(c))
+            utf8_put(out, n ? c : 0xFFFD);
+        value = bytes_skip(value, n ? n : 1);
     }
     buf_u8(out, '"');
 }

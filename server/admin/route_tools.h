@@ -3,6 +3,7 @@
 #ifndef SERVER_ADMIN_ROUTE_TOOLS_H
 #define SERVER_ADMIN_ROUTE_TOOLS_H
 
+#include "cql/base/utf8.h"
 #include "server/admin/admin.h"
 #include "server/coord/metrics.h"
 
@@ -15,14 +16,17 @@
 #define AMOUNT               SWITCH
 #include "server/shard/settings.def"
 
-/* Returns a string: the name of a datacenter, a version and so on. What is not UTF-8 is shown as
- * "?", and null bytes are null. */
+/* Returns a string: the name of a datacenter, a version and so on. Ill-formed UTF-8 is repaired.
+ * BYTES_NULL gives null. */
 static inline json_t *json_of(struct bytes b)
 {
     if (bytes_is_null(b))
         return json_null();
-    json_t *s = json_stringn((const char *)b.p, b.n);
-    return s ? s : json_string("?");
+    struct buf text = {0};
+    utf8_put_repaired(&text, b);
+    json_t *s = json_stringn((const char *)buf_bytes(&text).p, text.n);
+    buf_free(&text);
+    return s;
 }
 
 static inline json_t *json_of_uuid(const struct uuid *u)

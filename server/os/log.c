@@ -1,6 +1,8 @@
 /* The server's own log: see log.h. */
 #include "server/os/log.h"
 
+#include "cql/base/utf8.h"
+
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -120,6 +122,19 @@ static int put_head(enum log_level level, const char *component, char *line, siz
         names[level + 1], __atomic_load_n(&log_node, __ATOMIC_RELAXED), component);
 }
 
+/* A message may quote a client. It stays one line of UTF-8 without commands for a terminal. */
+static void make_plain(uint8_t *line, size_t length)
+{
+    for (size_t at = 0, n; at < length; at += n ? n : 1) {
+        uint32_t c;
+        n = utf8_read(line + at, length - at, &c);
+        if (n == 0)
+            line[at] = '?';
+        else if (utf8_is_control(c))
+            memset(line + at, ' ', n);
+    }
+}
+
 void log_line(enum log_level level, const char *component, const char *fmt, ...)
 {
     if (!is_told(level, component))
@@ -133,9 +148,7 @@ void log_line(enum log_level level, const char *component, const char *fmt, ...)
     n += m;
     if (n >= (int)sizeof line)
         n = (int)sizeof line - 1;
-    for (int i = 0; i < n; i++) /* one line, whatever the text brings along */
-        if ((unsigned char)line[i] < ' ')
-            line[i] = ' ';
+    make_plain((uint8_t *)line, (size_t)n);
     line[n++] = '\n';
     ssize_t written = write(STDERR_FILENO, line, (size_t)n);
     (void)written;

@@ -1,6 +1,7 @@
 /* See audit.h. */
 #include "server/session/audit.h"
 
+#include "cql/base/utf8.h"
 #include "cql/lang/redact.h"
 #include "cql/types/type.h"
 #include "server/session/session_priv.h"
@@ -31,15 +32,16 @@ static bool is_filtered(const struct audit_filter *f, struct bytes name)
 
 static void put_escaped(struct buf *out, struct bytes text)
 {
+    size_t from = 0;
     for (size_t i = 0; i < text.n; i++) {
-        uint8_t c = text.p[i];
-        if (c == '\n' || c == '\r')
-            buf_put_str(out, c == '\n' ? "\\n" : "\\r");
-        else if (c == '|')
-            buf_put_str(out, "\\|");
-        else
-            buf_u8(out, c);
+        if (text.p[i] != '|' && text.p[i] != '\\')
+            continue;
+        utf8_put_line(out, bytes_of(text.p + from, i - from));
+        buf_u8(out, '\\');
+        from = i;
     }
+    if (from < text.n)
+        utf8_put_line(out, bytes_skip(text, from));
 }
 
 static void put_field(struct buf *out, const char *name, struct bytes text)

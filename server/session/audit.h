@@ -3,8 +3,9 @@
  *
  *   user:U|host:H|source:S|port:P|timestamp:T|type:X|category:C|batch:B|ks:K|scope:S|operation:O
  *
- * Line breaks and bars in what a client said are escaped, so that nobody forges a line or a field,
- * and passwords are left out. The session composes the lines; who drives it writes them. */
+ * Backslashes, bars, control characters and ill-formed UTF-8 in a client's text are escaped, so
+ * that nobody can forge a line or a field, or send commands to a reader's terminal. Passwords are
+ * left out. The session composes the lines; its driver writes them. */
 #ifndef SERVER_SESSION_AUDIT_H
 #define SERVER_SESSION_AUDIT_H
 

@@ -3,6 +3,7 @@
  * made for each first page. */
 #include "server/views/vtables_make.h"
 
+#include "cql/base/utf8.h"
 #include "cql/schema/cdc.h"
 #include "cql/schema/vtables.h"
 #include "server/shard/admin_call.h"
@@ -465,6 +466,14 @@ static bool answer_streams(struct vtables *v, struct shard *s, struct message_re
 
 /* --- system_views.clients --------------------------------------------------------------------- */
 
+/* Sets a text that a client chose. Drivers cannot decode a row whose text is not UTF-8. */
+static void set_repaired(struct made_row *r, const char *column, struct bytes text)
+{
+    struct buf repaired = buf_in(r->a);
+    utf8_put_repaired(&repaired, text);
+    set(r, column, bytes_is_null(text) ? text : buf_bytes(&repaired));
+}
+
 static void client_row(void *ctx, const struct session_info *i)
 {
     struct made_row *r = ctx;
@@ -475,11 +484,11 @@ static void client_row(void *ctx, const struct session_info *i)
     set(r, "address", inet);
     set_int(r, "port", i->port);
     set_str(r, "hostname", i->address);
-    set(r, "username", bytes_is_null(i->role) ? bytes_str("anonymous") : i->role);
+    set_repaired(r, "username", bytes_is_null(i->role) ? bytes_str("anonymous") : i->role);
     set_str(r, "connection_stage", i->ready ? "ready" : "established");
     set_int(r, "protocol_version", i->protocol_version);
-    set(r, "driver_name", i->driver_name);
-    set(r, "driver_version", i->driver_version);
+    set_repaired(r, "driver_name", i->driver_name);
+    set_repaired(r, "driver_version", i->driver_version);
     set(r, "keyspace_name", i->keyspace);
     set(r, "request_count", value_of_i64(r->a, (int64_t)i->requests));
     set(r, "ssl_enabled", value_of_bool(r->a, i->tls_protocol != NULL));

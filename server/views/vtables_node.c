@@ -1,4 +1,5 @@
 /* What this node does and has counted, as rows of system_views. */
+#include "cql/base/utf8.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_metrics.h"
 #include "server/shard/shard.h"
@@ -112,14 +113,24 @@ struct running {
     struct shard *shard;
 };
 
+/* A client's text need not be well-formed UTF-8, but that of JSON must be. */
+static json_t *text_of(struct bytes text)
+{
+    struct buf repaired = {0};
+    utf8_put_repaired(&repaired, text);
+    json_t *s = json_stringn((const char *)buf_bytes(&repaired).p, repaired.n);
+    buf_free(&repaired);
+    return s;
+}
+
 static void add_running(void *ctx, const struct session_running *i)
 {
     struct running *x = ctx;
-    json_t *o = json_pack("{s:o,s:I,s:s%}", "id",
+    json_t *o = json_pack("{s:o,s:I,s:o}", "id",
                           json_sprintf("shard-%u-session-%llu-stream-%d", (unsigned)x->shard->id,
                                        (unsigned long long)i->session, i->stream),
                           "us", (json_int_t)(x->shard->host.now.mono.us - i->started.us), "task",
-                          (const char *)i->task.p, i->task.n);
+                          text_of(i->task));
     json_array_append_new(x->list, o);
 }
 
@@ -151,11 +162,6 @@ static void make_queries(struct maker *mk, const struct table *t, const struct v
 }
 
 /* --- lost_writes ------------------------------------------------------------------------------ */
-
-static json_t *text_of(struct bytes text)
-{
-    return json_stringn((const char *)text.p, text.n);
-}
 
 static void add_lost(void *ctx, const struct session_lost *x)
 {

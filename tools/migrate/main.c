@@ -1,6 +1,7 @@
 /* helenus-migrate: copies schema and rows from a CQL server to another one. See README.md. */
 #include "client/io/output.h"
 #include "tools/migrate/run.h"
+#include "tools/migrate/say.h"
 
 #include <signal.h>
 
@@ -13,7 +14,7 @@ int main(int args_count, char **args)
     int status = 0;
     signal(SIGPIPE, SIG_IGN);
     if (migrate_options_parse(args_count, (const char *const *)args, &a, &o, &fail) != OK) {
-        fprintf(stderr, "helenus-migrate: %.*s\n", BYTES_FMT(fail.message));
+        say("helenus-migrate: %.*s", BYTES_FMT(fail.message));
         status = 2;
     } else if (o.help) {
         struct buf b = {0};

@@ -4,6 +4,7 @@
 #include "client/shell/files.h"
 #include "tools/migrate/replicas.h"
 #include "tools/migrate/rows.h"
+#include "tools/migrate/say.h"
 #include "tools/migrate/sstables.h"
 #include "tools/migrate/worker.h"
 
@@ -75,8 +76,7 @@ void run_say(struct run *r, FILE *f, const char *format, ...)
     if (r->line)
         fputs("\r\033[K", stderr);
     r->line = false;
-    vfprintf(f, format, args);
-    fputc('\n', f);
+    say_to(f, format, args);
     pthread_mutex_unlock(&r->lock);
     va_end(args);
 }
@@ -347,7 +347,7 @@ static int finish(struct run *r, const struct state *state, const char *path)
 {
     const struct totals *t = &r->totals;
     if (r->failure[0])
-        fprintf(stderr, "helenus-migrate: %s\n", r->failure);
+        say("helenus-migrate: %s", r->failure);
     if (r->options->verify)
         return r->stop || t->written || t->extra || t->newer;
     /* What is whole begins anew the next time. */
@@ -427,7 +427,7 @@ int migrate_run(const struct migrate_options *o)
         net_free(s.net);
     }
     if (err != OK)
-        fprintf(stderr, "helenus-migrate: %.*s\n", BYTES_FMT(fail.message));
+        say("helenus-migrate: %.*s", BYTES_FMT(fail.message));
     arena_free(&a);
     return status;
 }

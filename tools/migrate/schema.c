@@ -3,6 +3,7 @@
 #include "tools/migrate/schema_priv.h"
 
 #include "cql/types/value.h"
+#include "tools/migrate/say.h"
 
 #include <stdarg.h>
 
@@ -23,8 +24,8 @@ void schema_refuse(struct schema *s, const char *what, struct bytes keyspace, st
                    struct bytes why)
 {
     s->refused++;
-    fprintf(stderr, "%s %.*s%s%.*s: %.*s\n", what, BYTES_FMT(keyspace), name.n ? "." : "",
-            BYTES_FMT(name), BYTES_FMT(why));
+    say("%s %.*s%s%.*s: %.*s", what, BYTES_FMT(keyspace), name.n ? "." : "", BYTES_FMT(name),
+        BYTES_FMT(why));
 }
 
 err_t schema_check_refused(const struct schema *s, struct fail *fail)

@@ -1,6 +1,7 @@
 /* nodetool: asks a node's admin interface and prints what it says. Exit status: 0; 1 refused, or no
  * connection; 2 failed on the way. */
 #include "cql/base/sha256.h"
+#include "cql/base/utf8.h"
 #include "tools/nodetool/commands.h"
 #include "tools/nodetool/http.h"
 #include "tools/nodetool/login.h"
@@ -13,16 +14,20 @@
 
 enum { CONNECT_MS = 5000, ANSWER_MS = 120 * 1000 };
 
+/* The output quotes clients and files, whose text must not control the operator's terminal. */
 static void write_all(int fd, struct buf *b, int *error)
 {
-    for (size_t at = 0; at < b->n;) {
-        ssize_t n = write(fd, b->p + at, b->n - at);
+    struct buf shown = {0};
+    utf8_put_lines(&shown, buf_bytes(b));
+    for (size_t at = 0; at < shown.n;) {
+        ssize_t n = write(fd, shown.p + at, shown.n - at);
         if (n < 0 && errno != EINTR) {
             *error = errno;
             break;
         }
         at += n > 0 ? (size_t)n : 0;
     }
+    buf_free(&shown);
     b->n = 0;
 }
 
@@ -201,7 +206,7 @@ static err_t ask_admin(struct nodetool *n, enum nodetool_method method, const ch
     err_t err = ask_node(n, method, command, args, &answer, fail);
     json_decref(args);
     TRY(err);
-    json_t *v = json_loadb((const char *)answer.body.p, answer.body.n, 0, &error);
+    json_t *v = json_loadb((const char *)answer.body.p, answer.body.n, JSON_ALLOW_NUL, &error);
     /* Health answers with 503 when something is wrong: an answer like any other. */
     if (v && (answer.status == 200 || (json_is_object(v) && !json_object_get(v, "error")))) {
         *out = v;

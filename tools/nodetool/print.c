@@ -1,6 +1,8 @@
 /* Tables, sizes and JSON as nodetool prints them: see commands.h. */
 #include "tools/nodetool/commands.h"
 
+#include "cql/base/utf8.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -62,8 +64,11 @@ struct table table_new(struct arena *a, uint32_t columns)
     return (struct table){.arena = a, .columns = columns};
 }
 
-static void add(struct table *t, struct bytes cell)
+/* A line feed in a cell would look like another row. */
+static void add(struct table *t, const char *text)
 {
+    struct buf cell = buf_in(t->arena);
+    utf8_put_line(&cell, bytes_str(text));
     if (t->count == t->capacity) {
         uint32_t more = t->capacity ? 2 * t->capacity : 64;
         struct bytes *cells = arena_array(t->arena, struct bytes, more);
@@ -72,7 +77,7 @@ static void add(struct table *t, struct bytes cell)
         t->cells = cells;
         t->capacity = more;
     }
-    t->cells[t->count++] = cell;
+    t->cells[t->count++] = buf_bytes(&cell);
 }
 
 void table_row(struct table *t, const char *first, ...)
@@ -81,7 +86,7 @@ void table_row(struct table *t, const char *first, ...)
     va_start(args, first);
     uint32_t n = 0;
     for (const char *s = first; s; s = va_arg(args, const char *), n++)
-        add(t, arena_printf(t->arena, "%s", s));
+        add(t, s);
     va_end(args);
     ensure(n == t->columns);
 }
@@ -93,7 +98,7 @@ void table_cell(struct table *t, const char *fmt, ...)
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
-    add(t, arena_printf(t->arena, "%s", text));
+    add(t, text);
 }
 
 void table_print_rows(const struct table *t, uint32_t first, uint32_t end, const char *separator,
