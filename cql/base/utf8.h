@@ -1,6 +1,6 @@
 /* UTF-8 as Unicode defines it, and the ways to put a user's text where it could be mistaken for
  * something else: into a log, a report or a terminal. Values of the type text are checked more
- * leniently, as Cassandra checks them (utf8_valid() in cql/types), so they can be ill-formed too. */
+ * leniently, as Cassandra checks them (utf8_valid() in cql/types), so they can be ill-formed. */
 #ifndef CQL_BASE_UTF8_H
 #define CQL_BASE_UTF8_H
 

@@ -38,7 +38,7 @@ static void put_value(struct buf *out, double value)
 }
 
 /* Backslashes, quotes and line feeds are escaped, and other control characters but the tab are left
- * out. An ill-formed byte becomes U+FFFD, because Prometheus refuses an answer that is not UTF-8. */
+ * out. An ill-formed byte becomes U+FFFD, because Prometheus accepts only UTF-8. */
 static void put_label(struct buf *out, const char *name, struct bytes value)
 {
     buf_put_str(out, name);

@@ -492,7 +492,7 @@ def test_files_do_not_control_the_terminal(shell, table, tmp_path):
     done = shell(f"COPY {table} FROM 'a.csv' WITH HEADER=true")
     said = done.err.decode()
     assert done.status == 2 and r"'\x1b[31mred', which is no column" in said, done
-    assert r'Failed to parse \x9b31mx' in said
+    assert r'Failed to parse \u009b31mx' in said
     assert '\033' not in said + done.out.decode() and '\u009b' not in said + done.out.decode()
 
 

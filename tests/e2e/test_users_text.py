@@ -74,7 +74,8 @@ def test_datacenter_from_properties(make_node, tmp_path, line):
     (tmp_path / 'cassandra-rackdc.properties').write_bytes(line + b'\nrack=r1\n')
     (tmp_path / 'c.yaml').write_text('endpoint_snitch: GossipingPropertyFileSnitch\n')
     node = make_node('--config', tmp_path / 'c.yaml').start()
-    assert node.connect().query('SELECT data_center FROM system.local').rows == [['Zürich'.encode()]]
+    [[name]] = node.connect().query('SELECT data_center FROM system.local').rows
+    assert name.decode() == 'Zürich'
     assert '"Zürich"' in metrics(node)
 
 

@@ -14,10 +14,10 @@
     } while (0)
 
 static const struct csv_dialect dialects[] = {
-    {{",", 1}, {"\"", 1}, {"\\", 1}},
-    {{",", 1}, {"\"", 1}, {"", 0}},
-    {{"\xc2\xa7", 2}, {"'", 1}, {"\\", 1}},
-    {{"\t", 1}, {"\xe2\x82\xac", 3}, {"", 0}},
+    {{",", 1}, {"\"", 1}, {"\\", 1}, false},
+    {{",", 1}, {"\"", 1}, {"", 0}, false},
+    {{"\xc2\xa7", 2}, {"'", 1}, {"\\", 1}, false},
+    {{"\t", 1}, {"\xe2\x82\xac", 3}, {"", 0}, false},
 };
 
 static void check_written(const struct csv_dialect *d, const struct csv_reader *r)

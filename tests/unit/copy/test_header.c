@@ -61,7 +61,7 @@ static void headers_name_columns(void **state)
 static void other_delimiters_are_found(void **state)
 {
     (void)state;
-    struct csv_dialect d = {{{','}, 1}, {{'"'}, 1}, {{'\\'}, 1}};
+    struct csv_dialect d = {{{','}, 1}, {{'"'}, 1}, {{'\\'}, 1}, false};
     assert_int_equal(header_delimiter(&d, bytes_str("id;name;note\r\n"), 3), ';');
     assert_int_equal(header_delimiter(&d, bytes_str("id;name;note\r\n"), 2), 0);
     assert_int_equal(header_delimiter(&d, bytes_str("id;name;note\r\n"), 0), ';');
