@@ -46,14 +46,16 @@ static void listed(struct admin_request *r)
     if (r->done && x->err != OK)
         admin_refuse_err(r, x->err, x->fail.message);
     else if (r->done)
-        admin_answer(r, json_pack("{s:O,s:o}", "files", x->found, "place",
+        admin_answer(r, json_pack("{s:O,s:O,s:o}", "files", x->found, "notes", x->notes, "place",
                                   json_of(bytes_str(x->place ? x->place : ""))));
     json_decref(x->found);
+    json_decref(x->notes);
     arena_free(&x->arena);
 }
 
-/* POST {"keyspace", "table", "directories": […], or none for the table's own} → {"files": [paths of
- * Data.db], "place": the table's own directory} */
+/* POST {"keyspace", "table", "directories": […], or none for the table's own, "remove": delete what
+ * Cassandra's start would delete} → {"files": [paths of Data.db], "notes": [lines about what is
+ * skipped], "place": the table's own directory} */
 void route_sstables(struct admin_request *r)
 {
     const struct table *t = take_table(r);
@@ -69,6 +71,7 @@ void route_sstables(struct admin_request *r)
     x->keyspace = admin_text(r, "keyspace");
     x->table = admin_text(r, "table");
     x->id = t->id;
+    x->removes_leftovers = admin_flag(r, "remove");
     arena_init(&x->arena, 0);
     x->fail.arena = &x->arena;
     r->state = x;

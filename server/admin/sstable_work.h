@@ -12,8 +12,11 @@ struct sstable_search {
     size_t directories_count; /* 0: those of the table in the data directory */
     const char *data_directory, *keyspace, *table;
     struct uuid id;
-    /* What came of it. The asker frees `found`, an array of paths, and the arena. */
-    json_t *found;
+    /* Transaction logs and the SSTables that they disown are deleted. */
+    bool removes_leftovers;
+    /* What came of it: the paths of the live SSTables, and lines about what was skipped. The asker
+     * frees both arrays and the arena. */
+    json_t *found, *notes;
     const char *place; /* the table's own directory; NULL if others were named */
     err_t err;
     struct fail fail;

@@ -1,11 +1,16 @@
 /* See sstables.h. */
 #include "server/run/sstables.h"
 
+#include "cql/base/utf8.h"
 #include "cql/sstable/files.h"
+#include "cql/sstable/files_live.h"
 #include "server/os/whole_file.h"
 #include "server/run/snapshot_links.h"
 
-enum { SCHEMA_BYTES_MAX = 4 << 20, ID_DIGITS = 32 };
+#include <errno.h>
+#include <unistd.h>
+
+enum { SCHEMA_BYTES_MAX = 4 << 20, MANIFEST_BYTES_MAX = 4 << 20 };
 
 static const char *join(struct arena *a, const char *directory, const char *name)
 {
@@ -14,45 +19,109 @@ static const char *join(struct arena *a, const char *directory, const char *name
 
 /* --- Finding ---------------------------------------------------------------------------------- */
 
-static err_t add_files(struct sstable_search *x, const char *directory)
+static void add_note(struct sstable_search *x, struct bytes text)
 {
-    const char **names;
-    size_t count;
-    TRY(sstable_files_list(directory, &x->arena, &names, &count, &x->fail));
-    for (size_t i = 0; i < count; i++)
-        if (sstable_is_named(bytes_str(names[i])) &&
-            json_array_append_new(x->found, json_string(join(&x->arena, directory, names[i]))))
+    struct buf line = buf_in(&x->arena);
+    utf8_put_line(&line, text);
+    json_array_append_new(x->notes, json_stringn((const char *)line.p, line.n));
+}
+
+/* This is no error, because the file may be in another data directory, or an earlier import may
+ * have taken it. */
+static void note_missing(struct sstable_search *x, const char *directory)
+{
+    struct buf text = {0};
+    json_t *manifest = NULL, *file;
+    size_t i;
+    if (whole_file_read(join(&x->arena, directory, "manifest.json"), MANIFEST_BYTES_MAX, &text) ==
+        OK)
+        manifest = json_loadb((const char *)buf_bytes(&text).p, text.n, 0, NULL);
+    json_array_foreach(json_object_get(manifest, "files"), i, file)
+    {
+        const char *name = json_string_value(file);
+        if (name && !strchr(name, '/') && access(join(&x->arena, directory, name), F_OK) != 0)
+            add_note(x, arena_printf(&x->arena,
+                                     "%s/%s: the snapshot's manifest names it, but it is not there",
+                                     directory, name));
+    }
+    json_decref(manifest);
+    buf_free(&text);
+}
+
+static err_t add_files(struct sstable_search *x, const char *const *directories, size_t count)
+{
+    struct live_listing live;
+    TRY(live_list(directories, count, &x->arena, &live, &x->fail));
+    for (size_t i = 0; i < live.sstables_count; i++)
+        if (json_array_append_new(x->found, json_string(live.sstables[i].path)))
             return fail_set(&x->fail, ERR_INVALID, "the name of a file in %s is not UTF-8",
-                            directory);
+                            directories[live.sstables[i].directory]);
+    for (size_t i = 0; i < live.notes_count; i++)
+        add_note(x, bytes_str(live.notes[i]));
+    for (size_t i = 0; i < count; i++)
+        note_missing(x, directories[i]);
+    /* A log that stayed would not fit the files that the import leaves, or those that come next. */
+    for (size_t i = 0; x->removes_leftovers && i < live.leftovers_count; i++)
+        if (unlink(live.leftovers[i]) != 0 && errno != ENOENT) {
+            add_note(x, arena_printf(&x->arena, "%s cannot be removed: %s", live.leftovers[i],
+                                     strerror(errno)));
+            break;
+        }
     return OK;
 }
 
-/* The table's directory is <table>-<id>. One that was copied from Cassandra has another id. */
+static bool has_sstables(struct sstable_search *x, const char *directory)
+{
+    struct fail ignored = {.arena = &x->arena};
+    const char **names;
+    size_t count;
+    bool has = false;
+    if (sstable_files_list(directory, &x->arena, &names, &count, &ignored) != OK)
+        return true; /* add_files() reports it */
+    for (size_t i = 0; i < count; i++)
+        has |= sstable_is_named(bytes_str(names[i]));
+    return has;
+}
+
+/* The table's directory is <table>-<id>. One with another id was copied from Cassandra, or is that
+ * of a dropped table. */
 static err_t add_own_files(struct sstable_search *x)
 {
     const char *keyspace = snapshot_links_keyspace(x->data_directory, x->keyspace, &x->arena);
     const char **names;
-    size_t count, n = strlen(x->table);
-    struct buf place = buf_in(&x->arena);
-    buf_printf(&place, "%s/%s-", keyspace, x->table);
+    size_t count, taken = 0;
+    struct buf name = buf_in(&x->arena);
+    buf_printf(&name, "%s-", x->table);
     for (size_t i = 0; i < sizeof x->id.b; i++)
-        buf_printf(&place, "%02x", x->id.b[i]);
-    x->place = arena_cstr(&x->arena, buf_bytes(&place));
+        buf_printf(&name, "%02x", x->id.b[i]);
+    const char *own = arena_cstr(&x->arena, buf_bytes(&name));
+    x->place = join(&x->arena, keyspace, own);
     err_t err = sstable_files_list(keyspace, &x->arena, &names, &count, &x->fail);
-    for (size_t i = 0; i < count && err == OK; i++)
-        if (strncmp(names[i], x->table, n) == 0 && names[i][n] == '-' &&
-            strlen(names[i]) == n + 1 + ID_DIGITS)
-            err = add_files(x, join(&x->arena, keyspace, names[i]));
-    return err == ERR_NOT_FOUND ? OK : err;
+    if (err != OK)
+        return err == ERR_NOT_FOUND ? OK : err;
+    const char **directories = arena_array(&x->arena, const char *, count + 1);
+    for (size_t i = 0; i < count; i++) {
+        const char *path = join(&x->arena, keyspace, names[i]);
+        bool is_dropped = false;
+        if (!bytes_equal_str(live_table_name(bytes_str(names[i])), x->table))
+            continue;
+        if (strcmp(names[i], own) != 0 && has_sstables(x, path))
+            TRY(live_check_table(path, own, &is_dropped, &x->fail));
+        if (is_dropped)
+            add_note(x, arena_printf(&x->arena, "%s: skipped: its table was dropped", path));
+        else
+            directories[taken++] = path;
+    }
+    return add_files(x, directories, taken);
 }
 
 static void find(void *arg)
 {
     struct sstable_search *x = arg;
     x->found = json_array();
-    x->err = x->directories_count ? OK : add_own_files(x);
-    for (size_t i = 0; i < x->directories_count && x->err == OK; i++)
-        x->err = add_files(x, x->directories[i]);
+    x->notes = json_array();
+    x->err = x->directories_count ? add_files(x, x->directories, x->directories_count)
+                                  : add_own_files(x);
 }
 
 /* --- One file --------------------------------------------------------------------------------- */

@@ -6,9 +6,10 @@
  * and oa. Bits 1 to 3 are 0 if the rest is the data: then its pieces, however small, must write
  * just what the whole does in one, into a table that is made to fit the header. From 1 to 5 they
  * name the compressor of which the rest is a chunk, behind the length of its data; with 6 the rest
- * is CompressionInfo.db, and with 7 it is Statistics.db and schema.cql. */
+ * is CompressionInfo.db, and with 7 it is Statistics.db, schema.cql and a transaction log. */
 #include "cql/sstable/piece.h"
 #include "cql/sstable/reader.h"
+#include "cql/sstable/txn_log.h"
 #include "cql/types/key_form.h"
 #include "cql/wire/response.h"
 
@@ -202,6 +203,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct arena a;
     uint64_t whole = 0, cut = 0;
     arena_init(&a, 0);
+    struct txn_log log;
+    if (storage == 7 && txn_log_read(rest, &a, &log, &(struct fail){.arena = &a}) == OK)
+        ensure(!(log.is_committed && log.is_torn));
     bool is_taken = read_all(&m, o, &a, &whole);
     /* Each piece has the header again. */
     o.piece_bytes = 1 + size / 16 * (kind >> 4) / 8 + header.n / 64;

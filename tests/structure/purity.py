@@ -53,7 +53,7 @@ EXEMPT = [
     ("base", r".*", {"console"}),
     ("storage", r"kv\w*", {"lmdb", "file", "machine"}),
     ("storage", r"disk\w*", {"file"}),
-    ("sstable", r"files", {"file"}),
+    ("sstable", r"files\w*", {"file"}),
 ]
 
 

@@ -78,7 +78,7 @@ static void import_file(struct import *x, const char *path)
         n->flush(n);
 }
 
-/* POST sstables: {"files", "place"} */
+/* POST sstables: {"files", "notes", "place"} */
 static int import_all(struct import *x)
 {
     struct nodetool *n = x->n;
@@ -86,10 +86,14 @@ static int import_all(struct import *x)
     for (uint32_t i = 2; i < n->options->words_count; i++)
         json_array_append_new(directories, json_string(nodetool_word(n, i)));
     json_object_set_new(args, "directories", directories);
+    json_object_set_new(args, "remove", json_boolean(x->removes));
     json_t *a = nodetool_ask(n, NODETOOL_POST, "sstables", args);
     if (a == NULL)
         return n->status;
-    const json_t *files = json_object_get(a, "files");
+    const json_t *files = json_object_get(a, "files"), *notes = json_object_get(a, "notes");
+    for (size_t i = 0; i < json_array_size(notes); i++)
+        if (json_is_string(json_array_get(notes, i)))
+            buf_printf(n->out, "Warning: %s\n", json_string_value(json_array_get(notes, i)));
     x->said_ms = n->now_ms ? n->now_ms(n) : 0;
     for (size_t i = 0; i < json_array_size(files) && n->status == EXIT_FINE; i++)
         if (json_is_string(json_array_get(files, i)))
