@@ -1,6 +1,7 @@
 /* See reader.h. */
 #include "cql/sstable/reader.h"
 
+#include "cql/data/token.h"
 #include "cql/lang/parse.h"
 #include "cql/sstable/piece.h"
 
@@ -152,7 +153,8 @@ static err_t go_to(struct sstable *s, uint64_t position, struct fail *fail)
 err_t sstable_open(const struct components *files, const struct sstable_options *o,
                    struct sstable *out, struct fail *fail)
 {
-    *out = (struct sstable){.piece_bytes = o->piece_bytes ? o->piece_bytes : PIECE_BYTES};
+    *out = (struct sstable){.piece_bytes = o->piece_bytes ? o->piece_bytes : PIECE_BYTES,
+                            .ranges = o->ranges};
     arena_init(&out->arena, 0);
     struct piece_head head = {.leaves_out = o->leaves_out};
     struct buf drops = buf_in(&out->arena);
@@ -267,11 +269,26 @@ static err_t take_item(struct sstable *s, struct layout_item *item, struct bytes
     }
 }
 
+static bool is_owned(const struct sstable_ranges *r, struct token t)
+{
+    size_t low = 0, high = r->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (r->tokens[middle] < t.value)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return r->is_owned[low % r->count];
+}
+
 static void note_item(struct sstable *s, const struct layout_item *item, struct bytes bytes)
 {
     s->is_within = item->kind != LAYOUT_END;
-    s->rows_within += item->kind == LAYOUT_ROW;
+    s->rows_within += item->kind == LAYOUT_ROW && !s->is_skipping;
     if (item->kind == LAYOUT_PARTITION) {
+        s->is_skipping = s->ranges && !is_owned(s->ranges, token_of_key(item->key));
+        s->skipped += s->is_skipping;
         s->partition.n = s->marker.n = 0;
         buf_put_bytes(&s->partition, bytes);
     } else if (item->kind == LAYOUT_MARKER) {
@@ -287,17 +304,19 @@ static void note_item(struct sstable *s, const struct layout_item *item, struct 
 err_t sstable_next(struct sstable *s, struct buf *out, struct fail *fail)
 {
     buf_put_bytes(out, buf_bytes(&s->head));
-    if (s->is_within) {
+    if (s->is_within && !s->is_skipping) {
         buf_put_bytes(out, buf_bytes(&s->partition));
         buf_put_bytes(out, buf_bytes(&s->marker));
     }
-    size_t end = out->n + s->piece_bytes;
-    for (size_t ends = 0; out->n < end && ends < PIECE_PARTITIONS_MAX && !sstable_is_done(s);) {
+    uint64_t end = offset_of(s) + s->piece_bytes;
+    for (size_t ends = 0;
+         offset_of(s) < end && ends < PIECE_PARTITIONS_MAX && !sstable_is_done(s);) {
         struct layout_item item;
         struct bytes bytes = BYTES_NULL;
         TRY(take_item(s, &item, &bytes, fail));
         note_item(s, &item, bytes);
-        buf_put_bytes(out, bytes);
+        if (!s->is_skipping)
+            buf_put_bytes(out, bytes);
         ends += item.kind == LAYOUT_END;
     }
     return OK;

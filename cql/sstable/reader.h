@@ -12,6 +12,14 @@
 #include "cql/sstable/chunks.h"
 #include "cql/sstable/layout.h"
 
+/* The token ranges that a node is a replica of. Range i ends with tokens[i] and begins after the
+ * token before it; range 0 also has what is beyond the last token. */
+struct sstable_ranges {
+    const int64_t *tokens; /* ascending */
+    const bool *is_owned;
+    size_t count; /* at least 1 */
+};
+
 struct sstable_options {
     /* Of the file, such as "nb-12-big-Data.db". */
     struct bytes name;
@@ -19,6 +27,8 @@ struct sstable_options {
     struct bytes schema;
     /* Columns that the table lacks are left out. Else they are a reason to refuse the file. */
     bool leaves_out;
+    /* Partitions outside of these ranges are skipped; NULL: none is. They outlive the reader. */
+    const struct sstable_ranges *ranges;
     /* Where to begin: 0, or a position that an earlier reader of this file has reached. */
     uint64_t position;
     /* A piece ends when it has so many bytes of rows; 0: 256 KiB. */
@@ -29,6 +39,8 @@ struct sstable {
     /* All partitions before this byte of the data are in the pieces so far; so many rows were in
      * those that this reader has read. */
     uint64_t position, rows;
+    /* How many partitions this reader has skipped, as they are outside of the ranges. */
+    uint64_t skipped;
     /* chunks.data_bytes is where the position ends. */
     struct chunks chunks;
     /* What follows is the reader's own. */
@@ -36,13 +48,14 @@ struct sstable {
     struct layout layout;
     struct buf head; /* what each piece begins with */
     size_t piece_bytes;
+    const struct sstable_ranges *ranges;
     /* Unpacked data: it is read from byte `at` on, and ends at window_end of the data. */
     struct buf window;
     size_t at;
     uint64_t window_end;
     /* Within a partition: its rows so far, how it began, and the marker of the range that is
  * open. */
-    bool is_within;
+    bool is_within, is_skipping;
     uint64_t rows_within;
     struct buf partition, marker;
     /* How far sstable_verify() is. */
@@ -68,7 +81,8 @@ static inline bool sstable_is_done(const struct sstable *s)
 {
     return s->position == s->chunks.data_bytes;
 }
-/* Appends the next piece. The reader must not be done. */
+/* Appends the next piece, which has no data if all of that was skipped. The reader must not be
+ * done. */
 err_t sstable_next(struct sstable *s, struct buf *out, struct fail *fail) MUST_USE;
 
 #endif

@@ -102,3 +102,13 @@ bool create_without_property(struct bytes statement, struct bytes property, stru
     }
     return false;
 }
+
+bool create_take_word(const char **text, struct bytes *out)
+{
+    const char *p = *text + strspn(*text, "{}:, \t\n");
+    bool is_quoted = *p == '\'' || *p == '"';
+    size_t n = is_quoted ? strcspn(p + 1, (char[]){*p, 0}) : strcspn(p, "}:, \t\n");
+    *out = bytes_of(p + is_quoted, n);
+    *text = p + is_quoted + n + (is_quoted && p[1 + n]);
+    return *p != 0;
+}

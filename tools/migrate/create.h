@@ -9,6 +9,8 @@
 bool create_if_not_exists(struct bytes statement, struct buf *out);
 /* Returns the map behind "replication =" in a keyspace's statement, in a; NULL if it has none. */
 const char *create_replication(struct bytes statement, struct arena *a);
+/* Takes the next key or value off such a map, written as in CQL or JSON. False at its end. */
+bool create_take_word(const char **text, struct bytes *out);
 /* A keyspace's statement with another map behind "replication =". */
 struct bytes create_with_replication(struct bytes statement, const char *map, struct arena *a);
 /* The property that a server's message names as unknown: "Unknown property 'x'"; null: it is about

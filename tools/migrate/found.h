@@ -5,12 +5,14 @@
  *   <keyspace>/<table>[-<id>]/                 files as they are in use: the tag "live"
  *   <keyspace>/<table>-<id>/backups/           incremental backups: the tag "backups"
  *   <node>/<tag>/meta/manifest.json            a backup of Medusa's, full or differential
+ *   manifest.json, <keyspace>/<table>-<id>/    what `medusa download` makes: the tag "download"
  *
  * Files of different times can bring deleted rows back, so where there are several tags the user
  * chooses. */
 #ifndef TOOLS_MIGRATE_FOUND_H
 #define TOOLS_MIGRATE_FOUND_H
 
+#include "cql/sstable/reader.h"
 #include "tools/migrate/options.h"
 #include "tools/migrate/schema_file.h"
 
@@ -20,6 +22,9 @@ struct found_table {
     struct bytes schema;
     /* Its schema is Medusa's, which does not tell of dropped columns. */
     bool may_lack_columns;
+    /* The name of the first directory that was read, "<table>-<id>"; null if none had an id. */
+    struct bytes directory;
+    bool has_several_ids;
     /* Whoever looks at TO sets these. */
     bool is_at_to, is_view;
     uint8_t id[16];
@@ -30,6 +35,8 @@ struct found_file {
     struct found_table *table;
     uint64_t bytes;
     int64_t modified_s;
+    /* The ranges that its node was a replica of; NULL if they are not known. */
+    const struct sstable_ranges *ranges;
 };
 
 struct found {
@@ -43,8 +50,8 @@ struct found {
 };
 
 /* Looks below an absolute path for what the options ask for: tags and keyspaces, never Cassandra's
- * own. *out is in a. Returns an error with a message if there is nothing, or a tag must be
- * chosen. */
+ * own. *out is in a. Returns an error with a message if there is nothing, if a tag must be
+ * chosen, or if it is not known which files Cassandra would serve. */
 err_t found_below(const char *directory, const struct migrate_options *o, struct arena *a,
                   struct found *out, struct fail *fail) MUST_USE;
 

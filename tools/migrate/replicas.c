@@ -1,6 +1,7 @@
 /* See replicas.h. */
 #include "tools/migrate/replicas.h"
 
+#include "tools/migrate/create.h"
 #include "tools/migrate/schema_priv.h"
 
 #include <stdlib.h>
@@ -34,17 +35,6 @@ static long count_in(const struct nodes *n, struct bytes dc)
     return count;
 }
 
-/* Takes the next key or value off a map, as CQL or JSON has it. False at its end. */
-static bool take_word(const char **text, struct bytes *out)
-{
-    const char *p = *text + strspn(*text, "{}:, \t\n");
-    bool is_quoted = *p == '\'' || *p == '"';
-    size_t n = is_quoted ? strcspn(p + 1, (char[]){*p, 0}) : strcspn(p, "}:, \t\n");
-    *out = bytes_of(p + is_quoted, n);
-    *text = p + is_quoted + n + (is_quoted && p[1 + n]);
-    return *p != 0;
-}
-
 /* *out is NULL if that side has no such keyspace. */
 static err_t replication_at(struct schema *s, enum side side, struct bytes keyspace,
                             const char **out, struct fail *fail)
@@ -66,7 +56,7 @@ static err_t check_map(struct schema *s, const struct nodes *nodes, struct bytes
 {
     bool is_simple = strstr(map, "SimpleStrategy") != NULL;
     struct bytes key, value;
-    while (take_word(&map, &key) && take_word(&map, &value)) {
+    while (create_take_word(&map, &key) && create_take_word(&map, &value)) {
         bool is_everywhere = bytes_equal_str(key, "replication_factor");
         struct bytes dc = !is_everywhere ? key : is_simple ? BYTES_NULL : nodes->dcs[0];
         long factor = strtol(arena_cstr(s->arena, value), NULL, 10), there = count_in(nodes, dc);

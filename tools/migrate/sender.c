@@ -130,6 +130,7 @@ static err_t open_file(struct sender *s, struct fail *fail)
     struct sstable_options o = {.schema = f->table->schema,
                                 .leaves_out =
                                     f->table->may_lack_columns || s->run->options->leave_out,
+                                .ranges = f->ranges,
                                 .position = s->parcel->position};
     s->is_at_fault = true;
     TRY(sstable_files_open(f->path, o, &s->files, fail));
@@ -151,6 +152,11 @@ static err_t send_file(struct sender *s, struct fail *fail)
             !sstable_is_done(&s->files.reader) && s->sent - s->answered < PIECES_UNDER_WAY;
         TRY(may_send ? send_piece(s, fail) : take_answer(s, fail));
     }
+    if (s->files.reader.skipped)
+        run_say(
+            s->run, stderr,
+            "%s: skipped %llu partitions of token ranges that its node was no longer a replica of",
+            s->parcel->file->path, (unsigned long long)s->files.reader.skipped);
     return OK;
 }
 
