@@ -8,18 +8,18 @@ import re
 import shutil
 import signal
 import subprocess
-import tarfile
 import time
 
 import pytest
 
 import clusters
 import helenus
-from sstables import record, write
+from sstables import write
+from sstables.importing import (ONE, compare, migrate, nodetool, numbers, one_row, plain_table, run,
+                                unpack)
 
 import cqlwire  # isort: skip (helenus.py finds it)
 
-ONE = "{'class': 'SimpleStrategy', 'replication_factor': 1}"
 IMPORT = 0x49
 VIEWS = ('--materialized-views-enabled', 'true')
 
@@ -27,9 +27,7 @@ VIEWS = ('--materialized-views-enabled', 'true')
 @pytest.fixture
 def files(tmp_path):
     """<version>/<keyspace>/<table>-<id>/snapshots/one: three nodes' data directories."""
-    with tarfile.open(pathlib.Path(__file__).with_name('sstables') / 'cassandra.tar.xz') as archive:
-        archive.extractall(tmp_path / 'files')
-    return tmp_path / 'files'
+    return unpack('cassandra.tar.xz', tmp_path / 'files')
 
 
 @pytest.fixture
@@ -42,57 +40,17 @@ def state(tmp_path, monkeypatch):
     monkeypatch.setenv('XDG_STATE_HOME', str(tmp_path / 'state'))
 
 
-def run(program, *words, status=0):
-    done = subprocess.run([helenus.binary().with_name(program), *map(str, words)],
-                          capture_output=True, text=True, timeout=200)
-    assert done.returncode == status, done.stdout + done.stderr
-    return done.stdout + done.stderr
-
-
-def migrate(node, directory, *words, status=0):
-    return run('helenus-migrate', '--sstables', directory, f'{node.host}:{node.port}', *words,
-               status=status)
-
-
-def nodetool(node, *words, status=0):
-    return run('nodetool', '-h', node.host, '-p', node.admin_port, *words, status=status)
-
-
 def snapshot(files, version, table):
     [found] = files.glob(f'{version}/*/{table}-*/snapshots/one')
     return found
 
 
-def compare(connection, files, pattern):
-    """Asks what Cassandra was asked about the tables "keyspace.table" that match."""
-    answers = json.loads((files / 'answers.json').read_text())
-    asked = [q for q in answers if re.search(f' FROM ({pattern})( |$)', q.replace('"', ''))]
-    assert asked
-    for query in asked:
-        rows, wanted = record.ask(connection, query, answers[query]['at']), answers[query]['rows']
-        assert rows == wanted and wanted, query
-
-
-def plain_table(node, options=''):
-    """The table of sstables/write.py."""
-    c = node.connect()
-    c.query(f'CREATE KEYSPACE ks WITH replication = {ONE}')
-    c.query(f'CREATE TABLE ks.t (k int, c int, v blob, PRIMARY KEY (k, c)) {options}')
-    return c
-
-
-def numbers(connection, query):
-    return [int.from_bytes(row[0], 'big', signed=True) for row in connection.query(query).rows]
-
-
-def one_row(k):
-    return write.partition(k) + write.row(0, b'v') + write.END
-
-
 def test_snapshots_of_three_nodes(node, files):
     assert 'do not tell its replication' in migrate(node, files, status=1)
     said = migrate(node, files, '--replication', ONE)
-    assert re.fullmatch(r'\d+ rows in .* s; (\d+) of \1 SSTables are at TO\n', said)
+    # The three nodes were clusters of their own.
+    assert re.fullmatch(r'warning: the files of counted.n come from tables with different ids .*\n'
+                        r'\d+ rows in .* s; (\d+) of \1 SSTables are at TO\n', said)
     node.kill()
     node.start()
     migrate(node, files, 'counted', 'oa')  # a second time changes nothing

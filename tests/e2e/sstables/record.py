@@ -270,12 +270,15 @@ def queries(connection, keyspace):
 
 
 class Cassandra:
-    def __init__(self, scratch, version):
+    def __init__(self, scratch, version, number=None, seed=None):
+        """number: the last byte of its address; seed: that of the node whose cluster it joins."""
+        number = number or os.environ.get('NODE', 1)
+        scratch.mkdir(exist_ok=True)
         (scratch / 'extra.yaml').write_text(VERSIONS[version])
-        self.host = f'127.0.0.{os.environ.get("NODE", 1)}'
+        self.host = f'127.0.0.{number}'
         self.data = scratch / version / 'data'
-        self.env = {**os.environ, 'NODE_DIR': str(scratch / version), 'SEEDS': self.host,
-                    'EXTRA_YAML': str(scratch / 'extra.yaml')}
+        self.env = {**os.environ, 'NODE': str(number), 'NODE_DIR': str(scratch / version),
+                    'SEEDS': f'127.0.0.{seed or number}', 'EXTRA_YAML': str(scratch / 'extra.yaml')}
 
     def run(self, script, *words):
         subprocess.run([ROOT / 'tools/cassandra' / script, *words], env=self.env, check=True)
@@ -318,6 +321,15 @@ def write(cassandra, version, node, out):
             for k in (version, 'counted') for q in queries(c, k)}
 
 
+def pack(directory, name):
+    def of_nobody(member):
+        member.uname = member.gname = ''
+        member.uid = member.gid = member.mtime = 0
+        return member
+    with tarfile.open(HERE / name, 'w:xz') as archive:
+        archive.add(directory, '.', filter=of_nobody)
+
+
 def main():
     from cassandra.cluster import Cluster
     with tempfile.TemporaryDirectory() as name:
@@ -335,13 +347,7 @@ def main():
             finally:
                 cassandra.run('down')
         (out / 'answers.json').write_text(json.dumps(answers))
-
-        def of_nobody(member):
-            member.uname = member.gname = ''
-            member.uid = member.gid = member.mtime = 0
-            return member
-        with tarfile.open(HERE / 'cassandra.tar.xz', 'w:xz') as archive:
-            archive.add(out, '.', filter=of_nobody)
+        pack(out, 'cassandra.tar.xz')
 
 
 if __name__ == '__main__':

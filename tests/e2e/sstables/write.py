@@ -70,3 +70,12 @@ def write(directory, number, data, partitioner='Murmur3Partitioner', compressor=
         path = directory / f'nb-{number}-big-{name}'
         path.write_bytes(content)
     return path
+
+
+def log_record(kind, data=None):
+    """A line of a transaction log, about the SSTable whose Data.db has that path."""
+    stem = data.name.removesuffix('Data.db') if data else ''
+    path, count = (f'/var/lib/cassandra/data/ks/t/{stem}', 4) if data else ('', 0)
+    ms = int(data.stat().st_mtime * 1000) if kind == 'REMOVE' else 0
+    crc = zlib.crc32((path + kind).encode() + struct.pack('>III', ms % 2 ** 32, ms >> 32, count))
+    return f'{kind}:[{path},{ms},{count}][{crc}]\n'
