@@ -5,6 +5,8 @@
  * underscores between digits. */
 #include "client/copy/convert_priv.h"
 
+#include "client/copy/csv.h"
+#include "cql/base/utf8.h"
 #include "cql/types/calendar.h"
 #include "cql/types/value.h"
 
@@ -383,9 +385,7 @@ static struct bytes without_escapes(struct bytes text, struct arena *scratch)
             buf_u8(&out, text.p[i++]);
             continue;
         }
-        if (c >= 0x80)
-            buf_u8(&out, (uint8_t)(0xC0 | c >> 6));
-        buf_u8(&out, (uint8_t)(c < 0x80 ? c : 0x80 | (c & 0x3F)));
+        utf8_put(&out, c);
         i += n;
     }
     return buf_bytes(&out);
@@ -506,6 +506,8 @@ err_t convert_cell(const struct convert *options, const struct type *t, struct b
     *null = like_null && !quoted;
     if (*null)
         return OK;
+    if (options->escaped_formulas)
+        cell = csv_unescape_formula(cell);
     err_t err = convert_value(&c, t, cell, out);
     if (err == OK) {
         /* Whatever the server would refuse (a timeuuid that is none) is found here, where it costs
