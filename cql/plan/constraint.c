@@ -2,6 +2,7 @@
 #include "cql/plan/constraint.h"
 
 #include "cql/func/func.h"
+#include "cql/plan/mask.h"
 #include "cql/plan/pattern.h"
 #include "cql/plan/restrict_priv.h"
 #include "cql/schema/notes.h"
@@ -271,6 +272,14 @@ err_t constraints_compile(struct compile *c, struct modify *m)
     return OK;
 }
 
+bool constraints_compare(const struct modify *m, const struct column *column)
+{
+    const struct rule *r = m->constraints ? m->constraints[column->index].rules : NULL;
+    while (r && r->constraint.kind == CONSTRAINT_NOT_NULL)
+        r = r->next;
+    return r != NULL;
+}
+
 /* --- Checking --------------------------------------------------------------------------------- */
 
 #define UNSATISFIED "Column value does not satisfy value constraint for column '%.*s'"
@@ -321,6 +330,9 @@ static err_t check_rule(const struct rule *r, const struct column *column, struc
     store_be32(length, (uint32_t)n);
     if (holds(x, column, bytes_of(length, sizeof length)))
         return OK;
+    if (mask_hides(column, env))
+        return fail_set(env->fail, ERR_INVALID, UNSATISFIED ". Its length should be %s %.*s",
+                        BYTES_FMT(column->name), constraint_op_text(x->op), BYTES_FMT(x->literal));
     return fail_set(env->fail, ERR_INVALID,
                     UNSATISFIED ". It has a length of %zu and it should be %s %.*s",
                     BYTES_FMT(column->name), n, constraint_op_text(x->op), BYTES_FMT(x->literal));
@@ -362,15 +374,13 @@ err_t constraints_check_cells(const struct modify *m, const struct modify_ops *o
     size_t at = 0; /* operations and cells are both in the order of their columns' ids */
     for (size_t i = 0; i < ops->count; i++) {
         const struct column *column = ops->items[i].column;
-        enum modify_op_kind kind = ops->items[i].kind;
         while (at < cells->count && cells->items[at].column_id < column->id)
             at++;
         const struct cell *cell = at < cells->count ? &cells->items[at] : NULL;
         if (cell && cell->column_id == column->id)
             TRY(check_value(m, column, cell->flags & CELL_TOMBSTONE ? BYTES_NULL : cell->value,
                             cells->env));
-        else if (m->constraints[column->index].not_null && kind != MODIFY_OP_INCREASE &&
-                 kind != MODIFY_OP_DECREASE)
+        else if (m->constraints[column->index].not_null && !modify_op_computes(&ops->items[i]))
             return fail_left_out(column, cells->env->fail); /* its value is unset */
     }
     return OK;

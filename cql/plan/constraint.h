@@ -14,6 +14,8 @@ err_t constraints_declare(struct compile *c, struct bytes table, const struct co
 /* Sets m->constraints if the table has any. Returns ERR_INVALID if m leaves out, or deletes, a
  * column that is NOT NULL. */
 err_t constraints_compile(struct compile *c, struct modify *m) MUST_USE;
+/* True if what m writes to the column is held to more than NOT NULL. */
+bool constraints_compare(const struct modify *m, const struct column *column);
 /* These return ERR_INVALID for the first value that a constraint refuses: of the keys, and of the
  * cells that ops have given. m->constraints must be set. */
 err_t constraints_check_keys(const struct modify *m, struct exec_env *env) MUST_USE;

@@ -26,6 +26,12 @@ err_t masks_compile(const struct table *t, struct arena *a, const struct mask **
 /* Puts in the place of a column's value what the column shows, in env's arena. */
 err_t mask_apply(const struct mask *m, struct func_env *env, struct bytes *value) MUST_USE;
 
+/* True if the client of an execution must not learn what the column holds, from an error either. */
+static inline bool mask_hides(const struct column *c, const struct exec_env *env)
+{
+    return env->masks && c->mask;
+}
+
 /* A paging state holds the key of a row. Of a table with masked key columns it is sealed, so that
  * whoever gets it from the server and gives it back learns nothing of it. */
 struct bytes mask_seal(const struct table *t, struct bytes state, struct arena *a);

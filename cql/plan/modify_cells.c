@@ -5,6 +5,7 @@
  * are named by time UUIDs: appended ones by the present time, prepended ones by its mirror image
  * before 2010 (Cassandra's reference), so that each later prepend sorts before the earlier. */
 #include "cql/plan/context.h"
+#include "cql/plan/mask.h"
 
 #include "cql/data/counter.h"
 #include "cql/data/reconcile.h"
@@ -292,7 +293,10 @@ static err_t find_index(struct modify_cells *l, const struct modify_op *op, cons
     if (index.n != 4) /* the empty value */
         return fail_set(fail, ERR_INVALID, "Invalid null value for list index");
     int32_t i = value_i32(index);
-    if (i < 0 || (size_t)i >= current->count)
+    bool is_outside = i < 0 || (size_t)i >= current->count;
+    if (is_outside && mask_hides(op->column, l->env))
+        return fail_set(fail, ERR_INVALID, "List index %d out of bound", i);
+    if (is_outside)
         return fail_set(fail, ERR_INVALID, "List index %d out of bound, list has size %zu", i,
                         current->count);
     *path = current->items[i].path;

@@ -238,6 +238,23 @@ static void find_single_row(struct compile *c, struct modify *m)
                       : NULL;
 }
 
+static bool reads_masked(const struct modify_ops *ops)
+{
+    for (size_t i = 0; i < ops->count; i++) {
+        const struct modify_op *op = &ops->items[i];
+        if (op->column->mask && (modify_op_computes(op) || op->kind == MODIFY_OP_SET_INDEX ||
+                                 op->kind == MODIFY_OP_DELETE_INDEX))
+            return true;
+    }
+    return false;
+}
+
+bool modify_meets_masks(const struct modify *m)
+{
+    return m->table->has_masks &&
+           (m->conditions || reads_masked(&m->regular) || reads_masked(&m->statics));
+}
+
 err_t modify_compile_one(struct compile *c, const struct ast_statement *ast, struct modify **out)
 {
     struct modify *m = arena_new(c->arena, struct modify);
@@ -291,7 +308,7 @@ static err_t compile_batch(struct compile *c, const struct ast_batch *in, struct
         s->is_conditional |= s->modifies[i]->conditions != NULL;
         s->needs_rounds |= s->is_conditional || table_is_transactional(s->modifies[i]->table);
         s->counts |= s->modifies[i]->table->is_counter;
-        s->has_masks |= s->modifies[i]->conditions && s->modifies[i]->table->has_masks;
+        s->has_masks |= modify_meets_masks(s->modifies[i]);
         if (i == 0)
             s->table = s->modifies[i]->table;
         else if (s->table != s->modifies[i]->table)
@@ -329,6 +346,6 @@ err_t modify_compile(struct compile *c, const struct ast_statement *ast, struct 
     s->table = s->modifies[0]->table;
     s->needs_rounds = s->is_conditional || table_is_transactional(s->table);
     s->counts = s->table->is_counter;
-    s->has_masks = s->is_conditional && s->table->has_masks;
+    s->has_masks = modify_meets_masks(s->modifies[0]);
     return statement_compile_using(c, s->table, modify_using_of(ast), s);
 }

@@ -46,6 +46,12 @@ struct modify_op {
     uint16_t field;
 };
 
+/* True if the value that it writes is computed from the stored one. */
+static inline bool modify_op_computes(const struct modify_op *op)
+{
+    return op->kind == MODIFY_OP_INCREASE || op->kind == MODIFY_OP_DECREASE;
+}
+
 struct modify_ops {
     struct modify_op *items; /* by column id, those of one column as written */
     size_t count;
@@ -75,6 +81,8 @@ err_t modify_compile(struct compile *c, const struct ast_statement *ast,
 /* Compiles one INSERT, UPDATE or DELETE, but for what of its USING is the whole request's. */
 err_t modify_compile_one(struct compile *c, const struct ast_statement *ast,
                          struct modify **out) MUST_USE;
+/* True if its answer or its errors may depend on what a masked column holds. */
+bool modify_meets_masks(const struct modify *m);
 const struct ast_using *modify_using_of(const struct ast_statement *ast);
 
 /* --- modify_json.c */

@@ -4,6 +4,7 @@
 #include "cql/plan/needs.h"
 
 #include "cql/plan/condition.h"
+#include "cql/plan/constraint.h"
 #include "cql/plan/transaction_priv.h"
 #include "cql/plan/type_resolve.h"
 #include "cql/schema/cdc.h"
@@ -131,6 +132,33 @@ static err_t need_masked(const struct check *c, const struct table *t, const boo
                     BYTES_FMT(buf_bytes(&names)));
 }
 
+static bool selects_context(const struct selector *s)
+{
+    for (size_t i = 0; s && i < s->args_count; i++)
+        if (selects_context(s->args[i]))
+            return true;
+    return s && s->kind == SELECTOR_CONTEXT;
+}
+
+/* Ours: a function in GROUP BY gets the real value, and context() has a hash of the real key, with
+ * which guesses could be compared. */
+static void note_computed(const struct select *q, bool *queried)
+{
+    const struct table *t = q->table;
+    if (q->group_selector)
+        queried[t->pk_count + q->group_ck - 1] = true;
+    for (size_t i = 0; i < q->selectors_count; i++)
+        if (selects_context(q->selectors[i]))
+            memset(queried, true, (size_t)t->pk_count + t->ck_count);
+}
+
+/* Hints and logged batches are writes of any table, as they were sent. */
+static bool holds_writes(const struct table *t)
+{
+    return t->is_stored &&
+           (bytes_equal_str(t->name, "hints") || bytes_equal_str(t->name, "batches"));
+}
+
 static err_t need_select(const struct check *c, const struct statement *s)
 {
     const struct table *t = s->table;
@@ -138,6 +166,8 @@ static err_t need_select(const struct check *c, const struct statement *s)
     TRY(need_table(c, PERMISSION_SELECT, t));
     if (t->logs_masked) /* a log has no masks of its own */
         TRY(need_table(c, PERMISSION_UNMASK, t));
+    if (c->who->has_masks && holds_writes(t))
+        TRY(need(c, PERMISSION_UNMASK, bytes_str("data")));
     TRY(need_called(c, s));
     if (!s->has_masks)
         return OK;
@@ -148,16 +178,27 @@ static err_t need_select(const struct check *c, const struct statement *s)
         queried[t->pk_count + i] = w->ck[i] != NULL;
     for (size_t i = 0; i < w->others_count; i++)
         queried[w->others[i]->columns[0]->index] = true;
+    note_computed(s->select, queried);
     return need_masked(c, t, queried);
 }
 
+static void note_constrained(const struct modify *m, const struct modify_ops *ops, bool *queried)
+{
+    for (size_t i = 0; i < ops->count; i++)
+        if (modify_op_computes(&ops->items[i]) && constraints_compare(m, ops->items[i].column))
+            queried[ops->items[i].column->index] = true;
+}
+
 /* Ours: Cassandra lets everybody compare in an IF. Whether there is a row may be asked, as there,
- * by who may read and write, though its key is masked. */
-static err_t need_conditions(const struct check *c, const struct modify *m)
+ * by who may read and write, though its key is masked. A constraint on `c = c - ?` compares the
+ * stored value with the client's just as well. */
+static err_t need_compared(const struct check *c, const struct modify *m)
 {
     bool *queried = arena_array(c->arena, bool, m->table->columns_count);
-    for (size_t i = 0; i < m->conditions->count; i++)
+    for (size_t i = 0; m->conditions && i < m->conditions->count; i++)
         queried[m->conditions->items[i].column->index] = true;
+    note_constrained(m, &m->regular, queried);
+    note_constrained(m, &m->statics, queried);
     return need_masked(c, m->table, queried);
 }
 
@@ -181,8 +222,8 @@ static err_t need_modify(const struct check *c, const struct statement *s)
         /* Conditions can be used to find out what is there. */
         if (s->is_conditional)
             TRY(need_table(c, PERMISSION_SELECT, s->modifies[i]->table));
-        if (s->has_masks && s->modifies[i]->conditions)
-            TRY(need_conditions(c, s->modifies[i]));
+        if (s->has_masks)
+            TRY(need_compared(c, s->modifies[i]));
         TRY(need_views(c, s->modifies[i]->table));
     }
     return need_called(c, s);
@@ -590,14 +631,21 @@ err_t needs_check(const struct statement *s, const struct asker *who, struct fai
     return err;
 }
 
-bool needs_masks(const struct statement *s, const struct asker *who)
+bool needs_unmasks(const struct table *t, const struct asker *who)
 {
     struct arena a;
     arena_init(&a, 512);
-    struct check c = {.who = who, .schema = s->schema, .arena = &a};
-    bool sees = s->table == NULL || sees_values(&c, s->table);
-    for (size_t i = 0; s->table == NULL && i < statement_tables_count(s); i++)
-        sees &= !statement_table(s, i)->has_masks || sees_values(&c, statement_table(s, i));
+    bool sees = sees_values(&(struct check){.who = who, .arena = &a}, t);
     arena_free(&a);
-    return !sees;
+    return sees;
+}
+
+bool needs_masks(const struct statement *s, const struct asker *who)
+{
+    if (s->table)
+        return !needs_unmasks(s->table, who);
+    for (size_t i = 0; i < statement_tables_count(s); i++)
+        if (statement_table(s, i)->has_masks && !needs_unmasks(statement_table(s, i), who))
+            return true;
+    return false;
 }

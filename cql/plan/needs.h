@@ -11,6 +11,7 @@ struct asker {
     uint32_t role;               /* or ROLE_NOBODY, ROLE_OWNER */
     /* False: the node has the AllowAllAuthorizer. Only who may make superusers is checked then. */
     bool checks_permissions;
+    bool has_masks;        /* masks are in force, and some table has one */
     struct bytes keyspace; /* for names without one; may be null */
 };
 
@@ -19,6 +20,8 @@ struct asker {
 err_t needs_check(const struct statement *s, const struct asker *who, struct fail *fail) MUST_USE;
 /* True if who sees the masks of s->has_masks, and not the values. */
 bool needs_masks(const struct statement *s, const struct asker *who);
+/* True if who may see what the masked columns of t hold. */
+bool needs_unmasks(const struct table *t, const struct asker *who);
 /* True of a table whose rows tell of other tables: all may read it, and get the rows of those
  * tables that they may read (struct select_guard). */
 bool needs_guard(const struct table *t);

@@ -169,8 +169,14 @@ static err_t group_key(struct select_run *r, struct buf *out)
         const struct mask *masks = r->masks;
         struct bytes v;
         r->masks = NULL;
-        TRY(selector_eval(r, q->group_selector, &v));
+        err_t err = selector_eval(r, q->group_selector, &v);
         r->masks = masks;
+        if (err != OK &&
+            mask_hides(table_ck(q->table, prefix), r->env)) /* it may quote the value */
+            return fail_set(r->env->fail, ERR_INVALID,
+                            "The function of GROUP BY failed on a value of masked column %.*s",
+                            BYTES_FMT(table_ck(q->table, prefix)->name));
+        TRY(err);
         value_put(out, v);
     }
     return OK;

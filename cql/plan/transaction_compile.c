@@ -353,8 +353,8 @@ static void find_operands(struct compile *c, const struct modify_ops *ops)
 {
     for (size_t i = 0; i < ops->count; i++) {
         const struct modify_op *op = &ops->items[i];
-        if ((op->kind == MODIFY_OP_INCREASE || op->kind == MODIFY_OP_DECREASE) &&
-            term_is_marker(op->value) && op->value->index >= c->binds_count)
+        if (modify_op_computes(op) && term_is_marker(op->value) &&
+            op->value->index >= c->binds_count)
             c->transaction->values[op->value->index - c->binds_count]->is_operand = true;
     }
 }
@@ -369,6 +369,7 @@ static err_t compile_write(struct compile *c, const struct ast_statement *ast, s
     find_operands(c, &m->regular);
     find_operands(c, &m->statics);
     s->modifies[s->modifies_count++] = m;
+    s->has_masks |= modify_meets_masks(m);
     return OK;
 }
 

@@ -88,7 +88,7 @@ struct judging {
     struct buf chunk; /* of the rows that a SELECT is being given */
     size_t shown_bytes, looked_bytes;
     uint64_t live_bytes, tombstones; /* of the partition that a SELECT is being given */
-    /* For each LET: what is there, and what the client may see of it. */
+    /* For each LET: what conditions and writes go by, and what the client may see of it. */
     struct found *real, *seen;
 };
 
@@ -205,7 +205,9 @@ static err_t find_rows(struct judging *j)
     j->seen = env->masks ? arena_array(env->arena, struct found, t->lets_count + 1u) : j->real;
     for (uint16_t i = 0; i < t->lets_count; i++) {
         TRY(find_row(j, i, env, &j->seen[i]));
-        if (!env->masks)
+        j->real[i] = j->seen[i];
+        /* Errors quote values: so only who has UNMASK for it (needs.c) computes on the real ones. */
+        if (!env->masks || !t->unmasks[i])
             continue;
         struct exec_env unmasked = *env; /* of the same rows, which were checked and warned of */
         unmasked.masks = false;

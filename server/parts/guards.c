@@ -35,14 +35,17 @@ static void watch_partitions(struct shard *s)
     store_watch_partitions(s->store, bounds);
 }
 
-/* "keyspace.table:key in shard 3"; the parts of a key are set apart by colons. */
+/* "keyspace.table:key in shard 3"; the parts of a key are set apart by colons. Logs are shipped to
+ * those who may not unmask, so a masked key is named by its token. */
 static struct bytes name_of(const struct shard *s, const struct table *t, struct bytes pk,
                             struct arena *a)
 {
     struct bytes *parts = arena_array(a, struct bytes, t->pk_count);
     struct buf out = buf_in(a);
     buf_printf(&out, "%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
-    if (pk_decode(pk, t->pk_count, parts))
+    if (t->has_masked_keys)
+        buf_printf(&out, " with token %lld", (long long)token_of_key(pk).value);
+    else if (pk_decode(pk, t->pk_count, parts))
         for (uint16_t i = 0; i < t->pk_count; i++) {
             buf_u8(&out, ':');
             type_to_text(t->columns[i].type, parts[i], &out);

@@ -7,12 +7,19 @@
 
 enum { SAY_US = 1000 * 1000 };
 
+bool authorize_any_masks(const struct session_host *h)
+{
+    const struct session_access *a = h->access;
+    return a && a->masks && a->authorizes && !a->only_counts && h->schema->marks & SCHEMA_HAS_MASKS;
+}
+
 static struct asker asker_of(const struct request *r, struct bytes keyspace)
 {
     const struct session_access *a = r->host->access;
     return (struct asker){.access = r->host->coord.view->access,
                           .role = r->session->role,
                           .checks_permissions = r->session->guarded && a && a->authorizes,
+                          .has_masks = authorize_any_masks(r->host),
                           .keyspace = keyspace};
 }
 
@@ -87,6 +94,12 @@ bool authorize_masks(const struct request *r, const struct statement *s)
     const struct session_access *a = r->host->access;
     struct asker who = asker_of(r, BYTES_NULL);
     return a && a->masks && !a->only_counts && who.checks_permissions && needs_masks(s, &who);
+}
+
+bool authorize_masks_table(const struct request *r, const struct table *t)
+{
+    struct asker who = asker_of(r, BYTES_NULL);
+    return t->has_masks && who.has_masks && !needs_unmasks(t, &who);
 }
 
 /* --- Rows of tables that tell of others ------------------------------------------------------- */

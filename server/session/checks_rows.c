@@ -3,6 +3,7 @@
 #include "server/session/checks.h"
 
 #include "cql/data/mutation.h"
+#include "cql/plan/mask.h"
 #include "cql/plan/select.h"
 #include "cql/schema/index.h"
 #include "cql/types/value.h"
@@ -137,7 +138,7 @@ static err_t check(const struct written *w, enum checked what, int64_t value)
                                  .value = value,
                                  .threshold = fails ? t->fail : t->warn,
                                  .warns = !fails,
-                                 .is_masked = w->env->masks && w->column->mask};
+                                 .is_masked = mask_hides(w->column, w->env)};
     return tell(w->env, ERR_INVALID, fails, guardrails_text(bounds[what], &b, w->env->arena));
 }
 

@@ -572,7 +572,7 @@ void execute_query(struct request *r, const struct request_query *q)
         err = statement_compile(q->text, r->host->schema, keyspace, r->host->zones, &r->statement,
                                 &r->fail);
     if (r->trace)
-        trace_compiled(r, err);
+        trace_query(r, q, err);
     if (err == OK) {
         execute_set_env(r, &q->params);
         r->skip_metadata = (q->params.flags & QUERY_SKIP_METADATA) != 0;

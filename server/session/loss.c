@@ -122,6 +122,9 @@ static void warn(struct request *r, const struct table *t, const struct write_lo
     int64_t now_us = r->host->now.mono.us;
     if (r->answered || s == NULL)
         return;
+    /* The greater value wins a tie: so the warning would compare the stored one with a guess. */
+    if (loss->row.reason == LOSS_TIE && authorize_masks_table(r, t))
+        return;
     if (s->loss_told.us && now_us - s->loss_told.us < WARN_US) {
         s->losses_untold++;
         return;

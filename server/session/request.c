@@ -435,8 +435,6 @@ static void dispatch(struct request *r, struct bytes body)
         struct request_query q;
         err = request_decode_query(body, r->version, &r->arena, &q, fail);
         if (err == OK) {
-            if (r->trace)
-                trace_query(r, &q);
             execute_query(r, &q);
             return;
         }

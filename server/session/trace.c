@@ -81,20 +81,38 @@ static void note(struct request *r, struct mono_us at, enum trace_step step, str
         .at = at, .step = (uint8_t)step, .text = text, .a = a, .b = b, .endpoint = r->host->shard};
 }
 
-void trace_query(struct request *r, const struct request_query *q)
+/* Every role may read the traces. So they have no values of a statement on a table with masked
+ * columns, or of one whose tables are unknown (s is NULL). */
+static bool hides_values(const struct request *r, const struct statement *s)
+{
+    bool has_masks = s == NULL || (s->table && s->table->has_masks);
+    for (size_t i = 0; s && i < statement_tables_count(s); i++)
+        has_masks |= statement_table(s, i)->has_masks;
+    return has_masks && authorize_any_masks(r->host);
+}
+
+static struct bytes traced_text(struct request *r, const struct statement *s, struct bytes text)
+{
+    text = cql_redact(text, &r->arena);
+    return hides_values(r, s) ? cql_without_values(text, TRACE_TEXT_MAX, &r->arena) : text;
+}
+
+void trace_query(struct request *r, const struct request_query *q, err_t err)
 {
     struct trace_parameter p[4];
-    struct bytes text = cql_redact(q->text, &r->arena);
+    struct bytes text = traced_text(r, err == OK ? r->statement : NULL, q->text);
     size_t n = put_consistency(p, &q->params);
     n += put_page_size(r, p + n, &q->params);
     p[n++] = (struct trace_parameter){"query", BYTES_NULL, text};
     trace_write_begin(r, "Execute CQL3 query", p, n);
-    note(r, read_clock(r->host).mono, STEP_PARSE, text, 0, 0);
+    note(r, r->trace->started.mono, STEP_PARSE, text, 0, 0);
+    if (err != ERR_SYNTAX)
+        trace_step(r, STEP_PREPARE, 0, 0);
 }
 
 void trace_prepare(struct request *r, struct bytes text)
 {
-    struct trace_parameter p = {"query", BYTES_NULL, cql_redact(text, &r->arena)};
+    struct trace_parameter p = {"query", BYTES_NULL, traced_text(r, NULL, text)};
     trace_write_begin(r, "Preparing CQL3 query", &p, 1);
 }
 
@@ -142,9 +160,10 @@ void trace_execute(struct request *r, const struct request_execute *x)
     size_t n = put_consistency(p, &x->params);
     n += put_page_size(r, p + n, &x->params);
     p[n++] = (struct trace_parameter){"query", BYTES_NULL,
-                                      cql_redact(arena_dup(&r->arena, found->text), &r->arena)};
+                                      traced_text(r, s, arena_dup(&r->arena, found->text))};
     size_t bytes = 0;
-    for (uint16_t i = 0; i < x->params.values_count && i < s->binds_count; i++) {
+    uint16_t count = hides_values(r, s) ? 0 : x->params.values_count;
+    for (uint16_t i = 0; i < count && i < s->binds_count; i++) {
         struct bytes v = literal(&r->arena, s->binds[i].type, x->params.values[i]);
         bytes += v.n + s->binds[i].name.n;
         if (bytes > TRACE_PARAMETERS_MAX)
@@ -168,12 +187,6 @@ void trace_batch(struct request *r, const struct request_batch *b)
 void trace_step(struct request *r, enum trace_step step, uint64_t a, uint64_t b)
 {
     note(r, read_clock(r->host).mono, step, BYTES_NULL, a, b);
-}
-
-void trace_compiled(struct request *r, err_t err)
-{
-    if (err != ERR_SYNTAX)
-        trace_step(r, STEP_PREPARE, 0, 0);
 }
 
 void trace_read(struct request *r)

@@ -40,13 +40,12 @@ struct trace {
 /* Starts tracing r, when its client asked for it or the host's share of requests draws it. */
 void trace_begin(struct request *r, bool asked);
 /* These write the session's row, which tells what is executed. */
-void trace_query(struct request *r, const struct request_query *q);
+void trace_query(struct request *r, const struct request_query *q, err_t err); /* of compiling */
 void trace_prepare(struct request *r, struct bytes text);
 void trace_execute(struct request *r, const struct request_execute *x);
 void trace_batch(struct request *r, const struct request_batch *b);
 
 void trace_step(struct request *r, enum trace_step step, uint64_t a, uint64_t b);
-void trace_compiled(struct request *r, err_t err);
 void trace_read(struct request *r);
 void trace_write(struct request *r, size_t mutations);
 /* Hangs a struct message_trace on the messages of r that wait in the host's queue. */

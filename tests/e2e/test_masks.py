@@ -1,12 +1,17 @@
 """Masked columns where we are stricter than Cassandra, or it is silent: tests/golden/masks.cql has
 how they are declared, test_access.py what each query shows to whom."""
 
+import re
+
 import pytest
 from cassandra import Unauthorized
 from cassandra.query import BatchStatement, SimpleStatement
 
 import access_cells
+import clusters
+from helenus import cqlwire
 from test_access import FEATURES, PASSWORDS, closed, connect
+from test_snapshots import nodetool
 
 KS = access_cells.KS
 
@@ -112,3 +117,147 @@ def test_another_node_judges(make_cluster):
         assert tuple(root.execute(insert).one()) == (False, k, 'secret')
     closed(bob)
     closed(root)
+
+
+SECRET = 'secret-1234'
+SECRETS = f'''
+CREATE KEYSPACE s WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}}
+CREATE TABLE s.t (k int PRIMARY KEY, open text, pin text MASKED WITH DEFAULT, \
+    short text MASKED WITH DEFAULT CHECK LENGTH() < 12, n int MASKED WITH DEFAULT CHECK n >= 0, \
+    free int MASKED WITH DEFAULT, l list<int> MASKED WITH DEFAULT, \
+    vec vector<float, 2> MASKED WITH DEFAULT) \
+    WITH transactional_mode = 'full' AND cdc = {{'enabled': true, 'preimage': true}}
+CREATE INDEX ON s.t (vec) USING 'sai'
+CREATE TABLE s.keys (k int, c text MASKED WITH DEFAULT, v text, PRIMARY KEY (k, c)) \
+    WITH siblings = 'v'
+CREATE TABLE s.plain (k int PRIMARY KEY, pin text MASKED WITH DEFAULT)
+CREATE TABLE s.open (k int PRIMARY KEY, v text)
+CREATE MATERIALIZED VIEW s.by_pin AS SELECT * FROM s.plain \
+    WHERE pin IS NOT NULL AND k IS NOT NULL PRIMARY KEY (pin, k)
+CREATE FUNCTION s.parse (x text) CALLED ON NULL INPUT RETURNS int LANGUAGE java \
+    AS 'return Integer.parseInt(x);'
+CREATE FUNCTION s.step (n int, x text) CALLED ON NULL INPUT RETURNS int LANGUAGE java \
+    AS 'return Integer.parseInt(x);'
+CREATE AGGREGATE s.last (text) SFUNC step STYPE int INITCOND 0
+INSERT INTO s.t (k, pin, short, n, free, l, vec) \
+    VALUES (1, '{SECRET}', '{SECRET}', 1234, 1234, [1, 2, 3], [1, 2])
+INSERT INTO s.keys (k, c, v) VALUES (1, '{SECRET}', 'v') USING CONTEXT null
+INSERT INTO s.plain (k, pin) VALUES (1, '{SECRET}') USING TIMESTAMP 1000
+'''
+ROLES = {'blind': (), 'compares': ('SELECT_MASKED',), 'sees': ('UNMASK',)}
+
+
+def let(selector, rest='SELECT x.a;'):
+    return (f'BEGIN TRANSACTION LET x = (SELECT {selector} AS a FROM s.t WHERE k = 1); {rest} '
+            'COMMIT TRANSACTION')
+
+
+def update(assignment):
+    return f'BEGIN TRANSACTION UPDATE s.t SET {assignment} WHERE k = 1; COMMIT TRANSACTION'
+
+
+IN_HEX, COMPARES, UNMASK = SECRET.encode().hex(), 'cannot query masked', 'no UNMASK permission'
+# What each of ROLES is told, as a pattern; one of None is that of the role before.
+TOLD = {
+    let('blob_as_int(text_as_blob(pin))'): (r"\[b'\*\*\*\*'\]", None, IN_HEX),
+    let('s.parse(pin)'): (r'"\*\*\*\*"', None, SECRET),
+    let('s.parse(pin)', "UPDATE s.t SET open = 'x' WHERE k = 1;"): (r'"\*\*\*\*"', None, SECRET),
+    # Whether it fails must not depend on the value either.
+    let('1 / (n - 1234)'): ('rows', None, '/ by zero'),
+    let('pin', 'UPDATE s.t SET open = x.a WHERE k = 2;'): (UNMASK, None, 'rows'),
+    let('n', "IF x.a > 5 THEN UPDATE s.t SET open = 'x' WHERE k = 1; END IF"):
+        (UNMASK, None, 'rows'),
+    'SELECT s.last(pin) FROM s.t WHERE k = 1': (r'"\*\*\*\*"', None, SECRET),
+    'SELECT s.parse(pin) FROM s.by_pin': (r'"\*\*\*\*"', None, SECRET),
+    'SELECT count(*) FROM s.keys WHERE k = 1 GROUP BY k, s.parse(c)':
+        (COMPARES, 'failed on a value of masked column c', SECRET),
+    'SELECT siblings(v), context(v) FROM s.keys WHERE k = 1': (COMPARES, 'rows', None),
+    'SELECT k FROM s.t ORDER BY vec ANN OF [1, 1] LIMIT 1': (COMPARES, 'rows', None),
+    'SELECT pin FROM s.t_scylla_cdc_log': (UNMASK, None, SECRET),
+    'SELECT * FROM system.hints': (UNMASK, None, 'rows'),
+    'SELECT * FROM system.batches': (UNMASK, None, 'rows'),
+    update('n -= 2000'): (COMPARES, 'It should be n >= 0', None),
+    update('free += 0'): ('rows', None, None),
+    update("short += 'x'"): (COMPARES, 'Its length should be < 12', 'It has a length of 12'),
+    update(f"pin += '{'x' * 10}'"): (r'has size \*\*\*\*, this', None, 'has size 21'),
+    update('l[7] = 1'): ('List index 7 out of bound$', None, 'list has size 3'),
+    'DELETE l[7] FROM s.t WHERE k = 1': ('List index 7 out of bound$', None, 'list has size 3'),
+}
+
+
+@pytest.fixture
+def secrets(make_node):
+    """A node with masked values, and a connection of each of ROLES."""
+    node = make_node(*PASSWORDS, *FEATURES, '--column-value-size-fail-threshold', '20B').start()
+    root = node.connect(login=('cassandra', 'cassandra'))
+    for statement in SECRETS.strip().split('\n'):
+        root.query(statement)
+    for role, permissions in ROLES.items():
+        root.query(f"CREATE ROLE {role} WITH LOGIN = true AND PASSWORD = '{role}'")
+        root.query(f'GRANT EXECUTE ON ALL FUNCTIONS TO {role}')
+        root.query(f'GRANT SELECT ON KEYSPACE system TO {role}')
+        for permission in 'SELECT', 'MODIFY', *permissions:
+            root.query(f'GRANT {permission} ON ALL KEYSPACES TO {role}')
+    return node, {role: node.connect(login=(role, role)) for role in ROLES}
+
+
+def test_errors_tell_no_masked_value(secrets):
+    _, clients = secrets
+    wrong = {}
+    for statement, patterns in TOLD.items():
+        wanted = None
+        for (role, client), pattern in zip(clients.items(), patterns):
+            wanted = pattern or wanted
+            try:
+                told = f'rows {client.query(statement).rows}'
+            except cqlwire.CqlError as e:
+                told = e.message
+            shows = role != 'sees' and (SECRET in told or IN_HEX in told)
+            if shows or not re.search(wanted, told):
+                wrong[statement, role] = told
+    assert not wrong, '\n'.join(map(str, wrong.items()))
+
+
+def test_a_lost_tie_is_no_comparison(secrets):
+    """Of two values with one timestamp the greater wins, so the warning would tell which is."""
+    _, clients = secrets
+    guess = "INSERT INTO s.plain (k, pin) VALUES (1, 'a guess')"
+    assert not clients['blind'].query(guess, timestamp=1000).warnings
+    assert 'same timestamp' in clients['sees'].query(guess, timestamp=1000).warnings[0]
+
+
+def test_traces_have_no_masked_values(secrets):
+    """Every role may read them, whoever's statement was traced."""
+    node, clients = secrets
+    writer, reader = clients['sees'], clients['blind']
+    nodetool(node, 'settraceprobability', '1')
+    writer.query(f"INSERT INTO s.plain (k, pin) VALUES (2, '{SECRET}')")
+    writer.query(f"BEGIN BATCH INSERT INTO s.plain (k, pin) VALUES (2, '{SECRET}'); "
+                 'INSERT INTO s.open (k) VALUES (2); APPLY BATCH')
+    writer.execute(writer.prepare('INSERT INTO s.plain (k, pin) VALUES (2, ?)'), [SECRET.encode()])
+    writer.prepare(f"INSERT INTO s.plain (k, pin) VALUES (?, '{SECRET}')")
+    with pytest.raises(cqlwire.CqlError, match='Undefined column'):
+        writer.query(f"INSERT INTO s.plain (k, pim) VALUES (2, '{SECRET}')")
+    writer.query("INSERT INTO s.open (k, v) VALUES (1, 'for all to see')")
+    nodetool(node, 'settraceprobability', '0')
+
+    def traces():
+        return [str(reader.query(f'SELECT JSON * FROM system_traces.{table}').rows)
+                for table in ('sessions', 'events')]
+
+    clusters.eventually(lambda: [t.count('INSERT INTO s.') for t in traces()] == [8, 5], 30,
+                        'the traces')
+    for text in traces():
+        assert SECRET not in text and 'for all to see' in text and 'pin) VALUES (?, ?)' in text
+
+
+def test_the_log_names_no_masked_key(make_node):
+    node = make_node(*FEATURES, '--partition-size-warn-threshold', '1000B').start()
+    c = node.connect()
+    c.query(SECRETS.strip().split('\n')[0])
+    c.query('CREATE TABLE s.t (k text MASKED WITH DEFAULT PRIMARY KEY, v text)')
+    c.query(f"INSERT INTO s.t (k, v) VALUES ('{SECRET}', '{'x' * 2000}')")
+    nodetool(node, 'flush')
+    clusters.eventually(lambda: re.search(r'Partition s\.t with token -?\d+ in', node.log_text()),
+                        30, 'the line of the log')
+    assert SECRET not in node.log_text()
