@@ -206,7 +206,7 @@ static err_t find_rows(struct judging *j)
     for (uint16_t i = 0; i < t->lets_count; i++) {
         TRY(find_row(j, i, env, &j->seen[i]));
         j->real[i] = j->seen[i];
-        /* Errors quote values: so only who has UNMASK for it (needs.c) computes on the real ones. */
+        /* Errors quote values, so the real ones are used only where needs.c asks for UNMASK. */
         if (!env->masks || !t->unmasks[i])
             continue;
         struct exec_env unmasked = *env; /* of the same rows, which were checked and warned of */

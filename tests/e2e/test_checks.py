@@ -319,7 +319,8 @@ WRITE_CHECKS = [WriteCheck(**fields) for fields in [
     # Errors keep their kind, text and fields, wherever they arise.
     dict(name='list index', outcome=INVALID, before='l = [1]', assignment='l[5] = 1',
          text='^List index 5 out of bound, list has size 1 '),
-    dict(name='function failure', outcome=FUNCTION_FAILURE, assignment='never = {keyspace}.fails(1)',
+    dict(name='function failure', outcome=FUNCTION_FAILURE,
+         assignment='never = {keyspace}.fails(1)',
          text=r"/ by zero .*'keyspace': '(alone|both)', 'function': 'fails', 'args': \['int'\]"),
 ]]
 

@@ -101,7 +101,7 @@ def test_terms_of_indexes(make_node):
     assert said(1, "", "", ["x" * 8193]).startswith(
         "Guardrail sai_frozen_term_size violated"
     )
-    once = s.prepare("UPDATE g.s SET v = ? WHERE k = 1 IF w = 'y'")
+    once = s.prepare("UPDATE g.s SET v = ? WHERE k = 1 IF w = ''")
     assert said("x" * 8193, how=once).startswith(too_long)
     assert (
         nodetool(
