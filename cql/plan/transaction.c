@@ -139,16 +139,10 @@ static bool extends_lists(const struct modify_ops *ops)
     return false;
 }
 
-/* True for `c += x` and `c -= x` on numbers and texts: the new value is computed from the old. */
-static bool computes(const struct modify_op *op)
-{
-    return op->kind == MODIFY_OP_INCREASE || op->kind == MODIFY_OP_DECREASE;
-}
-
 static bool any_computes(const struct modify_ops *ops)
 {
     for (size_t i = 0; i < ops->count; i++)
-        if (computes(&ops->items[i]))
+        if (modify_op_computes(&ops->items[i]))
             return true;
     return false;
 }
@@ -213,7 +207,7 @@ static err_t check_second_writer(const struct cas_run *r, const struct writer *f
     if (r->transaction && first->work != second->work)
         return fail_set(r->env.fail, ERR_INVALID,
                         "Transaction contains multiple updates to the same key and fields");
-    if (computes(first->op) || computes(second->op))
+    if (modify_op_computes(first->op) || modify_op_computes(second->op))
         return fail_set(r->env.fail, ERR_INVALID,
                         "Column %.*s of one row is updated twice, and one of the updates computes "
                         "the new value from the old one. Combine them into one update",
