@@ -271,7 +271,7 @@ class Connection:
         return out
 
     def params(self, cl, values=None, names=None, page_size=None, paging_state=None, serial=None,
-               timestamp=None, keyspace=None, skip_metadata=False):
+               timestamp=None, keyspace=None, skip_metadata=False, now_in_seconds=None):
         flags, tail = 0, b''
         if values is not None:
             flags |= 1
@@ -299,14 +299,17 @@ class Connection:
         if keyspace is not None:
             flags |= 0x80
             tail += string(keyspace)
+        if now_in_seconds is not None:
+            flags |= 0x100
+            tail += struct.pack('>i', now_in_seconds)
         return struct.pack('>H', CL[cl]) + struct.pack('>I' if self.version >= 5 else '>B',
                                                        flags) + tail
 
     def query(self, text, values=None, names=None, cl='ONE', page_size=None, paging_state=None,
-              serial=None,
-              timestamp=None, keyspace=None):
+              serial=None, timestamp=None, keyspace=None, now_in_seconds=None):
         return self.call(OP['QUERY'], long_string(text) + self.params(
-            cl, values, names, page_size, paging_state, serial, timestamp, keyspace, False))
+            cl, values, names, page_size, paging_state, serial, timestamp, keyspace, False,
+            now_in_seconds))
 
     def prepare(self, text, keyspace=None):
         body = long_string(text)
