@@ -311,6 +311,7 @@ static err_t begin_part(struct modify_run *r, const struct modify_part *part, st
         w->env.values = part->values;
         w->env.values_count = part->values_count;
         w->timestamp = timestamp;
+        env->has_timestamps_of_nodes &= !r->is_timed && !w->modify->timestamp;
         TRY(begin_work(r, w));
     }
     return OK;

@@ -204,7 +204,8 @@ struct exec_env {
     bool masks;                     /* masked columns are not shown as they are: see mask.h */
     bool key_forms;                 /* all nodes know forms of keys: cql/types/key_form.h */
     bool is_now_given;              /* now_s is the client's now_in_seconds */
-    /* The timestamps were chosen by some node's clock, which may be another one than `now`. */
+    /* The timestamps were chosen by a node, not the client. They may be ahead of `now`: they come
+     * from another node's clock, or from this one's before it was set back. */
     bool has_timestamps_of_nodes;
     const struct exec_guard *guard; /* may be NULL; else `warnings` is set */
     uint64_t function_steps;        /* that the calls in its terms share: func_env.steps */

@@ -97,6 +97,7 @@ void execute_set_env(struct request *r, const struct query_params *p)
         .is_now_given = p->has_now,
         .timestamp_us =
             p->has_timestamp ? p->timestamp_us : timestamps_next(&h->timestamps, h->now),
+        .has_timestamps_of_nodes = !p->has_timestamp,
         .random = &h->random,
         .timeuuid = &h->timeuuid,
         .arena = &r->arena,
