@@ -13,6 +13,15 @@ static struct bytes level_name(uint16_t level)
     return bytes_str(consistency_name((enum consistency)level));
 }
 
+/* Returns the first SELECT of the transaction r that reads anything. It must have one. */
+static const struct statement *first_read(const struct request *r)
+{
+    uint16_t i = 0;
+    while (transaction_read(r->cas->run, i) == NULL)
+        i++;
+    return r->statement->selects[i];
+}
+
 static err_t check_shape(struct request *r, const struct statement *s, const struct read_command *c,
                          int32_t page_size)
 {
@@ -20,7 +29,7 @@ static err_t check_shape(struct request *r, const struct statement *s, const str
     /* A transaction reads at SERIAL whatever was asked for, and is warned of that once. */
     uint16_t level = s == r->statement ? r->consistency : CL_SERIAL;
     struct bytes name = level_name(level);
-    if (s == r->statement || s == r->statement->selects[0])
+    if (s == r->statement || s == first_read(r))
         TRY(guardrails_values(r, GUARD_READ_LEVELS, &name, 1));
     if (page_size > 0)
         TRY(guardrails_bound(r, GUARD_PAGE_SIZE, s->table->name, page_size));

@@ -451,6 +451,8 @@ READ_WAYS = {
     'transaction, prepared': lambda r: r.execute(transaction(r.select())),
     'transaction, JSON': lambda r: r.query(transaction(r.select(json='JSON'))),
     'transaction, LET': lambda r: r.query(transaction(r.let())),
+    'transaction, after an empty LET': lambda r: r.query(transaction(
+        f'LET e = (SELECT mark FROM {r.table} WHERE k = 0 AND c IN () LIMIT 1); {r.select()}')),
 }
 
 READ_CHECKS = [ReadCheck(**fields) for fields in [
