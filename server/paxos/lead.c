@@ -347,17 +347,19 @@ static struct mono_us when_next(struct lead *l)
 }
 
 /* Returns true if full disks are why the attempt has come to nothing. The operations on their
- * partition are told so, and the others begin anew. */
+ * partition are told so, as are all that were proposed, and the others begin anew. */
 static bool tell_of_full_disks(struct lead *l)
 {
     uint32_t part = l->joint.obstacle;
     const struct write_back *w = &l->parts[part].write_back;
-    if (!ballot_is_none(l->joint.id) || !questions_lack_room(w, l->joint.parts[part].voters))
+    if (l->joint.is_decided || !questions_lack_room(w, l->joint.parts[part].voters))
         return false;
     list_for_each_safe(it, tmp, &l->operations)
     {
         struct operation *o = operation_of(it);
-        if (has_part(o, part) && (l->joint.only_reads || transaction_may_write(o->cas->run)))
+        if (o->is_proposed && !ballot_is_none(l->joint.id))
+            answer_led(l, o, questions_tell_full(w, o->cas), CAS_UNKNOWN);
+        else if (has_part(o, part) && (l->joint.only_reads || transaction_may_write(o->cas->run)))
             answer_led(l, o, questions_tell_full(w, o->cas), CAS_NOTHING_DONE);
     }
     l->partition->together = 1; /* or a writer would hold up readers again */

@@ -463,16 +463,17 @@ static bool take_fewer(struct batch *b)
 }
 
 /* Full disks do not go away within the time of an operation. Returns true if they are why the
- * attempt has come to nothing, and all were told so. */
+ * attempt has come to nothing, and all were told so. What a voter with room has accepted may still
+ * be applied, as after any failed write. */
 static bool tell_of_full_disks(struct batch *b)
 {
-    if (b->round.mine_count || !questions_lack_room(&b->write_back, b->round.voters))
+    if (b->round.is_decided || !questions_lack_room(&b->write_back, b->round.voters))
         return false;
     while (!list_empty(&b->operations)) {
         struct operation *o = container_of(b->operations.next, struct operation, turn);
         leave(b, o);
         proposer_answer(b->proposer, o, questions_tell_full(&b->write_back, o->cas),
-                        CAS_NOTHING_DONE);
+                        b->round.mine_count ? CAS_UNKNOWN : CAS_NOTHING_DONE);
     }
     round_end(&b->round);
     let_go(b);
