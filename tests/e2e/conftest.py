@@ -71,8 +71,8 @@ def clusters_made():
     directory = pathlib.Path(tempfile.mkdtemp(prefix='helenus-e2e.', dir=helenus.scratch_root()))
     made = []
 
-    def make(datacenters=None, *settings, **options):
-        cluster = clusters.Cluster(directory / f'cluster{len(made)}', datacenters
+    def make(datacenters=None, *settings, under=directory, **options):
+        cluster = clusters.Cluster(under / f'cluster{len(made)}', datacenters
                                    or clusters.TWO_DATACENTERS, settings, **options)
         made.append(cluster)
         return cluster
