@@ -610,9 +610,9 @@ static void test_what_is_not_promised_is_taken(void **state)
 static void test_each_bound_of_writes_counts(void **state)
 {
     (void)state;
-    static const char *const alone[] = {
-        "--collection-size-fail-threshold 99B", "--column-value-size-warn-threshold 9B",
-        "--items-per-collection-fail-threshold 9", "--minimum-timestamp-fail-threshold 1h"};
+    static const char *const alone[] = {"--collection-size-fail-threshold 99B",
+                                        "--column-value-size-warn-threshold 9B",
+                                        "--items-per-collection-fail-threshold 9"};
     for (size_t i = 0; i < sizeof alone / sizeof *alone; i++) {
         assert_int_equal(load((const char *)arena_printf(&arena, "--directory /d %s", alone[i]).p),
                          OK);

@@ -2,6 +2,7 @@
  * messages between nodes arrive after a millisecond of virtual time, or not at all. Founding,
  * joining, schema changes from several nodes at once, deaths and returns; and two datacenters that
  * are far apart. */
+#include "server/cluster/metadata_priv.h"
 #include "server/control/control.h"
 
 #include <setjmp.h>
@@ -794,6 +795,8 @@ static void test_who_gives_up_ranges_is_passed_over(void **state)
     for (int factor = 1; factor < 4; factor += 2) {
         char text[200];
         begin_apart(c, 4, 20000);
+        /* Else the first table brings a later feature into force, and this one with it. */
+        c->nodes[0].control.metadata->o.features = FEATURE_GIVERS;
         snprintf(text, sizeof text, "CREATE KEYSPACE k WITH replication = {'class': %s}",
                  factor == 1 ? "'NetworkTopologyStrategy', 'dc1': 1, 'dc2': 1"
                              : "'SimpleStrategy', 'replication_factor': 3");

@@ -28,10 +28,33 @@ static void a_clock_that_was_wrong_is_not_followed(void **state)
     assert_int_equal(ballot_next_us(NOW, 0, INT64_MAX, true), NOW);
 }
 
+/* A proposal without a time has the bytes that older versions wrote. */
+static void a_proposal_keeps_its_time(void **state)
+{
+    (void)state;
+    size_t without = 0;
+    for (int64_t time_s = 0; time_s < INT64_C(1) << 33; time_s += UINT32_MAX) {
+        struct proposal p = {.ballot = {7, 1}, .chosen_count = CHOSEN_MAX, .time_s = time_s}, q;
+        struct buf b = {0};
+        p.mutation = bytes_str("rows");
+        proposal_encode(&b, &p);
+        assert_int_equal(b.n, proposal_bytes(&p));
+        assert_int_equal(b.p[16], CHOSEN_MAX | (time_s ? 0x40 : 0));
+        without = time_s ? without : b.n;
+        assert_int_equal(b.n, without + (time_s ? 8 : 0));
+        assert_int_equal(proposal_decode(buf_bytes(&b), &q), OK);
+        assert_int_equal(q.time_s, time_s);
+        assert_true(bytes_equal(q.mutation, p.mutation));
+        assert_int_equal(proposal_decode(bytes_of(b.p, b.n - 5), &q), ERR_CORRUPT);
+        buf_free(&b);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ballots_rise),
+        cmocka_unit_test(a_proposal_keeps_its_time),
         cmocka_unit_test(a_clock_that_was_wrong_is_not_followed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
