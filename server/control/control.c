@@ -145,12 +145,12 @@ static err_t check_place(const struct control *c, struct fail *fail)
     if (!bytes_equal(m->dc, n->data_center))
         return fail_set(fail, ERR_CONFIG,
                         "the data center of this node, \"%.*s\", is not the one that it joined "
-                        "with, \"%.*s\"",
+                        "with, \"%.*s\": set data_center to that",
                         BYTES_FMT(n->data_center), BYTES_FMT(m->dc));
     if (!bytes_equal(m->rack, n->rack))
         return fail_set(fail, ERR_CONFIG,
                         "the rack of this node, \"%.*s\", is not the one that it joined with, "
-                        "\"%.*s\"",
+                        "\"%.*s\": set rack to that",
                         BYTES_FMT(n->rack), BYTES_FMT(m->rack));
     return OK;
 }
