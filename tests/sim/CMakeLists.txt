@@ -10,8 +10,9 @@ set(wraps compression_of store_tree_mutations coord_write_reply commitlog_sync s
     link_clock_moment gate_judge shard_message window_answered latency_score_us latency_is_silent
     round_state_promise proposal_has common_time_judge
     joint_answer joint_attempt round_answer ask_put proposer_finish
+    proposal_decode modify_element_ticks write_back_take view_refuses_outdated
     kv_write_begin kv_slot_empty kv_copy_note store_copy_end reserve_lend reserve_is_enough
-    shard_place_attached replicas_lack_attached
+    shard_place_attached replicas_lack_attached mend_send change_log_attach uuid_of_ticks
     needs_check access_drop_role access_add_role change_outcome)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources} ${CMAKE_SOURCE_DIR}/server/run/alive.c)

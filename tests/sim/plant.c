@@ -32,6 +32,31 @@ bool plant_is_any(void)
     return sought >= 0;
 }
 
+bool plant_is_of_edges(void)
+{
+    return sought >= PLANT_EXPIRY_BY_OWN_CLOCK && sought <= PLANT_OUTDATED_TAKEN;
+}
+
+/* Three replicas, which are often cut off from each other, and nothing but requests mends them. */
+static void drift_apart(struct sim_options *o)
+{
+    o->nodes_count = o->factor[0] = 3;
+    o->dcs_count = 1;
+    o->factor[1] = o->factor[2] = 0;
+    for (uint32_t i = 0; i < 3; i++) {
+        o->node_dc[i] = 0;
+        o->node_shards[i] = o->node_loops[i] = 1;
+    }
+    o->late_nodes = o->going = o->dying = 0;
+    o->oracle = o->hints = o->by_time = o->repairs_at_end = o->auto_repair = o->clients_in_one_dc =
+        false;
+    o->repair_us = o->move_us = o->away_us = o->gc_grace_s = 0;
+    o->read_repair = o->monotonic = true;
+    o->write_level = o->read_level = CL_QUORUM;
+    o->weak_percent = 40;
+    o->partition_us = o->pause_us = o->reset_us = 1000000;
+}
+
 /* Only who moves replicas finds these: all clusters do. */
 static void move_replicas(struct sim_options *o)
 {
@@ -233,6 +258,9 @@ void plant_options(struct sim_options *o)
 {
     if (sought >= PLANT_INTENT_OVERTAKEN && sought <= PLANT_LEFTOVERS_STAY)
         contend(o);
+    if (sought == PLANT_OLD_DECISION_SKIPPED || sought == PLANT_NOT_WRITTEN_BACK ||
+        sought == PLANT_OUTDATED_TAKEN || sought == PLANT_MENDED_WITHOUT_LOG)
+        drift_apart(o);
     if (sought == PLANT_EMPTIED_AT_LEVEL)
         orphan_batches(o);
     if (sought == PLANT_HORIZON_MOVES || sought == PLANT_NOT_EMPTIED)
@@ -274,11 +302,11 @@ bool plant_set(const char *name, bool harmless)
                           i == PLANT_OLD_VOTES_DROPPED;
             sim_access = i >= PLANT_PERMITTED_FOR_GOOD && i <= PLANT_NO_MAJORITY;
             sim_pressure = i >= PLANT_LIMIT_FROM_PARSING && i <= PLANT_SILENCE_UNSEEN;
-            sim_transactions |= i >= PLANT_INTENT_OVERTAKEN && i <= PLANT_LEFTOVERS_STAY;
+            sim_transactions |= i >= PLANT_INTENT_OVERTAKEN && i <= PLANT_OUTDATED_TAKEN;
             sim_space |= i >= PLANT_ROWS_BEFORE_DROPS && i <= PLANT_COPY_FALLS_BEHIND;
             sim_changes = i >= PLANT_LACKING_PRESENT && i <= PLANT_DROPPED_EARLY;
-            sim_logs = i == PLANT_LOG_ROWS_STRANDED || i == PLANT_LOG_NOT_AWAITED;
-            sim_changes |= sim_logs;
+            sim_logs = i >= PLANT_LOG_ROWS_STRANDED && i <= PLANT_RESENT_LOGGED_TWICE;
+            sim_changes |= i == PLANT_LOG_ROWS_STRANDED || i == PLANT_LOG_NOT_AWAITED;
             return true;
         }
     return false;

@@ -1,5 +1,6 @@
 /* Planted bugs of the logs of changes: see plant.c. */
-#include "server/coord/replicas.h"
+#include "cql/plan/change_log.h"
+#include "server/coord/mend.h"
 #include "server/shard/attached.h"
 #include "tests/sim/sim.h"
 
@@ -22,4 +23,41 @@ bool __wrap_replicas_lack_attached(const struct replicas *all, struct token toke
                                    struct bytes mutation)
 {
     return !plant_is(PLANT_LOG_NOT_AWAITED) && __real_replicas_lack_attached(all, token, mutation);
+}
+
+/* --- A read repair leaves the rows of the log behind ------------------------------------------ */
+
+void __real_mend_send(const struct mend *m, struct message_write *w, struct message_queue *out);
+void __wrap_mend_send(const struct mend *m, struct message_write *w, struct message_queue *out);
+void __wrap_mend_send(const struct mend *m, struct message_write *w, struct message_queue *out)
+{
+    struct mend bent = *m;
+    if (plant_is(PLANT_MENDED_WITHOUT_LOG))
+        bent.sources = 0;
+    __real_mend_send(&bent, w, out);
+}
+
+/* --- The log goes by this node's clock -------------------------------------------------------- */
+
+static uint64_t second_in_uuids;
+
+err_t __real_change_log_attach(struct built_mutation *m, const struct change_before *before,
+                               size_t *room, struct exec_env *env);
+err_t __wrap_change_log_attach(struct built_mutation *m, const struct change_before *before,
+                               size_t *room, struct exec_env *env);
+err_t __wrap_change_log_attach(struct built_mutation *m, const struct change_before *before,
+                               size_t *room, struct exec_env *env)
+{
+    env->has_timestamps_of_nodes &= !plant_is(PLANT_NODES_TIME_REFUSED);
+    second_in_uuids = plant_is(PLANT_RESENT_LOGGED_TWICE) ? (uint64_t)env->now_s : 0;
+    err_t err = __real_change_log_attach(m, before, room, env);
+    second_in_uuids = 0;
+    return err;
+}
+
+void __real_uuid_of_ticks(int64_t ticks, uint64_t clock_seq_node, uint8_t *out);
+void __wrap_uuid_of_ticks(int64_t ticks, uint64_t clock_seq_node, uint8_t *out);
+void __wrap_uuid_of_ticks(int64_t ticks, uint64_t clock_seq_node, uint8_t *out)
+{
+    __real_uuid_of_ticks(ticks, clock_seq_node ^ second_in_uuids, out);
 }

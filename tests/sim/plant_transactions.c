@@ -1,7 +1,10 @@
 /* Planted bugs of transactions: see plant.c. */
+#include "cql/types/value.h"
+#include "server/cluster/view.h"
 #include "server/paxos/ask.h"
 #include "server/paxos/joint.h"
 #include "server/paxos/proposer.h"
+#include "server/paxos/write_back.h"
 #include "tests/sim/sim.h"
 
 /* --- What leaders and finishers hear ---------------------------------------------------------- */
@@ -94,4 +97,51 @@ void __wrap_proposer_finish(struct proposer *p, const struct proposal *intent)
 {
     if (!plant_is(PLANT_LEFTOVERS_STAY))
         __real_proposer_finish(p, intent);
+}
+
+/* --- Time ------------------------------------------------------------------------------------- */
+
+err_t __real_proposal_decode(struct bytes b, struct proposal *out);
+err_t __wrap_proposal_decode(struct bytes b, struct proposal *out);
+err_t __wrap_proposal_decode(struct bytes b, struct proposal *out)
+{
+    TRY(__real_proposal_decode(b, out));
+    if (plant_is(PLANT_EXPIRY_BY_OWN_CLOCK))
+        out->time_s = 0;
+    return OK;
+}
+
+int64_t __real_modify_element_ticks(struct bytes uuid);
+int64_t __wrap_modify_element_ticks(struct bytes uuid);
+int64_t __wrap_modify_element_ticks(struct bytes uuid)
+{
+    return plant_is(PLANT_PREPENDED_BY_CLOCK) ? uuid_ticks(uuid)
+                                              : __real_modify_element_ticks(uuid);
+}
+
+/* --- What was read, or decided long ago, stays on the replicas that have it ------------------- */
+
+uint32_t __real_write_back_take(struct write_back *w, uint32_t voter, struct bytes reply);
+uint32_t __wrap_write_back_take(struct write_back *w, uint32_t voter, struct bytes reply);
+uint32_t __wrap_write_back_take(struct write_back *w, uint32_t voter, struct bytes reply)
+{
+    if (plant_is(PLANT_OLD_DECISION_SKIPPED))
+        w->copied = UINT32_MAX;
+    if (!plant_is(PLANT_NOT_WRITTEN_BACK))
+        return __real_write_back_take(w, voter, reply);
+    w->replies[voter] = reply;
+    w->held |= UINT32_C(1) << voter;
+    w->is_stable = true;
+    return 0;
+}
+
+/* --- Replicas take what was planned with an outdated table ------------------------------------ */
+
+bool __real_view_refuses_outdated(const struct view *v, uint64_t epoch,
+                                  const struct uuid *table_id);
+bool __wrap_view_refuses_outdated(const struct view *v, uint64_t epoch,
+                                  const struct uuid *table_id);
+bool __wrap_view_refuses_outdated(const struct view *v, uint64_t epoch, const struct uuid *table_id)
+{
+    return !plant_is(PLANT_OUTDATED_TAKEN) && __real_view_refuses_outdated(v, epoch, table_id);
 }

@@ -108,6 +108,10 @@ struct sim_options {
     /* Mean time between two steps, by hours or years, of the clock of any one running node; 0:
      * none. Nothing else goes wrong then. */
     int64_t leap_us;
+    /* Mean time until all clocks leap ahead together, so far that earlier decisions are too old to
+     * be written again; 0: they do not. */
+    int64_t ages_us;
+    uint32_t edges_percent; /* with sim_transactions: the share of workload_edges */
     /* Nodes send their threads pulses. Others are as programs of before. */
     bool pulses;
     /* Mean time between two faults of the last node, which gossips on: one of its threads stops, or
@@ -385,6 +389,8 @@ static inline bool sim_answer_is_ok(const struct sim_answer *a)
 {
     return !a->lost && !a->failed;
 }
+/* True if the answer has a warning, or may have had one that its protocol cannot carry. */
+bool sim_answer_warns(const struct sim *s, const struct sim_answer *a);
 /* Nothing was done, certainly. */
 bool sim_answer_is_refused(const struct sim_answer *a);
 
@@ -423,7 +429,7 @@ void pressure_options(struct sim *s);
 extern bool sim_space;
 /* True: all operations are of workload_transactions; a mix of its own, also with sim_changes. */
 extern bool sim_transactions;
-extern const struct sim_workload workload_transactions;
+extern const struct sim_workload workload_transactions, workload_edges;
 extern const struct sim_workload workload_space;
 /* True: all operations are of workload_logs; a mix of its own, with or without sim_changes. */
 extern bool sim_logs;
@@ -485,6 +491,7 @@ enum {
     MODEL_PRESSURE,
     MODEL_SPACE,
     MODEL_TRANSACTIONS,
+    MODEL_EDGES,
     MODEL_LOGS,
     MODELS_COUNT,
 };
@@ -510,6 +517,7 @@ struct sim {
     enum sim_phase phase;
     uint32_t script_workload, script_at; /* set-up and verification: which statement is next */
     uint32_t operations_left;
+    int64_t aged_us; /* by which all wall clocks have leapt: see ages_us */
     int64_t run_began_us, healed_us, gone_us;
     int64_t lost_us;         /* when a node died for good, or with a file of its own */
     int64_t lost_before_us;  /* likewise, the time before */
@@ -560,6 +568,8 @@ bool sim_conspire(struct sim *s, struct sim_node *leaves);
 void sim_cut_from_some(struct sim *s, const struct sim_node *n, uint32_t count, int64_t us);
 /* Ends all faults and starts what is down. */
 void sim_faults_heal(struct sim *s);
+/* Some node hears of no change of the schema for that long, while its shards go on serving. */
+void sim_stop_control(struct sim *s, int64_t us);
 /* Removes a directory and what is in it. */
 void sim_remove(const char *directory);
 _Noreturn void sim_fail(struct sim *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -662,6 +672,8 @@ bool plant_is(enum plant bug);
 /* True if the run is made for one that looks for this bug, or for any. */
 bool plant_is_sought(enum plant bug);
 bool plant_is_any(void);
+/* True if a bug is sought that workload_edges finds. */
+bool plant_is_of_edges(void);
 void plant_counter_reply(struct message *m);
 /* Bugs that would seldom show are looked for where they can. */
 void plant_options(struct sim_options *o);

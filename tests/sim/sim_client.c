@@ -28,8 +28,8 @@ const struct sim_workload *sim_workload_at(uint32_t i)
         return i == 0 ? &workload_logs : NULL;
     if (sim_pressure)
         return i == 0 ? &workload_pressure : NULL;
-    if (sim_transactions && i == COUNT)
-        return &workload_transactions;
+    if (sim_transactions && i >= COUNT)
+        return i == COUNT ? &workload_transactions : i == COUNT + 1 ? &workload_edges : NULL;
     return i < COUNT                    ? workloads[i]
            : i == COUNT && sim_space    ? &workload_space
            : i == COUNT && sim_searches ? &workload_indexes
@@ -81,6 +81,11 @@ void sim_op_levels(struct sim *s, struct sim_op *op, bool write)
 bool sim_answer_is_refused(const struct sim_answer *a)
 {
     return !a->lost && a->code == 0x1000; /* Unavailable: decided before anything is sent */
+}
+
+bool sim_answer_warns(const struct sim *s, const struct sim_answer *a)
+{
+    return a->response->warnings_count || (s->options.protocol_version < 4 && s->has_faults);
 }
 
 /* --- What comes next -------------------------------------------------------------------------- */
@@ -155,7 +160,9 @@ static bool next_run(struct sim_client *c)
     if (sim_sloppy)
         op->workload = sim_chance(&s->work, 50) ? &workload_sloppy : &workload_registers;
     if (sim_transactions)
-        op->workload = &workload_transactions;
+        op->workload = s->options.edges_percent && sim_chance(&s->work, s->options.edges_percent)
+                           ? &workload_edges
+                           : &workload_transactions;
     if (sim_access)
         op->workload = &workload_access;
     if (sim_logs)
@@ -260,7 +267,7 @@ static bool is_far(const struct sim_client *c, const struct sim_answer *a)
     int64_t trips = change ? 30 : 24;
     bool is_distant = o->dcs_count > 1 && trips * o->dc_latency_us > CAS_TIMEOUT_US;
     /* Transactions that want the same partitions through different queues take turns. */
-    if (c->op.workload == &workload_transactions)
+    if (c->op.workload == &workload_transactions || c->op.workload == &workload_edges)
         return (a->code == 0x1100 || a->code == 0x1200 || a->code == 0x1700) &&
                (o->move_us || (o->dcs_count > 1 && 3 * trips * o->dc_latency_us > CAS_TIMEOUT_US));
     if (c->op.workload != &workload_cas && !c->op.may_contend)

@@ -9,7 +9,8 @@
 struct now sim_system_now(const struct sim_node *n)
 {
     int64_t us = n->sim->now_us + n->ghost_us;
-    return (struct now){{us + n->mono_offset_us}, {WALL_BASE_US + us + n->skew_us + n->step_us}};
+    return (struct now){{us + n->mono_offset_us},
+                        {WALL_BASE_US + us + n->sim->aged_us + n->skew_us + n->step_us}};
 }
 
 struct now sim_node_now(const struct sim_node *n)

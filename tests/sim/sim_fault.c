@@ -1,5 +1,6 @@
 /* What goes wrong: each kind of fault comes again and again in the safety phase, at drawn times, to
  * a drawn node, and passes by itself or is healed at the end. */
+#include "cql/schema/rounds.h"
 #include "server/cluster/change.h"
 #include "tests/sim/sim.h"
 
@@ -231,6 +232,16 @@ static void stop_thread(struct sim *s, struct sim_node *n, int64_t us)
         sim_in(s, known_us, look_at_stuck, n, 0);
 }
 
+void sim_stop_control(struct sim *s, int64_t us)
+{
+    struct sim_node *n = draw_node(s);
+    if (!n->up)
+        return;
+    s->counts.faults++;
+    n->threads[n->machines.loops_count].stuck_until = s->now_us + us;
+    sim_trace(s, "node %u: control is stuck for %lld ms", n->index, (long long)us / 1000);
+}
+
 static void look_at_unreached(struct sim *s, void *ctx, uint64_t ignored)
 {
     struct sim_node *n = ctx;
@@ -284,6 +295,17 @@ static void jump_one(struct sim *s, void *ctx, uint64_t n)
     sim_trace(s, "node %u: wall clock off by %lld ms", node->index,
               (long long)node->skew_us / 1000);
     again(s, s->options.jump_us, jump_one, NULL);
+}
+
+static void age_all(struct sim *s, void *ctx, uint64_t n)
+{
+    (void)ctx;
+    (void)n;
+    if (s->phase != SIM_RUN)
+        return;
+    s->aged_us += (int64_t)(ROUNDS_AGAIN_S + 100) * 1000000;
+    sim_trace(s, "all wall clocks leap ahead");
+    again(s, s->options.ages_us, age_all, NULL);
 }
 
 static void slow_one(struct sim *s, void *ctx, uint64_t n)
@@ -543,6 +565,7 @@ void sim_faults_start(struct sim *s)
     again(s, o->leap_us, leap_one, NULL);
     again(s, o->stick_us, stick_one, NULL);
     again(s, o->jump_us, jump_one, NULL);
+    again(s, o->ages_us, age_all, NULL);
     again(s, o->slow_disk_us, slow_one, NULL);
     again(s, o->disk_error_us, break_disk, NULL);
     again(s, o->disk_full_us, fill_disk, NULL);

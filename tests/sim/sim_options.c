@@ -285,6 +285,31 @@ static void draw_orphans(struct sim *s)
     s->options.orphans = s->options.dying && !sim_sloppy && !plant_is_any() && sim_chance(&r, 50);
 }
 
+/* Likewise, with --transactions. Half of the runs have workload_edges.c beside the others, and
+ * clocks up to 9 s apart. In an eighth all clocks leap ahead again and again: see ages_us. */
+static void draw_edges(struct sim *s)
+{
+    struct sim_options *o = &s->options;
+    struct prng r;
+    prng_init(&r, s->seed ^ 0xed6e);
+    uint64_t kind = plant_is_sought(PLANT_OLD_DECISION_SKIPPED) ? 4
+                    : plant_is_of_edges()                       ? 0
+                    : plant_is_any()                            ? 7
+                                                                : prng_below(&r, 8);
+    if (!sim_transactions || o->by_time || o->leap_us)
+        return;
+    if (kind < 4) {
+        o->edges_percent = plant_is_any() ? 100 : (uint32_t)sim_between(&r, 30, 100);
+        o->skew_us_max = sim_between(&r, 0, 4500000);
+        o->think_us = sim_between(&r, 5, 15) * 1000000 * o->clients_count / o->operations;
+    } else if (kind == 4 && o->gc_grace_s == 0 && !o->late_nodes && !o->going && !o->alters &&
+               !o->wrecks) {
+        o->ages_us = sim_between(&r, 100000, 1000000);
+        o->common_time = o->hints = o->auto_repair = false;
+        o->repair_us = 0;
+    }
+}
+
 /* Repairs would compare replicas that are not those any more when they end. */
 static void draw_moves(struct sim_options *o, struct prng *r)
 {
@@ -515,6 +540,7 @@ void sim_options_draw(struct sim *s)
     draw_pulses(s);
     draw_leaps(s);
     draw_orphans(s);
+    draw_edges(s);
     if (sim_logs) { /* a clock that is far off has its writes refused */
         o->steps_clock = o->counts = o->forgets = false;
         o->jump_us = o->leap_us = 0;
@@ -529,5 +555,6 @@ void sim_options_draw(struct sim *s)
         draw_large(s, &r);
     s->has_faults = o->kill_us || o->away_us || o->pause_us || o->jump_us || o->slow_disk_us ||
                     o->disk_error_us || o->disk_full_us || o->reset_us || o->partition_us ||
-                    o->clog_us || o->stick_us || o->dying || o->leaves_out || sim_space;
+                    o->clog_us || o->stick_us || o->dying || o->leaves_out || o->ages_us ||
+                    sim_space;
 }

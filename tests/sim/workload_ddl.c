@@ -11,8 +11,7 @@ enum { CREATE, CREATE_AGAIN, ALTER, DROP, TRUNCATE, INSERT, READ, PLACE };
 enum { CODE_EXISTS = 0x2400, CODE_INVALID = 0x2200, CODE_CONFIG = 0x2300 };
 
 struct table_model {
-    uint64_t made_at; /* the epoch of a schema that has it */
-    int number;       /* of its name: a name whose fate is not known is not used again */
+    int number; /* of its name: a name whose fate is not known is not used again */
     bool exists;
     int columns;
     int32_t rows; /* 0 … rows - 1 are there, acknowledged at a strong level */
@@ -178,19 +177,11 @@ static void check_rows(struct sim *s, struct sim_op *op, struct table_model *t,
                  consistency_name(op->level), rows, t->rows);
 }
 
-/* Of the schema that the operation's coordinator has now; 0 if that is down. */
-static uint64_t epoch_of(const struct sim *s, const struct sim_op *op)
-{
-    const struct sim_node *n = &s->nodes[op->node];
-    return n->up ? n->machines.shards[0].host.schema->epoch : 0;
-}
-
-static void changed(struct table_model *t, int kind, uint64_t epoch)
+static void changed(struct table_model *t, int kind)
 {
     switch (kind) {
     case CREATE:
-        *t = (struct table_model){
-            .number = t->number, .exists = true, .rows_known = true, .made_at = epoch};
+        *t = (struct table_model){.number = t->number, .exists = true, .rows_known = true};
         break;
     case ALTER: t->columns++; break;
     case TRUNCATE: t->rows = 0; break;
@@ -229,10 +220,9 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
             sim_fail(s, "%s: %s", op->text, a->error);
         if (op->kind == READ && sim_answer_is_ok(a))
             check_rows(s, op, t, a);
-        else if (op->kind == INSERT && sim_answer_is_ok(a) && epoch_of(s, op) >= t->made_at)
+        else if (op->kind == INSERT && sim_answer_is_ok(a))
             t->rows++;
-        /* It may come back after a TRUNCATE, or not; or a node that was cut off has put it into an
-         * earlier table of that name. */
+        /* It may come back after a TRUNCATE, or not */
         else if (op->kind == INSERT && !sim_answer_is_refused(a))
             forget(m, t);
         return false;
@@ -251,8 +241,9 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
         sim_fail(s, "%s: %s", op->text, a->error);
     if (!sim_answer_is_ok(a) && !may_fail(s, op, a))
         sim_fail(s, "%s fails without a fault: %s", op->text, a->error);
-    if (sim_answer_is_ok(a))
-        changed(t, op->kind, epoch_of(s, op));
+    /* A DROP warns if a quorum of replicas may still take writes to the table. */
+    if (sim_answer_is_ok(a) && !(op->kind == DROP && sim_answer_warns(s, a)))
+        changed(t, op->kind);
     else
         forget(m, t);
     return false;

@@ -1,7 +1,8 @@
 /* A table that logs its changes, with --logs: a mix of its own. Each write adds rows that no other
  * does: alone, in a logged batch, or with a condition.
  *
- * A read of the log sees what was acknowledged before it as a read of the table would. In the end
+ * A read of the log sees what was acknowledged before it as a read of the table would, and what a
+ * read of the table has shown. Some writes are sent again with their timestamp. In the end
  * each row is in both or in neither, whatever its client was told, and is logged once, in the
  * stream that readers look for it in. */
 #include "cql/data/streams.h"
@@ -12,12 +13,13 @@
 #include <stdlib.h>
 
 enum { KEYS = 64, ROWS_MAX = 3000 };
-enum { WRITE, READ_LOG, READ_TABLE };
+enum { WRITE, WRITE_TWICE, READ_LOG, READ_TABLE };
 
 struct logged {
     int32_t key;
     int64_t start_us, acked_us; /* SIM_NEVER: it was not */
     bool is_strong, is_stored;
+    int64_t read_us; /* when a read of the table that mends replicas has first shown it */
 };
 struct model {
     struct logged rows[ROWS_MAX];
@@ -71,10 +73,22 @@ static void add_row(struct sim *s, struct sim_op *op, bool is_conditional)
     struct model *m = model(s);
     /* Few partitions have conditions, so that these meet and are decided together. */
     int32_t key = (int32_t)prng_below(&s->work, is_conditional ? 4 : KEYS);
-    m->rows[m->count] = (struct logged){key, s->now_us, SIM_NEVER, op->strong, false};
+    m->rows[m->count] = (struct logged){key, s->now_us, SIM_NEVER, op->strong, false, SIM_NEVER};
     sim_op_int(op, key);
     sim_op_int(op, m->count++);
     op->b = m->count;
+}
+
+/* Then a change and its rows in the log always have the same replicas and generation. */
+static bool has_fixed_ring(const struct sim_options *o)
+{
+    return !sim_changes && !o->late_nodes && !o->going && !o->wrecks;
+}
+
+/* Anti-entropy repairs a table and its log one after the other. */
+static bool only_reads_mend(const struct sim_options *o)
+{
+    return has_fixed_ring(o) && o->monotonic && !o->repair_us && !o->auto_repair;
 }
 
 static bool next(struct sim *s, struct sim_op *op)
@@ -83,7 +97,8 @@ static bool next(struct sim *s, struct sim_op *op)
     bool writes = model(s)->count + 2 <= ROWS_MAX && sim_chance(&s->work, 80);
     sim_op_levels(s, op, writes);
     if (!writes) {
-        read_of(op, READ_LOG);
+        bool of_table = only_reads_mend(&s->options) && sim_chance(&s->work, 50);
+        read_of(op, of_table ? READ_TABLE : READ_LOG);
         return true;
     }
     bool is_conditional = sim_has_cas(s) && sim_chance(&s->work, 50);
@@ -91,6 +106,13 @@ static bool next(struct sim *s, struct sim_op *op)
     op->a = model(s)->count;
     op->may_contend = is_conditional || is_transactional(s);
     add_row(s, op, is_conditional);
+    if (!is_conditional && has_fixed_ring(&s->options) && sim_chance(&s->work, 20)) {
+        const struct sim_node *n = &s->nodes[0];
+        op->kind = WRITE_TWICE;
+        sim_op_bigint(op, sim_system_now(n).wall.us - n->skew_us);
+        snprintf(op->text, sizeof op->text, "%s USING TIMESTAMP ? AND TTL 86400", insert);
+        return true;
+    }
     if (is_conditional || sim_chance(&s->work, 80)) {
         snprintf(op->text, sizeof op->text, "%s%s", insert, is_conditional ? " IF NOT EXISTS" : "");
         return true;
@@ -163,23 +185,40 @@ static void check_log(struct sim *s, const struct sim_op *op, struct response *r
         const struct logged *x = &m->rows[i];
         if (op->is_final)
             judge_at_end(s, i, seen[i], found[i]);
+        else if (!seen[i] && op->strong && x->read_us < op->start_us)
+            sim_fail(s, "row %d of key %d, read at %.6f s, is missing in the log at %s", (int)i,
+                     (int)x->key, (double)x->read_us / 1e6, consistency_name(op->level));
         else if (!seen[i] && op->strong && x->is_strong && x->acked_us < op->start_us)
             sim_fail(s, "row %d of key %d, acknowledged at %.6f s, is missing in the log at %s",
                      (int)i, (int)x->key, (double)x->acked_us / 1e6, consistency_name(op->level));
     }
 }
 
+static void take_table(struct sim *s, const struct sim_op *op, struct response *r)
+{
+    struct bytes value;
+    for (uint32_t k = 0; k < r->rows_count && row_next(&r->rows, 1, &value); k++) {
+        struct logged *x = &model(s)->rows[row_of(s, value)];
+        x->is_stored |= op->is_final;
+        if (op->strong && !op->is_final && x->read_us == SIM_NEVER)
+            x->read_us = s->now_us;
+    }
+}
+
 static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 {
     struct model *m = model(s);
-    struct bytes value;
+    if (op->kind == WRITE_TWICE) {
+        op->kind = WRITE;
+        op->elsewhere = true;
+        return true;
+    }
     if (!sim_answer_is_ok(a))
         return false;
     if (op->kind == READ_LOG)
         check_log(s, op, a->response);
-    for (uint32_t k = 0; op->kind == READ_TABLE && k < a->response->rows_count; k++)
-        if (row_next(&a->response->rows, 1, &value))
-            m->rows[row_of(s, value)].is_stored = true;
+    if (op->kind == READ_TABLE)
+        take_table(s, op, a->response);
     for (int64_t i = op->a; op->kind == WRITE && i < op->b; i++)
         m->rows[i].acked_us = s->now_us;
     return false;

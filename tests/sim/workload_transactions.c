@@ -49,10 +49,11 @@ static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
         "lists (k int PRIMARY KEY, l list<int>, n int)", "duty (k int PRIMARY KEY, away int)"};
     char more[160];
     if (i < 4)
-        snprintf(text, text_bytes,
-                 "CREATE TABLE IF NOT EXISTS ks.%s WITH transactional_mode = '%s'%s", tables[i],
-                 (s->seed + i) % 2 ? "full" : "mixed_reads",
-                 sim_table_options(s, more, sizeof more));
+        snprintf(
+            text, text_bytes, "CREATE TABLE IF NOT EXISTS ks.%s WITH transactional_mode = '%s'%s",
+            tables[i], (s->seed + i) % 2 ? "full" : "mixed_reads",
+            s->options.ages_us && i < 2 ? " AND gc_grace_seconds = 0" /* the bank deletes nothing */
+                                        : sim_table_options(s, more, sizeof more));
     else /* the nodes make it themselves, but where the schema is given */
         snprintf(text, text_bytes,
                  "CREATE TABLE IF NOT EXISTS ks." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
@@ -195,6 +196,8 @@ static bool next(struct sim *s, struct sim_op *op)
     uint64_t which = sim_chance(&s->work, 60) ? s->seed % 3 : prng_below(&s->work, 3);
     if (plant_is_sought(PLANT_INTENT_CARRIED) || plant_is_sought(PLANT_NO_WITNESS))
         which = 1;
+    if (s->options.ages_us)
+        which = 0;
     sim_op_levels(s, op, true);
     if (which == 0)
         ask_bank(s, op, !model(s)->is_open ? OPEN_BANK : sim_chance(&s->work, 25) ? SUM : MOVE);
