@@ -38,7 +38,7 @@ uint32_t metadata_schema_features(const struct schema *before, const struct sche
     return needed;
 }
 
-/* Unlike what somebody asks for, what comes into force by itself waits for members that are down. */
+/* A feature that nobody has asked for waits for members that are down, too. */
 static bool metadata_all_know(struct metadata *m, uint32_t feature)
 {
     for (uint32_t i = 0; i < m->state->members_count; i++) {

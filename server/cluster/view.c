@@ -210,7 +210,7 @@ static void note_outdated_tables(struct view *v, const struct schema *before)
     const struct table *was, *is;
     while (schema_next_change(&c, &was, &is)) {
         struct view_keyspace *k = is ? map_get(&v->keyspaces, is->keyspace) : NULL;
-        /* A table that is new to this node may have been altered, too, in an epoch that it skips. */
+        /* A table that is new to this node may have been altered in an epoch that it skips. */
         bool is_new = is && (was == NULL || table_is_lost(was, is));
         if (k && (is_new ? table_is_transactional(is) || is->options.changes.enabled
                          : table_is_outdated(was, is)))

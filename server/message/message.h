@@ -219,7 +219,7 @@ struct message_read {
     /* Nothing has been done yet for the client's request that it is of: a shard that is overloaded
      * may answer ERR_BUSY. */
     bool may_be_refused;
-    /* What has expired by the moment at which it is read is left out, too. It stays on this node. */
+    /* What has expired when it is read is left out, too. Not sent to other nodes. */
     bool is_of_now;
     struct read_load load; /* reply */
     /* The coordinator's: NULL, or where it counts, and for how much (coord/window.h). */

@@ -10,8 +10,8 @@
  *   reply   = flags u8 (1 refused, 2 for a claim, 4 witnessed), bound ballot,
  *             promised ballot, accepted lstr, committed lstr, rows to the end
  *
- * These two bits of ask, intents, FORGET and a LOOK for rows need FEATURE_TRANSACTIONS. Its bit 0x20
- * is is_for_read, and needs FEATURE_ROUND_TIME. */
+ * These two bits of ask, intents, FORGET and a LOOK for rows need FEATURE_TRANSACTIONS. Its bit
+ * 0x20 is is_for_read, and needs FEATURE_ROUND_TIME. */
 #ifndef SERVER_PAXOS_ASK_H
 #define SERVER_PAXOS_ASK_H
 

@@ -14,7 +14,7 @@ struct written_back {
     struct arena arena;
     struct view *view;
     uint32_t attempt, part, voter;
-    /* What the voter has then, in the step's arena; null: the rows of an old decision are copied. */
+    /* What the voter has then, in the step's arena. Null if an old decision's rows are copied. */
     struct bytes rows;
     struct read_command command;
 };

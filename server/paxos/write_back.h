@@ -2,9 +2,9 @@
  *
  * The rounds see to that for their own decisions. They do not for rows that came another way, as
  * before the table was transactional; nor for a decision that is too old to be written from its
- * mutation (voter.h). So the answers to a LOOK or PREPARE are held here until a majority has all that
- * they show together, and voters that lack something are sent it first (server/coord/mend.h). To
- * the rounds these are only answers that come late. Nearly always the rows are the same, and the
+ * mutation (voter.h). So the answers to a LOOK or PREPARE are held here until a majority has all
+ * that they show together, and voters that lack something are sent it first (server/coord/mend.h).
+ * To the rounds these are only answers that come late. Nearly always the rows are the same, and the
  * answers go on as soon as they are a majority. */
 #ifndef SERVER_PAXOS_WRITE_BACK_H
 #define SERVER_PAXOS_WRITE_BACK_H
@@ -14,7 +14,7 @@
 
 /* The answers of one partition's voters in one step. Sets are bits over all->nodes. */
 struct write_back {
-    /* The owner sets these for each step, and zeroes the others. What they point to lasts as long. */
+    /* The owner sets these for each step, and zeroes the others. Pointers last as long. */
     struct shard *shard;
     struct sender *sender; /* hears of each VERB_WRITE, and calls write_back_reply() */
     struct view *view;

@@ -72,13 +72,13 @@ static inline struct cas_moment cas_moment_of(struct session_host *h, int64_t ti
     return (struct cas_moment){h->now, &h->random, &h->timeuuid, &h->logs, a, time_s};
 }
 
-/* --- Expiry ---------------------------------------------------------------------------------------
- *
- * Once an operation has seen something expired, no later one may see it alive, whatever the clock of
- * the node that judges it. So each decision records the second at which it was judged, and nothing
- * in its partition is judged at an earlier one. An operation that writes nothing has its second
- * recorded, too, if it has seen something expired that lives at the recorded second and may still
- * live by another node's clock. */
+/* --- Expiry ----------------------------------------------------------------------------------- */
+
+/* Once an operation has seen something expired, no later one may see it alive, whatever the clock
+ * of the node that judges it. So each decision records the second at which it was judged, and
+ * nothing in its partition is judged at an earlier one. An operation that writes nothing has its
+ * second recorded, too, if it has seen something expired that lives at the recorded second and may
+ * still live by another node's clock. */
 
 /* Returns a recorded second, or 0 if it is so far ahead that a clock must have been wrong. */
 static inline int64_t cas_believe_time(const struct session_host *h, int64_t recorded_s)

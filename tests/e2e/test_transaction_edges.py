@@ -61,7 +61,8 @@ def test_what_was_seen_expired_stays_expired(skewed, factor):
     behind, _, ahead = cluster.nodes
     create(cluster, f't (k int PRIMARY KEY, v int, w int) {MIXED}', factor=factor)
     ways = [lambda n, k: ask(cluster, n, txn(f'SELECT v FROM ks.t WHERE k = {k};')) == [(1,)],
-            lambda n, k: ask(cluster, n, f'SELECT v FROM ks.t WHERE k = {k}', cl='SERIAL') == [(1,)],
+            lambda n, k: ask(cluster, n, f'SELECT v FROM ks.t WHERE k = {k}', cl='SERIAL')
+            == [(1,)],
             lambda n, k: ask(cluster, n, f'UPDATE ks.t SET w = 1 WHERE k = {k} IF v = 2')
             == [(0, 1)]]
     keys = range(len(ways) * len(KEYS))
