@@ -5,7 +5,7 @@
 
 /* What messages have besides. */
 enum { REST_BYTES = 160 };
-enum { IS_FOR_READ = 0x20, HAS_CLAIM = 0x40, IS_JOINT = 0x80 };
+enum { IS_RECENT = 0x10, IS_FOR_READ = 0x20, HAS_CLAIM = 0x40, IS_JOINT = 0x80 };
 enum { IS_REFUSED = 1, IS_CLAIMED = 2, IS_WITNESSED = 4 };
 
 static void put_lstr_of(struct buf *out, const struct proposal *p)
@@ -30,8 +30,9 @@ void ask_put(struct buf *out, const struct ask *a)
     buf_reserve(out, REST_BYTES + a->key.n + a->command.n + proposal_bytes(&a->proposal) +
                          proposal_bytes(&a->base));
     buf_be64(out, (uint64_t)a->token.value);
-    buf_u8(out, (uint8_t)(a->what | (a->is_for_read ? IS_FOR_READ : 0) |
-                          (a->claim.who ? HAS_CLAIM : 0) | (a->is_joint ? IS_JOINT : 0)));
+    buf_u8(out,
+           (uint8_t)(a->what | (a->is_recent ? IS_RECENT : 0) | (a->is_for_read ? IS_FOR_READ : 0) |
+                     (a->claim.who ? HAS_CLAIM : 0) | (a->is_joint ? IS_JOINT : 0)));
     buf_put(out, a->table_id.b, sizeof a->table_id.b);
     buf_varint(out, a->incarnation);
     buf_lstr(out, a->key);
@@ -88,7 +89,8 @@ err_t ask_get(struct bytes b, struct ask *out)
     struct cur c = cur_of(b);
     *out = (struct ask){.token = {(int64_t)cur_be64(&c)}, .rows_bytes_max = ASK_ROWS_BYTES_MAX};
     uint8_t what = cur_u8(&c);
-    out->what = what & (IS_FOR_READ - 1);
+    out->what = what & (IS_RECENT - 1);
+    out->is_recent = (what & IS_RECENT) != 0;
     out->is_for_read = (what & IS_FOR_READ) != 0;
     struct bytes id = cur_take(&c, sizeof out->table_id.b);
     out->incarnation = cur_varint(&c);

@@ -10,8 +10,8 @@
  *   reply   = flags u8 (1 refused, 2 for a claim, 4 witnessed), bound ballot,
  *             promised ballot, accepted lstr, committed lstr, rows to the end
  *
- * These two bits of ask, intents, FORGET and a LOOK for rows need FEATURE_TRANSACTIONS. Its bit
- * 0x20 is is_for_read, and needs FEATURE_ROUND_TIME. */
+ * These two bits of ask, intents, FORGET and a LOOK for rows need FEATURE_TRANSACTIONS. Its bits
+ * 0x20 (is_for_read) and 0x10 (is_recent) need FEATURE_ROUND_TIME. */
 #ifndef SERVER_PAXOS_ASK_H
 #define SERVER_PAXOS_ASK_H
 
@@ -36,6 +36,9 @@ struct ask {
     struct claim claim;
     /* Who asks has nothing new to write: it reads, or finishes what others have left. */
     bool is_for_read;
+    /* The decision that it tells of was not too old when the proposer looked, so nobody has copied
+     * its rows. The voter writes it, however late the question arrives. */
+    bool is_recent;
     /* It is of a transaction over several partitions. Then the table of rounds is named, as votes
      * outlast the partition's own table, and the incarnation says nothing. */
     bool is_joint;
@@ -44,6 +47,11 @@ struct ask {
     struct ballot about;
     size_t rows_bytes_max;
 };
+/* Returns the ballot of the decision that a question tells of, or none. */
+static inline struct ballot ask_decision(const struct ask *a)
+{
+    return a->what == ROUND_ACCEPT ? a->base.ballot : a->proposal.ballot;
+}
 void ask_put(struct buf *out, const struct ask *a);
 /* Decodes a request, which may be hostile; *out points into b. Mutations in it are valid, and of
  * that key and table. Returns ERR_CORRUPT. */

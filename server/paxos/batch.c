@@ -83,6 +83,7 @@ static void ask_these_voters(struct round *r, enum round_ask what, uint32_t vote
         a.proposal = r->proposal;
     if (what == ROUND_ACCEPT)
         a.base = r->base;
+    a.is_recent = write_back_is_recent(&b->write_back, &a);
     if (what == ROUND_COMMIT)
         note_decision(b);
     if (is_first)

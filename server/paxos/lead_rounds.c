@@ -95,6 +95,7 @@ static void ask_these_voters(struct joint *j, uint32_t i, enum round_ask what, u
         a.proposal = j->parts[i].proposal;
     if (what == ROUND_ACCEPT)
         a.base = j->parts[i].base;
+    a.is_recent = write_back_is_recent(&part->write_back, &a);
     if (what == ROUND_COMMIT) {
         note_decision(l, part, a.proposal.mutation);
         a.claim.who = 0;

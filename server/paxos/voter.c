@@ -325,6 +325,8 @@ bool decision_is_too_old(const struct table *t, const struct proposal *p, int64_
  * (write_back.h). */
 static bool is_too_old(const struct vote *x, const struct proposal *p)
 {
+    if (x->ask.is_recent && ballot_compare(ask_decision(&x->ask), p->ballot) == 0)
+        return false;
     return x->table && decision_is_too_old(x->table, p, x->voter->shard->host.now.wall.us);
 }
 

@@ -2,6 +2,7 @@
 #include "server/paxos/write_back.h"
 
 #include "cql/data/result_diff.h"
+#include "server/cluster/features.h"
 #include "server/coord/mend.h"
 #include "server/paxos/combined.h"
 #include "server/paxos/voter.h"
@@ -172,6 +173,8 @@ static err_t judge_told(struct write_back *w)
     }
     s.command = (struct read_command){.table = s.table, .keys = &w->key, .keys_count = 1};
     TRY(find_base(w, &s));
+    if (s.is_base_old)
+        w->old = ballot_max(w->old, s.base.ballot);
     if (!are_rows_equal(w))
         TRY(combined_merge(w->rows, w->told, w->key, w->arena, &s.rows));
     for (uint32_t left = w->told; left; left &= left - 1) {
@@ -248,4 +251,10 @@ bool write_back_next(struct write_back *w, uint32_t *voter, struct bytes *reply)
     w->held &= ~bit(*voter);
     w->told &= ~(failed & bit(*voter));
     return true;
+}
+
+bool write_back_is_recent(const struct write_back *w, const struct ask *a)
+{
+    return ballot_compare(ask_decision(a), w->old) > 0 &&
+           w->shard->host.coord.view->features >= FEATURE_ROUND_TIME;
 }

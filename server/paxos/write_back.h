@@ -32,8 +32,9 @@ struct write_back {
     uint32_t told, held;
     /* Are being sent something; have been given the rows of an old decision; could not be. */
     uint32_t mending, copied, failed;
-    uint32_t full;  /* have no room: the owner adds those that answer so */
-    bool is_stable; /* a majority has all that `told` have shown */
+    uint32_t full;     /* have no room: the owner adds those that answer so */
+    struct ballot old; /* the newest decision that was found too old, or none */
+    bool is_stable;    /* a majority has all that `told` have shown */
 };
 
 /* Takes a voter's answer, which says yes, and lives in the arena. Its rows are in w->rows. Returns
@@ -47,5 +48,7 @@ uint32_t write_back_reply(struct write_back *w, struct message *m) MUST_USE;
 /* Returns true if an answer may go on to the rounds now. *reply is null if the voter is to count as
  * one that has not answered. */
 bool write_back_next(struct write_back *w, uint32_t *voter, struct bytes *reply);
+/* Returns ask.is_recent for a question that follows this step. */
+bool write_back_is_recent(const struct write_back *w, const struct ask *a);
 
 #endif
