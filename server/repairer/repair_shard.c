@@ -29,7 +29,7 @@ struct repair_shard {
     struct sender checks_sender;
     struct shard *shard;
     struct message_queue work;  /* SUMS, TABLES, ENTRIES, ROWS, LEAVES: in turn */
-    struct message_queue takes; /* TAKE: likewise */
+    struct message_queue takes; /* TAKE: in turn, as there is room for their rows */
     struct mono_us takes_due;
     struct message_queue checks; /* CHECK: the first one is under way */
     struct message_check check;
