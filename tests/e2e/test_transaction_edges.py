@@ -210,6 +210,27 @@ def test_no_write_is_acknowledged_into_a_dropped_table(make_cluster):
                                           cl='ALL'))
 
 
+def test_one_datacenter_decides_nothing_after_the_mode_is_set(make_cluster):
+    cluster = make_cluster({'dc1': 1, 'dc2': 3})
+    first, away, informed, late = cluster.nodes
+    cluster.keyspace(cluster.session(first), 'ks')
+    update = 'UPDATE ks.t SET v = 1 WHERE k = {} IF v = null'
+    levels = {'cl': 'LOCAL_QUORUM', 'serial': 'LOCAL_SERIAL'}
+    ask(cluster, first, 'CREATE TABLE ks.t (k int PRIMARY KEY, v int)')
+    cluster.agree()
+    assert ask_until_answered(cluster, late, update.format(0), **levels)
+    cluster.agree()
+    with contextlib.closing(cluster.wire(late)) as wire, ThreadPoolExecutor() as pool:
+        cluster.pause(late)
+        ask(cluster, first, f'ALTER TABLE ks.t {FULL}')
+        cluster.agree([first, informed])
+        cluster.kill(first, away)
+        answer = pool.submit(wire.query, update.format(1), **levels)
+        cluster.resume(late)
+        with pytest.raises(CqlError, match='Unavailable|Timeout'):
+            answer.result()
+
+
 def test_a_change_warns_of_a_quorum_that_may_not_know(make_cluster):
     cluster = make_cluster({'dc1': 3})
     create(cluster, 't (k int PRIMARY KEY)', factor=1)
