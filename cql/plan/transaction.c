@@ -199,12 +199,15 @@ struct writer {
     const struct modify_op *op;
 };
 
-/* All writes of a run see the rows as they were, and have one timestamp. So of two writes of one
- * column, one is lost. A batch allows that for given values, as in Cassandra. */
+/* All statements of a run see the rows as they were, and have one timestamp. So of two that write
+ * one column, one is lost. A batch allows that for given values, as in Cassandra. The operations of
+ * one statement build on each other. */
 static err_t check_second_writer(const struct cas_run *r, const struct writer *first,
                                  const struct writer *second)
 {
-    if (r->transaction && first->work != second->work)
+    if (first->work == second->work)
+        return OK;
+    if (r->transaction)
         return fail_set(r->env.fail, ERR_INVALID,
                         "Transaction contains multiple updates to the same key and fields");
     if (modify_op_computes(first->op) || modify_op_computes(second->op))
@@ -234,14 +237,6 @@ static err_t claim(struct cas_run *r, struct map *set, const struct work *w, str
             return modify_refuse_bytes(&r->env);
     }
     return OK;
-}
-
-static bool may_overlap(const struct cas_run *r, const struct touched *p)
-{
-    if (p->writes.works_count != 1)
-        return r->transaction || p->computes;
-    const struct modify *m = p->writes.works[0].modify;
-    return p->computes && m->regular.count + m->statics.count > 1;
 }
 
 static err_t check_overlaps(struct cas_run *r, struct touched *p)
@@ -284,7 +279,7 @@ static err_t find_partitions(struct cas_run *r)
         TRY(transaction_begin_reads(r));
     for (size_t i = 0; i < r->count; i++) {
         finish_command(&r->touched[i]);
-        if (may_overlap(r, &r->touched[i]))
+        if (r->touched[i].writes.works_count > 1 && (r->transaction || r->touched[i].computes))
             TRY(check_overlaps(r, &r->touched[i]));
     }
     return OK;

@@ -118,20 +118,23 @@ def test_time(tables):
     assert rows(cql, 'SELECT v FROM r') == []
 
 
-@pytest.mark.parametrize('text', [
-    'BEGIN BATCH UPDATE r SET v -= 30 {row} IF v >= 30; UPDATE r SET v += 30 {row}; APPLY BATCH',
-    'BEGIN BATCH UPDATE r SET v -= 30 {row}; UPDATE r SET v += 30 {row}; APPLY BATCH',
-    'BEGIN BATCH UPDATE r SET v = 1 {row}; UPDATE r SET v += 30 {row}; APPLY BATCH',
-    'BEGIN BATCH UPDATE r SET s -= 30 {row}; UPDATE r SET s += 30 WHERE k = 1; APPLY BATCH',
-    'UPDATE r SET v -= 1, v -= 2 {row}', txn('UPDATE r SET v -= 1, v -= 2 {row};')])
-def test_no_addition_is_lost(tables, text):
-    cql = tables
+def test_no_addition_is_lost(tables):
+    cql, row = tables, 'WHERE k = 1 AND c = 1'
+
+    def batch(*updates):
+        return f"BEGIN BATCH {''.join(f'UPDATE r SET {u};' for u in updates)} APPLY BATCH"
     cql.execute('INSERT INTO r (k, c, s, v) VALUES (1, 1, 100, 100)')
-    refused(cql, 'is updated twice', text.format(row='WHERE k = 1 AND c = 1'))
-    cql.execute('BEGIN BATCH UPDATE r SET v += 1, s -= 1 WHERE k = 1 AND c IN (1, 1);'
-                'UPDATE r SET v = 5 WHERE k = 1 AND c = 2; UPDATE r SET v = 6 WHERE k = 1 AND c = 2;'
-                'APPLY BATCH')
+    for updates in [(f'v -= 30 {row} IF v >= 30', f'v += 30 {row} IF v >= 0'),
+                    (f'v = 1 {row}', f'v += 30 {row} IF EXISTS'),
+                    (f'v += 30 {row} IF EXISTS', f'v = null {row}'),
+                    (f's -= 30, v = 1 {row} IF EXISTS', 's += 30 WHERE k = 1 IF s > 0')]:
+        refused(cql, 'is updated twice', batch(*updates))
+    cql.execute(batch(f'v += 1, s -= 1 {row} IF EXISTS', 'v = 5 WHERE k = 1 AND c = 2',
+                      'v = 6 WHERE k = 1 AND c = 2'))
     assert rows(cql, 'SELECT s, v FROM r') == [(99, 101), (99, 6)]
+    cql.execute(f'UPDATE r SET v -= 1, v -= 2 {row} IF EXISTS')
+    cql.execute(txn(f'UPDATE r SET v -= 10, v -= 20 {row}; UPDATE r SET s += 1 WHERE k = 1;'))
+    assert rows(cql, f'SELECT s, v FROM r {row}') == [(100, 68)]
 
 
 def test_batches(tables):
