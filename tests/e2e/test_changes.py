@@ -178,7 +178,7 @@ def test_a_write_that_is_sent_again_is_logged_once(server, cql, keyspace):
                                   ('', 's = {2}'), ('', 's -= {1}'), ('', 's -= {2}')]]
     writes += [f'DELETE FROM {using} WHERE p = 1{rows}'
                for rows in ('', ' AND c = 1', ' AND c = 2', ' AND c > 1', ' AND c > 2')]
-    with contextlib.closing(server.wire(5)) as wire:
+    with contextlib.closing(server.connect(5)) as wire:
         for later_s in 0, 2:
             for text in writes:
                 wire.query(text, now_in_seconds=at // 1000000 + later_s)

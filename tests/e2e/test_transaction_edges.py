@@ -2,7 +2,6 @@
 changes and full disks."""
 
 import contextlib
-import os
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -253,9 +252,9 @@ def test_reads_go_on_and_writes_name_the_disk(small_disk, make_cluster, write): 
     create(cluster, f't (k int PRIMARY KEY, v int) {FULL}')
     for k in KEYS:
         ask(cluster, first, f'INSERT INTO ks.t (k, v) VALUES ({k}, 0)', cl='ALL')
-    free = os.statvfs(small_disk)
-    with open(small_disk / 'filler', 'wb') as f:
-        os.posix_fallocate(f.fileno(), 0, free.f_bavail * free.f_frsize)
+    with open(small_disk / 'filler', 'wb', buffering=0) as f, pytest.raises(OSError, match='space'):
+        while f.write(bytes(1 << 20)):
+            pass
     for node in cluster.nodes:
         nodetool(node, 'flush')
 

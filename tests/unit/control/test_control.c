@@ -2,7 +2,6 @@
  * messages between nodes arrive after a millisecond of virtual time, or not at all. Founding,
  * joining, schema changes from several nodes at once, deaths and returns; and two datacenters that
  * are far apart. */
-#include "server/cluster/metadata_priv.h"
 #include "server/control/control.h"
 
 #include <setjmp.h>
@@ -795,8 +794,10 @@ static void test_who_gives_up_ranges_is_passed_over(void **state)
     for (int factor = 1; factor < 4; factor += 2) {
         char text[200];
         begin_apart(c, 4, 20000);
-        /* Else the first table brings a later feature into force, and this one with it. */
-        c->nodes[0].control.metadata->o.features = FEATURE_GIVERS;
+        /* One knows no later feature: else the first table would bring this one into force. */
+        gossip_announce(c->nodes[1].control.gossip, GOSSIP_FEATURES,
+                        bytes_of((const uint8_t[]){0, FEATURE_GIVERS}, 2));
+        UNTIL(c, seen(c, 0, 1)->features == FEATURE_GIVERS, 20);
         snprintf(text, sizeof text, "CREATE KEYSPACE k WITH replication = {'class': %s}",
                  factor == 1 ? "'NetworkTopologyStrategy', 'dc1': 1, 'dc2': 1"
                              : "'SimpleStrategy', 'replication_factor': 3");
