@@ -422,7 +422,15 @@ static err_t increase(struct modify_cells *l, const struct column *c, enum numbe
     } else { /* an empty value is no number */
         return OK;
     }
-    push_value(l, c, BYTES_NULL, sum);
+    /* It replaces an earlier result of this statement. Of two cells with one timestamp the greater
+     * value would win. */
+    struct cell *last = l->count ? &l->items[l->count - 1] : NULL;
+    if (last && last->column_id == c->id) {
+        l->data_bytes += sum.n - last->value.n;
+        last->value = sum;
+    } else {
+        push_value(l, c, BYTES_NULL, sum);
+    }
     return OK;
 }
 
