@@ -23,6 +23,7 @@ enum {
     SHARE_TIMES = 4,
     AGAIN_US_MIN = 500,
     AGAIN_US_MAX = 400 * 1000,
+    QUICK_ATTEMPTS = 64, /* after these the pause grows with each attempt */
 };
 
 static struct operation *operation_of(struct list *turn)
@@ -341,6 +342,9 @@ static struct mono_us when_next(struct lead *l)
     if (!j->is_opposed && h->coord.view->epoch == l->view->epoch)
         return proposer_when_unopposed(p, j->contentions);
     int64_t us = AGAIN_US_MIN + (l->trip_us < AGAIN_US_MAX ? l->trip_us : AGAIN_US_MAX);
+    /* A voter nearby may refuse at once, while the questions to a slow one pile up. */
+    if (j->contentions > QUICK_ATTEMPTS && us < (int64_t)j->contentions * AGAIN_US_MIN)
+        us = (int64_t)j->contentions * AGAIN_US_MIN;
     us = j->is_claimed ? us / 2 + (int64_t)prng_below(&h->random, (uint64_t)us / 2)
                        : (int64_t)prng_below(&h->random, (uint64_t)us / 4);
     return (struct mono_us){h->now.mono.us + us};
