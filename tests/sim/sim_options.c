@@ -17,6 +17,7 @@ static void draw_topology(struct sim_options *o, struct prng *r)
 {
     /* A third of all runs are of one node: they are fast, and storage has its own histories. */
     bool cluster = !sim_chance(r, 33) || sim_changes;
+    memset(o->factor, 0, sizeof o->factor); /* some mixes draw again */
     o->oracle = cluster && sim_chance(r, 30) && !sim_changes;
     o->dcs_count = cluster ? (uint32_t)sim_between(r, 1, SIM_DCS_FEW) : 1;
     o->nodes_count =
