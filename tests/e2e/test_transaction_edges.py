@@ -2,6 +2,7 @@
 changes and full disks."""
 
 import contextlib
+import os
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -9,7 +10,6 @@ import pytest
 
 from clusters import eventually
 from faults import Faults
-from test_backup import nodetool
 from test_changes import ON
 from test_full_disk import small_disk  # noqa: F401
 from test_transactions import FULL, txn
@@ -249,23 +249,29 @@ def test_a_change_warns_of_a_quorum_that_may_not_know(make_cluster):
 def test_reads_go_on_and_writes_name_the_disk(small_disk, make_cluster, write):  # noqa: F811
     cluster = make_cluster({'dc1': 3}, under=small_disk)
     first = cluster.nodes[0]
-    create(cluster, f't (k int PRIMARY KEY, v int) {FULL}')
+    create(cluster, f't (k int PRIMARY KEY, v int) {FULL}', 'plain (k uuid PRIMARY KEY, v blob)')
     for k in KEYS:
         ask(cluster, first, f'INSERT INTO ks.t (k, v) VALUES ({k}, 0)', cl='ALL')
-    with open(small_disk / 'filler', 'wb', buffering=0) as f, pytest.raises(OSError, match='space'):
-        while f.write(bytes(1 << 20)):
-            pass
-    for node in cluster.nodes:
-        nodetool(node, 'flush')
 
-    def error_of_write(k):
+    def fill():
+        """Nodes give room back now and then, and their files have free pages."""
+        with open(small_disk / 'filler', 'ab', buffering=0) as f, contextlib.suppress(OSError):
+            while f.write(bytes(1 << 20)):
+                pass
+        with contextlib.suppress(CqlError):
+            ask(cluster, first, 'INSERT INTO ks.plain (k, v) VALUES (uuid(), ?)',
+                values=[os.urandom(100_000)])
+
+    def is_refused(k):
+        """A write that meets a shard just as it runs out of room may time out instead."""
         try:
             ask(cluster, first, write.format(k, (k + 1) % len(KEYS)))
         except CqlError as e:
-            return e
+            if e.code == WRITE_FAILURE and 'no space left' in e.message:
+                return True
+        fill()
     for k in KEYS:
-        error = eventually(lambda k=k: error_of_write(k))
-        assert error.code == WRITE_FAILURE and 'no space left' in error.message, error
+        eventually(lambda k=k: is_refused(k), 60, pause_s=0)
         for node in cluster.nodes:
             assert ask(cluster, node, f'SELECT v FROM ks.t WHERE k = {k}') == [(0,)]
     (small_disk / 'filler').unlink()
