@@ -228,7 +228,7 @@ static bool take_outcome(struct sent *x, struct message *m)
         end_race(x, outcome);
     if (c == NULL)
         return false;
-    if (m->err != OK && (!is_unknown || c->run == NULL || !transaction_may_write(c->run))) {
+    if (m->err != OK && (!is_unknown || cas_only_reads(c))) {
         lead_here(f, c);
         return false;
     }

@@ -296,17 +296,12 @@ uint64_t proposer_who(const struct proposer *p, const struct partition *partitio
     return hash_bytes(partition->key, p->partitions.seed) | 1;
 }
 
-static bool only_reads(const struct message_cas *c)
-{
-    return c->run == NULL || !transaction_may_write(c->run);
-}
-
 /* While a table is truncated or altered some may still know it as it was: what they write is not to
  * be mixed with the others'. */
 static bool go_together(const struct message_cas *a, const struct message_cas *b)
 {
     return a->table == b->table && a->serial == b->serial && a->commit == b->commit &&
-           (a->run == NULL) == (b->run == NULL) && only_reads(a) == only_reads(b) &&
+           (a->run == NULL) == (b->run == NULL) && cas_only_reads(a) == cas_only_reads(b) &&
            bytes_equal(a->dc, b->dc);
 }
 
@@ -335,7 +330,7 @@ static struct batch *new_batch(struct proposer *p, struct partition *partition,
     b->who = table_is_transactional(c->table) ? proposer_who(p, partition) : 0;
     b->since_us = first->since_us;
     b->round.is_read = c->run == NULL;
-    b->only_reads = only_reads(c);
+    b->only_reads = cas_only_reads(c);
     arena_init(&b->told, 0);
     list_init(&b->operations);
     list_push_back(&p->batches, &b->link);

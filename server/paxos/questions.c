@@ -70,9 +70,8 @@ bool questions_lack_room(const struct write_back *w, uint32_t voters)
 
 err_t questions_tell_full(const struct write_back *w, struct message_cas *c)
 {
-    bool writes = c->run && transaction_may_write(c->run);
-    return outcome_of_replicas(w->serial, writes ? "CAS" : NULL, w->all, w->full, ERR_DISK_FULL,
-                               &c->fail);
+    return outcome_of_replicas(w->serial, cas_only_reads(c) ? NULL : "CAS", w->all, w->full,
+                               ERR_DISK_FULL, &c->fail);
 }
 
 void question_note_latency(struct proposer *p, const struct question *q)

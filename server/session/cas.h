@@ -106,6 +106,12 @@ static inline bool cas_must_record(struct bytes rows, int64_t time_s, int64_t re
            result_first_expiry(rows, cas_agreed_time(time_s, recorded_s)) <= time_s;
 }
 
+/* True for a SERIAL read, and for a transaction without writes. */
+static inline bool cas_only_reads(const struct message_cas *c)
+{
+    return c->run == NULL || !transaction_may_write(c->run);
+}
+
 /* True if the operation was planned with a table that the schema has outdated since. A read needs
  * only the right voters. */
 static inline bool cas_is_outdated(const struct message_cas *c, const struct schema *s)
