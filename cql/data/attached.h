@@ -34,12 +34,6 @@ static inline int64_t attached_time_of(const struct cell *c)
     return c->timestamp + (c->flags & CELL_COMPLEX_DELETION && c->timestamp < INT64_MAX);
 }
 
-/* Returns the time of the UUID under which a change with that timestamp is logged. */
-static inline int64_t attached_ticks_of(int64_t timestamp_us)
-{
-    return timestamp_us * 10 + INT64_C(0x01B21DD213814000);
-}
-
 /* Takes the next one off such a list, and decodes it. False at the end. */
 static inline bool attached_next(struct cur *list, struct bytes *bytes, struct mutation *out)
 {

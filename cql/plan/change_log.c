@@ -243,7 +243,7 @@ static err_t end_row(struct logging *l, bool is_last)
 {
     uint8_t time[16], number[4];
     l->ck.n = l->body.n = 0;
-    uuid_of_ticks(attached_ticks_of(l->time), l->hash >> 2 | UINT64_C(1) << 63, time);
+    uuid_of_ticks(uuid_ticks_of_us(l->time), l->hash >> 2 | UINT64_C(1) << 63, time);
     store_be32(number, l->rows - 1);
     type_key_encode(type_native(TYPE_TIMEUUID), bytes_of(time, sizeof time), false, &l->ck);
     type_key_encode(type_native(TYPE_INT), bytes_of(number, sizeof number), false, &l->ck);

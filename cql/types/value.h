@@ -78,6 +78,11 @@ struct bytes value_of_duration(struct arena *a, int32_t months, int32_t days, in
  * 1582. */
 int64_t uuid_time_ms(struct bytes uuid);
 int64_t uuid_ticks(struct bytes uuid);
+/* Returns the ticks of a time in microseconds since 1970. */
+static inline int64_t uuid_ticks_of_us(int64_t us)
+{
+    return us * 10 + INT64_C(0x01B21DD213814000);
+}
 /* out: 16 bytes. clock_seq_node: the low 8 bytes as they are. */
 void uuid_of_ticks(int64_t ticks, uint64_t clock_seq_node, uint8_t *out);
 /* "xxxxxxxx-xxxx-…" (36 characters) of 16 bytes; parse is strict. */

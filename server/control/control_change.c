@@ -46,7 +46,7 @@ static void trace(struct control *c, struct message_change *m, enum trace_step s
 /* A fresh time UUID for a table's id. */
 static struct uuid new_table_id(struct control *c)
 {
-    int64_t ticks = c->now.wall.us * 10 + 0x01B21DD213814000;
+    int64_t ticks = uuid_ticks_of_us(c->now.wall.us);
     if (ticks <= c->timeuuid.last_ticks)
         ticks = c->timeuuid.last_ticks + 1;
     c->timeuuid.last_ticks = ticks;

@@ -188,7 +188,7 @@ static struct bytes bound_beside(int64_t us, int64_t ticks, struct arena *a)
 {
     uint8_t uuid[16];
     struct buf bound = buf_in(a);
-    uuid_of_ticks(attached_ticks_of(us) + ticks, 0, uuid);
+    uuid_of_ticks(uuid_ticks_of_us(us) + ticks, 0, uuid);
     type_key_encode(type_native(TYPE_TIMEUUID), bytes_of(uuid, sizeof uuid), false, &bound);
     return buf_bytes(&bound);
 }

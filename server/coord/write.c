@@ -10,7 +10,7 @@
 
 static int64_t ticks_now(const struct coord_env *e)
 {
-    return e->now.wall.us * 10 + INT64_C(0x01B21DD213814000);
+    return uuid_ticks_of_us(e->now.wall.us);
 }
 
 static void next_id(const struct coord_env *e, int64_t *last_ticks, uint8_t *out)

@@ -291,7 +291,7 @@ static void put_events(struct request *r, struct arena *a, struct buf *m, struct
         int64_t elapsed = k->at.us - t->started.mono.us;
         if (elapsed < 0)
             elapsed = 0;
-        int64_t ticks = (t->started.wall.us + elapsed) * 10 + 0x01B21DD213814000;
+        int64_t ticks = uuid_ticks_of_us(t->started.wall.us + elapsed);
         if (ticks <= last_ticks)
             ticks = last_ticks + 1;
         last_ticks = ticks;
