@@ -3,9 +3,9 @@
 #ifndef SERVER_ADMIN_ROUTE_TOOLS_H
 #define SERVER_ADMIN_ROUTE_TOOLS_H
 
-#include "cql/base/utf8.h"
 #include "server/admin/admin.h"
 #include "server/coord/metrics.h"
+#include "server/shard/admin_call.h"
 
 #include <stdio.h>
 
@@ -20,13 +20,7 @@
  * BYTES_NULL gives null. */
 static inline json_t *json_of(struct bytes b)
 {
-    if (bytes_is_null(b))
-        return json_null();
-    struct buf text = {0};
-    utf8_put_repaired(&text, b);
-    json_t *s = json_stringn((const char *)buf_bytes(&text).p, text.n);
-    buf_free(&text);
-    return s;
+    return bytes_is_null(b) ? json_null() : json_of_text(b);
 }
 
 static inline json_t *json_of_uuid(const struct uuid *u)

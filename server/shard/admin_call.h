@@ -9,9 +9,20 @@
 #ifndef SERVER_SHARD_ADMIN_CALL_H
 #define SERVER_SHARD_ADMIN_CALL_H
 
+#include "cql/base/utf8.h"
 #include "server/message/message.h"
 
 #include <jansson.h>
+
+/* Returns a JSON string. A client's text need not be well-formed UTF-8, so it is repaired. */
+static inline json_t *json_of_text(struct bytes text)
+{
+    struct buf repaired = {0};
+    utf8_put_repaired(&repaired, text);
+    json_t *s = json_stringn((const char *)buf_bytes(&repaired).p, repaired.n);
+    buf_free(&repaired);
+    return s;
+}
 
 enum admin_call_kind {
 #define X(name, text, function) ADMIN_##name,

@@ -1,5 +1,4 @@
 /* What this node does and has counted, as rows of system_views. */
-#include "cql/base/utf8.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_metrics.h"
 #include "server/shard/shard.h"
@@ -113,16 +112,6 @@ struct running {
     struct shard *shard;
 };
 
-/* A client's text need not be well-formed UTF-8, but that of JSON must be. */
-static json_t *text_of(struct bytes text)
-{
-    struct buf repaired = {0};
-    utf8_put_repaired(&repaired, text);
-    json_t *s = json_stringn((const char *)buf_bytes(&repaired).p, repaired.n);
-    buf_free(&repaired);
-    return s;
-}
-
 static void add_running(void *ctx, const struct session_running *i)
 {
     struct running *x = ctx;
@@ -130,7 +119,7 @@ static void add_running(void *ctx, const struct session_running *i)
                           json_sprintf("shard-%u-session-%llu-stream-%d", (unsigned)x->shard->id,
                                        (unsigned long long)i->session, i->stream),
                           "us", (json_int_t)(x->shard->host.now.mono.us - i->started.us), "task",
-                          text_of(i->task));
+                          json_of_text(i->task));
     json_array_append_new(x->list, o);
 }
 
@@ -176,7 +165,7 @@ static void add_lost(void *ctx, const struct session_lost *x)
                  {"client", x->client},     {"driver", x->driver}};
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         if (texts[i].text.p)
-            json_object_set_new(o, texts[i].name, text_of(texts[i].text));
+            json_object_set_new(o, texts[i].name, json_of_text(texts[i].text));
     json_array_append_new(ctx, o);
 }
 
