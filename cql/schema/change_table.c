@@ -8,8 +8,6 @@
 
 #define TABLE_NAME_BYTES_MAX 222
 
-/* What Cassandra prints for a column or a type in most messages: without quotes around what needs
- * them. */
 err_t change_check_table_name(struct bytes keyspace, struct bytes name, struct fail *fail)
 {
     if (!change_is_word(name))
