@@ -117,7 +117,7 @@ static err_t load_kind(struct catalogue *c, struct kv_cursor *cursor, char kind)
     struct level_table t;
     err_t err = kv_seek(cursor, bytes_of(&kind, 1), &key, &value);
     for (; err == OK && key.p[0] == kind; err = kv_next(cursor, &key, &value)) {
-        TRY(level_table_decode(key, value, &t));
+        TRY(level_table_decode(key, kv_cursor_checked(cursor, key, value), &t));
         if (kind == 'k')
             catalogue_keep(c, &t);
         else if (t.slot >= TABLE_SLOTS_MAX || catalogue_is_taken(c, t.kv_slot))

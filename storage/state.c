@@ -62,18 +62,35 @@ err_t store_state_get(struct store *s, struct bytes key, struct arena *a, struct
     err_t err = level_meta_get(s->reader, state_key(full, key), &found);
     if (err == OK)
         *value = arena_dup(a, found);
+    else if (err == ERR_CORRUPT)
+        kv_set_damaged(s->env);
     kv_reader_reset(s->reader);
     return err;
 }
 
+/* Checks each value, and copies it unless `to` is NULL. */
 static err_t copy_state(struct kv_cursor *from, struct kv_txn *to)
 {
     struct bytes key, value, payload;
     err_t err = kv_seek(from, bytes_str("s"), &key, &value);
     for (; err == OK && key.p[0] == 's'; err = kv_next(from, &key, &value)) {
-        TRY(value_decode(key, value, &payload));
-        TRY(level_meta_put(to, key, payload));
+        TRY(value_decode(key, kv_cursor_checked(from, key, value), &payload));
+        if (to)
+            TRY(level_meta_put(to, key, payload));
     }
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
+err_t store_state_check(struct store *s)
+{
+    struct kv_cursor *c = NULL;
+    store_reader_reset(s);
+    TRY(kv_reader_renew(s->reader));
+    err_t err = kv_cursor_new(s->reader, LEVEL_META_SLOT, &c);
+    if (err == OK)
+        err = copy_state(c, NULL);
+    kv_cursor_free(c);
+    kv_reader_reset(s->reader);
     return err == ERR_NOT_FOUND ? OK : err;
 }
 

@@ -16,8 +16,15 @@ err_t store_tables_load(struct store *s)
 {
     store_reader_reset(s);
     TRY(kv_reader_renew(s->reader));
-    err_t err = catalogue_load(&s->tables, s->reader);
+    struct catalogue loaded = {0};
+    err_t err = catalogue_load(&loaded, s->reader);
     kv_reader_reset(s->reader);
+    /* A table without its record would seem empty. */
+    catalogue_free(err == OK ? &s->tables : &loaded);
+    if (err == OK)
+        s->tables = loaded;
+    else if (err == ERR_CORRUPT)
+        kv_set_damaged(s->env);
     store_upkeep_look(s);
     return err;
 }
@@ -148,9 +155,11 @@ err_t store_open(const struct store_options *o, struct store **out, struct fail 
     if (err == OK) {
         err = store_tables_load(s);
         if (err == OK)
+            err = store_state_check(s);
+        if (err == OK)
             err = store_lost_load(s);
         if (err != OK)
-            fail_set(fail, err, "%s: the record of a table is damaged", o->directory);
+            fail_set(fail, err, "%s: a record of its meta slot is damaged", o->directory);
     }
     if (err != OK) {
         store_close(s);
@@ -590,6 +599,11 @@ uint64_t store_flushed_seq(const struct store *s)
 
 /* --- Reading -------------------------------------------------------------------------------- */
 
+void store_tell_time(struct store *s, struct now now)
+{
+    kv_tell_time(s->env, now.mono.us / 1000000);
+}
+
 void store_reader_reset(struct store *s)
 {
     if (!s->reader_open)
@@ -819,6 +833,7 @@ void store_stats(const struct store *s, struct store_stats *out)
         .rows_read = s->rows_read,
         .tombstones_read = s->tombstones_read,
         .corrupt_values = s->corrupt_values,
+        .damaged_files = store_is_damaged(s),
         .flushes = s->flushes,
         .disk_full = store_room(s).lack != ROOM_ENOUGH,
         .room = store_room(s),

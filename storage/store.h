@@ -89,6 +89,11 @@ err_t store_accept_loss(struct store *s) MUST_USE;
 /* True if an error was met that only a damaged file causes. The next start examines the file, and
  * sets it aside if need be. */
 bool store_is_damaged(const struct store *s);
+/* Returns how many pages the scrub has found damaged on the disk since the last call, and has
+ * written again from the system's cache. */
+uint64_t store_take_rewritten(struct store *s);
+/* To be called before reads: pages that were checked a while ago are checked again. */
+void store_tell_time(struct store *s, struct now now);
 
 /* Drops all rows of which other nodes have replicas, written or replayed, and begins to rebuild:
  * for a node that was rolled back. It is called before anything was read, while no flush runs, and
@@ -362,6 +367,8 @@ err_t store_state_copy(struct store *from, struct store *to) MUST_USE;
 struct store_stats {
     size_t memtable_bytes, frozen_bytes, level_bytes, vectors_bytes;
     uint64_t writes, reads, rows_read, tombstones_read, corrupt_values, flushes;
+    /* 1 if store_is_damaged(). */
+    uint64_t damaged_files;
     bool disk_full;
     struct store_room room;
 };

@@ -97,6 +97,9 @@ struct store {
         struct token token;
     } purge_place;
     bool purge_place_known;
+    /* From when on a walk ends with a scrub; see store_take_rewritten(). */
+    struct mono_us scrub_due;
+    uint64_t pages_rewritten;
 
     /* Atomic: true if blocks are written, and so may be met. */
     bool has_blocks;
@@ -225,6 +228,8 @@ void store_count_mortal(struct store *s, const struct mortal *more);
 
 /* Reads the catalogue anew. */
 err_t store_tables_load(struct store *s) MUST_USE;
+/* Returns ERR_CORRUPT if a value of store_state_put() is damaged. */
+err_t store_state_check(struct store *s) MUST_USE;
 /* True if the level stores tables that the schema has dropped or truncated, and that are not
  * kept. */
 bool store_tables_to_empty(const struct store *s);

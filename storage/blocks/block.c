@@ -121,6 +121,29 @@ bool block_parse(struct bytes key, struct bytes value, struct block *out)
     return out->count > 0 && cur_at_end(&head);
 }
 
+uint32_t value_version(struct bytes value)
+{
+    if (value.n < BLOCK_HEAD_AT || value.p[4] != IS_BLOCK)
+        return value.n < 4 ? 0 : load_be32(value.p);
+    uint32_t version = load_be32(value.p);
+    struct cur rest = cur_of(bytes_skip(value, VALUE_HEAD_BYTES));
+    struct cur head = cur_of(cur_take(&rest, cur_be16(&rest)));
+    while (cur_ok(&head) && cur_ok(&rest) && cur_left(&rest) >= PIECE_HEAD_BYTES) {
+        version = version * 0x9E3779B1u + load_be32(rest.p);
+        uint64_t stored = take_number(&head);
+        if (stored >= cur_left(&rest))
+            break;
+        rest.p += stored;
+        uint64_t count = take_number(&head);
+        take_number(&head);
+        if (count & HEAD_HOLE)
+            cur_skip_varint(&head);
+        cur_skip_varint(&head);
+        cur_lstr(&head);
+    }
+    return version;
+}
+
 size_t block_find(const struct block *b, struct bytes key)
 {
     size_t shared = layout_shared(b->key, key), i = 0;

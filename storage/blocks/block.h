@@ -27,6 +27,9 @@ void value_encode(struct buf *out, struct bytes key, struct bytes payload, bool 
 err_t value_decode(struct bytes key, struct bytes value, struct bytes *payload) MUST_USE;
 /* True if the value says that it is a block. */
 bool value_is_block(struct bytes value);
+/* Returns a number that tells one version of a value or block from another. It is made of the
+ * checksums in the value, which it does not verify, and which all lie in the value's first page. */
+uint32_t value_version(struct bytes value);
 
 /* --- Blocks --- */
 

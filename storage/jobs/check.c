@@ -48,6 +48,7 @@ struct check_job *store_check_begin(struct store *s, const struct table *t, stru
         j->walk.to = tree_leaf(to) + 1;
     }
     take_turn(s);
+    kv_forget_checks(s->env);
     return j;
 }
 

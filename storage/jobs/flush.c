@@ -285,7 +285,7 @@ enum { AHEAD_MAX = 256 };
 static void ask_ahead(struct ahead *a)
 {
     struct memtable_partition p;
-    if (a->pages.map == NULL || a->count > AHEAD_MAX / 2)
+    if (a->pages.file == NULL || a->count > AHEAD_MAX / 2)
         return;
     while (a->count < AHEAD_MAX && memtable_next(&a->cursor, &p)) {
         level_ask(a->view, &a->pages, p.token, p.pk);

@@ -73,7 +73,7 @@ const struct map_damage *map_memory_damage(struct map_memory *m)
 
 void map_parse(const struct entry_map *m, struct bytes key, struct bytes value, struct block *out)
 {
-    if (block_parse(key, value, out))
+    if (block_parse(key, kv_checked(m->txn, m->slot, key, value), out))
         return;
     out->key = bytes_of(key.p, key.n < KV_KEY_MAX ? key.n : KV_KEY_MAX);
     out->count = 1;
@@ -162,6 +162,24 @@ static uint64_t token_bytes(struct bytes key)
     return load_be64(token);
 }
 
+static void note_damage(const struct entry_map *m, struct bytes key)
+{
+    m->memory->has_damage = true;
+    m->memory->damage = (struct map_damage){.slot = m->slot, .key_n = (uint16_t)key.n};
+    memcpy(m->memory->damage.key, key.p, key.n);
+}
+
+/* So many entries were lost between keys that begin with these numbers. */
+static void count_lost(struct map_memory *y, uint64_t from, uint64_t to, uint32_t lost)
+{
+    struct map_state *s = y->state;
+    y->holes_from = y->made_holes && y->holes_from < from ? y->holes_from : from;
+    y->made_holes = true;
+    s->holes_from = s->lost && s->holes_from < from ? s->holes_from : from;
+    s->holes_to = s->lost && s->holes_to > to ? s->holes_to : to;
+    s->lost += lost;
+}
+
 /* A damaged piece becomes an empty hole, which a writer stores. */
 static err_t make_hole(const struct entry_map *m, struct cursor *c, uint32_t lost)
 {
@@ -170,25 +188,39 @@ static err_t make_hole(const struct entry_map *m, struct cursor *c, uint32_t los
     struct bytes before = bytes_str(""), value;
     p->unpacked.count = 0;
     p->hole = m->state->damages + 1;
-    y->has_damage = true;
-    y->damage = (struct map_damage){.slot = m->slot, .key_n = p->bound_n};
-    memcpy(y->damage.key, p->bound, p->bound_n);
+    note_damage(m, piece_bound(p));
     if (y->state == NULL)
         return OK;
     y->kv_at = NULL;
     err_t err = kv_seek_before(m->kv, c->block.key, &before, &value);
     if (err != OK && err != ERR_NOT_FOUND)
         return err;
-    uint64_t from = err == OK ? token_bytes(before) : 0;
-    y->holes_from = y->made_holes && y->holes_from < from ? y->holes_from : from;
-    y->made_holes = true;
-    struct map_state *s = y->state;
-    uint64_t to = token_bytes(piece_bound(p));
-    s->holes_from = s->lost && s->holes_from < from ? s->holes_from : from;
-    s->holes_to = s->lost && s->holes_to > to ? s->holes_to : to;
-    s->lost += lost ? lost : 1;
+    count_lost(y, err == OK ? token_bytes(before) : 0, token_bytes(piece_bound(p)),
+               lost ? lost : 1);
     map_open(m, c);
     return OK;
+}
+
+/* While a table has open holes its repair is under way, or it has no other replica. */
+static bool awaits_no_repair(const struct entry_map *m)
+{
+    return m->state->packing.way != PACK_NONE && m->state->damages == m->state->healed;
+}
+
+/* Returns err, of reading the payload of an entry whose key is known. */
+static err_t of_payload(const struct entry_map *m, const struct block_entry *e, err_t err)
+{
+    if (err == ERR_CORRUPT && awaits_no_repair(m))
+        note_damage(m, entry_key(e));
+    return err;
+}
+
+void entry_map_count_loss(const struct entry_map *m, struct bytes key)
+{
+    if (!awaits_no_repair(m))
+        return;
+    count_lost(m->memory, token_bytes(key), token_bytes(key), 1);
+    m->memory->state->damages++;
 }
 
 static err_t load(const struct entry_map *m, struct cursor *c, const struct block_piece *head)
@@ -463,7 +495,7 @@ err_t entry_map_payload(const struct entry_map *m, enum map_cursor which, struct
     *out = entry_payload(e);
     if (__builtin_expect(e->state == ENTRY_GOOD, 1))
         return OK;
-    return e->state == ENTRY_MARKED ? ERR_CORRUPT : large_payload(m, c, e, out);
+    return of_payload(m, e, e->state == ENTRY_MARKED ? ERR_CORRUPT : large_payload(m, c, e, out));
 }
 
 bool entry_map_is_large(const struct entry_map *m, enum map_cursor which)
@@ -486,10 +518,11 @@ err_t entry_map_pick(const struct entry_map *m, enum map_cursor which, const str
     const struct block_entry *e = entry_at(m, which);
     struct packed packed;
     struct dictionary *d;
-    TRY(open_piece(m, entry_payload(e), entry_key(e), &packed, &d));
+    TRY(of_payload(m, e, open_piece(m, entry_payload(e), entry_key(e), &packed, &d)));
     c->large_turn ^= 1;
     c->large_of[c->large_turn] = NULL;
-    return piece_pick(&packed, &m->memory->unpacker, d, pick, &c->large[c->large_turn], out);
+    return of_payload(
+        m, e, piece_pick(&packed, &m->memory->unpacker, d, pick, &c->large[c->large_turn], out));
 }
 
 err_t entry_map_get(const struct entry_map *m, struct bytes key, struct bytes *out)

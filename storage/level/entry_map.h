@@ -49,7 +49,7 @@ struct map_memory *map_memory_new(void);
 /* To be called when the reader lets go of its snapshot. */
 void map_memory_forget(struct map_memory *m);
 
-/* Where a hole is that has just been met. */
+/* Where a hole or a damaged entry is that has just been met. */
 struct map_damage {
     uint32_t slot;
     /* Its bound. */
@@ -129,6 +129,9 @@ err_t entry_map_put(const struct entry_map *m, struct bytes key, struct bytes pa
                     bool is_marked) MUST_USE;
 /* Deletes an entry, or returns ERR_NOT_FOUND. */
 err_t entry_map_del(const struct entry_map *m, struct bytes key) MUST_USE;
+/* Counts a damaged entry, whose key is known, as the table's damage. The table is then repaired as
+ * if it had a hole there. */
+void entry_map_count_loss(const struct entry_map *m, struct bytes key);
 /* Returns the first eight bytes, as a number, of a key that is not above the holes that this writer
  * has made. False: it made none. */
 bool entry_map_made_holes(const struct entry_map *m, uint64_t *from);

@@ -125,7 +125,8 @@ static err_t take_samples(const struct entry_map *m, struct samples *s)
     blocks = blocks < SAMPLED_BLOCKS_MAX ? blocks : SAMPLED_BLOCKS_MAX;
     err_t err = kv_seek(m->kv, MAP_FIRST_KEY, &key, &value);
     for (uint64_t i = 1; err == OK && i <= blocks; i++, err = kv_next(m->kv, &key, &value))
-        if (s->bytes[0].n < SAMPLES_BYTES * i / blocks && block_parse(key, value, &b))
+        if (s->bytes[0].n < SAMPLES_BYTES * i / blocks &&
+            block_parse(key, kv_cursor_checked(m->kv, key, value), &b))
             sample_block(m, &b, s);
     return err == ERR_NOT_FOUND ? OK : err;
 }

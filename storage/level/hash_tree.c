@@ -112,14 +112,14 @@ err_t hash_tree_drop(struct kv_txn *txn, uint32_t table_slot)
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
-static err_t met(err_t err, struct bytes key, struct bytes value, uint32_t table_slot,
-                 uint32_t *found, struct bucket_sums *out, bool *trusted)
+static err_t met(struct kv_cursor *cursor, err_t err, struct bytes key, struct bytes value,
+                 uint32_t table_slot, uint32_t *found, struct bucket_sums *out, bool *trusted)
 {
     TRY(err);
     if (!of_table(key, table_slot))
         return ERR_NOT_FOUND;
     *found = load_be16(key.p + 4);
-    decode(key, value, out, trusted);
+    decode(key, kv_cursor_checked(cursor, key, value), out, trusted);
     return OK;
 }
 
@@ -129,7 +129,7 @@ err_t hash_tree_seek(struct kv_cursor *cursor, uint32_t table_slot, uint32_t lea
     uint8_t k[KEY_BYTES];
     struct bytes key = BYTES_NULL, value = BYTES_NULL;
     err_t err = kv_seek(cursor, key_make(k, table_slot, leaf), &key, &value);
-    return met(err, key, value, table_slot, found, out, trusted);
+    return met(cursor, err, key, value, table_slot, found, out, trusted);
 }
 
 err_t hash_tree_next(struct kv_cursor *cursor, uint32_t table_slot, uint32_t *found,
@@ -137,7 +137,7 @@ err_t hash_tree_next(struct kv_cursor *cursor, uint32_t table_slot, uint32_t *fo
 {
     struct bytes key = BYTES_NULL, value = BYTES_NULL;
     err_t err = kv_next(cursor, &key, &value);
-    return met(err, key, value, table_slot, found, out, trusted);
+    return met(cursor, err, key, value, table_slot, found, out, trusted);
 }
 
 /* --- The writer ------------------------------------------------------------------------------- */

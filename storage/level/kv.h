@@ -6,6 +6,10 @@
  * opened by the writer, numbered, reused and never closed; a full disk is told from a broken one;
  * an environment is opened once (the lock file holds whoever else tries).
  *
+ * No page is used before it has been checked against its checksum (kv_page.h). A damaged branch or
+ * leaf page gives ERR_CORRUPT, and marks the environment as damaged. Values are those of
+ * storage/blocks/block.h, which have checksums of their own; see kv_checked().
+ *
  * Keys have 1 … KV_KEY_MAX bytes and are compared as memcmp does. Memory that a get or a cursor
  * returns belongs to the transaction, and is valid until its next write, reset or end. Any thread
  * may use an environment; a write transaction stays on the thread that began it; a reader is used
@@ -49,6 +53,12 @@ size_t kv_map_bytes(const struct kv_env *e);
 /* Returns a number that each commit raises. */
 uint64_t kv_last_commit(const struct kv_env *e);
 
+/* A branch or leaf page that has passed its check is trusted for some seconds, as it stays in memory
+ * that long. This tells the time; it is to be called by one thread, before it reads. */
+void kv_tell_time(struct kv_env *e, int64_t now_s);
+/* Has all pages checked again before their next use. */
+void kv_forget_checks(struct kv_env *e);
+
 /* --- A copy without free pages --- */
 
 /* A copy of the environment, made in pieces while others commit to it: after each step it is
@@ -83,15 +93,33 @@ void kv_copy_remove_rests(const char *directory);
 
 /* --- Damaged files --- */
 
-/* LMDB believes what it reads of pages, and faults on damaged ones. Then a handler of SIGSEGV and
- * SIGBUS (server/run), or kv_fault_note(), leaves a note of this name in the environment's
- * directory. The next start lets a child process kv_examine() the file, and sets it aside when that
- * fails. */
+/* A page that fails its check, or a signal that the file causes (server/run has the handler), leaves
+ * a note of this name in the environment's directory. The next start lets a child process
+ * kv_examine() the file, and sets it aside when that fails. */
 #define KV_FAULT_NOTE "faulted"
 bool kv_fault_is_noted(const char *directory);
+/* Leaves the note; safe in a signal handler. is_cause: the file is not just one of the suspects. */
+void kv_fault_note_in(const char *directory, bool is_cause);
+/* True if the last two processes have both failed on this file. */
+bool kv_fault_is_repeated(const char *directory);
+/* For each start that keeps the file: removes the note, and remembers it until the next start. */
 err_t kv_fault_forget(const char *directory, struct fail *fail) MUST_USE;
-void kv_fault_note(const struct kv_env *e);
-/* Opens the environment and reads every byte. Where the file is damaged it returns ERR_CORRUPT, or
+
+/* What the calling thread works on, for a signal handler: a crash or an endless loop is then
+ * blamed on that environment. Each write transaction is such work; work within work does not
+ * count. */
+struct kv_work {
+    /* NULL: none. */
+    const char *directory;
+    /* Tells one piece of work from the next. */
+    uint64_t number;
+    uint32_t depth;
+};
+struct kv_work kv_work_of_thread(void);
+void kv_work_begin(const char *directory);
+void kv_work_end(void);
+
+/* Opens the environment, checks every page and reads every byte. Where the file is damaged it returns ERR_CORRUPT, or
  * faults. */
 err_t kv_examine(const struct kv_options *o, struct fail *fail) MUST_USE;
 /* Moves data.mdb to data.mdb.damaged-<n> and marks the environment as rebuilding, durably: it lacks
@@ -103,8 +131,16 @@ err_t kv_set_rebuilding(const struct kv_env *e, int64_t now_s) MUST_USE;
 bool kv_is_rebuilding(const char *directory, int64_t *since_s);
 /* Removes the mark, durably. */
 err_t kv_rebuilt(const struct kv_env *e) MUST_USE;
-/* True if this process has met an error that only a damaged page causes. Any thread may ask. */
+/* Says that the file cannot be used any longer, and leaves the note. */
+void kv_set_damaged(struct kv_env *e);
+/* True after that, which a damaged branch or leaf page causes too. Any thread may ask. */
 bool kv_is_damaged(const struct kv_env *e);
+
+/* Compares those of about `bytes` of the file, from *page on, that are in the system's cache with
+ * what the disk has, and writes each page again that differs or cannot be read. Other pages are
+ * checked when they are read. Advances *page, to 0 at the end of the file, and adds to *rewritten.
+ * t is the writer. */
+err_t kv_scrub_cached(struct kv_txn *t, uint64_t *page, size_t bytes, uint64_t *rewritten) MUST_USE;
 
 /* --- Transactions --- */
 
@@ -139,7 +175,11 @@ size_t kv_slots_bytes(struct kv_txn *t);
 
 /* --- Entries --- */
 
-/* Returns a value, or ERR_NOT_FOUND, also when the slot does not exist. */
+/* Returns a value that a cursor has returned, if it is the version that was written last. If its
+ * page was lost or overwritten, returns zero bytes, which no valid value has. Cursors do not touch
+ * a value, so each must pass through here before it is read. */
+struct bytes kv_checked(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value);
+/* Returns a value as kv_checked() does; or ERR_NOT_FOUND, also when the slot does not exist. */
 err_t kv_get(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes *value) MUST_USE;
 /* Adds or replaces an entry. ERR_DISK_FULL: the map is full. ERR_FULL: the transaction is too big;
  * abort it and do less. */
@@ -159,6 +199,8 @@ err_t kv_del(struct kv_txn *t, uint32_t slot, struct bytes key) MUST_USE;
  * before the transaction ends. In a reader it survives reset and renew, and stands nowhere then. */
 err_t kv_cursor_new(struct kv_txn *t, uint32_t slot, struct kv_cursor **out) MUST_USE;
 void kv_cursor_free(struct kv_cursor *c);
+/* Does what kv_checked() does, in the cursor's transaction and slot. */
+struct bytes kv_cursor_checked(struct kv_cursor *c, struct bytes key, struct bytes value);
 /* Says that a writer's cursor goes over entries in order, by steps or by seeking one after the
  * other: pages to come are read before it is there, as they are for readers that step forward. */
 void kv_cursor_walks(struct kv_cursor *c);

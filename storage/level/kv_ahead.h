@@ -17,12 +17,13 @@ void kv_ahead_share_memory(size_t bytes);
 /* Looks whether the file is larger than that. For who has opened it, or has committed. */
 void kv_ahead_look_at_size(struct kv_env *e);
 
+struct kv_file;
+
 /* How a slot's tree was at the last commit before the transaction began. Valid until that ends. */
 struct kv_ahead {
     /* NULL: there is nothing to ask for. */
-    const uint8_t *map;
-    size_t page_bytes;
-    uint64_t pages, root, last;
+    struct kv_file *file;
+    uint64_t root, last;
     uint16_t depth;
 };
 

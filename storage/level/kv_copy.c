@@ -40,7 +40,8 @@ struct kv_copy {
 
 static void remove_files(const char *directory)
 {
-    static const char *const names[] = {"data.mdb", "lock.mdb", "in-use"};
+    static const char *const names[] = {"data.mdb", KV_SUMS_FILE, KV_SUMS_LOG_FILE, "lock.mdb",
+                                        "in-use"};
     char path[KV_PATH_BYTES + 64];
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         snprintf(path, sizeof path, "%s/%s", directory, names[i]);
@@ -172,7 +173,7 @@ static err_t copy_slot_again(struct kv_copy *c, struct kv_txn *to, uint32_t slot
     TRY(kv_slot_empty(to, slot));
     err_t err = open_slot(c, to, slot, bytes_str(""), &cursor, &key, &value);
     while (err == OK && is_copied(c, slot, key)) {
-        err = kv_append(to, slot, key, value);
+        err = kv_append(to, slot, key, kv_cursor_checked(cursor, key, value));
         if (err == OK)
             err = kv_next(cursor, &key, &value);
     }
@@ -214,7 +215,7 @@ static err_t copy_slot(struct kv_copy *c, struct kv_txn *to, size_t bytes_max, s
     struct bytes key, value;
     err_t err = open_slot(c, to, c->slot, bytes_of(c->key, c->key_bytes), &cursor, &key, &value);
     while (err == OK && *bytes < bytes_max) {
-        err = kv_append(to, c->slot, key, value);
+        err = kv_append(to, c->slot, key, kv_cursor_checked(cursor, key, value));
         *bytes += key.n + value.n;
         memcpy(c->key, key.p, key.n);
         c->key_bytes = key.n;
@@ -248,11 +249,13 @@ static err_t copy_some(struct kv_copy *c, struct cur *notes, size_t bytes_max)
 
 err_t kv_copy_step(struct kv_copy *c, size_t bytes_max, bool *done)
 {
+    kv_work_begin(c->from->directory);
     err_t err = take_notes(c);
     struct cur notes = cur_of(buf_bytes(&c->taken));
     for (bool more = err == OK; more; more = err == OK && !cur_at_end(&notes))
         err = copy_some(c, &notes, bytes_max);
     kv_reader_reset(c->reader);
+    kv_work_end();
     *done = c->done = err == OK && c->slot == c->end;
     return err;
 }
@@ -266,18 +269,33 @@ static err_t sync_directory(struct kv_env *e, const char *directory)
     return kv_translate(e, rc);
 }
 
-err_t kv_copy_swap(struct kv_copy *c, struct kv_env **e)
+/* Moves a file of the copy into the original's directory. */
+static err_t move_in(struct kv_copy *c, const char *name)
 {
     char from[KV_PATH_BYTES + 64], to[KV_PATH_BYTES + 64];
+    snprintf(from, sizeof from, "%s/%s", c->directory, name);
+    snprintf(to, sizeof to, "%s/%s", c->from->directory, name);
+    return rename(from, to) == 0 ? OK : kv_translate(c->from, errno);
+}
+
+/* Checksums count only with their log. So the original's log goes first and the copy's comes last,
+ * and a crash in between leaves a file whose checksums are unknown. */
+err_t kv_copy_swap(struct kv_copy *c, struct kv_env **e)
+{
+    char log[KV_PATH_BYTES + 64];
     struct kv_env *old = *e, *copy = c->to;
     ensure(c->done && c->is_inside && old == c->from && c->notes.n == 0);
-    snprintf(from, sizeof from, "%s/data.mdb", c->directory);
-    snprintf(to, sizeof to, "%s/data.mdb", old->directory);
-    if (rename(from, to) != 0)
+    snprintf(log, sizeof log, "%s/%s", old->directory, KV_SUMS_LOG_FILE);
+    if (unlink(log) != 0 && errno != ENOENT)
         return kv_translate(old, errno);
+    TRY(sync_directory(old, old->directory));
+    TRY(move_in(c, "data.mdb"));
     /* From here on the copy is the file, whatever else fails: its descriptor and map are of the
      * same inode. */
+    bool has_sums = move_in(c, KV_SUMS_FILE) == OK;
     err_t err = sync_directory(old, old->directory);
+    if (err == OK && has_sums)
+        (void)move_in(c, KV_SUMS_LOG_FILE);
     int lock_fd = copy->lock_fd;
     copy->lock_fd = old->lock_fd;
     old->lock_fd = lock_fd;
@@ -300,7 +318,7 @@ struct kv_env *kv_copy_end(struct kv_copy *c, bool stays)
     if (!stays) {
         remove_files(c->directory);
     } else {
-        /* A finished copy is its data alone. */
+        /* A finished copy is its data and its checksums alone. */
         char path[KV_PATH_BYTES + 64];
         kv_close(c->to);
         snprintf(path, sizeof path, "%s/in-use", c->directory);

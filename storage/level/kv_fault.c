@@ -1,8 +1,12 @@
-/* Files that LMDB faults on, or finds senseless. See kv.h.
+/* Files that are damaged. See kv.h.
  *
- * Three files in the environment's directory tell of it: `faulted` (a process died of this file:
- * examine it before it is opened), `rebuilding` (what was here was set aside: what it held has to
- * come from other nodes), and `data.mdb.damaged-<n>`, what was set aside. */
+ * These files in the environment's directory tell of it:
+ *
+ *   faulted               the last process failed on this file: examine it before it is opened. It
+ *                         is empty if that process could not tell which file was the cause
+ *   faulted-before        the process before the last one did, for certain
+ *   rebuilding            the file was set aside: what it held has to come from other nodes
+ *   data.mdb.damaged-<n>  the file that was set aside */
 #include "storage/level/kv_priv.h"
 
 #include <errno.h>
@@ -11,7 +15,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { ASIDE_MAX = 1000, FREE_PAGES = 0 /* LMDB's database of them */ };
+enum { ASIDE_MAX = 1000 };
+#define FAULTED_BEFORE "faulted-before"
 
 static void path_of(char out[KV_PATH_BYTES + 64], const char *directory, const char *name)
 {
@@ -69,15 +74,71 @@ bool kv_fault_is_noted(const char *directory)
     return exists(directory, KV_FAULT_NOTE);
 }
 
-err_t kv_fault_forget(const char *directory, struct fail *fail)
+static bool is_certain(const char *directory)
 {
-    return told(take_away(directory, KV_FAULT_NOTE), directory, fail);
+    char path[KV_PATH_BYTES + 64];
+    struct stat st;
+    path_of(path, directory, KV_FAULT_NOTE);
+    return stat(path, &st) == 0 && st.st_size > 0;
 }
 
-void kv_fault_note(const struct kv_env *e)
+bool kv_fault_is_repeated(const char *directory)
 {
-    int rc = mark_put(e->directory, KV_FAULT_NOTE, 0);
-    (void)rc;
+    return is_certain(directory) && exists(directory, FAULTED_BEFORE);
+}
+
+err_t kv_fault_forget(const char *directory, struct fail *fail)
+{
+    char from[KV_PATH_BYTES + 64], to[KV_PATH_BYTES + 64];
+    path_of(from, directory, KV_FAULT_NOTE);
+    path_of(to, directory, FAULTED_BEFORE);
+    if (is_certain(directory))
+        return told(rename(from, to) != 0 ? errno : sync_directory(directory), directory, fail);
+    if (exists(directory, FAULTED_BEFORE))
+        TRY(told(take_away(directory, FAULTED_BEFORE), directory, fail));
+    if (exists(directory, KV_FAULT_NOTE))
+        TRY(told(take_away(directory, KV_FAULT_NOTE), directory, fail));
+    return OK;
+}
+
+void kv_fault_note_in(const char *directory, bool is_cause)
+{
+    int folder = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = openat(folder, KV_FAULT_NOTE, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    /* A length needs no room on a full disk. */
+    if (fd >= 0 && (!is_cause || ftruncate(fd, 1) == 0) && fsync(fd) == 0)
+        (void)!fsync(folder);
+    if (fd >= 0)
+        close(fd);
+    if (folder >= 0)
+        close(folder);
+}
+
+static __thread struct kv_work work;
+
+struct kv_work kv_work_of_thread(void)
+{
+    return work;
+}
+
+void kv_work_begin(const char *directory)
+{
+    if (work.depth++ > 0)
+        return;
+    work.number++;
+    work.directory = directory;
+}
+
+void kv_work_end(void)
+{
+    if (--work.depth == 0)
+        work.directory = NULL;
+}
+
+void kv_set_damaged(struct kv_env *e)
+{
+    if (!__atomic_exchange_n(&e->noted, true, __ATOMIC_RELAXED))
+        kv_fault_note_in(e->directory, true);
 }
 
 bool kv_is_damaged(const struct kv_env *e)
@@ -121,41 +182,49 @@ err_t kv_set_aside(const char *directory, int64_t now_s, struct fail *fail)
             return told(errno, directory, fail);
     }
     TRY(told(take_away(directory, "lock.mdb"), directory, fail));
-    return kv_fault_forget(directory, fail);
+    TRY(told(take_away(directory, KV_SUMS_LOG_FILE), directory, fail));
+    TRY(told(take_away(directory, FAULTED_BEFORE), directory, fail));
+    return told(take_away(directory, KV_FAULT_NOTE), directory, fail);
 }
 
-/* Every byte of a database, so that what faults does so now. */
-static int read_values(MDB_txn *txn, MDB_dbi dbi, volatile uint8_t *sink)
+/* Touches each page of a value, so that what faults does so now. A slot's value that is damaged does
+ * not condemn the file. */
+static bool read_value(struct kv_walk *w, uint64_t number, struct bytes value,
+                       enum kv_tree_kind kind)
 {
-    MDB_cursor *cursor;
-    MDB_val k, v;
-    int rc = mdb_cursor_open(txn, dbi, &cursor);
-    if (rc != 0)
-        return rc;
-    while ((rc = mdb_cursor_get(cursor, &k, &v, MDB_NEXT)) == 0) {
-        for (size_t i = 0; i < k.mv_size; i++)
-            *sink ^= ((const uint8_t *)k.mv_data)[i];
-        for (size_t i = 0; i < v.mv_size; i++)
-            *sink ^= ((const uint8_t *)v.mv_data)[i];
+    for (uint64_t i = 0; i < kv_value_pages(w->file, value.n); i++)
+        (void)*(const volatile uint8_t *)(w->file->map + (number + i) * w->file->page_bytes);
+    if (kv_value_is_current(w->file, number, value, kind))
+        return true;
+    /* Nothing vouches for the leaf that leads here: see kv_guard.c. */
+    return kind == KV_TREE_SLOT && kv_sums_get(&w->file->sums, number) != KV_SUM_UNKNOWN;
+}
+
+/* A scan checks the order of the leaves. */
+static err_t scan_slot(struct kv_env *e, uint32_t slot)
+{
+    struct kv_path p;
+    const uint8_t *record;
+    err_t err = kv_tree_find_slot(&e->file, kv_sealed_names(e), slot, &record);
+    if (err == OK) {
+        kv_path_begin(&p, &e->file, kv_tree_of_record(record, KV_TREE_SLOT));
+        err = kv_path_edge(&p, 1);
     }
-    mdb_cursor_close(cursor);
-    return rc == MDB_NOTFOUND ? 0 : rc;
+    while (err == OK)
+        err = kv_path_step(&p, 1);
+    return err == ERR_NOT_FOUND ? OK : err;
 }
 
 err_t kv_examine(const struct kv_options *o, struct fail *fail)
 {
     struct kv_env *e;
-    MDB_txn *txn;
-    uint8_t sink = 0;
     TRY(kv_open(o, &e, fail));
-    int rc = mdb_txn_begin(e->env, NULL, MDB_RDONLY, &txn);
-    if (rc == 0)
-        rc = read_values(txn, FREE_PAGES, &sink); /* only writers look at them otherwise */
-    for (uint32_t i = 0; i < o->slots_max && rc == 0; i++)
-        if (e->dbi[i] != KV_DBI_NONE)
-            rc = read_values(txn, e->dbi[i], &sink);
-    if (rc == 0)
-        mdb_txn_abort(txn);
+    struct kv_walk w = {.file = &e->file, .value = read_value, .enters_slots = true};
+    err_t err = kv_walk(&w, kv_sealed_free(e));
+    if (err == OK)
+        err = kv_walk(&w, kv_sealed_names(e));
+    for (uint32_t slot = 0; slot < o->slots_max && err == OK; slot++)
+        err = scan_slot(e, slot);
     kv_close(e);
-    return rc == 0 ? OK : fail_set(fail, ERR_CORRUPT, "%s: %s", o->directory, mdb_strerror(rc));
+    return err == OK ? OK : fail_set(fail, err, "%s/data.mdb has a damaged page", o->directory);
 }

@@ -1,8 +1,8 @@
-/* Shared by kv.c, kv_copy.c and kv_fault.c. */
+/* Shared by the files kv*.c. */
 #ifndef STORAGE_LEVEL_KV_PRIV_H
 #define STORAGE_LEVEL_KV_PRIV_H
 
-#include "storage/level/kv.h"
+#include "storage/level/kv_tree.h"
 
 #include <lmdb.h>
 
@@ -10,15 +10,26 @@ enum { KV_PATH_BYTES = 1024 };
 
 #define KV_DBI_NONE 0 /* a handle that LMDB keeps for itself */
 
+/* Address space beyond kv_options.map_bytes, with a 256th of these: for the copies that a few
+ * transactions make of their pages, and for the list of all pages, when they are freed. */
+#define KV_RESERVE_BYTES (16u << 20)
+
 struct kv_env {
     MDB_env *env;
     /* By slot: the handle, or KV_DBI_NONE. Written with release, read with acquire. */
     uint32_t *dbi;
     uint32_t slots_max, open_max;
     size_t map_bytes;
-    size_t page_bytes; /* 0: pages are not aligned in memory */
-    /* Where the file begins in memory; NULL: not known yet. Atomic. */
-    const uint8_t *map;
+    /* Its map is NULL as long as the file has no slot. */
+    struct kv_file file;
+    /* The last commit whose pages have their checksums, and the root and depth of its tree of names
+     * in one word. Readers see that commit. Both are atomic. */
+    uint64_t sealed, sealed_names;
+    /* For kv_seal(): a bit for each page, all clear between its calls. */
+    uint64_t *changed;
+    size_t bitmaps_bytes;
+    /* The second at which the checks of pages were last forgotten. */
+    int64_t forgotten_s;
     /* Of the writer (kv_ahead.c): what its thread had waited for when it began, what was read for
      * its transactions, and how many of them are still to ask ahead. */
     struct kv_waits {
@@ -33,13 +44,86 @@ struct kv_env {
     int lock_fd;
     /* The last failure, an LMDB or errno number, for messages only. */
     int error;
-    /* Atomic: kv_fault_note() was called for an error. */
+    /* Atomic: kv_set_damaged() was called. */
     bool noted;
     char directory[KV_PATH_BYTES];
 };
 
+enum { KV_PATHS = 4 };
+
+struct kv_txn {
+    struct kv_env *env;
+    MDB_txn *txn;
+    bool is_writer, is_reset;
+    uint64_t renewals;
+    /* The tree of names of the commit that it sees, or began with. */
+    struct kv_tree names;
+    /* Places in that commit's trees, of the slots that were used last. */
+    struct kv_path paths[KV_PATHS];
+    uint32_t path_slots[KV_PATHS];
+    size_t paths_made;
+    struct created {
+        uint32_t slot;
+        MDB_dbi dbi;
+    } * created; /* by this writer: published at commit */
+    size_t created_count;
+    /* Where the last values of two pages went: rows and hash trees take turns */
+    uintptr_t last_put[2];
+    uint64_t pages;
+    /* Of a writer: what the slots may take at its commit; 0: they are far from any bound. */
+    size_t bytes_max;
+};
+
+static inline struct bytes kv_bytes_of(const MDB_val *v)
+{
+    return bytes_of(v->mv_data, v->mv_size);
+}
+
+static inline MDB_val kv_val_of(struct bytes b)
+{
+    return (MDB_val){b.n, (void *)(uintptr_t)b.p};
+}
+
 /* Returns our error for one of LMDB or the system, and keeps it for kv_error_text(). */
 err_t kv_translate(struct kv_env *e, int rc);
+
+/* Returns err, of a function of kv_tree.h. If that is ERR_CORRUPT, the file is noted as damaged. */
+static inline err_t kv_of_tree(struct kv_env *e, err_t err)
+{
+    return __builtin_expect(err == ERR_CORRUPT, 0) ? kv_translate(e, MDB_CORRUPTED) : err;
+}
+
+/* Returns false if there is no such slot. */
+bool kv_slot_dbi(const struct kv_txn *t, uint32_t slot, MDB_dbi *out);
+/* Writes `in-use`; see kv_open.c. */
+void kv_note_commit(struct kv_env *e, uint64_t content);
+
+/* --- kv_seal.c; these return 0, or an error of LMDB or the system --- */
+
+int kv_read_metas(const struct kv_env *e, struct kv_metas *out);
+/* Stores the checksums of the pages that the last commit wrote, unless they are stored, and lets
+ * readers see that commit. txn began after it, has changed nothing, and keeps other writers out. */
+int kv_seal(struct kv_env *e, MDB_txn *txn, uint64_t commit);
+struct kv_tree kv_sealed_names(const struct kv_env *e);
+/* Returns the tree of free pages of the last commit. The caller keeps other writers out. */
+struct kv_tree kv_sealed_free(const struct kv_env *e);
+/* For kv_walk.value: checks a list of free pages. */
+bool kv_walk_checks_free(struct kv_walk *w, uint64_t number, struct bytes value,
+                         enum kv_tree_kind kind);
+
+/* --- kv_guard.c --- */
+
+/* Returns the slot's tree in the commit that t sees or began with, or ERR_NOT_FOUND. */
+err_t kv_txn_tree(struct kv_txn *t, uint32_t slot, struct kv_tree *out) MUST_USE;
+/* Returns t's own path in that tree, valid until the next call; or ERR_NOT_FOUND. */
+err_t kv_txn_path(struct kv_txn *t, uint32_t slot, struct kv_path **out) MUST_USE;
+/* For a writer, before it calls LMDB. Each checks the committed pages that LMDB will read: at the
+ * start of a transaction; to find a key, or step from it; to replace or delete it; to empty the
+ * slot. */
+err_t kv_guard_begin(struct kv_txn *t) MUST_USE;
+err_t kv_guard_read(struct kv_txn *t, uint32_t slot, struct bytes key) MUST_USE;
+err_t kv_guard_change(struct kv_txn *t, uint32_t slot, struct bytes key) MUST_USE;
+err_t kv_guard_slot(struct kv_txn *t, uint32_t slot) MUST_USE;
 
 /* Does what kv_next() does, and asks for nothing ahead. */
 err_t kv_next_quietly(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out);
@@ -51,8 +135,5 @@ static inline void kv_note(const struct kv_env *e, uint32_t slot, struct bytes k
     if (__builtin_expect(e->copy != NULL, 0))
         kv_copy_note(e->copy, slot, key);
 }
-
-struct kv_env *kv_txn_env(const struct kv_txn *t);
-MDB_txn *kv_txn_lmdb(const struct kv_txn *t);
 
 #endif

@@ -168,7 +168,7 @@ static void test_pages_are_known_ahead(void **state)
         if (!is_there(i))
             continue;
         assert_int_equal(kv_seek(w->cursor, k, &found, &value), OK);
-        assert_ptr_equal(page, found.p - (uintptr_t)found.p % of_reader.page_bytes);
+        assert_ptr_equal(page, found.p - (uintptr_t)found.p % of_reader.file->page_bytes);
     }
     kv_write_abort(writer);
     kv_ahead_open(w->reader, SLOT + 1, &of_reader);
@@ -207,7 +207,7 @@ static bool is_in_memory(struct kv_txn *t, int i)
     kv_ahead_open(t, SLOT, &a);
     const uint8_t *page = kv_ahead_page(&a, key_of(i, key));
     assert_non_null(page);
-    assert_int_equal(mincore((void *)(uintptr_t)page, a.page_bytes, &in), 0);
+    assert_int_equal(mincore((void *)(uintptr_t)page, a.file->page_bytes, &in), 0);
     return in & 1;
 }
 

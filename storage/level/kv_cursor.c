@@ -1,0 +1,157 @@
+/* Cursors. See kv.h. A reader's cursor is a path in the committed tree; a writer's is LMDB's. */
+#include "storage/level/kv_ahead.h"
+#include "storage/level/kv_priv.h"
+
+#include <stdlib.h>
+
+enum { PAGE_BYTES = 4096 };
+
+struct kv_cursor {
+    struct kv_txn *txn;
+    uint32_t slot;
+    /* Of one that goes forward: how many pages of entries to come are in memory, or were asked for;
+     * and how many values that have pages of their own. */
+    uint32_t ahead, values_ahead;
+    /* Of a writer, see kv_cursor_walks(); and the page in memory of the last entry, by number. */
+    bool walks;
+    uintptr_t page;
+    /* Of a writer. */
+    MDB_cursor *cursor;
+    /* Of a reader, with the renewal that the path belongs to. */
+    uint64_t renewals;
+    struct kv_path path;
+};
+
+static err_t begin_path(struct kv_cursor *c)
+{
+    struct kv_tree tree;
+    TRY(kv_txn_tree(c->txn, c->slot, &tree));
+    kv_path_begin(&c->path, &c->txn->env->file, tree);
+    c->renewals = c->txn->renewals;
+    return OK;
+}
+
+err_t kv_cursor_new(struct kv_txn *t, uint32_t slot, struct kv_cursor **out)
+{
+    MDB_dbi dbi;
+    struct kv_cursor c = {.txn = t, .slot = slot};
+    if (t->is_writer && !kv_slot_dbi(t, slot, &dbi))
+        return ERR_NOT_FOUND;
+    TRY(t->is_writer ? kv_translate(t->env, mdb_cursor_open(t->txn, dbi, &c.cursor))
+                     : begin_path(&c));
+    *out = malloc(sizeof c);
+    ensure(*out != NULL);
+    **out = c;
+    return OK;
+}
+
+void kv_cursor_free(struct kv_cursor *c)
+{
+    if (c && c->cursor)
+        mdb_cursor_close(c->cursor);
+    free(c);
+}
+
+struct bytes kv_cursor_checked(struct kv_cursor *c, struct bytes key, struct bytes value)
+{
+    return kv_checked(c->txn, c->slot, key, value);
+}
+
+void kv_cursor_walks(struct kv_cursor *c)
+{
+    c->walks = c->txn->is_writer;
+}
+
+/* A walk has come to this entry. Pages that the transaction has written lie elsewhere, each in one
+ * or two of memory: there it may ask too early. */
+static void ask_ahead(struct kv_cursor *c, struct bytes key, struct bytes value)
+{
+    uintptr_t page = (uintptr_t)key.p / PAGE_BYTES;
+    if (value.n > PAGE_BYTES / 2 && c->values_ahead-- == 0)
+        c->values_ahead = kv_ahead_values(c->txn, c->slot, key);
+    if (page == c->page)
+        return;
+    c->page = page;
+    if (c->ahead-- == 0)
+        c->ahead = kv_ahead_scan(c->txn, c->slot, key);
+}
+
+/* The pages around the entry that it comes to are checked at once, for the next step. */
+static err_t move_writer(struct kv_cursor *c, MDB_cursor_op op, struct bytes key,
+                         struct bytes *key_out, struct bytes *value_out)
+{
+    uint8_t greatest[KV_KEY_MAX];
+    MDB_val k = kv_val_of(key), v = {0, NULL};
+    if (op == MDB_LAST)
+        key = bytes_of(memset(greatest, 0xFF, sizeof greatest), sizeof greatest);
+    if (key.n)
+        TRY(kv_guard_read(c->txn, c->slot, key));
+    int rc = mdb_cursor_get(c->cursor, &k, &v, op);
+    if (rc != MDB_SUCCESS)
+        return rc == MDB_NOTFOUND ? ERR_NOT_FOUND : kv_translate(c->txn->env, rc);
+    *key_out = kv_bytes_of(&k);
+    *value_out = kv_bytes_of(&v);
+    return kv_guard_read(c->txn, c->slot, *key_out);
+}
+
+static inline err_t move(struct kv_cursor *c, MDB_cursor_op op, struct bytes key,
+                         struct bytes *key_out, struct bytes *value_out)
+{
+    struct kv_path *p = &c->path;
+    if (c->cursor)
+        return move_writer(c, op, key, key_out, value_out);
+    if (c->renewals != c->txn->renewals)
+        TRY(begin_path(c));
+    TRY(kv_of_tree(c->txn->env, op == MDB_SET_RANGE ? kv_path_seek(p, key)
+                                : op == MDB_LAST    ? kv_path_edge(p, -1)
+                                                    : kv_path_step(p, op == MDB_NEXT ? 1 : -1)));
+    const uint8_t *node = kv_path_node(p);
+    *key_out = kv_node_key(node);
+    *value_out = kv_node_value(p->file, node);
+    return OK;
+}
+
+err_t kv_seek(struct kv_cursor *c, struct bytes key, struct bytes *key_out, struct bytes *value_out)
+{
+    TRY(move(c, MDB_SET_RANGE, key, key_out, value_out));
+    if (c->walks) {
+        ask_ahead(c, *key_out, *value_out);
+    } else { /* most read no more than this page, and perhaps the next */
+        c->ahead = c->values_ahead = 1;
+        c->page = (uintptr_t)key_out->p / PAGE_BYTES;
+    }
+    return OK;
+}
+
+err_t kv_last(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out)
+{
+    return move(c, MDB_LAST, BYTES_NULL, key_out, value_out);
+}
+
+err_t kv_next_quietly(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out)
+{
+    return move(c, MDB_NEXT, BYTES_NULL, key_out, value_out);
+}
+
+err_t kv_next(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out)
+{
+    TRY(kv_next_quietly(c, key_out, value_out));
+    if (c->walks || !c->txn->is_writer)
+        ask_ahead(c, *key_out, *value_out);
+    return OK;
+}
+
+err_t kv_prev(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out)
+{
+    return move(c, MDB_PREV, BYTES_NULL, key_out, value_out);
+}
+
+err_t kv_seek_before(struct kv_cursor *c, struct bytes key, struct bytes *key_out,
+                     struct bytes *value_out)
+{
+    err_t err = kv_seek(c, key, key_out, value_out);
+    if (err == ERR_NOT_FOUND)
+        return kv_last(c, key_out, value_out);
+    TRY(err);
+    return kv_prev(c, key_out, value_out);
+}

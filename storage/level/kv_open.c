@@ -1,0 +1,268 @@
+/* Opening and closing an environment. See kv.h. Slot n is the named database "s<n>"; its handle is
+ * opened once and kept. */
+#include "storage/level/kv_ahead.h"
+#include "storage/level/kv_meta.h"
+#include "storage/level/kv_priv.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { READERS_MAX = 16 };
+
+static err_t lock_directory(struct kv_env *e, struct fail *fail)
+{
+    char path[KV_PATH_BYTES + 16];
+    snprintf(path, sizeof path, "%s/in-use", e->directory);
+    e->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (e->lock_fd < 0)
+        return fail_set(fail, ERR_IO, "%s: %s", path, strerror(errno));
+    if (flock(e->lock_fd, LOCK_EX | LOCK_NB) != 0)
+        return fail_set(fail, ERR_IO, "%s is in use by another process or opened twice",
+                        e->directory);
+    return OK;
+}
+
+/* `in-use` holds one more than the number of the last transaction whose commit went well, 0 while
+ * one is under way or after one that did not; it is empty before the first. It is never synced: it
+ * is there for the process after one that was killed, which has the same page cache. */
+void kv_note_commit(struct kv_env *e, uint64_t content)
+{
+    uint8_t note[8];
+    store_be64(note, content);
+    /* Where it fails, the next open does more than it needs to. */
+    (void)!pwrite(e->lock_fd, note, sizeof note, 0);
+}
+
+uint64_t kv_last_commit(const struct kv_env *e)
+{
+    MDB_envinfo info;
+    return mdb_env_info(e->env, &info) == 0 ? info.me_last_txnid : 0;
+}
+
+/* LMDB writes a meta page when all that it leads to is synced, so the page itself is all that can
+ * be in the page cache alone: its write failed, or was under way when the process was killed, and
+ * nobody was told. Then both are written again before anything relies on them. */
+static int make_metas_durable(struct kv_env *e)
+{
+    enum { META_BYTES = 512 }; /* one sector: more than LMDB uses */
+    uint8_t note[8], meta[META_BYTES];
+    uint64_t last = kv_last_commit(e);
+    ssize_t noted = pread(e->lock_fd, note, sizeof note, 0);
+    if (noted == sizeof note ? load_be64(note) == last + 1 : noted == 0 && last == 0)
+        return 0;
+    MDB_stat st;
+    int fd, rc = mdb_env_stat(e->env, &st);
+    if (rc == 0)
+        rc = mdb_env_get_fd(e->env, &fd);
+    for (off_t i = 0; i < 2 && rc == 0; i++) {
+        ssize_t n = pread(fd, meta, sizeof meta, i * (off_t)st.ms_psize);
+        if (n == sizeof meta)
+            n = pwrite(fd, meta, sizeof meta, i * (off_t)st.ms_psize);
+        if (n != sizeof meta)
+            rc = n < 0 ? errno : EIO;
+    }
+    if (rc == 0 && fdatasync(fd) != 0)
+        rc = errno;
+    if (rc == 0)
+        kv_note_commit(e, last + 1);
+    return rc;
+}
+
+/* LMDB would leave its file open in programs that the process starts. */
+static int keep_from_children(struct kv_env *e)
+{
+    int fd, rc = mdb_env_get_fd(e->env, &fd);
+    return rc == 0 && fcntl(fd, F_SETFD, FD_CLOEXEC) != 0 ? errno : rc;
+}
+
+/* The number of a slot's name; false for a name that is not ours. */
+static bool slot_of_name(const MDB_val *name, uint32_t slots_max, uint32_t *out)
+{
+    const uint8_t *p = name->mv_data;
+    uint32_t n = 0;
+    if (name->mv_size < 2 || name->mv_size > 9 || p[0] != 's')
+        return false;
+    for (size_t i = 1; i < name->mv_size; i++) {
+        if (p[i] < '0' || p[i] > '9')
+            return false;
+        n = n * 10 + (uint32_t)(p[i] - '0');
+    }
+    *out = n;
+    return n < slots_max;
+}
+
+/* Opens the handle of every slot there is. */
+static int open_slots(struct kv_env *e, MDB_txn *txn)
+{
+    MDB_dbi names;
+    MDB_cursor *cursor;
+    int rc = mdb_dbi_open(txn, NULL, 0, &names);
+    if (rc == 0)
+        rc = mdb_cursor_open(txn, names, &cursor);
+    if (rc != 0)
+        return rc;
+    MDB_val key, value;
+    while (rc == 0 && (rc = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) == 0) {
+        uint32_t slot;
+        char name[16];
+        MDB_dbi dbi;
+        if (!slot_of_name(&key, e->slots_max, &slot)) {
+            rc = MDB_INVALID;
+            break;
+        }
+        snprintf(name, sizeof name, "s%u", slot);
+        rc = mdb_dbi_open(txn, name, 0, &dbi);
+        if (rc == 0)
+            e->dbi[slot] = dbi;
+    }
+    mdb_cursor_close(cursor);
+    return rc == MDB_NOTFOUND ? 0 : rc;
+}
+
+/* Checks the last commit and its list of slots, and opens these. */
+static int open_last_commit(struct kv_env *e)
+{
+    MDB_txn *txn;
+    int rc = mdb_txn_begin(e->env, NULL, MDB_RDONLY, &txn);
+    if (rc != 0)
+        return rc;
+    rc = kv_seal(e, txn, mdb_txn_id(txn));
+    if (rc == 0 && kv_walk(&(struct kv_walk){.file = &e->file}, kv_sealed_names(e)) != OK)
+        rc = MDB_CORRUPTED;
+    if (rc == 0)
+        rc = open_slots(e, txn);
+    if (rc == 0)
+        return mdb_txn_commit(txn);
+    mdb_txn_abort(txn);
+    return rc;
+}
+
+/* Two bits for each page of the map. Only the part for the pages in use takes memory. */
+static int map_bitmaps(struct kv_env *e, uint64_t pages)
+{
+    size_t words = pages / 64 + 1;
+    uint64_t *bits = mmap(NULL, 2 * words * sizeof *bits, PROT_READ | PROT_WRITE,
+                          MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (bits == MAP_FAILED)
+        return errno;
+    e->bitmaps_bytes = 2 * words * sizeof *bits;
+    (void)madvise(bits, e->bitmaps_bytes, MADV_NOHUGEPAGE);
+    e->file.checked = bits;
+    e->changed = bits + words;
+    return 0;
+}
+
+/* known: the meta pages of the last commit whose checksums are stored; NULL: none are of use. */
+static int begin_checks(struct kv_env *e, const struct kv_metas *known)
+{
+    MDB_envinfo info;
+    MDB_stat st;
+    struct kv_metas metas;
+    int rc = mdb_env_info(e->env, &info);
+    if (rc == 0)
+        rc = mdb_env_stat(e->env, &st);
+    if (rc != 0)
+        return rc;
+    e->file.page_bytes = st.ms_psize;
+    kv_sums_map(&e->file.sums, info.me_mapsize / st.ms_psize);
+    if (known == NULL && (rc = kv_read_metas(e, &metas)) == 0)
+        kv_sums_reset(&e->file.sums, known = &metas, info.me_last_pgno + 1);
+    if (rc != 0)
+        return rc;
+    e->sealed = kv_meta_commit(kv_metas_newer(known));
+    return map_bitmaps(e, info.me_mapsize / st.ms_psize);
+}
+
+static err_t open_env(struct kv_env *e, const struct kv_options *o, struct fail *fail)
+{
+    if (mkdir(e->directory, 0700) != 0 && errno != EEXIST)
+        return fail_set(fail, ERR_IO, "%s: %s", e->directory, strerror(errno));
+    TRY(lock_directory(e, fail));
+    size_t map_bytes = o->map_bytes;
+    if (map_bytes == 0)
+#ifdef HELENUS_SANITIZED
+        map_bytes = (size_t)1 << 30;
+#else
+        map_bytes = (size_t)64 << 30;
+#endif
+    map_bytes = (map_bytes + 4095) & ~(size_t)4095;
+    e->map_bytes = map_bytes;
+    kv_copy_remove_rests(e->directory);
+    char path[KV_PATH_BYTES + 16];
+    struct kv_metas known;
+    snprintf(path, sizeof path, "%s/data.mdb", e->directory);
+    bool is_known = kv_sums_open(&e->file.sums, e->directory, &known);
+    TRY(kv_metas_check(path, is_known ? &known : NULL, &is_known, fail));
+    int rc = mdb_env_create(&e->env);
+    if (rc == 0)
+        rc = mdb_env_set_mapsize(e->env, map_bytes + KV_RESERVE_BYTES + (map_bytes >> 20 << 12));
+    if (rc == 0)
+        rc = mdb_env_set_maxdbs(e->env, e->open_max);
+    if (rc == 0)
+        rc = mdb_env_set_maxreaders(e->env, READERS_MAX);
+    if (rc == 0)
+        rc = mdb_env_open(e->env, e->directory, MDB_NOTLS, 0600);
+    if (rc == 0)
+        rc = keep_from_children(e);
+    if (rc == 0) {
+        /* Slots of readers that a killed process left behind would pin old pages. */
+        int dead;
+        rc = mdb_reader_check(e->env, &dead);
+    }
+    if (rc == 0)
+        rc = make_metas_durable(e);
+    if (rc == 0)
+        rc = begin_checks(e, is_known ? &known : NULL);
+    if (rc == 0)
+        rc = open_last_commit(e);
+    if (rc == 0)
+        return OK;
+    err_t err = kv_translate(e, rc);
+    if (err == ERR_NOT_FOUND || err == ERR_FULL)
+        err = ERR_IO;
+    return fail_set(fail, err, "%s: %s", path, mdb_strerror(rc));
+}
+
+err_t kv_open(const struct kv_options *o, struct kv_env **out, struct fail *fail)
+{
+    size_t n = strlen(o->directory);
+    if (n >= KV_PATH_BYTES)
+        return fail_set(fail, ERR_IO, "%s: the path is too long", o->directory);
+    struct kv_env *e = calloc(1, sizeof *e);
+    ensure(e != NULL);
+    memcpy(e->directory, o->directory, n + 1);
+    e->lock_fd = e->file.sums.fd = e->file.sums.log_fd = -1;
+    e->slots_max = o->slots_max;
+    e->open_max = o->open_max ? o->open_max : o->slots_max;
+    e->dbi = calloc(o->slots_max, sizeof *e->dbi); /* all KV_DBI_NONE */
+    ensure(e->dbi != NULL);
+    err_t err = open_env(e, o, fail);
+    if (err != OK) {
+        kv_close(e);
+        return err;
+    }
+    kv_ahead_look_at_size(e);
+    *out = e;
+    return OK;
+}
+
+void kv_close(struct kv_env *e)
+{
+    if (!e)
+        return;
+    if (e->env)
+        mdb_env_close(e->env);
+    kv_sums_close(&e->file.sums);
+    if (e->file.checked)
+        munmap(e->file.checked, e->bitmaps_bytes);
+    if (e->lock_fd >= 0)
+        close(e->lock_fd);
+    free(e->dbi);
+    free(e);
+}
