@@ -1,16 +1,18 @@
 /* The purge: a slow walk over the level, one LMDB transaction a step (store.h has the contract,
  * merge.h the purge of a partition). On its way it makes what tables lack: entries of indexes,
- * hash trees, and blocks as they should be (upkeep.h). */
+ * hash trees, and blocks as they should be (upkeep.h). Some walks end with a scrub (scrub.h). */
 #include "storage/jobs/flush_priv.h"
 
 #include "storage/jobs/large.h"
 #include "storage/jobs/leaf_check.h"
+#include "storage/jobs/scrub.h"
 #include "storage/jobs/upkeep.h"
 
 #include <stdlib.h>
 
 /* Of a step that builds an index, as each has to be synced. */
 enum { BUILD_SCALE = 4 };
+enum { SCRUB_STEP_BYTES = 4 << 20 };
 
 /* Nothing tells that an index lacks an entry, as of a page that the disk has lost. So each walk
  * looks whether some of the rows have theirs, and after so many all have been looked at. */
@@ -56,6 +58,7 @@ struct purge_job {
     struct mono_us now, place_kept;
     struct upkeep_asks asks;
     bool renews; /* all dictionaries, as their tables are done */
+    struct scrub scrub;
 };
 
 /* Where the process before was, if it told; a place that makes no sense is none. */
@@ -131,6 +134,10 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
         s->renews = false;
         s->walks_for_mortal = much_has_expired(s, now);
         s->mortal.bytes = 0;
+        if (now.mono.us < s->scrub_due.us)
+            j->scrub.part = SCRUB_DONE;
+        else
+            s->scrub_due.us = now.mono.us + (int64_t)SCRUB_PERIOD_S * 1000000;
     }
     j->asks = s->asks;
     s->asks = (struct upkeep_asks){0};
@@ -156,6 +163,13 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
     s->writers++;
     store_reader_reset(s);
     return j;
+}
+
+uint64_t store_take_rewritten(struct store *s)
+{
+    uint64_t pages = s->pages_rewritten;
+    s->pages_rewritten = 0;
+    return pages;
 }
 
 bool store_is_busy(const struct store *s)
@@ -191,7 +205,9 @@ err_t store_purge_end(struct store *s, struct purge_job *j)
 {
     ensure(s->purge == j && j->running);
     bool rebuilt = j->rebuild_done;
-    uint32_t lacking = j->lacking;
+    uint32_t lacking = j->lacking ? j->lacking : j->scrub.damaged_index;
+    s->pages_rewritten += j->scrub.rewritten;
+    j->scrub.rewritten = j->scrub.damaged_index = 0;
     j->running = false;
     s->writers--;
     store_reader_reset(s);
@@ -324,6 +340,7 @@ static err_t purge_in(struct purge_job *j, struct kv_txn *txn, struct level_tabl
         err = build_tree(j, &w, table, work_max);
     else if (err == OK)
         err = purge_table(j, &w, table, changes, work_max, work, table_done);
+    upkeep_take_damage(&j->asks, w.view.map.memory);
     err = level_writer_end(&w, hash_tree_end(&tree, err));
     for (size_t i = 0; *table_done && i <= (changes ? entries.count : 0); i++)
         j->changed +=
@@ -431,9 +448,12 @@ static err_t purge_step(struct purge_job *j, uint64_t work_max, bool *done)
         j->walk++;
         table = next_table(j, &t);
     }
-    *done = j->finished = table == NULL;
-    if (*done)
+    if (table == NULL) {
+        if (j->scrub.part != SCRUB_DONE)
+            TRY(scrub_step(&j->scrub, j->store->env, j->schema, &j->tables, SCRUB_STEP_BYTES));
+        *done = j->finished = j->scrub.part == SCRUB_DONE;
         return OK;
+    }
     j->has_begun = true;
     struct kv_txn *txn;
     TRY(kv_write_begin(j->store->env, &txn));

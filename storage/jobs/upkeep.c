@@ -46,6 +46,8 @@ static err_t do_chore(const struct entry_map *m, enum chore chore, const struct 
     if (chore != MAKE_HOLE)
         return chore == PACK_ANEW ? entry_map_repack(m) : entry_map_keep_up(m, now_s, bytes_max);
     err_t err = entry_map_get(m, bytes_of(damage->key, damage->key_n), &payload);
+    if (err == ERR_CORRUPT)
+        entry_map_count_loss(m, bytes_of(damage->key, damage->key_n));
     return err == ERR_NOT_FOUND || err == ERR_CORRUPT ? OK : err;
 }
 
@@ -160,13 +162,18 @@ void store_allow_blocks(struct store *s)
     store_upkeep_look(s);
 }
 
+void upkeep_take_damage(struct upkeep_asks *asks, struct map_memory *memory)
+{
+    const struct map_damage *damage = memory ? map_memory_damage(memory) : NULL;
+    if (damage) {
+        asks->has_damage = true;
+        asks->damage = *damage;
+    }
+}
+
 bool upkeep_is_wanted(struct store *s)
 {
-    const struct map_damage *damage = s->memory ? map_memory_damage(s->memory) : NULL;
-    if (damage) {
-        s->asks.has_damage = true;
-        s->asks.damage = *damage;
-    }
+    upkeep_take_damage(&s->asks, s->memory);
     return s->needs_upkeep || s->asks.has_damage || s->asks.slots.n || s->anew_out;
 }
 

@@ -16,6 +16,8 @@ struct upkeep_asks {
     /* Of a job: tables before this slot need nothing. */
     uint32_t looked_at;
 };
+/* Asks for the damage that a reader or writer has met, if any. memory may be NULL. */
+void upkeep_take_damage(struct upkeep_asks *asks, struct map_memory *memory);
 /* True if a walk has some of that to do. Takes note of damage that readers have met. */
 bool upkeep_is_wanted(struct store *s);
 /* Gives the store back what a job has not done of them, and zeroes *asks. */
