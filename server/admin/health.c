@@ -513,8 +513,14 @@ static void judge_damage(struct judge *j)
         note(j, HEALTH_WARN, ITEM_damaged_values,
              json_sprintf("%llu stored values that fail their checksum were met",
                           (unsigned long long)n),
-             "Run nodetool repair -full, which heals them from the other replicas; look at the "
-             "disk (smartctl, kernel log)");
+             "The node repairs them from other replicas by itself; its log names those that have "
+             "none. Look at the disk (smartctl, kernel log)");
+    if ((n = j->s->shards.store.damaged_files))
+        note(j, HEALTH_ERROR, ITEM_damaged_file,
+             json_sprintf("the data files of %llu shards are damaged, and some reads fail",
+                          (unsigned long long)n),
+             "Export what can be read (COPY TO), or restore a backup: the next start sets the "
+             "files aside");
 }
 
 static void judge_rebuild(struct judge *j)

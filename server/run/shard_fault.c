@@ -4,10 +4,12 @@
 
 #include "server/os/log.h"
 #include "storage/level/kv.h"
+#include "storage/level/kv_sums.h"
 #include "storage/level/level.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/wait.h>
@@ -70,47 +72,58 @@ static bool covers(const char *line, uintptr_t address)
     return address >= from && address < hex(&line);
 }
 
-static const char level_file[] = "/data.mdb", note_file[] = "/" KV_FAULT_NOTE;
-
-/* The path of a line that maps a level's file: its directory ends where *end is. */
-static char *level_path(char *line, char **end)
+static void say(const char *text)
 {
-    char *path = strchr(line, '/');
-    size_t n = path ? strlen(path) : 0, file = sizeof level_file - 1;
-    if (n <= file || memcmp(path + n - file, level_file, file) != 0)
+    (void)!write(STDERR_FILENO, text, strlen(text));
+}
+
+static void blame(const char *directory, const char *how)
+{
+    kv_fault_note_in(directory, true);
+    say("helenusd: the node stops, as it ");
+    say(how);
+    say(" the data file in ");
+    say(directory);
+    say(". The next start examines that file\n");
+}
+
+/* If the line maps a file of that name, returns its directory, which ends where the name began. */
+static char *directory_of(char *line, const char *name)
+{
+    char *path = strchr(line, '/'), *last = strrchr(line, '/');
+    if (path == NULL || strcmp(last + 1, name) != 0)
         return NULL;
-    *end = path + n - file;
+    *last = 0;
     return path;
 }
 
-static void leave_note(char *path, char *end)
+/* The next start then begins the checksums anew. */
+static void give_up_sums(const char *directory)
 {
-    memcpy(end, note_file, sizeof note_file); /* not longer than what stood there */
-    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-    if (fd >= 0) {
-        (void)!fsync(fd);
-        close(fd);
-    }
-    static const char text[] = "helenusd: a shard's data file is damaged: ";
-    (void)!write(STDERR_FILENO, text, sizeof text - 1);
-    (void)!write(STDERR_FILENO, path, strlen(path));
-    (void)!write(STDERR_FILENO, "\n", 1);
+    int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    (void)unlinkat(fd, KV_SUMS_LOG_FILE, 0);
+    say("helenusd: the node stops, as it cannot read the checksums in ");
+    say(directory);
+    say(". The next start makes them again\n");
 }
 
-/* Notes the file that the address lies in; all: every level's. Returns whether there was one;
- * *in_lmdb: the address is of LMDB's code. */
+/* Notes the file that the address lies in; all: every level's, as suspects. Returns whether there
+ * was one; *in_lmdb: the address is of LMDB's code. */
 static bool note_faulted(uintptr_t address, bool all, bool *in_lmdb)
 {
     struct maps m = {.fd = open("/proc/self/maps", O_RDONLY | O_CLOEXEC)};
     bool found = false;
     while (m.fd >= 0 && next_line(&m)) {
-        char *end = NULL, *path = level_path(m.line, &end);
         bool here = covers(m.line, address);
         *in_lmdb |= here && strstr(m.line, "/liblmdb") != NULL;
-        if (path && (here || all)) {
-            leave_note(path, end);
-            found = true;
-        }
+        char *directory = here || all ? directory_of(m.line, "data.mdb") : NULL;
+        if (directory && here)
+            blame(directory, "cannot read");
+        else if (directory)
+            kv_fault_note_in(directory, false);
+        else if (here && (directory = directory_of(m.line, KV_SUMS_FILE)))
+            give_up_sums(directory);
+        found |= directory != NULL;
     }
     if (m.fd >= 0)
         close(m.fd);
@@ -132,22 +145,63 @@ static uintptr_t program_counter(const void *context)
 
 static void on_fault(int sig, siginfo_t *info, void *context)
 {
-    bool in_lmdb = false, ignored = false;
-    if (note_faulted((uintptr_t)info->si_addr, false, &ignored))
+    const char *directory = kv_work_of_thread().directory;
+    bool in_lmdb = false, ignored = false, is_of_memory = sig == SIGSEGV || sig == SIGBUS;
+    if (is_of_memory && note_faulted((uintptr_t)info->si_addr, false, &ignored))
         _exit(EXIT_FAULTED);
-    /* A senseless number of a page leads anywhere: then each file is examined. */
-    (void)note_faulted(program_counter(context), false, &in_lmdb);
-    if (in_lmdb && note_faulted(0, true, &ignored))
-        _exit(EXIT_FAULTED);
-    signal(sig, SIG_DFL); /* not ours: it faults again, and dies of it */
+    if (directory) {
+        blame(directory, "has crashed while working on");
+    } else if (is_of_memory) {
+        (void)note_faulted(program_counter(context), false, &in_lmdb);
+        if (in_lmdb && note_faulted(0, true, &ignored))
+            _exit(EXIT_FAULTED);
+    }
+    /* It may be a bug, so the process ends as any crash does, with a core dump. */
+    signal(sig, SIG_DFL);
+    raise(sig);
 }
+
+/* The thread has used another period of processor time. */
+static void on_period(int sig)
+{
+    static __thread uint64_t number_before;
+    struct kv_work work = kv_work_of_thread();
+    (void)sig;
+    if (work.directory && work.number == number_before) {
+        blame(work.directory, "is in an endless loop on");
+        _exit(EXIT_FAULTED);
+    }
+    number_before = work.number;
+}
+
+static const int faults[] = {SIGSEGV, SIGBUS, SIGABRT, SIGFPE, SIGILL};
 
 void shard_fault_watch(void)
 {
     struct sigaction a = {.sa_sigaction = on_fault, .sa_flags = SA_SIGINFO};
-    sigemptyset(&a.sa_mask);
-    if (sigaction(SIGSEGV, &a, NULL) != 0 || sigaction(SIGBUS, &a, NULL) != 0)
+    struct sigaction period = {.sa_handler = on_period, .sa_flags = SA_RESTART};
+    bool failed = sigaction(SIGVTALRM, &period, NULL) != 0;
+    for (size_t i = 0; i < sizeof faults / sizeof *faults; i++)
+        failed |= sigaction(faults[i], &a, NULL) != 0;
+    if (failed)
         log_warn("start", "cannot watch for damaged files");
+}
+
+void shard_fault_watch_thread(int64_t loop_ms)
+{
+    struct sigevent event = {.sigev_notify = SIGEV_THREAD_ID, .sigev_signo = SIGVTALRM};
+    struct timespec period = {loop_ms / 1000, loop_ms % 1000 * 1000000};
+    sigset_t wanted;
+    timer_t timer;
+    sigemptyset(&wanted);
+    sigaddset(&wanted, SIGVTALRM);
+    for (size_t i = 0; i < sizeof faults / sizeof *faults; i++)
+        sigaddset(&wanted, faults[i]);
+    pthread_sigmask(SIG_UNBLOCK, &wanted, NULL);
+    event._sigev_un._tid = gettid();
+    if (loop_ms && (timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &timer) != 0 ||
+                    timer_settime(timer, 0, &(struct itimerspec){period, period}, NULL) != 0))
+        log_warn("start", "cannot watch for endless loops: %s", strerror(errno));
 }
 
 /* --- The start -------------------------------------------------------------------------------- */
@@ -162,8 +216,8 @@ static bool is_whole(const struct store_options *o)
         struct arena a;
         arena_init(&a, 0);
         struct fail fail = {.arena = &a};
-        signal(SIGSEGV, SIG_DFL);
-        signal(SIGBUS, SIG_DFL);
+        for (size_t i = 0; i < sizeof faults / sizeof *faults; i++)
+            signal(faults[i], SIG_DFL);
         _exit(kv_examine(&kv, &fail) == OK ? 0 : 1);
     }
     int status = 1;
@@ -190,17 +244,35 @@ static err_t set_aside(const struct store_options *o, struct fail *fail)
     return OK;
 }
 
+static err_t open_watched(const struct store_options *o, struct store **out, struct fail *fail)
+{
+    kv_work_begin(o->directory);
+    err_t err = store_open(o, out, fail);
+    kv_work_end();
+    return err;
+}
+
+/* The node's own state cannot be rebuilt, so it is given up only if it is found damaged. */
+static bool may_stay(const struct store_options *o)
+{
+    if (!kv_fault_is_noted(o->directory))
+        return true;
+    if (o->shard != SHARD_OF_STATE && kv_fault_is_repeated(o->directory)) {
+        log_error("start", "shard %u: the node has failed on its data file twice in a row",
+                  o->shard);
+        return false;
+    }
+    log_warn("start", "examining %s/data.mdb, on which the node may have failed", o->directory);
+    return is_whole(o);
+}
+
 err_t shard_fault_open(const struct store_options *o, struct store **out, struct fail *fail)
 {
-    if (kv_fault_is_noted(o->directory)) {
-        if (is_whole(o))
-            TRY(kv_fault_forget(o->directory, fail));
-        else
-            TRY(set_aside(o, fail));
-    }
-    err_t err = store_open(o, out, fail);
+    TRY(may_stay(o) ? kv_fault_forget(o->directory, fail) : set_aside(o, fail));
+    err_t err = open_watched(o, out, fail);
     if (err != ERR_CORRUPT)
         return err;
+    log_error("start", "%.*s", BYTES_FMT(fail->message));
     TRY(set_aside(o, fail));
-    return store_open(o, out, fail);
+    return open_watched(o, out, fail);
 }

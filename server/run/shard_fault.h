@@ -1,9 +1,10 @@
-/* What a node does when a shard's LMDB file is damaged in a way that faults: a broken page header,
- * a file that was cut.
+/* What a node does when it fails on a shard's data file: a page fails its check, reading the file
+ * raises a signal, or a thread crashes or loops for ever while it writes to the file.
  *
- *   SIGSEGV or SIGBUS in a map of <directory>/data.mdb, or in LMDB's code ──▶ the note <directory>/faulted, exit 4
- *   next start: note, or ERR_CORRUPT from opening ──▶ a child process reads all of the file ──▶ good: the note goes
- *                                                                                          └─▶ else: the file is set aside, the shard starts empty, rebuilding
+ * The node leaves a note in the shard's directory (storage/level/kv.h) and stops. The next start
+ * has a child process read all of the file. It sets the file aside if that finds damage, if the
+ * file cannot be opened, or if the node has failed on it twice in a row. The shard then starts
+ * empty, and is rebuilding.
  *
  * A rebuilding shard takes writes and fails reads until repairs have brought back what it held
  * (server/repairer/rebuild.h). What the node keeps of itself (node_state.h) no other node has: with
@@ -18,6 +19,11 @@ enum { SHARD_OF_STATE = UINT16_MAX };
 
 /* Installs the handler of such faults, for the whole process. */
 void shard_fault_watch(void);
+/* Lets those signals reach the calling thread. Unless loop_ms is 0, one piece of work on a file
+ * that takes the thread between one and two times that much processor time ends the process. Time
+ * spent waiting for the disk does not count. */
+void shard_fault_watch_thread(int64_t loop_ms);
+enum { SHARD_FAULT_LOOP_MS = 60 * 1000 };
 /* Opens a shard's store as store_open() does. Before, it has a file examined that has faulted, and
  * sets it aside if that is needed. No other threads may run yet. */
 err_t shard_fault_open(const struct store_options *o, struct store **out,

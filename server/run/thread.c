@@ -9,6 +9,7 @@
 #include "server/run/internode_keys.h"
 #include "server/run/notify.h"
 #include "server/run/rolled_back.h"
+#include "server/run/shard_fault.h"
 
 #include <signal.h>
 #include <stdatomic.h>
@@ -238,9 +239,9 @@ static void log_said(struct shard *s)
 
 /* Its errors would go on until the node is started again: then the file is set aside, and the shard
  * rebuilt. */
-static void stop_if_damaged(const struct shard *s)
+static void stop_if_damaged(struct shard *s)
 {
-    if (!store_is_damaged(s->store))
+    if (!shard_cannot_go_on(s))
         return;
     log_error("shard", "shard %u: its data file is damaged", s->id);
     server_die("shard", "the node stops: when it is started again it sets the file aside, and "
@@ -499,10 +500,8 @@ static void *thread_main(void *arg)
     /* Signals are the main thread's. */
     sigset_t all;
     sigfillset(&all);
-    /* A fault with its signal blocked ends the process without a word: see shard_fault.h. */
-    sigdelset(&all, SIGSEGV);
-    sigdelset(&all, SIGBUS);
     pthread_sigmask(SIG_BLOCK, &all, NULL);
+    shard_fault_watch_thread(t->turn.kind == TURN_JOBS ? SHARD_FAULT_LOOP_MS : 0);
     ev_run(t->ev, 0);
     return NULL;
 }

@@ -104,6 +104,7 @@ void shard_metrics_add(struct shard_metrics *into, const struct shard_metrics *f
     into->store.rows_read += from->store.rows_read;
     into->store.tombstones_read += from->store.tombstones_read;
     into->store.corrupt_values += from->store.corrupt_values;
+    into->store.damaged_files += from->store.damaged_files;
     into->store.flushes += from->store.flushes;
     into->store.disk_full |= from->store.disk_full;
     add_room(&into->store.room, &from->store.room);

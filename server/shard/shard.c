@@ -301,6 +301,7 @@ void shard_say(struct shard *s, bool is_error, struct buf *text)
 void shard_begin_turn(struct shard *s, struct now now)
 {
     s->host.now = s->host.coord.now = now;
+    store_tell_time(s->store, now);
 }
 
 static bool waits_for_sync(const struct shard *s)
@@ -934,6 +935,7 @@ static void flush_reply(struct sender *sender, struct message *m)
     store_flush_end(s->store, s->flush.job, m->err);
     s->flush.job = NULL;
     s->flush_out = false;
+    s->flush_met_damage = m->err == ERR_CORRUPT;
     shard_each_part(p, s, flushed) p->calls->flushed(p);
     if (!s->flush_of_copied || m->err != OK)
         answer_flushes(s, m->err);
@@ -990,10 +992,42 @@ err_t shard_walk_failure(struct shard *s)
     return err;
 }
 
+bool shard_cannot_go_on(struct shard *s)
+{
+    struct buf b = {0};
+    if (!store_is_damaged(s->store))
+        return false;
+    if (s->flush_met_damage || !view_is_alone(s->host.coord.view))
+        return true;
+    if (!s->damage_is_said) {
+        buf_printf(&b,
+                   "shard %u: its data file is damaged, and some reads fail. No other node has its "
+                   "rows: export what can be read now, as the next start sets the file aside",
+                   s->id);
+        shard_say(s, true, &b);
+    }
+    s->damage_is_said = true;
+    return false;
+}
+
 static void answer_purges(struct shard *s, struct message_queue *asks, err_t err)
 {
     for (struct message *m; (m = message_pop(asks));)
         message_reply(&s->out, m, err);
+}
+
+static void say_rewritten(struct shard *s)
+{
+    struct buf b = {0};
+    uint64_t pages = store_take_rewritten(s->store);
+    if (pages == 0)
+        return;
+    buf_printf(
+        &b,
+        "shard %u: the disk has lost or damaged %llu pages of its data file. They were still "
+        "in memory and have been written again; check the disk",
+        s->id, (unsigned long long)pages);
+    shard_say(s, true, &b);
 }
 
 static void purge_reply(struct sender *sender, struct message *m)
@@ -1016,6 +1050,7 @@ static void purge_reply(struct sender *sender, struct message *m)
     err_t err = store_purge_end(s->store, s->purge.job);
     (void)err;
     s->purge.job = NULL;
+    say_rewritten(s);
     shard_each_part(p, s, flushed) p->calls->flushed(p);
 }
 

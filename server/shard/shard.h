@@ -60,6 +60,8 @@ struct shard {
     bool flush_now;
     /* No flush begins before this time, as the last one failed. */
     struct mono_us flush_retry;
+    /* See shard_cannot_go_on(). */
+    bool flush_met_damage, damage_is_said;
     struct message_purge purge;
     bool purge_out;
     struct mono_us purge_due;
@@ -203,6 +205,10 @@ void shard_say(struct shard *s, bool is_error, struct buf *text);
 void shard_purge(struct shard *s, struct message *m);
 /* Returns why the walk's last step failed, once, and has it go on now; else OK. */
 err_t shard_walk_failure(struct shard *s);
+/* True if the shard's file is damaged, and the node is to stop so that its next start sets the file
+ * aside. A node that is alone has nowhere to rebuild from: it serves what it can still read, until
+ * a flush fails. */
+bool shard_cannot_go_on(struct shard *s);
 /* Answers a lent message when the log is synced up to seq, whatever the sync mode. */
 void shard_answer_synced(struct shard *s, struct message *m, uint64_t seq);
 /* Answers a lent message when all that was written before is in the level, or a flush has failed.

@@ -156,6 +156,9 @@ static void test_each_cause(void **state)
     p.metrics.store.corrupt_values = 3;
     check("damaged_values", "warn", "3 stored values");
     p.metrics.store.corrupt_values = 0;
+    p.metrics.store.damaged_files = 2;
+    check("damaged_file", "error", "of 2 shards");
+    p.metrics.store.damaged_files = 0;
     p.metrics.coord.hints_failed = 3;
     check("hints_lost", "warn", "hints could not be stored");
     p.metrics.coord.hints_failed = 0;

@@ -3,9 +3,10 @@
 #include "tests/unit/storage/fixture.h"
 
 #include "server/run/shard_fault.h"
-#include "storage/level/kv.h"
+#include "storage/store_priv.h"
 
 #include <fcntl.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 
@@ -166,6 +167,73 @@ static void test_node_state(void **state)
     run(cut, SHARD_OF_STATE);
 }
 
+static void crash(void)
+{
+    abort();
+}
+
+static void loop(void)
+{
+    for (volatile bool goes_on = true; goes_on;)
+        ;
+}
+
+/* Runs a process that fails so, within a write transaction or after it. */
+static void fail_on(struct node *n, void (*failure)(void), bool is_writing)
+{
+    int status;
+    pid_t child = fork();
+    assert_true(child >= 0);
+    if (child == 0) {
+        struct kv_txn *txn;
+        setrlimit(RLIMIT_CORE, &(struct rlimit){0});
+        shard_fault_watch();
+        shard_fault_watch_thread(200);
+        open_shard(n, 1, OK);
+        assert_int_equal(kv_write_begin(n->store->env, &txn), OK);
+        if (!is_writing)
+            kv_write_abort(txn);
+        failure();
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_true(failure == loop ? WIFEXITED(status) && WEXITSTATUS(status) == 4
+                                : WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
+}
+
+static bool starts_rebuilding(struct node *n)
+{
+    open_shard(n, 1, OK);
+    bool is_rebuilding = store_is_rebuilding(n->store);
+    node_close(n);
+    return is_rebuilding;
+}
+
+/* The file passes its examination each time. */
+static void test_two_failures_in_a_row_set_a_file_aside(void **state)
+{
+    (void)state;
+    struct node n;
+    node_init(&n, 64 << 20);
+    const struct table *t = node_plain_table(&n, "t");
+    node_close(&n);
+    remove_directory(n.directory);
+    open_shard(&n, 1, OK);
+    fill(&n, t, 1);
+    node_close(&n);
+    for (int i = 0; i < 2; i++) { /* not in a row, or not on the file */
+        fail_on(&n, crash, true);
+        fail_on(&n, crash, false);
+        fail_on(&n, crash, false);
+    }
+    assert_false(starts_rebuilding(&n));
+    fail_on(&n, crash, true);
+    fail_on(&n, loop, true);
+    assert_true(starts_rebuilding(&n) && exists(&n, "data.mdb.damaged-1"));
+    fail_on(&n, crash, true); /* the first failure on the new file */
+    assert_true(starts_rebuilding(&n) && !exists(&n, "data.mdb.damaged-2"));
+    node_free(&n);
+}
+
 /* A note about a file that is whole goes; a file that is cut while nobody has it open is found
  * without one. */
 static void test_start(void **state)
@@ -207,8 +275,9 @@ static void test_start(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_spoiled), cmocka_unit_test(test_cut),
-                                       cmocka_unit_test(test_node_state),
-                                       cmocka_unit_test(test_start)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_spoiled), cmocka_unit_test(test_cut),
+        cmocka_unit_test(test_node_state), cmocka_unit_test(test_start),
+        cmocka_unit_test(test_two_failures_in_a_row_set_a_file_aside)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
