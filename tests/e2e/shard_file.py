@@ -324,3 +324,33 @@ class ShardFile:
 
     def table(self, record):
         return Table(self.values(record.database))
+
+
+def pages(data):
+    """The pages in use of a data file's bytes: {kind: [(offset, bytes that matter from there)]}."""
+    meta = max((0, 4096), key=lambda at: struct.unpack_from('<Q', data, at + 144))
+    found = collections.defaultdict(list, meta=[(0, 152), (4096, 152)])
+
+    def walk(record, name):
+        if data[record + 40:record + 48] != b'\xff' * 8:
+            visit(struct.unpack_from('<Q', data, record + 40)[0] * 4096, name)
+
+    def visit(at, name):
+        flags, lower, upper = struct.unpack_from('<HHH', data, at + 10)
+        found[f'{name} {"branch" if flags & 1 else "leaf"}'] += [(at, lower),
+                                                                 (at + upper, 4096 - upper)]
+        for place in struct.unpack_from(f'<{(lower - 16) // 2}H', data, at + 16):
+            size, node_flags, key_bytes = struct.unpack_from('<IHH', data, at + place)
+            value = at + place + 8 + key_bytes
+            if flags & 1:
+                visit(size * 4096, name)
+            elif node_flags & 1:
+                first = struct.unpack_from('<Q', data, value)[0] * 4096
+                found[f'{name} {"value" if size <= PAGE_BYTES else "large value"}'] += [
+                    (first, 40), (first, 16 + size)]
+            elif node_flags & 2:
+                slot = int(data[value - key_bytes + 1:value])
+                walk(value, {META: 'meta slot', TREES: 'hash tree'}.get(slot, 'table'))
+    walk(meta + 40, 'free list')
+    walk(meta + 88, 'names')
+    return dict(found)
