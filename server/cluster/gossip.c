@@ -22,7 +22,7 @@ enum {
     ASKS_PER_INTERVAL = 5,
     LONELY_INTERVALS = 60, /* so long after its start a node that knows nobody asks that often */
     LATELY_INTERVALS = 20, /* a node that is down for no longer is asked each round */
-    GHOST_INTERVALS = 4,   /* a message of an earlier life can be late, but not so late */
+    SECOND_INTERVALS = 4,  /* a message of an earlier life can be late, but not so late */
     /* A node cannot be reached though it lives if it did so long after the first failure, and so
      * lately. */
     ONE_WAY_AFTER_US = 1000 * 1000,
@@ -257,38 +257,44 @@ void gossip_reached(struct gossip *g, struct now now, struct address peer,
 
 /* --- Messages --------------------------------------------------------------------------------- */
 
-/* A process of an earlier generation speaks, from another address. */
-static void meet_ghost(struct gossip *g, struct node *n)
+/* A second process with n's host id speaks. It is a conflict once both have been heard for some
+ * time: until then it may be a late message of an earlier life, or a node that has moved. */
+static void meet_second(struct gossip *g, struct node *n, const struct gossip_sender *s)
 {
-    if (n->ghost_generation != n->generation) {
-        n->ghost_generation = n->generation;
-        n->ghost_at = g->now.mono;
+    if (n->second_generation != s->generation) {
+        n->second_generation = s->generation;
+        n->second_at = g->now.mono;
     }
-    if (g->now.mono.us - n->ghost_at.us >= GHOST_INTERVALS * g->options.interval_us)
-        node_conflict(g, n, n->generation);
+    struct mono_us heard = g->now.mono;
+    if (s->generation > n->generation) {
+        say_probe(g, n); /* if its process is gone, that shows at once */
+        heard = n->arrivals.alive;
+    }
+    if (s->generation == n->generation ||
+        heard.us - n->second_at.us >= SECOND_INTERVALS * g->options.interval_us)
+        node_conflict(g, n, s->generation, s->address);
 }
 
-/* Whether the sender may be listened to. Who may not is told what is known of it: it was replaced,
- * or has lost its generation. */
-static bool admit(struct gossip *g, struct address from, const struct gossip_sender *s)
+/* Whether the sender may be listened to. One that may not is told what is known of its host id:
+ * another process has it, or the sender has lost its generation. STATES are not answered, or two
+ * nodes that refuse each other would never stop. */
+static bool admit(struct gossip *g, struct address from, const struct gossip_message *m)
 {
+    const struct gossip_sender *s = &m->sender;
     struct node *n = map_get(&g->by_id, bytes_of(s->host_id.b, sizeof s->host_id.b));
-    if (n == NULL || s->generation > n->generation) {
-        /* Of this node itself: it is told of by the others, if they believe it. */
-        return n != g->self || n == NULL;
-    }
+    if (n == g->self)
+        return false;
+    if (n == NULL || (s->generation > n->generation && !node_is_held(n, s->address)))
+        return true;
     if (n->forgotten)
         return false;
     bool is_elsewhere = !address_is_none(n->address) && !address_equal(s->address, n->address);
-    if (n == g->self && !is_elsewhere)
-        return false;
     if (s->generation == n->generation && !is_elsewhere)
         return true;
-    if (s->generation == n->generation)
-        node_conflict(g, n, s->generation);
-    else if (is_elsewhere)
-        meet_ghost(g, n);
-    say_state(g, from, n);
+    if (is_elsewhere)
+        meet_second(g, n, s);
+    if (m->kind != GOSSIP_STATES)
+        say_state(g, from, n);
     return false;
 }
 
@@ -333,7 +339,7 @@ err_t gossip_receive(struct gossip *g, struct now now, struct address from, stru
     struct gossip_message m;
     g->now = now;
     TRY(gossip_message_decode(message, &m));
-    if (g->quiet || !admit(g, from, &m.sender))
+    if (g->quiet || !admit(g, from, &m))
         return OK;
     bool is_new = node_find(g, &m.sender.host_id) == NULL;
     if (m.kind == GOSSIP_SYN)

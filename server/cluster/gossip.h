@@ -10,7 +10,8 @@
  * A node is known by its host id; addresses may change. A state is newer by (generation, version):
  * generation grows with each start of the process, version counts the node's own changes and
  * heartbeats. What a node says of its own generation is believed whatever the clocks say; what
- * others say of it, up to a year ahead. */
+ * others say of it, up to a year ahead. A node that is up keeps its address: a higher generation at
+ * another address counts only when the node has been found down. */
 #ifndef SERVER_CLUSTER_GOSSIP_H
 #define SERVER_CLUSTER_GOSSIP_H
 
@@ -49,9 +50,9 @@ enum gossip_event_kind {
     GOSSIP_RESTARTED, /* it has a higher generation */
     GOSSIP_UP,
     GOSSIP_DOWN,
-    /* Another process uses host_id from another address. The later one (by generation) counts, and
-     * what the other sends is refused. This is told once for each such generation. If it is this
-     * node's own host id, this process is the one that is refused, and had better stop. */
+    /* A second process uses host_id, at `address`. If that is another node's id, the second process
+     * is ignored. If it is this node's own, the cluster keeps to the other process and this one must
+     * stop: see gossip_rival.c. This is told once for each generation. */
     GOSSIP_CONFLICT,
 };
 /* What has changed. Of a node's events from one message RESTARTED and NEW come first, then CHANGED,
@@ -62,6 +63,7 @@ struct gossip_event {
     enum gossip_event_kind kind;
     struct uuid host_id;
     enum gossip_key key;
+    struct address address; /* of CONFLICT */
 };
 
 struct gossip;
@@ -139,6 +141,9 @@ struct mono_us gossip_steady_at(const struct gossip *g, const struct uuid *host_
 /* Returns the generation that this node goes by. It is above that of the options when others
  * remembered a later life of the node; then it is to be persisted. */
 uint32_t gossip_generation(const struct gossip *g);
+/* Returns the other address at which peers know this node's host id, if one has said so in the last
+ * rounds; else none. */
+struct address gossip_rival(const struct gossip *g, struct now now);
 /* Returns what a node announced, or BYTES_NULL. It is valid until the next call that changes
  * something. */
 struct bytes gossip_value(const struct gossip *g, const struct uuid *host_id, enum gossip_key key);

@@ -264,12 +264,18 @@ void node_hear(struct gossip *g, struct node *n, uint64_t heartbeat, int64_t age
     mark_up(g, n);
 }
 
-void node_conflict(struct gossip *g, struct node *n, uint32_t generation)
+bool node_is_held(const struct node *n, struct address claimed)
+{
+    return n->up && !address_is_none(n->address) && !address_equal(n->address, claimed);
+}
+
+void node_conflict(struct gossip *g, struct node *n, uint32_t generation, struct address address)
 {
     if (n->conflict_generation == generation)
         return;
     n->conflict_generation = generation;
     gossip_event(g, GOSSIP_CONFLICT, n, 0);
+    g->events[g->events_count - 1].address = address;
 }
 
 /* --- Generations ------------------------------------------------------------------------------ */
@@ -321,18 +327,20 @@ static bool fits(const struct gossip *g, const struct gossip_state *s)
     return bytes <= GOSSIP_BYTES_MAX;
 }
 
-/* Others know more of this node than it does itself. From its own address that was an earlier life
- * of it whose generation was lost (a directory put back): it must go above that to be heard at all.
- * From another address that is another process with this one's host id. */
-static void meet_self(struct gossip *g, const struct gossip_state *s)
+/* A peer tells of this node's own host id. At this node's address, a newer state is of an earlier
+ * life whose generation was lost (a directory put back): the node must go above it to be heard at
+ * all. At another address it is of another process. */
+static void meet_self(struct gossip *g, const struct gossip_sender *by,
+                      const struct gossip_state *s)
 {
     struct node *self = g->self;
     struct address address;
-    if (s->generation < self->generation || !state_address(s, &address))
+    if (!state_address(s, &address))
         return;
     if (!address_equal(address, self->address)) {
-        node_conflict(g, self, s->generation);
-    } else if (s->generation > self->generation || s->upto > self->version) {
+        rival_meet(g, by, s, address);
+    } else if (s->generation > self->generation ||
+               (s->generation == self->generation && s->upto > self->version)) {
         self->generation = s->generation + 1;
         g->push_due = true;
     }
@@ -380,12 +388,17 @@ static uint32_t begin_generation(struct gossip *g, struct node *n, uint32_t gene
     return keys;
 }
 
-/* Of the generation that is known: whether it is another process' state. */
-static bool is_others(const struct node *n, const struct gossip_state *s)
+/* True if the state is of a second process with n's host id, and is not to be taken. */
+static bool is_of_second(struct gossip *g, struct node *n, const struct gossip_state *s)
 {
     struct address address;
-    return !address_is_none(n->address) && state_address(s, &address) &&
-           !address_equal(address, n->address);
+    if (address_is_none(n->address) || !state_address(s, &address) ||
+        address_equal(address, n->address))
+        return false;
+    if (s->generation > n->generation)
+        return node_is_held(n, address);
+    node_conflict(g, n, s->generation, address);
+    return true;
 }
 
 bool node_take_state(struct gossip *g, const struct gossip_message *in,
@@ -395,7 +408,7 @@ bool node_take_state(struct gossip *g, const struct gossip_message *in,
         return true;
     struct node *n = map_get(&g->by_id, id_key(&s->host_id));
     if (n == g->self) {
-        meet_self(g, s);
+        meet_self(g, &in->sender, s);
         return true;
     }
     if (n && (s->generation < n->generation || (n->forgotten && s->generation == n->generation)))
@@ -403,12 +416,8 @@ bool node_take_state(struct gossip *g, const struct gossip_message *in,
     bool begins = n == NULL || s->generation > n->generation;
     if (s->since > (begins ? 0 : n->version))
         return false;
-    if (!fits(g, s))
+    if (!fits(g, s) || (n && is_of_second(g, n, s)))
         return true;
-    if (!begins && is_others(n, s)) {
-        node_conflict(g, n, s->generation);
-        return true;
-    }
     if (n == NULL && (n = node_add(g, &s->host_id)) == NULL)
         return true;
     uint32_t had_keys = begins ? begin_generation(g, n, s->generation) : 0;

@@ -67,12 +67,25 @@ struct node {
     bool was_probed;
     bool probe_due;               /* heard of through others while down */
     uint32_t conflict_generation; /* GOSSIP_CONFLICT was told of it */
-    /* A process of an earlier generation was first heard from another address, and the generation
-     * that has replaced it. */
-    struct mono_us ghost_at;
-    uint32_t ghost_generation;
+    /* When a second process with its host id was first heard from, and that one's generation. */
+    struct mono_us second_at;
+    uint32_t second_generation;
+    /* It has said that this node's host id belongs to another process, and when it last did. */
+    bool names_rival;
+    struct mono_us named_rival_at;
     uint64_t mark; /* is in the message being answered, when it is gossip.mark */
     struct value values[GOSSIP_KEYS_MAX];
+};
+
+/* Another process with this node's host id, as peers tell of it. */
+struct rival {
+    struct address address; /* none: no peer has told of one */
+    uint32_t generation;
+    struct mono_us first_told_at, told_at;
+    /* Its heartbeat when it was last seen to advance, when that was, and how often it was. */
+    uint64_t heartbeat;
+    struct mono_us advanced_at;
+    uint32_t advances;
 };
 
 struct outgoing {
@@ -85,6 +98,7 @@ struct gossip {
     struct prng random;
     struct now now; /* of the last call that told it */
     struct node *self;
+    struct rival rival;
     struct map by_id; /* host id → struct node */
     struct node **nodes;
     size_t nodes_count, nodes_capacity, forgotten_count;
@@ -177,9 +191,18 @@ bool node_take_state(struct gossip *g, const struct gossip_message *in,
 /* True if the sender is believed that the node of that host id has this generation. */
 bool node_can_be(const struct gossip *g, const struct gossip_sender *by, const struct uuid *host_id,
                  uint32_t generation);
-void node_conflict(struct gossip *g, struct node *n, uint32_t generation);
+/* True if n is up at another address than that one, so that no process there can take its place. */
+bool node_is_held(const struct node *n, struct address claimed);
+/* Tells GOSSIP_CONFLICT of the second process, which has that generation and address. */
+void node_conflict(struct gossip *g, struct node *n, uint32_t generation, struct address address);
 void gossip_event(struct gossip *g, enum gossip_event_kind kind, const struct node *n,
                   unsigned key);
+
+/* --- gossip_rival.c: another process with this node's host id --------------------------------- */
+
+/* Takes a peer's state of this node's host id that names another address. */
+void rival_meet(struct gossip *g, const struct gossip_sender *by, const struct gossip_state *s,
+                struct address address);
 
 /* --- gossip_say.c: messages ------------------------------------------------------------------- */
 

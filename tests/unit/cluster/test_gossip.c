@@ -484,7 +484,9 @@ static void test_restart_elsewhere(void **state)
         world_run(&w, 400 * MS);
         w.keeps = false;
         int place = seed % 3 ? 55 : 5, again = world_start(&w, 5, place, 1001);
-        assert_in_range(world_settle(&w, 5 * SECOND), 0, 2500 * MS);
+        // A process that vanished silently holds its address until the failure detector gives it up.
+        assert_in_range(world_settle(&w, 15 * SECOND), 0,
+                        seed % 2 || place == 5 ? 2500 * MS : 10 * SECOND);
         // All that was ever said of the former life, by it and by others, is said once more.
         world_replay(&w);
         world_run(&w, 30 * SECOND);
@@ -566,34 +568,99 @@ static void test_lost_generation(void **state)
     check_lost_generation(1000);
 }
 
-static void check_two_of_one_id(uint32_t generation)
+static void assert_known_at(struct world *w, int host, int place)
+{
+    for (int i = 0; i < 6; i++) {
+        if (i == host)
+            continue;
+        assert_true(
+            address_equal(gossip_address(machine(w, i), id_of(w, host)), world_address(place)));
+        assert_true(is_up(w, i, host));
+    }
+}
+
+// The process that runs stays, whatever generation the second one has.
+static void check_two_of_one_id(uint64_t seed, uint32_t generation)
 {
     struct world w;
-    begin(&w, 11, 6);
+    begin(&w, seed, 6);
     world_run(&w, 5 * SECOND);
-    int other = world_start(&w, 5, 55, generation), refused = generation > 1000 ? 4 : other;
-    struct address winner = world_address(generation > 1000 ? 55 : 5);
+    int other = world_start(&w, 5, 55, generation);
+    world_run(&w, SECOND);
+    assert_true(address_equal(gossip_rival(machine(&w, other), world_now(&w)), world_address(5)));
+    world_run(&w, 5 * SECOND);
+    assert_int_equal(w.processes[other].conflicts[5], 1);
     world_run(&w, 20 * SECOND);
+    assert_known_at(&w, 4, 5);
     int told = 0;
     for (int i = 0; i < 6; i++) {
-        if (i == 4)
-            continue;
-        assert_true(address_equal(gossip_address(machine(&w, i), id_of(&w, 4)), winner));
-        assert_in_range(w.processes[i].conflicts[5], 0, 1);
+        assert_in_range(w.processes[i].conflicts[5], 0, i == 4 ? 0 : 1);
+        assert_int_equal(w.processes[i].downs_count, 0);
         told += w.processes[i].conflicts[5];
-        assert_true(is_up(&w, i, 4));
     }
     assert_true(told > 0);
-    assert_true(w.processes[refused].conflicts[5] > 0);
     world_free(&w);
 }
 
 static void test_two_of_one_id(void **state)
 {
     (void)state;
-    check_two_of_one_id(2000);
-    check_two_of_one_id(1000);
-    check_two_of_one_id(900);
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        check_two_of_one_id(seed, 2000);
+        check_two_of_one_id(seed, 1000);
+        check_two_of_one_id(seed, 900);
+    }
+}
+
+// A process hangs for so long that another takes its place. When it wakes up it is the one to go,
+// whether the other still runs or not.
+static void check_replaced_while_paused(uint64_t seed, bool other_runs)
+{
+    struct world w;
+    begin(&w, seed, 6);
+    world_pause(&w, 4, true);
+    int other = world_start(&w, 5, 55, 2000);
+    world_run(&w, 15 * SECOND);
+    assert_known_at(&w, 4, 55);
+    if (!other_runs)
+        world_kill(&w, other, true);
+    world_run(&w, 15 * SECOND);
+    world_pause(&w, 4, false);
+    world_run(&w, 2 * SECOND);
+    assert_int_equal(w.processes[4].conflicts[5], 1);
+    assert_int_equal(w.processes[other].conflicts[5], 0);
+    world_free(&w);
+}
+
+static void test_replaced_while_paused(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++)
+        check_replaced_while_paused(seed, seed % 2);
+}
+
+// One peer is cut off with a copy, and accepts it. That peer can neither stop the member, nor stay
+// with the copy when that is gone.
+static void test_one_peer_accepts_a_copy(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct world w;
+        begin(&w, seed, 6);
+        int other = world_start(&w, 5, 55, 2000);
+        w.processes[0].side = w.processes[other].side = 1;
+        w.partitioned = true;
+        world_run(&w, 20 * SECOND);
+        assert_true(address_equal(gossip_address(machine(&w, 0), id_of(&w, 4)), world_address(55)));
+        w.partitioned = false;
+        world_run(&w, 30 * SECOND);
+        assert_int_equal(w.processes[other].conflicts[5], 1);
+        world_kill(&w, other, true);
+        assert_true(world_settle(&w, 60 * SECOND) >= 0);
+        assert_known_at(&w, 4, 5);
+        assert_int_equal(w.processes[4].conflicts[5], 0);
+        world_free(&w);
+    }
 }
 
 enum { NOW_S = 1700000000, YEAR_S = 365 * 86400 };
@@ -734,6 +801,8 @@ int main(void)
         cmocka_unit_test(test_restart_drops_values),
         cmocka_unit_test(test_lost_generation),
         cmocka_unit_test(test_two_of_one_id),
+        cmocka_unit_test(test_replaced_while_paused),
+        cmocka_unit_test(test_one_peer_accepts_a_copy),
         cmocka_unit_test(test_generation_of_another_age),
         cmocka_unit_test(test_next_generation),
         cmocka_unit_test(test_wall_clock_jumps),
