@@ -359,11 +359,11 @@ member_number metadata_self(const struct metadata *m)
     return self ? self->number : MEMBER_NONE;
 }
 
-static struct uuid draw_uuid(struct prng *r)
+struct uuid metadata_uuid_of(uint64_t high, uint64_t low)
 {
     struct uuid id;
-    store_be64(id.b, prng_u64(r));
-    store_be64(id.b + 8, prng_u64(r));
+    store_be64(id.b, high);
+    store_be64(id.b + 8, low);
     id.b[6] = (uint8_t)((id.b[6] & 0x0f) | 0x40);
     id.b[8] = (uint8_t)((id.b[8] & 0x3f) | 0x80);
     return id;
@@ -387,7 +387,8 @@ err_t metadata_found(struct metadata *m, struct now now, struct bytes dc, struct
                                    .rack = rack,
                                    .tokens = tokens,
                                    .tokens_count = tokens_count};
-    struct uuid cluster_id = draw_uuid(&m->random);
+    uint64_t high = prng_u64(&m->random);
+    struct uuid cluster_id = metadata_uuid_of(high, prng_u64(&m->random));
     struct buf b = {0};
     metadata_entry_begin(&b, METADATA_FOUND, 1, prng_u64(&m->random));
     metadata_entry_found(&b, &cluster_id, m->o.cluster_name, &self, m->found_schema);

@@ -133,6 +133,8 @@ err_t metadata_state_decode(struct bytes b, struct metadata_state **out,
 struct metadata_options {
     struct uuid host_id;
     struct bytes cluster_name; /* copied */
+    /* The disk may hold a cluster of another name. The caller then calls metadata_rename(). */
+    bool may_rename;
     /* Of all randomness, ids included: differs from start to start and from node to node. */
     uint64_t seed;
     /* 1 s: a round of Paxos that got no majority in this time is begun again, after a drawn
@@ -174,6 +176,11 @@ member_number metadata_self(const struct metadata *m);
  * persist() says. */
 err_t metadata_found(struct metadata *m, struct now now, struct bytes dc, struct bytes rack,
                      const struct token *tokens, uint32_t tokens_count, struct fail *fail) MUST_USE;
+/* Makes the state on disk that of a new cluster, with the name of the options. The new cluster id
+ * follows from the old one and that name, so all copies of one cluster's directories get the same.
+ * It is called right after metadata_open(), where metadata_current() is not NULL. Returns what
+ * persist() says; after an error m can only be freed. */
+err_t metadata_rename(struct metadata *m) MUST_USE;
 /* Asks the members at those addresses, one after another until one answers, to let this node in;
  * the outcome is METADATA_JOINED or METADATA_FAILED. Also how a node that has joined before, and
  * knows nothing newer than its own disk, catches up: metadata_catch_up(). tokens_count: how many

@@ -4,6 +4,8 @@
  * one. */
 #include "server/cluster/metadata_priv.h"
 
+#include "cql/base/sha256.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -286,9 +288,10 @@ static err_t load_state(struct metadata *m, load_fn *load, void *ctx, struct are
     TRY(metadata_features_fit(m, m->state, fail));
     if (metadata_self(m) == MEMBER_NONE)
         return corrupt(fail, "it belongs to a node of another host id");
-    if (!bytes_equal(m->state->cluster_name, m->o.cluster_name))
+    if (!m->o.may_rename && !bytes_equal(m->state->cluster_name, m->o.cluster_name))
         return fail_set(fail, ERR_CONFIG,
-                        "The cluster is named \"%.*s\" on disk and \"%.*s\" in the configuration",
+                        "The cluster is named \"%.*s\" on disk and \"%.*s\" in the configuration. "
+                        "To start a new cluster from copied directories, set clone_as",
                         BYTES_FMT(m->state->cluster_name), BYTES_FMT(m->o.cluster_name));
     m->snapshot_epoch = m->state->epoch;
     return load_entries(m, load, ctx, a, fail);
@@ -318,6 +321,18 @@ err_t metadata_log_load(struct metadata *m, load_fn *load, void *ctx, struct fai
     err_t err = load_all(m, load, ctx, &a, fail);
     arena_free(&a);
     return err;
+}
+
+/* Nothing else has a reference to the state yet, so it is changed in place. */
+err_t metadata_rename(struct metadata *m)
+{
+    struct metadata_state *s = m->state;
+    uint8_t digest[SHA256_BYTES];
+    TRY(metadata_marks_erase(m));
+    hmac_sha256(bytes_of(s->cluster_id.b, sizeof s->cluster_id.b), m->o.cluster_name, digest);
+    s->cluster_id = metadata_uuid_of(load_be64(digest), load_be64(digest + 8));
+    s->cluster_name = arena_dup(&s->arena, m->o.cluster_name);
+    return write_snapshot(m, s);
 }
 
 void metadata_log_free(struct metadata *m)

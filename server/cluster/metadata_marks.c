@@ -104,6 +104,14 @@ static void keep_others(struct metadata *m)
     buf_free(&b);
 }
 
+err_t metadata_marks_erase(struct metadata *m)
+{
+    struct map_slot *slot;
+    for (size_t i = 0; (slot = map_next(&m->hosts, &i));)
+        ((struct host *)slot->value)->mark = 0;
+    return metadata_persist(m, "metadata/marks", bytes_str(""));
+}
+
 void metadata_marks_tick(struct metadata *m)
 {
     metadata_marks_ask(m);

@@ -377,6 +377,8 @@ struct address metadata_member_address(struct metadata *m, const struct uuid *id
 struct pending *metadata_send_request(struct metadata *m, enum send_purpose purpose,
                                       struct address to, struct buf *request, int64_t timeout_us);
 err_t metadata_persist(struct metadata *m, const char *key, struct bytes value);
+/* Returns a UUID of version 4 with those random bits. */
+struct uuid metadata_uuid_of(uint64_t high, uint64_t low);
 bool metadata_is_due(const struct metadata *m, struct mono_us t);
 struct mono_us metadata_after_us(const struct metadata *m, int64_t us);
 
@@ -476,6 +478,9 @@ void metadata_recover_note(struct metadata *m, const struct metadata_state *next
 /* metadata_marks.c */
 err_t metadata_marks_load(struct metadata *m, struct bytes own, struct bytes others,
                           struct fail *fail) MUST_USE;
+/* Forgets the marks of other nodes. The copies of a clone were not all made at one moment, and the
+ * earlier ones would count as rolled back. */
+err_t metadata_marks_erase(struct metadata *m) MUST_USE;
 void metadata_marks_tick(struct metadata *m);
 struct mono_us metadata_marks_deadline(const struct metadata *m);
 /* This node has just become a member. */

@@ -400,6 +400,12 @@ static err_t set_names(struct config_values *v, struct config *c)
     c->control.index_class = config_text(v, "default_secondary_index");
     if (*c->cluster_name == 0)
         return config_wrong(v, "cluster_name", "it must not be empty");
+    const char *clone = config_text(v, "clone_as");
+    c->control.clones = clone && *clone;
+    if (c->control.clones && strlen(clone) > METADATA_NAME_MAX)
+        return config_wrong(v, "clone_as", "a name has at most 255 bytes");
+    if (c->control.clones)
+        c->cluster_name = clone;
     return OK;
 }
 

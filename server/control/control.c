@@ -124,6 +124,7 @@ static err_t start_metadata(struct control *c, struct schema *schema, struct fai
     struct metadata_options o = {
         .host_id = c->node->host_id,
         .cluster_name = c->node->cluster_name,
+        .may_rename = c->options.clones,
         .seed = prng_u64(&c->random),
         .attempt_us = 1000 * 1000,
         .proposal_us = 10 * 1000 * 1000,
@@ -177,6 +178,7 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
     c->timeuuid.clock_seq_node = (prng_u64(&c->random) & 0x3fffffffffffffff) | 0x8000010000000000;
     TRY(moves_check_left(c, fail));
     TRY(start_metadata(c, schema, fail));
+    TRY(identity_load(c, fail));
     peers_load(c);
     start_gossip(c, now);
     c->messages = calloc((size_t)o->node->topology.shards + o->lanes, sizeof *c->messages);
@@ -314,7 +316,7 @@ static void maybe_ready(struct control *c)
 {
     if (c->ready || metadata_current(c->metadata) == NULL ||
         metadata_self(c->metadata) == MEMBER_NONE || view_self(c->view) == NULL || c->pending ||
-        c->view_is_old || is_joining(c) || superuser_is_awaited(c))
+        c->view_is_old || is_joining(c) || superuser_is_awaited(c) || !identity_is_settled(c))
         return;
     bool wait = false;
     if (!is_alone(c) && !has_caught_up(c, &wait))
@@ -327,6 +329,7 @@ static void maybe_ready(struct control *c)
     if (moves_is_removed(c))
         return; /* it stops as soon as the others confirm it */
     c->ready = true;
+    identity_keep(c);
     control_announce_status(c);
     announce_served(c);
 }
@@ -343,18 +346,26 @@ static void maybe_give_up(struct control *c)
 
 /* --- What the machines say -------------------------------------------------------------------- */
 
+struct message_bytes *control_gossip_message(const struct control *c, struct address to)
+{
+    struct message_bytes *m = calloc(1, sizeof *m);
+    ensure(m != NULL);
+    m->head = (struct message){.from = ENDPOINT_CONTROL,
+                               .to = ENDPOINT_CONTROL,
+                               .node = NODE_BY_ADDRESS,
+                               .verb = VERB_GOSSIP,
+                               .deadline = {c->now.mono.us + METADATA_REQUEST_US}};
+    m->to_address = to;
+    return m;
+}
+
 static void send_gossip(struct control *c)
 {
     struct gossip_send s;
     while (gossip_next_send(c->gossip, &s)) {
-        struct message_bytes *m = calloc(1, sizeof *m);
-        ensure(m != NULL);
-        m->head = (struct message){.from = ENDPOINT_CONTROL,
-                                   .to = ENDPOINT_CONTROL,
-                                   .node = NODE_BY_ADDRESS,
-                                   .verb = VERB_GOSSIP,
-                                   .deadline = {c->now.mono.us + METADATA_REQUEST_US}};
-        m->to_address = s.to;
+        if (c->identity.is_checking)
+            continue;
+        struct message_bytes *m = control_gossip_message(c, s.to);
         buf_be64(&m->request, (uint64_t)(c->now.mono.us + c->time.system_us));
         buf_put_bytes(&m->request, s.message);
         message_push(&c->out, &m->head);
@@ -463,9 +474,7 @@ static bool handle_gossip_events(struct control *c)
             continue;
         any = true;
         if (e.kind == GOSSIP_CONFLICT) {
-            if (control_is_self(c, &e.host_id))
-                buf_put_str(&c->failed, "another process uses this node's host id, from another "
-                                        "address: is the directory a copy?");
+            identity_conflict(c, &e);
             continue;
         }
         if (e.kind == GOSSIP_CHANGED && e.key == GOSSIP_EPOCH)
@@ -593,7 +602,9 @@ static void handle_metadata_request(struct control *c, struct message *m)
 {
     struct message_bytes *b = container_of(m, struct message_bytes, head);
     uint64_t later = 0;
-    err_t err = metadata_request(c->metadata, c->now, buf_bytes(&b->request), &b->reply, &later);
+    err_t err = ERR_BOOTSTRAPPING;
+    if (!c->identity.is_checking)
+        err = metadata_request(c->metadata, c->now, buf_bytes(&b->request), &b->reply, &later);
     if (err != OK || later == 0) {
         message_reply(&c->out, m, err);
         return;
@@ -636,7 +647,7 @@ static void handle_gossip(struct control *c, struct message *m)
     uint64_t departure_us = cur_be64(&in);
     /* Of a peer that speaks nonsense nothing is taken; its link has told all that can be known of
      * it. */
-    if (cur_ok(&in) &&
+    if (cur_ok(&in) && !c->identity.is_checking &&
         gossip_receive(c->gossip, c->now, b->from_address, bytes_of(in.p, cur_left(&in))) == OK)
         hear_peer(c, b->from_address, departure_us);
     message_bytes_free(b);
@@ -715,6 +726,7 @@ void control_unreached(struct control *c, struct now now, struct address peer, b
 {
     c->now = now;
     gossip_unreached(c->gossip, now, peer);
+    identity_dialled(c, peer);
     if (is_refused)
         found_refused(c, peer);
     control_settle(c);
@@ -725,6 +737,7 @@ void control_reached(struct control *c, struct now now, struct address peer,
 {
     c->now = now;
     gossip_reached(c->gossip, now, peer, host_id);
+    identity_dialled(c, peer);
     control_settle(c);
 }
 
@@ -736,6 +749,7 @@ void control_tick(struct control *c, struct now now)
         troubles_review(c);
         unreached_review(c);
     }
+    identity_tick(c);
     gossip_tick(c->gossip, now);
     metadata_tick(c->metadata, now);
     if (c->view_due.us && c->view_due.us <= now.mono.us) {

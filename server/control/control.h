@@ -31,6 +31,8 @@ enum internode_trust {
 };
 /* What the node's state has once all members had a key. */
 #define CONTROL_TRUST_KEY "internode/closed"
+/* The node's state has the cluster's name under this key if the directory is of a clone. */
+#define CONTROL_CLONE_KEY "control/clone"
 
 struct control_options {
     const struct node *node;
@@ -44,6 +46,8 @@ struct control_options {
     uint32_t initial_tokens_count;
     /* The dead member whose place this node takes when it first joins; or none. */
     struct address replaces;
+    /* clone_as: a directory of a cluster with another name than the node's is made a clone. */
+    bool clones;
     /* user_defined_functions_enabled. */
     bool functions_enabled;
     /* materialized_views_enabled. */
@@ -192,6 +196,12 @@ struct control {
     struct mono_us started;
     /* True if it was a member before, and may lack what was written since it stopped. */
     bool is_back;
+    /* control_identity.c */
+    struct {
+        struct address stored; /* where the directory says that the node last served; or none */
+        bool is_checking;      /* it does not know yet who is at that address, and says nothing */
+        bool told_rival;       /* the log has said that it waits for another process to go */
+    } identity;
     /* True if it has asked to be let in since this start. */
     bool is_new;
     /* It founds a cluster at that time, unless a seed tells of one; 0: it does not. And which seeds
@@ -252,6 +262,8 @@ void control_unreached(struct control *c, struct now now, struct address peer, b
 /* Is told that it could, and who has answered. */
 void control_reached(struct control *c, struct now now, struct address peer,
                      const struct uuid *host_id);
+/* Is told, before control_unreached(), that a process with this node's host id answers there. */
+void control_twin(struct control *c, struct now now, struct address peer);
 /* Adds to counts[i] how many living nodes, this one among them, hear of member i of the view and
  * cannot connect to it. */
 void control_count_unreached(const struct control *c, uint32_t *counts);

@@ -63,6 +63,12 @@ void peers_load(struct control *c)
     arena_free(&a);
 }
 
+err_t peers_erase(struct control *c)
+{
+    const uint8_t none = FORMAT_VERSION;
+    return c->options.persist(c->options.ctx, bytes_str(KEY), bytes_of(&none, 1));
+}
+
 static void put_address(struct buf *out, struct address a)
 {
     struct buf b = {0};

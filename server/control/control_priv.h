@@ -29,6 +29,22 @@ void found_settle(struct control *c);
 /* Takes note that nobody listens there. */
 void found_refused(struct control *c, struct address peer);
 
+/* --- control_identity.c: copies of a member's directory --------------------------------------- */
+
+/* Is called when the metadata log is open. Makes the directory a clone if the options say so.
+ * ERR_CONFIG with a message: the directory is known to be a copy, or cannot be cloned. */
+err_t identity_load(struct control *c, struct fail *fail) MUST_USE;
+/* Dials the node's former address while it is not known who is there. */
+void identity_tick(struct control *c);
+/* Takes note that dialling an address has had an outcome. */
+void identity_dialled(struct control *c, struct address peer);
+/* True if no other process is suspected to have this node's host id. Logs it once if one is. */
+bool identity_is_settled(struct control *c);
+/* Writes down the node's address, as it is about to serve there. */
+void identity_keep(struct control *c);
+/* Takes a GOSSIP_CONFLICT. */
+void identity_conflict(struct control *c, const struct gossip_event *e);
+
 /* --- The other files -------------------------------------------------------------------------- */
 
 /* True if that is this node's host id. */
@@ -36,6 +52,9 @@ bool control_is_self(const struct control *c, const struct uuid *host_id);
 
 /* True if the cluster has more than MEMBERS_FEW members. */
 bool control_is_large(const struct control *c);
+
+/* Returns a new VERB_GOSSIP without a body. */
+struct message_bytes *control_gossip_message(const struct control *c, struct address to);
 
 /* Runs the machines, publishes a new view, answers: after anything that may have moved them. */
 void control_settle(struct control *c);
@@ -87,6 +106,8 @@ void control_admin(struct control *c, struct message *m);
 
 /* Reads where members were last, from the node's state. */
 void peers_load(struct control *c);
+/* Erases it there, before it is read. */
+err_t peers_erase(struct control *c) MUST_USE;
 /* Writes down what has changed of that. */
 void peers_save(struct control *c);
 /* Forgets those that were members, have left and say no more. */

@@ -686,9 +686,11 @@ void lane_broke(struct lane *l, struct now now, struct link *link, bool refused,
     } else {
         note_deadline(l, p);
         tell_broken(l, p, out);
-        if (link_is_elsewhere(link))
+        if (link_refusal(link) == LINK_REFUSED_CLUSTER_ID)
             l->elsewhere = link_peer(link);
-        if (refused || !p->ends_well)
+        if (link_refusal(link) == LINK_REFUSED_TWIN)
+            note_dialled(l, p, DIAL_TWIN);
+        else if (refused || !p->ends_well)
             note_dialled(l, p, refused ? DIAL_REFUSED : DIAL_FAILED);
         p->ends_well = false;
     }

@@ -145,6 +145,7 @@ struct lane_dialled {
         DIAL_NONE,
         DIAL_OPENED,  /* host_id has answered */
         DIAL_REFUSED, /* nobody listens there */
+        DIAL_TWIN,    /* another process with this node's host id has answered */
         DIAL_FAILED,  /* no answer came in time, or no welcome */
     } outcome;
     struct uuid host_id;

@@ -25,7 +25,7 @@ struct link {
     enum link_state state;
     bool accepted, full, compress_wanted, compress;
     bool expects, expects_lane, refuses_clear;
-    bool elsewhere; /* the peer is of another cluster of the same name */
+    enum link_refused refusal; /* of the last handshake, by either side */
     uint16_t expected_lane;
     bool hello_pending; /* the answer, or the hello, is not all sent */
     bool corrupt;
@@ -136,9 +136,9 @@ struct bytes link_why(const struct link *l)
 {
     return bytes_str(l->why);
 }
-bool link_is_elsewhere(const struct link *l)
+enum link_refused link_refusal(const struct link *l)
 {
-    return l->elsewhere;
+    return l->refusal;
 }
 bool link_is_corrupt(const struct link *l)
 {
@@ -198,6 +198,7 @@ void link_dial(struct link *l, struct now now)
     if (l->state != LINK_IDLE)
         return;
     l->state = LINK_DIAL;
+    l->refusal = LINK_WELCOME;
     l->due.us = now.mono.us + l->o.handshake_us;
 }
 
@@ -364,7 +365,7 @@ static enum link_refused judge(const struct link *l, const struct link_identity 
         memcmp(&self->cluster_id, &peer->cluster_id, sizeof none) != 0)
         return LINK_REFUSED_CLUSTER_ID;
     if (memcmp(&self->host_id, &peer->host_id, sizeof none) == 0)
-        return LINK_REFUSED_SELF;
+        return address_equal(self->address, peer->address) ? LINK_REFUSED_SELF : LINK_REFUSED_TWIN;
     return l->full ? LINK_REFUSED_FULL : LINK_WELCOME;
 }
 
@@ -399,6 +400,11 @@ static void refuse(struct link *l, enum link_refused status, const struct link_i
         snprintf(text, sizeof text, "this node is of another cluster of the same name");
         break;
     case LINK_REFUSED_SELF: snprintf(text, sizeof text, "this is the very node that dials"); break;
+    case LINK_REFUSED_TWIN:
+        snprintf(text, sizeof text,
+                 "this node has the host id of the node that dials: one of the two data "
+                 "directories is a copy");
+        break;
     case LINK_REFUSED_CLEAR:
         snprintf(text, sizeof text,
                  "this node takes others by TLS only: copy its internode.key to the data directory "
@@ -454,7 +460,7 @@ static err_t receive_answer(struct link *l, struct bytes *in)
     struct bytes host = cur_take(&c, 16), text = cur_lstr(&c);
     if (!cur_ok(&c) || !cur_at_end(&c))
         return fail_with(l, ERR_CORRUPT, "a malformed handshake");
-    l->elsewhere = l->in.p[5] == LINK_REFUSED_CLUSTER_ID;
+    l->refusal = l->in.p[5];
     if (l->in.p[5] != LINK_WELCOME) {
         snprintf(l->why, sizeof l->why, "refused: %.*s", text.n < 400 ? (int)text.n : 400,
                  (const char *)text.p);

@@ -72,9 +72,11 @@ enum link_refused {
     LINK_REFUSED_VERSION = 1,
     LINK_REFUSED_CLUSTER_NAME = 2,
     LINK_REFUSED_CLUSTER_ID = 3,
-    LINK_REFUSED_SELF = 4, /* dialled itself */
+    /* Another process has the dialler's host id. Older programs also say this to themselves. */
+    LINK_REFUSED_TWIN = 4,
     LINK_REFUSED_FULL = 5,
     LINK_REFUSED_CLEAR = 6, /* it came without TLS */
+    LINK_REFUSED_SELF = 7,  /* the node has dialled itself */
 };
 
 struct link_options {
@@ -164,8 +166,8 @@ void link_tick(struct link *l, struct now now);
 struct mono_us link_deadline(const struct link *l);
 /* Says for the log why the last attempt failed: in our words or the peer's. Empty if it did not. */
 struct bytes link_why(const struct link *l);
-/* True if the peer has refused the last handshake as it is of another cluster of the same name. */
-bool link_is_elsewhere(const struct link *l);
+/* Says why the last handshake was refused; LINK_WELCOME if it was not. A peer may send any value. */
+enum link_refused link_refusal(const struct link *l);
 
 /* Finds out which lane the first LINK_HELLO_HEAD bytes of a hello ask for. False if they are not a
  * hello's. */

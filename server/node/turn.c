@@ -324,11 +324,14 @@ static bool work_control(struct turn *t)
     struct control *c = &t->machines->control;
     struct address peer;
     turn_deliver(t);
-    for (struct lane_dialled d; t->lane && lane_next_dialled(t->lane, &d);)
+    for (struct lane_dialled d; t->lane && lane_next_dialled(t->lane, &d);) {
+        if (d.outcome == DIAL_TWIN)
+            control_twin(c, t->now, d.address);
         if (d.outcome == DIAL_OPENED)
             control_reached(c, t->now, d.address, &d.host_id);
         else
             control_unreached(c, t->now, d.address, d.outcome == DIAL_REFUSED);
+    }
     if (t->lane && lane_next_elsewhere(t->lane, &peer))
         control_elsewhere(c, t->now, peer);
     if (control_deadline(c).us <= t->now.mono.us)

@@ -2,6 +2,7 @@
 #include "server/run/node_state.h"
 
 #include "server/node/boot.h"
+#include "server/parts/counters.h"
 #include "server/run/shard_fault.h"
 
 #include <stdio.h>
@@ -141,5 +142,24 @@ err_t node_state_identity(struct store *state, const struct token *given, uint32
     memcpy(out->directory_id.b, directory.p, 16);
     out->tokens = sorted_tokens(tokens, a);
     out->tokens_count = (uint32_t)(tokens.n / 8);
+    return OK;
+}
+
+/* --- Clones ----------------------------------------------------------------------------------- */
+
+/* A copy that was made later than this one may hold newer counts under this node's counter ids. */
+err_t node_state_prepare_clone(struct store *state, struct bytes name, struct store *const *stores,
+                               uint32_t count, struct fail *fail)
+{
+    struct bytes cloned_as;
+    err_t err = boot_state_get(state, CONTROL_CLONE_KEY, fail->arena, &cloned_as, fail);
+    if (err == OK && bytes_equal(cloned_as, name))
+        return OK;
+    if (err != OK && err != ERR_NOT_FOUND)
+        return err;
+    for (uint32_t i = 0; i < count; i++)
+        if ((err = counters_forget(stores[i])) != OK)
+            return fail_set(fail, err, "shard %u: its counter ids cannot be reset: %s", i,
+                            err_name(err));
     return OK;
 }

@@ -28,4 +28,9 @@ err_t node_state_identity(struct store *state, const struct token *given, uint32
                           uint64_t (*random)(void), struct arena *a, struct node_identity *out,
                           struct fail *fail) MUST_USE;
 
+/* Prepares the shards of a directory that is about to become a clone of that name (clone_as). It is
+ * called before control starts, and does nothing if the directory is that clone already. */
+err_t node_state_prepare_clone(struct store *state, struct bytes name, struct store *const *stores,
+                               uint32_t count, struct fail *fail) MUST_USE;
+
 #endif

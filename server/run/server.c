@@ -586,6 +586,8 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
     control.free_bytes = process.disk_free_bytes;
     control.sends_pulses = true;
     control.trust_settles = !s->config->internode_optional;
+    if (control.clones)
+        TRY(node_state_prepare_clone(m->state, s->node.cluster_name, stores, d->shards, fail));
     TRY(boot_control(&s->machines, &control, thread_clocks(), fail));
     TRY(check_access(s, fail));
     TRY(check_alive(s, fail));

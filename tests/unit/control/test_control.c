@@ -32,6 +32,7 @@ struct member_node {
     uint32_t key_mark;
     const char *superuser; /* a hash: it wants one */
     uint8_t disks;         /* that it has lost: each time it is another node */
+    uint8_t copy_of;       /* 1 + the node whose disk it has a copy of; 0: its own */
 };
 
 /* On its way to another node, or back. */
@@ -284,7 +285,7 @@ static void start(struct cluster *c, size_t i)
         .own_tokens_count = 4,
     };
     n->node.native.port = 9042;
-    n->node.host_id.b[0] = (uint8_t)(i + 1);
+    n->node.host_id.b[0] = n->copy_of ? n->copy_of : (uint8_t)(i + 1);
     n->node.host_id.b[1] = n->disks;
     for (int k = 0; k < 4; k++)
         n->tokens[k].value = (k - 2) * (INT64_C(1) << 61) + 12345;
@@ -1097,6 +1098,54 @@ static void test_a_founder_gives_way(void **state)
     end(&c);
 }
 
+static void start_copy(struct cluster *c, size_t i, size_t of)
+{
+    const struct member_node *original = &c->nodes[of];
+    for (size_t k = 0; k < original->kept_count; k++)
+        assert_int_equal(persist(&c->nodes[i], original->kept[k].key, original->kept[k].value), OK);
+    c->nodes[i].copy_of = (uint8_t)(of + 1);
+    start(c, i);
+}
+
+static struct address known_address(const struct cluster *c, size_t by, size_t of)
+{
+    return view_member_by_id(c->nodes[by].control.view, &c->nodes[of].node.host_id)->internode;
+}
+
+static void test_a_node_moves(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 3);
+    kill_node(c, 2);
+    start_copy(c, 3, 2);
+    UNTIL(c, all_ready(c) && address_equal(known_address(c, 0, 2), address_of(3)), 4);
+    assert_int_equal(c->nodes[3].control.failed.n, 0);
+    end(c);
+}
+
+/* The copy cannot connect to the original, so that only the peers can tell it. */
+static void test_a_copy_stops_before_it_serves(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    begin(c, 3);
+    start_copy(c, 3, 2);
+    struct control *copy = &c->nodes[3].control;
+    step(c, 5000000);
+    assert_int_equal(gossip_nodes_count(copy->gossip),
+                     1); /* it waits for the outcome of its dial */
+    assert_false(copy->ready);
+    control_unreached(copy, c->now, address_of(2), false);
+    UNTIL(c, copy->failed.n > 0, 5);
+    assert_false(copy->ready);
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(c->nodes[i].control.failed.n, 0);
+        assert_true(address_equal(known_address(c, i, 2), address_of(2)));
+    }
+    end(c);
+}
+
 static void test_a_member_stays_where_it_joined(void **state)
 {
     (void)state;
@@ -1353,6 +1402,8 @@ int main(void)
         cmocka_unit_test(test_a_founder_says_so_at_once),
         cmocka_unit_test(test_one_of_two_founders_gives_way),
         cmocka_unit_test(test_a_founder_gives_way),
+        cmocka_unit_test(test_a_node_moves),
+        cmocka_unit_test(test_a_copy_stops_before_it_serves),
         cmocka_unit_test(test_a_member_stays_where_it_joined),
         cmocka_unit_test(test_a_change_costs_one_round_trip),
         cmocka_unit_test(test_changes_take_turns),

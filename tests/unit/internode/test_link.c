@@ -197,6 +197,9 @@ static void test_refusals(void **state)
             "of the cluster \"d\", not of the cluster \"c\"");
     refused(identity("c", 1, 1), identity("c", 2, 2), false, "another cluster of the same name");
     refused(identity("c", 1, 1), identity("c", 1, 1), false, "the very node");
+    struct link_identity copy = identity("c", 1, 1);
+    copy.address.port++;
+    refused(copy, identity("c", 1, 1), false, "data directories is a copy");
     refused(identity("c", 1, 1), identity("c", 1, 2), true, "too many connections");
 }
 
