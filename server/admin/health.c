@@ -113,6 +113,30 @@ static void judge_members(struct judge *j)
     }
 }
 
+static void judge_other_cluster(struct judge *j)
+{
+    const struct control *c = j->a->control;
+    char address[ADDRESS_TEXT_MAX];
+    struct buf strangers = {0};
+    control_put_strangers(c, &strangers);
+    address_format(c->elsewhere.superseded_by, address);
+    if (control_is_superseded(c))
+        note(j, HEALTH_ERROR, ITEM_other_cluster,
+             json_sprintf("this node has stopped serving: it is in a new cluster, while %s is a "
+                          "member of an existing cluster of the same name",
+                          address),
+             "If this node has lost its disk: stop it, empty its data directory (keep "
+             "internode.key), and start it with its own address as replace_address_first_boot. If "
+             "the other cluster is the wrong one: stop its nodes, and restart this one");
+    else if (strangers.n)
+        note(j, HEALTH_WARN, ITEM_other_cluster,
+             json_sprintf("another cluster of the same name runs at %.*s",
+                          BYTES_FMT(buf_bytes(&strangers))),
+             "A seed that has lost its disk may have founded it. Run nodetool health there, and "
+             "replace the nodes of the wrong cluster (replace_address_first_boot)");
+    buf_free(&strangers);
+}
+
 static void judge_unreached(struct judge *j)
 {
     const struct view *v = j->a->control->view;
@@ -608,9 +632,10 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
     if (!a->control->ready)
         note(&j, HEALTH_ERROR, ITEM_not_ready, json_string("this node is not serving clients yet"),
              "Wait until it has joined and caught up; its log says what it waits for");
-    else if (!a->control->serves)
+    else if (!a->control->serves && !control_is_superseded(a->control))
         note(&j, HEALTH_WARN, ITEM_no_clients, json_string("this node takes no clients"),
              "nodetool enablebinary lets them in again; a node that was drained must be restarted");
+    judge_other_cluster(&j);
     judge_disk(&j);
     judge_audit(&j);
     judge_members(&j);

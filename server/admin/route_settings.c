@@ -229,7 +229,7 @@ static void serve_clients(struct admin *a, bool on, bool force)
 
 void admin_see_to_clients(struct admin *a, struct now now)
 {
-    bool go = a->control->lets_go;
+    bool go = a->control->lets_go || control_is_superseded(a->control);
     if (go == a->let_go || (go && a->clients_off))
         return;
     a->now = now;
@@ -257,6 +257,10 @@ void route_enablebinary(struct admin_request *r)
 {
     if (r->admin->drained) {
         admin_refuse(r, 409, "this node is drained: it takes clients again after a restart");
+        return;
+    }
+    if (control_is_superseded(r->admin->control)) {
+        admin_refuse(r, 409, "this node is in the wrong cluster: see nodetool health");
         return;
     }
     if (r->admin->clients_off)

@@ -114,6 +114,7 @@ struct metadata_state {
 struct metadata_state *metadata_state_ref(struct metadata_state *s);
 void metadata_state_unref(struct metadata_state *s);
 /* True if there is a user's table. */
+bool metadata_schema_holds_data(const struct schema *s);
 bool metadata_state_holds_data(const struct metadata_state *s);
 /* NULL when there is none. */
 const struct metadata_member *metadata_state_member(const struct metadata_state *s,
@@ -201,6 +202,8 @@ struct metadata_join {
     size_t seeds_count;
 };
 void metadata_join(struct metadata *m, struct now now, const struct metadata_join *j);
+/* Has a node that joins also ask the member at that address. Only a few are added. */
+void metadata_join_add_seed(struct metadata *m, struct address a);
 /* Proposes a change of the schema: patch turns the newest schema into the next, and is made anew
  * when another entry came first. tag comes back with the outcome. At most METADATA_PROPOSALS_MAX
  * wait; more fail at once. */

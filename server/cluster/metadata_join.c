@@ -10,6 +10,7 @@
 enum {
     PAUSE_US = 50 * 1000,
     ROUNDS_MAX = 5,
+    ADDED_SEEDS_MAX = 8,
     SHOWN_MAX = 1024,                /* bytes of what others say */
     TELL_US = 5 * 1000 * 1000,       /* after which a node that waits says why, … */
     TELL_AGAIN_US = 60 * 1000 * 1000 /* … and again */
@@ -330,7 +331,8 @@ void metadata_join(struct metadata *m, struct now now, const struct metadata_joi
     g->next = g->rounds = 0;
     g->again = now.mono;
     g->tell = metadata_after_us(m, TELL_US);
-    g->seeds = arena_array(&g->arena, struct address, j->seeds_count);
+    g->seeds_max = j->seeds_count + ADDED_SEEDS_MAX;
+    g->seeds = arena_array(&g->arena, struct address, g->seeds_max);
     g->seeds_count = j->seeds_count;
     for (size_t i = 0; i < j->seeds_count; i++)
         g->seeds[i] = j->seeds[i];
@@ -361,6 +363,17 @@ void metadata_join(struct metadata *m, struct now now, const struct metadata_joi
         return;
     }
     metadata_join_tick(m);
+}
+
+void metadata_join_add_seed(struct metadata *m, struct address a)
+{
+    struct joining *g = &m->joining;
+    if (!g->is_active || g->seeds_count == g->seeds_max || address_is_none(a))
+        return;
+    for (size_t i = 0; i < g->seeds_count; i++)
+        if (address_equal(g->seeds[i], a))
+            return;
+    g->seeds[g->seeds_count++] = a;
 }
 
 void metadata_join_tick(struct metadata *m)

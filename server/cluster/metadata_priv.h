@@ -89,7 +89,6 @@ err_t metadata_add_member(struct metadata_state *s, struct cur *c, member_number
  * state; ERR_CONFIG: only a newer version of Helenus knows such entries. */
 err_t metadata_state_apply(struct metadata_state *s, struct bytes entry,
                            struct metadata_state **out, struct fail *fail) MUST_USE;
-bool metadata_schema_holds_data(const struct schema *s);
 bool metadata_tokens_are_sound(const struct token *tokens, size_t count);
 bool metadata_state_has_token(const struct metadata_state *s, struct token t);
 bool metadata_name_is_sound(struct bytes name);
@@ -295,7 +294,7 @@ struct joining {
     struct arena arena;
     struct metadata_request request;
     struct address *seeds;
-    size_t seeds_count, next;
+    size_t seeds_count, seeds_max, next;
     uint8_t rounds;
     struct mono_us again;
     struct mono_us tell; /* why it waits: not before then */

@@ -35,6 +35,16 @@ enum { MEMBER_NONE = 0, MEMBERS_MAX = 4000 };
  * dials another when it has something for it, and gossips with a few neighbours. */
 enum { MEMBERS_FEW = 17 };
 
+/* A node of another cluster of the same name, as a refused handshake shows it. */
+struct elsewhere {
+    struct address address; /* none: there was no such handshake */
+    /* It has dialled this node. Only then is the rest known. */
+    bool has_dialled;
+    /* Its cluster has users' tables, and a member at this node's address. */
+    bool misses_member;
+    member_number number; /* in its own cluster */
+};
+
 /* What a node lacks since a file of it was set aside, or was an old copy. */
 enum member_lacks {
     LACKS_NOTHING,

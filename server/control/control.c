@@ -603,7 +603,7 @@ static void handle_metadata_request(struct control *c, struct message *m)
     struct message_bytes *b = container_of(m, struct message_bytes, head);
     uint64_t later = 0;
     err_t err = ERR_BOOTSTRAPPING;
-    if (!c->identity.is_checking)
+    if (!c->identity.is_checking && !control_is_superseded(c))
         err = metadata_request(c->metadata, c->now, buf_bytes(&b->request), &b->reply, &later);
     if (err != OK || later == 0) {
         message_reply(&c->out, m, err);
@@ -727,8 +727,10 @@ void control_unreached(struct control *c, struct now now, struct address peer, b
     c->now = now;
     gossip_unreached(c->gossip, now, peer);
     identity_dialled(c, peer);
-    if (is_refused)
+    if (is_refused) {
         found_refused(c, peer);
+        elsewhere_forget(c, peer);
+    }
     control_settle(c);
 }
 
@@ -738,6 +740,7 @@ void control_reached(struct control *c, struct now now, struct address peer,
     c->now = now;
     gossip_reached(c->gossip, now, peer, host_id);
     identity_dialled(c, peer);
+    elsewhere_forget(c, peer);
     control_settle(c);
 }
 
@@ -793,7 +796,7 @@ void control_recover(struct control *c, struct now now, bool force)
 void control_serve(struct control *c, struct now now, bool open)
 {
     c->now = now;
-    c->serves = open;
+    c->serves = open && !control_is_superseded(c);
     c->view_is_old = true;
     control_announce_status(c);
     control_settle(c);

@@ -98,7 +98,13 @@ struct control_options {
 };
 
 struct control_change;
-enum { CONTROL_HEARD_MAX = 16 };
+enum { CONTROL_HEARD_MAX = 16, CONTROL_STRANGERS_MAX = 4 };
+
+/* A node of another cluster of the same name, and when it was last met. */
+struct control_stranger {
+    struct address address;
+    struct mono_us met;
+};
 
 /* Where a member was last. */
 struct control_peer {
@@ -237,8 +243,13 @@ struct control {
     bool held;
     /* The driver goes by it from its next turn on. */
     enum internode_trust trust;
-    struct list room_questions;     /* control_room.c */
-    struct mono_us elsewhere_since; /* a seed is of another cluster; 0: none was */
+    struct list room_questions; /* control_room.c */
+    /* control_elsewhere.c */
+    struct {
+        struct control_stranger strangers[CONTROL_STRANGERS_MAX];
+        struct mono_us seed_since;    /* a seed is of another cluster; 0: none was */
+        struct address superseded_by; /* the member that showed it; or none */
+    } elsewhere;
     /* The first superuser while it is being made: control_superuser.c. */
     struct first_superuser *superuser;
     /* How often a control_recover() was over, and the last outcome. */
@@ -267,8 +278,13 @@ void control_twin(struct control *c, struct now now, struct address peer);
 /* Adds to counts[i] how many living nodes, this one among them, hear of member i of the view and
  * cannot connect to it. */
 void control_count_unreached(const struct control *c, uint32_t *counts);
-/* Is told that the node at that address is of another cluster of the same name. */
-void control_elsewhere(struct control *c, struct now now, struct address peer);
+/* Is told of a handshake with a node of another cluster of the same name. */
+void control_elsewhere(struct control *c, struct now now, const struct elsewhere *e);
+/* Appends the addresses of some such nodes that were met lately, with commas between them. */
+void control_put_strangers(const struct control *c, struct buf *out);
+/* True if this node's cluster was founded beside an existing one. The driver then lets the clients
+ * go, until the process ends. */
+bool control_is_superseded(const struct control *c);
 /* Does what is due by now. */
 void control_tick(struct control *c, struct now now);
 /* Returns when control_tick() must be called at the latest. */

@@ -6,16 +6,14 @@
  * New nodes that are started together may each have itself as the first seed. They tell each other
  * that they are about to found (GOSSIP_FOUNDS), and the one with the lowest address does.
  *
- * Where the network was cut at that moment there are two clusters of one name. The new one gives
- * way as soon as a seed tells of the other, as long as it is one node without users' tables. If
- * both are new the one with the lower address stays: it waits for GIVES_WAY_US whether the other
- * goes. */
+ * A first seed that was not told of its cluster in time founds a second one: control_elsewhere.c.
+ * One that is told to replace a member never founds. It has perhaps no other seed, so it also asks
+ * the members that connect to it. */
 #include "server/control/control_priv.h"
 
 enum {
     /* Who has taken a connection may be slow to answer where all nodes start at once. */
     ASK_US = 10 * 1000 * 1000,
-    GIVES_WAY_US = 10 * 1000 * 1000,
     SEEDS_MAX = 64,
     SILENCE_US = 5 * 1000 * 1000, /* after which it says that no seed answers */
     SILENCE_AGAIN_US = 60 * 1000 * 1000,
@@ -87,6 +85,11 @@ static size_t seed_at(const struct control *c, struct address a)
     return i;
 }
 
+bool found_is_seed(const struct control *c, struct address a)
+{
+    return seed_at(c, a) < c->options.seeds_count;
+}
+
 static bool is_of_cluster(const struct control *c, const struct uuid *host_id)
 {
     static const struct uuid none;
@@ -94,7 +97,7 @@ static bool is_of_cluster(const struct control *c, const struct uuid *host_id)
     return id.n == sizeof none && memcmp(id.p, &none, sizeof none) != 0;
 }
 
-static bool is_lower(struct address a, struct address b)
+bool found_comes_before(struct address a, struct address b)
 {
     int order = a.ip_bytes != b.ip_bytes ? a.ip_bytes - b.ip_bytes : memcmp(a.ip, b.ip, a.ip_bytes);
     return order ? order < 0 : a.port < b.port;
@@ -104,7 +107,7 @@ static bool is_lower(struct address a, struct address b)
 static bool is_before(const struct control *c, const struct gossip_node *n)
 {
     return n->up && bytes_equal_str(gossip_value(c->gossip, &n->host_id, GOSSIP_FOUNDS), "1") &&
-           is_lower(gossip_address(c->gossip, &n->host_id), c->node->internode);
+           found_comes_before(gossip_address(c->gossip, &n->host_id), c->node->internode);
 }
 
 /* *cluster: somebody is of one, or is about to found it. True if all other seeds are heard, or do
@@ -147,6 +150,12 @@ static void tell_silence(struct control *c)
     if (metadata_current(c->metadata) || c->now.mono.us < due || hears_others(c))
         return;
     c->silence_told = c->now.mono;
+    if (is_founder(c) && c->options.seeds_count < 2) {
+        buf_put_str(&c->notes, "this node waits to join the cluster: it is its only seed, and no "
+                               "member has connected to it yet. Start one, or name nodes that run "
+                               "as seeds\n");
+        return;
+    }
     buf_put_str(&c->notes, "this node waits to join the cluster: none of its seeds answers (");
     for (size_t i = 0, told = 0; i < c->options.seeds_count; i++) {
         char address[ADDRESS_TEXT_MAX];
@@ -157,10 +166,22 @@ static void tell_silence(struct control *c)
     buf_put_str(&c->notes, "). Start one, or name nodes that run as seeds\n");
 }
 
+static void ask_members(struct control *c)
+{
+    if (metadata_current(c->metadata) || !is_founder(c))
+        return;
+    for (size_t i = 0; i < gossip_nodes_count(c->gossip); i++) {
+        struct gossip_node n = gossip_node_at(c->gossip, i, c->now);
+        if (!n.is_self && n.up && is_of_cluster(c, &n.host_id))
+            metadata_join_add_seed(c->metadata, gossip_address(c->gossip, &n.host_id));
+    }
+}
+
 void found_settle(struct control *c)
 {
     bool cluster;
     if (c->founds_by.us == 0) {
+        ask_members(c);
         tell_silence(c);
         return;
     }
@@ -186,27 +207,4 @@ void found_refused(struct control *c, struct address peer)
     size_t seed = seed_at(c, peer);
     if (seed < c->options.seeds_count && seed < SEEDS_MAX)
         c->seeds_refused |= UINT64_C(1) << seed;
-}
-
-/* --- Two clusters of one name ----------------------------------------------------------------- */
-
-void control_elsewhere(struct control *c, struct now now, struct address peer)
-{
-    const struct metadata_state *s = metadata_current(c->metadata);
-    char address[ADDRESS_TEXT_MAX];
-    c->now = now;
-    if (c->failed.n || s == NULL || s->members_count != 1 || metadata_state_holds_data(s) ||
-        seed_at(c, peer) == c->options.seeds_count)
-        return;
-    if (c->elsewhere_since.us == 0)
-        c->elsewhere_since = now.mono;
-    if (is_lower(c->node->internode, peer) && now.mono.us - c->elsewhere_since.us < GIVES_WAY_US)
-        return;
-    address_format(peer, address);
-    buf_printf(
-        &c->failed,
-        "the seed %s is of another cluster of the same name, while this node has founded one "
-        "of its own, which holds no tables: give it an empty directory to let it join that "
-        "one",
-        address);
 }

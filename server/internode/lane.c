@@ -2,6 +2,7 @@
 #include "server/internode/lane.h"
 
 #include "server/cluster/features.h"
+#include "server/cluster/metadata.h"
 #include "server/internode/lane_priv.h"
 #include "server/internode/trace_wire.h"
 
@@ -155,6 +156,7 @@ static void instruct_peer(const struct lane *l, struct peer *p)
     bool far = p->member && !p->member->is_local_dc;
     link_set_compress(p->link, l->o.compress == LANE_COMPRESS_ALL ||
                                    (l->o.compress == LANE_COMPRESS_DC && far));
+    link_set_misses_member(p->link, p->member && l->has_tables);
     link_expect(p->link, p->member && !l->o.is_control ? p->member->host_id : none);
 }
 
@@ -673,6 +675,9 @@ void lane_broke(struct lane *l, struct now now, struct link *link, bool refused,
     struct peer *p = link_owner(link);
     bool was_open = link_state(link) == LINK_OPEN;
     struct peer *ours = p->accepted || p->is_retired ? find_peer(l, link_peer(link)) : p;
+    if (!address_is_none(link_elsewhere(link).address) &&
+        (p->accepted || !l->elsewhere.has_dialled))
+        l->elsewhere = link_elsewhere(link);
     p->driver = NULL;
     p->taken = false;
     p->clock = (struct link_clock){0};
@@ -686,8 +691,6 @@ void lane_broke(struct lane *l, struct now now, struct link *link, bool refused,
     } else {
         note_deadline(l, p);
         tell_broken(l, p, out);
-        if (link_refusal(link) == LINK_REFUSED_CLUSTER_ID)
-            l->elsewhere = link_peer(link);
         if (link_refusal(link) == LINK_REFUSED_TWIN)
             note_dialled(l, p, DIAL_TWIN);
         else if (refused || !p->ends_well)
@@ -796,11 +799,11 @@ bool lane_next_dialled(struct lane *l, struct lane_dialled *out)
     return false;
 }
 
-bool lane_next_elsewhere(struct lane *l, struct address *out)
+bool lane_next_elsewhere(struct lane *l, struct elsewhere *out)
 {
     *out = l->elsewhere;
-    l->elsewhere = (struct address){0};
-    return !address_is_none(*out);
+    l->elsewhere = (struct elsewhere){0};
+    return !address_is_none(out->address);
 }
 
 void lane_stats(const struct lane *l, struct lane_stats *out)
@@ -888,6 +891,7 @@ void lane_set_view(struct lane *l, struct now now, struct view *v, struct messag
 {
     struct view *before = l->view;
     l->view = view_ref(v);
+    l->has_tables = l->o.is_control && metadata_schema_holds_data(v->schema);
     l->self.cluster_id = v->cluster_id;
     l->self.number = view_self(v) ? view_self(v)->number : MEMBER_NONE;
     if (l->by_number_count)

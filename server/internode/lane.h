@@ -154,9 +154,9 @@ struct lane_dialled {
  * outcome. False if there is none. */
 bool lane_next_dialled(struct lane *l, struct lane_dialled *out);
 
-/* Gives the address of a node that has refused this one, as it is of another cluster of the same
- * name. False if there was none since the last call. */
-bool lane_next_elsewhere(struct lane *l, struct address *out);
+/* Gives a node of another cluster of the same name with which a handshake has failed. False if
+ * there was none since the last call. Of several, one that has dialled is given. */
+bool lane_next_elsewhere(struct lane *l, struct elsewhere *out);
 
 struct lane_stats {
     uint64_t sent, received, expired, lost, overloaded, stale, held, bytes_sent, bytes_received;

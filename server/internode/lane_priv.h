@@ -99,7 +99,8 @@ struct lane {
     /* Those found lately, by member number; NULL says that the peer is to be looked for. */
     struct peer **by_number;
     uint32_t by_number_count;
-    struct address elsewhere; /* see lane_next_elsewhere() */
+    struct elsewhere elsewhere; /* see lane_next_elsewhere() */
+    bool has_tables;            /* the view has users' tables; kept by control's lane only */
     uint32_t accepted_count, dialled_count;
     /* No link's deadline, and no held request's, is before these. */
     struct mono_us links_due, held_due;

@@ -12,6 +12,7 @@ enum {
     HELLO_MAGIC = 0x48454C4E, /* "HELN" */
     HELLO_LZ4 = 1,
     HELLO_TLS = 2,
+    HELLO_MISSES_MEMBER = 4,
     ANSWER_HEAD = 8,
     BODY_MAX = 2048,
     TEXT_MAX = 512,
@@ -25,7 +26,9 @@ struct link {
     enum link_state state;
     bool accepted, full, compress_wanted, compress;
     bool expects, expects_lane, refuses_clear;
-    enum link_refused refusal; /* of the last handshake, by either side */
+    bool misses_member;
+    enum link_refused refusal; /* of the last handshake of a dialled link */
+    struct elsewhere elsewhere;
     uint16_t expected_lane;
     bool hello_pending; /* the answer, or the hello, is not all sent */
     bool corrupt;
@@ -126,6 +129,10 @@ void link_set_compress(struct link *l, bool compress)
 {
     l->compress_wanted = compress;
 }
+void link_set_misses_member(struct link *l, bool misses)
+{
+    l->misses_member = misses;
+}
 void link_expect(struct link *l, struct uuid host_id)
 {
     static const struct uuid none;
@@ -139,6 +146,10 @@ struct bytes link_why(const struct link *l)
 enum link_refused link_refusal(const struct link *l)
 {
     return l->refusal;
+}
+struct elsewhere link_elsewhere(const struct link *l)
+{
+    return l->elsewhere;
 }
 bool link_is_corrupt(const struct link *l)
 {
@@ -199,6 +210,7 @@ void link_dial(struct link *l, struct now now)
         return;
     l->state = LINK_DIAL;
     l->refusal = LINK_WELCOME;
+    l->elsewhere = (struct elsewhere){0};
     l->due.us = now.mono.us + l->o.handshake_us;
 }
 
@@ -210,7 +222,7 @@ void link_connected(struct link *l, struct now now)
     l->why[0] = 0;
     l->due.us = now.mono.us + l->o.handshake_us;
     l->compress = l->compress_wanted;
-    put_head(l, l->compress ? HELLO_LZ4 : 0);
+    put_head(l, (l->compress ? HELLO_LZ4 : 0) | (l->misses_member ? HELLO_MISSES_MEMBER : 0));
     buf_be16(&l->hello, l->o.lane);
     buf_be16(&l->hello, 0);
     buf_lstr(&l->hello, self->cluster_name);
@@ -435,6 +447,11 @@ static err_t receive_hello(struct link *l, struct bytes *in)
     if (l->expects_lane && load_be16(l->in.p + 6) != l->expected_lane)
         return fail_with(l, ERR_PROTOCOL, "a handshake that was for another lane in clear");
     enum link_refused status = judge(l, &peer);
+    if (status == LINK_REFUSED_CLUSTER_ID)
+        l->elsewhere = (struct elsewhere){.address = peer.address,
+                                          .has_dialled = true,
+                                          .misses_member = l->in.p[5] & HELLO_MISSES_MEMBER,
+                                          .number = peer.number};
     if (status != LINK_WELCOME) {
         refuse(l, status, &peer);
         return OK;
@@ -461,6 +478,8 @@ static err_t receive_answer(struct link *l, struct bytes *in)
     if (!cur_ok(&c) || !cur_at_end(&c))
         return fail_with(l, ERR_CORRUPT, "a malformed handshake");
     l->refusal = l->in.p[5];
+    if (l->refusal == LINK_REFUSED_CLUSTER_ID)
+        l->elsewhere.address = l->peer;
     if (l->in.p[5] != LINK_WELCOME) {
         snprintf(l->why, sizeof l->why, "refused: %.*s", text.n < 400 ? (int)text.n : 400,
                  (const char *)text.p);

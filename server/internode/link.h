@@ -3,7 +3,8 @@
  * a peer has its own link, so no lock stands between them and a long scan's answer never holds up a
  * heartbeat.
  *
- *   hello     from the dialler: magic "HELN" be32, version u8 (1), flags u8 (1: wants LZ4),
+ *   hello     from the dialler: magic "HELN" be32, version u8 (1), flags u8 (1: wants LZ4;
+ *             4: see link_set_misses_member(), which older programs ignore),
  *             lane be16 (which of the acceptor's lanes it is for), length be16, body,
  *             crc32c be32 over all before
  *     body    cluster name lstr, cluster id 16 (zeros: none yet), host id 16, generation be32,
@@ -118,6 +119,9 @@ member_number link_peer_number(const struct link *l);
 
 /* Has the dialling side ask for LZ4 from the next handshake on. */
 void link_set_compress(struct link *l, bool compress);
+/* Has the dialling side say, from the next handshake on, that its cluster has users' tables and a
+ * member at the address that it dials. That matters if a node of another cluster answers. */
+void link_set_misses_member(struct link *l, bool misses);
 /* Has the dialling side close the link if somebody else than that host answers, from the next
  * handshake on. Zeros stand for anybody. */
 void link_expect(struct link *l, struct uuid host_id);
@@ -166,8 +170,12 @@ void link_tick(struct link *l, struct now now);
 struct mono_us link_deadline(const struct link *l);
 /* Says for the log why the last attempt failed: in our words or the peer's. Empty if it did not. */
 struct bytes link_why(const struct link *l);
-/* Says why the last handshake was refused; LINK_WELCOME if it was not. A peer may send any value. */
+/* Says why the peer refused a dialled link's last handshake; LINK_WELCOME if it did not. A peer may
+ * send any value. */
 enum link_refused link_refusal(const struct link *l);
+/* Tells of the peer if the last handshake failed, on either side, because it is of another cluster
+ * of the same name. Else the address is none. */
+struct elsewhere link_elsewhere(const struct link *l);
 
 /* Finds out which lane the first LINK_HELLO_HEAD bytes of a hello ask for. False if they are not a
  * hello's. */

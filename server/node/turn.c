@@ -322,7 +322,7 @@ static void work_loop(struct turn *t)
 static bool work_control(struct turn *t)
 {
     struct control *c = &t->machines->control;
-    struct address peer;
+    struct elsewhere elsewhere;
     turn_deliver(t);
     for (struct lane_dialled d; t->lane && lane_next_dialled(t->lane, &d);) {
         if (d.outcome == DIAL_TWIN)
@@ -332,8 +332,8 @@ static bool work_control(struct turn *t)
         else
             control_unreached(c, t->now, d.address, d.outcome == DIAL_REFUSED);
     }
-    if (t->lane && lane_next_elsewhere(t->lane, &peer))
-        control_elsewhere(c, t->now, peer);
+    if (t->lane && lane_next_elsewhere(t->lane, &elsewhere))
+        control_elsewhere(c, t->now, &elsewhere);
     if (control_deadline(c).us <= t->now.mono.us)
         control_tick(c, t->now);
     turn_route(t, &c->out);

@@ -153,7 +153,8 @@ static void begin_keys(struct server *s)
     struct internode_keys_options *o = arena_new(&s->arena, struct internode_keys_options);
     *o = (struct internode_keys_options){
         .path = c->internode_key_file,
-        .founds = address_equal(c->control.seeds[0], c->internode_address),
+        .founds = address_equal(c->control.seeds[0], c->internode_address) &&
+                  address_is_none(c->control.replaces),
         .optional = c->internode_optional,
     };
     if (o->path == NULL)

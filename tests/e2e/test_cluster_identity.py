@@ -1,7 +1,9 @@
 """A node knows who it is: copies of data directories never displace the running members, and
-clone_as makes them a cluster of their own."""
+clone_as makes them a cluster of their own. A first seed that has lost its disk does not go on
+serving an empty cluster."""
 
 import pathlib
+import shutil
 import signal
 import subprocess
 
@@ -10,6 +12,7 @@ import pytest
 import admin
 import clusters
 import helenus
+from test_cluster_topology import run_by_hand
 
 ROWS = 20
 
@@ -167,3 +170,76 @@ def test_clones_form_a_cluster_of_their_own(make_cluster, copy_of):
     has_rows(cluster, cluster.nodes[0], ROWS)
     assert peers(cluster, cluster.nodes[0]) == set(cluster.nodes[1:])
     assert not any('staging' in cluster.log_text(node) for node in cluster.nodes)
+
+
+def health(cluster, node):
+    return {item['name']: item for item in admin.Admin(node, cluster.directory).get('health')['items']}
+
+
+def refuses_clients(cluster, node):
+    try:
+        cluster.wire(node).close()
+    except ConnectionRefusedError:
+        return True
+    return False
+
+
+def test_the_only_seed_has_lost_its_disk(make_cluster):
+    cluster = make_cluster({'dc1': 3})
+    seed, *others = cluster.nodes
+    fill(cluster)
+    data = cluster.directory / seed / 'data'
+    key = (data / 'internode.key').read_bytes()
+
+    def start_empty(*options):
+        shutil.rmtree(data)
+        data.mkdir()
+        (data / 'internode.key').touch(0o600)
+        (data / 'internode.key').write_bytes(key)
+        return run_by_hand(cluster, seed, '--seeds', seed, *options)
+
+    cluster.kill(seed)
+    process = start_empty()
+    try:
+        item = clusters.eventually(lambda: health(cluster, seed)['other_cluster'], 60)
+        assert item['status'] == 'error' and 'replace_address_first_boot' in item['action']
+        clusters.eventually(lambda: refuses_clients(cluster, seed), 60, 'a closed port')
+        with pytest.raises(admin.Refused, match='wrong cluster'):
+            admin.Admin(seed, data).post('enablebinary')
+        for node in others:
+            item = clusters.eventually(lambda node=node: health(cluster, node)['other_cluster'], 60)
+            assert f'{seed}:' in item['text']
+            has_rows(cluster, node, ROWS, 'QUORUM')
+        clusters.terminate(process)
+
+        process = start_empty('--replace-address-first-boot', seed)
+        has_rows(cluster, seed, ROWS)
+        for node in cluster.nodes:
+            clusters.eventually(lambda node=node: 'other_cluster' not in health(cluster, node), 60)
+            clusters.eventually(lambda node=node: len(cluster.peers_of(node)) == 2, 60)
+    finally:
+        clusters.terminate(process)
+
+
+def test_a_newcomer_does_not_stop_a_single_node(make_cluster, tmp_path):
+    """The newcomer has founded a cluster and made a table before it dials its other seed."""
+    cluster = make_cluster({'dc1': 1})
+    (real,) = cluster.nodes
+    fill(cluster)
+    cluster.stop(real)
+    new = f'{cluster.base}.200.1'
+    process = run_by_hand(cluster, real, '--directory', tmp_path / 'new', '--listen-address', new,
+                          '--rpc-address', new, '--seeds', f'{new},{real}', '--internode-key-file',
+                          cluster.directory / real / 'data' / 'internode.key')
+    try:
+        clusters.eventually(lambda: query(
+            cluster, new, "CREATE KEYSPACE IF NOT EXISTS ks WITH replication = "
+                          "{'class': 'SimpleStrategy', 'replication_factor': 1}"), 60)
+        query(cluster, new, 'CREATE TABLE ks.t (k int PRIMARY KEY)')
+        cluster.start(real)
+        for node in real, new:
+            item = clusters.eventually(lambda node=node: health(cluster, node)['other_cluster'], 60)
+            assert item['status'] == 'warn'
+        has_rows(cluster, real, ROWS)
+    finally:
+        clusters.terminate(process)

@@ -1068,8 +1068,8 @@ static void test_one_of_two_founders_gives_way(void **state)
         carry(&c, i);
         assert_int_equal(c.nodes[i].control.view->members_count, 1);
     }
-    control_elsewhere(&c.nodes[0].control, c.now, address_of(1));
-    control_elsewhere(&c.nodes[1].control, c.now, address_of(0));
+    control_elsewhere(&c.nodes[0].control, c.now, &(struct elsewhere){.address = address_of(1)});
+    control_elsewhere(&c.nodes[1].control, c.now, &(struct elsewhere){.address = address_of(0)});
     assert_int_equal(c.nodes[0].control.failed.n, 0);
     assert_true(c.nodes[1].control.failed.n > 0);
     end(&c);
@@ -1087,15 +1087,59 @@ static void test_a_founder_gives_way(void **state)
     assert_null(metadata_current(c.nodes[0].control.metadata));
     step(&c, 200000);
     assert_int_equal(c.nodes[0].control.view->members_count, 1);
-    control_elsewhere(&c.nodes[0].control, c.now, address_of(2)); /* no seed */
+    control_elsewhere(&c.nodes[0].control, c.now,
+                      &(struct elsewhere){.address = address_of(2)}); /* no seed */
     assert_int_equal(c.nodes[0].control.failed.n, 0);
-    control_elsewhere(&c.nodes[0].control, c.now, address_of(1)); /* as new, perhaps */
+    control_elsewhere(&c.nodes[0].control, c.now,
+                      &(struct elsewhere){.address = address_of(1)}); /* as new, perhaps */
     assert_int_equal(c.nodes[0].control.failed.n, 0);
     step(&c, 10000000);
-    control_elsewhere(&c.nodes[0].control, c.now, address_of(1));
+    control_elsewhere(&c.nodes[0].control, c.now, &(struct elsewhere){.address = address_of(1)});
     assert_non_null(memmem(c.nodes[0].control.failed.p, c.nodes[0].control.failed.n,
                            "127.0.0.2:7000 is of another cluster", 36));
     end(&c);
+}
+
+/* Who is superseded when a node of another cluster of the same name dials. */
+static void test_a_founder_is_superseded(void **state)
+{
+    (void)state;
+    static const struct {
+        size_t members;
+        bool has_tables, misses_member;
+        member_number number;
+        bool is_superseded;
+    } cases[] = {
+        {1, false, true, 1, true},  {1, true, true, 2, true},   {3, false, true, 2, true},
+        {3, true, true, 2, false},  {1, false, false, 2, true}, {1, false, false, 1, false},
+        {1, true, false, 1, false}, {1, true, false, 2, false}, {3, false, false, 2, false},
+        {3, true, false, 2, false},
+    };
+    struct cluster *c = &cluster;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        begin(c, cases[i].members);
+        if (cases[i].has_tables) {
+            assert_int_equal(change(c, 0, KEYSPACE), OK);
+            assert_int_equal(change(c, 0, "CREATE TABLE k.t (k int PRIMARY KEY)"), OK);
+        }
+        struct control *x = &c->nodes[0].control;
+        control_elsewhere(x, c->now,
+                          &(struct elsewhere){.address = address_of(5),
+                                              .has_dialled = true,
+                                              .misses_member = cases[i].misses_member,
+                                              .number = cases[i].number});
+        assert_int_equal(control_is_superseded(x), cases[i].is_superseded);
+        assert_int_equal(x->failed.n, 0);
+        struct buf strangers = {0};
+        control_put_strangers(x, &strangers);
+        assert_true(bytes_equal_str(buf_bytes(&strangers), "127.0.0.6:7000"));
+        strangers.n = 0;
+        control_unreached(x, c->now, address_of(5), true);
+        control_put_strangers(x, &strangers);
+        assert_int_equal(strangers.n, 0);
+        buf_free(&strangers);
+        end(c);
+    }
 }
 
 static void start_copy(struct cluster *c, size_t i, size_t of)
@@ -1402,6 +1446,7 @@ int main(void)
         cmocka_unit_test(test_a_founder_says_so_at_once),
         cmocka_unit_test(test_one_of_two_founders_gives_way),
         cmocka_unit_test(test_a_founder_gives_way),
+        cmocka_unit_test(test_a_founder_is_superseded),
         cmocka_unit_test(test_a_node_moves),
         cmocka_unit_test(test_a_copy_stops_before_it_serves),
         cmocka_unit_test(test_a_member_stays_where_it_joined),
