@@ -15,6 +15,7 @@ enum {
     CERTIFICATE_WARN_S = 30 * 86400,
     LOST_MANY = 10,              /* in five minutes */
     HEARD_US = 15 * 1000 * 1000, /* a node that others have heard so lately runs */
+    HEARD_AFTER_US = 1000 * 1000,
 };
 
 struct judge {
@@ -58,31 +59,17 @@ static const char *duration(int64_t us, char *text, size_t n)
     return text;
 }
 
-/* Whether no node of another datacenter answers: that is rarely all of them at once. */
-static bool is_cut_off(const struct view *v, struct bytes dc)
+/* A node runs if it was heard of lately, and clearly after this node found it down. */
+static const char *advice(const struct judge *j, const struct member *m, int64_t silence_us,
+                          int64_t down_us)
 {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < v->members_count; i++) {
-        const struct member *m = &v->members[i];
-        if (!bytes_equal(m->dc, dc))
-            continue;
-        if (m->up || i == v->self)
-            return false;
-        count++;
-    }
-    return count > 1;
-}
-
-static const char *advice(const struct judge *j, const struct member *m, int64_t silence_us)
-{
-    if (silence_us >= 0 && silence_us < HEARD_US)
+    if (silence_us >= 0 && silence_us < HEARD_US && silence_us + HEARD_AFTER_US < down_us)
         return "It runs, as other nodes hear from it. Look at the network between it and this "
                "node; "
                "hints are kept for it meanwhile";
-    if (is_cut_off(j->a->control->view, m->dc))
+    if (members_all_down(j->a->control->view, m->dc))
         return "No node of its data center answers: look at the network in between first; hints "
-               "are "
-               "kept for them meanwhile";
+               "are kept for them meanwhile. If they are lost for good: nodetool removedatacenter";
     return "Start it, or look at its log and network; hints are kept for it meanwhile";
 }
 
@@ -109,7 +96,7 @@ static void judge_members(struct judge *j)
              long_ago
                  ? "Writes are no longer kept for it as hints. Bring it back and repair it, or "
                    "replace it before the shortest gc_grace_seconds is over"
-                 : advice(j, m, silence_us));
+                 : advice(j, m, silence_us, down_us));
     }
 }
 
@@ -263,11 +250,7 @@ static void judge_changes(struct judge *j)
 static void judge_voters(struct judge *j)
 {
     const struct metadata_state *s = metadata_current(j->a->control->metadata);
-    uint8_t up = 0;
-    for (uint8_t i = 0; s && i < s->voters_count; i++) {
-        const struct member *m = view_member(j->a->control->view, s->voters[i]);
-        up += m && m->up;
-    }
+    uint8_t up = members_voters_up(j->a->control);
     if (s && up <= s->voters_count / 2)
         note(j, HEALTH_ERROR, ITEM_voters_lost,
              json_sprintf("%u of the %u voters of the metadata log are down: schema and members "

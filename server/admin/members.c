@@ -167,6 +167,44 @@ uint64_t member_expected_bytes(const struct control *c, struct arena *a, member_
     return held > 0 ? (uint64_t)((double)load_be64(load.p) * share / held) : 0;
 }
 
+bool members_all_down(const struct view *v, struct bytes dc)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        if (!bytes_equal(v->members[i].dc, dc))
+            continue;
+        if (v->members[i].up)
+            return false;
+        count++;
+    }
+    return count > 1;
+}
+
+uint8_t members_voters_up(const struct control *c)
+{
+    const struct metadata_state *s = metadata_current(c->metadata);
+    uint8_t up = 0;
+    for (uint8_t i = 0; s && i < s->voters_count; i++) {
+        const struct member *m = view_member(c->view, s->voters[i]);
+        up += m && m->up;
+    }
+    return up;
+}
+
+void member_ask_removal(struct control *c, struct now now, const struct metadata_member *m,
+                        bool accept_loss)
+{
+    const struct change *x = change_of_member(&metadata_current(c->metadata)->changes, m->number);
+    struct change remove = {
+        .kind = CHANGE_REMOVE, .member = m->number, .loss_accepted = accept_loss};
+    if (x && change_has_new(x) && x->member == m->number) /* it never got in */
+        control_ask(c, now, METADATA_CANCEL, x);
+    else if (x && change_dead(x) == m->number && accept_loss && !x->loss_accepted)
+        control_ask(c, now, METADATA_ACCEPT_LOSS, x);
+    else
+        control_ask(c, now, METADATA_CHANGE, &remove);
+}
+
 /* --- How far they are ------------------------------------------------------------------------- */
 
 /* What a member that joins says, or all together of one that leaves. */
@@ -209,6 +247,10 @@ static bool put_waits(struct control *c, const struct change *x, struct buf *out
         return false;
     address_format(m.internode, address);
     buf_printf(out, "waits for %s, %s", address, moves_why(&m, action));
+    const struct member *known = view_member(c->view, m.number);
+    if (known && members_all_down(c->view, known->dc))
+        *action = "No node of its datacenter answers. Start them, or if they are lost for good: "
+                  "nodetool removedatacenter";
     return true;
 }
 

@@ -40,4 +40,13 @@ void member_progress(struct control *c, const struct shown_member *m, struct buf
 /* Does the same for keyspaces that get another replication. False: none does. */
 bool places_progress(struct control *c, struct buf *out, const char **action);
 
+/* True if the datacenter has several nodes, and none of them is up. */
+bool members_all_down(const struct view *v, struct bytes dc);
+/* Returns how many voters of the metadata log are up. */
+uint8_t members_voters_up(const struct control *c);
+/* Proposes what takes a dead member out, with control_ask(). accept_loss: rows that only it had are
+ * given up. */
+void member_ask_removal(struct control *c, struct now now, const struct metadata_member *m,
+                        bool accept_loss);
+
 #endif

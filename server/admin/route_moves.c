@@ -3,6 +3,7 @@
  * becomes of it tells GET moves. Checks and words are those of Cassandra's StorageService. */
 #include "server/admin/route_tools.h"
 
+#include "server/admin/members.h"
 #include "server/cluster/change.h"
 
 /* --- What there is ---------------------------------------------------------------------------- */
@@ -115,15 +116,20 @@ static const struct metadata_state *state_of(struct admin_request *r)
     return NULL;
 }
 
-/* Answers {"asked": as GET moves tells before this one is over, "host_id": of whom it is about}. */
+/* Returns {"asked": as GET moves tells before the next request is over, "host_id": of whom it is
+ * about}. It is called before that request, after which the state may be another. */
+static json_t *asked_json(const struct control *c, const struct metadata_member *m)
+{
+    return json_pack("{s:I,s:o}", "asked", (json_int_t)c->asked, "host_id",
+                     json_of_uuid(&m->host_id));
+}
+
 static void ask_for_change(struct admin_request *r, enum metadata_kind kind, const struct change *x,
                            const struct metadata_member *m)
 {
-    struct control *c = r->admin->control;
-    uint32_t before = c->asked;
-    json_t *id = json_of_uuid(&m->host_id); /* the state may be another afterwards */
-    control_ask(c, r->admin->now, kind, x);
-    admin_answer(r, json_pack("{s:I,s:o}", "asked", (json_int_t)before, "host_id", id));
+    json_t *answer = asked_json(r->admin->control, m);
+    control_ask(r->admin->control, r->admin->now, kind, x);
+    admin_answer(r, answer);
 }
 
 /* The members that stay, of a datacenter or (null) of all. */
@@ -202,18 +208,12 @@ static bool is_alive(const struct control *c, const struct metadata_member *m)
     return gossip_is_up(c->gossip, &m->host_id);
 }
 
-static void remove_member(struct admin_request *r, const struct metadata_state *s,
-                          const struct metadata_member *m, bool accept_loss)
+static void remove_member(struct admin_request *r, const struct metadata_member *m,
+                          bool accept_loss)
 {
-    const struct change *x = change_of_member(&s->changes, m->number);
-    struct change remove = {
-        .kind = CHANGE_REMOVE, .member = m->number, .loss_accepted = accept_loss};
-    if (x && change_has_new(x) && x->member == m->number) /* it never got in */
-        ask_for_change(r, METADATA_CANCEL, x, m);
-    else if (x && change_dead(x) == m->number && accept_loss && !x->loss_accepted)
-        ask_for_change(r, METADATA_ACCEPT_LOSS, x, m);
-    else
-        ask_for_change(r, METADATA_CHANGE, &remove, m);
+    json_t *answer = asked_json(r->admin->control, m);
+    member_ask_removal(r->admin->control, r->admin->now, m, accept_loss);
+    admin_answer(r, answer);
 }
 
 /* host_id=: the member, which must be dead */
@@ -242,7 +242,7 @@ void route_removenode(struct admin_request *r)
                      "from the ring",
                      address);
     } else if (change_of_member(&s->changes, m->number) || check_room(r, m, "")) {
-        remove_member(r, s, m, false);
+        remove_member(r, m, false);
     }
 }
 
@@ -301,7 +301,7 @@ void route_assassinate(struct admin_request *r)
     else if (is_alive(c, m))
         admin_refuse(r, 409, "Endpoint still alive: /%s", text);
     else
-        remove_member(r, s, m, true);
+        remove_member(r, m, true);
 }
 
 /* node=: address or host id; none: this node */

@@ -195,7 +195,8 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
 
 void control_free(struct control *c)
 {
-    superuser_free(c); /* the only change that no client waits for */
+    superuser_free(c); /* these two are the changes that no client waits for */
+    moves_statement_free(c);
     room_free(c);
     ensure(list_empty(&c->changes) && c->pending == 0);
     list_for_each_safe(it, tmp, &c->answers) free(container_of(it, struct later, link));
@@ -675,10 +676,10 @@ void control_message(struct control *c, struct now now, struct message *m)
     c->now = now;
     switch (m->verb) {
     case VERB_CHANGE:
-        if (m->is_reply)
-            superuser_reply(c, m);
-        else
+        if (!m->is_reply)
             change_begin(c, container_of(m, struct message_change, head));
+        else if (!moves_statement_reply(c, m))
+            superuser_reply(c, m);
         break;
     case VERB_PULSE: pulses_take_answer(&c->pulses, m); return; /* the next beat looks at it */
     case VERB_PASSWORD: superuser_reply(c, m); break;

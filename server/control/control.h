@@ -182,6 +182,7 @@ struct control {
     uint32_t asked;
     err_t asked_err;
     struct buf asked_text;
+    struct asked_statement *statement; /* of control_ask_statement(), while it is under way */
     /* What each shard has said with VERB_KEEPS; NULL until one has. */
     struct message_keeps *keeps;
     /* … and with VERB_LACKS. */
@@ -320,6 +321,9 @@ void control_recover(struct control *c, struct now now, bool force);
 /* Begins metadata_propose_asked(). The outcome is in c->asked_* once c->asked has moved. */
 void control_ask(struct control *c, struct now now, enum metadata_kind kind,
                  const struct change *x);
+/* Begins a change of the schema, with the owner's rights. The outcome is told as that of
+ * control_ask(). False: nothing was begun, as another one is under way. */
+bool control_ask_statement(struct control *c, struct now now, struct bytes text);
 /* Publishes the schema that before_schema() held. */
 void control_go_on(struct control *c, struct now now);
 /* Tells them and this node's clients how full its disk is. */

@@ -439,6 +439,22 @@ void change_begin(struct control *c, struct message_change *m)
     metadata_propose(c->metadata, c->now, p);
 }
 
+void change_begin_own(struct control *c, struct message_change *m, struct bytes text,
+                      bool about_roles, struct arena *a)
+{
+    *m = (struct message_change){.head = {.from = ENDPOINT_CONTROL,
+                                          .to = ENDPOINT_CONTROL,
+                                          .verb = VERB_CHANGE,
+                                          .needs_reply = true},
+                                 .text = text,
+                                 .arena = a,
+                                 .about_roles = about_roles,
+                                 .author = ROLE_OWNER,
+                                 .fail = {.arena = a},
+                                 .warnings = buf_in(a)};
+    change_begin(c, m);
+}
+
 void change_outcome(struct control *c, const struct metadata_event *e)
 {
     struct control_change *x = e->tag;

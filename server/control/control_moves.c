@@ -22,6 +22,8 @@
 #include "server/control/control_priv.h"
 #include "server/coord/moves.h"
 
+#include <stdlib.h>
+
 enum {
     APART_US = 5 * 1000 * 1000,
     FAREWELL_US = 2 * 1000 * 1000,
@@ -529,6 +531,45 @@ void moves_asked(struct control *c, const struct metadata_event *e)
     c->asked_text.n = 0;
     buf_put_bytes(&c->asked_text, e->message);
     moves_look_soon(c);
+}
+
+/* This node's own message to itself. */
+struct asked_statement {
+    struct arena arena;
+    struct message_change change;
+};
+
+bool control_ask_statement(struct control *c, struct now now, struct bytes text)
+{
+    if (c->statement)
+        return false;
+    struct asked_statement *s = c->statement = calloc(1, sizeof *s);
+    ensure(s != NULL);
+    arena_init(&s->arena, 0);
+    c->now = now;
+    change_begin_own(c, &s->change, arena_dup(&s->arena, text), false, &s->arena);
+    control_settle(c);
+    return true;
+}
+
+bool moves_statement_reply(struct control *c, const struct message *m)
+{
+    if (c->statement == NULL || m != &c->statement->change.head)
+        return false;
+    moves_asked(
+        c, &(struct metadata_event){.err = m->err, .message = c->statement->change.fail.message});
+    moves_statement_free(c);
+    return true;
+}
+
+void moves_statement_free(struct control *c)
+{
+    if (c->statement) {
+        change_forget(c, &c->statement->change);
+        arena_free(&c->statement->arena);
+    }
+    free(c->statement);
+    c->statement = NULL;
 }
 
 /* --- This node goes --------------------------------------------------------------------------- */

@@ -8,6 +8,10 @@
 /* --- control_change.c: clients' changes to the schema ----------------------------------------- */
 
 void change_begin(struct control *c, struct message_change *m);
+/* Makes *m a message of control to itself, and begins that statement with the owner's rights. m, the
+ * text and the arena must live until the reply or change_forget(). */
+void change_begin_own(struct control *c, struct message_change *m, struct bytes text,
+                      bool about_roles, struct arena *a);
 /* Lets go of a change that is not answered yet. */
 void change_forget(struct control *c, const struct message_change *m);
 /* Takes the metadata log's decision on a change. */
@@ -84,6 +88,9 @@ void moves_note(struct control *c, const struct view *was, const struct view *is
 void moves_take(struct control *c, const struct message_moved *m);
 /* Takes the outcome of control_ask(). */
 void moves_asked(struct control *c, const struct metadata_event *e);
+/* Takes the outcome of control_ask_statement(). False: m is the reply to something else. */
+bool moves_statement_reply(struct control *c, const struct message *m);
+void moves_statement_free(struct control *c);
 /* The log has this node as a member no more, as it was to leave. */
 void moves_left(struct control *c);
 /* Has such a node say farewell, once the others know that it has left. */

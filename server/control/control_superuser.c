@@ -42,17 +42,7 @@ static void propose(struct control *c, struct first_superuser *f, struct bytes h
     }
     buf_printf(&text, "' WITH HASHED PASSWORD = '%.*s' AND LOGIN = true AND SUPERUSER = true",
                BYTES_FMT(hash));
-    f->change = (struct message_change){.head = {.from = ENDPOINT_CONTROL,
-                                                 .to = ENDPOINT_CONTROL,
-                                                 .verb = VERB_CHANGE,
-                                                 .needs_reply = true},
-                                        .text = buf_bytes(&text),
-                                        .arena = &f->arena,
-                                        .about_roles = true,
-                                        .author = ROLE_OWNER,
-                                        .fail = {.arena = &f->arena},
-                                        .warnings = buf_in(&f->arena)};
-    change_begin(c, &f->change);
+    change_begin_own(c, &f->change, buf_bytes(&text), true, &f->arena);
 }
 
 void superuser_tick(struct control *c)

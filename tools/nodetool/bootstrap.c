@@ -1,8 +1,6 @@
 /* A node's way into the cluster, which it finds by itself: this only waits for it. */
 #include "tools/nodetool/commands.h"
 
-enum { POLL_MS = 200 };
-
 /* GET info: {"bootstrapped"}. Cassandra's node stops on its way when something fails, until it is
  * told to go on, for which it wants --force; ours goes on. */
 int command_bootstrap(struct nodetool *n)
@@ -10,7 +8,8 @@ int command_bootstrap(struct nodetool *n)
     const char *word = nodetool_word(n, 0);
     if (word == NULL || strcmp(word, "resume") != 0)
         return nodetool_refuse(n, "bootstrap: \"resume\" is all that it can do");
-    for (bool waits = false;; waits = true) {
+    for (struct nodetool_wait wait = {0};; nodetool_wait(n, &wait)) {
+        bool waits = wait.waited_ms > 0;
         json_t *a = nodetool_ask(n, NODETOOL_GET, "info", NULL);
         if (a == NULL)
             return n->status;
@@ -24,9 +23,5 @@ int command_bootstrap(struct nodetool *n)
             buf_put_str(n->out, "Resuming bootstrap\n");
         if (is_done)
             return EXIT_FINE;
-        if (n->flush)
-            n->flush(n);
-        if (n->pause)
-            n->pause(n, POLL_MS);
     }
 }

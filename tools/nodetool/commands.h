@@ -17,7 +17,7 @@ struct nodetool {
     struct arena *arena;
     struct buf *out; /* what goes to stdout */
     struct buf *err; /* what goes to stderr, in whole lines */
-    /* Writes out what out holds, so that a long command shows how it gets on. NULL when nobody
+    /* Writes out what out and err hold, so that a long command shows how it gets on. NULL when nobody
      * waits for that. */
     void (*flush)(struct nodetool *n);
     /* Waits. NULL when there is nothing to wait for. */
@@ -69,6 +69,17 @@ bool nodetool_refuse_jobs(struct nodetool *n);
 /* Waits while ALTER KEYSPACE moves the data of that keyspace, unless a node is down, for which that
  * may wait for ever. Returns the exit status. In topology.c. */
 int nodetool_await_replicas(struct nodetool *n, const char *keyspace);
+/* A command's wait for members or replicas to change. Zeroed at first. */
+struct nodetool_wait {
+    int64_t waited_ms;
+    struct bytes told; /* the reason that the user was given last */
+};
+/* Pauses before the command's next poll, and now and then tells the user what the cluster waits
+ * for. In waiting.c. */
+void nodetool_wait(struct nodetool *n, struct nodetool_wait *w);
+/* Has the node recover the metadata log, and prints the outcome. Returns the exit status. In
+ * metadata.c. */
+int nodetool_recover(struct nodetool *n, bool force);
 /* Prints the value of an option of the node between two texts. In nominal.c. */
 int nodetool_show_option(struct nodetool *n, const char *before, const char *option,
                          const char *fallback, const char *after);

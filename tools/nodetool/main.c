@@ -35,7 +35,9 @@ static int output_error; /* why not all of the output was written */
 
 static void flush(struct nodetool *n)
 {
+    int ignored;
     write_all(STDOUT_FILENO, n->out, &output_error);
+    write_all(STDERR_FILENO, n->err, &ignored);
 }
 
 static void pause_ms(struct nodetool *n, int64_t ms)
@@ -245,8 +247,7 @@ int main(int argc, char **argv)
     flush(&n);
     if (output_error)
         status = nodetool_error(&n, "the output is not whole: %s", strerror(output_error));
-    int ignored;
-    write_all(STDERR_FILENO, &errors, &ignored);
+    flush(&n);
     buf_free(&out);
     buf_free(&errors);
     arena_free(&arena);

@@ -38,9 +38,9 @@ static int show(struct nodetool *n)
 }
 
 /* POST metadata_recover, then GET metadata until that one is over. */
-static int recover(struct nodetool *n)
+int nodetool_recover(struct nodetool *n, bool force)
 {
-    json_t *args = json_pack("{s:b}", "force", (int)nodetool_has(n, "--force"));
+    json_t *args = json_pack("{s:b}", "force", (int)force);
     json_t *a = nodetool_ask(n, NODETOOL_POST, "metadata_recover", args);
     if (a == NULL)
         return n->status;
@@ -60,7 +60,7 @@ static int recover(struct nodetool *n)
     else
         nodetool_refuse(n, "%s", json_text(a, "outcome"));
     json_decref(a);
-    return recovered ? show(n) : EXIT_REFUSED;
+    return recovered ? EXIT_FINE : EXIT_REFUSED;
 }
 
 int command_metadata(struct nodetool *n)
@@ -70,5 +70,6 @@ int command_metadata(struct nodetool *n)
         return nodetool_refuse(n, "metadata knows \"recover\", not \"%s\"", word);
     if (word == NULL && nodetool_has(n, "--force"))
         return nodetool_refuse(n, "--force goes with \"recover\"");
-    return word ? recover(n) : show(n);
+    int status = word ? nodetool_recover(n, nodetool_has(n, "--force")) : EXIT_FINE;
+    return status == EXIT_FINE ? show(n) : status;
 }

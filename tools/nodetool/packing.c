@@ -12,8 +12,6 @@ static void put_progress(struct nodetool *n, const json_t *a)
     buf_put_str(n->out, " of ");
     print_size(n->out, bytes);
     buf_put_str(n->out, " left\n");
-    if (n->flush)
-        n->flush(n);
 }
 
 /* POST upgradesstables {"keyspace", "tables", "anew", "asked"} → {"asked"}, or {"has_blocks",
@@ -42,6 +40,10 @@ static int follow_packing(struct nodetool *n, bool anew)
             break;
         if (has_begun && waited_ms && waited_ms % TELL_MS == 0)
             put_progress(n, a);
+        if (!has_begun && waited_ms == TELL_MS)
+            nodetool_note(n, "waits for the voters to allow packed rows: see nodetool metadata");
+        if (n->flush)
+            n->flush(n);
         n->pause(n, POLL_MS);
     }
     if (before > 0) {

@@ -2,7 +2,7 @@
  * it by itself: each command asks for it, and waits until it is done, as Cassandra's do. */
 #include "tools/nodetool/commands.h"
 
-enum { POLL_MS = 100 };
+enum { POLL_MS = 100, UNDECIDED_MS = 2000 };
 
 /* Asks for a change; what the node refuses is told behind `prefix`, as an error of Cassandra's
  * server if there is none. NULL after a refusal. */
@@ -24,7 +24,7 @@ static json_t *ask_for(struct nodetool *n, const char *command, json_t *args, co
  * an error. */
 static json_t *outcome(struct nodetool *n, int64_t asked)
 {
-    for (;;) {
+    for (int64_t waited_ms = 0;; waited_ms += POLL_MS) {
         json_t *moves = nodetool_ask(n, NODETOOL_GET, "moves", NULL);
         if (moves == NULL || json_int(moves, "asked") != asked) {
             if (moves && !json_flag(moves, "done")) {
@@ -35,6 +35,10 @@ static json_t *outcome(struct nodetool *n, int64_t asked)
             return moves;
         }
         json_decref(moves);
+        if (waited_ms == UNDECIDED_MS)
+            nodetool_note(n, "waits for the voters to decide the change: see nodetool metadata");
+        if (n->flush)
+            n->flush(n);
         if (n->pause)
             n->pause(n, POLL_MS);
     }
@@ -59,10 +63,10 @@ static int change(struct nodetool *n, const char *command, json_t *args, const c
     const char *id = arena_cstr(n->arena, bytes_str(json_text(asked, "host_id")));
     json_t *moves = outcome(n, json_int(asked, "asked"));
     json_decref(asked);
+    struct nodetool_wait wait = {0};
     while (moves && until_over && !json_flag(moves, "left") && change_of(moves, id)) {
         json_decref(moves);
-        if (n->pause)
-            n->pause(n, POLL_MS);
+        nodetool_wait(n, &wait);
         moves = nodetool_ask(n, NODETOOL_GET, "moves", NULL);
     }
     json_decref(moves);
@@ -72,7 +76,7 @@ static int change(struct nodetool *n, const char *command, json_t *args, const c
 /* GET moves until this node has left. */
 static int wait_until_left(struct nodetool *n)
 {
-    for (;;) {
+    for (struct nodetool_wait wait = {0};; nodetool_wait(n, &wait)) {
         json_t *moves = nodetool_ask(n, NODETOOL_GET, "moves", NULL);
         if (moves == NULL)
             return n->status;
@@ -83,8 +87,6 @@ static int wait_until_left(struct nodetool *n)
         if (!leaves)
             return nodetool_error(n,
                                   "The decommission was aborted: this node stays in the cluster");
-        if (n->pause)
-            n->pause(n, POLL_MS);
     }
 }
 
@@ -166,6 +168,48 @@ int command_assassinate(struct nodetool *n)
                   false);
 }
 
+/* --- removedatacenter ------------------------------------------------------------------------- */
+
+/* Does this side's part of a step that the node has answered with. Returns the exit status. */
+static int follow_step(struct nodetool *n, const json_t *answer, struct nodetool_wait *wait)
+{
+    const char *step = json_text(answer, "step");
+    if (strcmp(step, "recover") == 0) {
+        int status = nodetool_recover(n, false);
+        nodetool_wait(n, wait);
+        return status;
+    }
+    if (strcmp(step, "ask") == 0) {
+        buf_printf(n->out, "%s\n", json_text(answer, "text"));
+        json_decref(outcome(n, json_int(answer, "asked")));
+    } else {
+        nodetool_wait(n, wait);
+    }
+    return n->status;
+}
+
+/* POST removedatacenter until it is done: see server/admin/route_datacenter.c. */
+int command_removedatacenter(struct nodetool *n)
+{
+    const char *dc = nodetool_word(n, 0);
+    struct nodetool_wait wait = {0};
+    for (bool is_first = true;; is_first = false) {
+        json_t *args = json_pack("{s:s,s:b}", "dc", dc, "force", (int)nodetool_has(n, "--force"));
+        json_t *answer = nodetool_ask(n, NODETOOL_POST, "removedatacenter", args);
+        if (answer == NULL)
+            return n->status;
+        bool is_done = strcmp(json_text(answer, "step"), "done") == 0;
+        int status = is_done ? EXIT_FINE : follow_step(n, answer, &wait);
+        json_decref(answer);
+        if (is_done && is_first)
+            return nodetool_refuse(n, "the cluster has no datacenter %s", dc);
+        if (is_done)
+            buf_printf(n->out, "Datacenter %s is removed\n", dc);
+        if (is_done || status != EXIT_FINE)
+            return status;
+    }
+}
+
 /* --- Data that is on its way ------------------------------------------------------------------ */
 
 /* True if ALTER KEYSPACE moves the data of that keyspace; of any, with NULL. */
@@ -185,21 +229,17 @@ static bool is_placing(const json_t *moves, const char *keyspace)
 /* With all_of_it it waits for all that this node is to get, whoever is down. */
 static int await_data(struct nodetool *n, const char *keyspace, bool all_of_it)
 {
-    for (bool is_told = false;; is_told = true) {
+    for (struct nodetool_wait wait = {0};; nodetool_wait(n, &wait)) {
         json_t *moves = nodetool_ask(n, NODETOOL_GET, "moves", NULL);
         bool waits = all_of_it ? is_placing(moves, keyspace) || json_flag(moves, "lacks_ranges")
                                : is_placing(moves, keyspace) && !json_flag(moves, "has_down");
         json_decref(moves);
         if (!waits)
             return n->status;
-        if (!is_told)
+        if (wait.waited_ms == 0)
             print_event(n, n->now_ms ? n->now_ms(n) : 0,
                         "Waits until the data is with its new replicas: see nodetool netstats and "
                         "nodetool health");
-        if (n->flush)
-            n->flush(n);
-        if (n->pause)
-            n->pause(n, POLL_MS);
     }
 }
 
