@@ -51,8 +51,8 @@ enum gossip_event_kind {
     GOSSIP_UP,
     GOSSIP_DOWN,
     /* A second process uses host_id, at `address`. If that is another node's id, the second process
-     * is ignored. If it is this node's own, the cluster keeps to the other process and this one must
-     * stop: see gossip_rival.c. This is told once for each generation. */
+     * is ignored. If it is this node's own, the cluster keeps to the other process and this one
+     * must stop: see gossip_rival.c. This is told once for each generation. */
     GOSSIP_CONFLICT,
 };
 /* What has changed. Of a node's events from one message RESTARTED and NEW come first, then CHANGED,

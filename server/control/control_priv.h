@@ -8,8 +8,8 @@
 /* --- control_change.c: clients' changes to the schema ----------------------------------------- */
 
 void change_begin(struct control *c, struct message_change *m);
-/* Makes *m a message of control to itself, and begins that statement with the owner's rights. m, the
- * text and the arena must live until the reply or change_forget(). */
+/* Makes *m a message of control to itself, and begins that statement with the owner's rights. The
+ * message, the text and the arena must live until the reply or change_forget(). */
 void change_begin_own(struct control *c, struct message_change *m, struct bytes text,
                       bool about_roles, struct arena *a);
 /* Lets go of a change that is not answered yet. */

@@ -173,7 +173,8 @@ def test_clones_form_a_cluster_of_their_own(make_cluster, copy_of):
 
 
 def health(cluster, node):
-    return {item['name']: item for item in admin.Admin(node, cluster.directory).get('health')['items']}
+    items = admin.Admin(node, cluster.directory).get('health')['items']
+    return {item['name']: item for item in items}
 
 
 def refuses_clients(cluster, node):

@@ -17,8 +17,8 @@ struct nodetool {
     struct arena *arena;
     struct buf *out; /* what goes to stdout */
     struct buf *err; /* what goes to stderr, in whole lines */
-    /* Writes out what out and err hold, so that a long command shows how it gets on. NULL when nobody
-     * waits for that. */
+    /* Writes out what out and err hold, so that a long command shows how it gets on. NULL when
+     * nobody waits for that. */
     void (*flush)(struct nodetool *n);
     /* Waits. NULL when there is nothing to wait for. */
     void (*pause)(struct nodetool *n, int64_t ms);

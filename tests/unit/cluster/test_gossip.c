@@ -484,7 +484,7 @@ static void test_restart_elsewhere(void **state)
         world_run(&w, 400 * MS);
         w.keeps = false;
         int place = seed % 3 ? 55 : 5, again = world_start(&w, 5, place, 1001);
-        // A process that vanished silently holds its address until the failure detector gives it up.
+        // A process that vanished silently keeps its place until it is found down.
         assert_in_range(world_settle(&w, 15 * SECOND), 0,
                         seed % 2 || place == 5 ? 2500 * MS : 10 * SECOND);
         // All that was ever said of the former life, by it and by others, is said once more.
