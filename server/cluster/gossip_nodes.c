@@ -395,9 +395,12 @@ static bool is_of_second(struct gossip *g, struct node *n, const struct gossip_s
     if (address_is_none(n->address) || !state_address(s, &address) ||
         address_equal(address, n->address))
         return false;
-    if (s->generation > n->generation)
-        return node_is_held(n, address);
-    node_conflict(g, n, s->generation, address);
+    if (s->generation == n->generation)
+        node_conflict(g, n, s->generation, address);
+    else if (node_is_held(n, address))
+        say_probe(g, n); /* in a large cluster nothing else shows soon that its process is gone */
+    else
+        return false;
     return true;
 }
 
