@@ -193,6 +193,12 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
     return OK;
 }
 
+void control_go_online(struct control *c, struct now now)
+{
+    c->now = now;
+    c->started = now.mono;
+}
+
 void control_free(struct control *c)
 {
     superuser_free(c); /* these two are the changes that no client waits for */

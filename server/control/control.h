@@ -267,6 +267,9 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
 /* Frees what control has, also after control_init() has failed. Nothing may be lent out any
  * more. */
 void control_free(struct control *c);
+/* Is told that the node can talk to others from now on. Its wait for their answers counts from
+ * here, however long the replay of the commit log took. */
+void control_go_online(struct control *c, struct now now);
 /* Takes a request to ENDPOINT_CONTROL, or the reply to one of control's own. */
 void control_message(struct control *c, struct now now, struct message *m);
 /* Is told that control's lane could not connect to that address; is_refused: nobody listens. */

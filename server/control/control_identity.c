@@ -123,7 +123,7 @@ void identity_dialled(struct control *c, struct address peer)
     if (!c->identity.is_checking || c->failed.n || !address_equal(peer, c->identity.stored))
         return;
     c->identity.is_checking = false;
-    c->started = c->now.mono; /* its wait for the peers begins now */
+    control_go_online(c, c->now);
     address_format(peer, text);
     buf_printf(&c->remarks, "this node has a new address, and does not answer at %s any more\n",
                text);

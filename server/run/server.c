@@ -653,6 +653,7 @@ err_t server_start(struct server *s, const struct config *c, struct fail *fail)
     TRY(open_admin(s, fail));
     reserve_take_back(room_share(s->room, SHARE_STATE));
     struct control *control = &s->machines.control;
+    control_go_online(control, thread_clocks());
     if (control->ready) {
         control->ready_told = true;
         server_open(s);
