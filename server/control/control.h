@@ -31,6 +31,8 @@ enum internode_trust {
 };
 /* What the node's state has once all members had a key. */
 #define CONTROL_TRUST_KEY "internode/closed"
+/* The node's state has the cluster's name under this key if the directory is of a clone. */
+#define CONTROL_CLONE_KEY "control/clone"
 
 struct control_options {
     const struct node *node;
@@ -44,6 +46,8 @@ struct control_options {
     uint32_t initial_tokens_count;
     /* The dead member whose place this node takes when it first joins; or none. */
     struct address replaces;
+    /* clone_as: a directory of a cluster with another name than the node's is made a clone. */
+    bool clones;
     /* user_defined_functions_enabled. */
     bool functions_enabled;
     /* materialized_views_enabled. */
@@ -94,7 +98,13 @@ struct control_options {
 };
 
 struct control_change;
-enum { CONTROL_HEARD_MAX = 16 };
+enum { CONTROL_HEARD_MAX = 16, CONTROL_STRANGERS_MAX = 4 };
+
+/* A node of another cluster of the same name, and when it was last met. */
+struct control_stranger {
+    struct address address;
+    struct mono_us met;
+};
 
 /* Where a member was last. */
 struct control_peer {
@@ -172,6 +182,7 @@ struct control {
     uint32_t asked;
     err_t asked_err;
     struct buf asked_text;
+    struct asked_statement *statement; /* of control_ask_statement(), while it is under way */
     /* What each shard has said with VERB_KEEPS; NULL until one has. */
     struct message_keeps *keeps;
     /* … and with VERB_LACKS. */
@@ -192,6 +203,12 @@ struct control {
     struct mono_us started;
     /* True if it was a member before, and may lack what was written since it stopped. */
     bool is_back;
+    /* control_identity.c */
+    struct {
+        struct address stored; /* where the directory says that the node last served; or none */
+        bool is_checking;      /* it does not know yet who is at that address, and says nothing */
+        bool told_rival;       /* the log has said that it waits for another process to go */
+    } identity;
     /* True if it has asked to be let in since this start. */
     bool is_new;
     /* It founds a cluster at that time, unless a seed tells of one; 0: it does not. And which seeds
@@ -227,8 +244,13 @@ struct control {
     bool held;
     /* The driver goes by it from its next turn on. */
     enum internode_trust trust;
-    struct list room_questions;     /* control_room.c */
-    struct mono_us elsewhere_since; /* a seed is of another cluster; 0: none was */
+    struct list room_questions; /* control_room.c */
+    /* control_elsewhere.c */
+    struct {
+        struct control_stranger strangers[CONTROL_STRANGERS_MAX];
+        struct mono_us seed_since;    /* a seed is of another cluster; 0: none was */
+        struct address superseded_by; /* the member that showed it; or none */
+    } elsewhere;
     /* The first superuser while it is being made: control_superuser.c. */
     struct first_superuser *superuser;
     /* How often a control_recover() was over, and the last outcome. */
@@ -245,6 +267,9 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
 /* Frees what control has, also after control_init() has failed. Nothing may be lent out any
  * more. */
 void control_free(struct control *c);
+/* Is told that the node can talk to others from now on. Its wait for their answers counts from
+ * here, however long the replay of the commit log took. */
+void control_go_online(struct control *c, struct now now);
 /* Takes a request to ENDPOINT_CONTROL, or the reply to one of control's own. */
 void control_message(struct control *c, struct now now, struct message *m);
 /* Is told that control's lane could not connect to that address; is_refused: nobody listens. */
@@ -252,11 +277,18 @@ void control_unreached(struct control *c, struct now now, struct address peer, b
 /* Is told that it could, and who has answered. */
 void control_reached(struct control *c, struct now now, struct address peer,
                      const struct uuid *host_id);
+/* Is told, before control_unreached(), that a process with this node's host id answers there. */
+void control_twin(struct control *c, struct now now, struct address peer);
 /* Adds to counts[i] how many living nodes, this one among them, hear of member i of the view and
  * cannot connect to it. */
 void control_count_unreached(const struct control *c, uint32_t *counts);
-/* Is told that the node at that address is of another cluster of the same name. */
-void control_elsewhere(struct control *c, struct now now, struct address peer);
+/* Is told of a handshake with a node of another cluster of the same name. */
+void control_elsewhere(struct control *c, struct now now, const struct elsewhere *e);
+/* Appends the addresses of some such nodes that were met lately, with commas between them. */
+void control_put_strangers(const struct control *c, struct buf *out);
+/* True if this node's cluster was founded beside an existing one. The driver then lets the clients
+ * go, until the process ends. */
+bool control_is_superseded(const struct control *c);
 /* Does what is due by now. */
 void control_tick(struct control *c, struct now now);
 /* Returns when control_tick() must be called at the latest. */
@@ -292,6 +324,9 @@ void control_recover(struct control *c, struct now now, bool force);
 /* Begins metadata_propose_asked(). The outcome is in c->asked_* once c->asked has moved. */
 void control_ask(struct control *c, struct now now, enum metadata_kind kind,
                  const struct change *x);
+/* Begins a change of the schema, with the owner's rights. The outcome is told as that of
+ * control_ask(). False: nothing was begun, as another one is under way. */
+bool control_ask_statement(struct control *c, struct now now, struct bytes text);
 /* Publishes the schema that before_schema() held. */
 void control_go_on(struct control *c, struct now now);
 /* Tells them and this node's clients how full its disk is. */

@@ -8,6 +8,10 @@
 /* --- control_change.c: clients' changes to the schema ----------------------------------------- */
 
 void change_begin(struct control *c, struct message_change *m);
+/* Makes *m a message of control to itself, and begins that statement with the owner's rights. The
+ * message, the text and the arena must live until the reply or change_forget(). */
+void change_begin_own(struct control *c, struct message_change *m, struct bytes text,
+                      bool about_roles, struct arena *a);
 /* Lets go of a change that is not answered yet. */
 void change_forget(struct control *c, const struct message_change *m);
 /* Takes the metadata log's decision on a change. */
@@ -28,6 +32,28 @@ err_t found_or_join(struct control *c, bool has_schema, struct fail *fail) MUST_
 void found_settle(struct control *c);
 /* Takes note that nobody listens there. */
 void found_refused(struct control *c, struct address peer);
+bool found_is_seed(const struct control *c, struct address a);
+/* True if of two new nodes at these addresses the one at a founds the cluster. */
+bool found_comes_before(struct address a, struct address b);
+
+/* control_elsewhere.c: no node of another cluster is at that address any more. */
+void elsewhere_forget(struct control *c, struct address peer);
+
+/* --- control_identity.c: copies of a member's directory --------------------------------------- */
+
+/* Is called when the metadata log is open. Makes the directory a clone if the options say so.
+ * ERR_CONFIG with a message: the directory is known to be a copy, or cannot be cloned. */
+err_t identity_load(struct control *c, struct fail *fail) MUST_USE;
+/* Dials the node's former address while it is not known who is there. */
+void identity_tick(struct control *c);
+/* Takes note that dialling an address has had an outcome. */
+void identity_dialled(struct control *c, struct address peer);
+/* True if no other process is suspected to have this node's host id. Logs it once if one is. */
+bool identity_is_settled(struct control *c);
+/* Writes down the node's address, as it is about to serve there. */
+void identity_keep(struct control *c);
+/* Takes a GOSSIP_CONFLICT. */
+void identity_conflict(struct control *c, const struct gossip_event *e);
 
 /* --- The other files -------------------------------------------------------------------------- */
 
@@ -36,6 +62,9 @@ bool control_is_self(const struct control *c, const struct uuid *host_id);
 
 /* True if the cluster has more than MEMBERS_FEW members. */
 bool control_is_large(const struct control *c);
+
+/* Returns a new VERB_GOSSIP without a body. */
+struct message_bytes *control_gossip_message(const struct control *c, struct address to);
 
 /* Runs the machines, publishes a new view, answers: after anything that may have moved them. */
 void control_settle(struct control *c);
@@ -59,6 +88,9 @@ void moves_note(struct control *c, const struct view *was, const struct view *is
 void moves_take(struct control *c, const struct message_moved *m);
 /* Takes the outcome of control_ask(). */
 void moves_asked(struct control *c, const struct metadata_event *e);
+/* Takes the outcome of control_ask_statement(). False: m is the reply to something else. */
+bool moves_statement_reply(struct control *c, const struct message *m);
+void moves_statement_free(struct control *c);
 /* The log has this node as a member no more, as it was to leave. */
 void moves_left(struct control *c);
 /* Has such a node say farewell, once the others know that it has left. */
@@ -87,6 +119,8 @@ void control_admin(struct control *c, struct message *m);
 
 /* Reads where members were last, from the node's state. */
 void peers_load(struct control *c);
+/* Erases it there, before it is read. */
+err_t peers_erase(struct control *c) MUST_USE;
 /* Writes down what has changed of that. */
 void peers_save(struct control *c);
 /* Forgets those that were members, have left and say no more. */

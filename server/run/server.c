@@ -153,7 +153,8 @@ static void begin_keys(struct server *s)
     struct internode_keys_options *o = arena_new(&s->arena, struct internode_keys_options);
     *o = (struct internode_keys_options){
         .path = c->internode_key_file,
-        .founds = address_equal(c->control.seeds[0], c->internode_address),
+        .founds = address_equal(c->control.seeds[0], c->internode_address) &&
+                  address_is_none(c->control.replaces),
         .optional = c->internode_optional,
     };
     if (o->path == NULL)
@@ -586,6 +587,8 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
     control.free_bytes = process.disk_free_bytes;
     control.sends_pulses = true;
     control.trust_settles = !s->config->internode_optional;
+    if (control.clones)
+        TRY(node_state_prepare_clone(m->state, s->node.cluster_name, stores, d->shards, fail));
     TRY(boot_control(&s->machines, &control, thread_clocks(), fail));
     TRY(check_access(s, fail));
     TRY(check_alive(s, fail));
@@ -650,6 +653,7 @@ err_t server_start(struct server *s, const struct config *c, struct fail *fail)
     TRY(open_admin(s, fail));
     reserve_take_back(room_share(s->room, SHARE_STATE));
     struct control *control = &s->machines.control;
+    control_go_online(control, thread_clocks());
     if (control->ready) {
         control->ready_told = true;
         server_open(s);
