@@ -214,11 +214,16 @@ static void leave_queue(struct lead *l, bool with_all)
 }
 
 /* Nothing was done: all that are left begin anew. */
+static void regroup(struct lead *l)
+{
+    lead_end(l);
+    leave_queue(l, true);
+}
+
 static void disband(struct lead *l)
 {
     lead_release_claims(l);
-    lead_end(l);
-    leave_queue(l, true);
+    regroup(l);
 }
 
 void lead_end_late(struct lead *l)
@@ -284,9 +289,13 @@ bool lead_may_go_on(struct lead *l)
     for (uint32_t i = 0; i < l->joint.count; i++) /* of one whose time was up, too */
         is_hindered |= l->parts[i].command.n == 0 && l->told_attempt;
     if (l->joint.is_claimed && !list_empty(&l->partition->waiting)) {
-        /* It is not its turn yet: those that have come meanwhile need not wait for the next one. */
+        /* It is not its turn yet: those that have come meanwhile need not wait for the next one.
+         * The queue keeps its claims, or a younger one could get in before it asks again. */
         questions_ballot(l->proposer, l->view, l->joint.highest, l->joint.contentions);
-        is_hindered = true;
+        if (is_hindered)
+            lead_release_claims(l);
+        regroup(l);
+        return false;
     }
     if (!is_hindered && share_anew(l))
         return true;
