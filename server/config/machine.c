@@ -142,5 +142,5 @@ uint64_t machine_disk_bytes(const char *directory)
         else
             slash[slash == path] = 0;
     }
-    return (uint64_t)v.f_blocks * v.f_frsize;
+    return v.f_blocks ? (uint64_t)v.f_blocks * v.f_frsize : UINT64_MAX;
 }

@@ -91,7 +91,8 @@ err_t kv_translate(struct kv_env *e, int rc)
     }
     if (rc == EIO) {
         struct statvfs v;
-        if (statvfs(e->directory, &v) == 0 && (uint64_t)v.f_bavail * v.f_frsize < FREE_BYTES_MIN)
+        if (statvfs(e->directory, &v) == 0 && v.f_blocks &&
+            (uint64_t)v.f_bavail * v.f_frsize < FREE_BYTES_MIN)
             return ERR_DISK_FULL;
     }
     return ERR_IO;

@@ -219,7 +219,7 @@ static err_t real_free_bytes(struct disk *d, const char *directory, uint64_t *ou
     struct statvfs v;
     if (statvfs(directory, &v) != 0)
         return failed(d);
-    *out = (uint64_t)v.f_bavail * v.f_frsize;
+    *out = v.f_blocks ? (uint64_t)v.f_bavail * v.f_frsize : UINT64_MAX;
     return OK;
 }
 

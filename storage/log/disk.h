@@ -47,6 +47,7 @@ struct disk_ops {
     /* Calls each with the name (no path) of every regular file, in no order. */
     err_t (*list)(struct disk *d, const char *directory, void (*each)(void *ctx, const char *name),
                   void *ctx);
+    /* *out is UINT64_MAX if the file system reports no size, as ramfs does. */
     err_t (*free_bytes)(struct disk *d, const char *directory, uint64_t *out);
 };
 

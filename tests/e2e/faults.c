@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/mman.h>
+#include <sys/statfs.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <time.h>
@@ -15,6 +17,7 @@
 struct faults {
     _Atomic int64_t clock_ahead_s; /* of the wall clock; negative: it is behind */
     _Atomic int64_t stuck_thread;  /* the id of one that does not come back from its poll */
+    _Atomic int64_t disk_has_no_size;
 };
 
 static const struct faults none;
@@ -63,4 +66,19 @@ time_t time(time_t *out)
     if (out)
         *out = t.tv_sec;
     return t.tv_sec;
+}
+
+/* ramfs reports no blocks at all. */
+int statvfs(const char *path, struct statvfs *out)
+{
+    struct statfs s;
+    if (statfs(path, &s) != 0)
+        return -1;
+    *out = (struct statvfs){.f_bsize = s.f_bsize, .f_frsize = s.f_frsize};
+    if (!faults->disk_has_no_size) {
+        out->f_blocks = s.f_blocks;
+        out->f_bfree = s.f_bfree;
+        out->f_bavail = s.f_bavail;
+    }
+    return 0;
 }

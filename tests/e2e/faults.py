@@ -14,7 +14,8 @@ import subprocess
 
 import helenus
 
-NAMES = ['clock_ahead_s', 'stuck_thread']  # the members of struct faults, 64 bits each
+# The members of struct faults, 64 bits each.
+NAMES = ['clock_ahead_s', 'stuck_thread', 'disk_has_no_size']
 
 
 class Faults:

@@ -98,7 +98,8 @@ int fdatasync(int fd)
 int statvfs(const char *path, struct statvfs *out)
 {
     (void)path;
-    *out = (struct statvfs){.f_frsize = 4096, .f_bavail = faults.full ? 3 : 1 << 20};
+    *out = (struct statvfs){
+        .f_frsize = 4096, .f_blocks = 1 << 21, .f_bavail = faults.full ? 3 : 1 << 20};
     return 0;
 }
 
