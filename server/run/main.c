@@ -58,7 +58,7 @@ int main(int argc, char **argv)
     if (err != OK) {
         fprintf(stderr, "helenusd: %.*s\n", BYTES_FMT(fail.message));
         arena_free(&a);
-        return err == ERR_UNAVAILABLE ? 1 : 2; /* after 2 systemd does not start it again */
+        return err == ERR_UNAVAILABLE ? EXIT_CANNOT_GO_ON : EXIT_CONFIGURATION;
     }
     if (exit_now) {
         arena_free(&a);
@@ -74,7 +74,7 @@ int main(int argc, char **argv)
     static struct server server;
     if (server_start(&server, &config, &fail) != OK) {
         fprintf(stderr, "helenusd: %.*s\n", BYTES_FMT(fail.message));
-        _exit(1); /* what was opened so far is the system's to take back */
+        _exit(EXIT_CANNOT_GO_ON); /* what was opened so far is the system's to take back */
     }
     int sig = wait_for_signal(&set);
     log_info("stop", "%s: draining", sig == SIGTERM ? "SIGTERM" : "SIGINT");

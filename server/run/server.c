@@ -51,10 +51,15 @@ enum { STOP_WAIT_US = 5 * 1000 * 1000, DRAIN_WAIT_US = 60 * 1000 * 1000, POLL_US
 /* For clients that read, but slowly. */
 enum { CLIENTS_WAIT_US = 30 * 1000 * 1000 };
 
-void server_die(const char *component, const char *what)
+void server_exit(enum exit_code code, const char *component, const char *what)
 {
     log_error(component, "%s", what);
-    _exit(3);
+    _exit((int)code);
+}
+
+void server_die(const char *component, const char *what)
+{
+    server_exit(EXIT_CANNOT_GO_ON, component, what);
 }
 
 static uint64_t random_u64(void)

@@ -243,8 +243,9 @@ static void stop_if_damaged(const struct shard *s)
     if (!store_is_damaged(s->store))
         return;
     log_error("shard", "shard %u: its data file is damaged", s->id);
-    server_die("shard", "the node stops: when it is started again it sets the file aside, and "
-                        "brings back what it held");
+    server_exit(EXIT_SHARD_DAMAGED, "shard",
+                "the node stops: when it is started again it sets the file aside, and "
+                "brings back what it held");
 }
 
 static void end_turn_loop(struct thread *t)
@@ -380,14 +381,15 @@ _Noreturn static void failed(struct thread *t)
     case TURN_LOG:
         /* Nothing may be acknowledged after a failed sync, by this node, ever: see log_writer.c. */
         log_error("commitlog", "%.*s", BYTES_FMT(s->machines.log_writer.fail.message));
-        server_die("commitlog",
-                   "the commit log failed: the node stops, as nothing can be promised any more");
+        server_exit(EXIT_LOG_FAILED, "commitlog",
+                    "the commit log failed: the node stops, as nothing can be promised any more");
     case TURN_PASSWORDS: break;
     case TURN_JOBS: end_turn_jobs(t); break;
     }
     /* After a failed write or sync LMDB itself answers nothing but errors; nothing acknowledged is
      * lost, the log holds it. */
-    server_die("flush", "writing the level failed: the node stops");
+    server_exit(s->machines.jobs.fail.err == ERR_CORRUPT ? EXIT_SHARD_DAMAGED : EXIT_CANNOT_GO_ON,
+                "flush", "writing the level failed: the node stops");
 }
 
 static void on_prepare(struct ev_loop *ev, ev_prepare *w, int events)

@@ -111,7 +111,16 @@ void server_open(struct server *s);
 /* What the admin interface has the server do. Its functions get the server as ctx. In
  * admin_driver.c. */
 extern const struct admin_driver server_admin_driver;
-/* Says why, and ends the process at once, as the log can no longer be trusted. */
+/* As tools/manual/troubleshooting.md lists them. */
+enum exit_code {
+    EXIT_CANNOT_GO_ON = 1,
+    EXIT_CONFIGURATION = 2, /* systemd does not start the node again */
+    EXIT_LOG_FAILED = 3,
+    EXIT_SHARD_DAMAGED = 4,
+};
+/* Says why, and ends the process at once. */
+_Noreturn void server_exit(enum exit_code code, const char *component, const char *what);
+/* The same with EXIT_CANNOT_GO_ON. */
 _Noreturn void server_die(const char *component, const char *what);
 
 /* thread.c */
