@@ -3,6 +3,7 @@
  *   commitlog-<number, 20 digits>.log   segments, numbers contiguous; only the newest is written
  *   commitlog-spare-<number>.log        segments no longer needed, kept to be written again
  *   commitlog-new.tmp                   a segment being made; not yet part of the log
+ *   checkpoint                          how far the log has come (commitlog_checkpoint.c)
  *
  * A segment enters the log by rename after its header was synced, and mostly when all of the one
  * before it is synced: so only the newest segment can have a torn tail. Every open starts a new
@@ -14,14 +15,12 @@
  * (commitlog_next.h), and enters the log while the one before is not synced yet (its header says
  * so). Until the next sync has closed that one, both are the tail: if the first has lost its end,
  * the second is lost too. */
-#include "storage/log/commitlog.h"
-
-#include "storage/log/commitlog_next.h"
+#include "storage/log/commitlog_priv.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { PATH_BYTES = LOG_PATH_BYTES - 64, SPARES_MAX = 4, SEGMENT_BYTES_DEFAULT = 32 << 20 };
+enum { SPARES_MAX = 4, SEGMENT_BYTES_DEFAULT = 32 << 20 };
 enum { WRITE_BYTES_MAX = 1 << 20 }; /* of several batches together */
 enum { SYNCS_OF_SEGMENT = 8 };      /* in the background, at least */
 enum { PART_BEFORE_NEXT = 4 };      /* of a segment that is full: the next one is made ready */
@@ -32,48 +31,6 @@ enum { FILL_BYTES = 128 << 10 };
 /* Of a page that is written in part the system reads the rest first, from the disk where a segment
  * is written again that memory has forgotten. So the first write to a page goes on to its end. */
 enum { PAGE_BYTES = DISK_BLOCK_BYTES };
-/* The kernel writes whole pages (up to 64 KiB), and a write that failed may have spoilt what was
- * synced in the same one. */
-enum { REWRITE_ALIGN = 64 << 10 };
-
-struct segment {
-    uint64_t number, bytes, end;
-    uint64_t filled; /* up to where the file's blocks have been written once, see FILL_BYTES */
-    struct log_segment_header header;
-    uint64_t *last_seq; /* one a shard; 0: no record of it here */
-};
-
-/* What a sync does, on whatever thread. */
-struct commitlog_sync {
-    struct disk *disk;
-    const char *directory;
-    struct disk_file *file, *closing;
-    /* Of `file`, which has it written anew when `closing` is synced. */
-    struct log_segment_header header;
-    uint64_t end;
-    bool done;
-    err_t err;
-};
-
-struct commitlog {
-    struct disk *disk;
-    struct commitlog_options options;
-    char directory[PATH_BYTES];
-    struct segment *segments; /* oldest first */
-    size_t segments_count;
-    uint64_t *spares; /* numbers in their names */
-    size_t spares_count;
-    bool has_tmp;
-    struct disk_file *current; /* the newest segment, NULL until the first append */
-    struct disk_file *closing; /* the one before, until it is closed; else NULL */
-    struct commitlog_next next;
-    bool next_lent;       /* another thread was asked to work at it */
-    uint64_t next_failed; /* for the segment of this number none could be made */
-    uint64_t synced_end, marked_end;
-    struct commitlog_sync sync; /* the one in the background; without a file: none */
-    struct buf write;
-    bool replayed, failed, is_cramped;
-};
 
 static const char *disk_text(const struct commitlog *l)
 {
@@ -92,14 +49,12 @@ static err_t no_space(const struct commitlog *l, struct fail *fail)
                     l->directory, disk_text(l));
 }
 
-static err_t corrupt(const struct commitlog *l, struct fail *fail, uint64_t number, const char *why,
-                     uint64_t at)
+err_t commitlog_io_error(const struct commitlog *l, const char *path, struct fail *fail)
 {
-    return fail_set(fail, ERR_CORRUPT, "commit log in %s: segment %llu: %s (at byte %llu)",
-                    l->directory, (unsigned long long)number, why, (unsigned long long)at);
+    return fail_set(fail, ERR_IO, "%s: %s", path, disk_text(l));
 }
 
-static void segment_path(const struct commitlog *l, uint64_t number, char *out)
+void commitlog_segment_path(const struct commitlog *l, uint64_t number, char *out)
 {
     snprintf(out, LOG_PATH_BYTES, "%s/commitlog-%020llu.log", l->directory,
              (unsigned long long)number);
@@ -164,6 +119,8 @@ static void found_name(void *ctx, const char *name)
         spare_add(l, number);
     else if (strcmp(name, "commitlog-new.tmp") == 0)
         l->has_tmp = true;
+    else if (strcmp(name, COMMITLOG_CHECKPOINT_NAME) == 0)
+        l->has_checkpoint_file = true;
 }
 
 static int by_number(const void *a, const void *b)
@@ -175,10 +132,10 @@ static int by_number(const void *a, const void *b)
 static err_t read_header(struct commitlog *l, struct segment *s, struct fail *fail)
 {
     char path[LOG_PATH_BYTES];
-    segment_path(l, s->number, path);
+    commitlog_segment_path(l, s->number, path);
     struct disk_file *f;
     if (l->disk->ops->open(l->disk, path, false, &f) != OK)
-        return fail_set(fail, ERR_IO, "%s: %s", path, disk_text(l));
+        return commitlog_io_error(l, path, fail);
     uint8_t header[LOG_HEADER_BYTES];
     size_t got = 0;
     err_t err = l->disk->ops->read(f, 0, header, sizeof header, &got);
@@ -186,14 +143,18 @@ static err_t read_header(struct commitlog *l, struct segment *s, struct fail *fa
         err = l->disk->ops->size(f, &s->bytes);
     l->disk->ops->close(f);
     if (err != OK)
-        return fail_set(fail, ERR_IO, "%s: %s", path, disk_text(l));
-    const char *why = NULL;
-    if (log_header_load(bytes_of(header, got), &s->header, &why) != OK)
-        return corrupt(l, fail, s->number, why, 0);
-    if (s->header.number != s->number)
-        return corrupt(l, fail, s->number, "its header has another number than its name", 16);
-    if (memcmp(&s->header.directory_id, &l->options.directory_id, 16) != 0)
-        return corrupt(l, fail, s->number, "it belongs to another data directory", 24);
+        return commitlog_io_error(l, path, fail);
+    if (log_header_load(bytes_of(header, got), &s->header, &s->bad_header) == ERR_CONFIG)
+        return fail_set(fail, ERR_CONFIG, "%s has another format version", path);
+    if (!s->bad_header && memcmp(&s->header.directory_id, &l->options.directory_id, 16) != 0)
+        return fail_set(fail, ERR_CORRUPT,
+                        "%s belongs to another data directory: mount this node's own commit log",
+                        path);
+    if (!s->bad_header && s->header.number != s->number)
+        s->bad_header = "its header has another number than its name";
+    if (s->bad_header)
+        s->header = (struct log_segment_header){.directory_id = l->options.directory_id,
+                                                .number = s->number};
     return OK;
 }
 
@@ -227,24 +188,21 @@ static err_t open_existing(struct commitlog *l, struct fail *fail)
         char path[LOG_PATH_BYTES];
         tmp_path(l, path);
         if (l->disk->ops->unlink(l->disk, path) != OK)
-            return fail_set(fail, ERR_IO, "%s: %s", path, disk_text(l));
+            return commitlog_io_error(l, path, fail);
         keep_blocks(l);
     }
     if (l->segments_count)
         qsort(l->segments, l->segments_count, sizeof *l->segments, by_number);
-    for (size_t i = 0; i < l->segments_count; i++) {
-        if (i > 0 && l->segments[i].number != l->segments[i - 1].number + 1)
-            return corrupt(l, fail, l->segments[i - 1].number + 1, "it is missing", 0);
+    for (size_t i = 0; i < l->segments_count; i++)
         TRY(read_header(l, &l->segments[i], fail));
-    }
-    return OK;
+    return commitlog_checkpoint_read(l, fail);
 }
 
 err_t commitlog_open(struct disk *disk, const struct commitlog_options *o, struct commitlog **out,
                      struct fail *fail)
 {
     size_t n = strlen(o->directory);
-    if (n >= PATH_BYTES)
+    if (n >= LOG_DIRECTORY_BYTES)
         return fail_set(fail, ERR_IO, "%s: the path is too long", o->directory);
     ensure(o->shards >= 1 && o->shards <= 65536);
     struct commitlog *l = calloc(1, sizeof *l);
@@ -256,6 +214,10 @@ err_t commitlog_open(struct disk *disk, const struct commitlog_options *o, struc
     if (l->options.segment_bytes < 2 * LOG_HEADER_BYTES)
         l->options.segment_bytes = 2 * LOG_HEADER_BYTES;
     memcpy(l->directory, o->directory, n + 1);
+    l->checkpoint.shards = calloc(o->shards, sizeof *l->checkpoint.shards);
+    l->checkpoint.shards_count = o->shards;
+    l->may_have_more = calloc(o->shards, sizeof *l->may_have_more);
+    ensure(l->checkpoint.shards && l->may_have_more);
     err_t err = open_existing(l, fail);
     if (err != OK) {
         commitlog_close(l);
@@ -279,154 +241,11 @@ void commitlog_close(struct commitlog *l)
         free(l->segments[i].last_seq);
     free(l->segments);
     free(l->spares);
+    free(l->checkpoint.shards);
+    free(l->may_have_more);
+    buf_free(&l->checkpoint_bytes);
     buf_free(&l->write);
     free(l);
-}
-
-struct replay {
-    struct commitlog *log;
-    struct segment *segment;
-    uint64_t *last_seq; /* one a shard, over all segments; 0: none yet */
-    err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutation);
-    void *ctx;
-    const char *why;
-};
-
-static err_t replay_record(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutation)
-{
-    struct replay *r = ctx;
-    if (shard >= r->log->options.shards) {
-        r->why = "a record is of a shard that this node does not have";
-        return ERR_CORRUPT;
-    }
-    if (seq == 0 || (r->last_seq[shard] != 0 && seq != r->last_seq[shard] + 1)) {
-        r->why = "records of a shard are not contiguous";
-        return ERR_CORRUPT;
-    }
-    r->last_seq[shard] = r->segment->last_seq[shard] = seq;
-    return r->apply(r->ctx, shard, seq, mutation);
-}
-
-static err_t read_segment(struct commitlog *l, const struct segment *s, struct buf *out,
-                          struct fail *fail)
-{
-    char path[LOG_PATH_BYTES];
-    segment_path(l, s->number, path);
-    struct disk_file *f;
-    if (l->disk->ops->open(l->disk, path, false, &f) != OK)
-        return fail_set(fail, ERR_IO, "%s: %s", path, disk_text(l));
-    out->n = 0;
-    uint64_t n; /* no record and no mark is in the zeros that a preallocated segment ends with */
-    err_t err = l->disk->ops->data_end(f, &n);
-    if (err == OK) {
-        uint8_t *p = buf_extend(out, (size_t)n);
-        err = l->disk->ops->read(f, 0, p, (size_t)n, &out->n);
-    }
-    l->disk->ops->close(f);
-    return err == OK ? OK : fail_set(fail, ERR_IO, "%s: %s", path, disk_text(l));
-}
-
-/* Makes durable what was read behind the last mark of the newest segment. The process that wrote it
- * may have been killed before it synced that, or its sync failed: then the page cache still has the
- * bytes, calls them clean, and another sync would say OK without writing them. So they are written
- * again, from what was read, and synced: they are about to be shown to clients, and the next
- * segment's header will tell of them. A log that was finished has nothing but a mark there, which
- * is left out. Where there is no mark yet the header is written again, too, and the segment's name
- * may not be on the disk. */
-static err_t rewrite_tail(struct commitlog *l, struct segment *s, struct bytes content,
-                          const struct log_extent *extent, struct fail *fail)
-{
-    if (extent->mutation_end <= extent->synced && extent->synced > LOG_HEADER_BYTES) {
-        s->end = extent->synced;
-        return OK;
-    }
-    s->end = extent->mutation_end;
-    char path[LOG_PATH_BYTES];
-    segment_path(l, s->number, path);
-    struct disk_file *f;
-    err_t err = l->disk->ops->open(l->disk, path, false, &f);
-    if (err == OK) {
-        uint64_t from = extent->synced - extent->synced % REWRITE_ALIGN;
-        err = l->disk->ops->write(f, from, bytes_of(content.p + from, (size_t)(s->end - from)));
-        if (err == OK)
-            err = l->disk->ops->sync(f);
-        l->disk->ops->close(f);
-    }
-    if (err == OK)
-        err = l->disk->ops->sync_directory(l->disk, l->directory);
-    return err == OK ? OK : fail_set(fail, ERR_IO, "%s: %s", path, disk_text(l));
-}
-
-/* The segment before the newest one ends at s->end, and is synced up to there. If that is less than
- * it had, what the newest one holds is taken from it: it came later. */
-static err_t close_before(struct commitlog *l, const struct segment *s, struct segment *newest,
-                          bool whole, struct fail *fail)
-{
-    static const uint8_t nothing[LOG_HEADER_BYTES];
-    char path[LOG_PATH_BYTES];
-    segment_path(l, newest->number, path);
-    newest->header.previous_end = s->end;
-    newest->header.is_early = false;
-    struct disk_file *f;
-    err_t err = l->disk->ops->open(l->disk, path, false, &f);
-    if (err == OK) {
-        if (!whole)
-            err = l->disk->ops->write(f, LOG_HEADER_BYTES, bytes_of(nothing, sizeof nothing));
-        if (err == OK && !whole)
-            err = l->disk->ops->sync(f);
-        if (err == OK)
-            err = commitlog_write_header(l->disk, f, &newest->header);
-        l->disk->ops->close(f);
-    }
-    return err == OK ? OK : fail_set(fail, ERR_IO, "%s: %s", path, disk_text(l));
-}
-
-err_t commitlog_replay(struct commitlog *l,
-                       err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq,
-                                      struct bytes mutation),
-                       err_t (*segment_end)(void *ctx, bool wait), void *ctx, struct fail *fail)
-{
-    ensure(!l->replayed);
-    struct replay r = {.log = l, .apply = apply, .ctx = ctx};
-    r.last_seq = calloc(l->options.shards, sizeof *r.last_seq);
-    ensure(r.last_seq != NULL);
-    struct buf contents[2] = {{0}};
-    err_t err = OK;
-    for (size_t i = 0; i < l->segments_count && err == OK; i++) {
-        struct buf *content = &contents[i % 2];
-        struct segment *s = r.segment = &l->segments[i];
-        bool last = i + 1 == l->segments_count, open = !last && s[1].header.is_early;
-        err = read_segment(l, s, content, fail);
-        if (err != OK)
-            break;
-        const char *why = NULL;
-        struct log_extent extent;
-        r.why = NULL;
-        err = log_scan(buf_bytes(content), &s->header, last || open ? 0 : s[1].header.previous_end,
-                       replay_record, &r, &extent, &why);
-        s->end = extent.end;
-        if (err == OK && segment_end)
-            err = segment_end(ctx, last || open);
-        if (err == ERR_CORRUPT && (why || r.why))
-            err = corrupt(l, fail, s->number, why ? why : r.why, s->end);
-        if (err == OK && (last || open))
-            err = rewrite_tail(l, s, buf_bytes(content), &extent, fail);
-        if (err == OK && open) {
-            bool whole = extent.end == s[1].header.previous_end;
-            err = close_before(l, s, &s[1], whole, fail);
-            if (!whole)
-                break;
-        }
-    }
-    if (err != OK && segment_end)
-        (void)!segment_end(ctx, true);
-    if (err != OK && fail && !fail->message.p)
-        fail_set(fail, err, "commit log in %s: replay stopped: %s", l->directory, err_name(err));
-    buf_free(&contents[0]);
-    buf_free(&contents[1]);
-    free(r.last_seq);
-    l->replayed = err == OK;
-    return err;
 }
 
 /* A file for a segment of at least `bytes`, under a name that is not part of the log; sets bytes
@@ -463,7 +282,7 @@ static err_t enter(struct commitlog *l, struct commitlog_next *x,
                    const struct log_segment_header *h, struct fail *fail)
 {
     char to[LOG_PATH_BYTES];
-    segment_path(l, h->number, to);
+    commitlog_segment_path(l, h->number, to);
     if (l->disk->ops->rename(l->disk, x->path, to) != OK) {
         l->disk->ops->close(x->file);
         x->file = NULL;
@@ -476,7 +295,30 @@ static err_t enter(struct commitlog *l, struct commitlog_next *x,
     s->header = *h;
     s->bytes = x->bytes;
     s->filled = x->filled;
+    l->checkpoint_is_due = true;
     return OK;
+}
+
+/* Writes a checkpoint if one is due, unless that has to wait for a sync. */
+static void checkpoint_if_synced(struct commitlog *l)
+{
+    if (!l->checkpoint_is_due || !l->current || l->closing || l->sync.file ||
+        l->segments[l->segments_count - 1].end != l->synced_end)
+        return;
+    commitlog_checkpoint_prepare(l, false);
+    commitlog_checkpoint_write(l);
+}
+
+/* Also above the numbers of segments that are missing: a spare may still hold their records. */
+static uint64_t next_number(const struct commitlog *l)
+{
+    uint64_t last = l->segments_count ? l->segments[l->segments_count - 1].number : 0;
+    if (l->checkpoint.number > last)
+        last = l->checkpoint.number;
+    for (size_t i = 0; i < l->spares_count; i++)
+        if (l->spares[i] > last)
+            last = l->spares[i];
+    return last + 1;
 }
 
 /* Makes the next segment, with room for content_bytes, the current one. ERR_DISK_FULL leaves all as
@@ -489,7 +331,7 @@ static err_t next_segment(struct commitlog *l, size_t content_bytes, struct fail
     commitlog_next_discard(&l->next); /* it was too small */
     const struct segment *last = l->segments_count ? &l->segments[l->segments_count - 1] : NULL;
     struct log_segment_header h = {.directory_id = l->options.directory_id,
-                                   .number = last ? last->number + 1 : 1,
+                                   .number = next_number(l),
                                    .previous_end = last ? last->end : 0};
     struct commitlog_next x = {.disk = l->disk};
     struct segment made;
@@ -511,8 +353,10 @@ static err_t next_segment(struct commitlog *l, size_t content_bytes, struct fail
     TRY(enter(l, &x, &h, fail));
     if (before)
         ops->close(before);
-    return ops->sync_directory(l->disk, l->directory) == OK ? OK
-                                                            : final_error(l, fail, "a new segment");
+    if (ops->sync_directory(l->disk, l->directory) != OK)
+        return final_error(l, fail, "a new segment");
+    checkpoint_if_synced(l);
+    return OK;
 }
 
 /* True while another thread works at the file. If it has not begun it will not, and the spare that
@@ -602,7 +446,8 @@ static err_t write_batches(struct commitlog *l, const struct commitlog_batch *ba
         s->filled = s->end + l->write.n;
     s->end = end;
     for (size_t i = 0; i < count; i++)
-        s->last_seq[batches[i].shard] = batches[i].last_seq;
+        s->last_seq[batches[i].shard] = l->checkpoint.shards[batches[i].shard].seq =
+            batches[i].last_seq;
     return OK;
 }
 
@@ -677,6 +522,8 @@ static err_t take_sync(struct commitlog *l, const struct commitlog_sync *s, stru
     /* Meanwhile the log may have gone on in another segment. */
     if (s->file == l->current)
         l->synced_end = s->end;
+    commitlog_checkpoint_write(l);
+    checkpoint_if_synced(l);
     return OK;
 }
 
@@ -699,6 +546,7 @@ err_t commitlog_sync(struct commitlog *l, struct fail *fail)
     if (l->disk->ops->sync(l->current) != OK)
         return final_error(l, fail, "fdatasync");
     l->synced_end = newest->end;
+    checkpoint_if_synced(l);
     return OK;
 }
 
@@ -709,6 +557,8 @@ struct commitlog_sync *commitlog_sync_begin(struct commitlog *l)
         l->sync.file = NULL;
         return NULL;
     }
+    if (l->checkpoint_is_due)
+        commitlog_checkpoint_prepare(l, false);
     return &l->sync;
 }
 
@@ -722,9 +572,11 @@ err_t commitlog_sync_end(struct commitlog *l, struct fail *fail)
 {
     struct commitlog_sync s = l->sync;
     l->sync.file = NULL;
-    if (!s.file || !s.done)
-        return OK;
-    return take_sync(l, &s, fail);
+    if (s.file && s.done)
+        return take_sync(l, &s, fail);
+    l->checkpoint_is_due |= l->checkpoint_bytes.n != 0;
+    l->checkpoint_bytes.n = 0;
+    return OK;
 }
 
 bool commitlog_wants_sync(const struct commitlog *l)
@@ -777,8 +629,12 @@ err_t commitlog_finish(struct commitlog *l, struct fail *fail)
     /* One that was under way when the threads ended. */
     TRY(commitlog_sync_end(l, fail));
     TRY(commitlog_sync(l, fail));
-    struct segment *s = l->current ? &l->segments[l->segments_count - 1] : NULL;
-    if (!s || l->synced_end == l->marked_end || s->bytes - s->end < LOG_MARK_BYTES)
+    if (!l->current)
+        return OK;
+    commitlog_checkpoint_prepare(l, true);
+    commitlog_checkpoint_write(l);
+    struct segment *s = &l->segments[l->segments_count - 1];
+    if (l->synced_end == l->marked_end || s->bytes - s->end < LOG_MARK_BYTES)
         return OK;
     l->write.n = 0;
     log_mark_put(&l->write, l->synced_end);
@@ -809,7 +665,7 @@ static err_t drop_oldest(struct commitlog *l, struct fail *fail)
 {
     struct segment *s = &l->segments[0];
     char path[LOG_PATH_BYTES], spare[LOG_PATH_BYTES];
-    segment_path(l, s->number, path);
+    commitlog_segment_path(l, s->number, path);
     bool keep = l->spares_count < SPARES_MAX && s->bytes == l->options.segment_bytes;
     err_t err;
     if (keep) {
@@ -836,6 +692,25 @@ err_t commitlog_trim(struct commitlog *l, const uint64_t *flushed_seq, struct fa
         return fail_set(fail, ERR_IO, "commit log in %s: stopped after an error", l->directory);
     while (can_drop_oldest(l, flushed_seq))
         TRY(drop_oldest(l, fail));
+    commitlog_checkpoint_note(l, flushed_seq);
+    checkpoint_if_synced(l);
+    return OK;
+}
+
+/* The newest segment goes last, so that a crash leaves no log that seems to be missing. */
+err_t commitlog_restart(struct commitlog *l, const uint64_t *flushed_seq, struct fail *fail)
+{
+    ensure(!l->current);
+    commitlog_checkpoint_note(l, flushed_seq);
+    for (size_t i = 0; i < l->segments_count; i++)
+        l->segments[i].bytes = 0; /* none is kept as a spare: the disk may be bad there */
+    while (l->segments_count > 1)
+        TRY(drop_oldest(l, fail));
+    TRY(next_segment(l, 0, fail));
+    if (l->segments_count > 1)
+        TRY(drop_oldest(l, fail));
+    l->damage = (struct commitlog_damage){0};
+    l->replayed = true;
     return OK;
 }
 

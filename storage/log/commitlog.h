@@ -3,7 +3,7 @@
  * A record is a shard's mutation with its sequence number and a checksum; FORMAT.md specifies the
  * bytes. Segments are allocated before they are written, so that a sync writes no metadata. A
  * record that was cut short by a crash ends the replay of the last segment; damage before data that
- * was synced is ERR_CORRUPT.
+ * was synced is ERR_CORRUPT, and commitlog_restart() is the way on.
  *
  * After commitlog_open() and the replay everything is for one thread, the log's. There are no
  * locks. */
@@ -12,6 +12,9 @@
 
 #include "cql/base/buf.h"
 #include "cql/schema/schema.h"
+
+/* The log's directory has this file or a segment from commitlog_begin() on. */
+#define COMMITLOG_CHECKPOINT_NAME "checkpoint"
 
 struct commitlog;
 struct disk;
@@ -34,7 +37,8 @@ struct commitlog_options {
 };
 
 /* Opens the log, or creates it, without a replay. disk makes the system calls (disk.h) and outlives
- * the log. Returns ERR_IO or ERR_CORRUPT with a message. */
+ * the log. Returns, with a message, ERR_IO, ERR_CONFIG for another format version, or ERR_CORRUPT
+ * if it is the log of another data directory. */
 err_t commitlog_open(struct disk *disk, const struct commitlog_options *o, struct commitlog **out,
                      struct fail *fail) MUST_USE;
 void commitlog_close(struct commitlog *l);
@@ -44,12 +48,47 @@ void commitlog_close(struct commitlog *l);
  * that apply was given is on the disk, whatever became of the syncs of the process before; when the
  * disk refuses that, ERR_IO. segment_end, unless it is NULL, is called after the last record of
  * each segment. What apply was given stays valid until the next such call has returned, so it may
- * be worked on while the next segment is read; with `wait` only until this one has. */
+ * be worked on while the next segment is read; with `wait` only until this one has.
+ *
+ * Damage does not end the replay: apply gets every valid record, and then ERR_CORRUPT is returned
+ * with a message about the first damage. commitlog_damage() tells this from other errors. */
 err_t commitlog_replay(struct commitlog *l,
                        err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq,
                                       struct bytes mutation),
                        err_t (*segment_end)(void *ctx, bool wait), void *ctx,
                        struct fail *fail) MUST_USE;
+
+/* Writes a checkpoint after a replay that returned OK, unless the last stop has left one.
+ * flushed_seq: as for commitlog_trim(). */
+err_t commitlog_begin(struct commitlog *l, const uint64_t *flushed_seq, struct fail *fail) MUST_USE;
+
+/* --- Damage --- */
+
+struct commitlog_damage {
+    const char *why;
+    uint64_t segment, offset;
+};
+/* Returns the first damage that a replay has skipped; NULL if there was none, or if the replay did
+ * not come to its end. */
+const struct commitlog_damage *commitlog_damage(const struct commitlog *l);
+/* What a replay has learned about the records of one shard. */
+struct commitlog_shard {
+    /* The highest sequence number that is known to have been written. */
+    uint64_t seq;
+    /* The shard's file had everything up to here when the checkpoint was written. */
+    uint64_t flushed_seq;
+    /* There is a checkpoint, so seq also covers segments that were removed. */
+    bool has_checkpoint;
+    /* A damaged stretch may have held records behind seq. */
+    bool may_have_more;
+};
+struct commitlog_shard commitlog_shard(const struct commitlog *l, uint32_t shard);
+/* Removes all segments and goes on in a new one, in the place of commitlog_begin(). Everything that
+ * was replayed must have been flushed. */
+err_t commitlog_restart(struct commitlog *l, const uint64_t *flushed_seq,
+                        struct fail *fail) MUST_USE;
+
+/* --- Writing --- */
 
 /* One shard's records as made by store_log_take(). */
 struct commitlog_batch {

@@ -31,10 +31,8 @@ err_t log_header_load(struct bytes b, struct log_segment_header *out, const char
         *why = "its header fails its checksum";
         return ERR_CORRUPT;
     }
-    if (load_be32(b.p + 8) != LOG_FORMAT_VERSION) {
-        *why = "it has another format version";
-        return ERR_CORRUPT;
-    }
+    if (load_be32(b.p + 8) != LOG_FORMAT_VERSION)
+        return ERR_CONFIG;
     out->is_early = load_be32(b.p + 12) & 1;
     out->number = load_be64(b.p + 16);
     memcpy(out->directory_id.b, b.p + 24, 16);
@@ -143,22 +141,24 @@ static bool was_synced(struct bytes segment, const struct log_segment_header *h,
     return false;
 }
 
-err_t log_scan(struct bytes segment, const struct log_segment_header *h, uint64_t limit,
+err_t log_scan(struct bytes segment, const struct log_segment_header *h, struct log_bounds bounds,
                err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutation),
                void *ctx, struct log_extent *out, const char **why)
 {
-    uint64_t at = LOG_HEADER_BYTES;
+    uint64_t at = bounds.from, limit = bounds.limit;
     *out = (struct log_extent){at, at, at};
-    if (limit > segment.n || (limit != 0 && limit < at)) {
-        *why = "it is shorter than the segment after it says";
+    if (limit != 0 && limit < at) {
+        *why = "the segment after it says that it ends within its header";
         return ERR_CORRUPT;
     }
     while (limit == 0 || at < limit) {
         struct record r;
         if (!record_at(segment, h, at, &r) || (limit != 0 && r.bytes > limit - at)) {
-            if (limit == 0 && !was_synced(segment, h, at))
+            if (limit == 0 && at >= bounds.synced && !was_synced(segment, h, at))
                 break;
-            *why = "a record that was synced is damaged";
+            *why = limit > segment.n || bounds.synced > segment.n
+                       ? "it is truncated"
+                       : "a record that was synced is damaged";
             return ERR_CORRUPT;
         }
         if (r.kind == LOG_MUTATION)
@@ -171,4 +171,69 @@ err_t log_scan(struct bytes segment, const struct log_segment_header *h, uint64_
             out->mutation_end = at;
     }
     return OK;
+}
+
+uint64_t log_find_record(struct bytes segment, const struct log_segment_header *h, uint64_t after,
+                         uint64_t limit, uint64_t *budget)
+{
+    if (limit != 0 && limit < segment.n)
+        segment.n = (size_t)limit;
+    for (uint64_t at = after + LOG_RECORD_ALIGN; at + LOG_MARK_BYTES <= segment.n;
+         at += LOG_RECORD_ALIGN) {
+        const uint8_t *p = segment.p + at;
+        uint64_t length = load_be32(p + AT_LENGTH);
+        struct record r;
+        if (p[AT_RESERVED] != 0 || length > segment.n - at)
+            continue;
+        if (record_at(segment, h, at, &r))
+            return at;
+        if (p[AT_KIND] == LOG_MUTATION && length > *budget)
+            return 0;
+        if (p[AT_KIND] == LOG_MUTATION)
+            *budget -= length;
+    }
+    return 0;
+}
+
+/* --- Checkpoints ------------------------------------------------------------------------------ */
+
+static const uint8_t checkpoint_magic[8] = "HelenEnd";
+
+size_t log_checkpoint_bytes(uint32_t shards_count)
+{
+    return 8 + 16 + 3 * 8 + 1 + 16 * (size_t)shards_count + 4;
+}
+
+void log_checkpoint_put(struct buf *out, const struct log_checkpoint *c)
+{
+    size_t begin = out->n;
+    buf_put(out, checkpoint_magic, 8);
+    buf_put(out, c->directory_id.b, 16);
+    buf_be64(out, c->number);
+    buf_be64(out, c->segment_bytes);
+    buf_be64(out, c->end);
+    buf_u8(out, c->is_final);
+    for (uint32_t i = 0; i < c->shards_count; i++) {
+        buf_be64(out, c->shards[i].seq);
+        buf_be64(out, c->shards[i].flushed_seq);
+    }
+    buf_be32(out, crc32c(0, out->p + begin, out->n - begin));
+}
+
+bool log_checkpoint_load(struct bytes b, struct log_checkpoint *c)
+{
+    if (b.n != log_checkpoint_bytes(c->shards_count) || memcmp(b.p, checkpoint_magic, 8) != 0 ||
+        load_be32(b.p + b.n - 4) != crc32c(0, b.p, b.n - 4))
+        return false;
+    memcpy(c->directory_id.b, b.p + 8, 16);
+    struct cur in = cur_of(bytes_skip(b, 24));
+    c->number = cur_be64(&in);
+    c->segment_bytes = cur_be64(&in);
+    c->end = cur_be64(&in);
+    c->is_final = cur_u8(&in) != 0;
+    for (uint32_t i = 0; i < c->shards_count; i++) {
+        c->shards[i].seq = cur_be64(&in);
+        c->shards[i].flushed_seq = cur_be64(&in);
+    }
+    return true;
 }

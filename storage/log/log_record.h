@@ -27,7 +27,8 @@ struct log_segment_header {
 
 /* Writes LOG_HEADER_BYTES bytes to out. */
 void log_header_store(uint8_t *out, const struct log_segment_header *h);
-/* Reads a header. Returns ERR_CORRUPT with the reason in *why, a static text. */
+/* Reads a header. Returns ERR_CORRUPT with the reason in *why, a static text, or ERR_CONFIG if it
+ * is a valid header of another format version. */
 err_t log_header_load(struct bytes b, struct log_segment_header *out, const char **why) MUST_USE;
 
 /* Appends a record whose checksum covers all but its place. The mutation has less than 2^32 - 64
@@ -48,12 +49,46 @@ struct log_extent {
     uint64_t synced;
 };
 
-/* Calls apply for the records of a segment (with its header), in order. limit is where they must
- * end: the next segment's previous_end. 0: this is the last segment; then the first invalid record
- * is the end, unless a later mark says that it lies in what was synced. Returns ERR_CORRUPT with
+/* Offsets in a segment that guide a scan. */
+struct log_bounds {
+    /* Where it begins: LOG_HEADER_BYTES, or a later record. */
+    uint64_t from;
+    /* Where the records must end: the next segment's previous_end. With 0 the first invalid record
+     * is the end, unless `synced` or a later mark says that it lies in what was synced. */
+    uint64_t limit;
+    uint64_t synced;
+};
+
+/* Calls apply for the records of a segment (with its header), in order. Returns ERR_CORRUPT with
  * the reason in *why, a static text, and the place in out->end; or the error of apply. */
-err_t log_scan(struct bytes segment, const struct log_segment_header *h, uint64_t limit,
+err_t log_scan(struct bytes segment, const struct log_segment_header *h, struct log_bounds bounds,
                err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutation),
                void *ctx, struct log_extent *out, const char **why) MUST_USE;
+/* Returns the offset of the first valid record behind the offset `after`, within limit unless that
+ * is 0. Returns 0 if there is none, or if that takes checksums of more than *budget bytes, from
+ * which it subtracts those that it has computed in vain. */
+uint64_t log_find_record(struct bytes segment, const struct log_segment_header *h, uint64_t after,
+                         uint64_t limit, uint64_t *budget);
+
+/* How far the log had come at some time. */
+struct log_checkpoint {
+    struct uuid directory_id;
+    /* The newest segment (0: none), the size of its file, and up to where it was synced. */
+    uint64_t number, segment_bytes, end;
+    /* Nothing more was appended to that segment. */
+    bool is_final;
+    struct log_checkpoint_shard {
+        /* The shard's last record before `end`, and the last one that its file had. */
+        uint64_t seq, flushed_seq;
+    } * shards;
+    uint32_t shards_count;
+};
+
+/* Returns the size of an encoded checkpoint. */
+size_t log_checkpoint_bytes(uint32_t shards_count);
+void log_checkpoint_put(struct buf *out, const struct log_checkpoint *c);
+/* Reads a checkpoint into *c, whose shards and shards_count the caller has set. False if it is
+ * damaged; then *c is unchanged. */
+bool log_checkpoint_load(struct bytes b, struct log_checkpoint *c);
 
 #endif

@@ -9,6 +9,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -49,6 +50,8 @@ struct world {
 struct seen {
     uint64_t first[SHARDS], last[SHARDS];
     struct buf expected;
+    /* A replay that returns an error may leave records out. */
+    bool expects_damage, has_gap;
 };
 
 static err_t see(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutation)
@@ -57,6 +60,8 @@ static err_t see(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutation)
     assert_true(shard < SHARDS);
     if (s->first[shard] == 0)
         s->first[shard] = seq;
+    else if (s->expects_damage && seq > s->last[shard] + 1)
+        s->has_gap = true;
     else
         assert_int_equal(seq, s->last[shard] + 1);
     s->last[shard] = seq;
@@ -460,9 +465,10 @@ static err_t replay_of(struct disk_sim *s, const struct commitlog_options *o, st
 {
     struct fail f = {.arena = &fail_arena};
     struct commitlog *l = NULL;
-    *seen = (struct seen){0};
+    *seen = (struct seen){.expects_damage = true};
     TRY(commitlog_open(disk_sim_disk(s), o, &l, &f));
     err_t err = commitlog_replay(l, see, NULL, seen, &f);
+    assert_true(!seen->has_gap || err == ERR_CORRUPT);
     buf_free(&seen->expected);
     commitlog_close(l);
     return err;
@@ -596,6 +602,118 @@ static void test_missing_segment(void **state)
     disk_sim_free(s);
 }
 
+enum { SALVAGE_RECORDS = 60 };
+
+/* Which records a replay has found. */
+struct found {
+    bool has[SHARDS][SALVAGE_RECORDS + 2];
+};
+
+static err_t find(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutation)
+{
+    struct buf expected = {0};
+    assert_in_range(seq, 1, SALVAGE_RECORDS + 1);
+    content(shard, seq, &expected);
+    assert_true(bytes_equal(mutation, buf_bytes(&expected)));
+    buf_free(&expected);
+    ((struct found *)ctx)->has[shard][seq] = true;
+    return OK;
+}
+
+static void append_synced(struct commitlog *l, uint32_t shard, uint64_t seq)
+{
+    struct fail f = {.arena = &fail_arena};
+    struct buf batch = {0}, one = {0};
+    content(shard, seq, &one);
+    log_record_put(&batch, shard, seq, buf_bytes(&one));
+    check_error(append_one(l, shard, buf_bytes(&batch), seq, &f), &f);
+    check_error(commitlog_sync(l, &f), &f);
+    buf_free(&batch);
+    buf_free(&one);
+}
+
+/* Flips a bit, zeroes a sector, truncates or removes any one segment. */
+static void damage_any(struct disk_sim *s, struct prng *r, size_t segments)
+{
+    struct disk *d = disk_sim_disk(s);
+    struct disk_file *file;
+    char path[64];
+    snprintf(path, sizeof path, "/log/commitlog-%020u.log", 1 + (unsigned)prng_below(r, segments));
+    struct bytes b = disk_sim_content(s, path);
+    uint8_t *p = (uint8_t *)(uintptr_t)b.p;
+    size_t at = prng_below(r, 4) ? prng_below(r, b.n) : prng_below(r, 52);
+    size_t sector = at - at % 512;
+    switch (prng_below(r, 4)) {
+    case 0: p[at] ^= (uint8_t)(1u << at % 8); break;
+    case 1: memset(p + sector, 0, b.n - sector < 512 ? b.n - sector : 512); break;
+    case 2: assert_int_equal(d->ops->unlink(d, path), OK); break;
+    default:
+        assert_int_equal(d->ops->open(d, path, false, &file), OK);
+        assert_int_equal(d->ops->truncate(file, at), OK);
+        d->ops->close(file);
+    }
+}
+
+/* Whatever is damaged, a record that the replay does not find is known to be missing: it is below
+ * the shard's highest sequence number, or the shard may have more. Only the last batch before a
+ * crash can vanish unnoticed. After an orderly stop the numbers are exact. */
+static void test_losses_are_known(void **state)
+{
+    (void)state;
+    unsigned damaged = 0, open = 0;
+    for (uint64_t seed = 0; seed < 600; seed++) {
+        struct disk_sim *s = disk_sim_new();
+        struct fail f = {.arena = &fail_arena};
+        struct world w = {0};
+        struct found found = {0};
+        struct commitlog *l;
+        struct prng r;
+        bool is_orderly = seed % 2;
+        uint32_t last = 0;
+        prng_init(&r, seed);
+        check_error(commitlog_open(disk_sim_disk(s), &options, &l, &f), &f);
+        check_error(commitlog_replay(l, find, NULL, &found, &f), &f);
+        for (uint64_t n = SALVAGE_RECORDS - prng_below(&r, 40); n > 0; n--) {
+            last = (uint32_t)prng_below(&r, SHARDS);
+            append_synced(l, last, ++w.issued[last]);
+        }
+        if (is_orderly)
+            check_error(commitlog_finish(l, &f), &f);
+        size_t segments = commitlog_segments(l);
+        commitlog_close(l);
+        damage_any(s, &r, segments);
+
+        check_error(commitlog_open(disk_sim_disk(s), &options, &l, &f), &f);
+        err_t err = commitlog_replay(l, find, NULL, &found, &f);
+        assert_int_equal(err, commitlog_damage(l) ? ERR_CORRUPT : OK);
+        damaged += err != OK;
+        bool is_torn = false; /* the sector with the last mark, and all behind it */
+        for (uint32_t i = 0; i < SHARDS; i++) {
+            struct commitlog_shard x = commitlog_shard(l, i);
+            assert_true(x.seq <= w.issued[i]);
+            assert_true(!is_orderly || (x.seq == w.issued[i] && !x.may_have_more));
+            is_torn |= !x.may_have_more && x.seq < w.issued[i];
+            open += x.may_have_more;
+        }
+        assert_true(!is_torn || !found.has[last][w.issued[last]]);
+        assert_true(!is_torn || err == OK);
+
+        /* The log begins anew, whatever was damaged. */
+        check_error(commitlog_restart(l, w.issued, &f), &f);
+        assert_int_equal(commitlog_segments(l), 1);
+        append_synced(l, 0, w.issued[0] + 1);
+        commitlog_close(l);
+        found = (struct found){0};
+        check_error(commitlog_open(disk_sim_disk(s), &options, &l, &f), &f);
+        check_error(commitlog_replay(l, find, NULL, &found, &f), &f);
+        assert_true(found.has[0][w.issued[0] + 1] && !found.has[0][w.issued[0]]);
+        commitlog_close(l);
+        disk_sim_free(s);
+        arena_reset(&fail_arena);
+    }
+    assert_true(damaged > 300 && open > 30);
+}
+
 /* Recycled files hold old records; none of them may come back. */
 static void test_recycled(void **state)
 {
@@ -671,8 +789,7 @@ static void test_writes_end_with_pages(void **state)
 
 static void count_name(void *ctx, const char *name)
 {
-    (void)name;
-    ++*(size_t *)ctx;
+    *(size_t *)ctx += strcmp(name, COMMITLOG_CHECKPOINT_NAME) != 0;
 }
 
 /* Who is to make the next segment is busy with other things until the log has helped itself. No
@@ -730,6 +847,7 @@ int main(void)
         cmocka_unit_test(test_disk_full),
         cmocka_unit_test(test_damage),
         cmocka_unit_test(test_missing_segment),
+        cmocka_unit_test(test_losses_are_known),
         cmocka_unit_test(test_recycled),
         cmocka_unit_test(test_writes_end_with_pages),
         cmocka_unit_test(test_restarts_after_failures),

@@ -28,14 +28,19 @@ static uint64_t scan(struct bytes segment, uint64_t limit)
     struct seen a = {0}, b = {0};
     struct log_extent found, again;
     const char *why = NULL;
-    err_t err = log_scan(segment, &header, limit, see, &a, &found, &why);
+    struct log_bounds bounds = {.from = LOG_HEADER_BYTES, .limit = limit};
+    err_t err = log_scan(segment, &header, bounds, see, &a, &found, &why);
     if (err != OK && (err != ERR_CORRUPT || !why))
         abort();
     uint64_t end = found.end;
     if (err == OK && (end > segment.n || found.mutation_end > end || found.synced > end))
         abort();
+    uint64_t budget = segment.n, next = log_find_record(segment, &header, end, limit, &budget);
+    if (next != 0 && (next <= end || next >= segment.n))
+        abort();
     // With the end known, the same records are all there is.
-    if (err == OK && (log_scan(segment, &header, end, see, &b, &again, &why) != OK ||
+    bounds.limit = end;
+    if (err == OK && (log_scan(segment, &header, bounds, see, &b, &again, &why) != OK ||
                       again.end != end || a.count != b.count || a.bytes != b.bytes))
         abort();
     return end;
@@ -48,6 +53,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct log_segment_header h;
     const char *why;
     (void)!log_header_load(bytes_of(data, size), &h, &why);
+    struct log_checkpoint_shard shard;
+    log_checkpoint_load(bytes_of(data, size),
+                        &(struct log_checkpoint){.shards = &shard, .shards_count = 1});
     if (size < 2)
         return 0;
     uint8_t *segment = malloc(LOG_HEADER_BYTES + size);

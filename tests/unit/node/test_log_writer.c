@@ -258,11 +258,11 @@ static void test_the_next_segment_is_made_beside(void **state)
     send_batch(1, 100);
     uint64_t before = disk_sim_operations(f.disk);
     assert_int_equal(turn(), 3); /* though the jobs are late with writing its blocks */
-    /* header, name, content; sync, header, sync, directory */
-    assert_int_equal(disk_sim_operations(f.disk) - before, 7);
+    /* header, name, content; sync, header, sync, directory; the checkpoint opened and written */
+    assert_int_equal(disk_sim_operations(f.disk) - before, 9);
     assert_true(f.messages[0].synced && f.messages[1].synced);
     end_next(); /* it keeps its hands off the log's file now */
-    assert_int_equal(disk_sim_operations(f.disk) - before, 7);
+    assert_int_equal(disk_sim_operations(f.disk) - before, 9);
 }
 
 /* The disk is full: the log does not try again and again, and a write that needs room says so. */

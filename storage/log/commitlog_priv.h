@@ -1,0 +1,73 @@
+/* What the files of the commit log share: commitlog.c, commitlog_replay.c, commitlog_checkpoint.c. */
+#ifndef STORAGE_LOG_COMMITLOG_PRIV_H
+#define STORAGE_LOG_COMMITLOG_PRIV_H
+
+#include "storage/log/commitlog.h"
+#include "storage/log/commitlog_next.h"
+
+enum { LOG_DIRECTORY_BYTES = LOG_PATH_BYTES - 64 };
+
+struct segment {
+    uint64_t number, bytes, end;
+    uint64_t filled; /* up to where the file's blocks have been written once, see FILL_BYTES */
+    struct log_segment_header header;
+    uint64_t *last_seq; /* one a shard; 0: no record of it here */
+    /* NULL, or why its header is damaged: `header` then has only the directory and the number. */
+    const char *bad_header;
+};
+
+/* What a sync does, on whatever thread. */
+struct commitlog_sync {
+    struct disk *disk;
+    const char *directory;
+    struct disk_file *file, *closing;
+    /* Of `file`, which has it written anew when `closing` is synced. */
+    struct log_segment_header header;
+    uint64_t end;
+    bool done;
+    err_t err;
+};
+
+struct commitlog {
+    struct disk *disk;
+    struct commitlog_options options;
+    char directory[LOG_DIRECTORY_BYTES];
+    struct segment *segments; /* oldest first */
+    size_t segments_count;
+    uint64_t *spares; /* numbers in their names */
+    size_t spares_count;
+    bool has_tmp;
+    struct disk_file *current; /* the newest segment, NULL until the first append */
+    struct disk_file *closing; /* the one before, until it is closed; else NULL */
+    struct commitlog_next next;
+    bool next_lent;       /* another thread was asked to work at it */
+    uint64_t next_failed; /* for the segment of this number none could be made */
+    uint64_t synced_end, marked_end;
+    struct commitlog_sync sync; /* the one in the background; without a file: none */
+    struct buf write;
+    /* What the next checkpoint says; until the first append, what the last one said. */
+    struct log_checkpoint checkpoint;
+    struct buf checkpoint_bytes; /* wait for the sync that makes them true; empty: none do */
+    bool has_checkpoint_file, checkpoint_is_due;
+    /* The checkpoint that was found is valid, and of the newest segment or one that is missing. */
+    bool checkpoint_is_current;
+    struct commitlog_damage damage;
+    bool *may_have_more; /* one a shard: see struct commitlog_shard */
+    bool replayed, failed, is_cramped;
+};
+
+/* out has LOG_PATH_BYTES. */
+void commitlog_segment_path(const struct commitlog *l, uint64_t number, char *out);
+/* Returns ERR_IO, with the path and the disk's last error as the message. */
+err_t commitlog_io_error(const struct commitlog *l, const char *path, struct fail *fail);
+
+/* Reads the checkpoint once the segments are listed. One that is damaged counts as none. */
+err_t commitlog_checkpoint_read(struct commitlog *l, struct fail *fail) MUST_USE;
+/* Encodes a checkpoint at the present end of the log. */
+void commitlog_checkpoint_prepare(struct commitlog *l, bool is_final);
+/* Writes what was prepared, if anything. The log must be synced up to there. */
+void commitlog_checkpoint_write(struct commitlog *l);
+/* Notes for the next checkpoint how far each shard has flushed. */
+void commitlog_checkpoint_note(struct commitlog *l, const uint64_t *flushed_seq);
+
+#endif
