@@ -1,13 +1,15 @@
 /* See alive.h. */
 #include "server/run/alive.h"
 
-#include <errno.h>
+#include "server/os/checked_text.h"
+
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
-enum { PATH_BYTES_MAX = 4096, TEXT_BYTES_MAX = 32 };
+enum { PATH_BYTES_MAX = 4096, TEXT_BYTES_MAX = 64 };
 
 static int open_file(const char *directory, int flags)
 {
@@ -18,33 +20,44 @@ static int open_file(const char *directory, int flags)
     return open(path, flags | O_CLOEXEC, 0640);
 }
 
+static struct bytes text_of(int64_t wall_s, struct arena *a)
+{
+    return arena_printf(a, "%019lld\n", (long long)wall_s);
+}
+
 void alive_read(const char *directory, int64_t *wall_s)
 {
     char text[TEXT_BYTES_MAX];
+    struct arena a;
+    struct stat st;
     *wall_s = INT64_MIN;
     int fd = open_file(directory, O_RDONLY);
     if (fd < 0)
         return;
-    ssize_t n = read(fd, text, sizeof text - 1);
-    close(fd);
-    if (n <= 0)
-        return;
+    ssize_t got = read(fd, text, sizeof text - 1);
+    size_t n = got > 0 ? (size_t)got : 0;
     text[n] = 0;
-    char *end;
-    errno = 0;
-    long long value = strtoll(text, &end, 10);
-    if (errno == 0 && end != text && *end == '\n')
+    int64_t value = strtoll(text, NULL, 10);
+    arena_init(&a, 256);
+    /* An older program overwrites the number and leaves the checksum, which looks like damage. */
+    if (checked_text_compare(bytes_of(text, n), text_of(value, &a), &a) != TEXT_DAMAGED)
         *wall_s = value;
+    else if (fstat(fd, &st) == 0)
+        *wall_s = st.st_mtim.tv_sec;
+    arena_free(&a);
+    close(fd);
 }
 
 bool alive_write(const char *directory, int64_t wall_s)
 {
-    char text[TEXT_BYTES_MAX];
-    int n = snprintf(text, sizeof text, "%019lld\n", (long long)wall_s);
+    struct arena a;
     int fd = open_file(directory, O_WRONLY | O_CREAT);
     if (fd < 0)
         return false;
-    bool ok = write(fd, text, (size_t)n) == n;
+    arena_init(&a, 256);
+    struct bytes text = checked_text_of(text_of(wall_s, &a), &a);
+    bool ok = write(fd, text.p, text.n) == (ssize_t)text.n && ftruncate(fd, (off_t)text.n) == 0;
+    arena_free(&a);
     return close(fd) == 0 && ok;
 }
 

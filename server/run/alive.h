@@ -6,8 +6,8 @@
  * its log and health. (Cassandra: DataResurrectionCheck, which takes the whole time.) Tables that
  * purge by repairs need none of this: while a replica is away nothing is purged.
  *
- * When the node was last alive stands in DIR/alive: seconds of the wall clock, as text; control's
- * thread writes it every ALIVE_PERIOD_US. */
+ * When the node was last alive stands in DIR/alive: seconds of the wall clock, as text with a
+ * checksum (checked_text.h); control's thread writes it every ALIVE_PERIOD_US. */
 #ifndef SERVER_RUN_ALIVE_H
 #define SERVER_RUN_ALIVE_H
 
@@ -15,8 +15,8 @@
 
 enum { ALIVE_PERIOD_US = 60 * 1000 * 1000 };
 
-/* Reads when the node was last alive. *wall_s is INT64_MIN if the file is damaged or not there, as
- * in a new directory or one of an older version. */
+/* Reads when the node was last alive. If the file is damaged, that is its modification time.
+ * *wall_s is INT64_MIN if it is not there, as in a new directory or one of an older version. */
 void alive_read(const char *directory, int64_t *wall_s);
 /* Writes it, without a sync: a machine that loses its power loses a few of these. False if it
  * cannot be written. */

@@ -1,6 +1,7 @@
 /* See snapshots.h. */
 #include "server/run/snapshots.h"
 
+#include "cql/base/hash.h"
 #include "server/os/log.h"
 #include "server/os/whole_file.h"
 #include "server/run/snapshot_links.h"
@@ -78,9 +79,46 @@ static err_t write_file(const char *directory, const char *name, struct bytes b,
     return whole_file_write(&f, b, fail);
 }
 
+static const char checksum_key[] = "crc32c";
+
+/* Of the manifest's other members, and of the file `schema` beside it. */
+static uint32_t checksum_of(const char *directory, const json_t *manifest, struct arena *a)
+{
+    struct buf schema = {0};
+    json_t *rest = json_copy((json_t *)manifest);
+    json_object_del(rest, checksum_key);
+    char *text = json_dumps(rest, JSON_COMPACT | JSON_SORT_KEYS);
+    uint32_t crc = text ? crc32c(0, text, strlen(text)) : 0;
+    if (whole_file_read(join(a, directory, "schema"), FILE_BYTES_MAX, &schema) == OK)
+        crc = crc32c(crc, schema.p, schema.n);
+    buf_free(&schema);
+    free(text);
+    json_decref(rest);
+    return crc;
+}
+
+/* Manifests of older programs have no checksum. A damaged one stays listed, so that the tables that
+ * it keeps are not emptied. */
+static err_t check_manifest(const char *directory, struct fail *fail)
+{
+    json_t *m = json_load_file(join(fail->arena, directory, "manifest.json"), 0, NULL);
+    const json_t *crc = json_object_get(m, checksum_key);
+    bool is_good = !crc || json_integer_value(crc) == checksum_of(directory, m, fail->arena);
+    json_decref(m);
+    return is_good ? OK
+                   : fail_set(fail, ERR_CORRUPT,
+                              "%s: manifest.json or schema is damaged. To use the snapshot "
+                              "regardless, remove \"%s\" from manifest.json",
+                              directory, checksum_key);
+}
+
 static err_t write_manifest(const char *directory, const json_t *manifest, struct fail *fail)
 {
-    char *text = json_dumps(manifest, JSON_INDENT(2));
+    json_t *checked = json_copy((json_t *)manifest);
+    json_object_set_new(checked, checksum_key,
+                        json_integer(checksum_of(directory, manifest, fail->arena)));
+    char *text = json_dumps(checked, JSON_INDENT(2));
+    json_decref(checked);
     if (text == NULL)
         return fail_set(fail, ERR_IO, "the manifest of %s cannot be written as JSON", directory);
     err_t err = write_file(directory, "manifest.json", bytes_str(text), fail);
@@ -113,6 +151,7 @@ static bool is_manifest(const json_t *m)
 static json_t *read_manifest(const char *directory, struct arena *a)
 {
     json_t *m = json_load_file(join(a, directory, "manifest.json"), 0, NULL);
+    json_object_del(m, checksum_key);
     if (is_manifest(m))
         return m;
     json_decref(m);
@@ -319,6 +358,7 @@ err_t snapshots_remove_tables(const char *data_directory, const char *directory,
     struct arena *a = fail->arena;
     size_t i;
     json_t *v;
+    TRY(check_manifest(directory, fail));
     TRY(remove_places(data_directory, directory, tables, fail));
     TRY(write_manifest(directory, manifest, fail));
     json_array_foreach((json_t *)tables, i, v)
@@ -403,6 +443,7 @@ err_t snapshots_schema(const char *directory, struct arena *a, struct bytes *out
 {
     const char *path = join(fail->arena, directory, "schema");
     struct buf b = buf_in(a);
+    TRY(check_manifest(directory, fail));
     err_t err = whole_file_read(path, FILE_BYTES_MAX, &b);
     *out = buf_bytes(&b);
     if (err == ERR_NOT_FOUND)

@@ -125,14 +125,14 @@ def test_stale_start(make_node):
             "{'mode': 'timeout'}")
     node.terminate()
     alive = node.directory / 'alive'
-    assert abs(int(alive.read_text()) - time.time()) < 120
+    assert abs(int(alive.read_text().split()[0]) - time.time()) < 120
     node.start()
     node.terminate()
     alive.write_text(f'{int(time.time()) - 3700:019d}\n')
     with pytest.raises(RuntimeError) as e:
         node.start()
     assert 'k.t' in str(e.value) and 'allow_stale_start' in str(e.value)
-    assert int(alive.read_text()) < time.time() - 3000  # it was not alive
+    assert int(alive.read_text().split()[0]) < time.time() - 3000  # it was not alive
     node.options += ['--allow-stale-start', 'true']
     node.start()
     assert len(node.connect().query('SELECT * FROM system.local').rows) == 1

@@ -15,7 +15,8 @@ set(wraps compression_of store_tree_mutations coord_write_reply commitlog_sync s
     shard_place_attached replicas_lack_attached mend_send change_log_attach uuid_of_ticks
     needs_check access_drop_role access_add_role change_outcome)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
-add_executable(helenus-sim ${sources} ${CMAKE_SOURCE_DIR}/server/run/alive.c)
+add_executable(helenus-sim ${sources} ${CMAKE_SOURCE_DIR}/server/run/alive.c
+               ${CMAKE_SOURCE_DIR}/server/os/checked_text.c)
 target_link_libraries(helenus-sim PRIVATE repairer connection helenus_quick_link)
 foreach(name ${wraps})
     target_link_options(helenus-sim PRIVATE -Wl,--wrap=${name})

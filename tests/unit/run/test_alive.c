@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -25,8 +26,27 @@ static void test_file(void **state)
     FILE *f = fopen(path, "w");
     fputs("17000", f); /* cut */
     fclose(f);
+    assert_int_equal(utimes(path, (struct timeval[]){{1600000000, 0}, {1600000000, 0}}), 0);
     alive_read(directory, &s);
-    assert_true(s == INT64_MIN);
+    assert_int_equal(s, 1600000000);
+    f = fopen(path, "w");
+    fputs("0000000001700000001\n", f); /* of an older program */
+    fclose(f);
+    alive_read(directory, &s);
+    assert_int_equal(s, 1700000001);
+    /* No flipped bit gives another time than the file's own. */
+    for (int bit = 0; bit < 36 * 8; bit++) {
+        assert_true(alive_write(directory, 1700000000));
+        f = fopen(path, "r+");
+        fseek(f, bit / 8, SEEK_SET);
+        int byte = fgetc(f);
+        fseek(f, bit / 8, SEEK_SET);
+        fputc(byte ^ 1 << bit % 8, f);
+        fclose(f);
+        assert_int_equal(utimes(path, (struct timeval[]){{1600000000, 0}, {1600000000, 0}}), 0);
+        alive_read(directory, &s);
+        assert_int_equal(s, 1600000000);
+    }
     unlink(path);
     rmdir(directory);
     assert_false(alive_write(directory, 1));
