@@ -25,6 +25,17 @@ bool store_is_damaged(const struct store *s)
     return kv_is_damaged(s->env);
 }
 
+bool store_has_met_damage(const struct store *s)
+{
+    return s->corrupt_values || s->holes_mark;
+}
+
+uint64_t store_table_damage(const struct store *s, const struct table *t)
+{
+    const struct table_counter *c = t->slot < s->counters.cap ? s->counters.by_slot[t->slot] : NULL;
+    return c ? c->damaged_reads : 0;
+}
+
 static bool is_lost(const struct store *s, const struct table *t)
 {
     for (size_t i = 0; i < s->lost_count; i++) {

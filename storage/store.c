@@ -717,7 +717,10 @@ err_t store_read(struct store *s, const struct read_command *cmd, struct read_po
     store_count_read(s, cmd->table, &sources);
     if (__builtin_expect(cmd->table->base != NULL, 0) && cmd->find && err == OK)
         err = store_keep_true(s, cmd, out, begin);
-    s->corrupt_values += err == ERR_CORRUPT;
+    if (__builtin_expect(err == ERR_CORRUPT, 0)) {
+        s->corrupt_values++;
+        table_counters_of(&s->counters, cmd->table->slot)->damaged_reads++;
+    }
     if (__builtin_expect(err == ERR_CORRUPT, 0) && cmd->table->base)
         store_rebuild_index(s, cmd->table->slot);
     return err == ERR_NOT_FOUND || err == ERR_FULL ? ERR_IO : err;

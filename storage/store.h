@@ -90,6 +90,14 @@ err_t store_accept_loss(struct store *s) MUST_USE;
  * sets it aside if need be. */
 bool store_is_damaged(const struct store *s);
 
+/* True if a damaged value was met since the start, or a table has holes. */
+bool store_has_met_damage(const struct store *s);
+/* Returns how many reads of the table have met damage since the start. */
+uint64_t store_table_damage(const struct store *s, const struct table *t);
+
+/* Begins to rebuild, durably, and keeps what is stored: for a shard that has lost records of the
+ * log. It is called before anything was read. */
+err_t store_begin_rebuild(struct store *s, int64_t now_s) MUST_USE;
 /* Drops all rows of which other nodes have replicas, written or replayed, and begins to rebuild:
  * for a node that was rolled back. It is called before anything was read, while no flush runs, and
  * a flush must follow before anything is written. */

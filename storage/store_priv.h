@@ -19,6 +19,7 @@
 struct table_counters {
     struct table_counter {
         uint64_t reads, writes, rows_read, rows_written, tombstones_read, atoms_purged, conflicts;
+        uint64_t damaged_reads;
         struct store_spread rows, tombstones;
         /* This period and the last one: what the counters were when it began, and the most of one
          * answer in it. */

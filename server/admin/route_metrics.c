@@ -135,6 +135,7 @@ static void put_hints(struct prometheus *p, struct admin_request *r, const struc
     put_one(p, METRIC_helenus_hints_not_stored_total, x->coord.hints_failed);
     put_one(p, METRIC_helenus_hints_delivered_total, x->hints.hints_delivered);
     put_one(p, METRIC_helenus_hints_dropped_total, x->hints.hints_dropped);
+    put_one(p, METRIC_helenus_damaged_entries_dropped_total, x->own_entries_dropped);
     put_one(p, METRIC_helenus_hint_deliveries_failed_total, x->hints.hints_failed);
     prometheus_family(p, METRIC_helenus_hints_pending);
     for (uint32_t i = 0; i < s->hints_count; i++)

@@ -3,6 +3,7 @@
 
 #include "server/parts/backup.h"
 #include "server/parts/counters.h"
+#include "server/parts/damage.h"
 #include "server/parts/guards.h"
 #include "server/parts/handover.h"
 #include "server/parts/hinter.h"
@@ -17,7 +18,7 @@
 
 #include <stdlib.h>
 
-enum { GOSSIP_INTERVAL_US = 500 * 1000 };
+enum { GOSSIP_INTERVAL_US = 500 * 1000, FLUSH_STEP_US = 250 * 1000 };
 
 /* --- What the node keeps of itself ------------------------------------------------------------ */
 
@@ -123,8 +124,20 @@ err_t boot_log(struct machines *m, struct store **stores, struct schema *schema,
     uint32_t shards = m->node->topology.shards;
     for (uint32_t i = 0; i < shards; i++)
         store_set_schema(stores[i], schema);
+    *out = (struct replay_result){0};
     TRY(commitlog_open(disk, o, &m->log, fail));
-    return replay_log(m->log, stores, shards, m->loops_count, threads, records, fail);
+    return replay_log(m->log, stores, shards, m->loops_count, threads, out, fail);
+}
+
+err_t boot_flush(struct store *s, struct now now, struct fail *fail)
+{
+    struct flush_job *j = store_flush_begin(s, now);
+    err_t err = OK;
+    for (bool done = j == NULL; !done && err == OK;)
+        err = flush_job_step(j, FLUSH_STEP_US, &done, fail);
+    if (j)
+        store_flush_end(s, j, err);
+    return err;
 }
 
 void boot_add_parts(struct shard *s)
@@ -139,6 +152,7 @@ void boot_add_parts(struct shard *s)
     vectors_ahead_new(s);
     handover_new(s);
     counters_new(s);
+    damage_new(s);
     backup_new(s);
     sampler_new(s);
     if (s->id == 0)

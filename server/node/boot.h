@@ -55,10 +55,12 @@ struct machines {
 err_t boot_control(struct machines *m, const struct control_options *o, struct now now,
                    struct fail *fail) MUST_USE;
 /* Gives the schema to the stores (one a shard), opens the commit log and replays it into them.
- * threads may be NULL: see replay.h. *records: how many were replayed. */
+ * For threads, which may be NULL, and for *out see replay_log(). */
 err_t boot_log(struct machines *m, struct store **stores, struct schema *schema, struct disk *disk,
                const struct commitlog_options *o, const struct replay_threads *threads,
-               uint64_t *records, struct fail *fail) MUST_USE;
+               struct replay_result *out, struct fail *fail) MUST_USE;
+/* Flushes a store on the caller's thread, between boot_log() and boot_shards(). */
+err_t boot_flush(struct store *s, struct now now, struct fail *fail) MUST_USE;
 /* Adds the parts of server/parts and server/views to a new shard, as boot_shards() does. */
 void boot_add_parts(struct shard *s);
 /* Makes all other machines. The shards own the stores from now on. add_parts() adds to a new shard

@@ -1,15 +1,16 @@
 /* See upkeep.h. */
 #include "server/parts/upkeep.h"
 
+#include "cql/schema/rounds.h"
 #include "repair/replica.h"
-#include "server/parts/counters.h"
+#include "server/parts/damage.h"
 #include "server/shard/shard.h"
 #include "storage/jobs/copy_job.h"
 #include "storage/jobs/restore.h"
 
 #include <stdlib.h>
 
-enum { DROP_CHUNK_BYTES = 32 * 1024, RELEASE_PAUSE_US = 1000, FOLLOW_US = 10 * 1000 };
+enum { RELEASE_PAUSE_US = 1000, FOLLOW_US = 10 * 1000 };
 
 struct upkeep {
     struct part part;
@@ -341,53 +342,28 @@ static void answer_check(struct upkeep *u, err_t err)
     answer(u, err, 0);
 }
 
-/* The damaged ones among a chunk of entries. What was written since into one of them stays. */
-static err_t drop_damaged(struct upkeep *u, const struct table *t, struct bytes chunk)
-{
-    struct tree_entry_iter it = {.cur = cur_of(chunk)};
-    struct tree_entry e, *damaged = NULL;
-    size_t count = 0;
-    while (tree_entry_next(&it, &e)) {
-        if (!e.damaged)
-            continue;
-        damaged = realloc(damaged, (count + 1) * sizeof *damaged);
-        ensure(damaged != NULL);
-        damaged[count++] = e;
-    }
-    err_t err = count ? counters_heal(u->shard, t, damaged, count) : OK;
-    u->dropped += count;
-    free(damaged);
-    return err;
-}
-
 static void drop_some(struct upkeep *u)
 {
     const struct table *t = schema_table_by_id(u->shard->host.schema, &u->check_ask.table_id);
-    struct buf chunk = {0};
     bool more = false;
-    if (t && store_has_holes(u->shard->store, t)) {
-        uint64_t lost = store_holes(u->shard->store, t).lost;
-        err_t closed = counters_close_holes(u->shard, t);
-        u->dropped += closed == OK ? lost : 0;
-        if (closed != OK && closed != ERR_BUSY)
-            answer_check(u, closed);
-        return;
-    }
-    err_t err = t ? store_tree_entries(u->shard->store, t, TOKEN_MIN, TOKEN_MAX, INT64_MIN,
-                                       DROP_CHUNK_BYTES, &u->drop_at, &chunk, &more)
-                  : ERR_NOT_FOUND;
-    if (err == OK)
-        err = drop_damaged(u, t, buf_bytes(&chunk));
-    buf_free(&chunk);
+    err_t err = t ? damage_drop_some(u->shard, t, &u->drop_at, &u->dropped, &more) : ERR_NOT_FOUND;
     if (err != OK || !more)
         answer_check(u, err);
+}
+
+/* A replica that gave up votes would vote as if it had never had them: repair brings them back. */
+static bool has_shared_votes(const struct upkeep *u)
+{
+    const struct table *t = schema_table_by_id(u->shard->host.schema, &u->check_ask.table_id);
+    return t && table_is_rounds(t) && replication_factor_total(&t->ks->replication) > 1 &&
+           !view_is_alone(u->shard->host.coord.view);
 }
 
 static void check_ended(struct upkeep *u, err_t err)
 {
     u->check_out = false;
     u->dropped = 0;
-    u->dropping = err == OK && u->check.result.damaged && !u->drained &&
+    u->dropping = err == OK && u->check.result.damaged && !u->drained && !has_shared_votes(u) &&
                   json_is_true(json_object_get(ask_of(u)->args, "drop_damaged"));
     if (!u->dropping)
         answer_check(u, err);

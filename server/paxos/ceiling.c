@@ -2,6 +2,7 @@
 #include "server/paxos/ceiling.h"
 
 #include "cql/types/value.h"
+#include "server/parts/damage.h"
 #include "server/paxos/cells.h"
 
 enum {
@@ -75,6 +76,17 @@ static err_t take_lost(struct ceiling *c, struct arena *a)
     return err == ERR_NOT_FOUND ? OK : err;
 }
 
+/* A row that was damaged and given up was no higher than the clock then allowed. */
+static err_t take_damaged(struct ceiling *c, struct arena *a)
+{
+    struct bytes v;
+    err_t err = store_state_get(c->shard->store, bytes_str(DAMAGE_PROMISES_KEY), a, &v);
+    if (err == OK && v.n == 8)
+        raise_floor(c,
+                    ((int64_t)load_be64(v.p) + 1) * 1000 * 1000 + PROMISE_AHEAD_US_MAX + AHEAD_US);
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
 /* A floor that is an hour ahead is of a clock that was wrong. No ballot would pass it, so when all
  * who had a promise of the last process have long given up it comes down to what that can have
  * promised until the start, by the clock of today: that of the start may have been wrong, too. */
@@ -114,6 +126,8 @@ err_t ceiling_floor(struct ceiling *c, struct ballot *floor)
         err = cells_read_rows(buf_bytes(&rows), take_ceiling_row, c);
     if (err == OK)
         err = take_lost(c, &a);
+    if (err == OK)
+        err = take_damaged(c, &a);
     buf_free(&rows);
     arena_free(&a);
     c->is_read = err == OK;

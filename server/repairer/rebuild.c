@@ -157,7 +157,7 @@ static void tell_of_holes(struct shard *s)
 {
     const struct table *t;
     for (size_t i = 0; (t = schema_next_table(s->host.schema, NULL, &i));)
-        if (store_has_holes(s->store, t))
+        if (store_has_holes(s->store, t) && !table_is_local(t)) /* see parts/damage.h */
             say_holes(s, t);
     struct message_rebuild *m = calloc(1, sizeof *m);
     ensure(m != NULL);

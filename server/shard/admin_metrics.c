@@ -112,6 +112,7 @@ void shard_metrics_add(struct shard_metrics *into, const struct shard_metrics *f
     into->hints.hints_failed += from->hints.hints_failed;
     into->hints.batches_replayed += from->hints.batches_replayed;
     into->hints.targets += from->hints.targets;
+    into->own_entries_dropped += from->own_entries_dropped;
     into->hints_stored += from->hints_stored;
     into->batches_stored += from->batches_stored;
     into->requests += from->requests;

@@ -40,6 +40,8 @@ struct shard_metrics {
     struct store_stats store;
     struct hinter_stats hints;
     uint64_t hints_stored, batches_stored;
+    /* Damaged entries of its own tables that the shard has given up. */
+    uint64_t own_entries_dropped;
     /* Of clients. */
     uint64_t requests, errors, overloaded, timeouts, logins_refused;
     uint64_t sessions, requests_in_flight, prepared;

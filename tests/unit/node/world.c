@@ -138,6 +138,31 @@ void world_power_loss(struct world *w, uint64_t seed)
     boot(w);
 }
 
+void world_damage(struct world *w, uint16_t shard, struct bytes needle)
+{
+    char path[128];
+    struct buf file = buf_in(&w->arena);
+    unsigned found = 0;
+    world_pump(w);
+    assert_int_equal(boot_flush(w->shards[shard].store, w->now, &(struct fail){.arena = &w->arena}),
+                     OK);
+    snprintf(path, sizeof path, "%s/%u/data.mdb", w->directory, shard);
+    FILE *f = fopen(path, "r+");
+    assert_non_null(f);
+    for (int c; (c = fgetc(f)) != EOF;)
+        buf_u8(&file, (uint8_t)c);
+    for (size_t at = 0; at + needle.n <= file.n; at++) {
+        if (memcmp(file.p + at, needle.p, needle.n) != 0)
+            continue;
+        assert_int_equal(fseek(f, (long)at, SEEK_SET), 0);
+        fputc(needle.p[0] ^ 1, f);
+        found++;
+    }
+    assert_int_equal(fclose(f), 0);
+    assert_true(found > 0);
+    world_power_loss(w, 1);
+}
+
 static int remove_one(const char *path, const struct stat *st, int type, struct FTW *f)
 {
     (void)st;

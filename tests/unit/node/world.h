@@ -40,6 +40,8 @@ void world_start(struct world *w);
 /* Power fails: the log keeps what was synced (and any of the rest, by seed), LMDB its last commits;
  * then the node starts again. */
 void world_power_loss(struct world *w, uint64_t seed);
+/* Flushes a shard, flips a bit wherever its file has these bytes, and starts the node again. */
+void world_damage(struct world *w, uint16_t shard, struct bytes needle);
 void world_stop(struct world *w);
 /* Carries messages until there are none, a turn of each shard at least. */
 void world_pump(struct world *w);

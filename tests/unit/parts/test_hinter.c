@@ -641,6 +641,39 @@ static void test_replay_outlasts_its_view(void **state)
     world_stop(&w);
 }
 
+/* A damaged batch is given up, and keeps no other from being replayed. */
+static void test_damaged_batch(void **state)
+{
+    (void)state;
+    struct world w;
+    struct client c;
+    struct neighbour n;
+    struct shard_metrics metrics;
+    uint8_t id[16], token[8];
+    begin(&w, &c, &n);
+    world_show_neighbour(&w, true);
+    advance(&w, 11 * SECOND);
+    begin_id(&w, 0, id);
+    uint16_t shard = topology_shard(&w.node.topology, token_of_key(bytes_of(id, 16)));
+    store_be64(token, (uint64_t)token_of_key(bytes_of((uint8_t[]){0, 0, 1, 0}, 4)).value);
+    leave_batch(&w, "t");
+    client_close(&c);
+    world_damage(&w, shard, bytes_of(token, sizeof token)); /* of the batch's first mutation */
+    client_open(&c, &w, 1, 4);
+    advance(&w, 2 * SECOND);
+    shard_metrics_take(&w.shards[shard], &metrics);
+    assert_int_equal(metrics.own_entries_dropped, 1);
+    for (int i = 0; i < 20; i++) {
+        leave_batch(&w, "t");
+        advance(&w, SECOND / 10);
+    }
+    advance(&w, 30 * SECOND);
+    assert_int_equal(stats_of(&w).batches_replayed, 20);
+    assert_int_equal(rows(&c, "SELECT version FROM system.batches"), 0);
+    client_close(&c);
+    world_stop(&w);
+}
+
 /* A keeper does not give a batch up on the word of a replica whose clock is ahead. */
 static void test_replay_to_a_clock_ahead(void **state)
 {
@@ -805,6 +838,7 @@ int main(void)
         cmocka_unit_test(test_hints_are_synced),
         cmocka_unit_test(test_alone_all_or_nothing),
         cmocka_unit_test(test_kept_meanwhile),
+        cmocka_unit_test(test_damaged_batch),
         cmocka_unit_test(test_batches_are_handed_over),
         cmocka_unit_test(test_clock_set_back),
         cmocka_unit_test(test_removed),

@@ -1,5 +1,6 @@
 // What a shard has promised, as proposers see it: also after its power was lost.
 #include "cql/schema/rounds.h"
+#include "cql/types/value.h"
 #include "server/cluster/features.h"
 #include "server/paxos/ask.h"
 #include "storage/level/kv.h"
@@ -285,6 +286,29 @@ static void promises_outlast_the_file(void **state)
     end(&w);
 }
 
+// A damaged ceiling gives no vote until it has been given up for a floor above it.
+static void promises_outlast_a_damaged_ceiling(void **state)
+{
+    (void)state;
+    struct world w;
+    uint8_t ceiling[16];
+    struct bytes k = bytes_of(key, 4);
+    begin(&w);
+    struct ballot promised = in(&w, 9 * second_us), later = in(&w, 30 * second_us);
+    assert_false(ask(&w, ROUND_PREPARE, k, promised).refused);
+    uuid_of_ticks((promised.us + 4 * second_us) * 10 + INT64_C(122192928000000000), 0, ceiling);
+    world_damage(&w, topology_shard(&w.node.topology, token_of_key(k)), bytes_of(ceiling, 8));
+    assert_int_equal(send(&w, ROUND_PREPARE, k, later), ERR_CORRUPT);
+    for (int i = 0; i < 20; i++)
+        world_advance(&w, second_us / 10);
+    for (uint64_t seed = 2; seed < 4; seed++) {
+        assert_true(ask(&w, ROUND_ACCEPT, k, promised).refused);
+        lose_power(&w, seed);
+    }
+    assert_false(ask(&w, ROUND_PREPARE, k, later).refused);
+    end(&w);
+}
+
 // The clock was wrong, by years, when it promised something. After its start it has no vote until
 // nobody can want that promise any more; then it has one for good.
 static void promises_by_a_wrong_clock(void **state)
@@ -372,6 +396,7 @@ int main(void)
         cmocka_unit_test(promises_for_older_programs),
         cmocka_unit_test(promises_ahead_of_the_clock),
         cmocka_unit_test(promises_outlast_the_file),
+        cmocka_unit_test(promises_outlast_a_damaged_ceiling),
         cmocka_unit_test(promises_by_a_wrong_clock),
         cmocka_unit_test(promises_by_a_clock_put_right),
         cmocka_unit_test(promises_outlast_a_full_disk),
