@@ -82,6 +82,14 @@ static err_t lost_put(struct store *s, struct bytes list)
     return OK;
 }
 
+err_t store_begin_rebuild(struct store *s, int64_t now_s)
+{
+    TRY(kv_set_rebuilding(s->env, now_s));
+    s->rebuilding = true;
+    s->damaged_s = now_s;
+    return OK;
+}
+
 err_t store_rebuilt(struct store *s, const struct table *const *lost, size_t count)
 {
     struct buf list = {0};
@@ -140,9 +148,7 @@ err_t store_discard(struct store *s, int64_t now_s)
 {
     ensure(s->schema && s->frozen == NULL);
     /* Before anything goes: at no time may it seem that there is nothing. */
-    TRY(kv_set_rebuilding(s->env, now_s));
-    s->rebuilding = true;
-    s->damaged_s = now_s;
+    TRY(store_begin_rebuild(s, now_s));
     const struct table *t;
     for (size_t i = 0; (t = schema_next_table(s->schema, NULL, &i));)
         /* An only replica has the only rows, old as they are. */

@@ -556,9 +556,10 @@ uint64_t store_synced_seq(const struct store *s)
 static bool is_outdated(struct store *s, struct bytes mutation)
 {
     struct mutation m;
-    const struct table *t = s->rebuilding && mutation_decode(mutation, &m) == OK
-                                ? store_table_of(s, &m.table_id)
-                                : NULL;
+    const struct table *t =
+        s->rebuilding && s->flushed_seq == 0 && mutation_decode(mutation, &m) == OK
+            ? store_table_of(s, &m.table_id)
+            : NULL;
     return t && !table_is_local(t) && replication_factor_total(&t->ks->replication) > 1 &&
            t->options.tombstone_gc.mode != TOMBSTONE_GC_DISABLED &&
            wall_s(m.created) < s->damaged_s - t->options.gc_grace_seconds;
@@ -581,6 +582,12 @@ err_t store_replay(struct store *s, uint64_t seq, struct bytes mutation)
     }
     s->seq = s->taken_seq = s->synced_seq = seq;
     return OK;
+}
+
+void store_skip_to(struct store *s, uint64_t seq)
+{
+    if (seq > s->seq)
+        s->seq = s->taken_seq = s->synced_seq = seq;
 }
 
 uint64_t store_flushed_seq(const struct store *s)

@@ -181,6 +181,9 @@ uint64_t store_synced_seq(const struct store *s);
 /* Applies a record that was found in the commit log at start, unless the level has it already
  * (seq <= store_flushed_seq()). Returns ERR_CORRUPT when records before it are missing. */
 err_t store_replay(struct store *s, uint64_t seq, struct bytes mutation) MUST_USE;
+/* Lets the replay and later writes go on behind seq, although records up to there are missing. The
+ * next flush makes that durable. */
+void store_skip_to(struct store *s, uint64_t seq);
 /* Returns the sequence number up to which the level has everything: the log may forget it. */
 uint64_t store_flushed_seq(const struct store *s);
 

@@ -55,7 +55,7 @@ struct config {
 
     /* The number of event loops. */
     uint32_t loops;
-    bool allow_open_access, allow_stale_start;
+    bool allow_open_access, allow_stale_start, recover_lost_files;
     enum rolled_back_start rolled_back_start;
     /* Of the whole node; each shard has a part. */
     size_t memtable_bytes;

@@ -119,7 +119,7 @@ err_t boot_control(struct machines *m, const struct control_options *o, struct n
 
 err_t boot_log(struct machines *m, struct store **stores, struct schema *schema, struct disk *disk,
                const struct commitlog_options *o, const struct replay_threads *threads,
-               uint64_t *records, struct fail *fail)
+               struct replay_result *out, struct fail *fail)
 {
     uint32_t shards = m->node->topology.shards;
     for (uint32_t i = 0; i < shards; i++)

@@ -21,12 +21,26 @@ struct replay {
     struct replay_share *shares;
     const struct replay_threads *threads;
     uint64_t records;
+    struct replay_loss *losses; /* one a shard */
     struct replay_progress progress;
 };
 
-static err_t apply_list(struct store *s, struct replay_list *l)
+/* The shard's records up to seq were written: those that it does not have by now are lost. Of a
+ * file that was set aside the log need only have the end. */
+static void skip_to(struct store *s, uint64_t seq, struct replay_loss *loss)
+{
+    uint64_t has = store_synced_seq(s);
+    if (seq <= has)
+        return;
+    if (has != 0 || !store_is_rebuilding(s))
+        loss->writes += seq - has;
+    store_skip_to(s, seq);
+}
+
+static err_t apply_list(struct store *s, struct replay_list *l, struct replay_loss *loss)
 {
     for (size_t i = 0; i < l->count; i++) {
+        skip_to(s, l->records[i].seq - 1, loss);
         err_t err = store_replay(s, l->records[i].seq, l->records[i].mutation);
         /* Of a table that was dropped or truncated since nothing is wanted. */
         if (err != OK && err != ERR_NOT_FOUND)
@@ -40,7 +54,7 @@ void replay_apply(struct replay_share *share)
 {
     struct replay *r = share->replay;
     for (uint32_t i = share->first; i < r->shards && share->err == OK; i += r->shares_count)
-        share->err = apply_list(r->stores[i], &r->lists[i]);
+        share->err = apply_list(r->stores[i], &r->lists[i], &r->losses[i]);
 }
 
 struct replay_progress replay_progress(const struct replay_share *share)
@@ -104,9 +118,58 @@ static err_t apply_collected(void *ctx, bool wait)
     return wait ? end_applying(ctx) : OK;
 }
 
+/* Adds what the shards lack behind their last records. True if any of them lacks something. */
+static bool count_losses(struct replay *r, const struct commitlog *log)
+{
+    bool log_is_older = false, lacks = false;
+    for (uint32_t i = 0; i < r->shards; i++) {
+        struct commitlog_shard x = commitlog_shard(log, i);
+        /* Only synced records are flushed, so the log has lost its end. */
+        log_is_older |= x.has_checkpoint && store_flushed_seq(r->stores[i]) > x.seq;
+    }
+    for (uint32_t i = 0; i < r->shards; i++) {
+        struct commitlog_shard x = commitlog_shard(log, i);
+        struct replay_loss *loss = &r->losses[i];
+        skip_to(r->stores[i], x.seq, loss);
+        loss->is_open = x.may_have_more || (log_is_older && !commitlog_damage(log));
+        uint64_t flushed = store_flushed_seq(r->stores[i]);
+        bool was_set_aside = flushed == 0 && store_is_rebuilding(r->stores[i]);
+        loss->file_is_older = loss->writes && flushed < x.flushed_seq && !was_set_aside;
+        lacks |= loss->writes || loss->is_open;
+    }
+    return lacks;
+}
+
+static err_t begin_log(const struct replay *r, struct commitlog *log, struct fail *fail)
+{
+    uint64_t *flushed = calloc(r->shards, sizeof *flushed);
+    ensure(flushed != NULL);
+    for (uint32_t i = 0; i < r->shards; i++)
+        flushed[i] = store_flushed_seq(r->stores[i]);
+    err_t err = commitlog_begin(log, flushed, fail);
+    free(flushed);
+    return err;
+}
+
+/* *is_damaged: see replay_result.losses. */
+static err_t replay_all(struct replay *r, struct commitlog *log, bool *is_damaged,
+                        struct fail *fail)
+{
+    err_t err = commitlog_replay(log, collect, apply_collected, r, fail);
+    if (err != OK && !commitlog_damage(log))
+        return err;
+    *is_damaged = count_losses(r, log) || err != OK;
+    if (!*is_damaged)
+        return begin_log(r, log, fail);
+    return err != OK ? err
+                     : fail_set(fail, ERR_CORRUPT,
+                                "the commit log does not continue where the shards' files end: "
+                                "segments are missing, or a file is an older copy");
+}
+
 err_t replay_log(struct commitlog *log, struct store **stores, uint32_t shards,
-                 uint32_t shares_count, const struct replay_threads *threads, uint64_t *records,
-                 struct fail *fail)
+                 uint32_t shares_count, const struct replay_threads *threads,
+                 struct replay_result *out, struct fail *fail)
 {
     struct replay r = {.stores = stores,
                        .shards = shards,
@@ -116,10 +179,12 @@ err_t replay_log(struct commitlog *log, struct store **stores, uint32_t shards,
     r.shares = calloc(shares_count, sizeof *r.shares);
     r.lists = calloc(shards, sizeof *r.lists);
     r.collected = calloc(shards, sizeof *r.collected);
-    ensure(r.shares && r.lists && r.collected);
+    r.losses = calloc(shards, sizeof *r.losses);
+    ensure(r.shares && r.lists && r.collected && r.losses);
     for (uint32_t i = 0; i < shares_count; i++)
         r.shares[i] = (struct replay_share){.replay = &r, .first = i};
-    err_t err = commitlog_replay(log, collect, apply_collected, &r, fail);
+    bool is_damaged = false;
+    err_t err = replay_all(&r, log, &is_damaged, fail);
     for (uint32_t i = 0; i < shards; i++) {
         free(r.lists[i].records);
         free(r.collected[i].records);
@@ -127,6 +192,8 @@ err_t replay_log(struct commitlog *log, struct store **stores, uint32_t shards,
     free(r.collected);
     free(r.lists);
     free(r.shares);
-    *records = r.records;
+    *out = (struct replay_result){.records = r.records, .losses = is_damaged ? r.losses : NULL};
+    if (!is_damaged)
+        free(r.losses);
     return err;
 }

@@ -31,10 +31,29 @@ struct replay_threads {
     void (*end)(struct replay_share *shares, uint32_t count);
 };
 
+/* What a shard lacks after the replay: writes that are neither in its file nor in the log. */
+struct replay_loss {
+    /* So many are known to be missing. */
+    uint64_t writes;
+    /* More may be. */
+    bool is_open;
+    /* They are missing because the shard's file has gone back to an older state. */
+    bool file_is_older;
+};
+
+struct replay_result {
+    /* How many records were applied. */
+    uint64_t records;
+    /* NULL, or one for each shard if the log is damaged or does not fit the shards' files. The
+     * caller frees it. */
+    struct replay_loss *losses;
+};
+
 /* Applies to stores[0 … shards - 1] what the log holds for them, in so many shares. threads may
- * be NULL: then one share is applied after the other. *records: how many records there were. */
+ * be NULL: then one share is applied after the other. After ERR_CORRUPT with out->losses all valid
+ * records have been applied; the caller may then flush the stores and commitlog_restart(). */
 err_t replay_log(struct commitlog *log, struct store **stores, uint32_t shards,
-                 uint32_t shares_count, const struct replay_threads *threads, uint64_t *records,
-                 struct fail *fail) MUST_USE;
+                 uint32_t shares_count, const struct replay_threads *threads,
+                 struct replay_result *out, struct fail *fail) MUST_USE;
 
 #endif

@@ -272,10 +272,11 @@ static struct now now_of(const struct rebuilder *r)
     return r->shard->host.coord.now;
 }
 
-/* Is this node the only replica of some of the ring. */
-static bool is_alone(const struct view *v, const struct placement *p)
+bool rebuild_is_only_replica(const struct view *v, const struct keyspace *ks)
 {
-    for (uint32_t i = 0; i < p->ring->tokens_count; i++) {
+    const struct view_keyspace *k = ks->is_virtual ? NULL : view_keyspace(v, ks->name);
+    const struct placement *p = k ? k->placement : NULL;
+    for (uint32_t i = 0; p && i < p->ring->tokens_count; i++) {
         uint16_t count;
         const uint16_t *nodes = placement_replicas(p, p->ring->tokens[i].token, &count);
         if (count == 1 && nodes[0] == v->self)
@@ -291,8 +292,7 @@ static const struct table *const *tables_alone(struct rebuilder *r, size_t *coun
     const struct keyspace *ks;
     const struct table *t;
     for (size_t i = 0; (ks = schema_next_keyspace(s, &i));) {
-        const struct view_keyspace *k = view_keyspace(r->view, ks->name);
-        if (ks->is_virtual || !k || !k->placement || !is_alone(r->view, k->placement))
+        if (!rebuild_is_only_replica(r->view, ks))
             continue;
         for (size_t n = 0; (t = schema_next_table(s, ks, &n));)
             if (!t->is_virtual)

@@ -26,6 +26,8 @@
 struct shard;
 struct repairer;
 struct auto_repair_unit;
+struct keyspace;
+struct view;
 
 /* VERB_REBUILD, shard 0 → a shard. Without needs_reply, a shard → shard 0: it has new holes. */
 struct message_rebuild {
@@ -50,6 +52,9 @@ void rebuild_answer(struct shard *s, struct message_rebuild *m);
 /* Tells control (VERB_LACKS) what the shard lacks of what it had, unless that is *told, and notes
  * it there; and tells the log and shard 0 of new holes. */
 void rebuild_tell(struct shard *s, uint8_t *told);
+
+/* True if this node is the only replica of some range of the keyspace. */
+bool rebuild_is_only_replica(const struct view *v, const struct keyspace *ks);
 
 /* Makes what asks, and adds it to the parts of a node's shard 0, behind r. */
 void rebuilder_new(struct shard *s, struct repairer *r);

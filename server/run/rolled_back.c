@@ -1,6 +1,8 @@
 /* See rolled_back.h. Each step may be done twice: the note goes last. */
 #include "server/run/rolled_back.h"
 
+#include "server/node/boot.h"
+#include "server/os/checked_text.h"
 #include "server/os/log.h"
 #include "server/os/whole_file.h"
 #include "server/parts/counters.h"
@@ -10,7 +12,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { PATH_BYTES_MAX = 4096, TEXT_BYTES_MAX = 32, FLUSH_STEP_US = 250 * 1000 };
+enum { PATH_BYTES_MAX = 4096, TEXT_BYTES_MAX = 64 };
 
 static bool path_of(char out[PATH_BYTES_MAX], const char *directory, const char *name)
 {
@@ -18,20 +20,25 @@ static bool path_of(char out[PATH_BYTES_MAX], const char *directory, const char 
     return n > 0 && n < PATH_BYTES_MAX;
 }
 
+static struct bytes text_of(uint64_t mark, struct arena *a)
+{
+    return arena_printf(a, "%llu\n", (unsigned long long)mark);
+}
+
 bool rolled_back_note(const char *directory, uint64_t mark)
 {
     char path[PATH_BYTES_MAX];
     struct arena a;
     arena_init(&a, 0);
-    bool ok = path_of(path, directory, "rolled-back") &&
-              whole_file_write(&(struct whole_file){.path = path, .mode = 0640},
-                               arena_printf(&a, "%llu\n", (unsigned long long)mark),
-                               &(struct fail){.arena = &a}) == OK;
+    bool ok =
+        path_of(path, directory, "rolled-back") &&
+        whole_file_write(&(struct whole_file){.path = path, .mode = 0640},
+                         checked_text_of(text_of(mark, &a), &a), &(struct fail){.arena = &a}) == OK;
     arena_free(&a);
     return ok;
 }
 
-/* 0: no note. One that is cut off counts as the least. */
+/* 0: no note. One that is damaged counts as the least. */
 static uint64_t read_note(const char *directory, struct arena *a)
 {
     char path[PATH_BYTES_MAX];
@@ -40,7 +47,9 @@ static uint64_t read_note(const char *directory, struct arena *a)
         whole_file_read(path, TEXT_BYTES_MAX, &text) == ERR_NOT_FOUND)
         return 0;
     uint64_t mark = strtoull((const char *)text.p, NULL, 10);
-    return mark ? mark : 1;
+    return mark && checked_text_compare(buf_bytes(&text), text_of(mark, a), a) != TEXT_DAMAGED
+               ? mark
+               : 1;
 }
 
 static err_t refuse(struct fail *fail)
@@ -68,18 +77,6 @@ err_t rolled_back_check(const char *directory, enum rolled_back_start what, stru
     return err == OK ? OK : fail_set(fail, err, "the state of the node cannot be written");
 }
 
-/* So that the log's records, which bring dropped rows back, are never replayed again. */
-static err_t flush(struct store *s, struct now now, struct fail *fail)
-{
-    struct flush_job *j = store_flush_begin(s, now);
-    err_t err = OK;
-    for (bool done = j == NULL; !done && err == OK;)
-        err = flush_job_step(j, FLUSH_STEP_US, &done, fail);
-    if (j)
-        store_flush_end(s, j, err);
-    return err;
-}
-
 static err_t rebuild(struct store *const *stores, uint32_t count, struct now now, struct fail *fail)
 {
     for (uint32_t i = 0; i < count; i++) {
@@ -87,7 +84,8 @@ static err_t rebuild(struct store *const *stores, uint32_t count, struct now now
         if (err != OK)
             return fail_set(fail, err, "shard %u: its rows cannot be dropped: %s", i,
                             err_name(err));
-        TRY(flush(stores[i], now, fail));
+        /* So that the log's records, which bring dropped rows back, are never replayed again. */
+        TRY(boot_flush(stores[i], now, fail));
     }
     log_error("start",
               "this node was rolled back: its rows were dropped, and are brought back from the "

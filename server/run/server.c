@@ -19,6 +19,7 @@
 #include "server/run/huge_pages.h"
 #include "server/run/internode.h"
 #include "server/run/internode_keys.h"
+#include "server/run/lost_files.h"
 #include "server/run/node_state.h"
 #include "server/run/notify.h"
 #include "server/run/owner_socket.h"
@@ -152,7 +153,8 @@ static err_t load_identity(struct server *s, struct fail *fail)
     return OK;
 }
 
-static void begin_keys(struct server *s)
+/* Returns the path of the key if there is no such file yet, else NULL. */
+static const char *begin_keys(struct server *s)
 {
     const struct config *c = s->config;
     struct internode_keys_options *o = arena_new(&s->arena, struct internode_keys_options);
@@ -163,7 +165,23 @@ static void begin_keys(struct server *s)
     };
     if (o->path == NULL)
         o->path = arena_cstr(&s->arena, arena_printf(&s->arena, "%s/internode.key", s->directory));
+    bool is_absent = access(o->path, F_OK) != 0 && errno == ENOENT;
     s->keys = internode_keys_begin(o);
+    return is_absent ? o->path : NULL;
+}
+
+/* The first seed draws a key when it finds none. If its cluster has other members by then, the key
+ * was lost, and none of them would accept the new one. */
+static err_t check_new_key(struct server *s, const char *path, struct fail *fail)
+{
+    if (s->machines.control.view->members_count < 2 ||
+        internode_keys_trust(s->keys) != INTERNODE_CLOSED)
+        return OK;
+    (void)unlink(path);
+    return fail_set(fail, ERR_CONFIG,
+                    "%s is missing, by which nodes know each other: copy it from another node of "
+                    "the cluster (mode 600)",
+                    path);
 }
 
 /* Before the node has an identity: a directory of before nodes had keys has one, and no mark that
@@ -274,18 +292,40 @@ static void end_shares(struct replay_share *shares, uint32_t count)
     tell_progress(replay_progress(shares));
 }
 
-static err_t open_log(struct server *s, const char *path, struct store **stores, struct fail *fail)
+static err_t open_log(struct server *s, const struct directory *d, struct store **stores,
+                      struct fail *fail)
 {
     struct commitlog_options o = s->config->log;
-    o.directory = arena_cstr(&s->arena, arena_printf(&s->arena, "%s/commitlog", path));
+    o.directory = arena_cstr(&s->arena, arena_printf(&s->arena, "%s/commitlog", d->path));
     o.shards = s->node.topology.shards;
     o.directory_id = s->directory_id;
-    uint64_t records;
+    struct lost_log lost = {.directory = d,
+                            .stores = stores,
+                            .view = s->machines.control.view,
+                            .recover = s->config->recover_lost_files,
+                            .now = thread_clocks()};
+    struct replay_result replayed;
+    TRY(lost_log_check(&lost, fail));
     disk_real_init(&s->disk);
-    TRY(boot_log(&s->machines, stores, s->machines.control.view->schema, &s->disk, &o,
-                 &(struct replay_threads){begin_shares, end_shares}, &records, fail));
-    if (records)
-        log_info("commitlog", "replayed %llu records", (unsigned long long)records);
+    err_t err = boot_log(&s->machines, stores, lost.view->schema, &s->disk, &o,
+                         &(struct replay_threads){begin_shares, end_shares}, &replayed, fail);
+    if (err != OK && replayed.losses == NULL)
+        return err;
+    if (replayed.records)
+        log_info("commitlog", "replayed %llu records", (unsigned long long)replayed.records);
+    err = lost_log_settle(&lost, s->machines.log, replayed.losses, fail);
+    free(replayed.losses);
+    return err;
+}
+
+/* A node starts on a full disk, too: a later start does this then. */
+static err_t complete_directory(const struct directory *d, struct fail *fail)
+{
+    err_t err = directory_complete(d, fail);
+    if (err != ERR_DISK_FULL)
+        return err;
+    log_warn("start", "%.*s", BYTES_FMT(fail->message));
+    *fail = (struct fail){.arena = fail->arena};
     return OK;
 }
 
@@ -561,6 +601,7 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
     TRY(directory_open(s->config->directory, s->config->shards, s->config->shards_ignore_msb, d,
                        fail));
     s->lock_fd = d->lock_fd;
+    TRY(lost_files_check(d, s->config->recover_lost_files, thread_clocks(), fail));
     s->directory = absolute(&s->arena, d->path);
     struct machines *m = &s->machines;
     *m = (struct machines){.node = &s->node,
@@ -570,7 +611,7 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
                            .keep_features = keep_features,
                            .ctx = s};
     bool rolled_back;
-    begin_keys(s);
+    const char *new_key = begin_keys(s);
     open_room(s, d->shards);
     tune_malloc(true);
     TRY(open_stores(s, stores, d->path, d->shards, fail));
@@ -592,9 +633,12 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
     control.sends_pulses = true;
     control.trust_settles = !s->config->internode_optional;
     TRY(boot_control(&s->machines, &control, thread_clocks(), fail));
+    if (new_key)
+        TRY(check_new_key(s, new_key, fail));
     TRY(check_access(s, fail));
     TRY(check_alive(s, fail));
-    TRY(open_log(s, d->path, stores, fail));
+    TRY(open_log(s, d, stores, fail));
+    TRY(complete_directory(d, fail));
     if (rolled_back)
         TRY(rolled_back_settle(d->path, s->config->rolled_back_start, stores, d->shards,
                                thread_clocks(), fail));

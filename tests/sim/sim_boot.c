@@ -285,7 +285,7 @@ void sim_node_boot(struct sim_node *n)
     arena_init(&a, 0);
     struct fail fail = {.arena = &a};
     struct store *stores[SIM_SHARDS_MAX];
-    uint64_t records;
+    struct replay_result replayed;
     n->life++;
     n->booted_us = s->now_us;
     n->silent = n->lets_go = false;
@@ -315,7 +315,7 @@ void sim_node_boot(struct sim_node *n)
                                    .shards = n->node.topology.shards,
                                    .directory_id = n->node.host_id};
     must(n, "replaying the log",
-         boot_log(&n->machines, stores, view->schema, disk_sim_disk(n->disk), &lo, NULL, &records,
+         boot_log(&n->machines, stores, view->schema, disk_sim_disk(n->disk), &lo, NULL, &replayed,
                   &fail),
          &fail);
     if (n->loses_file)

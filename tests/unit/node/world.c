@@ -55,7 +55,7 @@ static void boot(struct world *w)
 {
     struct store *stores[WORLD_SHARDS];
     struct fail fail = {.arena = &w->arena};
-    uint64_t records;
+    struct replay_result replayed;
     open_stores(w, stores);
     w->machines = (struct machines){
         .node = &w->node, .state = stores[0], .loops_count = 1, .random = draw, .ctx = w};
@@ -68,7 +68,7 @@ static void boot(struct world *w)
                                   .total_bytes_max = 4 << 20,
                                   .shards = WORLD_SHARDS};
     assert_int_equal(boot_log(&w->machines, stores, view->schema, disk_sim_disk(w->disk), &o, NULL,
-                              &records, &fail),
+                              &replayed, &fail),
                      OK);
     boot_shards(&w->machines, stores, view, world_add_parts);
     w->shards = w->machines.shards;

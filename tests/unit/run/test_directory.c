@@ -120,6 +120,54 @@ static void test_formats_that_are_refused(void **state)
     }
 }
 
+static size_t read_format(char *text, size_t cap)
+{
+    FILE *f = fopen(inside("format"), "r");
+    assert_non_null(f);
+    size_t n = fread(text, 1, cap - 1, f);
+    text[n] = 0;
+    fclose(f);
+    return n;
+}
+
+static void check_opens_as_made(void)
+{
+    struct directory d;
+    assert_int_equal(directory_open(path, 9, 9, &d, &fail), OK);
+    assert_true(d.version == 1 && d.shards == 2 && d.ignore_msb == 8);
+    directory_close(&d);
+}
+
+// No flipped bit passes, not even as the file of an older program. A copy mends it.
+static void test_every_bit_of_the_format_counts(void **state)
+{
+    (void)state;
+    struct directory d;
+    char good[128], text[128];
+    assert_int_equal(directory_open(path, 2, 8, &d, &fail), OK);
+    directory_close(&d);
+    size_t n = read_format(good, sizeof good);
+    for (size_t bit = 0; bit < 8 * n; bit++) {
+        memcpy(text, good, sizeof text);
+        text[bit / 8] ^= (char)(1 << bit % 8);
+        FILE *f = fopen(inside("format"), "w");
+        assert_int_equal(fwrite(text, 1, n, f), n);
+        fclose(f);
+        assert_int_equal(directory_open(path, 2, 8, &d, &fail), ERR_CONFIG);
+        assert_true(says("damaged"));
+        directory_close(&d);
+    }
+    write_format("helenus version 1\nshards 2\nignore_msb 8\n");
+    check_opens_as_made();
+    write_format(good);
+    assert_int_equal(rename(inside("format"), inside("format.copy")), 0);
+    check_opens_as_made();
+    write_format("helenus version 1\nshards 2\nignore_msb 9\n");
+    check_opens_as_made();
+    read_format(text, sizeof text);
+    assert_string_equal(text, good);
+}
+
 // Once the cluster uses what only newer programs know, an older one is told so.
 static void test_features_are_kept(void **state)
 {
@@ -157,11 +205,9 @@ int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {
-        T(test_made_then_opened),
-        T(test_one_owner),
-        T(test_formats_that_are_refused),
-        T(test_features_are_kept),
-        T(test_places_that_are_no_directory),
+        T(test_made_then_opened),         T(test_one_owner),
+        T(test_formats_that_are_refused), T(test_every_bit_of_the_format_counts),
+        T(test_features_are_kept),        T(test_places_that_are_no_directory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
