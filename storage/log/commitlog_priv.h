@@ -1,4 +1,4 @@
-/* What the files of the commit log share: commitlog.c, commitlog_replay.c, commitlog_checkpoint.c. */
+/* What the commitlog*.c files share. */
 #ifndef STORAGE_LOG_COMMITLOG_PRIV_H
 #define STORAGE_LOG_COMMITLOG_PRIV_H
 
