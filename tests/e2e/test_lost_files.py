@@ -326,6 +326,21 @@ def test_rebuilt_from_peers(make_cluster):
     assert eventually(lambda: keys_of(cluster.wire(node))) == wanted
 
 
+def test_replicas_that_lose_their_logs_at_once_keep_their_rows(make_cluster):
+    cluster = make_cluster({'dc1': 2}, 'shards=1', 'disk_reserve=0MiB',
+                           'commitlog_segment_size=1MiB')
+    create(cluster.wire(cluster.nodes[0]), 2)
+    cluster.agree()
+    write(cluster.wire(cluster.nodes[0]), range(ROWS), 'ALL')
+    cluster.kill()
+    for k, node in enumerate(cluster.nodes, 50):
+        flip_record(cluster.directory / node / 'data', k)
+    cluster.start()
+    for node in cluster.nodes:
+        eventually(lambda: 'it answers reads again' in cluster.log_text(node), 120)
+        assert keys_of(cluster.wire(node)) == set(range(ROWS))
+
+
 def test_an_older_shard_file_spreads_no_deleted_rows(make_cluster, tmp_path):
     cluster = make_cluster({'dc1': 2}, 'shards=1', 'disk_reserve=0MiB', 'auto_repair.enabled=false')
     peer, node = cluster.nodes

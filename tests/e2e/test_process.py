@@ -13,6 +13,7 @@ import pytest
 
 import cqlwire
 import helenus
+import shard_file
 
 HERE = pathlib.Path(__file__).resolve().parent
 
@@ -212,7 +213,8 @@ def test_another_format_version_is_refused(make_node):
             text = path.read_bytes()
             new = re.sub(rb'(version\D{0,3})\d+', rb'\g<1>999', text, count=1, flags=re.I)
             if new != text:
-                path.write_bytes(new)
+                new = new.partition(b'crc32c')[0]  # with a wrong checksum it would be damage
+                path.write_bytes(new + b'crc32c %08x\n' % shard_file.crc32c(new))
                 changed += 1
     assert changed, 'no file of the directory states a version'
     with pytest.raises(RuntimeError) as e:
