@@ -165,6 +165,8 @@ class Node:
         """Starts the process and returns when it says that it serves. Raises with the end of its
         log otherwise."""
         assert self.process is None or self.process.poll() is not None
+        if self.process:
+            self.kill()  # the reader of one that has ended by itself must not signal this start
         self.lines = []
         self.wanted_dead = False
         self.launched = time.monotonic()
