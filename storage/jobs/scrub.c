@@ -59,6 +59,21 @@ static err_t scrub_indexes(struct scrub *s, struct kv_txn *txn, const struct sch
             return OK;
     }
     s->part++;
+    s->index = 0;
+    return OK;
+}
+
+/* Damaged rows of these cannot be repaired, and fail the restore that reads them. */
+static err_t scrub_kept(struct scrub *s, struct kv_txn *txn, const struct catalogue *tables,
+                        size_t *left)
+{
+    for (bool ignored = false; s->index < tables->kept_count; s->index++) {
+        TRY(scrub_slot(s, txn, tables->kept[s->index].kv_slot, left, &ignored));
+        if (s->key_n)
+            return OK;
+    }
+    s->key_n = 0;
+    s->part++;
     return OK;
 }
 
@@ -67,6 +82,8 @@ static err_t scrub_some(struct scrub *s, struct kv_txn *txn, const struct schema
 {
     if (s->part == SCRUB_INDEXES)
         TRY(scrub_indexes(s, txn, schema, tables, &left));
+    if (s->part == SCRUB_KEPT)
+        TRY(scrub_kept(s, txn, tables, &left));
     while ((s->part == SCRUB_TREES || s->part == SCRUB_META) && left > 0) {
         bool is_damaged = false;
         TRY(scrub_slot(s, txn, s->part == SCRUB_TREES ? LEVEL_TREE_SLOT : LEVEL_META_SLOT, &left,

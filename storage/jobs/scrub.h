@@ -1,6 +1,6 @@
 /* The background scrub. Each purge walk reads all rows, and so finds their damage. About once a day
- * it ends with these steps, which read what it does not: the entries of indexes and views, the hash
- * trees, the meta slot, and the disk's copy of the pages that are in the system's cache. */
+ * it ends with these steps, which read what it does not: the entries of indexes and views, dropped
+ * tables that are kept, the hash trees, the meta slot, and the disk's copy of the pages that are in the system's cache. */
 #ifndef STORAGE_JOBS_SCRUB_H
 #define STORAGE_JOBS_SCRUB_H
 
@@ -10,7 +10,7 @@ enum { SCRUB_PERIOD_S = 24 * 3600 };
 
 /* Where a scrub is. Zeroed at its start. */
 struct scrub {
-    enum { SCRUB_INDEXES, SCRUB_TREES, SCRUB_META, SCRUB_CACHE, SCRUB_DONE } part;
+    enum { SCRUB_INDEXES, SCRUB_KEPT, SCRUB_TREES, SCRUB_META, SCRUB_CACHE, SCRUB_DONE } part;
     uint32_t index;
     /* The key to go on at; empty: the first one. */
     uint8_t key[KV_KEY_MAX];

@@ -35,8 +35,8 @@ def crc_of_byte(crc):
 CRC_TABLE = [crc_of_byte(b) for b in range(256)]
 
 
-def crc32c(data):
-    crc, table = 0xFFFFFFFF, CRC_TABLE
+def crc32c(data, before=0):
+    crc, table = before ^ 0xFFFFFFFF, CRC_TABLE
     for byte in data:
         crc = table[crc & 255 ^ byte] ^ crc >> 8
     return crc ^ 0xFFFFFFFF
@@ -326,31 +326,93 @@ class ShardFile:
         return Table(self.values(record.database))
 
 
-def pages(data):
-    """The pages in use of a data file's bytes: {kind: [(offset, bytes that matter from there)]}."""
+Page = collections.namedtuple('Page', 'tree form at nodes')
+Node = collections.namedtuple('Node', 'at value size overflow')
+
+
+def pages_in_use(data):
+    """Of a data file's bytes. The `nodes` of a value's first page are the one that leads there."""
     meta = max((0, 4096), key=lambda at: struct.unpack_from('<Q', data, at + 144))
-    found = collections.defaultdict(list, meta=[(0, 152), (4096, 152)])
 
-    def walk(record, name):
+    def of_record(record, tree):
         if data[record + 40:record + 48] != b'\xff' * 8:
-            visit(struct.unpack_from('<Q', data, record + 40)[0] * 4096, name)
+            yield from of_page(struct.unpack_from('<Q', data, record + 40)[0] * 4096, tree)
 
-    def visit(at, name):
-        flags, lower, upper = struct.unpack_from('<HHH', data, at + 10)
-        found[f'{name} {"branch" if flags & 1 else "leaf"}'] += [(at, lower),
-                                                                 (at + upper, 4096 - upper)]
+    def of_page(at, tree):
+        flags, lower = struct.unpack_from('<HH', data, at + 10)
+        nodes = []
         for place in struct.unpack_from(f'<{(lower - 16) // 2}H', data, at + 16):
             size, node_flags, key_bytes = struct.unpack_from('<IHH', data, at + place)
             value = at + place + 8 + key_bytes
-            if flags & 1:
-                visit(size * 4096, name)
-            elif node_flags & 1:
-                first = struct.unpack_from('<Q', data, value)[0] * 4096
-                found[f'{name} {"value" if size <= PAGE_BYTES else "large value"}'] += [
-                    (first, 40), (first, 16 + size)]
-            elif node_flags & 2:
+            overflow = flags == 2 and node_flags == 1 and struct.unpack_from('<Q', data, value)[0]
+            nodes.append(Node(at + place, value, size, overflow * 4096))
+            if flags == 1:
+                yield from of_page(size * 4096, tree)
+            elif overflow:
+                yield Page(tree, 'value', overflow * 4096, nodes[-1:])
+            elif tree == 'names':
                 slot = int(data[value - key_bytes + 1:value])
-                walk(value, {META: 'meta slot', TREES: 'hash tree'}.get(slot, 'table'))
-    walk(meta + 40, 'free list')
-    walk(meta + 88, 'names')
+                yield from of_record(value,
+                                     {META: 'meta slot', TREES: 'hash tree'}.get(slot, 'table'))
+        yield Page(tree, 'branch' if flags == 1 else 'leaf', at, nodes)
+    return [*of_record(meta + 40, 'free list'), *of_record(meta + 88, 'names')]
+
+
+def pages(data):
+    """{kind of page: [(offset, bytes that matter from there)]}, two for each page."""
+    found = collections.defaultdict(list, meta=[(0, 152), (4096, 152)])
+    for tree, form, at, nodes in pages_in_use(data):
+        if form == 'value':
+            form = 'value' if nodes[0].size <= PAGE_BYTES else 'large value'
+            found[f'{tree} {form}'] += [(at, 40), (at, 16 + nodes[0].size)]
+        else:
+            lower, upper = struct.unpack_from('<HH', data, at + 12)
+            found[f'{tree} {form}'] += [(at, lower), (at + upper, 4096 - upper)]
     return dict(found)
+
+
+def version_of(value):
+    version = int.from_bytes(value[:4])
+    if value[4] == BLOCK:
+        rest = Cursor(value[5:])
+        heads = Cursor(rest.take(rest.number(2)))
+        while rest.left():
+            piece = rest.take(heads.varint())
+            version = (version * 0x9E3779B1 + int.from_bytes(piece[:4])) % 2**32
+            is_hole = heads.varint() & 2
+            for _ in range(1 + bool(is_hole) + bool(rest.left())):
+                heads.varint()
+            if rest.left():
+                heads.lstr()
+    return version
+
+
+def mix(a, b):
+    return (a * 0x9E3779B97F4A7C15 + b) * 0xC2B2AE3D27D4EB4F % 2**64 >> 32
+
+
+def checksum_of(data, page):
+    tree, form, at, nodes = page
+    if form == 'value':
+        value = data[at + 16:at + 16 + nodes[0].size]
+        return mix(struct.unpack_from('<I', data, at + 12)[0],
+                   crc32c(value) if tree == 'free list' else version_of(value)) >> 8
+    lower, upper = struct.unpack_from('<HH', data, at + 12)
+    crc = crc32c(data[at + 10:at + lower])
+    if form == 'branch' or tree in ('free list', 'names') or all(n.overflow for n in nodes):
+        return crc32c(data[at + upper:at + 4096], crc) >> 8
+    for n in nodes:
+        crc = crc32c(data[n.at:n.value + 8 * bool(n.overflow)], crc)
+        if not n.overflow:
+            crc = mix(crc, version_of(data[n.value:n.value + n.size]))
+    return crc >> 8
+
+
+def without_checksum(folder):
+    """The pages in use for which data.sum does not have the right entry."""
+    data, sums = ((folder / name).read_bytes() for name in ('data.mdb', 'data.sum'))
+
+    def entry(page):
+        a, b, c = checksum_of(data, page).to_bytes(3)
+        return bytes([a, b, c, a ^ b ^ c ^ 0xA5])
+    return [page[:3] for page in pages_in_use(data) if sums[page.at // 1024:][:4] != entry(page)]

@@ -138,7 +138,8 @@ def test_counters_go_on_after_a_hole(make_cluster):
     assert total() == (first + 5).to_bytes(8)
 
 
-def test_a_damaged_index_is_built_anew(make_node):
+@pytest.mark.parametrize('finder', ['search', 'scrub'])
+def test_a_damaged_index_is_built_anew(make_node, finder):
     node = make_node('--shards', '1', '--disk-reserve', '0MiB').start()
     c = node.connect()
     c.query("CREATE KEYSPACE ks WITH replication = "
@@ -147,6 +148,7 @@ def test_a_damaged_index_is_built_anew(make_node):
     c.query("CREATE INDEX ON ks.t (v) USING 'sai' WITH OPTIONS = {'case_sensitive': false}")
     for k in range(20):  # only the index has the word in lower case
         c.query(f"INSERT INTO ks.t (k, v) VALUES ({k}, '{'NEEDLE' if k % 2 else 'HAY'}')")
+    c.query("INSERT INTO ks.t (k, v) VALUES (20, 'STRAW')")  # this is the key of their block
     assert node.terminate() == 0
     spoil(node.directory, b'needle')
     c = node.start().connect()
@@ -158,8 +160,11 @@ def test_a_damaged_index_is_built_anew(make_node):
         if len(c.query("SELECT k FROM ks.t WHERE v = 'Needle'").rows) != 10:
             pytest.fail('a wrong answer')
         return of_node.get('info')['corrupt_values'] - before
-    search()
     [path] = node.directory.glob('shards/*/data.mdb')
+    if finder == 'scrub':
+        nodetool(node, 'garbagecollect')  # the first walk after a start ends with a scrub
+        eventually(lambda: b'needle' in path.read_bytes(), what='the new index')
+    search()
     eventually(lambda: search() == 0 and b'needle' in path.read_bytes(), what='the new index')
 
 

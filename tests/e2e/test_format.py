@@ -96,6 +96,7 @@ def test_a_file_is_read_by_its_description(make_node):
     assert node.terminate() == 0
 
     [path] = node.directory.glob('shards/*/data.mdb')
+    assert not shard_file.without_checksum(path.parent)
     with shard_file.ShardFile(path.parent) as f:
         assert struct.unpack('>IIQ', f.payloads(shard_file.META)[b'format'])[:2] == (2, 0)
         leaves, records = f.payloads(shard_file.TREES), f.records()

@@ -90,6 +90,14 @@ def test_every_row_is_there_in_blocks(make_node, recorded):
         transactions_go_on(node.connect(), 'ONE')
 
 
+def test_the_first_walk_gives_every_page_a_checksum(make_node, recorded):
+    node = make_node('--cluster-name', 'recorded', directory_of_node=recorded / 'data').start()
+    nodetool(node, 'garbagecollect')
+    assert node.terminate() == 0
+    for folder in (recorded / 'data' / 'shards').iterdir():
+        assert not shard_file.without_checksum(folder)
+
+
 def work_goes_on(c, level):
     """Writes into `more` that build on what was recorded there."""
     def ask(query):
