@@ -420,6 +420,56 @@ static void test_a_copy_has_checksums_and_copies_no_lost_value(void **state)
     census_free(&c);
 }
 
+/* LMDB frees as many pages as a value's header says, whatever they hold. */
+static void test_a_value_with_a_damaged_header_is_deleted(void **state)
+{
+    struct world *w = *state;
+    struct census c = take_census(w);
+    struct kv_txn *t;
+    uint32_t pages = 40, i = 0;
+    while (i % 8 || w->now.versions[0][i] == 0)
+        i++;
+    overwrite(w, 0, load_be64(c.pages[OF_VALUE].p) * PAGE + KV_AT_OVERFLOW_PAGES, &pages, 4);
+    assert_int_equal(kv_write_begin(w->env, &t), OK);
+    assert_int_equal(change(w, t, 0, i, true), OK);
+    assert_int_equal(kv_write_commit(t), OK);
+    for (int k = 0; k < 5; k++)
+        assert_int_equal(write_some(w, 40), OK);
+    assert_int_equal(check_all(w, false), 0);
+    census_free(&c);
+}
+
+/* A leaf that becomes nearly empty takes entries of the one before, which no key has led to. */
+static void test_a_damaged_neighbour_is_not_copied(void **state)
+{
+    struct world *w = *state;
+    struct kv_txn *t;
+    struct kv_path *p;
+    uint8_t k[KV_KEY_MAX];
+    assert_int_equal(kv_write_begin(w->env, &t), OK);
+    assert_int_equal(kv_txn_path(t, 0, &p), OK);
+    assert_int_equal(kv_path_seek(p, key_of(0, k)), OK);
+    const uint8_t *node;
+    do {
+        node = kv_path_node(p);
+        assert_int_equal(kv_path_step(p, 1), OK);
+    } while (kv_path_leaf(p)->at > 0 || kv_path_leaf(p)->count < 10 || kv_path_leaf(p)[-1].at == 0);
+    const struct kv_place second = *kv_path_leaf(p);
+    kv_write_abort(t);
+    struct bytes key = kv_node_key(node);
+    assert_true(key.n > 4);
+    overwrite(w, 0, (size_t)(key.p + key.n - 1 - w->env->file.map), "j", 1);
+    kv_forget_checks(w->env);
+
+    assert_int_equal(kv_write_begin(w->env, &t), OK);
+    for (uint32_t i = 1; i + 1 < second.count; i++)
+        assert_int_equal(
+            change(w, t, 0, load_be32(kv_node_key(kv_page_node(second.page, i)).p), true), OK);
+    assert_int_equal(kv_write_commit(t), ERR_CORRUPT);
+    kv_close(w->env);
+    assert_int_equal(open_env(w), ERR_CORRUPT);
+}
+
 /* Returns false if the file has not changed. */
 static bool damage(struct world *w, const struct image *now, const struct image *old, size_t file,
                    size_t page, size_t used)
@@ -507,6 +557,8 @@ int main(void)
         TEST(test_a_lost_meta_page_is_written_again),
         TEST(test_a_check_is_trusted_for_a_while_only),
         TEST(test_a_copy_has_checksums_and_copies_no_lost_value),
+        TEST(test_a_value_with_a_damaged_header_is_deleted),
+        TEST(test_a_damaged_neighbour_is_not_copied),
         TEST(test_no_damage_gives_a_wrong_answer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
