@@ -76,11 +76,20 @@ static X509 *certificate_of(const struct material *m, EVP_PKEY *key)
     return NULL;
 }
 
+/* The signature of a self-signed certificate serves as its checksum. Only the kind that nodes draw
+ * is checked: the host's policy may not allow verifying others. */
+static bool is_damaged(X509 *own, EVP_PKEY *key)
+{
+    return EVP_PKEY_is_a(key, "ED25519") &&
+           X509_NAME_cmp(X509_get_subject_name(own), X509_get_issuer_name(own)) == 0 &&
+           X509_verify(own, key) != 1;
+}
+
 static bool set_up(struct material *m, EVP_PKEY *key)
 {
     SSL_CTX *c = m->context = SSL_CTX_new(TLS_method());
     X509 *own = certificate_of(m, key);
-    if (c == NULL || own == NULL || SSL_CTX_use_certificate(c, own) != 1 ||
+    if (c == NULL || own == NULL || is_damaged(own, key) || SSL_CTX_use_certificate(c, own) != 1 ||
         SSL_CTX_use_PrivateKey(c, key) != 1)
         return false;
     SSL_CTX_set_min_proto_version(c, TLS1_3_VERSION);

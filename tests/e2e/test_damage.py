@@ -87,11 +87,12 @@ def copy(source, target):
 
 
 def places_in(directory):
-    """{kind: [(file, offset, length)]}, so that damage is drawn by kind and not by size."""
+    """{kind: [(file, offset, length)]}, so that damage is drawn by kind and not by size. The key of
+    the nodes is left out: only an operator can bring it back."""
     found = collections.defaultdict(list)
     for path in sorted(p for p in directory.rglob('*') if p.is_file()):
         top, data = path.relative_to(directory).parts[0], path.read_bytes()
-        if '.damaged' in path.name or not data:
+        if '.damaged' in path.name or path.name == 'internode.key' or not data:
             continue
         if path.name == 'data.mdb':
             for kind, parts in shard_file.pages(data).items():

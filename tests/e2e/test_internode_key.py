@@ -164,3 +164,16 @@ def test_a_directory_of_before_there_were_keys(make_node, tmp_path):
     assert (tmp_path / 'data' / 'internode.key').exists()
     about = admin.Admin(node.host, node.directory, node.admin_port)
     clusters.eventually(lambda: "'TLS'" in str(about.get('gossipinfo')), 10)
+
+
+def test_a_damaged_key_is_refused(make_node):
+    node = make_node('--shards', '1').start()
+    assert node.terminate() == 0
+    path = node.directory / 'internode.key'
+    text = bytearray(path.read_bytes())
+    at = text.rindex(b'-----END') - 20  # in the signature, which nothing else looks at
+    at -= text[at] == ord('\n')
+    text[at] = ord('A' if text[at] != ord('A') else 'B')
+    path.write_bytes(text)
+    with pytest.raises(RuntimeError, match='no certificate that is damaged'):
+        node.start()
