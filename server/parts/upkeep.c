@@ -99,6 +99,9 @@ static void answer(struct upkeep *u, err_t err, uint64_t seq)
     u->drop_at = (struct tree_position){0};
     u->begun = u->dropping = false;
     u->next = 0;
+    if (err == ERR_CORRUPT && store_is_damaged(u->shard->store))
+        fail_set(&container_of(m, struct message_admin, head)->fail, err,
+                 "shard %u: a page of its data file is damaged: see nodetool health", u->shard->id);
     if (err == OK)
         shard_answer_synced(u->shard, m, seq);
     else

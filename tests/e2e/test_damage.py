@@ -307,7 +307,8 @@ def test_verify_finds_a_damaged_tree(make_node, kind, has_checksums):
     if not has_checksums:
         path.with_name('data.sum').unlink()
     node.start()
-    assert node.nodetool('verify', '-f') != 0
+    verified = subprocess.run([*node.tool, 'verify', '-f'], capture_output=True, text=True)
+    assert verified.returncode and 'shard 0: a page of its data file is damaged' in verified.stderr
     eventually(lambda: 'export what can be read now' in node.log())
     assert node.nodetool('health') != 0
     if has_checksums:
