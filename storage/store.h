@@ -301,7 +301,8 @@ uint64_t store_count_rows(const struct store *s, const struct table *t);
  * that know none refuse its file then. A file that has blocks needs no call. */
 void store_allow_blocks(struct store *s);
 /* True if a walk is to begin now, and not to pause: an index is to be built, rows are to be packed
- * in another way, damage was met, or a third of what is stored may have expired. */
+ * in another way, damage was met, or a third of what is stored can be purged. Where only the
+ * memtable keeps that from being purged, it makes store_flush_wanted() true instead. */
 bool store_wants_walk(struct store *s, struct now now);
 /* Has the next walk that begins replace all dictionaries, which hold bits of rows, once it has
  * purged their tables. */

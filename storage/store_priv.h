@@ -109,7 +109,7 @@ struct store {
     bool needs_upkeep;
     struct upkeep_asks asks;
     bool anew_out, renews;
-    /* What flushes have written since the last walk began; true while one is under way that began
+    /* What flushes have written for later walks to purge; true while a walk is under way that began
      * for that; and the bytes of all entries. */
     struct mortal mortal;
     bool walks_for_mortal;
@@ -223,8 +223,6 @@ struct level_setup store_setup(const struct store *s, const struct table *t);
  * changed. */
 void store_upkeep_look(struct store *s);
 void store_table_may_need_upkeep(struct store *s, const struct table *t);
-/* Adds what a flush has written. */
-void store_count_mortal(struct store *s, const struct mortal *more);
 
 /* Reads the catalogue anew. */
 err_t store_tables_load(struct store *s) MUST_USE;

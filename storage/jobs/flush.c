@@ -659,7 +659,7 @@ void store_flush_end(struct store *s, struct flush_job *j, err_t err)
     s->is_releasing = s->to_empty && j->leaves_some;
     store_indexes_look(s);
     store_upkeep_look(s);
-    store_count_mortal(s, &j->mortal);
+    mortal_add_all(&s->mortal, &j->mortal);
     bool done = err == OK && j->progress.phase == FLUSH_DONE;
     if (done || err == ERR_DISK_FULL)
         s->disk_full = !done;

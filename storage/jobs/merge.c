@@ -8,6 +8,8 @@
 #include <stdlib.h>
 
 enum { RANGES_AT_ONCE = 1024 };
+/* About what the timestamp and the deletion time of a stored tombstone take. */
+enum { DELETION_BYTES = 14 };
 
 static const uint8_t top[1] = {0xFF};
 #define TOP    bytes_of(top, 1)
@@ -197,16 +199,37 @@ static err_t note_entries(struct merge *m, enum level_kind kind, struct bytes ck
                : entries_note(e, kind, ck, stored, body);
 }
 
-static void note_mortal(const struct merge *m, struct bytes ck, struct bytes body)
+/* Counts an entry that can be purged once the horizon has reached gone_s. The horizon is assumed to
+ * stay as far behind the clock as it is now. */
+static void note_mortal(const struct merge *m, int64_t gone_s, size_t bytes)
 {
-    struct mortal *x = m->rules->mortal;
+    const struct merge_rules *r = m->rules;
+    int64_t due_s, lag_s = r->horizon_s == INT64_MIN ? r->table->options.gc_grace_seconds
+                                                     : r->now_s - r->horizon_s;
+    if (r->mortal && !__builtin_add_overflow(gone_s, lag_s, &due_s))
+        mortal_add(r->mortal, due_s, m->prefix.n + 1u + bytes);
+}
+
+/* Of a partition or a range. */
+static void note_mortal_deletion(const struct merge *m, struct deletion d, size_t key_bytes)
+{
+    note_mortal(m, bucket_end_s(d.local_deletion_s, 0, m->rules->bucket_shift),
+                key_bytes + DELETION_BYTES);
+}
+
+static void note_mortal_row(const struct merge *m, struct bytes ck, struct bytes body)
+{
+    uint8_t shift = m->rules->bucket_shift;
     struct row row;
-    if (x == NULL || row_is_plain(body, LOCAL_DELETION_NEVER) || row_decode(body, &row) != OK)
+    struct row_census at_last;
+    if (m->rules->mortal == NULL || row_is_plain(body, LOCAL_DELETION_NEVER) ||
+        row_decode(body, &row) != OK)
         return;
-    int64_t gone_s = (row.marker.ttl ? row.marker.local_deletion_s : m->rules->now_s) +
-                     m->rules->table->options.gc_grace_seconds;
-    x->bytes += m->prefix.n + ck.n + body.n;
-    x->first_s = x->first_s && x->first_s < gone_s ? x->first_s : gone_s;
+    if (row.marker.ttl) /* its cells mostly expire with it */
+        note_mortal(m, bucket_end_s(row.marker.local_deletion_s, row.marker.ttl, shift),
+                    ck.n + body.n);
+    else if (row_take_census(body, LOCAL_DELETION_NEVER, shift, &at_last) == OK && at_last.dead)
+        note_mortal(m, at_last.gone_s, ck.n + body.n);
 }
 
 /* Writes what is left of a stored and a new body under a covering deletion. The stored one (NULL
@@ -252,7 +275,7 @@ static err_t put_body(struct merge *m, enum level_kind kind, struct bytes ck, st
         return is_new ? OK : level_del(m->w, &m->prefix, kind, ck);
     if (!is_new && bytes_equal(body, stored))
         return OK;
-    note_mortal(m, ck, body);
+    note_mortal_row(m, ck, body);
     m->w->table->blocks.has_deleted |= *m->rules->purged != purged;
     return level_put(m->w, &m->prefix, kind, ck, body, is_new, false);
 }
@@ -596,6 +619,7 @@ static err_t put_range(struct merge *m, const struct range_tombstone *r, bool lo
         met_damage(m);
     else
         hash_tree_deletion(m->w->tree, LEVEL_RANGE, r->lower, r->deletion, r->upper, false);
+    note_mortal_deletion(m, r->deletion, r->lower.n + r->upper.n);
     return level_range_put(m->w, &m->prefix, r, damaged);
 }
 
@@ -670,6 +694,8 @@ static err_t merge_header(struct merge *m, struct bytes pk)
     hash_tree_deletion(m->w->tree, LEVEL_HEADER, BYTES_NULL, h.deletion, BYTES_NULL, false);
     if (empty)
         return level_header_del(m->w, &m->prefix, &m->header);
+    if (!deletion_is_none(h.deletion))
+        note_mortal_deletion(m, h.deletion, h.pk.n);
     return level_header_put(m->w, &m->prefix, &h, m->has_header ? &m->header : NULL, false);
 }
 

@@ -13,16 +13,10 @@
 #define STORAGE_JOBS_MERGE_H
 
 #include "storage/index/entries.h"
+#include "storage/jobs/mortal.h"
 #include "storage/level/level.h"
 #include "storage/memory/memtable.h"
 #include "storage/store.h"
-
-/* Rows that were written with something that expires or deletes: their bytes, and the wall second
- * from which on the first of them may be purged, about; 0: there is none. */
-struct mortal {
-    uint64_t bytes;
-    int64_t first_s;
-};
 
 /* What a merge does besides merging. */
 struct merge_rules {
@@ -37,7 +31,7 @@ struct merge_rules {
     bool measures;
     /* Raised by each tombstone and expired atom that is purged. */
     uint64_t *purged;
-    /* NULL, or raised by what is written. */
+    /* NULL, or gets the tombstones and expiring rows that are written. */
     struct mortal *mortal;
     /* True for purge_partition() alone: all of the partition goes, whatever it is, but for what is
      * damaged. horizon_s is INT64_MAX then. */

@@ -93,25 +93,38 @@ static err_t place_keep(const struct purge_job *j, struct kv_txn *txn)
     return store_state_put_in(txn, bytes_str(PLACE_KEY), bytes_of(value, sizeof value));
 }
 
-void store_count_mortal(struct store *s, const struct mortal *more)
+static bool all_is_merged(const struct store *s)
 {
-    s->mortal.bytes += more->bytes;
-    if (more->first_s && (s->mortal.first_s == 0 || more->first_s < s->mortal.first_s))
-        s->mortal.first_s = more->first_s;
+    return memtable_is_empty(s->active) && !s->frozen && s->copied.n == 0;
 }
 
-/* True if so much of that may have expired that a walk is worth it. A file without blocks does not
- * count its entries' bytes. */
-static bool much_has_expired(const struct store *s, struct now now)
+/* Returns the wall second as of which a walk purges. A tombstone may cover what is in the memtable
+ * only: those that could be purged when all older writes had been merged may go. What came since
+ * and is older still was refused (DESIGN: purge horizon). */
+static int64_t purge_time_s(const struct store *s, struct now now)
 {
-    return s->mortal.bytes >= MORTAL_BYTES_MIN && s->mortal.first_s <= wall_s(now.wall) &&
-           s->mortal.bytes >= (s->has_blocks ? s->stored_bytes : kv_bytes(s->env)) / 3;
+    return all_is_merged(s) ? wall_s(now.wall) : s->merged_s;
+}
+
+/* True if so much can be purged at that time that a walk is worth it. A file without blocks does
+ * not count its entries' bytes. */
+static bool much_has_expired(const struct store *s, int64_t now_s)
+{
+    uint64_t bytes = mortal_due_bytes(&s->mortal, now_s);
+    return bytes >= MORTAL_BYTES_MIN &&
+           bytes >= (s->has_blocks ? s->stored_bytes : kv_bytes(s->env)) / 3;
 }
 
 bool store_wants_walk(struct store *s, struct now now)
 {
-    return upkeep_is_wanted(s) || store_builds_indexes(s) || s->walks_for_mortal ||
-           much_has_expired(s, now);
+    if (upkeep_is_wanted(s) || store_builds_indexes(s) || s->walks_for_mortal)
+        return true;
+    if (s->mortal.count == 0 || !much_has_expired(s, wall_s(now.wall)))
+        return false;
+    if (much_has_expired(s, purge_time_s(s, now)))
+        return true;
+    s->purge_waits |= !s->frozen; /* it has expired since the last flush */
+    return false;
 }
 
 struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag_s)
@@ -132,8 +145,8 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
         j->place_kept = now.mono;
         j->renews = s->renews;
         s->renews = false;
-        s->walks_for_mortal = much_has_expired(s, now);
-        s->mortal.bytes = 0;
+        s->walks_for_mortal = much_has_expired(s, purge_time_s(s, now));
+        mortal_remove_due(&s->mortal, purge_time_s(s, now));
         if (now.mono.us < s->scrub_due.us)
             j->scrub.part = SCRUB_DONE;
         else
@@ -152,12 +165,8 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
     j->rebuild_done = false;
     j->lacking = 0;
     j->horizons = flush_horizons(s);
-    /* A tombstone may cover what is in the memtable only: those that could be purged when all older
-     * writes had been merged may go. What came since and is older still was refused (DESIGN: purge
-     * horizon). */
-    bool merged = memtable_is_empty(s->active) && !s->frozen && s->copied.n == 0;
-    j->now_s = merged ? wall_s(now.wall) : s->merged_s;
-    if (!merged && !j->has_begun && s->merged_s <= wall_s(now.wall) - lag_s)
+    j->now_s = purge_time_s(s, now);
+    if (!all_is_merged(s) && !j->has_begun && s->merged_s <= wall_s(now.wall) - lag_s)
         s->purge_waits = true; /* one flush a walk, between its steps */
     catalogue_copy(&j->tables, &s->tables);
     s->writers++;

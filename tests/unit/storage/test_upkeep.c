@@ -258,6 +258,90 @@ static void test_what_expires_brings_a_walk_about(void **state)
     node_free(&n);
 }
 
+enum doomed { PARTITIONS, RANGES, ROWS_DELETED, CELLS, CELLS_EXPIRING, DOOMED_KINDS };
+
+static void op_doomed(struct buf *ops, const struct table *t, enum doomed kind, int64_t now_s)
+{
+    struct deletion d = {1, now_s};
+    struct buf body = {0};
+    struct row_builder b;
+    row_begin(&b, &body, 1, LIVENESS_NONE, kind == ROWS_DELETED ? d : DELETION_NONE);
+    if (kind >= CELLS)
+        row_put_cell(&b, &(struct cell){.column_id = column_id(t, "v1"),
+                                        .flags = kind == CELLS ? CELL_TOMBSTONE : CELL_EXPIRING,
+                                        .ttl = kind == CELLS ? 0 : 50,
+                                        .timestamp = 1,
+                                        .local_deletion_s = now_s + (kind == CELLS ? 0 : 50)});
+    if (kind == PARTITIONS)
+        op_put_partition_deletion(ops, d);
+    else if (kind == RANGES)
+        op_put_range_tombstone(ops, bytes_str("a"), bytes_str("b"), d);
+    else
+        op_put_row(ops, bytes_str("c"), buf_bytes(&body));
+    buf_free(&body);
+}
+
+/* Flushes 5 MiB of them. Returns the seconds until they expire. */
+static int64_t put_doomed(struct node *n, const struct table *t, enum doomed kind)
+{
+    struct buf ops = {0};
+    uint8_t pk[250] = {0};
+    op_doomed(&ops, t, kind, wall_s(n->now.wall));
+    store_be64(pk, (uint64_t)n->now.wall.us);
+    for (uint32_t i = 0; i < 18000; i++) {
+        store_be32(pk + 8, i);
+        check_ok(node_write(n, t, bytes_of(pk, sizeof pk), &ops), NULL, "write");
+    }
+    node_flush(n);
+    buf_free(&ops);
+    return kind == CELLS_EXPIRING ? 50 : 0;
+}
+
+static void pass_seconds(struct node *n, int64_t seconds)
+{
+    n->now.wall.us += seconds * 1000000;
+}
+
+/* The walk begins in the very second in which they can be purged. Neither the round before nor a
+ * periodic walk that comes too early changes that. */
+static void test_tombstones_of_every_kind_bring_a_walk_about(void **state)
+{
+    (void)state;
+    struct node n;
+    node_init_as(&n, 64 << 20, FORM_PLAIN);
+    const struct table *t = node_table(&n, "t", "gc_grace_seconds", "100");
+    for (enum doomed kind = 0; kind < DOOMED_KINDS; kind++) {
+        pass_seconds(&n, put_doomed(&n, t, kind) + 100);
+        assert_int_equal(walk(&n, 1), 0);
+        node_purge(&n);
+        assert_true(store_table_bytes(n.store, t) > 100 << 10);
+        pass_seconds(&n, 1);
+        assert_in_range(walk(&n, 1000), 1, 999);
+        assert_int_equal(store_table_bytes(n.store, t), 0);
+    }
+    node_free(&n);
+}
+
+static void test_a_memtable_does_not_hold_the_purge_back(void **state)
+{
+    (void)state;
+    struct node n;
+    node_init_as(&n, 64 << 20, FORM_PLAIN);
+    const struct table *t = node_table(&n, "t", "gc_grace_seconds", "100");
+    put_doomed(&n, t, PARTITIONS);
+    put_simple(&n, t, bytes_str("p"), bytes_str("c"), 2, bytes_str("v"));
+    assert_int_equal(walk(&n, 1), 0);
+    assert_false(store_flush_wanted(n.store, n.now));
+    pass_seconds(&n, 101);
+    assert_int_equal(walk(&n, 1), 0);
+    assert_true(store_flush_wanted(n.store, n.now));
+    node_flush(&n);
+    assert_in_range(walk(&n, 1000), 1, 999);
+    assert_true(store_table_bytes(n.store, t) < 32 << 10);
+    assert_false(store_flush_wanted(n.store, n.now));
+    node_free(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -266,6 +350,8 @@ int main(void)
         cmocka_unit_test(test_dictionaries_forget_what_was_deleted),
         cmocka_unit_test(test_damage_that_a_read_meets_becomes_a_hole),
         cmocka_unit_test(test_what_expires_brings_a_walk_about),
+        cmocka_unit_test(test_tombstones_of_every_kind_bring_a_walk_about),
+        cmocka_unit_test(test_a_memtable_does_not_hold_the_purge_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
