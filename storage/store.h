@@ -280,6 +280,17 @@ err_t purge_job_step(struct purge_job *j, int64_t budget_us, bool *done,
 bool purge_job_keeps_turn(const struct purge_job *j);
 /* The store keeps the job while the walk is not at its end. */
 err_t store_purge_end(struct store *s, struct purge_job *j) MUST_USE;
+/* Where the walk was at the end of its last turn. */
+struct purge_progress {
+    /* Of the store's schema; NULL: the walk is at no table. */
+    const struct table *table;
+    /* True if it packs the table anew, false if it purges it. */
+    bool repacks;
+    /* How many of the PURGE_PARTS parts of the token range are done. */
+    uint8_t parts;
+};
+enum { PURGE_PARTS = 256 };
+struct purge_progress store_purge_progress(const struct store *s);
 /* True if an index lacks rows that the level stores. The walk's next steps go over these first, and
  * searches in the index read all rows until then. */
 bool store_builds_indexes(const struct store *s);
@@ -304,9 +315,12 @@ void store_allow_blocks(struct store *s);
  * in another way, damage was met, or a third of what is stored can be purged. Where only the
  * memtable keeps that from being purged, it makes store_flush_wanted() true instead. */
 bool store_wants_walk(struct store *s, struct now now);
-/* Has the next walk that begins replace all dictionaries, which hold bits of rows, once it has
- * purged their tables. */
-void store_renew_dictionaries(struct store *s);
+/* What may still hold bits of purged rows. Each includes the one before. */
+enum store_renewal { RENEW_NOTHING, RENEW_DICTIONARIES, RENEW_BLOCKS };
+/* Has the next walk that begins make these anew for each table, once it has purged it. After
+ * RENEW_BLOCKS purged rows have left traces only in the file's unused space, and in the bounds of
+ * holes. */
+void store_renew(struct store *s, enum store_renewal renewal);
 /* Has the walk's next steps pack all rows of the table anew. */
 void store_pack_anew(struct store *s, const struct table *t);
 /* Returns about how many bytes of the table are still to be packed; 0: all is as it should be. */

@@ -96,6 +96,8 @@ struct store {
         uint32_t walk, slot;
         struct token token;
     } purge_place;
+    /* Where the walk was when its last turn ended. */
+    struct purge_place purge_at;
     bool purge_place_known;
     /* From when on a walk ends with a scrub; see store_take_rewritten(). */
     struct mono_us scrub_due;
@@ -104,11 +106,11 @@ struct store {
     /* Atomic: true if blocks are written, and so may be met. */
     bool has_blocks;
     /* For the walk: true if a table's blocks need upkeep; what else it is to do for them; true
-     * while it has asks to pack tables anew; and true if the next one is to renew all
-     * dictionaries. */
+     * while it has asks to pack tables anew; and what the next one is to renew. */
     bool needs_upkeep;
     struct upkeep_asks asks;
-    bool anew_out, renews;
+    bool anew_out;
+    enum store_renewal renewal;
     /* What flushes have written for later walks to purge; true while a walk is under way that began
      * for that; and the bytes of all entries. */
     struct mortal mortal;

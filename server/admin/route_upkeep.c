@@ -1,50 +1,10 @@
-/* What is done to the shards' files on demand: rewritten, checked, put right. The shards' side is
+/* What is done to the shards' files on demand: checked, and put right. The shards' side is
  * server/parts/upkeep.h. */
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
 
 #include "cql/schema/index.h"
 #include "server/cluster/features.h"
-
-/* --- compact ---------------------------------------------------------------------------------- */
-
-struct compacting {
-    uint16_t shard; /* the one under way */
-    json_int_t before, after;
-};
-
-/* One shard after another: each needs as much free disk as it has data, and takes no flush
- * meanwhile. */
-static void compacted(struct admin_request *r)
-{
-    struct compacting *c = r->state;
-    if (admin_refuse_failed(r))
-        return;
-    c->before += admin_sum(r, "bytes_before");
-    c->after += admin_sum(r, "bytes_after");
-    if (++c->shard < r->admin->node->topology.shards) {
-        admin_ask_shard(r, c->shard, ADMIN_COMPACT, NULL, compacted);
-        return;
-    }
-    admin_answer(r, json_pack("{s:I,s:I}", "bytes_before", c->before, "bytes_after", c->after));
-}
-
-static void flushed(struct admin_request *r)
-{
-    if (!admin_refuse_failed(r))
-        admin_ask_shard(r, 0, ADMIN_COMPACT, NULL, compacted);
-}
-
-/* {"bytes_before", "bytes_after"} of all shards' files. Arguments: keyspace, tables: checked, but a
- * shard's file has all tables. */
-void route_compact(struct admin_request *r)
-{
-    if (!request_check_tables(r))
-        return;
-    r->state = arena_new(&r->arena, struct compacting);
-    r->goes_on = true;
-    admin_ask_shards(r, ADMIN_FLUSH, NULL, flushed);
-}
 
 /* --- verify, scrub ---------------------------------------------------------------------------- */
 

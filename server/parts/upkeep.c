@@ -274,8 +274,7 @@ static void copy_ended(struct upkeep *u)
     } else if (err != OK || u->drained) {
         answer(u, u->drained ? ERR_CANCELLED : err, 0);
     } else if (m->call == ADMIN_COMPACT) {
-        m->result = json_pack("{s:I,s:I}", "bytes_before", (json_int_t)result.bytes_before,
-                              "bytes_after", (json_int_t)result.bytes_after);
+        m->result = json_pack("{s:I}", "bytes_after", (json_int_t)result.bytes_after);
         answer(u, OK, 0);
     } else {
         const char *name =
@@ -578,7 +577,7 @@ static void upkeep_drain(struct part *p)
 
 /* Those that wait for their turn:
  *
- *   COMPACT  → {"bytes_before", "bytes_after"} of the shard's file
+ *   COMPACT  → {"bytes_after"} of the shard's file
  *   CHECK    {"table": "keyspace.table", "heal": put right what can be, "drop_damaged": entries
  *            that cannot be read} → {"entries", "damaged", "leaves", "leaves_wrong", "bytes",
  *            "dropped"}
@@ -666,7 +665,21 @@ static json_t *progress(const char *kind, const char *table, uint64_t completed,
                      "completed", (json_int_t)completed, "total", (json_int_t)total, "unit", unit);
 }
 
-/* What is under way: {"kind": "Compaction", "Snapshot", "Verify", "Scrub" or "Restore", "table":
+/* Returns NULL unless somebody waits for a walk, and that is at a table. */
+static json_t *progress_of_walk(const struct shard *s, struct arena *a)
+{
+    if (s->purge_asked.head == NULL && s->purge_asks.head == NULL)
+        return NULL;
+    struct purge_progress p = store_purge_progress(s->store);
+    if (p.table == NULL)
+        return NULL;
+    struct bytes name =
+        arena_printf(a, "%.*s.%.*s", BYTES_FMT(p.table->keyspace), BYTES_FMT(p.table->name));
+    return progress(p.repacks ? "Repack" : "Purge", arena_cstr(a, name), p.parts, PURGE_PARTS,
+                    "ranges");
+}
+
+/* What is under way: {"kind": "Purge", "Repack", "Compaction", "Snapshot", "Verify", "Scrub" or "Restore", "table":
  * "keyspace.table" or "", "completed", "total": 0 when unknown, "unit"}; nothing: null */
 static void admin_upkeep(const struct upkeep *u, struct message_admin *m)
 {
@@ -684,6 +697,8 @@ static void admin_upkeep(const struct upkeep *u, struct message_admin *m)
     } else if (u->restore) {
         m->result =
             progress("Restore", text(entry, "table"), store_restore_rows(u->restore), 0, "rows");
+    } else {
+        m->result = progress_of_walk(u->shard, &m->arena);
     }
     message_reply(&u->shard->out, &m->head, OK);
 }

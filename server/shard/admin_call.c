@@ -57,11 +57,12 @@ void admin_accept_loss(struct shard *s, struct message_admin *m)
     message_reply(&s->out, &m->head, store_accept_loss(s->store));
 }
 
-/* `nodetool garbagecollect`: {} once a walk over the level, begun after the question, has purged
- * what the shard's horizons let go. */
+/* `nodetool garbagecollect` and `compact`: {"repack": all blocks are to be made anew} → {} once a
+ * walk over the level, begun after the question, has purged what the shard's horizons let go. */
 void admin_purge(struct shard *s, struct message_admin *m)
 {
-    store_renew_dictionaries(s->store);
+    bool repacks = json_is_true(json_object_get(m->args, "repack"));
+    store_renew(s->store, repacks ? RENEW_BLOCKS : RENEW_DICTIONARIES);
     m->result = json_object();
     shard_purge(s, &m->head);
 }

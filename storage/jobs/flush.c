@@ -581,8 +581,10 @@ struct flush_job *store_flush_begin(struct store *s, struct now now)
     if (!s->schema || store_is_busy(s))
         return NULL;
     if (!s->frozen) {
-        if (!unlogged_or_newer(s))
+        if (!unlogged_or_newer(s)) {
+            s->merged_s = wall_s(now.wall);
             return NULL;
+        }
         memtable_pool_freeze(s->pool, s->member);
         s->frozen = s->active;
         s->frozen_seq = s->seq;

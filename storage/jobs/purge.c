@@ -57,7 +57,7 @@ struct purge_job {
     uint32_t lacking; /* slot of an index that lacks entries; 0: none was met */
     struct mono_us now, place_kept;
     struct upkeep_asks asks;
-    bool renews; /* all dictionaries, as their tables are done */
+    enum store_renewal renewal; /* of each table, when it is purged */
     struct scrub scrub;
 };
 
@@ -143,8 +143,9 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
         j->at = j->from.slot;
         j->walk = j->from.walk;
         j->place_kept = now.mono;
-        j->renews = s->renews;
-        s->renews = false;
+        j->renewal = s->renewal;
+        s->renewal = RENEW_NOTHING;
+        s->purge_at = j->from;
         s->walks_for_mortal = much_has_expired(s, purge_time_s(s, now));
         mortal_remove_due(&s->mortal, purge_time_s(s, now));
         if (now.mono.us < s->scrub_due.us)
@@ -227,6 +228,7 @@ err_t store_purge_end(struct store *s, struct purge_job *j)
     catalogue_free(&j->tables);
     leaf_check_restart(&j->build);
     upkeep_give_back(s, &j->asks);
+    s->purge_at = (struct purge_place){.slot = j->at, .token = token_at(j)};
     if (j->finished) {
         s->purge_place.walk = j->walk;
         s->walks_for_mortal = false;
@@ -241,6 +243,24 @@ err_t store_purge_end(struct store *s, struct purge_job *j)
     err_t err = store_tables_load(s);
     store_indexes_look(s);
     return err;
+}
+
+struct purge_progress store_purge_progress(const struct store *s)
+{
+    struct purge_progress p = {0};
+    for (uint32_t i = 0; s->purge && i < s->tables.cap; i++) {
+        const struct level_table *t = s->tables.by_slot[i];
+        const struct table *table = t ? flush_live_table(s->schema, t) : NULL;
+        if (table && t->blocks.repacks)
+            return (struct purge_progress){table->base ? table->base : table, true,
+                                           t->blocks.repacked};
+        if (table == NULL || table->base || p.table || i < s->purge_at.slot)
+            continue;
+        p.table = table;
+        if (i == s->purge_at.slot)
+            p.parts = (uint8_t)(tree_leaf(s->purge_at.token) / (TREE_LEAVES / PURGE_PARTS));
+    }
+    return p;
 }
 
 /* The partition to go on with. ERR_NOT_FOUND: the table is done. */
@@ -353,7 +373,7 @@ static err_t purge_in(struct purge_job *j, struct kv_txn *txn, struct level_tabl
     err = level_writer_end(&w, hash_tree_end(&tree, err));
     for (size_t i = 0; *table_done && i <= (changes ? entries.count : 0); i++)
         j->changed +=
-            upkeep_purged(i ? entries.indexes[i - 1].writer.table : t, table, j->renews, j->now_s);
+            upkeep_purged(i ? entries.indexes[i - 1].writer.table : t, table, j->renewal, j->now_s);
     if (changes && entries.lacking)
         j->lacking = entries.lacking;
     if (changes)

@@ -78,40 +78,59 @@ static struct level_table *next_chore(const struct store *s, const struct schema
     return NULL;
 }
 
+static err_t do_table(const struct store *s, const struct table *table, struct kv_txn *txn,
+                      struct level_table *t, enum chore chore, const struct map_damage *damage,
+                      int64_t now_s, size_t bytes_max)
+{
+    struct level_writer w = {0};
+    struct level_setup setup = store_setup(s, table);
+    TRY(kv_slot_create(txn, t->kv_slot));
+    err_t err = level_writer_begin(&w, txn, t, &setup);
+    if (err == OK)
+        err = do_chore(&w.view.map, chore, damage, now_s, bytes_max);
+    TRY(level_writer_end(&w, err));
+    return level_table_put(txn, t);
+}
+
 err_t upkeep_step(const struct store *s, const struct schema *schema, struct catalogue *tables,
                   struct upkeep_asks *asks, int64_t now_s, size_t bytes_max, bool *did)
 {
     enum chore chore;
     struct kv_txn *txn;
-    struct level_writer w = {0};
     struct level_table *t = next_chore(s, schema, tables, asks, &chore);
     *did = t != NULL;
     if (t == NULL)
         return OK;
-    struct level_setup setup = store_setup(s, table_of(schema, t));
     TRY(store_write_begin(s, &txn));
-    err_t err = kv_slot_create(txn, t->kv_slot);
-    if (err == OK)
-        err = level_writer_begin(&w, txn, t, &setup);
-    if (err == OK)
-        err = do_chore(&w.view.map, chore, &asks->damage, now_s, bytes_max);
-    err = level_writer_end(&w, err);
-    if (err == OK)
-        err = level_table_put(txn, t);
+    err_t err;
+    uint64_t bytes = 0;
+    do {
+        size_t left = bytes_max - bytes;
+        bytes += TABLE_WORK * WORK_BYTES + t->blocks.entry_bytes + kv_slot_bytes(txn, t->kv_slot);
+        err = do_table(s, table_of(schema, t), txn, t, chore, &asks->damage, now_s, left);
+    } while (err == OK && chore == KEEP_UP && bytes < bytes_max &&
+             kv_write_pages(txn) < TXN_PAGES_MAX &&
+             (t = next_chore(s, schema, tables, asks, &chore)) != NULL);
     if (err == OK)
         return kv_write_commit(txn);
     kv_write_abort(txn);
     return err;
 }
 
-bool upkeep_purged(struct level_table *t, const struct table *table, bool renews, int64_t now_s)
+bool upkeep_purged(struct level_table *t, const struct table *table, enum store_renewal renewal,
+                   int64_t now_s)
 {
     struct map_state *s = &t->blocks;
     int64_t age_s = 2 * (int64_t)table->options.gc_grace_seconds;
     bool is_old = now_s - s->trained_s >= (age_s > RENEW_S_MIN ? age_s : RENEW_S_MIN);
-    if (s->dictionary == 0 || s->renews || !(renews || (s->has_deleted && is_old)))
-        return false;
-    return s->renews = true;
+    bool renews = s->dictionary && !s->renews &&
+                  (renewal >= RENEW_DICTIONARIES || (s->has_deleted && is_old));
+    /* It begins at the first key: a walk finishes all upkeep before it purges. */
+    bool repacks = renewal == RENEW_BLOCKS && s->block_bytes > 0;
+    s->renews |= renews;
+    s->repacks |= repacks;
+    s->repacked = repacks ? 0 : s->repacked;
+    return renews || repacks;
 }
 
 /* --- The shard's side ------------------------------------------------------------------------- */
@@ -177,9 +196,9 @@ bool upkeep_is_wanted(struct store *s)
     return s->needs_upkeep || s->asks.has_damage || s->asks.slots.n || s->anew_out;
 }
 
-void store_renew_dictionaries(struct store *s)
+void store_renew(struct store *s, enum store_renewal renewal)
 {
-    s->renews = true;
+    s->renewal = renewal > s->renewal ? renewal : s->renewal;
 }
 
 void store_pack_anew(struct store *s, const struct table *t)

@@ -23,14 +23,15 @@ bool upkeep_is_wanted(struct store *s);
 /* Gives the store back what a job has not done of them, and zeroes *asks. */
 void upkeep_give_back(struct store *s, struct upkeep_asks *asks);
 
-/* Runs one transaction, with about bytes_max of entries, if there is something to do: *did. tables
- * are the job's own records, and are changed also by a step that fails. */
+/* Runs one transaction, with about bytes_max of entries, if there is something to do: *did. Small
+ * tables share one. tables are the job's own records, and are changed also by a step that fails. */
 err_t upkeep_step(const struct store *s, const struct schema *schema, struct catalogue *tables,
                   struct upkeep_asks *asks, int64_t now_s, size_t bytes_max, bool *did) MUST_USE;
 
-/* A walk has purged all of a table, of which t is the record or that of an index. Its dictionary is
- * to go if `renews`, or if it is old and may hold bits of what was deleted. True if t has
- * changed. */
-bool upkeep_purged(struct level_table *t, const struct table *table, bool renews, int64_t now_s);
+/* To be called when a walk has purged all of a table, of which t is the record or that of an index.
+ * It has the upkeep renew what was asked for, and also a dictionary that is old and may hold bits
+ * of what was deleted. True if t has changed. */
+bool upkeep_purged(struct level_table *t, const struct table *table, enum store_renewal renewal,
+                   int64_t now_s);
 
 #endif

@@ -282,6 +282,8 @@ static err_t open_some(const struct entry_map *m, struct bytes *place, size_t by
     return OK;
 }
 
+/* An old bound may be the key of a deleted entry, or a part of one. The new ones are all made of
+ * keys that are there now. */
 static err_t repack_some(const struct entry_map *m, size_t bytes_max)
 {
     struct map_state *s = m->memory->state;
@@ -293,6 +295,7 @@ static err_t repack_some(const struct entry_map *m, size_t bytes_max)
     else
         TRY(err);
     kv_cursor_walks(m->kv);
+    m->memory->renews_bounds = true;
     err = open_some(m, &place, bytes_max);
     if (err != OK && err != ERR_NOT_FOUND)
         return err;

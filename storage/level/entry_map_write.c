@@ -202,6 +202,8 @@ static void pack_loose(struct writing *w)
     size_t count = COUNT(w->loose, struct block_entry), small = 0;
     if (!w->has_loose)
         return;
+    if (w->map->memory->renews_bounds && count && !w->hole)
+        w->bound = entry_key(&e[count - 1]);
     /* A hole reaches to its bound, with or without entries. */
     bool needs_end = w->hole && (count == 0 || (piece_is_large(&w->maker, &e[count - 1]) &&
                                                 !bytes_equal(entry_key(&e[count - 1]), w->bound)));

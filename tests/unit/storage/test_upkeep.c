@@ -2,6 +2,7 @@
  * forget what was deleted, damage becomes a hole, and what expires brings a walk about. */
 #include "tests/unit/storage/fixture.h"
 
+#include "storage/jobs/copy_job.h"
 #include "storage/sample.h"
 
 enum { ROWS = 4000 };
@@ -169,7 +170,7 @@ static void check_dictionary_goes(bool is_asked)
     node_purge(&n);
     assert_true(store_table_bytes(n.store, t) > 64 << 10);
     if (is_asked)
-        store_renew_dictionaries(n.store);
+        store_renew(n.store, RENEW_DICTIONARIES);
     else
         n.now.wall.us += 60000ll * 1000000;
     node_purge(&n);
@@ -342,6 +343,104 @@ static void test_a_memtable_does_not_hold_the_purge_back(void **state)
     node_free(&n);
 }
 
+static bool file_has(struct node *n, const char *text)
+{
+    char path[600];
+    struct buf all = {0};
+    snprintf(path, sizeof path, "%s/data.mdb", n->directory);
+    FILE *f = fopen(path, "rb");
+    assert_non_null(f);
+    do
+        buf_reserve(&all, 1 << 20);
+    while (all.n += fread(all.p + all.n, 1, 1 << 20, f), !feof(f) && !ferror(f));
+    fclose(f);
+    bool has = memmem(all.p, all.n, text, strlen(text)) != NULL;
+    buf_free(&all);
+    return has;
+}
+
+static void rewrite_file(struct node *n)
+{
+    struct fail f = {.arena = &n->arena};
+    struct copy_job *j = store_compact_begin(n->store, &f);
+    for (bool done = false; !done;)
+        check_ok(copy_job_step(j, 1 << 20, &done, &f), &f, "copy");
+    check_ok(store_copy_end(n->store, j, true, NULL, &f), &f, "copy end");
+}
+
+/* Returns the most parts that the walk has reported for purging, and for packing anew. */
+static void renew_blocks(struct node *n, const struct table *t, uint8_t parts[2])
+{
+    struct fail f = {.arena = &n->arena};
+    store_renew(n->store, RENEW_BLOCKS);
+    for (bool done = false; !done;) {
+        struct purge_job *j = store_purge_begin(n->store, n->now, 3600);
+        check_ok(purge_job_step(j, 100, &done, &f), &f, "step");
+        check_ok(store_purge_end(n->store, j), NULL, "end");
+        struct purge_progress p = store_purge_progress(n->store);
+        assert_true(p.table == NULL || (p.table == t && !done));
+        parts[p.repacks] = p.parts > parts[p.repacks] ? p.parts : parts[p.repacks];
+    }
+}
+
+/* A write that comes between the last flush and the walk must not keep the tombstones. */
+static void check_no_key_is_left(struct form form)
+{
+    struct node n;
+    struct buf ops = {0};
+    char ck[32];
+    uint8_t parts[2] = {0};
+    node_init_as(&n, 64 << 20, form);
+    const struct table *t = node_table(&n, "t", "gc_grace_seconds", "0");
+    for (uint32_t i = 0; i < 3 * ROWS; i++) {
+        uint32_t pk = i / 30;
+        snprintf(ck, sizeof ck, i % 30 < 5 ? "%02u" : "ERASED%02u", i % 30);
+        put_simple(&n, t, bytes_of(&pk, 4), bytes_str(ck), 1, bytes_str(ck));
+    }
+    node_flush(&n);
+    op_put_range_tombstone(&ops, bytes_str("ERASED"), bytes_str("F"),
+                           (struct deletion){2, wall_s(n.now.wall)});
+    for (uint32_t pk = 0; pk < ROWS / 10; pk++)
+        check_ok(node_write(&n, t, bytes_of(&pk, 4), &ops), NULL, "write");
+    node_flush(&n);
+    assert_true(file_has(&n, "ERASED"));
+    pass_seconds(&n, 1);
+    node_flush(&n);
+    put_simple(&n, t, bytes_str("p"), bytes_str("c"), 3, bytes_str("v"));
+    renew_blocks(&n, t, parts);
+    rewrite_file(&n);
+    assert_false(file_has(&n, "ERASED"));
+    assert_int_equal(rows_stored(&n, t), ROWS / 2 + 1);
+    assert_true(parts[0] > 200 && (parts[1] > 0 || form.blocks_from));
+    buf_free(&ops);
+    node_free(&n);
+}
+
+static void test_renewed_blocks_keep_no_purged_key(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 7; seed++)
+        check_no_key_is_left(form_of_seed(seed));
+}
+
+static void test_small_tables_are_renewed_together(void **state)
+{
+    (void)state;
+    struct node n;
+    char name[16];
+    node_init(&n, 64 << 20);
+    for (int i = 0; i < 100; i++) {
+        snprintf(name, sizeof name, "t%d", i);
+        put_simple(&n, node_table(&n, name, NULL, NULL), bytes_str("p"), bytes_str("c"), 1,
+                   bytes_str("v"));
+    }
+    node_flush(&n);
+    store_renew(n.store, RENEW_BLOCKS);
+    assert_true(node_purge(&n) < 50);
+    assert_false(store_wants_walk(n.store, n.now));
+    node_free(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -352,6 +451,8 @@ int main(void)
         cmocka_unit_test(test_what_expires_brings_a_walk_about),
         cmocka_unit_test(test_tombstones_of_every_kind_bring_a_walk_about),
         cmocka_unit_test(test_a_memtable_does_not_hold_the_purge_back),
+        cmocka_unit_test(test_renewed_blocks_keep_no_purged_key),
+        cmocka_unit_test(test_small_tables_are_renewed_together),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

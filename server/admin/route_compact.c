@@ -1,0 +1,62 @@
+/* nodetool compact. It leaves nothing of what may be purged in the shards' files:
+ *
+ *   flush     tombstones in memory remove the stored rows that they cover
+ *   purge     tombstones and expired data go; dictionaries and blocks are made anew, as they hold
+ *             bits of rows and keys
+ *   rewrite   each shard's file is copied, without its free pages and the unused bytes in others
+ *
+ * A step that fails ends the command with its error. */
+#include "server/admin/admin_priv.h"
+#include "server/admin/route_tools.h"
+
+struct compacting {
+    uint16_t shard; /* the one under way */
+    json_int_t before, after;
+};
+
+/* One shard after another: each needs as much free disk as it has data. */
+static void rewritten(struct admin_request *r)
+{
+    struct compacting *c = r->state;
+    if (admin_refuse_failed(r))
+        return;
+    c->after += admin_sum(r, "bytes_after");
+    if (++c->shard < r->admin->node->topology.shards) {
+        admin_ask_shard(r, c->shard, ADMIN_COMPACT, NULL, rewritten);
+        return;
+    }
+    admin_answer(r, json_pack("{s:I,s:I}", "bytes_before", c->before, "bytes_after", c->after));
+}
+
+static void purged(struct admin_request *r)
+{
+    if (!admin_refuse_failed(r))
+        admin_ask_shard(r, 0, ADMIN_COMPACT, NULL, rewritten);
+}
+
+/* The purge may make the files grow, which is not to count as space that was freed. */
+static void measured(struct admin_request *r)
+{
+    struct compacting *c = r->state;
+    if (admin_refuse_failed(r))
+        return;
+    c->before = admin_sum(r, "level_bytes");
+    admin_ask_shards(r, ADMIN_PURGE, json_pack("{s:b}", "repack", 1), purged);
+}
+
+static void flushed(struct admin_request *r)
+{
+    if (!admin_refuse_failed(r))
+        admin_ask_shards(r, ADMIN_STORE, NULL, measured);
+}
+
+/* {"bytes_before", "bytes_after"} of all shards' files. Arguments: keyspace, tables: checked, but a
+ * shard's file has all tables. */
+void route_compact(struct admin_request *r)
+{
+    if (!request_check_tables(r))
+        return;
+    r->state = arena_new(&r->arena, struct compacting);
+    r->goes_on = true;
+    admin_ask_shards(r, ADMIN_FLUSH, NULL, flushed);
+}
