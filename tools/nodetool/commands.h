@@ -22,6 +22,8 @@ struct nodetool {
     void (*flush)(struct nodetool *n);
     /* Waits. NULL when there is nothing to wait for. */
     void (*pause)(struct nodetool *n, int64_t ms);
+    /* NULL, or set by a command: ask() calls it every few seconds while a POST is not answered. */
+    void (*meanwhile)(struct nodetool *n);
     /* Returns the wall clock's time. NULL: it is always 0. */
     int64_t (*now_ms)(struct nodetool *n);
     /* Asks the node, and sets *out to its answer, which belongs to the caller. args is an object of
@@ -77,6 +79,9 @@ struct nodetool_wait {
 /* Pauses before the command's next poll, and now and then tells the user what the cluster waits
  * for. In waiting.c. */
 void nodetool_wait(struct nodetool *n, struct nodetool_wait *w);
+/* Tells the user how far the node's shards are with what they were asked to do. It is meant for
+ * n->meanwhile. In waiting.c. */
+void nodetool_tell_progress(struct nodetool *n);
 /* Has the node recover the metadata log, and prints the outcome. Returns the exit status. In
  * metadata.c. */
 int nodetool_recover(struct nodetool *n, bool force);

@@ -226,10 +226,12 @@ static err_t receive(const struct http_connection *c, struct buf *in, struct fai
             in->n += (size_t)n;
             continue;
         }
-        int error = errno != EAGAIN && errno != EINTR
-                        ? errno
-                        : wait_for(c->fd, c->tls ? tls_wants(c->tls) : POLLIN, c->answer_ms);
-        if (error)
+        bool waits = errno == EAGAIN || errno == EINTR;
+        int error =
+            waits ? wait_for(c->fd, c->tls ? tls_wants(c->tls) : POLLIN, c->answer_ms) : errno;
+        if (error == ETIMEDOUT && waits && c->on_silence)
+            c->on_silence(c->ctx);
+        else if (error)
             return fail_set(fail, ERR_UNAVAILABLE, "%s:%u does not answer: %s", c->host, c->port,
                             strerror(error));
     }

@@ -13,6 +13,9 @@ struct http_connection {
     const char *host; /* as the user has given it */
     uint16_t port;
     int64_t connect_ms, answer_ms; /* limits; the second from byte to byte */
+    /* NULL, or what is called after each answer_ms of silence; then there is no limit. */
+    void (*on_silence)(void *ctx);
+    void *ctx;
     int fd;
     struct tls *tls; /* NULL: without */
     /* True if the node is on this machine: both ends have one address, or loopback ones. */

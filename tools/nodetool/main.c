@@ -12,7 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { CONNECT_MS = 5000, ANSWER_MS = 120 * 1000 };
+enum { CONNECT_MS = 5000, ANSWER_MS = 120 * 1000, MEANWHILE_MS = 5000 };
 
 /* The output quotes clients and files, whose text must not control the operator's terminal. */
 static void write_all(int fd, struct buf *b, int *error)
@@ -170,6 +170,12 @@ static err_t put_arguments(struct nodetool *n, const json_t *args, struct http_r
     return OK;
 }
 
+static void on_silence(void *ctx)
+{
+    struct nodetool *n = ctx;
+    n->meanwhile(n);
+}
+
 static err_t ask_node(struct nodetool *n, enum nodetool_method method, const char *command,
                       const json_t *args, struct http_answer *out, struct fail *fail)
 {
@@ -192,8 +198,11 @@ static err_t ask_node(struct nodetool *n, enum nodetool_method method, const cha
                        "%s is on another machine: a password goes there with --ssl only", c.host);
     if (err == OK && method == NODETOOL_POST && bytes_is_null(q.allowed))
         err = prove(n, &c, &q, &q.allowed, fail);
-    if (method == NODETOOL_POST) /* answered when all of it is done, which may take hours */
-        c.answer_ms = INT32_MAX;
+    if (method == NODETOOL_POST) { /* answered when all of it is done, which may take hours */
+        c.answer_ms = n->meanwhile ? MEANWHILE_MS : INT32_MAX;
+        c.on_silence = n->meanwhile ? on_silence : NULL;
+        c.ctx = n;
+    }
     if (err == OK)
         err = http_ask(&c, &q, n->arena, out, fail);
     http_close(&c);

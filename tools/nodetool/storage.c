@@ -89,6 +89,7 @@ int command_compact(struct nodetool *n)
         nodetool_without(n, "--partition", whole) || nodetool_without(n, "-s", whole) ||
         nodetool_without(n, "--user-defined", "there are no SSTables"))
         return n->status;
+    n->meanwhile = nodetool_tell_progress;
     json_t *a = nodetool_ask(n, NODETOOL_POST, "compact", nodetool_tables(n));
     if (a == NULL)
         return n->status;
@@ -116,6 +117,7 @@ int command_garbagecollect(struct nodetool *n)
         return nodetool_refuse(n, "granularity: ROW or CELL, not %s", granularity);
     if (nodetool_refuse_jobs(n))
         return n->status;
+    n->meanwhile = nodetool_tell_progress;
     return nodetool_post(n, "garbagecollect", nodetool_tables(n));
 }
 

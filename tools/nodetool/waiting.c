@@ -1,5 +1,6 @@
 /* A command that waits for members or replicas to change says what it waits for. It does so on
- * stderr, as scripts read Cassandra's output from stdout, and again whenever the reason changes. */
+ * stderr, as scripts read Cassandra's output from stdout, and again whenever the reason changes.
+ * A command that waits for long work on the files shows its progress there, too. */
 #include "tools/nodetool/commands.h"
 
 enum { POLL_MS = 100, TELL_MS = 2000 };
@@ -75,4 +76,30 @@ void nodetool_wait(struct nodetool *n, struct nodetool_wait *w)
         n->flush(n);
     if (n->pause)
         n->pause(n, POLL_MS);
+}
+
+/* GET compactionstats: "active". */
+void nodetool_tell_progress(struct nodetool *n)
+{
+    json_t *stats = ask_quietly(n, "compactionstats"), *active = json_object_get(stats, "active");
+    json_t *task;
+    struct buf line = {0};
+    size_t i;
+    json_array_foreach(active, i, task)
+    {
+        const char *table = json_text(task, "table");
+        double total = json_number(task, "total");
+        buf_printf(&line, "%sshard %lld: %s%s%s", i ? "; " : "", (long long)json_int(task, "shard"),
+                   json_text(task, "kind"), *table ? " of " : "", table);
+        if (total > 0)
+            buf_printf(&line, ", %.0f%%", 100 * json_number(task, "completed") / total);
+    }
+    if (stats && line.n == 0)
+        buf_put_str(&line, "waits for a flush or another job: see nodetool compactionstats");
+    if (line.n)
+        nodetool_note(n, arena_cstr(n->arena, buf_bytes(&line)));
+    if (n->flush)
+        n->flush(n);
+    buf_free(&line);
+    json_decref(stats);
 }
