@@ -25,6 +25,17 @@ bool store_is_damaged(const struct store *s)
     return kv_is_damaged(s->env);
 }
 
+bool store_has_met_damage(const struct store *s)
+{
+    return s->corrupt_values || s->holes_mark;
+}
+
+uint64_t store_table_damage(const struct store *s, const struct table *t)
+{
+    const struct table_counter *c = t->slot < s->counters.cap ? s->counters.by_slot[t->slot] : NULL;
+    return c ? c->damaged_reads : 0;
+}
+
 static bool is_lost(const struct store *s, const struct table *t)
 {
     for (size_t i = 0; i < s->lost_count; i++) {
@@ -68,6 +79,14 @@ static err_t lost_put(struct store *s, struct bytes list)
 {
     TRY(store_state_put(s, bytes_str(lost_key), list));
     lost_take(s, list);
+    return OK;
+}
+
+err_t store_begin_rebuild(struct store *s, int64_t now_s)
+{
+    TRY(kv_set_rebuilding(s->env, now_s));
+    s->rebuilding = true;
+    s->damaged_s = now_s;
     return OK;
 }
 
@@ -129,9 +148,7 @@ err_t store_discard(struct store *s, int64_t now_s)
 {
     ensure(s->schema && s->frozen == NULL);
     /* Before anything goes: at no time may it seem that there is nothing. */
-    TRY(kv_set_rebuilding(s->env, now_s));
-    s->rebuilding = true;
-    s->damaged_s = now_s;
+    TRY(store_begin_rebuild(s, now_s));
     const struct table *t;
     for (size_t i = 0; (t = schema_next_table(s->schema, NULL, &i));)
         /* An only replica has the only rows, old as they are. */

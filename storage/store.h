@@ -95,6 +95,14 @@ uint64_t store_take_rewritten(struct store *s);
 /* To be called before reads: pages that were checked a while ago are checked again. */
 void store_tell_time(struct store *s, struct now now);
 
+/* True if a damaged value was met since the start, or a table has holes. */
+bool store_has_met_damage(const struct store *s);
+/* Returns how many reads of the table have met damage since the start. */
+uint64_t store_table_damage(const struct store *s, const struct table *t);
+
+/* Begins to rebuild, durably, and keeps what is stored: for a shard that has lost records of the
+ * log. It is called before anything was read. */
+err_t store_begin_rebuild(struct store *s, int64_t now_s) MUST_USE;
 /* Drops all rows of which other nodes have replicas, written or replayed, and begins to rebuild:
  * for a node that was rolled back. It is called before anything was read, while no flush runs, and
  * a flush must follow before anything is written. */
@@ -178,6 +186,9 @@ uint64_t store_synced_seq(const struct store *s);
 /* Applies a record that was found in the commit log at start, unless the level has it already
  * (seq <= store_flushed_seq()). Returns ERR_CORRUPT when records before it are missing. */
 err_t store_replay(struct store *s, uint64_t seq, struct bytes mutation) MUST_USE;
+/* Lets the replay and later writes go on behind seq, although records up to there are missing. The
+ * next flush makes that durable. */
+void store_skip_to(struct store *s, uint64_t seq);
 /* Returns the sequence number up to which the level has everything: the log may forget it. */
 uint64_t store_flushed_seq(const struct store *s);
 
