@@ -1,9 +1,11 @@
-/* nodetool compact. It leaves nothing of what may be purged in the shards' files:
+/* nodetool compact. It leaves nothing of what may be purged in the shards' files or the commit log:
  *
  *   flush     tombstones in memory remove the stored rows that they cover
  *   purge     tombstones and expired data go; dictionaries and blocks are made anew, as they hold
  *             bits of rows and keys
  *   rewrite   each shard's file is copied, without its free pages and the unused bytes in others
+ *   rotate    the commit log goes on in a new file. This comes late, as it needs free disk
+ *   flush     so that the log needs none of its old segments, and deletes them
  *
  * A step that fails ends the command with its error. */
 #include "server/admin/admin_priv.h"
@@ -12,7 +14,34 @@
 struct compacting {
     uint16_t shard; /* the one under way */
     json_int_t before, after;
+    json_int_t segment; /* the first one that the log keeps */
 };
+
+static const uint16_t commit_log = ENDPOINT_LOG;
+
+static void log_trimmed(struct admin_request *r)
+{
+    const struct compacting *c = r->state;
+    if (!admin_refuse_failed(r))
+        admin_answer(r, json_pack("{s:I,s:I}", "bytes_before", c->before, "bytes_after", c->after));
+}
+
+static void flushed_again(struct admin_request *r)
+{
+    const struct compacting *c = r->state;
+    if (!admin_refuse_failed(r))
+        admin_ask(r, &commit_log, 1, ADMIN_LOG_TRIMMED, json_pack("{s:I}", "segment", c->segment),
+                  log_trimmed);
+}
+
+static void log_rotated(struct admin_request *r)
+{
+    struct compacting *c = r->state;
+    if (admin_refuse_failed(r))
+        return;
+    c->segment = admin_sum(r, "segment");
+    admin_ask_shards(r, ADMIN_FLUSH, NULL, flushed_again);
+}
 
 /* One shard after another: each needs as much free disk as it has data. */
 static void rewritten(struct admin_request *r)
@@ -21,11 +50,10 @@ static void rewritten(struct admin_request *r)
     if (admin_refuse_failed(r))
         return;
     c->after += admin_sum(r, "bytes_after");
-    if (++c->shard < r->admin->node->topology.shards) {
+    if (++c->shard < r->admin->node->topology.shards)
         admin_ask_shard(r, c->shard, ADMIN_COMPACT, NULL, rewritten);
-        return;
-    }
-    admin_answer(r, json_pack("{s:I,s:I}", "bytes_before", c->before, "bytes_after", c->after));
+    else
+        admin_ask(r, &commit_log, 1, ADMIN_LOG_ROTATE, NULL, log_rotated);
 }
 
 static void purged(struct admin_request *r)

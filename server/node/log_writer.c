@@ -3,6 +3,8 @@
  * succeed). A full disk before the write is the exception: the log is as it was. */
 #include "server/node/log_writer.h"
 
+#include "server/shard/admin_call.h"
+
 #include <stdlib.h>
 
 static void tell_room(struct log_writer *w)
@@ -121,6 +123,10 @@ void log_writer_message(struct log_writer *w, struct message *m)
         message_push(&w->arrived, m);
         return;
     }
+    if (m->verb == VERB_ADMIN) {
+        message_push(&w->asks, m);
+        return;
+    }
     ensure(m->verb == VERB_LOG_TRIM);
     if (w->failed == OK)
         take_trim(w, container_of(m, struct message_trim, head));
@@ -157,6 +163,45 @@ static void press(struct log_writer *w)
     f->head = (struct message){.from = ENDPOINT_LOG, .to = (uint16_t)shard, .verb = VERB_FLUSH};
     w->pressed = shard;
     message_push(&w->out, &f->head);
+}
+
+/* --- What nodetool compact asks for ---------------------------------------------------------- */
+
+static err_t rotate(struct log_writer *w, struct message_admin *m)
+{
+    uint64_t number;
+    err_t err = commitlog_rotate(w->log, &number, &m->fail);
+    if (err == OK) {
+        m->result = json_pack("{s:I}", "segment", (json_int_t)number);
+        trim(w);
+    } else if (err != ERR_BUSY && err != ERR_DISK_FULL) {
+        w->failed = fail_set(&w->fail, err, "%.*s", BYTES_FMT(m->fail.message));
+    }
+    return err;
+}
+
+/* ERR_BUSY: it has to wait. */
+static err_t try_ask(struct log_writer *w, struct message_admin *m)
+{
+    if (m->call == ADMIN_LOG_ROTATE)
+        return rotate(w, m);
+    ensure(m->call == ADMIN_LOG_TRIMMED);
+    uint64_t number = (uint64_t)json_integer_value(json_object_get(m->args, "segment"));
+    return commitlog_has_before(w->log, number) ? ERR_BUSY : OK;
+}
+
+static void answer_asks(struct log_writer *w)
+{
+    struct message_queue waiting = {0};
+    for (struct message *m; (m = message_pop(&w->asks));) {
+        err_t err =
+            w->failed == OK ? try_ask(w, container_of(m, struct message_admin, head)) : w->failed;
+        if (err == ERR_BUSY)
+            message_push(&waiting, m);
+        else
+            message_reply(&w->out, m, err);
+    }
+    w->asks = waiting;
 }
 
 /* --- Group and batch: a sync for all that has come ------------------------------------------- */
@@ -242,6 +287,8 @@ static void go_on_writing(struct log_writer *w, struct now now)
 
 void log_writer_end_turn(struct log_writer *w, struct now now)
 {
+    if (w->asks.head)
+        answer_asks(w);
     log_writer_append(w);
     if (w->failed == OK && w->node->sync_mode == SYNC_PERIODIC)
         go_on_writing(w, now);
@@ -250,7 +297,8 @@ void log_writer_end_turn(struct log_writer *w, struct now now)
     if (w->failed != OK)
         return;
     press(w);
-    struct commitlog_next *next = commitlog_next_begin(w->log);
+    /* A rotation waits for that work, and would throw its file away. */
+    struct commitlog_next *next = w->asks.head ? NULL : commitlog_next_begin(w->log);
     if (next)
         send_to_jobs(w, NULL, next);
 }

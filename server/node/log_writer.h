@@ -13,6 +13,8 @@ struct log_writer {
     struct message_queue out;
     /* What came is appended together, and answered after the sync that covers it. */
     struct message_queue arrived, appended;
+    /* VERB_ADMIN that could not be answered yet. */
+    struct message_queue asks;
     /* Of those that arrived: one a shard at most. */
     struct commitlog_batch *batches;
     /* Up to where each shard's records are in its level. */
@@ -38,7 +40,12 @@ struct log_writer {
 void log_writer_init(struct log_writer *w, const struct node *node, struct commitlog *log,
                      const uint64_t *flushed_seq);
 void log_writer_free(struct log_writer *w);
-/* Takes a VERB_LOG_APPEND or VERB_LOG_TRIM, or a VERB_LOG_SYNC that the jobs have done. */
+/* Takes a VERB_LOG_APPEND or VERB_LOG_TRIM, a VERB_LOG_SYNC that the jobs have done, or a
+ * VERB_ADMIN:
+ *
+ *   LOG_ROTATE   → {"segment": the number of the new one}; see commitlog_rotate()
+ *   LOG_TRIMMED  {"segment"} → no result, once all segments before it are gone. The sender must
+ *                have had all shards flush since that segment was begun */
 void log_writer_message(struct log_writer *w, struct message *m);
 /* Appends what has come so far. log_writer_end_turn() does it anyway: a simulated disk is given
  * time between the two. */

@@ -183,7 +183,8 @@ static void deliver_to_service(struct turn *t, struct message *m)
         deliver_to_lane(t, m);
     } else if (m->to == ENDPOINT_CONTROL) {
         deliver_to_control(t, m);
-    } else if (m->verb == VERB_ADMIN) {
+    } else if (m->verb == VERB_ADMIN &&
+               container_of(m, struct message_admin, head)->call == ADMIN_METRICS) {
         answer_admin(t, m, &out);
         turn_route(t, &out);
     } else if (m->verb == VERB_PULSE) {

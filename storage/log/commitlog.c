@@ -666,7 +666,8 @@ static err_t drop_oldest(struct commitlog *l, struct fail *fail)
     struct segment *s = &l->segments[0];
     char path[LOG_PATH_BYTES], spare[LOG_PATH_BYTES];
     commitlog_segment_path(l, s->number, path);
-    bool keep = l->spares_count < SPARES_MAX && s->bytes == l->options.segment_bytes;
+    bool keep = l->spares_count < SPARES_MAX && s->bytes == l->options.segment_bytes &&
+                s->number >= l->rotated;
     err_t err;
     if (keep) {
         spare_path(l, s->number, spare);
@@ -690,8 +691,11 @@ err_t commitlog_trim(struct commitlog *l, const uint64_t *flushed_seq, struct fa
     ensure(l->replayed);
     if (l->failed)
         return fail_set(fail, ERR_IO, "commit log in %s: stopped after an error", l->directory);
-    while (can_drop_oldest(l, flushed_seq))
+    while (can_drop_oldest(l, flushed_seq)) {
         TRY(drop_oldest(l, fail));
+        if (l->segments[0].number == l->rotated && !l->next_lent && !l->next.file)
+            keep_blocks(l); /* the rotation has left no file to go on in */
+    }
     commitlog_checkpoint_note(l, flushed_seq);
     checkpoint_if_synced(l);
     return OK;
@@ -712,6 +716,30 @@ err_t commitlog_restart(struct commitlog *l, const uint64_t *flushed_seq, struct
     l->damage = (struct commitlog_damage){0};
     l->replayed = true;
     return OK;
+}
+
+err_t commitlog_rotate(struct commitlog *l, uint64_t *number, struct fail *fail)
+{
+    char path[LOG_PATH_BYTES];
+    ensure(l->replayed);
+    if (l->failed)
+        return fail_set(fail, ERR_IO, "commit log in %s: stopped after an error", l->directory);
+    if (l->sync.file || next_is_busy(l))
+        return ERR_BUSY;
+    while (l->spares_count > 0) {
+        spare_path(l, l->spares[--l->spares_count], path);
+        err_t err = l->disk->ops->unlink(l->disk, path);
+        if (err != OK && err != ERR_NOT_FOUND)
+            return final_error(l, fail, "removing a spare segment");
+    }
+    TRY(next_segment(l, 0, fail)); /* which also removes the file that was made ready */
+    *number = l->rotated = l->segments[l->segments_count - 1].number;
+    return OK;
+}
+
+bool commitlog_has_before(const struct commitlog *l, uint64_t number)
+{
+    return l->segments_count > 0 && l->segments[0].number < number;
 }
 
 uint64_t commitlog_room(const struct commitlog *l)

@@ -130,6 +130,14 @@ err_t commitlog_finish(struct commitlog *l, struct fail *fail) MUST_USE;
 /* Deletes segments, or keeps them to be written again, all of whose records are in the level:
  * flushed_seq[shard] says up to where. */
 err_t commitlog_trim(struct commitlog *l, const uint64_t *flushed_seq, struct fail *fail) MUST_USE;
+/* Goes on in a new segment, whose number it returns, in a file that has never held records. Spare
+ * files are deleted now, and older segments by the commitlog_trim() that finds them flushed. After
+ * that no file holds anything that was appended before. ERR_BUSY: a sync or the next segment is
+ * being worked on in the background. ERR_DISK_FULL leaves the segments as they were; any other
+ * error is final. */
+err_t commitlog_rotate(struct commitlog *l, uint64_t *number, struct fail *fail) MUST_USE;
+/* True if the log has a segment with a lower number. */
+bool commitlog_has_before(const struct commitlog *l, uint64_t number);
 /* True if the log is above total_bytes_max, and commitlog_trim() would make it smaller: the oldest
  * segment was the newest one when its last record was flushed, and had to stay. */
 bool commitlog_wants_trim(const struct commitlog *l, const uint64_t *flushed_seq);

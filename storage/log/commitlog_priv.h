@@ -53,6 +53,8 @@ struct commitlog {
     bool checkpoint_is_current;
     struct commitlog_damage damage;
     bool *may_have_more; /* one a shard: see struct commitlog_shard */
+    /* Segments before this number are deleted when they are trimmed, and never become spares. */
+    uint64_t rotated;
     bool replayed, failed, is_cramped;
 };
 

@@ -227,6 +227,14 @@ static err_t append_shards(struct commitlog *l, struct prng *r, struct world *w,
     return err;
 }
 
+/* The log must stay usable after a rotation that had to wait or found no room. */
+static err_t rotate(struct commitlog *l, struct fail *f)
+{
+    uint64_t number;
+    err_t err = commitlog_rotate(l, &number, f);
+    return err == ERR_BUSY || err == ERR_DISK_FULL ? OK : err;
+}
+
 /* A node's life until the first final error. What it finds in the log it shows: from then on the
  * world counts on it. images: how many power losses are tried after each step. The seed also says
  * how the log is written and synced. */
@@ -270,6 +278,8 @@ static void live(struct disk_sim *s, uint64_t seed, struct world *w, int images)
         }
         if (err == OK && seed % 2 && step % 8 < 3)
             step_next(l, &b, step % 16 == 2);
+        if (err == OK && (step == 65 || step == 100))
+            err = rotate(l, &f);
         if (images)
             check_images(s, w, &r, images);
         arena_reset(&fail_arena);
@@ -838,6 +848,75 @@ static int free_arena(void **state)
     return 0;
 }
 
+struct search {
+    struct disk_sim *disk;
+    struct bytes text;
+    int files, found;
+};
+
+static void search_file(void *ctx, const char *name)
+{
+    struct search *x = ctx;
+    struct bytes path = arena_printf(&fail_arena, "/log/%s", name);
+    struct bytes all = disk_sim_content(x->disk, arena_cstr(&fail_arena, path));
+    x->files += strncmp(name, "commitlog-", 10) == 0;
+    x->found += all.n && memmem(all.p, all.n, x->text.p, x->text.n) != NULL;
+}
+
+static struct search search_log(struct disk_sim *s, struct bytes text)
+{
+    struct search x = {.disk = s, .text = text};
+    struct disk *d = disk_sim_disk(s);
+    assert_int_equal(d->ops->list(d, "/log", search_file, &x), OK);
+    return x;
+}
+
+/* Old records are in segments and in spares, and the next segment is ready. On
+ * a disk that is nearly full the log keeps an empty file to go on in. */
+static void check_rotation(bool is_nearly_full)
+{
+    struct disk_sim *s = disk_sim_new();
+    struct fail f = {.arena = &fail_arena};
+    struct world w = {0};
+    struct background b = {0};
+    struct seen seen;
+    struct bytes secret = bytes_str("to be erased");
+    struct commitlog *l = recover(s, &w, &seen);
+    uint64_t seq = 0, number;
+    while (commitlog_segments(l) < 6 || (b.next = commitlog_next_begin(l)) == NULL) {
+        struct buf batch = {0};
+        log_record_put(&batch, 0, ++seq, secret);
+        check_error(append_one(l, 0, buf_bytes(&batch), seq, &f), &f);
+        buf_free(&batch);
+    }
+    commitlog_next_run(b.next);
+    assert_int_equal(commitlog_rotate(l, &number, &f), ERR_BUSY);
+    end_next(l, &b);
+    w.flushed[0] = seq / 2;
+    check_error(commitlog_trim(l, w.flushed, &f), &f);
+    assert_int_equal(search_log(s, secret).found, 6);
+    check_error(commitlog_rotate(l, &number, &f), &f);
+    check_error(commitlog_trim(l, w.flushed, &f), &f);
+    assert_true(commitlog_has_before(l, number));
+    if (is_nearly_full)
+        disk_sim_set_capacity(s, 4 * SEGMENT);
+    w.flushed[0] = seq;
+    check_error(commitlog_trim(l, w.flushed, &f), &f);
+    assert_false(commitlog_has_before(l, number));
+    assert_int_equal(search_log(s, secret).found, 0);
+    assert_int_equal(search_log(s, secret).files, 1 + is_nearly_full);
+    commitlog_close(l);
+    commitlog_close(recover(s, &w, &seen));
+    disk_sim_free(s);
+}
+
+static void test_a_rotation_leaves_no_old_record(void **state)
+{
+    (void)state;
+    check_rotation(false);
+    check_rotation(true);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -849,6 +928,7 @@ int main(void)
         cmocka_unit_test(test_missing_segment),
         cmocka_unit_test(test_losses_are_known),
         cmocka_unit_test(test_recycled),
+        cmocka_unit_test(test_a_rotation_leaves_no_old_record),
         cmocka_unit_test(test_writes_end_with_pages),
         cmocka_unit_test(test_restarts_after_failures),
         cmocka_unit_test(test_finished),

@@ -3,6 +3,7 @@
 // made beside.
 #include "server/node/log_writer.h"
 
+#include "server/shard/admin_call.h"
 #include "storage/log/disk.h"
 #include "storage/log/log_record.h"
 
@@ -111,6 +112,8 @@ static unsigned turn(void)
             continue;
         }
         assert_true(m->is_reply && m->err == OK);
+        if (m->verb == VERB_ADMIN)
+            continue;
         answered |= 1u << (container_of(m, struct message_log, head) - f.messages);
     }
     if (f.next && !f.holds_next)
@@ -316,6 +319,41 @@ static void test_a_flushed_segment_does_not_hold_back_the_others(void **state)
     assert_true(commitlog_bytes(f.log) == SEGMENT_BYTES);
 }
 
+static void ask(struct message_admin *m, enum admin_call_kind call, json_t *args)
+{
+    *m = (struct message_admin){
+        .head = {.to = ENDPOINT_LOG, .verb = VERB_ADMIN, .needs_reply = true},
+        .call = call,
+        .args = args,
+        .fail.arena = &f.arena};
+    log_writer_message(&f.writer, &m->head);
+    turn();
+}
+
+static void test_a_rotation_waits_for_the_sync_and_then_for_flushes(void **state)
+{
+    (void)state;
+    struct message_admin rotate, trimmed;
+    send_batch(0, 100);
+    send_batch(1, 100);
+    hand_in(SHARDS, true);
+    assert_int_equal(turn(), 3);
+    ask(&rotate, ADMIN_LOG_ROTATE, NULL);
+    assert_false(rotate.head.is_reply);
+    end_sync();
+    turn();
+    assert_true(rotate.head.is_reply);
+    ask(&trimmed, ADMIN_LOG_TRIMMED, rotate.result);
+    flushed(0);
+    turn();
+    assert_false(trimmed.head.is_reply);
+    flushed(1);
+    turn();
+    assert_true(trimmed.head.is_reply);
+    assert_int_equal(commitlog_segments(f.log), 1);
+    json_decref(rotate.result);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -327,6 +365,7 @@ int main(void)
         T(test_the_next_segment_is_made_beside),
         T(test_no_room_for_the_next_segment),
         T(test_a_flushed_segment_does_not_hold_back_the_others),
+        T(test_a_rotation_waits_for_the_sync_and_then_for_flushes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
