@@ -655,8 +655,9 @@ static json_t *progress_of_walk(const struct shard *s, struct arena *a)
                     "ranges");
 }
 
-/* What is under way: {"kind": "Purge", "Repack", "Compaction", "Snapshot", "Verify", "Scrub" or "Restore", "table":
- * "keyspace.table" or "", "completed", "total": 0 when unknown, "unit"}; nothing: null */
+/* What is under way: {"kind": "Purge", "Repack", "Compaction", "Snapshot", "Verify", "Scrub" or
+ * "Restore", "table": "keyspace.table" or "", "completed", "total": 0 when unknown, "unit"};
+ * nothing: null */
 static void admin_upkeep(const struct upkeep *u, struct message_admin *m)
 {
     const json_t *args = u->asks.head && !u->is_unasked ? ask_of(u)->args : NULL;
