@@ -6,6 +6,7 @@ import http.server
 import itertools
 import json
 import random
+import re
 import subprocess
 import threading
 import time
@@ -214,21 +215,25 @@ def test_kills_during_compactions_lose_nothing(make_node, sync, rounds):
 @pytest.mark.parametrize('where', [
     'p = ?', pytest.param("p = ? AND c > 'c'", marks=pytest.mark.slow)])
 def test_expired_tombstones_go_by_themselves(make_node, where):
-    node = make_node('--shards', '1')
-    c, rng = node.start().connect(), random.Random(3)
-    c.query(KEYSPACE % ('k', 1))
+    """Of 5 MB, all go but those that expire after the first 4 MiB have started the purge."""
+    rng = random.Random(3)
     keys = [(rng.randbytes(125).hex(),) for _ in range(18000)]
     for grace_s in 3, 15, 100:  # they must reach the file before they expire
-        c.query(f'CREATE TABLE k.t{grace_s} (p text, c text, PRIMARY KEY (p, c)) '
+        node = make_node('--shards', '1')
+        c = node.start().connect()
+        c.query(KEYSPACE % ('k', 1))
+        c.query('CREATE TABLE k.t (p text, c text, PRIMARY KEY (p, c)) '
                 f'WITH gc_grace_seconds = {grace_s} AND {PLAIN}')
-        began = time.time()
-        write(c, f'DELETE FROM k.t{grace_s} WHERE {where}', keys, 100)
+        began = int(time.time())
+        write(c, f'DELETE FROM k.t WHERE {where}', keys, 100)
         nodetool(node, 'flush')
         if time.time() < began + grace_s:
             break
-        c.query(f'DROP TABLE k.t{grace_s}')
-    eventually(lambda: 'Space used (live): 0\n' in nodetool(node, 'tablestats', f'k.t{grace_s}'),
-               grace_s + 120, 'the purge', pause_s=0.2)
+
+    def used():
+        return int(re.search(r'used \(live\): (\d+)', nodetool(node, 'tablestats', 'k.t'))[1])
+
+    eventually(lambda: used() < 2 << 20, grace_s + 120, 'the purge', pause_s=0.2)
 
 
 @pytest.mark.slow
