@@ -581,8 +581,10 @@ struct flush_job *store_flush_begin(struct store *s, struct now now)
     if (!s->schema || store_is_busy(s))
         return NULL;
     if (!s->frozen) {
-        if (!unlogged_or_newer(s))
+        if (!unlogged_or_newer(s)) {
+            s->merged_s = wall_s(now.wall);
             return NULL;
+        }
         memtable_pool_freeze(s->pool, s->member);
         s->frozen = s->active;
         s->frozen_seq = s->seq;
@@ -659,7 +661,7 @@ void store_flush_end(struct store *s, struct flush_job *j, err_t err)
     s->is_releasing = s->to_empty && j->leaves_some;
     store_indexes_look(s);
     store_upkeep_look(s);
-    store_count_mortal(s, &j->mortal);
+    mortal_add_all(&s->mortal, &j->mortal);
     bool done = err == OK && j->progress.phase == FLUSH_DONE;
     if (done || err == ERR_DISK_FULL)
         s->disk_full = !done;

@@ -57,7 +57,7 @@ struct purge_job {
     uint32_t lacking; /* slot of an index that lacks entries; 0: none was met */
     struct mono_us now, place_kept;
     struct upkeep_asks asks;
-    bool renews; /* all dictionaries, as their tables are done */
+    enum store_renewal renewal; /* of each table, when it is purged */
     struct scrub scrub;
 };
 
@@ -93,25 +93,38 @@ static err_t place_keep(const struct purge_job *j, struct kv_txn *txn)
     return store_state_put_in(txn, bytes_str(PLACE_KEY), bytes_of(value, sizeof value));
 }
 
-void store_count_mortal(struct store *s, const struct mortal *more)
+static bool all_is_merged(const struct store *s)
 {
-    s->mortal.bytes += more->bytes;
-    if (more->first_s && (s->mortal.first_s == 0 || more->first_s < s->mortal.first_s))
-        s->mortal.first_s = more->first_s;
+    return memtable_is_empty(s->active) && !s->frozen && s->copied.n == 0;
 }
 
-/* True if so much of that may have expired that a walk is worth it. A file without blocks does not
- * count its entries' bytes. */
-static bool much_has_expired(const struct store *s, struct now now)
+/* Returns the wall second as of which a walk purges. A tombstone may cover what is in the memtable
+ * only: those that could be purged when all older writes had been merged may go. What came since
+ * and is older still was refused (DESIGN: purge horizon). */
+static int64_t purge_time_s(const struct store *s, struct now now)
 {
-    return s->mortal.bytes >= MORTAL_BYTES_MIN && s->mortal.first_s <= wall_s(now.wall) &&
-           s->mortal.bytes >= (s->has_blocks ? s->stored_bytes : kv_bytes(s->env)) / 3;
+    return all_is_merged(s) ? wall_s(now.wall) : s->merged_s;
+}
+
+/* True if so much can be purged at that time that a walk is worth it. A file without blocks does
+ * not count its entries' bytes. */
+static bool much_has_expired(const struct store *s, int64_t now_s)
+{
+    uint64_t bytes = mortal_due_bytes(&s->mortal, now_s);
+    return bytes >= MORTAL_BYTES_MIN &&
+           bytes >= (s->has_blocks ? s->stored_bytes : kv_bytes(s->env)) / 3;
 }
 
 bool store_wants_walk(struct store *s, struct now now)
 {
-    return upkeep_is_wanted(s) || store_builds_indexes(s) || s->walks_for_mortal ||
-           much_has_expired(s, now);
+    if (upkeep_is_wanted(s) || store_builds_indexes(s) || s->walks_for_mortal)
+        return true;
+    if (s->mortal.count == 0 || !much_has_expired(s, wall_s(now.wall)))
+        return false;
+    if (much_has_expired(s, purge_time_s(s, now)))
+        return true;
+    s->purge_waits |= !s->frozen; /* it has expired since the last flush */
+    return false;
 }
 
 struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag_s)
@@ -130,10 +143,11 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
         j->at = j->from.slot;
         j->walk = j->from.walk;
         j->place_kept = now.mono;
-        j->renews = s->renews;
-        s->renews = false;
-        s->walks_for_mortal = much_has_expired(s, now);
-        s->mortal.bytes = 0;
+        j->renewal = s->renewal;
+        s->renewal = RENEW_NOTHING;
+        s->purge_at = j->from;
+        s->walks_for_mortal = much_has_expired(s, purge_time_s(s, now));
+        mortal_remove_due(&s->mortal, purge_time_s(s, now));
         if (now.mono.us < s->scrub_due.us)
             j->scrub.part = SCRUB_DONE;
         else
@@ -152,12 +166,8 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
     j->rebuild_done = false;
     j->lacking = 0;
     j->horizons = flush_horizons(s);
-    /* A tombstone may cover what is in the memtable only: those that could be purged when all older
-     * writes had been merged may go. What came since and is older still was refused (DESIGN: purge
-     * horizon). */
-    bool merged = memtable_is_empty(s->active) && !s->frozen && s->copied.n == 0;
-    j->now_s = merged ? wall_s(now.wall) : s->merged_s;
-    if (!merged && !j->has_begun && s->merged_s <= wall_s(now.wall) - lag_s)
+    j->now_s = purge_time_s(s, now);
+    if (!all_is_merged(s) && !j->has_begun && s->merged_s <= wall_s(now.wall) - lag_s)
         s->purge_waits = true; /* one flush a walk, between its steps */
     catalogue_copy(&j->tables, &s->tables);
     s->writers++;
@@ -218,6 +228,7 @@ err_t store_purge_end(struct store *s, struct purge_job *j)
     catalogue_free(&j->tables);
     leaf_check_restart(&j->build);
     upkeep_give_back(s, &j->asks);
+    s->purge_at = (struct purge_place){.slot = j->at, .token = token_at(j)};
     if (j->finished) {
         s->purge_place.walk = j->walk;
         s->walks_for_mortal = false;
@@ -232,6 +243,24 @@ err_t store_purge_end(struct store *s, struct purge_job *j)
     err_t err = store_tables_load(s);
     store_indexes_look(s);
     return err;
+}
+
+struct purge_progress store_purge_progress(const struct store *s)
+{
+    struct purge_progress p = {0};
+    for (uint32_t i = 0; s->purge && i < s->tables.cap; i++) {
+        const struct level_table *t = s->tables.by_slot[i];
+        const struct table *table = t ? flush_live_table(s->schema, t) : NULL;
+        if (table && t->blocks.repacks)
+            return (struct purge_progress){table->base ? table->base : table, true,
+                                           t->blocks.repacked};
+        if (table == NULL || table->base || p.table || i < s->purge_at.slot)
+            continue;
+        p.table = table;
+        if (i == s->purge_at.slot)
+            p.parts = (uint8_t)(tree_leaf(s->purge_at.token) / (TREE_LEAVES / PURGE_PARTS));
+    }
+    return p;
 }
 
 /* The partition to go on with. ERR_NOT_FOUND: the table is done. */
@@ -344,7 +373,7 @@ static err_t purge_in(struct purge_job *j, struct kv_txn *txn, struct level_tabl
     err = level_writer_end(&w, hash_tree_end(&tree, err));
     for (size_t i = 0; *table_done && i <= (changes ? entries.count : 0); i++)
         j->changed +=
-            upkeep_purged(i ? entries.indexes[i - 1].writer.table : t, table, j->renews, j->now_s);
+            upkeep_purged(i ? entries.indexes[i - 1].writer.table : t, table, j->renewal, j->now_s);
     if (changes && entries.lacking)
         j->lacking = entries.lacking;
     if (changes)
