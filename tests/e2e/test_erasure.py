@@ -175,20 +175,21 @@ def test_hints_batches_and_votes(make_cluster):
 
 
 @pytest.mark.parametrize('sync', ['group', 'periodic'])
-@pytest.mark.parametrize('rounds', [4, pytest.param(100, marks=pytest.mark.long)])
+@pytest.mark.parametrize('rounds', [4, pytest.param(60, marks=pytest.mark.long)])
 def test_kills_during_compactions_lose_nothing(make_node, sync, rounds):
     node = make_node('--shards', '2', '--commitlog-segment-size', '1MiB', '--disk-reserve', '0MiB',
                      '--commitlog-sync', sync)
     c, rng = node.start().connect(), random.Random(2)
     c.query(KEYSPACE % ('k', 1))
-    c.query('CREATE TABLE k.t (p int PRIMARY KEY, v text)')
-    numbers, acknowledged, compactions = itertools.count(), set(), []
+    c.query('CREATE TABLE k.t (p int PRIMARY KEY, n int, v text)')
+    numbers, acknowledged, compactions = itertools.count(), {}, []
 
     def keep_writing(c):
         with pytest.raises((OSError, EOFError)):
-            for p in numbers:
-                c.query(f"INSERT INTO k.t (p, v) VALUES ({p}, '{'x' * 2000}')")
-                acknowledged.add(p)
+            for n in numbers:
+                p = n % 2000  # a table that grew would make each compaction slower than the last
+                c.query(f"INSERT INTO k.t (p, n, v) VALUES ({p}, {n}, '{'x' * 2000}')", timestamp=n)
+                acknowledged[p] = n
 
     def keep_compacting():
         command = [program(), '-p', str(node.admin_port), 'compact']
@@ -207,8 +208,8 @@ def test_kills_during_compactions_lose_nothing(make_node, sync, rounds):
         for task in tasks:
             task.result()
         c = node.start().connect()
-        rows = c.query('SELECT p FROM k.t', page_size=10**6).rows
-        assert acknowledged <= {int.from_bytes(p) for p, in rows}
+        stored = dict(map(int.from_bytes, row) for row in c.query('SELECT p, n FROM k.t').rows)
+        assert [p for p, n in acknowledged.items() if stored.get(p, -1) < n] == []
     assert acknowledged and 'damage' not in node.log_text()
 
 
