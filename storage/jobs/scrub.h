@@ -1,6 +1,7 @@
 /* The background scrub. Each purge walk reads all rows, and so finds their damage. About once a day
  * it ends with these steps, which read what it does not: the entries of indexes and views, dropped
- * tables that are kept, the hash trees, the meta slot, and the disk's copy of the pages that are in the system's cache. */
+ * tables that are kept, the hash trees, the meta slot, and the disk's copy of the pages that are in
+ * the system's cache. */
 #ifndef STORAGE_JOBS_SCRUB_H
 #define STORAGE_JOBS_SCRUB_H
 

@@ -53,8 +53,8 @@ size_t kv_map_bytes(const struct kv_env *e);
 /* Returns a number that each commit raises. */
 uint64_t kv_last_commit(const struct kv_env *e);
 
-/* A branch or leaf page that has passed its check is trusted for some seconds, as it stays in memory
- * that long. This tells the time; it is to be called by one thread, before it reads. */
+/* A branch or leaf page that has passed its check is trusted for some seconds, as it stays in
+ * memory that long. This tells the time; it is to be called by one thread, before it reads. */
 void kv_tell_time(struct kv_env *e, int64_t now_s);
 /* Has all pages checked again before their next use. */
 void kv_forget_checks(struct kv_env *e);
@@ -93,8 +93,8 @@ void kv_copy_remove_rests(const char *directory);
 
 /* --- Damaged files --- */
 
-/* A page that fails its check, or a signal that the file causes (server/run has the handler), leaves
- * a note of this name in the environment's directory. The next start lets a child process
+/* A page that fails its check, or a signal that the file causes (server/run has the handler),
+ * leaves a note of this name in the environment's directory. The next start lets a child process
  * kv_examine() the file, and sets it aside when that fails. */
 #define KV_FAULT_NOTE "faulted"
 bool kv_fault_is_noted(const char *directory);
@@ -119,8 +119,8 @@ struct kv_work kv_work_of_thread(void);
 void kv_work_begin(const char *directory);
 void kv_work_end(void);
 
-/* Opens the environment, checks every page and reads every byte. Where the file is damaged it returns ERR_CORRUPT, or
- * faults. */
+/* Opens the environment, checks every page and reads every byte. Where the file is damaged it
+ * returns ERR_CORRUPT, or faults. */
 err_t kv_examine(const struct kv_options *o, struct fail *fail) MUST_USE;
 /* Moves data.mdb to data.mdb.damaged-<n> and marks the environment as rebuilding, durably: it lacks
  * what others have. now_s, the wall clock, is kept as the mark's time of modification. */

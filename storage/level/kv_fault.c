@@ -187,8 +187,8 @@ err_t kv_set_aside(const char *directory, int64_t now_s, struct fail *fail)
     return told(take_away(directory, KV_FAULT_NOTE), directory, fail);
 }
 
-/* Touches each page of a value, so that what faults does so now. A slot's value that is damaged does
- * not condemn the file. */
+/* Touches each page of a value, so that what faults does so now. A slot's value that is damaged
+ * does not condemn the file. */
 static bool read_value(struct kv_walk *w, uint64_t number, struct bytes value,
                        enum kv_tree_kind kind)
 {

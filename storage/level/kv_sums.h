@@ -31,7 +31,7 @@ struct kv_sums {
     /* How many entries the file has (atomic), and how many it may get; 0: it is not used. */
     uint64_t count, count_max;
     int fd, log_fd;
-    /* Where the log ends, and the checksum of its last record. 0: it has no record to go on from. */
+    /* Where the log ends, and the checksum of its last record. 0: there is none to go on from. */
     size_t log_bytes;
     uint32_t log_crc;
     bool log_is_synced;

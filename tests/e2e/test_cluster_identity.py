@@ -134,7 +134,7 @@ def test_a_member_that_was_moved_does_not_take_its_place_back(make_cluster, copy
 
     again = subprocess.run([helenus.binary(), '--config', moved.config], stdin=subprocess.DEVNULL,
                            capture_output=True, text=True, timeout=120)
-    assert again.returncode == 3 and f"host id, at {moved.address}:" in again.stderr
+    assert again.returncode == 1 and f"host id, at {moved.address}:" in again.stderr
     has_rows(cluster, moved.address, ROWS + 1)
     assert peers(cluster, stays) == {moved.address}
 

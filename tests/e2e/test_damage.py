@@ -44,7 +44,8 @@ class Rows:
     def change(self, wire, share):
         for name, (count, size) in TABLES.items():
             keys = self.rng.sample(range(count), max(2, int(count * share)))
-            values = {k: self.rng.randbytes(size) if self.rng.random() < 0.8 else None for k in keys}
+            values = {k: self.rng.randbytes(size) if self.rng.random() < 0.8 else None
+                      for k in keys}
             self.tables[name].update(values)
             self.write(wire, name, keys)
 
@@ -53,8 +54,8 @@ class Rows:
         delete = wire.prepare(f'DELETE FROM ks.{name} WHERE k = ?')
         step, values = 2 if name == 'large' else 20, self.tables[name]
         for at in range(0, len(keys), step):
-            batch = [(insert, [k.to_bytes(4), values[k]]) if values[k] else (delete, [k.to_bytes(4)])
-                     for k in keys[at:at + step]]
+            batch = [(insert, [k.to_bytes(4), values[k]]) if values[k] else
+                     (delete, [k.to_bytes(4)]) for k in keys[at:at + step]]
             eventually(lambda batch=batch: wire.batch(batch, kind=1, cl='ALL'))
 
     def count_errors(self, wire, cl):

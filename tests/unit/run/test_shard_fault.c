@@ -3,7 +3,7 @@
 #include "tests/unit/storage/fixture.h"
 
 #include "server/run/shard_fault.h"
-#include "storage/store_priv.h"
+#include "storage/level/kv.h"
 
 #include <fcntl.h>
 #include <sys/resource.h>
@@ -185,12 +185,16 @@ static void fail_on(struct node *n, void (*failure)(void), bool is_writing)
     pid_t child = fork();
     assert_true(child >= 0);
     if (child == 0) {
+        struct kv_env *env;
         struct kv_txn *txn;
         setrlimit(RLIMIT_CORE, &(struct rlimit){0});
         shard_fault_watch();
         shard_fault_watch_thread(200);
         open_shard(n, 1, OK);
-        assert_int_equal(kv_write_begin(n->store->env, &txn), OK);
+        node_close(n);
+        struct kv_options o = {.directory = n->directory, .slots_max = 1 << 14};
+        assert_int_equal(kv_open(&o, &env, &(struct fail){.arena = &n->arena}), OK);
+        assert_int_equal(kv_write_begin(env, &txn), OK);
         if (!is_writing)
             kv_write_abort(txn);
         failure();
