@@ -564,6 +564,9 @@ void sim_faults_start(struct sim *s);
 /* Whoever leaves has just lost a file, and of what was in it the newest is on one other node only,
  * which is away. A step of it, until there is none: true. */
 bool sim_conspire(struct sim *s, struct sim_node *leaves);
+/* The node is about to tell replicas of a decision. With ages_us it may lose its connections just
+ * then, so that it alone has written the decision when that becomes old. */
+void sim_commit_is_sent(struct sim_node *n);
 /* Cuts a node off from so many others, drawn anew, for that long. */
 void sim_cut_from_some(struct sim *s, const struct sim_node *n, uint32_t count, int64_t us);
 /* Ends all faults and starts what is down. */

@@ -491,6 +491,26 @@ static void cut_off(struct sim *s, const struct sim_node *n, int64_t us)
     sim_in(s, us, mend, NULL, ++s->partitions);
 }
 
+static void lose_connections(struct sim *s, void *ctx, uint64_t life)
+{
+    const struct sim_node *n = ctx;
+    if (n->life != life || s->phase != SIM_RUN)
+        return;
+    for (struct sim_conn *c = s->conns; c; c = c->next)
+        if (c->node[0] != SIM_CLIENT_NODE &&
+            (c->node[0] == (int)n->index || c->node[1] == (int)n->index))
+            sim_break(c);
+    cut_off(s, n, sim_between(&s->faults, 1000, 300000));
+    s->aged_us += (int64_t)(ROUNDS_AGAIN_S + 100) * 1000000;
+}
+
+void sim_commit_is_sent(struct sim_node *n)
+{
+    struct sim *s = n->sim;
+    if (s->options.ages_us && sim_chance(&s->faults, 10))
+        sim_in(s, 0, lose_connections, n, n->life);
+}
+
 void sim_cut_from_some(struct sim *s, const struct sim_node *n, uint32_t count, int64_t us)
 {
     memset(s->cut, 0, sizeof s->cut);
