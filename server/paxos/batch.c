@@ -105,7 +105,7 @@ static bool is_majority(const struct round *r, uint32_t voters)
 static bool is_written(const struct round *r, uint32_t voters)
 {
     const struct batch *b = of_round(r);
-    return level_reached(b->commit, &b->all, voters, true);
+    return questions_is_written(b->commit, &b->all, &b->table_id, voters);
 }
 
 static struct ballot next_ballot(struct round *r, struct ballot above)

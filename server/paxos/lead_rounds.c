@@ -127,7 +127,8 @@ static bool is_majority(const struct joint *j, uint32_t part, uint32_t voters)
 static bool is_written(const struct joint *j, uint32_t part, uint32_t voters)
 {
     const struct lead *l = of_joint(j);
-    return level_reached(l->commit, &l->parts[part].all, voters, true);
+    const struct lead_part *p = &l->parts[part];
+    return questions_is_written(l->commit, &p->all, &p->name.table_id, voters);
 }
 
 static struct ballot next_ballot(struct joint *j, struct ballot above)

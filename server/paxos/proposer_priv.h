@@ -162,6 +162,9 @@ bool questions_can_refuse(struct proposer *p, struct ballot promised);
 /* Returns the nearest majority of the voters; 0: all are to be asked at once. */
 uint32_t questions_first_voters(const struct proposer *p, uint16_t serial,
                                 const struct replicas *all, uint32_t voters);
+/* True if a client may be answered once these replicas have written its decision. */
+bool questions_is_written(uint16_t level, const struct replicas *all, const struct uuid *table_id,
+                          uint32_t replicas);
 /* Returns when those that were asked then take too long. for_all: more than a majority is
  * wanted. */
 struct mono_us questions_widen_at(const struct proposer *p, struct mono_us asked, bool for_all);

@@ -17,6 +17,7 @@ enum {
     /* A claim holds for so many trips, and so much longer. */
     CLAIM_TRIPS = 3,
     CLAIM_US_MORE = 5 * 1000,
+    SHORT_GRACE_S = 24 * 3600,
 };
 
 uint32_t questions_send(struct proposer *p, struct sender *sender, const struct replicas *all,
@@ -154,4 +155,18 @@ struct claim questions_claim(const struct proposer *p, uint64_t who, int64_t sin
         c.holds_us =
             (uint64_t)(CLAIM_TRIPS * (trip_us > p->trip_us ? trip_us : p->trip_us) + CLAIM_US_MORE);
     return c;
+}
+
+/* A replica that is away for longer than the table's grace period may get a decision by repair when
+ * that is too old to be written (voter.h). Its rows must then be on a majority already. With a long
+ * grace period, such an absence is no longer an ordinary outage, and the level alone counts. */
+bool questions_is_written(uint16_t level, const struct replicas *all, const struct uuid *table_id,
+                          uint32_t replicas)
+{
+    if (!level_reached(level, all, replicas, true))
+        return false;
+    const struct table *t = schema_table_by_id(all->view->schema, table_id);
+    return t == NULL || t->options.transactional_mode == TRANSACTIONAL_OFF ||
+           table_grace_us(t) >= (int64_t)SHORT_GRACE_S * 1000000 ||
+           (replicas && level_reached(CL_SERIAL, all, replicas, false));
 }

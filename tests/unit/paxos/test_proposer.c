@@ -22,6 +22,8 @@ struct neighbour {
     err_t refused;   /* how this node answered it last */
     size_t rows_max; /* it can read no more at once; 0: it has no such limit */
     bool is_full;    /* it promises, but cannot accept */
+    bool commits_slowly;
+    struct message *kept_commit;
 };
 
 static bool can_read(struct world *w, const struct neighbour *n, const struct ask *a)
@@ -45,6 +47,11 @@ static void vote(struct world *w, struct message *m)
     }
     if (a.what == ROUND_ACCEPT && ((const struct neighbour *)w->remote_ctx)->is_full) {
         message_reply(&w->queue, m, ERR_OVERLOADED);
+        return;
+    }
+    struct neighbour *n = w->remote_ctx;
+    if (a.what == ROUND_COMMIT && n->commits_slowly) {
+        n->kept_commit = m;
         return;
     }
     struct round_reply r = {.bound = a.what == ROUND_PREPARE ? a.ballot : a.proposal.ballot};
@@ -460,6 +467,43 @@ static void who_leaves_leads_nothing(void **state)
     assert_int_equal(ask_to_lead(true), 1u << 3);
 }
 
+/* Returns true if a write at ONE is answered while only this node has written it. */
+static bool is_answered_early(const char *options)
+{
+    char text[200];
+    struct world w;
+    struct neighbour n = {.commits_slowly = true};
+    struct client c;
+    world_start(&w);
+    w.remote = remote;
+    w.remote_ctx = &n;
+    client_open(&c, &w, 1, 4);
+    client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+                     "'replication_factor': 2}");
+    snprintf(text, sizeof text, "CREATE TABLE k.t (a int PRIMARY KEY) WITH %s", options);
+    client_query(&c, text);
+    client_query(&c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    world_show_neighbour(&w, true);
+    client_query_send(&c, "INSERT INTO k.t (a) VALUES (1) IF NOT EXISTS");
+    bool is_early = client_receive(&c).arrived;
+    assert_non_null(n.kept_commit);
+    n.commits_slowly = false;
+    vote(&w, n.kept_commit);
+    world_pump(&w);
+    assert_true(is_early || last_byte(&c) == 1);
+    client_close(&c);
+    world_stop(&w);
+    return is_early;
+}
+
+static void a_short_grace_period_has_a_majority_write(void **state)
+{
+    (void)state;
+    assert_false(is_answered_early("transactional_mode = 'mixed_reads' AND gc_grace_seconds = 60"));
+    assert_true(is_answered_early("transactional_mode = 'mixed_reads'"));
+    assert_true(is_answered_early("gc_grace_seconds = 60"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -470,6 +514,7 @@ int main(void)
         cmocka_unit_test(a_read_from_before_the_votes),
         cmocka_unit_test(a_replica_that_hangs_costs_little),
         cmocka_unit_test(who_leaves_leads_nothing),
+        cmocka_unit_test(a_short_grace_period_has_a_majority_write),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
