@@ -3,6 +3,7 @@
 #include "server/run/shard_fault.h"
 
 #include "server/os/log.h"
+#include "server/run/thread.h"
 #include "storage/level/kv.h"
 #include "storage/level/kv_sums.h"
 #include "storage/level/level.h"
@@ -17,7 +18,7 @@
 #include <ucontext.h>
 #include <unistd.h>
 
-enum { EXIT_FAULTED = 4, LINE_BYTES = 4608 };
+enum { LINE_BYTES = 4608 };
 
 /* --- The handler ------------------------------------------------------------------------------ */
 
@@ -148,13 +149,13 @@ static void on_fault(int sig, siginfo_t *info, void *context)
     const char *directory = kv_work_of_thread().directory;
     bool in_lmdb = false, ignored = false, is_of_memory = sig == SIGSEGV || sig == SIGBUS;
     if (is_of_memory && note_faulted((uintptr_t)info->si_addr, false, &ignored))
-        _exit(EXIT_FAULTED);
+        _exit(EXIT_SHARD_DAMAGED);
     if (directory) {
         blame(directory, "has crashed while working on");
     } else if (is_of_memory) {
         (void)note_faulted(program_counter(context), false, &in_lmdb);
         if (in_lmdb && note_faulted(0, true, &ignored))
-            _exit(EXIT_FAULTED);
+            _exit(EXIT_SHARD_DAMAGED);
     }
     /* It may be a bug, so the process ends as any crash does, with a core dump. */
     signal(sig, SIG_DFL);
@@ -169,7 +170,7 @@ static void on_period(int sig)
     (void)sig;
     if (work.directory && work.number == number_before) {
         blame(work.directory, "is in an endless loop on");
-        _exit(EXIT_FAULTED);
+        _exit(EXIT_SHARD_DAMAGED);
     }
     number_before = work.number;
 }

@@ -15,8 +15,6 @@
 #include <stdlib.h>
 #include <sys/statvfs.h>
 
-enum { PAGE_BYTES = 4096 };
-
 /* Less free space than this is a full disk, whatever the system call said: LMDB turns a short write
  * into EIO. */
 #define FREE_BYTES_MIN (1u << 20)
@@ -315,7 +313,7 @@ struct bytes kv_checked(struct kv_txn *t, uint32_t slot, struct bytes key, struc
 
 static bool is_far(uintptr_t a, uintptr_t b)
 {
-    return a - b + PAGE_BYTES > 2 * PAGE_BYTES;
+    return a - b + KV_MAP_PAGE_BYTES > 2 * KV_MAP_PAGE_BYTES;
 }
 
 err_t kv_put(struct kv_txn *t, uint32_t slot, struct bytes key, struct bytes value)

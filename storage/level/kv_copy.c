@@ -42,9 +42,9 @@ static void remove_files(const char *directory)
 {
     static const char *const names[] = {"data.mdb", KV_SUMS_FILE, KV_SUMS_LOG_FILE, "lock.mdb",
                                         "in-use"};
-    char path[KV_PATH_BYTES + 64];
+    char path[KV_FILE_PATH_BYTES];
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        snprintf(path, sizeof path, "%s/%s", directory, names[i]);
+        kv_path_of(path, directory, names[i]);
         (void)unlink(path);
     }
     (void)rmdir(directory);
@@ -52,8 +52,8 @@ static void remove_files(const char *directory)
 
 void kv_copy_remove_rests(const char *directory)
 {
-    char path[KV_PATH_BYTES + 16];
-    snprintf(path, sizeof path, "%s/%s", directory, INSIDE);
+    char path[KV_FILE_PATH_BYTES];
+    kv_path_of(path, directory, INSIDE);
     remove_files(path);
 }
 
@@ -68,8 +68,8 @@ err_t kv_copy_begin(struct kv_env *e, const char *to, struct kv_copy **out, stru
         snprintf(c->directory, sizeof c->directory, "%s", to);
     else
         snprintf(c->directory, sizeof c->directory, "%s/%s", e->directory, INSIDE);
-    char data[KV_PATH_BYTES + 64];
-    snprintf(data, sizeof data, "%s/data.mdb", c->directory);
+    char data[KV_FILE_PATH_BYTES];
+    kv_path_of(data, c->directory, "data.mdb");
     struct stat st;
     if (strlen(c->directory) >= KV_PATH_BYTES || stat(data, &st) == 0) {
         err_t err = fail_set(fail, ERR_ALREADY_EXISTS, "%s is there already", data);
@@ -260,21 +260,12 @@ err_t kv_copy_step(struct kv_copy *c, size_t bytes_max, bool *done)
     return err;
 }
 
-static err_t sync_directory(struct kv_env *e, const char *directory)
-{
-    int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int rc = fd < 0 ? errno : fsync(fd) != 0 ? errno : 0;
-    if (fd >= 0)
-        close(fd);
-    return kv_translate(e, rc);
-}
-
 /* Moves a file of the copy into the original's directory. */
 static err_t move_in(struct kv_copy *c, const char *name)
 {
-    char from[KV_PATH_BYTES + 64], to[KV_PATH_BYTES + 64];
-    snprintf(from, sizeof from, "%s/%s", c->directory, name);
-    snprintf(to, sizeof to, "%s/%s", c->from->directory, name);
+    char from[KV_FILE_PATH_BYTES], to[KV_FILE_PATH_BYTES];
+    kv_path_of(from, c->directory, name);
+    kv_path_of(to, c->from->directory, name);
     return rename(from, to) == 0 ? OK : kv_translate(c->from, errno);
 }
 
@@ -282,18 +273,18 @@ static err_t move_in(struct kv_copy *c, const char *name)
  * and a crash in between leaves a file whose checksums are unknown. */
 err_t kv_copy_swap(struct kv_copy *c, struct kv_env **e)
 {
-    char log[KV_PATH_BYTES + 64];
+    char log[KV_FILE_PATH_BYTES];
     struct kv_env *old = *e, *copy = c->to;
     ensure(c->done && c->is_inside && old == c->from && c->notes.n == 0);
-    snprintf(log, sizeof log, "%s/%s", old->directory, KV_SUMS_LOG_FILE);
+    kv_path_of(log, old->directory, KV_SUMS_LOG_FILE);
     if (unlink(log) != 0 && errno != ENOENT)
         return kv_translate(old, errno);
-    TRY(sync_directory(old, old->directory));
+    TRY(kv_translate(old, kv_sync_directory(old->directory)));
     TRY(move_in(c, "data.mdb"));
     /* From here on the copy is the file, whatever else fails: its descriptor and map are of the
      * same inode. */
     bool has_sums = move_in(c, KV_SUMS_FILE) == OK;
-    err_t err = sync_directory(old, old->directory);
+    err_t err = kv_translate(old, kv_sync_directory(old->directory));
     if (err == OK && has_sums)
         (void)move_in(c, KV_SUMS_LOG_FILE);
     int lock_fd = copy->lock_fd;
@@ -319,11 +310,11 @@ struct kv_env *kv_copy_end(struct kv_copy *c, bool stays)
         remove_files(c->directory);
     } else {
         /* A finished copy is its data and its checksums alone. */
-        char path[KV_PATH_BYTES + 64];
+        char path[KV_FILE_PATH_BYTES];
         kv_close(c->to);
-        snprintf(path, sizeof path, "%s/in-use", c->directory);
+        kv_path_of(path, c->directory, "in-use");
         (void)unlink(path);
-        snprintf(path, sizeof path, "%s/lock.mdb", c->directory);
+        kv_path_of(path, c->directory, "lock.mdb");
         (void)unlink(path);
     }
     free(c);

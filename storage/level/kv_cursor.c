@@ -4,8 +4,6 @@
 
 #include <stdlib.h>
 
-enum { PAGE_BYTES = 4096 };
-
 struct kv_cursor {
     struct kv_txn *txn;
     uint32_t slot;
@@ -66,8 +64,8 @@ void kv_cursor_walks(struct kv_cursor *c)
  * or two of memory: there it may ask too early. */
 static void ask_ahead(struct kv_cursor *c, struct bytes key, struct bytes value)
 {
-    uintptr_t page = (uintptr_t)key.p / PAGE_BYTES;
-    if (value.n > PAGE_BYTES / 2 && c->values_ahead-- == 0)
+    uintptr_t page = (uintptr_t)key.p / KV_MAP_PAGE_BYTES;
+    if (value.n > KV_MAP_PAGE_BYTES / 2 && c->values_ahead-- == 0)
         c->values_ahead = kv_ahead_values(c->txn, c->slot, key);
     if (page == c->page)
         return;
@@ -118,7 +116,7 @@ err_t kv_seek(struct kv_cursor *c, struct bytes key, struct bytes *key_out, stru
         ask_ahead(c, *key_out, *value_out);
     } else { /* most read no more than this page, and perhaps the next */
         c->ahead = c->values_ahead = 1;
-        c->page = (uintptr_t)key_out->p / PAGE_BYTES;
+        c->page = (uintptr_t)key_out->p / KV_MAP_PAGE_BYTES;
     }
     return OK;
 }

@@ -18,20 +18,15 @@
 enum { ASIDE_MAX = 1000 };
 #define FAULTED_BEFORE "faulted-before"
 
-static void path_of(char out[KV_PATH_BYTES + 64], const char *directory, const char *name)
-{
-    snprintf(out, KV_PATH_BYTES + 64, "%s/%s", directory, name);
-}
-
 static bool exists(const char *directory, const char *name)
 {
-    char path[KV_PATH_BYTES + 64];
+    char path[KV_FILE_PATH_BYTES];
     struct stat st;
-    path_of(path, directory, name);
+    kv_path_of(path, directory, name);
     return stat(path, &st) == 0;
 }
 
-static int sync_directory(const char *directory)
+int kv_sync_directory(const char *directory)
 {
     int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
@@ -44,24 +39,24 @@ static int sync_directory(const char *directory)
 /* made_s: its modification time; 0: now. */
 static int mark_put(const char *directory, const char *name, int64_t made_s)
 {
-    char path[KV_PATH_BYTES + 64];
+    char path[KV_FILE_PATH_BYTES];
     struct timespec times[2] = {{.tv_sec = made_s}, {.tv_sec = made_s}};
-    path_of(path, directory, name);
+    kv_path_of(path, directory, name);
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0)
         return errno;
     int rc = futimens(fd, made_s ? times : NULL) != 0 || fsync(fd) != 0 ? errno : 0;
     close(fd);
-    return rc ? rc : sync_directory(directory);
+    return rc ? rc : kv_sync_directory(directory);
 }
 
 static int take_away(const char *directory, const char *name)
 {
-    char path[KV_PATH_BYTES + 64];
-    path_of(path, directory, name);
+    char path[KV_FILE_PATH_BYTES];
+    kv_path_of(path, directory, name);
     if (unlink(path) != 0 && errno != ENOENT)
         return errno;
-    return sync_directory(directory);
+    return kv_sync_directory(directory);
 }
 
 static err_t told(int rc, const char *directory, struct fail *fail)
@@ -76,9 +71,9 @@ bool kv_fault_is_noted(const char *directory)
 
 static bool is_certain(const char *directory)
 {
-    char path[KV_PATH_BYTES + 64];
+    char path[KV_FILE_PATH_BYTES];
     struct stat st;
-    path_of(path, directory, KV_FAULT_NOTE);
+    kv_path_of(path, directory, KV_FAULT_NOTE);
     return stat(path, &st) == 0 && st.st_size > 0;
 }
 
@@ -89,11 +84,11 @@ bool kv_fault_is_repeated(const char *directory)
 
 err_t kv_fault_forget(const char *directory, struct fail *fail)
 {
-    char from[KV_PATH_BYTES + 64], to[KV_PATH_BYTES + 64];
-    path_of(from, directory, KV_FAULT_NOTE);
-    path_of(to, directory, FAULTED_BEFORE);
+    char from[KV_FILE_PATH_BYTES], to[KV_FILE_PATH_BYTES];
+    kv_path_of(from, directory, KV_FAULT_NOTE);
+    kv_path_of(to, directory, FAULTED_BEFORE);
     if (is_certain(directory))
-        return told(rename(from, to) != 0 ? errno : sync_directory(directory), directory, fail);
+        return told(rename(from, to) != 0 ? errno : kv_sync_directory(directory), directory, fail);
     if (exists(directory, FAULTED_BEFORE))
         TRY(told(take_away(directory, FAULTED_BEFORE), directory, fail));
     if (exists(directory, KV_FAULT_NOTE))
@@ -148,9 +143,9 @@ bool kv_is_damaged(const struct kv_env *e)
 
 bool kv_is_rebuilding(const char *directory, int64_t *since_s)
 {
-    char path[KV_PATH_BYTES + 64];
+    char path[KV_FILE_PATH_BYTES];
     struct stat st;
-    path_of(path, directory, "rebuilding");
+    kv_path_of(path, directory, "rebuilding");
     if (stat(path, &st) != 0)
         return false;
     *since_s = st.st_mtim.tv_sec;
@@ -169,10 +164,10 @@ err_t kv_rebuilt(const struct kv_env *e)
 
 err_t kv_set_aside(const char *directory, int64_t now_s, struct fail *fail)
 {
-    char from[KV_PATH_BYTES + 64], to[KV_PATH_BYTES + 96];
+    char from[KV_FILE_PATH_BYTES], to[KV_PATH_BYTES + 96];
     /* The mark comes first: an empty file without it would say that there is nothing. */
     TRY(told(mark_put(directory, "rebuilding", now_s), directory, fail));
-    path_of(from, directory, "data.mdb");
+    kv_path_of(from, directory, "data.mdb");
     struct stat st;
     for (int i = 1; stat(from, &st) == 0; i++) {
         snprintf(to, sizeof to, "%s.damaged-%d", from, i);

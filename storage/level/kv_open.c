@@ -17,8 +17,8 @@ enum { READERS_MAX = 16 };
 
 static err_t lock_directory(struct kv_env *e, struct fail *fail)
 {
-    char path[KV_PATH_BYTES + 16];
-    snprintf(path, sizeof path, "%s/in-use", e->directory);
+    char path[KV_FILE_PATH_BYTES];
+    kv_path_of(path, e->directory, "in-use");
     e->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (e->lock_fd < 0)
         return fail_set(fail, ERR_IO, "%s: %s", path, strerror(errno));
@@ -194,9 +194,9 @@ static err_t open_env(struct kv_env *e, const struct kv_options *o, struct fail 
     map_bytes = (map_bytes + 4095) & ~(size_t)4095;
     e->map_bytes = map_bytes;
     kv_copy_remove_rests(e->directory);
-    char path[KV_PATH_BYTES + 16];
+    char path[KV_FILE_PATH_BYTES];
     struct kv_metas known;
-    snprintf(path, sizeof path, "%s/data.mdb", e->directory);
+    kv_path_of(path, e->directory, "data.mdb");
     bool is_known = kv_sums_open(&e->file.sums, e->directory, &known);
     TRY(kv_metas_check(path, is_known ? &known : NULL, &is_known, fail));
     int rc = mdb_env_create(&e->env);

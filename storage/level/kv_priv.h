@@ -5,8 +5,21 @@
 #include "storage/level/kv_tree.h"
 
 #include <lmdb.h>
+#include <stdio.h>
 
-enum { KV_PATH_BYTES = 1024 };
+enum {
+    KV_PATH_BYTES = 1024,
+    KV_FILE_PATH_BYTES = KV_PATH_BYTES + 64,
+    KV_MAP_PAGE_BYTES = 4096, /* for guesses at what is in memory */
+};
+
+static inline void kv_path_of(char out[KV_FILE_PATH_BYTES], const char *directory, const char *name)
+{
+    snprintf(out, KV_FILE_PATH_BYTES, "%s/%s", directory, name);
+}
+
+/* Returns 0 or an errno. */
+int kv_sync_directory(const char *directory);
 
 #define KV_DBI_NONE 0 /* a handle that LMDB keeps for itself */
 

@@ -56,8 +56,8 @@ static int scrub_chunk(struct scrubbing *s, uint64_t offset, size_t n, size_t *r
 err_t kv_scrub_cached(struct kv_txn *t, uint64_t *page, size_t bytes, uint64_t *rewritten)
 {
     struct kv_env *e = t->env;
-    char path[KV_PATH_BYTES + 16];
-    snprintf(path, sizeof path, "%s/data.mdb", e->directory);
+    char path[KV_FILE_PATH_BYTES];
+    kv_path_of(path, e->directory, "data.mdb");
     struct scrubbing s = {.file = &e->file, .system_page = (size_t)sysconf(_SC_PAGESIZE)};
     uint64_t offset = *page * e->file.page_bytes;
     uint64_t end = kv_file_pages(&e->file) * e->file.page_bytes;

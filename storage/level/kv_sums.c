@@ -134,8 +134,8 @@ static bool replay(struct kv_sums *s, struct bytes log, struct kv_metas *last)
 
 static int open_in(const char *directory, const char *name)
 {
-    char path[KV_PATH_BYTES + 64];
-    snprintf(path, sizeof path, "%s/%s", directory, name);
+    char path[KV_FILE_PATH_BYTES];
+    kv_path_of(path, directory, name);
     return open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 }
 
