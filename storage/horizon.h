@@ -15,7 +15,8 @@
  * ago at most.
  *
  * While the cluster changes its members no horizon moves (horizons_stand()): whoever copies a range
- * may hold rows whose tombstones it lacks.
+ * may hold rows whose tombstones it lacks. Nor is there one before a node that starts has compared
+ * its clock with the others'.
  *
  * All times are wall seconds. Ranges are (after, to]. INT64_MIN as a horizon: nothing may be
  * purged. */

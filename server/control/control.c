@@ -336,6 +336,7 @@ static void maybe_ready(struct control *c)
     if (moves_is_removed(c))
         return; /* it stops as soon as the others confirm it */
     c->ready = true;
+    c->view_is_old |= c->view->changes.time_is_unsure;
     identity_keep(c);
     control_announce_status(c);
     announce_served(c);

@@ -273,7 +273,8 @@ static struct view *view_of(struct control *c, const struct changes *q, bool bot
                             .changes = {.step = (uint8_t)q->step,
                                         .step_epoch = q->step_epoch,
                                         .since_epoch = q->since_epoch,
-                                        .since_s = q->since_s}};
+                                        .since_s = q->since_s,
+                                        .time_is_unsure = !c->ready && s->members_count > 1}};
     in.has_same_tokens = q == &s->changes && before && before->epoch == s->epoch &&
                          both == (before->ring_after != NULL);
     if (both) {

@@ -132,12 +132,14 @@ static void forget_records(struct shard *s, const struct schema *schema)
 }
 
 /* Tells the store what a view means for it. While members change nothing is forgotten that a node
- * may lack which copies ranges. */
+ * may lack which copies ranges. Nor is anything by a clock that may be years ahead. */
 static void tell_store(struct shard *s, const struct view *v)
 {
     if (v->features >= FEATURE_BLOCKS)
         store_allow_blocks(s->store);
-    horizons_stand(s->horizons, v->changes.since_epoch ? v->changes.since_s : INT64_MAX);
+    horizons_stand(s->horizons, v->changes.since_epoch      ? v->changes.since_s
+                                : v->changes.time_is_unsure ? 0
+                                                            : INT64_MAX);
 }
 
 /* --- Parts ------------------------------------------------------------------------------------ */
@@ -1043,8 +1045,11 @@ static void purge_reply(struct sender *sender, struct message *m)
     if (job_err != OK || s->purge.done) {
         s->purge_walking = job_err != OK;
         answer_purges(s, &s->purge_asked, job_err);
+        /* Those who wait for the next walk would wait for ever, if this one keeps failing. */
+        if (job_err != OK)
+            answer_purges(s, &s->purge_asks, job_err);
         if (s->purge_asks.head)
-            s->purge_due.us = s->host.now.mono.us + (job_err == OK ? 0 : PURGE_STEP_US);
+            s->purge_due = s->host.now.mono;
     }
     /* What failed is tried again by the next walk; jobs has logged why. */
     err_t err = store_purge_end(s->store, s->purge.job);

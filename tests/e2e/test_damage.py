@@ -314,6 +314,8 @@ def test_verify_finds_a_damaged_tree(make_node, kind, has_checksums):
     assert node.nodetool('health') != 0
     if has_checksums:
         assert rows.count_errors(node.connect(), 'ONE') > 0
+        # The second one finds a walk that has failed, and is tried again and again.
+        assert node.nodetool('garbagecollect') and node.nodetool('garbagecollect')
     node.end(True)
     node.start()
     assert path.with_name('data.mdb.damaged-1').exists()
