@@ -442,7 +442,7 @@ static err_t write_one(struct store *s, struct bytes mutation, bool log, uint64_
     TRY(take_room(s, mutation));
     if (mutation.n > s->options.mutation_bytes_max)
         return ERR_INVALID;
-    if (memtable_pool_is_full(s->pool, s->member))
+    if (memtable_pool_is_full(s->pool, s->member) && !s->is_continued)
         return ERR_OVERLOADED;
     TRY(apply_mutation(s, mutation, log ? s->seq + 1 : 0, loss));
     if (attached_any(mutation))
@@ -467,6 +467,11 @@ err_t store_write_again(struct store *s, struct bytes mutation, bool log, uint64
     err_t err = store_write(s, mutation, log, seq);
     s->options.mutation_bytes_max = max;
     return err;
+}
+
+void store_set_continued(struct store *s, bool is_continued)
+{
+    s->is_continued = is_continued;
 }
 
 err_t store_write_reserved(struct store *s, struct bytes mutation, uint64_t *seq)

@@ -100,6 +100,7 @@ struct store {
     /* Where the walk was when its last turn ended. */
     struct purge_place purge_at;
     bool purge_place_known;
+    bool is_continued; /* see store_set_continued() */
     /* From when on a walk ends with a scrub; see store_take_rewritten(). */
     struct mono_us scrub_due;
     uint64_t pages_rewritten;

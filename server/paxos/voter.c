@@ -85,6 +85,7 @@ struct vote {
     struct bytes ck;    /* of its row among the rounds */
     struct round_state state;
     const struct proposal *witnessed; /* NULL, or the intent whose witness goes with the state */
+    bool has_written;
     uint64_t seq; /* what is read and written is synced up to here before it is answered */
 };
 
@@ -111,12 +112,17 @@ static err_t read_rows(struct vote *x, const struct read_command *c, size_t byte
     return more ? ERR_READ_FAILURE : OK;
 }
 
-/* Reads are to go on when the disk is full, so what they need written may use the reserve. */
+/* Reads are to go on when the disk is full, so what they need written may use the reserve. A vote
+ * may write a decision and then its state: only the first has to wait for a flush. */
 static err_t write_mutation(struct vote *x, struct bytes mutation, uint64_t *seq)
 {
     struct store *s = x->voter->shard->store;
-    return x->ask.is_for_read ? store_write_reserved(s, mutation, seq)
-                              : store_write_again(s, mutation, true, seq);
+    store_set_continued(s, x->has_written);
+    err_t err = x->ask.is_for_read ? store_write_reserved(s, mutation, seq)
+                                   : store_write_again(s, mutation, true, seq);
+    store_set_continued(s, false);
+    x->has_written |= err == OK;
+    return err;
 }
 
 /* Says which state it is. */
@@ -604,8 +610,7 @@ bool voter_serve(struct voter *v, struct message *m)
         err = find_tables(&x, m);
     if (err == OK)
         err = answer(&x, &r);
-    bool waits =
-        err == ERR_OVERLOADED && x.ask.is_joint && m->deadline.us > v->shard->host.now.mono.us;
+    bool waits = err == ERR_OVERLOADED && m->deadline.us > v->shard->host.now.mono.us;
     if (err == OK) {
         b->reply.n = 0;
         ask_put_reply(&b->reply, &r, buf_bytes(&v->rows));
