@@ -54,6 +54,8 @@ static void address(const struct mend *m, uint16_t replica, enum verb verb, stru
                     struct message *head)
 {
     uint16_t node = m->all->nodes[replica];
+    if (m->asked)
+        *m->asked = (uint8_t)replica;
     *head = (struct message){.sender = head->sender,
                              .part = head->part,
                              .from = m->env->self,

@@ -20,6 +20,9 @@ struct mend {
     uint16_t target;
     uint32_t sources;
     struct mono_us deadline;
+    /* NULL, or where the replica is noted that was asked last: a source, or the target. It must live
+     * as long as the write. */
+    uint8_t *asked;
 };
 
 /* Writes w->mutation to the target. The caller has set that, and the sender and part of w->head; w

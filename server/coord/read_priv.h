@@ -55,6 +55,7 @@ struct contact {
     uint32_t round;  /* of the unit. What comes of an older one is no longer wanted */
     uint8_t replica; /* index into unit->all */
     bool out, digest;
+    struct mono_us asked;
     struct latency_question question;
     /* The unit's when it was asked: a search goes on with another one while this may be out. */
     struct read_command command;
@@ -64,13 +65,18 @@ struct contact {
 /* Mutations of one chunk's repair. They outlive their unit's chunk where a replica answers late. */
 struct repair_batch {
     struct arena arena;
+    struct repair_write *writes;
     uint32_t out;
 };
 struct repair_write {
     struct unit *unit;
     struct repair_batch *batch;
     uint32_t round;
+    struct repair_write *next; /* of its batch */
     uint8_t replica;
+    /* Whom it waits for, or has failed at: rows of a log are read from others first. */
+    uint8_t asked;
+    bool is_back;
     struct message_write message;
 };
 
@@ -105,8 +111,10 @@ struct unit {
     uint16_t spare;      /* index into all.nodes of the one for speculation, or UINT16_MAX */
     uint32_t round, out; /* messages, of all rounds */
     uint32_t asked, acked, failed;
-    uint32_t avoided; /* not to be asked for the next chunk: see lose() */
-    uint32_t full;    /* had no room to be mended: not to be asked any more */
+    uint32_t avoided;           /* not to be asked for the next chunk: see lose() */
+    struct repair_batch *batch; /* while repairs of this round are out */
+    int64_t trip_us;            /* that the last answer has taken */
+    uint32_t unmended; /* have held up a repair: not to be asked any more, while others will do */
     /* Of a sloppy read (sloppy.c): those that must all answer; 0: the level says who. And those
      * whose answers do not count. */
     uint32_t wanted, uncounted;

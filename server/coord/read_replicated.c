@@ -262,7 +262,7 @@ void replicated_plan_anew(struct replicated *r, struct unit *u, struct message_q
         first = range_unit(r, after, u->command.end);
     }
     first->avoided = first->view == u->view ? u->avoided : 0;
-    first->full = first->view == u->view ? same_replicas(&u->all, u->full, &first->all) : 0;
+    first->unmended = first->view == u->view ? same_replicas(&u->all, u->unmended, &first->all) : 0;
     first->position = u->position;
     if (u->position.set) {
         buf_put_bytes(&first->pk, u->position.pk);

@@ -162,6 +162,7 @@ static struct contact *send_read(struct unit *u, uint16_t replica, bool digest, 
     c->replica = (uint8_t)replica;
     c->digest = digest;
     c->out = true;
+    c->asked = r->o.env->now.mono;
     if (r->o.env->latency)
         latency_asked(r->o.env->latency, &c->question, u->view->members[node].number, is_probe,
                       r->o.env->now.mono);
@@ -227,13 +228,13 @@ static void probe(struct unit *u, struct message_queue *out)
 
 /* A live replica that may be asked besides those that were: while the level lacks votes one that
  * has such a vote, else the next best. UINT16_MAX: there is none. */
-static uint16_t another(const struct unit *u)
+static uint16_t another_without(const struct unit *u, uint32_t without)
 {
     const struct replicated *r = u->r;
     uint32_t have = u->acked | outstanding(u);
     bool any = level_has(u, have);
     struct contacts c;
-    if (read_contacts(r->o.cl, r->o.env, &u->all, u->failed | u->uncounted | u->full, &c, NULL) !=
+    if (read_contacts(r->o.cl, r->o.env, &u->all, u->failed | u->uncounted | without, &c, NULL) !=
         OK)
         return UINT16_MAX;
     if (c.spare != UINT16_MAX)
@@ -243,6 +244,19 @@ static uint16_t another(const struct unit *u)
             (any || level_lacks(r->o.cl, &u->all, have, c.replicas[i])))
             return c.replicas[i];
     return UINT16_MAX;
+}
+
+/* Those that have held up a repair come last. */
+static uint16_t another(const struct unit *u)
+{
+    uint16_t next = another_without(u, u->unmended);
+    return next == UINT16_MAX && u->unmended ? another_without(u, 0) : next;
+}
+
+static bool can_do_without(const struct unit *u, uint32_t replicas)
+{
+    struct contacts c;
+    return read_contacts(u->r->o.cl, u->r->o.env, &u->all, replicas, &c, NULL) == OK;
 }
 
 static bool data_is_coming(const struct unit *u)
@@ -370,7 +384,33 @@ static void count_speculation(const struct replicated *r)
     table_metrics_of(&r->o.env->tables, r->o.command->table->slot)->speculative_retries++;
 }
 
-enum { SCAN_SPARE_US_MIN = 100 * 1000 };
+enum {
+    LONG_WAIT_US_MIN = 100 * 1000,
+    /* A percentile may be of a replica that has hung. The other one, and the steps that follow,
+     * need time, too: so no more than this part of what is left is spent waiting. */
+    WAITING_PART = 4,
+};
+
+static int64_t bounded_wait_us(const struct replicated *r, int64_t us)
+{
+    int64_t most_us = (r->o.deadline.us - r->o.env->now.mono.us) / WAITING_PART;
+    return r->o.deadline.us && us > most_us ? most_us : us;
+}
+
+/* For what is too much work to be done twice lightly: a chunk of a scan, or a repair. */
+static void plan_long_wait(struct unit *u)
+{
+    const struct replicated *r = u->r;
+    int64_t us = r->o.env->latency ? 4 * latency_percentile_us(r->o.env->latency, 99) : 0;
+    us = bounded_wait_us(r, us > 3 * u->trip_us ? us : 3 * u->trip_us);
+    u->speculate_at.us = r->o.env->now.mono.us + (us > LONG_WAIT_US_MIN ? us : LONG_WAIT_US_MIN);
+}
+
+static bool may_speculate(const struct replicated *r)
+{
+    return r->o.command->table->options.speculative.kind != RETRY_NEVER &&
+           r->o.cl != CL_EACH_QUORUM;
+}
 
 /* When the table says that those who were asked are slow. Source:
  * AbstractReadExecutor.getReadExecutor(). */
@@ -378,12 +418,10 @@ static void plan_speculation(struct unit *u, struct message_queue *out)
 {
     struct replicated *r = u->r;
     const struct retry_policy *p = &r->o.command->table->options.speculative;
-    if (u->spare == UINT16_MAX || p->kind == RETRY_NEVER || r->o.cl == CL_EACH_QUORUM)
+    if (u->spare == UINT16_MAX || !may_speculate(r))
         return;
-    if (r->o.command->is_range) { /* a chunk is too much work to be asked for twice lightly */
-        int64_t us = r->o.env->latency ? 4 * latency_percentile_us(r->o.env->latency, 99) : 0;
-        u->speculate_at.us =
-            r->o.env->now.mono.us + (us > SCAN_SPARE_US_MIN ? us : SCAN_SPARE_US_MIN);
+    if (r->o.command->is_range) {
+        plan_long_wait(u);
         return;
     }
     if (p->kind == RETRY_ALWAYS) {
@@ -396,8 +434,8 @@ static void plan_speculation(struct unit *u, struct message_queue *out)
     int64_t timeout_us = r->o.deadline.us - r->o.env->now.mono.us;
     int64_t percentile_us = -1;
     if (r->o.env->latency && p->kind != RETRY_FIXED)
-        percentile_us = latency_percentile_us(r->o.env->latency, p->percentile);
-    int64_t delay_us = retry_policy_delay_us(p, percentile_us, timeout_us / 2);
+        percentile_us = bounded_wait_us(r, latency_percentile_us(r->o.env->latency, p->percentile));
+    int64_t delay_us = retry_policy_delay_us(p, percentile_us, timeout_us / WAITING_PART);
     if (delay_us < timeout_us)
         u->speculate_at.us = r->o.env->now.mono.us + delay_us;
 }
@@ -423,7 +461,8 @@ void unit_read(struct unit *u, struct message_queue *out)
     }
     begin_round(u, u->keyed ? UNIT_READ : UNIT_FULL);
     bool is_sloppy = u->command.table->options.sloppy_quorum && sloppy_reads(u);
-    u->avoided |= u->full;
+    if (u->unmended && can_do_without(u, u->avoided | u->unmended))
+        u->avoided |= u->unmended;
     if (windows_any(r->o.env) && !is_sloppy && !avoid_crowded(u))
         return;
     err_t err = __builtin_expect(is_sloppy, 0)
@@ -576,6 +615,7 @@ static void send_repair(struct unit *u, struct repair_batch *batch, uint16_t rep
     *w = (struct repair_write){
         .unit = u,
         .batch = batch,
+        .next = batch->writes,
         .round = u->round,
         .replica = (uint8_t)replica,
         .message = {.head = {.sender = r->o.sender, .part = r->read}, .mutation = x->mutation}};
@@ -586,7 +626,9 @@ static void send_repair(struct unit *u, struct repair_batch *batch, uint16_t rep
                         .token = x->token,
                         .target = replica,
                         .sources = u->asked & ~bit(replica),
-                        .deadline = r->o.deadline};
+                        .deadline = r->o.deadline,
+                        .asked = &w->asked};
+    batch->writes = w;
     r->o.env->metrics.read_repairs++;
     u->repairs_left[replica]++;
     batch->out++;
@@ -619,6 +661,7 @@ static void begin_repair(struct unit *u, const uint16_t *replicas, size_t answer
 {
     unit_drop_contacts(u);
     begin_round(u, UNIT_REPAIR);
+    u->batch = batch;
     memset(u->repairs_left, 0, sizeof u->repairs_left);
     for (size_t i = 0; i < answers; i++)
         u->asked |= bit(replicas[i]);
@@ -627,32 +670,43 @@ static void begin_repair(struct unit *u, const uint16_t *replicas, size_t answer
     for (size_t i = 0; i < answers; i++)
         if (u->repairs_left[replicas[i]] == 0)
             u->acked |= bit(replicas[i]);
+    if (may_speculate(u->r))
+        plan_long_wait(u);
     judge_repair(u, out);
 }
 
-/* A replica has no room for what it lacks. True if the level can do without it: then the chunk is
- * read again from others, so that later reads see no less than this one. */
-static bool read_without_full(struct unit *u, uint16_t replica, struct message_queue *out)
+/* Replicas hold up a repair: they have no room, have failed or are silent. True if the
+ * level can do without them: then the chunk is read again from others, so that later reads see no
+ * less than this one. */
+static bool read_without(struct unit *u, uint32_t replicas, struct message_queue *out)
 {
-    struct contacts c;
-    if ((u->full & bit(replica)) ||
-        read_contacts(u->r->o.cl, u->r->o.env, &u->all, u->full | bit(replica), &c, NULL) != OK)
+    if ((replicas & ~u->unmended) == 0 || !can_do_without(u, u->unmended | replicas))
         return false;
-    u->full |= bit(replica);
+    u->unmended |= replicas;
     u->position = u->start;
     begin_round(u, u->phase);
     replicated_plan_anew(u->r, u, out);
     return true;
 }
 
+static uint32_t awaited_by_repairs(const struct unit *u)
+{
+    uint32_t replicas = 0;
+    for (const struct repair_write *w = u->batch ? u->batch->writes : NULL; w; w = w->next)
+        replicas |= w->is_back ? 0 : bit(w->asked);
+    return replicas;
+}
+
 void unit_repair_reply(struct unit *u, struct repair_write *w, struct message_queue *out)
 {
-    uint16_t replica = w->replica;
+    uint16_t replica = w->replica, asked = w->asked;
     bool current = w->round == u->round && u->phase == UNIT_REPAIR && !u->r->stopped;
     err_t err = w->message.head.err;
     u->out--;
+    w->is_back = true;
     if (--w->batch->out == 0) {
         struct repair_batch *batch = w->batch;
+        u->batch = u->batch == batch ? NULL : u->batch;
         arena_free(&batch->arena);
         free(batch);
     }
@@ -663,7 +717,7 @@ void unit_repair_reply(struct unit *u, struct repair_write *w, struct message_qu
         view_refused(u, out);
         return;
     }
-    if (err == ERR_DISK_FULL && read_without_full(u, replica, out))
+    if (err != OK && read_without(u, bit(asked), out))
         return;
     if (err != OK) {
         u->failed |= bit(replica);
@@ -1021,18 +1075,15 @@ void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
         lose(u, c->replica, ERR_READ_SIZE, out);
     } else {
         learn_horizon(u, c);
+        u->trip_us = r->o.env->now.mono.us - c->asked.us;
         r->o.may_be_refused = false;
         u->acked |= bit(c->replica);
         judge(u, out);
     }
 }
 
-void unit_tick(struct unit *u, struct message_queue *out)
+static void speculate(struct unit *u, struct message_queue *out)
 {
-    if (u->speculate_at.us > u->r->o.env->now.mono.us ||
-        (u->phase != UNIT_READ && u->phase != UNIT_FULL && u->phase != UNIT_FIND))
-        return;
-    u->speculate_at = MONO_NEVER;
     uint16_t next = another(u);
     if (next == UINT16_MAX)
         return;
@@ -1043,4 +1094,17 @@ void unit_tick(struct unit *u, struct message_queue *out)
     }
     count_speculation(u->r);
     ask_another(u, next, true, out);
+    if (another(u) != UINT16_MAX) /* that one may be silent, too */
+        plan_long_wait(u);
+}
+
+void unit_tick(struct unit *u, struct message_queue *out)
+{
+    if (u->speculate_at.us > u->r->o.env->now.mono.us)
+        return;
+    u->speculate_at = MONO_NEVER;
+    if (u->phase == UNIT_REPAIR && read_without(u, awaited_by_repairs(u), out))
+        count_speculation(u->r);
+    else if (u->phase == UNIT_READ || u->phase == UNIT_FULL || u->phase == UNIT_FIND)
+        speculate(u, out);
 }

@@ -277,19 +277,19 @@ static void send_one(struct coord_write *w, struct part *p, uint16_t replica,
     spread_send(w, x, x->member, out);
 }
 
-/* One of these replicas, by lot: a settled one that does not lag, if there is any, as what it was
- * to pass on is lost with it. */
+/* One of these replicas, by lot: one that does not lag, if there is any, and of those a settled
+ * one, as what it was to pass on is lost with it. */
 static uint16_t pick_forwarder(struct spread *s, const struct part *p, uint32_t replicas)
 {
-    uint32_t settled = replicas & replicas_settled(&p->all);
-    if (settled)
-        replicas = settled;
     uint32_t prompt = replicas;
     for (uint16_t i = 0; i < p->all.count; i++)
         if ((replicas >> i & 1) && spread_avoids(s, member_of(p, i)))
             prompt &= ~bit(i);
     if (prompt)
         replicas = prompt;
+    uint32_t settled = replicas & replicas_settled(&p->all);
+    if (settled)
+        replicas = settled;
     uint32_t n = (uint32_t)__builtin_popcount(replicas);
     uint32_t nth = n > 1 && s->o.env->random ? (uint32_t)prng_below(s->o.env->random, n) : 0;
     uint16_t i = 0;
@@ -639,6 +639,15 @@ static void fail_replica(struct coord_write *w, struct part *p, uint16_t replica
         store_hint(w, p, replica, out);
 }
 
+/* True if a copy may have failed only because its forwarder has, and the level still lacks it: it
+ * is then sent directly. A connection that was never made is told as a timeout, before its time. */
+static bool is_lost_with_forwarder(const struct spread *s, const struct part *p, uint16_t replica,
+                                   err_t err)
+{
+    return (p->passed & bit(replica)) && (err == ERR_LOST || err == ERR_TIMED_OUT) && !p->reached &&
+           !s->decided && s->o.env->now.mono.us < s->o.deadline.us;
+}
+
 static void replica_reply(struct coord_write *w, struct spread_write *x, err_t err,
                           struct message_queue *out)
 {
@@ -652,6 +661,11 @@ static void replica_reply(struct coord_write *w, struct spread_write *x, err_t e
         /* Of two answers a yes counts, else the last. */
         if ((p->twice & bit(replica)) && (err != OK || (p->acked & bit(replica)))) {
             p->twice &= ~bit(replica);
+            return;
+        }
+        if (is_lost_with_forwarder(w->spread, p, replica, err)) {
+            p->passed &= ~bit(replica);
+            send_one(w, p, replica, out);
             return;
         }
     }
