@@ -1,5 +1,6 @@
-# The simulator. Planted bugs (plant.c), sim_level.c and sim_memo.c stand in front of the functions named here, by the linker, and only in this program.
-set(wraps compression_of store_tree_mutations coord_write_reply commitlog_sync store_synced_seq commitlog_trim store_replay store_state_put range_list_add
+# The simulator. Planted bugs (plant.c), and some faults and checks, stand in front of the functions named here: the
+# linker sees to that, and only in this program.
+set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq commitlog_trim store_replay store_state_put range_list_add
     row_merge hint_is_useless hint_outcome_of coord_write_is_settled level_reached replicas_in view_refuses lane_send
     result_digest result_diff_behind result_resolve store_read
     horizon_for_purge merge_partition purge_partition repair_session_new store_tree_rows atom_sum_body
@@ -13,11 +14,11 @@ set(wraps compression_of store_tree_mutations coord_write_reply commitlog_sync s
     proposal_decode modify_element_ticks write_back_take view_refuses_outdated
     kv_write_begin kv_slot_empty kv_copy_note store_copy_end reserve_lend reserve_is_enough
     shard_place_attached replicas_lack_attached mend_send change_log_attach uuid_of_ticks
-    needs_check access_drop_role access_add_role change_outcome)
+    needs_check access_drop_role access_add_role change_outcome
+    mend_copy kv_set_aside lost_log_settle log_line control_twin gossip_announce metadata_open)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
-add_executable(helenus-sim ${sources} ${CMAKE_SOURCE_DIR}/server/run/alive.c
-               ${CMAKE_SOURCE_DIR}/server/os/checked_text.c)
-target_link_libraries(helenus-sim PRIVATE repairer connection helenus_quick_link)
+add_executable(helenus-sim ${sources})
+target_link_libraries(helenus-sim PRIVATE run connection helenus_quick_link)
 foreach(name ${wraps})
     target_link_options(helenus-sim PRIVATE -Wl,--wrap=${name})
 endforeach()

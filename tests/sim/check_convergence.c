@@ -2,12 +2,13 @@
  * of it. Read from each shard's store directly: no coordinator stands between. */
 #include "cql/data/bucket.h"
 #include "cql/data/digest.h"
+#include "cql/schema/rounds.h"
 #include "storage/horizon.h"
 #include "tests/sim/sim.h"
 
 #include <stdlib.h>
 
-enum { PARTITIONS_MAX = 4096 };
+enum { PARTITIONS_MAX = 16384 };
 
 struct held { /* by one node */
     struct bytes pk, ops;
@@ -130,7 +131,7 @@ static size_t of_replicas(struct sim *s, const struct table *t, const struct vie
         uint16_t k = 0;
         while (k < replicas && node_of(s, v, nodes[k]) != all[i].node)
             k++;
-        if (k == replicas && !s->options.move_us && !s->options.late_nodes && !s->counts.gone)
+        if (k == replicas && !sim_has(s, mix_of_kind(KIND_MEMBERS)))
             sim_fail(s, "node %u holds a key of %.*s of which it is no replica", all[i].node,
                      BYTES_FMT(t->name));
         if (k < replicas)
@@ -168,8 +169,8 @@ static void check_key(struct sim *s, const struct table *t, const struct view *v
 
 static void check_table(struct sim *s, const struct view *v, const struct table *t)
 {
-    struct collected *c = calloc(1, sizeof *c);
-    ensure(c != NULL);
+    static struct collected collected, *c = &collected;
+    c->count = 0;
     arena_init(&c->arena, 0);
     const struct view_keyspace *ks = view_keyspace(v, t->keyspace);
     for (uint32_t i = 0; i < s->options.nodes_count; i++)
@@ -182,19 +183,29 @@ static void check_table(struct sim *s, const struct view *v, const struct table 
         check_key(s, t, v, ks, c->all + i, end - i);
     }
     arena_free(&c->arena);
-    free(c);
 }
 
-void check_convergence(struct sim *s)
+/* In the mode `full` a read at ALL asks a majority. */
+static bool is_mended_by_reads(const struct table *t)
 {
-    static const char *const tables[] = {"registers", "rows", "collections"};
-    if (s->options.nodes_count == 1 || sim_access || sim_pressure || sim_logs) /* without these */
-        return;
+    return t->options.transactional_mode != TRANSACTIONAL_FULL;
+}
+
+void check_convergence_of(struct sim *s, const char *table)
+{
     const struct view *v = s->nodes[0].machines.shards[0].host.coord.view;
-    for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
-        const struct table *t = schema_table(v->schema, bytes_str("ks"), bytes_str(tables[i]));
-        if (t == NULL)
-            sim_fail(s, "table %s is gone", tables[i]);
+    const struct table *t = schema_table(v->schema, bytes_str("ks"), bytes_str(table));
+    if (s->options.nodes_count > 1 && is_mended_by_reads(t))
         check_table(s, v, t);
-    }
+}
+
+/* Votes are left out: a replica need not have one that the others have outvoted. */
+void check_convergence(struct sim *s, bool by_reads)
+{
+    const struct view *v = s->nodes[0].machines.shards[0].host.coord.view;
+    const struct keyspace *ks = schema_keyspace(v->schema, bytes_str("ks"));
+    const struct table *t;
+    for (size_t i = 0; s->options.nodes_count > 1 && (t = schema_next_table(v->schema, ks, &i));)
+        if (!table_is_rounds(t) && !(by_reads && !is_mended_by_reads(t)))
+            check_table(s, v, t);
 }

@@ -28,7 +28,7 @@ void check_bounds(struct sim *s)
         /* Each start begins a segment, and a slow disk takes its time to make them needless. */
         size_t log_max =
             LOG_TIMES * s->options.log_bytes_max + 2 * n->kills * s->options.segment_bytes;
-        if (s->options.stick_us) /* while jobs stand still only the memtables set a bound */
+        if (sim_has(s, MIX(STUCK))) /* while jobs stand still only the memtables set a bound */
             log_max += LOG_TIMES * s->options.memtable_bytes_max;
         if (commitlog_bytes(n->machines.log) > log_max)
             sim_fail(s, "node %u: the log takes %zu bytes", i, commitlog_bytes(n->machines.log));

@@ -27,6 +27,8 @@ err_t __wrap_merge_partition(struct level_writer *w, const struct merge_rules *r
                              uint64_t work_max, uint64_t *work, uint64_t *corrupt_count, bool *done)
 {
     struct sim_node *n = sim_level_writer();
+    if (n && n->up && !n->ghost && sim_node_repairs(n))
+        coverage_reach(SITUATION_FLUSH_DURING_REPAIR);
     if (n == NULL || n->sim->seed % 2)
         return __real_merge_partition(w, rules, p, pos, work_max, work, corrupt_count, done);
     struct merge_position was = {0};

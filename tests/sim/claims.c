@@ -35,7 +35,7 @@ static uint32_t nodes_of(struct sim *s, const char *text, const char *name, cons
 /* "2023-11-14 22:13:20.000Z", to virtual time. */
 static int64_t time_of(const struct sim *s, const char *text)
 {
-    int64_t ms, base_us = sim_node_now(&s->nodes[0]).wall.us - s->nodes[0].skew_us - s->now_us;
+    int64_t ms, base_us = sim_true_wall_us(s) - s->now_us;
     ensure(timestamp_parse(bytes_of(text, strcspn(text, "\"")), NULL, &ms));
     return ms * 1000 - base_us - 2 * s->options.skew_us_max - 1000000;
 }

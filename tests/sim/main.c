@@ -1,14 +1,11 @@
 /* helenus-sim: runs seeds, each a whole history of a cluster, and says which fail and how to repeat
- * them.
- *
- *   helenus-sim --seed N [--seeds COUNT] [--jobs N] [--trace] [--plant BUG [--harmless]]
+ * them. usage() has the options.
  *
  * Each job is a process of its own, so that a crash costs one seed. Every 16th seed runs twice and
  * must leave the same trace. */
 #include "tests/sim/sim.h"
 
 #include <ftw.h>
-#include <getopt.h>
 #include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
@@ -21,18 +18,22 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { JOBS_MAX = 64, SEED_SECONDS_MAX = 120, TWICE_EVERY = 16, FAILURES_MAX = 10 };
+enum { JOBS_MAX = 64, SEED_SECONDS_MAX = 120, TWICE_EVERY = 16, FAILURES_MAX = 100 };
 
 struct options {
     uint64_t seed, seeds;
     uint64_t begin; /* which of them is the first to run: where a planted bug was found before */
-    int jobs;
-    bool trace, harmless;
-    const char *plant;
+    uint64_t jobs, seconds; /* no seed is begun after so many; 0: no limit */
+    bool trace, harmless, reports;
+    const char *plant, *coverage_path;
+    struct mix_wish wish;
+    struct coverage *coverage;
+    double began_s;
 };
 /* Of each job. */
 struct progress {
     uint64_t at; /* the one under way, by its turn */
+    struct mix_wish wish;
     uint64_t seeds, operations, ok, refused, unknown, kills, faults, auto_repairs, moves, gone,
         cancels, wrecks, placed, rows, reads, pages, events;
     uint64_t course; /* the sum of the hashes: one change of the course shows */
@@ -59,13 +60,13 @@ static const char *memory_directory(void)
     return access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp";
 }
 
-static uint64_t run(uint64_t seed, bool trace, bool memo, struct sim *s)
+static uint64_t run(uint64_t seed, const struct mix_wish *wish, bool trace, struct sim *s)
 {
     char directory[80];
     snprintf(directory, sizeof directory, "%s/helenus-sim-%d", memory_directory(), getpid());
     if (mkdir(directory, 0700) != 0)
         perror(directory);
-    uint64_t hash = sim_run(seed, &(struct sim_how){directory, trace, memo}, s);
+    uint64_t hash = sim_run(seed, &(struct sim_how){*wish, directory, trace}, s);
     rmdir(directory);
     return hash;
 }
@@ -77,9 +78,13 @@ static void run_seed(const struct options *o, uint64_t seed, struct progress *p)
     setitimer(ITIMER_PROF,
               &(struct itimerval){.it_value.tv_sec = SEED_SECONDS_MAX * (1 + sim_large / 32)},
               NULL);
-    uint64_t hash = run(seed, o->trace, true, &s);
-    if (seed % TWICE_EVERY == 0 && run(seed, false, false, &s) != hash)
+    p->wish = o->wish;
+    if (o->coverage_path)
+        coverage_aim(o->coverage, seed, &p->wish);
+    uint64_t hash = run(seed, &p->wish, o->trace, &s);
+    if (seed % TWICE_EVERY == 0 && run(seed, &p->wish, o->trace, &s) != hash)
         sim_fail(&s, "it took another course the second time");
+    coverage_add(o->coverage);
     p->seeds++;
     p->operations += s.counts.operations;
     p->ok += s.counts.ok;
@@ -107,7 +112,8 @@ static uint64_t seed_at(const struct options *o, uint64_t turn)
 
 static void run_job(const struct options *o, struct shared *all, struct progress *p)
 {
-    while ((p->at = all->next++) < o->seeds)
+    while ((o->seconds == 0 || seconds() - o->began_s < (double)o->seconds) &&
+           (p->at = all->next++) < o->seeds)
         run_seed(o, seed_at(o, p->at), p);
 }
 
@@ -192,7 +198,7 @@ static int wait_for_job(struct pool *x, int *status, int *told)
         pid_t pid = waitpid(-1, status, WNOHANG);
         if (pid < 0)
             return -1;
-        for (int i = 0; pid > 0 && i < x->o->jobs; i++)
+        for (int i = 0; pid > 0 && i < (int)x->o->jobs; i++)
             if (x->pids[i] == pid)
                 return i;
         if (pid > 0)
@@ -214,7 +220,7 @@ static void remove_rests(pid_t pid)
 
 static void end_jobs(struct pool *x)
 {
-    for (int i = 0; i < x->o->jobs; i++) {
+    for (int i = 0; i < (int)x->o->jobs; i++) {
         if (x->pids[i] == 0)
             continue;
         kill(x->pids[i], SIGKILL);
@@ -224,27 +230,22 @@ static void end_jobs(struct pool *x)
     }
 }
 
-static void say_failure(const struct options *o, uint64_t seed, int status)
+static void say_failure(const struct options *o, const struct progress *p, int status)
 {
+    unsigned long long seed = seed_at(o, p->at);
+    struct buf flags = {0};
     if (WIFSIGNALED(status))
-        printf("seed %llu failed: signal %d%s\n", (unsigned long long)seed, WTERMSIG(status),
+        printf("seed %llu failed: signal %d%s\n", seed, WTERMSIG(status),
                WTERMSIG(status) == SIGPROF ? " (it took too long)" : "");
-    char large[24];
-    snprintf(large, sizeof large, " --large %u", sim_large);
-    printf("    repeat with: helenus-sim%s%s --seed %llu --trace%s%s%s\n",
-           sim_transactions ? " --transactions" : "",
-           o->plant       ? ""
-           : sim_logs     ? (sim_changes ? " --logs --changes" : " --logs")
-           : sim_changes  ? " --changes"
-           : sim_large    ? large
-           : sim_sloppy   ? " --sloppy"
-           : sim_space    ? " --space"
-           : sim_searches ? " --indexes"
-           : sim_access   ? " --access"
-           : sim_pressure ? " --pressure"
-                          : "",
-           (unsigned long long)seed, o->plant ? " --plant " : "", o->plant ? o->plant : "",
-           o->harmless ? " --harmless" : "");
+    if (o->plant)
+        buf_printf(&flags, " --plant %s%s", o->plant, o->harmless ? " --harmless" : "");
+    else
+        mix_wish_print(&p->wish, &flags);
+    if (sim_large)
+        buf_printf(&flags, " --large %u", sim_large);
+    printf("    repeat with: helenus-sim --seed %llu%.*s --trace\n", seed,
+           BYTES_FMT(buf_bytes(&flags)));
+    buf_free(&flags);
 }
 
 /* Returns the program's exit code. One that is told to end says what has passed so far. */
@@ -258,8 +259,7 @@ static int run_all(const struct options *o)
     sigaddset(&x.signals, SIGINT);
     sigaddset(&x.signals, SIGTERM);
     sigprocmask(SIG_BLOCK, &x.signals, NULL); /* for jobs too: who waits for them ends them */
-    double began = seconds();
-    for (int i = 0; i < o->jobs; i++)
+    for (int i = 0; i < (int)o->jobs; i++)
         x.pids[i] = start_job(o, x.all, i);
     uint64_t failures = 0;
     int status, told = 0;
@@ -270,76 +270,120 @@ static int run_all(const struct options *o)
             continue;
         remove_rests(pid);
         failures++;
-        say_failure(o, seed_at(o, x.all->jobs[job].at), status);
+        say_failure(o, &x.all->jobs[job], status);
         if (o->plant)
             break;
         if (failures < FAILURES_MAX && x.all->next < o->seeds)
             x.pids[job] = start_job(o, x.all, job);
     }
     end_jobs(&x);
-    print_sum(x.all->jobs, o->jobs, failures, seconds() - began);
+    coverage_print(o->coverage, false);
+    print_sum(x.all->jobs, (int)o->jobs, failures, seconds() - o->began_s);
     return failures ? 1 : told ? 128 + told : 0;
 }
 
+/* --- The command line ------------------------------------------------------------------------- */
+
 static int usage(void)
 {
-    fprintf(stderr, "usage: helenus-sim --seed N [--seeds COUNT] [--jobs N] [--trace] [--plant BUG "
-                    "[--harmless]] [--indexes | --sloppy | --changes | --access | --pressure |\n"
-                    "                   --space | --large NODES] [--transactions] [--logs]\n"
-                    "bugs that can be planted:");
+    fputs("usage: helenus-sim [--seed N] [--seeds COUNT] [--seconds N] [--jobs N] [--trace "
+          "[--messages]]\n"
+          "                   [--FEATURE | --no-FEATURE]... [--only] [--no-faults] [--changes]\n"
+          "                   [--large NODES] [--coverage FILE] [--plant BUG [--harmless]]\n"
+          "       helenus-sim --coverage FILE --report\n"
+          "features:",
+          stderr);
+    for (int f = 0; f < MIX_COUNT; f++)
+        fprintf(stderr, " %s", mix_name(f));
+    fputs("\nbugs that can be planted:", stderr);
     for (uint32_t i = 0; plant_name(i); i++)
         fprintf(stderr, " %s", plant_name(i));
-    fprintf(stderr, "\n");
+    fputs("\n", stderr);
     return 2;
+}
+
+static bool read_number(const char *text, uint64_t *out)
+{
+    char *end;
+    *out = strtoull(text, &end, 10);
+    return end != text && *end == 0;
+}
+
+/* The value stands behind an equals sign, or is the next argument. */
+static bool read_option(struct options *o, char ***at, uint64_t *large)
+{
+    const struct {
+        const char *name;
+        bool *flag;
+        uint64_t *number;
+        const char **text;
+    } known[] = {
+        {"seed", .number = &o->seed},
+        {"seeds", .number = &o->seeds},
+        {"seconds", .number = &o->seconds},
+        {"jobs", .number = &o->jobs},
+        {"large", .number = large},
+        {"trace", .flag = &o->trace},
+        {"messages", .flag = &sim_traces_messages},
+        {"harmless", .flag = &o->harmless},
+        {"report", .flag = &o->reports},
+        {"plant", .text = &o->plant},
+        {"coverage", .text = &o->coverage_path},
+    };
+    if (strncmp(**at, "--", 2) != 0)
+        return false;
+    const char *name = **at + 2, *equals = strchr(name, '=');
+    for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
+        if (!bytes_equal_str(bytes_of(name, strcspn(name, "=")), known[i].name))
+            continue;
+        if (known[i].flag)
+            return *known[i].flag = equals == NULL;
+        const char *value = equals ? equals + 1 : *++*at;
+        if (known[i].text)
+            *known[i].text = value;
+        return value && (known[i].text || read_number(value, known[i].number));
+    }
+    return mix_wish_add(&o->wish, bytes_str(name));
+}
+
+static bool read_options(struct options *o, char **argv)
+{
+    uint64_t large = 0;
+    for (char **at = argv + 1; *at; at++)
+        if (!read_option(o, &at, &large))
+            return false;
+    sim_large = (uint32_t)large;
+    return o->jobs >= 1 && o->jobs <= JOBS_MAX && o->seeds >= 1 &&
+           (large == 0 || (large >= 4 * SIM_DCS_MAX && large <= SIM_NODES_MAX)) &&
+           (!o->reports || o->coverage_path) &&
+           (o->plant == NULL || plant_set(o->plant, o->harmless, &o->wish));
 }
 
 int main(int argc, char **argv)
 {
     /* LMDB clears 2 MB for each environment, of which it uses a little: fresh pages are clear. */
     mallopt(M_MMAP_THRESHOLD, 1 << 20);
-    static const struct option longs[] = {
-        {"seed", required_argument, NULL, 's'},   {"seeds", required_argument, NULL, 'n'},
-        {"jobs", required_argument, NULL, 'j'},   {"trace", no_argument, NULL, 't'},
-        {"plant", required_argument, NULL, 'p'},  {"harmless", no_argument, NULL, 'h'},
-        {"indexes", no_argument, NULL, 'i'},      {"changes", no_argument, NULL, 'c'},
-        {"sloppy", no_argument, NULL, 'q'},       {"access", no_argument, NULL, 'a'},
-        {"pressure", no_argument, NULL, 'r'},     {"space", no_argument, NULL, 'D'},
-        {"transactions", no_argument, NULL, 'T'}, {"logs", no_argument, NULL, 'L'},
-        {"large", required_argument, NULL, 'N'},  {0}};
-    struct options o = {.seed = 1, .seeds = 1, .jobs = 1};
-    for (int c; (c = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
-        switch (c) {
-        case 's': o.seed = strtoull(optarg, NULL, 10); break;
-        case 'n': o.seeds = strtoull(optarg, NULL, 10); break;
-        case 'j': o.jobs = (int)strtol(optarg, NULL, 10); break;
-        case 't': o.trace = true; break;
-        case 'p': o.plant = optarg; break;
-        case 'h': o.harmless = true; break;
-        case 'i': sim_searches = true; break;
-        case 'c': sim_changes = true; break;
-        case 'L': sim_logs = true; break;
-        case 'D': sim_space = true; break;
-        case 'T': sim_transactions = true; break;
-        case 'N': sim_large = (uint32_t)strtoul(optarg, NULL, 10); break;
-        case 'q': sim_sloppy = true; break;
-        case 'a': sim_access = true; break;
-        case 'r': sim_pressure = true; break;
-        default: return usage();
-        }
-    }
-    if (optind != argc || o.jobs < 1 || o.jobs > JOBS_MAX || o.seeds < 1 ||
-        (sim_large && (sim_large < 4 * SIM_DCS_MAX || sim_large > SIM_NODES_MAX)) ||
-        (o.plant && !plant_set(o.plant, o.harmless)))
+    struct options o = {.seed = 1, .seeds = 1, .jobs = 1, .began_s = seconds()};
+    if (argc < 1 || !read_options(&o, argv))
         return usage();
+    if (!mix_is_possible(&o.wish) || (sim_large && (o.wish.forced || o.wish.forbidden))) {
+        fputs(sim_large ? "helenus-sim: --large has a mix of its own, and takes no features\n"
+                        : "helenus-sim: no run can have these features: see tests/sim/mix.c\n",
+              stderr);
+        return 2;
+    }
+    o.coverage = coverage_open(o.coverage_path);
+    if (o.coverage == NULL)
+        return 2;
+    if (o.reports)
+        return coverage_print(o.coverage, true) > 0;
     uint64_t known = o.plant ? plant_seed() : 0;
     if (known >= o.seed && known - o.seed < o.seeds)
         o.begin = known - o.seed;
-    if (o.seeds == 1) { /* in this very process, for a debugger */
-        static struct progress p;
-        double began = seconds();
-        run_seed(&o, o.seed, &p);
-        print_sum(&p, 1, 0, seconds() - began);
-        return 0;
-    }
-    return run_all(&o);
+    if (o.seeds > 1)
+        return run_all(&o);
+    static struct progress p; /* in this very process, for a debugger */
+    run_seed(&o, o.seed, &p);
+    print_sum(&p, 1, 0, seconds() - o.began_s);
+    return 0;
 }

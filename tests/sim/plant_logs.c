@@ -22,7 +22,9 @@ bool __wrap_replicas_lack_attached(const struct replicas *all, struct token toke
 bool __wrap_replicas_lack_attached(const struct replicas *all, struct token token,
                                    struct bytes mutation)
 {
-    return !plant_is(PLANT_LOG_NOT_AWAITED) && __real_replicas_lack_attached(all, token, mutation);
+    return coverage_reach_if(SITUATION_LOG_ELSEWHERE,
+                             !plant_is(PLANT_LOG_NOT_AWAITED) &&
+                                 __real_replicas_lack_attached(all, token, mutation));
 }
 
 /* --- A read repair leaves the rows of the log behind ------------------------------------------ */

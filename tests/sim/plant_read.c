@@ -157,7 +157,8 @@ err_t __wrap_store_read(struct store *s, const struct read_command *cmd, struct 
     struct read_budget b = *budget;
     if (plant_is(PLANT_DEAD_ROWS_COUNT) && cmd->with_tombstones && b.rows_max < b.scanned_max)
         b.scanned_max = b.rows_max + 1; /* the partition is one */
-    if (!sim_pressure || cmd->table->ks->is_system)
+    struct sim_node *n = sim_level_writer();
+    if (n == NULL || n->sim->options.entry_us == 0 || cmd->table->ks->is_system)
         return __real_store_read(s, cmd, pos, &b, a, out, more, seq_used);
     struct store_stats before, after;
     store_stats(s, &before);

@@ -1,11 +1,12 @@
 /* Planted bugs of transactions: see plant.c. */
 #include "cql/types/value.h"
 #include "server/cluster/view.h"
+#include "server/coord/mend.h"
 #include "server/paxos/ask.h"
 #include "server/paxos/joint.h"
 #include "server/paxos/proposer.h"
 #include "server/paxos/write_back.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/faults.h"
 
 /* --- What leaders and finishers hear ---------------------------------------------------------- */
 
@@ -97,6 +98,10 @@ void __real_proposer_finish(struct proposer *p, const struct proposal *intent);
 void __wrap_proposer_finish(struct proposer *p, const struct proposal *intent);
 void __wrap_proposer_finish(struct proposer *p, const struct proposal *intent)
 {
+    /* A ballot has the number of its node in its highest bits. */
+    const struct view *v = sim_level_writer()->machines.shards[0].host.coord.view;
+    if (v->self < v->members_count && intent->ballot.proposer >> 48 != v->members[v->self].number)
+        coverage_reach(SITUATION_FINISHED_BY_OTHER);
     if (!plant_is(PLANT_LEFTOVERS_STAY))
         __real_proposer_finish(p, intent);
 }
@@ -137,6 +142,17 @@ uint32_t __wrap_write_back_take(struct write_back *w, uint32_t voter, struct byt
     return 0;
 }
 
+void __real_mend_copy(const struct mend *m, const struct read_command *rows,
+                      struct message_write *w, struct message_queue *out);
+void __wrap_mend_copy(const struct mend *m, const struct read_command *rows,
+                      struct message_write *w, struct message_queue *out);
+void __wrap_mend_copy(const struct mend *m, const struct read_command *rows,
+                      struct message_write *w, struct message_queue *out)
+{
+    coverage_reach(SITUATION_OLD_DECISION_COPIED);
+    __real_mend_copy(m, rows, w, out);
+}
+
 /* --- Replicas take what was planned with an outdated table ------------------------------------ */
 
 bool __real_view_refuses_outdated(const struct view *v, uint64_t epoch,
@@ -145,5 +161,7 @@ bool __wrap_view_refuses_outdated(const struct view *v, uint64_t epoch,
                                   const struct uuid *table_id);
 bool __wrap_view_refuses_outdated(const struct view *v, uint64_t epoch, const struct uuid *table_id)
 {
-    return !plant_is(PLANT_OUTDATED_TAKEN) && __real_view_refuses_outdated(v, epoch, table_id);
+    return coverage_reach_if(SITUATION_OUTDATED_WRITE,
+                             !plant_is(PLANT_OUTDATED_TAKEN) &&
+                                 __real_view_refuses_outdated(v, epoch, table_id));
 }

@@ -18,10 +18,8 @@ DEFINITIONS = pathlib.Path(__file__).with_name("plants.def")
 
 
 def bugs(program):
-    """All but those that no seed has found yet."""
     usage = subprocess.run([program, "--help"], capture_output=True, text=True).stderr
-    unfound = re.findall(r'"(.*?)", 0\)', DEFINITIONS.read_text())
-    return [bug for bug in usage.split("planted:")[1].split() if bug not in unfound]
+    return usage.split("planted:")[1].split()
 
 
 def update(bug, seed):

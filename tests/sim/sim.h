@@ -3,20 +3,8 @@
  * done here by events in virtual time, so that a run can be repeated exactly, and thousands of
  * histories with faults pass in minutes.
  *
- *   sim_event.c     the queue of events; virtual time is the time of the event that runs
- *   sim_clock.c     each node's clocks: monotonic with an offset, wall with skew and jumps
- *   sim_net.c       connections as byte pipes: latency, clogs, cuts, partitions
- *   sim_lane.c      a thread's connections with other nodes, as server/run/internode.c drives them
- *   sim_node.c      drives the turns of a node's threads; sim_boot.c: boot from its disks, kill
- *   sim_fault.c     what goes wrong when, drawn from the seed
- *   sim_move.c      replicas that move from node to node
- *   sim_client.c    clients over client/connection, each with one operation under way
- *   workload_*.c    what clients ask, and the models their answers are checked against
- *   check_*.c       what must hold of the nodes themselves
- *   plant.c         bugs planted at the link, to prove the checks
- *
- * A run: set-up → safety phase (workloads and faults) → heal → quiet → verify (every model reads
- * all it knows) → end. */
+ * README.md lists the files. A run: set-up → safety phase (workloads and faults) → heal → quiet,
+ * with some more operations, which must succeed → verify (every model reads all it knows) → end. */
 #ifndef TESTS_SIM_SIM_H
 #define TESTS_SIM_SIM_H
 
@@ -24,8 +12,10 @@
 #include "cql/base/prng.h"
 #include "cql/base/time.h"
 #include "cql/data/consistency.h"
+#include "server/cluster/features.h"
 #include "server/node/turn.h"
 #include "storage/log/disk.h"
+#include "tests/sim/coverage.h"
 
 enum {
     /* A cluster has so many at most, and with --large so many. */
@@ -37,6 +27,9 @@ enum {
     SIM_LOOPS_MAX = 4,
     SIM_THREADS_MAX = SIM_LOOPS_MAX + TURN_SERVICES + 1, /* one for passwords */
     SIM_CLIENTS_MAX = 8,
+    SIM_WORKLOADS_MAX = 20,
+    /* A node counts as well again so long after its last trouble: see check_liveness.c. */
+    SIM_CALM_US = 10 * 1000 * 1000,
     SIM_CLIENT_NODE =
         -1, /* the end of a connection that is a client, which no fault of the network reaches */
 };
@@ -50,6 +43,9 @@ struct sim_client;
 /* --- What a seed decides ---------------------------------------------------------------------- */
 
 struct sim_options {
+    mix_set mix;
+    /* Of a fault, of repairs and of moves: the mean time between two in the safety phase. */
+    int64_t every_us[MIX_COUNT];
     uint32_t nodes_count, dcs_count;
     bool oracle; /* members and schema are given, see sim_oracle.c */
     /* So many of the last nodes join while there are data and load. */
@@ -60,17 +56,15 @@ struct sim_options {
     /* Of those that die the ones with a bit here are not removed: their machines get empty disks,
      * and take their own places. */
     uint32_t replaced;
-    bool orphans; /* who dies has just acknowledged a logged batch that few replicas have */
     bool returns; /* who was removed for dead starts again, with what it had */
-    bool cancels; /* now and then somebody gives up a change of members */
-    bool alters;  /* the keyspace gets other replication */
-    /* One of the others is away while a node goes, for longer than this: they do without it. */
-    bool leaves_out;
+    /* Changes of membership go on without a node that has been away for so long. */
     int64_t pass_over_us;
-    bool wrecks;  /* now and then a shard loses its file when its node dies, one at a time */
     bool plots;   /* sim_conspire() looks for the replicas that leave the fewest copies */
     bool strands; /* who joins is away while it copies, for longer than deletions are remembered */
     int64_t late_us; /* nodes that join begin so late; 0: soon */
+    uint32_t victim; /* with MIX_MINORITY all faults strike this node */
+    /* What the program knows that nodes run before they are upgraded: see sim_upgrade.c. */
+    uint32_t old_features;
     uint8_t node_dc[SIM_NODES_MAX], node_rack[SIM_NODES_MAX];
     uint16_t node_shards[SIM_NODES_MAX], node_loops[SIM_NODES_MAX];
     uint32_t factor[SIM_DCS_MAX]; /* of the keyspace, by datacenter */
@@ -86,52 +80,23 @@ struct sim_options {
     bool clients_in_one_dc; /* because the levels are local */
     uint32_t weak_percent;  /* operations at levels that promise less */
     bool read_repair;       /* BLOCKING */
-    bool hints;          /* kept for replicas that miss a write; else only reads bring them level */
-    bool holds_hints;    /* an operator has paused their delivery until all is healed */
-    bool monotonic;      /* what a strong read saw, later ones see */
-    bool descending;     /* clustering order of the rows */
-    int64_t repair_us;   /* mean time between repairs begun in the safety phase; 0: none */
-    bool repairs_at_end; /* on all nodes, before the verification */
-    bool auto_repair;    /* every table every few seconds, by the nodes' own schedulers */
-    /* Deletions are forgotten this soon after a repair with all replicas; 0: not within a run. */
+    bool hints;       /* kept for replicas that miss a write; else only reads bring them level */
+    bool holds_hints; /* an operator has paused their delivery until all is healed */
+    bool descending;  /* clustering order of the rows */
+    bool has_queue;   /* one partition of the rows is a queue, too */
+    /* Deletions are purged this soon after a repair with all replicas, or with MIX_ABSENCES by time;
+     * 0: not within a run. */
     int32_t gc_grace_s, propagation_delay_s;
-    /* They are forgotten by time, as Cassandra does (tombstone_gc timeout). The last node, which no
-     * client talks to, is away every so often, for a short while or for longer than that; nothing
-     * else goes wrong. */
-    bool by_time;
-    int64_t away_us;
-    /* That node is away likewise, and often starts with a clock that is wrong by hours or years,
-     * while nothing is forgotten within a run. */
-    bool steps_clock;
     /* Nodes agree on their time (server/control/common_time.h); else each has its system's. */
     bool common_time;
-    /* Mean time between two steps, by hours or years, of the clock of any one running node; 0:
-     * none. Nothing else goes wrong then. */
-    int64_t leap_us;
-    /* Mean time until all clocks leap ahead together, so far that earlier decisions are too old to
-     * be written again; 0: they do not. */
-    int64_t ages_us;
-    uint32_t edges_percent; /* with sim_transactions: the share of workload_edges */
     /* Nodes send their threads pulses. Others are as programs of before. */
     bool pulses;
-    /* Mean time between two faults of the last node, which gossips on: one of its threads stops, or
-     * it cannot be connected to. 0: none. Nothing else goes wrong then. */
-    int64_t stick_us;
-    /* There are counters: in a fifth of the runs, whose histories are their own. */
-    bool counts;
-    /* In periodic mode power takes what was not synced, one node's at a time. Only counters are
-     * looked at: their totals must hold what several replicas were given, and no more. */
-    bool forgets;
-    int64_t move_us; /* mean time between two moves of replicas, see sim_move.c; 0: none */
     int64_t skew_us_max;
     int64_t latency_us_min, latency_us_max, dc_latency_us;
     int64_t sync_us_max;
     /* A read takes so long for each row that it looks at, and once more. 0: no time. */
     int64_t entry_us;
     int64_t read_timeout_us; /* 0: as usual */
-    /* Faults: mean time between two of a kind in the safety phase; 0: none. */
-    int64_t kill_us, pause_us, jump_us, slow_disk_us, disk_error_us, disk_full_us, partition_us,
-        clog_us, reset_us;
 };
 
 /* --- Events ----------------------------------------------------------------------------------- */
@@ -232,24 +197,29 @@ struct sim_node {
     uint32_t index;
     char directory[96];
     struct node node;
-    uint32_t life;        /* counts boots: events of an earlier life are void */
-    bool up, ghost;       /* ghost: killed, and handing back what it had borrowed */
-    bool silent;          /* the machine has no power: who dials hears nothing */
-    bool dead;            /* for good */
-    bool replaces;        /* it takes the place of the node that was at its address */
-    bool returned;        /* it has started though it was gone, and has been told */
-    bool loses_file;      /* at its next start a shard has lost all that others have, too */
-    bool wrecked;         /* that has happened, and may not be made good yet */
-    bool lets_go;         /* its clients, as it is about to leave */
-    bool has_left;        /* it knew that when it was killed, whoever else is up to know it */
-    int64_t forgotten_us; /* the others have it as a member no more, since then */
+    uint32_t life;          /* counts boots: events of an earlier life are void */
+    bool up, ghost;         /* ghost: killed, and handing back what it had borrowed */
+    bool silent;            /* the machine has no power: who dials hears nothing */
+    bool dead;              /* for good */
+    bool replaces;          /* it takes the place of the node that was at its address */
+    bool returned;          /* it has started though it was gone, and has been told */
+    bool is_gone;           /* it is no part of the cluster any more, or never was */
+    bool is_clone;          /* it runs on a copy of another node's disks: see sim_clone.c */
+    bool is_damaged;        /* a file of it is, and it may not have found that yet */
+    bool loses_file;        /* at its next start a shard has lost all that others have, too */
+    bool wrecked;           /* that has happened, and may not be made good yet */
+    bool lets_go;           /* its clients, as it is about to leave */
+    bool has_left;          /* it knew that when it was killed, whoever else is up to know it */
+    int64_t forgotten_us;   /* the others have it as a member no more, since then */
+    int64_t troubled_until; /* see check_liveness.c; 0: it has had no trouble */
+    uint32_t features;      /* that its program knows */
     int64_t paused_until, slow_disk_until, kill_at;
     int64_t level_full_until; /* nothing can be committed to the level */
     int64_t refuses_until;    /* connections of other nodes, while it makes its own */
     bool level_fails;         /* the next commit does */
     int64_t mono_offset_us, skew_us, ghost_us;
     int64_t time_offset_us; /* with common_time: what control has decided; 0: nothing yet */
-    int64_t step_us;        /* by which its wall clock is wrong besides, see steps_clock */
+    int64_t step_us;        /* by which its wall clock is wrong besides, see sim_fault_clock.c */
     int64_t worked_us;      /* see entry_us */
     struct disk_sim *disk;
     uint64_t disk_bytes;      /* for log and reserve, see sim_space.c; 0: any */
@@ -273,6 +243,10 @@ struct sim_node {
 void sim_node_init(struct sim *s, uint32_t index);
 void sim_node_free(struct sim_node *n);
 void sim_node_boot(struct sim_node *n);
+/* Returns the node that is being started. */
+struct sim_node *sim_booting(void);
+/* True if it takes part in a session of a repair. */
+bool sim_node_repairs(const struct sim_node *n);
 /* As nodetool pausehandoff and resumehandoff do. */
 void sim_hold_hints(struct sim_node *n, bool holds);
 /* kill -9. power: what was not synced may be lost. */
@@ -282,6 +256,8 @@ void sim_node_pause(struct sim_node *n, int64_t until_us);
 /* Return the node's time, and the clocks of its system. */
 struct now sim_node_now(const struct sim_node *n);
 struct now sim_system_now(const struct sim_node *n);
+/* Returns what a wall clock shows that is right. */
+int64_t sim_true_wall_us(const struct sim *s);
 /* A client's connection to a shard of the node; NULL: refused. Side 0 is the client's. */
 struct sim_conn *sim_node_connect(struct sim_node *n, struct sim_end client);
 /* sim_node.c, for sim_boot.c. */
@@ -308,8 +284,6 @@ void sim_batch_acknowledged(struct sim *s, uint32_t node);
 bool sim_member_failed(struct sim_node *n);
 /* Members come or go, or replicas move, or a node has not got back what it lost. */
 bool sim_is_changing(const struct sim *s);
-/* True if a node has lost a file and not got back what was in it. */
-bool sim_is_wrecked(const struct sim *s);
 /* True if some other node does not have it as a member any more. */
 bool sim_is_forgotten(const struct sim *s, const struct sim_node *n);
 /* As the driver does when control says that clients are to be let go: for control's thread, and for
@@ -319,8 +293,6 @@ void sim_let_go(struct sim_thread *t);
 
 /* sim_level.c: from now on this node's threads write to levels; NULL: nobody's. */
 void sim_level_turn(struct sim_node *n);
-/* Whatever its tables ask for, a run packs them in the way that its seed says. */
-void sim_level_pack(uint64_t seed);
 struct sim_node *sim_level_writer(void);
 
 /* sim_space.c: gives a node that starts its room; leaves so much free on its disk, UINT64_MAX: any;
@@ -354,6 +326,23 @@ void sim_moves_start(struct sim *s);
 /* --- Clients and workloads -------------------------------------------------------------------- */
 
 enum { SIM_VALUES_MAX = 8, SIM_TEXT_MAX = 1024 };
+/* Of errors, as the protocol numbers them. From CODE_SYNTAX on the statement is at fault. */
+enum {
+    CODE_UNAVAILABLE = 0x1000,
+    CODE_OVERLOADED = 0x1001,
+    CODE_TRUNCATE = 0x1003,
+    CODE_WRITE_TIMEOUT = 0x1100,
+    CODE_READ_TIMEOUT = 0x1200,
+    CODE_READ_FAILURE = 0x1300,
+    CODE_WRITE_FAILURE = 0x1500,
+    CODE_CAS_UNKNOWN = 0x1700,
+    CODE_SYNTAX = 0x2000,
+    CODE_UNAUTHORIZED = 0x2100,
+    CODE_INVALID = 0x2200,
+    CODE_CONFIG = 0x2300,
+    CODE_EXISTS = 0x2400,
+    CODE_UNPREPARED = 0x2500,
+};
 struct sim_op {
     const struct sim_workload *workload;
     char text[SIM_TEXT_MAX];
@@ -369,8 +358,9 @@ struct sim_op {
     uint32_t tries;
     bool elsewhere;         /* it goes on through another node */
     bool is_weak_batch;     /* it is to be a logged batch, at a level that promises less */
-    bool may_contend;       /* it has a condition, though it is not of workload_cas */
-    bool is_change;         /* of the schema: it may fail in more ways */
+    bool may_contend;       /* it goes through rounds of votes, whatever its table's mode */
+    bool is_change;         /* of the schema or of roles: its workload judges all its errors */
+    bool may_be_refused;    /* its workload judges the errors that blame the statement */
     int64_t start_us;       /* of the page */
     int64_t first_start_us; /* of its first page */
     uint32_t node;          /* that coordinates it */
@@ -390,14 +380,18 @@ static inline bool sim_answer_is_ok(const struct sim_answer *a)
     return !a->lost && !a->failed;
 }
 /* True if the answer has a warning, or may have had one that its protocol cannot carry. */
-bool sim_answer_warns(const struct sim *s, const struct sim_answer *a);
+bool sim_answer_warns(const struct sim *s, const struct sim_op *op, const struct sim_answer *a);
 /* Nothing was done, certainly. */
 bool sim_answer_is_refused(const struct sim_answer *a);
 
+/* Each function may be NULL. */
 struct sim_workload {
-    const char *name;
+    /* It is part of the runs that have this feature; 0: of all. */
+    mix_set feature;
+    /* See tables.h; behind the last stands one without a name. NULL: it has none. */
+    const struct sim_table_kind *tables;
     void (*begin)(struct sim *s);
-    /* The statements of the set-up, one after another; false: no more. */
+    /* Further statements of the set-up, one after another; false: no more. */
     bool (*setup)(struct sim *s, uint32_t i, char *text, size_t text_bytes);
     /* Fills in op. False: nothing to do now. */
     bool (*next)(struct sim *s, struct sim_op *op);
@@ -407,33 +401,19 @@ struct sim_workload {
     bool (*verify)(struct sim *s, uint32_t i, struct sim_op *op);
     void (*end)(struct sim *s);
 };
-extern const struct sim_workload workload_registers, workload_rows, workload_collections,
-    workload_ddl, workload_siblings, workload_once, workload_counters, workload_cas,
-    workload_indexes, workload_sloppy, workload_access, workload_pressure;
-/* Conditional updates are part of three seeds in ten, so that the others keep their course. */
-static inline bool sim_has_cas(const struct sim *s);
-/* True: all operations are of workload_indexes. It is no part of the others' mix, whose seeds stay
- * what they are. */
-extern bool sim_searches;
-/* Members change in each run, and replication, and files are lost. */
-extern bool sim_changes;
-/* True: all operations are of workload_sloppy and workload_registers, in clusters where others can
- * stand in for replicas, and each answer comes with its report. Likewise a mix of its own. */
-extern bool sim_sloppy;
-/* True: clients must log in, and all operations are of workload_access; a mix of its own, too. */
-extern bool sim_access;
-/* True: the run is that of workload_pressure, in a cluster that pressure_options() makes. */
-extern bool sim_pressure;
+extern const struct sim_workload workload_schema, workload_registers, workload_rows,
+    workload_collections, workload_ddl, workload_siblings, workload_once, workload_counters,
+    workload_cas, workload_indexes, workload_sloppy, workload_access, workload_transactions,
+    workload_edges, workload_logs, workload_alters, workload_space, workload_pressure,
+    workload_flood, workload_contents;
+/* All of them, in the order of set-up and verification, and NULL. */
+extern const struct sim_workload *const sim_workloads[];
+/* Chooses those of the run's mix, and the share of the operations that each gets. */
+void sim_workloads_draw(struct sim *s);
+/* Returns workload i of the run, or NULL behind the last. */
+const struct sim_workload *sim_workload_at(const struct sim *s, uint32_t i);
+/* Makes the cluster that workload_pressure measures. */
 void pressure_options(struct sim *s);
-/* True: most operations are of workload_space, and nothing else goes wrong; a mix of its own. */
-extern bool sim_space;
-/* True: all operations are of workload_transactions; a mix of its own, also with sim_changes. */
-extern bool sim_transactions;
-extern const struct sim_workload workload_transactions, workload_edges;
-extern const struct sim_workload workload_space;
-/* True: all operations are of workload_logs; a mix of its own, with or without sim_changes. */
-extern bool sim_logs;
-extern const struct sim_workload workload_logs;
 /* Not 0: the cluster has so many nodes, in five datacenters of three racks. */
 extern uint32_t sim_large;
 /* Returns the index of the node at that address. */
@@ -441,8 +421,13 @@ static inline int sim_node_at(struct address a)
 {
     return (a.ip[1] << 8 | a.ip[3]) - 1;
 }
-const struct sim_workload *sim_workload_at(uint32_t i); /* NULL behind the last */
 
+/* Appends to the statement. */
+void sim_op_say(struct sim_op *op, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* True if the answer has a further page, from which the operation is then to go on. */
+bool sim_op_has_page(struct sim_op *op, const struct sim_answer *a);
+/* Returns a timestamp for a write: the true time, and later than all that it has returned. */
+int64_t sim_timestamp_us(struct sim *s);
 void sim_op_int(struct sim_op *op, int32_t v);
 void sim_op_bigint(struct sim_op *op, int64_t v);
 void sim_op_text(struct sim_op *op, const char *v);
@@ -466,6 +451,9 @@ struct sim_client {
 void sim_clients_start(struct sim *s);
 /* workload_access.c: whose name and password a new connection gives, and what came of it. */
 void access_log_in(struct sim_client *c, struct connection_options *o);
+void access_log_in_as_admin(const struct sim *s, struct connection_options *o);
+/* True if the client logs in with roles that come and go, and takes part in no other workload. */
+bool access_has_client(const struct sim_client *c);
 void access_logged_in(struct sim_client *c);
 /* False: nothing explains why the connection has failed. */
 bool access_refused(struct sim_client *c);
@@ -477,6 +465,8 @@ bool sim_clients_are_idle(const struct sim *s);
 
 /* Where each workload keeps what it knows: sim.models[]. */
 enum {
+    MODEL_TABLES,
+    MODEL_CONTENTS,
     MODEL_REGISTERS,
     MODEL_ROWS,
     MODEL_COLLECTIONS,
@@ -504,7 +494,14 @@ struct sim {
         work; /* a stream each, so that one more draw here changes nothing there */
     int64_t now_us;
     uint64_t hash, events_count, events_max;
-    bool trace, has_faults;
+    bool trace;
+    const struct sim_workload *workloads[SIM_WORKLOADS_MAX];
+    uint32_t shares[SIM_WORKLOADS_MAX], workloads_count;
+    int64_t timestamp_us; /* the last of sim_timestamp_us() */
+    /* Somebody has asked for other replication, or other votes. */
+    bool replication_is_altered;
+    struct sim_node *clone;  /* while one runs; other faults wait for it */
+    struct sim_flood *flood; /* sim_overload.c */
     struct sim_event *heap;
     size_t heap_count, heap_cap;
     uint64_t order;
@@ -517,7 +514,7 @@ struct sim {
     enum sim_phase phase;
     uint32_t script_workload, script_at; /* set-up and verification: which statement is next */
     uint32_t operations_left;
-    int64_t aged_us; /* by which all wall clocks have leapt: see ages_us */
+    int64_t aged_us; /* by which all wall clocks have leapt: see sim_fault_clock.c */
     int64_t run_began_us, healed_us, gone_us;
     int64_t lost_us;         /* when a node died for good, or with a file of its own */
     int64_t lost_before_us;  /* likewise, the time before */
@@ -527,7 +524,8 @@ struct sim {
     struct sim_node *left_out; /* sim_member.c: who is away, since when, and how many had gone */
     int64_t left_out_us;
     uint64_t left_out_gone;
-    uint32_t nodes_made; /* options.nodes_count at the beginning */
+    bool left_out_is_back;
+    uint32_t nodes_made; /* options.nodes_count at the beginning, and clones */
     struct sim_repair *repairs;
     const char *directory;
     struct schema *schema; /* with the oracle */
@@ -547,36 +545,25 @@ struct sim {
     } counts;
 };
 
-struct sim_how { /* none of it changes the course */
+struct sim_how {
+    struct mix_wish wish;
+    /* These do not change the course. */
     const char *directory;
     bool trace;
-    bool memo; /* nodes share what is the same for all: sim_memo.c */
 };
 /* The whole of one seed; exits the process with a message when a check fails. Returns the hash of
  * its trace. */
 uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s);
-void sim_memo_begin(bool on);
-void sim_memo_end(void);
-void sim_options_draw(struct sim *s);
-/* Makes the run one that forgets, if the cluster has the replicas for it. */
-void sim_options_forget(struct sim_options *o);
-void sim_faults_start(struct sim *s);
-/* Whoever leaves has just lost a file, and of what was in it the newest is on one other node only,
- * which is away. A step of it, until there is none: true. */
-bool sim_conspire(struct sim *s, struct sim_node *leaves);
-/* The node is about to tell replicas of a decision. With ages_us it may lose its connections just
- * then, so that it alone has written the decision when that becomes old. */
-void sim_commit_is_sent(struct sim_node *n);
-/* Cuts a node off from so many others, drawn anew, for that long. */
-void sim_cut_from_some(struct sim *s, const struct sim_node *n, uint32_t count, int64_t us);
-/* Ends all faults and starts what is down. */
-void sim_faults_heal(struct sim *s);
-/* Some node hears of no change of the schema for that long, while its shards go on serving. */
-void sim_stop_control(struct sim *s, int64_t us);
+void sim_options_draw(struct sim *s, const struct mix_wish *wish);
+/* Slows the clients down until the safety phase takes about that long. */
+void sim_options_last(struct sim_options *o, int64_t us);
 /* Removes a directory and what is in it. */
 void sim_remove(const char *directory);
 _Noreturn void sim_fail(struct sim *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void sim_trace(struct sim *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* With --messages: the node whose turn it is gives its lane a request or a reply. */
+extern bool sim_traces_messages;
+void sim_trace_message(const struct message *m);
 void sim_hash_bytes(struct sim *s, struct bytes b);
 static inline void sim_hash_u64(struct sim *s, uint64_t x)
 {
@@ -584,10 +571,17 @@ static inline void sim_hash_u64(struct sim *s, uint64_t x)
     s->hash ^= s->hash >> 29;
 }
 
-static inline bool sim_has_cas(const struct sim *s)
+/* True if the run has any of these features. */
+static inline bool sim_has(const struct sim *s, mix_set features)
 {
-    uint64_t digit = s->seed % 10;
-    return digit == 2 || digit == 7 || digit == 9;
+    return (s->options.mix & features) != 0;
+}
+
+/* True if what a strong read saw, later ones see: reads overlap each other, and repair replicas. */
+static inline bool sim_is_monotonic(const struct sim_options *o)
+{
+    return o->read_repair && (o->read_level == CL_QUORUM || o->read_level == CL_ALL ||
+                              (o->read_level == CL_LOCAL_QUORUM && o->clients_in_one_dc));
 }
 
 /* True if the verification must see what one replica alone has acknowledged, which was asked for
@@ -628,9 +622,7 @@ static inline void sim_in(struct sim *s, int64_t us, sim_action *run, void *ctx,
     sim_at(s, s->now_us + us, run, ctx, n);
 }
 
-/* workload_repair.c: what a table's options are in this run, behind others (" AND …", or nothing);
- * text is returned. */
-const char *sim_table_options(const struct sim *s, char *text, size_t text_bytes);
+/* workload_repair.c */
 void sim_repairs_start(struct sim *s);
 /* Repairs everything from every node, until nothing differs; then goes on. */
 void sim_repair_all(struct sim *s, sim_action *then);
@@ -641,6 +633,20 @@ void sim_repairs_free(struct sim *s);
 bool sim_was_warned(const struct sim *s);
 /* All nodes are members, know of each other and think each other alive. */
 bool sim_cluster_is_whole(const struct sim *s);
+
+/* --- Liveness: check_liveness.c --- */
+
+/* A fault troubles the node, or all, from now on for so long. */
+void sim_trouble(struct sim_node *n, int64_t us);
+void sim_trouble_all(struct sim *s, int64_t us);
+/* True if all nodes are well for the operation, which has just ended. */
+bool sim_is_calm(const struct sim *s, const struct sim_op *op);
+bool sim_must_succeed(const struct sim *s, const struct sim_op *op);
+/* True if a level is reached while so many replicas of each datacenter are lacking. */
+bool sim_level_is_met(const struct sim_options *o, uint16_t level, uint32_t local_dc,
+                      const uint32_t *lacking);
+/* Fails unless the answer is a success, or an error that something explains. */
+void check_liveness(struct sim *s, const struct sim_op *op, const struct sim_answer *a);
 
 /* --- Checks of the nodes ---------------------------------------------------------------------- */
 
@@ -658,15 +664,18 @@ void check_time(struct sim *s, const struct sim_node *n);
 void check_well(struct sim *s);
 /* All nodes and shards have one schema; after quiet. */
 void check_schema_agreement(struct sim *s);
-/* The replicas of each key hold the same, but for what one of them may have purged. */
-void check_convergence(struct sim *s);
+/* The replicas of each key hold the same, but for what one of them may have purged. by_reads: only
+ * reads at ALL can have seen to that. */
+void check_convergence(struct sim *s, bool by_reads);
+/* Likewise of one table, all of which has been read at ALL. */
+void check_convergence_of(struct sim *s, const char *table);
 /* Each shard's hash trees are those of what it stores. */
 void check_trees(struct sim *s);
 
 /* --- Planted bugs ----------------------------------------------------------------------------- */
 
 enum plant {
-#define X(name, text, seed) PLANT_##name,
+#define X(name, text, seed, mix) PLANT_##name,
 #include "tests/sim/plants.def"
 #undef X
     PLANT_COUNT
@@ -675,8 +684,6 @@ bool plant_is(enum plant bug);
 /* True if the run is made for one that looks for this bug, or for any. */
 bool plant_is_sought(enum plant bug);
 bool plant_is_any(void);
-/* True if a bug is sought that workload_edges finds. */
-bool plant_is_of_edges(void);
 void plant_counter_reply(struct message *m);
 /* Bugs that would seldom show are looked for where they can. */
 void plant_options(struct sim_options *o);
@@ -690,8 +697,8 @@ void plant_note_replicas(struct token token, const struct replicas *all);
 /* So late is it, for bugs that look at the clock. */
 void plant_time(int64_t wall_s);
 /* Plants the bug of that name for all runs of this process; false when there is none. harmless: the
- * runs are as for the bug, but without it. */
-bool plant_set(const char *name, bool harmless);
+ * runs are as for the bug, but without it. The wish gets the features that show it. */
+bool plant_set(const char *name, bool harmless, struct mix_wish *wish);
 const char *plant_name(uint32_t i); /* NULL behind the last */
 uint64_t plant_seed(void);          /* of the bug that is set: one that finds it soon */
 

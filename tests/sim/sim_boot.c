@@ -4,25 +4,20 @@
 #include "server/parts/hinter.h"
 #include "server/repairer/auto_repair.h"
 #include "server/repairer/parts.h"
+#include "server/repairer/repairer.h"
 #include "server/run/alive.h"
+#include "server/run/lost_files.h"
+#include "server/run/shard_fault.h"
+#include "server/shard/admin_metrics.h"
 #include "storage/memory/memtable_pool.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/faults.h"
 
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 enum { GHOST_STEPS_MAX = 2000, MAP_BYTES = 64 << 20, TABLES_MAX = 1024 };
-
-static int remove_one(const char *path, const struct stat *st, int type, struct FTW *f)
-{
-    (void)st;
-    (void)type;
-    (void)f;
-    return remove(path);
-}
 
 static const char *const dc_names[SIM_DCS_MAX] = {"dc1", "dc2", "dc3", "dc4", "dc5"};
 static const char *const rack_names[] = {"rack1", "rack2", "rack3"};
@@ -51,7 +46,7 @@ static struct address address_at(const uint8_t *ip, uint16_t port)
 /* NULL: as without a configuration, which waits for longer than a run takes. */
 static const struct auto_repair_settings *often(const struct sim_options *o, struct arena *a)
 {
-    if (!o->auto_repair)
+    if (!(o->mix & MIX(AUTO_REPAIR)))
         return NULL;
     struct auto_repair_settings *x = arena_new(a, struct auto_repair_settings);
     auto_repair_settings_init(x);
@@ -65,10 +60,12 @@ void sim_node_init(struct sim *s, uint32_t index)
 {
     struct sim_node *n = &s->nodes[index];
     const struct sim_options *o = &s->options;
-    *n = (struct sim_node){.sim = s, .index = index};
+    *n = (struct sim_node){.sim = s, .index = index, .features = FEATURES_KNOWN};
+    if (index < o->nodes_count - o->late_nodes)
+        n->features = o->old_features;
     arena_init(&n->arena, 0);
     snprintf(n->directory, sizeof n->directory, "%s/n%u", s->directory, index);
-    nftw(n->directory, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    sim_remove(n->directory);
     if (mkdir(n->directory, 0700) != 0)
         sim_fail(s, "cannot make %s", n->directory);
     n->disk = disk_sim_new();
@@ -125,12 +122,13 @@ void sim_node_init(struct sim *s, uint32_t index)
         n->node.limits.requests_max = 1024;
         n->node.limits.memory_bytes_max = 64 << 20;
     }
-    if (sim_access)
+    if (sim_has(s, MIX(ACCESS)))
         n->node.access = (struct session_access){.authenticates = true,
                                                  .authorizes = true,
                                                  .datacenter = n->node.data_center,
                                                  .passwords_count = 1,
                                                  .credentials_validity_us = 2000000};
+    n->node.access.masks = true;
     n->threads_count = o->node_loops[index] + TURN_SERVICES + n->node.access.passwords_count;
     for (uint32_t i = 0; i < n->threads_count; i++)
         n->threads[i].node = n;
@@ -141,12 +139,12 @@ void sim_node_renew(struct sim_node *n)
     struct sim *s = n->sim;
     ensure(!n->up);
     sim_trace(s, "node %u: its disks are empty", n->index);
-    nftw(n->directory, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    sim_remove(n->directory);
     if (mkdir(n->directory, 0700) != 0)
         sim_fail(s, "cannot make %s", n->directory);
     disk_sim_free(n->disk);
     n->disk = disk_sim_new();
-    n->loses_file = n->wrecked = false;
+    n->loses_file = n->wrecked = n->is_damaged = false;
     for (int i = 0; i < 16; i++)
         n->node.host_id.b[i] = (uint8_t)prng_u64(&s->schedule);
 }
@@ -163,7 +161,6 @@ static void must(struct sim_node *n, const char *what, err_t err, const struct f
 static void open_stores(struct sim_node *n, struct store **stores, struct fail *fail)
 {
     uint32_t count = n->node.topology.shards;
-    sim_level_pack(n->sim->seed);
     n->memtables = memtable_pool_new(2 * count * n->sim->options.memtable_bytes_max, count);
     for (uint32_t i = 0; i < count; i++) {
         char directory[128];
@@ -180,8 +177,48 @@ static void open_stores(struct sim_node *n, struct store **stores, struct fail *
             .piece_bytes = n->sim->seed % 2 ? 64 : 0,
             .hash_seed = (uint32_t)n->sim->seed,
         };
-        must(n, "opening a shard", store_open(&o, &stores[i], fail), fail);
+        must(n, "opening a shard", shard_fault_open(&o, &stores[i], fail), fail);
     }
+}
+
+static struct store *open_state(struct sim_node *n, struct fail *fail)
+{
+    char directory[128];
+    struct store *state;
+    snprintf(directory, sizeof directory, "%s/node", n->directory);
+    struct store_options o = {.shard = SHARD_OF_STATE,
+                              .directory = directory,
+                              .map_bytes = MAP_BYTES,
+                              .tables_max = 16,
+                              .reserve = room_share(n->node.room, SHARE_STATE),
+                              .memtable_bytes_max = 1 << 16};
+    must(n, "opening its state", store_open(&o, &state, fail), fail);
+    return state;
+}
+
+static void replay(struct sim_node *n, struct store **stores, const struct view *view,
+                   struct fail *fail)
+{
+    const struct sim_options *o = &n->sim->options;
+    struct replay_result replayed;
+    struct commitlog_options lo = {.directory = "log",
+                                   .segment_bytes = o->segment_bytes,
+                                   .total_bytes_max = o->log_bytes_max,
+                                   .shards = n->node.topology.shards,
+                                   .directory_id = n->node.host_id};
+    struct lost_log lost = {.directory = &(struct directory){.path = "", .shards = lo.shards},
+                            .stores = stores,
+                            .view = view,
+                            .now = sim_node_now(n)};
+    err_t err = boot_log(&n->machines, stores, view->schema, disk_sim_disk(n->disk), &lo, NULL,
+                         &replayed, fail);
+    if (replayed.losses && n->is_damaged)
+        coverage_reach(SITUATION_LOG_RECORDS_LOST);
+    else
+        must(n, "replaying the log", err, fail);
+    must(n, "settling its losses", lost_log_settle(&lost, n->machines.log, replayed.losses, fail),
+         fail);
+    free(replayed.losses);
 }
 
 static void start_control(struct sim_node *n, struct fail *fail)
@@ -190,6 +227,7 @@ static void start_control(struct sim_node *n, struct fail *fail)
     uint32_t nodes = s->options.nodes_count;
     struct control_options o = {
         .views_enabled = true,
+        .masks_enabled = true,
         .seeds = s->seeds,
         .seeds_count = nodes < 2   ? 0
                        : nodes < 4 ? 1
@@ -202,7 +240,7 @@ static void start_control(struct sim_node *n, struct fail *fail)
     };
     if (n->replaces)
         o.replaces = n->node.internode;
-    if (sim_access) {
+    if (sim_has(s, MIX(ACCESS))) {
         o.trust = INTERNODE_CLOSED;
         o.superuser_name = bytes_str("admin");
         o.superuser_hash = bytes_str(access_admin_hash(s));
@@ -219,8 +257,10 @@ static void check_absence(struct sim_node *n, const struct schema *schema)
     const struct table *t = alive_stale_table(schema, alive_s, wall_s(sim_node_now(n).wall));
     n->node.stale = t != NULL;
     n->came_back_late |= t != NULL;
-    if (t)
-        sim_trace(n->sim, "node %u: was away for too long", n->index);
+    if (t == NULL)
+        return;
+    sim_trace(n->sim, "node %u: was away for too long", n->index);
+    coverage_reach(SITUATION_BACK_TOO_LATE);
 }
 
 bool sim_was_warned(const struct sim *s)
@@ -255,25 +295,11 @@ static void start_thread(struct sim_node *n, uint32_t i, struct view *view)
     sim_thread_wake(t, s->now_us + sim_between(&s->schedule, 0, 1000));
 }
 
-/* What other nodes have, too, is gone from one shard, and from its log. */
-static void lose_file(struct sim_node *n, struct store **stores, struct fail *fail)
+static struct sim_node *booting;
+
+struct sim_node *sim_booting(void)
 {
-    struct sim *s = n->sim;
-    struct store *lost = stores[prng_below(&s->faults, n->node.topology.shards)];
-    struct now now = sim_node_now(n);
-    n->loses_file = false;
-    n->wrecked = true;
-    sim_note_loss(s, NULL);
-    s->counts.wrecks++;
-    sim_trace(s, "node %u: a shard has lost its file", n->index);
-    must(n, "losing a file", store_discard(lost, wall_s(now.wall)), fail);
-    struct flush_job *j = store_flush_begin(lost, now);
-    err_t err = OK;
-    for (bool done = j == NULL; !done && err == OK;)
-        err = flush_job_step(j, 1000000, &done, fail);
-    if (j)
-        store_flush_end(lost, j, err);
-    must(n, "losing a file", err, fail);
+    return booting;
 }
 
 void sim_node_boot(struct sim_node *n)
@@ -285,17 +311,21 @@ void sim_node_boot(struct sim_node *n)
     arena_init(&a, 0);
     struct fail fail = {.arena = &a};
     struct store *stores[SIM_SHARDS_MAX];
-    struct replay_result replayed;
+    booting = n;
+    if (n->kills) { /* whoever starts again has been upgraded */
+        n->features = FEATURES_KNOWN;
+        sim_trouble(n, 0);
+    }
     n->life++;
     n->booted_us = s->now_us;
     n->silent = n->lets_go = false;
     sim_reboot(s, (int)n->index);
     n->paused_until = 0;
-    if (sim_space)
+    if (sim_has(s, MIX(SPACE)))
         sim_space_boot(n);
     open_stores(n, stores, &fail);
     n->machines = (struct machines){.node = &n->node,
-                                    .state = stores[0],
+                                    .state = open_state(n, &fail),
                                     .loops_count = o->node_loops[n->index],
                                     .passwords_count = n->node.access.passwords_count,
                                     .random = draw,
@@ -309,17 +339,9 @@ void sim_node_boot(struct sim_node *n)
         view = n->machines.control.view;
     }
     check_absence(n, view->schema);
-    struct commitlog_options lo = {.directory = "log",
-                                   .segment_bytes = o->segment_bytes,
-                                   .total_bytes_max = o->log_bytes_max,
-                                   .shards = n->node.topology.shards,
-                                   .directory_id = n->node.host_id};
-    must(n, "replaying the log",
-         boot_log(&n->machines, stores, view->schema, disk_sim_disk(n->disk), &lo, NULL, &replayed,
-                  &fail),
-         &fail);
+    replay(n, stores, view, &fail);
     if (n->loses_file)
-        lose_file(n, stores, &fail);
+        sim_lose_file(n, stores);
     boot_shards(&n->machines, stores, view, repairer_add_parts);
     arena_free(&a);
     n->up = true;
@@ -464,16 +486,56 @@ void sim_hold_hints(struct sim_node *n, bool holds)
         hinter_pause(&n->machines.shards[i], holds);
 }
 
+/* What a node's metrics tell of the situations that it has been in. */
+static void note_situations(struct sim_node *n)
+{
+    static struct shard_metrics m;
+    for (uint16_t i = 0; i < n->node.topology.shards; i++) {
+        shard_metrics_take(&n->machines.shards[i], &m);
+        const uint64_t counts[SITUATION_COUNT] = {
+            [SITUATION_HINT_DELIVERED] = m.hints.hints_delivered,
+            [SITUATION_BATCH_REPLAYED] = m.hints.batches_replayed,
+            [SITUATION_READ_REPAIR] = m.coord.read_repairs,
+            [SITUATION_SPECULATIVE_RETRY] = m.coord.speculative_retries,
+            [SITUATION_REPLICA_REPLACED] = m.coord.replacements,
+            [SITUATION_SLOPPY_QUORUM] = m.coord.sloppy,
+            [SITUATION_READ_SHED] = m.coord.refused_by_gate + m.coord.refused_by_limit,
+        };
+        for (int k = 0; k < SITUATION_COUNT; k++)
+            if (counts[k])
+                coverage_reach(k);
+        n->sim->counts.auto_repairs += m.schedule.succeeded;
+        coverage_happen(m.schedule.succeeded ? MIX(AUTO_REPAIR) : 0);
+    }
+}
+
+bool sim_node_repairs(const struct sim_node *n)
+{
+    struct repair_replica_session one;
+    return repairer_participations(repairer_of(&n->machines.shards[0]), &one, 1) > 0;
+}
+
+static void note_kill(const struct sim_node *n)
+{
+    for (uint16_t i = 0; i < n->node.topology.shards; i++)
+        if (n->machines.shards[i].flush_out)
+            coverage_reach(SITUATION_KILL_DURING_FLUSH);
+    if (sim_node_repairs(n))
+        coverage_reach(SITUATION_KILL_DURING_REPAIR);
+    if (n->machines.shards[0].host.coord.view->changes.step)
+        coverage_reach(SITUATION_KILL_DURING_MOVE);
+}
+
 static void halt(struct sim_node *n)
 {
-    struct schedule_stats repairs;
-    if (auto_repair_stats(auto_repair_of(&n->machines.shards[0]), &repairs))
-        n->sim->counts.auto_repairs += repairs.succeeded;
+    struct store *state = n->machines.state;
+    note_situations(n);
     for (uint32_t i = 0; i < n->threads_count; i++) {
         sim_lane_free(&n->threads[i]);
         turn_free(&n->threads[i].turn);
     }
     machines_free(&n->machines);
+    store_close(state);
     memtable_pool_free(n->memtables);
     room_close(n->node.room);
     n->up = false;
@@ -503,6 +565,7 @@ void sim_node_kill(struct sim_node *n, bool power)
     struct disk_sim *after = NULL;
     if (power)
         after = disk_sim_power_loss(n->disk, &s->faults);
+    note_kill(n);
     n->life++; /* turns that are set are void */
     n->kills++;
     n->killed_us = s->now_us;
@@ -524,6 +587,7 @@ void sim_node_pause(struct sim_node *n, int64_t until_us)
     sim_trace(n->sim, "node %u: paused for %lld ms", n->index,
               (long long)(until_us - n->sim->now_us) / 1000);
     n->paused_until = until_us;
+    sim_trouble(n, until_us - n->sim->now_us);
 }
 
 void sim_node_free(struct sim_node *n)
@@ -541,5 +605,5 @@ void sim_node_free(struct sim_node *n)
         view_unref(n->view);
     disk_sim_free(n->disk);
     arena_free(&n->arena);
-    nftw(n->directory, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    sim_remove(n->directory);
 }

@@ -1,40 +1,53 @@
 /* Clients: each a connection of client/connection to one node, with one operation under way at a
  * time. What they ask comes from the phase of the run: the set-up's statements, the workloads'
  * operations, or the verification's reads. */
-#include "tests/sim/sim.h"
+#include "tests/sim/tables.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum {
-    VERIFY_TRIES_MAX = 60,
-    SETUP_TRIES_MAX = 60,
-    CODE_UNPREPARED = 0x2500,
-    CAS_TIMEOUT_US = 1800 * 1000 /* cas_contention_timeout */
-};
+enum { VERIFY_TRIES_MAX = 60, SETUP_TRIES_MAX = 60, SHARE_MAX = 8, CALM_THINK_US = 20000 };
 
-static const struct sim_workload *const workloads[] = {
-    &workload_registers, &workload_rows, &workload_collections, &workload_ddl,
-    &workload_siblings,  &workload_once, &workload_counters,    &workload_cas};
+/* --- Workloads -------------------------------------------------------------------------------- */
 
-bool sim_searches, sim_sloppy, sim_access, sim_pressure, sim_space, sim_transactions, sim_logs;
+const struct sim_workload *const sim_workloads[] = {
+    &workload_schema,       &workload_registers, &workload_rows,
+    &workload_collections,  &workload_ddl,       &workload_siblings,
+    &workload_once,         &workload_counters,  &workload_cas,
+    &workload_indexes,      &workload_sloppy,    &workload_access,
+    &workload_transactions, &workload_edges,     &workload_logs,
+    &workload_alters,       &workload_space,     &workload_pressure,
+    &workload_flood,        &workload_contents,  NULL};
 
-const struct sim_workload *sim_workload_at(uint32_t i)
+void sim_workloads_draw(struct sim *s)
 {
-    enum { COUNT = sizeof workloads / sizeof *workloads };
-    if (sim_access)
-        return i == 0 ? &workload_access : NULL;
-    if (sim_logs)
-        return i == 0 ? &workload_logs : NULL;
-    if (sim_pressure)
-        return i == 0 ? &workload_pressure : NULL;
-    if (sim_transactions && i >= COUNT)
-        return i == COUNT ? &workload_transactions : i == COUNT + 1 ? &workload_edges : NULL;
-    return i < COUNT                    ? workloads[i]
-           : i == COUNT && sim_space    ? &workload_space
-           : i == COUNT && sim_searches ? &workload_indexes
-           : i == COUNT && sim_sloppy   ? &workload_sloppy
-                                        : NULL;
+    for (const struct sim_workload *const *w = sim_workloads; *w; w++) {
+        if ((*w)->feature && !sim_has(s, (*w)->feature))
+            continue;
+        uint32_t share = (uint32_t)sim_between(&s->work, 1, SHARE_MAX);
+        ensure(s->workloads_count < SIM_WORKLOADS_MAX);
+        /* It has thousands of rows to write, while the others have room for no more. */
+        if (*w == &workload_space)
+            share = 30 * SHARE_MAX;
+        s->shares[s->workloads_count] = (*w)->next ? share : 0;
+        s->workloads[s->workloads_count++] = *w;
+    }
+}
+
+const struct sim_workload *sim_workload_at(const struct sim *s, uint32_t i)
+{
+    return i < s->workloads_count ? s->workloads[i] : NULL;
+}
+
+static const struct sim_workload *draw_workload(struct sim *s)
+{
+    uint32_t sum = 0, i = 0;
+    for (uint32_t k = 0; k < s->workloads_count; k++)
+        sum += s->shares[k];
+    for (uint64_t at = prng_below(&s->work, sum); at >= s->shares[i]; i++)
+        at -= s->shares[i];
+    return s->workloads[i];
 }
 
 /* --- Operations ------------------------------------------------------------------------------- */
@@ -66,6 +79,29 @@ void sim_op_text(struct sim_op *op, const char *v)
     op_value(op, v, strlen(v));
 }
 
+void sim_op_say(struct sim_op *op, const char *format, ...)
+{
+    size_t n = strlen(op->text);
+    va_list args;
+    va_start(args, format);
+    int more = vsnprintf(op->text + n, sizeof op->text - n, format, args);
+    va_end(args);
+    ensure(n + (size_t)more < sizeof op->text);
+}
+
+bool sim_op_has_page(struct sim_op *op, const struct sim_answer *a)
+{
+    op->paging.n = 0;
+    buf_put_bytes(&op->paging, a->response->metadata.paging_state);
+    return op->paging.n > 0;
+}
+
+int64_t sim_timestamp_us(struct sim *s)
+{
+    int64_t now_us = sim_true_wall_us(s);
+    return s->timestamp_us = now_us > s->timestamp_us ? now_us : s->timestamp_us + 1;
+}
+
 void sim_op_levels(struct sim *s, struct sim_op *op, bool write)
 {
     const struct sim_options *o = &s->options;
@@ -80,12 +116,12 @@ void sim_op_levels(struct sim *s, struct sim_op *op, bool write)
 
 bool sim_answer_is_refused(const struct sim_answer *a)
 {
-    return !a->lost && a->code == 0x1000; /* Unavailable: decided before anything is sent */
+    return !a->lost && a->code == CODE_UNAVAILABLE; /* decided before anything is sent */
 }
 
-bool sim_answer_warns(const struct sim *s, const struct sim_answer *a)
+bool sim_answer_warns(const struct sim *s, const struct sim_op *op, const struct sim_answer *a)
 {
-    return a->response->warnings_count || (s->options.protocol_version < 4 && s->has_faults);
+    return a->response->warnings_count || (s->options.protocol_version < 4 && !sim_is_calm(s, op));
 }
 
 /* --- What comes next -------------------------------------------------------------------------- */
@@ -104,10 +140,10 @@ static bool next_setup(struct sim *s, struct sim_op *op)
     op_reset(op);
     op->tries = tries;
     for (;; s->script_workload++, s->script_at = 0) {
-        const struct sim_workload *w = sim_workload_at(s->script_workload);
+        const struct sim_workload *w = sim_workload_at(s, s->script_workload);
         if (w == NULL)
             return false;
-        if (w->setup(s, s->script_at, op->text, sizeof op->text))
+        if (w->setup && w->setup(s, s->script_at, op->text, sizeof op->text))
             return true;
     }
 }
@@ -115,14 +151,14 @@ static bool next_setup(struct sim *s, struct sim_op *op)
 static bool next_verify(struct sim *s, struct sim_op *op)
 {
     for (;; s->script_workload++, s->script_at = 0) {
-        const struct sim_workload *w = sim_workload_at(s->script_workload);
+        const struct sim_workload *w = sim_workload_at(s, s->script_workload);
         if (w == NULL)
             return false;
         op_reset(op);
         op->level = CL_ALL;
         op->strong = op->is_final = true;
         op->workload = w;
-        if (w->verify(s, s->script_at, op))
+        if (w->verify && w->verify(s, s->script_at, op))
             return true;
     }
 }
@@ -135,40 +171,13 @@ static bool next_run(struct sim_client *c)
         return false;
     s->operations_left--;
     op_reset(op);
-    static const uint8_t shares[] = {0, 0, 0, 1, 1, 1, 1, 2, 2, 3, 4, 5};
-    if (s->options.forgets || (s->options.counts && sim_chance(&s->work, 40)))
-        op->workload = &workload_counters;
-    else if (sim_has_cas(s) && sim_chance(&s->work, 30))
-        op->workload = &workload_cas;
-    else
-        op->workload = workloads[shares[prng_below(&s->work, sizeof shares)]];
-    /* the schema is given */
-    if (op->workload == &workload_ddl && s->options.oracle)
-        return false;
-    if (plant_is_sought(PLANT_INCARNATION_UNCHECKED)) /* only who empties tables finds it */
-        op->workload = &workload_ddl;
-    if (s->options.orphans && s->doomed) {
+    op->workload = access_has_client(c) ? &workload_access : draw_workload(s);
+    if (sim_has(s, MIX(ORPHANS)) && s->doomed && !access_has_client(c)) {
         op->is_weak_batch = s->doomed->index == c->node;
         op->elsewhere = !op->is_weak_batch;
         if (op->is_weak_batch)
             op->workload = &workload_rows;
     }
-    if (sim_space)
-        op->workload = sim_chance(&s->work, 90) ? &workload_space : &workload_rows;
-    if (sim_searches)
-        op->workload = &workload_indexes;
-    if (sim_sloppy)
-        op->workload = sim_chance(&s->work, 50) ? &workload_sloppy : &workload_registers;
-    if (sim_transactions)
-        op->workload = s->options.edges_percent && sim_chance(&s->work, s->options.edges_percent)
-                           ? &workload_edges
-                           : &workload_transactions;
-    if (sim_access)
-        op->workload = &workload_access;
-    if (sim_logs)
-        op->workload = &workload_logs;
-    if (sim_pressure)
-        op->workload = &workload_pressure;
     return op->workload->next(s, op);
 }
 
@@ -177,7 +186,8 @@ static bool next_op(struct sim_client *c)
     struct sim *s = c->sim;
     switch (s->phase) {
     case SIM_SETUP: return c->index == 0 && next_setup(s, &c->op);
-    case SIM_RUN: return next_run(c);
+    case SIM_RUN:
+    case SIM_HEAL: return next_run(c);
     case SIM_VERIFY: return c->index == 0 && next_verify(s, &c->op);
     default: return false;
     }
@@ -219,7 +229,7 @@ static void send_op(struct sim_client *c)
         id = map_get(&c->prepared, bytes_str(op->text));
     c->preparing = prepares && id == NULL;
     uint8_t opcode = c->preparing ? OPCODE_PREPARE : id ? OPCODE_EXECUTE : OPCODE_QUERY;
-    bool reports = sim_sloppy && version >= 4 && !c->preparing;
+    bool reports = sim_has(c->sim, MIX(SLOPPY)) && version >= 4 && !c->preparing;
     struct buf *body = connection_begin(c->cql, opcode, reports ? ENVELOPE_PAYLOAD : 0, ++c->tag);
     ensure(body != NULL);
     if (reports) {
@@ -248,6 +258,7 @@ static void send_op(struct sim_client *c)
 static void setup_done(struct sim_client *c, const struct sim_answer *a)
 {
     struct sim *s = c->sim;
+    sim_trace(s, "%s -> %04x %s", c->op.text, a->code, a->error);
     if (sim_answer_is_ok(a)) {
         s->script_at++;
         c->op.tries = 0;
@@ -257,42 +268,12 @@ static void setup_done(struct sim_client *c, const struct sim_answer *a)
     step_in(c, sim_answer_is_ok(a) ? 1000 : 500000);
 }
 
-/* True if distance alone explains that time was up: who updates a partition that others want may
- * need a dozen trips to its replicas and back, and three more when these change meanwhile. With
- * sim_move.c they do so every third trip: far away that can use up the time of a read, too. */
-static bool is_far(const struct sim_client *c, const struct sim_answer *a)
+static void note_coverage(const struct sim *s, const struct sim_op *op)
 {
-    const struct sim_options *o = &c->sim->options;
-    bool change = o->late_nodes || o->going || c->sim->counts.gone || c->sim->counts.placed;
-    int64_t trips = change ? 30 : 24;
-    bool is_distant = o->dcs_count > 1 && trips * o->dc_latency_us > CAS_TIMEOUT_US;
-    /* Transactions that want the same partitions through different queues take turns. */
-    if (c->op.workload == &workload_transactions || c->op.workload == &workload_edges)
-        return (a->code == 0x1100 || a->code == 0x1200 || a->code == 0x1700) &&
-               (o->move_us || (o->dcs_count > 1 && 3 * trips * o->dc_latency_us > CAS_TIMEOUT_US));
-    if (c->op.workload != &workload_cas && !c->op.may_contend)
-        return false;
-    if (a->code == 0x1200)
-        return o->move_us && is_distant;
-    return (a->code == 0x1100 || a->code == 0x1700) && (o->move_us || is_distant);
-}
-
-/* An error that only a fault explains, or none. */
-static void check_code(struct sim_client *c, const struct sim_answer *a)
-{
-    static const uint16_t expected[] = {0x1000, 0x1001, 0x1003, 0x1100,
-                                        0x1200, 0x1300, 0x1500, 0x1700};
-    struct sim *s = c->sim;
-    if (a->lost || !a->failed || c->op.workload == &workload_ddl || c->op.is_change)
-        return;
-    for (size_t i = 0; s->has_faults && i < sizeof expected / sizeof *expected; i++)
-        if (a->code == expected[i])
-            return;
-    /* A statement is prepared on all shards of its node. */
-    bool is_stuck = s->options.stick_us && c->op.node + 1 == s->options.nodes_count;
-    if (is_far(c, a) || (is_stuck && strcmp(a->error, "Operation timed out") == 0))
-        return;
-    sim_fail(s, "an error that nothing explains: %04x %s for: %s", a->code, a->error, c->op.text);
+    struct sim_table *t;
+    coverage_happen(op->workload->feature | (s->options.mix & mix_of_kind(KIND_SHAPE)));
+    for (uint32_t i = 0; !op->is_change && (t = sim_table_of(s, op, &i));)
+        coverage_meet_on_table(op->workload->feature | (t->has & ~t->unsure));
 }
 
 static void op_done(struct sim_client *c, const struct sim_answer *a)
@@ -310,7 +291,9 @@ static void op_done(struct sim_client *c, const struct sim_answer *a)
               : a->failed ? "error"
                           : "ok",
               a->code, a->failed ? a->error : "");
-    check_code(c, a);
+    check_liveness(s, op, a);
+    if (s->phase == SIM_RUN && sim_answer_is_ok(a))
+        note_coverage(s, op);
     if (op->is_final && !sim_answer_is_ok(a)) {
         if (++op->tries > VERIFY_TRIES_MAX)
             sim_fail(s, "after all was healed %s still fails: %04x %s", op->text, a->code,
@@ -334,7 +317,8 @@ static void op_done(struct sim_client *c, const struct sim_answer *a)
     if (goes_on)
         s->counts.pages++;
     c->op.kind = goes_on ? op->kind : -1;
-    step_in(c, goes_on || op->is_final ? 0 : sim_between(&s->work, 0, 2 * s->options.think_us));
+    int64_t think_us = s->phase == SIM_RUN ? s->options.think_us : CALM_THINK_US;
+    step_in(c, goes_on || op->is_final ? 0 : sim_between(&s->work, 0, 2 * think_us));
 }
 
 static void take_prepared(struct sim_client *c, const struct response *r)
@@ -401,7 +385,7 @@ static void on_bytes(struct sim *s, void *ctx, struct bytes in)
     c->in_cql = true;
     err_t err = connection_receive(c->cql, in);
     c->in_cql = false;
-    if (err != OK && sim_access && access_refused(c)) {
+    if (err != OK && sim_has(s, MIX(ACCESS)) && access_refused(c)) {
         sim_close(c->conn, 0);
         hang_up(c);
         step_in(c, 100000);
@@ -412,7 +396,7 @@ static void on_bytes(struct sim *s, void *ctx, struct bytes in)
                  BYTES_FMT(connection_failure(c->cql)->message));
     flush(c);
     if (!was_ready && connection_state(c->cql) == CONNECTION_READY) {
-        if (sim_access)
+        if (sim_has(s, MIX(ACCESS)))
             access_logged_in(c);
         step_in(c, 0);
     }
@@ -431,11 +415,10 @@ static void open_connection(struct sim_client *c)
 {
     struct sim *s = c->sim;
     const struct sim_options *o = &s->options;
-    uint32_t node;
-    do
-        node = (uint32_t)prng_below(&s->work, o->nodes_count);
-    while ((o->clients_in_one_dc && o->node_dc[node] != 0) ||
-           (o->away_us && node == o->nodes_count - 1));
+    uint32_t count = o->nodes_count - sim_has(s, MIX(ABSENCES) | MIX(WRONG_CLOCK));
+    /* The nodes of the first datacenter are every so many. */
+    uint32_t step = o->clients_in_one_dc ? o->dcs_count : 1;
+    uint32_t node = step * (uint32_t)prng_below(&s->work, (count + step - 1) / step);
     c->conn = sim_node_connect(&s->nodes[node], (struct sim_end){c, on_bytes, on_closed, NULL});
     if (c->conn == NULL) {
         step_in(c, sim_between(&s->work, 1000, 200000));
@@ -443,7 +426,7 @@ static void open_connection(struct sim_client *c)
     }
     c->node = node;
     struct connection_options co = {.version = o->protocol_version};
-    if (sim_access)
+    if (sim_has(s, MIX(ACCESS)))
         access_log_in(c, &co);
     c->cql = connection_new(&co, (struct connection_owner){c, on_answer});
     flush(c);

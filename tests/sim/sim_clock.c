@@ -6,6 +6,11 @@
 
 #define WALL_BASE_US 1700000000000000
 
+int64_t sim_true_wall_us(const struct sim *s)
+{
+    return WALL_BASE_US + s->now_us + s->aged_us;
+}
+
 struct now sim_system_now(const struct sim_node *n)
 {
     int64_t us = n->sim->now_us + n->ghost_us;

@@ -2,19 +2,11 @@
  * or once nothing can be committed to it. What a failed commit leaves is what was there before. Nor
  * does a process that is gone write its state any more. The linker puts this in front of the real
  * functions, as it does with planted bugs (plant.c). */
-#include "cql/schema/compression.h"
 #include "storage/level/kv.h"
 #include "storage/store.h"
 #include "tests/sim/sim.h"
 
 static struct sim_node *writer; /* whose thread has its turn */
-
-static unsigned way; /* of packing */
-
-void sim_level_pack(uint64_t seed)
-{
-    way = (unsigned)(seed / 2 % 3);
-}
 
 void sim_level_turn(struct sim_node *n)
 {
@@ -49,13 +41,4 @@ err_t __wrap_store_state_put(struct store *s, struct bytes key, struct bytes val
     if (plant_is(PLANT_STATE_NOT_WRITTEN) || (writer && writer->ghost))
         return OK;
     return __real_store_state_put(s, key, value);
-}
-
-struct table_compression __wrap_compression_of(const struct table *t);
-struct table_compression __wrap_compression_of(const struct table *t)
-{
-    (void)t;
-    static const struct table_compression ways[] = {
-        {COMPRESSED_LZ4, 0}, {COMPRESSED_NOT, 0}, {COMPRESSED_ZSTD, 1}};
-    return ways[way];
 }

@@ -3,7 +3,7 @@
  * more: options.nodes_count is one less. Or it takes its own place, with empty disks. Operators
  * give up some of these changes, and some nodes that were removed start once more. In some runs
  * another node is away meanwhile, and the others go on without it. */
-#include "tests/sim/sim.h"
+#include "tests/sim/faults.h"
 
 enum {
     LOOK_US = 500000,
@@ -104,10 +104,13 @@ static void is_gone(struct sim *s)
 static void take_out(struct sim *s, struct sim_node *n)
 {
     sim_trace(s, "node %u is gone", n->index);
+    if (!n->up || n->returned)
+        sim_trouble(n, 0);
     if (n->up) {
         sim_node_kill(n, false);
         s->counts.kills--;
     }
+    n->is_gone = true;
     n->life++;
     s->options.nodes_count--;
     is_gone(s);
@@ -116,6 +119,7 @@ static void take_out(struct sim *s, struct sim_node *n)
 static void forgotten(struct sim *s, struct sim_node *n)
 {
     if (n->dead && s->options.returns && !n->returned) {
+        coverage_reach(SITUATION_REMOVED_RETURNS);
         n->returned = true;
         n->dead = false;
         sim_node_boot(n);
@@ -138,22 +142,24 @@ static void die_now(struct sim *s, void *ctx, uint64_t ignored)
     n->dead = true;
     n->loses_file = false;
     s->doomed = NULL;
+    if (s->phase == SIM_RUN)
+        coverage_happen(fate_of(&s->options) == REPLACED ? MIX(REPLACEMENTS) : MIX(REMOVALS));
     sim_note_loss(s, n);
 }
 
-/* With `orphans` it is first cut off from some replicas, and clients give it batches. */
+/* With MIX_ORPHANS it is first cut off from some replicas, and clients give it batches. */
 static void die(struct sim_node *n)
 {
     struct sim *s = n->sim;
     const struct sim_options *o = &s->options;
-    bool waits = o->orphans && s->phase == SIM_RUN;
+    bool waits = sim_has(s, MIX(ORPHANS)) && s->phase == SIM_RUN;
     if (n->dead || !n->up || sim_is_wrecked(s))
         return;
     if (s->doomed != n) {
         s->doomed = n;
         s->doomed_us = s->now_us;
         if (waits)
-            sim_cut_from_some(s, n, o->factor[o->node_dc[n->index]] - 1, DOOMED_US_MAX);
+            sim_cut_from_some(n, o->factor[o->node_dc[n->index]] - 1, DOOMED_US_MAX);
     }
     if (!waits || s->now_us - s->doomed_us >= DOOMED_US_MAX)
         die_now(s, n, 0);
@@ -162,8 +168,10 @@ static void die(struct sim_node *n)
 /* Not at once: what it sends after its answer is to arrive. */
 void sim_batch_acknowledged(struct sim *s, uint32_t node)
 {
-    if (s->doomed == &s->nodes[node])
-        sim_in(s, sim_between(&s->faults, 0, 500000), die_now, s->doomed, 0);
+    if (s->doomed != &s->nodes[node])
+        return;
+    coverage_happen(s->options.mix & MIX(ORPHANS));
+    sim_in(s, sim_between(&s->faults, 0, 500000), die_now, s->doomed, 0);
 }
 
 static bool all_think_it_down(const struct sim *s, const struct sim_node *n)
@@ -197,6 +205,7 @@ static void replace(struct sim *s, struct sim_node *n, struct sim_node *asked)
     if (now && x == NULL && n->up && control_of(n)->ready) {
         sim_trace(s, "node %u has taken its own place", n->index);
         n->replaces = false;
+        sim_trouble(n, 0);
         is_gone(s);
     }
 }
@@ -205,7 +214,7 @@ static void replace(struct sim *s, struct sim_node *n, struct sim_node *asked)
 static void cancel(struct sim *s, struct sim_node *asked)
 {
     const struct metadata_state *m = asked ? state_of(asked) : NULL;
-    if (!s->options.cancels || s->phase != SIM_RUN || s->counts.cancels == CANCELS_MAX ||
+    if (!sim_has(s, MIX(CANCELS)) || s->phase != SIM_RUN || s->counts.cancels == CANCELS_MAX ||
         m == NULL || m->changes.count == 0 || !sim_chance(&s->faults, 10))
         return;
     const struct change *x = &m->changes.items[prng_below(&s->faults, m->changes.count)];
@@ -213,15 +222,8 @@ static void cancel(struct sim *s, struct sim_node *asked)
         return;
     sim_trace(s, "change %llu is given up", (unsigned long long)x->id);
     s->counts.cancels++;
+    coverage_happen(MIX(CANCELS));
     propose(asked, METADATA_CANCEL, &(struct change){.id = x->id});
-}
-
-static bool is_any_dead(const struct sim *s)
-{
-    for (uint32_t i = 0; i < s->options.nodes_count; i++)
-        if (s->nodes[i].dead || s->nodes[i].replaces)
-            return true;
-    return false;
 }
 
 /* Once in a run somebody is away until a node has gone, or nobody can go without it. */
@@ -229,20 +231,21 @@ static void leave_out(struct sim *s)
 {
     struct sim_options *o = &s->options;
     struct sim_node *n = s->left_out;
-    if (!o->leaves_out || s->phase != SIM_RUN)
+    if (!sim_has(s, MIX(LEFT_OUT)) || s->left_out_is_back || s->phase != SIM_RUN)
         return;
     if (n == NULL) {
         n = &s->nodes[prng_below(&s->faults, o->nodes_count - 1)];
-        if (!sim_cluster_is_whole(s) || sim_is_wrecked(s) || is_any_dead(s))
+        if (!sim_cluster_is_whole(s) || !sim_may_lose(s) || s->clone)
             return;
         sim_trace(s, "node %u is away for long", n->index);
         sim_node_kill(n, false);
         n->kill_at = n->life; /* watch() is to leave it */
+        coverage_happen(MIX(LEFT_OUT));
         s->left_out = n;
         s->left_out_us = s->now_us;
         s->left_out_gone = s->counts.gone;
     } else if (s->counts.gone > s->left_out_gone || s->now_us - s->left_out_us > AWAY_US_MAX) {
-        o->leaves_out = false;
+        s->left_out_is_back = true;
         if (!n->up && !n->dead && n->kill_at == n->life && !sim_is_forgotten(s, n))
             sim_node_boot(n);
     }
@@ -255,7 +258,7 @@ static void look(struct sim *s, void *ctx, uint64_t ignored)
     leave_out(s);
     struct sim_node *n = &s->nodes[s->options.nodes_count - 1], *asked = other(s, n);
     cancel(s, asked);
-    if (s->options.going == 0)
+    if (s->options.going == 0 || s->clone)
         ;
     else if (fate_of(&s->options) == REPLACED) {
         replace(s, n, asked);
@@ -267,15 +270,16 @@ static void look(struct sim *s, void *ctx, uint64_t ignored)
         if (n->dead && asked)
             ask(asked, n, CHANGE_REMOVE);
     } else if (sim_conspire(s, n) && takes_part(s, n)) {
+        coverage_happen(s->phase == SIM_RUN ? MIX(LEAVES) : 0);
         ask(n, n, CHANGE_LEAVE);
     }
-    if (s->options.going || s->options.cancels || s->options.leaves_out)
+    if (s->options.going || s->phase == SIM_RUN)
         sim_in(s, LOOK_US, look, NULL, 0);
 }
 
 void sim_members_start(struct sim *s)
 {
-    if (s->options.going || s->options.cancels)
+    if (s->options.going || sim_has(s, MIX(CANCELS)))
         sim_in(s, sim_between(&s->schedule, 0, 3000000), look, NULL, 0);
 }
 
@@ -308,19 +312,6 @@ bool sim_member_failed(struct sim_node *n)
 }
 
 /* --- What goes on ----------------------------------------------------------------------------- */
-
-bool sim_is_wrecked(const struct sim *s)
-{
-    for (uint32_t i = 0; i < s->options.nodes_count; i++) {
-        const struct sim_node *n = &s->nodes[i];
-        for (uint16_t k = 0; n->wrecked && n->up && k < n->node.topology.shards; k++)
-            if (store_is_rebuilding(n->machines.shards[k].store))
-                return true;
-        if (n->loses_file || (n->wrecked && !n->up))
-            return true;
-    }
-    return false;
-}
 
 bool sim_is_changing(const struct sim *s)
 {

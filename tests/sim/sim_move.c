@@ -27,6 +27,7 @@ static void tell(struct sim *s, const char *what)
 {
     s->move_at = s->now_us + pause_us(s);
     s->ring.epoch++;
+    coverage_happen(MIX(MOVES));
     sim_trace(s, "--- epoch %llu: %s", (unsigned long long)s->ring.epoch, what);
     for (uint32_t i = 0; i < s->options.nodes_count; i++)
         s->nodes[i].hears_at = s->now_us + sim_between(&s->faults, 0, HEAR_US_MAX);
@@ -269,7 +270,8 @@ static void go_on(struct sim *s)
         if (!all_have_heard(s))
             return;
         s->counts.moves++;
-        s->move_at = s->now_us + pause_us(s) + sim_between(&s->faults, 0, s->options.move_us);
+        s->move_at =
+            s->now_us + pause_us(s) + sim_between(&s->faults, 0, s->options.every_us[MIX_MOVES]);
         s->move_step = MOVE_NONE;
         return;
     }
@@ -291,6 +293,6 @@ void sim_moves_start(struct sim *s)
         s->ring.tokens[i] = s->nodes[i].node.own_tokens;
     for (uint32_t i = 0; i < s->options.nodes_count; i++)
         s->nodes[i].ring = s->ring;
-    if (s->options.move_us)
+    if (s->options.every_us[MIX_MOVES])
         sim_in(s, LOOK_US, look, NULL, 0);
 }

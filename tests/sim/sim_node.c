@@ -2,8 +2,7 @@
  * gives them time, what clients and other nodes sent, and what is in their inboxes. Which thread
  * comes next, and how much of its inbox a turn takes, is drawn. A thread of a node that was killed
  * is stepped once more, by sim_boot.c, to hand back what it had borrowed. */
-#include "server/cluster/features.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/faults.h"
 
 #include <stdlib.h>
 
@@ -209,6 +208,16 @@ static void failed(struct sim_thread *t)
 {
     struct sim_node *n = t->node;
     const struct machines *m = &n->machines;
+    if (t->turn.kind == TURN_CONTROL && n->is_clone) {
+        sim_clone_has_turned(n, true);
+        return;
+    }
+    if (t->turn.kind == TURN_CONTROL && n->features < FEATURES_KNOWN) {
+        sim_trace(n->sim, "node %u: %.*s", n->index, BYTES_FMT(buf_bytes(&m->control.failed)));
+        coverage_reach(SITUATION_OLD_NODE_STOPS);
+        sim_node_kill(n, false);
+        return;
+    }
     if (t->turn.kind == TURN_CONTROL && sim_member_failed(n))
         return;
     if (t->turn.kind == TURN_CONTROL)
@@ -244,8 +253,13 @@ static void see_to_control(struct sim_thread *t)
         control_see_clocks(c, sim_system_now(t->node));
         t->node->time_offset_us = c->time.offset_us;
     }
-    if (t->node->sim->options.leap_us && !t->node->ghost)
+    if (sim_has(t->node->sim, MIX(CLOCK_LEAPS)) && !t->node->ghost)
         check_time(t->node->sim, t->node);
+    if (t->node->is_clone && !t->node->ghost)
+        sim_clone_has_turned(t->node, false);
+    if (c->view && c->view->features > t->node->sim->options.old_features &&
+        t->node->sim->phase == SIM_RUN)
+        coverage_reach(SITUATION_FEATURE_IN_FORCE);
     /* What it alone has of the ranges that it gives up is lost. */
     if (c->moves_passed.count && c->view->features >= FEATURE_GIVERS)
         sim_note_loss(t->node->sim, NULL);
@@ -255,6 +269,22 @@ static void see_to_control(struct sim_thread *t)
         turn_route(&t->turn, &c->out);
     }
     sim_see_to_clients(t); /* one that starts while it leaves may have to let them go at once */
+}
+
+/* As server/run does: the next start sets the file aside. */
+static bool stops_for_damage(struct sim_thread *t)
+{
+    struct sim_node *n = t->node;
+    for (uint32_t i = 0; i < t->turn.awake_count && !n->ghost; i++) {
+        if (!shard_cannot_go_on(t->turn.awake[i]))
+            continue;
+        if (!n->is_damaged)
+            sim_fail(n->sim, "node %u finds a file damaged that nobody has damaged", n->index);
+        sim_trace(n->sim, "node %u: a file is damaged", n->index);
+        coverage_reach(SITUATION_STOP_FOR_DAMAGE);
+        return true;
+    }
+    return false;
 }
 
 static void set_next_turn(struct sim_thread *t, bool done)
@@ -294,9 +324,12 @@ void sim_thread_turn(struct sim_thread *t)
     if (t->turn.kind == TURN_LOOP)
         sim_let_go(t);
     sim_lane_end_turn(t);
+    bool stops = t->turn.kind == TURN_LOOP && stops_for_damage(t);
     bool done = turn_end(&t->turn);
     sim_thread_carry(t);
     set_next_turn(t, done);
+    if (stops)
+        sim_node_kill(n, false);
 }
 
 /* --- Connections of clients ------------------------------------------------------------------- */

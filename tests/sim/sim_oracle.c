@@ -207,6 +207,7 @@ static struct schema *changed(struct sim *s, struct schema *before, struct sim_n
     struct buf warnings = buf_in(&a);
     struct schema_env env = {.views_enabled = true,
                              .views_have_entries = true,
+                             .masks_enabled = true,
                              .now = sim_node_now(n).wall,
                              .new_table_id = table_id(s),
                              .warnings = &warnings};
@@ -229,9 +230,10 @@ struct schema *sim_oracle_schema(struct sim *s)
 {
     struct schema *schema = schema_initial();
     sim_moves_start(s);
-    for (uint32_t w = 0; sim_workload_at(w); w++) {
+    for (uint32_t w = 0; sim_workload_at(s, w); w++) {
         char text[SIM_TEXT_MAX];
-        for (uint32_t i = 0; sim_workload_at(w)->setup(s, i, text, sizeof text); i++)
+        for (uint32_t i = 0;
+             s->workloads[w]->setup && s->workloads[w]->setup(s, i, text, sizeof text); i++)
             schema = changed(s, schema, &s->nodes[0], text);
     }
     sim_in(s, LOOK_US, look, NULL, 0);

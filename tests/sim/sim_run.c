@@ -1,5 +1,5 @@
 /* One run from its seed to its end. */
-#include "tests/sim/sim.h"
+#include "tests/sim/faults.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -9,7 +9,8 @@
 enum {
     EVENTS_PER_CHECK = 512,
     RUN_US_MAX = 90000000, /* where nearly everything times out the rest tells nothing new */
-    QUIET_US = 20000000,
+    CALM_OPERATIONS = 40,
+    QUIET_US = 25000000,
     QUIET_CLUSTER_US = 40000000,
     /* Nodes that join are members so long after all is well; who asked to, and was given a new
      * directory meanwhile, is given up after ten minutes. */
@@ -43,12 +44,51 @@ void sim_trace(struct sim *s, const char *fmt, ...)
     putchar('\n');
 }
 
+bool sim_traces_messages;
+
+void sim_trace_message(const struct message *m)
+{
+    static const char *const verbs[] = {
+#define X(name, ...) #name,
+#include "server/message/verbs.def"
+#undef X
+    };
+    struct sim_node *n = sim_level_writer();
+    if (!sim_traces_messages || n == NULL || n->ghost || m->verb == VERB_GOSSIP)
+        return;
+    if (m->is_reply) {
+        sim_trace(n->sim, "node %u answers %s: %s", n->index, verbs[m->verb], err_name(m->err));
+        return;
+    }
+    const struct view *v = n->machines.shards[0].host.coord.view;
+    int to = -1;
+    for (uint32_t i = 0; i < v->members_count; i++)
+        to = v->members[i].number == m->node ? sim_node_at(v->members[i].internode) : to;
+    sim_trace(n->sim, "node %u sends %s to node %d", n->index, verbs[m->verb], to);
+}
+
+static void describe_options(const struct sim *s)
+{
+    const struct sim_options *o = &s->options;
+    struct buf mix = {0};
+    mix_print(o->mix, " ", &mix);
+    printf("    mix:%.*s\n    %u nodes, replicas", BYTES_FMT(buf_bytes(&mix)), o->nodes_count);
+    for (uint32_t d = 0; d < o->dcs_count; d++)
+        printf(" %u", o->factor[d]);
+    printf(", writes at %s, reads at %s, %s hints, %s read repair, skew %lld ms, %lld ms between "
+           "datacenters\n",
+           consistency_name(o->write_level), consistency_name(o->read_level),
+           o->hints ? "with" : "no", o->read_repair ? "with" : "no",
+           (long long)o->skew_us_max / 1000, (long long)o->dc_latency_us / 1000);
+    buf_free(&mix);
+}
+
 /* What each node thinks, for whoever looks for the cause. */
 static void describe_nodes(const struct sim *s)
 {
     for (uint32_t i = 0; i < s->options.nodes_count && s->options.nodes_count > 1; i++) {
         const struct sim_node *n = &s->nodes[i];
-        if (!n->up) {
+        if (!n->up || n->ghost) {
             printf("    node %u: down\n", i);
             continue;
         }
@@ -85,6 +125,7 @@ void sim_fail(struct sim *s, const char *fmt, ...)
     vprintf(fmt, args);
     va_end(args);
     putchar('\n');
+    describe_options(s);
     describe_nodes(s);
     fflush(stdout);
     sim_remove(s->directory);
@@ -105,9 +146,10 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
     (void)ctx;
     (void)n;
     bool changed = s->options.late_nodes || s->options.going || s->counts.gone ||
-                   s->counts.placed || s->counts.wrecks || sim_sloppy;
+                   s->counts.placed || s->counts.wrecks || s->replication_is_altered;
     bool settles = s->options.going || s->now_us - s->gone_us < GONE_US;
-    if (changed && (!sim_cluster_is_whole(s) || sim_is_changing(s) || settles) &&
+    bool is_busy = s->operations_left || !sim_clients_are_idle(s);
+    if ((is_busy || (changed && (!sim_cluster_is_whole(s) || sim_is_changing(s) || settles))) &&
         s->now_us - s->healed_us < JOINED_US_MAX) {
         sim_in(s, 1000000, begin_verify, NULL, 0);
         return;
@@ -116,10 +158,10 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
     check_schema_agreement(s);
     /* Where no coordinator died with writes under way, and each could store its hints, they have
      * brought everything everywhere. */
-    if (s->options.hints && s->counts.kills == 0 && s->options.disk_full_us == 0 && !sim_space &&
+    if (s->options.hints && s->counts.kills == 0 && !sim_has(s, MIX(FULL_DISKS) | MIX(SPACE)) &&
         s->options.gc_grace_s == 0)
-        check_convergence(s);
-    if (s->options.repairs_at_end)
+        check_convergence(s, false);
+    if (sim_has(s, MIX(REPAIRS)))
         sim_repair_all(s, verify);
     else
         verify(s, NULL, 0);
@@ -130,7 +172,15 @@ static void start_late_node(struct sim *s, void *ctx, uint64_t life)
     struct sim_node *n = ctx;
     if (!n->up && n->life == life)
         sim_node_boot(n);
-    (void)s;
+    coverage_happen(s->phase == SIM_RUN ? MIX(JOINS) : 0);
+}
+
+/* When all has been well for a while, each request must succeed. */
+static void resume_load(struct sim *s, void *ctx, uint64_t n)
+{
+    (void)ctx;
+    (void)n;
+    s->operations_left = CALM_OPERATIONS;
 }
 
 static void start_late_nodes(struct sim *s)
@@ -146,7 +196,7 @@ static void look_at_phase(struct sim *s)
 {
     switch (s->phase) {
     case SIM_SETUP:
-        if (sim_workload_at(s->script_workload) || !sim_clients_are_idle(s))
+        if (sim_workload_at(s, s->script_workload) || !sim_clients_are_idle(s))
             return;
         sim_trace(s, "--- run");
         s->phase = SIM_RUN;
@@ -159,16 +209,17 @@ static void look_at_phase(struct sim *s)
     case SIM_RUN:
         if (s->now_us - s->run_began_us > RUN_US_MAX)
             s->operations_left = 0;
-        if (s->operations_left || !sim_clients_are_idle(s))
+        if (s->operations_left || !sim_clients_are_idle(s) || s->clone)
             return;
         sim_trace(s, "--- heal");
         s->phase = SIM_HEAL;
         s->healed_us = s->now_us;
         sim_faults_heal(s);
+        sim_in(s, SIM_CALM_US + 1000000, resume_load, NULL, 0);
         sim_in(s, s->options.nodes_count > 1 ? QUIET_CLUSTER_US : QUIET_US, begin_verify, NULL, 0);
         return;
     case SIM_VERIFY:
-        if (sim_workload_at(s->script_workload) || !sim_clients_are_idle(s))
+        if (sim_workload_at(s, s->script_workload) || !sim_clients_are_idle(s))
             return;
         s->phase = SIM_END;
         return;
@@ -215,13 +266,17 @@ uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s)
     prng_init(&s->network, seed ^ 0x2e7);
     prng_init(&s->faults, seed ^ 0xfa017);
     prng_init(&s->work, seed ^ 0x3023);
-    sim_options_draw(s);
+    sim_options_draw(s, &how->wish);
+    sim_workloads_draw(s);
+    coverage_begin();
+    if (s->trace)
+        describe_options(s);
     s->events_max *= 1 + sim_large / 32;
-    sim_memo_begin(how->memo);
     s->operations_left = s->options.operations;
     s->nodes_made = s->options.nodes_count;
-    for (uint32_t i = 0; sim_workload_at(i); i++)
-        sim_workload_at(i)->begin(s);
+    for (uint32_t i = 0; sim_workload_at(s, i); i++)
+        if (s->workloads[i]->begin)
+            s->workloads[i]->begin(s);
     for (uint32_t i = 0; i < s->options.nodes_count; i++)
         sim_node_init(s, i);
     s->seeds[0] = s->nodes[0].node.internode;
@@ -239,7 +294,7 @@ uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s)
     check_bounds(s);
     /* All was read at ALL, and what differed was mended */
     if (s->options.read_repair)
-        check_convergence(s);
+        check_convergence(s, true);
     uint64_t hash = s->hash;
     for (uint32_t i = 0; i < s->nodes_made; i++)
         sim_node_free(&s->nodes[i]);
@@ -247,11 +302,11 @@ uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s)
     sim_links_free(s);
     sim_net_free(s);
     sim_repairs_free(s);
-    for (uint32_t i = 0; sim_workload_at(i); i++)
-        sim_workload_at(i)->end(s);
+    for (uint32_t i = 0; sim_workload_at(s, i); i++)
+        if (s->workloads[i]->end)
+            s->workloads[i]->end(s);
     if (s->schema)
         schema_unref(s->schema);
-    sim_memo_end();
     free(s->heap);
     return hash;
 }

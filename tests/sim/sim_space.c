@@ -1,4 +1,4 @@
-/* With --space nodes have a room and a reserve, and files that are compacted as soon as they are
+/* With MIX_SPACE nodes have a room and a reserve, and files that are compacted as soon as they are
  * mostly free. A node's disk may get a size: log and reserve lie on it, and its levels count with
  * the sizes of their files. A commit fails if the file would grow by more than is free: the system
  * sees to that, by a limit. The bugs that prove the checks of workload_space.c are here too. */
@@ -97,6 +97,7 @@ err_t __wrap_store_copy_end(struct store *s, struct copy_job *j, bool wanted,
     store_stats(s, &before);
     copy_job_progress(j, &copied, &total);
     err_t err = __real_store_copy_end(s, j, wanted, out, fail);
+    coverage_reach(SITUATION_FILE_COMPACTED);
     sim_trace(n->sim, "node %u: a file of %zu bytes is compacted to %zu", n->index,
               before.level_bytes, out->bytes_after);
     if (n->disk_bytes && before.level_bytes + copied > out->bytes_after)

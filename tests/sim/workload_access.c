@@ -1,20 +1,19 @@
-/* Roles that come, are granted something, lose it and go, and clients who log in as them (--access,
- * clusters of their own). One change of a role is under way at a time.
+/* Roles that come, are granted something, lose it and go, and clients who log in as them.
+ * One change of a role is under way at a time. No role has UNMASK, so each sees masks.
  *
  * Who was cut off goes by the last state of the log that he has. So each answer is judged by the
  * epochs that its node had meanwhile: of a change we know one epoch that it is certainly after, and
  * one by which it certainly counts, from when it was asked for and answered. */
 #include "cql/access/access.h"
 #include "cql/access/resource.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/tables.h"
 
 #include <crypt.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { ROLES = 4, STATES_MAX = 64, LIVES_MAX = 8, ADMINS_EVERY = 3, MODEL = MODEL_ACCESS };
+enum { ROLES = 4, STATES_MAX = 64, LIVES_MAX = 8, ADMINS_EVERY = 2, MODEL = MODEL_ACCESS };
 enum { CHANGE, READ, WRITE };
-enum { CODE_UNAVAILABLE = 0x1000, CODE_WRITE_TIMEOUT = 0x1100, CODE_UNAUTHORIZED = 0x2100 };
 
 /* What a role can be given, and what that permits. */
 enum { READ_0 = 1, READ_1 = 2, WRITE_0 = 4, WRITE_1 = 8 };
@@ -22,8 +21,9 @@ static const struct gift {
     const char *text; /* after GRANT or REVOKE */
     uint32_t permits;
 } gifts[] = {
-    {"SELECT ON ks.t0", READ_0},  {"SELECT ON ks.t1", READ_1},    {"MODIFY ON ks.t0", WRITE_0},
-    {"MODIFY ON ks.t1", WRITE_1}, {"SELECT ON KEYSPACE ks", 0x3}, {"team", WRITE_1 | READ_0},
+    {"SELECT ON ks.guarded0", READ_0},  {"SELECT ON ks.guarded1", READ_1},
+    {"MODIFY ON ks.guarded0", WRITE_0}, {"MODIFY ON ks.guarded1", WRITE_1},
+    {"SELECT ON KEYSPACE ks", 0x3},     {"team", WRITE_1 | READ_0},
 };
 enum { GIFTS = sizeof gifts / sizeof *gifts };
 
@@ -99,20 +99,30 @@ const char *access_admin_hash(const struct sim *s)
     return ((const struct model *)s->models[MODEL])->hashes[0];
 }
 
+static const struct sim_table_kind tables[] = {
+    {.name = "guarded0",
+     .columns = "k int, v int",
+     .key = "k",
+     .value = "v",
+     .may = TABLE_ALTERABLE,
+     .prefers = MIX(MASKED)},
+    {.name = "guarded1",
+     .columns = "k int, v int",
+     .key = "k",
+     .value = "v",
+     .may = TABLE_ALTERABLE},
+    {0},
+};
+
 static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
 {
-    static const char *const others[] = {
-        "CREATE TABLE IF NOT EXISTS ks.t0 (k int PRIMARY KEY, v int)",
-        "CREATE TABLE IF NOT EXISTS ks.t1 (k int PRIMARY KEY, v int)",
-        "CREATE ROLE IF NOT EXISTS team",
-        "GRANT MODIFY ON ks.t1 TO team",
-        "GRANT SELECT ON ks.t0 TO team",
-    };
-    if (i == 0)
-        return workload_registers.setup(s, 0, text, text_bytes); /* the keyspace */
-    if (i > sizeof others / sizeof *others)
+    static const char *const statements[] = {"CREATE ROLE IF NOT EXISTS team",
+                                             "GRANT MODIFY ON ks.guarded1 TO team",
+                                             "GRANT SELECT ON ks.guarded0 TO team"};
+    (void)s;
+    if (i >= sizeof statements / sizeof *statements)
         return false;
-    snprintf(text, text_bytes, "%s", others[i - 1]);
+    snprintf(text, text_bytes, "%s", statements[i]);
     return true;
 }
 
@@ -175,13 +185,24 @@ static int may(struct sim *s, const struct seat *x, const struct sim_node *n, ui
 
 /* --- Logins ----------------------------------------------------------------------------------- */
 
+bool access_has_client(const struct sim_client *c)
+{
+    return sim_has(c->sim, MIX(ACCESS)) && c->index % ADMINS_EVERY != 0;
+}
+
+void access_log_in_as_admin(const struct sim *s, struct connection_options *o)
+{
+    o->username = bytes_str("admin");
+    o->password = bytes_str(((const struct model *)s->models[MODEL])->passwords[0]);
+}
+
 void access_log_in(struct sim_client *c, struct connection_options *o)
 {
     struct sim *s = c->sim;
     struct model *m = model(s);
     struct seat *x = sit(c);
     static char name[16];
-    x->is_admin = s->phase != SIM_RUN || c->index % ADMINS_EVERY == 0;
+    x->is_admin = s->phase == SIM_SETUP || !access_has_client(c);
     x->role = (uint32_t)prng_below(&s->work, ROLES);
     const struct role *r = &m->roles[x->role];
     x->number = r->number;
@@ -254,8 +275,8 @@ static bool next(struct sim *s, struct sim_op *op)
     struct sim_client *c = container_of(op, struct sim_client, op);
     struct model *m = model(s);
     struct seat *x = sit(c);
-    op->is_change = true; /* its errors are judged here */
-    if (c->index % ADMINS_EVERY == 0) {
+    op->may_be_refused = true;
+    if (!access_has_client(c)) {
         op->a = (int64_t)prng_below(&s->work, ROLES);
         if (m->roles[op->a].busy)
             return false;
@@ -270,10 +291,11 @@ static bool next(struct sim *s, struct sim_op *op)
         return false;
     uint32_t table = (uint32_t)prng_below(&s->work, 2);
     op->kind = sim_chance(&s->work, 50) ? READ : WRITE;
+    op->b = table;
     op->a = (op->kind == READ ? READ_0 : WRITE_0) << table;
     snprintf(op->text, sizeof op->text,
-             op->kind == READ ? "SELECT v FROM ks.t%u WHERE k = ?"
-                              : "INSERT INTO ks.t%u (k, v) VALUES (?, 1)",
+             op->kind == READ ? "SELECT v FROM ks.guarded%u WHERE k = ?"
+                              : "INSERT INTO ks.guarded%u (k, v) VALUES (?, 1)",
              table);
     sim_op_int(op, (int32_t)prng_below(&s->work, 10));
     return true;
@@ -312,7 +334,7 @@ static void changed(struct sim *s, struct sim_op *op, const struct sim_answer *a
         return;
     }
     /* Of several who change something at once, far apart, one may run out of time. */
-    bool may_fail = s->has_faults || a->code == CODE_WRITE_TIMEOUT;
+    bool may_fail = !sim_is_calm(s, op) || a->code == CODE_WRITE_TIMEOUT;
     if (a->failed && (a->code >= 0x2000 || !may_fail))
         sim_fail(s, "%s: %04x %s", op->text, a->code, a->error);
     if (!sim_answer_is_ok(a) || !n->up || n->life != x->node_life) {
@@ -323,14 +345,28 @@ static void changed(struct sim *s, struct sim_op *op, const struct sim_answer *a
         sim_fail(s, "%s was answered by node %u, which was cut off from a majority", op->text,
                  op->node);
     now->from = epoch_of(n, false);
-    for (uint32_t i = 0; i < s->options.nodes_count && !s->has_faults; i++)
+    for (uint32_t i = 0; i < s->options.nodes_count && sim_is_calm(s, op); i++)
         if (s->nodes[i].up && s->nodes[i].machines.control.ready &&
-            epoch_of(&s->nodes[i], false) <= now->after)
+            !sim_is_forgotten(s, &s->nodes[i]) && epoch_of(&s->nodes[i], false) <= now->after)
             sim_fail(s, "%s was answered, and node %u does not know of it", op->text, i);
     if (now->from <= now->after)
         sim_fail(s, "%s was answered, and nothing has changed", op->text);
     if (r->count == STATES_MAX)
         new_role(model(s), (uint32_t)op->a);
+}
+
+/* Each row has the value 1, whose mask is 0. */
+static void check_mask(struct sim *s, const struct sim_op *op, const struct sim_answer *a)
+{
+    const struct sim_table *t = sim_table_named(s, tables[op->b].name);
+    bool is_masked = (t->has & MIX(MASKED)) != 0;
+    struct bytes v;
+    if (!row_next(&a->response->rows, 1, &v) || sim_table_is_in_doubt(s, t, MIX(MASKED), op))
+        return;
+    if (v.n != 4 || load_be32(v.p) != !is_masked)
+        sim_fail(s, "%s shows %s", op->text, is_masked ? "a masked value" : "a mask that is gone");
+    if (is_masked)
+        coverage_reach(SITUATION_VALUE_MASKED);
 }
 
 static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
@@ -343,6 +379,12 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
     }
     int may_he = may(s, x, &s->nodes[op->node], (uint32_t)op->a);
     bool refused = a->failed && a->code == CODE_UNAUTHORIZED;
+    /* As in Cassandra, a write to a table with a view needs MODIFY on the view, which none has. */
+    const struct sim_table *t = sim_table_named(s, tables[op->b].name);
+    if (op->kind == WRITE && sim_table_is_in_doubt(s, t, MIX(VIEWED), op))
+        may_he = may_he == ALWAYS ? SOMETIMES : may_he;
+    else if (op->kind == WRITE && (t->has & MIX(VIEWED)))
+        may_he = NEVER;
     s->counts.reads_checked++;
     if (refused && may_he == ALWAYS)
         sim_fail(s, "r%u may do that by what node %u knows, and is refused: %s: %s", x->number,
@@ -350,6 +392,10 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
     if (sim_answer_is_ok(a) && may_he == NEVER)
         sim_fail(s, "r%u, life %u, may not do that by what node %u knows, and does: %s", x->number,
                  x->life, op->node, op->text);
+    if (a->code >= CODE_SYNTAX && !refused)
+        sim_fail(s, "%s: %04x %s", op->text, a->code, a->error);
+    if (op->kind == READ && sim_answer_is_ok(a))
+        check_mask(s, op, a);
     op->elsewhere = sim_chance(&s->work, 8);
     return false;
 }
@@ -361,10 +407,10 @@ static void check_role(struct sim *s, const struct access *a, const struct role 
     static const struct {
         enum permission permission;
         const char *table;
-    } all[] = {{PERMISSION_SELECT, "t0"},
-               {PERMISSION_SELECT, "t1"},
-               {PERMISSION_MODIFY, "t0"},
-               {PERMISSION_MODIFY, "t1"}};
+    } all[] = {{PERMISSION_SELECT, "guarded0"},
+               {PERMISSION_SELECT, "guarded1"},
+               {PERMISSION_MODIFY, "guarded0"},
+               {PERMISSION_MODIFY, "guarded1"}};
     const struct state *last = &r->states[r->count - 1];
     struct arena arena;
     char name[16];
@@ -407,7 +453,8 @@ static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
 }
 
 const struct sim_workload workload_access = {
-    .name = "access",
+    .feature = MIX(ACCESS),
+    .tables = tables,
     .begin = begin,
     .setup = setup,
     .next = next,

@@ -2,8 +2,7 @@
  * is still what its client believes. So the list is the order of all updates. Every answer, and
  * every SERIAL read, must fit it. What was refused is not there, and what was missing once, after
  * its client had given it up, never comes. */
-#include "cql/schema/rounds.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -53,29 +52,21 @@ static void end(struct sim *s)
     free(model(s));
 }
 
-/* The nodes make the second table themselves, but where the schema is given. */
-static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
-{
-    char more[160];
-    if (!sim_has_cas(s) || i > 1)
-        return false;
-    if (i == 0)
-        snprintf(text, text_bytes,
-                 "CREATE TABLE IF NOT EXISTS ks.cas (k int PRIMARY KEY, n int, l list<int>) WITH "
-                 "read_repair = '%s'%s",
-                 s->options.read_repair ? "BLOCKING" : "NONE",
-                 sim_table_options(s, more, sizeof more));
-    else
-        snprintf(text, text_bytes, "CREATE TABLE IF NOT EXISTS ks." ROUNDS_TABLE " (%s)",
-                 ROUNDS_COLUMNS);
-    return true;
-}
+static const struct sim_table_kind tables[] = {
+    {.name = "cas",
+     .columns = "k int, n int, l list<int>",
+     .key = "k",
+     .value = "n",
+     .may = TABLE_ALTERABLE},
+    {0},
+};
 
 static void read_of(struct sim_op *op, int key)
 {
     op->kind = READ;
     op->a = key;
     op->level = CL_SERIAL;
+    op->may_contend = true;
     snprintf(op->text, sizeof op->text, "SELECT n, l FROM ks.cas WHERE k = ?");
     sim_op_int(op, key);
 }
@@ -93,6 +84,7 @@ static bool next(struct sim *s, struct sim_op *op)
     sim_op_levels(s, op, true);
     m->attempts[m->count] = (struct attempt){.key = key, .end_us = SIM_NEVER};
     op->kind = APPEND;
+    op->may_contend = true;
     op->a = key;
     op->b = ++m->count; /* its number: from 1 */
     if (k->length)
@@ -105,7 +97,8 @@ static bool next(struct sim *s, struct sim_op *op)
 
 static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
 {
-    if (!sim_has_cas(s) || i >= KEYS)
+    (void)s;
+    if (i >= KEYS)
         return false;
     read_of(op, (int)i);
     return true;
@@ -206,9 +199,9 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 }
 
 const struct sim_workload workload_cas = {
-    .name = "cas",
+    .feature = MIX(CAS),
+    .tables = tables,
     .begin = begin,
-    .setup = setup,
     .next = next,
     .done = done,
     .verify = verify,

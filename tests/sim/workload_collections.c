@@ -1,6 +1,7 @@
 /* Elements of sets, maps and lists: each is added once, by a write of its own beside others', and
  * perhaps removed. */
 #include "tests/sim/items.h"
+#include "tests/sim/tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +14,6 @@ struct model {
     struct items items; /* p: key × KINDS + kind */
     struct item all[ITEMS_MAX];
     int32_t next[KEYS * KINDS];
-    int64_t clock;
 };
 
 static struct model *model(struct sim *s)
@@ -34,17 +34,13 @@ static void end(struct sim *s)
     free(model(s));
 }
 
-static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
-{
-    if (i > 0)
-        return false;
-    char more[160];
-    snprintf(text, text_bytes,
-             "CREATE TABLE IF NOT EXISTS ks.collections (k int PRIMARY KEY, s set<int>, m map<int, "
-             "int>, l list<int>) WITH read_repair = '%s'%s",
-             s->options.read_repair ? "BLOCKING" : "NONE", sim_table_options(s, more, sizeof more));
-    return true;
-}
+static const struct sim_table_kind tables[] = {
+    {.name = "collections",
+     .columns = "k int, s set<int>, m map<int, int>, l list<int>",
+     .key = "k",
+     .may = TABLE_OPTIONS},
+    {0},
+};
 
 static void next_add(struct sim *s, struct sim_op *op)
 {
@@ -61,7 +57,7 @@ static void next_add(struct sim *s, struct sim_op *op)
     }
     snprintf(op->text, sizeof op->text,
              "UPDATE ks.collections USING TIMESTAMP %lld SET %s WHERE k = %d",
-             (long long)(1000000 + ++m->clock), set, p / KINDS);
+             (long long)sim_timestamp_us(s), set, p / KINDS);
 }
 
 /* An element of a list is removed by reading where it is: not done here. */
@@ -76,7 +72,7 @@ static bool next_remove(struct sim *s, struct sim_op *op)
     items_remove_begins(s, i);
     snprintf(op->text, sizeof op->text,
              "UPDATE ks.collections USING TIMESTAMP %lld SET %s = %s - {%d} WHERE k = %d",
-             (long long)(1000000 + ++m->clock), columns[i->p % KINDS], columns[i->p % KINDS], i->c,
+             (long long)sim_timestamp_us(s), columns[i->p % KINDS], columns[i->p % KINDS], i->c,
              i->p / KINDS);
     return true;
 }
@@ -164,9 +160,9 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 }
 
 const struct sim_workload workload_collections = {
-    .name = "collections",
+    .feature = MIX(COLLECTIONS),
+    .tables = tables,
     .begin = begin,
-    .setup = setup,
     .next = next,
     .done = done,
     .verify = verify,

@@ -1,7 +1,7 @@
 /* Counters: the i-th update of one adds 4^i, so that each digit of the total, to the base of 4,
  * tells how often that update has counted: once if it was acknowledged, never if it was refused,
  * once or never if nobody knows. A counter that has no digit left makes room for the next. */
-#include "tests/sim/sim.h"
+#include "tests/sim/tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,17 +39,13 @@ static void end(struct sim *s)
     free(model(s));
 }
 
-static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
-{
-    char more[160];
-    if (i != 0 || !s->options.counts)
-        return false;
-    snprintf(text, text_bytes,
-             "CREATE TABLE IF NOT EXISTS ks.counters (k int, c int, n counter, PRIMARY KEY (k, c)) "
-             "WITH read_repair = '%s'%s",
-             s->options.read_repair ? "BLOCKING" : "NONE", sim_table_options(s, more, sizeof more));
-    return true;
-}
+static const struct sim_table_kind tables[] = {
+    {.name = "counters",
+     .columns = "k int, c int, n counter",
+     .key = "k, c",
+     .may = TABLE_COMPRESSIONS},
+    {0},
+};
 
 /* --- Updates ---------------------------------------------------------------------------------- */
 
@@ -57,7 +53,7 @@ static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
  * counted. */
 static int open_count(const struct sim *s)
 {
-    return s->options.forgets ? 12 : 3;
+    return sim_has(s, MIX(LOST_WRITES)) ? 12 : 3;
 }
 
 /* One of the newest counters, which has a digit left. */
@@ -170,7 +166,7 @@ static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
 static bool is_due(const struct sim *s, const struct sim_op *op, const struct attempt *t)
 {
     /* Where power takes what was not synced, one replica's word is not enough. */
-    if (s->options.forgets)
+    if (sim_has(s, MIX(LOST_WRITES)))
         return op->is_final && t->end_us <= op->start_us && t->strong;
     return op->strong && t->end_us <= op->start_us &&
            (t->strong || (op->is_final && sim_keeps_weak(s, t->start_us)));
@@ -214,9 +210,9 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 }
 
 const struct sim_workload workload_counters = {
-    .name = "counters",
+    .feature = MIX(COUNTERS),
+    .tables = tables,
     .begin = begin,
-    .setup = setup,
     .next = next,
     .done = done,
     .verify = verify,

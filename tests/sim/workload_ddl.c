@@ -1,14 +1,13 @@
 /* Tables that come, change and go, by one client at a time: each statement's outcome is known from
  * those before. A table of which an outcome is not known (the connection broke, a timeout) is left
  * alone from then on: the change may still be made. */
-#include "tests/sim/sim.h"
+#include "tests/sim/tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 enum { MODEL = MODEL_DDL, NAMES = 4 };
 enum { CREATE, CREATE_AGAIN, ALTER, DROP, TRUNCATE, INSERT, READ, PLACE };
-enum { CODE_EXISTS = 0x2400, CODE_INVALID = 0x2200, CODE_CONFIG = 0x2300 };
 
 struct table_model {
     int number; /* of its name: a name whose fate is not known is not used again */
@@ -43,14 +42,15 @@ static void end(struct sim *s)
     free(model(s));
 }
 
-static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
-{
-    (void)s;
-    (void)i;
-    (void)text;
-    (void)text_bytes;
-    return false;
-}
+static const struct sim_table_kind tables[] = {
+    {.name = "t",
+     .columns = "k int, a int",
+     .key = "k",
+     .may = TABLE_OPTIONS,
+     .grace = GRACE_DEFAULT,
+     .is_pattern = true},
+    {0},
+};
 
 static void insert_into(struct sim *s, struct sim_op *op, struct table_model *t)
 {
@@ -69,19 +69,25 @@ static void read_of(struct sim *s, struct sim_op *op, struct table_model *t)
     snprintf(op->text, sizeof op->text, "SELECT k, a FROM ks.t%d", t->number);
 }
 
+static void create(struct sim *s, struct sim_op *op, const struct table_model *t)
+{
+    struct buf text = {0};
+    char name[16];
+    snprintf(name, sizeof name, "t%d", t->number);
+    sim_table_put_create(s, sim_table_named(s, "t"), name, &text);
+    sim_op_say(op, "%.*s", BYTES_FMT(buf_bytes(&text)));
+    buf_free(&text);
+}
+
 static void change(struct sim *s, struct sim_op *op, struct table_model *t)
 {
     uint64_t draw = prng_below(&s->work, 10);
     if (plant_is_sought(PLANT_INCARNATION_UNCHECKED))
         draw = 6;
-    if (!t->exists) {
-        op->kind = CREATE;
-        snprintf(op->text, sizeof op->text, "CREATE TABLE ks.t%d (k int PRIMARY KEY, a int)",
-                 t->number);
-    } else if (draw < 2) {
-        op->kind = CREATE_AGAIN;
-        snprintf(op->text, sizeof op->text, "CREATE TABLE ks.t%d (k int PRIMARY KEY, a int)",
-                 t->number);
+    op->is_change = true;
+    if (!t->exists || draw < 2) {
+        op->kind = t->exists ? CREATE_AGAIN : CREATE;
+        create(s, op, t);
     } else if (draw < 6) {
         op->kind = ALTER;
         snprintf(op->text, sizeof op->text, "ALTER TABLE ks.t%d ADD c%d text", t->number,
@@ -111,6 +117,7 @@ static void place(struct sim *s, struct sim_op *op)
     }
     snprintf(op->text + n, sizeof op->text - (size_t)n, "}");
     op->kind = PLACE;
+    op->is_change = s->replication_is_altered = true;
 }
 
 static bool next(struct sim *s, struct sim_op *op)
@@ -118,7 +125,7 @@ static bool next(struct sim *s, struct sim_op *op)
     struct model *m = model(s);
     if (m->busy)
         return false;
-    if (s->options.alters && sim_chance(&s->work, 20)) {
+    if (sim_has(s, MIX(REPLICATION)) && s->phase == SIM_RUN && sim_chance(&s->work, 20)) {
         place(s, op);
         m->busy = true;
         return true;
@@ -126,6 +133,7 @@ static bool next(struct sim *s, struct sim_op *op)
     int i = (int)prng_below(&s->work, NAMES);
     struct table_model *t = &m->tables[i];
     op->a = i;
+    op->may_be_refused = true;
     /* Data only once all nodes have had time to hear of the table. */
     bool settled =
         t->exists && s->now_us > m->changed_us + (s->options.nodes_count > 1 ? 1000000 : 0);
@@ -195,7 +203,8 @@ static void changed(struct table_model *t, int kind)
 static bool may_fail(const struct sim *s, const struct sim_op *op, const struct sim_answer *a)
 {
     bool leaves = s->options.going || s->counts.gone;
-    return s->has_faults || (a->lost && leaves && op->node + 1 >= s->options.nodes_count);
+    return !sim_is_calm(s, op) || (a->lost && (sim_has(s, MIX(RESETS)) ||
+                                               (leaves && op->node + 1 >= s->options.nodes_count)));
 }
 
 static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
@@ -205,13 +214,14 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
     m->busy = false;
     if (op->kind == PLACE) {
         s->counts.placed += sim_answer_is_ok(a);
+        coverage_happen(sim_answer_is_ok(a) ? MIX(REPLICATION) : 0);
         if (a->code == CODE_INVALID || a->code == CODE_CONFIG ||
             (!sim_answer_is_ok(a) && !may_fail(s, op, a)))
             sim_fail(s, "%s: %s", op->text, a->error);
         return false;
     }
     /* A node that was cut off, or just started, may not have heard of the newest change yet. */
-    bool may_lag = s->options.nodes_count > 1 && s->has_faults;
+    bool may_lag = s->options.nodes_count > 1 && !sim_is_calm(s, op);
     bool unheard = may_lag && (a->code == CODE_INVALID || a->code == CODE_CONFIG);
     if (unheard && op->kind != CREATE)
         return false;
@@ -242,7 +252,7 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
     if (!sim_answer_is_ok(a) && !may_fail(s, op, a))
         sim_fail(s, "%s fails without a fault: %s", op->text, a->error);
     /* A DROP warns if a quorum of replicas may still take writes to the table. */
-    if (sim_answer_is_ok(a) && !(op->kind == DROP && sim_answer_warns(s, a)))
+    if (sim_answer_is_ok(a) && !(op->kind == DROP && sim_answer_warns(s, op, a)))
         changed(t, op->kind);
     else
         forget(m, t);
@@ -250,9 +260,9 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 }
 
 const struct sim_workload workload_ddl = {
-    .name = "ddl",
+    .feature = MIX(DDL),
+    .tables = tables,
     .begin = begin,
-    .setup = setup,
     .next = next,
     .done = done,
     .verify = verify,

@@ -1,4 +1,4 @@
-/* With --transactions: where transactions meet time and changes of the schema.
+/* Where transactions meet time and changes of the schema.
  *
  *   leases    rows with a TTL, each written once. Once a transaction, an IF or a SERIAL read has seen
  *             one expired, none that comes later sees it alive, in real time or in the serial order
@@ -8,12 +8,13 @@
  *             stays read; what is acknowledged at a quorum while the log is on is logged
  */
 #include "cql/types/value.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/faults.h"
+#include "tests/sim/tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { ROWS_MAX = 1024, CODE_INVALID = 0x2200 };
+enum { ROWS_MAX = 1024 };
 enum { LEASE, PROBE, RELEASE, PREPEND, FRONTS, ALTER, INSERT, LOOK, READ_LOG };
 
 /* Times are SIM_NEVER until it has happened. */
@@ -53,24 +54,30 @@ static void end(struct sim *s)
     free(model(s));
 }
 
-static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
-{
-    static const char *const tables[] = {
-        "leases (k int PRIMARY KEY, v int) WITH transactional_mode = 'mixed_reads'",
-        "released (k int PRIMARY KEY, v int) WITH transactional_mode = 'full'",
-        "fronts (k int PRIMARY KEY, l list<int>) WITH transactional_mode = 'full'",
-        "altered (k int PRIMARY KEY, v int)"};
-    /* Streams are of the metadata log. */
-    bool is_logged = i == 2 && !s->options.oracle;
-    if (i < 4)
-        snprintf(text, text_bytes, "CREATE TABLE IF NOT EXISTS ks.%s%s", tables[i],
-                 is_logged ? " AND cdc = {'enabled': true}" : "");
-    return i < 4;
-}
+static const struct sim_table_kind tables[] = {
+    {.name = "leases",
+     .columns = "k int, v int",
+     .key = "k",
+     .value = "v",
+     .must = MIX(TRANSACTIONAL),
+     .may = TABLE_ALTERABLE & ~MIX(TRANSACTIONAL),
+     .grace = GRACE_DEFAULT},
+    {.name = "released",
+     .columns = "k int, v int",
+     .key = "k",
+     .must = MIX(TRANSACTIONAL),
+     .grace = GRACE_DEFAULT},
+    {.name = "fronts",
+     .columns = "k int, l list<int>",
+     .key = "k",
+     .must = MIX(TRANSACTIONAL) | MIX(LOGGED),
+     .may = MIX(IMAGES),
+     .grace = GRACE_DEFAULT},
+    {.name = "altered", .columns = "k int, v int", .key = "k", .grace = GRACE_DEFAULT},
+    {0},
+};
 
 /* --- Statements ------------------------------------------------------------------------------- */
-
-#define SAY(op, ...) snprintf((op)->text, sizeof(op)->text, __VA_ARGS__)
 
 static int begin_write(struct sim *s, struct sim_op *op, int kind, struct writes *w)
 {
@@ -95,7 +102,7 @@ static void ask_lease(struct sim *s, struct sim_op *op)
     if (w->count == 0 ||
         (w->count < ROWS_MAX && s->now_us > w->all[w->count - 1].start_us + 700000)) {
         int k = begin_write(s, op, LEASE, w);
-        SAY(op, "INSERT INTO ks.leases (k, v) VALUES (%d, 1) USING TTL %d", k, 1 + k % 2);
+        sim_op_say(op, "INSERT INTO ks.leases (k, v) VALUES (%d, 1) USING TTL %d", k, 1 + k % 2);
         return;
     }
     int k = draw_recent(s, op, PROBE, w), how = (int)prng_below(&s->work, 5);
@@ -108,18 +115,19 @@ static void ask_lease(struct sim *s, struct sim_op *op)
     }
     if (how == 0) {
         op->level = CL_SERIAL;
-        SAY(op, "SELECT v FROM ks.leases WHERE k = %d", k);
+        sim_op_say(op, "SELECT v FROM ks.leases WHERE k = %d", k);
     } else if (how == 1) {
-        SAY(op, "UPDATE ks.leases SET v = 3 WHERE k = %d IF v = 2", k);
+        sim_op_say(op, "UPDATE ks.leases SET v = 3 WHERE k = %d IF v = 2", k);
     } else if (how == 2) {
-        SAY(op, "BEGIN TRANSACTION SELECT v FROM ks.leases WHERE k = %d; COMMIT TRANSACTION", k);
+        sim_op_say(op, "BEGIN TRANSACTION SELECT v FROM ks.leases WHERE k = %d; COMMIT TRANSACTION",
+                   k);
     } else {
         op->kind = RELEASE;
-        SAY(op,
-            "BEGIN TRANSACTION LET a = (SELECT v FROM ks.leases WHERE k = %d);"
-            " LET b = (SELECT v FROM ks.released WHERE k = %d); SELECT b.v, a.v; %s"
-            " COMMIT TRANSACTION",
-            k, k, release);
+        sim_op_say(op,
+                   "BEGIN TRANSACTION LET a = (SELECT v FROM ks.leases WHERE k = %d);"
+                   " LET b = (SELECT v FROM ks.released WHERE k = %d); SELECT b.v, a.v; %s"
+                   " COMMIT TRANSACTION",
+                   k, k, release);
     }
 }
 
@@ -128,28 +136,33 @@ static void ask_fronts(struct sim *s, struct sim_op *op)
     struct writes *w = &model(s)->fronts;
     op->kind = FRONTS;
     if (op->is_final || w->count == ROWS_MAX || sim_chance(&s->work, 20))
-        SAY(op, "BEGIN TRANSACTION SELECT l FROM ks.fronts WHERE k = 0; COMMIT TRANSACTION");
+        sim_op_say(op, "BEGIN TRANSACTION SELECT l FROM ks.fronts WHERE k = 0; COMMIT TRANSACTION");
     else
-        SAY(op, "UPDATE ks.fronts SET l = [%d] + l WHERE k = 0", begin_write(s, op, PREPEND, w));
+        sim_op_say(op, "UPDATE ks.fronts SET l = [%d] + l WHERE k = 0",
+                   begin_write(s, op, PREPEND, w));
 }
 
 static void ask_alter(struct sim *s, struct sim_op *op)
 {
     struct model *m = model(s);
+    struct sim_table *t = sim_table_named(s, "altered");
     op->kind = ALTER;
     op->a = sim_chance(&s->work, 50);
-    m->is_altering = true;
-    if (s->options.pause_us && sim_chance(&s->work, 30))
+    op->is_change = m->is_altering = true;
+    t->ever |= MIX(TRANSACTIONAL);
+    t->altered |= MIX(TRANSACTIONAL) | MIX(LOGGED);
+    t->altered_us = SIM_NEVER;
+    if (sim_has(s, MIX(PAUSES)) && sim_chance(&s->work, 30))
         sim_stop_control(s, sim_between(&s->work, 1000000, 14000000));
     if (op->a) {
         m->logged_since_us = SIM_NEVER;
-        SAY(op, "ALTER TABLE ks.altered WITH cdc = {'enabled': %s}",
-            m->is_logged ? "false" : "true");
+        sim_op_say(op, "ALTER TABLE ks.altered WITH cdc = {'enabled': %s}",
+                   m->is_logged ? "false" : "true");
     } else {
-        SAY(op, "ALTER TABLE ks.altered WITH transactional_mode = '%s'",
-            m->is_transactional ? "off"
-            : s->seed % 2       ? "full"
-                                : "mixed_reads");
+        sim_op_say(op, "ALTER TABLE ks.altered WITH transactional_mode = '%s'",
+                   m->is_transactional ? "off"
+                   : s->seed % 2       ? "full"
+                                       : "mixed_reads");
     }
 }
 
@@ -157,29 +170,31 @@ static void ask_altered(struct sim *s, struct sim_op *op)
 {
     struct model *m = model(s);
     struct writes *w = &m->inserts;
-    op->is_change = true; /* check_failure() judges its errors */
     if (!m->is_altering && s->now_us > m->altered_us + 500000 && sim_chance(&s->work, 30)) {
         ask_alter(s, op);
     } else if (w->count &&
                (w->count == ROWS_MAX || sim_chance(&s->work, m->is_transactional ? 70 : 0))) {
         op->kind = LOOK;
+        op->may_be_refused = true;
         op->a = (int64_t)prng_below(&s->work, (uint64_t)w->count);
-        SAY(op, "BEGIN TRANSACTION SELECT k FROM ks.altered WHERE k IN (%d", (int)op->a / 8 * 8);
+        sim_op_say(op, "BEGIN TRANSACTION SELECT k FROM ks.altered WHERE k IN (%d",
+                   (int)op->a / 8 * 8);
         for (int i = 1; i < 8; i++)
-            snprintf(op->text + strlen(op->text), 16, ", %d", (int)op->a / 8 * 8 + i);
-        snprintf(op->text + strlen(op->text), 32, "); COMMIT TRANSACTION");
+            sim_op_say(op, ", %d", (int)op->a / 8 * 8 + i);
+        sim_op_say(op, "); COMMIT TRANSACTION");
     } else {
-        SAY(op, "INSERT INTO ks.altered (k, v) VALUES (%d, 1)", begin_write(s, op, INSERT, w));
+        sim_op_say(op, "INSERT INTO ks.altered (k, v) VALUES (%d, 1)",
+                   begin_write(s, op, INSERT, w));
     }
 }
 
 static bool next(struct sim *s, struct sim_op *op)
 {
-    uint64_t which =
-        plant_is_sought(PLANT_EXPIRY_BY_OWN_CLOCK)                                               ? 0
-        : plant_is_sought(PLANT_PREPENDED_BY_CLOCK) || plant_is_sought(PLANT_NODES_TIME_REFUSED) ? 1
-        : plant_is_any()                                                                         ? 2
-                         : prng_below(&s->work, s->options.oracle ? 2 : 3);
+    uint64_t which = plant_is_any() ? 2 : prng_below(&s->work, 3);
+    if (plant_is_sought(PLANT_EXPIRY_BY_OWN_CLOCK))
+        which = 0;
+    if (plant_is_sought(PLANT_PREPENDED_BY_CLOCK) || plant_is_sought(PLANT_NODES_TIME_REFUSED))
+        which = 1;
     sim_op_levels(s, op, true);
     if (which == 0)
         ask_lease(s, op);
@@ -190,29 +205,24 @@ static bool next(struct sim *s, struct sim_op *op)
     return true;
 }
 
-/* The tables are read at ALL, too, as replicas must be the same afterwards. */
 static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
 {
-    static const char *const tables[] = {"leases", "released", "fronts", "altered",
-                                         "fronts_scylla_cdc_log"};
-    op->kind = READ_LOG + 1;
-    if (i == 0)
+    if (i == 0) {
         ask_fronts(s, op);
-    else if (i < 6)
-        SAY(op, "SELECT * FROM ks.%s", tables[s->options.oracle ? (i - 1) % 4 : i - 1]);
-    else
-        SAY(op, "SELECT k FROM ks.altered_scylla_cdc_log");
-    if (i == 6)
-        op->kind = READ_LOG;
-    return i < 6 || (i == 6 && model(s)->has_log);
+        return true;
+    }
+    op->kind = READ_LOG;
+    sim_op_say(op, "SELECT k FROM ks.altered_scylla_cdc_log");
+    return i == 1 && model(s)->has_log;
 }
 
 /* --- Answers ---------------------------------------------------------------------------------- */
 
 /* A node that is alone has nothing but its clock, which may be set back. */
-static bool keeps_time(const struct sim_options *o)
+static bool keeps_time(const struct sim *s)
 {
-    return o->nodes_count - o->late_nodes - o->going > 1 || o->jump_us == 0;
+    const struct sim_options *o = &s->options;
+    return o->nodes_count - o->late_nodes - o->going > 1 || !sim_has(s, MIX(CLOCK_JUMPS));
 }
 
 static void take_probe(struct sim *s, const struct sim_op *op, struct response *r)
@@ -223,7 +233,7 @@ static void take_probe(struct sim *s, const struct sim_op *op, struct response *
     if (r->rows_count)
         row_next(&r->rows, columns, v);
     bool is_alive = v[columns - 1].n == 4;
-    if (!keeps_time(&s->options))
+    if (!keeps_time(s))
         return;
     if (is_alive && lease->seen_us < op->start_us)
         sim_fail(s, "lease %d is alive, and was seen expired at %.6f s", (int)op->a,
@@ -288,15 +298,16 @@ static void take_alter(struct sim *s, const struct sim_op *op, const struct sim_
 {
     struct model *m = model(s);
     m->is_altering = false;
-    m->altered_us = s->now_us;
+    m->altered_us = sim_table_named(s, "altered")->altered_us = s->now_us;
     m->is_unknown |= !sim_answer_is_ok(a) && !sim_answer_is_refused(a);
+    sim_table_named(s, "altered")->unsure = m->is_unknown ? MIX(TRANSACTIONAL) : 0;
     if (!sim_answer_is_ok(a))
         return;
     m->is_transactional ^= !op->a;
     m->is_logged ^= op->a;
     m->has_log |= m->is_logged;
     /* It warns if a quorum of replicas may not know. */
-    if (op->a && m->is_logged && !sim_answer_warns(s, a))
+    if (op->a && m->is_logged && !sim_answer_warns(s, op, a))
         m->logged_since_us = s->now_us;
 }
 
@@ -307,24 +318,18 @@ static void take_insert(struct sim *s, const struct sim_op *op)
         op->strong && op->level != CL_ONE && !m->is_unknown && m->logged_since_us < op->start_us;
 }
 
-/* Without a fault only an ALTER at that time explains an error, or distance. */
+/* Of the errors that check_liveness() leaves to the workload. */
 static void check_failure(struct sim *s, const struct sim_op *op, const struct sim_answer *a)
 {
-    const struct model *m = model(s);
-    const struct sim_options *o = &s->options;
-    bool is_off =
-        a->code == CODE_INVALID && op->kind == LOOK && strstr(a->error, "disabled on table");
-    bool is_late = a->code == 0x1100 || a->code == 0x1200 || a->code == 0x1700;
-    bool meets_alter = m->is_altering || m->altered_us + 1000000 > op->start_us;
-    if (!a->lost && !is_off && !(s->has_faults && a->code != CODE_INVALID) &&
-        !(is_late && (meets_alter || o->dcs_count > 1)))
+    bool is_off = op->kind == LOOK && strstr(a->error, "disabled on table");
+    if (a->code >= CODE_SYNTAX ? !is_off : op->kind == ALTER && sim_is_calm(s, op))
         sim_fail(s, "an error that nothing explains: %04x %s for: %s", a->code, a->error, op->text);
 }
 
 static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 {
     struct model *m = model(s);
-    if (op->is_change && !sim_answer_is_ok(a))
+    if (a->failed && (op->is_change || op->may_be_refused))
         check_failure(s, op, a);
     if (op->kind == ALTER)
         take_alter(s, op, a);
@@ -349,9 +354,9 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 }
 
 const struct sim_workload workload_edges = {
-    .name = "edges",
+    .feature = MIX(EDGES),
+    .tables = tables,
     .begin = begin,
-    .setup = setup,
     .next = next,
     .done = done,
     .verify = verify,

@@ -2,6 +2,7 @@
  * view: of all that have it none may be missing, and none may come that had it before. An item is a
  * value that a row had once. */
 #include "tests/sim/items.h"
+#include "tests/sim/tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +16,6 @@ struct model {
     /* The values that each row had, as bits: none comes back. */
     uint8_t had[ROWS];
     int32_t rows;
-    int64_t clock;
 };
 
 static struct model *model(struct sim *s)
@@ -36,24 +36,15 @@ static void end(struct sim *s)
     free(model(s));
 }
 
-static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
-{
-    char more[160];
-    if (i == 0)
-        snprintf(text, text_bytes,
-                 "CREATE TABLE IF NOT EXISTS ks.indexed (k int, c int, v int, PRIMARY KEY (k, c)) "
-                 "WITH read_repair = '%s'%s",
-                 s->options.read_repair ? "BLOCKING" : "NONE",
-                 sim_table_options(s, more, sizeof more));
-    else if (i == 1)
-        snprintf(text, text_bytes, "CREATE INDEX IF NOT EXISTS by_v ON ks.indexed (v)");
-    else
-        snprintf(
-            text, text_bytes,
-            "CREATE MATERIALIZED VIEW IF NOT EXISTS ks.viewed AS SELECT * FROM ks.indexed WHERE "
-            "v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, c, k)");
-    return i < 3;
-}
+static const struct sim_table_kind tables[] = {
+    {.name = "indexed",
+     .columns = "k int, c int, v int",
+     .key = "k, c",
+     .value = "v",
+     .may = TABLE_ALTERABLE,
+     .prefers = MIX(INDEXED) | MIX(VIEWED)},
+    {0},
+};
 
 /* The items of the row that the operation takes away. */
 static void each_before(struct sim *s, const struct sim_op *op, const struct sim_answer *a)
@@ -80,7 +71,7 @@ static void next_write(struct sim *s, struct sim_op *op)
     op->a = c;
     op->b = m->had[c];
     each_before(s, op, NULL);
-    long long at = 1000000 + ++m->clock;
+    long long at = sim_timestamp_us(s);
     if (m->had[c] & 1 << v || m->items.count == ITEMS_MAX) {
         snprintf(op->text, sizeof op->text,
                  "DELETE FROM ks.indexed USING TIMESTAMP %lld WHERE k = %d AND c = %d", at,
@@ -102,8 +93,15 @@ static void search(struct sim *s, struct sim_op *op, int32_t v)
     *r = (struct items_read){.p = v, .to = INT32_MAX};
     op->kind = SEARCH;
     op->ctx = r;
-    snprintf(op->text, sizeof op->text, "SELECT v, c FROM ks.%s WHERE v = ?",
-             sim_chance(&s->work, 50) ? "indexed" : "viewed");
+    /* What an ALTER has dropped is not searched, but it may be dropped meanwhile. */
+    const struct sim_table *t = sim_table_named(s, "indexed");
+    mix_set way = t->has & ~t->unsure & (sim_chance(&s->work, 50) ? MIX(INDEXED) : MIX(VIEWED));
+    op->b = way == MIX(VIEWED);
+    op->may_be_refused = way != 0;
+    sim_op_say(op, "SELECT v, c FROM ks.indexed%s WHERE v = ?%s", op->b ? "_view" : "",
+               way ? "" : " ALLOW FILTERING");
+    if (way & t->altered)
+        coverage_reach(SITUATION_SEARCH_AFTER_ALTER);
     sim_op_int(op, v);
     if (sim_chance(&s->work, 60))
         op->page_size = (int32_t)sim_between(&s->work, 1, 30);
@@ -132,6 +130,9 @@ static bool page_done(struct sim *s, struct sim_op *op, const struct sim_answer 
 {
     struct items_read *r = op->ctx;
     struct bytes v[2];
+    if (a->code >= CODE_SYNTAX && !sim_table_is_in_doubt(s, sim_table_named(s, "indexed"),
+                                                         op->b ? MIX(VIEWED) : MIX(INDEXED), op))
+        sim_fail(s, "%s: %s", op->text, a->error);
     if (!sim_answer_is_ok(a))
         return false;
     while (row_next(&a->response->rows, 2, v)) {
@@ -141,12 +142,8 @@ static bool page_done(struct sim *s, struct sim_op *op, const struct sim_answer 
         items_see(s, &model(s)->items, r, op, (int32_t)load_be32(v[0].p),
                   (int32_t)load_be32(v[1].p));
     }
-    struct bytes paging = a->response->metadata.paging_state;
-    op->paging.n = 0;
-    if (paging.p && paging.n) {
-        buf_put_bytes(&op->paging, paging);
+    if (sim_op_has_page(op, a))
         return true;
-    }
     items_check_missing(s, &model(s)->items, r, op);
     return false;
 }
@@ -166,9 +163,9 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 }
 
 const struct sim_workload workload_indexes = {
-    .name = "indexes",
+    .feature = MIX(INDEXES),
+    .tables = tables,
     .begin = begin,
-    .setup = setup,
     .next = next,
     .done = done,
     .verify = verify,

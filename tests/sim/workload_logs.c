@@ -1,4 +1,4 @@
-/* A table that logs its changes, with --logs: a mix of its own. Each write adds rows that no other
+/* A table that logs its changes. Each write adds rows that no other
  * does: alone, in a logged batch, or with a condition.
  *
  * A read of the log sees what was acknowledged before it as a read of the table would, and what a
@@ -7,7 +7,7 @@
  * stream that readers look for it in. */
 #include "cql/data/streams.h"
 #include "cql/types/value.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -42,22 +42,15 @@ static void end(struct sim *s)
     free(model(s));
 }
 
-/* Then all writes go through rounds, and a batch is a transaction. */
-static bool is_transactional(const struct sim *s)
-{
-    return s->seed % 4 == 3;
-}
-
-static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
-{
-    if (i == 0) /* the keyspace */
-        return workload_registers.setup(s, i, text, text_bytes);
-    snprintf(text, text_bytes,
-             "CREATE TABLE IF NOT EXISTS ks.logged (k int, i int, PRIMARY KEY (k, i)) WITH cdc = "
-             "{'enabled': true}%s",
-             is_transactional(s) ? " AND transactional_mode = 'mixed_reads'" : "");
-    return i == 1;
-}
+static const struct sim_table_kind tables[] = {
+    {.name = "logged",
+     .columns = "k int, i int",
+     .key = "k, i",
+     .must = MIX(LOGGED),
+     .may = MIX(TRANSACTIONAL) | MIX(TTL) | TABLE_COMPRESSIONS,
+     .grace = GRACE_DEFAULT},
+    {0},
+};
 
 static void read_of(struct sim_op *op, int kind)
 {
@@ -80,15 +73,16 @@ static void add_row(struct sim *s, struct sim_op *op, bool is_conditional)
 }
 
 /* Then a change and its rows in the log always have the same replicas and generation. */
-static bool has_fixed_ring(const struct sim_options *o)
+static bool has_fixed_ring(const struct sim *s)
 {
-    return !sim_changes && !o->late_nodes && !o->going && !o->wrecks;
+    return !sim_has(s, mix_of_kind(KIND_MEMBERS) | MIX(LOST_FILES) | MIX(DAMAGE));
 }
 
 /* Anti-entropy repairs a table and its log one after the other. */
-static bool only_reads_mend(const struct sim_options *o)
+static bool only_reads_mend(const struct sim *s)
 {
-    return has_fixed_ring(o) && o->monotonic && !o->repair_us && !o->auto_repair;
+    return has_fixed_ring(s) && sim_is_monotonic(&s->options) && !s->replication_is_altered &&
+           !sim_has(s, MIX(REPAIRS) | MIX(AUTO_REPAIR));
 }
 
 static bool next(struct sim *s, struct sim_op *op)
@@ -97,19 +91,18 @@ static bool next(struct sim *s, struct sim_op *op)
     bool writes = model(s)->count + 2 <= ROWS_MAX && sim_chance(&s->work, 80);
     sim_op_levels(s, op, writes);
     if (!writes) {
-        bool of_table = only_reads_mend(&s->options) && sim_chance(&s->work, 50);
+        bool of_table = only_reads_mend(s) && sim_chance(&s->work, 50);
         read_of(op, of_table ? READ_TABLE : READ_LOG);
         return true;
     }
-    bool is_conditional = sim_has_cas(s) && sim_chance(&s->work, 50);
+    bool is_conditional = sim_has(s, MIX(CAS)) && sim_chance(&s->work, 50);
     op->kind = WRITE;
     op->a = model(s)->count;
-    op->may_contend = is_conditional || is_transactional(s);
+    op->may_contend = is_conditional;
     add_row(s, op, is_conditional);
-    if (!is_conditional && has_fixed_ring(&s->options) && sim_chance(&s->work, 20)) {
-        const struct sim_node *n = &s->nodes[0];
+    if (!is_conditional && has_fixed_ring(s) && sim_chance(&s->work, 20)) {
         op->kind = WRITE_TWICE;
-        sim_op_bigint(op, sim_system_now(n).wall.us - n->skew_us);
+        sim_op_bigint(op, sim_timestamp_us(s));
         snprintf(op->text, sizeof op->text, "%s USING TIMESTAMP ? AND TTL 86400", insert);
         return true;
     }
@@ -155,9 +148,8 @@ static bool is_in_its_stream(struct sim *s, const struct sim_op *op, int32_t key
 static void judge_at_end(struct sim *s, int32_t i, unsigned seen, unsigned found)
 {
     const struct logged *x = &model(s)->rows[i];
-    const struct sim_options *o = &s->options;
     /* Who is cut off for long may not know that a generation has begun. */
-    bool all_knew = o->partition_us + o->clog_us + o->pause_us == 0;
+    bool all_knew = !sim_has(s, MIX(PARTITIONS) | MIX(CLOGS) | MIX(PAUSES));
     bool is_kept = (x->is_strong && x->acked_us != SIM_NEVER) || sim_keeps_weak(s, x->start_us);
     if (is_kept && x->is_stored != (seen > 0))
         sim_fail(s, "row %d of key %d is in the %s only", (int)i, (int)x->key,
@@ -225,9 +217,9 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 }
 
 const struct sim_workload workload_logs = {
-    .name = "logs",
+    .feature = MIX(LOGS),
+    .tables = tables,
     .begin = begin,
-    .setup = setup,
     .next = next,
     .done = done,
     .verify = verify,

@@ -2,6 +2,7 @@
  * is acknowledged: appends to a list, rows whose keys the server draws, and batches of both. Each
  * has one effect. */
 #include "tests/sim/items.h"
+#include "tests/sim/tables.h"
 
 #include "cql/types/value.h"
 
@@ -37,22 +38,27 @@ static void end(struct sim *s)
     free(model(s));
 }
 
-/* With Cassandra's gc_grace_seconds: ids may be older than those that other tables have. */
-static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
-{
-    static const char *const columns[] = {"appended (k int PRIMARY KEY, l list<int>)",
-                                          "drawn (k int, id uuid, c int, PRIMARY KEY (k, id))"};
-    if (i >= sizeof columns / sizeof *columns)
-        return false;
-    snprintf(text, text_bytes, "CREATE TABLE IF NOT EXISTS ks.%s WITH read_repair = '%s'",
-             columns[i], s->options.read_repair ? "BLOCKING" : "NONE");
-    return true;
-}
+/* With Cassandra's gc_grace_seconds: ids may be older than those that other tables have. A
+ * transactional table takes no ids. */
+static const struct sim_table_kind tables[] = {
+    {.name = "appended",
+     .columns = "k int, l list<int>",
+     .key = "k",
+     .may = TABLE_OPTIONS & ~MIX(TRANSACTIONAL),
+     .grace = GRACE_DEFAULT},
+    {.name = "drawn",
+     .columns = "k int, id uuid, c int",
+     .key = "k, id",
+     .value = "c",
+     .may = TABLE_ALTERABLE & ~MIX(TRANSACTIONAL),
+     .grace = GRACE_DEFAULT},
+    {0},
+};
 
 /* Of the tenth of a second: many have the same time, on the same key, and differ in the rest. */
 static void put_id(struct sim *s, char *out, size_t n)
 {
-    int64_t wall_us = sim_node_now(&s->nodes[0]).wall.us;
+    int64_t wall_us = sim_true_wall_us(s);
     uint8_t id[16];
     uuid_of_ticks(INT64_C(122192928000000000) + wall_us / 100000 * 1000000,
                   prng_u64(&s->work) | 1ull << 63, id);
@@ -170,9 +176,9 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 }
 
 const struct sim_workload workload_once = {
-    .name = "once",
+    .feature = MIX(ONCE),
+    .tables = tables,
     .begin = begin,
-    .setup = setup,
     .next = next,
     .done = done,
     .verify = verify,

@@ -11,7 +11,7 @@
  *
  * Writes go on beside all but the last, and none may fail. The workload has connections of its own,
  * as it has thousands of requests under way. */
-#include "tests/sim/sim.h"
+#include "tests/sim/tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,7 +25,6 @@ enum {
     ONSET_US = 1000 * 1000, /* of an overload: the p99 is of what comes after it */
     HANG_US = 2000 * 1000,
     WRITES_APART_US = 50 * 1000,
-    CODE_READ_TIMEOUT = 0x1200,
 };
 enum stage { PEAK, BELOW, THREE_TIMES, TEN_TIMES, AFTER, HANG, STAGES };
 static const struct {
@@ -81,7 +80,10 @@ static bool is_mixed(const struct sim *s)
 void pressure_options(struct sim *s)
 {
     struct sim_options *o = &s->options;
-    *o = (struct sim_options){.nodes_count = s->seed % 3 == 0 ? 1 : 3,
+    *o = (struct sim_options){.mix = o->mix,
+                              .old_features = FEATURES_KNOWN,
+                              .read_repair = true,
+                              .nodes_count = s->seed % 3 == 0 ? 1 : 3,
                               .dcs_count = 1,
                               .factor = {s->seed % 3 == 2 ? 3 : 1},
                               .num_tokens = 4,
@@ -317,20 +319,18 @@ static void begin(struct sim *s)
     arena_init(&p->arena, 0);
 }
 
+static const struct sim_table_kind tables[] = {
+    {.name = "small", .columns = "k int, c int", .key = "k, c"},
+    {.name = "large", .columns = "k int, c int", .key = "k, c"},
+    {.name = "written", .columns = "k int, c int", .key = "k, c"},
+    {0},
+};
+
 static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
 {
-    static const char *const tables[] = {"small", "large", "written"};
-    enum { TABLES = sizeof tables / sizeof *tables };
-    if (i == 0)
-        return workload_registers.setup(s, 0, text, text_bytes); /* the keyspace */
-    if (i <= TABLES)
-        snprintf(text, text_bytes,
-                 "CREATE TABLE IF NOT EXISTS ks.%s (k int, c int, PRIMARY KEY (k, c))",
-                 tables[i - 1]);
-    else
-        snprintf(text, text_bytes, "INSERT INTO ks.%s (k, c) VALUES (1, %u)",
-                 tables[i > TABLES + 1], i);
-    return i <= TABLES + 1 + LARGE_ROWS;
+    (void)s;
+    snprintf(text, text_bytes, "INSERT INTO ks.%s (k, c) VALUES (1, %u)", tables[i > 0].name, i);
+    return i <= LARGE_ROWS;
 }
 
 /* The run lasts until the last stage says that no operation is left. It begins when no node counts
@@ -339,7 +339,7 @@ static bool next(struct sim *s, struct sim_op *op)
 {
     struct pressure *p = model(s);
     op->workload = NULL;
-    s->operations_left = 1;
+    s->operations_left = s->phase == SIM_RUN;
     if (p->has_begun)
         return false;
     p->has_begun = true;
@@ -378,5 +378,10 @@ static void end(struct sim *s)
     free(p);
 }
 
-const struct sim_workload workload_pressure = {
-    .name = "pressure", .begin = begin, .setup = setup, .next = next, .verify = verify, .end = end};
+const struct sim_workload workload_pressure = {.feature = MIX(PRESSURE),
+                                               .tables = tables,
+                                               .begin = begin,
+                                               .setup = setup,
+                                               .next = next,
+                                               .verify = verify,
+                                               .end = end};

@@ -3,6 +3,7 @@
  * so each read can be judged: what it returns was written, is not less than any write acknowledged
  * before it began, and not less than what an earlier read saw. */
 #include "tests/sim/claims.h"
+#include "tests/sim/tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,7 +28,7 @@ struct key {
 };
 struct model {
     struct key keys[KEYS];
-    int64_t clock;
+    int64_t writes, base_us; /* of the timestamps that the next few writes share */
 };
 
 static struct model *model(struct sim *s)
@@ -48,28 +49,14 @@ static void end(struct sim *s)
     free(model(s));
 }
 
-static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
-{
-    const struct sim_options *o = &s->options;
-    if (i == 0) {
-        int n = snprintf(text, text_bytes,
-                         "CREATE KEYSPACE IF NOT EXISTS ks WITH replication = {'class': "
-                         "'NetworkTopologyStrategy'");
-        for (uint32_t d = 0; d < o->dcs_count; d++)
-            n += snprintf(text + n, text_bytes - (size_t)n, ", 'dc%u': %u", d + 1, o->factor[d]);
-        snprintf(text + n, text_bytes - (size_t)n, "}");
-        return true;
-    }
-    if (i == 1) {
-        char more[160];
-        snprintf(text, text_bytes,
-                 "CREATE TABLE IF NOT EXISTS ks.registers (k int PRIMARY KEY, v text) WITH "
-                 "read_repair = '%s'%s",
-                 o->read_repair ? "BLOCKING" : "NONE", sim_table_options(s, more, sizeof more));
-        return true;
-    }
-    return false;
-}
+static const struct sim_table_kind tables[] = {
+    {.name = "registers",
+     .columns = "k int, v text",
+     .key = "k",
+     .value = "v",
+     .may = TABLE_ALTERABLE & ~MIX(TTL)},
+    {0},
+};
 
 /* --- Writes ----------------------------------------------------------------------------------- */
 
@@ -83,6 +70,18 @@ static int compare(const struct attempt *a, const struct attempt *b)
                             : 0; /* expiring ones also differ in when */
 }
 
+/* Where deletions are soon forgotten nothing may be written behind them. */
+static int64_t draw_timestamp_us(struct sim *s)
+{
+    struct model *m = model(s);
+    int64_t now_us = sim_timestamp_us(s);
+    if (s->options.gc_grace_s)
+        return now_us;
+    if (m->writes++ % 8 == 0 || now_us > m->base_us + 1000000)
+        m->base_us = now_us;
+    return m->base_us + sim_between(&s->work, 0, 3);
+}
+
 static void next_write(struct sim *s, struct sim_op *op)
 {
     struct model *m = model(s);
@@ -94,10 +93,7 @@ static void next_write(struct sim *s, struct sim_op *op)
         ensure(k->all != NULL);
     }
     struct attempt *t = &k->all[k->count];
-    /* Where deletions are soon forgotten nothing may be written behind them. */
-    int64_t clock = ++m->clock, jitter = sim_between(&s->work, 0, 3);
-    *t = (struct attempt){.timestamp_us =
-                              1000000 + (s->options.gc_grace_s ? clock : clock / 8 + jitter),
+    *t = (struct attempt){.timestamp_us = draw_timestamp_us(s),
                           .class = sim_chance(&s->work, 15)   ? TOMBSTONE
                                    : sim_chance(&s->work, 10) ? EXPIRING
                                                               : LIVE,
@@ -152,11 +148,12 @@ static bool next(struct sim *s, struct sim_op *op)
 
 static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
 {
-    (void)s;
-    if (i >= KEYS)
-        return false;
-    read_of(op, (int)i);
-    return true;
+    /* Reads of keys compare digests, which the scan that follows does not. */
+    if (i == KEYS && s->options.read_repair)
+        check_convergence_of(s, "registers");
+    if (i < KEYS)
+        read_of(op, (int)i);
+    return i < KEYS;
 }
 
 /* The greatest write that a read of this strength, or with these claims, must not fall behind;
@@ -169,7 +166,7 @@ static const struct attempt *floor_of(const struct sim *s, const struct key *k,
         const struct attempt *t = &k->all[i];
         bool acked = op->strong && t->end_us <= op->start_us &&
                      (t->strong || (op->is_final && sim_keeps_weak(s, t->start_us)));
-        bool seen = op->strong && t->seen_us <= op->start_us && s->options.monotonic;
+        bool seen = op->strong && t->seen_us <= op->start_us && sim_is_monotonic(&s->options);
         bool claimed = claims_hold(s, c, op, t->end_us, t->level, t->node);
         if ((acked || seen || claimed) && (floor == NULL || compare(t, floor) > 0))
             floor = t;
@@ -256,9 +253,9 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 }
 
 const struct sim_workload workload_registers = {
-    .name = "registers",
+    .feature = MIX(REGISTERS),
+    .tables = tables,
     .begin = begin,
-    .setup = setup,
     .next = next,
     .done = done,
     .verify = verify,

@@ -7,7 +7,7 @@
  * and nodes are down for longer than that: what the other workloads know to be removed must not
  * come back. */
 #include "server/repairer/repairer.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,24 +30,6 @@ struct sim_repair {
     struct repair_progress progress;
 };
 
-const char *sim_table_options(const struct sim *s, char *text, size_t text_bytes)
-{
-    const struct sim_options *o = &s->options;
-    text[0] = 0;
-    if (o->by_time)
-        snprintf(text, text_bytes,
-                 " AND gc_grace_seconds = %d AND tombstone_gc = {'mode': 'timeout'}",
-                 o->gc_grace_s);
-    else if (o->gc_grace_s)
-        snprintf(text, text_bytes,
-                 " AND gc_grace_seconds = %d AND tombstone_gc = {'mode': 'repair', "
-                 "'propagation_delay_in_seconds': '%d'}",
-                 o->gc_grace_s, o->propagation_delay_s);
-    else if (o->steps_clock) /* less than a clock is wrong by, more than a run takes */
-        snprintf(text, text_bytes, " AND gc_grace_seconds = 3600");
-    return text;
-}
-
 static void command_over(void *ctx, const struct repair_command_info *info)
 {
     struct sim_repair *r = ctx;
@@ -65,12 +47,12 @@ static void set(struct repair_options *o, const char *name, const char *value)
 
 static void draw_options(struct sim *s, struct repair_options *o)
 {
-    static const char *const tables[] = {"registers", "rows", "collections"};
+    const struct sim_table *one = sim_table_at(s, (uint32_t)prng_below(&s->faults, 6));
     struct prng *r = &s->faults;
     set(o, "incremental", sim_chance(r, 60) ? "true" : "false");
     set(o, "parallelism", sim_chance(r, 30) ? "sequential" : "parallel");
-    if (sim_chance(r, 30))
-        set(o, "columnFamilies", tables[prng_below(r, 3)]);
+    if (one && !one->kind->is_pattern && sim_chance(r, 50))
+        set(o, "columnFamilies", one->kind->name);
     if (sim_chance(r, 10))
         set(o, "previewKind", "ALL");
     if (sim_chance(r, 30)) {
@@ -136,16 +118,20 @@ static void repair_one(struct sim *s, void *ctx, uint64_t n)
         sim_trace(s, "node %u: repair %s %s", node->index, begun ? "begun" : "not begun",
                   why ? why : "");
         s->counts.repairs += begun;
+        coverage_happen(begun ? s->options.mix & (MIX(REPAIRS) | MIX(SHORT_GRACE)) : 0);
         arena_free(&a);
     }
-    sim_in(s, sim_between(&s->faults, s->options.repair_us / 4, s->options.repair_us * 2),
+    sim_in(s,
+           sim_between(&s->faults, s->options.every_us[MIX_REPAIRS] / 4,
+                       s->options.every_us[MIX_REPAIRS] * 2),
            repair_one, NULL, 0);
 }
 
 void sim_repairs_start(struct sim *s)
 {
-    if (s->options.repair_us)
-        sim_in(s, sim_between(&s->faults, 1000, s->options.repair_us), repair_one, NULL, 0);
+    if (s->options.every_us[MIX_REPAIRS])
+        sim_in(s, sim_between(&s->faults, 1000, s->options.every_us[MIX_REPAIRS]), repair_one, NULL,
+               0);
 }
 
 void sim_repairs_free(struct sim *s)
@@ -182,7 +168,7 @@ static void pass_done(struct sim *s, struct sim_final *f)
 {
     sim_trace(s, "--- repaired %u: %llu differed, %llu moved", f->pass,
               (unsigned long long)f->differed, (unsigned long long)f->moved);
-    check_convergence(s);
+    check_convergence(s, false);
     if (is_last(s, f)) {
         if (f->moved || f->differed || f->leaves)
             sim_fail(s,

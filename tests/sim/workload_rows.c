@@ -3,17 +3,18 @@
  * quarter of the runs one partition is a queue, too: jobs come by the dozen, nearly all go again,
  * and its first row is looked for behind them. */
 #include "tests/sim/items.h"
+#include "tests/sim/tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 enum {
-    BATCHES_ARE_ATOMIC = 1,
     PARTITIONS = 6,
     MODEL = MODEL_ROWS,
     PLACES = 4000,
     BATCHES_MAX = 1000,
     MARGIN_ROWS = 8,
+    PAD_BYTES_MAX = 12000,
     QUEUE = 0,
     JOBS_MAX = 600,
     JOBS_AT_ONCE = 100
@@ -29,7 +30,6 @@ struct model {
     int32_t batches;
     bool batch_acked[BATCHES_MAX];
     uint32_t batch_node[BATCHES_MAX]; /* its coordinator */
-    int64_t clock;                    /* timestamps: each operation has a later one */
 };
 
 static struct model *model(struct sim *s)
@@ -50,22 +50,31 @@ static void end(struct sim *s)
     free(model(s));
 }
 
-static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
-{
-    if (i > 0)
-        return false;
-    char more[160];
-    snprintf(text, text_bytes,
-             "CREATE TABLE IF NOT EXISTS ks.rows (p int, c int, v text, PRIMARY KEY (p, c)) WITH "
-             "CLUSTERING ORDER BY (c %s) AND read_repair = '%s'%s",
-             s->options.descending ? "DESC" : "ASC", s->options.read_repair ? "BLOCKING" : "NONE",
-             sim_table_options(s, more, sizeof more));
-    return true;
-}
+static const struct sim_table_kind tables[] = {
+    {.name = "rows",
+     .columns = "p int, c int, v text, pad blob",
+     .key = "p, c",
+     .value = "v",
+     .may = TABLE_ALTERABLE | MIX(LARGE_ROWS),
+     .prefers = MIX(LARGE_ROWS),
+     .has_order = true},
+    {0},
+};
 
-static int64_t timestamp_us(struct model *m)
+/* With MIX_LARGE_ROWS some rows have a second value, which follows from their key. Half of each
+ * compresses well. */
+static struct bytes pad_of(const struct sim *s, int32_t p, int32_t c)
 {
-    return 1000000 + ++m->clock;
+    static uint8_t bytes[PAD_BYTES_MAX];
+    static struct prng r;
+    for (size_t i = 0; bytes[0] == 0 && i < sizeof bytes; i++) {
+        if (i == 0)
+            prng_init(&r, 1);
+        bytes[sizeof bytes - 1 - i] = i / 512 % 2 ? 'x' : (uint8_t)(1 + prng_below(&r, 255));
+    }
+    if (!sim_has(s, MIX(LARGE_ROWS)) || c % 8 != 0)
+        return BYTES_NULL;
+    return bytes_of(bytes + p, 2000 + (size_t)c * (PAD_BYTES_MAX - 2000 - PARTITIONS) / PLACES);
 }
 
 static struct item *fresh_item(struct sim *s, const struct sim_op *op, int32_t p)
@@ -88,6 +97,7 @@ static void next_insert(struct sim *s, struct sim_op *op)
 {
     struct model *m = model(s);
     struct item *i = fresh_item(s, op, (int32_t)prng_below(&s->work, PARTITIONS));
+    struct bytes pad = pad_of(s, i->p, i->c);
     char v[32];
     snprintf(v, sizeof v, "%d:%d", i->p, i->c);
     op->kind = INSERT;
@@ -95,12 +105,14 @@ static void next_insert(struct sim *s, struct sim_op *op)
     if (sim_chance(&s->work, 15))
         i->ttl_s = (int32_t)sim_between(&s->work, 5, 30);
     snprintf(op->text, sizeof op->text,
-             "INSERT INTO ks.rows (p, c, v) VALUES (?, ?, ?) USING TIMESTAMP ?%s",
-             i->ttl_s ? " AND TTL ?" : "");
+             "INSERT INTO ks.rows (p, c, v%s) VALUES (?, ?, ?%s) USING TIMESTAMP ?%s",
+             pad.n ? ", pad" : "", pad.n ? ", ?" : "", i->ttl_s ? " AND TTL ?" : "");
     sim_op_int(op, i->p);
     sim_op_int(op, i->c);
     sim_op_text(op, v);
-    sim_op_bigint(op, timestamp_us(m));
+    if (pad.n)
+        op->values[op->values_count++] = pad;
+    sim_op_bigint(op, sim_timestamp_us(s));
     if (i->ttl_s)
         sim_op_int(op, i->ttl_s);
 }
@@ -112,7 +124,7 @@ static void next_batch(struct sim *s, struct sim_op *op)
     op->a = m->items.count;
     op->b = sim_between(&s->work, 2, 5);
     int32_t batch = ++m->batches;
-    int64_t at = timestamp_us(m);
+    int64_t at = sim_timestamp_us(s);
     size_t n = (size_t)snprintf(op->text, sizeof op->text, "BEGIN BATCH ");
     for (int64_t k = 0; k < op->b; k++) {
         struct item *i = fresh_item(s, op, (int32_t)prng_below(&s->work, PARTITIONS));
@@ -135,7 +147,7 @@ static void next_remove(struct sim *s, struct sim_op *op)
     items_remove_begins(s, i);
     snprintf(op->text, sizeof op->text,
              "DELETE FROM ks.rows USING TIMESTAMP ? WHERE p = ? AND c = ?");
-    sim_op_bigint(op, timestamp_us(m));
+    sim_op_bigint(op, sim_timestamp_us(s));
     sim_op_int(op, i->p);
     sim_op_int(op, i->c);
 }
@@ -158,7 +170,7 @@ static void next_remove_range(struct sim *s, struct sim_op *op)
             items_remove_begins(s, &m->all[i]);
     snprintf(op->text, sizeof op->text,
              "DELETE FROM ks.rows USING TIMESTAMP ? WHERE p = ? AND c >= ? AND c < ?");
-    sim_op_bigint(op, timestamp_us(m));
+    sim_op_bigint(op, sim_timestamp_us(s));
     sim_op_int(op, r->p);
     sim_op_int(op, r->from);
     sim_op_int(op, r->to);
@@ -175,7 +187,8 @@ static void read_of(struct sim *s, struct sim_op *op, int kind, int32_t p, bool 
     r->descending = s->options.descending;
     if (kind == COUNT || kind == SCAN) {
         snprintf(op->text, sizeof op->text,
-                 kind == SCAN ? "SELECT p, c, v FROM ks.rows" : "SELECT count(*) FROM ks.rows");
+                 kind == SCAN ? "SELECT p, c, v, pad FROM ks.rows"
+                              : "SELECT count(*) FROM ks.rows");
         if (kind == SCAN)
             op->page_size = (int32_t)sim_between(&s->work, 1, 60);
         return;
@@ -187,7 +200,7 @@ static void read_of(struct sim *s, struct sim_op *op, int kind, int32_t p, bool 
     bool turned = sim_chance(&s->work, 30);
     r->descending ^= turned;
     snprintf(op->text, sizeof op->text,
-             "SELECT p, c, v FROM ks.rows WHERE p = ? AND c >= ? AND c < ?%s",
+             "SELECT p, c, v, pad FROM ks.rows WHERE p = ? AND c >= ? AND c < ?%s",
              !turned         ? ""
              : r->descending ? " ORDER BY c DESC"
                              : " ORDER BY c ASC");
@@ -199,11 +212,6 @@ static void read_of(struct sim *s, struct sim_op *op, int kind, int32_t p, bool 
 }
 
 /* --- The queue -------------------------------------------------------------------------------- */
-
-static bool has_queue(const struct sim *s)
-{
-    return s->seed % 4 == 1;
-}
 
 /* Ends the statement with the places of the jobs from op->a up to op->b. */
 static void name_jobs(const struct model *m, struct sim_op *op)
@@ -229,7 +237,7 @@ static void next_jobs(struct sim *s, struct sim_op *op)
         m->taken[QUEUE][c] = true;
     }
     snprintf(op->text, sizeof op->text, "UPDATE ks.rows USING TIMESTAMP %lld SET v = 'job'",
-             (long long)timestamp_us(m));
+             (long long)sim_timestamp_us(s));
     name_jobs(m, op);
 }
 
@@ -245,7 +253,7 @@ static void next_end_of_jobs(struct sim *s, struct sim_op *op)
         if (m->jobs[c])
             items_remove_begins(s, m->jobs[c]);
     snprintf(op->text, sizeof op->text, "DELETE %s FROM ks.rows USING TIMESTAMP %lld",
-             sim_chance(&s->work, 30) ? "v" : "", (long long)timestamp_us(m));
+             sim_chance(&s->work, 30) ? "v" : "", (long long)sim_timestamp_us(s));
     name_jobs(m, op);
 }
 
@@ -258,7 +266,7 @@ static void next_first_job(struct sim *s, struct sim_op *op)
     r->p = QUEUE;
     r->to = PLACES;
     snprintf(op->text, sizeof op->text,
-             "SELECT p, c, v FROM ks.rows WHERE p = %d ORDER BY c ASC %s LIMIT 1", QUEUE,
+             "SELECT p, c, v, pad FROM ks.rows WHERE p = %d ORDER BY c ASC %s LIMIT 1", QUEUE,
              sim_chance(&s->work, 30) ? "PER PARTITION" : "");
 }
 
@@ -293,7 +301,7 @@ static void jobs_done(struct sim *s, const struct sim_op *op, const struct sim_a
 static bool next(struct sim *s, struct sim_op *op)
 {
     struct model *m = model(s);
-    if (has_queue(s) && !op->is_weak_batch && sim_chance(&s->work, 40)) {
+    if (s->options.has_queue && !op->is_weak_batch && sim_chance(&s->work, 40)) {
         next_of_queue(s, op);
         return true;
     }
@@ -349,8 +357,8 @@ static void check_count(struct sim *s, struct sim_op *op, const struct sim_answe
 static bool page_done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 {
     struct model *m = model(s);
-    struct bytes v[3];
-    while (row_next(&a->response->rows, 3, v)) {
+    struct bytes v[4];
+    while (row_next(&a->response->rows, 4, v)) {
         if (v[0].n != 4 || v[1].n != 4)
             sim_fail(s, "%s returned a row without its key", op->text);
         int32_t p = (int32_t)load_be32(v[0].p), c = (int32_t)load_be32(v[1].p);
@@ -360,13 +368,13 @@ static bool page_done(struct sim *s, struct sim_op *op, const struct sim_answer 
         if (!bytes_equal_str(v[2], is_job ? "job" : expected))
             sim_fail(s, "%s returned \"%.*s\" for (%d, %d)", op->text, BYTES_FMT(v[2]), p, c);
         items_see(s, &m->items, op->ctx, op, p, c);
+        bool is_alone = !is_job && items_find(&m->items, p, c)->batch == 0;
+        if (!bytes_equal(v[3], is_alone ? pad_of(s, p, c) : BYTES_NULL))
+            sim_fail(s, "%s returned a wrong pad of %zu bytes for (%d, %d)", op->text, v[3].n, p,
+                     c);
     }
-    struct bytes paging = a->response->metadata.paging_state;
-    op->paging.n = 0;
-    if (paging.p && paging.n) {
-        buf_put_bytes(&op->paging, paging);
+    if (sim_op_has_page(op, a))
         return true;
-    }
     struct items_read *r = op->ctx;
     if (op->kind == FIRST_JOB && r->rows)
         r->to = r->last_c;
@@ -433,7 +441,7 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
         break;
     default:
         goes_on = ok && page_done(s, op, a);
-        if (BATCHES_ARE_ATOMIC && ok && !goes_on && op->is_final && op->kind == SCAN)
+        if (ok && !goes_on && op->is_final && op->kind == SCAN)
             check_batches(s, op->ctx);
     }
     if (!goes_on) {
@@ -444,9 +452,9 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 }
 
 const struct sim_workload workload_rows = {
-    .name = "rows",
+    .feature = MIX(ROWS),
+    .tables = tables,
     .begin = begin,
-    .setup = setup,
     .next = next,
     .done = done,
     .verify = verify,

@@ -2,6 +2,7 @@
  * any level, merging it, and writing with the context of what they read. No item is ever lost; a
  * value that a write has replaced is gone, and one that nobody replaced is there. */
 #include "tests/sim/items.h"
+#include "tests/sim/tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -42,17 +43,14 @@ static void end(struct sim *s)
     free(model(s));
 }
 
-static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
-{
-    if (i > 0)
-        return false;
-    char more[160];
-    snprintf(text, text_bytes,
-             "CREATE TABLE IF NOT EXISTS ks.carts (k int PRIMARY KEY, items frozen<set<int>>) WITH "
-             "siblings = 'items' AND read_repair = '%s'%s",
-             s->options.read_repair ? "BLOCKING" : "NONE", sim_table_options(s, more, sizeof more));
-    return true;
-}
+static const struct sim_table_kind tables[] = {
+    {.name = "carts",
+     .columns = "k int, items frozen<set<int>>",
+     .key = "k",
+     .options = "siblings = 'items'",
+     .may = MIX(TTL) | TABLE_COMPRESSIONS},
+    {0},
+};
 
 static void ask(struct sim_op *op, int kind, int key)
 {
@@ -201,9 +199,9 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 }
 
 const struct sim_workload workload_siblings = {
-    .name = "siblings",
+    .feature = MIX(SIBLINGS),
+    .tables = tables,
     .begin = begin,
-    .setup = setup,
     .next = next,
     .done = done,
     .verify = verify,

@@ -1,6 +1,6 @@
-/* Orders on a table with sloppy_quorum, and votes of datacenters that change meanwhile: of clusters
- * of their own (--sloppy), in which registers (workload_registers.c) are written, too, and all
- * reads are judged by what their reports claim.
+/* Orders on a table with sloppy_quorum, and votes of datacenters that change meanwhile. In these
+ * runs all answers come with reports, and reads of orders and of registers (workload_registers.c)
+ * are judged by what those claim.
  *
  * Each order is a row that is added once. Whatever was down, after all is healed each acknowledged
  * one is there. Where neither the write nor the read needed others' help they are as on any table:
@@ -8,6 +8,7 @@
  * read sees an order even earlier: when all nodes have known for 10 s who has it, or keeps it for
  * others, and as long as a replica lives that took it. */
 #include "tests/sim/claims.h"
+#include "tests/sim/tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,7 +18,7 @@ enum { ADD, READ, VOTES };
 
 struct order {
     int32_t key;
-    int64_t acked_us;               /* SIM_NEVER: it was not */
+    int64_t start_us, acked_us;     /* SIM_NEVER: it was not */
     uint32_t takers;                /* replicas that have it */
     uint32_t keepers;               /* nodes that have it for others */
     uint32_t deaths[SIM_NODES_FEW]; /* of each node until then */
@@ -44,17 +45,14 @@ static void end(struct sim *s)
     free(model(s));
 }
 
-static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
-{
-    if (i > 0)
-        return false;
-    char more[160];
-    snprintf(text, text_bytes,
-             "CREATE TABLE IF NOT EXISTS ks.orders (k int, i int, PRIMARY KEY (k, i)) WITH "
-             "sloppy_quorum = true AND read_repair = '%s'%s",
-             s->options.read_repair ? "BLOCKING" : "NONE", sim_table_options(s, more, sizeof more));
-    return true;
-}
+static const struct sim_table_kind tables[] = {
+    {.name = "orders",
+     .columns = "k int, i int",
+     .key = "k, i",
+     .options = "sloppy_quorum = true",
+     .may = TABLE_LOG | MIX(TTL) | TABLE_COMPRESSIONS},
+    {0},
+};
 
 static void next_votes(struct sim *s, struct sim_op *op)
 {
@@ -64,7 +62,7 @@ static void next_votes(struct sim *s, struct sim_op *op)
                       d + 1, sim_chance(&s->work, 50) ? 1 : (int)sim_between(&s->work, 2, 5));
     snprintf(op->text + n, sizeof op->text - (size_t)n, "}");
     op->kind = VOTES;
-    op->is_change = true;
+    op->is_change = s->replication_is_altered = true;
 }
 
 static void read_of(struct sim_op *op, int32_t key)
@@ -78,7 +76,9 @@ static void read_of(struct sim_op *op, int32_t key)
 static bool next(struct sim *s, struct sim_op *op)
 {
     struct model *m = model(s);
-    if (s->options.dcs_count > 1 && sim_chance(&s->work, 4)) {
+    /* One replica can have most of the votes: its loss would be that of acknowledged writes. */
+    bool has_losses = sim_has(s, MIX(REMOVALS) | MIX(REPLACEMENTS) | MIX(DAMAGE) | MIX(LOST_FILES));
+    if (s->options.dcs_count > 1 && !has_losses && s->phase == SIM_RUN && sim_chance(&s->work, 4)) {
         next_votes(s, op);
         return true;
     }
@@ -89,8 +89,8 @@ static bool next(struct sim *s, struct sim_op *op)
         read_of(op, key);
         return true;
     }
-    m->orders[m->count] =
-        (struct order){.key = key, .acked_us = SIM_NEVER, .is_strong = op->strong};
+    m->orders[m->count] = (struct order){
+        .key = key, .start_us = s->now_us, .acked_us = SIM_NEVER, .is_strong = op->strong};
     op->kind = ADD;
     op->a = m->count++;
     snprintf(op->text, sizeof op->text, "INSERT INTO ks.orders (k, i) VALUES (?, ?)");
@@ -110,13 +110,11 @@ static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
 
 /* --- What must be seen ------------------------------------------------------------------------ */
 
-/* Nothing goes wrong but that nodes die. */
-static bool is_calm(const struct sim_options *o)
+static bool only_nodes_die(const struct sim *s)
 {
-    return o->partition_us + o->clog_us + o->pause_us + o->reset_us + o->disk_error_us +
-                   o->disk_full_us + o->slow_disk_us + o->away_us ==
-               0 &&
-           o->late_nodes + o->going == 0;
+    mix_set troubles = mix_of_kind(KIND_FAULT) | mix_of_kind(KIND_MISHAP) |
+                       mix_of_kind(KIND_SCENE) | mix_of_kind(KIND_MEMBERS);
+    return !sim_has(s, troubles & ~(MIX(KILLS) | MIX(MINORITY) | MIX(CLOCK_JUMPS) | MIX(CLONES)));
 }
 
 /* One of those that took it has lived since; and what the others keep is known to be there: they
@@ -141,11 +139,14 @@ static bool must_be_seen(const struct sim *s, const struct order *o, const struc
 {
     if (o->acked_us > op->start_us)
         return false;
+    /* What one replica alone has taken can be lost with it. */
+    if (!(o->is_strong && o->is_strict) && !sim_keeps_weak(s, o->start_us))
+        return false;
     if (op->is_final || claims_hold(s, c, op, o->acked_us, CL_NODE_LOCAL, 0))
         return true;
     if (op->strong && o->is_strong && o->is_strict && c->is_strict)
         return true;
-    return op->strong && o->is_strong && is_calm(&s->options) &&
+    return op->strong && o->is_strong && only_nodes_die(s) &&
            op->start_us - o->acked_us >= AGREED_US && is_in_reach(s, o);
 }
 
@@ -195,9 +196,9 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 }
 
 const struct sim_workload workload_sloppy = {
-    .name = "sloppy",
+    .feature = MIX(SLOPPY),
+    .tables = tables,
     .begin = begin,
-    .setup = setup,
     .next = next,
     .done = done,
     .verify = verify,

@@ -4,12 +4,13 @@
  * while rows come: all that were acknowledged must be there.
  *
  *   GROWS ─▶ FILLS ─▶ FULL ─▶ EMPTIED ─▶ GOES_ON */
-#include "tests/sim/sim.h"
+#include "tests/sim/tables.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 enum { ROWS_BEFORE = 1500, ROWS_AFTER = 300, VALUE_BYTES = 400, BACK_US = 10 * 1000 * 1000 };
+enum { FULL_US_MAX = 600 * 1000 * 1000 };
 enum stage { GROWS, FILLS, FULL, EMPTIED, GOES_ON };
 enum { BIG_ROW, EMPTY, ROW, READ };
 
@@ -37,13 +38,11 @@ static void end(struct sim *s)
     free(model(s));
 }
 
-static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
-{
-    (void)s;
-    snprintf(text, text_bytes, "CREATE TABLE ks.%s (k int PRIMARY KEY, v text)",
-             i ? "after" : "big");
-    return i < 2;
-}
+static const struct sim_table_kind tables[] = {
+    {.name = "big", .columns = "k int, v text", .key = "k"},
+    {.name = "after", .columns = "k int, v text", .key = "k", .value = "v", .may = TABLE_ALTERABLE},
+    {0},
+};
 
 /* Returns a store that refuses writes, or NULL. */
 static const struct store *refusing(const struct sim_node *n)
@@ -67,6 +66,7 @@ static void move_on(struct sim *s)
     struct sim_node *n = &s->nodes[0];
     int64_t us = s->now_us - m->since_us;
     if (m->stage == GROWS && m->big_rows >= ROWS_BEFORE) {
+        sim_trouble(n, FULL_US_MAX);
         sim_space_limit(n, sim_chance(&s->faults, 50) ? 0 : prng_below(&s->faults, 600000));
         enter(s, FILLS);
     } else if (m->stage == FILLS && refusing(n)) {
@@ -81,6 +81,7 @@ static void move_on(struct sim *s)
         sim_fail(s, "node 0 takes more rows than its disk has room for");
     } else if (m->stage == EMPTIED && us > 2000000 && !refusing(n)) {
         sim_space_limit(n, UINT64_MAX);
+        n->troubled_until = s->now_us;
         enter(s, GOES_ON);
     } else if (m->stage == EMPTIED && us > BACK_US) {
         struct store_room r = store_room(refusing(n));
@@ -90,7 +91,7 @@ static void move_on(struct sim *s)
             (unsigned long long)r.free_bytes, (unsigned long long)r.needed_bytes);
     }
     if (m->stage < GOES_ON || m->rows < ROWS_AFTER)
-        s->operations_left = s->operations_left < 50 ? 50 : s->operations_left;
+        s->operations_left = s->operations_left < 500 ? 500 : s->operations_left;
 }
 
 static void insert(struct sim *s, struct sim_op *op, const char *table, int32_t k)
@@ -108,7 +109,8 @@ static void insert(struct sim *s, struct sim_op *op, const char *table, int32_t 
 static bool next(struct sim *s, struct sim_op *op)
 {
     struct model *m = model(s);
-    move_on(s);
+    if (s->phase == SIM_RUN)
+        move_on(s);
     if (m->stage <= FILLS) {
         op->kind = BIG_ROW;
         insert(s, op, "big", m->big_rows++);
@@ -168,9 +170,9 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 }
 
 const struct sim_workload workload_space = {
-    .name = "space",
+    .feature = MIX(SPACE),
+    .tables = tables,
     .begin = begin,
-    .setup = setup,
     .next = next,
     .done = done,
     .verify = verify,

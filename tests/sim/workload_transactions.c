@@ -9,8 +9,8 @@
 #include "cql/schema/rounds.h"
 #include "server/paxos/cells.h"
 #include "tests/sim/lists.h"
+#include "tests/sim/tables.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -42,35 +42,37 @@ static void end(struct sim *s)
     free(model(s));
 }
 
-static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
-{
-    static const char *const tables[] = {
-        "even (k int PRIMARY KEY, v int)", "odd (p int, k int, v int, PRIMARY KEY (p, k))",
-        "lists (k int PRIMARY KEY, l list<int>, n int)", "duty (k int PRIMARY KEY, away int)"};
-    char more[160];
-    if (i < 4)
-        snprintf(
-            text, text_bytes, "CREATE TABLE IF NOT EXISTS ks.%s WITH transactional_mode = '%s'%s",
-            tables[i], (s->seed + i) % 2 ? "full" : "mixed_reads",
-            s->options.ages_us && i < 2 ? " AND gc_grace_seconds = 0" /* the bank deletes nothing */
-                                        : sim_table_options(s, more, sizeof more));
-    else /* the nodes make it themselves, but where the schema is given */
-        snprintf(text, text_bytes,
-                 "CREATE TABLE IF NOT EXISTS ks." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
-    return i < 4 || (i == 4 && !sim_has_cas(s));
-}
+#define BESIDE (TABLE_ALTERABLE & ~MIX(TRANSACTIONAL))
+static const struct sim_table_kind tables[] = {
+    {.name = "even",
+     .columns = "k int, v int",
+     .key = "k",
+     .value = "v",
+     .must = MIX(TRANSACTIONAL),
+     .may = BESIDE,
+     .grace = GRACE_NONE_WITH_AGES},
+    {.name = "odd",
+     .columns = "p int, k int, v int",
+     .key = "p, k",
+     .value = "v",
+     .must = MIX(TRANSACTIONAL),
+     .may = BESIDE,
+     .grace = GRACE_NONE_WITH_AGES},
+    {.name = "lists",
+     .columns = "k int, l list<int>, n int",
+     .key = "k",
+     .must = MIX(TRANSACTIONAL),
+     .may = BESIDE & TABLE_OPTIONS},
+    {.name = "duty",
+     .columns = "k int, away int",
+     .key = "k",
+     .value = "away",
+     .must = MIX(TRANSACTIONAL),
+     .may = BESIDE},
+    {0},
+};
 
 /* --- Statements ------------------------------------------------------------------------------- */
-
-__attribute__((format(printf, 2, 3))) static void say(struct sim_op *op, const char *format, ...)
-{
-    size_t n = strlen(op->text);
-    va_list args;
-    va_start(args, format);
-    int more = vsnprintf(op->text + n, sizeof op->text - n, format, args);
-    va_end(args);
-    ensure(n + (size_t)more < sizeof op->text);
-}
 
 static const char *table_of(int account)
 {
@@ -80,21 +82,22 @@ static const char *table_of(int account)
 /* Some accounts share a partition. */
 static void say_where(struct sim_op *op, int account)
 {
-    say(op, account % 2 ? " WHERE k = %d AND p = %d" : " WHERE k = %d", account, account / 4);
+    sim_op_say(op, account % 2 ? " WHERE k = %d AND p = %d" : " WHERE k = %d", account,
+               account / 4);
 }
 
 static void say_let(struct sim_op *op, int account)
 {
-    say(op, " LET a%d = (SELECT v FROM %s", account, table_of(account));
+    sim_op_say(op, " LET a%d = (SELECT v FROM %s", account, table_of(account));
     say_where(op, account);
-    say(op, ");");
+    sim_op_say(op, ");");
 }
 
 static void say_set(struct sim_op *op, int account, const char *how, int amount)
 {
-    say(op, " UPDATE %s SET v %s %d", table_of(account), how, amount);
+    sim_op_say(op, " UPDATE %s SET v %s %d", table_of(account), how, amount);
     say_where(op, account);
-    say(op, ";");
+    sim_op_say(op, ";");
 }
 
 static void ask_bank(struct sim *s, struct sim_op *op, int kind)
@@ -102,49 +105,50 @@ static void ask_bank(struct sim *s, struct sim_op *op, int kind)
     int from = (int)prng_below(&s->work, ACCOUNTS), amount = (int)sim_between(&s->work, 1, BALANCE);
     int to = (from + (int)sim_between(&s->work, 1, ACCOUNTS - 1)) % ACCOUNTS;
     op->kind = kind;
-    say(op, "BEGIN TRANSACTION");
+    sim_op_say(op, "BEGIN TRANSACTION");
     if (kind == SUM) {
         for (int i = 0; i < ACCOUNTS; i++)
             say_let(op, i);
         for (int i = 0; i < ACCOUNTS; i++)
-            say(op, "%s a%d.v", i ? "," : " SELECT", i);
-        say(op, "; COMMIT TRANSACTION");
+            sim_op_say(op, "%s a%d.v", i ? "," : " SELECT", i);
+        sim_op_say(op, "; COMMIT TRANSACTION");
         return;
     }
     say_let(op, from);
     if (kind == OPEN_BANK) {
-        say(op, " IF a%d IS NULL THEN", from);
+        sim_op_say(op, " IF a%d IS NULL THEN", from);
         for (int i = 0; i < ACCOUNTS; i++)
             say_set(op, i, "=", BALANCE);
     } else {
-        say(op, " IF a%d.v >= %d THEN", from, amount);
+        sim_op_say(op, " IF a%d.v >= %d THEN", from, amount);
         say_set(op, from, "-=", amount);
         say_set(op, to, "+=", amount);
     }
-    say(op, " END IF COMMIT TRANSACTION");
+    sim_op_say(op, " END IF COMMIT TRANSACTION");
 }
 
 static void say_appends(struct sim_op *op, uint32_t writes)
 {
     for (int i = 0; i < LISTS; i++)
         if (writes >> i & 1)
-            say(op, " UPDATE ks.lists SET l = l + [%lld] WHERE k = %d;", (long long)op->b, i);
+            sim_op_say(op, " UPDATE ks.lists SET l = l + [%lld] WHERE k = %d;", (long long)op->b,
+                       i);
 }
 
 static void ask_lists_jointly(struct sim *s, struct sim_op *op, uint32_t reads, uint32_t writes)
 {
     op->kind = APPEND;
     op->b = lists_begin(&model(s)->lists, reads, writes);
-    say(op, "BEGIN TRANSACTION");
+    sim_op_say(op, "BEGIN TRANSACTION");
     for (int i = 0; i < LISTS; i++)
         if (reads >> i & 1)
-            say(op, " LET x%d = (SELECT l FROM ks.lists WHERE k = %d);", i, i);
+            sim_op_say(op, " LET x%d = (SELECT l FROM ks.lists WHERE k = %d);", i, i);
     for (int i = 0; i < LISTS; i++)
         if (reads >> i & 1)
-            say(op, "%s x%d.l", reads & ((1u << i) - 1) ? "," : " SELECT", i);
-    say(op, reads ? ";" : "");
+            sim_op_say(op, "%s x%d.l", reads & ((1u << i) - 1) ? "," : " SELECT", i);
+    sim_op_say(op, reads ? ";" : "");
     say_appends(op, writes);
-    say(op, " COMMIT TRANSACTION");
+    sim_op_say(op, " COMMIT TRANSACTION");
 }
 
 static void ask_lists(struct sim *s, struct sim_op *op)
@@ -160,18 +164,18 @@ static void ask_lists(struct sim *s, struct sim_op *op)
         ask_lists_jointly(s, op, some, 0);
     } else if (dice < 70) {
         op->b = lists_begin(l, 0, some);
-        say(op, "BEGIN BATCH");
+        sim_op_say(op, "BEGIN BATCH");
         say_appends(op, some);
-        say(op, " APPLY BATCH");
+        sim_op_say(op, " APPLY BATCH");
     } else if (dice < 85) {
         op->b = lists_begin(l, 0, one);
-        say(op, "UPDATE ks.lists SET l = l + [%lld] WHERE k = %d%s", (long long)op->b, key,
-            dice % 2 ? " IF n = null" : "");
+        sim_op_say(op, "UPDATE ks.lists SET l = l + [%lld] WHERE k = %d%s", (long long)op->b, key,
+                   dice % 2 ? " IF n = null" : "");
     } else {
         op->kind = dice < 95 ? APPEND : LOOK;
         op->level = dice < 95 ? CL_SERIAL : CL_QUORUM;
         op->b = op->kind == APPEND ? lists_begin(l, one, 0) : 0;
-        say(op, "SELECT l FROM ks.lists WHERE k = %d", key);
+        sim_op_say(op, "SELECT l FROM ks.lists WHERE k = %d", key);
     }
 }
 
@@ -180,14 +184,15 @@ static void ask_duty(struct sim *s, struct sim_op *op, bool leaves)
     int doctor = (int)prng_below(&s->work, 2 * WARDS);
     op->kind = leaves ? LEAVE : COME_BACK;
     if (leaves)
-        say(op,
+        sim_op_say(
+            op,
             "BEGIN TRANSACTION LET me = (SELECT away FROM ks.duty WHERE k = %d);"
             " LET other = (SELECT away FROM ks.duty WHERE k = %d); SELECT me.away, other.away;"
             " IF other.away IS NULL THEN UPDATE ks.duty SET away = 1 WHERE k = %d; END IF"
             " COMMIT TRANSACTION",
             doctor, doctor ^ 1, doctor);
     else
-        say(op, "UPDATE ks.duty SET away = null WHERE k = %d", doctor);
+        sim_op_say(op, "UPDATE ks.duty SET away = null WHERE k = %d", doctor);
 }
 
 /* A run has more of one of the three than of the others, so that its rows are contended. */
@@ -196,7 +201,7 @@ static bool next(struct sim *s, struct sim_op *op)
     uint64_t which = sim_chance(&s->work, 60) ? s->seed % 3 : prng_below(&s->work, 3);
     if (plant_is_sought(PLANT_INTENT_CARRIED) || plant_is_sought(PLANT_NO_WITNESS))
         which = 1;
-    if (s->options.ages_us)
+    if (sim_has(s, MIX(AGES)))
         which = 0;
     sim_op_levels(s, op, true);
     if (which == 0)
@@ -236,6 +241,8 @@ static err_t check_row(void *ctx, struct bytes key, struct bytes ck, const struc
 static void check_nothing_is_left(struct sim_node *n, const struct shard *shard)
 {
     struct searching x = {.node = n, .rounds = rounds_of(shard->host.schema, bytes_str("ks"))};
+    if (x.rounds == NULL) /* no transaction has come so far as to need it */
+        return;
     struct read_command all = read_command_of_table(x.rounds, 0);
     struct read_budget budget = {
         .rows_max = UINT32_MAX, .bytes_max = 64 << 20, .scanned_max = UINT32_MAX};
@@ -259,7 +266,7 @@ static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
     if (i < 2) {
         op->kind = SCAN;
         op->a = i;
-        say(op, "SELECT v FROM %s", table_of((int)i));
+        sim_op_say(op, "SELECT v FROM %s", table_of((int)i));
     } else if (i == 2) {
         ask_bank(s, op, SUM);
     } else if (i < 5) {
@@ -312,7 +319,7 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
     /* Only conditional ones say in their errors that nothing was written. */
     bool is_refused =
         sim_answer_is_refused(a) ||
-        (a->code == 0x1100 && s->options.protocol_version == 5 && !a->lost &&
+        (a->code == CODE_WRITE_TIMEOUT && s->options.protocol_version == 5 && !a->lost &&
          a->response->error.write_type && strcmp(a->response->error.write_type, "CAS") == 0);
     if (!sim_answer_is_ok(a)) {
         if (op->kind == APPEND)
@@ -337,9 +344,9 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 }
 
 const struct sim_workload workload_transactions = {
-    .name = "transactions",
+    .feature = MIX(TRANSACTIONS),
+    .tables = tables,
     .begin = begin,
-    .setup = setup,
     .next = next,
     .done = done,
     .verify = verify,

@@ -1,0 +1,146 @@
+/* See coverage.h. */
+#include "tests/sim/coverage.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static const char *const situation_texts[SITUATION_COUNT] = {
+#define X(name, text) text,
+#include "tests/sim/situations.def"
+#undef X
+};
+
+/* --- One run ---------------------------------------------------------------------------------- */
+
+static struct {
+    bool reached[SITUATION_COUNT];
+    mix_set happened;
+    mix_set on_table[MIX_COUNT]; /* what each has met on one */
+} run;
+
+void coverage_begin(void)
+{
+    memset(&run, 0, sizeof run);
+}
+
+void coverage_reach(enum situation what)
+{
+    run.reached[what] = true;
+}
+
+void coverage_happen(mix_set features)
+{
+    run.happened |= features;
+}
+
+void coverage_meet_on_table(mix_set features)
+{
+    run.happened |= features;
+    for (int f = 0; f < MIX_COUNT; f++)
+        run.on_table[f] |= features & MIX_BIT(f) ? features : 0;
+}
+
+/* --- Many runs -------------------------------------------------------------------------------- */
+
+/* Each number is of seeds. */
+struct coverage {
+    _Atomic uint64_t seeds, situations[SITUATION_COUNT];
+    _Atomic uint64_t pairs[MIX_COUNT][MIX_COUNT]; /* [a][b], a < b */
+};
+
+static bool can_meet(int a, int b)
+{
+    static enum { UNKNOWN, NO, YES } known[MIX_COUNT][MIX_COUNT];
+    if (known[a][b] == UNKNOWN)
+        known[a][b] = mix_can_meet(a, b) ? YES : NO;
+    return known[a][b] == YES;
+}
+
+struct coverage *coverage_open(const char *path)
+{
+    struct stat st = {0};
+    int fd = path ? open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644) : -1;
+    if (path && (fd < 0 || fstat(fd, &st) != 0 ||
+                 (st.st_size == 0 && ftruncate(fd, sizeof(struct coverage)) != 0))) {
+        perror(path);
+        return NULL;
+    }
+    if (st.st_size && st.st_size != sizeof(struct coverage)) {
+        fprintf(stderr, "%s does not hold the coverage of this simulator\n", path);
+        return NULL;
+    }
+    struct coverage *c = mmap(NULL, sizeof *c, PROT_READ | PROT_WRITE,
+                              path ? MAP_SHARED : MAP_SHARED | MAP_ANONYMOUS, fd, 0);
+    ensure(c != MAP_FAILED);
+    if (path)
+        close(fd);
+    return c;
+}
+
+void coverage_add(struct coverage *c)
+{
+    mix_set of_tables = mix_of_kind(KIND_TABLE), workloads = mix_of_kind(KIND_WORKLOAD);
+    c->seeds++;
+    for (int i = 0; i < SITUATION_COUNT; i++)
+        c->situations[i] += run.reached[i];
+    for (int a = 0; a < MIX_COUNT; a++)
+        for (int b = a + 1; b < MIX_COUNT; b++) {
+            mix_set both = MIX_BIT(a) | MIX_BIT(b);
+            bool is_of_table = (both & of_tables) && !(both & ~(of_tables | workloads));
+            c->pairs[a][b] += ((is_of_table ? run.on_table[a] : run.happened) & both) == both;
+        }
+}
+
+void coverage_aim(const struct coverage *c, uint64_t seed, struct mix_wish *w)
+{
+    struct prng r;
+    mix_set chosen = 0;
+    uint64_t missing = 0;
+    prng_init(&r, seed);
+    for (int a = 0; a < MIX_COUNT && seed % 2; a++)
+        for (int b = a + 1; b < MIX_COUNT; b++)
+            if (c->pairs[a][b] == 0 && can_meet(a, b) && prng_below(&r, ++missing) == 0)
+                chosen = MIX_BIT(a) | MIX_BIT(b);
+    struct mix_wish aimed = {w->forced | chosen, w->forbidden, w->only};
+    if (mix_is_possible(&aimed))
+        *w = aimed;
+}
+
+static void print_pairs(const struct coverage *c, int a)
+{
+    struct buf text = {0};
+    mix_set missing = 0;
+    for (int b = a + 1; b < MIX_COUNT; b++)
+        missing |= c->pairs[a][b] == 0 && can_meet(a, b) ? MIX_BIT(b) : 0;
+    mix_print(missing, " ", &text);
+    if (missing)
+        printf("   never  %s has met none of:%.*s\n", mix_name(a), BYTES_FMT(buf_bytes(&text)));
+    buf_free(&text);
+}
+
+uint32_t coverage_print(const struct coverage *c, bool all)
+{
+    uint32_t reached = 0, pairs = 0, met = 0;
+    for (int i = 0; i < SITUATION_COUNT; i++) {
+        reached += c->situations[i] > 0;
+        if (all && c->situations[i])
+            printf("%8llu  %s\n", (unsigned long long)c->situations[i], situation_texts[i]);
+        else if (all)
+            printf("   never  %s\n", situation_texts[i]);
+    }
+    for (int a = 0; a < MIX_COUNT; a++) {
+        for (int b = a + 1; b < MIX_COUNT; b++) {
+            pairs += can_meet(a, b);
+            met += can_meet(a, b) && c->pairs[a][b];
+        }
+        if (all)
+            print_pairs(c, a);
+    }
+    printf(
+        "%llu seeds have reached %u of %d rare situations; %u of %u pairs of features have met\n",
+        (unsigned long long)c->seeds, reached, SITUATION_COUNT, met, pairs);
+    return SITUATION_COUNT - reached + pairs - met;
+}
