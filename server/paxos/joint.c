@@ -1,4 +1,4 @@
-/* See joint.h. */
+/* See joint.h. What it ensures is of its own steps: no answer of a voter can break that. */
 #include "server/paxos/joint.h"
 
 #define each_part(p, j) for (struct joint_part *p = (j)->parts; p < (j)->parts + (j)->count; p++)
@@ -17,6 +17,7 @@ static bool is_above(struct ballot a, struct ballot b)
 
 static void begin_step(struct joint *j, enum joint_step step)
 {
+    ensure(j->step != JOINT_END || step == JOINT_END);
     j->step = step;
     j->attempt++;
 }
@@ -32,6 +33,8 @@ static void give_up(struct joint *j, const struct joint_part *p, bool is_opposed
 
 static void end_with(struct joint *j, enum round_outcome outcome)
 {
+    /* Of a decided transaction nothing else is ever told. */
+    ensure(j->outcome == ROUND_GOES_ON && !j->is_decided);
     j->outcome = outcome;
     begin_step(j, JOINT_END);
 }
@@ -58,6 +61,9 @@ static uint32_t same_voters(const struct joint_part *p)
 
 static void propose(struct joint *j, struct joint_part *p, struct proposal what)
 {
+    /* Only under a ballot, and after a majority has answered. */
+    ensure(!ballot_is_none(j->ballot));
+    ensure(p->is_gone || j->calls->is_majority(j, index_of(j, p), p->yes));
     p->proposal = what;
     p->proposal.ballot = j->ballot;
     p->proposal.time_s = proposals_time(&p->base, &p->open);
@@ -68,6 +74,7 @@ static void propose(struct joint *j, struct joint_part *p, struct proposal what)
 
 static void begin_asking(struct joint *j, enum joint_step step)
 {
+    ensure(!j->is_decided);
     begin_step(j, step);
     j->is_claimed = j->meets_intent = false;
     j->ballot = step == JOINT_LOOK ? (struct ballot){0} : j->calls->next_ballot(j, j->highest);
@@ -104,6 +111,7 @@ static bool is_of_transaction(const struct joint *j, const struct proposal *p)
 static void see_commits(struct joint *j)
 {
     bool is_wanted = false, lacks_level = false;
+    ensure(j->step == JOINT_COMMIT);
     each_part(p, j)
     {
         is_wanted |= p->is_wanted;
@@ -131,6 +139,8 @@ static bool is_foreign(const struct joint *j, const struct proposal *p)
 
 static void commit(struct joint *j)
 {
+    /* A decision is not taken back, and a leader writes only what it has committed. */
+    ensure(!ballot_is_none(j->id) && (j->commits || (!j->is_decided && !j->leads)));
     begin_step(j, JOINT_COMMIT);
     j->is_decided = j->commits;
     each_part(p, j)
@@ -155,6 +165,7 @@ static void commit_own(struct joint *j)
 /* Its own transaction is aborted, and may be judged anew. */
 static void abort_own(struct joint *j)
 {
+    ensure(j->leads && !j->is_decided && !j->is_witnessed);
     each_part(p, j)
     {
         if (is_foreign(j, &p->proposal))
@@ -247,6 +258,8 @@ static void confirm(struct joint *j)
 
 static void propose_intents(struct joint *j)
 {
+    /* While an earlier id may be committed there is no second one. */
+    ensure(j->leads && j->step == JOINT_PREPARE && ballot_is_none(j->id));
     begin_step(j, JOINT_ACCEPT);
     j->id = j->ballot;
     j->commits = true;
@@ -464,6 +477,7 @@ static bool is_any_wanted(const struct joint *j)
 void joint_answer(struct joint *j, uint32_t attempt, uint32_t part, uint32_t voter,
                   const struct round_reply *a)
 {
+    ensure(part < j->count && voter < ROUND_VOTERS_MAX && attempt <= j->attempt);
     struct joint_part *p = &j->parts[part];
     uint32_t bit = UINT32_C(1) << voter;
     if (attempt != j->attempt || ((p->yes | p->no) & bit))

@@ -1,8 +1,9 @@
-/* See round.h. */
+/* See round.h. What it ensures is of its own steps: no answer of a voter can break that. */
 #include "server/paxos/round.h"
 
 static void begin_attempt(struct round *r, int step)
 {
+    ensure(r->outcome == ROUND_GOES_ON);
     r->attempt++;
     r->step = (__typeof__(r->step))step;
     r->yes = r->no = 0;
@@ -23,6 +24,7 @@ static void prepare(struct round *r)
     begin_attempt(r, AT_PREPARE);
     r->is_own = r->is_judged = r->carries = false;
     r->ballot = r->calls->next_ballot(r, r->highest);
+    ensure(!ballot_is_none(r->ballot) && (r->first & ~r->voters) == 0);
     ask_first(r, ROUND_PREPARE, r->first ? r->first : r->voters);
 }
 
@@ -34,6 +36,7 @@ static void begin_look(struct round *r)
 
 void round_begin(struct round *r)
 {
+    ensure(r->outcome == ROUND_GOES_ON && r->mine_count == 0 && (r->voters & ~r->replicas) == 0);
     if (r->is_read)
         begin_look(r);
     else
@@ -57,6 +60,7 @@ void round_again(struct round *r)
 {
     if (r->outcome != ROUND_GOES_ON)
         return;
+    ensure(r->step == AT_AGAIN);
     if (round_looks_again(r))
         begin_look(r);
     else
@@ -102,6 +106,9 @@ static void commit(struct round *r, uint32_t have)
 static void propose(struct round *r)
 {
     uint32_t voters = r->first ? r->yes : r->voters;
+    /* Only what a majority has promised is proposed, and an intent only by joint.c. */
+    ensure(r->step == AT_PREPARE && r->calls->is_majority(r, r->yes));
+    ensure(!proposal_is_intent(&r->proposal));
     r->step = AT_ACCEPT;
     r->attempt++;
     r->yes = r->no = 0;
@@ -115,6 +122,7 @@ static void propose(struct round *r)
 /* A majority has accepted. */
 static void decided(struct round *r)
 {
+    ensure(r->step == AT_ACCEPT && r->calls->is_majority(r, r->yes));
     r->is_decided |= r->is_own;
     commit(r, 0);
     if (r->is_own)
@@ -203,6 +211,7 @@ static void catch_up(struct round *r)
 /* Somebody else has finished it. */
 static void commit_mine(struct round *r)
 {
+    ensure(!r->is_read && r->settled < r->mine_count);
     r->is_own = true;
     r->proposal = r->base;
     commit(r, 0);
@@ -235,6 +244,8 @@ static bool was_settled(struct round *r)
 static void judge(struct round *r)
 {
     struct bytes mutation = BYTES_NULL;
+    /* What was decided is not judged again: it would be applied twice. */
+    ensure(!r->is_decided && !has_mine(r, &r->base));
     if (!r->is_read)
         r->err = r->calls->judge(r, &mutation);
     bool writes = r->err == OK && mutation.n > 0;
@@ -392,9 +403,11 @@ void round_widen(struct round *r)
 
 void round_answer(struct round *r, uint32_t attempt, uint32_t voter, const struct round_reply *a)
 {
+    ensure(voter < ROUND_VOTERS_MAX && attempt <= r->attempt);
     uint32_t bit = UINT32_C(1) << voter;
     if (attempt != r->attempt || r->outcome != ROUND_GOES_ON || ((r->yes | r->no) & bit))
         return;
+    ensure(r->step != AT_AGAIN && (r->asked & bit));
     if (a && (a->refused || r->step == AT_LOOK))
         r->highest = ballot_max(r->highest, a->bound);
     if (a == NULL || a->refused) {

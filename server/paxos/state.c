@@ -27,18 +27,21 @@ bool round_state_promise(struct round_state *s, struct ballot b)
     if (ballot_compare(b, round_state_bound(s)) <= 0)
         return false;
     s->promised = b;
+    ensure(ballot_compare(round_state_bound(s), b) == 0);
     return true;
 }
 
 bool round_state_accept(struct round_state *s, const struct proposal *p,
                         const struct proposal *base)
 {
-    if (ballot_compare(p->ballot, round_state_bound(s)) < 0 ||
-        ballot_compare(p->ballot, s->committed.ballot) == 0)
+    struct ballot bound = round_state_bound(s);
+    if (ballot_compare(p->ballot, bound) < 0 || ballot_compare(p->ballot, s->committed.ballot) == 0)
         return false;
     if (ballot_compare(base->ballot, s->committed.ballot) > 0)
         s->committed = *base;
     s->accepted = *p;
+    /* A replica never goes back on a vote. */
+    ensure(ballot_compare(round_state_bound(s), bound) >= 0);
     return true;
 }
 
@@ -67,6 +70,7 @@ bool proposal_may_forget(const struct proposal *p, struct ballot b)
 
 void proposal_add(struct proposal *p, struct ballot b)
 {
+    ensure(p->chosen_count <= CHOSEN_MAX && !ballot_is_none(b));
     if (p->chosen_count == CHOSEN_MAX) {
         memmove(p->chosen, p->chosen + 1, (CHOSEN_MAX - 1) * sizeof *p->chosen);
         p->chosen_count--;
@@ -113,6 +117,9 @@ size_t proposal_bytes(const struct proposal *p)
 
 void proposal_encode(struct buf *out, const struct proposal *p)
 {
+    /* What proposal_decode() would refuse is neither stored nor sent. */
+    ensure(p->chosen_count <= CHOSEN_MAX && (p->chosen_count || !proposal_is_intent(p)));
+    ensure(p->ballot.us >= 0 && p->time_s >= 0);
     buf_reserve(out, proposal_bytes(p));
     ballot_encode(out, p->ballot);
     buf_u8(out, (uint8_t)(p->chosen_count | (p->time_s ? HAS_TIME : 0) |
