@@ -41,7 +41,8 @@ static err_t check_replicas(const struct message_cas *c, const struct replicas *
         if (c->serial == CL_SERIAL || all->view->members[all->nodes[i]].is_local_dc)
             voters |= UINT32_C(1) << i;
     int32_t needed = __builtin_popcount(voters) / 2 + 1, alive = __builtin_popcount(voters & up);
-    if (alive < needed)
+    /* While the range moves a majority of each set will do, though it is none of both together. */
+    if (alive < needed && !(all->before != all->after && level_reached(c->serial, all, up, false)))
         return outcome_unavailable(c->serial, BYTES_NULL, needed, alive, fail);
     return level_check(c->commit, all, up, true, fail);
 }
@@ -152,6 +153,16 @@ static void send_or_prepare(struct request *r)
         send(r);
 }
 
+/* The fate of the table is not known, but that of the operation is: it was not begun. */
+static err_t tell_no_rounds(struct request *r)
+{
+    struct bytes why = r->fail.message;
+    return fail_set(&r->fail, ERR_OVERLOADED,
+                    "Nothing was done, as the keyspace's table of votes could not be made; retry "
+                    "later: %.*s",
+                    BYTES_FMT(why));
+}
+
 static void take_rounds_table(struct request *r, struct message *m)
 {
     r->refs--;
@@ -167,7 +178,7 @@ static void take_rounds_table(struct request *r, struct message *m)
     if (m->err != OK) {
         r->fail = r->change->fail;
         r->fail.arena = &r->arena;
-        request_fail(r, m->err);
+        request_fail(r, m->err == ERR_SERVER ? tell_no_rounds(r) : m->err);
     }
     execute_finish(r);
 }
