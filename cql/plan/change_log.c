@@ -620,7 +620,9 @@ static err_t begin_group(struct logging *l, int64_t time)
     l->time = time;
     l->rows = 0;
     if (time > now_us + leeway_us)
-        return refuse_time(l, "more than 5 s ahead of the server's clock");
+        return refuse_time(l, leeway_us == LEEWAY_US
+                                  ? "more than 5 s ahead of the server's clock"
+                                  : "more than 25 s ahead of the server's clock");
     if (g == NULL || (time < now_us - leeway_us && g != streams_at(streams, now_us)))
         return refuse_time(l, "before the present generation of streams");
     if (time < now_us - CONFIDENCE_US)

@@ -453,14 +453,13 @@ static err_t build(struct cas_run *r, struct touched *p, const struct cas_moment
     struct timeuuid_gen gen = *m->timeuuid;
     struct built_mutation *built;
     size_t count;
-    bool is_of_nodes = true; /* an IF on another table may have the driver's timestamp */
+    bool is_of_nodes = true; /* the node that judges is not told if it was the driver's */
     if (p->newest_ticks > gen.last_ticks)
         gen.last_ticks = p->newest_ticks;
     for (size_t i = 0; i < p->writes.works_count; i++) {
         struct work *w = &p->writes.works[i];
         TRY(set_timestamp(r, p, w));
-        is_of_nodes &= !w->is_timed && (table_is_transactional(w->modify->table) ||
-                                        r->transaction || w->timestamp > r->env.timestamp_us);
+        is_of_nodes &= !w->is_timed;
         w->env.now = m->now;
         w->env.now_s = r->env.now_s;
         w->env.random = m->random;
