@@ -292,6 +292,11 @@ static uint32_t node_of(const struct world *w, const struct message *m)
     return m->node ? m->node - 1u : 0;
 }
 
+bool world_holds_back(const struct world *w, const struct message *m)
+{
+    return m->verb == VERB_WRITE && (w->silent >> node_of(w, m) & 1);
+}
+
 err_t world_serve(struct world *w, struct message *m)
 {
     struct node *n = &w->nodes[node_of(w, m)];
@@ -311,7 +316,9 @@ err_t world_serve(struct world *w, struct message *m)
         assert_int_equal(x->kind, WRITE_REPAIR);
         w->repairs++;
         if (w->full >> node_of(w, m) & 1)
-            return ERR_DISK_FULL;
+            return w->seed % 3 ? ERR_DISK_FULL : ERR_LOST;
+        if (world_holds_back(w, m))
+            return ERR_TIMED_OUT;
         if (!fails || below(w, 2))
             apply(w, memtable_of(w, node_of(w, m), x->token), x->mutation);
         return fails ? failure : OK;

@@ -155,6 +155,20 @@ static void fly(struct world *w)
     }
 }
 
+/* Moves what is held back to the end, and returns how many others there are. */
+static uint32_t count_answerable(struct world *w)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < w->flying_count; i++) {
+        struct message *m = w->flying[i];
+        if (world_holds_back(w, m))
+            continue;
+        w->flying[i] = w->flying[count];
+        w->flying[count++] = m;
+    }
+    return count;
+}
+
 /* Until nothing is out. Progress is told as coord_read.h says. */
 static err_t run(struct world *w, struct coord_read *r, struct fail *fail)
 {
@@ -166,13 +180,14 @@ static err_t run(struct world *w, struct coord_read *r, struct fail *fail)
             fail_msg("seed %lu: it does not end", (unsigned long)w->seed);
         w->env.now.mono.us += below(w, 2000);
         struct mono_us d = coord_read_deadline(r);
+        uint32_t answerable = decided ? w->flying_count : count_answerable(w);
         if (coord_read_asks(r)) {
             const struct coord_decision last = {
                 .is_known = below(w, 4) > 0, .us = 1 + below(w, 2), .proposer = 1};
             p = coord_read_told(r, &last, &w->out);
             fly(w);
-        } else if (d.us <= w->env.now.mono.us || w->flying_count == 0) {
-            if (w->flying_count == 0) {
+        } else if (d.us <= w->env.now.mono.us || answerable == 0) {
+            if (answerable == 0) {
                 assert_true(d.us != MONO_NEVER.us); /* else it waits for nothing */
                 w->env.now.mono = d;
             }
@@ -181,7 +196,7 @@ static err_t run(struct world *w, struct coord_read *r, struct fail *fail)
             fly(w);
             w->speculated += w->flying_count > before;
         } else {
-            uint32_t i = below(w, w->flying_count);
+            uint32_t i = below(w, answerable);
             struct message *m = w->flying[i];
             w->flying[i] = w->flying[--w->flying_count];
             assert_ptr_equal(m->sender, &asker);
@@ -426,10 +441,9 @@ static int64_t timestamp_in(const struct buf *text, uint32_t pk, uint32_t ck, ui
     return at && at < end ? strtol(at + strlen(cell), NULL, 10) : 0;
 }
 
-/* What a quorum has been told by a read with blocking repair, no later one contradicts, though the
- * writes themselves reached who knows whom. */
-/* Of three replicas one cannot be mended: the other two are read, and have all. */
-static void does_without_a_full_replica(void **state)
+/* Of three replicas one cannot be mended, as it is full, gone or silent: the other two are read, and
+ * have all. */
+static void does_without_a_replica_that_is_not_mended(void **state)
 {
     (void)state;
     uint32_t repaired = 0;
@@ -449,13 +463,15 @@ static void does_without_a_full_replica(void **state)
         if (replication_factor_total(&w.ks.replication) > 2) {
             world_write(&w, CL_QUORUM, 1 + below(&w, 40), true);
             w.cut = below(&w, 2) ? 1 + below(&w, 4) : 0;
-            w.full = 1u << below(&w, w.nodes_count);
+            *(seed % 4 < 2 ? &w.full : &w.silent) = 1u << below(&w, w.nodes_count);
+            w.table.options.speculative =
+                (struct retry_policy){.kind = RETRY_FIXED, .fixed_ms = 50};
             if (read_all(&w, CL_QUORUM, &c, false, &fail) != OK)
                 fail_msg("seed %lu: %.*s", (unsigned long)seed, BYTES_FMT(fail.message));
             struct buf first = w.text;
             w.text = (struct buf){0};
             repaired += w.repairs;
-            w.full = 0;
+            w.full = w.silent = 0;
             assert_int_equal(read_all(&w, CL_ALL, &c, false, &fail), OK);
             assert_true(bytes_equal(buf_bytes(&first), buf_bytes(&w.text)));
             buf_free(&first);
@@ -465,6 +481,8 @@ static void does_without_a_full_replica(void **state)
     assert_true(repaired > 100);
 }
 
+/* What a quorum has been told by a read with blocking repair, no later one contradicts, though the
+ * writes themselves reached who knows whom. */
 static void is_monotonic_after_a_blocking_repair(void **state)
 {
     (void)state;
@@ -1054,7 +1072,7 @@ int main(void)
         cmocka_unit_test(gives_what_one_node_would),
         cmocka_unit_test(never_lies_when_things_go_wrong),
         cmocka_unit_test(is_monotonic_after_a_blocking_repair),
-        cmocka_unit_test(does_without_a_full_replica),
+        cmocka_unit_test(does_without_a_replica_that_is_not_mended),
         cmocka_unit_test(shows_one_moment),
         cmocka_unit_test(asks_where_nobody_voted_yet),
         cmocka_unit_test(tells_how_it_failed),

@@ -59,6 +59,7 @@ struct run {
     uint32_t lent_count;
     uint16_t cl;
     uint32_t acked, refused, lost; /* nodes */
+    uint32_t passed;               /* nodes whose copy goes with that of a forwarder */
     uint32_t hints;                /* nodes for which a hint is being, or has been stored */
     bool hint_stored, decided;
     err_t outcome;
@@ -108,6 +109,7 @@ static void take_out(struct run *r)
             assert_true(bytes_equal(to->dc, r->c.members[node_of(m)].dc));
             assert_false(to->is_local_dc);
             r->lent[r->lent_count++] = &w->forward[i]->head;
+            r->passed |= 1u << node_of(&w->forward[i]->head);
         }
     }
     assert_int_equal(r->w.pending, r->lent_count);
@@ -194,6 +196,8 @@ static void answer(struct run *r, uint32_t which, err_t err)
         r->acked |= 1u << node_of(m);
     else if (err == ERR_IO)
         r->refused |= 1u << node_of(m);
+    else if ((r->passed >> node_of(m) & 1) && !r->decided) /* it is sent again, directly */
+        r->passed &= ~(1u << node_of(m));
     else
         r->lost |= 1u << node_of(m);
     m->is_reply = true;
