@@ -27,7 +27,7 @@ set_target_properties(helenus-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BI
 # A seed takes ten times as long in the sanitized build. The long tier runs both at length (tools/test).
 set(seeds 100)
 if(HELENUS_SANITIZE)
-    set(seeds 40)
+    set(seeds 20)
 endif()
 # Shorter stacks of allocations than other tests keep (a failing seed is repeated with whole ones), and none kept after their function: the
 # same code runs in the unit tests with these.
@@ -39,14 +39,12 @@ function(simulate name)
     set_tests_properties(${name} PROPERTIES TIMEOUT 900 PROCESSORS 2)
 endfunction()
 simulate(sim --seeds ${seeds})
-simulate(sim_indexes --indexes --seeds 12)
-simulate(sim_sloppy --sloppy --seeds 24)
-simulate(sim_transactions --transactions --seeds 6)
-simulate(sim_space --space --seeds 4)
-simulate(sim_changes --changes --seeds 20)
-simulate(sim_logs --logs --changes --seeds 8)
-simulate(sim_pressure --pressure --seeds 6)
-simulate(sim_access --access --seeds 24)
+# Mixes that chance would seldom give so few seeds.
+simulate(sim_space --space --seeds 2)
+simulate(sim_pressure --pressure --seeds 4)
+simulate(sim_minority --only --minority --registers --collections --logged --datacenters --seeds 8)
+simulate(sim_large_votes --only --no-faults --rows --large-rows --transactional --seeds 8)
+simulate(sim_wrong_clock --only --wrong-clock --registers --logged --seeds 6)
 if(NOT HELENUS_SANITIZE)
     simulate(sim_large --large 20 --seeds 2)
     helenus_test(sim_plants sim NEEDS helenus-sim COMMAND ${Python3_EXECUTABLE}

@@ -2,10 +2,12 @@
  * of it. Read from each shard's store directly: no coordinator stands between. */
 #include "cql/data/bucket.h"
 #include "cql/data/digest.h"
+#include "cql/schema/cdc.h"
 #include "cql/schema/rounds.h"
 #include "storage/horizon.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/tables.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 enum { PARTITIONS_MAX = 16384 };
@@ -185,27 +187,36 @@ static void check_table(struct sim *s, const struct view *v, const struct table 
     arena_free(&c->arena);
 }
 
-/* In the mode `full` a read at ALL asks a majority. */
-static bool is_mended_by_reads(const struct table *t)
+/* In the mode `full` a read at ALL asks a majority. A write that fails as its table gets a mode or
+ * a log is left no hints: it was planned for a table that is no more. Hints of a table that is
+ * truncated go, and take along their rows of its log. */
+static bool must_be_equal(const struct sim *s, const struct table *t, enum sim_mending by)
 {
-    return t->options.transactional_mode != TRANSACTIONAL_FULL;
+    char name[64];
+    struct bytes base = cdc_base_name(t);
+    snprintf(name, sizeof name, "%.*s", BYTES_FMT(base));
+    const struct sim_table *own = sim_table_named(s, name);
+    if (by == BY_READS)
+        return t->options.transactional_mode != TRANSACTIONAL_FULL;
+    return by == BY_REPAIR ||
+           (own ? !(own->altered & (MIX(TRANSACTIONAL) | TABLE_LOG)) : !t->is_log);
 }
 
 void check_convergence_of(struct sim *s, const char *table)
 {
     const struct view *v = s->nodes[0].machines.shards[0].host.coord.view;
     const struct table *t = schema_table(v->schema, bytes_str("ks"), bytes_str(table));
-    if (s->options.nodes_count > 1 && is_mended_by_reads(t))
+    if (s->options.nodes_count > 1 && must_be_equal(s, t, BY_READS))
         check_table(s, v, t);
 }
 
 /* Votes are left out: a replica need not have one that the others have outvoted. */
-void check_convergence(struct sim *s, bool by_reads)
+void check_convergence(struct sim *s, enum sim_mending by)
 {
     const struct view *v = s->nodes[0].machines.shards[0].host.coord.view;
     const struct keyspace *ks = schema_keyspace(v->schema, bytes_str("ks"));
     const struct table *t;
     for (size_t i = 0; s->options.nodes_count > 1 && (t = schema_next_table(v->schema, ks, &i));)
-        if (!table_is_rounds(t) && !(by_reads && !is_mended_by_reads(t)))
+        if (!table_is_rounds(t) && must_be_equal(s, t, by))
             check_table(s, v, t);
 }

@@ -152,6 +152,21 @@ static void fill_the_log(struct sim_options *o)
     o->operations = 3000;
 }
 
+/* Each replica is believed. */
+static void read_at_one(struct sim_options *o)
+{
+    o->write_level = CL_ALL;
+    o->read_level = CL_ONE;
+    o->clients_in_one_dc = false;
+    o->clients_count = SIM_CLIENTS_MAX;
+    o->operations = 2000;
+    o->think_us = 20000;
+    o->every_us[MIX_DAMAGE] = 3000000;
+    o->memtable_bytes_max = 1 << 13;
+    o->segment_bytes = 1 << 14;
+    o->log_bytes_max = 2 * o->segment_bytes;
+}
+
 static void move_often(struct sim_options *o)
 {
     o->every_us[MIX_MOVES] = 50000;
@@ -173,6 +188,7 @@ void plant_options(struct sim_options *o)
 {
     static void (*const changes[PLANT_COUNT])(struct sim_options * o) = {
         [PLANT_LOG_NOT_TRIMMED] = fill_the_log,
+        [PLANT_DAMAGE_NOT_REBUILT] = read_at_one,
         [PLANT_HINT_DROPPED] = mend_by_hints,
         [PLANT_NO_ANSWER_NO_HINT] = mend_by_hints,
         [PLANT_DIGEST_WITHOUT_TOMBSTONES] = mend_by_reads,

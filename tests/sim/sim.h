@@ -664,9 +664,9 @@ void check_time(struct sim *s, const struct sim_node *n);
 void check_well(struct sim *s);
 /* All nodes and shards have one schema; after quiet. */
 void check_schema_agreement(struct sim *s);
-/* The replicas of each key hold the same, but for what one of them may have purged. by_reads: only
- * reads at ALL can have seen to that. */
-void check_convergence(struct sim *s, bool by_reads);
+/* The replicas of each key hold the same, but for what one of them may have purged. */
+enum sim_mending { BY_HINTS, BY_READS, BY_REPAIR }; /* what has seen to that */
+void check_convergence(struct sim *s, enum sim_mending by);
 /* Likewise of one table, all of which has been read at ALL. */
 void check_convergence_of(struct sim *s, const char *table);
 /* Each shard's hash trees are those of what it stores. */

@@ -276,6 +276,23 @@ static void note_coverage(const struct sim *s, const struct sim_op *op)
         coverage_meet_on_table(op->workload->feature | (t->has & ~t->unsure));
 }
 
+static void trace_answer(const struct sim_client *c, const struct sim_answer *a)
+{
+    const struct sim_op *op = &c->op;
+    struct buf ints = {0};
+    for (uint16_t i = 0; i < op->values_count; i++)
+        if (op->values[i].n == 4)
+            buf_printf(&ints, " ?=%d", (int)load_be32(op->values[i].p));
+    sim_trace(c->sim, "client %u, node %u, since %.6f: %s%.*s %s %lld %lld -> %s %04x %s", c->index,
+              op->node, (double)op->start_us / 1e6, op->text, BYTES_FMT(buf_bytes(&ints)),
+              consistency_name(op->level), (long long)op->a, (long long)op->b,
+              a->lost     ? "lost"
+              : a->failed ? "error"
+                          : "ok",
+              a->code, a->failed ? a->error : "");
+    buf_free(&ints);
+}
+
 static void op_done(struct sim_client *c, const struct sim_answer *a)
 {
     struct sim *s = c->sim;
@@ -284,13 +301,8 @@ static void op_done(struct sim_client *c, const struct sim_answer *a)
         setup_done(c, a);
         return;
     }
-    sim_trace(s, "client %u, node %u, since %.6f: %s %s %lld %lld -> %s %04x %s", c->index,
-              op->node, (double)op->start_us / 1e6, op->text, consistency_name(op->level),
-              (long long)op->a, (long long)op->b,
-              a->lost     ? "lost"
-              : a->failed ? "error"
-                          : "ok",
-              a->code, a->failed ? a->error : "");
+    if (s->trace)
+        trace_answer(c, a);
     check_liveness(s, op, a);
     if (s->phase == SIM_RUN && sim_answer_is_ok(a))
         note_coverage(s, op);

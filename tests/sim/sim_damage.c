@@ -15,6 +15,7 @@
 enum {
     SECTOR_BYTES = 512,
     PAGE_BYTES = 4096,
+    SECTORS_MAX = 10,
     LOOK_US = 200000,
     /* A node that has run for so long has walked and scrubbed all of its files. */
     SCRUBBED_US = 45000000,
@@ -89,18 +90,33 @@ static void damage_sector(struct sim *s, uint8_t *sector)
         sector[prng_below(&s->faults, SECTOR_BYTES)] ^= (uint8_t)(1 << prng_below(&s->faults, 8));
 }
 
+/* The node is not to be told by the note that this leaves. */
+static bool is_damaged(const char *directory)
+{
+    char note[192];
+    struct kv_options o = {.directory = directory, .map_bytes = 64 << 20, .slots_max = 1024};
+    struct arena a;
+    arena_init(&a, 0);
+    err_t err = kv_examine(&o, &(struct fail){.arena = &a});
+    arena_free(&a);
+    snprintf(note, sizeof note, "%s/" KV_FAULT_NOTE, directory);
+    unlink(note);
+    return err != OK;
+}
+
 static void damage_shard(struct sim_node *n)
 {
     struct sim *s = n->sim;
-    char path[160];
+    char directory[128], path[160];
     uint8_t sector[SECTOR_BYTES];
     struct stat st;
-    snprintf(path, sizeof path, "%s/%u/data.mdb", n->directory,
+    snprintf(directory, sizeof directory, "%s/%u", n->directory,
              (unsigned)prng_below(&s->faults, n->node.topology.shards));
+    snprintf(path, sizeof path, "%s/data.mdb", directory);
     int fd = open(path, O_RDWR | O_CLOEXEC);
     ensure(fd >= 0 && fstat(fd, &st) == 0);
-    /* Half of a small file's pages are free. */
-    for (int64_t left = sim_between(&s->faults, 1, 4); left > 0; left--) {
+    /* Many of a small file's pages are free. */
+    for (int i = 0; i < SECTORS_MAX && (i == 0 || !is_damaged(directory)); i++) {
         off_t at = (off_t)prng_below(&s->faults, (uint64_t)st.st_size / PAGE_BYTES) * PAGE_BYTES;
         at += sim_chance(&s->faults, 50) ? PAGE_BYTES - SECTOR_BYTES : 0;
         ensure(pread(fd, sector, sizeof sector, at) == sizeof sector);

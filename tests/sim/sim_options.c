@@ -303,13 +303,13 @@ static void draw_rates(struct sim *s, struct prng *r)
 {
     /* The usual time between two, in milliseconds. */
     static const int64_t usual_ms[MIX_COUNT] = {
-        [MIX_KILLS] = 2000,       [MIX_PAUSES] = 2000,      [MIX_CLOCK_JUMPS] = 2000,
-        [MIX_SLOW_DISKS] = 3000,  [MIX_DISK_ERRORS] = 4000, [MIX_FULL_DISKS] = 4000,
-        [MIX_RESETS] = 2000,      [MIX_PARTITIONS] = 3000,  [MIX_CLOGS] = 1000,
-        [MIX_OVERLOAD] = 4000,    [MIX_DAMAGE] = 2000,      [MIX_CLONES] = 2000,
-        [MIX_UPGRADE] = 700,      [MIX_ABSENCES] = 5000,    [MIX_WRONG_CLOCK] = 3000,
-        [MIX_CLOCK_LEAPS] = 2500, [MIX_STUCK] = 5000,       [MIX_AGES] = 500,
-        [MIX_REPAIRS] = 3000,     [MIX_MOVES] = 150,
+        [MIX_KILLS] = 2000,      [MIX_PAUSES] = 2000,      [MIX_CLOCK_JUMPS] = 2000,
+        [MIX_SLOW_DISKS] = 3000, [MIX_DISK_ERRORS] = 4000, [MIX_FULL_DISKS] = 4000,
+        [MIX_RESETS] = 2000,     [MIX_PARTITIONS] = 3000,  [MIX_CLOGS] = 1000,
+        [MIX_OVERLOAD] = 4000,   [MIX_CLONES] = 2000,      [MIX_UPGRADE] = 700,
+        [MIX_ABSENCES] = 5000,   [MIX_WRONG_CLOCK] = 3000, [MIX_CLOCK_LEAPS] = 2500,
+        [MIX_STUCK] = 5000,      [MIX_AGES] = 500,         [MIX_REPAIRS] = 3000,
+        [MIX_MOVES] = 150,
     };
     struct sim_options *o = &s->options;
     /* In some long runs faults are so rare that all nodes are well between two. */
@@ -319,6 +319,9 @@ static void draw_rates(struct sim *s, struct prng *r)
         if (sim_has(s, MIX_BIT(f)))
             o->every_us[f] = sim_between(r, usual_ms[f] * 1000 / 3, usual_ms[f] * 2000) *
                              (MIX_BIT(f) & mix_of_kind(KIND_FAULT) ? rarer : 1);
+    /* It strikes once in most runs, and files are to hold something by then. */
+    if (sim_has(s, MIX(DAMAGE)))
+        o->every_us[MIX_DAMAGE] = o->think_us * o->operations / o->clients_count / 2;
 }
 
 static void draw_purges(struct sim *s, struct prng *r)

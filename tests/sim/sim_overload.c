@@ -1,4 +1,4 @@
-/* Overload beside the workloads: see faults.h. For a second or two reads take time, and another
+/* Overload beside the workloads: see faults.h. For some seconds reads take time, and another
  * application sends several times as many as the replicas of one key can serve. Its answers are
  * not looked at; workload_pressure.c judges how well an overload is shed. */
 #include "tests/sim/faults.h"
@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-enum { LINES = 6, ENTRY_US = 3000, APART_US = 1000 };
+enum { LINES = 6, ENTRY_US = 10000, APART_US = 2000 };
 
 struct sim_flood {
     struct flood_line {
@@ -91,7 +91,7 @@ static void ask(struct sim *s, void *ctx, uint64_t ignored)
 
 int64_t strike_overload(struct sim *s)
 {
-    int64_t us = sim_between(&s->faults, 500000, 2000000);
+    int64_t us = sim_between(&s->faults, 500000, 4000000);
     if (s->flood == NULL)
         s->flood = calloc(1, sizeof *s->flood);
     ensure(s->flood != NULL);

@@ -160,7 +160,7 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
      * brought everything everywhere. */
     if (s->options.hints && s->counts.kills == 0 && !sim_has(s, MIX(FULL_DISKS) | MIX(SPACE)) &&
         s->options.gc_grace_s == 0)
-        check_convergence(s, false);
+        check_convergence(s, BY_HINTS);
     if (sim_has(s, MIX(REPAIRS)))
         sim_repair_all(s, verify);
     else
@@ -294,7 +294,7 @@ uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s)
     check_bounds(s);
     /* All was read at ALL, and what differed was mended */
     if (s->options.read_repair)
-        check_convergence(s, true);
+        check_convergence(s, BY_READS);
     uint64_t hash = s->hash;
     for (uint32_t i = 0; i < s->nodes_made; i++)
         sim_node_free(&s->nodes[i]);

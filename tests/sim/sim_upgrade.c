@@ -4,12 +4,20 @@
  * force under load. The linker puts these functions in front of the real ones. */
 #include "tests/sim/faults.h"
 
+enum { STRAGGLES_US = 6000000 };
+
 int64_t strike_upgrade(struct sim *s)
 {
     for (uint32_t i = 0; i < s->options.nodes_count; i++) {
         struct sim_node *n = &s->nodes[i];
         if (!n->up || n->features == FEATURES_KNOWN)
             continue;
+        /* The others go on without the last one, which has to stop when it is heard again. */
+        if (i > 0 && i + 1 == s->options.nodes_count && sim_has(s, MIX(PARTITIONS)) &&
+            sim_chance(&s->faults, 50)) {
+            sim_cut_off(n, STRAGGLES_US);
+            return 2 * STRAGGLES_US;
+        }
         int64_t us = sim_between(&s->faults, 10000, 1000000);
         sim_struck(s, MIX(UPGRADE));
         sim_node_kill(n, false);

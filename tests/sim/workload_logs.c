@@ -61,12 +61,21 @@ static void read_of(struct sim_op *op, int kind)
                  : "SELECT i, \"cdc$stream_id\", \"cdc$time\" FROM ks.logged_scylla_cdc_log");
 }
 
+/* In the mode `full` a write waits for a majority, whatever its level; the log is read as asked. */
+static bool reads_meet_writes(const struct sim *s)
+{
+    const struct sim_table *t = sim_table_named(s, "logged");
+    return !(t->has & MIX(TRANSACTIONAL)) || !t->is_full || s->options.read_level == CL_QUORUM ||
+           s->options.read_level == CL_ALL;
+}
+
 static void add_row(struct sim *s, struct sim_op *op, bool is_conditional)
 {
     struct model *m = model(s);
     /* Few partitions have conditions, so that these meet and are decided together. */
     int32_t key = (int32_t)prng_below(&s->work, is_conditional ? 4 : KEYS);
-    m->rows[m->count] = (struct logged){key, s->now_us, SIM_NEVER, op->strong, false, SIM_NEVER};
+    bool is_strong = op->strong && reads_meet_writes(s);
+    m->rows[m->count] = (struct logged){key, s->now_us, SIM_NEVER, is_strong, false, SIM_NEVER};
     sim_op_int(op, key);
     sim_op_int(op, m->count++);
     op->b = m->count;
@@ -192,7 +201,7 @@ static void take_table(struct sim *s, const struct sim_op *op, struct response *
     for (uint32_t k = 0; k < r->rows_count && row_next(&r->rows, 1, &value); k++) {
         struct logged *x = &model(s)->rows[row_of(s, value)];
         x->is_stored |= op->is_final;
-        if (op->strong && !op->is_final && x->read_us == SIM_NEVER)
+        if (op->strong && reads_meet_writes(s) && !op->is_final && x->read_us == SIM_NEVER)
             x->read_us = s->now_us;
     }
 }

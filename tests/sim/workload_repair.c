@@ -168,7 +168,7 @@ static void pass_done(struct sim *s, struct sim_final *f)
 {
     sim_trace(s, "--- repaired %u: %llu differed, %llu moved", f->pass,
               (unsigned long long)f->differed, (unsigned long long)f->moved);
-    check_convergence(s, false);
+    check_convergence(s, BY_REPAIR);
     if (is_last(s, f)) {
         if (f->moved || f->differed || f->leaves)
             sim_fail(s,
