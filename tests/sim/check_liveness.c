@@ -1,11 +1,10 @@
-/* Which requests must succeed. The simulator notes for each node until when a fault has troubled it;
- * of a link that is cut, clogged or reset it notes one end, so that the others are fully connected.
- * A node is well for a request if it has had no trouble from SIM_CALM_US before the request began
- * until it ended. A request must succeed if its coordinator is well, and the replicas that are well
- * reach its level in every range, wherever the others' tokens are.
+/* Which requests must succeed. The simulator notes for each node until when a fault has troubled
+ * it; of a link that is cut, clogged or reset it notes one end, so that the others are fully
+ * connected. A node is well for a request if it has had no trouble from SIM_CALM_US before the
+ * request began until it ended. A request must succeed if its coordinator is well, and the replicas
+ * that are well reach its level in every range, wherever the others' tokens are.
  *
- * Two kinds of requests are promised less, as the manual says (troubleshooting.md): those that
- * another node leads, if that fails just then, and those that wait their turn with others. */
+ * Each exception below is one that the manual lists (troubleshooting.md). */
 #include "tests/sim/tables.h"
 
 enum { CAS_TIMEOUT_US = 1800 * 1000 /* cas_contention_timeout */ };

@@ -1,5 +1,5 @@
-/* What goes wrong. Each fault of the run's mix strikes again and again in the safety phase, at drawn
- * times, and passes by itself or is healed at the end. */
+/* What goes wrong. Each fault of the run's mix strikes again and again in the safety phase, at
+ * drawn times, and passes by itself or is healed at the end. */
 #ifndef TESTS_SIM_FAULTS_H
 #define TESTS_SIM_FAULTS_H
 

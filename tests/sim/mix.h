@@ -40,7 +40,8 @@ struct mix_wish {
     /* Only the cluster's shape and everyday faults are drawn beside what is forced. */
     bool only;
 };
-/* Adds a flag, without its dashes: NAME, no-NAME, only, no-faults or changes. False if it is none. */
+/* Adds a flag, without its dashes: NAME, no-NAME, only, no-faults or changes. False if it is
+ * none. */
 bool mix_wish_add(struct mix_wish *w, struct bytes flag);
 /* Appends the flags that make the wish. */
 void mix_wish_print(const struct mix_wish *w, struct buf *out);

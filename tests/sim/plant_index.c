@@ -23,6 +23,7 @@ err_t __wrap_entries_note(struct entries_writer *e, enum level_kind kind, struct
 err_t __wrap_entries_note(struct entries_writer *e, enum level_kind kind, struct bytes ck,
                           struct bytes stored, struct bytes body)
 {
-    bool keeps = plant_is(PLANT_ENTRIES_KEPT) && !bytes_is_null(stored);
+    bool keeps =
+        (plant_is(PLANT_ENTRIES_KEPT) || plant_is(PLANT_SEARCHES_MISS)) && !bytes_is_null(stored);
     return keeps ? OK : __real_entries_note(e, kind, ck, stored, body);
 }

@@ -39,7 +39,7 @@ void __wrap_mend_send(const struct mend *m, struct message_write *w, struct mess
     __real_mend_send(&bent, w, out);
 }
 
-/* --- The log goes by this node's clock -------------------------------------------------------- */
+/* --- The log goes by this node's clock, or leaves changes out --------------------------------- */
 
 static uint64_t second_in_uuids;
 
@@ -50,6 +50,8 @@ err_t __wrap_change_log_attach(struct built_mutation *m, const struct change_bef
 err_t __wrap_change_log_attach(struct built_mutation *m, const struct change_before *before,
                                size_t *room, struct exec_env *env)
 {
+    if (plant_is(PLANT_CHANGE_NOT_LOGGED) && m->bytes.n % 8 == 0)
+        return OK;
     env->has_timestamps_of_nodes &= !plant_is(PLANT_NODES_TIME_REFUSED);
     second_in_uuids = plant_is(PLANT_RESENT_LOGGED_TWICE) ? (uint64_t)env->now_s : 0;
     err_t err = __real_change_log_attach(m, before, room, env);

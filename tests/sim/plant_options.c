@@ -66,7 +66,8 @@ static void vote_apart(struct sim_options *o)
     o->weak_percent = 0;
 }
 
-/* Reads mend nothing, and nothing goes wrong by chance: what a planted bug does stays to be seen. */
+/* Reads mend nothing, and nothing goes wrong by chance: what a planted bug does stays to be
+ * seen. */
 static void keep_quiet(struct sim_options *o, uint32_t nodes, uint32_t operations, int64_t think_us)
 {
     make_small(o, nodes);
@@ -167,6 +168,15 @@ static void read_at_one(struct sim_options *o)
     o->log_bytes_max = 2 * o->segment_bytes;
 }
 
+/* Nothing goes wrong but that nodes hear late of an ALTER: see workload_edges.c. */
+static void hear_late(struct sim_options *o)
+{
+    make_small(o, 3);
+    o->every_us[MIX_PAUSES] = 0;
+    o->weak_percent = 0;
+    sim_options_last(o, 60000000);
+}
+
 static void move_often(struct sim_options *o)
 {
     o->every_us[MIX_MOVES] = 50000;
@@ -215,7 +225,7 @@ void plant_options(struct sim_options *o)
         [PLANT_LEFTOVERS_STAY] = contend,
         [PLANT_OLD_DECISION_SKIPPED] = drift_apart,
         [PLANT_NOT_WRITTEN_BACK] = drift_apart,
-        [PLANT_OUTDATED_TAKEN] = drift_apart,
+        [PLANT_OUTDATED_TAKEN] = hear_late,
         [PLANT_MENDED_WITHOUT_LOG] = drift_apart,
         [PLANT_MISSED_COUNTS] = leave_one_out,
     };

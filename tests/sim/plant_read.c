@@ -167,3 +167,17 @@ err_t __wrap_store_read(struct store *s, const struct read_command *cmd, struct 
     sim_thread_works(1 + after.rows_read - before.rows_read);
     return err;
 }
+
+/* --- A read waits for a replica that is silent ------------------------------------------------ */
+
+int64_t __real_retry_policy_delay_us(const struct retry_policy *p, int64_t percentile_us,
+                                     int64_t unknown_us);
+int64_t __wrap_retry_policy_delay_us(const struct retry_policy *p, int64_t percentile_us,
+                                     int64_t unknown_us);
+int64_t __wrap_retry_policy_delay_us(const struct retry_policy *p, int64_t percentile_us,
+                                     int64_t unknown_us)
+{
+    return plant_is(PLANT_NO_SPECULATION)
+               ? INT64_MAX
+               : __real_retry_policy_delay_us(p, percentile_us, unknown_us);
+}

@@ -84,8 +84,8 @@ struct sim_options {
     bool holds_hints; /* an operator has paused their delivery until all is healed */
     bool descending;  /* clustering order of the rows */
     bool has_queue;   /* one partition of the rows is a queue, too */
-    /* Deletions are purged this soon after a repair with all replicas, or with MIX_ABSENCES by time;
-     * 0: not within a run. */
+    /* Deletions are purged this soon after a repair with all replicas, or with MIX_ABSENCES by
+     * time; 0: not within a run. */
     int32_t gc_grace_s, propagation_delay_s;
     /* Nodes agree on their time (server/control/common_time.h); else each has its system's. */
     bool common_time;

@@ -1,6 +1,6 @@
-/* Files that are damaged or lost while their node is down: see faults.h. What the node does about it
- * is the code of server/run (shard_fault.h, lost_files.h). One node is affected at a time, and only
- * where each acknowledged write is on another one, too. */
+/* Files that are damaged or lost while their node is down: see faults.h. What the node does about
+ * it is the code of server/run (shard_fault.h, lost_files.h). One node is affected at a time, and
+ * only where each acknowledged write is on another one, too. */
 #include "server/os/log.h"
 #include "server/run/lost_files.h"
 #include "storage/level/kv.h"

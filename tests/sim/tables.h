@@ -16,7 +16,8 @@
 struct sim_table_kind {
     /* No name begins with another. */
     const char *name;
-    /* The columns with their types; the columns of the primary key, of which one is the partition's. */
+    /* The columns with their types; the columns of the primary key, of which one is the
+     * partition's. */
     const char *columns, *key;
     /* A regular column of one value, for an index, a view and a mask. */
     const char *value;
@@ -40,7 +41,8 @@ struct sim_table {
     const struct sim_table_kind *kind;
     /* As far as acknowledged statements say; what it may have had at some time. */
     mix_set has, ever;
-    /* What an ALTER has tried to change; and of that, what may yet change as its fate is unknown. */
+    /* What an ALTER has tried to change; and of that, what may yet change as its fate is
+     * unknown. */
     mix_set altered, unsure;
     int64_t altered_us; /* when the last one ended; SIM_NEVER while one is under way */
     bool is_full;       /* of the two transactional modes */
@@ -54,7 +56,8 @@ struct sim_table *sim_table_at(const struct sim *s, uint32_t i);
 struct sim_table *sim_table_named(const struct sim *s, const char *name);
 /* Returns the next table that a statement names, or whose view or log it does; *i is 0 at first. */
 struct sim_table *sim_table_of(const struct sim *s, const struct sim_op *op, uint32_t *i);
-/* True if the coordinator of an operation may have had another idea of these features than `has`. */
+/* True if the coordinator of an operation may have had another idea of these features than
+ * `has`. */
 bool sim_table_is_in_doubt(const struct sim *s, const struct sim_table *t, mix_set features,
                            const struct sim_op *op);
 

@@ -1,12 +1,11 @@
 /* Where transactions meet time and changes of the schema.
  *
- *   leases    rows with a TTL, each written once. Once a transaction, an IF or a SERIAL read has seen
- *             one expired, none that comes later sees it alive, in real time or in the serial order
- *   fronts    a list that operations prepend to, in a table with a log: it keeps real time, and no
- *             clock has a write refused
- *   altered   a table whose mode and log are turned on and off. What a transaction has read there
- *             stays read; what is acknowledged at a quorum while the log is on is logged
- */
+ *   leases    rows with a TTL, each written once. Once a transaction, an IF or a SERIAL read has
+ * seen             one expired, none that comes later sees it alive, in real time or in the serial
+ * order   fronts    a list that operations prepend to, in a table with a log: it keeps real time,
+ * and no             clock has a write refused   altered   a table whose mode and log are turned on
+ * and off. What a transaction has read there             stays read; what is acknowledged at a
+ * quorum while the log is on is logged
 #include "cql/types/value.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/tables.h"
@@ -152,7 +151,8 @@ static void ask_alter(struct sim *s, struct sim_op *op)
     t->ever |= MIX(TRANSACTIONAL);
     t->altered |= MIX(TRANSACTIONAL) | MIX(LOGGED);
     t->altered_us = SIM_NEVER;
-    if (sim_has(s, MIX(PAUSES)) && sim_chance(&s->work, 30))
+    if (sim_has(s, MIX(PAUSES)) &&
+        sim_chance(&s->work, plant_is_sought(PLANT_OUTDATED_TAKEN) ? 100 : 30))
         sim_stop_control(s, sim_between(&s->work, 1000000, 14000000));
     if (op->a) {
         m->logged_since_us = SIM_NEVER;

@@ -441,8 +441,8 @@ static int64_t timestamp_in(const struct buf *text, uint32_t pk, uint32_t ck, ui
     return at && at < end ? strtol(at + strlen(cell), NULL, 10) : 0;
 }
 
-/* Of three replicas one cannot be mended, as it is full, gone or silent: the other two are read, and
- * have all. */
+/* Of three replicas one cannot be mended, as it is full, gone or silent: the other two are read,
+ * and have all. */
 static void does_without_a_replica_that_is_not_mended(void **state)
 {
     (void)state;
