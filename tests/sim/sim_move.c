@@ -1,8 +1,7 @@
 /* Replicas that move while clients read and write, in clusters whose members are given
  * (sim_oracle.c): every so often all nodes get other tokens, as if many joined and left at once.
  *
- *   one set of replicas ──▶ both sets count ──(each node knows it; each key is copied)──▶ the new
- * set
+ *   the old replicas ──▶ both sets count ──(each node knows it; each key is copied)──▶ the new ones
  *
  * Nodes hear of each step at different times, and a thread's lane before its shards. Who has not
  * heard of it goes on judging by the old replicas: what keeps his late writes from being lost is

@@ -1,11 +1,13 @@
 /* Where transactions meet time and changes of the schema.
  *
  *   leases    rows with a TTL, each written once. Once a transaction, an IF or a SERIAL read has
- * seen             one expired, none that comes later sees it alive, in real time or in the serial
- * order   fronts    a list that operations prepend to, in a table with a log: it keeps real time,
- * and no             clock has a write refused   altered   a table whose mode and log are turned on
- * and off. What a transaction has read there             stays read; what is acknowledged at a
- * quorum while the log is on is logged
+ *             seen one expired, none that comes later sees it alive, in real time or in the serial
+ *             order
+ *   fronts    a list that operations prepend to, in a table with a log: it keeps real time, and no
+ *             clock has a write refused
+ *   altered   a table whose mode and log are turned on and off. What a transaction has read there
+ *             stays read; what is acknowledged at a quorum while the log is on is logged
+ */
 #include "cql/types/value.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/tables.h"
