@@ -1,8 +1,10 @@
 # shellcheck shell=bash
-# The steps of a test run: their logs, how far they are, and the verdict. Sourced by tools/test.
+# The steps of a test run: their logs, how far they are, and the verdict. Sourced by tools/test and
+# tools/soak.
 #
 # A step tells its result through files, so it may run in the background. steps_begin sets `logs`
-# and `scratch`; the caller sets `python` and `filter`.
+# and `scratch`; the caller sets `python` and `filter`, and `skips_fail=true` if a skipped test is
+# a failure.
 
 unsteady_max=5 # end-to-end tests that fail: more of them are no accident
 
@@ -14,6 +16,7 @@ steps_begin()
     mkdir -p "$logs" "$scratch/running"
     : >"$scratch/results"
     : >"$scratch/unsteady"
+    : >"$scratch/skipped" # lines of "COUNT REASON"
     trap steps_end EXIT
     trap 'exit 130' INT TERM
     show_progress &
@@ -133,14 +136,16 @@ count()
 {
     local status=0 line
     logged "$@" || status=$?
-    line=$(grep -aE '[0-9]+ (passed|failed|error)' "$logs/$1.log" | tail -n 1)
+    line=$(grep -aE '[0-9]+ (passed|failed|error|skipped)' "$logs/$1.log" | tail -n 1)
     n_passed=$(number_before passed "$line")
     n_failed=$(($(number_before failed "$line") + $(number_before errors? "$line")))
+    sed -nE 's/^SKIPPED \[([0-9]+)\] /\1 /p' "$logs/$1.log" >>"$scratch/skipped"
     # pytest exits with 5 when a filter leaves nothing to run.
     if [ -n "$filter" ] && [ $status = 5 ] && [ $((n_passed + n_failed)) = 0 ]; then
         return
     fi
-    if [ "$n_failed" = 0 ] && { [ $status != 0 ] || [ "$n_passed" = 0 ]; }; then
+    if [ "$n_failed" = 0 ] &&
+        { [ $status != 0 ] || [ $((n_passed + $(number_before skipped "$line"))) = 0 ]; }; then
         echo "exit status $status, and no test is said to have failed" >>"$logs/$1.log"
         n_failed=1
     fi
@@ -154,16 +159,18 @@ run_counting()
 }
 
 # run_pytest STEP SECONDS FOLDER OPTION...: what fails runs once more, with the machine to itself.
-# What passes then counts as passed, and the verdict names it as unsteady.
+# What passes then counts as passed, and the verdict names it as unsteady. After a sanitizer's report
+# there is no second try: a fault that shows only now and then is still a fault.
 run_pytest()
 {
     local step=$1 limit_s=$2 start=$SECONDS n_passed n_failed first_passed
-    local pytest=("$python" -m pytest -v -rfE --tb=short --durations=20
+    local pytest=("$python" -m pytest -v -rfEs --tb=short --durations=20
         -o console_output_style=count -o "cache_dir=$scratch/$step-cache" "$3")
     shift 3
     count "$step" "$limit_s" "${pytest[@]}" "$@" ${filter:+-k "$filter"}
     if [ "$n_failed" -gt 0 ] && [ "$n_failed" -le "$unsteady_max" ] &&
-        grep -qE '^(FAILED|ERROR) ' "$logs/$step.log"; then
+        grep -qE '^(FAILED|ERROR) ' "$logs/$step.log" &&
+        ! grep -q 'a sanitizer has reported' "$logs/$step.log"; then
         first_passed=$n_passed
         stop_ahead
         count "$step-again" "$limit_s" "${pytest[@]}" --last-failed --last-failed-no-failures none
@@ -202,10 +209,10 @@ stop_ahead()
     fi
 }
 
-# verdict: closes with "N passed, N failed", and fails when any test did, or when none ran.
+# verdict: closes with "N passed, N failed, N skipped", and fails when any test did, or none ran.
 verdict()
 {
-    local step passed=0 failed=0 n_passed n_failed failures=() unsteady
+    local step passed=0 failed=0 n_passed n_failed failures=() unsteady skipped=0 n reason
     while read -r step n_passed n_failed; do
         passed=$((passed + n_passed))
         failed=$((failed + n_failed))
@@ -216,6 +223,14 @@ verdict()
     say ''
     sed 's/^/unsteady, passed only at the second try: /' "$scratch/unsteady"
     unsteady=$(grep -c . "$scratch/unsteady" | grep -vx 0)
+    while read -r n reason; do
+        echo "skipped $n: $reason"
+        skipped=$((skipped + n))
+    done <"$scratch/skipped"
+    if ${skips_fail:-false} && [ $skipped -gt 0 ]; then
+        failures+=("skipped tests")
+        failed=$((failed + skipped))
+    fi
     if [ ${#failures[@]} -gt 0 ]; then
         echo "failed: ${failures[*]}"
     fi
@@ -223,6 +238,6 @@ verdict()
         echo "no test of this tier has '$filter' in its name"
         failed=1
     fi
-    echo "$passed passed, $failed failed${unsteady:+, $unsteady unsteady}"
+    echo "$passed passed, $failed failed, $skipped skipped${unsteady:+, $unsteady unsteady}"
     [ "$failed" = 0 ]
 }

@@ -26,8 +26,6 @@ import cqlwire  # noqa: I001 (helenus puts it on the path)
 TWO_DATACENTERS = {'us-east': 3, 'eu-west': 3}
 # Each reconnection that fails is a warning; nodes die all the time here.
 logging.getLogger('cassandra').setLevel(logging.ERROR)
-SANITIZER_WORDS = ('ERROR: AddressSanitizer', 'runtime error:', 'WARNING: ThreadSanitizer',
-                   'ERROR: LeakSanitizer')
 
 
 def launcher():
@@ -188,13 +186,8 @@ class Cluster:
 
     def problems(self):
         for node in self.nodes:
-            text = self.log_text(node)
-            for word in SANITIZER_WORDS:
-                if word in text:
-                    at = text.index(word)
-                    return f'{node}: {text[max(0, at - 200):at + 4000]}'
             if node not in self.expected_dead and not self.alive(node):
-                return f'{node} died:\n{text[-3000:]}'
+                return f'{node} died:\n{self.log_text(node)[-3000:]}'
         return None
 
     def remove(self):
@@ -203,6 +196,8 @@ class Cluster:
                 driver.shutdown()
         with contextlib.suppress(Exception):
             self.resume()
+        if helenus.sanitized(helenus.binary()):  # it looks for leaks only in a process that exits
+            self.run('stop', check=False)
         self.run('remove')
         helenus.release(self.base)
 

@@ -10,11 +10,26 @@ import pytest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 import helenus  # noqa: E402
+from sanitizers import no_report_at_the_end, no_report_in_the_test  # noqa: E402, F401
 
 
 def pytest_configure(config):
     config.addinivalue_line('markers', 'slow: takes many seconds; tools/test --tier rest')
     config.addinivalue_line('markers', 'long: takes minutes; tools/test --tier long')
+    config.addinivalue_line('markers', 'sanitized: tools/test --tier rest runs it under ASan too, '
+                                       'unless it is slow')
+    config.addinivalue_line('markers', 'unsanitized(reason): deselected if helenusd has a '
+                                       'sanitizer, such as a test of time, size or memory')
+
+
+def pytest_collection_modifyitems(config, items):
+    marks = {item: mark for item in items if (mark := item.get_closest_marker('unsanitized'))}
+    for item, mark in marks.items():
+        if not mark.args:
+            raise pytest.UsageError(f'{item.nodeid}: the marker unsanitized needs a reason')
+    if helenus.binary() and helenus.sanitized(helenus.binary()):
+        config.hook.pytest_deselected(items=list(marks))
+        items[:] = [item for item in items if item not in marks]
 
 
 @pytest.fixture(scope='session')
@@ -52,7 +67,7 @@ def make_node():
     for node in nodes:
         problems.append(node.problems())
         with contextlib.suppress(Exception):
-            node.kill()
+            node.close()
     shutil.rmtree(directory, ignore_errors=True)
     problems = [p for p in problems if p]
     assert not problems, problems[0]

@@ -8,6 +8,7 @@ must control the process are then skipped.
 """
 
 import contextlib
+import functools
 import os
 import pathlib
 import random
@@ -43,14 +44,11 @@ def binary():
     return None
 
 
+@functools.cache
 def sanitized(path):
     """Whether the program was built with a sanitizer: its times and sizes say nothing then."""
     data = pathlib.Path(path).read_bytes()
     return b'__asan_init' in data or b'__tsan_init' in data
-
-
-def valgrind():
-    return bool(os.environ.get('HELENUS_UNDER'))
 
 
 _claims = {}
@@ -236,6 +234,15 @@ class Node:
     def terminate(self, limit_s=60):
         return self.kill(signal.SIGTERM, limit_s)
 
+    def close(self):
+        """Ends it after a test. A sanitizer looks for leaks only in a process that exits."""
+        try:
+            if self.alive() and sanitized(self.program):
+                self.process.send_signal(signal.SIGCONT)
+                self.terminate()
+        finally:
+            self.kill()
+
     def alive(self):
         return self.process is not None and self.process.poll() is None
 
@@ -255,16 +262,9 @@ class Node:
         return '\n'.join(self.log_text().split('\n')[-lines:] + self.lines[-5:])
 
     def problems(self):
-        """What went wrong with the process, or None: it died without being told to, or a sanitizer
-        spoke."""
+        """What went wrong with the process, or None: it died without being told to."""
         if not self.wanted_dead and not self.alive():
             return f'helenusd died with status {self.process.poll()}:\n{self.log_tail(80)}'
-        text = self.log_text()
-        for word in ('ERROR: AddressSanitizer', 'runtime error:', 'WARNING: ThreadSanitizer',
-                     'ERROR: LeakSanitizer'):
-            if word in text:
-                at = text.index(word)
-                return f'{word} in the log:\n{text[max(0, at - 200):at + 4000]}'
         return None
 
 

@@ -22,7 +22,7 @@ BENCH = helenus.ROOT / 'tools/bench'
 STRESS = pathlib.Path(os.environ.get('HELENUS_STRESS')
                       or (helenus.binary() or pathlib.Path()).with_name('helenus-stress'))
 pytestmark = [pytest.mark.skipif(not STRESS.exists(), reason=f'{STRESS} is not built'),
-              pytest.mark.skipif(helenus.valgrind(), reason='measures times')]
+              pytest.mark.unsanitized('measures times')]
 
 
 def command(tmp_path, *arguments):
@@ -65,7 +65,7 @@ def test_quick(tmp_path):
     assert list((tmp_path / 'data').iterdir()) == [] and processes_of(tmp_path) == []
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_large_in_small(tmp_path):
     done = subprocess.run(command(tmp_path, '--large', '--rows', '20000', '--minutes', '0',
                                   '--seconds', '1', '--only', 'helenus-durable'),
@@ -87,7 +87,7 @@ def test_transactions(tmp_path):
     assert '5 partitions' in done.stdout and processes_of(tmp_path) == []
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_tables(tmp_path):
     done = subprocess.run(command(tmp_path, '--tables', '--quick', '--rows', '5000'),
                           capture_output=True, text=True, timeout=280)
@@ -128,7 +128,7 @@ def test_goals_of_tables():
     assert missed(written=101) == ['Helenus: written to disk for metrics']
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_interrupted(tmp_path):
     process = subprocess.Popen(command(tmp_path), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
                                text=True)
@@ -145,7 +145,7 @@ def test_interrupted(tmp_path):
     assert not (tmp_path / 'result.json').exists()
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_refusals(tmp_path):
     for arguments, word in ((['--large', '--quick'], 'not both'), (['--rows', '5'], '--rows'),
                             (['--only', 'mysql'], 'mysql'), (['--short'], '--large'),

@@ -37,11 +37,12 @@ def group_or_skip(memory):
         pytest.skip(f"no control groups here: {e}")
 
 
-@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.unsanitized("measures memory")
 def test_each_server_has_so_much_memory(tmp_path):
     """Helenus sees the limit, its memtables follow, and it does not grow beyond."""
-    if not STRESS.exists() or helenus.valgrind():
-        pytest.skip(f"{STRESS} is not built, or runs in valgrind")
+    if not STRESS.exists():
+        pytest.skip(f"{STRESS} is not built")
     needs_disk(tmp_path)
     group_or_skip(64 << 20).remove()
     done = subprocess.run(

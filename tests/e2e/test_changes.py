@@ -23,6 +23,8 @@ from test_access import FEATURES, PASSWORDS, closed, connect
 from test_backup import nodetool
 from test_migrate import keyspace as make_keyspace, pair  # noqa: F401
 
+pytestmark = pytest.mark.sanitized
+
 ON = "cdc = {'enabled': true}"
 LOG = 't_scylla_cdc_log'
 (PRE, UPDATE, INSERT, DELETE, PARTITION, FROM, AFTER, THROUGH, UNTIL, POST) = range(10)

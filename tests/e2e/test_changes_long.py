@@ -33,10 +33,11 @@ def build(tmp_path):
             ('go', ['go', 'build', '-o', tmp_path / 'changes', '.'], tmp_path / 'changes'),
             ('rust', ['cargo', 'build', '--locked', '--target-dir', target],
              f'{target}/debug/changes')]:
-        if shutil.which(command[0]):
-            subprocess.run(command, cwd=helenus.HERE / f'{name}-changes', check=True, timeout=1500)
-            programs[name] = program
-    return programs or pytest.skip('neither go nor cargo is installed')
+        if not shutil.which(command[0]):
+            pytest.skip(f'{command[0]} is not installed')
+        subprocess.run(command, cwd=helenus.HERE / f'{name}-changes', check=True, timeout=1500)
+        programs[name] = program
+    return programs
 
 
 def some_write(rng, p):

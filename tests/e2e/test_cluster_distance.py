@@ -68,6 +68,7 @@ def make_keyspace(side, *tables):
         side.run(f'CREATE TABLE ks.{name} (k int PRIMARY KEY, v text)')
 
 
+@pytest.mark.unsanitized('measures time')
 def test_requests_pay_for_the_distance_once(sides):
     m, clients = sides
     near, far = clients[0], clients[3]
@@ -98,6 +99,7 @@ def test_requests_pay_for_the_distance_once(sides):
     assert figures['CREATE TABLE, eu'] < 2.5 * DISTANCE_MS
 
 
+@pytest.mark.unsanitized('measures time')
 def test_schema_changes_take_turns(sides):
     """Those who are far from the voters are not kept waiting by those who are near."""
     m, clients = sides
@@ -165,6 +167,7 @@ def test_a_lost_datacenter_refuses_no_write(sides):
     print(f'equal {until_equal(clients, "a"):.1f} s after the line was mended')
 
 
+@pytest.mark.unsanitized('measures time')
 def test_both_sides_are_equal_soon(sides):
     """After a cut of a minute in which both were written to."""
     m, clients = sides
@@ -177,6 +180,7 @@ def test_both_sides_are_equal_soon(sides):
     assert took < 30
 
 
+@pytest.mark.unsanitized('measures time')
 def test_repair_of_scattered_rows(sides):
     """A thousand rows that one far node lacks."""
     m, clients = sides

@@ -93,9 +93,9 @@ def copy_of(tmp_path):
     for copy in copies:
         if copy.process:
             clusters.terminate(copy.process)
-            assert not any(word in copy.log.read_text() for word in clusters.SANITIZER_WORDS)
 
 
+@pytest.mark.sanitized
 def test_copies_of_a_running_cluster_stop(make_cluster, copy_of):
     cluster = make_cluster({'dc1': 3}, 'internode_tcp_connect_timeout=60s')
     fill(cluster)
@@ -139,6 +139,7 @@ def test_a_member_that_was_moved_does_not_take_its_place_back(make_cluster, copy
     assert peers(cluster, stays) == {moved.address}
 
 
+@pytest.mark.sanitized
 def test_clones_form_a_cluster_of_their_own(make_cluster, copy_of):
     cluster = make_cluster({'dc1': 3})
     fill(cluster)
@@ -185,6 +186,7 @@ def refuses_clients(cluster, node):
     return False
 
 
+@pytest.mark.sanitized
 def test_the_only_seed_has_lost_its_disk(make_cluster):
     cluster = make_cluster({'dc1': 3})
     seed, *others = cluster.nodes

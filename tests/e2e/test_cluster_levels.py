@@ -153,6 +153,7 @@ def test_silent_replicas_time_out(make_cluster):
     assert read('ALL') == table.OK
 
 
+@pytest.mark.unsanitized('measures time')
 def test_killed_node_is_noticed_at_once(cluster):
     session = cluster.session(cluster.nodes[0])
     cluster.keyspace(session, 'ks')

@@ -103,9 +103,11 @@ def test_with_earlier_nodes(make_cluster, earlier):  # noqa: F811
         cluster.session(cluster.nodes[i]).execute(f'CREATE TABLE ks.u{i} (k int PRIMARY KEY)')
         cluster.agree()
     time.sleep(12)  # whom heartbeats do not reach is down by then
-    load.stop()
+    written = load.stop()
+    assert written
     for node in cluster.nodes[:2]:
-        cluster.session(node).execute(clusters.statement('SELECT count(*) FROM ks.t', 'ALL'))
+        rows = cluster.session(node).execute(clusters.statement('SELECT k, v FROM ks.t', 'ALL'))
+        assert sorted(rows) == [(k, k) for k in written]
 
 
 def test_many_tables(make_cluster):

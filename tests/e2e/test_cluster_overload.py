@@ -85,6 +85,7 @@ def test_what_is_told(make_cluster, nodes):
 
 @pytest.mark.parametrize('nodes', [1, 3])
 @pytest.mark.long
+@pytest.mark.unsanitized('measures time')
 def test_goodput_and_recovery(make_cluster, nodes):
     """Each read takes two chunks, of which the second must not be refused."""
     cluster, query, replica, asked = hot_partition(make_cluster, nodes, 40_000)
@@ -105,6 +106,7 @@ def test_goodput_and_recovery(make_cluster, nodes):
 
 
 @pytest.mark.long
+@pytest.mark.unsanitized('measures time')
 def test_what_has_waited_in_a_socket_is_late(make_cluster):
     cluster, query, replica, asked = hot_partition(make_cluster, 2, 500, 'read_request_timeout=1s')
 

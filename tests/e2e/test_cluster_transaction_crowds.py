@@ -82,6 +82,7 @@ def test_crowds_in_one_datacenter(make_cluster):
 
 
 @pytest.mark.long
+@pytest.mark.unsanitized('measures time')
 def test_crowds_in_datacenters_80_ms_apart(make_machines):
     m = make_machines({'us': 2, 'eu': 2}, '--cas-contention-timeout', '20s',
                       '--write-request-timeout', '20s', distance_ms=80)

@@ -1,8 +1,8 @@
-"""Three nodes of an earlier version get this one, one by one, under load: no request fails, and
-nothing is lost. Then the cluster grows and shrinks.
+"""Three nodes of an earlier version get this one, one by one, under a load that uses its features:
+no request that the driver may retry fails, and nothing is lost. Then the cluster grows and shrinks.
 
 HELENUS_UPGRADE_FROM names the earlier helenusd, or the commit to build it from. Without it the test
-runs once for each of RELEASES."""
+runs once for each of RELEASES. What is none of these gets the load of the latest one."""
 
 import os
 import pathlib
@@ -11,22 +11,30 @@ import subprocess
 
 import pytest
 from cassandra.policies import RetryPolicy
-from cassandra.protocol import ConfigurationException, SyntaxException
 
 import clusters
 import helenus
 import ledger
+import mixed
 from directories import record_cluster
 from test_nodetool import nodetool
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
-# The oldest that must work, and the latest.
-RELEASES = ['aefcd1d4806b247e4a1cad69bf5d574a015612e9', '96b775a3f9d4784deaaf841e7dc25156056d9419']
+# Each released commit, and the workloads that it can serve beside plain rows.
+RELEASES = {
+    'aefcd1d4806b247e4a1cad69bf5d574a015612e9': (mixed.LargeRows,),
+    '563ed6ae5be721efed7d93fd601514f85ffe77aa': (
+        mixed.LargeRows, mixed.Counters, mixed.Conditions, mixed.Indexes, mixed.Views,
+        mixed.Siblings),
+    '96b775a3f9d4784deaaf841e7dc25156056d9419': (
+        mixed.LargeRows, mixed.Counters, mixed.Conditions, mixed.Indexes, mixed.Views,
+        mixed.Siblings, mixed.Transactions, mixed.ChangeLogs),
+}
 WANTED = [os.environ['HELENUS_UPGRADE_FROM']] if 'HELENUS_UPGRADE_FROM' in os.environ else RELEASES
 
 
-@pytest.fixture(scope='module', params=WANTED, ids=lambda wanted: pathlib.Path(wanted).name[:8])
+@pytest.fixture(scope='module', params=list(WANTED), ids=lambda wanted: pathlib.Path(wanted).name[:8])
 def earlier(request, tmp_path_factory):
     """The earlier helenusd. What is built is kept in build/earlier."""
     wanted = request.param
@@ -71,37 +79,16 @@ def all_answers(cluster, nodes):
     return [[own(n, q) for q in record_cluster.QUESTIONS] for n in nodes]
 
 
-def make_accounts(session):
-    """False if the earlier version has no transactions."""
-    try:
-        session.execute("CREATE TABLE ks.accounts (k int PRIMARY KEY, balance int) WITH "
-                        "transactional_mode = 'full' AND cdc = {'enabled': true}")
-    except (SyntaxException, ConfigurationException):
-        return False
-    for k in range(2):
-        session.execute(f'INSERT INTO ks.accounts (k, balance) VALUES ({k}, 100)')
-    return True
+@pytest.fixture
+def workloads(request):
+    wanted = request.node.callspec.params['earlier']
+    return next((kinds for commit, kinds in RELEASES.items() if commit.startswith(wanted)),
+                list(RELEASES.values())[-1])
 
 
-def transfer_through_each(cluster):
-    """Each node moves 1 between the accounts, and the next one sees it."""
-    for node in cluster.nodes:
-        cluster.sees(node, 'ks.rows')
-    seen = []
-    for node in cluster.nodes:
-        c = cluster.wire(node)
-        seen += c.query('BEGIN TRANSACTION SELECT balance FROM ks.accounts WHERE k = 0; '
-                        'UPDATE ks.accounts SET balance -= 1 WHERE k = 0; '
-                        'UPDATE ks.accounts SET balance += 1 WHERE k = 1; COMMIT TRANSACTION').rows
-        assert sum(int.from_bytes(row[0], 'big')
-                   for row in c.query('SELECT balance FROM ks.accounts').rows) == 200
-        c.close()
-    balances = [int.from_bytes(row[0], 'big') for row in seen]
-    assert balances == [balances[0] - i for i in range(len(balances))]
-
-
-def test_one_by_one(make_cluster, earlier):
-    cluster = make_cluster({'dc1': 3}, 'dynamic_snitch=false', 'num_tokens=8', program=earlier)
+def test_one_by_one(make_cluster, earlier, workloads):
+    cluster = make_cluster({'dc1': 3}, 'dynamic_snitch=false', 'num_tokens=8',
+                           *mixed.settings(workloads), program=earlier)
     first, second, third = cluster.nodes
     # Repaired data, a dropped table, and hints that the earlier version keeps for the third.
     record_cluster.write(cluster, record_cluster.before(), 'ALL')
@@ -117,29 +104,33 @@ def test_one_by_one(make_cluster, earlier):
 
     session = cluster.aware('dc1', retry=RetryPolicy())
     session.execute(ledger.TABLE)
-    has_transactions = make_accounts(session)
-    cluster.agree()
-    with ledger.Ledger([session] * 3) as load:
-        load.progress()
+    unretried = cluster.aware('dc1')
+    features = mixed.Mixed(cluster, unretried, workloads)
+    with ledger.Ledger([session] * 3) as load, features:
+        def progress():
+            load.progress()
+            features.progress()
+
+        progress()
         cluster.use(helenus.binary())
         for node in cluster.nodes:
             cluster.stop(node)
-            load.progress()
+            progress()
             cluster.start(node)
             cluster.reached_by(session)
-            if has_transactions:
-                transfer_through_each(cluster)
-            load.progress()
+            cluster.reached_by(unretried)
+            progress()
         clusters.eventually(lambda: all_answers(cluster, cluster.nodes) == [expected] * 3, 60,
                             'what was kept for the third is there')
         added, = cluster.add('dc1:1')
-        load.progress()
+        progress()
         cluster.decommission(second)
-        load.progress()
+        progress()
     assert not load.failures, (len(load.failures), load.failures[:5])
     cluster.moved()
     for node in first, third, added:
         own = cluster.session(node)
         load.check(own, 'ONE', f'on {node}')
         load.check(own, 'ALL', f'through {node}')
+        features.check(own)
     assert all_answers(cluster, [first, third, added]) == [expected] * 3

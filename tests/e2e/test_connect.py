@@ -9,11 +9,10 @@ import pytest
 import cqlwire
 
 
-@pytest.mark.parametrize('version', [3, 4, 5])
-@pytest.mark.parametrize('compression', [False, 'lz4', 'snappy'])
+@pytest.mark.parametrize('compression, version', [
+    (compression, version) for compression in (False, 'lz4', 'snappy') for version in (3, 4, 5)
+    if (compression, version) != ('snappy', 5)])  # version 5 has no snappy
 def test_driver_connects(driver, keyspace, version, compression):
-    if version == 5 and compression == 'snappy':
-        pytest.skip('version 5 has no snappy')
     session = driver(protocol_version=version, compression=compression)
     session.set_keyspace(keyspace)
     assert session.cluster.control_connection._connection.protocol_version == version

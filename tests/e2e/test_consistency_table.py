@@ -1,11 +1,6 @@
 """The rules of consistency_table.py, without any cluster: they agree with what the levels mean, and
 that check can fail."""
 
-import os
-import pathlib
-import subprocess
-import sys
-
 import pytest
 
 import consistency_table as table
@@ -36,12 +31,3 @@ def test_rules_notice_a_slip(monkeypatch):
         with pytest.raises(AssertionError):
             table.self_check()
             pytest.fail(f'not noticed: {name}', pytrace=False)
-
-
-@pytest.mark.long
-@pytest.mark.skipif('CASSANDRA_LEVELS' not in os.environ,
-                    reason='set CASSANDRA_LEVELS=1 to run the table on three real Cassandra nodes '
-                           '(3 GB)')
-def test_the_table_is_cassandras():
-    subprocess.run([sys.executable, pathlib.Path(table.__file__), '--cassandra'], check=True,
-                   timeout=1800)

@@ -183,7 +183,7 @@ def cities():
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.slow
+@pytest.mark.long
 def test_copy_of_the_cities(cqlsh, keyspace, server, tmp_path):
     """Loaded with COPY FROM, queried by country with the most populous first, unloaded with COPY
     TO: the same lines."""

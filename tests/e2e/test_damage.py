@@ -246,7 +246,7 @@ def damage_alone(make_node, seed, count):
         errors = node.run(lambda wire: rows.count_errors(wire, 'ONE'))
         outcomes['refused' if errors is None else 'errors' if errors else 'whole'] += 1
         node.restore()
-    print(outcomes)
+    print(f'{count} damages of a lone node: {outcomes}')
     assert outcomes['errors'] and outcomes['whole']
 
 
@@ -269,6 +269,7 @@ def damage_one_of_three(make_cluster, seed, count):
         eventually(lambda: node.run(lambda wire: rows.count_errors(wire, 'ALL')) == 0, 120,
                    'the node being whole')
         eventually(lambda: not list(node.directory.glob('shards/*/rebuilding')), 120)
+    print(f'{count} damages of one node of three')
 
 
 def damages(usual):
@@ -293,6 +294,7 @@ def test_much_random_damage(make_node, make_cluster):
 
 @pytest.mark.parametrize('has_checksums', [True, False])
 @pytest.mark.parametrize('kind', ['table leaf', 'table branch'])
+@pytest.mark.sanitized
 def test_verify_finds_a_damaged_tree(make_node, kind, has_checksums):
     """Also in a file of an older release, whose pages have no checksums yet."""
     node, rows = lone_node(make_node, random.Random(1))

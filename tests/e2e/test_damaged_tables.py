@@ -13,6 +13,8 @@ import shard_file
 from clusters import eventually
 from test_format import nodetool
 
+pytestmark = pytest.mark.sanitized
+
 SETTINGS = ('shards=1', 'disk_reserve=0MiB', 'dynamic_snitch=false', 'auto_repair.enabled=false')
 
 

@@ -107,6 +107,7 @@ def contents(c):
 @pytest.mark.parametrize('sync, partitions', [
     ('group', 800), pytest.param('periodic', 800, marks=pytest.mark.slow),
     pytest.param('group', 20000, marks=pytest.mark.long)])
+@pytest.mark.sanitized
 def test_compact_leaves_nothing(make_node, sync, partitions):
     node = make_node('--shards', '2', '--commitlog-segment-size', '1MiB', '--disk-reserve', '0MiB',
                      '--commitlog-sync', sync, '--materialized-views-enabled', 'true')
@@ -135,6 +136,7 @@ def test_compact_leaves_nothing(make_node, sync, partitions):
     assert files_with(node.directory, GONE) == []
 
 
+@pytest.mark.sanitized
 def test_hints_batches_and_votes(make_cluster):
     """Delivered hints and finished batches go. A conditional delete takes the values out of the
     votes; the partition key stays there."""

@@ -133,6 +133,7 @@ def test_clients_leave_a_loop_that_is_stuck(make_cluster, tmp_path):
 
 @pytest.mark.long
 @pytest.mark.parametrize('count', [3, 5])
+@pytest.mark.unsanitized('measures time')
 def test_nobody_waits_for_a_node_that_is_stuck(make_cluster, tmp_path, count):
     cluster, faults = with_faults(make_cluster, tmp_path, count)
     session = with_table(cluster, dc1=3)

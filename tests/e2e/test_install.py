@@ -20,7 +20,7 @@ import pytest
 import helenus
 import rooms
 
-pytestmark = pytest.mark.timeout(300)
+pytestmark = [pytest.mark.timeout(300), pytest.mark.unsanitized('installs the release build')]
 YAML = '/etc/helenus/helenus.yaml'
 PAGES = {'helenusd': 8, 'cqlsh': 1, 'nodetool': 1, 'helenus-cluster': 1, 'helenus-migrate': 1,
          'helenus-stress': 1}
@@ -32,8 +32,6 @@ def build():
     problem = rooms.why_not()
     if problem:
         pytest.skip(problem)
-    if not helenus.binary() or helenus.sanitized(helenus.binary()):
-        pytest.skip('needs a plain build')
     directory = helenus.binary().parent.parent
     if not (directory / 'CPackConfig.cmake').exists():
         pytest.skip(f'{directory} is no build directory')
@@ -162,8 +160,6 @@ def only_families(names):
 
 
 def test_unit_allows_the_sockets_that_options_need(tmp_path):
-    if not helenus.binary() or helenus.sanitized(helenus.binary()):
-        pytest.skip('needs a plain build')
     unit = (helenus.ROOT / 'tools/install/helenus.service.in').read_text()
     families = re.search(r'^RestrictAddressFamilies=(.*)$', unit, re.MULTILINE)[1].split()
 

@@ -14,6 +14,8 @@ import faults
 from clusters import eventually
 from test_format import nodetool
 
+pytestmark = pytest.mark.sanitized
+
 ROWS = 200
 OPTIONS = ('--shards', '2', '--disk-reserve', '0MiB', '--commitlog-segment-size', '1MiB')
 RECOVER = ['--recover-lost-files', 'true']

@@ -210,6 +210,7 @@ def use(site):
 
 @pytest.mark.long
 @pytest.mark.timeout(900)
+@pytest.mark.unsanitized('installs the release build')
 def test_who_copies_its_commands(site):
     prepare(site)
     site.follow(THREE, '3. Install and start')
@@ -247,6 +248,7 @@ def test_who_copies_its_commands(site):
 @pytest.mark.long
 @pytest.mark.timeout(900)
 @pytest.mark.skipif(not shutil.which('ansible-playbook'), reason='there is no ansible-playbook')
+@pytest.mark.unsanitized('installs the release build')
 def test_who_copies_its_playbook(site, packages, tmp_path):  # noqa: F811
     prepare(site)
     here = shutil.copytree(site.path('db1', '/root/cluster'), tmp_path / 'cluster')

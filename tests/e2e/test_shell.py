@@ -691,10 +691,9 @@ def test_ctrl_c(terminal, node):
     assert t.run('SELECT key FROM system.local;', 'rows)').count('local\n') >= 1
 
 
-@pytest.mark.parametrize('number', [signal.SIGTERM, signal.SIGHUP, signal.SIGSEGV])
+@pytest.mark.parametrize('number', [signal.SIGTERM, signal.SIGHUP, pytest.param(
+    signal.SIGSEGV, marks=pytest.mark.unsanitized('the sanitizer takes this signal'))])
 def test_signals_leave_the_terminal_as_it_was(terminal, number):
-    if helenus.sanitized(CQLSH) and number == signal.SIGSEGV:
-        pytest.skip('the sanitizer takes this signal')
     t = terminal()
     t.expect('cqlsh> ')
     t.send('SELECT')
@@ -748,9 +747,8 @@ def test_password_is_not_shown(terminal):
     assert 'secret' not in t.expect('other@cqlsh> ')
 
 
+@pytest.mark.unsanitized('measures time')
 def test_first_prompt_comes_soon(terminal):
-    if helenus.sanitized(CQLSH):
-        pytest.skip('built with a sanitizer')
     times = []
     for _ in range(5):
         started = time.monotonic()

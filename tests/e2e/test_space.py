@@ -164,6 +164,7 @@ def test_the_log_goes_on_in_its_own_files(mount, make_node):
     fill_up(node.directory)
     for _ in range(20):
         write_all(c, 'small', range(100))
+    assert keys_of(c, 'small') == set(range(100))
 
 
 @pytest.mark.slow
@@ -257,6 +258,7 @@ def test_a_file_gives_space_back(make_node):
 
 
 @pytest.mark.long
+@pytest.mark.unsanitized('measures time')
 def test_writes_do_not_wait_for_large_jobs(make_node):
     """Memtables hold a fraction of a second of the load, so writers would wait for the job."""
     node = make_node('--shards', '1', '--auto-snapshot', 'false', '--memtable-heap-space', '16MiB')

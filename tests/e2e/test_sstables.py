@@ -72,6 +72,7 @@ def test_rows_reach_all_replicas(make_cluster, files):
     compare(connection, files, r'(oa|counted)\..*')
 
 
+@pytest.mark.sanitized
 def test_nodetool_import_and_refresh(node, files):
     """Into tables that the user has made, and that know nothing of dropped columns."""
     c = node.connect()
@@ -181,6 +182,7 @@ def test_backups_of_medusa(node, files, tmp_path):
     compare(node.connect(), files, r'nb\.(?!dropped).*|counted\.n')
 
 
+@pytest.mark.sanitized
 def test_damaged_and_foreign_files_are_named(node, files, tmp_path):
     c, place = plain_table(node), tmp_path / 'data/ks/t-0123'
     wanted = {}

@@ -17,6 +17,8 @@ from sstables.importing import (ONE, compare, migrate, nodetool, numbers, one_ro
                                 unpack)
 from sstables.write import log_record
 
+pytestmark = pytest.mark.sanitized
+
 LOG = 'nb_txn_compaction_5bb35e60-0106-11f2-85d4-0b85ffe016d0.log'
 # Directories whose ids are time UUIDs. By their text the newer one would be the first.
 OLD, NEW = 't-ffffffff010611f285d40b85ffe016d0', 't-00000000010711f285d40b85ffe016d0'

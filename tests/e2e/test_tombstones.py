@@ -36,6 +36,11 @@ def test_a_walk_gets_over_a_large_partition(make_node):
     nodetool(node, 'flush')
     c.query('ALTER TABLE k.t WITH gc_grace_seconds = 100')
     nodetool(node, 'garbagecollect')
+    rows = c.query('SELECT c FROM k.t WHERE p = 1').rows
+    assert [int.from_bytes(row[0]) for row in rows] == [*range(50, 60), *range(100, 5100)]
+    # The 50 deletions are within their grace period: they still hide an older write.
+    c.query('INSERT INTO k.t (p, c) VALUES (1, 0) USING TIMESTAMP 1')
+    assert c.query('SELECT c FROM k.t WHERE p = 1 AND c < 50').rows == []
 
 
 def test_thresholds(make_node):

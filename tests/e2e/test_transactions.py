@@ -20,6 +20,8 @@ from test_access import closed, connect
 
 from cqlwire import CqlError  # isort: skip (helenus puts it on the path)
 
+pytestmark = pytest.mark.sanitized
+
 FULL = "WITH transactional_mode = 'full'"
 PAGE = helenus.ROOT / 'tools/manual/transactions.md'
 

@@ -1,4 +1,4 @@
-"""tools/steps.sh: what a test run says of its steps."""
+"""tools/steps.sh and tools/soak: what a test run says of its steps."""
 
 import os
 import subprocess
@@ -24,6 +24,34 @@ def test_unsteady():
 def test_bad():
     assert False
 '''
+SKIPPING = '''
+import pytest
+
+@pytest.mark.parametrize('n', [1, 2])
+def test_skipped(n):
+    pytest.skip('no moon')
+'''
+# Its program is at fault in the first run only, and the test ignores the exit status.
+REPORTING = '''
+import os
+import subprocess
+from sanitizers import no_report_at_the_end, no_report_in_the_test
+
+def test_careless():
+    subprocess.run(['./faulty', *['again'] * os.path.exists('tried')])
+    open('tried', 'w').close()
+'''
+FAULTY = '''
+#include <stdlib.h>
+int main(int count, char **words)
+{
+    char *volatile p = malloc(1);
+    if (count == 1) {
+        %s;
+    }
+    free(p);
+}
+'''
 
 
 @pytest.fixture
@@ -44,13 +72,13 @@ def test_the_second_try_is_named(run):
     status, lines = run('run_pytest some 60 test_some.py', 'not bad')
     assert status == 0
     assert lines[-2:] == ['unsteady, passed only at the second try: test_some.py::test_unsteady',
-                          '2 passed, 0 failed, 1 unsteady']
+                          '2 passed, 0 failed, 0 skipped, 1 unsteady']
 
 
 def test_what_fails_twice_has_failed(run):
     status, lines = run('run_pytest some 60 test_some.py')
     assert status == 1
-    assert lines[-2:] == ['failed: some', '2 passed, 1 failed, 1 unsteady']
+    assert lines[-2:] == ['failed: some', '2 passed, 1 failed, 0 skipped, 1 unsteady']
 
 
 @pytest.mark.parametrize('step', ['run_one it 60 false', 'run_one it 0.1 sleep 60',
@@ -58,12 +86,63 @@ def test_what_fails_twice_has_failed(run):
                                   'run_counting it 60 sh -c "echo 0 passed, 1 failed"'])
 def test_a_step_in_the_background_counts(run, step):
     status, lines = run(f'{step} & beside=$!; run_one good 60 true; wait $beside')
-    assert status == 1 and lines[-2:] == ['failed: it', '1 passed, 1 failed']
+    assert status == 1 and lines[-2:] == ['failed: it', '1 passed, 1 failed, 0 skipped']
+
+
+@pytest.mark.parametrize('skips_fail, failed', [('false', 0), ('true', 2)])
+def test_skipped_tests_are_counted_and_named(run, tmp_path, skips_fail, failed):
+    (tmp_path / 'test_skipping.py').write_text(SKIPPING)
+    status, lines = run(f'skips_fail={skips_fail}; run_one good 60 true; '
+                        'run_pytest some 60 test_skipping.py')
+    assert 'skipped 2: test_skipping.py:6: no moon' in lines
+    assert (status, lines[-1]) == (bool(failed), f'1 passed, {failed} failed, 2 skipped')
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize('fault, words', [
+    ('free(p)', 'double-free'), ('count += 0x7fffffff', 'signed integer overflow'),
+    ('for (int i = 0; i < 100; i++) p = malloc(1)', 'detected memory leaks')])
+def test_a_sanitizers_report_fails_without_a_second_try(run, tmp_path, fault, words):
+    (tmp_path / 'test_reporting.py').write_text(REPORTING)
+    subprocess.run(['gcc', '-fsanitize=address,undefined', '-static-libasan', '-static-libubsan',
+                    '-o', tmp_path / 'faulty', '-xc', '-'], input=FAULTY % fault, text=True,
+                   check=True)
+    status, lines = run(f'PYTHONPATH={helenus.HERE} run_pytest some 60 test_reporting.py')
+    assert status == 1 and lines[-2:] == ['failed: some', '1 passed, 1 failed, 0 skipped']
+    assert words in (tmp_path / 'logs/some.log').read_text()
+
+
+def soak(*arguments):
+    return subprocess.run([helenus.ROOT / 'tools/soak', *arguments], capture_output=True, text=True,
+                          timeout=60)
+
+
+@pytest.mark.parametrize('arguments', [[], ['soon'], ['0'], ['5', 'nosuch']])
+def test_soak_refuses_bad_arguments(arguments):
+    done = soak(*arguments)
+    assert done.returncode == 2 and done.stderr.startswith('tools/soak: ') and not done.stdout
+
+
+def test_soak_adds_up_its_logs(tmp_path):
+    for turn in 1, 2:
+        for step, text in {
+            'sim': '100 seeds passed, 1 failed, 7 operations',
+            'fuzz_key': 'stat::number_of_executed_units: 3000000000',
+            'updates': '50 conditional updates, 9 of them without a known end, and 20 SERIAL '
+                       'reads; 5 updates of counters, 9 without, and 2 reads\nok',
+            'transactions': '30 transactions and 4 other operations, 9 of all without a known '
+                            'end\n' + ('ok' if turn == 1 else '1 of 9 groups are wrong'),
+            'damage': '40 damages of a lone node: whole\n10 damages of one node of three',
+        }.items():
+            (tmp_path / f'{step}-{turn}.log').write_text(text + '\n')
+    assert soak('--summary', tmp_path).stdout.split('\n') == [
+        'simulator: 200 seeds passed, 2 failed', 'fuzzers: 6000000000 executions',
+        'Porcupine: 30 transactions and 158 other operations passed', 'damages: 100 passed', '']
 
 
 def test_no_test_is_a_failure(run):
     status, lines = run('run_pytest some 60 test_some.py', 'nosuch')
-    assert status == 1 and lines[-1] == '0 passed, 1 failed'
+    assert status == 1 and lines[-1] == '0 passed, 1 failed, 0 skipped'
 
 
 def test_nothing_runs_on_afterwards(run, tmp_path):

@@ -1,4 +1,4 @@
--- Not part of the first server: indexes, views, functions, roles, masking.
+-- Indexes, views, functions, roles and masks on one table.
 CREATE TABLE t (k int PRIMARY KEY, v int, w text);
 CREATE INDEX ON t (v);
 INSERT INTO t (k, v, w) VALUES (1, 1, 'a');

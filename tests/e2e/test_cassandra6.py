@@ -1,16 +1,12 @@
 """The CQL of Cassandra 6: our cqlsh must show what Python's showed of a real 6.0-alpha2."""
 
 import os
-import pathlib
 import re
 import subprocess
-import sys
 
 import pytest
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE.parent / 'e2e')]
-from helenus import binary, target  # noqa: E402
+from helenus import ROOT, binary, target
 
 # Old statements answer as in 5.0: what 6.0 adds to every DESCRIBE is not compared.
 ADDED = (r"\n    AND (fast_path|transactional_\w+) = '\w+'|  AND fast_path = 'simple'"
@@ -19,7 +15,7 @@ ADDED = (r"\n    AND (fast_path|transactional_\w+) = '\w+'|  AND fast_path = 'si
 
 def answers(name):
     """[(statement, answer)] of a file; lines that begin with -- are comments."""
-    text = re.sub(r'(?m)^-- .*\n', '', (HERE / 'cassandra6' / name).read_text())
+    text = re.sub(r'(?m)^-- .*\n', '', (ROOT / 'tests/golden/cassandra6' / name).read_text())
     return [tuple(block.partition('\n')[::2]) for block in re.split(r'(?m)^> ', text)[1:]]
 
 

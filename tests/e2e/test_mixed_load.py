@@ -1,0 +1,51 @@
+"""All features at once while nodes flush, compact, verify, repair and are killed, and one joins.
+The long tier runs it under the thread sanitizer too.
+
+MIXED_ROUNDS says how often a node is killed, HELENUS_SEED in which order."""
+
+import os
+import random
+
+import pytest
+
+import ledger
+import mixed
+from test_nodetool import nodetool
+
+ROUNDS = int(os.environ.get('MIXED_ROUNDS', 20))
+JOBS = (['compact', 'ks'], ['verify', '-f'], ['repair', 'ks'], ['snapshot'], ['garbagecollect'])
+COMPRESSORS = ('LZ4Compressor', 'ZstdCompressor')
+
+
+@pytest.mark.long
+@pytest.mark.timeout(600 + 120 * ROUNDS)
+def test_mixed_load_with_kills(make_cluster):
+    rng = random.Random(int(os.environ.get('HELENUS_SEED', 1)))
+    cluster = make_cluster({'dc1': 3}, 'shards=2', 'num_tokens=4', 'commitlog_segment_size=1MiB',
+                           *mixed.settings(mixed.ALL), timeout_s=180)
+    session = cluster.aware('dc1')
+    cluster.keyspace(session, 'ks')
+    session.execute(ledger.TABLE)
+    features = mixed.Mixed(cluster, session, mixed.ALL)
+    with ledger.Ledger([session], pause_s=mixed.PAUSE_S) as rows, features:
+        for turn in range(ROUNDS):
+            working, victim = rng.choice(cluster.nodes), rng.choice(cluster.nodes)
+            cluster.session(working).execute('ALTER TABLE ks.large WITH compression = '
+                                             f"{{'class': '{COMPRESSORS[turn % 2]}'}}")
+            for job in ['flush'], JOBS[turn % len(JOBS)]:
+                features.progress()
+                nodetool(working, *job)
+            cluster.kill(victim)
+            features.progress()
+            rows.progress()
+            cluster.start(victim)
+            cluster.reached_by(session)
+            for node in cluster.nodes:
+                cluster.sees(node, 'ks.ledger')
+        cluster.add('dc1:1')
+        features.progress()
+    cluster.moved()
+    for node in cluster.nodes:
+        own = cluster.session(node)
+        rows.check(own, 'QUORUM', f'through {node}')
+        features.check(own)

@@ -1,0 +1,71 @@
+# shellcheck shell=bash
+# The steps that tools/test and tools/soak share: builds and fuzzers. Needs tools/steps.sh.
+#
+# The caller sets `filter`, and for fuzzers `fuzz_seconds` and `fuzz_seed`. `ctests_left_out` is a
+# pattern of ctests that are not built; `turn` is appended to the names of the fuzzers' steps.
+
+jobs=$(nproc)
+installed=$PWD/build/release/bin
+
+# make_targets PRESET TARGET...: the target `ctests` stands for those that the filter names.
+make_targets()
+{
+    local preset=$1 targets=("${@:2}")
+    # Once it is configured, ninja sees by itself when to do so again.
+    if [ "build/$preset/build.ninja" -nt CMakePresets.json ]; then
+        ninja -C "build/$preset" build.ninja
+    else
+        cmake --preset "$preset"
+    fi || return
+    if [ "${2-}" = ctests ]; then
+        mapfile -t targets < <(printf '%s\n' "${@:3}" | grep .
+            ctest --test-dir "build/$preset" -N ${filter:+-R "$filter"} \
+                ${ctests_left_out:+-E "$ctests_left_out"} 2>/dev/null |
+                sed -nE 's/^ *Test +#[0-9]+: //p')
+    fi
+    if [ ${#targets[@]} -gt 0 ]; then
+        ninja -C "build/$preset" -j "$jobs" -k 0 "${targets[@]}"
+    fi
+}
+export -f make_targets
+export filter jobs ctests_left_out
+
+# build STEP PRESET TARGET...: a build that fails counts as a failure, one that succeeds as nothing.
+build()
+{
+    local step=build-$1 start=$SECONDS status=0
+    logged "$step" 1200 bash -c 'make_targets "$@"' build "${@:2}" || status=1
+    report "$step" 0 $status $start
+    return $status
+}
+
+build_programs()
+{
+    # The links that tools/try has put in their place are not to pass for them.
+    find "$installed" -type l -delete 2>/dev/null
+    build programs release programs
+}
+
+# run_fuzzer TARGET: on a copy of its corpus; an input that it fails on is kept in build/fuzz-found.
+# That the corpus is not empty is checked by the ctest of its name.
+run_fuzzer()
+{
+    mkdir -p "$scratch/$1" build/fuzz-found
+    run_one "$1${turn:+-$turn}" $((fuzz_seconds * 3 + 60)) "build/fuzz/fuzz/$1" \
+        -max_total_time="$fuzz_seconds" -seed="$fuzz_seed" -timeout=10 -rss_limit_mb=2048 \
+        -print_final_stats=1 -artifact_prefix="build/fuzz-found/$1-" \
+        "$scratch/$1" "tests/fuzz/corpus/${1#fuzz_}"
+}
+
+# run_fuzzers TARGET...: as many at a time as there are processors.
+run_fuzzers()
+{
+    local targets=("$@") lane i lanes=()
+    for ((lane = 0; lane < jobs; lane++)); do
+        for ((i = lane; i < ${#targets[@]}; i += jobs)); do
+            run_fuzzer "${targets[i]}"
+        done &
+        lanes+=($!)
+    done
+    wait "${lanes[@]}"
+}
