@@ -233,16 +233,18 @@ static uint16_t another_without(const struct unit *u, uint32_t without)
     const struct replicated *r = u->r;
     uint32_t have = u->acked | outstanding(u);
     bool any = level_has(u, have);
-    struct contacts c;
-    if (read_contacts(r->o.cl, r->o.env, &u->all, u->failed | u->uncounted | without, &c, NULL) !=
-        OK)
-        return UINT16_MAX;
-    if (c.spare != UINT16_MAX)
-        c.replicas[c.count++] = (uint8_t)c.spare;
-    for (uint8_t i = 0; i < c.count; i++)
-        if (!(u->asked & bit(c.replicas[i])) &&
-            (any || level_lacks(r->o.cl, &u->all, have, c.replicas[i])))
-            return c.replicas[i];
+    without |= u->failed | u->uncounted;
+    for (struct contacts c; read_contacts(r->o.cl, r->o.env, &u->all, without, &c, NULL) == OK;) {
+        if (c.spare != UINT16_MAX)
+            c.replicas[c.count++] = (uint8_t)c.spare;
+        for (uint8_t i = 0; i < c.count; i++)
+            if (!(u->asked & bit(c.replicas[i])) &&
+                (any || level_lacks(r->o.cl, &u->all, have, c.replicas[i])))
+                return c.replicas[i];
+        if (c.spare == UINT16_MAX)
+            break;
+        without |= bit(c.spare); /* the next best becomes the spare */
+    }
     return UINT16_MAX;
 }
 

@@ -400,6 +400,9 @@ static void ghost_parked(struct sim_node *n)
         struct message_queue out = {0};
         for (struct message *m; (m = message_pop(&n->machines.shards[i].parked));)
             message_reply(&out, m, ERR_OVERLOADED);
+        /* The view that one shard has from sim_oracle.c no longer comes to the others. */
+        for (struct message *m; (m = message_pop(&n->machines.shards[i].early));)
+            message_reply(&out, m, ERR_TIMED_OUT);
         sim_node_route(sim_thread_of(n, i), &out);
     }
 }

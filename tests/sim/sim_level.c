@@ -28,6 +28,7 @@ err_t __wrap_kv_write_commit(struct kv_txn *t)
     if (!full && !(writer && writer->level_fails))
         return __real_kv_write_commit(t);
     writer->level_fails = false;
+    sim_trouble(writer, 0);
     sim_trace(writer->sim, "node %u: a commit fails, the disk is %s", writer->index,
               full ? "full" : "broken");
     kv_write_abort(t);

@@ -294,7 +294,7 @@ static uint32_t node_of(const struct world *w, const struct message *m)
 
 bool world_holds_back(const struct world *w, const struct message *m)
 {
-    return m->verb == VERB_WRITE && (w->silent >> node_of(w, m) & 1);
+    return ((m->verb == VERB_WRITE ? w->silent : w->mute) >> node_of(w, m)) & 1;
 }
 
 err_t world_serve(struct world *w, struct message *m)

@@ -48,6 +48,7 @@ struct world {
     uint32_t lost, corrupt;
     uint32_t full;   /* a bit of each node that takes no writes */
     uint32_t silent; /* … and of each that answers none while the read waits */
+    uint32_t mute;   /* … and of each that answers no read meanwhile */
     uint32_t cut;    /* answers end after so many rows at most; 0: as the budget says */
     bool uncut;      /* … and so do those of a node's shards */
     /* What was seen. */
@@ -78,7 +79,7 @@ void world_free(struct world *w);
 void world_set_view(struct world *w, uint64_t epoch);
 /* Mutations, each applied by replicas that satisfy the level, and by `everything`. */
 void world_write(struct world *w, uint16_t cl, uint32_t count, bool only_writes);
-/* True if m is a write to a silent node. */
+/* True if m is a write to a silent node, or a read of a mute one. */
 bool world_holds_back(const struct world *w, const struct message *m);
 /* What the node that m is for answers; or an error, as the world's faults go. */
 err_t world_serve(struct world *w, struct message *m);

@@ -481,6 +481,33 @@ static void does_without_a_replica_that_is_not_mended(void **state)
     assert_true(repaired > 100);
 }
 
+/* All replicas but one are silent: each is asked in turn, not only the first spare. */
+static void speculates_until_one_answers(void **state)
+{
+    (void)state;
+    uint32_t twice = 0;
+    for (uint64_t seed = 31000; seed < 31100; seed++) {
+        struct world w;
+        struct fail fail;
+        world_init(&w, seed);
+        struct read_command c = {.table = &w.table,
+                                 .now_s = NOW_S,
+                                 .slices = whole,
+                                 .slices_count = 1,
+                                 .keys = w.pks,
+                                 .keys_count = 1};
+        if ((uint32_t)replication_factor_total(&w.ks.replication) == w.nodes_count) {
+            w.mute = ~(1u << below(&w, w.nodes_count));
+            w.table.options.speculative =
+                (struct retry_policy){.kind = RETRY_FIXED, .fixed_ms = 50};
+            assert_int_equal(read_all(&w, CL_ONE, &c, false, &fail), OK);
+            twice += w.speculated > 1;
+        }
+        world_free(&w);
+    }
+    assert_true(twice > 0);
+}
+
 /* What a quorum has been told by a read with blocking repair, no later one contradicts, though the
  * writes themselves reached who knows whom. */
 static void is_monotonic_after_a_blocking_repair(void **state)
@@ -1073,6 +1100,7 @@ int main(void)
         cmocka_unit_test(never_lies_when_things_go_wrong),
         cmocka_unit_test(is_monotonic_after_a_blocking_repair),
         cmocka_unit_test(does_without_a_replica_that_is_not_mended),
+        cmocka_unit_test(speculates_until_one_answers),
         cmocka_unit_test(shows_one_moment),
         cmocka_unit_test(asks_where_nobody_voted_yet),
         cmocka_unit_test(tells_how_it_failed),
