@@ -213,6 +213,7 @@ struct sim_node {
     int64_t forgotten_us;   /* the others have it as a member no more, since then */
     int64_t troubled_until; /* see check_liveness.c; 0: it has had no trouble */
     uint32_t features;      /* that its program knows */
+    bool is_overlooked;     /* by an upgrade: its next start is of the old program */
     int64_t paused_until, slow_disk_until, kill_at;
     int64_t level_full_until; /* nothing can be committed to the level */
     int64_t refuses_until;    /* connections of other nodes, while it makes its own */

@@ -312,8 +312,10 @@ void sim_node_boot(struct sim_node *n)
     struct fail fail = {.arena = &a};
     struct store *stores[SIM_SHARDS_MAX];
     booting = n;
-    if (n->kills) { /* whoever starts again has been upgraded */
-        n->features = FEATURES_KNOWN;
+    if (n->kills) { /* whoever starts again has been upgraded, at the latest the second time */
+        if (!n->is_overlooked || s->phase != SIM_RUN)
+            n->features = FEATURES_KNOWN;
+        n->is_overlooked = false;
         sim_trouble(n, 0);
     }
     n->life++;

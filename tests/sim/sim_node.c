@@ -212,12 +212,6 @@ static void failed(struct sim_thread *t)
         sim_clone_has_turned(n, true);
         return;
     }
-    if (t->turn.kind == TURN_CONTROL && n->features < FEATURES_KNOWN) {
-        sim_trace(n->sim, "node %u: %.*s", n->index, BYTES_FMT(buf_bytes(&m->control.failed)));
-        coverage_reach(SITUATION_OLD_NODE_STOPS);
-        sim_node_kill(n, false);
-        return;
-    }
     if (t->turn.kind == TURN_CONTROL && sim_member_failed(n))
         return;
     if (t->turn.kind == TURN_CONTROL)

@@ -271,7 +271,8 @@ static void draw_load(struct sim *s, struct prng *r)
         int64_t least_s, most_s;
     } lengths[] = {
         {MIX(ALTERS) | MIX(DDL) | MIX(CLONES) | MIX(OVERLOAD) | MIX(DAMAGE), 3, 10},
-        {MIX(EDGES) | MIX(UPGRADE) | MIX(CANCELS) | MIX(REPLICATION) | MIX(LOST_FILES), 5, 15},
+        {MIX(UPGRADE), 12, 20},
+        {MIX(EDGES) | MIX(CANCELS) | MIX(REPLICATION) | MIX(LOST_FILES), 5, 15},
         {MIX(SHORT_GRACE) | MIX(ABSENCES), 15, 60},
         {MIX(WRONG_CLOCK) | MIX(CLOCK_LEAPS) | MIX(STUCK), 25, 25},
         {MIX(LEFT_OUT) | MIX(SLOPPY), 40, 60},

@@ -4,7 +4,7 @@
  * force under load. The linker puts these functions in front of the real ones. */
 #include "tests/sim/faults.h"
 
-enum { STRAGGLES_US = 6000000 };
+enum { STRAGGLES_US = 4000000 };
 
 int64_t strike_upgrade(struct sim *s)
 {
@@ -12,17 +12,16 @@ int64_t strike_upgrade(struct sim *s)
         struct sim_node *n = &s->nodes[i];
         if (!n->up || n->features == FEATURES_KNOWN)
             continue;
-        /* The others go on without the last one, which has to stop when it is heard again. */
-        if (i > 0 && i + 1 == s->options.nodes_count && sim_has(s, MIX(PARTITIONS)) &&
-            sim_chance(&s->faults, 50)) {
-            sim_cut_off(n, STRAGGLES_US);
-            return 2 * STRAGGLES_US;
-        }
-        int64_t us = sim_between(&s->faults, 10000, 1000000);
+        /* The others go on without the last one, which cannot follow them when it is back. */
+        n->is_overlooked =
+            i > 1 && i + 1 == s->options.nodes_count && !n->kills && sim_chance(&s->faults, 50);
+        int64_t us = n->is_overlooked ? STRAGGLES_US : sim_between(&s->faults, 10000, 1000000);
         sim_struck(s, MIX(UPGRADE));
         sim_node_kill(n, false);
         sim_boot_in(n, us);
-        return us;
+        if (n->is_overlooked)
+            sim_trouble(n, 3 * us);
+        return n->is_overlooked ? 2 * us : us;
     }
     return 0;
 }
@@ -58,4 +57,12 @@ err_t __wrap_metadata_open(const struct metadata_options *o, load_value *load, v
     struct metadata_options own = *o;
     own.features = sim_booting()->features;
     return __real_metadata_open(&own, load, ctx, schema, out, fail);
+}
+
+void __real_metadata_features_tell(struct metadata *m);
+void __wrap_metadata_features_tell(struct metadata *m);
+void __wrap_metadata_features_tell(struct metadata *m)
+{
+    coverage_reach(SITUATION_OLD_NODE_STAYS_BEHIND);
+    __real_metadata_features_tell(m);
 }
