@@ -353,6 +353,7 @@ static void send_part(struct coord_write *w, struct part *p, struct message_queu
     left &= ~down;
     p->failed |= down;
     p->out |= left;
+    p->passed &= ~left;
     if (__builtin_expect(down && sloppy_applies(w->spread, p), 0))
         down &= ~sloppy_keep(w, p, down, out);
     for (uint16_t i = 0; i < p->all.count; i++)
@@ -423,9 +424,11 @@ static void pass_again(struct coord_write *w, struct part *p, struct message_que
         struct bytes name = member_of(p, (uint16_t)__builtin_ctz(left))->dc;
         uint32_t dc = of_dc(p, left, name), silent = of_dc(p, p->out & ~p->passed, name);
         left &= ~dc;
-        if (silent == 0)
+        /* Under a newer view the forwarder may be no replica any more. */
+        if (silent == 0 && !w->spread->is_renewed)
             continue;
-        spread_note_overtaken(w->spread, member_of(p, (uint16_t)__builtin_ctz(silent))->number);
+        if (silent)
+            spread_note_overtaken(w->spread, member_of(p, (uint16_t)__builtin_ctz(silent))->number);
         p->twice |= dc;
         send_remote_dc(w, p, dc, out);
     }
@@ -532,6 +535,7 @@ static void move_sets(struct part *p, const struct part *was)
         p->answered |= (was->answered >> i & 1) << to;
         p->refused |= (was->refused >> i & 1) << to;
         p->hinted |= (was->hinted >> i & 1) << to;
+        p->passed |= (was->passed >> i & 1) << to;
         p->twice |= (was->twice >> i & 1) << to;
         p->errs[to] = was->errs[i];
     }
@@ -658,8 +662,11 @@ static void replica_reply(struct coord_write *w, struct spread_write *x, err_t e
     if (__builtin_expect(p->passed | p->twice, 0)) {
         if (err == OK && x->message.forward_count && !p->twice)
             spread_note_trip(w->spread, &w->spread->o.env->forwarder_us);
-        /* Of two answers a yes counts, else the last. */
-        if ((p->twice & bit(replica)) && (err != OK || (p->acked & bit(replica)))) {
+        /* Of two answers a yes counts, else the last. A refusal of the view does not wait for the
+         * other one: the copy is sent again, so that two are out as before. */
+        bool is_sent_again = err == ERR_STALE_EPOCH && (p->out & bit(replica));
+        if ((p->twice & bit(replica)) && !is_sent_again &&
+            (err != OK || (p->acked & bit(replica)))) {
             p->twice &= ~bit(replica);
             return;
         }

@@ -560,6 +560,37 @@ static void test_second_forwarder(void **state)
     }
 }
 
+/* The forwarder is silent while the view changes, before or after the second one is asked. */
+static void test_silent_forwarder_and_newer_view(void **state)
+{
+    (void)state;
+    for (int is_before = 0; is_before < 2; is_before++) {
+        struct run r;
+        assert_int_equal(
+            start(&r, "dc1/r1 dc2/r1 dc2/r2", "NetworkTopologyStrategy dc1 1 dc2 2", CL_QUORUM, 7),
+            OK);
+        take_out(&r);
+        struct message *own = r.lent[0], *forwarder = r.lent[1], *copy = r.lent[2];
+        cluster_set_up(&r.c, 7);
+        if (is_before) {
+            assert_int_equal(answer_of(&r, own, ERR_STALE_EPOCH), COORD_WAIT);
+            own = r.lent[2];
+        }
+        assert_int_equal(answer_of(&r, own, OK), COORD_WAIT);
+        coord_write_tick(&r.w, &r.out);
+        take_out(&r);
+        if (!is_before)
+            assert_int_equal(answer_of(&r, r.lent[2], ERR_STALE_EPOCH), COORD_WAIT);
+        assert_int_equal(r.lent_count, 3);
+        assert_true(r.lent[2]->node == copy->node && r.lent[2]->epoch == r.c.epoch);
+        assert_int_equal(answer_of(&r, r.lent[2], OK), COORD_DECIDED);
+        assert_int_equal(answer_of(&r, copy, ERR_TIMED_OUT), COORD_WAIT);
+        assert_int_equal(answer_of(&r, forwarder, OK), COORD_ENDED);
+        assert_int_equal(r.hints, 0);
+        end(&r);
+    }
+}
+
 /* A replica that refuses by epoch gets the write again under each newer view, until time is up. */
 static void test_stale_epoch(void **state)
 {
@@ -1016,6 +1047,7 @@ int main(void)
         cmocka_unit_test(test_there_is_always_a_spare),
         cmocka_unit_test(test_troubled_nodes_keep_nothing),
         cmocka_unit_test(test_second_forwarder),
+        cmocka_unit_test(test_silent_forwarder_and_newer_view),
         cmocka_unit_test(test_alone),
         cmocka_unit_test(test_no_longer_alone),
         cmocka_unit_test(test_who_forwards),
