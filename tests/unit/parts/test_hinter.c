@@ -767,7 +767,7 @@ static void test_batches_are_handed_over(void **state)
     struct view *v = world_neighbour(&w, true, now->schema, now->epoch + 1);
     v->members[v->self].is_leaving = true;
     v->members[v->self].takes_clients = false;
-    v->changes = (struct view_changes){CHANGE_BOTH, v->epoch, v->epoch, 1};
+    v->changes = (struct view_changes){CHANGE_BOTH, v->epoch, v->epoch, 1, false};
     n.fail_next = 2;
     world_show(&w, v);
     advance(&w, 5 * SECOND);
