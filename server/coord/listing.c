@@ -5,17 +5,21 @@
  *
  * What comes of several is merged up to the least of their ends. Whoever reads the rows that the
  * entries name sees which of them are true. So there is no repair here, and no second try: when
- * somebody does not answer as it should, the view is read without entries. */
+ * somebody answers with an error, the view is read without entries. Where nodes are silent the
+ * listing begins again without them, if the level allows it. */
 #include "server/coord/read_priv.h"
 
 #include "server/cluster/features.h"
 
 #include <stdlib.h>
 
+enum { FAR_TRIP_US = 100 * 1000 };
+
 struct asked {
     struct message_read message;
     uint16_t node; /* index into view->members */
     bool out;
+    bool is_dropped; /* the listing has begun again: this answer counts for nothing */
 };
 
 struct listing {
@@ -23,7 +27,9 @@ struct listing {
     struct coord_read_options o;
     struct view *view; /* a reference; NULL: only this node is asked */
     struct asked *asked;
-    uint32_t count, out;
+    uint32_t count, out, dropped; /* `out` includes those that are dropped */
+    struct buf silent;            /* member_number each */
+    struct mono_us speculate_at;
     struct read_position start;
     size_t held;
     bool stopped;
@@ -46,6 +52,16 @@ static void add(struct listing *l, uint16_t node)
     l->asked[l->count++].node = node;
 }
 
+static uint32_t silent_among(const struct listing *l, const struct replicas *all)
+{
+    const member_number *silent = (const void *)l->silent.p;
+    uint32_t set = 0;
+    for (size_t k = 0; k < l->silent.n / sizeof *silent; k++)
+        for (uint16_t i = 0; i < all->count; i++)
+            set |= (uint32_t)(l->view->members[all->nodes[i]].number == silent[k]) << i;
+    return set;
+}
+
 /* Chooses nodes that satisfy the level everywhere on the ring. What a sloppy quorum took may lie
  * with one replica alone: then all rows are read, as sloppy.c has it. */
 static err_t choose(struct listing *l)
@@ -60,7 +76,7 @@ static err_t choose(struct listing *l)
         after = replicated_piece_end(e, t->ks, after, &all);
         if (t->options.sloppy_quorum && l->o.may_be_sloppy && level_may_be_sloppy(l->o.cl, &all))
             return ERR_UNINDEXED;
-        TRY(read_contacts(l->o.cl, e, &all, 0, &c, NULL));
+        TRY(read_contacts(l->o.cl, e, &all, silent_among(l, &all), &c, NULL));
         for (uint8_t i = 0; i < c.count; i++)
             add(l, all.nodes[c.replicas[i]]);
     } while (after.value < INT64_MAX);
@@ -91,6 +107,8 @@ static void ask_for_entries(struct listing *l, uint32_t i, struct message_queue 
         m->head.verb = VERB_SCAN;
         m->head.deadline = l->o.deadline;
         m->head.to = e->self;
+        if (read_may_speculate(&l->o))
+            l->speculate_at = read_long_wait(&l->o, FAR_TRIP_US);
         if (a->node != l->view->self) {
             m->head.to = ENDPOINT_TOKEN;
             m->head.node = l->view->members[a->node].number;
@@ -115,6 +133,8 @@ struct listing *listing_start(struct coord_read *read, const struct coord_read_o
     l->read = read;
     l->o = *o;
     l->start = *o->position;
+    l->silent = buf_in(o->arena);
+    l->speculate_at = MONO_NEVER;
     if (all_nodes) {
         l->view = view_ref(o->env->view);
         err_t err = choose(l);
@@ -129,6 +149,39 @@ struct listing *listing_start(struct coord_read *read, const struct coord_read_o
     for (uint32_t i = 0; i < l->count; i++)
         ask_for_entries(l, i, out);
     return l;
+}
+
+struct mono_us listing_deadline(const struct listing *l)
+{
+    return l->stopped ? MONO_NEVER : l->speculate_at;
+}
+
+void listing_tick(struct listing *l, struct message_queue *out)
+{
+    if (listing_deadline(l).us > l->o.env->now.mono.us)
+        return;
+    l->speculate_at = MONO_NEVER;
+    size_t known = l->silent.n;
+    for (uint32_t i = 0; i < l->count; i++)
+        if (l->asked[i].out && l->asked[i].node != l->view->self)
+            buf_put(&l->silent, &l->view->members[l->asked[i].node].number, sizeof(member_number));
+    struct listing anew = *l;
+    anew.view = l->o.env->view;
+    anew.count = 0;
+    if (l->silent.n == known || choose(&anew) != OK)
+        return;
+    for (uint32_t i = 0; i < l->count; i++) {
+        l->asked[i].is_dropped = true;
+        if (!l->asked[i].out)
+            read_give_back(l->o.spares, &l->asked[i].message);
+    }
+    view_ref(anew.view);
+    view_unref(l->view);
+    *l = anew;
+    l->dropped = l->out;
+    l->o.env->metrics.speculative_retries++;
+    for (uint32_t i = 0; i < l->count; i++)
+        ask_for_entries(l, i, out);
 }
 
 /* --- The merge -------------------------------------------------------------------------------- */
@@ -243,14 +296,18 @@ enum coord_progress listing_reply(struct listing *l, struct message *m, struct m
     bool again;
     a->out = false;
     l->out--;
-    l->held += a->message.result.cap;
-    if (l->stopped)
+    l->dropped -= a->is_dropped;
+    if (a->is_dropped)
+        read_give_back(l->o.spares, &a->message);
+    else
+        l->held += a->message.result.cap;
+    if (l->stopped || a->is_dropped)
         return l->out ? COORD_WAIT : COORD_ENDED;
     if (m->err != OK) {
         listing_stop(l, m->err);
         return listing_progress(l);
     }
-    if (l->out == 0) {
+    if (l->out == l->dropped) {
         err_t err = merge(l, out, &again);
         if (!again)
             listing_stop(l, err);

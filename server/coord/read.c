@@ -638,11 +638,15 @@ void coord_read_extend(struct coord_read *r, struct mono_us deadline)
 
 struct mono_us coord_read_deadline(const struct coord_read *r)
 {
-    return r->replicated ? replicated_deadline(r->replicated) : MONO_NEVER;
+    return r->replicated ? replicated_deadline(r->replicated)
+           : r->listing  ? listing_deadline(r->listing)
+                         : MONO_NEVER;
 }
 
 enum coord_progress coord_read_tick(struct coord_read *r, struct message_queue *out)
 {
+    if (r->listing)
+        listing_tick(r->listing, out);
     return r->replicated ? replicated_tick(r->replicated, out) : COORD_WAIT;
 }
 

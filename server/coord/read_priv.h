@@ -211,6 +211,12 @@ static inline bool counts_bytes(const struct coord_read_options *o)
     return __builtin_expect(l && (l->read_bytes_warn | l->read_bytes_max) > 0, 0);
 }
 
+/* True if the table and the level allow asking further replicas beside slow ones. */
+bool read_may_speculate(const struct coord_read_options *o);
+/* Returns when to ask another replica for what is too much work to be done twice lightly: a chunk of
+ * a scan, or a repair. trip_us: what an answer is expected to take at least. */
+struct mono_us read_long_wait(const struct coord_read_options *o, int64_t trip_us);
+
 /* --- listing.c: the entries of a view, from all that have some --- */
 
 struct listing;
@@ -219,6 +225,9 @@ struct listing;
 struct listing *listing_start(struct coord_read *read, const struct coord_read_options *o,
                               bool all_nodes, struct message_queue *out);
 enum coord_progress listing_reply(struct listing *l, struct message *m, struct message_queue *out);
+/* As coord_read_deadline() and coord_read_tick(). */
+struct mono_us listing_deadline(const struct listing *l);
+void listing_tick(struct listing *l, struct message_queue *out);
 enum coord_progress listing_progress(const struct listing *l);
 size_t listing_bytes(const struct listing *l);
 err_t listing_err(const struct listing *l);

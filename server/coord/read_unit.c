@@ -393,25 +393,27 @@ enum {
     WAITING_PART = 4,
 };
 
-static int64_t bounded_wait_us(const struct replicated *r, int64_t us)
+static int64_t bounded_wait_us(const struct coord_read_options *o, int64_t us)
 {
-    int64_t most_us = (r->o.deadline.us - r->o.env->now.mono.us) / WAITING_PART;
-    return r->o.deadline.us && us > most_us ? most_us : us;
+    int64_t most_us = (o->deadline.us - o->env->now.mono.us) / WAITING_PART;
+    return o->deadline.us && us > most_us ? most_us : us;
 }
 
-/* For what is too much work to be done twice lightly: a chunk of a scan, or a repair. */
+struct mono_us read_long_wait(const struct coord_read_options *o, int64_t trip_us)
+{
+    int64_t us = o->env->latency ? 4 * latency_percentile_us(o->env->latency, 99) : 0;
+    us = bounded_wait_us(o, us > 3 * trip_us ? us : 3 * trip_us);
+    return (struct mono_us){o->env->now.mono.us + (us > LONG_WAIT_US_MIN ? us : LONG_WAIT_US_MIN)};
+}
+
 static void plan_long_wait(struct unit *u)
 {
-    const struct replicated *r = u->r;
-    int64_t us = r->o.env->latency ? 4 * latency_percentile_us(r->o.env->latency, 99) : 0;
-    us = bounded_wait_us(r, us > 3 * u->trip_us ? us : 3 * u->trip_us);
-    u->speculate_at.us = r->o.env->now.mono.us + (us > LONG_WAIT_US_MIN ? us : LONG_WAIT_US_MIN);
+    u->speculate_at = read_long_wait(&u->r->o, u->trip_us);
 }
 
-static bool may_speculate(const struct replicated *r)
+bool read_may_speculate(const struct coord_read_options *o)
 {
-    return r->o.command->table->options.speculative.kind != RETRY_NEVER &&
-           r->o.cl != CL_EACH_QUORUM;
+    return o->command->table->options.speculative.kind != RETRY_NEVER && o->cl != CL_EACH_QUORUM;
 }
 
 /* When the table says that those who were asked are slow. Source:
@@ -420,7 +422,7 @@ static void plan_speculation(struct unit *u, struct message_queue *out)
 {
     struct replicated *r = u->r;
     const struct retry_policy *p = &r->o.command->table->options.speculative;
-    if (u->spare == UINT16_MAX || !may_speculate(r))
+    if (u->spare == UINT16_MAX || !read_may_speculate(&r->o))
         return;
     if (r->o.command->is_range) {
         plan_long_wait(u);
@@ -436,7 +438,8 @@ static void plan_speculation(struct unit *u, struct message_queue *out)
     int64_t timeout_us = r->o.deadline.us - r->o.env->now.mono.us;
     int64_t percentile_us = -1;
     if (r->o.env->latency && p->kind != RETRY_FIXED)
-        percentile_us = bounded_wait_us(r, latency_percentile_us(r->o.env->latency, p->percentile));
+        percentile_us =
+            bounded_wait_us(&r->o, latency_percentile_us(r->o.env->latency, p->percentile));
     int64_t delay_us = retry_policy_delay_us(p, percentile_us, timeout_us / WAITING_PART);
     if (delay_us < timeout_us)
         u->speculate_at.us = r->o.env->now.mono.us + delay_us;
@@ -672,7 +675,7 @@ static void begin_repair(struct unit *u, const uint16_t *replicas, size_t answer
     for (size_t i = 0; i < answers; i++)
         if (u->repairs_left[replicas[i]] == 0)
             u->acked |= bit(replicas[i]);
-    if (may_speculate(u->r))
+    if (read_may_speculate(&u->r->o))
         plan_long_wait(u);
     judge_repair(u, out);
 }
