@@ -499,6 +499,7 @@ static const struct part_calls calls = {
     .tick = tick,
     .drain = drain,
     .is_idle = is_idle,
+    .is_done_writing = is_idle,
     .free = free_part,
 };
 

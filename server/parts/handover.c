@@ -301,10 +301,16 @@ static void reply(struct sender *sender, struct message *m)
 
 /* --- The part --------------------------------------------------------------------------------- */
 
-/* Clients bring new hints, also those whose requests have been answered. */
-static bool has_clients(const struct shard *s)
+/* Clients bring new hints, also those whose requests have been answered. So do the rounds and the
+ * updates of counters that the shard leads. */
+static bool may_get_hints(const struct shard *s)
 {
     const struct session_host *host = &s->host;
+    shard_each_part(p, s, is_done_writing)
+    {
+        if (!p->calls->is_done_writing(p))
+            return true;
+    }
     return view_self(host->coord.view)->takes_clients || host->sessions_count ||
            host->requests_count || host->coord.hints_in_progress;
 }
@@ -333,7 +339,7 @@ static void tick(struct part *p)
     struct handover *h = of_part(p);
     if (!has_work(h))
         return;
-    if (has_clients(h->shard))
+    if (may_get_hints(h->shard))
         h->due = after_us(h, QUIET_US);
     else if (h->due.us <= h->shard->host.now.mono.us)
         step(h);

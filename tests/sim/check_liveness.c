@@ -76,11 +76,14 @@ static bool takes_rounds(const struct sim *s, const struct sim_op *op)
 }
 
 /* Others lead conditional updates, transactions and updates of counters, and keep the batchlog. A
- * sloppy read may ask all replicas that seem to be up. */
+ * sloppy read, also that of an image for the log, may ask all replicas that seem to be up. */
 static bool depends_on_one(const struct sim *s, const struct sim_op *op)
 {
+    bool reads_sloppily =
+        strstr(op->text, "FROM ks.orders") ||
+        (strstr(op->text, "ks.orders") && (sim_table_named(s, "orders")->ever & MIX(IMAGES)));
     return takes_rounds(s, op) || op->workload == &workload_counters || strstr(op->text, "BATCH") ||
-           strstr(op->text, "FROM ks.orders");
+           reads_sloppily;
 }
 
 /* As in Cassandra, a logged batch is kept by another node of the datacenter, if that has any. */
