@@ -417,16 +417,14 @@ static void follow(struct coord_write *w, struct part *p, struct message_queue *
     }
 }
 
-/* Replicas whose forwarder is silent are sent their copies by one of themselves. */
+/* Replicas that have not answered a forwarded copy are sent another one by one of themselves. Even a
+ * forwarder that has answered may hang before its copies are out. */
 static void pass_again(struct coord_write *w, struct part *p, struct message_queue *out)
 {
     for (uint32_t left = p->passed & p->out & ~p->twice; left;) {
         struct bytes name = member_of(p, (uint16_t)__builtin_ctz(left))->dc;
         uint32_t dc = of_dc(p, left, name), silent = of_dc(p, p->out & ~p->passed, name);
         left &= ~dc;
-        /* Under a newer view the forwarder may be no replica any more. */
-        if (silent == 0 && !w->spread->is_renewed)
-            continue;
         if (silent)
             spread_note_overtaken(w->spread, member_of(p, (uint16_t)__builtin_ctz(silent))->number);
         p->twice |= dc;
