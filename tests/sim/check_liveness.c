@@ -136,7 +136,9 @@ static bool is_far(const struct sim *s, const struct sim_op *op, uint16_t code)
     /* Transactions that want the same partitions through different queues take turns. */
     if (op->workload != &workload_cas)
         return moves || 3 * us > CAS_TIMEOUT_US;
-    return code == CODE_READ_TIMEOUT ? moves && us > CAS_TIMEOUT_US : moves || us > CAS_TIMEOUT_US;
+    if (code == CODE_READ_TIMEOUT) /* replicas that stay different are read again and again */
+        return (moves || !o->read_repair) && us > CAS_TIMEOUT_US;
+    return moves || us > CAS_TIMEOUT_US;
 }
 
 /* A write that is under way when its table gets or loses its mode or its log may time out. */
