@@ -183,7 +183,7 @@ static void put_doubted_last(const struct coord_env *e, const struct replicas *a
         sort_candidates(c, count, true);
 }
 
-/* The replicas of `up` that a level may ask, best first. */
+/* The replicas of `up` that a level may ask, best first. Their scores are their doubts. */
 static uint16_t order_candidates(uint16_t cl, const struct coord_env *e, const struct replicas *all,
                                  uint32_t up, struct candidate *out)
 {
@@ -250,7 +250,12 @@ err_t read_contacts(uint16_t cl, const struct coord_env *e, const struct replica
     TRY(level_check(cl, all, up, false, fail));
     struct candidate c[REPLICAS_MAX];
     uint16_t count = order_candidates(cl, e, all, up, c);
-    for (int round = 0; round < (staying == replicas_all(all) ? 1 : 2); round++)
+    bool moves = staying != replicas_all(all);
+    /* A replica of both sets counts twice, and so comes first, unless it may not answer. */
+    for (uint16_t i = 0; moves && i < count; i++)
+        if (c[i].score >= DOUBT_SILENT)
+            staying &= ~(UINT32_C(1) << c[i].replica);
+    for (int round = 0; round < (moves ? 2 : 1); round++)
         for (uint16_t i = 0; i < count; i++) {
             uint8_t replica = c[i].replica;
             if ((staying >> replica & 1) == (round == 1))
