@@ -333,7 +333,7 @@ static err_t check_others(struct compile *c, const struct restrict_input *in,
                         "Non PRIMARY KEY columns found in where clause: %.*s ",
                         BYTES_FMT(buf_bytes(&names)));
     }
-    bool contains;
+    bool contains = false;
     TRY(restrict_check_vectors(c, r, r->filters_pk, ck_needs_filtering(r, &contains)));
     if (!in->allow_filtering && !has_index)
         return fail_set(c->fail, ERR_INVALID, NEEDS_FILTERING);
