@@ -207,7 +207,8 @@ static void look_at_phase(struct sim *s)
         sim_repairs_start(s);
         return;
     case SIM_RUN:
-        if (s->now_us - s->run_began_us > RUN_US_MAX)
+        /* A disk takes long to fill beside other workloads. */
+        if (s->now_us - s->run_began_us > (sim_has(s, MIX(SPACE)) ? 5 : 1) * (int64_t)RUN_US_MAX)
             s->operations_left = 0;
         if (s->operations_left || !sim_clients_are_idle(s) || s->clone)
             return;
