@@ -235,13 +235,15 @@ static struct unit *rest_unit(struct replicated *r, const struct unit *u, struct
     return rest;
 }
 
-/* Pieces of the ring may have the same replicas in another order. */
+/* Other pieces of the ring, and other views, may have the same replicas in another order. */
 static uint32_t same_replicas(const struct replicas *of, uint32_t set, const struct replicas *in)
 {
     uint32_t same = 0;
     for (; set; set &= set - 1)
         for (uint16_t i = 0; i < in->count; i++)
-            same |= (uint32_t)(in->nodes[i] == of->nodes[__builtin_ctz(set)]) << i;
+            same |= (uint32_t)(in->view->members[in->nodes[i]].number ==
+                               of->view->members[of->nodes[__builtin_ctz(set)]].number)
+                    << i;
     return same;
 }
 
@@ -262,7 +264,7 @@ void replicated_plan_anew(struct replicated *r, struct unit *u, struct message_q
         first = range_unit(r, after, u->command.end);
     }
     first->avoided = first->view == u->view ? u->avoided : 0;
-    first->unmended = first->view == u->view ? same_replicas(&u->all, u->unmended, &first->all) : 0;
+    first->unmended = same_replicas(&u->all, u->unmended | u->overtaken, &first->all);
     first->position = u->position;
     if (u->position.set) {
         buf_put_bytes(&first->pk, u->position.pk);

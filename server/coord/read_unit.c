@@ -226,6 +226,13 @@ static void probe(struct unit *u, struct message_queue *out)
     }
 }
 
+/* Answers without tombstones cannot be merged. While the range moves, a replica of only one set is
+ * therefore of no use to a read that was planned for one answer. */
+static bool is_of_use(const struct unit *u, uint16_t replica)
+{
+    return !u->lone || level_has(u, bit(replica));
+}
+
 /* A live replica that may be asked besides those that were: while the level lacks votes one that
  * has such a vote, else the next best. UINT16_MAX: there is none. */
 static uint16_t another_without(const struct unit *u, uint32_t without)
@@ -238,7 +245,7 @@ static uint16_t another_without(const struct unit *u, uint32_t without)
         if (c.spare != UINT16_MAX)
             c.replicas[c.count++] = (uint8_t)c.spare;
         for (uint8_t i = 0; i < c.count; i++)
-            if (!(u->asked & bit(c.replicas[i])) &&
+            if (!(u->asked & bit(c.replicas[i])) && is_of_use(u, c.replicas[i]) &&
                 (any || level_lacks(r->o.cl, &u->all, have, c.replicas[i])))
                 return c.replicas[i];
         if (c.spare == UINT16_MAX)
@@ -541,7 +548,7 @@ static void ready(struct unit *u)
 static void take_lone(struct unit *u)
 {
     struct contact *c = u->contacts;
-    while (c->out || !(u->acked & bit(c->replica)))
+    while (c->out || !(u->acked & bit(c->replica)) || !is_of_use(u, c->replica))
         c = c->next;
     struct buf chunk = u->chunk;
     chunk.n = 0;
@@ -972,14 +979,17 @@ static void judge(struct unit *u, struct message_queue *out)
     }
 }
 
-/* True if one answer was to be enough, and several replicas are needed in place of the one that has
- * failed: it was of both sets while the range changes its replicas. */
-static bool needs_several(const struct unit *u)
+/* True if one answer was to be enough, and several replicas are needed in place of these, which are
+ * of both sets while the range changes its replicas: then the chunk is read anew. */
+static bool reads_several_without(struct unit *u, uint32_t replicas, struct message_queue *out)
 {
     struct contacts c;
-    return u->lone && u->all.before != u->all.after &&
-           read_contacts(u->r->o.cl, u->r->o.env, &u->all, u->failed, &c, NULL) == OK &&
-           c.count > 1;
+    if (!u->lone || u->all.before == u->all.after ||
+        read_contacts(u->r->o.cl, u->r->o.env, &u->all, replicas, &c, NULL) != OK || c.count == 1)
+        return false;
+    u->avoided = replicas;
+    replicated_plan_anew(u->r, u, out);
+    return true;
 }
 
 /* A replica is of no use for this round: others are asked in its place, while there are some. */
@@ -988,11 +998,8 @@ static void lose(struct unit *u, uint16_t replica, err_t err, struct message_que
     u->failed |= bit(replica);
     u->acked &= ~bit(replica);
     u->errs[replica] = err;
-    if (needs_several(u)) {
-        u->avoided = u->failed;
-        replicated_plan_anew(u->r, u, out);
+    if (reads_several_without(u, u->failed, out))
         return;
-    }
     while (!level_has(u, u->acked | outstanding(u)) || !data_is_coming(u)) {
         uint16_t next = another(u);
         if (next == UINT16_MAX || (err == ERR_BUSY && !may_ask_more(u, next)))
@@ -1083,6 +1090,7 @@ void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
         u->trip_us = r->o.env->now.mono.us - c->asked.us;
         r->o.may_be_refused = false;
         u->acked |= bit(c->replica);
+        u->overtaken &= ~bit(c->replica);
         judge(u, out);
     }
 }
@@ -1090,16 +1098,19 @@ void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
 static void speculate(struct unit *u, struct message_queue *out)
 {
     uint16_t next = another(u);
-    if (next == UINT16_MAX)
+    if (next == UINT16_MAX) {
+        reads_several_without(u, u->failed | outstanding(u), out);
         return;
+    }
     if (!may_ask_more(u, next)) {
         u->speculate_at.us =
             (u->r->o.env->now.mono.us / SPECULATE_AGAIN_US + 1) * SPECULATE_AGAIN_US;
         return;
     }
     count_speculation(u->r);
+    u->overtaken |= outstanding(u);
     ask_another(u, next, true, out);
-    if (another(u) != UINT16_MAX) /* that one may be silent, too */
+    if (another(u) != UINT16_MAX || u->all.before != u->all.after) /* it may be silent, too */
         plan_long_wait(u);
 }
 
