@@ -17,14 +17,26 @@ static int by_token(const void *a, const void *b)
     return partition_compare(token_of_key(*x), *x, token_of_key(*y), *y);
 }
 
+static struct placement *make_placement(struct world *w, const struct view *v)
+{
+    if (!w->moves)
+        return placement_new(v->ring, &w->ks.replication);
+    struct placement *before = placement_new(v->ring_before, &w->ks.replication),
+                     *after = placement_new(v->ring_after, &w->ks.replication),
+                     *both = placement_join(v->ring, before, after);
+    placement_unref(before);
+    placement_unref(after);
+    return both;
+}
+
 static struct view *make_view(struct world *w, uint64_t epoch)
 {
-    static struct token tokens[NODES_MAX][4];
-    const struct token *lists[NODES_MAX];
-    uint32_t counts[NODES_MAX];
+    static struct token tokens[2 * NODES_MAX][4];
+    const struct token *lists[2 * NODES_MAX];
+    uint32_t counts[2 * NODES_MAX];
     struct prng placed;
     prng_init(&placed, w->seed);
-    for (uint32_t i = 0; i < w->nodes_count; i++) {
+    for (uint32_t i = 0; i < 2 * w->nodes_count; i++) {
         counts[i] = 4;
         lists[i] = tokens[i];
         for (int k = 0; k < 4; k++)
@@ -37,13 +49,17 @@ static struct view *make_view(struct world *w, uint64_t epoch)
                             .tokens = lists,
                             .tokens_count = counts,
                             .members_count = w->nodes_count};
+    if (w->moves) {
+        in.next_tokens = lists + w->nodes_count;
+        in.next_tokens_count = counts;
+    }
     struct view *v;
     assert_int_equal(view_new(&in, &v, NULL), OK);
     struct view_keyspace *k = arena_new(&v->arena, struct view_keyspace);
     *k = (struct view_keyspace){.name = w->ks.name,
                                 .replication = &w->ks.replication,
                                 .next_replication = &w->ks.replication,
-                                .placement = placement_new(v->ring, &w->ks.replication)};
+                                .placement = make_placement(w, v)};
     map_put(&v->keyspaces, k->name, k);
     return v;
 }

@@ -44,6 +44,7 @@ struct world {
     struct arena arena;
     struct coord_spares spares;
     struct bytes pks[PKS]; /* in the order of the ring */
+    bool moves; /* in views from now on all nodes get other tokens, and both sets count */
     /* What goes wrong, in percent. */
     uint32_t lost, corrupt;
     uint32_t full;   /* a bit of each node that takes no writes */

@@ -508,6 +508,47 @@ static void speculates_until_one_answers(void **state)
     assert_true(twice > 0);
 }
 
+/* All ranges move, and nothing has been copied yet. Whoever is silent or fails, a read at ONE does not
+ * miss what was written at ALL. */
+static void does_not_believe_a_new_replica_alone(void **state)
+{
+    (void)state;
+    uint32_t answered = 0;
+    for (uint64_t seed = 32000; seed < 32600; seed++) {
+        struct world w;
+        struct fail fail;
+        world_init(&w, seed);
+        struct read_command c = {.table = &w.table,
+                                 .now_s = NOW_S,
+                                 .slices = whole,
+                                 .slices_count = 1,
+                                 .is_range = seed % 2,
+                                 .start = TOKEN_MIN,
+                                 .end = TOKEN_MAX,
+                                 .keys = w.pks,
+                                 .keys_count = PKS};
+        world_write(&w, CL_ALL, 20, true);
+        assert_int_equal(read_all(&w, CL_ONE, &c, false, &fail), OK);
+        struct buf first = w.text;
+        w.text = (struct buf){0};
+        w.moves = true;
+        world_set_view(&w, 6);
+        w.table.options.speculative = (struct retry_policy){
+            .kind = seed % 4 < 2 ? RETRY_FIXED : RETRY_ALWAYS, .fixed_ms = 50};
+        if (w.table.options.speculative.kind == RETRY_FIXED)
+            w.mute = 1u << below(&w, w.nodes_count);
+        else
+            w.lost = 20;
+        err_t err = read_all(&w, CL_ONE, &c, false, &fail);
+        if (err == OK ? !bytes_equal(buf_bytes(&first), buf_bytes(&w.text)) : w.mute != 0)
+            fail_msg("seed %lu: %s", (unsigned long)seed, err_name(err));
+        answered += err == OK;
+        buf_free(&first);
+        world_free(&w);
+    }
+    assert_true(answered > 400);
+}
+
 /* What a quorum has been told by a read with blocking repair, no later one contradicts, though the
  * writes themselves reached who knows whom. */
 static void is_monotonic_after_a_blocking_repair(void **state)
@@ -1101,6 +1142,7 @@ int main(void)
         cmocka_unit_test(is_monotonic_after_a_blocking_repair),
         cmocka_unit_test(does_without_a_replica_that_is_not_mended),
         cmocka_unit_test(speculates_until_one_answers),
+        cmocka_unit_test(does_not_believe_a_new_replica_alone),
         cmocka_unit_test(shows_one_moment),
         cmocka_unit_test(asks_where_nobody_voted_yet),
         cmocka_unit_test(tells_how_it_failed),
