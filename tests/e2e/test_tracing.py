@@ -233,6 +233,7 @@ def test_a_cluster(cluster):
             assert any(d.startswith('Enqueuing response to /') for d in writes[node])
     assert any(d.startswith('Sending MUTATION_REQ message to /') for d in writes[here])
     reads = sources('SELECT v FROM ks.t WHERE k = 1', 'LOCAL_QUORUM')
-    assert len(reads) == 2
+    # A replica that has been slow before may get a probe.
+    assert len(reads) >= 2 and set(reads) <= set(cluster.of('us-east'))
     assert all('Executing single-partition query on t' in steps for steps in reads.values())
     assert set(sources('SELECT v FROM ks.t', 'ALL')) == set(cluster.nodes)
