@@ -563,8 +563,10 @@ enum coord_progress replicated_tick(struct replicated *r, struct message_queue *
 {
     bool decided_before = r->decided;
     take_turn(r, out);
-    for (struct unit *u = r->units; u && !r->stopped; u = u->next)
+    for (struct unit *u = r->units, *next; u && !r->stopped; u = next) {
+        next = u->next; /* u may be planned anew, and so be released */
         unit_tick(u, out);
+    }
     advance(r, out);
     return progress_since(r, decided_before);
 }
