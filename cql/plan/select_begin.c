@@ -110,9 +110,11 @@ static err_t resume(struct select_run *r, struct bytes state)
     if (bytes_is_null(state) || r->select->is_aggregate || r->select->post_order || r->select->ann)
         return OK;
     /* Whoever sees masks could try keys out with states of his own making. */
-    if (r->select->table->has_masked_keys && (r->masks || mask_is_sealed(state)) &&
+    if (((r->select->table->has_masked_keys && r->masks) || mask_is_sealed(state)) &&
         !mask_unseal(r->select->table, state, r->env->arena, &state))
-        return invalid_state(r->env);
+        return fail_set(r->env->fail, ERR_PROTOCOL,
+                        "Invalid value for the paging state: if a key column has got or lost its "
+                        "mask since the last page, begin again with the first one");
     TRY(page_state_decode(state, r->select, &page, r->env->fail));
     if (c->is_range && !in_range(token_of_key(page.position.pk), c))
         return invalid_state(r->env);

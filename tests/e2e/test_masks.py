@@ -60,6 +60,21 @@ def test_paging_states_tell_nothing(sessions):
         list(pages(user, forged))
 
 
+def test_a_key_is_masked_between_two_pages(sessions):
+    root, user = sessions
+    for c in 'ab':
+        root.execute(f"INSERT INTO {KS}.m (k, c, v) VALUES ('k', %s, 'secret')", (c,))
+    sealed, _ = next(pages(user))
+    for column in 'kc':
+        root.execute(f'ALTER TABLE {KS}.m ALTER {column} DROP MASKED')
+    plain, rows = next(pages(user))
+    assert rows == [('k', 'a', 's****t')]
+    assert next(pages(user, sealed))[1] == [('k', 'b', 's****t')]
+    root.execute(f'ALTER TABLE {KS}.m ALTER c MASKED WITH DEFAULT')
+    with pytest.raises(Exception, match='has got or lost its mask since the last page'):
+        list(pages(user, plain))
+
+
 def test_conditional_updates_show_masks(sessions):
     """In Cassandra they show the row as it is, to whoever lets one fail."""
     root, user = sessions

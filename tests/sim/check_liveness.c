@@ -158,6 +158,16 @@ static bool is_late_for_log(const struct sim *s, const struct sim_op *op, const 
            (!sim_is_calm(s, op) || s->options.skew_us_max > 2000000);
 }
 
+/* The paging states of a view hold its masked key, and are encrypted while it has the mask. */
+static bool has_lost_its_page(const struct sim *s, const struct sim_op *op, const char *error)
+{
+    struct sim_table *t;
+    for (uint32_t i = 0; (t = sim_table_of(s, op, &i));)
+        if ((t->altered & MIX(MASKED)) && strstr(error, "has got or lost its mask"))
+            return true;
+    return false;
+}
+
 void check_liveness(struct sim *s, const struct sim_op *op, const struct sim_answer *a)
 {
     bool is_late = a->code == CODE_WRITE_TIMEOUT || a->code == CODE_READ_TIMEOUT ||
@@ -174,7 +184,7 @@ void check_liveness(struct sim *s, const struct sim_op *op, const struct sim_ans
     is_of_fault |= sim_has(s, MIX(STUCK)) && !is_well(&s->nodes[op->node], op) &&
                    strcmp(a->error, "Operation timed out") == 0;
     if (op->is_change || (a->code == CODE_INVALID && is_late_for_log(s, op, a->error)) ||
-        (a->code >= CODE_SYNTAX && op->may_be_refused))
+        (a->code >= CODE_SYNTAX && op->may_be_refused) || has_lost_its_page(s, op, a->error))
         return;
     if (!is_of_fault)
         sim_fail(s, "an error that nothing explains: %04x %s for: %s", a->code, a->error, op->text);
