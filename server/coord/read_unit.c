@@ -475,6 +475,8 @@ void unit_read(struct unit *u, struct message_queue *out)
     bool is_sloppy = u->command.table->options.sloppy_quorum && sloppy_reads(u);
     if (u->unmended && can_do_without(u, u->avoided | u->unmended))
         u->avoided |= u->unmended;
+    if (u->overtaken && can_do_without(u, u->avoided | u->overtaken))
+        u->avoided |= u->overtaken;
     if (windows_any(r->o.env) && !is_sloppy && !avoid_crowded(u))
         return;
     err_t err = __builtin_expect(is_sloppy, 0)
@@ -1097,7 +1099,7 @@ void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
 
 static void speculate(struct unit *u, struct message_queue *out)
 {
-    uint16_t next = another(u);
+    uint16_t next = another_without(u, u->unmended); /* its answer would need a repair again */
     if (next == UINT16_MAX) {
         reads_several_without(u, u->failed | outstanding(u), out);
         return;
