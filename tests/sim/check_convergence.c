@@ -153,10 +153,10 @@ static void check_key(struct sim *s, const struct table *t, const struct view *v
         return;
     char key[64], first[400], other[400];
     hex(all->pk, key, sizeof key);
+    hex(all[0].ops, first, sizeof first);
     for (size_t i = 0; i < count; i++) {
         if (memcmp(all[i].digest, all[0].digest, DIGEST_BYTES) == 0)
             continue;
-        hex(all[0].ops, first, sizeof first);
         hex(all[i].ops, other, sizeof other);
         sim_fail(s, "replicas differ after quiet: key %s of %.*s\n    node %u: %s\n    node %u: %s",
                  key, BYTES_FMT(t->name), all[0].node, first, all[i].node, other);
@@ -165,8 +165,8 @@ static void check_key(struct sim *s, const struct table *t, const struct view *v
      * stands, which may be purged right behind it: between repairs one may lack it, at the end all
      * have it. */
     if (count != replicas && !(sim_was_warned(s) && s->phase == SIM_HEAL))
-        sim_fail(s, "only %zu of %u replicas hold key %s of %.*s after quiet", count, replicas, key,
-                 BYTES_FMT(t->name));
+        sim_fail(s, "only %zu of %u replicas hold key %s of %.*s after quiet\n    node %u: %s",
+                 count, replicas, key, BYTES_FMT(t->name), all[0].node, first);
 }
 
 static void check_table(struct sim *s, const struct view *v, const struct table *t)
