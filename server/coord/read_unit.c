@@ -1121,7 +1121,10 @@ void unit_tick(struct unit *u, struct message_queue *out)
     if (u->speculate_at.us > u->r->o.env->now.mono.us)
         return;
     u->speculate_at = MONO_NEVER;
-    if (u->phase == UNIT_REPAIR && read_without(u, awaited_by_repairs(u), out))
+    /* A slow repair is still better than a read of a replica that has been silent. */
+    if (u->phase == UNIT_REPAIR &&
+        can_do_without(u, awaited_by_repairs(u) | u->unmended | u->overtaken) &&
+        read_without(u, awaited_by_repairs(u), out))
         count_speculation(u->r);
     else if (u->phase == UNIT_READ || u->phase == UNIT_FULL || u->phase == UNIT_FIND)
         speculate(u, out);
