@@ -154,7 +154,7 @@ static bool is_outvoted(const struct common_time *t, const struct votes *v, int6
     return low > t->offset_us + FAR_US || high < t->offset_us - FAR_US;
 }
 
-void common_time_judge(struct common_time *t, struct mono_us now, struct common_time_role role)
+static void decide(struct common_time *t, struct mono_us now, struct common_time_role role)
 {
     struct votes v = votes_of_others(t, now);
     bool hears_others = v.count > 0;
@@ -174,4 +174,15 @@ void common_time_judge(struct common_time *t, struct mono_us now, struct common_
         return;
     t->offset_us = theirs_us;
     t->stepped_at.us = t->outvoted_at.us = 0;
+}
+
+void common_time_judge(struct common_time *t, struct mono_us now, struct common_time_role role)
+{
+    decide(t, now, role);
+    struct votes v = votes_of_others(t, now);
+    uint32_t near = 1;
+    for (uint32_t i = 0; i < v.count; i++)
+        near += v.us[i] >= t->offset_us - FAR_US && v.us[i] <= t->offset_us + FAR_US;
+    if (v.count)
+        t->is_contested = 2 * near <= v.count + 1;
 }

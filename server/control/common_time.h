@@ -32,6 +32,8 @@ struct common_time {
     struct mono_us stepped_at;
     /* Since when most members have had another time; 0: they have not. */
     struct mono_us outvoted_at;
+    /* When members were last heard, at most half of all clocks agreed with the node's time. */
+    bool is_contested;
     struct heard_clock *clocks;
     uint32_t clocks_count, clocks_cap;
 };

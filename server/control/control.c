@@ -624,6 +624,11 @@ static void handle_metadata_request(struct control *c, struct message *m)
     list_push_back(&c->answers, &l->link);
 }
 
+bool control_time_is_unsure(const struct control *c)
+{
+    return (!c->ready || c->time.is_contested) && metadata_current(c->metadata)->members_count > 1;
+}
+
 void control_see_clocks(struct control *c, struct now system)
 {
     common_time_see(&c->time, system);
@@ -635,6 +640,7 @@ void control_see_clocks(struct control *c, struct now system)
                       (struct common_time_role){.members_count = c->view->members_count,
                                                 .starts = starts,
                                                 .is_new = starts && c->is_new});
+    c->view_is_old |= c->ready && c->view->changes.time_is_unsure != control_time_is_unsure(c);
 }
 
 static void hear_peer(struct control *c, struct address peer, uint64_t departure_us)

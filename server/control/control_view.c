@@ -274,7 +274,7 @@ static struct view *view_of(struct control *c, const struct changes *q, bool bot
                                         .step_epoch = q->step_epoch,
                                         .since_epoch = q->since_epoch,
                                         .since_s = q->since_s,
-                                        .time_is_unsure = !c->ready && s->members_count > 1}};
+                                        .time_is_unsure = control_time_is_unsure(c)}};
     in.has_same_tokens = q == &s->changes && before && before->epoch == s->epoch &&
                          both == (before->ring_after != NULL);
     if (both) {

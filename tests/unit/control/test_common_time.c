@@ -99,9 +99,12 @@ static void test_alone_or_one_of_two(void **state)
         begin(count, 0);
         own_us = HOUR;
         assert_int_equal(after(20), 0);
+        assert_false(t.is_contested);
         assert_int_equal(after(1), HOUR);
+        assert_int_equal(t.is_contested, count == 2);
         own_us = 0;
         assert_int_equal(after(count == 2 ? 1 : 21), 0);
+        assert_false(t.is_contested);
     }
 }
 
