@@ -19,6 +19,21 @@ static bool is_own(const struct shard *s, const struct mutation *m)
     return t == NULL || replicas_have(&all, e->view->self);
 }
 
+/* While ranges move, the rows of a log may have all the replicas of their change and further ones.
+ * These get them from nobody if the coordinator fails, unless the others owe them too. */
+static bool has_more_replicas(const struct shard *s, struct bytes change)
+{
+    const struct coord_env *e = &s->host.coord;
+    struct mutation m;
+    struct replicas all;
+    if (e->view->ring_after == NULL || mutation_decode(change, &m) != OK)
+        return false;
+    const struct table *t = schema_table_by_id(e->view->schema, &m.table_id);
+    if (t)
+        replicas_of(e, t->ks, m.token, &all);
+    return t && replicas_lack_attached(&all, m.token, change);
+}
+
 /* A coordinator that was cut off may not have heard of the generation that has begun, and nobody
  * reads the streams that it knows any more. True if key is that of the right one then. */
 static bool is_misdirected(const struct shard *s, struct bytes change, const struct mutation *rows,
@@ -52,7 +67,7 @@ static struct bytes place(struct shard *s, struct bytes change, struct bytes byt
         buf_put_bytes(&moved, rows.ops);
         bytes = buf_bytes(&moved);
     }
-    if (is_own(s, &rows))
+    if (is_own(s, &rows) && !has_more_replicas(s, change))
         return bytes;
     coord_timeuuid(e, id);
     batch_put(&batch, local_batches_table(e->view->schema), id, &bytes, 1, e->now.wall, a);
