@@ -606,7 +606,7 @@ static inline void sim_note_loss(struct sim *s, struct sim_node *died)
 static inline bool sim_keeps_batch(const struct sim *s, int64_t start_us, uint32_t coordinator)
 {
     return sim_keeps_weak(s, start_us) ||
-           (start_us > s->lost_before_us && s->died == &s->nodes[coordinator]);
+           (start_us > s->lost_before_us && s->died && s->died->index == coordinator);
 }
 
 /* Uniform in [a, b]. */

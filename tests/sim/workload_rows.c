@@ -397,7 +397,10 @@ static void batch_done(struct sim *s, struct sim_op *op, const struct sim_answer
     for (int64_t i = 0; i < op->b; i++)
         items_added(s, &m->all[op->a + i], a);
     m->batch_acked[m->all[op->a].batch] = sim_answer_is_ok(a);
-    m->batch_node[m->all[op->a].batch] = op->node;
+    /* A coordinator that was cut off from the keepers may be the only one that has it. */
+    bool is_sole_keeper = a->failed && a->code == CODE_WRITE_TIMEOUT &&
+                          s->nodes[op->node].troubled_until > op->start_us;
+    m->batch_node[m->all[op->a].batch] = is_sole_keeper ? UINT32_MAX : op->node;
     if (sim_answer_is_ok(a))
         sim_batch_acknowledged(s, op->node);
 }
