@@ -30,8 +30,8 @@ int nodetool_error(struct nodetool *n, const char *fmt, ...)
     return n->status = EXIT_FAILED;
 }
 
-json_t *nodetool_ask(struct nodetool *n, enum nodetool_method method, const char *command,
-                     json_t *args)
+static json_t *ask(struct nodetool *n, enum nodetool_method method, const char *command,
+                   json_t *args, bool may_be_unknown)
 {
     struct fail fail = {.arena = n->arena};
     json_t *out = NULL;
@@ -41,6 +41,8 @@ json_t *nodetool_ask(struct nodetool *n, enum nodetool_method method, const char
     static const char unknown[] = "unknown command";
     if (err == ERR_INVALID && fail.message.n >= sizeof unknown - 1 &&
         memcmp(fail.message.p, unknown, sizeof unknown - 1) == 0) {
+        if (may_be_unknown)
+            return NULL;
         buf_printf(n->err, "nodetool: %s: this node cannot do that (yet)\n",
                    n->options->command->name);
         n->status = EXIT_REFUSED;
@@ -51,6 +53,17 @@ json_t *nodetool_ask(struct nodetool *n, enum nodetool_method method, const char
         n->status = EXIT_REFUSED;
     }
     return NULL;
+}
+
+json_t *nodetool_ask(struct nodetool *n, enum nodetool_method method, const char *command,
+                     json_t *args)
+{
+    return ask(n, method, command, args, false);
+}
+
+json_t *nodetool_get_if_known(struct nodetool *n, const char *command)
+{
+    return ask(n, NODETOOL_GET, command, NULL, true);
 }
 
 int nodetool_post(struct nodetool *n, const char *command, json_t *args)
