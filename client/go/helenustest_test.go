@@ -49,10 +49,15 @@ func TestSchemaIsCopied(t *testing.T) {
 
 func TestDatacenters(t *testing.T) {
 	nodes := Cluster(t, Datacenter{"us-east", 1}, Datacenter{"eu-west", 1})
+	// The driver asks either node, and each is the other's only peer.
 	var dc string
 	session := nodes[0].Connect(t, "")
 	if err := session.Query("SELECT data_center FROM system.peers").Scan(&dc); err != nil ||
-		dc != "eu-west" {
+		(dc != "eu-west" && dc != "us-east") {
 		t.Fatal(dc, err)
+	}
+	if err := session.Query("CREATE KEYSPACE both WITH replication = " +
+		"{'class': 'NetworkTopologyStrategy', 'us-east': 1, 'eu-west': 1}").Exec(); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -172,8 +172,12 @@ def test_passed_over(make_cluster):
 @pytest.mark.long
 def test_killed_half_way(make_cluster):
     """Whoever is killed, the leaving node too, goes on where it was."""
-    cluster = make_cluster({'dc1': 5}, 'num_tokens=8')
-    *staying, leaving = cluster.nodes
+    # One is never started: else a start would wait until it has the leaving node as a peer, which
+    # may have let its clients go by then.
+    cluster = make_cluster({'dc1': 6}, 'num_tokens=8', start=False)
+    *staying, leaving, spare = cluster.nodes
+    cluster.expected_dead.add(spare)
+    cluster.start(*staying, leaving)
     load = Load(fill(cluster, dc1=3), ROWS)
     load.start()
     for victim in leaving, staying[1], staying[2]:
