@@ -159,8 +159,8 @@ run_counting()
 }
 
 # run_pytest STEP SECONDS FOLDER OPTION...: what fails runs once more, with the machine to itself.
-# What passes then counts as passed, and the verdict names it as unsteady. After a sanitizer's report
-# there is no second try: a fault that shows only now and then is still a fault.
+# What passes then counts as passed, and the verdict names it as unsteady. After a sanitizer's
+# report there is no second try: a fault that shows only now and then is still a fault.
 run_pytest()
 {
     local step=$1 limit_s=$2 start=$SECONDS n_passed n_failed first_passed

@@ -215,8 +215,8 @@ static inline bool counts_bytes(const struct coord_read_options *o)
 
 /* True if the table and the level allow asking further replicas beside slow ones. */
 bool read_may_speculate(const struct coord_read_options *o);
-/* Returns when to ask another replica for what is too much work to be done twice lightly: a chunk of
- * a scan, or a repair. trip_us: what an answer is expected to take at least. */
+/* Returns when to ask another replica for what is too much work to be done twice lightly: a chunk
+ * of a scan, or a repair. trip_us: what an answer is expected to take at least. */
 struct mono_us read_long_wait(const struct coord_read_options *o, int64_t trip_us);
 
 /* --- listing.c: the entries of a view, from all that have some --- */

@@ -417,8 +417,8 @@ static void follow(struct coord_write *w, struct part *p, struct message_queue *
     }
 }
 
-/* Replicas that have not answered a forwarded copy are sent another one by one of themselves. Even a
- * forwarder that has answered may hang before its copies are out. */
+/* Replicas that have not answered a forwarded copy are sent another one by one of themselves. Even
+ * a forwarder that has answered may hang before its copies are out. */
 static void pass_again(struct coord_write *w, struct part *p, struct message_queue *out)
 {
     for (uint32_t left = p->passed & p->out & ~p->twice; left;) {

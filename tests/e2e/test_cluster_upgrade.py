@@ -34,7 +34,8 @@ RELEASES = {
 WANTED = [os.environ['HELENUS_UPGRADE_FROM']] if 'HELENUS_UPGRADE_FROM' in os.environ else RELEASES
 
 
-@pytest.fixture(scope='module', params=list(WANTED), ids=lambda wanted: pathlib.Path(wanted).name[:8])
+@pytest.fixture(scope='module', params=list(WANTED),
+                ids=lambda wanted: pathlib.Path(wanted).name[:8])
 def earlier(request, tmp_path_factory):
     """The earlier helenusd. What is built is kept in build/earlier."""
     wanted = request.param

@@ -508,8 +508,8 @@ static void speculates_until_one_answers(void **state)
     assert_true(twice > 0);
 }
 
-/* All ranges move, and nothing has been copied yet. Whoever is silent or fails, a read at ONE does not
- * miss what was written at ALL. */
+/* All ranges move, and nothing has been copied yet. Whoever is silent or fails, a read at ONE does
+ * not miss what was written at ALL. */
 static void does_not_believe_a_new_replica_alone(void **state)
 {
     (void)state;
