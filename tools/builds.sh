@@ -1,4 +1,5 @@
 # shellcheck shell=bash
+# shellcheck disable=SC2154 # variables that the caller sets
 # The steps that tools/test and tools/soak share: builds and fuzzers. Needs tools/steps.sh.
 #
 # The caller sets `filter`, and for fuzzers `fuzz_seconds` and `fuzz_seed`. `ctests_left_out` is a

@@ -188,7 +188,8 @@ def test_killed_half_way(make_cluster):
         cluster.kill(victim)
         asking.join()
         cluster.start(victim)
-        clusters.eventually(lambda: 'DN ' not in nodetool(staying[0], 'status'), 60, 'all are up')
+        clusters.eventually(lambda: not re.search('^D[NL] ', nodetool(staying[0], 'status'), re.M),
+                            60, 'all are up')
     clusters.eventually(lambda: len(cluster.peers_of(staying[0])) == 3, 60, 'it has left')
     check(cluster, staying, load.stop())
 
