@@ -180,16 +180,18 @@ def test_killed_half_way(make_cluster):
     cluster.start(*staying, leaving)
     load = Load(fill(cluster, dc1=3), ROWS)
     load.start()
+    asking = []
     for victim in leaving, staying[1], staying[2]:
-        asking = threading.Thread(target=nodetool_again, args=(leaving,))
-        asking.start()
-        clusters.eventually(lambda: 'changes their replicas' in cluster.log_text(victim)
-                            or cluster.log_text(victim).count('change their replicas') > 0, 20)
+        asking.append(threading.Thread(target=nodetool_again, args=(leaving,)))
+        asking[-1].start()
+        clusters.eventually(lambda: 'change their replicas' in cluster.log_text(victim), 20)
         cluster.kill(victim)
-        asking.join()
         cluster.start(victim)
-        clusters.eventually(lambda: not re.search('^D[NL] ', nodetool(staying[0], 'status'), re.M),
-                            60, 'all are up')
+        clusters.eventually(lambda: not re.search('^D[NL] |missed ranges',
+                                                  nodetool(staying[0], 'status'), re.M),
+                            60, 'all being up and whole')
+    for thread in asking:
+        thread.join()
     clusters.eventually(lambda: len(cluster.peers_of(staying[0])) == 3, 60, 'it has left')
     check(cluster, staying, load.stop())
 
