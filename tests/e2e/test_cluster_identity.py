@@ -152,7 +152,9 @@ def test_clones_form_a_cluster_of_their_own(make_cluster, copy_of):
     for copy in copies:
         copy.start(seed, '--clone-as', 'staging')
     has_rows(cluster, seed, ROWS)
-    assert peers(cluster, seed) == {copy.address for copy in copies[1:]}
+    # A replica answers reads a moment before it takes clients, and only then is it a peer.
+    clusters.eventually(lambda: peers(cluster, seed) == {copy.address for copy in copies[1:]}, 60,
+                        'the clones being peers')
     clusters.eventually(lambda: insert(cluster, seed, ROWS), 60, 'a write to the clone')
     clusters.eventually(lambda: query(cluster, seed, 'CREATE TABLE IF NOT EXISTS ks.u '
                                                      '(k int PRIMARY KEY)'), 60, 'a new table')
