@@ -136,7 +136,7 @@ def test_a_member_that_was_moved_does_not_take_its_place_back(make_cluster, copy
                            capture_output=True, text=True, timeout=120)
     assert again.returncode == 1 and f"host id, at {moved.address}:" in again.stderr
     has_rows(cluster, moved.address, ROWS + 1)
-    assert peers(cluster, stays) == {moved.address}
+    clusters.eventually(lambda: peers(cluster, stays) == {moved.address}, 60, 'its new address')
 
 
 @pytest.mark.sanitized
