@@ -336,7 +336,7 @@ def rests(node, most=12e6):
     return node.rss_bytes()
 
 
-@pytest.mark.slow
+@pytest.mark.long  # it needs the machine to itself
 def test_start_times_and_size(make_node):
     """Launch to first answered query: 60 ms empty, 200 ms after a kill with 100,000 rows; 12 MB
     resident when idle.
