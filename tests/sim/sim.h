@@ -398,6 +398,8 @@ struct sim_workload {
     bool (*next)(struct sim *s, struct sim_op *op);
     /* What came of it. True: op is to go on (the next page). */
     bool (*done)(struct sim *s, struct sim_op *op, const struct sim_answer *a);
+    /* Looks into the nodes after the quiet period, before any workload reads what it knows. */
+    void (*check_quiet)(struct sim *s);
     /* Reads all it knows, one op after another, i from 0; false: no more. */
     bool (*verify)(struct sim *s, uint32_t i, struct sim_op *op);
     void (*end)(struct sim *s);

@@ -137,6 +137,9 @@ static void verify(struct sim *s, void *ctx, uint64_t n)
     (void)ctx;
     (void)n;
     sim_trace(s, "--- verify");
+    for (uint32_t i = 0; sim_workload_at(s, i); i++)
+        if (s->workloads[i]->check_quiet)
+            s->workloads[i]->check_quiet(s);
     s->phase = SIM_VERIFY;
     s->script_workload = s->script_at = 0;
 }

@@ -257,12 +257,16 @@ static void check_nothing_is_left(struct sim_node *n, const struct shard *shard)
     arena_free(&x.arena);
 }
 
+static void check_quiet(struct sim *s)
+{
+    for (uint32_t k = 0; k < s->options.nodes_count; k++)
+        for (uint16_t shard = 0; shard < s->nodes[k].node.topology.shards; shard++)
+            check_nothing_is_left(&s->nodes[k], &s->nodes[k].machines.shards[shard]);
+}
+
 /* Scans come first: they finish nothing. */
 static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
 {
-    for (uint32_t k = 0; i == 0 && k < s->options.nodes_count; k++)
-        for (uint16_t shard = 0; shard < s->nodes[k].node.topology.shards; shard++)
-            check_nothing_is_left(&s->nodes[k], &s->nodes[k].machines.shards[shard]);
     if (i < 2) {
         op->kind = SCAN;
         op->a = i;
@@ -349,6 +353,7 @@ const struct sim_workload workload_transactions = {
     .begin = begin,
     .next = next,
     .done = done,
+    .check_quiet = check_quiet,
     .verify = verify,
     .end = end,
 };
