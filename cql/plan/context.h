@@ -17,8 +17,8 @@
 #ifndef CQL_PLAN_CONTEXT_H
 #define CQL_PLAN_CONTEXT_H
 
-#include "cql/plan/modify_priv.h"
-#include "cql/plan/select_priv.h"
+#include "cql/plan/read/select_priv.h"
+#include "cql/plan/write/modify_priv.h"
 
 /* siblings() gives so many values at most, the newest, and context() names no others: the next read
  * brings the rest. */

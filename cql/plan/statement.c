@@ -3,12 +3,12 @@
  * Everything a statement needs lives in its own arena; what it points to in the schema is kept
  * alive by the reference it holds. */
 #include "cql/plan/statement.h"
-#include "cql/plan/ddl.h"
-#include "cql/plan/modify_priv.h"
-#include "cql/plan/needs.h"
-#include "cql/plan/select_priv.h"
+#include "cql/plan/access/needs.h"
+#include "cql/plan/ddl/ddl.h"
+#include "cql/plan/read/select_priv.h"
 #include "cql/plan/statement_priv.h"
-#include "cql/plan/transaction_priv.h"
+#include "cql/plan/write/modify_priv.h"
+#include "cql/plan/write/transaction_priv.h"
 
 #include "cql/lang/parse.h"
 #include "cql/types/value.h"

@@ -1,8 +1,8 @@
 /* Compiling terms and evaluating them. See term.h; assignability is in term_assign.c, literals in
  * term_literal.c, calls in term_call.c. Recursion is bounded by the depth of the syntax tree. */
 #include "cql/plan/term_priv.h"
-#include "cql/plan/transaction_priv.h"
 #include "cql/plan/type_resolve.h"
+#include "cql/plan/write/transaction_priv.h"
 
 #include "cql/types/value.h"
 

@@ -1,7 +1,7 @@
 /* Calls of users' functions: which one is meant, and how it is run. */
 #include "cql/access/resource.h"
 #include "cql/func/java/java.h"
-#include "cql/plan/ddl_priv.h"
+#include "cql/plan/ddl/ddl_priv.h"
 #include "cql/plan/term_priv.h"
 #include "cql/types/value.h"
 

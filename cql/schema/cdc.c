@@ -3,7 +3,7 @@
  * bytes and little-endian. */
 #include "cql/schema/cdc.h"
 
-#include "cql/schema/options_priv.h"
+#include "cql/schema/options/options_priv.h"
 
 static const struct cdc_option defaults = {.is_given = true, .ttl_s = 86400};
 

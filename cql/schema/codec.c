@@ -11,7 +11,7 @@
  * schema_finish() and the look-ups rely on, and reports ERR_CORRUPT. */
 #include "cql/base/map.h"
 #include "cql/schema/index.h"
-#include "cql/schema/replication_priv.h"
+#include "cql/schema/options/replication_priv.h"
 
 #define FORMAT_VERSION 1
 #define NAME_BYTES_MAX 65535

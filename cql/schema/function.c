@@ -1,6 +1,6 @@
 /* Functions and aggregates of users as parts of the schema: copies, bytes, text. None of them runs
  * here, so they are kept as they were written. */
-#include "cql/schema/describe.h"
+#include "cql/schema/describe/describe.h"
 #include "cql/schema/schema_priv.h"
 
 #include "cql/types/value.h"

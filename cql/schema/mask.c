@@ -1,6 +1,6 @@
 /* Masks of columns as parts of the schema: copies, bytes, text. The functions that mask are called
  * by cql/plan/mask.c. */
-#include "cql/schema/change_priv.h"
+#include "cql/schema/change/change_priv.h"
 
 struct column_mask *column_mask_copy(struct arena *a, const struct column_mask *from)
 {

@@ -1,8 +1,8 @@
 /* See notes.h. A key of the map is the kind in a byte, and the part as be32. */
 #include "cql/schema/notes.h"
 
-#include "cql/schema/change_priv.h"
-#include "cql/schema/describe.h"
+#include "cql/schema/change/change_priv.h"
+#include "cql/schema/describe/describe.h"
 
 #include <stdlib.h>
 

@@ -4,7 +4,7 @@
 #define SERVER_ADMIN_MEMBERS_H
 
 #include "server/admin/admin.h"
-#include "server/cluster/change.h"
+#include "server/cluster/metadata/change.h"
 
 struct shown_member {
     struct member m;

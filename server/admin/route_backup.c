@@ -10,7 +10,7 @@
  * [names]}]}. Its schema is that of the end, as ids of columns are never given again: so it tells
  * of all that was read, also of a table that was altered meanwhile. */
 #include "cql/data/consistency.h"
-#include "cql/schema/describe.h"
+#include "cql/schema/describe/describe.h"
 #include "cql/types/calendar.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"

@@ -4,7 +4,7 @@
 #include "server/admin/route_tools.h"
 
 #include "server/admin/members.h"
-#include "server/cluster/change.h"
+#include "server/cluster/metadata/change.h"
 
 /* --- What there is ---------------------------------------------------------------------------- */
 

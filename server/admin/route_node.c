@@ -1,7 +1,7 @@
 /* What the node says of itself. */
 #include "server/admin/route_tools.h"
 #include "server/admin/snapshot.h"
-#include "server/cluster/change.h"
+#include "server/cluster/metadata/change.h"
 
 /* {"release_version": "5.0.0", "version": "0.1.0"}: Cassandra's that it answers drivers with, and
  * its own. */

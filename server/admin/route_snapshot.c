@@ -7,7 +7,7 @@
  * "product", "tables": [{"table": "keyspace.table", "id", "incarnation", "bytes", "shards": [which
  * have some of it]}]}, and "kept": true where the shards keep the tables in their files
  * (auto_snapshot.c). */
-#include "cql/schema/describe.h"
+#include "cql/schema/describe/describe.h"
 #include "cql/schema/rounds.h"
 #include "cql/types/calendar.h"
 #include "server/admin/admin_priv.h"

@@ -8,7 +8,7 @@
 #include "cql/access/access.h"
 #include "cql/base/map.h"
 #include "cql/base/time.h"
-#include "server/cluster/owed.h"
+#include "server/cluster/ring/owed.h"
 #include "server/cluster/trouble.h"
 
 /* An IP address and a port. Of equal ones the used bytes are equal. A zeroed one is none. */
@@ -139,7 +139,8 @@ struct view_keyspace {
     uint64_t tables_epoch;
 };
 
-/* Changes of membership that are under way: see server/cluster/change.h. Zeroed: none are. */
+/* Changes of membership that are under way: see server/cluster/metadata/change.h. Zeroed: none
+ * are. */
 struct view_changes {
     uint8_t step; /* enum change_step */
     uint64_t step_epoch, since_epoch;

@@ -17,8 +17,8 @@
 #define SERVER_CONTROL_CONTROL_H
 
 #include "cql/base/list.h"
-#include "server/cluster/gossip.h"
-#include "server/cluster/metadata.h"
+#include "server/cluster/gossip/gossip.h"
+#include "server/cluster/metadata/metadata.h"
 #include "server/control/common_time.h"
 #include "server/control/pulse.h"
 #include "server/shard/node.h"

@@ -7,8 +7,8 @@
  * first. TRUNCATE must reach every replica: it is refused while a member is down, and fails when
  * one did not take it over in time. */
 #include "cql/base/sha256.h"
-#include "cql/plan/access_change.h"
-#include "cql/plan/ddl.h"
+#include "cql/plan/access/access_change.h"
+#include "cql/plan/ddl/ddl.h"
 #include "cql/schema/change.h"
 #include "cql/schema/outdated.h"
 #include "server/cluster/schema_env.h"
@@ -88,8 +88,8 @@ static err_t check_replicas(const struct control *c, const struct schema *s, str
 }
 
 /* A keyspace that holds tables gets another replication when its data is where that says; the log
- * sees to it (server/cluster/change.h). Not while an older program is up, which knows no way to do
- * that, or if this node has everything. bytes: what it takes on this node. */
+ * sees to it (server/cluster/metadata/change.h). Not while an older program is up, which knows no
+ * way to do that, or if this node has everything. bytes: what it takes on this node. */
 static err_t place_later(struct control *c, struct schema *base, struct schema_change *change,
                          uint64_t bytes, struct fail *fail)
 {

@@ -37,7 +37,7 @@ static const char *gossip_name(enum gossip_key key)
                : number == GOSSIP_NATIVE_ADDRESS ? "NATIVE_ADDRESS_AND_PORT"   \
                : number == GOSSIP_DISK           ? "DISK_USAGE"                \
                                                  : #name;
-#include "server/cluster/gossip_keys.def"
+#include "server/cluster/gossip/gossip_keys.def"
 #undef X
     }
     return "?";
@@ -103,7 +103,7 @@ static json_t *gossip_values(const struct gossip *g, const struct uuid *id)
 {
     static const enum gossip_key keys[] = {
 #define X(name, number, text) GOSSIP_##name,
-#include "server/cluster/gossip_keys.def"
+#include "server/cluster/gossip/gossip_keys.def"
 #undef X
     };
     json_t *list = json_array();

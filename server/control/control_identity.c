@@ -6,7 +6,7 @@
  * who is there. If a node with its own host id answers, this one is a copy and stops. Otherwise it
  * has moved. That needs no peer, so it also stops the copies of a whole cluster, which would
  * otherwise accept each other. Where the former address cannot be reached the peers decide
- * (server/cluster/gossip_rival.c).
+ * (server/cluster/gossip/gossip_rival.c).
  *
  * A copy remembers that it is one. A service manager starts it again and again, and it would take
  * over as soon as the original is restarted.

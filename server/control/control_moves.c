@@ -1,6 +1,6 @@
 /* Changes of membership go on: once a second the first voter that is up looks whether the next step
- * (server/cluster/change.h) can be taken, and proposes it. All that it goes by is in the log and in
- * gossip, so the next voter can take over at any moment.
+ * (server/cluster/metadata/change.h) can be taken, and proposes it. All that it goes by is in the
+ * log and in gossip, so the next voter can take over at any moment.
  *
  *   waiting ─▶ COPY    somebody who joins or leaves is up, a dead member is to be removed, or a
  *                      keyspace gets another replication

@@ -1,6 +1,6 @@
 /* How much a keyspace holds on this node, before it gets another replication: by that the disks of
- * those that would gain ranges are judged (server/cluster/metadata_room.c). Each shard is asked,
- * and then the change goes its way. */
+ * those that would gain ranges are judged (server/cluster/metadata/metadata_room.c). Each shard is
+ * asked, and then the change goes its way. */
 #include "server/control/control_priv.h"
 #include "server/shard/admin_call.h"
 

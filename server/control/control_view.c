@@ -1,6 +1,6 @@
 /* From what gossip and the metadata log know to the next view, and to what clients are told of the
  * difference. */
-#include "cql/schema/diff.h"
+#include "cql/schema/describe/diff.h"
 #include "server/control/control_priv.h"
 
 #include <stdlib.h>

@@ -44,8 +44,8 @@ struct coord_write_options {
      * is left a hint whatever the limits say. */
     bool replay;
     /* WRITE_CLIENT. WRITE_BATCH: the client may send it again for as long as gc_grace_seconds
-     * (cql/plan/request_id.h), and shards refuse it when it comes later. WRITE_REPAIR: the rows
-     * were stored before. */
+     * (cql/plan/write/request_id.h), and shards refuse it when it comes later. WRITE_REPAIR: the
+     * rows were stored before. */
     enum write_kind kind;
     /* The mutations are updates of counters: see counter.c. */
     bool counts;

@@ -1,5 +1,5 @@
-/* Ranges that change their replicas (server/cluster/change.h): what their mover and the driver of a
- * change ask about them. Pure functions of a view. */
+/* Ranges that change their replicas (server/cluster/metadata/change.h): what their mover and the
+ * driver of a change ask about them. Pure functions of a view. */
 #ifndef SERVER_COORD_MOVES_H
 #define SERVER_COORD_MOVES_H
 

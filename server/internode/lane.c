@@ -2,7 +2,7 @@
 #include "server/internode/lane.h"
 
 #include "server/cluster/features.h"
-#include "server/cluster/metadata.h"
+#include "server/cluster/metadata/metadata.h"
 #include "server/internode/lane_priv.h"
 #include "server/internode/trace_wire.h"
 

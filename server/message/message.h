@@ -288,8 +288,8 @@ struct message_broken {
 };
 
 /* VERB_MOVED: shard 0 tells control that this node has done its part of a step of a change of
- * membership (server/cluster/change.h), and how many bytes that moved. Or each shard of a node that
- * leaves tells it that all which it keeps for others is handed over. */
+ * membership (server/cluster/metadata/change.h), and how many bytes that moved. Or each shard of a
+ * node that leaves tells it that all which it keeps for others is handed over. */
 struct message_moved {
     struct message head;
     uint64_t step_epoch, bytes;

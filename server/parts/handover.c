@@ -2,7 +2,7 @@
 #include "server/parts/handover.h"
 
 #include "repair/local.h"
-#include "server/cluster/change.h"
+#include "server/cluster/metadata/change.h"
 #include "server/shard/shard.h"
 
 #include <stdlib.h>

@@ -5,8 +5,8 @@
  * Numbers are varints; storage/token_map.c has the maps. */
 #include "server/parts/ranges_given_up.h"
 
-#include "server/cluster/change.h"
 #include "server/cluster/features.h"
+#include "server/cluster/metadata/change.h"
 #include "server/coord/moves.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"

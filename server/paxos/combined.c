@@ -3,7 +3,7 @@
 
 #include "cql/data/attached.h"
 #include "cql/data/read_wire.h"
-#include "cql/plan/transaction.h"
+#include "cql/plan/write/transaction.h"
 
 struct bytes combined_command(const struct read_command *const *commands, size_t count,
                               struct arena *a)

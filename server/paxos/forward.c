@@ -9,7 +9,7 @@
 #include "server/paxos/forward.h"
 
 #include "cql/base/list.h"
-#include "cql/plan/transaction.h"
+#include "cql/plan/write/transaction.h"
 #include "server/paxos/peer_clock.h"
 #include "server/session/cas_wire.h"
 

@@ -4,7 +4,7 @@
 #ifndef SERVER_PAXOS_FORWARD_H
 #define SERVER_PAXOS_FORWARD_H
 
-#include "cql/plan/transaction.h"
+#include "cql/plan/write/transaction.h"
 #include "server/session/cas.h"
 #include "server/shard/shard.h"
 

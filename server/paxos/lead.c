@@ -4,7 +4,7 @@
  *
  * Who is refused hands its transactions to the first live replica of the partition that has refused
  * (proposer.c). They stay there, and try again until their claims are the oldest. */
-#include "cql/plan/transaction.h"
+#include "cql/plan/write/transaction.h"
 #include "cql/schema/rounds.h"
 #include "server/paxos/combined.h"
 #include "server/paxos/lead_priv.h"

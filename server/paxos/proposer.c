@@ -12,7 +12,7 @@
 #include "server/paxos/proposer_priv.h"
 
 #include "cql/base/hash.h"
-#include "cql/plan/transaction.h"
+#include "cql/plan/write/transaction.h"
 
 #include <stdlib.h>
 

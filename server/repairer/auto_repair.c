@@ -6,7 +6,7 @@
  * one that was not recorded counts as not done. */
 #include "server/repairer/auto_repair.h"
 
-#include "server/cluster/change.h"
+#include "server/cluster/metadata/change.h"
 #include "server/repairer/client_latency.h"
 #include "server/repairer/repairer.h"
 #include "server/shard/admin_metrics.h"

@@ -1,7 +1,7 @@
 /* See mover.h. */
 #include "server/repairer/mover.h"
 
-#include "server/cluster/change.h"
+#include "server/cluster/metadata/change.h"
 #include "server/coord/coord.h"
 #include "server/coord/moves.h"
 #include "server/repairer/move_progress.h"

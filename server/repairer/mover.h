@@ -1,6 +1,6 @@
-/* The part of a node in a change of membership (server/cluster/change.h), on its shard 0: it copies
- * the ranges that this node gains, makes them equal among old and new replicas once both count, and
- * tells control how far it is, which says so to all (GOSSIP_MOVES).
+/* The part of a node in a change of membership (server/cluster/metadata/change.h), on its shard 0:
+ * it copies the ranges that this node gains, makes them equal among old and new replicas once both
+ * count, and tells control how far it is, which says so to all (GOSSIP_MOVES).
  *
  *   COPY ─▶ passes over all keyspaces, until one is short ─▶ done ┐
  *   BOTH ─▶ each keyspace once ─▶ done                            ├─▶ idle until the next step

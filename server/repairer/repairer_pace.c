@@ -3,7 +3,7 @@
  * it moves itself is bounded by the same rate.
  *
  * The floor is what costs a core a few hundredths of its time: to go slower would spare nobody. */
-#include "server/cluster/change.h"
+#include "server/cluster/metadata/change.h"
 #include "server/repairer/repairer_priv.h"
 
 enum {

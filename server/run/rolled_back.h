@@ -1,8 +1,8 @@
 /* What a node does whose data directory was put back from an older copy. The other nodes know that
- * (server/cluster/metadata_marks.c): the node learns it from them soon after it has started, leaves
- * the note DIR/rolled-back and ends. What such a directory lacks was acknowledged, and what it
- * still has may have been deleted and forgotten by everybody else since, so that any repair would
- * bring it back. So the next start goes by rolled_back_start:
+ * (server/cluster/metadata/metadata_marks.c): the node learns it from them soon after it has
+ * started, leaves the note DIR/rolled-back and ends. What such a directory lacks was acknowledged,
+ * and what it still has may have been deleted and forgotten by everybody else since, so that any
+ * repair would bring it back. So the next start goes by rolled_back_start:
  *
  *   refuse    it ends at once, and says why
  *   rebuild   the node keeps who it is, drops the rows that other replicas have and takes them from

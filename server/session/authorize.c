@@ -1,7 +1,7 @@
 /* What a client may have done. A session remembers the statements that it was permitted under the
  * view's epoch, by their serials: every change of roles, grants and schema is a new epoch, so that
  * nothing else has to be forgotten. */
-#include "cql/plan/access_change.h"
+#include "cql/plan/access/access_change.h"
 #include "server/session/guardrails.h"
 #include "server/session/session_priv.h"
 

@@ -1,12 +1,12 @@
 /* VERB_CAS: a session asks the shard of this node that owns the token to judge a transaction
- * (cql/plan/transaction.h), such as an UPDATE with an IF, and to write what comes of it: all
+ * (cql/plan/write/transaction.h), such as an UPDATE with an IF, and to write what comes of it: all
  * operations on a partition that come from a node's clients meet there. Of several partitions the
  * message names one: the first, or that by which it is handed over. */
 #ifndef SERVER_SESSION_CAS_H
 #define SERVER_SESSION_CAS_H
 
 #include "cql/data/expiry.h"
-#include "cql/plan/transaction.h"
+#include "cql/plan/write/transaction.h"
 #include "cql/schema/outdated.h"
 #include "server/cluster/features.h"
 #include "server/coord/coord_read.h"

@@ -12,7 +12,7 @@
 #define SERVER_SESSION_CHECKS_H
 
 #include "cql/base/list.h"
-#include "cql/plan/modify.h"
+#include "cql/plan/write/modify.h"
 #include "server/session/guardrails.h"
 
 /* Their order is that on the wire. */

@@ -4,7 +4,7 @@
 
 #include "cql/data/mutation.h"
 #include "cql/plan/mask.h"
-#include "cql/plan/select.h"
+#include "cql/plan/read/select.h"
 #include "cql/schema/index.h"
 #include "cql/types/value.h"
 

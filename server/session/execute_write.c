@@ -2,7 +2,7 @@
  * needs before it can be built, one after another; its mutations; the coordinator's verdict on
  * them. */
 #include "cql/data/consistency.h"
-#include "cql/plan/change_log.h"
+#include "cql/plan/write/change_log.h"
 #include "cql/schema/cdc.h"
 #include "cql/schema/outdated.h"
 #include "server/coord/outcome.h"

@@ -1,9 +1,10 @@
 /* Custom payloads: what requests bring and answers repeat beside their bodies. The keys of ours are
- * `request-id` (cql/plan/request_id.h) and `report` (report.h); others are read over, as Cassandra
- * does. So is a `request-id` that is none of ours: applications send that key for their tracing. */
+ * `request-id` (cql/plan/write/request_id.h) and `report` (report.h); others are read over, as
+ * Cassandra does. So is a `request-id` that is none of ours: applications send that key for their
+ * tracing. */
 #include "server/session/report.h"
 
-#include "cql/plan/request_id.h"
+#include "cql/plan/write/request_id.h"
 
 void payload_read(struct request *r, struct bytes payload)
 {

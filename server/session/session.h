@@ -12,10 +12,10 @@
 #define SERVER_SESSION_SESSION_H
 
 #include "cql/base/list.h"
-#include "cql/plan/describe.h"
-#include "cql/plan/modify.h"
-#include "cql/plan/select.h"
+#include "cql/plan/ddl/describe.h"
+#include "cql/plan/read/select.h"
 #include "cql/plan/statement.h"
+#include "cql/plan/write/modify.h"
 #include "cql/schema/change.h"
 #include "cql/wire/request.h"
 #include "server/coord/coord.h"

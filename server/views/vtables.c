@@ -5,7 +5,7 @@
 
 #include "cql/base/utf8.h"
 #include "cql/schema/cdc.h"
-#include "cql/schema/vtables.h"
+#include "cql/schema/describe/vtables.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
 

@@ -3,7 +3,7 @@
 // machine talks to the first all the while. Nothing may be misled: what a machine sends decodes,
 // who is up changes only by an event, what is known of a node is never of an older generation than
 // before.
-#include "server/cluster/gossip_codec.h"
+#include "server/cluster/gossip/gossip_codec.h"
 
 #include <stdlib.h>
 

@@ -4,7 +4,7 @@
 // state. The input is a run of steps: kind (u8), length (varint), bytes.
 #include "cql/base/buf.h"
 #include "cql/schema/change.h"
-#include "server/cluster/metadata.h"
+#include "server/cluster/metadata/metadata.h"
 
 #include <stdlib.h>
 

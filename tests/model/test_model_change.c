@@ -5,7 +5,7 @@
  * the real functions. */
 #include "cql/base/map.h"
 #include "cql/data/consistency.h"
-#include "server/cluster/change.h"
+#include "server/cluster/metadata/change.h"
 #include "server/coord/moves.h"
 
 #include <setjmp.h>

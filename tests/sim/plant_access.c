@@ -1,6 +1,6 @@
 /* Planted bugs of roles and permissions: see plant.c. */
 #include "cql/access/access.h"
-#include "cql/plan/needs.h"
+#include "cql/plan/access/needs.h"
 #include "server/control/control.h"
 #include "tests/sim/sim.h"
 

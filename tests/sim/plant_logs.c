@@ -1,5 +1,5 @@
 /* Planted bugs of the logs of changes: see plant.c. */
-#include "cql/plan/change_log.h"
+#include "cql/plan/write/change_log.h"
 #include "server/coord/mend.h"
 #include "server/shard/attached.h"
 #include "tests/sim/sim.h"

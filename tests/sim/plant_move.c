@@ -1,6 +1,6 @@
 /* Planted bugs of ranges that change their replicas: see plant.c. */
 #include "repair/local.h"
-#include "server/cluster/change.h"
+#include "server/cluster/metadata/change.h"
 #include "server/repairer/move_plan.h"
 #include "server/repairer/rebuild.h"
 #include "storage/horizon.h"

@@ -1,6 +1,6 @@
 /* Planted bugs of siblings and of writes that are tried again: see plant.c. */
 #include "cql/data/row.h"
-#include "cql/plan/request_id.h"
+#include "cql/plan/write/request_id.h"
 #include "tests/sim/sim.h"
 
 /* --- A context names a value that was not returned -------------------------------------------- */

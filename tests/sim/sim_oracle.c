@@ -4,7 +4,7 @@
  * silence within five. */
 #include "tests/sim/sim.h"
 
-#include "cql/plan/ddl.h"
+#include "cql/plan/ddl/ddl.h"
 #include "cql/plan/statement.h"
 #include "server/cluster/schema_env.h"
 

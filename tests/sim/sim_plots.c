@@ -1,5 +1,5 @@
 /* Faults that are timed to meet a change of members: see faults.h. */
-#include "server/cluster/change.h"
+#include "server/cluster/metadata/change.h"
 #include "tests/sim/faults.h"
 
 enum { STAGE_CUT = 1, STAGE_LOST };

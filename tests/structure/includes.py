@@ -4,10 +4,10 @@
     includes.py ROOT
 
 Rules: a quoted include is written from the root, names a file that exists (or one that the build
-generates from a grammar), and goes from a folder to one listed in ALLOWED. A header *_priv.h is
-for its own folder and that folder's unit tests. The system headers in SYSTEM are for the folders
-listed beside them. Afterwards the script plants one violation of each rule in a scratch tree and
-fails unless each is found.
+generates from a grammar), and goes from a folder to one listed in ALLOWED and INSIDE. A header
+*_priv.h is for its own folder and that folder's unit tests. The system headers in SYSTEM are for
+the folders listed beside them. Afterwards the script plants one violation of each rule in a scratch
+tree and fails unless each is found.
 """
 import os
 import re
@@ -99,6 +99,17 @@ ALLOWED = {
     "tools/stress": CLIENT_IO + DATA + ["tools/stress"],
     "tools/watching": ["tools/watching"],
 }
+# Folders of one layer → the other folders of that layer whose headers they may include. "" is the
+# layer's own folder.
+INSIDE = {
+    "cql/plan": {"": ["read", "write", "ddl", "access"], "read": [""], "write": ["", "read"],
+                 "ddl": ["", "write"], "access": ["", "write", "ddl"]},
+    "cql/schema": {"": ["options", "describe", "change"], "options": [""], "describe": [""],
+                   "change": ["", "options", "describe"]},
+    "server/cluster": {"ring": [], "": ["ring"], "gossip": [""], "metadata": ["", "ring"]},
+}
+# Layers whose private headers are for all of their folders.
+SHARE_PRIVATE = {"storage", "cql/plan", "cql/schema"}
 # Lists that are data, not code: whoever prints names (DESCRIBE) quotes by the keywords, what
 # watches nodes is made of what they tell, what changes an option is made of its row, and
 # completion offers levels, functions and the topics of HELP.
@@ -164,7 +175,7 @@ def quoted_problem(root, path, target):
     if target.endswith("_priv.h"):
         folder = os.path.dirname(target)
         tests = ["tests/unit/" + name for name in folder.split("/")]
-        is_inside = os.path.dirname(path) == folder or layer(path) == layer(target) == "storage"
+        is_inside = os.path.dirname(path) == folder or layer(path) == layer(target) in SHARE_PRIVATE
         if not is_inside and os.path.dirname(path) not in tests:
             return f'"{target}" is private to {folder} and its unit tests'
     if path.startswith("tests/") or target in ANYONE:
@@ -174,6 +185,10 @@ def quoted_problem(root, path, target):
         return "is in a folder that ALLOWED does not know"
     if there not in ALLOWED[here]:
         return f'{here} may not include "{target}"'
+    if here == there and here in INSIDE:
+        own, other = (os.path.dirname(p)[len(here) + 1:] for p in (path, target))
+        if own != other and other not in INSIDE[here].get(own, []):
+            return f'{os.path.dirname(path)} may not include "{target}"'
     return None
 
 
@@ -209,6 +224,7 @@ PLANTED = {
     "cql/data/c.c": '  #  include "cql/types/x_priv.h"\n',  # private to another folder
     "server/coord/d.c": "#include <ev.h>\n",               # I/O in a machine
     "storage/log/a.c": '#include "storage/s.h"\n',         # the log knows no store
+    "cql/plan/read/a.c": '#include "cql/plan/write/w.h"\n',  # reads know no writes
     "storage/log.c": "#include <lmdb.h>\n",                # lmdb outside kv
 }
 PLANTED_FINE = {
@@ -216,6 +232,7 @@ PLANTED_FINE = {
     "cql/types/x_priv.h": "",
     "cql/base/b.h": "#include <stdint.h>\n",
     "cql/plan/p.h": '#include "cql/lang/grammar.h"\n',
+    "cql/plan/write/w.h": '#include "cql/plan/p.h"\n',
     "storage/s.h": "",
     "cql/lang/grammar.y": "",
     "cql/lang/keywords.def": "",

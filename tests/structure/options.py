@@ -14,7 +14,7 @@ import sys
 
 OPTIONS, SETTINGS = "server/config/options.def", "server/shard/settings.def"
 # Lists of other things, which may have the name of an option: "rack" with its number in gossip.
-FREE = {"server/cluster/gossip_keys.def"}
+FREE = {"server/cluster/gossip/gossip_keys.def"}
 TEXT = r'"(?:\\.|[^"\\])*"'
 ROW = re.compile(rf'^([A-Z]+)\(((?:{TEXT}|[^"()]|\([^()]*\))*)\)', re.M)
 COLUMN = re.compile(rf'(?:{TEXT}|[^",])+')

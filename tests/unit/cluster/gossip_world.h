@@ -4,7 +4,7 @@
 #ifndef TESTS_UNIT_CLUSTER_GOSSIP_WORLD_H
 #define TESTS_UNIT_CLUSTER_GOSSIP_WORLD_H
 
-#include "server/cluster/gossip.h"
+#include "server/cluster/gossip/gossip.h"
 
 enum { WORLD_NODES_MAX = 64, WORLD_WAITING_MAX = 200, MS = 1000, SECOND = 1000 * MS };
 

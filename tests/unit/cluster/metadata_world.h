@@ -5,7 +5,7 @@
 #ifndef TESTS_METADATA_WORLD_H
 #define TESTS_METADATA_WORLD_H
 
-#include "server/cluster/metadata_priv.h"
+#include "server/cluster/metadata/metadata_priv.h"
 
 enum { MACHINES_MAX = 9, EPOCHS_MAX = 512, KEYS_MAX = 64, WISHES_MAX = 1200, SECOND = 1000 * 1000 };
 

@@ -1,5 +1,5 @@
 /* The queue of changes of membership: steps in their order, plans that are out of date, bytes. */
-#include "server/cluster/change.h"
+#include "server/cluster/metadata/change.h"
 
 #include "cql/base/prng.h"
 

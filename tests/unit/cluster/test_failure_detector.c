@@ -1,5 +1,5 @@
 // The detector's arithmetic against values worked out by hand.
-#include "server/cluster/failure_detector.h"
+#include "server/cluster/gossip/failure_detector.h"
 
 #include <math.h>
 #include <setjmp.h>

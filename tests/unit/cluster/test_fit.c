@@ -1,7 +1,7 @@
 /* A plan is begun, and a recovered log goes on, only with changes for whose replicas each range has
  * room. */
 #include "cql/schema/change.h"
-#include "server/cluster/metadata_priv.h"
+#include "server/cluster/metadata/metadata_priv.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 // Gossip's bytes: what is written is read again, nothing malformed is taken, and whatever comes
 // memory stays bounded.
-#include "server/cluster/gossip_codec.h"
+#include "server/cluster/gossip/gossip_codec.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

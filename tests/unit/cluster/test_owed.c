@@ -3,7 +3,7 @@
 #include "cql/schema/change.h"
 #include "cql/schema/patch.h"
 #include "cql/types/type.h"
-#include "server/cluster/metadata_priv.h"
+#include "server/cluster/metadata/metadata_priv.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 // Replicas of random rings against those that Cassandra 5.0.9's own strategies name
 // (placements.txt, written by Placement.java).
-#include "server/cluster/ring.h"
+#include "server/cluster/ring/ring.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* Tokens given to nodes that join one after another, and the choice of voters. */
-#include "server/cluster/metadata.h"
+#include "server/cluster/metadata/metadata.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -4,7 +4,7 @@
  *
  * It prints CPU times and asserts none. MEMBERS and TOKENS say how large the cluster is;
  * tests/counts/members.py counts the instructions of take_step() up to each report(). */
-#include "server/cluster/gossip_codec.h"
+#include "server/cluster/gossip/gossip_codec.h"
 #include "server/control/control.h"
 #include "server/coord/moves.h"
 

@@ -4,7 +4,7 @@
 #include "cql/types/value.h"
 #include "repair/hints.h"
 #include "repair/local.h"
-#include "server/cluster/change.h"
+#include "server/cluster/metadata/change.h"
 #include "server/parts/hinter.h"
 #include "server/shard/admin_metrics.h"
 #include "tests/unit/node/world.h"

@@ -1,7 +1,7 @@
 /* Ranges that a node gave up as another one joined: what it held of them does not return with them,
  * whatever happens in between; what comes later stays. */
-#include "server/cluster/change.h"
 #include "server/cluster/features.h"
+#include "server/cluster/metadata/change.h"
 #include "server/parts/ranges_given_up.h"
 #include "tests/unit/node/world.h"
 

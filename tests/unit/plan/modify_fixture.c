@@ -2,7 +2,7 @@
 #include "tests/unit/plan/modify_fixture.h"
 
 #include "cql/lang/parse.h"
-#include "cql/plan/ddl.h"
+#include "cql/plan/ddl/ddl.h"
 #include "cql/types/value.h"
 
 #include <setjmp.h>

@@ -2,7 +2,7 @@
 #ifndef TESTS_UNIT_PLAN_MODIFY_FIXTURE_H
 #define TESTS_UNIT_PLAN_MODIFY_FIXTURE_H
 
-#include "cql/plan/modify.h"
+#include "cql/plan/write/modify.h"
 
 #define NOW_S        INT64_C(1700000000)
 #define TIMESTAMP_US INT64_C(1000)

@@ -7,7 +7,7 @@
 
 #include "tests/unit/plan/modify_fixture.h"
 
-#include "cql/plan/select.h"
+#include "cql/plan/read/select.h"
 
 struct data_row {
     struct bytes ck, body;

@@ -1,6 +1,6 @@
 // Statements with an IF are judged on the rows that they name, whatever else was read.
-#include "cql/plan/cas.h"
 #include "cql/plan/statement.h"
+#include "cql/plan/write/cas.h"
 #include "tests/unit/plan/modify_fixture.h"
 
 #include <setjmp.h>

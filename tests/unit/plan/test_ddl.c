@@ -2,9 +2,9 @@
  * (ddl_cases.def), and DESCRIBE. After every change the schema is also written and read, so that
  * codec and version see all that statements can make. */
 #include "cql/lang/parse.h"
-#include "cql/plan/ddl.h"
-#include "cql/plan/describe.h"
-#include "cql/schema/describe.h"
+#include "cql/plan/ddl/ddl.h"
+#include "cql/plan/ddl/describe.h"
+#include "cql/schema/describe/describe.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* DESCRIBE: each form's columns, rows and errors, as Apache Cassandra 5.0.9 gives them. */
 #include "cql/lang/parse.h"
-#include "cql/plan/ddl.h"
-#include "cql/plan/describe.h"
+#include "cql/plan/ddl/ddl.h"
+#include "cql/plan/ddl/describe.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,7 +2,7 @@
  * and what they refuse or warn of, as Cassandra 5.0's NetworkTopologyStrategy and SimpleStrategy do
  * (prepareOptions, validateExpectedOptions, maybeWarnOnOptions). */
 #include "cql/lang/parse.h"
-#include "cql/plan/ddl.h"
+#include "cql/plan/ddl/ddl.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

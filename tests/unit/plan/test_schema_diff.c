@@ -1,8 +1,8 @@
 /* The events between two schemas: between snapshots that share nothing, as a node gets them that
  * follows the log. */
 #include "cql/lang/parse.h"
-#include "cql/plan/ddl.h"
-#include "cql/schema/diff.h"
+#include "cql/plan/ddl/ddl.h"
+#include "cql/schema/describe/diff.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

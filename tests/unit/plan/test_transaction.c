@@ -1,6 +1,6 @@
 // Transactions: which partitions they touch, and the timestamp that each gets. What they answer and
 // refuse is in tests/golden/cassandra6.
-#include "cql/plan/transaction.h"
+#include "cql/plan/write/transaction.h"
 #include "tests/unit/plan/modify_fixture.h"
 
 #include <setjmp.h>

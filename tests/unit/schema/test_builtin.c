@@ -1,7 +1,7 @@
 /* The built-in keyspaces and the structure of a snapshot. */
-#include "cql/schema/describe.h"
+#include "cql/schema/describe/describe.h"
+#include "cql/schema/describe/vtables.h"
 #include "cql/schema/schema_priv.h"
-#include "cql/schema/vtables.h"
 #include "cql/types/value.h"
 
 #include <setjmp.h>

@@ -1,7 +1,7 @@
 // Conditional updates that another node judges: they mean the same there, and bytes that no node
 // would send harm nobody.
 #include "cql/lang/parse.h"
-#include "cql/plan/ddl.h"
+#include "cql/plan/ddl/ddl.h"
 #include "server/session/cas_wire.h"
 #include "server/session/checks.h"
 #include "server/session/session_priv.h"

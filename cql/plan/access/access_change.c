@@ -1,0 +1,437 @@
+/* See access_change.h. Sources: Cassandra's CreateRoleStatement and its kin, CassandraRoleManager,
+ * CassandraAuthorizer. */
+#include "cql/plan/access/access_change.h"
+
+#include "cql/data/read.h"
+
+#include <stdlib.h>
+
+struct change {
+    const struct ast_statement *s;
+    const struct schema *schema;
+    const struct asker *who;
+    const struct schema_env *env;
+    struct access *next;
+    struct fail *fail;
+};
+
+static err_t invalid(struct change *c, const char *before, struct bytes name, const char *after)
+{
+    return fail_set(c->fail, ERR_INVALID, "%s%.*s%s", before, BYTES_FMT(name), after);
+}
+
+/* --- Roles ------------------------------------------------------------------------------------ */
+
+static bool is_known(const struct change *c, struct bytes datacenter)
+{
+    for (size_t i = 0; i < c->env->datacenters_count; i++)
+        if (bytes_equal(c->env->datacenters[i], datacenter))
+            return true;
+    return false;
+}
+
+static err_t check_datacenters(struct change *c, const struct ast_role_option *o)
+{
+    struct buf all = buf_in(c->fail->arena);
+    bool known = true;
+    for (size_t i = 0; i < o->texts_count; i++) {
+        known = known && is_known(c, o->texts[i]);
+        buf_printf(&all, "%s%.*s", i ? ", " : "", BYTES_FMT(o->texts[i]));
+    }
+    return known ? OK
+                 : invalid(c, "Invalid value(s) for DATACENTERS '[", buf_bytes(&all),
+                           "]',All values must be valid datacenters");
+}
+
+/* Ours: Cassandra's roles have no options. Returns where the option stands in a role; NULL: there
+ * is none of that name. */
+static uint32_t *limit_of(struct access_role *r, struct bytes name)
+{
+    return bytes_equal_str(name, "max_requests_per_second") ? &r->requests_per_second_max
+           : bytes_equal_str(name, "max_connections")       ? &r->connections_max
+                                                            : NULL;
+}
+
+static bool read_limit(struct bytes text, uint32_t *out)
+{
+    uint64_t n = 0;
+    for (size_t i = 0; i < text.n && n <= INT32_MAX; i++) {
+        if (text.p[i] < '0' || text.p[i] > '9')
+            return false;
+        n = 10 * n + (uint64_t)(text.p[i] - '0');
+    }
+    *out = (uint32_t)n;
+    return text.n && n <= INT32_MAX;
+}
+
+static err_t check_limits(struct change *c, const struct ast_role_option *o)
+{
+    struct access_role scratch;
+    bool known = o == NULL || o->entries_count > 0;
+    uint32_t n;
+    for (size_t i = 0; o && i < o->entries_count; i++)
+        known = known && limit_of(&scratch, o->entries[i].key.text) != NULL;
+    if (!known)
+        return fail_set(c->fail, ERR_INVALID,
+                        "org.apache.cassandra.auth.CassandraRoleManager doesn't support OPTIONS");
+    for (size_t i = 0; o && i < o->entries_count; i++)
+        if (!read_limit(o->entries[i].value.text, &n))
+            return fail_set(c->fail, ERR_INVALID, "%.*s must be a number, 0 for no limit: '%.*s'",
+                            BYTES_FMT(o->entries[i].key.text), BYTES_FMT(o->entries[i].value.text));
+    return OK;
+}
+
+static void set_limits(struct access_role *r, const struct ast_role_option *o)
+{
+    r->requests_per_second_max = r->connections_max = 0;
+    for (size_t i = 0; i < o->entries_count; i++)
+        (void)read_limit(o->entries[i].value.text, limit_of(r, o->entries[i].key.text));
+}
+
+static err_t check_options(struct change *c, const struct ast_role *r)
+{
+    const struct ast_role_option *hash = role_option_of(r, AST_ROLE_HASHED_PASSWORD),
+                                 *cidrs = role_option_of(r, AST_ROLE_CIDRS),
+                                 *datacenters = role_option_of(r, AST_ROLE_DATACENTERS);
+    TRY(check_limits(c, role_option_of(r, AST_ROLE_OPTIONS)));
+    if (hash && !access_hash_is_sound(hash->text))
+        return fail_set(c->fail, ERR_INVALID, "Invalid hashed password value. Please use jBcrypt.");
+    if (cidrs && cidrs->texts_count)
+        return fail_set(c->fail, ERR_INVALID, "ACCESS FROM CIDRS is not implemented yet");
+    ensure(role_option_of(r, AST_ROLE_PASSWORD) == NULL); /* hashed before */
+    return datacenters ? check_datacenters(c, datacenters) : OK;
+}
+
+static int by_bytes(const void *a, const void *b)
+{
+    const struct bytes *x = a, *y = b;
+    int order = memcmp(x->p, y->p, x->n < y->n ? x->n : y->n);
+    return order ? order : (x->n > y->n) - (x->n < y->n);
+}
+
+static void set_datacenters(struct change *c, struct access_role *r,
+                            const struct ast_role_option *o)
+{
+    r->datacenters = arena_array(&c->next->arena, struct bytes, o->texts_count);
+    r->datacenters_count = 0;
+    for (size_t i = 0; i < o->texts_count; i++)
+        r->datacenters[i] = arena_dup(&c->next->arena, o->texts[i]);
+    qsort(r->datacenters, o->texts_count, sizeof *r->datacenters, by_bytes);
+    for (size_t i = 0; i < o->texts_count; i++)
+        if (i == 0 || !bytes_equal(r->datacenters[i], r->datacenters[r->datacenters_count - 1]))
+            r->datacenters[r->datacenters_count++] = r->datacenters[i];
+}
+
+static void set_options(struct change *c, struct access_role *r, const struct ast_role *from)
+{
+    for (size_t i = 0; i < from->options_count; i++) {
+        const struct ast_role_option *o = &from->options[i];
+        if (o->kind == AST_ROLE_SUPERUSER)
+            r->superuser = o->flag;
+        else if (o->kind == AST_ROLE_LOGIN)
+            r->login = o->flag;
+        else if (o->kind == AST_ROLE_DATACENTERS)
+            set_datacenters(c, r, o);
+        else if (o->kind == AST_ROLE_OPTIONS)
+            set_limits(r, o);
+        if (o->kind != AST_ROLE_HASHED_PASSWORD)
+            continue;
+        r->hash = arena_dup(&c->next->arena, o->text);
+        r->changed_s = wall_s(c->env->now);
+    }
+}
+
+static err_t create_role(struct change *c)
+{
+    const struct ast_role *r = &c->s->role;
+    struct bytes name = r->name.text;
+    TRY(check_options(c, r));
+    if (name.n == 0)
+        return fail_set(c->fail, ERR_INVALID, "Role name can't be an empty string");
+    if (name.n > ROLE_NAME_BYTES_MAX)
+        return fail_set(c->fail, ERR_INVALID, "Role names have at most %d bytes",
+                        ROLE_NAME_BYTES_MAX);
+    if (access_role_named(c->who->access, name))
+        return r->if_exists ? OK : invalid(c, "", name, " already exists");
+    c->next = access_copy(c->who->access);
+    struct access_role *role = access_add_role(c->next, name);
+    role->login = c->s->kind == AST_CREATE_USER;
+    set_options(c, role, r);
+    struct access_role *author = access_edit_role(c->next, c->who->role);
+    struct bytes resource = resource_role(&c->next->arena, name);
+    if (author)
+        access_grant(c->next, author, resource, resource_permissions(resource));
+    return OK;
+}
+
+static err_t alter_role(struct change *c)
+{
+    const struct ast_role *r = &c->s->role;
+    TRY(check_options(c, r));
+    if (r->options_count == 0)
+        return fail_set(c->fail, ERR_INVALID, "ALTER [ROLE|USER] can't be empty");
+    const struct access_role *role = access_role_named(c->who->access, r->name.text);
+    if (role == NULL)
+        return r->if_exists ? OK : invalid(c, "Role ", r->name.text, " doesn't exist");
+    c->next = access_copy(c->who->access);
+    set_options(c, access_edit_role(c->next, role->id), r);
+    return OK;
+}
+
+static err_t drop_role(struct change *c)
+{
+    const struct ast_role *r = &c->s->role;
+    const struct access_role *role = access_role_named(c->who->access, r->name.text);
+    if (role == NULL)
+        return r->if_exists ? OK : invalid(c, "", r->name.text, " doesn't exist");
+    if (role->id == c->who->role)
+        return fail_set(c->fail, ERR_INVALID, "Cannot DROP primary role for current login");
+    c->next = access_copy(c->who->access);
+    access_drop_role(c->next, role->id);
+    return OK;
+}
+
+/* True if the one role has the other, by way of others too. */
+static bool has_role(const struct change *c, uint32_t id, uint32_t granted)
+{
+    struct arena a;
+    uint32_t count;
+    bool has = false;
+    arena_init(&a, 256);
+    const struct access_role **all = access_closure(c->who->access, id, &a, &count);
+    for (uint32_t i = 0; i < count; i++)
+        has |= all[i]->id == granted;
+    arena_free(&a);
+    return has;
+}
+
+static err_t grant_role(struct change *c)
+{
+    const struct ast_grant_role *g = &c->s->grant_role;
+    const struct access_role *role = access_role_named(c->who->access, g->role.text),
+                             *grantee = access_role_named(c->who->access, g->grantee.text);
+    if (role == NULL)
+        return invalid(c, "", g->role.text, " doesn't exist");
+    if (grantee == NULL)
+        return invalid(c, "", g->grantee.text, " doesn't exist");
+    bool is_grant = c->s->kind == AST_GRANT_ROLE, direct = false;
+    for (uint32_t i = 0; i < grantee->member_of_count; i++)
+        direct |= grantee->member_of[i] == role->id;
+    if (is_grant && has_role(c, grantee->id, role->id))
+        return fail_set(c->fail, ERR_INVALID, "%.*s is a member of %.*s", BYTES_FMT(grantee->name),
+                        BYTES_FMT(role->name));
+    if (is_grant && has_role(c, role->id, grantee->id))
+        return fail_set(c->fail, ERR_INVALID, "%.*s is a member of %.*s", BYTES_FMT(role->name),
+                        BYTES_FMT(grantee->name));
+    if (!is_grant && !direct && role != grantee)
+        return fail_set(c->fail, ERR_INVALID, "%.*s is not a member of %.*s",
+                        BYTES_FMT(grantee->name), BYTES_FMT(role->name));
+    c->next = access_copy(c->who->access);
+    struct access_role *edited = access_edit_role(c->next, grantee->id);
+    if (is_grant)
+        access_join_role(c->next, edited, role->id);
+    else
+        access_leave_role(edited, role->id);
+    return OK;
+}
+
+/* --- Permissions ------------------------------------------------------------------------------ */
+
+/* Every node makes these up out of what it knows. */
+static bool is_virtual(const struct schema *schema, struct bytes keyspace)
+{
+    const struct keyspace *ks = schema_keyspace(schema, keyspace);
+    return ks && ks->is_virtual;
+}
+
+static void warn_of(struct change *c, const char *what, uint32_t permissions, struct bytes role,
+                    struct bytes resource)
+{
+    struct buf text = buf_in(c->fail->arena);
+    bool any = false;
+    if (permissions == 0 || c->env->warnings == NULL)
+        return;
+    buf_printf(&text, "Role '%.*s' was %s ", BYTES_FMT(role), what);
+    for (int p = 0; p < PERMISSION_COUNT; p++)
+        if (permissions & 1u << p) {
+            buf_printf(&text, "%s%s", any ? ", " : "", permission_name((enum permission)p));
+            any = true;
+        }
+    buf_put_str(&text, " on ");
+    resource_print(resource, &text);
+    value_put(c->env->warnings, buf_bytes(&text));
+}
+
+static err_t change_permissions(struct change *c)
+{
+    const struct ast_permissions *g = &c->s->permissions;
+    const uint32_t for_systems =
+        1u << PERMISSION_SELECT | 1u << PERMISSION_DESCRIBE | 1u << PERMISSION_ALTER;
+    const struct access_role *role = access_role_named(c->who->access, g->role.text);
+    if (role == NULL)
+        return invalid(c, "Role ", g->role.text, " doesn't exist");
+    struct bytes resource =
+                     needs_resource(&g->resource, c->schema, c->who->keyspace, c->fail->arena),
+                 ks = resource_keyspace(resource);
+    if (resource.p[0] == 'f' && access_is_system_keyspace(ks))
+        return fail_set(c->fail, ERR_INVALID,
+                        "Altering permissions on builtin functions is not supported");
+    if (!needs_resource_exists(resource, c->schema, c->who->access)) {
+        struct buf text = buf_in(c->fail->arena);
+        resource_print(resource, &text);
+        return invalid(c, "Resource ", buf_bytes(&text), " doesn't exist");
+    }
+    uint32_t wanted = g->permissions & resource_permissions(resource);
+    bool is_grant = c->s->kind == AST_GRANT_PERMISSIONS;
+    if (is_grant && access_is_system_keyspace(ks) && resource.p[0] == 'd' &&
+        !is_virtual(c->schema, ks) && (wanted & ~for_systems))
+        return fail_set(c->fail, ERR_UNAUTHORIZED,
+                        "Granting permissions on system keyspaces is strictly limited, this "
+                        "operation is not permitted");
+    struct access *next = access_copy(c->who->access);
+    struct access_role *edited = access_edit_role(next, role->id);
+    uint32_t done = is_grant ? access_grant(next, edited, resource, wanted)
+                             : access_revoke(next, edited, resource, wanted);
+    warn_of(c, is_grant ? "already granted" : "not granted", wanted & ~done, role->name, resource);
+    if (done)
+        c->next = next;
+    else
+        access_unref(next);
+    return OK;
+}
+
+/* --- All -------------------------------------------------------------------------------------- */
+
+static err_t change(struct change *c)
+{
+    switch (c->s->kind) {
+    case AST_CREATE_ROLE:
+    case AST_CREATE_USER: return create_role(c);
+    case AST_ALTER_ROLE:
+    case AST_ALTER_USER: return alter_role(c);
+    case AST_DROP_ROLE:
+    case AST_DROP_USER: return drop_role(c);
+    case AST_GRANT_ROLE:
+    case AST_REVOKE_ROLE: return grant_role(c);
+    default: return change_permissions(c);
+    }
+}
+
+err_t plan_access_change(const struct ast_statement *s, const struct schema *schema,
+                         const struct asker *who, const struct schema_env *env, struct access **out,
+                         struct fail *fail)
+{
+    struct change c = {.s = s, .schema = schema, .who = who, .env = env, .fail = fail};
+    *out = NULL;
+    err_t err = change(&c);
+    if (err == OK && c.next)
+        err = access_finish(c.next, fail);
+    if (err == OK)
+        *out = c.next;
+    else
+        access_unref(c.next);
+    return err;
+}
+
+/* --- Passwords -------------------------------------------------------------------------------- */
+
+static bool sets_password(const struct ast_statement *s)
+{
+    return s->kind == AST_CREATE_ROLE || s->kind == AST_CREATE_USER || s->kind == AST_ALTER_ROLE ||
+           s->kind == AST_ALTER_USER;
+}
+
+struct bytes access_password(const struct ast_statement *s)
+{
+    const struct ast_role_option *o =
+        sets_password(s) ? role_option_of(&s->role, AST_ROLE_PASSWORD) : NULL;
+    return o ? o->text : BYTES_NULL;
+}
+
+err_t access_password_rests(const struct ast_statement *s, const struct access *access,
+                            int64_t now_s, struct fail *fail)
+{
+    const struct access_role *r = access_role_named(access, s->role.name.text);
+    bool is_alter = s->kind == AST_ALTER_ROLE || s->kind == AST_ALTER_USER;
+    if (!is_alter || r == NULL || now_s < r->changed_s || now_s - r->changed_s >= PASSWORD_REST_S)
+        return OK;
+    return fail_set(fail, ERR_OVERLOADED, "Password for role %.*s can only be changed every %dms.",
+                    BYTES_FMT(r->name), PASSWORD_REST_S * 1000);
+}
+
+bool access_generates_password(const struct ast_statement *s)
+{
+    return sets_password(s) && role_option_of(&s->role, AST_ROLE_GENERATED_PASSWORD);
+}
+
+bool access_generates_name(const struct ast_statement *s)
+{
+    return s->kind == AST_CREATE_ROLE && !ast_name_present(s->role.name);
+}
+
+/* The OPTIONS that are about a generated name. */
+enum { NAME_PREFIX, NAME_SUFFIX, NAME_SIZE, NAME_OPTIONS };
+
+static int name_option_of(const struct ast_property_entry *e)
+{
+    static const char *const names[] = {"name_prefix", "name_suffix", "name_size"};
+    int i = 0;
+    while (i < NAME_OPTIONS && !bytes_equal_str(e->key.text, names[i]))
+        i++;
+    return i;
+}
+
+err_t access_generate_name(const struct ast_statement *s, struct prng *random, struct bytes *out,
+                           struct fail *fail)
+{
+    enum { SIZE_MIN = 10, SIZE_MOST = 32 };
+    const struct ast_role_option *o = role_option_of(&s->role, AST_ROLE_OPTIONS);
+    struct bytes given[NAME_OPTIONS + 1] = {bytes_str(""), bytes_str("")};
+    uint32_t size = SIZE_MOST;
+    for (size_t i = 0; o && i < o->entries_count; i++)
+        given[name_option_of(&o->entries[i])] = o->entries[i].value.text;
+    if (given[NAME_SIZE].p && !read_limit(given[NAME_SIZE], &size))
+        return fail_set(fail, ERR_INVALID, "Value of name_size parameter has to be a number.");
+    if (size < SIZE_MIN || size > SIZE_MOST)
+        return fail_set(fail, ERR_INVALID, "Value of name_size parameter has to be at %s %d.",
+                        size < SIZE_MIN ? "least" : "most", size < SIZE_MIN ? SIZE_MIN : SIZE_MOST);
+    char digits[SIZE_MOST];
+    for (uint32_t i = 0; i < size; i++)
+        digits[i] = "0123456789abcdef"[prng_below(random, 16)];
+    *out = arena_printf(fail->arena, "%.*s%.*s%.*s", BYTES_FMT(given[NAME_PREFIX]), (int)size,
+                        digits, BYTES_FMT(given[NAME_SUFFIX]));
+    return OK;
+}
+
+/* Returns false if no entry is left. */
+static bool drop_name_options(struct ast_role_option *o, struct arena *a)
+{
+    const struct ast_role_option all = *o;
+    o->entries = arena_array(a, struct ast_property_entry, all.entries_count + 1);
+    o->entries_count = 0;
+    for (size_t i = 0; i < all.entries_count; i++)
+        if (name_option_of(&all.entries[i]) == NAME_OPTIONS)
+            o->entries[o->entries_count++] = all.entries[i];
+    return o->entries_count > 0;
+}
+
+struct bytes access_hashed_text(const struct ast_statement *s, struct bytes name, struct bytes hash,
+                                struct arena *a)
+{
+    struct ast_statement copy = *s;
+    struct ast_role_option *options = arena_array(a, struct ast_role_option, s->role.options_count);
+    copy.role.options_count = 0;
+    for (size_t i = 0; i < s->role.options_count; i++) {
+        struct ast_role_option o = s->role.options[i];
+        if (o.kind == AST_ROLE_PASSWORD || o.kind == AST_ROLE_GENERATED_PASSWORD)
+            o = (struct ast_role_option){.kind = AST_ROLE_HASHED_PASSWORD, .text = hash};
+        if (o.kind != AST_ROLE_OPTIONS || !access_generates_name(s) || drop_name_options(&o, a))
+            options[copy.role.options_count++] = o;
+    }
+    if (access_generates_name(s))
+        copy.role.name = (struct ast_name){name, true};
+    copy.role.options = options;
+    struct buf text = buf_in(a);
+    ast_print(&text, &copy);
+    return buf_bytes(&text);
+}

@@ -1,0 +1,552 @@
+/* SELECT from a materialized view: its rows are made of the base table's as they are read.
+ *
+ *   select_view_begin()    a SELECT of the base table with the view's WHERE, of which those rows are
+ *                          read that the view's entries name (view_search.c)
+ *   select_view_consume()  each of its rows that the query of the view may want becomes one of the
+ *                          view, kept in the view's order
+ *   select_view_next()     those go through the query of the view, as if they had been read; and
+ *                          what is to be read next
+ *
+ * So a view equals the query over its base at any moment and level, and there is nothing that can
+ * drift. Where there are no entries, or a scan costs less than what is still to be read row by row,
+ * all is read that the view's WHERE leaves of the base table.
+ *
+ * Rows are held until the first ones of the view's order are known, and no more of them than a page
+ * takes: the others are read again behind these. */
+#include "cql/plan/read/view_read.h"
+
+#include "cql/plan/statement_priv.h"
+
+#include "cql/data/mutation.h"
+#include "cql/schema/compact.h"
+#include "cql/types/key_form.h"
+
+#include <stdlib.h>
+
+/* So many bytes of rows are held at a time: where there are no pages, and beyond what a page has
+ * room for. */
+enum { HELD_BYTES_MAX = 32 << 20, HELD_BYTES_MORE = 64 << 10 };
+/* What a row costs that is read by its key, in rows of a scan. */
+enum { ROWS_OF_LOOK = 16 };
+
+/* --- Compiling -------------------------------------------------------------------------------- */
+
+err_t select_view_compile(struct compile *c, struct statement *s)
+{
+    const struct mview *v = schema_view(c->schema, s->table->keyspace, s->table->name);
+    const struct table *base = schema_table(c->schema, v->keyspace, v->base);
+    struct buf text = buf_in(c->arena), where = buf_in(c->arena);
+    mview_put_where(v, base, true, &where);
+    buf_put_str(&text, "SELECT * FROM ");
+    identifier_print(base->keyspace, &text);
+    buf_u8(&text, '.');
+    identifier_print(base->name, &text);
+    if (where.n)
+        buf_printf(&text, " WHERE %.*s ALLOW FILTERING", BYTES_FMT(buf_bytes(&where)));
+    return statement_compile_of_view(buf_bytes(&text), c->schema, c->zones, &s->base, c->fail);
+}
+
+/* --- Order ------------------------------------------------------------------------------------ */
+
+static struct bytes pk_of(const struct view_read *v, const struct held *h)
+{
+    return bytes_of(v->rows.p + h->at, h->pk_bytes);
+}
+
+static struct bytes ck_of(const struct view_read *v, const struct held *h)
+{
+    return bytes_of(v->rows.p + h->at + h->pk_bytes, h->ck_bytes);
+}
+
+struct order {
+    const struct view_read *view;
+    const struct read_command *command;
+};
+
+static int compare(const void *pa, const void *pb, void *ctx)
+{
+    const struct order *o = ctx;
+    const struct held *a = pa, *b = pb;
+    int c = o->command->is_range
+                ? partition_compare(a->token, pk_of(o->view, a), b->token, pk_of(o->view, b))
+                : (a->key > b->key) - (a->key < b->key);
+    if (c)
+        return c;
+    c = bytes_compare(ck_of(o->view, a), ck_of(o->view, b));
+    return o->command->reversed ? -c : c;
+}
+
+static size_t bytes_of_held(const struct held *h)
+{
+    return (size_t)h->pk_bytes + h->ck_bytes + h->body_bytes;
+}
+
+/* How many rows are given together: in the view's order, up to what is of use at a time. Rows that
+ * share a place, as of the keys 1.5 and 1.50, stay together, as a page can begin behind both
+ * only. */
+static size_t count_wanted(const struct view_read *v, const struct order *o)
+{
+    size_t n = 0, bytes = 0;
+    for (; n < v->count; n++) {
+        bytes += bytes_of_held(&v->held[n]);
+        bool is_enough = n >= v->most || (n > 0 && bytes > v->most_bytes);
+        if (is_enough && compare(&v->held[n - 1], &v->held[n], (void *)o) != 0)
+            break;
+    }
+    return n;
+}
+
+/* Sorts what is held and leaves out what is not of use now. */
+static void shrink(struct select_run *r, struct view_read *v)
+{
+    struct order o = {v, &r->command};
+    if (v->count > 1)
+        qsort_r(v->held, v->count, sizeof *v->held, compare, &o);
+    size_t count = count_wanted(v, &o);
+    if (v->bound)
+        v->bound = count; /* they were sorted: the last one is another */
+    if (count == v->count)
+        return;
+    v->count = v->bound = count;
+    v->other.n = 0;
+    for (size_t i = 0; i < v->count; i++) {
+        struct held *h = &v->held[i];
+        size_t at = v->other.n;
+        buf_put(&v->other, v->rows.p + h->at, bytes_of_held(h));
+        h->at = at;
+    }
+    struct buf rows = v->rows;
+    v->rows = v->other;
+    v->other = rows;
+}
+
+/* --- A row ------------------------------------------------------------------------------------ */
+
+static int compare_keys(const void *a, const void *b)
+{
+    return bytes_compare(((const struct wanted_key *)a)->pk, ((const struct wanted_key *)b)->pk);
+}
+
+/* Which partition of the query's it is; false when none. */
+static bool find_partition(const struct select_run *r, struct bytes pk, struct held *h)
+{
+    const struct read_command *c = &r->command;
+    if (!c->is_range) {
+        struct wanted_key key = {.pk = pk};
+        const struct wanted_key *found =
+            bsearch(&key, r->view_read->keys, c->keys_count, sizeof key, compare_keys);
+        h->key = found ? found->index : 0;
+        return found != NULL;
+    }
+    h->token = token_of_key(pk);
+    int64_t t = h->token.value;
+    return (c->start_inclusive ? t >= c->start.value : t > c->start.value) &&
+           (c->end_exclusive ? t < c->end.value : t <= c->end.value);
+}
+
+static bool in_slices(const struct read_command *c, struct bytes ck)
+{
+    for (size_t i = 0; i < c->slices_count; i++)
+        if (bytes_compare(ck, c->slices[i].lower) >= 0 && bytes_compare(ck, c->slices[i].upper) < 0)
+            return true;
+    return false;
+}
+
+/* A cell's own form says how the base's row was written. */
+static void drop_row_form(struct cell *cell)
+{
+    struct cur c = cur_of(cell_form(cell));
+    if (cell->flags & CELL_HAS_PATH)
+        key_form_skip(&c);
+    cell->form = cell->flags & CELL_HAS_PATH
+                     ? key_forms_trimmed(bytes_of(cell->form.p, (size_t)(c.p - cell->form.p)))
+                     : BYTES_NULL;
+    if (cell->form.n == 0)
+        cell->flags &= (uint8_t)~CELL_FORM;
+}
+
+/* The cells that the query asks for, and a marker, as the row lives by the base's. forms: how its
+ * key in the view is written (an lstr), or NULL. */
+static err_t put_body(const struct select_run *r, struct bytes body, const uint8_t *forms,
+                      struct buf *out)
+{
+    const struct select *q = r->select;
+    struct row row;
+    struct cell cell;
+    struct row_builder b;
+    TRY(row_decode(body, &row));
+    struct liveness marker = row.marker;
+    if (marker.timestamp == TIMESTAMP_NONE)
+        marker = (struct liveness){row.base_timestamp, 0, LOCAL_DELETION_NEVER, NULL};
+    if (forms) /* newer than all cells: it alone says so */
+        marker = (struct liveness){INT64_MAX, 0, LOCAL_DELETION_NEVER, forms};
+    else
+        marker.form = NULL;
+    row_begin(&b, out, row.base_timestamp, marker, DELETION_NONE);
+    struct cell_iter it = row_cells(&row);
+    while (cell_next(&it, &cell)) {
+        const struct column *c = table_column_by_id(q->table, cell.column_id);
+        if (!c || c->kind != COLUMN_REGULAR || !q->needed[c->index])
+            continue;
+        if (cell.flags & CELL_FORM)
+            drop_row_form(&cell);
+        row_put_cell(&b, &cell);
+    }
+    return it.cur.bad ? ERR_CORRUPT : OK;
+}
+
+/* The key that the base's row has in the view, and the forms of its columns if it can have any;
+ * *whole is false when something of the key is null, or it would be too long. */
+static err_t make_key(const struct select_run *r, const struct row_view *row, struct arena *a,
+                      struct buf *pk, struct buf *ck, struct buf *forms, bool *whole)
+{
+    const struct table *t = r->select->table;
+    struct bytes *components = arena_alloc(a, t->pk_count * sizeof *components);
+    size_t pk_bytes = 0;
+    *whole = false;
+    for (uint16_t i = 0; i < t->pk_count + t->ck_count; i++) {
+        const struct column *own = &t->columns[i],
+                            *c = table_column_by_id(row->select->table, own->id);
+        struct bytes v;
+        if (c == NULL)
+            return ERR_CORRUPT;
+        TRY(row_view_value(row, c, a, &v));
+        if (bytes_is_null(v))
+            return OK;
+        if (t->has_forms && (i >= t->pk_count || own->is_by_value))
+            key_form_put(own->type, v, forms);
+        else if (t->has_forms)
+            buf_u8(forms, 0); /* as the key has it */
+        if (own->is_by_value)
+            v = key_canonical(own->type, v, a);
+        if (i >= t->pk_count) {
+            type_key_encode(own->type, v, own->desc, ck);
+            continue;
+        }
+        components[i] = v;
+        pk_bytes += v.n + (t->pk_count > 1 ? 3 : 0);
+    }
+    if (pk_bytes > MUTATION_PK_MAX) /* no key is so long, as no partition of a table has one */
+        return OK;
+    pk_encode(pk, components, t->pk_count);
+    *whole = true;
+    return OK;
+}
+
+/* IS NOT NULL of columns that are not in the key. */
+static err_t has_values(const struct view_read *v, const struct row_view *row, struct arena *a,
+                        bool *out)
+{
+    *out = true;
+    for (size_t i = 0; i < v->view->relations_count && *out; i++) {
+        const struct mview_relation *r = &v->view->relations[i];
+        const struct column *c = table_column_by_id(row->select->table, r->columns[0]);
+        struct bytes value;
+        if (!r->is_not_null || c == NULL)
+            continue;
+        TRY(row_view_value(row, c, a, &value));
+        *out = !bytes_is_null(value);
+    }
+    return OK;
+}
+
+static void hold(struct select_run *r, struct view_read *v, struct held *h, struct bytes pk,
+                 struct bytes ck, size_t body_at)
+{
+    h->pk_bytes = (uint32_t)pk.n;
+    h->ck_bytes = (uint32_t)ck.n;
+    h->body_bytes = (uint32_t)(v->rows.n - body_at);
+    struct order o = {v, &r->command};
+    if (v->bound && compare(h, &v->held[v->bound - 1], &o) > 0) {
+        v->rows.n = h->at;
+        return;
+    }
+    if (v->count == v->cap) {
+        size_t cap = v->cap ? 2 * v->cap : 256;
+        struct held *held = arena_alloc(r->env->arena, cap * sizeof *held);
+        if (v->count)
+            memcpy(held, v->held, v->count * sizeof *held);
+        v->held = held;
+        v->cap = cap;
+    }
+    v->held[v->count++] = *h;
+    if (v->count / 2 >= v->most || v->rows.n / 2 > v->most_bytes)
+        shrink(r, v);
+}
+
+err_t select_view_take(struct select_run *r, const struct row_view *row, struct bytes body,
+                       struct arena *a)
+{
+    struct view_read *v = r->view_read;
+    struct buf pk = buf_in(a), ck = buf_in(a), forms = buf_in(a), form = buf_in(a);
+    struct held h = {.at = v->rows.n};
+    bool fits;
+    if (!row->has_row)
+        return OK;
+    TRY(filters_match(&v->filters, row, a, &fits));
+    if (fits)
+        TRY(has_values(v, row, a, &fits));
+    if (fits)
+        TRY(make_key(r, row, a, &pk, &ck, &forms, &fits));
+    struct bytes key = buf_bytes(&pk), clustering = ck.n ? buf_bytes(&ck) : bytes_str("");
+    if (!fits || !find_partition(r, key, &h) || !in_slices(&r->command, clustering) ||
+        !view_search_has(r, h.key, key, clustering, a))
+        return OK;
+    buf_put_bytes(&v->rows, key);
+    buf_put_bytes(&v->rows, clustering);
+    size_t body_at = v->rows.n;
+    struct bytes trimmed = key_forms_trimmed(buf_bytes(&forms));
+    if (trimmed.n)
+        buf_lstr(&form, trimmed);
+    TRY(put_body(r, body, trimmed.n ? form.p : NULL, &v->rows));
+    hold(r, v, &h, key, clustering, body_at);
+    return OK;
+}
+
+/* --- The run ---------------------------------------------------------------------------------- */
+
+/* How many rows can be of use; SIZE_MAX: nobody knows before they are looked at. */
+static size_t most_rows(const struct select_run *r)
+{
+    const struct select *q = r->select;
+    if (q->is_aggregate || q->groups || q->distinct || q->post_order ||
+        r->per_partition != UINT64_MAX)
+        return SIZE_MAX;
+    uint64_t most = r->page_left < r->limit_left ? r->page_left : r->limit_left;
+    return most < SIZE_MAX ? (size_t)most : SIZE_MAX;
+}
+
+/* True if the order of the rows is all the same. */
+static bool has_no_order(const struct select *q)
+{
+    for (size_t i = 0; i < q->selectors_count; i++)
+        if (!q->selectors[i]->has_aggregate)
+            return false;
+    return q->is_aggregate;
+}
+
+/* Holds nothing any more. */
+static void let_go(struct select_run *r)
+{
+    struct view_read *v = r->view_read;
+    v->count = v->bound = v->rows.n = 0;
+    v->most = most_rows(r);
+    v->most_bytes = HELD_BYTES_MAX;
+    if (r->page_end != SIZE_MAX)
+        v->most_bytes = HELD_BYTES_MORE + (r->page_end > r->rows->n ? r->page_end - r->rows->n : 0);
+}
+
+static void sort_keys(struct select_run *r)
+{
+    struct view_read *v = r->view_read;
+    size_t count = r->command.keys_count;
+    for (size_t i = 0; i < count; i++)
+        v->keys[i] = (struct wanted_key){r->command.keys[i], i};
+    if (count > 1)
+        qsort(v->keys, count, sizeof *v->keys, compare_keys);
+}
+
+/* The query's filters as they are for a row of the base table: it is not held in vain. */
+static void take_filters(struct select_run *r)
+{
+    struct filters *f = &r->view_read->filters;
+    const struct table *base = r->view_read->base->select->table;
+    f->items = arena_array(r->env->arena, struct filter, r->filters.count);
+    for (; f->count < r->filters.count; f->count++) {
+        f->items[f->count] = r->filters.items[f->count];
+        f->items[f->count].column = table_column_by_id(base, r->filters.items[f->count].column->id);
+    }
+}
+
+static err_t begin_base(struct select_run *r)
+{
+    struct view_read *v = r->view_read;
+    struct select_options whole = {0};
+    TRY(select_begin(r->statement->base, &v->env, &whole, &v->no_rows, &v->base));
+    v->base->view_of = r;
+    v->base->plainly = false;
+    v->base->command.projection = (struct projection){0};
+    return OK;
+}
+
+/* True if all of the base table is read sooner than what may still be looked at row by row: as many
+ * as were, for each row that was of use, until a page is full. */
+static bool is_scan_cheaper(const struct select_run *r)
+{
+    const struct view_read *v = r->view_read;
+    const struct view_search *s = &v->search;
+    const struct select *q = r->select;
+    uint64_t rows = v->base_rows, wanted = most_rows(r), found = s->count - s->next, left;
+    if (s->entries == NULL ||
+        (r->command.is_range && (q->is_aggregate || (!r->paged && r->limit_left == UINT64_MAX))))
+        return true;
+    if (rows == 0 || s->looks == 0)
+        return false;
+    if (s->taken && wanted > v->most_bytes * s->taken / (s->taken_bytes + 1))
+        wanted = v->most_bytes * s->taken / (s->taken_bytes + 1);
+    left = wanted < rows ? wanted * s->looks / (s->taken + 1) : rows;
+    if (!s->more && left > found)
+        left = found;
+    if (!r->command.is_range && left > s->looks + found) /* a partition of which no end is seen */
+        left = s->looks + found;
+    return left * ROWS_OF_LOOK > rows;
+}
+
+/* Says what is read next; NULL: nothing. is_over: no read before is under way. */
+static err_t go_on(struct select_run *r, bool is_over, const struct read_command **command)
+{
+    struct view_read *v = r->view_read;
+    struct view_search *s = &v->search;
+    bool any = false;
+    *command = &s->command;
+    while (!any) {
+        if (s->key >= (r->command.is_range ? 1 : r->command.keys_count)) { /* behind the last one */
+            *command = NULL;
+            return OK;
+        }
+        if (s->reading == VIEW_ALL || is_scan_cheaper(r)) {
+            s->reading = VIEW_ALL;
+            s->until.n = 0;
+            *command = select_command(v->base);
+            return OK;
+        }
+        if (s->next == s->count) {
+            TRY(view_search_begin(r, &any));
+            if (!any)
+                *command = NULL;
+            return OK;
+        }
+        TRY(view_search_rows(r, is_over, &any));
+        if (!any)
+            view_search_pass(r);
+    }
+    return OK;
+}
+
+err_t select_view_begin(struct select_run *r, uint64_t base_rows,
+                        const struct read_command **command, const struct read_position **position)
+{
+    const struct table *t = r->select->table;
+    struct view_read *v = arena_new(r->env->arena, struct view_read);
+    v->view = schema_view(r->statement->schema, t->keyspace, t->name);
+    v->base_rows = base_rows;
+    v->env = *r->env;
+    v->env.values = NULL;
+    v->env.values_count = 0;
+    v->no_rows = v->rows = v->other = buf_in(r->env->arena);
+    v->keys = arena_array(r->env->arena, struct wanted_key, r->command.keys_count);
+    r->view_read = v;
+    sort_keys(r);
+    TRY(begin_base(r));
+    take_filters(r);
+    view_search_init(r);
+    let_go(r);
+    *position = &v->search.start;
+    return go_on(r, true, command);
+}
+
+size_t select_view_bytes(const struct select_run *r)
+{
+    const struct view_read *v = r->view_read;
+    return v ? v->rows.cap + v->other.cap + v->cap * sizeof *v->held : 0;
+}
+
+uint32_t select_view_rows_wanted(const struct select_run *r)
+{
+    const struct view_read *v = r->view_read;
+    size_t most =
+        v->search.reading == VIEW_ENTRIES && r->filters.count == 0 ? most_rows(r) : SIZE_MAX;
+    /* Some entries will not be true. */
+    return most < 4000 ? (uint32_t)(most + most / 64 + 1) : 4096;
+}
+
+bool select_view_any_order(const struct select_run *r)
+{
+    return r->view_read->search.reading != VIEW_ENTRIES; /* they are put in order here */
+}
+
+/* Gives r the rows that are held, in the view's order. more: others may come behind them. */
+static err_t give(struct select_run *r, bool more, bool *want_more)
+{
+    struct view_read *v = r->view_read;
+    struct buf *chunk = &v->other;
+    chunk->n = 0;
+    r->view_read = NULL; /* select_consume() takes rows of the view again */
+    for (size_t i = 0; i < v->count; i++) {
+        const struct held *h = &v->held[i];
+        bool first = i == 0 || !bytes_equal(pk_of(v, h), pk_of(v, h - 1));
+        if (first && i)
+            op_put_end(chunk);
+        if (first)
+            result_begin_partition(chunk, pk_of(v, h));
+        op_put_row(chunk, ck_of(v, h),
+                   bytes_of(v->rows.p + h->at + h->pk_bytes + h->ck_bytes, h->body_bytes));
+    }
+    if (v->count)
+        op_put_end(chunk);
+    err_t err = select_consume(r, chunk->n ? buf_bytes(chunk) : BYTES_NULL, more, want_more);
+    r->view_read = v;
+    let_go(r);
+    return err;
+}
+
+err_t select_view_consume(struct select_run *r, struct bytes result, bool more, bool *want_more)
+{
+    struct view_read *v = r->view_read;
+    bool goes_on;
+    if (v->search.reading == VIEW_ENTRIES) {
+        *want_more = false;
+        return view_search_take(r, result, more);
+    }
+    TRY(select_consume(v->base, result, more, want_more));
+    return v->count && has_no_order(r->select) ? give(r, true, &goes_on) : OK;
+}
+
+/* Gives the rows in hand and goes behind them. *more: there may be others, and they are wanted. */
+static err_t pass(struct select_run *r, bool *more)
+{
+    struct view_read *v = r->view_read;
+    struct view_search *s = &v->search;
+    shrink(r, v);
+    bool is_cut = v->bound > 0, is_last = !is_cut && s->reading == VIEW_ALL;
+    if (is_cut) {
+        const struct held *last = &v->held[v->count - 1];
+        view_search_go_to(r, last->key, pk_of(v, last), ck_of(v, last));
+    }
+    if (s->reading == VIEW_ROWS)
+        view_search_pass(r);
+    TRY(give(r, !is_last, more));
+    *more &= !is_last;
+    return OK;
+}
+
+err_t select_view_next(struct select_run *r, err_t err, bool is_over,
+                       const struct read_command **command, const struct read_position **position)
+{
+    struct view_read *v = r->view_read;
+    bool more = true;
+    *command = NULL;
+    if (v == NULL)
+        return err;
+    *position = &v->search.start;
+    if (v->search.reading != VIEW_ENTRIES) {
+        TRY(err);
+        TRY(pass(r, &more));
+    } else if (err != OK) {
+        v->search.entries = NULL; /* what they are for can be had without them */
+    } else if (v->search.count == 0) {
+        v->search.until.n = 0;
+        view_search_pass(r);
+    }
+    if (more)
+        TRY(go_on(r, is_over, command));
+    return OK;
+}
+
+err_t select_view_finish(struct select_run *r)
+{
+    bool want_more;
+    err_t err = give(r, false, &want_more);
+    r->view_read = NULL;
+    return err;
+}

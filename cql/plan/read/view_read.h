@@ -1,0 +1,94 @@
+/* What the files of a view's read share: select_view.c and view_search.c. */
+#ifndef CQL_PLAN_READ_VIEW_READ_H
+#define CQL_PLAN_READ_VIEW_READ_H
+
+#include "cql/plan/read/select_priv.h"
+#include "cql/schema/index.h"
+
+/* A row of the view: where it is in `rows`, and what it is sorted by. */
+struct held {
+    struct token token; /* of a range */
+    size_t key;         /* else: which of the keys */
+    size_t at;
+    uint32_t pk_bytes, ck_bytes, body_bytes;
+};
+
+/* One of the keys that the query names, for a search. */
+struct wanted_key {
+    struct bytes pk;
+    size_t index;
+};
+
+/* Rows of the base table to be read together. */
+struct view_batch {
+    struct buf bytes; /* their keys, each followed by a byte that makes it the next one */
+    struct batch_row *rows;
+    struct bytes *keys;
+    struct slice *slices;
+    uint32_t *key_slices;
+    size_t count, cap;
+};
+
+enum view_reading {
+    VIEW_ENTRIES, /* what finds rows */
+    VIEW_ROWS,    /* those that were found */
+    VIEW_ALL      /* the base table from its first row on */
+};
+
+/* The entries of the view say which rows come next. These are read, and then the next ones. */
+struct view_search {
+    const struct index *entries; /* NULL: there are none */
+    enum view_reading reading;
+    size_t key; /* of a query that names partitions: the one in hand */
+    /* Rows with entries behind `from`, up to `until`, are those in hand; empty: no bound. */
+    struct buf from, until;
+    /* What was found, one behind the other; where each ends; those that were read. */
+    struct buf found;
+    size_t *ends, count, cap, next;
+    bool more; /* there are entries behind them */
+    struct view_batch batch;
+    /* Rows that were read one by one, and those of them that were of use. */
+    uint64_t looks, taken, taken_bytes;
+    size_t batch_rows; /* how many the next batch may have */
+    struct find find;
+    struct read_command command;
+    struct read_position start;
+};
+
+struct view_read {
+    struct select_run *base;
+    struct wanted_key *keys;
+    const struct mview *view;
+    struct exec_env env;
+    struct buf no_rows;
+    struct filters filters; /* the query's, on columns of the base table */
+    uint64_t base_rows;     /* that it may have; 0: nobody knows */
+    struct held *held;
+    size_t count, cap;
+    struct buf rows, other; /* pk, ck, body each */
+    /* How many rows, and bytes of them, are of use at a time; what is behind held[bound - 1] was
+     * left out, if bound is not 0. */
+    size_t most, most_bytes, bound;
+    struct view_search search;
+};
+
+/* --- view_search.c --- */
+
+/* Looks whether r can be read by entries, and where it begins. */
+void view_search_init(struct select_run *r);
+/* Makes the next search. *any is false if nothing is left. */
+err_t view_search_begin(struct select_run *r, bool *any) MUST_USE;
+/* Takes the entries that were found. */
+err_t view_search_take(struct select_run *r, struct bytes result, bool more) MUST_USE;
+/* Makes of the next ones the command for their rows; is_over: no read before is under way. *any is
+ * false if there are none. */
+err_t view_search_rows(struct select_run *r, bool is_over, bool *any) MUST_USE;
+/* True if a row with that key in the view is one of those in hand. key: which of the query's. */
+bool view_search_has(const struct select_run *r, size_t key, struct bytes pk, struct bytes ck,
+                     struct arena *a);
+/* Goes behind a row of the view. */
+void view_search_go_to(struct select_run *r, size_t key, struct bytes pk, struct bytes ck);
+/* Goes behind the rows in hand. */
+void view_search_pass(struct select_run *r);
+
+#endif

@@ -1,0 +1,349 @@
+/* Which rows of the base table a page of a view is made of, by the view's entries
+ * (cql/data/terms.h): see view_read.h. An entry may be untrue, but no row lacks one. So the rows
+ * that were found are those of the view between the first entry and the last, once each was seen to
+ * be where its entry says. */
+#include "cql/plan/read/view_read.h"
+
+#include "cql/data/terms.h"
+
+#include <stdlib.h>
+
+/* Rows that are read at a time: at first, how that grows, and at last. */
+enum { BATCH_FIRST = 64, BATCH_GROWTH = 8, BATCH_MAX = 4096 };
+
+struct batch_row {
+    struct token token;
+    size_t at; /* in the batch's bytes */
+    uint32_t pk_bytes, ck_bytes;
+};
+
+static const struct table *base_of(const struct view_read *v)
+{
+    return v->base->select->table;
+}
+
+/* The entry of a row of the view. */
+static void put_entry(struct buf *out, struct bytes pk, struct bytes ck)
+{
+    view_entry_begin(out, pk);
+    buf_put_bytes(out, ck);
+}
+
+void view_search_go_to(struct select_run *r, size_t key, struct bytes pk, struct bytes ck)
+{
+    struct view_search *s = &r->view_read->search;
+    s->key = key;
+    s->from.n = 0;
+    put_entry(&s->from, pk, ck);
+}
+
+/* Where the page begins. */
+static void start(struct select_run *r)
+{
+    const struct read_position *p = &r->position;
+    if (!p->set || (!r->command.is_range && p->pk.n == 0))
+        return;
+    if (!r->command.is_range && !bytes_equal(r->command.keys[0], p->pk))
+        return;
+    if (p->partition_done)
+        view_search_go_to(r, 0, p->pk, bytes_str("\xFF"));
+    else if (p->rows_begun)
+        view_search_go_to(r, 0, p->pk, p->ck);
+}
+
+void view_search_init(struct select_run *r)
+{
+    struct view_read *v = r->view_read;
+    struct view_search *s = &v->search;
+    s->from = s->until = s->found = s->batch.bytes = buf_in(r->env->arena);
+    s->entries = table_view_entries(base_of(v), v->view->name);
+    s->batch_rows = BATCH_FIRST;
+    start(r);
+}
+
+/* --- The search ------------------------------------------------------------------------------- */
+
+/* Leaves out what was passed. False: nothing is left. */
+static bool narrow(const struct select_run *r, const struct view_search *s, struct slice *x)
+{
+    struct bytes from = buf_bytes(&s->from);
+    if (from.n && r->command.reversed && bytes_compare(from, x->upper) < 0)
+        x->upper = arena_dup(r->env->arena, from);
+    if (from.n && !r->command.reversed && bytes_compare(x->lower, from) <= 0) {
+        struct buf behind = buf_in(r->env->arena);
+        buf_put_bytes(&behind, from);
+        buf_u8(&behind, 0);
+        x->lower = buf_bytes(&behind);
+    }
+    return bytes_compare(x->lower, x->upper) < 0;
+}
+
+static size_t slices_of_range(const struct select_run *r, const struct view_search *s,
+                              struct slice *out)
+{
+    const struct read_command *c = &r->command;
+    struct buf lower = buf_in(r->env->arena), upper = buf_in(r->env->arena);
+    if (s->key > 0 || (c->end_exclusive && c->end.value == INT64_MIN))
+        return 0;
+    view_entries_from(&lower, c->start, !c->start_inclusive);
+    view_entries_from(&upper, c->end, !c->end_exclusive);
+    *out = (struct slice){buf_bytes(&lower), buf_bytes(&upper)};
+    return narrow(r, s, out);
+}
+
+static size_t slices_of_key(const struct select_run *r, const struct view_search *s,
+                            struct slice *out)
+{
+    const struct read_command *c = &r->command;
+    size_t count = 0;
+    for (size_t i = 0; i < c->slices_count; i++) {
+        struct buf lower = buf_in(r->env->arena), upper = buf_in(r->env->arena);
+        put_entry(&lower, c->keys[s->key], c->slices[i].lower);
+        put_entry(&upper, c->keys[s->key], c->slices[i].upper);
+        out[count] = (struct slice){buf_bytes(&lower), buf_bytes(&upper)};
+        count += narrow(r, s, &out[count]);
+    }
+    return count;
+}
+
+err_t view_search_begin(struct select_run *r, bool *any)
+{
+    static const struct bytes key = {(const uint8_t *)"", 0};
+    struct view_search *s = &r->view_read->search;
+    const struct read_command *c = &r->command;
+    struct slice *slices = arena_array(r->env->arena, struct slice, c->slices_count + 1);
+    size_t count = 0;
+    if (c->is_range)
+        count = slices_of_range(r, s, slices);
+    for (; !c->is_range && s->key < c->keys_count; s->key++) {
+        count = slices_of_key(r, s, slices);
+        if (count)
+            break;
+        s->from.n = 0;
+    }
+    s->find = (struct find){.slot = s->entries->slot, .term = bytes_str(""), .or_fail = true};
+    s->command = (struct read_command){.table = s->entries->entries,
+                                       .find = &s->find,
+                                       .now_s = c->now_s,
+                                       .keys = &key,
+                                       .keys_count = 1,
+                                       .slices = slices,
+                                       .slices_count = count,
+                                       .reversed = c->reversed};
+    s->reading = VIEW_ENTRIES;
+    s->found.n = s->count = s->next = 0;
+    s->more = false;
+    *any = count > 0;
+    return OK;
+}
+
+err_t view_search_take(struct select_run *r, struct bytes result, bool more)
+{
+    struct view_search *s = &r->view_read->search;
+    struct result_iter it = result_iter(result);
+    struct bytes key;
+    struct cur ops;
+    struct op op;
+    s->more = more;
+    while (result_next(&it, &key, &ops)) {
+        for (;;) {
+            TRY(op_next(&ops, &op));
+            if (op.kind == OP_END)
+                break;
+            if (s->count == s->cap) {
+                s->cap = s->cap ? 2 * s->cap : 64;
+                size_t *ends = arena_array(r->env->arena, size_t, s->cap);
+                if (s->count)
+                    memcpy(ends, s->ends, s->count * sizeof *ends);
+                s->ends = ends;
+            }
+            buf_put_bytes(&s->found, op.ck);
+            s->ends[s->count++] = s->found.n;
+        }
+        result_leave(&it, &ops);
+    }
+    if (more && s->count == 0)
+        return ERR_CORRUPT; /* it says not where to go on */
+    return it.cur.bad ? ERR_CORRUPT : OK;
+}
+
+/* --- The rows --------------------------------------------------------------------------------- */
+
+static struct bytes found_entry(const struct view_search *s, size_t i)
+{
+    size_t begin = i ? s->ends[i - 1] : 0;
+    return bytes_of(s->found.p + begin, s->ends[i] - begin);
+}
+
+static bool slices_have(const struct read_command *c, struct bytes ck)
+{
+    for (size_t i = 0; i < c->slices_count; i++)
+        if (bytes_compare(ck, c->slices[i].lower) >= 0 && bytes_compare(ck, c->slices[i].upper) < 0)
+            return true;
+    return false;
+}
+
+/* True if the view's own WHERE leaves that place of the base table. */
+static bool covers(const struct read_command *c, struct token token, struct bytes pk,
+                   struct bytes ck)
+{
+    int64_t t = token.value;
+    bool has = c->is_range && (c->start_inclusive ? t >= c->start.value : t > c->start.value) &&
+               (c->end_exclusive ? t < c->end.value : t <= c->end.value);
+    for (size_t i = 0; i < c->keys_count && !c->is_range && !has; i++)
+        has = bytes_equal(c->keys[i], pk);
+    return has && slices_have(c, ck);
+}
+
+static struct bytes row_pk(const struct view_batch *b, const struct batch_row *row)
+{
+    return bytes_of(b->bytes.p + row->at, row->pk_bytes);
+}
+
+static struct bytes row_ck(const struct view_batch *b, const struct batch_row *row)
+{
+    return bytes_of(b->bytes.p + row->at + row->pk_bytes, row->ck_bytes);
+}
+
+static int compare(const void *pa, const void *pb, void *batch)
+{
+    const struct batch_row *a = pa, *b = pb;
+    int c = partition_compare(a->token, row_pk(batch, a), b->token, row_pk(batch, b));
+    return c ? c : bytes_compare(row_ck(batch, a), row_ck(batch, b));
+}
+
+/* Makes room for so many rows. What a read that is still under way points to stays as it is. */
+static void clear(struct view_batch *b, size_t count, bool is_over, struct arena *a)
+{
+    if (!is_over)
+        *b = (struct view_batch){.bytes = buf_in(a)};
+    b->count = b->bytes.n = 0;
+    if (count <= b->cap)
+        return;
+    b->cap = count;
+    b->rows = arena_array(a, struct batch_row, count);
+    b->keys = arena_array(a, struct bytes, count);
+    b->slices = arena_array(a, struct slice, count);
+    b->key_slices = arena_array(a, uint32_t, count + 1);
+}
+
+/* Takes the next entries that were found. */
+static err_t choose(struct select_run *r)
+{
+    struct view_read *v = r->view_read;
+    struct view_search *s = &v->search;
+    struct view_batch *b = &s->batch;
+    const struct read_command *c = select_command(v->base);
+    /* Behind the clustering key it makes the next one; without any it is behind all. */
+    uint8_t top = base_of(v)->ck_count ? 0 : 0xFF;
+    size_t end = s->count - s->next < s->batch_rows ? s->count : s->next + s->batch_rows;
+    for (; s->next < end; s->next++) {
+        struct bytes pk, ck;
+        TRY(view_entry_row(base_of(v), s->entries, found_entry(s, s->next), &r->scratch, &pk, &ck));
+        struct token token = token_of_key(pk);
+        if (c && covers(c, token, pk, ck)) {
+            b->rows[b->count++] =
+                (struct batch_row){token, b->bytes.n, (uint32_t)pk.n, (uint32_t)ck.n};
+            buf_put_bytes(&b->bytes, pk);
+            buf_put_bytes(&b->bytes, ck);
+            buf_u8(&b->bytes, top);
+        }
+        select_scratch_reset(r);
+    }
+    s->until.n = 0;
+    if (s->more || s->next < s->count)
+        buf_put_bytes(&s->until, found_entry(s, s->next - 1));
+    return OK;
+}
+
+/* Each partition once, with its rows. */
+static size_t put_keys(struct view_batch *b)
+{
+    size_t keys = 0, slices = 0;
+    if (b->count > 1)
+        qsort_r(b->rows, b->count, sizeof *b->rows, compare, b);
+    for (size_t i = 0; i < b->count; i++) {
+        struct bytes pk = row_pk(b, &b->rows[i]), ck = row_ck(b, &b->rows[i]);
+        if (i && compare(&b->rows[i - 1], &b->rows[i], b) == 0)
+            continue;
+        if (keys == 0 || !bytes_equal(b->keys[keys - 1], pk)) {
+            b->key_slices[keys] = (uint32_t)slices;
+            b->keys[keys++] = pk;
+        }
+        b->slices[slices++] = (struct slice){ck, bytes_of(ck.p, ck.n + 1)};
+    }
+    b->key_slices[keys] = (uint32_t)slices;
+    return keys;
+}
+
+err_t view_search_rows(struct select_run *r, bool is_over, bool *any)
+{
+    struct view_read *v = r->view_read;
+    struct view_search *s = &v->search;
+    struct view_batch *b = &s->batch;
+    clear(b, s->batch_rows, is_over, r->env->arena);
+    err_t err = choose(r);
+    select_scratch_reset(r);
+    TRY(err);
+    *any = b->count > 0;
+    if (!*any)
+        return OK;
+    s->looks += b->count;
+    s->reading = VIEW_ROWS;
+    s->command = *select_command(v->base);
+    s->command.is_range = false;
+    s->command.find = NULL;
+    s->command.keys = b->keys;
+    s->command.keys_count = put_keys(b);
+    s->command.slices = b->slices;
+    s->command.slices_count = b->key_slices[s->command.keys_count];
+    s->command.key_slices = b->key_slices;
+    return OK;
+}
+
+bool view_search_has(const struct select_run *r, size_t key, struct bytes pk, struct bytes ck,
+                     struct arena *a)
+{
+    const struct view_search *s = &r->view_read->search;
+    struct bytes from = buf_bytes(&s->from), until = buf_bytes(&s->until);
+    if (!r->command.is_range && key != s->key)
+        return key > s->key && s->reading == VIEW_ALL;
+    if (from.n == 0 && until.n == 0)
+        return true;
+    struct buf entry = buf_in(a);
+    put_entry(&entry, pk, ck);
+    int behind = r->command.reversed ? -1 : 1;
+    return (from.n == 0 || bytes_compare(buf_bytes(&entry), from) * behind > 0) &&
+           (until.n == 0 || bytes_compare(buf_bytes(&entry), until) * behind <= 0);
+}
+
+/* So many rows at a time as may be held. */
+static void set_batch_rows(struct view_read *v)
+{
+    struct view_search *s = &v->search;
+    s->taken += v->count;
+    s->taken_bytes += v->rows.n;
+    size_t rows = v->bound ? s->batch_rows / 2 : s->batch_rows * BATCH_GROWTH;
+    if (v->rows.n && !v->bound && s->batch.count &&
+        rows > v->most_bytes * s->batch.count / v->rows.n)
+        rows = v->most_bytes * s->batch.count / v->rows.n;
+    s->batch_rows = rows < 1 ? 1 : rows > BATCH_MAX ? BATCH_MAX : rows;
+}
+
+void view_search_pass(struct select_run *r)
+{
+    struct view_search *s = &r->view_read->search;
+    int behind = r->command.reversed ? -1 : 1;
+    set_batch_rows(r->view_read);
+    if (r->view_read->bound) { /* the last ones are to be read again */
+        while (s->next > 0 &&
+               bytes_compare(found_entry(s, s->next - 1), buf_bytes(&s->from)) * behind > 0)
+            s->next--;
+        return;
+    }
+    s->from.n = 0;
+    if (s->until.n)
+        buf_put_bytes(&s->from, buf_bytes(&s->until));
+    else
+        s->key++;
+}

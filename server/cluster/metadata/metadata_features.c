@@ -1,0 +1,140 @@
+/* The gate for what only newer programs can read: see features.h. */
+#include "server/cluster/metadata/metadata_priv.h"
+
+static const char too_old[] = "what this cluster uses needs a newer version of Helenus than this "
+                              "node runs: upgrade the node";
+
+/* --- What a change needs ---------------------------------------------------------------------- */
+
+uint32_t metadata_schema_features(const struct schema *before, const struct schema *s)
+{
+    uint32_t marks = s->marks & ~(before ? before->marks : 0);
+    static const struct {
+        uint32_t mark, feature;
+    } needs[] = {
+        /* By the features' numbers, as each comes with all before it. */
+        {SCHEMA_HAS_STATICS_IN_ROWS, FEATURE_DROPPED_COMPACT},
+        {SCHEMA_HAS_ASKED, FEATURE_MOVES},
+        {SCHEMA_HAS_FUNCTIONS, FEATURE_FUNCTIONS},
+        {SCHEMA_HAS_VIEWS, FEATURE_VIEWS},
+        {SCHEMA_HAS_ROUNDS, FEATURE_ROUNDS},
+        {SCHEMA_HAS_SIBLINGS, FEATURE_SIBLINGS},
+        {SCHEMA_HAS_COUNTERS, FEATURE_COUNTERS},
+        {SCHEMA_HAS_INDEXES, FEATURE_INDEXES},
+        {SCHEMA_HAS_SLOPPY, FEATURE_SLOPPY},
+        {SCHEMA_HAS_VOTES, FEATURE_VOTES},
+        {SCHEMA_HAS_VIEW_ENTRIES, FEATURE_SEARCHES},
+        {SCHEMA_HAS_MASKS, FEATURE_MASKS},
+        {SCHEMA_HAS_TRUNCATED, FEATURE_TRUNCATED},
+        {SCHEMA_HAS_NOTES | SCHEMA_HAS_CLASSES, FEATURE_CQL6},
+        {SCHEMA_HAS_TRANSACTIONS, FEATURE_TRANSACTIONS},
+        {SCHEMA_HAS_CHANGES, FEATURE_CHANGES},
+        {SCHEMA_HAS_CLASS_ORDER, FEATURE_CLASS_ORDER},
+    };
+    uint32_t needed = FEATURE_NONE;
+    for (size_t i = 0; i < sizeof needs / sizeof *needs; i++)
+        if (marks & needs[i].mark)
+            needed = needs[i].feature;
+    return needed;
+}
+
+/* A feature that nobody has asked for waits for members that are down, too. */
+static bool metadata_all_know(struct metadata *m, uint32_t feature)
+{
+    for (uint32_t i = 0; i < m->state->members_count; i++) {
+        const struct metadata_member *member = &m->state->members[i];
+        if (member->number != metadata_self(m) &&
+            metadata_host_get(m, &member->host_id)->features < feature)
+            return false;
+    }
+    return feature <= m->o.features;
+}
+
+uint32_t metadata_features_for(struct metadata *m, const struct schema *s)
+{
+    /* A schema can do without these, and begins them as soon as all can use them. */
+    static const struct {
+        uint32_t mark, feature;
+    } wants[] = {{SCHEMA_HAS_FORMS, FEATURE_KEY_FORMS}, {SCHEMA_HAS_ROUNDS, FEATURE_REFUSALS}};
+    uint32_t needed = metadata_schema_features(NULL, s);
+    for (size_t i = 0; i < sizeof wants / sizeof *wants; i++)
+        if (s->marks & wants[i].mark && needed < wants[i].feature &&
+            metadata_can_use(m, wants[i].feature))
+            needed = wants[i].feature;
+    /* Any user's table may need these, without a change of the schema that says so. */
+    static const uint32_t of_any[] = {FEATURE_BLOCKS, FEATURE_ROUND_TIME};
+    for (size_t i = 0; i < sizeof of_any / sizeof *of_any; i++)
+        if (s->next_slot > SCHEMA_SLOT_USER_FIRST && needed < of_any[i] &&
+            metadata_all_know(m, of_any[i]))
+            needed = of_any[i];
+    return needed;
+}
+
+void metadata_set_features(struct metadata *m, const struct uuid *host_id, uint32_t features)
+{
+    struct host *h = metadata_host_find(m, host_id);
+    if (h)
+        h->features = features;
+}
+
+/* Who is down is passed over: it might never come back. */
+static err_t check_members(struct metadata *m, uint32_t needed, struct fail *fail)
+{
+    if (needed > m->o.features)
+        return fail_set(fail, ERR_INVALID, "%s", too_old);
+    for (uint32_t i = 0; i < m->state->members_count; i++) {
+        const struct metadata_member *member = &m->state->members[i];
+        const struct host *h = metadata_host_get(m, &member->host_id);
+        if (member->number == metadata_self(m) || !h->up || h->features >= needed)
+            continue;
+        char address[ADDRESS_TEXT_MAX];
+        address_format(h->address, address);
+        return fail_set(fail, ERR_INVALID,
+                        "this needs all nodes to know it, and %s runs an older version of Helenus: "
+                        "upgrade it first",
+                        address);
+    }
+    return OK;
+}
+
+bool metadata_can_use(struct metadata *m, uint32_t features)
+{
+    return features <= m->state->features || check_members(m, features, NULL) == OK;
+}
+
+err_t metadata_features_first(struct metadata *m, struct proposal *p, uint32_t needed,
+                              struct fail *fail)
+{
+    if (needed <= m->state->features)
+        return OK;
+    TRY(check_members(m, needed, fail));
+    p->value.n = 0;
+    p->opens_gate = true;
+    metadata_entry_begin(&p->value, METADATA_FEATURES, metadata_self(m), prng_u64(&m->random));
+    metadata_entry_features(&p->value, needed);
+    return OK;
+}
+
+/* --- What this node can follow ---------------------------------------------------------------- */
+
+err_t metadata_features_fit(const struct metadata *m, const struct metadata_state *next,
+                            struct fail *fail)
+{
+    return next->features <= m->o.features ? OK : fail_set(fail, ERR_CONFIG, "%s", too_old);
+}
+
+void metadata_features_tell(struct metadata *m)
+{
+    if (m->told_too_old)
+        return;
+    m->told_too_old = true;
+    metadata_event_text(metadata_event_add(m, METADATA_TOLD), "%s", too_old);
+}
+
+err_t metadata_features_keep(struct metadata *m, const struct metadata_state *next)
+{
+    uint32_t before = m->state ? m->state->features : 0;
+    if (next->features <= before || m->o.keep_features == NULL)
+        return OK;
+    return m->o.keep_features(m->o.persist_ctx, next->features);
+}

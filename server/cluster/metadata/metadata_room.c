@@ -1,0 +1,140 @@
+/* Whether disks have room for what a change of members or replication would bring: looked at
+ * before it is proposed. Each node tells by gossip how much it stores and how much is free; who
+ * has not told yet is not judged. A change moves as much to each as it would with data spread
+ * evenly, so what is refused would certainly not fit, and what is not may still be tight. */
+#include "server/cluster/metadata/metadata_priv.h"
+
+#include <stdlib.h>
+
+enum {
+    /* Less is not asked about: a small cluster takes nodes at once. */
+    BYTES_LEAST = 64 << 20,
+    /* So long a node that was heard of may take to tell what is free. */
+    WAIT_US = 5 * 1000 * 1000,
+};
+
+void metadata_set_room(struct metadata *m, const struct uuid *host_id, uint64_t stored_bytes,
+                       uint64_t free_bytes)
+{
+    const struct metadata_state *s = m->state;
+    struct host *h = metadata_host_find(m, host_id);
+    if (h == NULL && s && metadata_state_member_by_id(s, host_id)) /* this node itself */
+        h = metadata_host_get(m, host_id);
+    if (h == NULL)
+        return;
+    h->stored_bytes = stored_bytes;
+    h->free_bytes = free_bytes;
+}
+
+static double gib(uint64_t bytes)
+{
+    return (double)bytes / (1 << 30);
+}
+
+/* What a node of that datacenter would get that comes: of all that its members store, its share; or
+ * all that the one had whose place it takes. */
+static uint64_t bytes_to_come(struct metadata *m, const struct metadata_request *r)
+{
+    uint64_t sum = 0, nodes = 1;
+    for (uint32_t i = 0; i < m->state->members_count; i++) {
+        const struct metadata_member *x = &m->state->members[i];
+        const struct host *h = metadata_host_get(m, &x->host_id);
+        if (!address_is_none(r->replaces) && address_equal(h->last_address, r->replaces))
+            return h->stored_bytes;
+        if (!bytes_equal(x->dc, r->dc) || h->stored_bytes == 0)
+            continue;
+        sum += h->stored_bytes;
+        nodes++;
+    }
+    return sum / nodes;
+}
+
+err_t metadata_check_room(struct metadata *m, const struct metadata_request *r, struct fail *fail)
+{
+    uint64_t bytes = bytes_to_come(m, r);
+    const struct host *h = metadata_host_find(m, &r->host_id);
+    if (bytes < BYTES_LEAST || r->features < FEATURE_LEAVES)
+        return OK;
+    /* What it told before it was started again counts no more. */
+    if (h == NULL || !h->up || (h->free_bytes == 0 && m->now.mono.us - h->up_since.us < WAIT_US))
+        return fail_set(fail, ERR_BUSY, "it is not known yet how much is free on its disk");
+    if (h->free_bytes == 0 || h->free_bytes >= bytes)
+        return OK;
+    return fail_set(fail, ERR_INVALID,
+                    "the disk of this node is too small: about %.1f GiB would come to it, and %.1f "
+                    "GiB are free",
+                    gib(bytes), gib(h->free_bytes));
+}
+
+static int32_t factor_in(const struct replication *r, struct bytes dc)
+{
+    for (size_t i = 0; i < r->dcs_count; i++)
+        if (bytes_equal(r->dcs[i].dc, dc))
+            return r->dcs[i].factor;
+    return r->class == REPLICATION_SIMPLE ? r->factor : 0;
+}
+
+/* True if so many nodes of a datacenter have all of some keyspace already: what of it goes with
+ * another one comes to nobody, and how much that is nobody knows. */
+static bool have_all(const struct metadata_state *s, struct bytes dc, uint64_t nodes)
+{
+    const struct keyspace *ks;
+    for (size_t i = 0; (ks = schema_next_keyspace(s->schema, &i));)
+        if (!ks->is_system && factor_in(&ks->replication, dc) > (int64_t)nodes)
+            return true;
+    return false;
+}
+
+err_t metadata_check_room_without(struct metadata *m, const struct metadata_member *gone,
+                                  struct fail *fail)
+{
+    const struct metadata_state *s = m->state;
+    uint64_t stored = metadata_host_get(m, &gone->host_id)->stored_bytes, nodes = 0;
+    for (int told = 0; told < 2; told++) /* first they are counted */
+        for (uint32_t i = 0; i < s->members_count; i++) {
+            const struct metadata_member *x = &s->members[i];
+            const struct host *h = metadata_host_get(m, &x->host_id);
+            if (x->number == gone->number || !bytes_equal(x->dc, gone->dc) ||
+                change_of_member(&s->changes, x->number))
+                continue;
+            nodes += !told;
+            char address[ADDRESS_TEXT_MAX];
+            address_format(h->address, address);
+            if (told && h->free_bytes && stored >= BYTES_LEAST && h->free_bytes < stored / nodes &&
+                !have_all(s, gone->dc, nodes))
+                return fail_set(fail, ERR_INVALID,
+                                "The disk of %s is too small: about %.1f GiB would come to it, and "
+                                "%.1f GiB are free.",
+                                address, gib(stored / nodes), gib(h->free_bytes));
+        }
+    return OK;
+}
+
+err_t metadata_check_room_placed(struct metadata *m, const struct keyspace *ks,
+                                 const struct replication *is, uint64_t bytes, struct fail *fail)
+{
+    const struct metadata_state *s = m->state;
+    const struct metadata_member *self = metadata_state_member(s, metadata_self(m));
+    err_t err = OK;
+    if (bytes == 0 || self == NULL)
+        return OK;
+    double *had = calloc(2 * (size_t)s->members_count, sizeof *had),
+           *gains = had + s->members_count;
+    ensure(had != NULL);
+    metadata_place_shares(s, ks, is, had, gains);
+    double whole = had[self - s->members] > 0 ? (double)bytes / had[self - s->members] : 0;
+    for (uint32_t i = 0; i < s->members_count && err == OK; i++) {
+        const struct host *h = metadata_host_get(m, &s->members[i].host_id);
+        double more = whole * gains[i];
+        if (h->free_bytes == 0 || more < BYTES_LEAST || (double)h->free_bytes >= more)
+            continue;
+        char address[ADDRESS_TEXT_MAX];
+        address_format(h->address, address);
+        err = fail_set(fail, ERR_INVALID,
+                       "The disk of %s is too small: about %.1f GiB would come to it, and %.1f GiB "
+                       "are free.",
+                       address, gib((uint64_t)more), gib(h->free_bytes));
+    }
+    free(had);
+    return err;
+}
