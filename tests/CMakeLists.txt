@@ -12,7 +12,7 @@ endif()
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 foreach(library base types func schema data access lang wire plan storage repair cluster coord
-                internode session node admin config run connection client_io format edit copy
+                internode execute session node admin config run connection client_io format edit copy
                 shell stress migrate launcher)
     helenus_tests(tests/unit/${library} test_${library} unit ${library})
 endforeach()

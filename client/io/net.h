@@ -67,7 +67,7 @@ err_t net_wait(struct net_connection *c, uint64_t tag, double timeout_s,
 /* A tag for net_wait(): its highest bit is set, which those of other requests must not have. */
 uint64_t net_tag(struct net_connection *c);
 
-/* What a query may ask for besides its answer: a trace, a report (server/session/report.h). */
+/* What a query may ask for besides its answer: a trace, a report (server/execute/report.h). */
 enum { NET_TRACE = 1, NET_REPORT = 2 };
 /* The usual case of the above: sends a QUERY with p and waits. An ERROR answer is OK here: look at
  * out->opcode. */

@@ -57,3 +57,13 @@ struct varint varint_load(const uint8_t *p, const uint8_t *end)
     }
     return (struct varint){0};
 }
+
+struct bytes bytes_malloc(struct bytes b)
+{
+    if (bytes_is_null(b))
+        return BYTES_NULL;
+    uint8_t *p = malloc(b.n + 1);
+    ensure(p != NULL);
+    memcpy(p, b.p, b.n);
+    return bytes_of(p, b.n);
+}

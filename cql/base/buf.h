@@ -234,4 +234,7 @@ static inline struct bytes cur_lstr(struct cur *c)
     return cur_take(c, (size_t)n);
 }
 
+/* Returns a copy that the caller must free(); null stays null. */
+struct bytes bytes_malloc(struct bytes b);
+
 #endif

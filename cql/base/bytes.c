@@ -1,6 +1,8 @@
 /* Byte strings: see bytes.h. */
 #include "cql/base/bytes.h"
 
+const uint8_t bytes_unset_marker[1] = {0};
+
 static uint8_t lower(uint8_t c)
 {
     return c >= 'A' && c <= 'Z' ? (uint8_t)(c | 0x20) : c;

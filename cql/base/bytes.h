@@ -45,6 +45,17 @@ static inline bool bytes_is_null(struct bytes b)
     return b.p == NULL;
 }
 
+/* A bound value may also be "unset", which is neither null nor empty: it writes nothing. */
+extern const uint8_t bytes_unset_marker[1];
+static inline struct bytes bytes_unset(void)
+{
+    return (struct bytes){bytes_unset_marker, 0};
+}
+static inline bool bytes_is_unset(struct bytes b)
+{
+    return b.p == bytes_unset_marker;
+}
+
 /* memcmp order, a prefix before what extends it. Most keys differ in their first eight bytes: no
  * call for these. */
 static inline int bytes_compare(struct bytes a, struct bytes b)

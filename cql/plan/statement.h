@@ -121,17 +121,6 @@ bool statement_same_tables(const struct statement *a, const struct statement *b)
  * that it may name are as they were. False also where that is not known. */
 bool statement_fits(const struct statement *s, const struct schema *schema);
 
-/* Returns the value that marks "unset" (v4 and later). Null is BYTES_NULL. */
-extern const uint8_t bytes_unset_marker[1];
-static inline struct bytes bytes_unset(void)
-{
-    return (struct bytes){bytes_unset_marker, 0};
-}
-static inline bool bytes_is_unset(struct bytes b)
-{
-    return b.p == bytes_unset_marker;
-}
-
 struct timeuuid_gen {
     int64_t last_ticks;      /* of the previous one: the next is greater */
     uint64_t clock_seq_node; /* drawn at start */

@@ -9,8 +9,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-const uint8_t bytes_unset_marker[1] = {0};
-
 /* --- Receivers -------------------------------------------------------------------------------- */
 
 struct receiver receiver_of_column(const struct table *t, const struct column *c)

@@ -1,4 +1,4 @@
-/* Envelope headers, body primitives and body compression: see envelope.h. */
+/* Envelope headers and body compression: see envelope.h. */
 #include "cql/wire/envelope.h"
 
 #include "cql/wire/snappy.h"
@@ -73,68 +73,6 @@ void envelope_end(struct buf *out, size_t at)
 void envelope_end_with(struct buf *out, size_t at, size_t more)
 {
     store_be32(out->p + at + 5, (uint32_t)(out->n + more - at - ENVELOPE_HEADER_BYTES));
-}
-
-struct bytes wire_string(struct cur *c)
-{
-    return cur_take(c, cur_be16(c));
-}
-
-struct bytes wire_long_string(struct cur *c)
-{
-    uint32_t n = cur_be32(c);
-    /* Negative: more than there can be */
-    if (n > INT32_MAX)
-        n = UINT32_MAX;
-    return cur_take(c, n);
-}
-
-struct bytes wire_short_bytes(struct cur *c)
-{
-    return cur_take(c, cur_be16(c));
-}
-
-struct bytes wire_bytes(struct cur *c)
-{
-    int32_t n = (int32_t)cur_be32(c);
-    if (n < 0)
-        return BYTES_NULL;
-    return cur_take(c, (size_t)n);
-}
-
-void wire_put_string(struct buf *b, struct bytes s)
-{
-    if (s.n > UINT16_MAX) {
-        s.n = UINT16_MAX;
-        while (s.n > 0 && (s.p[s.n] & 0xC0) == 0x80)
-            s.n--; /* not in the middle of a UTF-8 sequence */
-    }
-    buf_be16(b, (uint16_t)s.n);
-    buf_put_bytes(b, s);
-}
-
-void wire_put_cstring(struct buf *b, const char *s)
-{
-    wire_put_string(b, bytes_str(s));
-}
-
-void wire_put_long_string(struct buf *b, struct bytes s)
-{
-    buf_be32(b, (uint32_t)s.n);
-    buf_put_bytes(b, s);
-}
-
-void wire_put_short_bytes(struct buf *b, struct bytes s)
-{
-    ensure(s.n <= UINT16_MAX);
-    buf_be16(b, (uint16_t)s.n);
-    buf_put_bytes(b, s);
-}
-
-void wire_put_bytes(struct buf *b, struct bytes v)
-{
-    buf_be32(b, bytes_is_null(v) ? UINT32_MAX : (uint32_t)v.n);
-    buf_put_bytes(b, v);
 }
 
 bool compression_parse(struct bytes name, enum compression *out)

@@ -1,10 +1,10 @@
 /* Envelopes are the messages of the native protocol, v3 to v5 (native_protocol_v5.spec section 2).
- * This file reads and writes their headers and the primitives in their bodies (section 3). It is
- * pure, and shared by server and client. */
+ * This file reads and writes their headers, and compresses their bodies. It is pure, and shared by
+ * server and client. */
 #ifndef CQL_WIRE_ENVELOPE_H
 #define CQL_WIRE_ENVELOPE_H
 
-#include "cql/base/buf.h"
+#include "cql/wire/notation.h"
 
 enum opcode {
 #define X(name, code, client) OPCODE_##name = code,
@@ -21,8 +21,6 @@ enum {
     ENVELOPE_BETA = 0x10,
     ENVELOPE_RESPONSE = 0x80, /* in the version byte */
 };
-#define PROTOCOL_VERSION_MIN 3
-#define PROTOCOL_VERSION_MAX 5
 /* Served to clients that set ENVELOPE_BETA in every request; its bytes are those of 5 so far. */
 #define PROTOCOL_VERSION_BETA 6
 
@@ -49,19 +47,6 @@ size_t envelope_begin(struct buf *out, uint8_t version, uint8_t flags, int16_t s
 void envelope_end(struct buf *out, size_t at);
 /* Does so for a body of which so many more bytes will be sent from elsewhere. */
 void envelope_end_with(struct buf *out, size_t at, size_t more);
-
-/* These read the primitives of bodies: a [string], a [long string], a [short bytes]. What is longer
- * than the rest of the body sets c->bad, and the result is then empty. */
-struct bytes wire_string(struct cur *c);
-struct bytes wire_long_string(struct cur *c);
-struct bytes wire_short_bytes(struct cur *c);
-/* Reads a [bytes]. A negative length gives null; one longer than the rest sets c->bad. */
-struct bytes wire_bytes(struct cur *c);
-void wire_put_string(struct buf *b, struct bytes s); /* s.n <= 65535, cut there */
-void wire_put_cstring(struct buf *b, const char *s);
-void wire_put_long_string(struct buf *b, struct bytes s);
-void wire_put_short_bytes(struct buf *b, struct bytes s);
-void wire_put_bytes(struct buf *b, struct bytes v);
 
 /* What bodies of v3 and v4, and frames of v5, may be compressed with. */
 enum compression { COMPRESSION_NONE, COMPRESSION_LZ4, COMPRESSION_SNAPPY };

@@ -4,8 +4,6 @@
 
 #include "cql/types/ops.h"
 
-const uint8_t wire_unset[1] = {0};
-
 static err_t malformed(struct fail *fail, const char *what)
 {
     return fail_set(fail, ERR_PROTOCOL,
@@ -29,7 +27,7 @@ static struct bytes read_value(struct cur *c, uint8_t version)
     if (n == -1)
         return BYTES_NULL;
     if (n == -2)
-        return version >= 4 ? bytes_of(wire_unset, 0) : BYTES_NULL; /* v3 knows no unset */
+        return version >= 4 ? bytes_unset() : BYTES_NULL; /* v3 knows no unset */
     c->bad = true;
     return BYTES_NULL;
 }

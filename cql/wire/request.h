@@ -4,22 +4,8 @@
 #define CQL_WIRE_REQUEST_H
 
 #include "cql/wire/envelope.h"
+#include "cql/wire/params.h"
 
-/* <query_parameters> of section 4.1.4. */
-struct query_params {
-    uint16_t consistency;
-    uint32_t flags;
-    uint16_t values_count;
-    const struct bytes *values;  /* null: BYTES_NULL; unset: p == wire_unset */
-    const struct bytes *names;   /* NULL when the values are positional */
-    int32_t page_size;           /* -1: none */
-    struct bytes paging_state;   /* BYTES_NULL: none */
-    uint16_t serial_consistency; /* 0xFFFF: none */
-    bool has_timestamp, has_now;
-    int64_t timestamp_us;
-    uint32_t now_s;
-    struct bytes keyspace; /* BYTES_NULL: none */
-};
 enum {
     QUERY_VALUES = 0x01,
     QUERY_SKIP_METADATA = 0x02,
@@ -31,32 +17,7 @@ enum {
     QUERY_KEYSPACE = 0x80,
     QUERY_NOW = 0x100,
 };
-/* A value that was sent as unset (length -2, v4 and later) points here. The session turns it into
- * cql/plan's own mark. */
-extern const uint8_t wire_unset[1];
 
-struct request_query {
-    struct bytes text;
-    struct query_params params;
-};
-struct request_prepare {
-    struct bytes text, keyspace;
-};
-struct request_execute {
-    struct bytes id, result_metadata_id;
-    struct query_params params;
-};
-struct request_batch {
-    uint8_t type;
-    uint16_t count;
-    struct batch_item {
-        bool prepared;
-        struct bytes text_or_id;
-        uint16_t values_count;
-        const struct bytes *values;
-    } * items;
-    struct query_params params; /* values unused */
-};
 /* Pairs of a [string map]. */
 struct string_pair {
     struct bytes key, value;
@@ -100,7 +61,4 @@ void request_put_prepare(struct buf *out, struct bytes text, struct bytes keyspa
 void request_put_execute(struct buf *out, struct bytes id, struct bytes result_metadata_id,
                          const struct query_params *p, uint8_t version);
 void request_put_batch(struct buf *out, const struct request_batch *b, uint8_t version);
-/* Returns parameters with nothing in them but a consistency. */
-struct query_params query_params_of(uint16_t consistency);
-
 #endif

@@ -2,15 +2,9 @@
  * in one pass. */
 #include "cql/wire/request.h"
 
-struct query_params query_params_of(uint16_t consistency)
-{
-    return (struct query_params){
-        .consistency = consistency, .page_size = -1, .serial_consistency = 0xFFFF};
-}
-
 static void put_value(struct buf *out, struct bytes v, uint8_t version)
 {
-    if (v.p == wire_unset) {
+    if (bytes_is_unset(v)) {
         ensure(version >= 4);
         buf_be32(out, (uint32_t)-2);
         return;

@@ -20,10 +20,6 @@ enum {
     METADATA_CHANGED = 8,
 };
 
-/* Appends a type as an [option] (section 4.2.5.2). One that the version does not know goes out as a
- * custom class name. */
-void response_put_type(struct buf *out, const struct type *t, uint8_t version);
-
 /* Appends the body of an ERROR: code, message and the fields of its kind. An error that is newer
  * than the version becomes the nearest older one. */
 void response_put_error(struct buf *out, const struct fail *f, uint8_t version);

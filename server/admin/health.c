@@ -319,7 +319,7 @@ static void judge_certificates(struct judge *j)
 static void judge_logins(struct judge *j)
 {
     const struct admin_driver *d = j->a->options.driver;
-    const struct session_access *access = &j->a->node->access;
+    const struct execute_access *access = &j->a->node->access;
     bool has_tls = d && d->tls_end_s && d->tls_end_s(j->a->options.ctx) != INT64_MAX;
     if (access->authenticates && access->refuses_default && !has_tls)
         note(j, HEALTH_WARN, ITEM_passwords_in_clear,
@@ -368,7 +368,7 @@ static void judge_hints(struct judge *j)
     }
 }
 
-/* What the last write wins costs; see server/session/loss.c. */
+/* What the last write wins costs; see server/execute/loss.c. */
 static void judge_lost_writes(struct judge *j)
 {
     struct hour_recent recent = hour_recent(j->a);

@@ -1,7 +1,7 @@
 /* How much this node holds and how much is free on its disk, told to the others by gossip, as
  * `nodetool status` shows of each: a question to the shards every half minute. */
 #include "server/admin/admin_priv.h"
-#include "server/session/guardrails.h"
+#include "server/execute/guardrails.h"
 
 static const int64_t say_again_us = 30ll * 60 * 1000 * 1000;
 

@@ -56,7 +56,7 @@ static struct bytes client_of(struct address from, struct arena *a)
 void admin_login_begin(struct admin_request *r, struct now now, struct bytes command,
                        struct bytes role, struct bytes password, struct address client)
 {
-    const struct session_access *access = &r->admin->node->access;
+    const struct execute_access *access = &r->admin->node->access;
     const struct access_role *known = access_role_named(r->admin->control->view->access, role);
     struct asked *asked = arena_new(&r->arena, struct asked);
     bool refused = access->refuses_default && bytes_equal_str(role, "cassandra") &&
@@ -93,7 +93,7 @@ struct admin_request *admin_login_request(const struct message *m)
 /* The role may have changed while its password was checked: the newest state counts. */
 static bool check(struct admin_request *r, const struct message_password *m)
 {
-    const struct session_access *rules = &r->admin->node->access;
+    const struct execute_access *rules = &r->admin->node->access;
     const struct access *a = r->admin->control->view->access;
     const struct access_role *role = access_role_named(a, m->role);
     /* GRANT … ON MBEANS has this pattern, or ALL, which is its parent. */

@@ -2,7 +2,7 @@
  * gives each shard a copy. */
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
-#include "server/session/guardrails.h"
+#include "server/execute/guardrails.h"
 
 static json_t *guardrail_list(const struct guardrail_list *l)
 {
@@ -36,7 +36,7 @@ void route_guardrails(struct admin_request *r)
     json_object_set_new(values, #option "_disallowed",                      \
                         guardrail_list(&g->values[GUARD_##id].disallowed)); \
     json_object_set_new(values, #option "_warned", guardrail_list(&g->values[GUARD_##id].warned));
-#include "server/session/guardrails.def"
+#include "server/execute/guardrails.def"
     json_object_set_new(values, "table_properties_ignored",
                         guardrail_list(&g->values[GUARD_TABLE_PROPERTIES].ignored));
     admin_answer(r, json_pack("{s:o,s:o,s:o,s:{s:I}}", "flags", flags, "thresholds", thresholds,

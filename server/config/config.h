@@ -30,7 +30,7 @@ struct config {
     bool internode_optional;
     /* 0: there is no such port. */
     uint16_t native_shard_aware_transport_port, admin_port;
-    struct session_access access;
+    struct execute_access access;
     /* Of the first superuser; the last two may be NULL. */
     const char *superuser_name, *superuser_hash, *superuser_password_file;
     struct audit_options audit;
@@ -45,7 +45,7 @@ struct config {
     struct control_options control;
     struct lane_options lane;
     struct commitlog_options log;
-    struct session_limits limits;
+    struct request_limits limits;
     struct coord_limits coord_limits;
     struct auto_repair_settings auto_repair;
     struct denylist_options denylist;

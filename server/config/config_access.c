@@ -1,4 +1,4 @@
-/* The configuration of logins and permissions: struct session_access, and the first superuser. */
+/* The configuration of logins and permissions: struct execute_access, and the first superuser. */
 #include "server/config/config.h"
 #include "server/config/config_values.h"
 
@@ -24,7 +24,7 @@ static err_t choose(struct config_values *v, const char *option, const char *fal
                                                       class, first, other)));
 }
 
-static err_t set_mode(struct config_values *v, struct session_access *a)
+static err_t set_mode(struct config_values *v, struct execute_access *a)
 {
     const struct option_value *parameters = config_value(v, "authorizer.parameters");
     const char *mode =
@@ -37,7 +37,7 @@ static err_t set_mode(struct config_values *v, struct session_access *a)
 
 err_t config_set_access(struct config_values *v, struct config *c)
 {
-    struct session_access *a = &c->access;
+    struct execute_access *a = &c->access;
     bool by_datacenter;
     TRY(choose(v, "authenticator.class_name", "AllowAllAuthenticator", "AllowAllAuthenticator",
                "PasswordAuthenticator", &a->authenticates));

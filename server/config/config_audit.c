@@ -66,7 +66,7 @@ void config_set_audit(struct config_values *v, struct config *c)
     a->bytes_max = config_number(v, option(v, "max_log_size"));
     a->archive_command = config_text(v, option(v, "archive_command"));
     a->archive_retries_max = config_number(v, option(v, "max_archive_retries"));
-    a->session = (struct session_audit){
+    a->session = (struct execute_audit){
         .keyspaces = filter(v, "included_keyspaces", "excluded_keyspaces"),
         .categories = filter(v, "included_categories", "excluded_categories"),
         .users = filter(v, "included_users", "excluded_users"),

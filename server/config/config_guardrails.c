@@ -1,11 +1,11 @@
 /* Guardrails of helenus.yaml: struct guardrails. */
 #include "server/config/config.h"
 #include "server/config/config_values.h"
-#include "server/session/guardrails.h"
+#include "server/execute/guardrails.h"
 
 static const char *const flags[GUARD_FLAGS] = {
 #define FLAG(id, option, ...) [GUARD_##id] = #option,
-#include "server/session/guardrails.def"
+#include "server/execute/guardrails.def"
 };
 static const struct {
     const char *warn, *fail;
@@ -15,13 +15,13 @@ static const struct {
     [GUARD_##id] = {#option "_warn_threshold", #option "_fail_threshold", false},
 #define LEAST(id, option, ...) \
     [GUARD_##id] = {#option "_warn_threshold", #option "_fail_threshold", true},
-#include "server/session/guardrails.def"
+#include "server/execute/guardrails.def"
 };
 static const struct {
     const char *warned, *disallowed;
 } values[GUARD_VALUES] = {
 #define VALUES(id, option, what) [GUARD_##id] = {#option "_warned", #option "_disallowed"},
-#include "server/session/guardrails.def"
+#include "server/execute/guardrails.def"
 };
 
 static int64_t threshold(struct config_values *v, const char *name)

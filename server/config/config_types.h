@@ -2,7 +2,7 @@
 #ifndef SERVER_CONFIG_CONFIG_TYPES_H
 #define SERVER_CONFIG_CONFIG_TYPES_H
 
-#include "server/session/audit.h"
+#include "server/execute/audit.h"
 
 /* client_encryption_options, as config_tls.c reads them. */
 struct tls_options {
@@ -30,7 +30,7 @@ enum audit_cycle { AUDIT_MINUTELY, AUDIT_HOURLY, AUDIT_DAILY };
 /* audit_logging_options, as config_audit.c reads them. */
 struct audit_options {
     bool enabled;
-    struct session_audit session;
+    struct execute_audit session;
     const char *directory; /* relative to the data directory, or absolute */
     enum audit_cycle cycle;
     bool has_one_name; /* the newest file is audit.log too */

@@ -48,7 +48,7 @@ struct coord_whole {
     /* Nobody has looked for decisions, as there were no votes yet: the caller is asked anyway. */
     bool is_unvoted;
     struct coord_decision decided;
-    /* Expiry must not run backwards (server/session/cas.h). A node that is alone judges it at the
+    /* Expiry must not run backwards (server/execute/cas.h). A node that is alone judges it at the
      * moment of the read. A cluster reads by agreed_s, and asks its caller about an answer in which
      * something expires until near_s. 0: it goes by the second of the command. */
     int64_t agreed_s, near_s;

@@ -231,7 +231,7 @@ struct message_read {
  * the level, u8, and the update; the reply says nothing, or what the client is to be told
  * (counter_put_outcome()). An error says that nothing was done, but for ERR_TIMED_OUT and
  * ERR_LOST of one that was sent. The same is true of VERB_JUDGE, which says what an operation is
- * (server/session/cas_wire.h).
+ * (server/execute/cas_wire.h).
  *
  * VERB_GOSSIP (one way) and VERB_METADATA go between the controls of two nodes, VERB_REPAIR between
  * the repairers of two nodes, on their shards 0. Only they know what the bytes say. */

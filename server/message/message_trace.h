@@ -1,6 +1,6 @@
 /* What the receiver of a traced message notes for the sender's request: steps and when they were
  * taken, as numbers. The sender, which lends this with the message and has it back with the reply,
- * makes them texts (server/session/trace.c); so a receiver allocates nothing and needs to know
+ * makes them texts (server/execute/trace.c); so a receiver allocates nothing and needs to know
  * nothing of requests. What a receiver on another node notes comes with its answer
  * (server/internode/trace_wire.h). */
 #ifndef SERVER_MESSAGE_MESSAGE_TRACE_H

@@ -18,7 +18,7 @@
 
 #include "cql/base/list.h"
 #include "cql/base/prng.h"
-#include "server/session/login.h"
+#include "server/execute/login.h"
 
 #include <crypt.h>
 

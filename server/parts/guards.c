@@ -3,7 +3,7 @@
 
 #include "cql/data/mutation.h"
 #include "cql/types/type.h"
-#include "server/session/guardrails.h"
+#include "server/execute/guardrails.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/admin_settings.h"
 #include "server/shard/shard.h"
@@ -100,7 +100,7 @@ static bool admin(struct part *p, struct message_admin *m)
     guardrails_settle(g);
     s->access.guardrails = g;
     s->host.access = &s->access;
-    session_guardrails_changed(&s->host);
+    execute_guardrails_changed(&s->host);
     watch_partitions(s);
     shard_show_settings(s);
     message_reply(&s->out, &m->head, OK);

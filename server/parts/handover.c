@@ -305,13 +305,13 @@ static void reply(struct sender *sender, struct message *m)
  * updates of counters that the shard leads. */
 static bool may_get_hints(const struct shard *s)
 {
-    const struct session_host *host = &s->host;
+    const struct execute_host *host = &s->host;
     shard_each_part(p, s, is_done_writing)
     {
         if (!p->calls->is_done_writing(p))
             return true;
     }
-    return view_self(host->coord.view)->takes_clients || host->sessions_count ||
+    return view_self(host->coord.view)->takes_clients || host->callers_count ||
            host->requests_count || host->coord.hints_in_progress;
 }
 

@@ -4,7 +4,7 @@
 
 #include "cql/data/mutation.h"
 #include "cql/types/type.h"
-#include "server/session/denylist.h"
+#include "server/execute/denylist.h"
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
 

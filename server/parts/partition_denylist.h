@@ -1,5 +1,5 @@
 /* Reads system_distributed.partition_denylist now and then, on shard 0, and tells all shards of the
- * node what they are to refuse (server/session/denylist.h). */
+ * node what they are to refuse (server/execute/denylist.h). */
 #ifndef SERVER_PARTS_PARTITION_DENYLIST_H
 #define SERVER_PARTS_PARTITION_DENYLIST_H
 

@@ -150,7 +150,7 @@ static void answered(struct view_teller *t, struct message_admin *m)
 static struct bytes mutation_of(struct view_teller *t, const struct table *table,
                                 const struct status_row *row)
 {
-    struct session_host *h = &t->shard->host;
+    struct execute_host *h = &t->shard->host;
     struct buf ck = buf_in(&t->arena), body = buf_in(&t->arena), m = buf_in(&t->arena);
     int64_t us = timestamps_next(&h->timestamps, h->now);
     struct row_builder b;
@@ -196,7 +196,7 @@ static void write_moved(struct view_teller *t, enum coord_progress progress)
 
 static void write_row(struct view_teller *t, struct status_row *row)
 {
-    struct session_host *h = &t->shard->host;
+    struct execute_host *h = &t->shard->host;
     arena_reset(&t->arena);
     t->view = view_ref(h->coord.view);
     t->writing = row;

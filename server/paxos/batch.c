@@ -135,7 +135,7 @@ static void keep_verdict(struct operation *o, uint32_t judged_as)
 static err_t judge_one(struct batch *b, struct operation *o, struct bytes rows)
 {
     struct message_cas *c = o->cas;
-    struct session_host *h = &b->proposer->shard->host;
+    struct execute_host *h = &b->proposer->shard->host;
     struct cas_moment m = cas_moment_of(h, b->round.time_s, &c->answer);
     if (b->round.mine_count == 0) {
         o->earlier = NULL;

@@ -43,7 +43,7 @@ void finisher_end_late(struct lead *l)
 
 void proposer_finish(struct proposer *p, const struct proposal *intent)
 {
-    struct session_host *h = &p->shard->host;
+    struct execute_host *h = &p->shard->host;
     struct ballot id = intent_id(intent);
     uint8_t key[BALLOT_BYTES];
     store_be64(key, (uint64_t)id.us);

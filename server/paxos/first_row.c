@@ -18,7 +18,7 @@ static err_t consume(void *ctx, struct bytes result, bool more, bool *want_more)
     (void)more;
     struct first_row *x = ctx;
     struct message_cas *c = x->cas;
-    struct session_host *h = &x->proposer->shard->host;
+    struct execute_host *h = &x->proposer->shard->host;
     struct cas_moment m = cas_moment_of(h, 0, &c->answer);
     TRY(cas_show_first(c->run, &m, result, &c->verdict, &x->is_found));
     *want_more = !x->is_found;
@@ -58,7 +58,7 @@ static void take_reply(struct sender *sender, struct message *m)
 void first_row_read(struct proposer *p, struct message_cas *c)
 {
     static const struct read_position start;
-    struct session_host *h = &p->shard->host;
+    struct execute_host *h = &p->shard->host;
     struct first_row *x = calloc(1, sizeof *x);
     ensure(x != NULL);
     arena_init(&x->arena, 0);

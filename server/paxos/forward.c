@@ -10,8 +10,8 @@
 
 #include "cql/base/list.h"
 #include "cql/plan/write/transaction.h"
+#include "server/execute/cas_wire.h"
 #include "server/paxos/peer_clock.h"
-#include "server/session/cas_wire.h"
 
 #include <stdlib.h>
 
@@ -184,7 +184,7 @@ static void has_answered(struct forwards *f, const struct sent *x)
 /* Returns the outcome that an answer brings, or null if nothing was done. */
 static struct bytes open_reply(struct sent *x)
 {
-    struct session_host *h = &x->forwards->shard->host;
+    struct execute_host *h = &x->forwards->shard->host;
     struct bytes reply = buf_bytes(&x->message.reply);
     if (reply.n < PEER_CLOCK_BYTES)
         return bytes_str("");

@@ -5,7 +5,7 @@
 #define SERVER_PAXOS_FORWARD_H
 
 #include "cql/plan/write/transaction.h"
-#include "server/session/cas.h"
+#include "server/execute/cas.h"
 #include "server/shard/shard.h"
 
 /* True for a transaction over several partitions, which always takes rounds. */

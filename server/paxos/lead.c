@@ -94,7 +94,7 @@ static err_t judge_transaction(struct lead *l, struct operation *o, const struct
                                struct built_mutation *mutations, size_t count)
 {
     struct message_cas *c = o->cas;
-    struct session_host *h = &l->proposer->shard->host;
+    struct execute_host *h = &l->proposer->shard->host;
     struct cas_moment m = cas_moment_of(h, l->joint.time_s, &c->answer);
     struct bytes rows[TRANSACTION_PARTITIONS_MAX];
     size_t bytes = 0;
@@ -344,7 +344,7 @@ static bool join_others(struct lead *l)
 static struct mono_us when_next(struct lead *l)
 {
     struct proposer *p = l->proposer;
-    struct session_host *h = &p->shard->host;
+    struct execute_host *h = &p->shard->host;
     const struct joint *j = &l->joint;
     if (j->meets_intent)
         return finisher_meet(p, &l->meeting, &j->parts[j->obstacle].open, l->trip_us);
@@ -482,7 +482,7 @@ static void gather_joint(struct proposer *p, struct partition *partition, struct
 
 static struct lead *lead_of(struct proposer *p, const struct gathering *g)
 {
-    const struct session_host *h = &p->shard->host;
+    const struct execute_host *h = &p->shard->host;
     struct buf names = {0};
     intent_begin_parts(&names, h->coord.view->epoch, g->count);
     for (uint32_t i = 0; i < g->count; i++) {

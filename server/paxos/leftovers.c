@@ -182,7 +182,7 @@ static err_t search_row(struct search *s, const struct bytes *key, struct bytes 
  * it. */
 static bool finish_what_is_left(struct leftovers *l, const struct leftover *x)
 {
-    const struct session_host *h = &l->shard->host;
+    const struct execute_host *h = &l->shard->host;
     struct search s = {
         .leftovers = l, .rounds = schema_table_by_id(h->schema, &x->rounds_id), .id = &x->id};
     struct replicas all;
@@ -273,7 +273,7 @@ static void take_step(struct leftovers *l)
 
 static void begin_walk_if_wanted(struct leftovers *l)
 {
-    const struct session_host *h = &l->shard->host;
+    const struct execute_host *h = &l->shard->host;
     int64_t since_us = h->now.mono.us - l->walked.us;
     bool is_wanted = l->has_missed || l->walked_epoch != h->coord.view->epoch;
     if (l->is_walking || since_us < (is_wanted ? LEFT_US : WALK_EVERY_US))
@@ -287,7 +287,7 @@ static void begin_walk_if_wanted(struct leftovers *l)
 
 void leftovers_tick(struct leftovers *l)
 {
-    const struct session_host *h = &l->shard->host;
+    const struct execute_host *h = &l->shard->host;
     bool is_first = l->walked_epoch == 0 && h->coord.view->features >= FEATURE_TRANSACTIONS;
     if ((h->schema->marks & SCHEMA_HAS_ROUNDS) &&
         (is_first || l->has_missed || (h->schema->marks & SCHEMA_HAS_TRANSACTIONS)))

@@ -90,7 +90,7 @@ static void start(struct missed_one *x, uint16_t cl, struct mono_us deadline)
 void missed_write(struct missed *m, const struct uuid *table_id, struct token token,
                   struct bytes mutation)
 {
-    const struct session_host *h = &m->shard->host;
+    const struct execute_host *h = &m->shard->host;
     const struct table *t = schema_table_by_id(h->schema, table_id);
     if (t)
         start(add(m, NULL, (struct coord_mutation){t, token, mutation}), CL_ANY,
@@ -99,7 +99,7 @@ void missed_write(struct missed *m, const struct uuid *table_id, struct token to
 
 bool missed_await_logs(struct missed *m, struct message_cas *c, uint64_t seq)
 {
-    const struct session_host *h = &m->shard->host;
+    const struct execute_host *h = &m->shard->host;
     struct missed_one *x = NULL;
     for (size_t i = 0; i < c->verdict.logged_count; i++) {
         const struct built_mutation *one = &c->verdict.logged[i];

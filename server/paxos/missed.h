@@ -4,7 +4,7 @@
 #ifndef SERVER_PAXOS_MISSED_H
 #define SERVER_PAXOS_MISSED_H
 
-#include "server/session/cas.h"
+#include "server/execute/cas.h"
 #include "server/shard/shard.h"
 
 /* The writes of a shard that see to it. */

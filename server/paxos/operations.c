@@ -9,10 +9,10 @@
 #include "server/paxos/operations.h"
 
 #include "cql/schema/rounds.h"
+#include "server/execute/cas.h"
 #include "server/paxos/forward.h"
 #include "server/paxos/proposer.h"
 #include "server/paxos/voter.h"
-#include "server/session/cas.h"
 #include "server/shard/attached.h"
 
 #include <stdlib.h>
@@ -67,7 +67,7 @@ static err_t read_rows(struct operations *o, const struct read_command *c, uint3
 /* Returns ERR_BUSY if it has seen something expired that only a round can record. */
 static err_t judge(struct operations *o, struct message_cas *c, uint64_t *seq)
 {
-    struct session_host *h = &o->shard->host;
+    struct execute_host *h = &o->shard->host;
     int64_t time_s = cas_time(h, c->decided.time_s);
     struct cas_moment m = cas_moment_of(h, time_s, &c->answer);
     err_t err = read_rows(o, cas_command(c->run), UINT32_MAX, &c->answer, seq);

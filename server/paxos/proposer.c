@@ -278,7 +278,7 @@ void proposer_free_those_over(struct proposer *p)
  * all others. */
 err_t proposer_may_begin(const struct proposer *p, const struct operation *o)
 {
-    const struct session_host *h = &p->shard->host;
+    const struct execute_host *h = &p->shard->host;
     const struct transaction_partition one = {.table = o->cas->table}, *all = &one;
     size_t count = cas_is_joint(o->cas) ? transaction_partitions(o->cas->run, &all) : 1;
     if (o->deadline.us <= h->now.mono.us || cas_is_outdated(o->cas, h->schema))
@@ -619,7 +619,7 @@ static struct partition *find_partition(struct proposer *p, const struct message
 
 static struct mono_us deadline_of(const struct proposer *p, const struct message_cas *c)
 {
-    const struct session_host *h = &p->shard->host;
+    const struct execute_host *h = &p->shard->host;
     int64_t now_us = h->now.mono.us, timeout_us = h->limits->cas_timeout_us;
     int64_t margin_us = (c->head.deadline.us - now_us) / 4;
     margin_us = margin_us > MARGIN_US ? MARGIN_US : margin_us;

@@ -6,9 +6,9 @@
 #ifndef SERVER_PAXOS_PROPOSER_H
 #define SERVER_PAXOS_PROPOSER_H
 
+#include "server/execute/cas.h"
 #include "server/paxos/forward.h"
 #include "server/paxos/state.h"
-#include "server/session/cas.h"
 #include "server/shard/shard.h"
 
 struct proposer;

@@ -58,7 +58,7 @@ struct proposal {
     struct bytes mutation;
     /* Of an intent: all partitions of its transaction (intent.h). Else empty. */
     struct bytes parts;
-    /* No later operation judges what has expired by an earlier second (server/session/cas.h). It is
+    /* No later operation judges what has expired by an earlier second (server/execute/cas.h). It is
      * 0 without FEATURE_ROUND_TIME. */
     int64_t time_s;
 };

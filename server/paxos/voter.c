@@ -581,7 +581,7 @@ err_t voter_close(struct voter *v, struct message_cas *c, uint64_t *seq)
  * view. */
 static err_t find_tables(struct vote *x, const struct message *m)
 {
-    const struct session_host *h = &x->voter->shard->host;
+    const struct execute_host *h = &x->voter->shard->host;
     struct replicas all;
     x->table = schema_table_by_id(h->schema, &x->ask.table_id);
     if (x->ask.is_joint)

@@ -4,8 +4,8 @@
 #ifndef SERVER_PAXOS_VOTER_H
 #define SERVER_PAXOS_VOTER_H
 
+#include "server/execute/cas.h"
 #include "server/paxos/leftovers.h"
-#include "server/session/cas.h"
 #include "server/shard/shard.h"
 
 struct voter;

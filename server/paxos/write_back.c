@@ -125,7 +125,7 @@ static void free_written(struct written_back *x)
 static err_t mend_voter(struct write_back *w, const struct shown *s, uint32_t voter,
                         struct bytes mutation)
 {
-    struct session_host *h = &w->shard->host;
+    struct execute_host *h = &w->shard->host;
     struct written_back *x = malloc(sizeof *x);
     ensure(x != NULL);
     *x = (struct written_back){.message.head.sender = w->sender,

@@ -167,7 +167,7 @@ static bool write_lines(struct thread *t, struct buf *lines)
     return lines->n == 0;
 }
 
-static void tell(struct thread *t, const struct session_host *h)
+static void tell(struct thread *t, const struct execute_host *h)
 {
     if (t->turn.now.mono.us < t->audit.told_us + TELL_US && t->audit.told_us)
         return;
@@ -183,7 +183,7 @@ bool audit_file_write(struct thread *t)
 {
     bool all = true;
     for (uint32_t i = 0; i < t->turn.awake_count; i++) {
-        struct session_host *h = &t->turn.awake[i]->host;
+        struct execute_host *h = &t->turn.awake[i]->host;
         if (h->audited.n == 0 || write_lines(t, &h->audited))
             continue;
         tell(t, h);

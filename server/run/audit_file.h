@@ -19,7 +19,7 @@ struct audit_file {
 };
 
 /* Writes what the thread's sessions have left since the last turn. False if it cannot, and answers
- * must not leave: see struct session_audit. */
+ * must not leave: see struct execute_audit. */
 bool audit_file_write(struct thread *t);
 void audit_file_close(struct audit_file *f);
 /* Renames an audit.log that is not a second name of another file, as Cassandra's own is, before

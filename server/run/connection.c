@@ -265,14 +265,14 @@ static void connection_write(struct connection *c)
 void connections_write(struct thread *t)
 {
     for (uint32_t i = 0; i < t->turn.awake_count; i++)
-        for (struct session *s; (s = session_next_output(&t->turn.awake[i]->host));)
+        for (struct session *s; (s = session_next_output(&t->turn.awake[i]->sessions));)
             connection_write(session_driver(s));
 }
 
 void connections_drop_answered(struct thread *t)
 {
     for (uint32_t i = 0; i < t->turn.awake_count; i++)
-        for (struct session *s; (s = session_next_output(&t->turn.awake[i]->host));) {
+        for (struct session *s; (s = session_next_output(&t->turn.awake[i]->sessions));) {
             struct connection *c = session_driver(s);
             if (c->is_owner)
                 connection_write(c);
@@ -349,7 +349,7 @@ void connections_accept_fd(struct thread *t, struct message *m)
     c->peer = container_of(x, struct accepted, m)->peer;
     c->stream = container_of(x, struct accepted, m)->stream;
     c->shard = m->to;
-    c->session = session_open(&shard_of(c)->host, x->address, x->port);
+    c->session = session_open(&shard_of(c)->sessions, x->address, x->port);
     session_set_driver(c->session, c);
     c->is_owner = container_of(x, struct accepted, m)->is_owner;
     if (c->is_owner)

@@ -844,7 +844,7 @@ void server_stop(struct server *s)
     for (uint32_t i = 0; i < s->threads_count; i++)
         thread_free(&s->threads[i]);
     free(s->threads);
-    session_uses_free(&s->uses);
+    rate_uses_free(&s->uses);
     free(s->shard_connections);
     close(s->lock_fd);
     arena_free(&s->arena);

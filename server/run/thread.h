@@ -9,11 +9,11 @@
 
 #include "server/admin/admin.h"
 #include "server/config/config.h"
+#include "server/execute/rates.h"
 #include "server/node/turn.h"
 #include "server/run/audit_file.h"
 #include "server/run/mailbox.h"
 #include "server/run/tls_files.h"
-#include "server/session/rates.h"
 #include "storage/log/disk.h"
 
 #include <ev.h>
@@ -67,9 +67,9 @@ struct thread {
 struct server {
     const struct config *config;
     struct node node;
-    /* What is left of native_transport_max_request_data_in_flight: see struct session_limits. */
+    /* What is left of native_transport_max_request_data_in_flight: see struct request_limits. */
     _Atomic int64_t request_memory_left;
-    struct session_uses uses;
+    struct rate_uses uses;
     /* See struct coord_limits. */
     _Atomic uint32_t ranges_running;
     struct arena arena;    /* lives as long as the server */

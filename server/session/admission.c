@@ -8,41 +8,12 @@
  *
  * A message that comes in parts gets its memory when its header is seen: so no number of half
  * messages can take what each of them needs to become whole. */
-#include "server/session/rates.h"
+#include "server/execute/rates.h"
 #include "server/session/session_priv.h"
-
-#include <stdatomic.h>
 
 /* LARGE_BYTES_MAX: so much of large requests begins at once on a shard. More would only wait for
  * the disk together, until all are out of time. */
 enum { LOOK_US = 5 * 1000, PACE_US = 1000, LARGE_BYTES_MAX = 16 * 1024 * 1024 };
-
-/* --- Memory ----------------------------------------------------------------------------------- */
-
-bool session_host_has_room(struct session_host *h, size_t n)
-{
-    size_t wanted = h->requests_bytes + h->sessions_bytes + n;
-    if (wanted > h->limits->memory_bytes_max)
-        return false;
-    if (h->limits->memory_left == NULL || wanted <= h->leased_bytes)
-        return true;
-    size_t more = (wanted - h->leased_bytes + LEASE_BYTES - 1) / LEASE_BYTES * LEASE_BYTES;
-    if (atomic_fetch_sub_explicit(h->limits->memory_left, (int64_t)more, memory_order_relaxed) <
-        (int64_t)more) {
-        atomic_fetch_add_explicit(h->limits->memory_left, (int64_t)more, memory_order_relaxed);
-        return false;
-    }
-    h->leased_bytes += more;
-    return true;
-}
-
-void session_host_return_lease(struct session_host *h)
-{
-    size_t used = h->requests_bytes + h->sessions_bytes;
-    size_t back = (h->leased_bytes - used) / LEASE_BYTES * LEASE_BYTES - LEASE_BYTES;
-    h->leased_bytes -= back;
-    atomic_fetch_add_explicit(h->limits->memory_left, (int64_t)back, memory_order_relaxed);
-}
 
 /* --- The window ------------------------------------------------------------------------------- */
 
@@ -52,7 +23,7 @@ void session_host_return_lease(struct session_host *h)
  * that many answers of the size that it gets fit the bound of its output. */
 void session_answered(struct session *s, size_t bytes)
 {
-    const struct session_limits *l = s->host->limits;
+    const struct request_limits *l = s->caller.host->limits;
     s->answer_bytes =
         bytes > s->answer_bytes ? bytes : s->answer_bytes - s->answer_bytes / 8 + bytes / 8;
     uint64_t fit = l->output_bytes_max / (s->answer_bytes + 1), window = (uint64_t)s->window * 2;
@@ -65,47 +36,50 @@ void session_answered(struct session *s, size_t bytes)
 
 static bool window_is_open(struct session *s)
 {
-    struct session_host *h = s->host;
-    if (__builtin_expect(s->in_flight < s->window && s->in_flight < h->limits->requests_max, 1))
+    struct execute_host *h = s->caller.host;
+    if (__builtin_expect(
+            s->caller.in_flight < s->window && s->caller.in_flight < h->limits->requests_max, 1))
         return true;
-    if (s->in_flight < s->window + s->elsewhere && s->in_flight < h->limits->requests_max)
+    if (s->caller.in_flight < s->window + s->elsewhere &&
+        s->caller.in_flight < h->limits->requests_max)
         return true;
     s->crowded = true;
-    if (h->look_due.us == MONO_NEVER.us && !view_is_alone(h->coord.view))
-        h->look_due.us = h->now.mono.us + LOOK_US;
+    if (s->all->look_due.us == MONO_NEVER.us && !view_is_alone(h->coord.view))
+        s->all->look_due.us = h->now.mono.us + LOOK_US;
     return false;
 }
 
 /* A read that has given nothing for a while waits for another node. It says nothing about the size
  * of answers, and must not keep what comes after it waiting: the window is wider by twice the
  * number of those. */
-void session_look(struct session_host *h)
+void session_look(struct sessions *all)
 {
-    if (h->look_due.us > h->now.mono.us)
+    struct execute_host *h = all->host;
+    if (all->look_due.us > h->now.mono.us)
         return;
-    h->look_due = MONO_NEVER;
-    list_for_each_safe(it, tmp, &h->paced)
+    all->look_due = MONO_NEVER;
+    list_for_each_safe(it, tmp, &all->paced)
     {
         list_remove(it);
         session_touch_output(container_of(it, struct session, link_paced));
     }
     list_for_each(it, &h->requests)
     {
-        struct session *s = container_of(it, struct request, link)->session;
+        struct session *s = session_of_request(container_of(it, struct request, link));
         if (s && s->crowded)
             s->elsewhere = 0;
     }
     list_for_each(it, &h->requests)
     {
         struct request *r = container_of(it, struct request, link);
-        struct session *s = r->session;
+        struct session *s = session_of_request(r);
         if (s == NULL || !s->crowded || r->rows.n || r->started.us + LOOK_US > h->now.mono.us)
             continue;
         s->elsewhere += 2;
     }
     list_for_each(it, &h->requests)
     {
-        struct session *s = container_of(it, struct request, link)->session;
+        struct session *s = session_of_request(container_of(it, struct request, link));
         if (s && s->crowded)
             session_touch_output(s);
     }
@@ -118,35 +92,35 @@ static bool is_large(size_t bytes)
     return bytes > SESSION_INPUT_KEEP;
 }
 
-static bool has_room(struct session_host *h, size_t bytes)
+static bool has_room(struct execute_host *h, size_t bytes)
 {
     if (is_large(bytes) && h->large_bytes && h->large_bytes + bytes > LARGE_BYTES_MAX)
         return false;
-    return session_host_has_room(h, bytes);
+    return execute_has_room(h, bytes);
 }
 
 void session_unreserve(struct session *s)
 {
-    s->host->large_bytes -= s->reserved;
+    s->caller.host->large_bytes -= s->reserved;
     s->reserved = 0;
 }
 
 static bool is_late(const struct session *s)
 {
-    const struct session_host *h = s->host;
+    const struct execute_host *h = s->caller.host;
     return s->starved_since.us &&
            s->starved_since.us + h->limits->request_timeout_us <= h->now.mono.us;
 }
 
 static void starve(struct session *s, size_t wanted)
 {
-    struct session_host *h = s->host;
+    struct execute_host *h = s->caller.host;
     s->starved_bytes = wanted;
     if (s->starved_since.us == 0)
         s->starved_since = h->now.mono;
     if (list_empty(&s->link_starved)) {
-        list_push_back(&h->starved, &s->link_starved);
-        h->starved_count++;
+        list_push_back(&s->all->starved, &s->link_starved);
+        s->all->starved_count++;
         h->counters.held++;
     }
 }
@@ -158,28 +132,30 @@ void session_sated(struct session *s)
     if (list_empty(&s->link_starved))
         return;
     list_remove(&s->link_starved);
-    s->host->starved_count--;
+    s->all->starved_count--;
 }
 
-struct session *session_next_starved(struct session_host *h)
+struct session *session_next_starved(struct sessions *all)
 {
-    if (list_empty(&h->starved))
+    struct execute_host *h = all->host;
+    if (list_empty(&all->starved))
         return NULL;
-    struct session *s = container_of(h->starved.next, struct session, link_starved);
+    struct session *s = container_of(all->starved.next, struct session, link_starved);
     if (!is_late(s) && !has_room(h, s->starved_bytes))
         return NULL;
     list_remove(&s->link_starved);
-    h->starved_count--;
+    all->starved_count--;
     s->let_in = true;
     return s;
 }
 
 static enum admission memory_for(struct session *s, const struct envelope *e, bool whole)
 {
-    struct session_host *h = s->host;
+    struct execute_host *h = s->caller.host;
     if (s->reserved || (!whole && !is_large(e->length)))
         return ADMISSION_YES;
-    bool in_turn = list_empty(&h->starved) || s->let_in || h->starved.next == &s->link_starved;
+    bool in_turn =
+        list_empty(&s->all->starved) || s->let_in || s->all->starved.next == &s->link_starved;
     if (__builtin_expect(in_turn && has_room(h, e->length), 1)) {
         if (s->starved_since.us)
             session_sated(s);
@@ -189,7 +165,7 @@ static enum admission memory_for(struct session *s, const struct envelope *e, bo
         }
         return ADMISSION_YES;
     }
-    if (s->throws || is_late(s))
+    if (s->caller.throws || is_late(s))
         return ADMISSION_NO;
     starve(s, e->length);
     return ADMISSION_LATER;
@@ -198,17 +174,17 @@ static enum admission memory_for(struct session *s, const struct envelope *e, bo
 /* Wakes no more often than each PACE_US, for several requests then. */
 static enum admission pace(struct session *s)
 {
-    struct session_host *h = s->host;
-    int64_t wait_us = rates_wait_us(s, &s->rate_met);
+    struct execute_host *h = s->caller.host;
+    int64_t wait_us = rates_wait_us(&s->caller, &s->rate_met);
     if (wait_us == 0)
         return ADMISSION_YES;
-    if (s->throws)
+    if (s->caller.throws)
         return ADMISSION_NO;
     int64_t due_us = h->now.mono.us + (wait_us < PACE_US ? PACE_US : wait_us);
     if (list_empty(&s->link_paced))
-        list_push_back(&h->paced, &s->link_paced);
-    if (due_us < h->look_due.us)
-        h->look_due.us = due_us;
+        list_push_back(&s->all->paced, &s->link_paced);
+    if (due_us < s->all->look_due.us)
+        s->all->look_due.us = due_us;
     return ADMISSION_LATER;
 }
 
@@ -221,7 +197,7 @@ enum admission session_admit(struct session *s, const struct envelope *e, bool w
         a = ADMISSION_LATER;
     else if (s->ready && e->opcode != OPCODE_OPTIONS && e->opcode != OPCODE_REGISTER)
         a = window_is_open(s) ? memory_for(s, e, whole) : ADMISSION_LATER;
-    if (a == ADMISSION_YES && s->paced && s->ready && whole)
+    if (a == ADMISSION_YES && s->caller.paced && s->ready && whole)
         a = pace(s);
     s->held = a == ADMISSION_LATER;
     return a;
@@ -229,14 +205,15 @@ enum admission session_admit(struct session *s, const struct envelope *e, bool w
 
 /* Others wait for the memory of messages that do not go on: half a message from each of ten
  * thousand clients must not stop the rest. */
-void session_end_stalled(struct session_host *h)
+void session_end_stalled(struct sessions *all)
 {
-    if (list_empty(&h->starved))
+    struct execute_host *h = all->host;
+    if (list_empty(&all->starved))
         return;
-    list_for_each(it, &h->sessions)
+    list_for_each(it, &all->open)
     {
         struct session *s = container_of(it, struct session, link);
-        if (s->reserved && !s->held && !s->closing &&
+        if (s->reserved && !s->held && !s->caller.closing &&
             s->last_input.us + h->limits->request_timeout_us <= h->now.mono.us)
             session_refuse_input(s);
     }

@@ -61,30 +61,22 @@ static bool is_for_clients(const struct view_event *e)
 static void send_event(struct session *s, const struct view_event *e)
 {
     struct buf *out = session_envelopes(s);
-    size_t at = envelope_begin(out, s->version, 0, -1, OPCODE_EVENT, true);
+    size_t at = envelope_begin(out, s->caller.version, 0, -1, OPCODE_EVENT, true);
     put_event(out, e);
     envelope_end(out, at);
     session_touch_output(s);
 }
 
-void session_view_changed(struct session_host *h, struct view *view,
-                          const struct view_event *events, uint32_t events_count)
+void sessions_tell(struct sessions *all, const struct view_event *events, uint32_t events_count)
 {
-    struct view *old = h->coord.view;
-    h->coord.view = view_ref(view);
-    h->schema = view->schema;
-    h->logs = (struct change_logs){view->schema, view->streams};
-    if (old->access != view->access)
-        login_view_changed(h);
-    view_unref(old);
     for (uint32_t i = 0; i < events_count; i++) {
         const struct view_event *e = &events[i];
         if (!is_for_clients(e))
             continue;
-        list_for_each(it, &h->sessions)
+        list_for_each(it, &all->open)
         {
             struct session *s = container_of(it, struct session, link);
-            if ((s->events & forms[e->kind].registered) && !s->closing)
+            if ((s->events & forms[e->kind].registered) && !s->caller.closing)
                 send_event(s, e);
         }
     }

@@ -2,9 +2,8 @@
  * `request-id` (cql/plan/write/request_id.h) and `report` (report.h); others are read over, as
  * Cassandra does. So is a `request-id` that is none of ours: applications send that key for their
  * tracing. */
-#include "server/session/report.h"
-
 #include "cql/plan/write/request_id.h"
+#include "server/session/session_priv.h"
 
 void payload_read(struct request *r, struct bytes payload)
 {
@@ -19,14 +18,17 @@ void payload_read(struct request *r, struct bytes payload)
     }
 }
 
-void payload_answer(struct request *r, const char *key, struct bytes value)
+static void put_entry(const char *key, struct bytes value, struct buf *out)
 {
-    struct buf *out = &r->payload;
-    if (out->n == 0) {
-        *out = buf_in(&r->arena);
-        buf_be16(out, 0);
-    }
-    store_be16(out->p, (uint16_t)(load_be16(out->p) + 1));
+    if (value.n == 0)
+        return;
     wire_put_cstring(out, key);
     wire_put_bytes(out, value);
+}
+
+void payload_put(const struct request *r, struct buf *out)
+{
+    buf_be16(out, (r->told_id.n != 0) + (r->told_report.n != 0));
+    put_entry("request-id", r->told_id, out);
+    put_entry("report", r->told_report, out);
 }

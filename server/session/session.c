@@ -2,9 +2,6 @@
  *
  *   (new) ──OPTIONS──▶ (new) ──STARTUP──▶ (ready; v5: frames from here on) ──QUERY, …──▶ (ready)
  *     any ──protocol error──▶ (closing: output is sent, input is dropped) */
-#include "server/coord/window.h"
-#include "server/session/denylist.h"
-#include "server/session/rates.h"
 #include "server/session/session_priv.h"
 
 #include <stdio.h>
@@ -16,67 +13,46 @@ enum { WINDOW_FIRST = 2 };
  * minute. */
 enum { STRANGER_BYTES_MAX = 64 * 1024, PASSWORD_BYTES_MAX = 8 * 1024 };
 
-void session_host_init(struct session_host *h, uint16_t shard, const struct topology *t,
-                       const struct session_limits *limits, struct view *view, uint64_t seed,
-                       struct message_queue *out)
+void sessions_init(struct sessions *all, struct execute_host *host)
 {
-    h->shard = shard;
-    h->topology = t;
-    h->limits = limits;
-    h->schema = view->schema;
-    h->logs = (struct change_logs){view->schema, view->streams};
-    h->out = out;
-    h->spares_due = h->look_due = MONO_NEVER;
-    prng_init(&h->random, seed);
-    h->coord.self = shard;
-    h->coord.topology = t;
-    h->coord.view = view_ref(view);
-    h->coord.random = &h->random;
-    h->coord.latency = latency_new(seed);
-    h->prepared.seed = prng_u64(&h->random);
-    h->timeuuid.clock_seq_node = (prng_u64(&h->random) & 0x3fffffffffffffff) | 0x8000010000000000;
-    h->coord.clock_seq_node = (prng_u64(&h->random) & 0x3fffffffffffffff) | 0x8000010000000000;
-    list_init(&h->sessions);
-    list_init(&h->starved);
-    list_init(&h->paced);
-    list_init(&h->strangers);
-    list_init(&h->output_pending);
-    list_init(&h->requests);
-    list_init(&h->free_requests);
-    list_init(&h->prepared_lru);
+    *all = (struct sessions){.host = host, .look_due = MONO_NEVER};
+    list_init(&all->open);
+    list_init(&all->starved);
+    list_init(&all->paced);
+    list_init(&all->strangers);
+    list_init(&all->output_pending);
 }
 
-void session_host_free(struct session_host *h)
+/* It may be read from again. */
+static void request_released(struct caller *c)
 {
-    ensure(list_empty(&h->sessions) && h->requests_count == 0);
-    list_for_each_safe(it, tmp, &h->free_requests)
-    {
-        request_free(container_of(it, struct request, link));
-    }
-    list_for_each_safe(it, tmp, &h->prepared_lru)
-        prepared_free(h, container_of(it, struct prepared, lru));
-    map_free(&h->prepared);
-    buf_free(&h->audited);
-    coord_spares_free(&h->spares);
-    while (h->spare_rows_count)
-        buf_free(&h->spare_rows[--h->spare_rows_count]);
-    loss_log_free(h);
-    slow_log_free(h);
-    denylist_unref(h->denylist);
-    latency_free(h->coord.latency);
-    windows_free(&h->coord);
-    tables_metrics_free(&h->coord.tables);
-    view_unref(h->coord.view);
+    session_touch_output(container_of(c, struct session, caller));
 }
 
-struct session *session_open(struct session_host *h, const char *address, uint16_t port)
+static void end_caller(struct caller *c)
 {
+    session_end(container_of(c, struct session, caller));
+}
+
+static const struct caller_calls session_calls = {.answer = session_answer,
+                                                  .released = request_released,
+                                                  .checked = login_checked,
+                                                  .end = end_caller};
+
+struct session *session_of_request(const struct request *r)
+{
+    return r->caller && r->caller->calls == &session_calls
+               ? container_of(r->caller, struct session, caller)
+               : NULL;
+}
+
+struct session *session_open(struct sessions *all, const char *address, uint16_t port)
+{
+    struct execute_host *h = all->host;
     struct session *s = calloc(1, sizeof *s);
     ensure(s != NULL);
-    s->host = h;
-    s->id = ++h->next_session_id;
-    snprintf(s->address, sizeof s->address, "%s", address);
-    s->port = port;
+    caller_open(&s->caller, h, &session_calls, address, port);
+    s->all = all;
     s->last_input = h->now.mono;
     s->window = WINDOW_FIRST;
     s->output_max = h->limits->output_bytes_max;
@@ -86,43 +62,29 @@ struct session *session_open(struct session_host *h, const char *address, uint16
     list_init(&s->link_output);
     list_init(&s->link_starved);
     list_init(&s->link_paced);
-    list_push_back(&h->sessions, &s->link);
-    h->sessions_count++;
     list_init(&s->link_stranger);
-    s->guarded = h->access && h->access->guardrails && h->access->guardrails->any;
-    rates_follow(s);
+    list_push_back(&all->open, &s->link);
     if (h->access && h->access->authenticates)
         login_opened(s);
     return s;
 }
 
-static void session_free(struct session *s)
-{
-    buf_free(&s->in);
-    buf_free(&s->envelopes);
-    buf_free(&s->scratch);
-    output_free(&s->output);
-    arena_free(&s->arena);
-    free((void *)s->keyspace.p);
-    free(s);
-}
-
 void session_close(struct session *s)
 {
-    struct session_host *h = s->host;
     list_remove(&s->link);
     list_remove(&s->link_output);
     list_remove(&s->link_paced);
     session_sated(s);
     session_unreserve(s);
-    rates_leave(s);
     login_known(s);
-    h->sessions_count--;
-    h->sessions_bytes -= s->bytes_counted;
-    heard_free(s);
-    session_host_give_back(h);
-    request_orphan(s);
-    session_free(s);
+    s->caller.host->callers_bytes -= s->bytes_counted;
+    caller_close(&s->caller);
+    buf_free(&s->in);
+    buf_free(&s->envelopes);
+    buf_free(&s->scratch);
+    output_free(&s->output);
+    arena_free(&s->arena);
+    free(s);
 }
 
 void session_set_driver(struct session *s, void *driver)
@@ -143,21 +105,18 @@ void session_set_tls(struct session *s, const char *protocol, const char *cipher
 
 void session_set_owner(struct session *s)
 {
-    s->role = ROLE_OWNER;
-    s->role_name = bytes_str("owner");
-    s->guarded = false;
-    rates_follow(s);
+    caller_set_owner(&s->caller);
     login_known(s);
 }
 
 bool session_is_answered(const struct session *s)
 {
-    return s->in_flight == 0;
+    return s->caller.in_flight == 0;
 }
 
 bool session_is_closing(const struct session *s)
 {
-    return s->closing;
+    return s->caller.closing;
 }
 
 bool session_is_over(const struct session *s)
@@ -168,19 +127,19 @@ bool session_is_over(const struct session *s)
 void session_begin(struct session *s)
 {
     s->ready = true;
-    s->output_max = s->host->limits->output_bytes_max;
+    s->output_max = s->caller.host->limits->output_bytes_max;
 }
 
 void session_end(struct session *s)
 {
-    s->closing = s->over = true;
+    s->caller.closing = s->over = true;
     session_touch_output(s);
 }
 
 /* Behind what may not begin yet a little more is read: there may be a heartbeat. */
 bool session_wants_input(const struct session *s)
 {
-    return !s->closing && output_bytes(&s->output) < s->output_max &&
+    return !s->caller.closing && output_bytes(&s->output) < s->output_max &&
            !(s->held && s->in.n + s->envelopes.n >= SESSION_INPUT_KEEP);
 }
 
@@ -194,23 +153,23 @@ static void count_bytes(struct session *s)
         input = input > s->reserved ? input : s->reserved;
     }
     size_t now = output_bytes(&s->output) + input;
-    s->host->sessions_bytes += now - s->bytes_counted;
+    s->caller.host->callers_bytes += now - s->bytes_counted;
     s->bytes_counted = now;
-    session_host_give_back(s->host);
+    execute_give_back(s->caller.host);
 }
 
 void session_touch_output(struct session *s)
 {
     count_bytes(s);
     if (list_empty(&s->link_output))
-        list_push_back(&s->host->output_pending, &s->link_output);
+        list_push_back(&s->all->output_pending, &s->link_output);
 }
 
-struct session *session_next_output(struct session_host *h)
+struct session *session_next_output(struct sessions *all)
 {
-    if (list_empty(&h->output_pending))
-        return session_next_starved(h);
-    struct session *s = container_of(h->output_pending.next, struct session, link_output);
+    if (list_empty(&all->output_pending))
+        return session_next_starved(all);
+    struct session *s = container_of(all->output_pending.next, struct session, link_output);
     list_remove(&s->link_output);
     return s;
 }
@@ -227,7 +186,7 @@ struct bytes session_output(struct session *s)
 
 void session_sent(struct session *s, size_t n)
 {
-    s->drained += output_sent(&s->output, n);
+    s->caller.drained += output_sent(&s->output, n);
     count_bytes(s);
 }
 
@@ -239,7 +198,7 @@ void session_error(struct session *s, uint8_t version, int16_t stream, const str
     size_t at = envelope_begin(out, version, 0, stream, OPCODE_ERROR, true);
     response_put_error(out, f, version);
     envelope_end(out, at);
-    s->host->counters.errors++;
+    s->caller.host->counters.errors++;
     session_touch_output(s);
 }
 
@@ -276,7 +235,7 @@ static void close_with(struct session *s, uint8_t version, int16_t stream, err_t
         error_old_header(s, version, stream, &f);
     else
         session_error(s, version, stream, &f);
-    s->closing = true;
+    s->caller.closing = true;
 }
 
 static bool is_known(uint8_t version)
@@ -286,7 +245,7 @@ static bool is_known(uint8_t version)
 
 static uint32_t body_bytes_max(const struct session *s, const struct envelope *e)
 {
-    return s->ready                            ? s->host->limits->frame_bytes_max
+    return s->ready                            ? s->caller.host->limits->frame_bytes_max
            : e->opcode == OPCODE_AUTH_RESPONSE ? PASSWORD_BYTES_MAX
                                                : STRANGER_BYTES_MAX;
 }
@@ -320,11 +279,11 @@ static bool check_header(struct session *s, const struct envelope *e)
                    e->opcode, name ? name : "unknown");
         return false;
     }
-    if (s->version && e->version != s->version) {
-        close_with(s, s->version, e->stream, ERR_PROTOCOL,
+    if (s->caller.version && e->version != s->caller.version) {
+        close_with(s, s->caller.version, e->stream, ERR_PROTOCOL,
                    "Invalid message version. Got %u/v%u but previous messages on this connection "
                    "had version %u/v%u",
-                   e->version, e->version, s->version, s->version);
+                   e->version, e->version, s->caller.version, s->caller.version);
         return false;
     }
     if (e->length > INT32_MAX || (!s->ready && e->length > body_bytes_max(s, e))) {
@@ -349,9 +308,9 @@ static bool check_header(struct session *s, const struct envelope *e)
 static void handle(struct session *s, const struct envelope *e, struct bytes body)
 {
     s->requests++;
-    s->host->counters.requests++;
+    s->caller.host->counters.requests++;
     if (!(e->flags & ENVELOPE_COMPRESSED) || s->framing) {
-        request_handle(s, e, body);
+        session_dispatch(s, e, body);
         return;
     }
     struct buf plain = {0};
@@ -364,34 +323,34 @@ static void handle(struct session *s, const struct envelope *e, struct bytes bod
                        ? "Received a compressed message but no compression was negotiated"
                        : "Cannot decompress the message");
     else
-        request_handle(s, e, buf_bytes(&plain));
+        session_dispatch(s, e, buf_bytes(&plain));
     buf_free(&plain);
 }
 
 /* It is answered without having been looked at. */
 static void refuse(struct session *s, const struct envelope *e)
 {
-    uint32_t max = s->host->limits->frame_bytes_max;
+    uint32_t max = s->caller.host->limits->frame_bytes_max;
     struct arena a;
     arena_init(&a, 256);
     struct fail f = {.arena = &a};
     err_t err;
     s->requests++;
-    s->host->counters.requests++;
+    s->caller.host->counters.requests++;
     if (e->length > max) {
         err = fail_set(&f, ERR_INVALID,
                        "Request is too big: length %u exceeds maximum allowed length %u. "
                        "See native_transport_max_frame_size.",
                        e->length, max);
     } else if (s->rate_met) {
-        s->host->counters.overloaded++;
+        s->caller.host->counters.overloaded++;
         err =
             fail_set(&f, ERR_OVERLOADED,
                      "Request breached global limit of %u requests/second. Server is currently in "
                      "an overloaded state and cannot accept more requests.",
                      s->rate_met);
     } else {
-        s->host->counters.overloaded++;
+        s->caller.host->counters.overloaded++;
         err = fail_set(&f, ERR_OVERLOADED,
                        "Requests in flight take all the memory that they may "
                        "(native_transport_max_request_data_in_flight); retry later");
@@ -403,28 +362,29 @@ static void refuse(struct session *s, const struct envelope *e)
 
 void session_refuse_input(struct session *s)
 {
-    s->host->counters.overloaded++;
-    close_with(s, s->version ? s->version : PROTOCOL_VERSION_MAX, 0, ERR_OVERLOADED,
+    s->caller.host->counters.overloaded++;
+    close_with(s, s->caller.version ? s->caller.version : PROTOCOL_VERSION_MAX, 0, ERR_OVERLOADED,
                "Too many bytes of unfinished requests on this shard");
 }
 
 /* Most requests are small and come whole, when there is room for much more. */
 static inline bool may_begin_at_once(const struct session *s, const struct envelope *e, bool whole)
 {
-    const struct session_host *h = s->host;
-    const struct session_limits *l = h->limits;
-    size_t memory = h->requests_bytes + h->sessions_bytes + e->length;
-    return whole && e->length <= SESSION_INPUT_KEEP && s->in_flight < s->window &&
-           s->in_flight < l->requests_max && output_bytes(&s->output) < s->output_max &&
-           memory <= h->leased_bytes && memory <= l->memory_bytes_max && list_empty(&h->starved) &&
-           s->starved_since.us == 0 && !s->paced;
+    const struct execute_host *h = s->caller.host;
+    const struct request_limits *l = h->limits;
+    size_t memory = h->requests_bytes + h->callers_bytes + e->length;
+    return whole && e->length <= SESSION_INPUT_KEEP && s->caller.in_flight < s->window &&
+           s->caller.in_flight < l->requests_max && output_bytes(&s->output) < s->output_max &&
+           memory <= h->leased_bytes && memory <= l->memory_bytes_max &&
+           list_empty(&s->all->starved) && s->starved_since.us == 0 && !s->caller.paced;
 }
 
 static inline enum admission admit(struct session *s, const struct envelope *e, bool whole)
 {
     if (__builtin_expect(may_begin_at_once(s, e, whole), 1))
         return ADMISSION_YES;
-    return e->length > s->host->limits->frame_bytes_max ? ADMISSION_NO : session_admit(s, e, whole);
+    return e->length > s->caller.host->limits->frame_bytes_max ? ADMISSION_NO
+                                                               : session_admit(s, e, whole);
 }
 
 /* Handles whole envelopes at the front of in; returns how many bytes. Stops where framing begins
@@ -435,7 +395,7 @@ static size_t take_envelopes(struct session *s, struct bytes in)
     bool framing = s->framing;
     s->discard -= at;
     s->held = s->crowded = false;
-    while (!s->closing && s->framing == framing && in.n - at >= 1) {
+    while (!s->caller.closing && s->framing == framing && in.n - at >= 1) {
         struct envelope e;
         if (in.n - at < ENVELOPE_HEADER_BYTES) {
             /* A version that is not ours may have a shorter header: answer on what there is. */
@@ -468,7 +428,7 @@ static size_t take_envelopes(struct session *s, struct bytes in)
             session_unreserve(s);
         at += ENVELOPE_HEADER_BYTES + e.length;
     }
-    return s->closing ? in.n : at;
+    return s->caller.closing ? in.n : at;
 }
 
 static void take_joined(struct session *s)
@@ -498,7 +458,7 @@ static size_t take_frames(struct session *s, struct bytes in)
         err_t err = frame_decode(bytes_skip(in, at), s->compression == COMPRESSION_LZ4, &s->scratch,
                                  &used, &payload, &self_contained, &f);
         if (err != OK)
-            close_with(s, s->version, 0, err, "%.*s", BYTES_FMT(f.message));
+            close_with(s, s->caller.version, 0, err, "%.*s", BYTES_FMT(f.message));
         arena_free(&a);
         if (err != OK || used == 0)
             break;
@@ -506,8 +466,8 @@ static size_t take_frames(struct session *s, struct bytes in)
         size_t n = 0;
         if (self_contained && s->envelopes.n == 0) {
             n = take_envelopes(s, payload);
-            if (n != payload.n && !s->held && !s->closing)
-                close_with(s, s->version, 0, ERR_PROTOCOL,
+            if (n != payload.n && !s->held && !s->caller.closing)
+                close_with(s, s->caller.version, 0, ERR_PROTOCOL,
                            "A self-contained frame must hold whole messages");
             if (n == payload.n)
                 continue;
@@ -517,7 +477,7 @@ static size_t take_frames(struct session *s, struct bytes in)
         buf_put_bytes(&s->envelopes, bytes_skip(payload, n));
         take_joined(s);
     }
-    return s->closing ? in.n : at;
+    return s->caller.closing ? in.n : at;
 }
 
 static size_t take_input(struct session *s, struct bytes in)
@@ -536,17 +496,17 @@ static size_t take_input(struct session *s, struct bytes in)
 static void answer_heartbeats(struct session *s, struct buf *kept)
 {
     size_t from = s->looked_ahead, to = from;
-    while (!s->closing && output_bytes(&s->output) < s->output_max &&
+    while (!s->caller.closing && output_bytes(&s->output) < s->output_max &&
            kept->n - from >= ENVELOPE_HEADER_BYTES) {
         struct envelope e = envelope_decode(kept->p + from);
         size_t n = ENVELOPE_HEADER_BYTES + (size_t)e.length;
         /* Seen to when its turn comes */
-        if (e.version != s->version || e.response || kept->n - from < n)
+        if (e.version != s->caller.version || e.response || kept->n - from < n)
             break;
         if (e.opcode == OPCODE_OPTIONS) {
             s->requests++;
-            s->host->counters.requests++;
-            request_handle(s, &e, bytes_str(""));
+            s->caller.host->counters.requests++;
+            session_dispatch(s, &e, bytes_str(""));
         } else {
             if (to != from)
                 memmove(kept->p + to, kept->p + from, n);
@@ -563,27 +523,27 @@ static void answer_heartbeats(struct session *s, struct buf *kept)
 /* Looks at the input that is kept: what was not taken, or not yet. */
 static void check_kept(struct session *s)
 {
-    struct session_host *h = s->host;
+    struct execute_host *h = s->caller.host;
     if (s->held && !s->logging_in)
         answer_heartbeats(s, s->framing ? &s->envelopes : &s->in);
     else if (s->in.n + s->envelopes.n == 0)
         session_sated(s);
     count_bytes(s);
     /* Frames that are not whole yet have no memory of their own. */
-    if (!s->closing && !s->held && s->reserved == 0 &&
+    if (!s->caller.closing && !s->held && s->reserved == 0 &&
         s->in.n + s->envelopes.n > SESSION_INPUT_KEEP &&
-        h->sessions_bytes > h->limits->memory_bytes_max)
+        h->callers_bytes > h->limits->memory_bytes_max)
         session_refuse_input(s);
 }
 
 void session_receive(struct session *s, struct bytes in)
 {
-    if (s->closing)
+    if (s->caller.closing)
         return;
-    s->last_input = s->host->now.mono;
+    s->last_input = s->caller.host->now.mono;
     if (s->in.n == 0) {
         size_t n = take_input(s, in);
-        if (n < in.n && !s->closing)
+        if (n < in.n && !s->caller.closing)
             buf_put_bytes(&s->in, bytes_skip(in, n));
         check_kept(s);
         return;
@@ -594,7 +554,7 @@ void session_receive(struct session *s, struct bytes in)
 
 void session_resume(struct session *s)
 {
-    if (s->closing || (s->in.n == 0 && s->envelopes.n == 0))
+    if (s->caller.closing || (s->in.n == 0 && s->envelopes.n == 0))
         return;
     size_t n = take_input(s, buf_bytes(&s->in));
     if (n)
@@ -607,30 +567,38 @@ void session_resume(struct session *s)
     check_kept(s);
 }
 
-void session_set_keyspace(struct session *s, struct bytes keyspace)
+void sessions_tick(struct sessions *all)
 {
-    if (bytes_equal(s->keyspace, keyspace) && !bytes_is_null(s->keyspace))
+    const struct execute_host *h = all->host;
+    session_look(all);
+    session_end_stalled(all);
+    login_tick(all);
+    if (h->limits->idle_timeout_us <= 0)
         return;
-    free((void *)s->keyspace.p);
-    uint8_t *p = malloc(keyspace.n + 1);
-    ensure(p != NULL);
-    memcpy(p, keyspace.p, keyspace.n);
-    s->keyspace = bytes_of(p, keyspace.n);
-}
-
-void session_list(struct session_host *h, void (*row)(void *ctx, const struct session_info *i),
-                  void *ctx)
-{
-    list_for_each(it, &h->sessions)
+    list_for_each(it, &all->open)
     {
         struct session *s = container_of(it, struct session, link);
-        row(ctx, &(struct session_info){.address = s->address,
-                                        .port = s->port,
-                                        .driver_name = s->driver_name,
-                                        .driver_version = s->driver_version,
-                                        .keyspace = s->keyspace,
-                                        .role = s->role_name,
-                                        .protocol_version = s->version,
+        if (s->caller.in_flight || s->caller.closing ||
+            s->last_input.us + h->limits->idle_timeout_us > h->now.mono.us)
+            continue;
+        s->caller.closing = true; /* once the client has read what it was answered */
+        session_touch_output(s);
+    }
+}
+
+void session_list(struct sessions *all, void (*row)(void *ctx, const struct session_info *i),
+                  void *ctx)
+{
+    list_for_each(it, &all->open)
+    {
+        struct session *s = container_of(it, struct session, link);
+        row(ctx, &(struct session_info){.address = s->caller.address,
+                                        .port = s->caller.port,
+                                        .driver_name = s->caller.driver_name,
+                                        .driver_version = s->caller.driver_version,
+                                        .keyspace = s->caller.keyspace,
+                                        .role = s->caller.role_name,
+                                        .protocol_version = s->caller.version,
                                         .requests = s->requests,
                                         .ready = s->ready,
                                         .tls_protocol = s->tls_protocol,

@@ -62,7 +62,7 @@ static json_t *group_json(const struct group *g)
                      (json_int_t)g->requests);
 }
 
-static void add_slow(void *ctx, const struct session_slow *i)
+static void add_slow(void *ctx, const struct slow_statement *i)
 {
     json_array_append_new(ctx,
                           json_pack("{s:o,s:o,s:b,s:I,s:I,s:I}", "text", text_of(i->text, SIZE_MAX),
@@ -79,10 +79,10 @@ void admin_activity(struct shard *s, struct message_admin *m)
 {
     struct groups *g = arena_new(&m->arena, struct groups);
     json_t *clients = json_array(), *slow = json_array();
-    session_list(&s->host, add_client, g);
+    session_list(&s->sessions, add_client, g);
     for (uint32_t i = 0; i < g->count; i++)
         json_array_append_new(clients, group_json(&g->all[i]));
-    session_list_slow(&s->host, add_slow, slow);
+    execute_list_slow(&s->host, add_slow, slow);
     m->result = json_pack("{s:o,s:I,s:o,s:I}", "clients", clients, "other_connections",
                           (json_int_t)g->others, "slow", slow, "slow_us",
                           (json_int_t)s->host.limits->slow_us);

@@ -21,7 +21,7 @@ void shard_metrics_take(struct shard *s, struct shard_metrics *x)
                                     s->writes_count + s->host.coord.metrics.notes_count == 0);
         s->period_due.us = s->host.now.mono.us + PERIOD_US;
     }
-    const struct session_host *h = &s->host;
+    const struct execute_host *h = &s->host;
     *x = (struct shard_metrics){
         .coord = h->coord.metrics,
         .hints_stored = h->coord.hints_stored,
@@ -31,9 +31,9 @@ void shard_metrics_take(struct shard *s, struct shard_metrics *x)
         .overloaded = h->counters.overloaded,
         .timeouts = h->counters.timeouts,
         .logins_refused = h->counters.logins_refused,
-        .sessions = h->sessions_count,
+        .sessions = h->callers_count,
         .requests_in_flight = h->requests_count,
-        .sessions_held = h->starved_count,
+        .sessions_held = s->sessions.starved_count,
         .sessions_held_total = h->counters.held,
         .prepared = h->prepared.count,
         .prepared_executed = h->counters.prepared_executed,
@@ -41,7 +41,7 @@ void shard_metrics_take(struct shard *s, struct shard_metrics *x)
         .prepared_evicted = h->counters.prepared_evicted,
         .batches = {h->counters.batches[0], h->counters.batches[1], h->counters.batches[2]},
         .requests_bytes = h->requests_bytes,
-        .sessions_bytes = h->sessions_bytes,
+        .sessions_bytes = h->callers_bytes,
         .hints_in_progress = h->coord.hints_in_progress,
         .straggler = latency_straggler(h->coord.latency, h->coord.view),
         .scans_active = s->scans.count,

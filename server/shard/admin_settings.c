@@ -2,7 +2,7 @@
  * tell its clients. Settings last until the node's next start. */
 #include "server/shard/admin_settings.h"
 
-#include "server/session/guardrails.h"
+#include "server/execute/guardrails.h"
 #include "server/shard/admin_call.h"
 
 #include "cql/base/amount.h"
@@ -154,7 +154,7 @@ static void show_guardrails(struct setting *all, size_t count, struct arena *a,
 #define VALUES(id, option, ...)                                                        \
     show(all, count, #option "_warned", list_text(&is->values[GUARD_##id].warned, a)); \
     show(all, count, #option "_disallowed", list_text(&is->values[GUARD_##id].disallowed, a));
-#include "server/session/guardrails.def"
+#include "server/execute/guardrails.def"
     show(all, count, "table_properties_ignored",
          list_text(&is->values[GUARD_TABLE_PROPERTIES].ignored, a));
     if (is->disk_bytes_max != was->disk_bytes_max)
@@ -197,7 +197,7 @@ void admin_settings(struct shard *s, struct message_admin *m)
 #define LIST(name, field) \
     take_list(json_object_get(m->args, #name), &s->field, &s->field##_count, s->node->field);
 #include "server/shard/settings.def"
-    session_host_trace(&s->host, s->limits.trace_share);
+    execute_host_trace(&s->host, s->limits.trace_share);
     shard_show_settings(s);
     message_reply(&s->out, &m->head, OK);
 }
@@ -230,6 +230,6 @@ static void put_client(void *ctx, const struct session_info *i)
 void admin_clients(struct shard *s, struct message_admin *m)
 {
     m->result = json_array();
-    session_list(&s->host, put_client, m->result);
+    session_list(&s->sessions, put_client, m->result);
     message_reply(&s->out, &m->head, OK);
 }

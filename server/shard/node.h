@@ -3,7 +3,7 @@
 #ifndef SERVER_SHARD_NODE_H
 #define SERVER_SHARD_NODE_H
 
-#include "server/session/login.h"
+#include "server/execute/login.h"
 #include "server/session/session.h"
 #include "storage/log/commitlog.h"
 #include "storage/repair_view.h"
@@ -18,7 +18,7 @@ struct setting {
 
 struct node {
     struct topology topology;
-    struct session_limits limits;
+    struct request_limits limits;
     struct coord_limits coord_limits;
     /* NULL stands for what holds without a configuration. */
     const struct auto_repair_settings *auto_repair;
@@ -40,7 +40,7 @@ struct node {
     struct address internode, native;
     int32_t gossip_generation;
     struct describe_env describe;
-    struct session_access access;
+    struct execute_access access;
     /* The machine's time zones. NULL stands for UTC. */
     const struct zones *zones;
     enum sync_mode sync_mode;
@@ -63,7 +63,7 @@ struct node {
     bool stale, rolled_back;
     const struct setting *settings;
     size_t settings_count;
-    /* Gives traces the time: see struct session_host. If it is NULL they have the turn's. */
+    /* Gives traces the time: see struct execute_host. If it is NULL they have the turn's. */
     struct now (*clock)(void);
 };
 

@@ -223,7 +223,7 @@ static void log_reply(struct sender *sender, struct message *m);
 static void flush_reply(struct sender *sender, struct message *m);
 static void purge_reply(struct sender *sender, struct message *m);
 
-static void say_of_session(struct session_host *h, struct bytes text)
+static void say_of_host(struct execute_host *h, struct bytes text)
 {
     struct buf line = {0};
     buf_put_bytes(&line, text);
@@ -241,18 +241,19 @@ void shard_init(struct shard *s, const struct node *node, uint16_t id, struct st
     s->store = store;
     s->written_seq = store_synced_seq(store);
     list_init(&s->log_item);
-    session_host_init(&s->host, id, &node->topology, &node->limits, view, seed, &s->out);
+    execute_host_init(&s->host, id, &node->topology, &node->limits, view, seed, &s->out);
+    sessions_init(&s->sessions, &s->host);
     s->host.coord.limits = &node->coord_limits;
     s->host.host_id = node->host_id;
     s->host.describe = &node->describe;
     s->host.access = &node->access;
     s->host.audit = node->access.audit;
-    s->host.say = say_of_session;
+    s->host.say = say_of_host;
     s->host.count_found = count_found;
     s->host.count_rows = count_rows;
     s->host.count_ctx = store;
     s->host.zones = node->zones;
-    s->host.shard_aware_port = node->shard_aware_port;
+    s->sessions.shard_aware_port = node->shard_aware_port;
     s->host.address = node->broadcast_address;
     s->host.port = node->storage_port;
     s->host.clock = node->clock;
@@ -282,7 +283,7 @@ void shard_free(struct shard *s)
     for (uint32_t i = parts_count(s->parts); i--;)
         s->parts[i]->calls->free(s->parts[i]);
     scans_free(&s->scans);
-    session_host_free(&s->host);
+    execute_host_free(&s->host);
     shard_settings_free(s);
     buf_free(&s->log.batch);
     buf_free(&s->said);
@@ -1095,8 +1096,8 @@ void shard_message(struct shard *s, struct message *m)
     case VERB_READ: handle_read(s, m); return;
     case VERB_SCAN: handle_scan(s, m); return;
     case VERB_COUNTER: handle_counter(s, m); return;
-    case VERB_PREPARED: session_take_prepared(&s->host, m); return;
-    case VERB_DENYLIST: session_take_denylist(&s->host, m); return;
+    case VERB_PREPARED: execute_take_prepared(&s->host, m); return;
+    case VERB_DENYLIST: execute_take_denylist(&s->host, m); return;
     case VERB_VIEW: {
         struct message_view *x = container_of(m, struct message_view, head);
         if (x->view->schema != s->host.schema) {
@@ -1104,7 +1105,8 @@ void shard_message(struct shard *s, struct message *m)
             forget_records(s, x->view->schema);
         }
         tell_store(s, x->view);
-        session_view_changed(&s->host, x->view, x->events, x->events_count);
+        execute_view_changed(&s->host, x->view);
+        sessions_tell(&s->sessions, x->events, x->events_count);
         shard_each_part(p, s, view_changed) p->calls->view_changed(p);
         set_plain_epoch(s);
         message_reply(&s->out, m, OK);
@@ -1153,7 +1155,8 @@ void shard_tick(struct shard *s)
         send_log(s);
     expire_early(s);
     gate_tick(&s->gate, s->host.now.mono);
-    session_tick(&s->host);
+    execute_tick(&s->host);
+    sessions_tick(&s->sessions);
     shard_each_part(p, s, tick) p->calls->tick(p);
 }
 
@@ -1171,15 +1174,15 @@ struct mono_us shard_deadline(const struct shard *s)
     struct mono_us d = MONO_NEVER;
     if (s->log_failed && !(s->log_out & LOG_BATCH))
         d = s->log_retry;
-    if (s->host.requests_count || s->host.sessions_count || s->draining) {
+    if (s->host.requests_count || s->host.callers_count || s->draining) {
         int64_t tick = s->host.now.mono.us + TICK_US;
         if (tick < d.us)
             d.us = tick;
     }
     if (s->host.spares_due.us < d.us)
         d = s->host.spares_due;
-    if (s->host.look_due.us < d.us)
-        d = s->host.look_due;
+    if (s->sessions.look_due.us < d.us)
+        d = s->sessions.look_due;
     if (s->parked.head && s->host.now.mono.us + PARKED_US < d.us)
         d.us = s->host.now.mono.us + PARKED_US;
     parts_each(p, s->turn_parts, deadline)

@@ -25,7 +25,8 @@ struct shard {
     const struct node *node;
     uint16_t id;
     struct store *store;
-    struct session_host host;
+    struct execute_host host;
+    struct sessions sessions;
     struct message_queue out;
     /* One batch is with the log at a time; what comes meanwhile is the next group. If there was no
      * space for it (log_failed) it is kept, and tried again at log_retry. */
@@ -109,10 +110,10 @@ struct shard {
     /* Holds what system_views.settings shows once some were changed. */
     struct arena shown;
     /* Its own limits, once some were changed. */
-    struct session_limits limits;
+    struct request_limits limits;
     struct coord_limits coord_limits;
     /* Likewise guardrails, and what they are in. */
-    struct session_access access;
+    struct execute_access access;
     struct arena guards;
     /* Messages of shard_flush(), each answered when flush number `seq` has ended. */
     struct message_queue flushing;

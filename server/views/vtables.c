@@ -522,7 +522,7 @@ static void encode_clients(struct shard *s, struct buf *out)
     struct arena a;
     arena_init(&a, 4096);
     struct client_rows c = {.row = row_new(clients_table(s), &a), .out = out};
-    session_list(&s->host, client_encode, &c);
+    session_list(&s->sessions, client_encode, &c);
     arena_free(&a);
 }
 

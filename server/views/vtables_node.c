@@ -112,12 +112,12 @@ struct running {
     struct shard *shard;
 };
 
-static void add_running(void *ctx, const struct session_running *i)
+static void add_running(void *ctx, const struct running_request *i)
 {
     struct running *x = ctx;
     json_t *o = json_pack("{s:o,s:I,s:o}", "id",
                           json_sprintf("shard-%u-session-%llu-stream-%d", (unsigned)x->shard->id,
-                                       (unsigned long long)i->session, i->stream),
+                                       (unsigned long long)i->caller, i->tag),
                           "us", (json_int_t)(x->shard->host.now.mono.us - i->started.us), "task",
                           json_of_text(i->task));
     json_array_append_new(x->list, o);
@@ -127,7 +127,7 @@ static void add_running(void *ctx, const struct session_running *i)
 void admin_queries(struct shard *s, struct message_admin *m)
 {
     struct running x = {json_array(), s};
-    session_list_running(&s->host, add_running, &x);
+    execute_list_running(&s->host, add_running, &x);
     m->result = x.list;
     message_reply(&s->out, &m->head, OK);
 }
@@ -152,7 +152,7 @@ static void make_queries(struct maker *mk, const struct table *t, const struct v
 
 /* --- lost_writes ------------------------------------------------------------------------------ */
 
-static void add_lost(void *ctx, const struct session_lost *x)
+static void add_lost(void *ctx, const struct lost_write *x)
 {
     json_t *o = json_pack("{s:I,s:I,s:I,s:I,s:s}", "number", (json_int_t)x->number, "us",
                           (json_int_t)x->at.us, "lost_us", (json_int_t)x->lost_us, "won_us",
@@ -174,7 +174,7 @@ static void add_lost(void *ctx, const struct session_lost *x)
 void admin_lost_writes(struct shard *s, struct message_admin *m)
 {
     m->result = json_array();
-    session_list_lost(&s->host, add_lost, m->result);
+    execute_list_lost(&s->host, add_lost, m->result);
     message_reply(&s->out, &m->head, OK);
 }
 

@@ -9,16 +9,17 @@
 #include <stdlib.h>
 
 static struct topology topology = {.shards = 1, .ignore_msb = 8};
-static struct session_limits limits = {.frame_bytes_max = 1 << 16,
+static struct request_limits limits = {.frame_bytes_max = 1 << 16,
                                        .output_bytes_max = 1 << 20,
                                        .requests_max = 64,
                                        .memory_bytes_max = 1 << 20,
                                        .prepared_max = 10,
                                        .request_timeout_us = 1000000};
-static struct session_access rules = {
+static struct execute_access rules = {
     .authenticates = true, .authorizes = true, .passwords_count = 2};
 static struct message_queue out;
-static struct session_host host;
+static struct execute_host host;
+static struct sessions sessions;
 
 static void require(bool x)
 {
@@ -44,7 +45,8 @@ static void make_host(void)
     struct view *v;
     require(view_new(&in, &v, NULL) == OK);
     memset(&host, 0, sizeof host);
-    session_host_init(&host, 0, &topology, &limits, v, 1, &out);
+    execute_host_init(&host, 0, &topology, &limits, v, 1, &out);
+    sessions_init(&sessions, &host);
     host.access = &rules;
     view_unref(v);
     schema_unref(schema);
@@ -66,7 +68,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
     struct buf startup = {0}, body = {0};
     if (host.limits == NULL)
         make_host();
-    struct session *s = session_open(&host, "127.0.0.1", 1);
+    struct session *s = session_open(&sessions, "127.0.0.1", 1);
     buf_be16(&startup, 1);
     wire_put_cstring(&startup, "CQL_VERSION");
     wire_put_cstring(&startup, "3.0.0");

@@ -35,10 +35,10 @@ void check_bounds(struct sim *s)
         check_lanes(s, n);
         size_t memtables = 0, shards = n->node.topology.shards;
         for (uint16_t k = 0; k < shards; k++) {
-            const struct session_host *h = &n->machines.shards[k].host;
-            if (h->requests_bytes + h->sessions_bytes > 4 * n->node.limits.memory_bytes_max)
+            const struct execute_host *h = &n->machines.shards[k].host;
+            if (h->requests_bytes + h->callers_bytes > 4 * n->node.limits.memory_bytes_max)
                 sim_fail(s, "node %u, shard %u: requests take %zu bytes", i, k,
-                         h->requests_bytes + h->sessions_bytes);
+                         h->requests_bytes + h->callers_bytes);
             struct store_stats st;
             store_stats(n->machines.shards[k].store, &st);
             memtables += st.memtable_bytes + st.frozen_bytes;

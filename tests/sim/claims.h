@@ -1,4 +1,4 @@
-/* What the reports of answers claim (server/session/report.h), for workloads that can judge it. */
+/* What the reports of answers claim (server/execute/report.h), for workloads that can judge it. */
 #ifndef TESTS_SIM_CLAIMS_H
 #define TESTS_SIM_CLAIMS_H
 

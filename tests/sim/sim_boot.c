@@ -123,7 +123,7 @@ void sim_node_init(struct sim *s, uint32_t index)
         n->node.limits.memory_bytes_max = 64 << 20;
     }
     if (sim_has(s, MIX(ACCESS)))
-        n->node.access = (struct session_access){.authenticates = true,
+        n->node.access = (struct execute_access){.authenticates = true,
                                                  .authorizes = true,
                                                  .datacenter = n->node.data_center,
                                                  .passwords_count = 1,

@@ -172,7 +172,7 @@ static void write_client(struct sim_thread *t, struct sim_session *x)
 static void write_clients(struct sim_thread *t)
 {
     for (uint32_t i = 0; i < t->turn.awake_count; i++)
-        for (struct session *c; (c = session_next_output(&t->turn.awake[i]->host));)
+        for (struct session *c; (c = session_next_output(&t->turn.awake[i]->sessions));)
             write_client(t, session_driver(c));
 }
 
@@ -358,7 +358,7 @@ struct sim_conn *sim_node_connect(struct sim_node *n, struct sim_end client)
     x->shard = (uint16_t)prng_below(&s->schedule, n->node.topology.shards);
     struct shard *shard = &n->machines.shards[x->shard];
     shard_begin_turn(shard, sim_node_now(n));
-    x->session = session_open(&shard->host, "127.0.0.1", (uint16_t)(1024 + s->order % 50000));
+    x->session = session_open(&shard->sessions, "127.0.0.1", (uint16_t)(1024 + s->order % 50000));
     session_set_driver(x->session, x);
     x->conn = sim_connect(s, SIM_CLIENT_NODE, (int)n->index, client,
                           (struct sim_end){x, client_bytes, client_gone, NULL});

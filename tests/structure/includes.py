@@ -32,7 +32,10 @@ REPAIR = STORAGE + ["repair"]
 CLUSTER = DATA + ["cql/access", "server/cluster"]
 MESSAGE = CLUSTER + ["server/message"]
 COORD = MESSAGE + ["cql/sstable", "repair", "server/coord"]
-SESSION = PLAN + MESSAGE + ["cql/wire", "server/coord", "server/session"]
+# The executor knows no envelopes, opcodes or streams.
+EXECUTE = PLAN + MESSAGE + ["server/coord", "server/execute", "cql/wire/notation.h",
+                            "cql/wire/params.h"]
+SESSION = EXECUTE + ["cql/wire", "server/session"]
 INTERNODE = COORD + ["server/internode"]
 SHARD = SESSION + REPAIR + ["server/shard"]
 CONTROL = SHARD + ["server/control"]
@@ -52,7 +55,7 @@ EDIT = TYPES + ["cql/lang", "client/edit"]
 COPY = DATA + ["cql/wire", "client/format", "client/copy"]
 CLIENT = CLIENT_IO + FORMAT + EDIT + COPY
 
-# folder → the folders whose headers it may include
+# folder → the folders whose headers it may include, and single headers of other folders
 ALLOWED = {
     "cql/base": BASE,
     "cql/types": TYPES,
@@ -75,6 +78,7 @@ ALLOWED = {
     "server/message": MESSAGE,
     "server/coord": COORD,
     "server/internode": INTERNODE,
+    "server/execute": EXECUTE,
     "server/session": SESSION,
     "server/shard": SHARD,
     "server/control": CONTROL,
@@ -183,7 +187,7 @@ def quoted_problem(root, path, target):
     here, there = layer(path), layer(target)
     if here is None:
         return "is in a folder that ALLOWED does not know"
-    if there not in ALLOWED[here]:
+    if there not in ALLOWED[here] and target not in ALLOWED[here]:
         return f'{here} may not include "{target}"'
     if here == there and here in INSIDE:
         own, other = (os.path.dirname(p)[len(here) + 1:] for p in (path, target))
@@ -225,6 +229,7 @@ PLANTED = {
     "server/coord/d.c": "#include <ev.h>\n",               # I/O in a machine
     "storage/log/a.c": '#include "storage/s.h"\n',         # the log knows no store
     "cql/plan/read/a.c": '#include "cql/plan/write/w.h"\n',  # reads know no writes
+    "server/execute/a.c": '#include "cql/wire/envelope.h"\n',  # the executor knows no protocol
     "storage/log.c": "#include <lmdb.h>\n",                # lmdb outside kv
 }
 PLANTED_FINE = {
@@ -233,6 +238,9 @@ PLANTED_FINE = {
     "cql/base/b.h": "#include <stdint.h>\n",
     "cql/plan/p.h": '#include "cql/lang/grammar.h"\n',
     "cql/plan/write/w.h": '#include "cql/plan/p.h"\n',
+    "cql/wire/envelope.h": "",
+    "cql/wire/params.h": "",
+    "server/execute/e.c": '#include "cql/wire/params.h"\n',
     "storage/s.h": "",
     "cql/lang/grammar.y": "",
     "cql/lang/keywords.def": "",

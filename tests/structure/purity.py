@@ -44,8 +44,8 @@ KINDS = {
 KINDS = {kind: re.compile(f"(?:{names})$") for kind, names in KINDS.items()}
 
 PURE = ["base", "types", "func", "schema", "data", "lang", "wire", "plan", "storage", "repair",
-        "cluster", "message", "coord", "session", "shard", "control", "parts", "views", "node",
-        "internode", "paxos", "repairer", "admin", "connection", "format", "edit", "copy",
+        "cluster", "message", "coord", "execute", "session", "shard", "control", "parts", "views",
+        "node", "internode", "paxos", "repairer", "admin", "connection", "format", "edit", "copy",
         "sstable"]
 # (library, object name) → the kinds of call that are its purpose
 EXEMPT = [

@@ -184,7 +184,7 @@ static void write_group(const struct pair *p, enum column_kind kind, const struc
     time[0] = value_of_i64(p->out->arena, cells->time_us);
     time[1] = value_of_i32(p->out->arena, cells->ttl_s);
     for (uint32_t i = 0; i < marks; i++)
-        values[i] = bytes_of(wire_unset, 0);
+        values[i] = bytes_unset();
     for (uint32_t i = 0; i < count; i++)
         values[place[cells[i].index - first]] = cells[i].remove ? BYTES_NULL : cells[i].value;
 }

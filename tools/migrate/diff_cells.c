@@ -96,7 +96,7 @@ static void write_cells(const struct pair *p, uint16_t column, const struct cell
     if (!fields)
         v[before] = put_elements(c->type, cells, count, a);
     for (uint32_t i = 0; fields && i < values; i++)
-        v[before + i] = bytes_of(wire_unset, 0);
+        v[before + i] = bytes_unset();
     for (uint32_t i = 0; fields && i < count; i++)
         v[before + cells[i].index] = cells[i].remove ? BYTES_NULL : cells[i].value;
     put_keys(p, c, v + before + values);

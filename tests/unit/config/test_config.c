@@ -3,7 +3,7 @@
 #include "server/config/config.h"
 
 #include "server/config/config_values.h"
-#include "server/session/guardrails.h"
+#include "server/execute/guardrails.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -124,7 +124,7 @@ static void test_missing_row(void **state)
     struct diff d = diff_of(&t, from, NULL, INT64_MIN);
     assert_int_equal(d.count, 2);
     expect(&d.changes[0], STATEMENT_INSERT, 40, 0);
-    assert_ptr_equal(d.changes[0].values[2].p, wire_unset);
+    assert_true(bytes_is_unset(d.changes[0].values[2]));
     assert_int_equal(value_i32(d.changes[0].values[3]), 20);
     expect(&d.changes[1], STATEMENT_UPDATE, 50, 97);
     assert_int_equal(d.found, FOUND_MISSING);

@@ -386,16 +386,16 @@ static void test_too_much_in_flight_waits(void **state)
     client_open(&patient, &w, 0, 4);
     client_open_impatient(&impatient, &w, 0, 4);
     make_table(&patient);
-    const struct session_host *h = &w.shards[0].host;
+    const struct execute_host *h = &w.shards[0].host;
     send_too_much(&patient, &served, &refused);
     assert_int_equal(served, 10);
     assert_true(h->counters.held > 0);
-    assert_int_equal(h->starved_count, 0);
+    assert_int_equal(w.shards[0].sessions.starved_count, 0);
     send_too_much(&impatient, &served, &refused);
     assert_true(refused > 0 && served > 0);
     client_close(&patient);
     client_close(&impatient);
-    assert_int_equal(h->sessions_bytes, 0);
+    assert_int_equal(h->callers_bytes, 0);
     world_stop(&w);
 }
 
@@ -446,18 +446,18 @@ static void test_a_slow_reader_is_bounded(void **state)
     memcpy(text + sizeof text - 3, "')", 3);
     client_query(&c, text);
     enum { QUERIES = 500 };
-    const struct session_host *h = &w.shards[0].host;
+    const struct execute_host *h = &w.shards[0].host;
     for (int i = 0; i < QUERIES; i++) {
         client_query_send(&c, "SELECT b FROM k.t WHERE a = 1");
         world_pump(&w);
-        assert_true(h->sessions_bytes < 450 * 1024);
+        assert_true(h->callers_bytes < 450 * 1024);
     }
     assert_false(session_wants_input(c.session));
     int answers = 0;
     for (struct answer a; (a = client_receive(&c)).arrived; answers++)
         assert_int_equal(a.e.opcode, OPCODE_RESULT);
     assert_int_equal(answers, QUERIES);
-    assert_int_equal(h->sessions_bytes, 0);
+    assert_int_equal(h->callers_bytes, 0);
     client_close(&c);
     world_stop(&w);
 }
@@ -475,15 +475,15 @@ static void test_unfinished_input_is_bounded(void **state)
     make_table(&other);
     for (int i = 0; i < 6; i++)
         client_open(&c[i], &w, 0, 4);
-    const struct session_host *h = &w.shards[0].host;
+    const struct execute_host *h = &w.shards[0].host;
     struct envelope e = {.version = 4, .opcode = OPCODE_QUERY, .length = 1 << 20};
     envelope_encode(half, &e);
     for (int i = 0; i < 6; i++) {
         session_receive(c[i].session, bytes_of(half, sizeof half));
-        assert_true(h->sessions_bytes <= w.node.limits.memory_bytes_max);
+        assert_true(h->callers_bytes <= w.node.limits.memory_bytes_max);
         assert_int_equal(session_wants_input(c[i].session), i == 0);
     }
-    assert_int_equal(h->starved_count, 5);
+    assert_int_equal(w.shards[0].sessions.starved_count, 5);
     client_query_send(&other, "SELECT a FROM k.t");
     assert_false(client_receive(&other).arrived);
     /* A heartbeat is answered meanwhile. */
@@ -496,7 +496,7 @@ static void test_unfinished_input_is_bounded(void **state)
         client_close(&c[i]);
     assert_int_equal(answer_rows(&(struct answer[]){client_receive(&other)}[0]), 0);
     client_close(&other);
-    assert_int_equal(h->sessions_bytes, 0);
+    assert_int_equal(h->callers_bytes, 0);
     world_stop(&w);
 }
 

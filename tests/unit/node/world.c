@@ -304,7 +304,7 @@ static void open_client(struct client *c, struct world *w, uint16_t shard, uint8
 {
     *c = (struct client){.w = w, .version = version};
     shard_begin_turn(&w->shards[shard], w->now);
-    c->session = session_open(&w->shards[shard].host, "127.0.0.1", 1234);
+    c->session = session_open(&w->shards[shard].sessions, "127.0.0.1", 1234);
     struct buf b = {0};
     buf_be16(&b, impatient ? 2 : 1);
     wire_put_cstring(&b, "CQL_VERSION");

@@ -2,9 +2,9 @@
 // client may have given it up, and none is given up while it may still be judged.
 #include "cql/schema/rounds.h"
 #include "server/cluster/features.h"
+#include "server/execute/cas_wire.h"
 #include "server/paxos/ask.h"
 #include "server/paxos/peer_clock.h"
-#include "server/session/cas_wire.h"
 #include "tests/unit/node/world.h"
 
 #include <setjmp.h>

@@ -826,7 +826,7 @@ static void test_large_rows(void **state)
         repair_world_start(&r, rf);
         r.features = FEATURE_LEAVES; /* of two replicas one copies in bulk */
         repair_world_views(&r, false);
-        struct session_limits *limits = &r.nodes[1].node.limits;
+        struct request_limits *limits = &r.nodes[1].node.limits;
         limits->frame_bytes_max = limits->memory_bytes_max = 128 << 20;
         int a = shared_key(&r);
         repair_world_only(&r, 2);

@@ -10,14 +10,15 @@
 #include <cmocka.h>
 
 static struct topology topology = {.shards = 1, .ignore_msb = 8};
-static struct session_limits limits = {.frame_bytes_max = 1 << 20,
+static struct request_limits limits = {.frame_bytes_max = 1 << 20,
                                        .output_bytes_max = 1 << 20,
                                        .requests_max = 64,
                                        .memory_bytes_max = 1 << 20,
                                        .prepared_max = 10,
                                        .request_timeout_us = 1000000};
 static struct describe_env describe;
-static struct session_host host;
+static struct execute_host host;
+static struct sessions sessions;
 static struct message_queue out;
 static struct six six;
 static struct arena arena;
@@ -35,7 +36,8 @@ static int setup(void **state)
                                      .snitch = bytes_str("GossipingPropertyFileSnitch")};
     out = (struct message_queue){0};
     memset(&host, 0, sizeof host);
-    session_host_init(&host, 0, &topology, &limits, v, 1, &out);
+    execute_host_init(&host, 0, &topology, &limits, v, 1, &out);
+    sessions_init(&sessions, &host);
     host.describe = &describe;
     view_unref(v);
     schema_unref(schema);
@@ -45,9 +47,9 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    list_for_each_safe(it, tmp, &host.sessions) // of a test that has failed
+    list_for_each_safe(it, tmp, &sessions.open) // of a test that has failed
         session_close(container_of(it, struct session, link));
-    session_host_free(&host);
+    execute_host_free(&host);
     arena_free(&arena);
     return 0;
 }
@@ -67,7 +69,7 @@ static void say(struct session *s, uint8_t version, uint8_t opcode, struct bytes
 
 static struct session *connect(uint8_t version)
 {
-    struct session *s = session_open(&host, "127.0.0.1", 1);
+    struct session *s = session_open(&sessions, "127.0.0.1", 1);
     struct buf b = buf_in(&arena);
     buf_be16(&b, 1);
     wire_put_cstring(&b, "CQL_VERSION");
@@ -130,7 +132,7 @@ static void hears(struct session *s, uint8_t version, const char *type, const ch
 
 static void tell(const struct view_event *events, uint32_t count)
 {
-    session_view_changed(&host, host.coord.view, events, count);
+    sessions_tell(&sessions, events, count);
 }
 
 static void test_status_and_topology(void **state)
@@ -200,7 +202,7 @@ static void test_view_is_exchanged(void **state)
     struct schema *schema = schema_initial();
     struct view *v = six_view(&six, schema, 3);
     assert_int_equal(host.coord.view->members_count, SIX);
-    session_view_changed(&host, v, NULL, 0);
+    execute_view_changed(&host, v);
     assert_ptr_equal(host.coord.view, v);
     assert_ptr_equal(host.schema, schema);
     view_unref(v);
@@ -241,7 +243,7 @@ static void add_keyspace(void)
         OK);
     six.members[4].internode = (struct address){0}; // never heard of
     struct view *v = six_view(&six, change.schema, SIX);
-    session_view_changed(&host, v, NULL, 0);
+    execute_view_changed(&host, v);
     view_unref(v);
     schema_unref(change.schema);
 }
@@ -283,7 +285,7 @@ static void test_idle(void **state)
     struct session *s = connect(4);
     limits.idle_timeout_us = 1000000;
     host.now.mono.us += 2000000;
-    session_tick(&host);
+    sessions_tick(&sessions);
     limits.idle_timeout_us = 0;
     assert_true(session_is_closing(s) && !session_is_over(s));
     session_close(s);

@@ -1,6 +1,6 @@
 // Logging in: who a client is taken for, that nothing is served before his password was found
 // right, and that he goes when his role does.
-#include "server/session/rates.h"
+#include "server/execute/rates.h"
 #include "server/session/session_priv.h"
 #include "tests/unit/cluster/six_members.h"
 
@@ -11,16 +11,17 @@
 #include <cmocka.h>
 
 static struct topology topology = {.shards = 1, .ignore_msb = 8};
-static struct session_limits limits = {.frame_bytes_max = 1 << 20,
+static struct request_limits limits = {.frame_bytes_max = 1 << 20,
                                        .output_bytes_max = 1 << 20,
                                        .requests_max = 64,
                                        .memory_bytes_max = 1 << 20,
                                        .prepared_max = 10,
                                        .request_timeout_us = 1000000};
-static struct session_access rules = {
+static struct execute_access rules = {
     .authenticates = true, .authorizes = true, .passwords_count = 1};
 static const char hash[] = "$2a$04$N9qo8uLOickgx2ZMRZoMyeIjZAgcfl7p92ldGxad68LJZdL17lhWy";
-static struct session_host host;
+static struct execute_host host;
+static struct sessions sessions;
 static struct message_queue out;
 static struct six six;
 static struct arena arena;
@@ -49,7 +50,8 @@ static int setup(void **state)
     assert_int_equal(access_finish(roles, NULL), OK);
     struct view *v = view_with(roles);
     memset(&host, 0, sizeof host);
-    session_host_init(&host, 0, &topology, &limits, v, 1, &out);
+    execute_host_init(&host, 0, &topology, &limits, v, 1, &out);
+    sessions_init(&sessions, &host);
     host.access = &rules;
     view_unref(v);
     return 0;
@@ -58,9 +60,9 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    list_for_each_safe(it, tmp, &host.sessions)
+    list_for_each_safe(it, tmp, &sessions.open)
         session_close(container_of(it, struct session, link));
-    session_host_free(&host);
+    execute_host_free(&host);
     access_unref(roles);
     arena_free(&arena);
     return 0;
@@ -101,7 +103,7 @@ static uint8_t heard(struct session *s, const char **text)
 
 static struct session *connect(void)
 {
-    struct session *s = session_open(&host, "127.0.0.1", 1);
+    struct session *s = session_open(&sessions, "127.0.0.1", 1);
     struct buf b = buf_in(&arena);
     buf_be16(&b, 1);
     wire_put_cstring(&b, "CQL_VERSION");
@@ -161,7 +163,7 @@ static void test_nothing_is_served_before(void **state)
     assert_int_equal(session_output(s).n, 0);
     decide(m, true);
     assert_int_equal(heard(s, NULL), OPCODE_AUTH_SUCCESS);
-    assert_true(s->guarded && s->role == 1);
+    assert_true(s->caller.guarded && s->caller.role == 1);
     session_resume(s);
     assert_int_equal(heard(s, NULL), OPCODE_RESULT);
 }
@@ -199,7 +201,7 @@ static void test_a_role_that_changes(void **state)
         bytes_str("$2a$04$abcdefghijklmnopqrstuuZAgcfl7p92ldGxad68LJZdL17lhWyab");
     assert_int_equal(access_finish(next, NULL), OK);
     struct view *v = view_with(next);
-    session_view_changed(&host, v, NULL, 0);
+    execute_view_changed(&host, v);
     view_unref(v);
     decide(m, true);
     assert_int_equal(heard(s, NULL), OPCODE_ERROR);
@@ -207,7 +209,7 @@ static void test_a_role_that_changes(void **state)
     decide(asked(), true);
     assert_int_equal(heard(s, NULL), OPCODE_AUTH_SUCCESS);
     v = view_with(NULL);
-    session_view_changed(&host, v, NULL, 0);
+    execute_view_changed(&host, v);
     view_unref(v);
     assert_true(session_is_closing(s));
     access_unref(next);
@@ -245,7 +247,7 @@ static void test_a_new_password(void **state)
 static void test_a_packed_password(void **state)
 {
     (void)state;
-    struct session *s = session_open(&host, "127.0.0.1", 1);
+    struct session *s = session_open(&sessions, "127.0.0.1", 1);
     struct buf b = buf_in(&arena), body = buf_in(&arena), packed = buf_in(&arena);
     size_t at = envelope_begin(&b, 4, 0, 1, OPCODE_STARTUP, false);
     buf_be16(&b, 2);
@@ -273,18 +275,18 @@ static void test_a_packed_password(void **state)
 static void test_too_many_strangers(void **state)
 {
     (void)state;
-    struct session *alone = session_open(&host, "192.0.2.7", 1);
-    struct session *first = session_open(&host, "2001:db8:1:2:3::1", 1);
+    struct session *alone = session_open(&sessions, "192.0.2.7", 1);
+    struct session *first = session_open(&sessions, "2001:db8:1:2:3::1", 1);
     char address[64];
     for (int i = 0; i < 3000; i++) {
         snprintf(address, sizeof address, "2001:db8:1:2:%x::1", i);
-        session_open(&host, address, 1);
+        session_open(&sessions, address, 1);
     }
-    assert_int_equal(host.strangers_count, 1000);
+    assert_int_equal(sessions.strangers_count, 1000);
     assert_true(session_is_closing(first));
     assert_false(session_is_closing(alone));
     host.now.mono.us += 11 * 1000000;
-    session_tick(&host); // they have had their time
+    sessions_tick(&sessions); // they have had their time
     assert_true(session_is_closing(alone));
 }
 
@@ -292,7 +294,7 @@ static void test_too_many_strangers(void **state)
 static void test_a_stranger_who_reads_nothing(void **state)
 {
     (void)state;
-    struct session *s = session_open(&host, "192.0.2.7", 1);
+    struct session *s = session_open(&sessions, "192.0.2.7", 1);
     struct buf b = buf_in(&arena);
     envelope_end(&b, envelope_begin(&b, 4, 0, 1, OPCODE_OPTIONS, false));
     for (int i = 0; i < 100000 && session_wants_input(s); i++)
@@ -300,7 +302,7 @@ static void test_a_stranger_who_reads_nothing(void **state)
     assert_false(session_wants_input(s));
     assert_in_range(session_output(s).n, 60000, 70000);
     host.now.mono.us += 11 * 1000000;
-    session_tick(&host);
+    sessions_tick(&sessions);
     assert_true(session_is_over(s));
 }
 
@@ -313,7 +315,7 @@ static void test_three_wrong_ones_that_nobody_reads(void **state)
         respond(s, "\0bob\0", 5);
     assert_true(session_is_closing(s) && !session_is_over(s));
     host.now.mono.us += 11 * 1000000;
-    session_tick(&host);
+    sessions_tick(&sessions);
     assert_true(session_is_over(s));
 }
 
@@ -331,7 +333,7 @@ static void test_a_slow_stranger(void **state)
         assert_false(session_is_closing(s) && i < 10);
         session_receive(s, bytes_of(framed.p + i, 1));
         host.now.mono.us += 1000000;
-        session_tick(&host);
+        sessions_tick(&sessions);
         if (i == 5) { // a wrong password gives him another ten seconds
             respond(late, "\0bob\0pw", 7);
             decide(asked(), false);
@@ -346,7 +348,7 @@ static void test_a_rate(void **state)
 {
     (void)state;
     const char *text;
-    struct session_uses uses = {0};
+    struct rate_uses uses = {0};
     struct session *s = connect(), *second = connect();
     struct access_role *bob = access_edit_role(roles, 1);
     bob->requests_per_second_max = 20;
@@ -364,13 +366,13 @@ static void test_a_rate(void **state)
     for (int i = 0; i < 30; i++)
         query(s, "USE system");
     for (int ms = 0; ms < 1000; ms++, host.now.mono.us += 1000) {
-        session_tick(&host);
+        sessions_tick(&sessions);
         session_resume(s);
         while (heard(s, NULL) == OPCODE_RESULT)
             answers++;
     }
     assert_in_range(answers, 20, 23);
-    s->throws = true;
+    s->caller.throws = true;
     host.now.mono.us -= 1000;
     session_resume(s);
     assert_int_equal(heard(s, &text), OPCODE_ERROR);
@@ -378,7 +380,7 @@ static void test_a_rate(void **state)
     session_close(s);
     session_close(second);
     rules.uses = NULL;
-    session_uses_free(&uses);
+    rate_uses_free(&uses);
 }
 
 // Who has to wait for his role's limit takes nothing of the node's, which is others' too; nor does
@@ -386,38 +388,38 @@ static void test_a_rate(void **state)
 static void test_limits_of_others(void **state)
 {
     (void)state;
-    struct session_uses uses = {0};
+    struct rate_uses uses = {0};
     uint32_t most;
     struct session *s = connect();
     access_edit_role(roles, 1)->requests_per_second_max = 1;
     rules.uses = &uses;
     rules.requests_per_second_max = 20;
     host.now.mono.us = 1000000;
-    struct session *other = session_open(&host, "127.0.0.1", 2),
-                   *owner = session_open(&host, "owner", 0);
+    struct session *other = session_open(&sessions, "127.0.0.1", 2),
+                   *owner = session_open(&sessions, "owner", 0);
     session_set_owner(owner);
-    assert_true(other->paced && !owner->paced);
+    assert_true(other->caller.paced && !owner->caller.paced);
     respond(s, "\0bob\0pw", 7);
     decide(asked(), true);
-    assert_int_equal(rates_wait_us(s, &most), 0);
+    assert_int_equal(rates_wait_us(&s->caller, &most), 0);
     host.now.mono.us += 500000;
     for (int i = 0; i < 100; i++)
-        assert_true(rates_wait_us(s, &most) > 0 && most == 1);
-    assert_int_equal(rates_wait_us(other, &most), 0);
+        assert_true(rates_wait_us(&s->caller, &most) > 0 && most == 1);
+    assert_int_equal(rates_wait_us(&other->caller, &most), 0);
     // And the other way round.
     host.now.mono.us += 1000000;
-    while (rates_wait_us(other, &most) == 0)
+    while (rates_wait_us(&other->caller, &most) == 0)
         ;
     for (int i = 0; i < 100; i++)
-        assert_true(rates_wait_us(s, &most) > 0 && most == 20);
+        assert_true(rates_wait_us(&s->caller, &most) > 0 && most == 20);
     host.now.mono.us += 100000;
-    assert_int_equal(rates_wait_us(s, &most), 0);
+    assert_int_equal(rates_wait_us(&s->caller, &most), 0);
     session_close(s);
     session_close(other);
     session_close(owner);
     rules.uses = NULL;
     rules.requests_per_second_max = 0;
-    session_uses_free(&uses);
+    rate_uses_free(&uses);
 }
 
 int main(void)

@@ -2,7 +2,7 @@
  * do. */
 #include "cql/types/value.h"
 #include "cql/wire/response.h"
-#include "server/session/trace.h"
+#include "server/execute/trace.h"
 #include "tests/unit/node/world.h"
 
 #include <setjmp.h>
@@ -339,14 +339,14 @@ static void test_a_share_of_requests_unasked(void **state)
     struct fixture f;
     char rows[4][256];
     start(&f);
-    session_host_trace(&f.w.shards[0].host, 1);
+    execute_host_trace(&f.w.shards[0].host, 1);
     for (int i = 0; i < 3; i++) {
         struct answer a = client_query(&f.c, "SELECT * FROM k.t WHERE a = 1");
         assert_int_equal(a.e.flags, 0);
     }
-    session_host_trace(&f.w.shards[0].host, 0.5);
+    execute_host_trace(&f.w.shards[0].host, 0.5);
     assert_true(f.w.shards[0].host.trace_share == UINT64_MAX / 2 + 1);
-    session_host_trace(&f.w.shards[0].host, 0);
+    execute_host_trace(&f.w.shards[0].host, 0);
     assert_int_equal(rows_of(&f, "SELECT command FROM system_traces.sessions", rows, 4), 3);
     stop(&f);
 }
@@ -357,9 +357,9 @@ static void test_no_room_for_a_trace(void **state)
     struct fixture f;
     char rows[4][256];
     start(&f);
-    struct session_host *h = &f.w.shards[0].host;
+    struct execute_host *h = &f.w.shards[0].host;
     /* a request, no trace */
-    size_t fill = h->limits->memory_bytes_max - h->requests_bytes - h->sessions_bytes - 12288;
+    size_t fill = h->limits->memory_bytes_max - h->requests_bytes - h->callers_bytes - 12288;
     h->requests_bytes += fill;
     struct answer a = traced(&f, "SELECT * FROM k.t WHERE a = 1");
     assert_int_equal(a.e.opcode, OPCODE_RESULT);

@@ -42,7 +42,7 @@ static void show(size_t members)
     struct shard *s = &w.shards[0];
     struct view *v = six_view(&six, s->host.schema, members);
     assert_non_null(v);
-    session_view_changed(&s->host, v, NULL, 0);
+    execute_view_changed(&s->host, v);
     shard_each_part(p, s, read_made) p->calls->view_changed(p);
     view_unref(v);
 }

@@ -69,7 +69,7 @@ static void assert_params(const struct query_params *got, const struct query_par
     assert_int_equal(got->consistency, want->consistency);
     assert_int_equal(got->values_count, want->values_count);
     for (uint16_t i = 0; i < want->values_count; i++) {
-        assert_true(got->values[i].p == wire_unset ? want->values[i].p == wire_unset
+        assert_true(bytes_is_unset(got->values[i]) ? bytes_is_unset(want->values[i])
                                                    : bytes_equal(got->values[i], want->values[i]));
         assert_int_equal(bytes_is_null(got->values[i]), bytes_is_null(want->values[i]));
         if (want->names)
@@ -91,7 +91,7 @@ static void test_queries_arrive_as_they_were_sent(void **state)
     struct fixture *f = *state;
     for (uint8_t version = 3; version <= 5; version++) {
         struct bytes values[] = {bytes_str("one"), BYTES_NULL,
-                                 version >= 4 ? bytes_of(wire_unset, 0) : bytes_str("")};
+                                 version >= 4 ? bytes_unset() : bytes_str("")};
         struct bytes names[] = {bytes_str("a"), bytes_str("b"), bytes_str("c")};
         struct query_params all = full_params(version, values, names), few = query_params_of(1);
         struct request_query q;
@@ -323,12 +323,12 @@ static void test_types_come_back_in_every_version(void **state)
     for (uint8_t version = 3; version <= 5; version++) {
         for (enum type_id id = 0; id < TYPE_LIST; id++) {
             f->b.n = 0;
-            response_put_type(&f->b, type_native(id), version);
+            wire_put_type(&f->b, type_native(id), version);
             assert_ptr_equal(take_type(f), type_native(id));
         }
         for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
             f->b.n = 0;
-            response_put_type(&f->b, types[i], version);
+            wire_put_type(&f->b, types[i], version);
             assert_true(type_equal_ignoring_frozen(take_type(f), types[i]));
         }
     }
@@ -407,7 +407,7 @@ static void test_types_too_deep_are_refused(void **state)
 static void put_column(struct fixture *f, const char *name, const struct type *t, uint8_t version)
 {
     wire_put_cstring(&f->b, name);
-    response_put_type(&f->b, t, version);
+    wire_put_type(&f->b, t, version);
 }
 
 static void put_rows(struct fixture *f, uint8_t version)

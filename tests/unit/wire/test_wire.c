@@ -181,7 +181,7 @@ static void test_query_and_every_truncation(void **state)
     assert_true(bytes_equal_str(q.text, "SELECT 1"));
     assert_int_equal(q.params.values_count, 3);
     assert_true(bytes_is_null(q.params.values[1]));
-    assert_ptr_equal(q.params.values[2].p, wire_unset);
+    assert_true(bytes_is_unset(q.params.values[2]));
     assert_int_equal(q.params.page_size, 100);
     assert_int_equal(q.params.timestamp_us, 77);
     assert_true(bytes_equal_str(q.params.keyspace, "ks"));
@@ -246,15 +246,15 @@ static void test_types_that_old_versions_do_not_know(void **state)
 {
     (void)state;
     struct buf b = {0};
-    response_put_type(&b, type_native(TYPE_DURATION), 5);
+    wire_put_type(&b, type_native(TYPE_DURATION), 5);
     assert_int_equal(load_be16(b.p), 0x15);
     b.n = 0;
-    response_put_type(&b, type_native(TYPE_DURATION), 4);
+    wire_put_type(&b, type_native(TYPE_DURATION), 4);
     assert_int_equal(load_be16(b.p), 0);
     assert_true(bytes_equal_str(bytes_of(b.p + 4, b.n - 4),
                                 "org.apache.cassandra.db.marshal.DurationType"));
     b.n = 0;
-    response_put_type(&b, type_native(TYPE_TINYINT), 3);
+    wire_put_type(&b, type_native(TYPE_TINYINT), 3);
     assert_int_equal(load_be16(b.p), 0);
     buf_free(&b);
 }

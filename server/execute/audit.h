@@ -1,0 +1,35 @@
+/* The audit log: a line for each request that was answered, as Cassandra's FileAuditLogger writes
+ * it:
+ *
+ *   user:U|host:H|source:S|port:P|timestamp:T|type:X|category:C|batch:B|ks:K|scope:S|operation:O
+ *
+ * Backslashes, bars, control characters and ill-formed UTF-8 in a client's text are escaped, so
+ * that nobody can forge a line or a field, or send commands to a reader's terminal. Passwords are
+ * left out. The executor composes the lines; the driver writes them. */
+#ifndef SERVER_EXECUTE_AUDIT_H
+#define SERVER_EXECUTE_AUDIT_H
+
+#include "cql/base/buf.h"
+#include "cql/base/time.h"
+
+/* Names; an empty list includes all, or excludes none. */
+struct audit_filter {
+    const struct bytes *included, *excluded;
+    size_t included_count, excluded_count;
+};
+
+/* audit_logging_options: the same for all shards. */
+struct execute_audit {
+    struct audit_filter keyspaces, categories, users;
+    /* An answer leaves when its line is written; else lines that cannot be written are lost. */
+    bool block;
+    size_t waiting_bytes_max;
+    /* Appends what stands before "user:" in a line of that time. NULL: nothing does. */
+    void (*put_head)(struct buf *out, struct wall_us at);
+};
+
+struct request;
+/* Appends the line of a request that is being answered to its host's. */
+void audit_request(struct request *r, bool has_failed);
+
+#endif

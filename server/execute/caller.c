@@ -1,0 +1,60 @@
+/* See caller.h. */
+#include "server/execute/execute_priv.h"
+#include "server/execute/rates.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+void caller_open(struct caller *c, struct execute_host *h, const struct caller_calls *calls,
+                 const char *address, uint16_t port)
+{
+    c->host = h;
+    c->calls = calls;
+    c->id = ++h->next_caller_id;
+    snprintf(c->address, sizeof c->address, "%s", address);
+    c->port = port;
+    c->guarded = h->access && h->access->guardrails && h->access->guardrails->any;
+    rates_follow(c);
+    list_push_back(&h->callers, &c->link);
+    h->callers_count++;
+}
+
+void caller_set_role(struct caller *c, uint32_t role, struct bytes name)
+{
+    free((void *)c->role_name.p);
+    c->role = role;
+    c->role_name = bytes_malloc(name);
+    c->guarded = role != ROLE_OWNER;
+    rates_follow(c);
+}
+
+void caller_set_owner(struct caller *c)
+{
+    caller_set_role(c, ROLE_OWNER, bytes_str("owner"));
+}
+
+void caller_set_keyspace(struct caller *c, struct bytes keyspace)
+{
+    if (bytes_equal(c->keyspace, keyspace) && !bytes_is_null(c->keyspace))
+        return;
+    free((void *)c->keyspace.p);
+    c->keyspace = bytes_malloc(keyspace);
+}
+
+void caller_close(struct caller *c)
+{
+    struct execute_host *h = c->host;
+    list_remove(&c->link);
+    h->callers_count--;
+    rates_leave(c);
+    heard_free(c);
+    execute_give_back(h);
+    list_for_each(it, &h->requests)
+    {
+        struct request *r = container_of(it, struct request, link);
+        if (r->caller == c)
+            r->caller = NULL;
+    }
+    free((void *)c->keyspace.p);
+    free((void *)c->role_name.p);
+}

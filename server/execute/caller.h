@@ -1,0 +1,69 @@
+/* A caller is a client as the executor knows it: its address, role and keyspace. A protocol embeds
+ * one in each of its connections, and is told through `calls` how the caller's requests end. */
+#ifndef SERVER_EXECUTE_CALLER_H
+#define SERVER_EXECUTE_CALLER_H
+
+#include "server/execute/execute.h"
+
+struct caller;
+struct request;
+struct request_result;
+
+struct caller_calls {
+    /* Takes the answer to r, at most once. The result and r's warnings are valid during the
+     * call. */
+    void (*answer)(struct caller *c, struct request *r, const struct request_result *result);
+    /* Notes that a request is no longer in flight. */
+    void (*released)(struct caller *c);
+    /* Notes that the password of execute_login() has been checked; the answer follows. */
+    void (*checked)(struct caller *c, bool is_logged_in);
+    /* Ends the connection, as its role was dropped or may not log in any more. */
+    void (*end)(struct caller *c);
+};
+
+/* So many statements that a caller is permitted are remembered. */
+enum { CALLER_ALLOWED = 16 };
+
+struct caller {
+    struct list link; /* of the host's callers */
+    struct execute_host *host;
+    const struct caller_calls *calls;
+    uint64_t id;
+    uint32_t in_flight;
+
+    /* The protocol sets these. */
+    char address[64];
+    uint16_t port;
+    uint8_t version; /* of the native protocol in whose notation it reads types */
+    bool closing;    /* it takes no more answers */
+    bool throws; /* it wants an error at once, rather than to wait, when the node is overloaded */
+    uint32_t drained; /* how often all its answers had been sent: see heard.c */
+    struct bytes driver_name, driver_version;
+
+    struct bytes keyspace; /* malloc'ed, or null */
+    bool warned_of_use;    /* it has prepared a statement that depends on that keyspace */
+
+    uint32_t role;                    /* an id, or ROLE_… */
+    struct bytes role_name;           /* malloc'ed; null: nobody was asked */
+    bool guarded;                     /* its statements are checked: see authorize.c */
+    uint64_t allowed_epoch;           /* of the view that `allowed` holds for */
+    uint64_t allowed[CALLER_ALLOWED]; /* serials of statements */
+    struct role_use *use;             /* NULL: it is not counted. See rates.h */
+    bool paced;                       /* its requests are counted: see rates.h */
+
+    struct mono_us loss_told; /* see loss.c */
+    uint32_t losses_untold;
+    bool overlaps;       /* it has had several requests in flight */
+    struct heard *heard; /* see heard.c */
+    uint32_t heard_cap, heard_count;
+};
+
+/* Initialises a caller in zeroed memory. The address is text, and is copied. */
+void caller_open(struct caller *c, struct execute_host *h, const struct caller_calls *calls,
+                 const char *address, uint16_t port);
+/* Lets the caller do everything without a password, as it has proved to own the node. */
+void caller_set_owner(struct caller *c);
+/* Frees what the caller holds. Its requests in flight end without an answer. */
+void caller_close(struct caller *c);
+
+#endif

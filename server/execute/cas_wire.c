@@ -1,0 +1,343 @@
+/* See cas_wire.h. */
+#include "server/execute/cas_wire.h"
+
+#include "cql/base/md5.h"
+#include "server/cluster/features.h"
+#include "server/execute/checks.h"
+#include "server/execute/execute_priv.h"
+
+enum { ARENA_BYTES = 4096, PARTS_MAX = 65535 };
+enum { IS_READ = 1, IS_MASKED = 2, TELLS_ALL = 4, HAS_CHECKS = 8, HAS_NOW = 16, FLAGS_ALL = 31 };
+enum { VALUE_NULL, VALUE_UNSET, VALUE_BYTES };
+enum { OUTCOME_ANSWER, OUTCOME_LATE, OUTCOME_REFUSED, OUTCOME_WARNED, OUTCOME_FAILED };
+/* The errors of OUTCOME_FAILED, by their numbers there. */
+static const err_t failures[] = {ERR_FUNCTION_FAILURE, ERR_READ_SIZE, ERR_TOMBSTONES};
+enum { FAILURES = sizeof failures / sizeof *failures };
+
+/* --- Operations ------------------------------------------------------------------------------- */
+
+static void put_value(struct buf *out, struct bytes v)
+{
+    bool is_unset = bytes_is_unset(v), is_null = bytes_is_null(v);
+    buf_varint(out, is_unset ? VALUE_UNSET : is_null ? VALUE_NULL : v.n + VALUE_BYTES);
+    if (!is_unset && !is_null)
+        buf_put_bytes(out, v);
+}
+
+static struct bytes get_value(struct cur *c)
+{
+    uint64_t kind = cur_varint(c);
+    if (kind == VALUE_UNSET)
+        return bytes_unset();
+    return kind == VALUE_NULL ? BYTES_NULL : cur_take(c, kind - VALUE_BYTES);
+}
+
+/* Sums up what must be the same where it is judged, of an operation on transactional tables: its
+ * partitions, and the columns that its client is told. Returns false for any other one. */
+static bool sum_up(const struct cas_run *run, const struct statement *first, uint8_t sum[16])
+{
+    const struct transaction_partition *p;
+    size_t count = transaction_partitions(run, &p);
+    struct buf all = {0};
+    if (count == 0 || (count == 1 && !table_is_transactional(p->table)))
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        buf_put(&all, p[i].table->id.b, sizeof p[i].table->id.b);
+        buf_varint(&all, p[i].table->incarnation);
+        buf_lstr(&all, p[i].key);
+    }
+    columns_put(&all, first->result, first->result_count, PROTOCOL_VERSION_MAX);
+    md5(buf_bytes(&all), sum);
+    buf_free(&all);
+    return true;
+}
+
+bool cas_may_go_to(const struct message_cas *c, uint32_t features)
+{
+    /* Older judges would skip the checks, and may put masked values into their errors. */
+    bool is_checked = c->parts && (c->env->guard || c->env->masks);
+    return features >= (is_checked ? FEATURE_JUDGED_CHECKS : FEATURE_JUDGES);
+}
+
+void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc, uint32_t features)
+{
+    const struct modify_part *parts = c->parts;
+    const struct exec_env *env = c->env;
+    buf_be64(out, (uint64_t)c->token.value);
+    buf_u8(out, (uint8_t)((parts ? 0 : IS_READ) | (env->masks ? IS_MASKED : 0) |
+                          (features >= FEATURE_JUDGED_CHECKS ? TELLS_ALL : 0) |
+                          (parts && env->guard ? HAS_CHECKS : 0) |
+                          (env->is_now_given && features >= FEATURE_ROUND_TIME ? HAS_NOW : 0)));
+    buf_u8(out, (uint8_t)c->serial);
+    buf_u8(out, (uint8_t)c->commit);
+    buf_u8(out, env->protocol_version);
+    buf_u8(out, (uint8_t)c->batch);
+    buf_lstr(out, dc);
+    buf_put(out, c->table->id.b, sizeof c->table->id.b);
+    buf_varint(out, c->table->incarnation);
+    buf_lstr(out, c->key);
+    if (parts == NULL)
+        return;
+    if (env->guard)
+        checks_put(out, checks_of_guard(env->guard));
+    buf_zigzag(out, env->now_s);
+    buf_zigzag(out, env->timestamp_us);
+    buf_varint(out, c->parts_count);
+    for (size_t i = 0; i < c->parts_count; i++) {
+        put_value(out, parts[i].statement->keyspace);
+        buf_lstr(out, parts[i].statement->ast->text);
+        buf_varint(out, parts[i].values_count);
+        for (uint16_t k = 0; k < parts[i].values_count; k++)
+            put_value(out, parts[i].values[k]);
+    }
+    uint8_t sum[16];
+    if (sum_up(c->run, parts[0].statement, sum))
+        buf_put(out, sum, sizeof sum);
+}
+
+/* Drivers prepare their statements on every node, so it is mostly there. */
+static err_t find_statement(struct execute_host *h, struct bytes keyspace, struct bytes text,
+                            struct message_cas *c, struct statement **out)
+{
+    uint8_t id[16];
+    prepared_id(keyspace, text, id);
+    struct prepared *p = map_get(&h->prepared, bytes_of(id, sizeof id));
+    if (p == NULL || !bytes_equal(p->text, text) || !prepared_refresh(h, p))
+        return statement_compile(text, h->schema, keyspace, h->zones, out, &c->fail) == OK
+                   ? OK
+                   : ERR_NOT_FOUND; /* it was compiled elsewhere, with another schema */
+    *out = statement_ref(p->statement);
+    return OK;
+}
+
+static err_t take_part(struct execute_host *h, struct cur *in, enum modify_batch batch,
+                       struct message_cas *c, struct modify_part *part)
+{
+    struct bytes keyspace = get_value(in);
+    struct bytes text = cur_lstr(in);
+    struct statement *s;
+    uint64_t count = cur_varint(in);
+    if (!cur_ok(in) || count > UINT16_MAX || count > cur_left(in) || bytes_is_unset(keyspace))
+        return ERR_CORRUPT;
+    TRY(find_statement(h, keyspace, text, c, &s));
+    c->statements[c->statements_count++] = s;
+    bool is_whole = s->kind == STATEMENT_BATCH || s->kind == STATEMENT_TRANSACTION;
+    bool is_part = s->kind == STATEMENT_MODIFY || (is_whole && batch == MODIFY_ALONE);
+    if (!is_part || s->counts || s->binds_count != count)
+        return ERR_CORRUPT;
+    struct bytes *values = arena_array(&c->memory, struct bytes, count + 1);
+    for (uint64_t i = 0; i < count; i++)
+        values[i] = get_value(in);
+    *part = (struct modify_part){s, values, (uint16_t)count};
+    return cur_ok(in) ? OK : ERR_CORRUPT;
+}
+
+static bool has_partition(const struct message_cas *c)
+{
+    const struct transaction_partition *p;
+    size_t count = transaction_partitions(c->run, &p);
+    for (size_t i = 0; i < count; i++)
+        if (p[i].table == c->table && bytes_equal(p[i].key, c->key))
+            return true;
+    return false;
+}
+
+static err_t take_update(struct execute_host *h, struct cur *in, enum modify_batch batch,
+                         struct exec_env *env, struct message_cas *c)
+{
+    env->now_s = cur_zigzag(in);
+    env->timestamp_us = cur_zigzag(in);
+    uint64_t count = cur_varint(in);
+    if (!cur_ok(in) || count == 0 || count > PARTS_MAX || count > cur_left(in) ||
+        batch > MODIFY_BATCH_UNLOGGED || (batch == MODIFY_ALONE && count > 1))
+        return ERR_CORRUPT;
+    struct modify_part *parts = arena_array(&c->memory, struct modify_part, count);
+    c->statements = arena_array(&c->memory, struct statement *, count);
+    for (uint64_t i = 0; i < count; i++)
+        TRY(take_part(h, in, batch, c, &parts[i]));
+    uint8_t own[16];
+    struct bytes sum = cur_take(in, cur_left(in));
+    if ((sum.n && sum.n != sizeof own) || (sum.n == 0 && !cas_is_wanted(parts, count)))
+        return ERR_CORRUPT;
+    env->values = parts[0].values;
+    env->values_count = parts[0].values_count;
+    if (cas_begin(parts, count, batch, env, &c->run) != OK)
+        return ERR_NOT_FOUND;
+    size_t own_bytes = sum_up(c->run, parts[0].statement, own) ? sizeof own : 0;
+    return has_partition(c) && bytes_equal(sum, bytes_of(own, own_bytes)) ? OK : ERR_NOT_FOUND;
+}
+
+err_t cas_take(struct execute_host *h, struct bytes b, struct message_cas *c)
+{
+    arena_init(&c->memory, ARENA_BYTES);
+    arena_init(&c->answer, ARENA_BYTES);
+    c->fail.arena = &c->memory;
+    struct cur in = cur_of(arena_dup(&c->memory, b));
+    c->token.value = (int64_t)cur_be64(&in);
+    uint8_t flags = cur_u8(&in);
+    c->serial = cur_u8(&in);
+    c->commit = cur_u8(&in);
+    uint8_t version = cur_u8(&in), batch = cur_u8(&in);
+    c->dc = cur_lstr(&in);
+    struct bytes id = cur_take(&in, sizeof(struct uuid));
+    uint64_t incarnation = cur_varint(&in);
+    c->key = cur_lstr(&in);
+    if (!cur_ok(&in) || flags > FLAGS_ALL || version < PROTOCOL_VERSION_MIN ||
+        version > PROTOCOL_VERSION_MAX || !level_is_serial(c->serial) || c->commit >= CL_COUNT ||
+        c->key.n == 0 || c->key.n > MUTATION_PK_MAX || token_of_key(c->key).value != c->token.value)
+        return ERR_CORRUPT;
+    struct uuid table_id;
+    memcpy(table_id.b, id.p, sizeof table_id.b);
+    c->table = schema_table_by_id(h->schema, &table_id);
+    if (c->table == NULL || c->table->incarnation != incarnation || table_is_local(c->table))
+        return ERR_NOT_FOUND;
+    c->schema = schema_ref(h->schema);
+    c->version = version;
+    c->tells_all = (flags & TELLS_ALL) != 0;
+    if (flags & IS_READ)
+        return cur_at_end(&in) ? OK : ERR_CORRUPT;
+    struct exec_env env = {.now = h->now,
+                           .random = &h->random,
+                           .timeuuid = &h->timeuuid,
+                           .arena = &c->memory,
+                           .protocol_version = version,
+                           .batch_limits = &h->limits->batches,
+                           .function_limits = &h->limits->functions,
+                           /* An older node does not say whose second it is. */
+                           .is_now_given = (flags & HAS_NOW) || !c->tells_all,
+                           .masks = (flags & IS_MASKED) != 0,
+                           .key_forms = h->coord.view->features >= FEATURE_KEY_FORMS,
+                           .fail = &c->fail};
+    if (flags & HAS_CHECKS) {
+        struct checks *checks = arena_new(&c->memory, struct checks);
+        if (!checks_take(&in, checks))
+            return ERR_CORRUPT;
+        env.guard = &checks->guard;
+        env.batch_limits = &checks->batches;
+    }
+    return take_update(h, &in, (enum modify_batch)batch, &env, c);
+}
+
+void cas_forget(struct message_cas *c)
+{
+    for (size_t i = 0; i < c->statements_count; i++)
+        statement_unref(c->statements[i]);
+    if (c->schema)
+        schema_unref(c->schema);
+    arena_free(&c->memory);
+    arena_free(&c->answer);
+}
+
+/* --- Outcomes --------------------------------------------------------------------------------- */
+
+static bool put_failure(struct buf *out, const struct fail *f)
+{
+    uint8_t number = 0;
+    while (number < FAILURES && failures[number] != f->err)
+        number++;
+    if (number == FAILURES)
+        return false;
+    buf_u8(out, OUTCOME_FAILED);
+    buf_u8(out, number);
+    buf_lstr(out, f->message);
+    buf_lstr(out, f->keyspace);
+    buf_lstr(out, f->name);
+    buf_be16(out, f->args_count);
+    for (uint16_t i = 0; i < f->args_count; i++)
+        buf_lstr(out, f->args[i]);
+    return true;
+}
+
+static err_t take_failure(struct cur *in, struct fail *f)
+{
+    uint8_t number = cur_u8(in);
+    struct bytes message = cur_lstr(in), keyspace = cur_lstr(in), name = cur_lstr(in);
+    uint16_t count = cur_be16(in);
+    if (number >= FAILURES || count > cur_left(in))
+        return ERR_CORRUPT;
+    struct bytes *args = arena_array(f->arena, struct bytes, count + 1u);
+    for (uint16_t i = 0; i < count; i++)
+        args[i] = arena_dup(f->arena, cur_lstr(in));
+    if (!cur_ok(in) || !cur_at_end(in))
+        return ERR_CORRUPT;
+    f->keyspace = arena_dup(f->arena, keyspace);
+    f->name = arena_dup(f->arena, name);
+    f->args = args;
+    f->args_count = count;
+    return fail_set(f, failures[number], "%.*s", BYTES_FMT(message));
+}
+
+static bool take_warnings(struct cur *in, struct buf *out)
+{
+    struct bytes all = cur_lstr(in);
+    struct cur each = cur_of(all);
+    while (cur_ok(&each) && !cur_at_end(&each))
+        (void)cur_take(&each, cur_be32(&each));
+    buf_put_bytes(out, all);
+    return cur_ok(&each);
+}
+
+bool cas_put_outcome(struct buf *out, const struct message_cas *c, err_t err)
+{
+    const struct cas_verdict *v = &c->verdict;
+    if (err == ERR_TIMED_OUT) {
+        buf_u8(out, OUTCOME_LATE);
+        buf_u8(out, (uint8_t)c->stage);
+        if (c->contentions)
+            buf_be16(out, c->contentions);
+        return true;
+    }
+    if (err == ERR_INVALID && c->fail.err == err) {
+        buf_u8(out, OUTCOME_REFUSED);
+        buf_put_bytes(out, c->fail.message);
+        return true;
+    }
+    if (err != OK)
+        return c->tells_all && c->fail.err == err && put_failure(out, &c->fail);
+    struct buf specs = {0};
+    bool warns = c->tells_all && v->warnings.n > 0;
+    columns_put(&specs, v->columns, v->columns_count, c->version);
+    buf_u8(out, warns ? OUTCOME_WARNED : OUTCOME_ANSWER);
+    if (warns)
+        buf_lstr(out, buf_bytes(&v->warnings));
+    buf_be16(out, v->columns_count);
+    buf_be32(out, v->rows_count);
+    buf_lstr(out, buf_bytes(&specs));
+    buf_put_bytes(out, buf_bytes(&v->rows));
+    buf_free(&specs);
+    return true;
+}
+
+err_t cas_take_outcome(struct bytes b, struct message_cas *c)
+{
+    struct cur in = cur_of(b);
+    struct cas_verdict *v = &c->verdict;
+    uint8_t kind = cur_u8(&in), stage;
+    *v = (struct cas_verdict){.warnings = buf_in(&c->answer)};
+    switch (kind) {
+    case OUTCOME_LATE:
+        stage = cur_u8(&in);
+        c->contentions = cur_left(&in) ? cur_be16(&in) : 0;
+        if (!cur_ok(&in) || stage > CAS_COMMIT_LATE)
+            return ERR_CORRUPT;
+        c->stage = (enum cas_stage)stage;
+        return ERR_TIMED_OUT;
+    case OUTCOME_REFUSED: {
+        struct bytes why = cur_take(&in, cur_left(&in));
+        return fail_set(&c->fail, ERR_INVALID, "%.*s", BYTES_FMT(why));
+    }
+    case OUTCOME_FAILED: return take_failure(&in, &c->fail);
+    case OUTCOME_WARNED:
+        if (!take_warnings(&in, &v->warnings))
+            return ERR_CORRUPT;
+        break;
+    case OUTCOME_ANSWER: break;
+    default: return ERR_CORRUPT;
+    }
+    v->columns_count = cur_be16(&in);
+    v->rows_count = cur_be32(&in);
+    c->specs = arena_dup(&c->answer, cur_lstr(&in));
+    v->rows = buf_in(&c->answer);
+    buf_put_bytes(&v->rows, cur_take(&in, cur_left(&in)));
+    return cur_ok(&in) ? OK : ERR_CORRUPT;
+}

@@ -1,0 +1,46 @@
+/* Conditional updates as bytes, for the node that judges them in the place of this one: it has the
+ * only replica, or leads all operations on a partition that many want.
+ *
+ *   operation = token be64, flags u8, serial u8, commit u8, protocol version u8, batch u8,
+ *               datacenter of the client's node lstr, table id 16 bytes, incarnation varint,
+ *               key lstr; of an update also [checks], now_s zigzag, timestamp zigzag,
+ *               count varint, (keyspace value, text lstr, count varint, value *) *, and with
+ *               transactional tables 16 bytes that sum up its partitions and columns
+ *   flags     = 1: a read | 2: masks are in force | 4: outcomes 3 and 4 are understood |
+ *               8: it has checks (checks.h) | 16: now_s is the client's now_in_seconds
+ *   value     = 0: null, 1: unset, or its length + 2 as a varint and its bytes
+ *   outcome   = 0, answer
+ *             | 1 (late), stage u8 and, if there were any, contentions be16
+ *             | 2 (invalid), the text
+ *             | 3, warnings lstr (each a be32 and that many bytes), answer
+ *             | 4, error u8 (0: of a function, 1: size of a read, 2: tombstones), text lstr,
+ *               the function's keyspace lstr, name lstr, count be16, argument type lstr *
+ *   answer    = columns be16, rows be32, specs lstr, rows to the end
+ *
+ * The flags 4 and 8 go only to nodes that know FEATURE_JUDGED_CHECKS, 16 to those that know
+ * FEATURE_ROUND_TIME. */
+#ifndef SERVER_EXECUTE_CAS_WIRE_H
+#define SERVER_EXECUTE_CAS_WIRE_H
+
+#include "server/execute/cas.h"
+#include "server/execute/execute.h"
+
+/* True if a node that knows these features can judge an operation of a client of this node. */
+bool cas_may_go_to(const struct message_cas *c, uint32_t features);
+/* Appends such an operation for it. This node is in the datacenter dc. */
+void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc, uint32_t features);
+/* Makes the operation of another node's client, whose bytes may be hostile, by this node's schema.
+ * *out was zeroed, and its memory is made here; cas_forget() frees it, also after an error. Returns
+ * ERR_CORRUPT, or ERR_NOT_FOUND when the statements do not mean the same here: the table is another
+ * one, or the key is made anew with each execution. */
+err_t cas_take(struct execute_host *h, struct bytes b, struct message_cas *out) MUST_USE;
+void cas_forget(struct message_cas *c);
+
+/* Appends the outcome of an operation that ended with err. False if there is nothing but that to be
+ * told: nothing was done. */
+bool cas_put_outcome(struct buf *out, const struct message_cas *c, err_t err) MUST_USE;
+/* Takes it: c is as if its outcome had been found here. Returns the error for which that is.
+ * ERR_CORRUPT: it is none. */
+err_t cas_take_outcome(struct bytes b, struct message_cas *c) MUST_USE;
+
+#endif

@@ -1,0 +1,459 @@
+/* What is judged in rounds, from compiled statement to response: transactions, statements with an
+ * IF, and plain writes of transactional tables. Levels, and what the statements name, are checked
+ * here. All else happens in the shard of this node that owns the first partition's token
+ * (server/paxos), which gets the checks of what is read and built with the message (checks.h). */
+#include "cql/data/consistency.h"
+#include "cql/lang/parse.h"
+#include "cql/schema/rounds.h"
+#include "server/coord/outcome.h"
+#include "server/execute/checks.h"
+#include "server/execute/execute_priv.h"
+
+enum { CAS_ARENA_BYTES = 4096 };
+
+/* --- Levels ----------------------------------------------------------------------------------- */
+
+static err_t check_kinds(const struct message_cas *c, const struct keyspace *ks, struct fail *fail)
+{
+    if (!level_is_serial(c->serial))
+        return fail_set(fail, ERR_INVALID,
+                        "Invalid consistency for conditional update. Must be one of SERIAL or "
+                        "LOCAL_SERIAL");
+    if (level_is_serial(c->commit))
+        return fail_set(fail, ERR_INVALID,
+                        "%s is not supported as conditional update commit consistency. Use ANY if "
+                        "you mean \"make sure it is accepted but I don't care how many replicas "
+                        "commit it for non-SERIAL reads\"",
+                        consistency_name(c->commit));
+    if (c->commit == CL_EACH_QUORUM && ks->replication.class != REPLICATION_NETWORK_TOPOLOGY)
+        return fail_set(fail, ERR_INVALID,
+                        "consistency level EACH_QUORUM not compatible with replication strategy "
+                        "(org.apache.cassandra.locator.SimpleStrategy)");
+    return OK;
+}
+
+/* Those that are up must be a majority of those that vote, and satisfy the level of the write. */
+static err_t check_replicas(const struct message_cas *c, const struct replicas *all,
+                            struct fail *fail)
+{
+    uint32_t voters = 0, up = replicas_up(all);
+    for (uint16_t i = 0; i < all->count; i++)
+        if (c->serial == CL_SERIAL || all->view->members[all->nodes[i]].is_local_dc)
+            voters |= UINT32_C(1) << i;
+    int32_t needed = __builtin_popcount(voters) / 2 + 1, alive = __builtin_popcount(voters & up);
+    /* While the range moves a majority of each set will do, though it is none of both together. */
+    if (alive < needed && !(all->before != all->after && level_reached(c->serial, all, up, false)))
+        return outcome_unavailable(c->serial, BYTES_NULL, needed, alive, fail);
+    return level_check(c->commit, all, up, true, fail);
+}
+
+/* Transactional tables have one order in all datacenters, and in `full` a majority has all that was
+ * acknowledged. Only an IF on other tables takes the levels as they come. */
+static void choose_levels(const struct request *r, struct message_cas *c)
+{
+    const struct transaction_partition *p;
+    size_t count = transaction_partitions(c->run, &p);
+    enum transactional_mode mode = TRANSACTIONAL_OFF;
+    for (size_t i = 0; i < count; i++)
+        if (p[i].table->options.transactional_mode > mode)
+            mode = p[i].table->options.transactional_mode;
+    if (mode == TRANSACTIONAL_OFF)
+        return;
+    if (level_is_serial(c->serial) || r->cas_kind != CAS_OF_IF)
+        c->serial = CL_SERIAL;
+    if (mode == TRANSACTIONAL_FULL || level_is_serial(c->commit))
+        c->commit = CL_QUORUM;
+    if (!transaction_may_write(c->run))
+        c->commit = CL_ANY;
+}
+
+static err_t check_partition(struct request *r, const struct transaction_partition *p)
+{
+    const struct table *t = p->table;
+    struct replicas all;
+    if (table_is_local(t))
+        return checks_refuse_table(r, t);
+    TRY(check_kinds(r->cas, t->ks, &r->fail));
+    replicas_of(&r->host->coord, t->ks, p->token, &all);
+    return check_replicas(r->cas, &all, &r->fail);
+}
+
+/* --- The request ------------------------------------------------------------------------------ */
+
+static void send(struct request *r)
+{
+    struct execute_host *h = r->host;
+    struct message_cas *c = r->cas;
+    c->head = (struct message){.sender = &r->sender,
+                               .from = h->shard,
+                               .to = topology_shard(h->topology, c->token),
+                               .verb = VERB_CAS,
+                               .needs_reply = true,
+                               .deadline = r->deadline,
+                               .epoch = h->coord.view->epoch};
+    r->refs = 1;
+    message_push(h->out, &c->head);
+}
+
+/* The first operation of a keyspace that needs votes makes the table for them. */
+static void make_rounds_table(struct request *r, struct bytes keyspace)
+{
+    struct buf text = buf_in(&r->arena);
+    buf_put_str(&text, "CREATE TABLE IF NOT EXISTS ");
+    cql_quote_identifier(&text, keyspace);
+    buf_put_str(&text, "." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    r->deadline.us = r->started.us + r->host->limits->request_timeout_us;
+    execute_ask_control(r, buf_bytes(&text), keyspace);
+}
+
+/* Returns the first table of the operation whose keyspace has no table for votes, or NULL. */
+static const struct table *without_rounds(const struct request *r)
+{
+    const struct transaction_partition *p;
+    size_t count = transaction_partitions(r->cas->run, &p);
+    for (size_t i = 0; i < count; i++)
+        if (rounds_of(r->host->schema, p[i].table->keyspace) == NULL)
+            return p[i].table;
+    return NULL;
+}
+
+/* Nobody votes on one partition that has one replica. */
+static bool is_judged_alone(const struct request *r)
+{
+    const struct execute_host *h = r->host;
+    const struct transaction_partition *p;
+    struct replicas all;
+    if (transaction_partitions(r->cas->run, &p) > 1)
+        return false;
+    if (view_is_alone(h->coord.view))
+        return true;
+    replicas_of(&h->coord, p->table->ks, p->token, &all);
+    return cas_sole_replica(&all) != NULL;
+}
+
+static void send_or_prepare(struct request *r)
+{
+    const struct table *t = without_rounds(r);
+    if (t && !is_judged_alone(r))
+        make_rounds_table(r, t->keyspace);
+    else
+        send(r);
+}
+
+/* The fate of the table is not known, but that of the operation is: it was not begun. */
+static err_t tell_no_rounds(struct request *r)
+{
+    struct bytes why = r->fail.message;
+    return fail_set(&r->fail, ERR_OVERLOADED,
+                    "Nothing was done, as the keyspace's table of votes could not be made; retry "
+                    "later: %.*s",
+                    BYTES_FMT(why));
+}
+
+static void take_rounds_table(struct request *r, struct message *m)
+{
+    r->refs--;
+    if (m->err == OK && !r->answered) {
+        const struct table *t = without_rounds(r);
+        r->deadline.us = r->host->now.mono.us + r->host->limits->write_timeout_us;
+        if (t && !bytes_equal(t->keyspace, r->change->keyspace))
+            make_rounds_table(r, t->keyspace);
+        else
+            send(r);
+        return;
+    }
+    if (m->err != OK) {
+        r->fail = r->change->fail;
+        r->fail.arena = &r->arena;
+        request_fail(r, m->err == ERR_SERVER ? tell_no_rounds(r) : m->err);
+    }
+    execute_finish(r);
+}
+
+static struct message_cas *new_message(struct request *r, uint16_t serial)
+{
+    struct message_cas *c = r->cas = arena_new(&r->arena, struct message_cas);
+    arena_init(&c->memory, CAS_ARENA_BYTES);
+    arena_init(&c->answer, CAS_ARENA_BYTES);
+    c->fail.arena = &c->memory;
+    c->serial = serial == 0xFFFF ? CL_SERIAL : serial;
+    c->commit = r->consistency;
+    c->env = view_is_alone(r->host->coord.view) ? NULL : &r->env;
+    return c;
+}
+
+/* Makes the checks of a SELECT for each that the statement has, and those of a write. */
+static err_t check_statements(struct request *r, const struct statement *s, uint16_t serial)
+{
+    const struct cas_run *run = r->cas->run;
+    for (uint16_t i = 0; i < s->selects_count; i++)
+        if (transaction_read(run, i))
+            TRY(checks_read(r, s->selects[i], transaction_read(run, i), 0));
+    return transaction_may_write(run) ? checks_write(r, transaction_writes(run), serial) : OK;
+}
+
+static void take_warnings(struct request *r)
+{
+    buf_put_bytes(&r->warnings, buf_bytes(&r->cas->verdict.warnings));
+}
+
+static bool has_transactional_table(const struct modify_part *parts)
+{
+    return table_is_transactional(statement_table(parts[0].statement, 0));
+}
+
+static err_t begin(struct request *r, const struct modify_part *parts, size_t count,
+                   enum modify_batch batch, uint16_t serial)
+{
+    struct execute_host *h = r->host;
+    if (r->cas_kind == CAS_OF_TRANSACTION && h->limits->refuses_transactions)
+        return fail_set(&r->fail, ERR_INVALID,
+                        "Accord transactions are disabled. (See accord.enabled in cassandra.yaml)");
+    if (r->cas_kind != CAS_OF_IF || has_transactional_table(parts)) /* not the driver's */
+        r->env.timestamp_us = timestamps_next(&h->timestamps, h->now);
+    checks_attach(r, parts, count);
+    struct message_cas *c = new_message(r, serial);
+    struct exec_env env = r->env;
+    env.arena = &c->memory;
+    env.fail = &c->fail;
+    c->verdict.warnings = buf_in(&c->memory);
+    env.warnings = &c->verdict.warnings;
+    err_t err = cas_begin(parts, count, batch, &env, &c->run);
+    take_warnings(r);
+    if (err != OK) {
+        r->fail = c->fail;
+        return err;
+    }
+    TRY(check_statements(r, parts[0].statement, serial));
+    c->parts =
+        memcpy(arena_array(&c->memory, struct modify_part, count), parts, count * sizeof *parts);
+    c->parts_count = count;
+    c->batch = batch;
+    choose_levels(r, c);
+    const struct transaction_partition *p;
+    size_t partitions = transaction_partitions(c->run, &p);
+    for (size_t i = 0; i < partitions; i++)
+        TRY(check_partition(r, &p[i]));
+    return OK;
+}
+
+bool execute_needs_barrier(const struct request *r, const struct read_command *c)
+{
+    const struct execute_host *h = r->host;
+    return !c->is_range && rounds_of(h->schema, c->table->keyspace);
+}
+
+static void new_look(struct request *r, const struct read_command *c)
+{
+    struct message_cas *m = new_message(r, r->consistency);
+    m->commit = CL_ANY;
+    m->table = c->table;
+    m->key = c->keys[0];
+    m->token = token_of_key(m->key);
+}
+
+err_t execute_barrier(struct request *r, const struct read_command *c)
+{
+    struct replicas all;
+    new_look(r, c);
+    replicas_of(&r->host->coord, c->table->ks, r->cas->token, &all);
+    TRY(check_replicas(r->cas, &all, &r->fail));
+    send(r);
+    return OK;
+}
+
+/* Returns the last second, up to that of the request, at which something has expired that the read
+ * has found alive; 0 if there is none. */
+static int64_t last_expiry(const struct request *r)
+{
+    int64_t last_s = 0;
+    for (int64_t s; (s = coord_read_expiry(r->read, last_s)) <= r->env.now_s;)
+        last_s = s;
+    return last_s;
+}
+
+bool execute_look_again(struct request *r)
+{
+    const struct read_command *c = select_command(r->run);
+    int64_t wanted_s = last_expiry(r);
+    bool has_votes = execute_needs_barrier(r, c);
+    if (r->cas == NULL && !has_votes && wanted_s == 0)
+        return false;
+    if (r->cas == NULL)
+        new_look(r, c);
+    r->is_looking = true;
+    if (!has_votes && wanted_s) {
+        make_rounds_table(r, c->table->keyspace);
+        return true;
+    }
+    /* Another node would not tell the time that is recorded. */
+    r->cas->stays = coord_read_expiry(r->read, 0) != INT64_MAX;
+    r->cas->wanted_s = wanted_s;
+    r->cas->decided = (struct coord_decision){0};
+    arena_reset(&r->cas->answer);
+    send(r);
+    return true;
+}
+
+struct coord_whole execute_whole(struct request *r, const struct read_command *c, size_t page_bytes)
+{
+    r->is_whole = !c->is_range && r->statement->base == NULL;
+    if (!r->is_whole)
+        return (struct coord_whole){0};
+    uint32_t rows = select_rows_in_all(r->run);
+    bool may_be_short = select_may_be_short(r->run);
+    int64_t recorded_s = r->cas ? r->cas->decided.time_s : 0, now_s = r->env.now_s;
+    bool keeps_time = !r->env.is_now_given && !c->table->ks->is_system && cas_time(r->host, 0);
+    return (struct coord_whole){
+        .rows_max = rows,
+        .bytes_max = may_be_short && rows != UINT32_MAX ? page_bytes : COORD_WHOLE_BYTES_MAX,
+        .may_be_short = may_be_short,
+        .can_ask = true,
+        .is_unvoted = r->cas == NULL,
+        .decided = r->cas ? r->cas->decided : COORD_NOTHING_DECIDED,
+        .agreed_s = keeps_time ? cas_agreed_time(now_s, recorded_s) : 0,
+        .near_s = keeps_time ? now_s + NODES_APART_S : 0};
+}
+
+static void respond(struct request *r)
+{
+    const struct cas_verdict *v = &r->cas->verdict;
+    take_warnings(r);
+    if (r->cas_kind == CAS_OF_PLAIN ||
+        (r->cas_kind == CAS_OF_TRANSACTION && r->statement->result_count == 0)) {
+        execute_respond_void(r);
+        return;
+    }
+    struct request_result result = {
+        .kind = ANSWER_ROWS, .rows_count = v->rows_count, .rows = buf_bytes(&v->rows)};
+    if (r->cas_kind == CAS_OF_TRANSACTION) {
+        result.columns = r->statement->result;
+        result.columns_count = r->statement->result_count;
+        result.has_own_columns = true;
+    } else {
+        /* The columns of an IF come with every answer: they depend on it, so nobody was told. */
+        result.columns = v->columns;
+        result.columns_count = v->columns_count;
+        result.encoded_columns = r->cas->specs;
+    }
+    request_answer(r, &result);
+}
+
+/* An empty IN has left nothing to ask anybody. */
+static void judge_nothing(struct request *r)
+{
+    struct execute_host *h = r->host;
+    struct message_cas *c = r->cas;
+    struct cas_moment m = cas_moment_of(h, 0, &c->answer);
+    err_t err = transaction_judge(c->run, &m, NULL, NULL, &c->verdict);
+    if (err == OK) {
+        respond(r);
+    } else {
+        r->fail = c->fail;
+        request_fail(r, checks_tell(r, err));
+    }
+    execute_finish(r);
+}
+
+static enum cas_kind kind_of(const struct modify_part *parts, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (parts[i].statement->is_conditional)
+            return CAS_OF_IF;
+    return parts[0].statement->kind == STATEMENT_TRANSACTION ? CAS_OF_TRANSACTION : CAS_OF_PLAIN;
+}
+
+void execute_cas(struct request *r, const struct modify_part *parts, size_t count,
+                 enum modify_batch batch, uint16_t serial)
+{
+    const struct transaction_partition *p;
+    r->kind = REQUEST_CAS;
+    r->cas_kind = (uint8_t)kind_of(parts, count);
+    if (r->cas_kind != CAS_OF_PLAIN)
+        r->measured = r->statement && r->statement->modifies_count == 0 ? LATENCY_CAS_READ
+                                                                        : LATENCY_CAS_WRITE;
+    err_t err = begin(r, parts, count, batch, serial);
+    if (err != OK) {
+        execute_fail(r, err);
+    } else if (transaction_partitions(r->cas->run, &p) == 0) {
+        judge_nothing(r);
+    } else {
+        r->cas->table = p->table;
+        r->cas->key = p->key;
+        r->cas->token = p->token;
+        send_or_prepare(r);
+    }
+}
+
+/* Returns the type by which drivers decide whether they try a late write again. */
+static const char *late_type(const struct request *r, enum cas_stage stage)
+{
+    bool is_logged = r->cas_kind == CAS_OF_PLAIN && strcmp(r->write_type, "BATCH") == 0;
+    if (stage == CAS_COMMIT_LATE)
+        return r->cas_kind == CAS_OF_PLAIN ? r->write_type : "SIMPLE";
+    return is_logged && stage == CAS_NOTHING_DONE ? "BATCH_LOG" : "CAS";
+}
+
+/* What a client is told whose operation has no known end, or a late one. */
+static err_t tell_late(struct request *r, enum cas_stage stage, uint16_t contentions)
+{
+    const struct message_cas *c = r->cas;
+    bool writes = transaction_may_write(c->run);
+    r->host->counters.timeouts++;
+    r->fail.consistency = writes && stage == CAS_COMMIT_LATE ? c->commit : c->serial;
+    r->fail.required = level_block_for(r->fail.consistency, &cas_table(c->run)->ks->replication,
+                                       r->host->topology->local_dc);
+    r->fail.failures_count = contentions;
+    r->fail.received = 0;
+    r->fail.write_type = late_type(r, stage);
+    if (writes && stage == CAS_UNKNOWN)
+        return fail_set(
+            &r->fail, ERR_CAS_WRITE_UNKNOWN,
+            "CAS operation result is unknown - proposal accepted by 0 but not a quorum.");
+    return fail_set(&r->fail, writes ? ERR_WRITE_TIMEOUT : ERR_READ_TIMEOUT,
+                    "Operation timed out - received only 0 responses.");
+}
+
+static err_t tell_failure(struct request *r, err_t err)
+{
+    const struct message_cas *c = r->cas;
+    bool is_told = c->fail.err == err && !bytes_is_null(c->fail.message);
+    if (is_told)
+        r->fail = c->fail;
+    if (err == ERR_TIMED_OUT)
+        return tell_late(r, c->stage, c->contentions);
+    return is_told ? checks_tell(r, err)
+                   : outcome_of_shard(&r->host->coord, r->consistency, "CAS", NULL, err, &r->fail);
+}
+
+void execute_cas_reply(struct request *r, struct message *m)
+{
+    if (m->verb == VERB_CHANGE) {
+        take_rounds_table(r, m);
+        return;
+    }
+    r->refs--;
+    if (m->err == ERR_STALE_EPOCH && !r->answered && without_rounds(r)) {
+        /* The range gets more replicas, be it that others know it first. */
+        make_rounds_table(r, without_rounds(r)->keyspace);
+        return;
+    }
+    if (m->err == OK) {
+        respond(r);
+    } else if (!r->answered) {
+        request_fail(r, tell_failure(r, m->err));
+    }
+    execute_finish(r);
+}
+
+void execute_cas_timeout(struct request *r)
+{
+    request_fail(r, tell_late(r, CAS_UNKNOWN, 0));
+}
+
+void execute_cas_end(struct request *r)
+{
+    arena_free(&r->cas->memory);
+    arena_free(&r->cas->answer);
+    r->cas = NULL;
+}

@@ -1,0 +1,58 @@
+/* Changes of the schema and of roles, and TRUNCATE: control carries them out. */
+#include "server/execute/execute_priv.h"
+
+struct message_change *execute_ask_control(struct request *r, struct bytes text,
+                                           struct bytes keyspace)
+{
+    struct message_change *c = r->change = arena_new(&r->arena, struct message_change);
+    c->head = (struct message){.sender = &r->sender,
+                               .from = r->host->shard,
+                               .to = ENDPOINT_CONTROL,
+                               .verb = VERB_CHANGE,
+                               .needs_reply = true};
+    c->text = text;
+    c->keyspace = keyspace;
+    c->arena = c->fail.arena = &r->arena;
+    c->warnings = buf_in(&r->arena);
+    r->refs = 1;
+    message_push(r->host->out, &c->head);
+    return c;
+}
+
+void execute_change(struct request *r, struct bytes text, struct bytes keyspace)
+{
+    r->kind = REQUEST_CHANGE;
+    r->deadline.us = r->started.us + r->host->limits->truncate_timeout_us;
+    struct message_change *c =
+        execute_ask_control(r, arena_dup(&r->arena, text), arena_dup(&r->arena, keyspace));
+    c->truncate = r->statement->kind == STATEMENT_TRUNCATE;
+    c->author = r->caller->role;
+    c->about_roles = r->statement->kind == STATEMENT_ACCESS;
+    const struct ast_statement *ast = r->statement->ast;
+    if (r->statement->kind == STATEMENT_DDL && ast->kind == AST_ALTER_KEYSPACE)
+        c->places = arena_dup(&r->arena, ast->keyspace.name.text);
+    c->checks_permissions = r->caller->guarded && r->host->access->authorizes &&
+                            (c->about_roles || !r->host->access->only_counts);
+    if (r->is_watched)
+        request_sent(r);
+}
+
+void execute_change_reply(struct request *r, struct message *m)
+{
+    struct message_change *c = r->change;
+    r->refs--;
+    buf_put_bytes(&r->warnings, buf_bytes(&c->warnings));
+    if (m->err != OK) {
+        r->fail = c->fail;
+        r->fail.arena = &r->arena;
+        request_fail(r, m->err);
+    } else if (c->changed && c->about_roles) {
+        access_respond_changed(r);
+    } else if (!c->changed || r->statement->kind != STATEMENT_DDL) {
+        execute_respond_void(r);
+    } else {
+        request_answer(r,
+                       &(struct request_result){.kind = ANSWER_SCHEMA_CHANGE, .event = &c->event});
+    }
+    execute_finish(r);
+}

@@ -1,0 +1,85 @@
+/* IMPORT: a piece of one of Cassandra's SSTables is written to the replicas of its rows.
+ * helenus-migrate sends it.
+ *
+ * The answer is void, with a warning if something was left out. It waits for all replicas
+ * that are up, not only for the level: so an import goes no faster than the slowest of them, and
+ * leaves no hints behind. INVALID says that something is wrong with the piece's file. As with
+ * the rows of a backup, no guardrail, constraint or denylist applies: it is for superusers. */
+#include "cql/types/value.h"
+#include "server/coord/import.h"
+#include "server/execute/trace.h"
+
+/* Replicas have so long for their answers; the request itself ends a little later. */
+enum { WAIT_US = 20 * 1000 * 1000, LATER_US = 2 * 1000 * 1000 };
+
+static err_t find_table(struct request *r, struct bytes keyspace, struct bytes name,
+                        const struct table **out)
+{
+    r->text = arena_printf(&r->arena, "IMPORT %.*s.%.*s", BYTES_FMT(keyspace), BYTES_FMT(name));
+    TRY(authorize_import(r));
+    *out = schema_table(r->host->schema, keyspace, name);
+    return *out ? OK
+                : fail_set(&r->fail, ERR_INVALID, "table %.*s.%.*s does not exist",
+                           BYTES_FMT(keyspace), BYTES_FMT(name));
+}
+
+static void charge(struct request *r)
+{
+    size_t bytes = arena_bytes(&r->arena);
+    if (bytes > r->bytes_charged) {
+        r->host->requests_bytes += bytes - r->bytes_charged;
+        r->bytes_charged = bytes;
+    }
+}
+
+static err_t begin(struct request *r, const struct table *t, struct bytes piece)
+{
+    struct execute_host *h = r->host;
+    struct bytes warning;
+    struct coord_write_options o = {.env = &h->coord,
+                                    .cl = r->consistency,
+                                    .type = r->write_type,
+                                    .kind = WRITE_REPAIR,
+                                    .deadline = {r->deadline.us - LATER_US},
+                                    .arena = &r->arena,
+                                    .sender = &r->sender};
+    TRY(import_convert(t, piece, &o, &warning, &r->fail));
+    if (warning.n)
+        value_put(&r->warnings, warning);
+    if (o.count == 0)
+        return OK;
+    TRY(coord_write_start(&r->write, &o, h->out, &r->fail));
+    coord_write_keep_schema(&r->write, h->schema);
+    charge(r);
+    return r->write.pending ? OK : coord_write_err(&r->write, &r->fail);
+}
+
+static void go_on(struct request *r, err_t err)
+{
+    r->refs = r->write.pending;
+    if (err != OK)
+        request_fail(r, err);
+    else if (r->refs == 0)
+        execute_respond_void(r);
+    execute_finish(r);
+}
+
+void execute_import(struct request *r, uint16_t consistency, struct bytes keyspace,
+                    struct bytes table, struct bytes piece)
+{
+    const struct table *t = NULL;
+    if (r->trace)
+        trace_write_begin(r, "Import a piece of an SSTable", NULL, 0);
+    r->consistency = consistency;
+    r->kind = REQUEST_IMPORT;
+    r->write_type = "UNLOGGED_BATCH";
+    r->deadline.us = r->started.us + WAIT_US + LATER_US;
+    err_t err = find_table(r, keyspace, table, &t);
+    go_on(r, err == OK ? begin(r, t, piece) : err);
+}
+
+void execute_import_reply(struct request *r, struct message *m)
+{
+    bool has_ended = coord_write_reply(&r->write, m, r->host->out) == COORD_ENDED;
+    go_on(r, has_ended ? coord_write_err(&r->write, &r->fail) : OK);
+}

@@ -1,0 +1,108 @@
+/* See login.h. */
+#include "server/execute/login.h"
+
+#include "cql/base/hash.h"
+#include "server/execute/execute_priv.h"
+#include "server/execute/rates.h"
+
+/* A hash may wait for others, and a wrong password is answered late. */
+enum { LOGIN_US_MAX = 60 * 1000 * 1000 };
+
+struct bytes login_client(const struct caller *c)
+{
+    size_t n = 0;
+    for (int colons = 0; c->address[n]; n++)
+        if (c->address[n] == ':' && ++colons == 4)
+            break;
+    return bytes_of(c->address, n);
+}
+
+void login_ask(struct request *r)
+{
+    struct execute_host *h = r->host;
+    struct message_password *m = r->password;
+    uint16_t which = (uint16_t)(crc32c(0, m->role.p, m->role.n) % h->access->passwords_count);
+    m->client = arena_dup(&r->arena, login_client(r->caller));
+    m->head = (struct message){.sender = &r->sender,
+                               .from = h->shard,
+                               .to = (uint16_t)(ENDPOINT_PASSWORDS + which),
+                               .verb = VERB_PASSWORD,
+                               .needs_reply = true};
+    r->refs = 1;
+    message_push(h->out, &m->head);
+}
+
+void execute_login(struct request *r, struct bytes role, struct bytes password)
+{
+    struct execute_host *h = r->host;
+    const struct access_role *known = access_role_named(h->coord.view->access, role);
+    struct message_password *m = r->password = arena_new(&r->arena, struct message_password);
+    bool refused = h->access->refuses_default && bytes_equal_str(role, "cassandra") &&
+                   bytes_equal_str(password, "cassandra");
+    r->kind = REQUEST_LOGIN;
+    r->deadline.us = r->started.us + LOGIN_US_MAX;
+    m->role = role;
+    m->password = password;
+    m->hash = known && !refused ? arena_dup(&r->arena, known->hash) : BYTES_NULL;
+    login_ask(r);
+}
+
+struct bytes login_refusal(const struct message_password *m, struct arena *a)
+{
+    struct buf text = buf_in(a);
+    buf_printf(&text, "Provided username %.*s and/or password are incorrect", BYTES_FMT(m->role));
+    if (m->pause_s)
+        buf_printf(&text, " too often from this address: this one was not checked, retry in %u s",
+                   m->pause_s);
+    return buf_bytes(&text);
+}
+
+/* The role may have changed while its password was checked: the newest state counts. */
+static err_t take_role(struct request *r, const struct message_password *m)
+{
+    const struct access_role *role = access_role_named(r->host->coord.view->access, m->role);
+    if (!m->accepted || role == NULL || !bytes_equal(role->hash, m->hash))
+        return fail_set(&r->fail, ERR_BAD_CREDENTIALS, "%s",
+                        arena_cstr(&r->arena, login_refusal(m, &r->arena)));
+    if (!role->login)
+        return fail_set(&r->fail, ERR_BAD_CREDENTIALS, "%.*s is not permitted to log in",
+                        BYTES_FMT(m->role));
+    if (!rates_join(r->caller, role->id, role->connections_max))
+        return fail_set(&r->fail, ERR_OVERLOADED,
+                        "Role %.*s has %u connections to this node, the most that it may have",
+                        BYTES_FMT(m->role), role->connections_max);
+    caller_set_role(r->caller, role->id, role->name);
+    return OK;
+}
+
+void login_reply(struct request *r, struct message *m)
+{
+    struct message_password *p = r->password;
+    r->refs = 0;
+    explicit_bzero((void *)p->password.p, p->password.n);
+    if (r->caller) {
+        err_t err = m->err == OK ? take_role(r, p) : m->err;
+        if (m->err == ERR_OVERLOADED)
+            err = fail_set(&r->fail, err, "Too many clients log in at once; retry later");
+        r->caller->calls->checked(r->caller, err == OK);
+        if (err == OK)
+            request_answer(r, &(struct request_result){.kind = ANSWER_LOGGED_IN});
+        else
+            request_fail(r, err);
+    }
+    execute_finish(r);
+}
+
+void login_view_changed(struct execute_host *h)
+{
+    list_for_each(it, &h->callers)
+    {
+        struct caller *c = container_of(it, struct caller, link);
+        if (c->role == ROLE_NOBODY || c->role == ROLE_OWNER)
+            continue;
+        const struct access_role *r = access_role(h->coord.view->access, c->role);
+        rates_follow(c);
+        if (r == NULL || !r->login)
+            c->calls->end(c);
+    }
+}

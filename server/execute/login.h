@@ -1,0 +1,52 @@
+/* How a node checks its clients: passwords and permissions. A node that asks nobody for a password
+ * takes its clients for ROLE_NOBODY. */
+#ifndef SERVER_EXECUTE_LOGIN_H
+#define SERVER_EXECUTE_LOGIN_H
+
+#include "server/message/message.h"
+
+/* How a node checks its clients; the same for all of its shards. */
+struct execute_audit;
+struct guardrails;
+struct execute_access {
+    bool authenticates; /* PasswordAuthenticator */
+    bool authorizes;    /* CassandraAuthorizer */
+    bool only_counts;   /* its mode is MONITOR: what it would refuse is told in the log */
+    bool masks;         /* dynamic_data_masking_enabled: masks of columns hide */
+    /* Clients come from other machines too: who still has the password "cassandra" stays out. */
+    bool refuses_default;
+    struct bytes datacenter;
+    uint16_t passwords_count; /* of endpoints that hash */
+    int64_t credentials_validity_us;
+    const struct execute_audit *audit;   /* NULL: there is no audit log */
+    const struct guardrails *guardrails; /* NULL: there are none */
+    uint32_t requests_per_second_max;    /* of all clients; 0: without a limit */
+    struct rate_uses *uses;              /* NULL: nobody is counted */
+};
+
+/* VERB_PASSWORD asks an endpoint for passwords whether one is right, or for the hash of a new one.
+ * All is lent with the message. */
+struct message_password {
+    struct message head;
+    bool makes;
+    bool generates; /* … of a password that is made up too: `password` is then `generated` */
+    struct bytes role, password; /* without NULs */
+    struct bytes hash;     /* that the role has; null: there is no such role, or no password */
+    struct bytes client;   /* by which his attempts are counted */
+    struct bytes keyspace; /* the asker's own */
+    /* Reply. */
+    bool accepted;
+    uint32_t pause_s; /* not 0: it was not looked at, and no other will be for so long */
+    char made[64];
+    char generated[32];
+};
+
+/* Returns what the client is told of a password that was not accepted. */
+struct bytes login_refusal(const struct message_password *m, struct arena *a);
+
+struct caller;
+/* Returns the address by which a caller's attempts are counted. Of IPv6 it is the first half, as a
+ * single machine is given 2^64 addresses. */
+struct bytes login_client(const struct caller *c);
+
+#endif

@@ -1,0 +1,162 @@
+/* Prepared statements of a shard: found by id, compiled again when the schema has moved on,
+ * forgotten least recently used first.
+ *
+ * A schema change may give a statement other result columns or other bind variables, while clients
+ * go on with those that they were told: they would misread rows and write bytes of the wrong type.
+ * So a statement whose shape or whose table is another one is *stale*: every EXECUTE of it is
+ * UNPREPARED until somebody prepares it again, as in Cassandra. That is noticed when it is next
+ * used, by comparing it with what the current schema makes of its text; a statement that a change
+ * does not concern goes on.
+ *
+ * Ids do not tell one shape from another, because drivers refuse an id that changes. After one
+ * client has prepared the statement again, another one's EXECUTE with the old shape would pass, and
+ * so would those that the first had on their way. Hence the second rule: a connection that used the
+ * statement before must have heard of the new shape itself (heard.c), or send its metadata id
+ * (v5). */
+#include "cql/base/md5.h"
+#include "server/execute/execute_priv.h"
+
+#include <stdlib.h>
+
+void prepared_id(struct bytes keyspace, struct bytes text, uint8_t *out)
+{
+    struct buf both = {0};
+    buf_put_bytes(&both, keyspace);
+    buf_put_bytes(&both, text);
+    md5(buf_bytes(&both), out);
+    buf_free(&both);
+}
+
+void prepared_metadata_id(const struct statement *s, uint8_t *out)
+{
+    struct arena a;
+    arena_init(&a, 0);
+    struct buf b = buf_in(&a);
+    buf_be16(&b, s->result_count);
+    columns_put(&b, s->result, s->result_count, PROTOCOL_VERSION_MAX);
+    buf_be16(&b, s->binds_count);
+    columns_put(&b, s->binds, s->binds_count, PROTOCOL_VERSION_MAX);
+    for (uint16_t i = 0; i < s->pk_bind_count; i++)
+        buf_be16(&b, s->pk_bind_indexes[i]);
+    md5(buf_bytes(&b), out);
+    arena_free(&a);
+}
+
+struct prepared *prepared_find(struct execute_host *h, struct bytes id)
+{
+    struct prepared *p = map_get(&h->prepared, id);
+    if (p && h->prepared_lru.prev != &p->lru) {
+        list_remove(&p->lru);
+        list_push_back(&h->prepared_lru, &p->lru);
+    }
+    return p;
+}
+
+/* --- Shapes ----------------------------------------------------------------------------------- */
+
+/* Takes over the reference to the statement, which may be NULL. */
+static void set_statement(struct prepared *p, struct statement *s, struct schema *schema)
+{
+    struct schema *before = p->schema;
+    if (s != p->statement)
+        statement_unref(p->statement);
+    p->statement = s;
+    p->schema = schema ? schema_ref(schema) : NULL;
+    schema_unref(before);
+}
+
+static void make_stale(struct execute_host *h, struct prepared *p)
+{
+    set_statement(p, NULL, NULL);
+    p->shape = ++h->shapes;
+}
+
+bool prepared_refresh(struct execute_host *h, struct prepared *p)
+{
+    if (p->statement == NULL || p->schema == h->schema)
+        return p->statement != NULL;
+    if (statement_fits(p->statement, h->schema)) {
+        set_statement(p, p->statement, h->schema);
+        return true;
+    }
+    struct arena a;
+    arena_init(&a, 0);
+    struct fail fail = {.arena = &a};
+    struct statement *fresh = NULL;
+    uint8_t metadata_id[16];
+    bool same = statement_compile(p->text, h->schema, p->keyspace, h->zones, &fresh, &fail) == OK;
+    arena_free(&a);
+    if (same) {
+        prepared_metadata_id(fresh, metadata_id);
+        same = memcmp(metadata_id, p->metadata_id, sizeof metadata_id) == 0 &&
+               statement_same_tables(fresh, p->statement);
+    }
+    if (!same) {
+        statement_unref(fresh);
+        make_stale(h, p);
+        return false;
+    }
+    set_statement(p, fresh, h->schema);
+    return true;
+}
+
+/* Whoever has used p until now may go on with the shape that it had. */
+static void take_shape(struct execute_host *h, struct prepared *p, const uint8_t *metadata_id)
+{
+    if (memcmp(metadata_id, p->metadata_id, sizeof p->metadata_id) == 0)
+        return;
+    if (p->statement)
+        p->shape = ++h->shapes;
+    p->suspects |= p->users;
+    p->suspects_last = h->next_caller_id;
+    p->users = 0;
+    memcpy(p->metadata_id, metadata_id, sizeof p->metadata_id);
+}
+
+/* --- The shard's statements ------------------------------------------------------------------- */
+
+static struct prepared *add(struct execute_host *h, const struct prepared_form *f)
+{
+    if (h->prepared.count >= h->limits->prepared_max && !list_empty(&h->prepared_lru)) {
+        prepared_free(h, container_of(h->prepared_lru.next, struct prepared, lru));
+        h->counters.prepared_evicted++;
+    }
+    struct prepared *p = calloc(1, sizeof *p);
+    ensure(p != NULL);
+    memcpy(p->id, f->id, sizeof p->id);
+    memcpy(p->metadata_id, f->metadata_id, sizeof p->metadata_id);
+    p->shape = ++h->shapes;
+    p->text = bytes_malloc(f->text);
+    p->keyspace = bytes_malloc(f->keyspace);
+    list_push_back(&h->prepared_lru, &p->lru);
+    map_put(&h->prepared, bytes_of(p->id, sizeof p->id), p);
+    return p;
+}
+
+void prepared_put(struct execute_host *h, const struct prepared_form *f)
+{
+    struct prepared *p = prepared_find(h, bytes_of(f->id, sizeof f->id));
+    if (p == NULL)
+        p = add(h, f);
+    /* Another shard has not seen the schema change yet, or saw it after its client asked. */
+    else if (p->statement && p->schema == h->schema && f->statement->schema != h->schema)
+        return;
+    take_shape(h, p, f->metadata_id);
+    set_statement(p, statement_ref(f->statement), f->statement->schema);
+}
+
+void prepared_free(struct execute_host *h, struct prepared *p)
+{
+    map_del(&h->prepared, bytes_of(p->id, sizeof p->id));
+    list_remove(&p->lru);
+    set_statement(p, NULL, NULL);
+    free((void *)p->text.p);
+    free((void *)p->keyspace.p);
+    free(p);
+}
+
+void execute_take_prepared(struct execute_host *h, struct message *m)
+{
+    prepared_put(h, &container_of(m, struct message_prepared, head)->form);
+    message_reply(h->out, m, OK);
+}

@@ -1,0 +1,201 @@
+/* A request's life, from the shard's pool to its answer and back: see request.h. */
+#include "server/execute/audit.h"
+#include "server/execute/report.h"
+#include "server/execute/trace.h"
+
+#include <stdlib.h>
+
+enum {
+    FREE_REQUESTS_MAX = 160, /* of a shard; each keeps its arena's chunk: 1.5 MB */
+    REQUEST_ARENA_BYTES = 8192,
+    /* What one in flight takes besides its bytes: the arena's chunk, itself, and on the replica's
+     * side a read's position and result. */
+    REQUEST_BYTES_OVERHEAD = REQUEST_ARENA_BYTES + 2048,
+    ROWS_BYTES_KEEP = 4096
+};
+
+struct request *request_take(struct execute_host *h, size_t bytes)
+{
+    struct request *r;
+    if (list_empty(&h->free_requests)) {
+        r = calloc(1, sizeof *r);
+        ensure(r != NULL);
+        arena_init(&r->arena, REQUEST_ARENA_BYTES);
+    } else {
+        r = container_of(h->free_requests.next, struct request, link);
+        list_remove(&r->link);
+        h->free_requests_count--;
+        struct arena keep = r->arena;
+        struct buf rows = r->rows;
+        *r = (struct request){.arena = keep, .rows = rows};
+    }
+    r->sender.reply = execute_reply;
+    r->host = h;
+    r->measured = COORDINATED;
+    r->started = h->now.mono;
+    r->deadline = (struct mono_us){h->now.mono.us + h->limits->request_timeout_us};
+    r->fail.arena = &r->arena;
+    r->warnings = buf_in(&r->arena);
+    r->bytes_charged = bytes + REQUEST_BYTES_OVERHEAD;
+    h->requests_bytes += r->bytes_charged;
+    h->requests_count++;
+    list_push_back(&h->requests, &r->link);
+    return r;
+}
+
+struct request *request_new(struct caller *c, size_t bytes)
+{
+    struct request *r = request_take(c->host, bytes);
+    r->caller = c;
+    c->overlaps |= c->in_flight != 0;
+    c->in_flight++;
+    return r;
+}
+
+void request_keep_statement(struct request *r, struct statement *s)
+{
+    struct kept_statement *k = arena_new(&r->arena, struct kept_statement);
+    k->statement = s;
+    k->next = r->kept;
+    r->kept = k;
+}
+
+struct kept_read {
+    struct kept_read *next;
+    struct coord_read *read;
+};
+
+void request_keep_read(struct request *r, struct coord_read *read)
+{
+    struct kept_read *k = arena_new(&r->arena, struct kept_read);
+    k->read = read;
+    k->next = r->older_reads;
+    r->older_reads = k;
+}
+
+void request_free(struct request *r)
+{
+    buf_free(&r->rows);
+    arena_free(&r->arena);
+    free(r);
+}
+
+void request_sent(struct request *r)
+{
+    if (r->report) /* while the messages are whole */
+        report_sent(r);
+    if (r->trace)
+        trace_sent(r);
+}
+
+/* Every pooled request keeps a small buffer for its rows; a few larger ones go from one to the
+ * next. */
+static void give_rows_back(struct request *r)
+{
+    struct execute_host *h = r->host;
+    r->rows.n = 0;
+    if (r->rows.cap <= ROWS_BYTES_KEEP)
+        return;
+    if (r->rows.cap <= SPARE_ROWS_BYTES_MAX && h->spare_rows_count < SPARE_ROWS)
+        h->spare_rows[h->spare_rows_count++] = r->rows;
+    else
+        buf_free(&r->rows);
+    r->rows = (struct buf){0};
+}
+
+void request_leave_caller(struct request *r)
+{
+    r->host->large_bytes -= r->large_bytes;
+    r->large_bytes = 0;
+    if (r->caller == NULL)
+        return;
+    r->caller->in_flight--;
+    r->caller->calls->released(r->caller);
+    r->caller = NULL;
+}
+
+void request_done(struct request *r)
+{
+    struct execute_host *h = r->host;
+    if (r->trace)
+        trace_end(r);
+    if (r->read)
+        coord_read_end(r->read);
+    for (struct kept_read *k = r->older_reads; k; k = k->next)
+        coord_read_end(k->read);
+    if (r->write.spread || r->write.schema)
+        coord_write_end(&r->write);
+    if (r->cas)
+        execute_cas_end(r);
+    if (r->statement)
+        statement_unref(r->statement);
+    for (struct kept_statement *k = r->kept; k; k = k->next)
+        statement_unref(k->statement);
+    give_rows_back(r);
+    buf_free(&r->modify_result);
+    list_remove(&r->link);
+    h->requests_count--;
+    h->requests_bytes -= r->bytes_charged;
+    execute_give_back(h);
+    request_leave_caller(r);
+    if (h->free_requests_count >= FREE_REQUESTS_MAX) {
+        request_free(r);
+        return;
+    }
+    arena_reset(&r->arena);
+    h->free_requests_count++;
+    list_push_front(&h->free_requests, &r->link);
+}
+
+/* Where the request counts besides: of its table. Batches and made tables have none. */
+static struct histogram *latency_of_table(struct request *r)
+{
+    static const enum table_latency kinds[COORDINATED] = {
+        [LATENCY_READ] = TABLE_COORD_READ,     [LATENCY_RANGE] = TABLE_COORD_SCAN,
+        [LATENCY_WRITE] = TABLE_COORD_WRITE,   [LATENCY_COUNTER] = TABLE_COORD_WRITE,
+        [LATENCY_CAS_READ] = TABLE_COORD_READ, [LATENCY_CAS_WRITE] = TABLE_COORD_WRITE};
+    const struct table *t = r->statement ? r->statement->table : NULL;
+    return t && t->slot && r->measured != LATENCY_BATCH
+               ? table_latency(&r->host->coord.tables, t->slot, kinds[r->measured])
+               : NULL;
+}
+
+static void measure(struct request *r)
+{
+    struct execute_host *h = r->host;
+    metrics_count_request(&h->coord.metrics, r->measured, r->consistency);
+    metrics_note(&h->coord.metrics, r->measured, r->started, 1, latency_of_table(r), h->now.mono);
+    if (__builtin_expect(h->now.mono.us - r->started.us > h->limits->slow_us, 0) &&
+        h->limits->slow_us)
+        slow_note(r);
+}
+
+bool request_answer(struct request *r, const struct request_result *result)
+{
+    if (r->answered || r->caller == NULL || r->caller->closing)
+        return false;
+    r->answered = true;
+    if (r->measured != COORDINATED)
+        measure(r);
+    if (r->report)
+        report_answer(r);
+    if (__builtin_expect(r->host->audit != NULL, 0))
+        audit_request(r, result->kind == ANSWER_ERROR);
+    if (r->trace)
+        trace_answer(r);
+    r->caller->calls->answer(r->caller, r, result);
+    return true;
+}
+
+void request_fail(struct request *r, err_t err)
+{
+    ensure(err != OK);
+    if (r->fail.err != err || bytes_is_null(r->fail.message))
+        fail_set(&r->fail, err, "%s", err_name(err));
+    if (!request_answer(r, &(struct request_result){.kind = ANSWER_ERROR}))
+        return;
+    r->host->counters.errors++;
+    r->host->counters.logins_refused += err == ERR_BAD_CREDENTIALS;
+    if (r->measured != COORDINATED)
+        metrics_count_failure(&r->host->coord.metrics, r->measured, r->consistency, err);
+}
