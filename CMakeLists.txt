@@ -68,15 +68,18 @@ helenus_library(execute    server/execute    LAYERS plan wire coord         LIBR
 helenus_library(session    server/session    LAYERS execute)
 helenus_library(shard      server/shard      LAYERS session                 LIBRARIES jansson)
 helenus_library(control    server/control    LAYERS shard)
-helenus_library(parts      server/parts      LAYERS shard)
+helenus_library(parts      server/parts      LAYERS shard
+    ALSO server/backup/rows)
 helenus_library(views      server/views      LAYERS shard)
 helenus_library(node       server/node       LAYERS control parts views internode)
 helenus_library(paxos      server/paxos      LAYERS node)
 helenus_library(repairer   server/repairer   LAYERS paxos)
-helenus_library(admin      server/admin      LAYERS node                    LIBRARIES http_parser)
+helenus_library(admin      server/admin      LAYERS node                    LIBRARIES http_parser
+    ALSO server/backup/commands)
 helenus_library(os         server/os         LAYERS base)
 helenus_library(config     server/config     LAYERS repairer os             LIBRARIES yaml)
-helenus_library(run        server/run        LAYERS admin config tls        LIBRARIES ev ssl crypto pthread)
+helenus_library(run        server/run        LAYERS admin config tls        LIBRARIES ev ssl crypto pthread
+    ALSO server/backup/files)
 helenus_library(connection client/connection LAYERS wire)
 helenus_library(client_io  client/io         LAYERS connection              LIBRARIES ev ssl crypto)
 helenus_library(format     client/format     LAYERS data wire               LIBRARIES m utf8proc)

@@ -39,7 +39,7 @@ struct admin_process {
 };
 
 /* What is done with the files of this node's snapshots. Each function is explained in
- * server/run/snapshots.h. */
+ * server/backup/files/snapshots.h. */
 struct admin_snapshots {
     err_t (*begin)(void *ctx, const char *tag, const json_t *tables, const char **out,
                    struct fail *fail);
@@ -53,7 +53,7 @@ struct admin_snapshots {
                     struct fail *fail);
 };
 
-/* What is done with the files of backups: see server/run/backups.h. */
+/* What is done with the files of backups: see server/backup/files/backups.h. */
 struct admin_backups {
     err_t (*put)(const char *directory, struct bytes piece, char *name, bool *written,
                  struct fail *fail);

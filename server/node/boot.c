@@ -1,7 +1,7 @@
 /* See boot.h. */
 #include "server/node/boot.h"
 
-#include "server/parts/backup.h"
+#include "server/backup/rows/backup.h"
 #include "server/parts/counters.h"
 #include "server/parts/damage.h"
 #include "server/parts/guards.h"

@@ -23,7 +23,7 @@ struct shard;
 /* Adds the part to a shard. */
 void upkeep_new(struct shard *s);
 /* Makes the store keep those tables from now on that these manifests of snapshots
- * (server/run/snapshots.h) say are kept. */
+ * (server/backup/files/snapshots.h) say are kept. */
 void upkeep_keep(struct store *store, const json_t *manifests);
 
 #endif

@@ -1,13 +1,13 @@
 /* What the admin interface has the server do besides asking its shards: take clients or not, end,
  * tell more or less in its log. On control's thread. */
+#include "server/backup/files/backups.h"
+#include "server/backup/files/snapshots.h"
+#include "server/backup/files/sstables.h"
 #include "server/os/log.h"
 #include "server/run/admin_http.h"
 #include "server/run/aside.h"
 #include "server/run/at_rest.h"
-#include "server/run/backups.h"
 #include "server/run/internode_keys.h"
-#include "server/run/snapshots.h"
-#include "server/run/sstables.h"
 #include "server/run/thread.h"
 
 #include <signal.h>

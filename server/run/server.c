@@ -5,6 +5,7 @@
  * input → requests in flight end → memtables flushed → threads joined → stores closed. */
 #include "server/run/server.h"
 
+#include "server/backup/files/snapshots.h"
 #include "server/config/config_address.h"
 #include "server/config/machine.h"
 #include "server/config/superuser_file.h"
@@ -25,7 +26,6 @@
 #include "server/run/owner_socket.h"
 #include "server/run/rolled_back.h"
 #include "server/run/shard_fault.h"
-#include "server/run/snapshots.h"
 #include "server/run/zone_files.h"
 #include "storage/level/kv_ahead.h"
 #include "storage/log/disk.h"

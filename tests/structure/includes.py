@@ -112,8 +112,11 @@ INSIDE = {
                    "change": ["", "options", "describe"]},
     "server/cluster": {"ring": [], "": ["ring"], "gossip": [""], "metadata": ["", "ring"]},
 }
+# Folders that belong to a layer elsewhere.
+BELONGS_TO = {"server/backup/commands": "server/admin", "server/backup/rows": "server/parts",
+              "server/backup/files": "server/run"}
 # Layers whose private headers are for all of their folders.
-SHARE_PRIVATE = {"storage", "cql/plan", "cql/schema"}
+SHARE_PRIVATE = {"storage", "cql/plan", "cql/schema", "server/admin"}
 # Lists that are data, not code: whoever prints names (DESCRIBE) quotes by the keywords, what
 # watches nodes is made of what they tell, what changes an option is made of its row, and
 # completion offers levels, functions and the topics of HELP.
@@ -122,7 +125,7 @@ ANYONE = {"cql/lang/keywords.def", "server/admin/metrics.def", "server/admin/hea
           "cql/func/names.def", "client/shell/help.def", "client/shell/help_cql.def"}
 
 # system header → the only files that may include it (regular expressions over paths)
-IO = r"^(server/(run|config|os)/|client/io/|client/shell/|tools/)"
+IO = r"^(server/(run|config|os|backup/files)/|client/io/|client/shell/|tools/)"
 FILES = IO + r"|^storage/(log/disk|level/kv)|^cql/sstable/files"
 SYSTEM = {
     "ev.h": IO,
@@ -160,7 +163,8 @@ def sources(root):
 
 def layer(path):
     """The folder of ALLOWED that a path belongs to, or None."""
-    parts = os.path.dirname(path).split("/")
+    folder = os.path.dirname(path)
+    parts = BELONGS_TO.get(folder, folder).split("/")
     for n in (2, 1):
         if "/".join(parts[:n]) in ALLOWED:
             return "/".join(parts[:n])
@@ -230,6 +234,7 @@ PLANTED = {
     "storage/log/a.c": '#include "storage/s.h"\n',         # the log knows no store
     "cql/plan/read/a.c": '#include "cql/plan/write/w.h"\n',  # reads know no writes
     "server/execute/a.c": '#include "cql/wire/envelope.h"\n',  # the executor knows no protocol
+    "server/backup/rows/a.c": '#include "server/run/r.h"\n',  # a part knows no driver
     "storage/log.c": "#include <lmdb.h>\n",                # lmdb outside kv
 }
 PLANTED_FINE = {

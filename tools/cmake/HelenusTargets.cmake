@@ -59,11 +59,13 @@ function(helenus_embed folder sources_out)
     set(${sources_out} ${sources} PARENT_SCOPE)
 endfunction()
 
-# helenus_library(<target> <folder> LAYERS <targets> LIBRARIES <system libraries>)
-# With the folders in it. main.c of a folder is left to helenus_program.
+# helenus_library(<target> <folder> LAYERS <targets> LIBRARIES <system libraries> [ALSO <folder>])
+# With the folders in it, and the one that ALSO names. main.c of a folder is left to helenus_program.
 function(helenus_library target folder)
-    cmake_parse_arguments(PARSE_ARGV 2 arg "" "" "LAYERS;LIBRARIES")
-    file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${folder}/*.c)
+    cmake_parse_arguments(PARSE_ARGV 2 arg "" "ALSO" "LAYERS;LIBRARIES")
+    set(patterns ${folder} ${arg_ALSO})
+    list(TRANSFORM patterns REPLACE ".+" "${CMAKE_SOURCE_DIR}/\\0/*.c")
+    file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${patterns})
     list(FILTER sources EXCLUDE REGEX "/main\\.c$")
     helenus_generate(${folder} generated)
     helenus_embed(${folder} embedded)

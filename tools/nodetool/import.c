@@ -1,5 +1,5 @@
 /* Cassandra's SSTables: import, refresh. The node reads the files, about two seconds' worth for
- * each request (server/admin/route_import.c). */
+ * each request (server/backup/commands/route_import.c). */
 #include "tools/nodetool/commands.h"
 
 enum { PROGRESS_MS = 10 * 1000 };

@@ -1,6 +1,6 @@
 /* The files of backups: a piece goes with the last backup that has it, and never because a manifest
  * cannot be read. */
-#include "server/run/backups.h"
+#include "server/backup/files/backups.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* The files of snapshots: whole ones are listed, others are swept away, and what somebody else put
  * there does no harm. */
-#include "server/run/snapshots.h"
+#include "server/backup/files/snapshots.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

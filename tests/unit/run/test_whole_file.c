@@ -1,6 +1,6 @@
 // Files that are replaced: in which order the disk hears of it, and what a failure leaves.
+#include "server/backup/files/snapshots.h"
 #include "server/os/whole_file.h"
-#include "server/run/snapshots.h"
 
 #include "cql/base/arena.h"
 

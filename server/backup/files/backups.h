@@ -3,14 +3,14 @@
  *   <directory>/<tag>/manifest.json    when and of what; the pieces of each table, in order
  *                     schema.cql       what makes the keyspaces, types and tables again
  *                     schema           the schema of then (schema_encode())
- *   <directory>/pieces/<2 digits>/<SHA-256>     rows (server/parts/backup.h)
+ *   <directory>/pieces/<2 digits>/<SHA-256>     rows (server/backup/rows/backup.h)
  *
  * A piece has the digest of its bytes as its name, and never changes: what two backups have in
  * common is there once. A backup gets its tag when all of it is synced. Functions run
  * aside from control's thread, as the directory may hang, and a removal never beside another of
- * them (server/admin/route_backup.c). */
-#ifndef SERVER_RUN_BACKUPS_H
-#define SERVER_RUN_BACKUPS_H
+ * them (server/backup/commands/route_backup.c). */
+#ifndef SERVER_BACKUP_FILES_BACKUPS_H
+#define SERVER_BACKUP_FILES_BACKUPS_H
 
 #include "cql/base/buf.h"
 

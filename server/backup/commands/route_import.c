@@ -1,6 +1,6 @@
 /* nodetool import and refresh: Cassandra's SSTables on this node's machine are read aside
- * (server/run/sstables.h), and the shards write their pieces to all replicas, as they do a backup's
- * (server/parts/backup.h).
+ * (server/backup/files/sstables.h), and the shards write their pieces to all replicas, as they do a
+ * backup's (server/backup/rows/backup.h).
  *
  * nodetool asks for the files, and then for one after the other. A request works for about two
  * seconds and says how far it came; the next one goes on there. So the node keeps nothing between
@@ -8,8 +8,8 @@
 #include "cql/data/consistency.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
-#include "server/admin/sstable_work.h"
-#include "server/parts/backup.h"
+#include "server/backup/commands/sstable_work.h"
+#include "server/backup/rows/backup.h"
 
 enum { WORK_US = 2 * 1000 * 1000 };
 

@@ -1,11 +1,11 @@
 /* See sstables.h. */
-#include "server/run/sstables.h"
+#include "server/backup/files/sstables.h"
 
 #include "cql/base/utf8.h"
 #include "cql/sstable/files.h"
 #include "cql/sstable/files_live.h"
+#include "server/backup/files/snapshot_links.h"
 #include "server/os/whole_file.h"
-#include "server/run/snapshot_links.h"
 
 #include <errno.h>
 #include <unistd.h>

@@ -1,5 +1,5 @@
 /* See backups.h. */
-#include "server/run/backups.h"
+#include "server/backup/files/backups.h"
 
 #include "cql/base/map.h"
 #include "cql/base/sha256.h"

@@ -1,10 +1,10 @@
 /* See snapshots.h. */
-#include "server/run/snapshots.h"
+#include "server/backup/files/snapshots.h"
 
 #include "cql/base/hash.h"
+#include "server/backup/files/snapshot_links.h"
 #include "server/os/log.h"
 #include "server/os/whole_file.h"
-#include "server/run/snapshot_links.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* What route_import.c has the driver do with Cassandra's files, aside from control's thread. Only
  * the thread that does the work touches its struct meanwhile. */
-#ifndef SERVER_ADMIN_SSTABLE_WORK_H
-#define SERVER_ADMIN_SSTABLE_WORK_H
+#ifndef SERVER_BACKUP_COMMANDS_SSTABLE_WORK_H
+#define SERVER_BACKUP_COMMANDS_SSTABLE_WORK_H
 
 #include "cql/schema/schema.h"
 

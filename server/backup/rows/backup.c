@@ -1,6 +1,6 @@
 /* See backup.h. Each question is a task, which owns all memory that is lent for it. It is answered
  * once, and lives until every message of it is back. */
-#include "server/parts/backup.h"
+#include "server/backup/rows/backup.h"
 
 #include "cql/base/list.h"
 #include "server/cluster/features.h"

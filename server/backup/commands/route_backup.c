@@ -1,7 +1,7 @@
 /* Backups of the cluster: one node asks its shards for all rows of all tables, which they read as a
  * client would, and writes them into a directory; or gives them rows of it to write to all
- * replicas. Files are the driver's (server/run/backups.h), rows the shards'
- * (server/parts/backup.h). A piece is under way at a time, each with the next shard, so that
+ * replicas. Files are the driver's (server/backup/files/backups.h), rows the shards'
+ * (server/backup/rows/backup.h). A piece is under way at a time, each with the next shard, so that
  * clients feel little of it. Files are written and read aside, as the directory may be a mount that
  * hangs.
  *
@@ -14,7 +14,7 @@
 #include "cql/types/calendar.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
-#include "server/parts/backup.h"
+#include "server/backup/rows/backup.h"
 
 enum { TAG_BYTES_MAX = 200, MANIFEST_VERSION = 1 };
 

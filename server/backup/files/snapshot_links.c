@@ -1,5 +1,5 @@
 /* See snapshot_links.h. */
-#include "server/run/snapshot_links.h"
+#include "server/backup/files/snapshot_links.h"
 
 #include "cql/base/buf.h"
 

@@ -6,8 +6,8 @@
  * its bytes depend on nothing but the rows: what did not change makes the same pieces again.
  *
  * The asker lends one of these structs with the question (message_admin.data). */
-#ifndef SERVER_PARTS_BACKUP_H
-#define SERVER_PARTS_BACKUP_H
+#ifndef SERVER_BACKUP_ROWS_BACKUP_H
+#define SERVER_BACKUP_ROWS_BACKUP_H
 
 #include "server/shard/admin_call.h"
 

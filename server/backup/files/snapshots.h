@@ -13,8 +13,8 @@
  * what is listed is whole, and what a killed process leaves is known by its name and removed at the
  * next start. Each table is at a second place too (snapshot_links.h), which is listed as a snapshot
  * where it is the only one. All functions are for control's thread. */
-#ifndef SERVER_RUN_SNAPSHOTS_H
-#define SERVER_RUN_SNAPSHOTS_H
+#ifndef SERVER_BACKUP_FILES_SNAPSHOTS_H
+#define SERVER_BACKUP_FILES_SNAPSHOTS_H
 
 #include "cql/base/arena.h"
 #include "cql/base/err.h"

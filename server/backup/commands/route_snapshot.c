@@ -1,5 +1,5 @@
-/* Snapshots: taken, listed, cleared, taken back. Files are the driver's (server/run/snapshots.h),
- * copies the shards' (server/parts/upkeep.h).
+/* Snapshots: taken, listed, cleared, taken back. Files are the driver's
+ * (server/backup/files/snapshots.h), copies the shards' (server/parts/upkeep.h).
  *
  *   snapshot: flush all shards ─▶ begin ─▶ shard 0 copies its part of the tables ─▶ … ─▶ the last ─▶ end: from now on it is listed
  *
@@ -12,7 +12,7 @@
 #include "cql/types/calendar.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
-#include "server/parts/backup.h"
+#include "server/backup/rows/backup.h"
 
 #include <errno.h>
 #include <stdlib.h>

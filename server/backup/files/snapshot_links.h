@@ -11,8 +11,8 @@
  * The places go with their snapshot, also when somebody moves that away or the process dies: a
  * further link to its file `schema`, DATA/snapshot.links/<name>.schema, tells them from unpacked
  * ones. */
-#ifndef SERVER_RUN_SNAPSHOT_LINKS_H
-#define SERVER_RUN_SNAPSHOT_LINKS_H
+#ifndef SERVER_BACKUP_FILES_SNAPSHOT_LINKS_H
+#define SERVER_BACKUP_FILES_SNAPSHOT_LINKS_H
 
 #include "cql/base/arena.h"
 #include "cql/base/err.h"
