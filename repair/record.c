@@ -175,20 +175,10 @@ static err_t load_row(struct repair_records *r, const struct table *t, struct by
 err_t repair_records_load(struct repair_records *r, const struct table *records,
                           struct bytes result)
 {
-    struct result_iter it = result_iter(result);
-    struct bytes pk;
-    struct cur ops;
-    while (result_next(&it, &pk, &ops)) {
-        for (struct op op;;) {
-            TRY(op_next(&ops, &op));
-            if (op.kind == OP_END)
-                break;
-            if (op.kind == OP_ROW)
-                TRY(load_row(r, records, pk, &op));
-        }
-        result_leave(&it, &ops);
-    }
-    return it.cur.bad ? ERR_CORRUPT : OK;
+    struct result_ops it = result_ops(result);
+    while (result_next_row(&it))
+        TRY(load_row(r, records, it.pk, &it.op));
+    return it.err;
 }
 
 /* --- Changes ---------------------------------------------------------------------------------- */

@@ -144,18 +144,10 @@ static err_t existing_read(struct existing *e, struct bytes answer, size_t rows,
 {
     *e = (struct existing){.partition = DELETION_NONE, .cap = rows};
     e->rows = arena_alloc(a, (rows + 1) * sizeof *e->rows);
-    struct result_iter it = result_iter(answer);
-    struct bytes pk;
-    struct cur ops;
-    while (result_next(&it, &pk, &ops)) {
-        struct op op;
-        do {
-            TRY(op_next(&ops, &op));
-            TRY(take_op(e, &op, a));
-        } while (op.kind != OP_END);
-        result_leave(&it, &ops);
-    }
-    return it.cur.bad ? ERR_CORRUPT : OK;
+    struct result_ops it = result_ops(answer);
+    while (result_next_op(&it))
+        TRY(take_op(e, &it.op, a));
+    return it.err;
 }
 
 /* The row's body, null if there is none. *covering: what deletes there. Rows are asked for in

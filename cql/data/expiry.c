@@ -24,18 +24,9 @@ static int64_t first_of_row(struct bytes body, int64_t after_s, int64_t first_s)
 
 int64_t result_first_expiry(struct bytes result, int64_t after_s)
 {
-    struct result_iter it = result_iter(result);
     int64_t first_s = INT64_MAX;
-    struct bytes pk;
-    struct cur ops;
-    while (result_next(&it, &pk, &ops)) {
-        for (struct op op = {.kind = OP_ROW}; op.kind != OP_END;) {
-            if (op_next(&ops, &op) != OK)
-                return first_s;
-            if (op.kind == OP_ROW || op.kind == OP_STATIC_ROW)
-                first_s = first_of_row(op.body, after_s, first_s);
-        }
-        result_leave(&it, &ops);
-    }
+    for (struct result_ops it = result_ops(result); result_next_op(&it);)
+        if (it.op.kind == OP_ROW || it.op.kind == OP_STATIC_ROW)
+            first_s = first_of_row(it.op.body, after_s, first_s);
     return first_s;
 }

@@ -19,6 +19,9 @@ struct slice {
     struct bytes lower, upper;
 };
 
+/* All rows of a partition. */
+extern const struct slice slice_all;
+
 /* Where to go on: strictly after row ck of partition pk (before it when reversed). */
 struct read_position {
     bool set;
@@ -153,14 +156,25 @@ struct read_command {
 /* Returns a command for all rows of a table. */
 static inline struct read_command read_command_of_table(const struct table *t, int64_t now_s)
 {
-    static const struct slice all = {{(const uint8_t *)"", 0}, {(const uint8_t *)"\xff", 1}};
     return (struct read_command){.table = t,
                                  .now_s = now_s,
                                  .is_range = true,
                                  .start_inclusive = true,
                                  .start = TOKEN_MIN,
                                  .end = TOKEN_MAX,
-                                 .slices = &all,
+                                 .slices = &slice_all,
+                                 .slices_count = 1};
+}
+
+/* Returns a command for all rows of one partition. *key must outlive it. */
+static inline struct read_command read_command_of_partition(const struct table *t,
+                                                            const struct bytes *key, int64_t now_s)
+{
+    return (struct read_command){.table = t,
+                                 .now_s = now_s,
+                                 .keys = key,
+                                 .keys_count = 1,
+                                 .slices = &slice_all,
                                  .slices_count = 1};
 }
 
@@ -240,7 +254,29 @@ static inline size_t read_budget_bytes_in_all(const struct read_budget *b)
     return b->bytes_max > SIZE_MAX - dead ? SIZE_MAX : b->bytes_max + dead;
 }
 
-/* A walk over the partitions of an answer. */
+/* A walk over the ops of an answer, through all its partitions:
+ *
+ *     struct result_ops it = result_ops(answer);
+ *     while (result_next_row(&it))
+ *         use(it.pk, it.op.ck, it.op.body);
+ *     return it.err; */
+struct result_ops {
+    struct cur cur;
+    struct bytes pk; /* of the partition that `op` is in */
+    struct op op;
+    err_t err; /* ERR_CORRUPT once the answer was found malformed */
+};
+static inline struct result_ops result_ops(struct bytes answer)
+{
+    return (struct result_ops){.cur = cur_of(answer)};
+}
+/* Moves to the next op, which is OP_END at the end of each partition. Returns false at the end of
+ * the answer, and on an error. */
+bool result_next_op(struct result_ops *it);
+/* Moves to the next OP_ROW. */
+bool result_next_row(struct result_ops *it);
+
+/* A walk over the partitions of an answer, for readers that take a partition's ops as bytes. */
 struct result_iter {
     struct cur cur;
 };

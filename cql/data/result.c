@@ -11,6 +11,8 @@
 
 enum { RESULT_PARTITION = 1 };
 
+const struct slice slice_all = {{(const uint8_t *)"", 0}, {(const uint8_t *)"\xff", 1}};
+
 bool result_next(struct result_iter *it, struct bytes *pk, struct cur *ops)
 {
     struct cur *c = &it->cur;
@@ -25,6 +27,26 @@ bool result_next(struct result_iter *it, struct bytes *pk, struct cur *ops)
     }
     *ops = *c;
     return true;
+}
+
+bool result_next_op(struct result_ops *it)
+{
+    if (it->err == OK && it->op.kind == OP_END) {
+        struct result_iter partitions = {it->cur};
+        if (!result_next(&partitions, &it->pk, &it->cur)) {
+            it->err = partitions.cur.bad ? ERR_CORRUPT : OK;
+            return false;
+        }
+    }
+    return it->err == OK && (it->err = op_next(&it->cur, &it->op)) == OK;
+}
+
+bool result_next_row(struct result_ops *it)
+{
+    while (result_next_op(it))
+        if (it->op.kind == OP_ROW)
+            return true;
+    return false;
 }
 
 err_t result_skip(struct result_iter *it, struct cur *ops)

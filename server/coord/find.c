@@ -128,22 +128,14 @@ static const struct read_position *least_end(const struct replica_answer *answer
 static err_t collect(const struct replica_answer *answer, const struct read_position *end,
                      struct arena *a, struct places *keys, struct places *rows)
 {
-    struct result_iter it = result_iter(answer->result);
-    struct bytes pk;
-    struct cur ops;
-    while (result_next(&it, &pk, &ops)) {
-        if (end && by_place(&pk, &end->pk) > 0)
-            return OK;
-        struct op op;
-        add(keys, a, pk);
-        do {
-            TRY(op_next(&ops, &op));
-            if (op.kind == OP_ROW)
-                add(rows, a, op.ck);
-        } while (op.kind != OP_END);
-        result_leave(&it, &ops);
+    struct result_ops it = result_ops(answer->result);
+    while (result_next_op(&it) && !(end && by_place(&it.pk, &end->pk) > 0)) {
+        if (it.op.kind == OP_ROW)
+            add(rows, a, it.op.ck);
+        else if (it.op.kind == OP_END)
+            add(keys, a, it.pk);
     }
-    return it.cur.bad ? ERR_CORRUPT : OK;
+    return it.err;
 }
 
 /* True if the rows that were found do not say which ones are to be read. With a limit a replica

@@ -194,25 +194,16 @@ struct entries {
 /* Appends those of an answer. */
 static err_t take_listed(const struct message_read *m, struct entries *e)
 {
-    struct result_iter it = result_iter(buf_bytes(&m->result));
-    struct bytes key;
-    struct cur ops;
-    struct op op;
-    while (result_next(&it, &key, &ops)) {
-        for (;;) {
-            TRY(op_next(&ops, &op));
-            if (op.kind == OP_END)
-                break;
-            if (e->count == e->cap) {
-                e->cap = e->cap ? 2 * e->cap : 256;
-                e->items = realloc(e->items, e->cap * sizeof *e->items);
-                ensure(e->items != NULL);
-            }
-            e->items[e->count++] = op.ck;
+    struct result_ops it = result_ops(buf_bytes(&m->result));
+    while (result_next_row(&it)) {
+        if (e->count == e->cap) {
+            e->cap = e->cap ? 2 * e->cap : 256;
+            e->items = realloc(e->items, e->cap * sizeof *e->items);
+            ensure(e->items != NULL);
         }
-        result_leave(&it, &ops);
+        e->items[e->count++] = it.op.ck;
     }
-    return it.cur.bad ? ERR_CORRUPT : OK;
+    return it.err;
 }
 
 static int ascending(const void *a, const void *b)

@@ -414,18 +414,9 @@ static struct unit *next_ready(const struct replicated *r)
 
 static uint32_t rows_of(struct bytes result)
 {
-    struct result_iter it = result_iter(result);
-    struct bytes pk;
-    struct cur ops;
     uint32_t rows = 0;
-    while (result_next(&it, &pk, &ops)) {
-        struct op op = {.kind = OP_ROW};
-        while (op.kind != OP_END && op_next(&ops, &op) == OK)
-            rows += op.kind == OP_ROW;
-        if (op.kind != OP_END)
-            break;
-        result_leave(&it, &ops);
-    }
+    for (struct result_ops it = result_ops(result); result_next_row(&it);)
+        rows++;
     return rows;
 }
 

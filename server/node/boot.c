@@ -2,6 +2,7 @@
 #include "server/node/boot.h"
 
 #include "server/backup/rows/backup.h"
+#include "server/parts/batch_replay.h"
 #include "server/parts/counters.h"
 #include "server/parts/damage.h"
 #include "server/parts/guards.h"
@@ -145,6 +146,7 @@ void boot_add_parts(struct shard *s)
     guards_new(s);
     vtables_new(s);
     hinter_new(s);
+    batch_replay_new(s);
     if (s->node->room)
         space_new(s);
     upkeep_new(s);

@@ -6,6 +6,7 @@
 #include "cql/data/counter.h"
 #include "server/coord/outcome.h"
 #include "server/shard/shard.h"
+#include "storage/cursor.h"
 #include "storage/repair_view.h"
 
 #include <stdlib.h>
@@ -49,10 +50,9 @@ struct look {
     struct look *next;
     struct message_bytes *ask;
     struct mono_us since, due;
-    size_t ops_at;                 /* bytes of its operations that are done */
-    struct read_position position; /* … in the one under way */
-    uint32_t rows;                 /* … that were looked at */
-    struct arena arena;
+    size_t ops_at;        /* bytes of its operations that are done */
+    struct cursor cursor; /* … in the one under way */
+    uint32_t rows;        /* … that were looked at */
 };
 
 struct counters {
@@ -60,6 +60,7 @@ struct counters {
     struct shard *shard;
     struct update *spares;
     uint32_t spares_count, out;
+    struct cursor cursor;            /* of read_existing() */
     struct look *looks, **looks_end; /* the next one goes on first */
     size_t looked_at;                /* rows, in this turn, about */
     bool is_drained;
@@ -394,13 +395,11 @@ static err_t read_existing(struct update *u, const struct table *t, const struct
                                    .with_tombstones = true};
     struct read_budget budget = {
         .rows_max = UINT32_MAX, .bytes_max = SIZE_MAX / 2, .scanned_max = UINT32_MAX};
-    struct read_position position = {0};
-    for (bool more = true; more;) {
-        uint64_t seq;
-        TRY(store_read(c->shard->store, &command, &position, &budget, &u->arena, &c->existing,
-                       &more, &seq));
-    }
-    return OK;
+    cursor_rewind(&c->cursor);
+    cursor_aim(&c->cursor, c->shard->store, command, budget, CURSOR_ALL);
+    while (cursor_next_chunk(&c->cursor))
+        buf_put_bytes(&c->existing, buf_bytes(&c->cursor.chunk));
+    return c->cursor.err;
 }
 
 /* Its time never stands still. */
@@ -413,26 +412,19 @@ static int64_t tick_clock(struct counters *c)
 
 static err_t newest_in(struct bytes rows, int64_t *newest_us, size_t *count)
 {
-    struct result_iter it = result_iter(rows);
-    struct bytes pk;
-    struct cur ops;
-    while (result_next(&it, &pk, &ops)) {
-        struct op op;
-        do {
-            TRY(op_next(&ops, &op));
-            if (op.kind != OP_ROW && op.kind != OP_STATIC_ROW)
-                continue;
-            struct row row;
-            struct cell cell;
-            TRY(row_decode(op.body, &row));
-            for (struct cell_iter cells = row_cells(&row); cell_next(&cells, &cell);)
-                if (cell.timestamp > *newest_us)
-                    *newest_us = cell.timestamp;
-            ++*count;
-        } while (op.kind != OP_END);
-        result_leave(&it, &ops);
+    struct result_ops it = result_ops(rows);
+    while (result_next_op(&it)) {
+        struct row row;
+        struct cell cell;
+        if (it.op.kind != OP_ROW && it.op.kind != OP_STATIC_ROW)
+            continue;
+        TRY(row_decode(it.op.body, &row));
+        for (struct cell_iter cells = row_cells(&row); cell_next(&cells, &cell);)
+            if (cell.timestamp > *newest_us)
+                *newest_us = cell.timestamp;
+        ++*count;
     }
-    return it.cur.bad ? ERR_CORRUPT : OK;
+    return it.err;
 }
 
 static void warn_of_entries(struct counters *c, const struct table *t, size_t entries)
@@ -563,11 +555,11 @@ static err_t look_at(struct counters *c, struct look *l, const struct request *r
                                    .want_static = what->lower.n == 0 && t->static_count > 0};
     struct read_budget budget = {
         .rows_max = LOOKED_AT_ROWS, .bytes_max = LOOKED_AT_BYTES, .scanned_max = LOOKED_AT_ROWS};
-    uint64_t seq;
-    c->existing.n = 0;
-    TRY(store_read(c->shard->store, &command, &l->position, &budget, &l->arena, &c->existing, more,
-                   &seq));
-    TRY(newest_in(buf_bytes(&c->existing), &c->clock_us, &c->looked_at));
+    cursor_aim(&l->cursor, c->shard->store, command, budget, 1);
+    if (!cursor_next_chunk(&l->cursor))
+        return l->cursor.err;
+    *more = l->cursor.more;
+    TRY(newest_in(buf_bytes(&l->cursor.chunk), &c->clock_us, &c->looked_at));
     c->looked_at += *more ? LOOKED_AT_ROWS : LOOK_ROWS; /* it may have met dead ones */
     l->rows += LOOKED_AT_ROWS;
     *more &= l->rows < LOOKED_AT_MAX;
@@ -577,7 +569,6 @@ static err_t look_at(struct counters *c, struct look *l, const struct request *r
 /* Goes on to the end of a piece, or of the operations: then *done. */
 static err_t look_on(struct counters *c, struct look *l, const struct request *r, bool *done)
 {
-    static const uint8_t top = 0xFF;
     struct bytes all = r->mutation.ops;
     struct op op;
     *done = false;
@@ -586,16 +577,15 @@ static err_t look_on(struct counters *c, struct look *l, const struct request *r
         TRY(op_next(&ops, &op));
         struct slice what = {op.lower, op.upper};
         if (op.kind == OP_PARTITION_DELETION)
-            what = (struct slice){bytes_str(""), bytes_of(&top, 1)};
+            what = slice_all;
         if (op.kind != OP_PARTITION_DELETION && op.kind != OP_RANGE_TOMBSTONE)
             continue;
         TRY(look_at(c, l, r, &what, &more));
         if (more)
             return OK;
         l->ops_at = all.n - cur_left(&ops);
-        l->position = (struct read_position){0};
+        cursor_rewind(&l->cursor);
         l->rows = 0;
-        arena_reset(&l->arena);
         if (c->looked_at >= LOOKED_AT_ROWS)
             return OK;
     }
@@ -622,7 +612,7 @@ static bool look_some(struct counters *c, struct look *l)
 
 static void look_end(struct look *l)
 {
-    arena_free(&l->arena);
+    cursor_close(&l->cursor);
     free(l);
 }
 
@@ -665,7 +655,6 @@ static bool lead_counter(struct part *p, struct message *m)
     ensure(l != NULL);
     l->ask = r.ask;
     l->since = c->shard->host.now.mono;
-    arena_init(&l->arena, 0);
     look_later(c, l);
     return true;
 }
@@ -715,6 +704,7 @@ static void free_part(struct part *p)
         free(u);
     }
     buf_free(&c->existing);
+    cursor_close(&c->cursor);
     arena_free(&c->known);
     free(c);
 }

@@ -4,6 +4,7 @@
 #include "repair/local.h"
 #include "server/cluster/metadata/change.h"
 #include "server/shard/shard.h"
+#include "storage/cursor.h"
 
 #include <stdlib.h>
 
@@ -16,8 +17,6 @@ enum {
     SCANNED_MAX = 2000,
 };
 
-static const struct slice whole[] = {{{(const uint8_t *)"", 0}, {(const uint8_t *)"\xff", 1}}};
-
 struct handover {
     struct part part;
     struct sender sender;
@@ -26,9 +25,7 @@ struct handover {
     struct mono_us due;
     /* The walk over the hints, then over the batches, until one finds nothing. */
     bool of_batches, found;
-    struct read_position at;
-    struct arena position[2]; /* the next is made in one while the last lives in the other */
-    uint8_t side;
+    struct cursor cursor;
     /* The chunk on its way, and what takes its rows out here: mutations with their lengths. */
     struct arena chunk;
     struct buf removals;
@@ -49,92 +46,51 @@ static struct mono_us after_us(const struct handover *h, int64_t us)
 
 /* --- A chunk ---------------------------------------------------------------------------------- */
 
-/* Reads from the position `from`, which is not in position[side]. */
-static err_t read_chunk(struct handover *h, const struct table *t, const struct read_position *from,
-                        uint32_t rows_max, struct buf *out, bool *more)
-{
-    struct read_command c = {.table = t,
-                             .now_s = wall_s(h->shard->host.now.wall),
-                             .is_range = true,
-                             .start = {INT64_MIN},
-                             .start_inclusive = true,
-                             .end = {INT64_MAX},
-                             .slices = whole,
-                             .slices_count = 1};
-    struct read_budget budget = {
-        .rows_max = rows_max, .bytes_max = BYTES_MAX, .scanned_max = SCANNED_MAX};
-    uint64_t seq;
-    h->at = *from;
-    arena_reset(&h->position[h->side]);
-    return store_read(h->shard->store, &c, &h->at, &budget, &h->position[h->side], out, more, &seq);
-}
-
 static void remove_later(struct handover *h, struct buf *removal)
 {
     buf_lstr(&h->removals, buf_bytes(removal));
 }
 
-/* Appends the mutation of each hint of one target, and takes note of how they are taken out. */
-static err_t take_hints(struct handover *h, const struct table *t, struct bytes pk, struct cur *ops,
-                        struct buf *mutations)
+/* Appends the mutation of each hint, and notes how those of each target are taken out. */
+static err_t take_hints(struct handover *h, const struct table *t, struct buf *mutations)
 {
-    struct bytes first = BYTES_NULL, last = BYTES_NULL;
-    struct uuid target;
-    int64_t newest = INT64_MIN;
-    if (pk.n != sizeof target)
-        return ERR_CORRUPT;
-    memcpy(&target, pk.p, pk.n);
-    for (struct op op;;) {
-        TRY(op_next(ops, &op));
-        if (op.kind == OP_END)
-            break;
-        struct bytes mutation;
-        int64_t timestamp;
-        if (op.kind != OP_ROW || hint_of_row(t, op.body, &mutation, &timestamp) != OK)
-            continue;
-        buf_put(mutations, &mutation, sizeof mutation);
-        newest = timestamp > newest ? timestamp : newest;
-        first = first.p ? first : op.ck;
-        last = op.ck;
+    struct result_ops it = result_ops(buf_bytes(&h->cursor.chunk));
+    struct bytes first = BYTES_NULL, last = BYTES_NULL, mutation;
+    int64_t newest = INT64_MIN, timestamp;
+    while (result_next_op(&it)) {
+        struct uuid target;
+        if (it.pk.n != sizeof target)
+            return ERR_CORRUPT;
+        if (it.op.kind == OP_ROW && hint_of_row(t, it.op.body, &mutation, &timestamp) == OK) {
+            buf_put(mutations, &mutation, sizeof mutation);
+            newest = timestamp > newest ? timestamp : newest;
+            first = first.p ? first : it.op.ck;
+            last = it.op.ck;
+        } else if (it.op.kind == OP_END && first.p) {
+            struct buf removal = buf_in(&h->chunk);
+            memcpy(&target, it.pk.p, it.pk.n);
+            hint_put_removal(&removal, t, &target, first, last, newest, h->shard->host.now.wall,
+                             &h->chunk);
+            remove_later(h, &removal);
+            first = BYTES_NULL;
+            newest = INT64_MIN;
+        }
     }
-    if (first.p == NULL)
-        return OK;
-    struct buf removal = buf_in(&h->chunk);
-    hint_put_removal(&removal, t, &target, first, last, newest, h->shard->host.now.wall, &h->chunk);
-    remove_later(h, &removal);
-    return OK;
+    return it.err;
 }
 
-static err_t take_batch(struct handover *h, const struct table *t, struct bytes pk, struct cur *ops,
-                        struct buf *mutations)
+static err_t take_batches(struct handover *h, const struct table *t, struct buf *mutations)
 {
-    for (struct op op;;) {
-        TRY(op_next(ops, &op));
-        if (op.kind == OP_END)
-            break;
-        if (op.kind == OP_ROW && batch_of_row(t, op.body, mutations) != OK)
-            continue; /* nobody can read it, now or later */
+    while (cursor_next(&h->cursor)) {
+        struct buf removal = buf_in(&h->chunk);
+        if (h->cursor.row.pk.n != 16)
+            return ERR_CORRUPT;
+        err_t err = batch_of_row(t, h->cursor.row.op.body, mutations);
+        (void)err; /* nobody can read it, now or later */
+        batch_put_removal(&removal, t, h->cursor.row.pk.p, h->shard->host.now.wall);
+        remove_later(h, &removal);
     }
-    if (pk.n != 16)
-        return ERR_CORRUPT;
-    struct buf removal = buf_in(&h->chunk);
-    batch_put_removal(&removal, t, pk.p, h->shard->host.now.wall);
-    remove_later(h, &removal);
-    return OK;
-}
-
-static err_t take_rows(struct handover *h, const struct table *t, struct bytes rows,
-                       struct buf *mutations)
-{
-    struct result_iter it = result_iter(rows);
-    struct bytes pk;
-    struct cur ops;
-    while (result_next(&it, &pk, &ops)) {
-        TRY(h->of_batches ? take_batch(h, t, pk, &ops, mutations)
-                          : take_hints(h, t, pk, &ops, mutations));
-        result_leave(&it, &ops);
-    }
-    return it.cur.bad ? ERR_CORRUPT : OK;
+    return h->cursor.err;
 }
 
 /* --- Who keeps it ----------------------------------------------------------------------------- */
@@ -199,7 +155,7 @@ static void remove_rows(struct handover *h)
 
 static void begin_walk(struct handover *h)
 {
-    h->at = (struct read_position){0};
+    cursor_rewind(&h->cursor);
     h->of_batches = h->found = false;
 }
 
@@ -218,7 +174,7 @@ static void tell(struct handover *h)
 
 static void end_table(struct handover *h)
 {
-    h->at = (struct read_position){0};
+    cursor_rewind(&h->cursor);
     if (!h->of_batches)
         h->of_batches = true;
     else if (h->found)
@@ -238,24 +194,24 @@ static size_t bytes_of_all(const struct buf *mutations)
 
 /* The next rows that can go as one batch: it is a mutation, whose size is limited. A row alone
  * always fits, as what it holds takes no more in a batch than where it is. */
-static err_t take_chunk(struct handover *h, const struct table *t, struct buf *mutations,
-                        bool *more)
+static err_t take_chunk(struct handover *h, const struct table *t, struct buf *mutations)
 {
-    struct read_position from = h->at;
-    err_t err = OK;
-    h->side ^= 1;
-    for (uint32_t rows_max = ROWS_MAX; err == OK; rows_max = 1) {
+    struct read_budget budget = {
+        .rows_max = ROWS_MAX, .bytes_max = BYTES_MAX, .scanned_max = SCANNED_MAX};
+    for (;; budget.rows_max = 1) {
         arena_reset(&h->chunk);
         h->removals.n = 0;
         *mutations = buf_in(&h->chunk);
-        struct buf rows = buf_in(&h->chunk);
-        err = read_chunk(h, t, &from, rows_max, &rows, more);
-        if (err == OK)
-            err = take_rows(h, t, buf_bytes(&rows), mutations);
-        if (rows_max == 1 || bytes_of_all(mutations) <= TOGETHER_MAX)
-            break;
+        struct read_position from = h->cursor.at;
+        cursor_aim(&h->cursor, h->shard->store,
+                   read_command_of_table(t, wall_s(h->shard->host.now.wall)), budget, 1);
+        if (!cursor_next_chunk(&h->cursor))
+            return h->cursor.err;
+        TRY(h->of_batches ? take_batches(h, t, mutations) : take_hints(h, t, mutations));
+        if (budget.rows_max == 1 || bytes_of_all(mutations) <= TOGETHER_MAX)
+            return OK;
+        cursor_seek(&h->cursor, from);
     }
-    return err;
 }
 
 static void step(struct handover *h)
@@ -263,12 +219,10 @@ static void step(struct handover *h)
     const struct schema *schema = h->shard->host.coord.view->schema;
     const struct table *t = h->of_batches ? local_batches_table(schema) : local_hints_table(schema);
     const struct member *keeper = choose_keeper(h);
-    struct read_position before = h->at;
-    bool more = false;
     struct buf mutations = {0};
-    err_t err = keeper ? take_chunk(h, t, &mutations, &more) : ERR_UNAVAILABLE;
+    err_t err = keeper ? take_chunk(h, t, &mutations) : ERR_UNAVAILABLE;
     if (err != OK) {
-        h->at = before.set ? (struct read_position){0} : before;
+        cursor_rewind(&h->cursor);
         h->due = after_us(h, AGAIN_US);
         return;
     }
@@ -277,7 +231,7 @@ static void step(struct handover *h)
         send(h, keeper, &mutations);
     else
         remove_rows(h);
-    if (!more)
+    if (!h->cursor.more)
         end_table(h);
 }
 
@@ -369,8 +323,7 @@ static void free_part(struct part *p)
 {
     struct handover *h = of_part(p);
     ensure(is_idle(p));
-    arena_free(&h->position[0]);
-    arena_free(&h->position[1]);
+    cursor_close(&h->cursor);
     arena_free(&h->chunk);
     buf_free(&h->removals);
     free(h);
@@ -390,8 +343,6 @@ void handover_new(struct shard *s)
     h->part.calls = &calls;
     h->sender.reply = reply;
     h->shard = s;
-    arena_init(&h->position[0], 0);
-    arena_init(&h->position[1], 0);
     arena_init(&h->chunk, 0);
     look_at_leaving(h);
     shard_add_part(s, &h->part);

@@ -1,23 +1,23 @@
-/* Hints and batches of a shard: see hinter.h. */
+/* See hinter.h. */
 #include "server/parts/hinter.h"
 
 #include "cql/types/value.h"
 #include "repair/hints.h"
 #include "repair/local.h"
 #include "server/shard/admin_call.h"
+#include "server/shard/admin_hints.h"
 #include "server/shard/admin_metrics.h"
 #include "server/shard/shard.h"
+#include "storage/cursor.h"
 
 #include <stdlib.h>
 
 enum {
     SCAN_US = 2 * 1000 * 1000, /* between two looks for nodes with hints, where some were stored */
-    REPLAY_US = 10 * 1000 * 1000,        /* between two walks over the batchlog, as Cassandra */
     REMOVED_AFTER_US = 30 * 1000 * 1000, /* a node is missing so long before others get its hints */
     SCANNED_MAX = 2000,
     TARGETS_MAX = 4096,
     READ_BYTES_MAX = 128 * 1024,
-    BATCHES_A_LOOK = 64,
     LOOK_US = 50 * 1000, /* between two looks at everything */
     IDLE_LOOK_US = 300 * 1000,
     BEHIND_US = 5 * 1000 * 1000, /* who has not had its hints for so long is behind */
@@ -25,8 +25,6 @@ enum {
     /* Of hints on their way from this shard. Beyond it a node has one batch at a time. */
     ON_WAY_BYTES_MAX = 8 * 1024 * 1024,
 };
-
-static const struct slice whole[] = {{{(const uint8_t *)"", 0}, {(const uint8_t *)"\xff", 1}}};
 
 /* A node that this shard has hints for. */
 struct target {
@@ -83,19 +81,7 @@ struct hinter {
     uint64_t stored_seen;  /* env's hints_stored when it began */
     struct wall_us looked; /* when look_for_hints() was last called */
     bool scanned, scanning;
-    struct read_position scan_at;
-    /* a chunk's position lives in one while the next is made in the other */
-    struct arena scan_arena[2];
-    uint8_t scan_side;
-    /* The walk over the batchlog. */
-    struct mono_us replay_due;
-    bool replayed_once, walking, writing;
-    struct read_position walk_at;
-    struct arena walk_arena[2];
-    uint8_t walk_side;
-    struct coord_write write; /* of the batch being replayed */
-    struct arena write_arena;
-    uint8_t batch_id[16];
+    struct cursor scan;
     struct hinter_stats stats;
     /* What control was told last of members that are behind, or is being told. */
     struct sender keeps_sender;
@@ -117,11 +103,6 @@ void hinter_new(struct shard *s)
     h->shard = s;
     h->pace = s->node->hints_pace;
     h->next_batch = MONO_NEVER;
-    for (int i = 0; i < 2; i++) {
-        arena_init(&h->scan_arena[i], 0);
-        arena_init(&h->walk_arena[i], 0);
-    }
-    arena_init(&h->write_arena, 0);
     shard_add_part(s, &h->part);
 }
 
@@ -149,17 +130,12 @@ static void target_free(struct hinter *h, struct target *t)
 static void hinter_free(struct part *p)
 {
     struct hinter *h = container_of(p, struct hinter, part);
-    ensure(!h->writing);
     for (struct target *t = h->targets, *next; t; t = next) {
         next = t->next;
         ensure(list_empty(&t->batches));
         target_free(h, t);
     }
-    for (int i = 0; i < 2; i++) {
-        arena_free(&h->scan_arena[i]);
-        arena_free(&h->walk_arena[i]);
-    }
-    arena_free(&h->write_arena);
+    cursor_close(&h->scan);
     free(h);
 }
 
@@ -182,8 +158,8 @@ static struct coord_env *env_of(struct hinter *h)
     return &h->shard->host.coord;
 }
 
-/* Takes rows out of a local table. When it fails (no room) they are found again later: everything
- * here may be done twice. */
+/* Takes rows out of the table of hints. When it fails (no room) they are found again later:
+ * everything here may be done twice. */
 static void remove_rows(struct hinter *h, const struct buf *mutation)
 {
     uint64_t seq;
@@ -303,34 +279,27 @@ static void read_up_to(struct hinter *h, struct target *t, const struct table *h
         coord_hint_read(env_of(h), id);
 }
 
-/* Reads hints after the last one read into the batch's arena. */
+/* Reads the hints behind the last one read into the batch's arena. */
 static err_t read_hints(struct hinter *h, struct batch *b, const struct table *hints,
-                        struct buf *out, bool *more)
+                        struct bytes *out, bool *more)
 {
     struct target *t = b->target;
-    struct now now = env_of(h)->now;
     struct bytes key = bytes_of(t->id.b, sizeof t->id.b);
-    struct read_command c = {.table = hints,
-                             .now_s = wall_s(now.wall),
-                             .keys = &key,
-                             .keys_count = 1,
-                             .slices = whole,
-                             .slices_count = 1};
-    struct read_position at = {0};
-    if (t->after.n)
-        at = (struct read_position){
-            .set = true, .pk = key, .rows_begun = true, .ck = buf_bytes(&t->after)};
     struct read_budget budget = {
         .rows_max = 64, .bytes_max = READ_BYTES_MAX, .scanned_max = SCANNED_MAX};
-    struct arena scratch;
-    arena_init(&scratch, 0);
-    uint64_t seq;
-    err_t err = store_read(h->shard->store, &c, &at, &budget, &scratch, out, more, &seq);
+    struct cursor c = {.chunk = buf_in(&b->arena)};
+    cursor_aim(&c, h->shard->store,
+               read_command_of_partition(hints, &key, wall_s(env_of(h)->now.wall)), budget, 1);
+    if (t->after.n)
+        cursor_seek(&c,
+                    (struct read_position){
+                        .set = true, .pk = key, .rows_begun = true, .ck = buf_bytes(&t->after)});
     /* Nothing but dead rows: go on behind them. */
-    if (err == OK && *more && at.set && at.rows_begun && out->n == 0)
-        read_up_to(h, t, hints, at.ck);
-    arena_free(&scratch);
-    return err;
+    if (cursor_next_chunk(&c) && c.more && c.at.set && c.at.rows_begun && c.chunk.n == 0)
+        read_up_to(h, t, hints, c.at.ck);
+    *out = buf_bytes(&c.chunk);
+    *more = c.more;
+    return cursor_close(&c);
 }
 
 /* Adds the rows to the batch, as many as it takes, and sends what is worth it; to: NULL if the
@@ -341,40 +310,29 @@ static err_t take_rows(struct hinter *h, struct batch *b, const struct member *t
 {
     struct target *t = b->target;
     struct coord_env *e = env_of(h);
-    struct result_iter it = result_iter(result);
-    struct bytes pk;
-    struct cur ops;
+    struct result_ops it = result_ops(result);
     *all = false;
-    while (result_next(&it, &pk, &ops)) {
-        struct op op;
-        for (;;) {
-            TRY(op_next(&ops, &op));
-            if (op.kind == OP_END)
-                break;
-            if (op.kind != OP_ROW)
-                continue;
-            struct bytes mutation;
-            int64_t timestamp = INT64_MAX;
-            struct mutation m;
-            bool good = hint_of_row(hints, op.body, &mutation, &timestamp) == OK &&
-                        mutation_decode(mutation, &m) == OK;
-            size_t bytes = good ? mutation.n : op.body.n;
-            if (!hints_fits(&b->hints, &options, bytes))
-                return OK;
-            uint32_t slot = hints_add(&b->hints, op.ck, timestamp, bytes);
-            if (!good || hint_is_useless(e->view->schema, mutation, e->now.wall))
-                hints_answer(&t->delivery, &b->hints, slot, HINT_DROPPED);
-            else if (to && is_for(h, t, &m))
-                send_hint(h, b, to, slot, &m, mutation);
-            else if (mutation_validate(mutation) != OK) /* the others would be lost with it */
-                hints_answer(&t->delivery, &b->hints, slot, HINT_DROPPED);
-            else
-                spread_later(others, slot, mutation);
-        }
-        result_leave(&it, &ops);
+    while (result_next_row(&it)) {
+        struct bytes mutation;
+        int64_t timestamp = INT64_MAX;
+        struct mutation m;
+        bool good = hint_of_row(hints, it.op.body, &mutation, &timestamp) == OK &&
+                    mutation_decode(mutation, &m) == OK;
+        size_t bytes = good ? mutation.n : it.op.body.n;
+        if (!hints_fits(&b->hints, &options, bytes))
+            return OK;
+        uint32_t slot = hints_add(&b->hints, it.op.ck, timestamp, bytes);
+        if (!good || hint_is_useless(e->view->schema, mutation, e->now.wall))
+            hints_answer(&t->delivery, &b->hints, slot, HINT_DROPPED);
+        else if (to && is_for(h, t, &m))
+            send_hint(h, b, to, slot, &m, mutation);
+        else if (mutation_validate(mutation) != OK) /* the others would be lost with it */
+            hints_answer(&t->delivery, &b->hints, slot, HINT_DROPPED);
+        else
+            spread_later(others, slot, mutation);
     }
-    *all = true;
-    return it.cur.bad ? ERR_CORRUPT : OK;
+    *all = it.err == OK;
+    return it.err;
 }
 
 static err_t send_rows(struct hinter *h, struct batch *b, const struct member *to,
@@ -454,11 +412,11 @@ static bool deliver(struct hinter *h, struct target *t, const struct member *to)
 {
     const struct table *hints = local_hints_table(env_of(h)->view->schema);
     struct batch *b = batch_new(t);
-    struct buf rows = buf_in(&b->arena);
+    struct bytes rows = BYTES_NULL;
     bool more = false, all = true;
     err_t err = hints ? read_hints(h, b, hints, &rows, &more) : ERR_NOT_FOUND;
     if (err == OK)
-        err = send_rows(h, b, to, hints, buf_bytes(&rows), &all);
+        err = send_rows(h, b, to, hints, rows, &all);
     t->at_end = err == OK && !more && all;
     if (b->hints.count == 0) {
         batch_free(b);
@@ -568,189 +526,29 @@ static void target_add(struct hinter *h, struct bytes id)
     h->targets_count++;
 }
 
-/* A chunk of a walk over a table, its position going from one arena to the other. */
-static err_t walk(struct hinter *h, const struct table *t, struct read_position *at,
-                  struct arena *arenas, uint8_t *side, uint32_t rows, bool bodies, struct buf *out,
-                  bool *more)
-{
-    struct read_command c = {.table = t,
-                             .now_s = wall_s(env_of(h)->now.wall),
-                             .is_range = true,
-                             .start = {INT64_MIN},
-                             .start_inclusive = true,
-                             .end = {INT64_MAX},
-                             .slices = whole,
-                             .slices_count = 1,
-                             .bodies_unneeded = !bodies,
-                             .partition_limit = 1};
-    struct read_budget budget = {
-        .rows_max = rows, .bytes_max = READ_BYTES_MAX, .scanned_max = SCANNED_MAX};
-    *side ^= 1;
-    arena_reset(&arenas[*side]);
-    uint64_t seq;
-    return store_read(h->shard->store, &c, at, &budget, &arenas[*side], out, more, &seq);
-}
-
 static void scan(struct hinter *h)
 {
     struct coord_env *e = env_of(h);
-    const struct table *hints = local_hints_table(e->view->schema);
-    if (!h->scanning) {
-        h->scanning = true;
+    struct read_command c =
+        read_command_of_table(local_hints_table(e->view->schema), wall_s(e->now.wall));
+    struct read_budget budget = {
+        .rows_max = 64, .bytes_max = READ_BYTES_MAX, .scanned_max = SCANNED_MAX};
+    c.bodies_unneeded = true;
+    c.partition_limit = 1;
+    if (!h->scanning)
         h->stored_seen = e->hints_stored;
-        h->scan_at = (struct read_position){0};
-    }
-    struct buf out = {0};
-    bool more = false;
-    err_t err =
-        hints ? walk(h, hints, &h->scan_at, h->scan_arena, &h->scan_side, 64, false, &out, &more)
-              : OK;
-    struct result_iter it = result_iter(buf_bytes(&out));
-    struct bytes pk;
-    struct cur ops;
-    while (err == OK && result_next(&it, &pk, &ops)) {
-        target_add(h, pk);
-        err = result_skip(&it, &ops);
-    }
-    buf_free(&out);
-    if (err == OK && more)
+    for (cursor_aim(&h->scan, h->shard->store, c, budget, 1); cursor_next(&h->scan);)
+        target_add(h, h->scan.row.pk);
+    h->scanning = h->scan.err == OK && h->scan.more;
+    if (h->scanning)
         return;
-    h->scanning = false;
-    h->scanned = err == OK;
+    h->scanned = cursor_close(&h->scan) == OK;
     h->scan_due.us = e->now.mono.us + SCAN_US;
 }
 
 static bool scan_wanted(const struct hinter *h)
 {
     return h->scanning || !h->scanned || h->shard->host.coord.hints_stored != h->stored_seen;
-}
-
-/* --- Replaying batches ------------------------------------------------------------------------ */
-
-static void batch_done(struct hinter *h)
-{
-    struct coord_env *e = env_of(h);
-    struct buf b = {0};
-    batch_put_removal(&b, local_batches_table(e->view->schema), h->batch_id, e->now.wall);
-    remove_rows(h, &b);
-    buf_free(&b);
-    h->stats.batches_replayed++;
-}
-
-/* False: the batch stays, for the next walk. */
-static bool end_replay(struct hinter *h)
-{
-    bool is_settled = coord_write_is_settled(&h->write);
-    h->writing = false;
-    if (is_settled)
-        batch_done(h);
-    coord_write_end(&h->write);
-    return is_settled;
-}
-
-/* Its mutations that are still of use, as the coordinator takes them. */
-static size_t useful(struct hinter *h, const struct buf *list, struct coord_mutation *out)
-{
-    struct coord_env *e = env_of(h);
-    const struct bytes *all = (const struct bytes *)(const void *)list->p;
-    size_t count = 0;
-    for (size_t i = 0; i < list->n / sizeof *all; i++) {
-        struct mutation m;
-        if (hint_is_useless(e->view->schema, all[i], e->now.wall) ||
-            mutation_decode(all[i], &m) != OK)
-            continue;
-        out[count++] =
-            (struct coord_mutation){.table = schema_table_by_id(e->view->schema, &m.table_id),
-                                    .token = m.token,
-                                    .bytes = arena_dup(&h->write_arena, all[i])};
-    }
-    return count;
-}
-
-static void replay(struct hinter *h, struct bytes id, struct bytes body)
-{
-    struct coord_env *e = env_of(h);
-    memcpy(h->batch_id, id.p, sizeof h->batch_id);
-    arena_reset(&h->write_arena);
-    struct buf list = buf_in(&h->write_arena);
-    /* What does not decode is of no use to anybody, now or later. */
-    if (batch_of_row(local_batches_table(e->view->schema), body, &list) != OK)
-        list.n = 0;
-    struct coord_mutation *mutations =
-        arena_alloc(&h->write_arena, sizeof *mutations * (list.n / sizeof(struct bytes) + 1));
-    size_t count = useful(h, &list, mutations);
-    if (count == 0) {
-        batch_done(h);
-        return;
-    }
-    struct coord_write_options o = {
-        .env = e,
-        .type = "BATCH",
-        .mutations = mutations,
-        .count = count,
-        .deadline = {e->now.mono.us + h->shard->host.limits->write_timeout_us},
-        .arena = &h->write_arena,
-        .sender = &h->sender,
-        .replay = true,
-    };
-    err_t err = coord_write_start(&h->write, &o, &h->shard->out, NULL);
-    ensure(err == OK);
-    coord_write_keep_schema(&h->write, e->view->schema);
-    h->writing = true;
-    if (h->write.pending == 0)
-        end_replay(h);
-}
-
-/* Left by a coordinator that could not settle it, or died: of a node that is alone the one that was
- * it before this start. How old a batch of the future is nobody knows, as a clock was wrong: to
- * replay it too early does no harm. */
-static bool is_due(struct hinter *h, struct bytes id)
-{
-    struct coord_env *e = env_of(h);
-    if (!h->replayed_once && view_is_alone(e->view))
-        return true;
-    int64_t age_us = e->now.wall.us - local_id_time(id.p).us,
-            least_us = 2 * h->shard->host.limits->write_timeout_us;
-    return age_us >= least_us || age_us <= -least_us;
-}
-
-/* One batch further. False: the walk has to wait, as one is written or there were only dead ones,
- * or is over. */
-static bool walk_batches(struct hinter *h)
-{
-    struct coord_env *e = env_of(h);
-    const struct table *batches = local_batches_table(e->view->schema);
-    struct buf out = {0};
-    bool more = false;
-    if (!h->walking)
-        h->walk_at = (struct read_position){0};
-    h->walking = true;
-    err_t err = walk(h, batches, &h->walk_at, h->walk_arena, &h->walk_side, 1, true, &out, &more);
-    struct result_iter it = result_iter(buf_bytes(&out));
-    struct bytes pk;
-    struct cur ops;
-    bool found = err == OK && result_next(&it, &pk, &ops);
-    if (found) {
-        struct op op;
-        do
-            err = op_next(&ops, &op);
-        while (err == OK && op.kind != OP_END && op.kind != OP_ROW);
-        if (err == OK && op.kind == OP_ROW && pk.n == sizeof h->batch_id && is_due(h, pk))
-            replay(h, pk, op.body);
-    }
-    buf_free(&out);
-    if (err == OK && more)
-        return found && !h->writing;
-    h->walking = false;
-    h->replayed_once = true;
-    h->replay_due.us = e->now.mono.us + REPLAY_US;
-    return false;
-}
-
-static void walk_on(struct hinter *h)
-{
-    for (int i = 0; i < BATCHES_A_LOOK && walk_batches(h); i++) {
-    }
 }
 
 /* --- Members that are behind ------------------------------------------------------------------ */
@@ -798,7 +596,7 @@ static void look_for_hints(struct hinter *h)
 {
     struct coord_env *e = env_of(h);
     struct mono_us now = e->now.mono;
-    bool busy = h->targets || h->scanning || h->walking;
+    bool busy = h->targets || h->scanning;
     h->next_look.us = now.us + (busy ? LOOK_US : IDLE_LOOK_US);
     /* Knows nobody's replicas yet; begins nothing any more */
     if (view_self(e->view) == NULL || h->drained)
@@ -813,8 +611,6 @@ static void look_for_hints(struct hinter *h)
         tend_all(h);
     }
     tell_keeps(h);
-    if (now.us >= h->replay_due.us && !h->writing)
-        walk_on(h);
 }
 
 static void hinter_tick(struct part *p)
@@ -844,33 +640,24 @@ static void hinter_drain(struct part *p)
     container_of(p, struct hinter, part)->drained = true;
 }
 
-/* Of a batch some writes may wait for a later view. Hints are on their way to others. */
+/* Hints that are on their way to others are not waited for. */
 static bool hinter_is_idle(const struct part *p)
 {
     const struct hinter *h = container_of(p, const struct hinter, part);
-    return !h->writing && !h->tells_keeps;
+    return !h->tells_keeps;
 }
 
 static void reply(struct sender *sender, struct message *m)
 {
     struct hinter *h = container_of(sender, struct hinter, sender);
-    struct message_write *w = container_of(m, struct message_write, head);
-    if (w->kind == WRITE_HINT) {
-        struct hint_send *x = container_of(w, struct hint_send, message);
-        struct batch *b = x->batch;
-        hints_answer(&b->target->delivery, &b->hints, x->slot, hint_outcome_of(m->err));
-        if (!hints_all_answered(&b->hints))
-            return;
-        end_batch(h, b);
-        if (!h->drained)
-            tend_all(h);
+    struct hint_send *x = container_of(m, struct hint_send, message.head);
+    struct batch *b = x->batch;
+    hints_answer(&b->target->delivery, &b->hints, x->slot, hint_outcome_of(m->err));
+    if (!hints_all_answered(&b->hints))
         return;
-    }
-    if (coord_write_reply(&h->write, m, &h->shard->out) != COORD_ENDED)
-        return;
-    /* While replicas are down coordinators leave batches as fast as clients send them. */
-    if (end_replay(h) && h->walking && !h->drained)
-        walk_on(h);
+    end_batch(h, b);
+    if (!h->drained)
+        tend_all(h);
 }
 
 static void hinter_metrics(const struct part *p, struct shard_metrics *all)
@@ -888,102 +675,34 @@ static void hinter_metrics(const struct part *p, struct shard_metrics *all)
 
 /* --- What waits ------------------------------------------------------------------------------- */
 
-/* A chunk of the hints of one node from *at on. */
-static err_t read_pending(struct hinter *h, const struct uuid *target, uint32_t rows, bool bodies,
-                          struct read_position *at, struct arena *a, struct buf *out, bool *more)
+json_t *hinter_pending(struct shard *s)
 {
-    struct bytes key = bytes_of(target->b, sizeof target->b);
-    struct read_command c = {.table = local_hints_table(env_of(h)->view->schema),
-                             .now_s = wall_s(env_of(h)->now.wall),
-                             .keys = &key,
-                             .keys_count = 1,
-                             .slices = whole,
-                             .slices_count = 1,
-                             .bodies_unneeded = !bodies};
-    struct read_budget budget = {
-        .rows_max = rows, .bytes_max = READ_BYTES_MAX, .scanned_max = SCANNED_MAX};
-    uint64_t seq;
-    if (c.table == NULL)
-        return ERR_NOT_FOUND;
-    return store_read(h->shard->store, &c, at, &budget, a, out, more, &seq);
-}
-
-/* Rows in a chunk; oldest (may be NULL): when the first was written. */
-static uint32_t count_pending(const struct hinter *h, struct bytes chunk, struct wall_us *oldest)
-{
-    const struct table *hints = local_hints_table(h->shard->host.coord.view->schema);
-    struct result_iter it = result_iter(chunk);
-    struct bytes pk, mutation;
-    struct cur ops;
-    uint32_t n = 0;
-    while (result_next(&it, &pk, &ops)) {
-        struct op op;
-        while (op_next(&ops, &op) == OK && op.kind != OP_END) {
-            if (op.kind == OP_ROW && n++ == 0 && oldest &&
-                hint_of_row(hints, op.body, &mutation, &oldest->us) != OK)
-                oldest->us = 0;
-        }
-        result_leave(&it, &ops);
-    }
-    return n;
-}
-
-/* Reads until there is no more, or so many were counted; true: the first read, of one row with its
- * body, told when it was written. */
-static bool count_target(struct hinter *h, struct hinter_pending *p, uint64_t count_max)
-{
-    struct arena a;
-    struct buf chunk = {0};
-    struct read_position at = {0};
-    bool more = true;
-    arena_init(&a, 0);
-    err_t err = OK;
-    for (int reads = 0; err == OK && more && p->count < count_max && reads < 64; reads++) {
-        bool first = p->count == 0;
-        chunk.n = 0;
-        err = read_pending(h, &p->target, first ? 1 : 1000, first, &at, &a, &chunk, &more);
-        if (err == OK)
-            p->count += count_pending(h, buf_bytes(&chunk), first ? &p->oldest : NULL);
-    }
-    p->more = more && err == OK;
-    buf_free(&chunk);
-    arena_free(&a);
-    return p->count > 0;
-}
-
-void hinter_each_pending(struct shard *s, void (*each)(void *ctx, const struct hinter_pending *p),
-                         void *ctx)
-{
-    struct hinter *h = hinter_of(s);
-    uint64_t left = PENDING_MAX;
-    for (struct target *t = h->targets; t; t = t->next) {
-        struct hinter_pending p = {.target = t->id};
-        if (!count_target(h, &p, left > 100 ? left : 100))
+    json_t *all = json_array();
+    uint32_t left = PENDING_MAX;
+    for (struct target *t = hinter_of(s)->targets; t; t = t->next) {
+        struct hints_count n;
+        struct buf id = {0};
+        if (admin_count_hints(s, bytes_of(t->id.b, sizeof t->id.b), left > 100 ? left : 100, false,
+                              &n) != OK)
+            n.more = false;
+        if (n.hints == 0)
             continue;
-        each(ctx, &p);
-        left -= p.count < left ? p.count : left;
+        uuid_print(t->id.b, &id);
+        json_array_append_new(all, json_pack("{s:s%,s:I,s:b,s:I}", "host_id", (const char *)id.p,
+                                             id.n, "count", (json_int_t)n.hints, "more",
+                                             (int)n.more, "oldest_us", (json_int_t)n.first.us));
+        buf_free(&id);
+        left -= n.hints < left ? (uint32_t)n.hints : left;
     }
+    return all;
 }
 
-static void put_pending(void *ctx, const struct hinter_pending *p)
-{
-    struct buf id = {0};
-    uuid_print(p->target.b, &id);
-    json_array_append_new(ctx, json_pack("{s:s%,s:I,s:b,s:I}", "host_id", (const char *)id.p, id.n,
-                                         "count", (json_int_t)p->count, "more", (int)p->more,
-                                         "oldest_us", (json_int_t)p->oldest.us));
-    buf_free(&id);
-}
-
-/* ADMIN_PENDING_HINTS: [{"host_id": uuid, "count": hints waiting, "more": true when there are more
- * than were counted, "oldest_us": when the first was written, wall clock}] */
 static bool hinter_admin(struct part *p, struct message_admin *m)
 {
     struct shard *s = container_of(p, struct hinter, part)->shard;
     if (m->call != ADMIN_PENDING_HINTS)
         return false;
-    m->result = json_array();
-    hinter_each_pending(s, put_pending, m->result);
+    m->result = hinter_pending(s);
     message_reply(&s->out, &m->head, m->result ? OK : ERR_SERVER);
     return true;
 }

@@ -64,48 +64,35 @@ static void tell_too_many(struct partition_denylist *d, const struct bytes *name
 }
 
 /* The table has a partition for each table, and a row for each key. */
-static err_t take_rows(struct partition_denylist *d, struct bytes pk, struct cur *ops)
+static err_t take_row(struct partition_denylist *d, struct bytes pk, struct cur ck)
 {
     const struct column *column = &d->table->columns[d->table->pk_count];
     struct bytes names[2], key;
-    struct op op;
     if (!pk_decode(pk, 2, names))
         return ERR_CORRUPT;
     if (!bytes_equal(pk, d->pk)) {
         d->pk = arena_dup(&d->arena, pk);
         d->of_table = 0;
     }
-    for (;;) {
-        TRY(op_next(ops, &op));
-        if (op.kind == OP_END)
-            return OK;
-        if (op.kind != OP_ROW)
-            continue;
-        if (d->keys == d->o.keys_max || d->of_table == d->o.table_keys_max) {
-            tell_too_many(d, names);
-            continue;
-        }
-        struct cur ck = cur_of(op.ck);
-        TRY(type_key_decode(column->type, column->desc, &ck, &d->arena, &key));
-        denylist_add(d->made, names[0], names[1], key);
-        d->keys++;
-        d->of_table++;
+    if (d->keys == d->o.keys_max || d->of_table == d->o.table_keys_max) {
+        tell_too_many(d, names);
+        return OK;
     }
+    TRY(type_key_decode(column->type, column->desc, &ck, &d->arena, &key));
+    denylist_add(d->made, names[0], names[1], key);
+    d->keys++;
+    d->of_table++;
+    return OK;
 }
 
 static err_t consume(void *ctx, struct bytes result, bool more, bool *want_more)
 {
-    struct partition_denylist *d = ctx;
-    struct result_iter it = result_iter(result);
-    struct bytes pk;
-    struct cur ops;
+    struct result_ops it = result_ops(result);
     (void)more;
     (void)want_more;
-    while (result_next(&it, &pk, &ops)) {
-        TRY(take_rows(d, pk, &ops));
-        result_leave(&it, &ops);
-    }
-    return it.cur.bad ? ERR_CORRUPT : OK;
+    while (result_next_row(&it))
+        TRY(take_row(ctx, it.pk, cur_of(it.op.ck)));
+    return it.err;
 }
 
 static uint32_t rows_wanted(void *ctx)

@@ -3,6 +3,7 @@
 
 #include "cql/schema/index.h"
 #include "server/shard/shard.h"
+#include "storage/cursor.h"
 #include "storage/store.h"
 
 #include <stdlib.h>
@@ -21,10 +22,7 @@ struct vectors_ahead {
     const struct schema *schema;
     size_t next, index;
     const struct table *table;
-    /* Where the next step goes on, and its memory. */
-    struct read_position position;
-    struct buf pk, ck;
-    struct arena arena;
+    struct cursor cursor; /* where the next step goes on */
 };
 
 static struct vectors_ahead *vectors_ahead_of(const struct part *p)
@@ -46,11 +44,10 @@ static bool find_index(struct vectors_ahead *l)
     }
 }
 
-/* Reads some rows that are not known yet. *more: there may be others. */
-static err_t learn(struct vectors_ahead *l, bool *more)
+/* Reads some rows that are not known yet. True if there may be others. What cannot be read is told
+ * to who asks for it. */
+static bool learn(struct vectors_ahead *l)
 {
-    static const uint8_t top[1] = {0xFF};
-    const struct slice all = {bytes_str(""), bytes_of(top, 1)};
     const struct index *x = &l->table->indexes[l->index];
     struct near near = {
         .probe = {.similarity = x->similarity,
@@ -60,39 +57,17 @@ static err_t learn(struct vectors_ahead *l, bool *more)
         .is_first = true,
         .learns = true};
     struct find find = {.slot = x->slot, .near = &near, .or_fail = true};
-    struct read_command c = {.table = l->table,
-                             .find = &find,
-                             .now_s = wall_s(l->shard->host.now.wall),
-                             .is_range = true,
-                             .start_inclusive = true,
-                             .start = TOKEN_MIN,
-                             .end = TOKEN_MAX,
-                             .slices = &all,
-                             .slices_count = 1};
+    struct read_command c = read_command_of_table(l->table, wall_s(l->shard->host.now.wall));
     struct read_budget budget = {.rows_max = 1, .bytes_max = 1, .scanned_max = STEP_WORK};
-    struct buf none = {0};
-    uint64_t seq;
-    err_t err =
-        store_read(l->shard->store, &c, &l->position, &budget, &l->arena, &none, more, &seq);
-    buf_free(&none);
-    return err;
-}
-
-static void keep_position(struct vectors_ahead *l)
-{
-    l->pk.n = l->ck.n = 0;
-    buf_put_bytes(&l->pk, l->position.pk);
-    buf_put_bytes(&l->ck, l->position.ck);
-    l->position.pk = buf_bytes(&l->pk);
-    l->position.ck = buf_bytes(&l->ck);
-    arena_reset(&l->arena);
+    c.find = &find;
+    cursor_aim(&l->cursor, l->shard->store, c, budget, 1);
+    return cursor_next_chunk(&l->cursor) && l->cursor.more;
 }
 
 static void tick(struct part *p)
 {
     struct vectors_ahead *l = vectors_ahead_of(p);
     struct mono_us now = l->shard->host.now.mono;
-    bool more = false;
     if (l->schema == NULL || now.us < l->due.us)
         return;
     l->due.us = now.us + STEP_US;
@@ -101,12 +76,9 @@ static void tick(struct part *p)
         l->next = 0;
         return;
     }
-    /* What cannot be read is told to who asks for it. */
-    if (learn(l, &more) == OK && more) {
-        keep_position(l);
+    if (learn(l))
         return;
-    }
-    l->position = (struct read_position){0};
+    cursor_close(&l->cursor);
     l->index++;
 }
 
@@ -118,7 +90,7 @@ static void view_changed(struct part *p)
     l->schema = l->shard->host.schema;
     l->table = NULL;
     l->next = l->index = 0;
-    l->position = (struct read_position){0};
+    cursor_rewind(&l->cursor);
     l->due = l->shard->host.now.mono;
 }
 
@@ -142,9 +114,7 @@ static void drain(struct part *p)
 static void vectors_ahead_free(struct part *p)
 {
     struct vectors_ahead *l = vectors_ahead_of(p);
-    buf_free(&l->pk);
-    buf_free(&l->ck);
-    arena_free(&l->arena);
+    cursor_close(&l->cursor);
     free(l);
 }
 
@@ -161,6 +131,5 @@ void vectors_ahead_new(struct shard *s)
     ensure(l != NULL);
     l->part.calls = &calls;
     l->shard = s;
-    arena_init(&l->arena, 0);
     shard_add_part(s, &l->part);
 }

@@ -95,7 +95,6 @@ static void answer_at_once(struct shard *s, struct message_admin *m, const char 
 /* {"keyspace", "view"} → {"nodes": [{"address", "status": SUCCESS, STARTED or UNKNOWN}]} */
 void admin_view_status(struct shard *s, struct message_admin *m)
 {
-    static const uint8_t top = 0xFF;
     struct view *v = s->host.coord.view;
     struct bytes keyspace = bytes_str(json_string_value(json_object_get(m->args, "keyspace"))),
                  name = bytes_str(json_string_value(json_object_get(m->args, "view")));
@@ -114,7 +113,7 @@ void admin_view_status(struct shard *s, struct message_admin *m)
     all->asked = m;
     all->view = view_ref(v);
     all->key = bytes_str("");
-    all->all = (struct slice){bytes_str(""), bytes_of(&top, 1)};
+    all->all = (struct slice){bytes_str(""), slice_all.upper};
     all->find = (struct find){.slot = x->slot, .term = bytes_str(""), .or_fail = true};
     all->command = (struct read_command){.table = x->entries,
                                          .find = &all->find,

@@ -4,6 +4,7 @@
 #include "cql/types/value.h"
 #include "server/parts/damage.h"
 #include "server/paxos/cells.h"
+#include "storage/cursor.h"
 
 enum {
     AHEAD_US = 4 * 1000 * 1000,
@@ -28,12 +29,12 @@ static void raise_floor(struct ceiling *c, int64_t us)
     c->floor = ballot_max(c->floor, (struct ballot){us, UINT64_MAX});
 }
 
-static err_t take_ceiling_row(void *ctx, struct bytes key, struct bytes ck, const struct row *r)
+static err_t take_ceiling_row(struct ceiling *c, struct bytes body)
 {
-    (void)key, (void)ck;
-    struct ceiling *c = ctx;
+    struct row row;
+    TRY(row_decode(body, &row));
     const struct column *column = table_column(table_of(c), bytes_str("in_progress_ballot"));
-    struct cell_iter cells = row_cells(r);
+    struct cell_iter cells = row_cells(&row);
     struct cell cell;
     while (cell_next(&cells, &cell)) {
         if (cell.column_id != column->id || cell.value.n != 16)
@@ -108,27 +109,19 @@ err_t ceiling_floor(struct ceiling *c, struct ballot *floor)
     *floor = floor_now(c);
     if (c->is_read)
         return OK;
-    static const struct slice whole = {{(const uint8_t *)"", 0}, {(const uint8_t *)"\xff", 1}};
-    const struct table *t = table_of(c);
     struct bytes key = bytes_str(row_key);
-    struct read_command command = {
-        .table = t, .keys = &key, .keys_count = 1, .slices = &whole, .slices_count = 1};
     struct read_budget budget = {
         .rows_max = 1, .bytes_max = READ_BYTES_MAX, .scanned_max = UINT32_MAX};
-    struct read_position position = {0};
+    struct cursor rows = {0};
     struct arena a;
-    struct buf rows = {0};
-    bool more;
-    uint64_t seq;
     arena_init(&a, 0);
-    err_t err = store_read(c->shard->store, &command, &position, &budget, &a, &rows, &more, &seq);
-    if (err == OK)
-        err = cells_read_rows(buf_bytes(&rows), take_ceiling_row, c);
+    cursor_aim(&rows, c->shard->store, read_command_of_partition(table_of(c), &key, 0), budget, 1);
+    err_t err = cursor_next(&rows) ? take_ceiling_row(c, rows.row.op.body) : rows.err;
     if (err == OK)
         err = take_lost(c, &a);
     if (err == OK)
         err = take_damaged(c, &a);
-    buf_free(&rows);
+    cursor_close(&rows);
     arena_free(&a);
     c->is_read = err == OK;
     c->read_at = c->shard->host.now.mono;

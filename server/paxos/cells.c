@@ -1,29 +1,6 @@
 /* See cells.h. */
 #include "server/paxos/cells.h"
 
-err_t cells_read_rows(struct bytes result,
-                      err_t (*take)(void *ctx, struct bytes key, struct bytes ck,
-                                    const struct row *r),
-                      void *ctx)
-{
-    struct result_iter it = result_iter(result);
-    struct bytes key;
-    struct cur ops;
-    while (result_next(&it, &key, &ops)) {
-        struct op op;
-        do {
-            struct row row;
-            TRY(op_next(&ops, &op));
-            if (op.kind != OP_ROW)
-                continue;
-            TRY(row_decode(op.body, &row));
-            TRY(take(ctx, key, op.ck, &row));
-        } while (op.kind != OP_END);
-        result_leave(&it, &ops);
-    }
-    return it.cur.bad ? ERR_CORRUPT : OK;
-}
-
 struct bytes cells_state_ck(const struct table *rounds, const struct uuid *table_id,
                             struct arena *a)
 {
@@ -41,9 +18,11 @@ struct bytes cells_witness_ck(const struct table *rounds, struct ballot id, stru
     return cells_state_ck(rounds, &as_id, a);
 }
 
-err_t cells_get_state(const struct table *rounds, const struct row *r, struct round_state *out)
+err_t cells_get_state(const struct table *rounds, struct bytes body, struct round_state *out)
 {
-    struct cell_iter cells = row_cells(r);
+    struct row row;
+    TRY(row_decode(body, &row));
+    struct cell_iter cells = row_cells(&row);
     struct cell cell;
     while (cell_next(&cells, &cell)) {
         const struct column *c = table_column_by_id(rounds, cell.column_id);

@@ -5,12 +5,6 @@
 #include "cql/data/read.h"
 #include "server/paxos/state.h"
 
-/* Gives each row of what a read has brought to take(); ends with the first error. ERR_CORRUPT. */
-err_t cells_read_rows(struct bytes result,
-                      err_t (*take)(void *ctx, struct bytes key, struct bytes ck,
-                                    const struct row *r),
-                      void *ctx) MUST_USE;
-
 /* Return the clustering key in a table of rounds: of the state of a table's partition, and of the
  * witness of a transaction. A witness has the column `committed` alone, with the intent less its
  * mutation. */
@@ -18,7 +12,7 @@ struct bytes cells_state_ck(const struct table *rounds, const struct uuid *table
                             struct arena *a);
 struct bytes cells_witness_ck(const struct table *rounds, struct ballot id, struct arena *a);
 /* Sets what a row of a table of rounds has of a state, which points into it. ERR_CORRUPT. */
-err_t cells_get_state(const struct table *rounds, const struct row *r,
+err_t cells_get_state(const struct table *rounds, struct bytes body,
                       struct round_state *out) MUST_USE;
 /* Returns the command that reads one row of a table of rounds. *key must outlive it. */
 struct read_command cells_command(const struct table *rounds, const struct bytes *key,

@@ -5,6 +5,7 @@
 #include "cql/base/map.h"
 #include "cql/schema/rounds.h"
 #include "server/paxos/cells.h"
+#include "storage/cursor.h"
 
 #include <stdlib.h>
 
@@ -40,8 +41,7 @@ struct leftovers {
     /* The walk: whether one is under way, and where; what asks for the next one. */
     bool is_walking, has_missed;
     struct uuid table_id; /* none: the first table */
-    struct read_position position;
-    struct buf position_bytes;
+    struct cursor cursor;
     uint64_t walked_epoch;
     struct mono_us walked;
 };
@@ -63,7 +63,7 @@ void leftovers_free(struct leftovers *l)
         free(slot->value);
     map_free(&l->notes);
     buf_free(&l->name);
-    buf_free(&l->position_bytes);
+    cursor_close(&l->cursor);
     free(l);
 }
 
@@ -138,11 +138,10 @@ struct search {
     bool is_found;
 };
 
-static err_t take_row(void *ctx, struct bytes key, struct bytes ck, const struct row *r)
+static err_t take_row(struct search *s, struct bytes key, struct bytes ck, struct bytes body)
 {
-    struct search *s = ctx;
     struct round_state state = {0};
-    TRY(cells_get_state(s->rounds, r, &state));
+    TRY(cells_get_state(s->rounds, body, &state));
     const struct proposal *p = round_state_open(&state);
     if (p == NULL && proposal_is_intent(&state.committed) &&
         bytes_equal(ck, cells_witness_ck(s->rounds, state.committed.ballot, &s->arena)))
@@ -159,23 +158,23 @@ static err_t take_row(void *ctx, struct bytes key, struct bytes ck, const struct
     return OK;
 }
 
-static err_t search_rows(struct search *s, const struct read_command *c, struct read_position *at,
-                         bool *more)
+/* Searches the cursor's next chunk. */
+static err_t search_rows(struct search *s, struct read_command command, struct cursor *c)
 {
     struct read_budget budget = {
         .rows_max = STEP_ROWS, .bytes_max = STEP_BYTES, .scanned_max = 4 * STEP_ROWS};
-    struct buf rows = buf_in(&s->arena);
-    uint64_t seq;
-    TRY(store_read(s->leftovers->shard->store, c, at, &budget, &s->arena, &rows, more, &seq));
-    return cells_read_rows(buf_bytes(&rows), take_row, s);
+    cursor_aim(c, s->leftovers->shard->store, command, budget, 1);
+    while (cursor_next(c))
+        TRY(take_row(s, c->row.pk, c->row.op.ck, c->row.op.body));
+    return c->err;
 }
 
 static err_t search_row(struct search *s, const struct bytes *key, struct bytes ck)
 {
-    struct read_command command = cells_command(s->rounds, key, ck, &s->arena);
-    struct read_position start = {0};
-    bool more;
-    return search_rows(s, &command, &start, &more);
+    struct cursor c = {0};
+    err_t err = search_rows(s, cells_command(s->rounds, key, ck, &s->arena), &c);
+    cursor_close(&c);
+    return err;
 }
 
 /* Returns true if something may be left. A node that is no replica any more has nothing to do with
@@ -232,42 +231,25 @@ static const struct table *next_rounds(const struct schema *schema, const struct
     return next;
 }
 
-static void keep_position(struct leftovers *l)
-{
-    struct buf kept = {0};
-    buf_put_bytes(&kept, l->position.pk);
-    buf_put_bytes(&kept, l->position.ck);
-    buf_u8(&kept, 0);
-    l->position.pk.p = kept.p;
-    l->position.ck.p = kept.p + l->position.pk.n;
-    buf_free(&l->position_bytes);
-    l->position_bytes = kept;
-}
-
 static void take_step(struct leftovers *l)
 {
     const struct schema *schema = l->shard->host.schema;
     struct search s = {.leftovers = l,
-                       .rounds = l->position.set ? schema_table_by_id(schema, &l->table_id) : NULL};
-    bool more = false;
+                       .rounds =
+                           l->cursor.at.set ? schema_table_by_id(schema, &l->table_id) : NULL};
     if (s.rounds == NULL) {
         s.rounds = next_rounds(schema, &l->table_id);
-        l->position = (struct read_position){0};
+        cursor_rewind(&l->cursor);
     }
     l->is_walking = s.rounds != NULL;
     if (!l->is_walking)
         return;
     l->table_id = s.rounds->id;
-    struct read_command command = read_command_of_table(s.rounds, 0);
     arena_init(&s.arena, 0);
-    if (search_rows(&s, &command, &l->position, &more) != OK) { /* as while it is rebuilt */
-        l->has_missed = true;
-        more = false;
-    }
-    if (more)
-        keep_position(l);
-    else
-        l->position.set = false;
+    err_t err = search_rows(&s, read_command_of_table(s.rounds, 0), &l->cursor);
+    l->has_missed |= err != OK; /* as while it is rebuilt */
+    if (err != OK || !l->cursor.more)
+        cursor_close(&l->cursor);
     arena_free(&s.arena);
 }
 

@@ -14,6 +14,7 @@
 #include "server/paxos/proposer.h"
 #include "server/paxos/voter.h"
 #include "server/shard/attached.h"
+#include "storage/cursor.h"
 
 #include <stdlib.h>
 
@@ -33,7 +34,7 @@ struct operations {
     struct shard *shard;
     /* Operations, and questions to the voter, that found the memtables full. */
     struct message_queue parked;
-    struct buf rows;
+    struct cursor rows;
     struct forwards *forwards;
     struct proposer *proposer;
     struct leftovers *leftovers;
@@ -47,21 +48,20 @@ static struct operations *of_part(const struct part *p)
 
 /* --- One operation ---------------------------------------------------------------------------- */
 
-/* Reads the answer to a command on one partition, up to rows_max rows, into o->rows. */
+/* Reads the answer to a command on one partition, up to rows_max rows, into o->rows.chunk. */
 static err_t read_rows(struct operations *o, const struct read_command *c, uint32_t rows_max,
-                       struct arena *a, uint64_t *seq)
+                       uint64_t *seq)
 {
     struct read_budget budget = {
         .rows_max = rows_max, .bytes_max = READ_BYTES_MAX, .scanned_max = UINT32_MAX};
-    struct read_position position = {0};
-    bool more;
-    uint64_t used = 0;
-    o->rows.n = 0;
-    TRY(store_read(o->shard->store, c, &position, &budget, a, &o->rows, &more, &used));
+    cursor_rewind(&o->rows);
+    cursor_aim(&o->rows, o->shard->store, *c, budget, 1);
+    if (!cursor_next_chunk(&o->rows))
+        return o->rows.err;
     shard_count_read(o->shard, c->table);
-    if (used > *seq)
-        *seq = used;
-    return more && rows_max == UINT32_MAX ? ERR_OVERLOADED : OK;
+    if (o->rows.seq > *seq)
+        *seq = o->rows.seq;
+    return o->rows.more && rows_max == UINT32_MAX ? ERR_OVERLOADED : OK;
 }
 
 /* Returns ERR_BUSY if it has seen something expired that only a round can record. */
@@ -70,7 +70,7 @@ static err_t judge(struct operations *o, struct message_cas *c, uint64_t *seq)
     struct execute_host *h = &o->shard->host;
     int64_t time_s = cas_time(h, c->decided.time_s);
     struct cas_moment m = cas_moment_of(h, time_s, &c->answer);
-    err_t err = read_rows(o, cas_command(c->run), UINT32_MAX, &c->answer, seq);
+    err_t err = read_rows(o, cas_command(c->run), UINT32_MAX, seq);
     if (err == ERR_OVERLOADED)
         return fail_set(&c->fail, ERR_INVALID,
                         "The rows of a conditional update are too large: it, or a transaction, may "
@@ -78,14 +78,14 @@ static err_t judge(struct operations *o, struct message_cas *c, uint64_t *seq)
                         READ_BYTES_MAX);
     TRY(err);
     if (!view_is_alone(h->coord.view) &&
-        cas_must_record(buf_bytes(&o->rows), time_s, c->decided.time_s))
+        cas_must_record(buf_bytes(&o->rows.chunk), time_s, c->decided.time_s))
         return ERR_BUSY;
-    TRY(cas_judge(c->run, &m, arena_dup(&c->answer, buf_bytes(&o->rows)), &c->verdict));
+    TRY(cas_judge(c->run, &m, arena_dup(&c->answer, buf_bytes(&o->rows.chunk)), &c->verdict));
     if (!c->verdict.wants_first)
         return OK;
     bool found;
-    TRY(read_rows(o, cas_first_command(c->run), FIRST_ROWS_MAX, &c->answer, seq));
-    return cas_show_first(c->run, &m, buf_bytes(&o->rows), &c->verdict, &found);
+    TRY(read_rows(o, cas_first_command(c->run), FIRST_ROWS_MAX, seq));
+    return cas_show_first(c->run, &m, buf_bytes(&o->rows.chunk), &c->verdict, &found);
 }
 
 static void have_voted(struct operations *o, struct message_cas *c)
@@ -130,8 +130,8 @@ static bool try_here(struct operations *o, struct message_cas *c)
         message_reply(&s->out, m, err);
     else if (!proposer_awaits_logs(o->proposer, c, seq))
         shard_answer_synced(s, m, seq);
-    if (o->rows.cap > KEEP_BYTES)
-        buf_free(&o->rows);
+    if (o->rows.chunk.cap > KEEP_BYTES)
+        cursor_close(&o->rows);
     return true;
 }
 
@@ -243,7 +243,7 @@ static void free_part(struct part *p)
     forwards_free(o->forwards);
     voter_free(o->voter);
     leftovers_free(o->leftovers);
-    buf_free(&o->rows);
+    cursor_close(&o->rows);
     free(o);
 }
 

@@ -23,6 +23,7 @@
 #include "server/paxos/combined.h"
 #include "server/paxos/recall.h"
 #include "server/shard/attached.h"
+#include "storage/cursor.h"
 
 #include <stdlib.h>
 
@@ -39,7 +40,9 @@ struct voter {
     struct claims claims;
     struct leftovers *leftovers;
     struct arena arena; /* of the question at hand */
-    struct buf rows, bytes;
+    struct cursor cursor;
+    struct bytes rows; /* of the answer; they are the cursor's */
+    struct buf bytes;
 };
 
 struct voter *voter_new(struct shard *s, struct leftovers *l)
@@ -59,7 +62,7 @@ void voter_free(struct voter *v)
     if (v == NULL)
         return;
     arena_free(&v->arena);
-    buf_free(&v->rows);
+    cursor_close(&v->cursor);
     buf_free(&v->bytes);
     recall_free(&v->recall);
     claims_free(&v->claims);
@@ -69,8 +72,8 @@ void voter_free(struct voter *v)
 static void end_question(struct voter *v)
 {
     arena_reset(&v->arena);
-    if (v->rows.cap > KEEP_BYTES)
-        buf_free(&v->rows);
+    if (v->cursor.chunk.cap > KEEP_BYTES)
+        cursor_close(&v->cursor);
     if (v->bytes.cap > KEEP_BYTES)
         buf_free(&v->bytes);
 }
@@ -97,19 +100,19 @@ static void note_seq(struct vote *x, uint64_t seq)
         x->seq = seq;
 }
 
-static err_t read_rows(struct vote *x, const struct read_command *c, size_t bytes_max,
-                       struct buf *out)
+/* Reads all that a command gives. *out is valid until the next read. */
+static err_t read_rows(struct vote *x, struct read_command command, size_t bytes_max,
+                       struct bytes *out)
 {
     struct read_budget budget = {
         .rows_max = UINT32_MAX, .bytes_max = bytes_max, .scanned_max = UINT32_MAX};
-    struct read_position position = {0};
-    bool more;
-    uint64_t seq = 0;
-    out->n = 0;
-    TRY(store_read(x->voter->shard->store, c, &position, &budget, &x->voter->arena, out, &more,
-                   &seq));
-    note_seq(x, seq);
-    return more ? ERR_READ_FAILURE : OK;
+    struct cursor *c = &x->voter->cursor;
+    cursor_rewind(c);
+    cursor_aim(c, x->voter->shard->store, command, budget, 1);
+    bool has_read = cursor_next_chunk(c);
+    *out = buf_bytes(&c->chunk);
+    note_seq(x, c->seq);
+    return !has_read ? c->err : c->more ? ERR_READ_FAILURE : OK;
 }
 
 /* Reads are to go on when the disk is full, so what they need written may use the reserve. A vote
@@ -132,37 +135,30 @@ static void find_state(struct vote *x)
     x->partition = hash_bytes(x->ask.key, x->voter->seed ^ load_be64(x->ask.table_id.b));
 }
 
-/* Reads a row of the table of rounds into the voter's bytes. */
-static err_t read_row(struct vote *x, struct bytes ck)
+/* Reads the body of a row of the table of rounds; null if there is none. */
+static err_t read_row(struct vote *x, struct bytes ck, struct bytes *body)
 {
-    struct read_command command = cells_command(x->rounds, &x->ask.key, ck, &x->voter->arena);
-    return read_rows(x, &command, ASK_ROWS_BYTES_MAX, &x->voter->bytes);
-}
-
-static err_t take_state(void *ctx, struct bytes key, struct bytes ck, const struct row *r)
-{
-    (void)key, (void)ck;
-    struct vote *x = ctx;
-    return cells_get_state(x->rounds, r, &x->state);
+    struct bytes answer;
+    TRY(read_rows(x, cells_command(x->rounds, &x->ask.key, ck, &x->voter->arena),
+                  ASK_ROWS_BYTES_MAX, &answer));
+    struct result_ops it = result_ops(answer);
+    *body = result_next_row(&it) ? it.op.body : BYTES_NULL;
+    return it.err;
 }
 
 static err_t read_state(struct vote *x)
 {
-    TRY(read_row(x, x->ck));
-    return cells_read_rows(arena_dup(&x->voter->arena, buf_bytes(&x->voter->bytes)), take_state, x);
-}
-
-static err_t take_witness(void *ctx, struct bytes key, struct bytes ck, const struct row *r)
-{
-    (void)key, (void)ck, (void)r;
-    *(bool *)ctx = true;
-    return OK;
+    struct bytes body;
+    TRY(read_row(x, x->ck, &body));
+    return body.p ? cells_get_state(x->rounds, arena_dup(&x->voter->arena, body), &x->state) : OK;
 }
 
 static err_t read_witness(struct vote *x, bool *is_there)
 {
-    TRY(read_row(x, cells_witness_ck(x->rounds, x->ask.about, &x->voter->arena)));
-    return cells_read_rows(buf_bytes(&x->voter->bytes), take_witness, is_there);
+    struct bytes body;
+    TRY(read_row(x, cells_witness_ck(x->rounds, x->ask.about, &x->voter->arena), &body));
+    *is_there |= !bytes_is_null(body);
+    return OK;
 }
 
 static struct cell cell_of(const struct table *t, const char *name, int64_t us, struct bytes value)
@@ -341,15 +337,15 @@ static bool is_stored(struct vote *x, struct bytes mutation)
 {
     struct arena *a = &x->voter->arena;
     struct read_command command;
-    struct buf stored = buf_in(a), lacking = buf_in(a);
+    struct bytes stored;
+    struct buf lacking = buf_in(a);
     struct combined with = {.arena = a, .key = x->ask.key};
     if (combined_command_of(x->table, mutation, a, &command) != OK ||
-        read_rows(x, &command, ASK_ROWS_BYTES_MAX, &stored) != OK)
+        read_rows(x, command, ASK_ROWS_BYTES_MAX, &stored) != OK)
         return false;
-    with.rows = buf_bytes(&stored);
+    with.rows = stored;
     return combined_add(&with, NULL, mutation, true) == OK &&
-           result_diff(&command, (struct wall_us){0}, with.rows, buf_bytes(&stored), &lacking) ==
-               OK &&
+           result_diff(&command, (struct wall_us){0}, with.rows, stored, &lacking) == OK &&
            lacking.n == 0;
 }
 
@@ -432,7 +428,7 @@ static err_t look_at_vote(struct vote *x, struct round_reply *r)
         !bytes_equal(command.keys[0], x->ask.key))
         return ERR_CORRUPT;
     shard_count_read(x->voter->shard, x->table);
-    return read_rows(x, &command, x->ask.rows_bytes_max, &x->voter->rows);
+    return read_rows(x, command, x->ask.rows_bytes_max, &x->voter->rows);
 }
 
 static err_t accept(struct vote *x, struct round_reply *r)
@@ -501,7 +497,7 @@ static err_t answer_forget(struct vote *x)
 
 static err_t answer(struct vote *x, struct round_reply *r)
 {
-    x->voter->rows.n = 0;
+    x->voter->rows = BYTES_NULL;
     find_state(x);
     if (x->ask.what != ROUND_PREPARE)
         claims_release(&x->voter->claims, x->partition, &x->ask.claim);
@@ -613,7 +609,7 @@ bool voter_serve(struct voter *v, struct message *m)
     bool waits = err == ERR_OVERLOADED && m->deadline.us > v->shard->host.now.mono.us;
     if (err == OK) {
         b->reply.n = 0;
-        ask_put_reply(&b->reply, &r, buf_bytes(&v->rows));
+        ask_put_reply(&b->reply, &r, v->rows);
         shard_answer_synced(v->shard, m, x.seq);
     } else if (!waits) {
         message_reply(&v->shard->out, m, err);

@@ -1,8 +1,10 @@
-/* Hints that wait in a shard: counted for an operator, or dropped. They are counted by reading the
- * table, which is no hot path: nothing need be kept in step. */
+/* Hints that wait in a shard: counted for an operator, or dropped. */
+#include "server/shard/admin_hints.h"
+
+#include "cql/types/value.h"
 #include "repair/local.h"
 #include "server/shard/admin_call.h"
-#include "server/shard/shard.h"
+#include "storage/cursor.h"
 
 enum {
     CHUNK_ROWS = 2000,
@@ -13,256 +15,134 @@ enum {
     COUNTED_MIN = 100, /* of each node */
 };
 
-static const struct slice whole[] = {{{(const uint8_t *)"", 0}, {(const uint8_t *)"\xff", 1}}};
-
-/* A walk over the hints; positions live in two arenas in turn. */
-struct walk {
-    struct shard *shard;
-    const struct table *table;
-    struct read_position at;
-    struct arena arenas[2];
-    uint8_t side;
-    struct buf rows;
-    bool more;
-};
-
-static void walk_begin(struct walk *w, struct shard *s)
+/* Hints are read without their mutations. */
+static void aim(struct cursor *c, struct shard *s, struct read_command command, uint32_t rows_max)
 {
-    *w = (struct walk){.shard = s, .table = local_hints_table(s->host.schema)};
-    arena_init(&w->arenas[0], 0);
-    arena_init(&w->arenas[1], 0);
-    w->more = w->table != NULL;
+    struct read_budget budget = {.rows_max = rows_max < CHUNK_ROWS ? rows_max : CHUNK_ROWS,
+                                 .bytes_max = CHUNK_BYTES,
+                                 .scanned_max = 4 * CHUNK_ROWS};
+    command.table = local_hints_table(s->host.schema);
+    command.now_s = wall_s(s->host.now.wall);
+    command.bodies_unneeded = true;
+    cursor_aim(c, s->store, command, budget, CHUNKS_MAX);
 }
 
-static void walk_end(struct walk *w)
+/* Aims the cursor at the first hint of each node. */
+static void aim_at_targets(struct cursor *c, struct shard *s)
 {
-    buf_free(&w->rows);
-    arena_free(&w->arenas[0]);
-    arena_free(&w->arenas[1]);
+    struct read_command command = read_command_of_table(NULL, 0);
+    command.partition_limit = 1;
+    aim(c, s, command, CHUNK_ROWS);
 }
 
-/* The next rows into w->rows; partition_limit 1: only the first of each target. */
-static err_t walk_next(struct walk *w, uint32_t partition_limit)
+static bool next_target(struct cursor *c)
 {
-    struct read_command c = {.table = w->table,
-                             .now_s = wall_s(w->shard->host.now.wall),
-                             .is_range = true,
-                             .start = {INT64_MIN},
-                             .start_inclusive = true,
-                             .end = {INT64_MAX},
-                             .slices = whole,
-                             .slices_count = 1,
-                             .bodies_unneeded = true,
-                             .partition_limit = partition_limit};
-    struct read_budget budget = {
-        .rows_max = CHUNK_ROWS, .bytes_max = CHUNK_BYTES, .scanned_max = 4 * CHUNK_ROWS};
-    uint64_t seq;
-    w->rows.n = 0;
-    w->side ^= 1;
-    arena_reset(&w->arenas[w->side]);
-    return store_read(w->shard->store, &c, &w->at, &budget, &w->arenas[w->side], &w->rows, &w->more,
-                      &seq);
+    while (cursor_next(c))
+        if (c->row.pk.n == sizeof(struct uuid))
+            return true;
+    return false;
+}
+
+static const char *host_text(struct bytes id, struct buf *text)
+{
+    text->n = 0;
+    uuid_print(id.p, text);
+    buf_u8(text, 0);
+    return (const char *)text->p;
 }
 
 /* --- Counting --------------------------------------------------------------------------------- */
 
-static struct bytes uuid_text(const uint8_t *b, struct arena *a)
+err_t admin_count_hints(struct shard *s, struct bytes host_id, uint32_t rows_max, bool reversed,
+                        struct hints_count *out)
 {
-    struct buf t = buf_in(a);
-    for (int i = 0; i < 16; i++)
-        buf_printf(&t, "%s%02x", i == 4 || i == 6 || i == 8 || i == 10 ? "-" : "", b[i]);
-    return buf_bytes(&t);
-}
-
-/* When the hint under that clustering key was written; 0: it is none. */
-static int64_t time_of(const struct table *hints, struct bytes ck, struct arena *a)
-{
-    struct bytes id;
-    struct cur c = cur_of(ck);
-    const struct column *column = table_ck(hints, 0);
-    bool good = type_key_decode(column->type, column->desc, &c, a, &id) == OK && id.n == 16;
-    return good ? local_id_time(id.p).us : 0;
-}
-
-struct count {
-    uint64_t hints;
-    int64_t first_us, last_us;
-    bool more;
-};
-
-static err_t count_rows(const struct table *hints, struct bytes rows, struct count *n)
-{
-    struct result_iter it = result_iter(rows);
-    struct bytes pk;
-    struct cur ops;
-    struct arena a;
-    err_t err = OK;
-    arena_init(&a, 0);
-    while (err == OK && result_next(&it, &pk, &ops)) {
-        struct op op = {.kind = OP_PARTITION_DELETION};
-        while ((err = op_next(&ops, &op)) == OK && op.kind != OP_END) {
-            if (op.kind != OP_ROW)
-                continue;
-            int64_t us = time_of(hints, op.ck, &a);
-            if (n->hints++ == 0)
-                n->first_us = us;
-            n->last_us = us;
-        }
-        result_leave(&it, &ops);
+    struct read_command command = read_command_of_partition(NULL, &host_id, 0);
+    struct cursor c = {0};
+    command.reversed = reversed;
+    aim(&c, s, command, rows_max);
+    *out = (struct hints_count){0};
+    bool has_row;
+    while ((has_row = cursor_next(&c)) && out->hints < rows_max) {
+        uint8_t id[16];
+        bool is_hint = hint_id_of_row(c.command.table, c.row.op.ck, id) == OK;
+        out->last = is_hint ? local_id_time(id) : (struct wall_us){0};
+        if (out->hints++ == 0)
+            out->first = out->last;
     }
-    arena_free(&a);
-    return err == OK && it.cur.bad ? ERR_CORRUPT : err;
-}
-
-/* The hints of one node from the first, or reversed from the last, up to so many. */
-static err_t count_target(struct shard *s, const struct table *hints, struct bytes id,
-                          uint32_t rows_max, bool reversed, struct count *n)
-{
-    struct read_command c = {.table = hints,
-                             .now_s = wall_s(s->host.now.wall),
-                             .keys = &id,
-                             .keys_count = 1,
-                             .slices = whole,
-                             .slices_count = 1,
-                             .reversed = reversed,
-                             .bodies_unneeded = true};
-    struct read_position at = {0};
-    struct arena arenas[2];
-    struct buf rows = {0};
-    err_t err = OK;
-    n->more = true;
-    arena_init(&arenas[0], 0);
-    arena_init(&arenas[1], 0);
-    for (int i = 0; err == OK && n->more && n->hints < rows_max && i < CHUNKS_MAX; i++) {
-        uint64_t left = rows_max - n->hints, seq;
-        struct read_budget budget = {.rows_max = left < CHUNK_ROWS ? (uint32_t)left : CHUNK_ROWS,
-                                     .bytes_max = CHUNK_BYTES,
-                                     .scanned_max = 4 * CHUNK_ROWS};
-        rows.n = 0;
-        arena_reset(&arenas[i & 1]);
-        err = store_read(s->store, &c, &at, &budget, &arenas[i & 1], &rows, &n->more, &seq);
-        if (err == OK)
-            err = count_rows(hints, buf_bytes(&rows), n);
-    }
-    buf_free(&rows);
-    arena_free(&arenas[0]);
-    arena_free(&arenas[1]);
-    return err;
+    out->more = has_row || c.more;
+    return cursor_close(&c);
 }
 
 /* Adds {"hints", "oldest_us", "newest_us", "more"} of a node that has some. */
-static err_t put_target(struct shard *s, const struct table *hints, struct bytes id,
-                        uint32_t rows_max, json_t *all)
+static err_t put_target(struct shard *s, struct bytes id, uint32_t rows_max, json_t *all)
 {
-    struct count n = {0}, last = {0};
-    struct arena a;
-    TRY(count_target(s, hints, id, rows_max, false, &n));
+    struct hints_count n, newest = {0};
+    struct buf text = {0};
+    TRY(admin_count_hints(s, id, rows_max, false, &n));
     if (n.hints == 0)
         return OK;
     if (n.more)
-        TRY(count_target(s, hints, id, 1, true, &last));
-    arena_init(&a, 0);
-    json_object_set_new(all, arena_cstr(&a, uuid_text(id.p, &a)),
+        TRY(admin_count_hints(s, id, 1, true, &newest));
+    json_object_set_new(all, host_text(id, &text),
                         json_pack("{s:I,s:I,s:I,s:b}", "hints", (json_int_t)n.hints, "oldest_us",
-                                  (json_int_t)n.first_us, "newest_us",
-                                  (json_int_t)(last.hints ? last.first_us : n.last_us), "more",
+                                  (json_int_t)n.first.us, "newest_us",
+                                  (json_int_t)(newest.hints ? newest.first : n.last).us, "more",
                                   (int)n.more));
-    arena_free(&a);
+    buf_free(&text);
     return OK;
-}
-
-/* Appends the 16 bytes of each node that has hints. */
-static err_t find_targets(struct walk *w, struct buf *out)
-{
-    err_t err = OK;
-    for (int i = 0; err == OK && w->more && i < CHUNKS_MAX; i++) {
-        err = walk_next(w, 1);
-        struct result_iter it = result_iter(buf_bytes(&w->rows));
-        struct bytes pk;
-        struct cur ops;
-        while (err == OK && result_next(&it, &pk, &ops)) {
-            if (pk.n == 16)
-                buf_put_bytes(out, pk);
-            err = result_skip(&it, &ops);
-        }
-    }
-    return err;
 }
 
 /* {"targets": {host id: {"hints", "oldest_us", "newest_us": wall clock, "more": true if there are
  * more hints than were counted}}, "partial": true if there may be other nodes} */
 void admin_hints(struct shard *s, struct message_admin *m)
 {
-    struct walk w;
+    struct cursor c = {0};
     struct buf ids = {0};
     json_t *all = json_object();
-    walk_begin(&w, s);
-    err_t err = find_targets(&w, &ids);
+    for (aim_at_targets(&c, s); next_target(&c);)
+        buf_put_bytes(&ids, c.row.pk);
+    m->result = json_pack("{s:o,s:b}", "targets", all, "partial", (int)c.more);
+    err_t err = cursor_close(&c);
     size_t count = ids.n / 16;
     uint32_t each = count ? (uint32_t)(COUNTED_MAX / count) : 0;
     for (size_t i = 0; err == OK && i < count; i++)
-        err = put_target(s, w.table, bytes_of(ids.p + 16 * i, 16),
-                         each > COUNTED_MIN ? each : COUNTED_MIN, all);
-    m->result = json_pack("{s:o,s:b}", "targets", all, "partial", (int)w.more);
+        err = put_target(s, bytes_of(ids.p + 16 * i, 16), each > COUNTED_MIN ? each : COUNTED_MIN,
+                         all);
     buf_free(&ids);
-    walk_end(&w);
     message_reply(&s->out, &m->head, err);
 }
 
 /* --- Dropping --------------------------------------------------------------------------------- */
 
-static bool is_wanted(const json_t *args, struct bytes id, struct arena *a)
+static bool is_wanted(const json_t *args, const char *host)
 {
     const json_t *hosts = json_object_get(args, "hosts");
-    if (hosts == NULL)
-        return true;
-    struct bytes name = uuid_text(id.p, a);
     for (size_t i = 0; i < json_array_size(hosts); i++)
-        if (bytes_equal_str(name, json_string_value(json_array_get(hosts, i))))
+        if (strcmp(host, json_string_value(json_array_get(hosts, i))) == 0)
             return true;
-    return false;
-}
-
-static err_t drop_rows(struct walk *w, const json_t *args, json_int_t *dropped)
-{
-    struct result_iter it = result_iter(buf_bytes(&w->rows));
-    struct now now = w->shard->host.now;
-    struct bytes pk;
-    struct cur ops;
-    struct arena a;
-    err_t err = OK;
-    arena_init(&a, 0);
-    while (err == OK && result_next(&it, &pk, &ops)) {
-        if (pk.n == 16 && is_wanted(args, pk, &a)) {
-            struct uuid id;
-            struct buf b = buf_in(&a);
-            uint64_t seq;
-            memcpy(id.b, pk.p, 16);
-            hint_put_removal_all(&b, w->table, &id, now.wall.us, now.wall);
-            err = store_write(w->shard->store, buf_bytes(&b), true, &seq);
-            ++*dropped;
-        }
-        if (err == OK)
-            err = result_skip(&it, &ops);
-    }
-    arena_free(&a);
-    return err;
+    return hosts == NULL;
 }
 
 /* args: {"hosts": [host ids]}, or without: of all nodes. Result {"targets": nodes whose hints were
  * dropped}. */
 void admin_truncate_hints(struct shard *s, struct message_admin *m)
 {
-    struct walk w;
-    err_t err = OK;
+    struct cursor c = {0};
+    struct buf b = {0};
+    struct wall_us now = s->host.now.wall;
     json_int_t dropped = 0;
-    walk_begin(&w, s);
-    for (int i = 0; err == OK && w.more && i < CHUNKS_MAX; i++) {
-        err = walk_next(&w, 1);
-        if (err == OK)
-            err = drop_rows(&w, m->args, &dropped);
+    for (aim_at_targets(&c, s); c.err == OK && next_target(&c);) {
+        struct uuid id;
+        uint64_t seq;
+        if (!is_wanted(m->args, host_text(c.row.pk, &b)))
+            continue;
+        memcpy(id.b, c.row.pk.p, sizeof id.b);
+        b.n = 0;
+        hint_put_removal_all(&b, c.command.table, &id, now.us, now);
+        c.err = store_write(s->store, buf_bytes(&b), true, &seq);
+        dropped++;
     }
-    walk_end(&w);
+    buf_free(&b);
     m->result = json_pack("{s:I}", "targets", dropped);
-    message_reply(&s->out, &m->head, err);
+    message_reply(&s->out, &m->head, cursor_close(&c));
 }

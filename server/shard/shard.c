@@ -11,6 +11,7 @@
 #include "server/shard/overload.h"
 #include "server/shard/sampler.h"
 #include "server/shard/writes_for_others.h"
+#include "storage/cursor.h"
 #include "storage/horizon.h"
 
 #include <stdlib.h>
@@ -48,26 +49,12 @@ static uint64_t count_rows(void *store, const struct table *t)
 static void load_records(struct shard *s, const struct schema *schema)
 {
     const struct table *t = repair_records_table(schema);
-    uint8_t top = 0xFF;
-    struct slice all = {bytes_str(""), bytes_of(&top, 1)};
-    struct read_command c = {
-        .table = t, .is_range = true, .end = TOKEN_MAX, .slices = &all, .slices_count = 1};
-    c.start = TOKEN_MIN;
     struct read_budget budget = {.rows_max = 4096, .bytes_max = 1 << 20, .scanned_max = UINT32_MAX};
-    struct read_position position = {0};
-    struct arena arena;
-    struct buf rows = {0};
-    arena_init(&arena, 0);
-    err_t err = OK;
-    for (bool more = t != NULL; more && err == OK;) {
-        uint64_t seq;
-        rows.n = 0;
-        err = store_read(s->store, &c, &position, &budget, &arena, &rows, &more, &seq);
-        if (err == OK)
-            err = repair_records_load(s->records, t, buf_bytes(&rows));
-    }
-    buf_free(&rows);
-    arena_free(&arena);
+    struct cursor c = {0};
+    cursor_aim(&c, s->store, read_command_of_table(t, 0), budget, CURSOR_ALL);
+    while (t && cursor_next_chunk(&c))
+        c.err = repair_records_load(s->records, t, buf_bytes(&c.chunk));
+    cursor_close(&c);
     repair_records_teach(s->records, schema, s->horizons);
 }
 

@@ -133,47 +133,33 @@ static bool is_looked_at(const struct find *f, const struct terms *terms)
 static err_t sample(const struct terms_search *x, struct arena *a, struct buf *page,
                     uint64_t *found, uint64_t *of)
 {
-    static const struct slice all = {{(const uint8_t *)"", 0}, {(const uint8_t *)"\xFF", 1}};
     struct level_view view;
     struct read_sources sources = {0};
-    struct read_command cmd = {.table = x->table,
-                               .now_s = x->now_s,
-                               .is_range = true,
-                               .start_inclusive = true,
-                               .start = token_load(x->from.p),
-                               .end = {INT64_MAX},
-                               .slices = &all,
-                               .slices_count = 1,
-                               .want_static = true,
-                               .partition_limit = SAMPLE_OF_PARTITION};
+    struct read_command cmd = read_command_of_table(x->table, x->now_s);
+    cmd.start = token_load(x->from.p);
+    cmd.want_static = true;
+    cmd.partition_limit = SAMPLE_OF_PARTITION;
     struct read_budget budget = {
         .rows_max = SAMPLE_ROWS, .bytes_max = SAMPLE_BYTES, .scanned_max = 4 * SAMPLE_ROWS};
     struct read_position pos = {0};
-    struct bytes pk;
-    struct cur ops;
     uint64_t seq;
     bool more;
     page->n = 0;
     *found = *of = 0;
     TRY(find_sources(x->store, x->table, &view, &sources));
     TRY(read_sources(&sources, &cmd, &pos, &budget, a, page, &more, &seq));
-    struct result_iter it = result_iter(buf_bytes(page));
-    while (result_next(&it, &pk, &ops)) {
-        struct op op;
-        do {
-            struct terms terms;
-            TRY(op_next(&ops, &op));
-            if (op.kind != OP_ROW && op.kind != OP_STATIC_ROW)
-                continue;
-            bool is_static = op.kind == OP_STATIC_ROW;
-            TRY(terms_of_row(x->table, x->index, pk, is_static, is_static ? bytes_str("") : op.ck,
-                             op.body, a, &terms));
-            *found += is_looked_at(x->find, &terms);
-            ++*of;
-        } while (op.kind != OP_END);
-        result_leave(&it, &ops);
+    struct result_ops it = result_ops(buf_bytes(page));
+    while (result_next_op(&it)) {
+        struct terms terms;
+        bool is_static = it.op.kind == OP_STATIC_ROW;
+        if (it.op.kind != OP_ROW && !is_static)
+            continue;
+        TRY(terms_of_row(x->table, x->index, it.pk, is_static, is_static ? bytes_str("") : it.op.ck,
+                         it.op.body, a, &terms));
+        *found += is_looked_at(x->find, &terms);
+        ++*of;
     }
-    return it.cur.bad ? ERR_CORRUPT : OK;
+    return it.err;
 }
 
 /* --- The search ------------------------------------------------------------------------------- */
@@ -181,24 +167,15 @@ static err_t sample(const struct terms_search *x, struct arena *a, struct buf *p
 /* Takes the entries of an answer of read_sources(). */
 static err_t take_entries(const struct terms_search *x, const struct buf *page, struct kept *k)
 {
-    struct result_iter it = result_iter(buf_bytes(page));
-    struct bytes key;
-    struct cur ops;
-    struct op op;
-    while (result_next(&it, &key, &ops)) {
-        for (;;) {
-            TRY(op_next(&ops, &op));
-            if (op.kind == OP_END)
-                break;
-            size_t n = term_bytes(x->table, x->index, op.ck);
-            struct bytes rest = bytes_skip(op.ck, n);
-            if (bytes_compare(rest, x->from) >= 0 && bytes_compare(rest, x->to) < 0 &&
-                has_part(bytes_of(op.ck.p, n), x->find->part))
-                keep(k, rest);
-        }
-        result_leave(&it, &ops);
+    struct result_ops it = result_ops(buf_bytes(page));
+    while (result_next_row(&it)) {
+        size_t n = term_bytes(x->table, x->index, it.op.ck);
+        struct bytes rest = bytes_skip(it.op.ck, n);
+        if (bytes_compare(rest, x->from) >= 0 && bytes_compare(rest, x->to) < 0 &&
+            has_part(bytes_of(it.op.ck.p, n), x->find->part))
+            keep(k, rest);
     }
-    return it.cur.bad ? ERR_CORRUPT : OK;
+    return it.err;
 }
 
 static err_t look_up_entries(const struct terms_search *x, struct arena *a, struct buf *page,

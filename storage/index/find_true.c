@@ -43,22 +43,12 @@ static err_t is_true(struct store *s, const struct table *t, const struct index 
     *out = false;
     TRY(find_sources(s, t, &view, &sources));
     TRY(read_sources(&sources, &cmd, &pos, &budget, a, &result, &more, &seq));
-    struct result_iter it = result_iter(buf_bytes(&result));
-    struct bytes key;
-    struct cur ops;
-    struct op op = {.kind = OP_END};
-    while (result_next(&it, &key, &ops)) {
-        do {
-            struct terms terms;
-            TRY(op_next(&ops, &op));
-            if (op.kind != OP_ROW)
-                continue;
-            TRY(terms_of_row(t, x, pk, false, op.ck, op.body, a, &terms));
-            *out |= terms_have(&terms, term) || terms_have(&terms, TERM_ANY);
-        } while (op.kind != OP_END);
-        result_leave(&it, &ops);
+    struct result_ops it = result_ops(buf_bytes(&result));
+    for (struct terms terms; result_next_row(&it);) {
+        TRY(terms_of_row(t, x, pk, false, it.op.ck, it.op.body, a, &terms));
+        *out |= terms_have(&terms, term) || terms_have(&terms, TERM_ANY);
     }
-    return it.cur.bad ? ERR_CORRUPT : OK;
+    return it.err;
 }
 
 static err_t bury(struct store *s, const struct table *t, const struct index *x, struct bytes term,
@@ -121,31 +111,22 @@ err_t find_bury(struct store *s, const struct table *t, const struct index *x, s
 static err_t keep_true(struct store *s, const struct table *t, const struct index *x,
                        struct bytes answer, struct arena *a, struct buf *out)
 {
-    struct result_iter it = result_iter(answer);
-    struct bytes key;
-    struct cur ops;
-    struct op op;
+    struct result_ops it = result_ops(answer);
     size_t begin = out->n;
-    while (result_next(&it, &key, &ops)) {
-        for (;;) {
-            struct bytes pk, ck;
-            bool buried;
-            TRY(op_next(&ops, &op));
-            if (op.kind == OP_END)
-                break;
-            TRY(view_entry_row(t, x, op.ck, a, &pk, &ck));
-            TRY(bury(s, t, x, op.ck, pk, ck, a, &buried));
-            if (buried)
-                continue;
-            if (out->n == begin)
-                result_begin_partition(out, key);
-            op_put_row(out, op.ck, op.body);
-        }
-        result_leave(&it, &ops);
+    while (result_next_row(&it)) {
+        struct bytes pk, ck;
+        bool buried;
+        TRY(view_entry_row(t, x, it.op.ck, a, &pk, &ck));
+        TRY(bury(s, t, x, it.op.ck, pk, ck, a, &buried));
+        if (buried)
+            continue;
+        if (out->n == begin)
+            result_begin_partition(out, it.pk);
+        op_put_row(out, it.op.ck, it.op.body);
     }
     if (out->n > begin)
         op_put_end(out);
-    return it.cur.bad ? ERR_CORRUPT : OK;
+    return it.err;
 }
 
 err_t store_keep_true(struct store *s, const struct read_command *cmd, struct buf *out,

@@ -18,8 +18,6 @@ enum { LOOKS_SHARE = 8 };
 /* Bounds of what is read at a time: whole rows, which may be large. */
 enum { LOOKS_AT_ONCE = 16, ROWS_AT_ONCE = 128, STRETCH_BYTES = 4 << 20, AT_ONCE_BYTES = 512 << 10 };
 
-static const uint8_t top[1] = {0xFF};
-
 struct search {
     struct store *store;
     const struct read_command *cmd;
@@ -230,7 +228,7 @@ static void go_to(struct search *x, struct bytes key)
 static struct bytes key_behind(struct arena *a, const struct read_position *p)
 {
     struct buf key = buf_in(a);
-    entry_put_rest(&key, token_of_key(p->pk), p->pk, p->partition_done ? bytes_of(top, 1) : p->ck);
+    entry_put_rest(&key, token_of_key(p->pk), p->pk, p->partition_done ? slice_all.upper : p->ck);
     if (!p->partition_done && p->rows_begun)
         buf_u8(&key, 0);
     return buf_bytes(&key);
@@ -268,13 +266,12 @@ static err_t learn(struct search *x, const struct read_position *behind, bool mo
  * nothing else is done. */
 static err_t read_stretch(struct search *x, struct bytes upper, bool learns)
 {
-    static const struct slice all = {{(const uint8_t *)"", 0}, {top, 1}};
     struct read_command cmd = *x->cmd;
     struct read_position position = *x->pos;
     bool more, known;
     cmd.find = NULL;
     cmd.bodies_unneeded = false;
-    cmd.slices = &all;
+    cmd.slices = &slice_all;
     cmd.slices_count = 1;
     if (token_load(upper.p).value < cmd.end.value) {
         cmd.end = token_load(upper.p);

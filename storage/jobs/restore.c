@@ -1,6 +1,7 @@
 /* See restore.h. */
 #include "storage/jobs/restore.h"
 
+#include "storage/cursor.h"
 #include "storage/jobs/restore_map.h"
 #include "storage/store_priv.h"
 
@@ -14,19 +15,17 @@ struct restore {
     struct uuid id; /* of the table of now */
     uint64_t incarnation;
     struct restore_map map;
-    struct read_position position;
-    struct arena arenas[2]; /* the position's bytes: the last one's, the next one's */
-    unsigned arena;
-    struct buf chunk, mutation;
+    struct cursor cursor;
+    struct buf mutation;
     size_t written; /* of the chunk */
-    bool more;
+    bool more;      /* there may be another chunk */
     uint64_t rows;
 };
 
 /* Writes what of the chunk is left, a partition at a time. */
 static err_t write_chunk(struct restore *r, const struct table *t, struct now now, uint64_t *seq)
 {
-    struct result_iter it = result_iter(bytes_skip(buf_bytes(&r->chunk), r->written));
+    struct result_iter it = result_iter(bytes_skip(buf_bytes(&r->cursor.chunk), r->written));
     struct bytes pk;
     struct cur ops;
     while (result_next(&it, &pk, &ops)) {
@@ -35,7 +34,7 @@ static err_t write_chunk(struct restore *r, const struct table *t, struct now no
         TRY(restore_map_put(&r->map, t, now.wall, pk, &ops, &r->mutation, &rows));
         result_leave(&it, &ops);
         TRY(store_write_again(r->to, buf_bytes(&r->mutation), true, seq));
-        r->written = (size_t)(it.cur.p - r->chunk.p);
+        r->written = (size_t)(it.cur.p - r->cursor.chunk.p);
         r->rows += rows;
     }
     return it.cur.bad ? ERR_CORRUPT : OK;
@@ -43,26 +42,15 @@ static err_t write_chunk(struct restore *r, const struct table *t, struct now no
 
 static err_t read_chunk(struct restore *r, struct now now)
 {
-    static const uint8_t top = 0xFF;
-    struct slice all = {bytes_str(""), bytes_of(&top, 1)};
-    struct read_command c = {.table = r->was,
-                             .now_s = wall_s(now.wall),
-                             .is_range = true,
-                             .start_inclusive = true,
-                             .start = TOKEN_MIN,
-                             .end = TOKEN_MAX,
-                             .slices = &all,
-                             .slices_count = 1,
-                             .want_static = true,
-                             .with_tombstones = true};
+    struct read_command c = read_command_of_table(r->was, wall_s(now.wall));
     struct read_budget budget = {
         .rows_max = CHUNK_ROWS, .bytes_max = CHUNK_BYTES, .scanned_max = 2 * CHUNK_ROWS};
-    uint64_t seq;
-    r->chunk.n = r->written = 0;
-    r->arena ^= 1;
-    arena_reset(&r->arenas[r->arena]);
-    return store_read(r->from, &c, &r->position, &budget, &r->arenas[r->arena], &r->chunk, &r->more,
-                      &seq);
+    c.want_static = c.with_tombstones = true;
+    r->written = 0;
+    cursor_aim(&r->cursor, r->from, c, budget, 1);
+    if (cursor_next_chunk(&r->cursor))
+        r->more = r->cursor.more;
+    return r->cursor.err;
 }
 
 err_t store_restore_step(struct restore *r, struct now now, uint64_t *seq, bool *done)
@@ -71,7 +59,7 @@ err_t store_restore_step(struct restore *r, struct now now, uint64_t *seq, bool 
     *done = false;
     if (t == NULL || t->incarnation != r->incarnation)
         return ERR_NOT_FOUND;
-    if (r->written == r->chunk.n && r->more)
+    if (r->written == r->cursor.chunk.n && r->more)
         TRY(read_chunk(r, now));
     TRY(write_chunk(r, t, now, seq));
     *done = !r->more;
@@ -91,8 +79,6 @@ err_t store_restore_begin(struct store *s, const char *directory, struct schema 
     ensure(r != NULL);
     *r = (struct restore){
         .to = s, .was = from, .id = t->id, .incarnation = t->incarnation, .more = true};
-    arena_init(&r->arenas[0], 0);
-    arena_init(&r->arenas[1], 0);
     struct store_options o = {.shard = s->options.shard,
                               .directory = directory,
                               .map_bytes = s->options.map_bytes,
@@ -114,9 +100,7 @@ void store_restore_end(struct restore *r)
     if (r == NULL)
         return;
     store_close(r->from);
-    arena_free(&r->arenas[0]);
-    arena_free(&r->arenas[1]);
-    buf_free(&r->chunk);
+    cursor_close(&r->cursor);
     buf_free(&r->mutation);
     restore_map_free(&r->map);
     free(r);

@@ -212,19 +212,16 @@ static bool copies_are_synced(const struct sim *s)
     return true;
 }
 
-static void note_hint(void *ctx, const struct hinter_pending *p)
-{
-    (void)p;
-    *(bool *)ctx = true;
-}
-
 /* Hints do not follow a range that moves: those of before are delivered first. */
 static bool hints_wait(const struct sim *s)
 {
     bool any = false;
     for (uint32_t i = 0; i < s->options.nodes_count && !any; i++)
-        for (uint16_t k = 0; k < s->nodes[i].node.topology.shards && !any; k++)
-            hinter_each_pending(&s->nodes[i].machines.shards[k], note_hint, &any);
+        for (uint16_t k = 0; k < s->nodes[i].node.topology.shards && !any; k++) {
+            json_t *pending = hinter_pending(&s->nodes[i].machines.shards[k]);
+            any = json_array_size(pending) > 0;
+            json_decref(pending);
+        }
     return any;
 }
 

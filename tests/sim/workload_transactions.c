@@ -8,6 +8,7 @@
  * After quiet no replica has an open intent or a witness, and plain reads show whole sums. */
 #include "cql/schema/rounds.h"
 #include "server/paxos/cells.h"
+#include "storage/cursor.h"
 #include "tests/sim/lists.h"
 #include "tests/sim/tables.h"
 
@@ -221,15 +222,14 @@ struct searching {
     struct arena arena;
 };
 
-static err_t check_row(void *ctx, struct bytes key, struct bytes ck, const struct row *r)
+static err_t check_row(struct searching *x, struct bytes key, struct bytes ck, struct bytes body)
 {
-    struct searching *x = ctx;
     struct round_state state = {0};
     struct replicas all;
     replicas_of(&x->node->machines.shards[0].host.coord, x->rounds->ks, token_of_key(key), &all);
     if (!replicas_have(&all, all.view->self))
         return OK;
-    TRY(cells_get_state(x->rounds, r, &state));
+    TRY(cells_get_state(x->rounds, body, &state));
     const struct proposal *open = round_state_open(&state);
     if (open && proposal_is_intent(open))
         sim_fail(x->node->sim, "node %u has an open intent after quiet", x->node->index);
@@ -246,13 +246,11 @@ static void check_nothing_is_left(struct sim_node *n, const struct shard *shard)
     struct read_command all = read_command_of_table(x.rounds, 0);
     struct read_budget budget = {
         .rows_max = UINT32_MAX, .bytes_max = 64 << 20, .scanned_max = UINT32_MAX};
-    struct read_position start = {0};
-    bool more;
-    uint64_t seq;
+    struct cursor c = {0};
     arena_init(&x.arena, 0);
-    struct buf rows = buf_in(&x.arena);
-    if (store_read(shard->store, &all, &start, &budget, &x.arena, &rows, &more, &seq) != OK ||
-        cells_read_rows(buf_bytes(&rows), check_row, &x) != OK)
+    for (cursor_aim(&c, shard->store, all, budget, CURSOR_ALL); c.err == OK && cursor_next(&c);)
+        c.err = check_row(&x, c.row.pk, c.row.op.ck, c.row.op.body);
+    if (cursor_close(&c) != OK)
         sim_fail(n->sim, "node %u: its votes cannot be read", n->index);
     arena_free(&x.arena);
 }

@@ -140,31 +140,22 @@ err_t view_search_begin(struct select_run *r, bool *any)
 err_t view_search_take(struct select_run *r, struct bytes result, bool more)
 {
     struct view_search *s = &r->view_read->search;
-    struct result_iter it = result_iter(result);
-    struct bytes key;
-    struct cur ops;
-    struct op op;
+    struct result_ops it = result_ops(result);
     s->more = more;
-    while (result_next(&it, &key, &ops)) {
-        for (;;) {
-            TRY(op_next(&ops, &op));
-            if (op.kind == OP_END)
-                break;
-            if (s->count == s->cap) {
-                s->cap = s->cap ? 2 * s->cap : 64;
-                size_t *ends = arena_array(r->env->arena, size_t, s->cap);
-                if (s->count)
-                    memcpy(ends, s->ends, s->count * sizeof *ends);
-                s->ends = ends;
-            }
-            buf_put_bytes(&s->found, op.ck);
-            s->ends[s->count++] = s->found.n;
+    while (result_next_row(&it)) {
+        if (s->count == s->cap) {
+            s->cap = s->cap ? 2 * s->cap : 64;
+            size_t *ends = arena_array(r->env->arena, size_t, s->cap);
+            if (s->count)
+                memcpy(ends, s->ends, s->count * sizeof *ends);
+            s->ends = ends;
         }
-        result_leave(&it, &ops);
+        buf_put_bytes(&s->found, it.op.ck);
+        s->ends[s->count++] = s->found.n;
     }
     if (more && s->count == 0)
         return ERR_CORRUPT; /* it says not where to go on */
-    return it.cur.bad ? ERR_CORRUPT : OK;
+    return it.err;
 }
 
 /* --- The rows --------------------------------------------------------------------------------- */

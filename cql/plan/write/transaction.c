@@ -41,8 +41,6 @@ const struct read_command *cas_first_command(const struct cas_run *r)
 
 /* --- Partitions, and what to read in them ----------------------------------------------------- */
 
-static const struct slice all_rows = {{(const uint8_t *)"", 0}, {(const uint8_t *)"\xff", 1}};
-
 err_t transaction_touch(struct cas_run *r, const struct table *t, struct bytes key,
                         struct touched **out)
 {
@@ -159,7 +157,7 @@ static err_t want_deleted(struct cas_run *r, struct touched *p, const struct wor
     if (m->where->ck_count || m->regular.count || m->statics.count)
         return OK;
     p->writes_static = true;
-    return transaction_want(r, p, all_rows);
+    return transaction_want(r, p, slice_all);
 }
 
 /* Gives the partition of a statement's key number `key` its share of the statement. */
@@ -312,7 +310,7 @@ err_t cas_begin(const struct modify_part *parts, size_t count, enum modify_batch
         TRY(conditions_begin(r));
         r->first = r->partitions[0].command;
         r->first.with_tombstones = r->first.want_static = false;
-        r->first.slices = &all_rows;
+        r->first.slices = &slice_all;
         r->first.slices_count = 1;
     }
     *out = r;

@@ -1,0 +1,13 @@
+/* Replays the logged batches whose coordinator did not take them out of the batchlog. A batch lies
+ * in the store of the shard that owns its token. It is replayed once it is older than twice the
+ * write timeout, so that its own coordinator has long given up. Its mutations go to all replicas
+ * like any write, and those that cannot be reached are left hints. */
+#ifndef SERVER_PARTS_BATCH_REPLAY_H
+#define SERVER_PARTS_BATCH_REPLAY_H
+
+struct shard;
+
+/* Adds the part to a shard. */
+void batch_replay_new(struct shard *s);
+
+#endif
