@@ -260,9 +260,9 @@ static void reply(struct sender *sender, struct message *m)
 static bool may_get_hints(const struct shard *s)
 {
     const struct execute_host *host = &s->host;
-    shard_each_part(p, s, is_done_writing)
+    shard_each_part(p, s, may_leave_hints)
     {
-        if (!p->calls->is_done_writing(p))
+        if (!p->calls->is_idle(p))
             return true;
     }
     return view_self(host->coord.view)->takes_clients || host->callers_count ||

@@ -48,8 +48,8 @@ struct part_calls {
     /* True if the part waits for nothing and nobody waits for it. A node that stops waits until all
      * are idle. */
     bool (*is_idle)(const struct part *p);
-    /* False while the part coordinates writes, which may yet leave hints on this node. */
-    bool (*is_done_writing)(const struct part *p);
+    /* True if the part coordinates writes: until it is idle, it may leave hints on this node. */
+    bool may_leave_hints;
     /* Writes what the part counts into its own fields of *out. */
     void (*metrics)(const struct part *p, struct shard_metrics *out);
     /* Frees the part, which is idle. */

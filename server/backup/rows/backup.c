@@ -499,7 +499,7 @@ static const struct part_calls calls = {
     .tick = tick,
     .drain = drain,
     .is_idle = is_idle,
-    .is_done_writing = is_idle,
+    .may_leave_hints = true,
     .free = free_part,
 };
 
