@@ -5,9 +5,9 @@
 #include "storage/catalogue.h"
 #include "storage/horizon.h"
 #include "storage/index/vectors.h"
+#include "storage/jobs/chores.h"
 #include "storage/jobs/large.h"
 #include "storage/jobs/merge.h"
-#include "storage/jobs/upkeep.h"
 #include "storage/memory/memtable.h"
 #include "storage/memory/memtable_pool.h"
 #include "storage/read_row.h"
@@ -110,7 +110,7 @@ struct store {
     /* For the walk: true if a table's blocks need upkeep; what else it is to do for them; true
      * while it has asks to pack tables anew; and what the next one is to renew. */
     bool needs_upkeep;
-    struct upkeep_asks asks;
+    struct chores_asks asks;
     bool anew_out;
     enum store_renewal renewal;
     /* What flushes have written for later walks to purge; true while a walk is under way that began
@@ -200,6 +200,14 @@ void table_counters_free(struct table_counters *c);
  * then on. */
 const struct table *store_table_of(struct store *s, const struct uuid *id);
 
+/* Notes the flush period of a table that has rows in the active memtable. */
+static inline void store_note_period(struct store *s, const struct table *t)
+{
+    int64_t period = t->options.memtable_flush_period_in_ms;
+    if (__builtin_expect(period > 0, 0) && (s->period_ms == 0 || period < s->period_ms))
+        s->period_ms = period;
+}
+
 /* Does what store_state_put() does, in a transaction of a job. */
 err_t store_state_put_in(struct kv_txn *txn, struct bytes key, struct bytes value) MUST_USE;
 /* Writes the record of the format, unless it is there. */
@@ -223,6 +231,11 @@ err_t store_level_view(struct store *s, const struct table *t, struct level_view
 
 /* Returns how the table is written, on any thread. */
 struct level_setup store_setup(const struct store *s, const struct table *t);
+/* Returns the table whose rows a record is of, or NULL if they are to go. Both may be NULL. */
+const struct table *record_table(const struct schema *schema, const struct level_table *t);
+/* True if the blocks of the record t need work, by the options of its table, which may be NULL. */
+bool store_wants_upkeep(const struct store *s, const struct level_table *t,
+                        const struct table *table);
 /* Looks anew what the blocks of all tables need; and what those of one do, whose options may have
  * changed. */
 void store_upkeep_look(struct store *s);

@@ -33,7 +33,7 @@ struct shard {
     struct message_log log;
     /* Asks that what is written be synced (periodic mode), while batches go on. */
     struct message_log log_sync;
-    /* Which of the two are out: see shard.c. */
+    /* Which of the two are out: see shard_priv.h. */
     uint8_t log_out;
     /* In turn.log_line or turn.log_out, or alone. */
     struct list log_item;

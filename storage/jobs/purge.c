@@ -1,12 +1,12 @@
 /* The purge: a slow walk over the level, one LMDB transaction a step (store.h has the contract,
  * merge.h the purge of a partition). On its way it makes what tables lack: entries of indexes,
- * hash trees, and blocks as they should be (upkeep.h). Some walks end with a scrub (scrub.h). */
+ * hash trees, and blocks as they should be (chores.h). Some walks end with a scrub (scrub.h). */
 #include "storage/jobs/flush_priv.h"
 
+#include "storage/jobs/chores.h"
 #include "storage/jobs/large.h"
 #include "storage/jobs/leaf_check.h"
 #include "storage/jobs/scrub.h"
-#include "storage/jobs/upkeep.h"
 
 #include <stdlib.h>
 
@@ -56,7 +56,7 @@ struct purge_job {
     uint32_t walk;    /* how often a walk was at the last table */
     uint32_t lacking; /* slot of an index that lacks entries; 0: none was met */
     struct mono_us now, place_kept;
-    struct upkeep_asks asks;
+    struct chores_asks asks;
     enum store_renewal renewal; /* of each table, when it is purged */
     struct scrub scrub;
 };
@@ -117,7 +117,7 @@ static bool much_has_expired(const struct store *s, int64_t now_s)
 
 bool store_wants_walk(struct store *s, struct now now)
 {
-    if (upkeep_is_wanted(s) || store_builds_indexes(s) || s->walks_for_mortal)
+    if (chores_are_wanted(s) || store_builds_indexes(s) || s->walks_for_mortal)
         return true;
     if (s->mortal.count == 0 || !much_has_expired(s, wall_s(now.wall)))
         return false;
@@ -154,7 +154,7 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
             s->scrub_due.us = now.mono.us + (int64_t)SCRUB_PERIOD_S * 1000000;
     }
     j->asks = s->asks;
-    s->asks = (struct upkeep_asks){0};
+    s->asks = (struct chores_asks){0};
     s->anew_out = j->asks.slots.n > 0;
     if (!s->needs_upkeep)
         j->asks.looked_at = UINT32_MAX;
@@ -227,7 +227,7 @@ err_t store_purge_end(struct store *s, struct purge_job *j)
     horizons_free(j->horizons);
     catalogue_free(&j->tables);
     leaf_check_restart(&j->build);
-    upkeep_give_back(s, &j->asks);
+    chores_give_back(s, &j->asks);
     s->purge_at = (struct purge_place){.slot = j->at, .token = token_at(j)};
     if (j->finished) {
         s->purge_place.walk = j->walk;
@@ -369,11 +369,11 @@ static err_t purge_in(struct purge_job *j, struct kv_txn *txn, struct level_tabl
         err = build_tree(j, &w, table, work_max);
     else if (err == OK)
         err = purge_table(j, &w, table, changes, work_max, work, table_done);
-    upkeep_take_damage(&j->asks, w.view.map.memory);
+    chores_take_damage(&j->asks, w.view.map.memory);
     err = level_writer_end(&w, hash_tree_end(&tree, err));
     for (size_t i = 0; *table_done && i <= (changes ? entries.count : 0); i++)
         j->changed +=
-            upkeep_purged(i ? entries.indexes[i - 1].writer.table : t, table, j->renewal, j->now_s);
+            chores_purged(i ? entries.indexes[i - 1].writer.table : t, table, j->renewal, j->now_s);
     if (changes && entries.lacking)
         j->lacking = entries.lacking;
     if (changes)
@@ -466,7 +466,7 @@ static err_t purge_step(struct purge_job *j, uint64_t work_max, bool *done)
         return build_entries(j, table, BUILD_SCALE * work_max);
     bool kept_up = false;
     if (!purge_job_keeps_turn(j))
-        TRY(upkeep_step(j->store, j->schema, &j->tables, &j->asks, j->now_s,
+        TRY(chores_step(j->store, j->schema, &j->tables, &j->asks, j->now_s,
                         BUILD_SCALE * work_max * WORK_BYTES, &kept_up));
     if (kept_up)
         return OK;

@@ -116,7 +116,7 @@ INSIDE = {
 BELONGS_TO = {"server/backup/commands": "server/admin", "server/backup/rows": "server/parts",
               "server/backup/files": "server/run"}
 # Layers whose private headers are for all of their folders.
-SHARE_PRIVATE = {"storage", "cql/plan", "cql/schema", "server/admin"}
+SHARE_PRIVATE = {"storage", "cql/plan", "cql/schema", "server/admin", "server/parts"}
 # Lists that are data, not code: whoever prints names (DESCRIBE) quotes by the keywords, what
 # watches nodes is made of what they tell, what changes an option is made of its row, and
 # completion offers levels, functions and the topics of HELP.

@@ -7,12 +7,23 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-enum type { COUNT, DURATION, SPAN, SPLIT, DISTRIBUTION, CHOICE, TEXT, CONSISTENCY, FLAG, PIDS };
+enum option_type {
+    COUNT,
+    DURATION,
+    SPAN,
+    SPLIT,
+    DISTRIBUTION,
+    CHOICE,
+    TEXT,
+    CONSISTENCY,
+    FLAG,
+    PIDS
+};
 
 struct option {
     const char *field;
     char letter;
-    enum type type;
+    enum option_type type;
     uint64_t least, most;
     const char *fallback, *what, *help;
     size_t offset;

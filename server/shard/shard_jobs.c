@@ -1,0 +1,233 @@
+/* The jobs that write a shard's file in turn: flushes and purge walks. A drain ends with a
+ * flush. */
+#include "server/shard/shard_priv.h"
+
+#include <stdlib.h>
+
+enum { FLUSH_RETRY_US = 1000 * 1000, PURGE_STEP_US = 1000 * 1000 };
+
+/* A flush ended: whoever asked for it, or one before, is told. */
+static void answer_flushes(struct shard *s, err_t err)
+{
+    s->flushes_ended = s->flushes_begun;
+    while (s->flushing.head && (err != OK || s->flushing.head->seq <= s->flushes_ended))
+        message_reply(&s->out, message_pop(&s->flushing), err);
+}
+
+void shard_flush(struct shard *s, struct message *m)
+{
+    m->seq = s->flushes_begun + 1; /* one that is under way froze before */
+    message_push(&s->flushing, m);
+}
+
+void shard_begin_flush(struct shard *s)
+{
+    struct now now = s->host.now;
+    if (s->flush_out || s->purge_out || s->file_jobs || now.mono.us < s->flush_retry.us)
+        return;
+    bool asked = s->flushing.tail && s->flushing.tail->seq > s->flushes_begun;
+    if (!s->flush_now && !asked && !store_flush_wanted(s->store, now)) {
+        s->flush.job = store_flush_copied(s->store, now);
+        s->flush.urgent = false;
+        s->flush_out = s->flush_held = s->flush_of_copied = s->flush.job != NULL;
+        return;
+    }
+    /* Who waits needs what was written since, too: that is for the flush after this one. */
+    bool repeats = store_flush_is_unfinished(s->store);
+    s->flush.job = store_flush_begin(s->store, now);
+    s->flush_of_copied = false;
+    s->flush.urgent = s->flush_now;
+    s->flush_now &= repeats;
+    s->flushes_begun += !repeats;
+    if (s->flush.job)
+        s->flush_out = s->flush_held = true;
+    /* There is nothing to flush */
+    else
+        answer_flushes(s, OK);
+}
+
+void shard_send_flush(struct shard *s)
+{
+    if (s->flush_out && !s->flush.urgent && (s->draining || s->flush_now)) /* somebody waits */
+        __atomic_store_n(&s->flush.urgent, true, __ATOMIC_RELAXED);
+    if (!s->flush_held || store_synced_seq(s->store) < flush_job_freeze_seq(s->flush.job))
+        return;
+    s->flush_held = false;
+    s->flush.head = (struct message){.sender = &s->flush_sender,
+                                     .from = s->id,
+                                     .to = ENDPOINT_JOBS,
+                                     .verb = VERB_FLUSH,
+                                     .needs_reply = true};
+    message_push(&s->out, &s->flush.head);
+}
+
+void shard_trim_log(struct shard *s)
+{
+    struct message_trim *t = calloc(1, sizeof *t);
+    ensure(t != NULL);
+    t->head = (struct message){.from = s->id, .to = ENDPOINT_LOG, .verb = VERB_LOG_TRIM};
+    t->shard = s->id;
+    t->flushed_seq = store_flushed_seq(s->store);
+    message_push(&s->out, &t->head);
+}
+
+void shard_flush_reply(struct sender *sender, struct message *m)
+{
+    struct shard *s = container_of(sender, struct shard, flush_sender);
+    store_flush_end(s->store, s->flush.job, m->err);
+    s->flush.job = NULL;
+    s->flush_out = false;
+    s->flush_met_damage = m->err == ERR_CORRUPT;
+    shard_each_part(p, s, flushed) p->calls->flushed(p);
+    if (!s->flush_of_copied || m->err != OK)
+        answer_flushes(s, m->err);
+    if (m->err != OK)
+        s->flush_retry.us = s->host.now.mono.us + FLUSH_RETRY_US;
+    if (m->err == OK && !s->flush_of_copied)
+        shard_trim_log(s);
+}
+
+/* Walks take turns with flushes: both write to the level. */
+void shard_begin_purge(struct shard *s)
+{
+    struct now now = s->host.now;
+    if (s->purge_due.us == 0)
+        s->purge_due.us = now.mono.us + s->node->purge_period_us;
+    if (!s->purge_walking && store_wants_walk(s->store, now))
+        s->purge_due = now.mono;
+    if (s->purge_out || s->flush_out || s->file_jobs || s->draining ||
+        now.mono.us < s->purge_due.us)
+        return;
+    s->purge.job = store_purge_begin(s->store, now, s->node->purge_lag_s);
+    if (s->purge.job == NULL)
+        return;
+    s->purge_due.us = now.mono.us + s->node->purge_period_us;
+    if (!s->purge_walking) {
+        s->purge_asked = s->purge_asks;
+        s->purge_asks = (struct message_queue){0};
+    }
+    s->purge_walking = s->purge_out = true;
+    s->purge.head = (struct message){.sender = &s->purge_sender,
+                                     .from = s->id,
+                                     .to = ENDPOINT_JOBS,
+                                     .verb = VERB_PURGE,
+                                     .needs_reply = true};
+    message_push(&s->out, &s->purge.head);
+}
+
+void shard_purge(struct shard *s, struct message *m)
+{
+    if (s->draining) {
+        message_reply(&s->out, m, ERR_CANCELLED);
+        return;
+    }
+    message_push(&s->purge_asks, m);
+    s->purge_due = s->host.now.mono;
+}
+
+err_t shard_walk_failure(struct shard *s)
+{
+    err_t err = s->purge_err;
+    if (err != OK)
+        s->purge_due = s->host.now.mono;
+    s->purge_err = OK;
+    return err;
+}
+
+bool shard_cannot_go_on(struct shard *s)
+{
+    struct buf b = {0};
+    if (!store_is_damaged(s->store))
+        return false;
+    if (s->flush_met_damage || !view_is_alone(s->host.coord.view))
+        return true;
+    if (!s->damage_is_said) {
+        buf_printf(&b,
+                   "shard %u: its data file is damaged, and some reads fail. No other node has its "
+                   "rows: export what can be read now, as the next start sets the file aside",
+                   s->id);
+        shard_say(s, true, &b);
+    }
+    s->damage_is_said = true;
+    return false;
+}
+
+static void answer_purges(struct shard *s, struct message_queue *asks, err_t err)
+{
+    for (struct message *m; (m = message_pop(asks));)
+        message_reply(&s->out, m, err);
+}
+
+static void say_rewritten(struct shard *s)
+{
+    struct buf b = {0};
+    uint64_t pages = store_take_rewritten(s->store);
+    if (pages == 0)
+        return;
+    buf_printf(
+        &b,
+        "shard %u: the disk has lost or damaged %llu pages of its data file. They were still "
+        "in memory and have been written again; check the disk",
+        s->id, (unsigned long long)pages);
+    shard_say(s, true, &b);
+}
+
+void shard_purge_reply(struct sender *sender, struct message *m)
+{
+    struct shard *s = container_of(sender, struct shard, purge_sender);
+    err_t job_err = m->err;
+    bool hurry =
+        s->purge_asked.head || s->purge_asks.head || store_wants_walk(s->store, s->host.now);
+    s->purge_out = false;
+    s->purge_err = job_err;
+    if (job_err == OK && !s->purge.done)
+        s->purge_due.us = s->host.now.mono.us + (hurry ? 0 : PURGE_STEP_US);
+    if (job_err != OK || s->purge.done) {
+        s->purge_walking = job_err != OK;
+        answer_purges(s, &s->purge_asked, job_err);
+        /* Those who wait for the next walk would wait for ever, if this one keeps failing. */
+        if (job_err != OK)
+            answer_purges(s, &s->purge_asks, job_err);
+        if (s->purge_asks.head)
+            s->purge_due = s->host.now.mono;
+    }
+    /* What failed is tried again by the next walk; jobs has logged why. */
+    err_t err = store_purge_end(s->store, s->purge.job);
+    (void)err;
+    s->purge.job = NULL;
+    say_rewritten(s);
+    shard_each_part(p, s, flushed) p->calls->flushed(p);
+}
+
+void shard_end_drain(struct shard *s)
+{
+    if (s->draining == NULL || s->flush_out || s->log_out || shard_wants_log(s) || s->purge_out ||
+        !shard_parts_are_idle(s))
+        return;
+    struct store_stats stats;
+    store_stats(s->store, &stats);
+    if (stats.memtable_bytes + stats.frozen_bytes > 0 && !s->log_failed &&
+        s->flush_retry.us <= s->host.now.mono.us) {
+        /* One more flush: what was written after the last freeze. An empty one ends it. */
+        s->flush_now = true;
+        shard_begin_flush(s);
+        if (s->flush_out)
+            return;
+    }
+    /* What a flush could not store is left to the log. */
+    if (s->flush_retry.us > s->host.now.mono.us)
+        s->flush_retry = MONO_NEVER;
+    struct message *m = s->draining;
+    s->draining = NULL;
+    message_reply(&s->out, m, OK);
+}
+
+void shard_drain(struct shard *s, struct message *m)
+{
+    s->draining = m;
+    s->flush_now = true;
+    s->flush_retry = s->host.now.mono;
+    answer_purges(s, &s->purge_asks, ERR_CANCELLED);
+    answer_purges(s, &s->purge_asked, ERR_CANCELLED);
+    shard_drain_parts(s);
+}

@@ -1,0 +1,71 @@
+/* What the files that make up a shard share. */
+#ifndef SERVER_SHARD_SHARD_PRIV_H
+#define SERVER_SHARD_SHARD_PRIV_H
+
+#include "server/shard/shard.h"
+
+/* Bits of shard.log_out. */
+enum { LOG_BATCH = 1, LOG_SYNC = 2 };
+
+static inline bool waits_for_sync(const struct shard *s)
+{
+    return s->node->sync_mode != SYNC_PERIODIC;
+}
+
+/* Up to where the log is as safe as the sync mode promises: synced, or (periodic) handed to the
+ * system, so that a write outlives the process though not the machine, and a full disk is told to
+ * its client. */
+static inline uint64_t safe_seq(const struct shard *s)
+{
+    return waits_for_sync(s) ? store_synced_seq(s->store) : s->written_seq;
+}
+
+/* Notes a step of a traced message. The clock is read anew, as a turn has only one time. */
+static inline void shard_trace(struct shard *s, struct message *m, enum trace_step step, uint64_t a,
+                               uint64_t b)
+{
+    struct now now = s->node->clock ? s->node->clock() : s->host.now;
+    message_trace_mark(m->trace, now.mono, step, a, b);
+}
+
+/* part.c */
+/* True if a part has m wait; with NULL, if any message may have to. */
+bool shard_parts_fence(const struct shard *s, struct message *m);
+void shard_set_plain_epoch(struct shard *s);
+/* Offers a request to the parts. False if none takes it. */
+bool shard_ask_parts(struct shard *s, struct message *m);
+void shard_free_parts(struct shard *s);
+
+/* shard_rows.c */
+void shard_take_write(struct shard *s, struct message *m);
+void shard_take_counter(struct shard *s, struct message *m);
+void shard_take_read(struct shard *s, struct message *m);
+void shard_take_scan(struct shard *s, struct message *m);
+/* Applies the writes that waited for room, as far as there is some. */
+void shard_unpark(struct shard *s);
+
+/* shard_log.c */
+void shard_answer_at(struct shard *s, struct message *m, uint64_t seq);
+void shard_measure_later(struct shard *s, uint64_t seq, struct histogram *also);
+/* Sends the batch s->log, for the first time or again. */
+void shard_log_send(struct shard *s);
+void shard_ask_sync(struct shard *s);
+void shard_log_reply(struct sender *sender, struct message *m);
+
+/* shard_jobs.c. The first four do nothing unless it is due. */
+void shard_begin_flush(struct shard *s);
+void shard_send_flush(struct shard *s);
+void shard_begin_purge(struct shard *s);
+void shard_end_drain(struct shard *s);
+/* Takes a VERB_DRAIN. */
+void shard_drain(struct shard *s, struct message *m);
+void shard_flush_reply(struct sender *sender, struct message *m);
+void shard_purge_reply(struct sender *sender, struct message *m);
+
+/* shard_horizons.c */
+void shard_horizons_init(struct shard *s, const struct view *view);
+/* Takes a new view, before the shard switches to it. */
+void shard_horizons_follow(struct shard *s, const struct view *view);
+void shard_horizons_free(struct shard *s);
+
+#endif

@@ -1,0 +1,335 @@
+/* A shard as a replica: the reads and writes of its data, and the epochs by which they are
+ * judged. */
+#include "server/shard/attached.h"
+#include "server/shard/sampler.h"
+#include "server/shard/shard_priv.h"
+#include "server/shard/writes_for_others.h"
+#include "storage/horizon.h"
+
+/* What is answered in this turn. also: of its table. */
+static void measure(struct shard *s, enum latency_kind kind, struct histogram *also)
+{
+    metrics_note(&s->host.coord.metrics, kind, s->host.now.mono, 1, also, s->host.now.mono);
+}
+
+static struct histogram *latency_of(struct shard *s, const struct table *t, enum table_latency kind)
+{
+    return table_latency(&s->host.coord.tables, t->slot, kind);
+}
+
+void shard_count_read(struct shard *s, const struct table *t)
+{
+    measure(s, LATENCY_REPLICA_READ, latency_of(s, t, TABLE_READ));
+}
+
+void shard_count_write(struct shard *s, const struct table *t, uint64_t seq)
+{
+    shard_measure_later(s, seq, latency_of(s, t, TABLE_WRITE));
+}
+
+/* Of clients' writes it is noted what they met. */
+static err_t write_of(struct shard *s, struct message_write *w, uint64_t *seq)
+{
+    struct row_loss loss;
+    if (__builtin_expect(w->kind == WRITE_KEEP, 0))
+        return write_for_others(s, w, seq);
+    struct bytes mutation = shard_mutation(s, w->mutation);
+    if (w->kind == WRITE_REPAIR)
+        return store_write_again(s->store, mutation, w->log, seq);
+    if (w->kind != WRITE_CLIENT && w->kind != WRITE_BATCH)
+        return store_write(s->store, mutation, w->log, seq);
+    loss.reason = LOSS_NONE;
+    err_t err = store_write_of_client(s->store, mutation, w->log, seq, &loss);
+    if (__builtin_expect(loss.reason != LOSS_NONE, 0))
+        w->loss = write_loss_new(&loss, store_won(s->store));
+    return err;
+}
+
+static err_t traced_write(struct shard *s, struct message_write *w, uint64_t *seq)
+{
+    if (w->log)
+        shard_trace(s, &w->head, STEP_LOG, 0, 0);
+    err_t err = write_of(s, w, seq);
+    if (err == OK)
+        shard_trace(s, &w->head, STEP_MEMTABLE, 0, 0);
+    if (err == OK && w->log && waits_for_sync(s))
+        shard_trace(s, &w->head, STEP_SYNC, 0, 0);
+    return err;
+}
+
+static inline err_t read_store(struct shard *s, struct message_read *r, uint64_t *seq)
+{
+    return store_read(s->store, r->command, &r->position, &r->budget, &r->arena, &r->result,
+                      &r->more, seq);
+}
+
+static err_t traced_read(struct shard *s, struct message_read *r, uint64_t *seq)
+{
+    struct store_stats before, after;
+    shard_trace(s, &r->head, r->command->is_range ? STEP_SCAN : STEP_PARTITION, 0, 0);
+    store_stats(s->store, &before);
+    err_t err = read_store(s, r, seq);
+    if (err != OK)
+        return err;
+    store_stats(s->store, &after);
+    shard_trace(s, &r->head, STEP_MERGED, 0, 0);
+    shard_trace(s, &r->head, STEP_READ, after.rows_read - before.rows_read,
+                after.tombstones_read - before.tombstones_read);
+    if (waits_for_sync(s) && *seq > safe_seq(s))
+        shard_trace(s, &r->head, STEP_SYNC, 0, 0);
+    return OK;
+}
+
+/* --- Epochs: see message.epoch and view_refuses() --------------------------------------------- */
+
+static const struct uuid *table_id_of(struct message *m, struct mutation *w)
+{
+    if (m->verb != VERB_WRITE)
+        return &container_of(m, struct message_read, head)->command->table->id;
+    return mutation_decode(container_of(m, struct message_write, head)->mutation, w) == OK
+               ? &w->table_id
+               : NULL;
+}
+
+/* Hints and repairs carry what was written before: only a client's write can be outdated. */
+static bool view_refuses_message(const struct view *v, struct message *m, const struct uuid *id)
+{
+    if (view_refuses(v, m->epoch, id))
+        return true;
+    if (m->verb != VERB_WRITE)
+        return m->verb == VERB_READ && view_refuses_unvoted(v, m->epoch, id);
+    enum write_kind kind = container_of(m, struct message_write, head)->kind;
+    return (kind == WRITE_CLIENT || kind == WRITE_BATCH || kind == WRITE_KEEP) &&
+           view_refuses_outdated(v, m->epoch, id);
+}
+
+/* False: m waits for a later view, or was refused. */
+static bool passes_another_epoch(struct shard *s, struct message *m)
+{
+    const struct view *v = s->host.coord.view;
+    struct mutation w;
+    if (m->epoch == 0)
+        return true;
+    if (m->epoch > v->epoch) {
+        message_push(&s->early, m);
+        return false;
+    }
+    if (s->plain_epoch == 0 && shard_parts_fence(s, m)) {
+        if (s->draining)
+            message_reply(&s->out, m, ERR_TIMED_OUT);
+        else
+            message_push(&s->early, m);
+        return false;
+    }
+    const struct uuid *id = table_id_of(m, &w);
+    if (id == NULL || !view_refuses_message(v, m, id))
+        return true;
+    message_reply(&s->out, m, ERR_STALE_EPOCH);
+    return false;
+}
+
+/* The fence: false if m is not to be served now. It is asked in the turn in which m is applied or
+ * read, not when m comes: what was judged by an older view must not slip in behind a copy that was
+ * made for a newer one. */
+static inline bool passes_fence(struct shard *s, struct message *m)
+{
+    return __builtin_expect(m->epoch == s->plain_epoch, 1) || passes_another_epoch(s, m);
+}
+
+bool shard_keeps_early(struct shard *s, struct message *m)
+{
+    bool waits = m->epoch && s->plain_epoch == 0 && shard_is_fenced(s) && !s->draining;
+    if (m->epoch <= s->host.coord.view->epoch && !waits)
+        return false;
+    message_push(&s->early, m);
+    return true;
+}
+
+/* --- Reads and writes ------------------------------------------------------------------------- */
+
+/* Of a hint or a replayed batch. Where nothing is purged nothing is too late. */
+static bool is_too_late(const struct shard *s, const struct message_write *w)
+{
+    struct mutation m;
+    if ((w->kind != WRITE_HINT && w->kind != WRITE_BATCH) || mutation_decode(w->mutation, &m) != OK)
+        return false;
+    const struct table *t = schema_table_by_id(s->host.schema, &m.table_id);
+    return t && s->host.now.wall.us - m.created.us > table_grace_us(t);
+}
+
+/* False: there is no room until a flush has gone on. */
+static bool try_write(struct shard *s, struct message *m)
+{
+    struct message_write *w = container_of(m, struct message_write, head);
+    uint64_t seq = 0;
+    if (!passes_fence(s, m))
+        return true;
+    if (__builtin_expect(w->kind != WRITE_CLIENT, 0) && is_too_late(s, w)) {
+        message_reply(&s->out, m, ERR_STALE);
+        return true;
+    }
+    err_t err = m->trace ? traced_write(s, w, &seq) : write_of(s, w, &seq);
+    if (err == ERR_OVERLOADED)
+        return false;
+    if (err != OK) {
+        message_reply(&s->out, m, err);
+        return true;
+    }
+    if (__builtin_expect(s->sampler != NULL, 0))
+        sampler_note_write(s->sampler, w);
+    struct histogram *also = latency_of(s, store_table_written(s->store), TABLE_WRITE);
+    if (w->log && seq > safe_seq(s))
+        shard_measure_later(s, seq, also);
+    else
+        measure(s, LATENCY_REPLICA_WRITE, also);
+    if (!w->log)
+        message_reply(&s->out, m, OK);
+    else if (__builtin_expect(w->kind >= WRITE_LOCAL, 0))
+        shard_answer_synced(s, m, seq);
+    else
+        shard_answer_at(s, m, seq);
+    return true;
+}
+
+/* True if the write was out of time, and has been answered so. Its coordinator has left a hint by
+ * now: to apply it as well would cost twice. */
+static bool drops_late(struct shard *s, struct message *m)
+{
+    if (__builtin_expect(m->deadline.us == 0 || m->deadline.us > s->host.now.mono.us, 1))
+        return false;
+    s->host.coord.metrics.late++;
+    message_reply(&s->out, m, ERR_TIMED_OUT);
+    return true;
+}
+
+/* Who writes faster than flushes go on is held back, not turned away: what waits is memory of its
+ * request, which is bounded, and the request's time limit runs. */
+void shard_take_write(struct shard *s, struct message *m)
+{
+    if (drops_late(s, m))
+        return;
+    if (s->parked.head || !try_write(s, m))
+        message_push(&s->parked, m);
+}
+
+bool shard_write(struct shard *s, struct message *m)
+{
+    return try_write(s, m);
+}
+
+static bool try_counter(struct shard *s, struct message *m)
+{
+    shard_each_part(p, s, lead_counter) return p->calls->lead_counter(p, m);
+    return false;
+}
+
+/* Reads and writes in one turn: nothing else may come between. */
+void shard_take_counter(struct shard *s, struct message *m)
+{
+    if (shard_keeps_early(s, m))
+        return;
+    if (s->parked.head || !try_counter(s, m))
+        message_push(&s->parked, m);
+}
+
+static bool try_parked(struct shard *s, struct message *m)
+{
+    return m->verb == VERB_COUNTER ? try_counter(s, m) : drops_late(s, m) || try_write(s, m);
+}
+
+void shard_unpark(struct shard *s)
+{
+    struct message *m;
+    while ((m = s->parked.head)) {
+        struct message *next = m->next; /* m is somebody else's once it is answered */
+        if (!try_parked(s, m))
+            return;
+        s->parked.head = next;
+        if (next == NULL)
+            s->parked.tail = NULL;
+    }
+}
+
+/* What a replica of a replicated read says of its horizon: of the key's token, or the least of the
+ * range. */
+static int64_t horizon_of_read(const struct shard *s, const struct message_read *r)
+{
+    const struct read_command *c = r->command;
+    if (!c->is_range)
+        return c->keys_count == 1 ? horizon_at(s->horizons, c->table, r->token, c->now_s)
+                                  : INT64_MIN;
+    struct token after = c->start;
+    if (c->start_inclusive && after.value > INT64_MIN)
+        after.value--;
+    return horizon_of_range(s->horizons, c->table, after, c->end, c->now_s, NULL);
+}
+
+void shard_take_scan(struct shard *s, struct message *m)
+{
+    struct message_read *r = container_of(m, struct message_read, head);
+    if (!passes_fence(s, m))
+        return;
+    r->horizon_s = r->command->with_tombstones ? horizon_of_read(s, r) : INT64_MIN;
+    scan_start(&s->scans, r);
+}
+
+/* The shard may have judged an update by a later second while a SERIAL read was on its way. */
+static __attribute__((noinline)) void catch_up_with_clock(struct shard *s, struct message_read *r)
+{
+    if (r->command->now_s >= wall_s(s->host.now.wall))
+        return;
+    struct read_command *c = arena_new(&r->arena, struct read_command);
+    *c = *r->command;
+    c->now_s = wall_s(s->host.now.wall);
+    c->projection = (struct projection){0};
+    r->command = c;
+}
+
+static inline void read_stored(struct shard *s, struct message_read *r)
+{
+    struct message *m = &r->head;
+    uint64_t seq = 0, tombstones = store_tombstones_read(s->store);
+    int64_t own_s = INT64_MIN;
+    if (__builtin_expect(r->is_of_now, 0))
+        catch_up_with_clock(s, r);
+    if (r->command->with_tombstones) {
+        own_s = horizon_of_read(s, r);
+        r->budget.horizon_s = own_s > r->horizon_s ? own_s : r->horizon_s;
+    }
+    err_t err = m->trace ? traced_read(s, r, &seq) : read_store(s, r, &seq);
+    r->tombstones = store_tombstones_read(s->store) - tombstones;
+    r->horizon_s = own_s;
+    if (__builtin_expect(s->sampler != NULL, 0))
+        sampler_note_read(s->sampler, r);
+    if (r->digest_wanted && r->command->with_tombstones && err == OK)
+        err = coord_read_digest(r);
+    bool is_range = r->command->is_range;
+    measure(s, is_range ? LATENCY_REPLICA_RANGE : LATENCY_REPLICA_READ,
+            latency_of(s, r->command->table, is_range ? TABLE_SCAN : TABLE_READ));
+    if (err != OK)
+        message_reply(&s->out, m, err);
+    else
+        shard_answer_at(s, m, seq);
+}
+
+void shard_take_read(struct shard *s, struct message *m)
+{
+    struct message_read *r = container_of(m, struct message_read, head);
+    if (!passes_fence(s, m))
+        return;
+    if (table_is_made(r->command->table)) {
+        shard_each_part(p, s, read_made) p->calls->read_made(p, r);
+    } else if (__builtin_expect(gate_holds(&s->gate, m, s->host.now.mono), 0)) {
+        gate_put(&s->gate, r, s->host.now.mono);
+    } else {
+        read_stored(s, r);
+    }
+}
+
+bool shard_read(struct shard *s, struct message_read *r)
+{
+    if (!passes_fence(s, &r->head))
+        return false;
+    read_stored(s, r);
+    return true;
+}

@@ -1,0 +1,70 @@
+/* When a store wants a flush. */
+#include "storage/store_priv.h"
+
+static void note_all_periods(struct store *s)
+{
+    struct memtable_table m;
+    s->period_ms = 0;
+    s->period_is_stale = false;
+    for (size_t i = 0; memtable_table_next(s->active, &i, &m);) {
+        const struct table *t = schema_table_by_id(s->schema, &m.table_id);
+        if (t)
+            store_note_period(s, t);
+    }
+}
+
+/* A flush takes out the rows that deletions in memory cover. That is worth it once reads have spent
+ * as much on passing these as it costs: it writes at most a page for each entry. */
+static bool covers_much(const struct store *s)
+{
+    enum { ROWS_MIN = 100000, ROWS_OF_PAGE = 100 };
+    return s->covered_read >= ROWS_MIN &&
+           s->covered_read >= ROWS_OF_PAGE * (uint64_t)memtable_entries(s->active);
+}
+
+bool store_flush_wanted(struct store *s, struct now now)
+{
+    if (!s->schema || store_is_busy(s))
+        return false;
+    if (s->frozen || s->disk_full || (s->to_empty && !s->is_releasing) || s->late_count ||
+        store_has_dead_entries(s) || memtable_pool_wants(s->pool, s->member))
+        return true;
+    /* Walks of all shards may begin together. */
+    if (s->purge_waits && !memtable_pool_is_flushing(s->pool))
+        return true;
+    if (memtable_is_empty(s->active))
+        return false;
+    if (__builtin_expect(s->room.wants_flush || covers_much(s), 0) &&
+        !memtable_pool_is_flushing(s->pool))
+        return true;
+    if (s->period_is_stale)
+        note_all_periods(s);
+    int64_t period = s->period_ms;
+    if (period == 0)
+        return false;
+    if (!s->active_seen) {
+        s->active_seen = true;
+        s->active_since = now.mono;
+    }
+    return now.mono.us - s->active_since.us >= period * 1000;
+}
+
+bool store_flush_is_unfinished(const struct store *s)
+{
+    return s->frozen != NULL;
+}
+
+bool store_is_releasing(const struct store *s)
+{
+    return s->is_releasing;
+}
+
+void store_release_more(struct store *s)
+{
+    s->releases_more = s->is_releasing;
+}
+
+bool store_is_filling(const struct store *s)
+{
+    return memtable_pool_is_filling(s->pool, s->member);
+}

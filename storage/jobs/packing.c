@@ -1,0 +1,87 @@
+/* How a store's tables are to be packed into blocks, and which of them are not packed so yet: see
+ * "Blocks" in store.h. A walk's chores do the work (chores.h). */
+#include "cql/schema/compression.h"
+#include "storage/jobs/flush_priv.h"
+#include "storage/sample.h"
+
+struct level_setup store_setup(const struct store *s, const struct table *t)
+{
+    static const uint8_t ways[] = {
+        [COMPRESSED_NOT] = PACK_PLAIN, [COMPRESSED_LZ4] = PACK_LZ4, [COMPRESSED_ZSTD] = PACK_ZSTD};
+    struct level_setup setup = {.hash_seed = s->hash_seed,
+                                .has_blocks = __atomic_load_n(&s->has_blocks, __ATOMIC_RELAXED),
+                                .piece_bytes = s->options.piece_bytes};
+    struct table_compression c = compression_of(t);
+    if (setup.has_blocks)
+        setup.packing =
+            (struct packing){ways[c.kind], (int8_t)(c.level < INT8_MIN ? INT8_MIN : c.level)};
+    return setup;
+}
+
+const struct table *record_table(const struct schema *schema, const struct level_table *t)
+{
+    const struct table *table = t && schema ? flush_live_table(schema, t) : NULL;
+    return table && table->incarnation == t->incarnation ? table : NULL;
+}
+
+bool store_wants_upkeep(const struct store *s, const struct level_table *t,
+                        const struct table *table)
+{
+    return table && map_state_wants_upkeep(&t->blocks, store_setup(s, table).packing);
+}
+
+void store_upkeep_look(struct store *s)
+{
+    uint64_t damages = 0;
+    s->needs_upkeep = false;
+    s->stored_bytes = 0;
+    for (uint32_t i = 0; i < s->tables.cap; i++) {
+        const struct level_table *t = s->tables.by_slot[i];
+        const struct table *table = record_table(s->schema, t);
+        if (table == NULL)
+            continue;
+        s->needs_upkeep = s->needs_upkeep || store_wants_upkeep(s, t, table);
+        s->stored_bytes += t->blocks.entry_bytes;
+        if (t->blocks.damages > t->blocks.healed && table->base == NULL)
+            damages += (uint64_t)t->blocks.damages << 32 | (t->slot + 1);
+    }
+    s->holes_changed |= damages != s->holes_mark;
+    s->holes_mark = damages;
+}
+
+void store_table_may_need_upkeep(struct store *s, const struct table *table)
+{
+    const struct level_table *t = catalogue_record(&s->tables, table);
+    s->needs_upkeep |= t && store_wants_upkeep(s, t, table);
+}
+
+void store_allow_blocks(struct store *s)
+{
+    if (s->has_blocks)
+        return;
+    __atomic_store_n(&s->has_blocks, true, __ATOMIC_RELAXED);
+    store_reader_reset(s);
+    store_upkeep_look(s);
+}
+
+void store_renew(struct store *s, enum store_renewal renewal)
+{
+    s->renewal = renewal > s->renewal ? renewal : s->renewal;
+}
+
+void store_pack_anew(struct store *s, const struct table *t)
+{
+    buf_be32(&s->asks.slots, t->slot);
+}
+
+uint64_t store_bytes_to_pack(struct store *s, const struct table *table)
+{
+    const struct level_table *t = catalogue_record(&s->tables, table);
+    bool is_asked = false;
+    for (size_t at = 0; at < s->asks.slots.n; at += 4)
+        is_asked |= load_be32(s->asks.slots.p + at) == table->slot;
+    if (t == NULL || !(is_asked || s->anew_out || store_wants_upkeep(s, t, table)))
+        return 0;
+    uint64_t bytes = store_table_bytes(s, table);
+    return bytes - (t->blocks.repacks ? bytes / 256 * t->blocks.repacked : 0) + 1;
+}

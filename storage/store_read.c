@@ -1,0 +1,128 @@
+/* A store's reads: its reader of the level, and which sources or index a command is given to. */
+#include "storage/store_priv.h"
+
+#include <stdlib.h>
+
+void store_tell_time(struct store *s, struct now now)
+{
+    kv_tell_time(s->env, now.mono.us / 1000000);
+}
+
+void store_reader_reset(struct store *s)
+{
+    if (!s->reader_open)
+        return;
+    kv_reader_reset(s->reader);
+    map_memory_forget(s->memory);
+    s->reader_open = false;
+}
+
+void store_reader_close(struct store *s)
+{
+    store_reader_reset(s);
+    for (uint32_t i = 0; i < s->cursors_count; i++)
+        kv_cursor_free(s->cursors[i]);
+    map_memory_free(s->memory);
+    s->memory = NULL;
+    free(s->cursors);
+    s->cursors = NULL;
+    s->cursors_count = 0;
+    kv_cursor_free(s->tree_cursor);
+    s->tree_cursor = NULL;
+    kv_reader_free(s->reader);
+    s->reader = NULL;
+}
+
+static struct kv_cursor **cursor_of(struct store *s, uint32_t kv_slot)
+{
+    if (kv_slot >= s->cursors_count) {
+        uint32_t n = s->cursors_count ? s->cursors_count : 32;
+        while (n <= kv_slot)
+            n *= 2;
+        s->cursors = realloc(s->cursors, n * sizeof *s->cursors);
+        ensure(s->cursors != NULL);
+        memset(s->cursors + s->cursors_count, 0, (n - s->cursors_count) * sizeof *s->cursors);
+        s->cursors_count = n;
+    }
+    return &s->cursors[kv_slot];
+}
+
+err_t store_level_view(struct store *s, const struct table *t, struct level_view *out, bool *has)
+{
+    const struct level_table *stored = catalogue_record(&s->tables, t);
+    *has = stored != NULL;
+    if (!*has)
+        return OK;
+    if (!s->reader_open) {
+        TRY(kv_reader_renew(s->reader));
+        s->reader_open = true;
+        s->memory = s->memory ? s->memory : map_memory_new();
+    }
+    struct kv_cursor **cursor = cursor_of(s, stored->kv_slot);
+    if (*cursor == NULL)
+        TRY(kv_cursor_new(s->reader, stored->kv_slot, cursor));
+    *out = (struct level_view){.table = stored,
+                               .map = {.txn = s->reader,
+                                       .slot = stored->kv_slot,
+                                       .kv = *cursor,
+                                       .state = &stored->blocks,
+                                       .memory = s->memory,
+                                       .has_blocks = s->has_blocks},
+                               .hash_seed = s->hash_seed};
+    return OK;
+}
+
+err_t store_read(struct store *s, const struct read_command *cmd, struct read_position *pos,
+                 const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
+                 uint64_t *seq_used)
+{
+    struct level_view view;
+    bool has_level;
+    if (__builtin_expect(s->rebuilding || s->lost_count, 0) && store_lacks(s, cmd->table))
+        return ERR_CORRUPT;
+    struct read_sources sources = {.memtables = {s->active, s->frozen}, .scratch = &s->scratch};
+    size_t begin = out->n;
+    s->reads++;
+    if (__builtin_expect(cmd->find != NULL, 0) && cmd->table->base) {
+        if (!store_has_entries(s, cmd))
+            return ERR_UNINDEXED;
+    } else if (__builtin_expect(cmd->find != NULL, 0)) {
+        const struct find *f = cmd->find;
+        if (find_near(f) == NULL && store_find(s, cmd, pos, budget, a, out, more, seq_used))
+            return OK;
+        if (f->near && store_near(s, cmd, f->near, pos, budget, a, out, more, seq_used))
+            return OK;
+        if (f->or_fail)
+            return ERR_UNINDEXED;
+    }
+    err_t err = store_level_view(s, cmd->table, &view, &has_level);
+    if (err == OK) {
+        sources.level = has_level ? &view : NULL;
+        err = read_sources(&sources, cmd, pos, budget, a, out, more, seq_used);
+    }
+    /* Nobody writes: the snapshot stays the newest, and holds no page back. */
+    if (s->writers > 0 || err != OK) /* after an error LMDB refuses the rest of the transaction */
+        store_reader_reset(s);
+    store_count_read(s, cmd->table, &sources);
+    if (__builtin_expect(cmd->table->base != NULL, 0) && cmd->find && err == OK)
+        err = store_keep_true(s, cmd, out, begin);
+    if (__builtin_expect(err == ERR_CORRUPT, 0)) {
+        s->corrupt_values++;
+        table_counters_of(&s->counters, cmd->table->slot)->damaged_reads++;
+    }
+    if (__builtin_expect(err == ERR_CORRUPT, 0) && cmd->table->base)
+        store_rebuild_index(s, cmd->table->slot);
+    return err == ERR_NOT_FOUND || err == ERR_FULL ? ERR_IO : err;
+}
+
+bool store_keep_cell(const void *table, uint32_t column_id, int64_t timestamp)
+{
+    const struct table *t = table;
+    const struct column *c = table_column_by_id(t, column_id);
+    if (c)
+        return timestamp > c->dropped_us;
+    for (size_t i = 0; i < t->dropped_count; i++)
+        if (t->dropped[i].id == column_id && timestamp <= t->dropped[i].dropped_us)
+            return false;
+    return true;
+}

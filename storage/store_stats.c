@@ -1,0 +1,131 @@
+/* What a store counts, of itself and of each table. */
+#include "storage/store_priv.h"
+
+#include <stdlib.h>
+
+struct table_counter *table_counter_new(struct table_counters *c, uint32_t slot)
+{
+    ensure(slot < TABLE_SLOTS_MAX);
+    if (slot >= c->cap) {
+        size_t cap = c->cap ? c->cap : 64;
+        while (cap <= slot)
+            cap *= 2;
+        c->by_slot = realloc(c->by_slot, cap * sizeof(struct table_counter *));
+        ensure(c->by_slot != NULL);
+        memset(c->by_slot + c->cap, 0, (cap - c->cap) * sizeof(struct table_counter *));
+        c->cap = cap;
+    }
+    c->by_slot[slot] = calloc(1, sizeof *c->by_slot[slot]);
+    ensure(c->by_slot[slot] != NULL);
+    return c->by_slot[slot];
+}
+
+void table_counters_free(struct table_counters *c)
+{
+    for (size_t i = 0; i < c->cap; i++)
+        free(c->by_slot[i]);
+    free(c->by_slot);
+    *c = (struct table_counters){0};
+}
+
+static void spread_count(struct store_spread *x, uint64_t n)
+{
+    uint32_t top = n ? 63 - (uint32_t)__builtin_clzll(n) : 0;
+    uint32_t bucket = n < 2 ? (uint32_t)n : 2 * top + (uint32_t)(n >> (top - 1) & 1);
+    x->counts[bucket < SPREAD_BUCKETS ? bucket : SPREAD_BUCKETS - 1]++;
+}
+
+uint64_t store_spread_value(uint32_t bucket)
+{
+    return bucket < 2 ? bucket : (2 + (bucket & 1)) * (1ull << (bucket / 2 - 1));
+}
+
+void store_count_read(struct store *s, const struct table *t, const struct read_sources *from)
+{
+    s->rows_read += from->rows_read;
+    s->covered_read += from->covered_read;
+    s->tombstones_read += from->tombstones_read;
+    struct table_counter *c = table_counters_of(&s->counters, t->slot);
+    c->reads++;
+    c->rows_read += from->rows_read;
+    c->tombstones_read += from->tombstones_read;
+    if (from->rows_read > c->now.rows_max)
+        c->now.rows_max = from->rows_read;
+    if (from->tombstones_read > c->now.tombstones_max)
+        c->now.tombstones_max = from->tombstones_read;
+    spread_count(&c->rows, from->rows_read);
+    spread_count(&c->tombstones, from->tombstones_read);
+}
+
+void store_stats(const struct store *s, struct store_stats *out)
+{
+    *out = (struct store_stats){
+        .memtable_bytes = memtable_bytes(s->active),
+        .frozen_bytes = s->frozen ? memtable_bytes(s->frozen) : 0,
+        .level_bytes = kv_bytes(s->env),
+        .vectors_bytes = s->vectors.bytes,
+        .writes = s->writes,
+        .reads = s->reads,
+        .rows_read = s->rows_read,
+        .tombstones_read = s->tombstones_read,
+        .corrupt_values = s->corrupt_values,
+        .damaged_files = store_is_damaged(s),
+        .flushes = s->flushes,
+        .disk_full = store_room(s).lack != ROOM_ENOUGH,
+        .room = store_room(s),
+    };
+}
+
+uint64_t store_tombstones_read(const struct store *s)
+{
+    return s->tombstones_read;
+}
+
+void store_begin_period(struct store *s)
+{
+    for (size_t i = 0; i < s->counters.cap; i++) {
+        struct table_counter *c = s->counters.by_slot[i];
+        if (c == NULL)
+            continue;
+        c->before = c->now;
+        c->now = (struct table_period){
+            .reads = c->reads, .rows_read = c->rows_read, .tombstones_read = c->tombstones_read};
+    }
+}
+
+static uint64_t more(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+void store_table_stats(const struct store *s, const struct table *t, struct store_table_stats *out)
+{
+    *out = (struct store_table_stats){0};
+    const struct table_counter *c = t->slot < s->counters.cap ? s->counters.by_slot[t->slot] : NULL;
+    if (c) {
+        *out = (struct store_table_stats){
+            .reads = c->reads,
+            .writes = c->writes,
+            .rows_read = c->rows_read,
+            .rows_written = c->rows_written,
+            .tombstones_read = c->tombstones_read,
+            .recent_reads = c->reads - c->before.reads,
+            .recent_rows = c->rows_read - c->before.rows_read,
+            .recent_tombstones = c->tombstones_read - c->before.tombstones_read,
+            .rows_max = more(c->now.rows_max, c->before.rows_max),
+            .tombstones_max = more(c->now.tombstones_max, c->before.tombstones_max),
+            .atoms_purged = c->atoms_purged,
+            .conflicts = c->conflicts,
+            .rows = c->rows,
+            .tombstones = c->tombstones};
+    }
+    const struct level_table *l = catalogue_record(&s->tables, t);
+    if (l) {
+        out->level_rows = l->rows;
+        out->level_static_rows = l->statics;
+        out->level_partition_deletions = l->deletions;
+        out->level_range_tombstones = l->ranges;
+        out->block_bytes = l->blocks.block_bytes;
+        out->entry_bytes = l->blocks.entry_bytes;
+    }
+}
