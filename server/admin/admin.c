@@ -39,22 +39,9 @@ void admin_init(struct admin *a, const struct admin_options *o, struct now now)
 
 /* --- Requests --------------------------------------------------------------------------------- */
 
-static void free_answers(struct admin_request *r)
-{
-    for (uint32_t i = 0; i < r->answers_count; i++) {
-        struct message_admin *m = &r->answers[i];
-        json_decref(m->args);
-        json_decref(m->result);
-        arena_free(&m->arena);
-    }
-    free(r->answers);
-    r->answers = NULL;
-    r->answers_count = r->answers_missing = 0;
-}
-
 static void request_end(struct admin_request *r)
 {
-    free_answers(r);
+    admin_gather_free(&r->asked);
     list_remove(&r->item);
     json_decref(r->args);
     json_decref(r->kept);
@@ -142,7 +129,7 @@ struct admin_request *admin_request_new(struct admin *a)
 void admin_request_free(struct admin_request *r)
 {
     r->done = NULL;
-    if (r->answers_missing == 0 && r->delivering == 0)
+    if (r->asked.missing == 0 && r->delivering == 0)
         request_end(r);
 }
 
@@ -250,8 +237,8 @@ void admin_begin(struct admin_request *r, struct now now, struct bytes command)
     else
         known->function(r);
     r->delivering--;
-    ensure(r->answered || r->answers_missing);
-    if (r->done == NULL && r->answers_missing == 0)
+    ensure(r->answered || r->asked.missing);
+    if (r->done == NULL && r->asked.missing == 0)
         request_end(r);
 }
 
@@ -320,51 +307,35 @@ size_t admin_list(struct admin_request *r, const char *name, const char *const *
 
 /* --- Questions -------------------------------------------------------------------------------- */
 
-static void expect_answers(struct admin_request *r, uint32_t count, admin_route *then)
+static void ask(struct admin_request *r, const uint16_t *endpoints, uint32_t count,
+                enum admin_call_kind call, json_t *args, admin_route *then,
+                struct message_queue *out)
 {
-    ensure(r->answers_missing == 0);
-    free_answers(r);
-    r->answers = calloc(count, sizeof *r->answers);
-    ensure(r->answers != NULL && count > 0);
-    r->answers_count = r->answers_missing = count;
+    struct message_admin question = {
+        .head = {.sender = r->admin->options.sender, .from = ENDPOINT_CONTROL},
+        .call = call,
+        .owner = r,
+        .args = args};
+    ensure(count > 0);
+    admin_gather(&r->asked, question, endpoints, count, out);
+    r->answers = r->asked.messages;
+    r->answers_count = count;
     r->then = then;
 }
 
+/* The driver sends the message back when the work is done. */
 void admin_do_aside(struct admin_request *r, void (*work)(void *arg), void *arg, admin_route *then)
 {
     const struct admin_options *o = &r->admin->options;
-    expect_answers(r, 1, then);
-    struct message_admin *m = &r->answers[0];
-    *m = (struct message_admin){.head = {.sender = o->sender,
-                                         .from = ENDPOINT_CONTROL,
-                                         .to = ENDPOINT_CONTROL,
-                                         .verb = VERB_ADMIN,
-                                         .needs_reply = true},
-                                .owner = r};
-    arena_init(&m->arena, 0);
-    m->fail.arena = &m->arena;
-    o->driver->aside(o->ctx, work, arg, &m->head);
+    struct message_queue done = {0};
+    ask(r, &(uint16_t){ENDPOINT_CONTROL}, 1, 0, NULL, then, &done);
+    o->driver->aside(o->ctx, work, arg, message_pop(&done));
 }
 
 void admin_ask(struct admin_request *r, const uint16_t *endpoints, uint32_t count,
                enum admin_call_kind call, json_t *args, admin_route *then)
 {
-    expect_answers(r, count, then);
-    for (uint32_t i = 0; i < count; i++) {
-        struct message_admin *m = &r->answers[i];
-        *m = (struct message_admin){.head = {.sender = r->admin->options.sender,
-                                             .from = ENDPOINT_CONTROL,
-                                             .to = endpoints[i],
-                                             .verb = VERB_ADMIN,
-                                             .needs_reply = true},
-                                    .call = call,
-                                    .owner = r,
-                                    .args = args ? json_deep_copy(args) : NULL};
-        arena_init(&m->arena, 0);
-        m->fail.arena = &m->arena;
-        message_push(&r->admin->out, &m->head);
-    }
-    json_decref(args);
+    ask(r, endpoints, count, call, args, then, &r->admin->out);
 }
 
 void admin_ask_shard(struct admin_request *r, uint16_t shard, enum admin_call_kind call,
@@ -377,17 +348,13 @@ void admin_ask_shard(struct admin_request *r, uint16_t shard, enum admin_call_ki
 void admin_ask_shards(struct admin_request *r, enum admin_call_kind call, json_t *args,
                       admin_route *then)
 {
-    uint16_t shards = r->admin->node->topology.shards;
-    uint16_t *endpoints = arena_array(&r->arena, uint16_t, shards);
-    for (uint16_t i = 0; i < shards; i++)
-        endpoints[i] = i;
-    admin_ask(r, endpoints, shards, call, args, then);
+    admin_ask(r, NULL, r->admin->node->topology.shards, call, args, then);
 }
 
 static void password_checked(struct admin *a, struct message *m)
 {
     struct admin_request *r = admin_login_request(m);
-    r->answers_missing = 0;
+    r->asked.missing = 0;
     if (r->done == NULL) {
         request_end(r);
         return;
@@ -415,14 +382,13 @@ void admin_message(struct admin *a, struct now now, struct message *m)
     }
     struct admin_request *r = container_of(m, struct message_admin, head)->owner;
     a->now = now;
-    ensure(r->answers_missing > 0);
-    if (--r->answers_missing)
+    if (!gather_reply(&r->asked))
         return;
     r->delivering++;
     if (r->done || r->goes_on)
         r->then(r);
     r->delivering--;
-    if (r->done == NULL && r->answers_missing == 0)
+    if (r->done == NULL && r->asked.missing == 0)
         request_end(r);
     rest(a);
 }

@@ -179,7 +179,8 @@ struct admin_request {
     /* The question that is being asked, or was last. There are answers_count answers when `then` is
      * called, in the order of the endpoints. */
     struct message_admin *answers;
-    uint32_t answers_count, answers_missing;
+    uint32_t answers_count;
+    struct gather asked;
     admin_route *then;
     uint32_t delivering; /* admin_message() is within `then` */
 };

@@ -76,7 +76,7 @@ void admin_login_begin(struct admin_request *r, struct now now, struct bytes com
         .hash = known && !refused ? arena_dup(&r->arena, known->hash) : BYTES_NULL,
         .client = client_of(client, &r->arena),
     };
-    r->answers_missing = 1;
+    r->asked.missing = 1;
     r->logs_in = true;
     message_push(&r->admin->out, &asked->m.head);
 }

@@ -9,42 +9,27 @@
 struct room_question {
     struct list link;
     struct message_change *m;
-    uint16_t out; /* shards that have not answered */
-    struct message_admin asks[];
+    struct gather asked;
 };
 
 bool room_ask(struct control *c, struct message_change *m)
 {
-    uint16_t shards = c->node->topology.shards;
     if (bytes_is_null(m->places) || m->places_asked || view_is_alone(c->view))
         return false;
-    struct room_question *q = calloc(1, sizeof *q + shards * sizeof *q->asks);
+    struct room_question *q = calloc(1, sizeof *q);
     ensure(q != NULL);
     q->m = m;
-    q->out = shards;
     m->places_asked = true;
     list_push_back(&c->room_questions, &q->link);
-    for (uint16_t i = 0; i < shards; i++) {
-        struct message_admin *a = &q->asks[i];
-        *a = (struct message_admin){
-            .head = {.from = ENDPOINT_CONTROL, .to = i, .verb = VERB_ADMIN, .needs_reply = true},
-            .call = ADMIN_KEYSPACE_BYTES,
-            .owner = q,
-            .args = json_pack("{s:s%}", "keyspace", (const char *)m->places.p, m->places.n)};
-        arena_init(&a->arena, 0);
-        a->fail.arena = &a->arena;
-        message_push(&c->out, &a->head);
-    }
+    struct message_admin question = {
+        .head.from = ENDPOINT_CONTROL, .call = ADMIN_KEYSPACE_BYTES, .owner = q, .data = m->places};
+    admin_gather(&q->asked, question, NULL, c->node->topology.shards, &c->out);
     return true;
 }
 
-static void question_free(struct room_question *q, uint16_t shards)
+static void question_free(struct room_question *q)
 {
-    for (uint16_t i = 0; i < shards; i++) {
-        json_decref(q->asks[i].args);
-        json_decref(q->asks[i].result);
-        arena_free(&q->asks[i].arena);
-    }
+    admin_gather_free(&q->asked);
     list_remove(&q->link);
     free(q);
 }
@@ -54,15 +39,15 @@ void room_reply(struct control *c, struct message *m)
     struct message_admin *a = container_of(m, struct message_admin, head);
     struct room_question *q = a->owner;
     struct message_change *change = q->m;
-    change->places_bytes += (uint64_t)json_integer_value(a->result);
-    if (--q->out)
+    change->places_bytes += a->number;
+    if (!gather_reply(&q->asked))
         return;
-    question_free(q, c->node->topology.shards);
+    question_free(q);
     change_begin(c, change);
 }
 
 void room_free(struct control *c)
 {
     list_for_each_safe(it, tmp, &c->room_questions)
-        question_free(container_of(it, struct room_question, link), c->node->topology.shards);
+        question_free(container_of(it, struct room_question, link));
 }

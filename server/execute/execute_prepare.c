@@ -105,20 +105,13 @@ static void prepare(struct request *r)
     prepared_metadata_id(r->statement, f->metadata_id);
     warn_of_use(r, f);
     prepared_put(h, f);
-    struct message_prepared *all =
-        arena_array(&r->arena, struct message_prepared, h->topology->shards);
-    for (uint16_t i = 0; i < h->topology->shards; i++) {
-        if (i == h->shard)
-            continue;
-        all[i].head = (struct message){.sender = &r->sender,
-                                       .from = h->shard,
-                                       .to = i,
-                                       .verb = VERB_PREPARED,
-                                       .needs_reply = true};
-        all[i].form = *f;
-        message_push(h->out, &all[i].head);
-        r->refs++;
-    }
+    struct message_prepared m = {{.sender = &r->sender, .from = h->shard, .verb = VERB_PREPARED},
+                                 *f};
+    uint16_t *others = arena_array(&r->arena, uint16_t, h->topology->shards);
+    for (uint16_t i = 0; i < h->topology->shards; i++)
+        if (i != h->shard)
+            others[r->refs++] = i;
+    gather_ask(&p->shared, &m.head, sizeof m, others, r->refs, h->out);
     if (r->trace)
         trace_step(r, STEP_SHARE_PREPARED, r->refs, 0);
     if (r->refs == 0)
@@ -155,6 +148,7 @@ void prepare_respond(struct request *r)
 {
     struct execute_host *h = r->host;
     const struct prepared_form *f = &r->prepare->form;
+    gather_free(&r->prepare->shared);
     if (r->caller && !r->answered && r->statement->schema != h->schema) {
         /* The schema changed meanwhile: the client is not told what was. */
         statement_unref(r->statement);

@@ -6,6 +6,7 @@
 #include "server/execute/columns.h"
 #include "server/execute/guardrails.h"
 #include "server/execute/request.h"
+#include "server/message/gather.h"
 
 struct prepared {
     struct list lru;
@@ -25,6 +26,7 @@ struct preparation {
     struct prepared_form form;
     struct bytes keyspace; /* in which the text is read */
     uint32_t drained;      /* for heard_prepared() */
+    struct gather shared;  /* the statement, with the other shards */
 };
 
 /* A statement of a batch. */

@@ -33,9 +33,7 @@ struct partition_denylist {
     uint32_t keys;
     bool has_too_many;
     bool is_decided;
-    /* Lent to the shards, one each. */
-    struct message_denylist *messages;
-    uint16_t out;
+    struct gather shared; /* the list, with the shards */
 };
 
 static void say(struct partition_denylist *d, struct buf *text)
@@ -118,19 +116,14 @@ static void answer(struct partition_denylist *d, err_t err, struct bytes why)
 /* All shards look at one list. An empty one would cost each request a look at nothing. */
 static void share(struct partition_denylist *d)
 {
-    uint16_t shards = (uint16_t)d->shard->node->topology.shards;
+    struct message_denylist m = {
+        .head = {.sender = &d->sender, .from = d->shard->id, .verb = VERB_DENYLIST},
+        .list = d->keys ? d->made : NULL};
     denylist_settle(d->made);
-    for (uint16_t i = 0; i < shards; i++) {
-        struct message_denylist *m = &d->messages[i];
-        m->head = (struct message){.sender = &d->sender,
-                                   .from = d->shard->id,
-                                   .to = i,
-                                   .verb = VERB_DENYLIST,
-                                   .needs_reply = true};
-        m->list = d->keys ? denylist_ref(d->made) : NULL;
-        message_push(&d->shard->out, &m->head);
-    }
-    d->out = shards;
+    gather_ask(&d->shared, &m.head, sizeof m, NULL, d->shard->node->topology.shards,
+               &d->shard->out);
+    for (uint32_t i = 0; m.list && i < d->shared.count; i++)
+        denylist_ref(m.list);
 }
 
 /* fail has what is known of the reason. */
@@ -235,7 +228,7 @@ static void reply(struct sender *sender, struct message *m)
     struct partition_denylist *d = container_of(sender, struct partition_denylist, sender);
     if (m->verb != VERB_DENYLIST)
         moved(d, coord_read_reply(d->read, m, &d->shard->out));
-    else if (--d->out == 0)
+    else if (gather_reply(&d->shared))
         answer(d, OK, BYTES_NULL);
 }
 
@@ -260,7 +253,7 @@ static void tick(struct part *p)
     struct mono_us now = d->shard->host.now.mono;
     if (d->read && coord_read_deadline(d->read).us <= now.us)
         moved(d, coord_read_tick(d->read, &d->shard->out));
-    if (d->o.enabled && !d->is_drained && d->view == NULL && d->out == 0 &&
+    if (d->o.enabled && !d->is_drained && d->view == NULL && d->shared.missing == 0 &&
         (d->due.us <= now.us || d->asked.head))
         begin_read(d);
 }
@@ -282,14 +275,14 @@ static void drain(struct part *p)
 static bool is_idle(const struct part *p)
 {
     const struct partition_denylist *d = of_part(p);
-    return d->view == NULL && d->out == 0;
+    return d->view == NULL && d->shared.missing == 0;
 }
 
 static void free_part(struct part *p)
 {
     struct partition_denylist *d = of_part(p);
     arena_free(&d->arena);
-    free(d->messages);
+    gather_free(&d->shared);
     free(d);
 }
 
@@ -309,8 +302,6 @@ void partition_denylist_new(struct shard *s, const struct denylist_options *o)
     d->sender.reply = reply;
     d->shard = s;
     d->o = *o;
-    d->messages = calloc(s->node->topology.shards, sizeof *d->messages);
-    ensure(d->messages != NULL);
     arena_init(&d->arena, 0);
     shard_add_part(s, &d->part);
 }

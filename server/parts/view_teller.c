@@ -29,10 +29,8 @@ struct view_teller {
     struct schema *schema; /* a reference: what the rows are of */
     struct list rows;
     bool is_drained;
-    struct mono_us due; /* of the next tick that has something to do */
-    /* The question to the shards, one message each. */
-    struct message_admin *messages;
-    uint16_t out;
+    struct mono_us due;  /* of the next tick that has something to do */
+    struct gather asked; /* the shards, whether they have the entries */
     bool is_built;
     int64_t ask_us;
     struct mono_us ask_due;
@@ -116,24 +114,16 @@ static void ask_all_shards(struct view_teller *t)
     struct shard *s = t->shard;
     list_for_each(it, &t->rows) container_of(it, struct status_row, link)->is_asked = true;
     t->is_built = true;
-    for (t->out = 0; t->out < s->node->topology.shards; t->out++) {
-        t->messages[t->out] = (struct message_admin){
-            .head = {.sender = &t->sender,
-                     .from = s->id,
-                     .to = t->out,
-                     .verb = VERB_ADMIN,
-                     .needs_reply = true},
-            .call = ADMIN_VIEW_BUILT,
-            .args = json_pack("{s:I}", "epoch", (json_int_t)s->host.coord.view->epoch)};
-        message_push(&s->out, &t->messages[t->out].head);
-    }
+    struct message_admin question = {.head = {.sender = &t->sender, .from = s->id},
+                                     .call = ADMIN_VIEW_BUILT,
+                                     .number = s->host.coord.view->epoch};
+    admin_gather(&t->asked, question, NULL, s->node->topology.shards, &s->out);
 }
 
 static void answered(struct view_teller *t, struct message_admin *m)
 {
-    json_decref(m->args);
     t->is_built &= m->head.err == OK;
-    if (--t->out)
+    if (!gather_reply(&t->asked))
         return;
     list_for_each(it, &t->rows)
     {
@@ -242,7 +232,7 @@ static void find_work(struct view_teller *t, struct status_row **untold, bool *a
         struct status_row *row = container_of(it, struct status_row, link);
         if (row->is != row->told && t->writing == NULL && *untold == NULL)
             *untold = row;
-        *asks |= row->is == STATUS_STARTED && t->out == 0;
+        *asks |= row->is == STATUS_STARTED && t->asked.missing == 0;
     }
 }
 
@@ -294,7 +284,7 @@ static void drain(struct part *p)
 
 static bool is_idle(const struct part *p)
 {
-    return of_part(p)->writing == NULL && of_part(p)->out == 0;
+    return of_part(p)->writing == NULL && of_part(p)->asked.missing == 0;
 }
 
 static void free_part(struct part *p)
@@ -303,7 +293,7 @@ static void free_part(struct part *p)
     list_for_each_safe(it, tmp, &t->rows) row_free(container_of(it, struct status_row, link));
     schema_unref(t->schema);
     arena_free(&t->arena);
-    free(t->messages);
+    admin_gather_free(&t->asked);
     free(t);
 }
 
@@ -332,8 +322,6 @@ void view_teller_new(struct shard *s)
     t->part.calls = &calls;
     t->sender.reply = reply;
     t->shard = s;
-    t->messages = calloc(s->node->topology.shards, sizeof *t->messages);
-    ensure(t->messages != NULL);
     list_init(&t->rows);
     arena_init(&t->arena, 0);
     see_schema(t, s->host.schema);

@@ -536,7 +536,8 @@ static void latency_reply(struct sender *sender, struct message *m)
 {
     struct auto_repair *a = container_of(sender, struct auto_repair, latency_sender);
     struct histogram lately;
-    if (!client_latency_reply(&a->latency, m, &lately) || a->schedule == NULL)
+    (void)m;
+    if (!client_latency_reply(&a->latency, &lately) || a->schedule == NULL)
         return;
     int64_t rate = schedule_rate(a->schedule),
             p99_us = (int64_t)histogram_quantile_us(&lately, 0.99);
@@ -604,7 +605,7 @@ static void drain(struct part *p)
 static bool is_idle(const struct part *p)
 {
     const struct auto_repair *a = of_part(p);
-    return a->asks_out == 0 && a->runs == NULL && a->latency.pending == 0;
+    return a->asks_out == 0 && a->runs == NULL && a->latency.asked.missing == 0;
 }
 
 static void metrics(const struct part *p, struct shard_metrics *out)

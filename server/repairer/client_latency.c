@@ -4,25 +4,12 @@
 #include "server/shard/admin_call.h"
 #include "server/shard/shard.h"
 
-#include <stdlib.h>
-
 void client_latency_ask(struct client_latency *l, struct shard *s, struct sender *sender)
 {
-    if (l->pending)
-        return;
-    l->sum = (struct histogram){0};
-    l->failed = false;
-    for (uint16_t i = 0; i < s->node->topology.shards; i++) {
-        struct message_admin *m = calloc(1, sizeof *m);
-        ensure(m != NULL);
-        m->head = (struct message){
-            .sender = sender, .from = s->id, .to = i, .verb = VERB_ADMIN, .needs_reply = true};
-        m->call = ADMIN_LATENCY;
-        arena_init(&m->arena, 0);
-        m->fail.arena = &m->arena;
-        message_push(&s->out, &m->head);
-        l->pending++;
-    }
+    struct message_admin question = {.head = {.sender = sender, .from = s->id},
+                                     .call = ADMIN_LATENCY};
+    if (l->asked.missing == 0)
+        admin_gather(&l->asked, question, NULL, s->node->topology.shards, &s->out);
 }
 
 /* What came since `seen`, which is a part of `all`. */
@@ -36,18 +23,19 @@ static struct histogram since(const struct histogram *all, const struct histogra
     return h;
 }
 
-bool client_latency_reply(struct client_latency *l, struct message *m, struct histogram *lately)
+bool client_latency_reply(struct client_latency *l, struct histogram *lately)
 {
-    struct message_admin *a = container_of(m, struct message_admin, head);
-    if (m->err == OK)
-        histogram_add(&l->sum, (const struct histogram *)(const void *)a->data.p);
-    else
-        l->failed = true;
-    arena_free(&a->arena);
-    free(a);
-    if (--l->pending || l->failed)
+    if (!gather_reply(&l->asked))
         return false;
-    *lately = since(&l->sum, &l->seen);
-    l->seen = l->sum;
-    return true;
+    const struct message_admin *answers = l->asked.messages;
+    struct histogram sum = {0};
+    bool is_whole = true;
+    for (uint32_t i = 0; i < l->asked.count && (is_whole = answers[i].head.err == OK); i++)
+        histogram_add(&sum, (const struct histogram *)(const void *)answers[i].data.p);
+    admin_gather_free(&l->asked);
+    if (is_whole) {
+        *lately = since(&sum, &l->seen);
+        l->seen = sum;
+    }
+    return is_whole;
 }

@@ -5,21 +5,19 @@
 #define SERVER_REPAIRER_CLIENT_LATENCY_H
 
 #include "server/coord/metrics.h"
-#include "server/message/message.h"
+#include "server/message/gather.h"
 
 struct shard;
 
 struct client_latency {
-    /* The number of answers that are missing, and whether one of the others was an error. */
-    uint16_t pending;
-    bool failed;
-    struct histogram sum, seen;
+    struct gather asked;
+    struct histogram seen;
 };
 
 /* Asks all shards on the sender's behalf. Does nothing while answers are missing. */
 void client_latency_ask(struct client_latency *l, struct shard *s, struct sender *sender);
-/* Takes the reply of one of them, and frees the message. True if it was the last one: then *lately
+/* Notes the reply of one of them. True if it was the last, and none has failed: then *lately
  * has the requests since the last time. */
-bool client_latency_reply(struct client_latency *l, struct message *m, struct histogram *lately);
+bool client_latency_reply(struct client_latency *l, struct histogram *lately);
 
 #endif

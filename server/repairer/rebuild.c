@@ -203,8 +203,8 @@ struct rebuilder {
     struct arena arena;
     struct view *view; /* NULL: none is under way */
     struct auto_repair_plan plan;
-    struct message_rebuild *asks; /* of each shard */
-    uint32_t asks_out;
+    struct gather asked;  /* the shards that are being rebuilt */
+    uint8_t *lacking;     /* for each unit of the plan, whether any of them lacks it */
     size_t next, missing; /* units before `next` were tried */
     bool running, got_on;
     char waits_for[96];
@@ -254,7 +254,7 @@ static void end_round(struct rebuilder *r)
 
 static bool is_idle(const struct part *p)
 {
-    return of_part(p)->asks_out == 0 && !of_part(p)->running;
+    return of_part(p)->asked.missing == 0 && !of_part(p)->running;
 }
 
 static void free_part(struct part *p)
@@ -263,6 +263,7 @@ static void free_part(struct part *p)
     ensure(is_idle(p));
     end_round(r);
     arena_free(&r->arena);
+    gather_free(&r->asked);
     free(r->rebuilding);
     free(r);
 }
@@ -310,20 +311,16 @@ static void ask_shards(struct rebuilder *r)
         ask.schema = r->view->schema;
         ask.alone = tables_alone(r, &ask.alone_count);
     }
-    r->asks = arena_array(&r->arena, struct message_rebuild, shards);
-    for (uint16_t i = 0; i < shards; i++) {
-        if (!r->rebuilding[i])
-            continue;
-        r->asks[i] = ask;
-        r->asks[i].missing = arena_zalloc(&r->arena, r->plan.count + 1, 1);
-        r->asks[i].head = (struct message){.sender = &r->sender,
-                                           .from = r->shard->id,
-                                           .to = i,
-                                           .verb = VERB_REBUILD,
-                                           .needs_reply = true};
-        r->asks_out++;
-        message_push(&r->shard->out, &r->asks[i].head);
-    }
+    uint16_t *to = arena_array(&r->arena, uint16_t, shards), count = 0;
+    for (uint16_t i = 0; i < shards; i++)
+        if (r->rebuilding[i])
+            to[count++] = i;
+    ask.head = (struct message){.sender = &r->sender, .from = r->shard->id, .verb = VERB_REBUILD};
+    gather_ask(&r->asked, &ask.head, sizeof ask, to, count, &r->shard->out);
+    r->lacking = arena_zalloc(&r->arena, r->plan.count + 1, 1);
+    for (uint16_t i = 0; i < count; i++)
+        ((struct message_rebuild *)r->asked.messages)[i].missing =
+            arena_zalloc(&r->arena, r->plan.count + 1, 1);
 }
 
 static void begin_round(struct rebuilder *r)
@@ -345,32 +342,29 @@ static void begin_round(struct rebuilder *r)
 /* All have answered: the units that some shard lacks. */
 static void take_answers(struct rebuilder *r)
 {
-    uint8_t *any = NULL;
+    const struct message_rebuild *m = r->asked.messages;
     r->got_on = !r->knows; /* the round that matters comes at once */
     r->knows = true;
     r->missing = 0;
     r->rebuilding_count = 0;
     for (uint16_t i = 0; i < r->shard->node->topology.shards; i++) {
-        struct message_rebuild *m = &r->asks[i];
         if (!r->rebuilding[i])
             continue;
         r->rebuilding[i] = m->rebuilding;
         r->rebuilding_count += m->rebuilding;
-        if (any == NULL)
-            any = m->missing;
         for (size_t k = 0; k < r->plan.count; k++)
-            any[k] |= m->missing[k];
+            r->lacking[k] |= m->missing[k];
+        m++;
     }
-    for (size_t k = 0; any && k < r->plan.count; k++)
-        r->missing += any[k];
-    r->asks[0].missing = any;
+    for (size_t k = 0; k < r->plan.count; k++)
+        r->missing += r->lacking[k];
 }
 
 static void reply(struct sender *sender, struct message *m)
 {
     struct rebuilder *r = container_of(sender, struct rebuilder, sender);
     (void)m;
-    if (--r->asks_out == 0)
+    if (gather_reply(&r->asked))
         take_answers(r);
 }
 
@@ -431,7 +425,7 @@ static void repair(struct rebuilder *r, const struct auto_repair_unit *u)
 /* One unit after another; then, when some came back, what is left is looked at at once. */
 static void go_on(struct rebuilder *r)
 {
-    const uint8_t *missing = r->asks[0].missing;
+    const uint8_t *missing = r->lacking;
     while (!r->running && r->next < r->plan.count) {
         size_t i = r->next++;
         if (r->rebuilding_count && missing[i] && is_possible(r, &r->plan.units[i]))
@@ -449,7 +443,7 @@ static void go_on(struct rebuilder *r)
 static void tick(struct part *p)
 {
     struct rebuilder *r = of_part(p);
-    if (r->drained || r->asks_out || r->running)
+    if (r->drained || r->asked.missing || r->running)
         return;
     if (r->view)
         go_on(r);
@@ -461,7 +455,7 @@ static void tick(struct part *p)
 static struct mono_us deadline(const struct part *p)
 {
     const struct rebuilder *r = of_part(p);
-    if (r->drained || r->asks_out || r->running ||
+    if (r->drained || r->asked.missing || r->running ||
         (r->view == NULL && r->rebuilding_count == 0 && !r->was_told))
         return MONO_NEVER;
     if (r->view)

@@ -16,7 +16,7 @@ enum { SHARD_BYTES_MIN = 4 * 1024 };
  * gave up would never ask again. */
 enum { EARLY_US = 10 * 1000 * 1000 };
 
-struct gather {
+struct merged_ask {
     struct sender sender;
     struct list item; /* of repairer.gathers */
     struct repairer *repairer;
@@ -43,7 +43,7 @@ static void *copy(struct arena *a, const void *p, size_t bytes)
 }
 
 /* The replica machine's pointers live until it is called again. */
-static void copy_ask(struct gather *g, const struct repair_ask *ask)
+static void copy_ask(struct merged_ask *g, const struct repair_ask *ask)
 {
     struct arena *a = &g->arena;
     g->ask = *ask;
@@ -84,7 +84,7 @@ static uint32_t next_turn(const struct topology *t, const struct repair_ask *ask
 }
 
 /* A position of LEAVES is the turn, be16, and the shard's position. */
-static void take_turn(struct gather *g, const struct topology *t)
+static void take_turn(struct merged_ask *g, const struct topology *t)
 {
     struct cur c = cur_of(g->ask.position);
     uint32_t turn = g->ask.position.n ? cur_be16(&c) : 0;
@@ -94,7 +94,7 @@ static void take_turn(struct gather *g, const struct topology *t)
 
 /* Mostly all are one shard's, as they come from one of another node. What cannot be read is told by
  * whoever looks at it. */
-static void find_takers(struct gather *g, const struct topology *t)
+static void find_takers(struct merged_ask *g, const struct topology *t)
 {
     struct mutation m;
     g->takes = arena_array(&g->arena, bool, t->shards);
@@ -105,7 +105,7 @@ static void find_takers(struct gather *g, const struct topology *t)
 }
 
 /* Does the ask concern that shard. */
-static bool concerns(const struct topology *t, const struct gather *g, uint16_t shard)
+static bool concerns(const struct topology *t, const struct merged_ask *g, uint16_t shard)
 {
     const struct repair_ask *ask = &g->ask;
     switch (ask->kind) {
@@ -146,7 +146,8 @@ static err_t position_key(struct bytes position, struct tree_entry *out)
 }
 
 /* The least place where a shard stopped; false: none did. */
-static err_t least_position(const struct gather *g, struct bytes *position, struct tree_entry *key)
+static err_t least_position(const struct merged_ask *g, struct bytes *position,
+                            struct tree_entry *key)
 {
     *position = BYTES_NULL;
     for (size_t i = 0; i < g->count; i++) {
@@ -179,7 +180,7 @@ static struct head *least_head(struct head *heads, size_t count)
     return least;
 }
 
-static err_t merge_entries(struct gather *g, struct repair_answer *a)
+static err_t merge_entries(struct merged_ask *g, struct repair_answer *a)
 {
     struct tree_entry limit;
     TRY(least_position(g, &a->position, &limit));
@@ -217,7 +218,7 @@ static err_t merge_entries(struct gather *g, struct repair_answer *a)
     return OK;
 }
 
-static void add_sums(struct gather *g, struct repair_answer *a)
+static void add_sums(struct merged_ask *g, struct repair_answer *a)
 {
     size_t count = repair_ask_sums(&g->ask);
     struct tree_sum *sums = arena_array(&g->arena, struct tree_sum, count);
@@ -228,7 +229,7 @@ static void add_sums(struct gather *g, struct repair_answer *a)
 }
 
 /* Of the one shard whose turn it was. */
-static void take_leaves(struct gather *g, struct repair_answer *a)
+static void take_leaves(struct merged_ask *g, struct repair_answer *a)
 {
     const struct topology *t = &g->repairer->shard->node->topology;
     if (g->count == 0)
@@ -247,7 +248,7 @@ static void take_leaves(struct gather *g, struct repair_answer *a)
     a->position = buf_bytes(&position);
 }
 
-static void merge(struct gather *g, struct repair_answer *a)
+static void merge(struct merged_ask *g, struct repair_answer *a)
 {
     *a = (struct repair_answer){.err = OK};
     for (size_t i = 0; i < g->count && a->err == OK; i++)
@@ -271,7 +272,7 @@ static void merge(struct gather *g, struct repair_answer *a)
     }
 }
 
-static void gather_free(struct gather *g)
+static void merged_ask_free(struct merged_ask *g)
 {
     for (size_t i = 0; i < g->count; i++) {
         buf_free(&g->parts[i].bytes);
@@ -282,7 +283,7 @@ static void gather_free(struct gather *g)
     free(g);
 }
 
-static void finish(struct gather *g)
+static void finish(struct merged_ask *g)
 {
     struct repairer *r = g->repairer;
     struct repair_answer a;
@@ -291,7 +292,7 @@ static void finish(struct gather *g)
         bool is_task = g->ask.kind == ASK_FLUSH || g->ask.kind == ASK_CHECK;
         if (is_task)
             repair_replica_finished(r->replica, &g->ask.session, g->ask.kind, a.err);
-        gather_free(g);
+        merged_ask_free(g);
         if (is_task)
             repairer_serve_waiting(r);
         return;
@@ -301,13 +302,13 @@ static void finish(struct gather *g)
         repair_replica_answer(&g->ask, &a, &reply);
     struct message_bytes *to = g->to;
     repairer_pace_answered(r, &g->ask, reply.n);
-    gather_free(g);
+    merged_ask_free(g);
     repairer_answer(r, to, a.err, &reply);
 }
 
 static void take_part(struct sender *sender, struct message *m)
 {
-    struct gather *g = container_of(sender, struct gather, sender);
+    struct merged_ask *g = container_of(sender, struct merged_ask, sender);
     (void)m;
     if (--g->missing == 0)
         finish(g);
@@ -316,7 +317,7 @@ static void take_part(struct sender *sender, struct message *m)
 void gather_start(struct repairer *r, const struct repair_ask *ask, struct message_bytes *to)
 {
     const struct topology *t = &r->shard->node->topology;
-    struct gather *g = calloc(1, sizeof *g);
+    struct merged_ask *g = calloc(1, sizeof *g);
     ensure(g != NULL);
     arena_init(&g->arena, 0);
     g->sender.reply = take_part;

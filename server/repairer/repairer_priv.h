@@ -21,7 +21,7 @@ struct repairer {
     struct part part;
     struct shard *shard;
     struct repair_replica *replica;
-    struct list gathers;  /* struct gather */
+    struct list gathers;  /* struct merged_ask */
     struct list sessions; /* struct repair_run */
     struct list commands; /* struct command, newest first */
     uint32_t commands_count, active_count, sessions_count, last_number;

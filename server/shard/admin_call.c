@@ -77,10 +77,36 @@ void admin_rebuild_index(struct shard *s, struct message_admin *m)
     shard_purge(s, &m->head);
 }
 
-/* {"epoch": of the asker's view} → ERR_UNINDEXED while the shard is behind it, or makes entries. */
+/* number: the epoch of the asker's view → ERR_UNINDEXED while the shard is behind it, or makes
+ * entries. */
 void admin_view_built(struct shard *s, struct message_admin *m)
 {
-    uint64_t epoch = (uint64_t)json_integer_value(json_object_get(m->args, "epoch"));
-    bool is_built = s->host.coord.view->epoch >= epoch && !store_builds_indexes(s->store);
+    bool is_built = s->host.coord.view->epoch >= m->number && !store_builds_indexes(s->store);
     message_reply(&s->out, &m->head, is_built ? OK : ERR_UNINDEXED);
+}
+
+void admin_gather(struct gather *g, struct message_admin question, const uint16_t *to,
+                  uint32_t count, struct message_queue *out)
+{
+    ensure(g->missing == 0);
+    admin_gather_free(g);
+    question.head.verb = VERB_ADMIN;
+    gather_ask(g, &question.head, sizeof question, to, count, out);
+    for (struct message_admin *m = g->messages, *end = m + count; m < end; m++) {
+        m->args = json_deep_copy(question.args);
+        arena_init(&m->arena, 0);
+        m->fail.arena = &m->arena;
+    }
+    json_decref(question.args);
+}
+
+void admin_gather_free(struct gather *g)
+{
+    struct message_admin *all = g->messages;
+    for (uint32_t i = 0; i < g->count; i++) {
+        json_decref(all[i].args);
+        json_decref(all[i].result);
+        arena_free(&all[i].arena);
+    }
+    gather_free(g);
 }

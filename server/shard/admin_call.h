@@ -10,7 +10,7 @@
 #define SERVER_SHARD_ADMIN_CALL_H
 
 #include "cql/base/utf8.h"
-#include "server/message/message.h"
+#include "server/message/gather.h"
 
 #include <jansson.h>
 
@@ -42,13 +42,21 @@ struct message_admin {
     json_t *args;
     /* Reply: any value, or NULL. */
     json_t *result;
-    /* Reply of calls that answer with a struct of their own, in the arena. Of a backup's: the
-     * asker's struct, lent with the question. */
+    /* Reply of calls that answer with a struct of their own, in the arena. Of others:
+     * bytes that the asker lends with the question. */
     struct bytes data;
+    /* The question or the reply of calls that need only one number. */
+    uint64_t number;
     struct arena arena;
     /* Reply: what went wrong, if err is not OK. Its strings are in the arena. */
     struct fail fail;
 };
+
+/* Asks as gather_ask() does. Each copy gets its own arena and its own copy of question.args, whose
+ * reference is taken over. */
+void admin_gather(struct gather *g, struct message_admin question, const uint16_t *to,
+                  uint32_t count, struct message_queue *out);
+void admin_gather_free(struct gather *g);
 
 struct shard;
 /* A function of admin_calls.def answers now (message_reply(&s->out, &m->head, err)), or keeps m

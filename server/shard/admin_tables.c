@@ -64,16 +64,13 @@ void admin_table_stats(struct shard *s, struct message_admin *m)
     message_reply(&s->out, &m->head, err);
 }
 
-/* args: {"keyspace"} → bytes in the shard's file */
+/* data: the name of a keyspace → number: its bytes in the shard's file */
 void admin_keyspace_bytes(struct shard *s, struct message_admin *m)
 {
-    const char *name = json_string_value(json_object_get(m->args, "keyspace"));
-    const struct keyspace *ks = name ? schema_keyspace(s->host.schema, bytes_str(name)) : NULL;
+    const struct keyspace *ks = schema_keyspace(s->host.schema, m->data);
     const struct table *t;
-    uint64_t bytes = 0;
     for (size_t i = 0; ks && (t = schema_next_table(s->host.schema, ks, &i));)
-        bytes += store_table_bytes(s->store, t);
-    m->result = json_integer((json_int_t)bytes);
+        m->number += store_table_bytes(s->store, t);
     message_reply(&s->out, &m->head, OK);
 }
 

@@ -25,11 +25,8 @@ struct asked {
     const struct asked_table *table;
     struct buf keyspace, name; /* struct asked_answers has them; cap 0: null */
     struct message_queue waiting;
-    uint32_t pending; /* answers missing */
+    struct gather answers;
     struct memtable *rows;
-    json_t *results;
-    struct buf *data;
-    size_t data_count;
 };
 
 /* So many are kept for their next pages. */
@@ -42,28 +39,17 @@ struct asked_kind {
 
 struct vtables {
     struct part part;
-    struct sender clients_sender, asked_sender;
+    struct sender asked_sender;
     struct shard *shard;
     const struct node *node;
     const struct setting *settings;
     struct asked_kind *kinds;
     struct asked *asked; /* the newest first */
     struct made *made;
-    struct message_queue clients_waiting; /* reads of system_views.clients */
-    uint16_t clients_pending;             /* shards that have not answered */
-    struct memtable *clients_rows;        /* being collected */
 };
 
-/* One shard's connections; the asking shard's message, answered in place. */
-struct message_clients {
-    struct message head;
-    /* Malloc'ed by the answering shard: values by column index, value_put() each */
-    struct buf rows;
-};
-
-static void clients_reply(struct sender *sender, struct message *m);
 static void asked_reply(struct sender *sender, struct message *m);
-static const struct asked_table asked_tables[2];
+static const struct asked_table asked_tables[3];
 static const struct part_calls calls;
 
 static struct vtables *of_part(const struct part *p)
@@ -76,7 +62,6 @@ void vtables_new(struct shard *s)
     struct vtables *v = calloc(1, sizeof *v);
     ensure(v != NULL);
     v->part.calls = &calls;
-    v->clients_sender.reply = clients_reply;
     v->asked_sender.reply = asked_reply;
     v->shard = s;
     v->node = s->node;
@@ -115,20 +100,9 @@ static void settings_changed(struct part *p, const struct setting *shown)
     forget_made(p);
 }
 
-static void forget_answers(struct asked *x)
-{
-    json_decref(x->results);
-    x->results = NULL;
-    for (size_t i = 0; i < x->data_count; i++)
-        buf_free(&x->data[i]);
-    free(x->data);
-    x->data = NULL;
-    x->data_count = 0;
-}
-
 static void asked_free(struct asked *x)
 {
-    forget_answers(x);
+    admin_gather_free(&x->answers);
     if (x->rows)
         memtable_free(x->rows);
     buf_free(&x->keyspace);
@@ -139,8 +113,6 @@ static void asked_free(struct asked *x)
 static void free_part(struct part *p)
 {
     struct vtables *v = of_part(p);
-    if (v->clients_rows)
-        memtable_free(v->clients_rows);
     for (struct asked *x; (x = v->asked);) {
         v->asked = x->next;
         asked_free(x);
@@ -512,96 +484,33 @@ static void client_encode(void *ctx, const struct session_info *i)
         value_put(c->out, c->row.values[k]);
 }
 
-static const struct table *clients_table(const struct shard *s)
+/* ADMIN_CLIENT_ROWS → data: a row for each connection, its values by column, value_put() each. */
+static void admin_client_rows(struct shard *s, struct message_admin *m)
 {
-    return schema_table(s->host.schema, bytes_str("system_views"), bytes_str("clients"));
-}
-
-static void encode_clients(struct shard *s, struct buf *out)
-{
-    struct arena a;
-    arena_init(&a, 4096);
-    struct client_rows c = {.row = row_new(clients_table(s), &a), .out = out};
+    const struct table *t =
+        schema_table(s->host.schema, bytes_str("system_views"), bytes_str("clients"));
+    struct buf rows = buf_in(&m->arena);
+    struct client_rows c = {.row = row_new(t, &m->arena), .out = &rows};
     session_list(&s->sessions, client_encode, &c);
-    arena_free(&a);
+    m->data = buf_bytes(&rows);
+    message_reply(&s->out, &m->head, OK);
 }
 
-static void put_clients(struct vtables *v, const struct table *t, struct bytes rows)
+static void make_clients(struct maker *mk, const struct table *t, const struct view *v,
+                         const struct asked_table *x, const struct asked_answers *answers)
 {
-    struct maker mk = {.rows = v->clients_rows,
-                       .timestamp_us = (int64_t)v->node->gossip_generation * 1000000};
-    arena_init(&mk.arena, 4096);
-    struct arena a;
-    arena_init(&a, 1024);
-    struct bytes *values = arena_array(&a, struct bytes, t->columns_count);
-    struct cur c = cur_of(rows);
-    while (!cur_at_end(&c)) {
-        for (uint16_t k = 0; k < t->columns_count; k++) {
-            int32_t n = (int32_t)cur_be32(&c);
-            values[k] = n < 0 ? BYTES_NULL : cur_take(&c, (size_t)n);
+    struct buf values = {0};
+    (void)v, (void)x;
+    for (size_t i = 0; i < answers->data_count; i++)
+        for (struct cur c = cur_of(buf_bytes(&answers->data[i])); !cur_at_end(&c); values.n = 0) {
+            for (uint16_t k = 0; k < t->columns_count; k++) {
+                int32_t n = (int32_t)cur_be32(&c);
+                struct bytes value = n < 0 ? BYTES_NULL : cur_take(&c, (size_t)n);
+                buf_put(&values, &value, sizeof value);
+            }
+            vtables_put_row(mk, t, (const struct bytes *)(void *)values.p);
         }
-        vtables_put_row(&mk, t, values);
-    }
-    arena_free(&a);
-    arena_free(&mk.arena);
-}
-
-static void clients_done(struct vtables *v, struct shard *s)
-{
-    for (struct message *m; (m = message_pop(&v->clients_waiting));)
-        answer(s, container_of(m, struct message_read, head), v->clients_rows);
-}
-
-static void clients_begin(struct vtables *v, struct shard *s, struct message_read *r)
-{
-    message_push(&v->clients_waiting, &r->head);
-    /* The answers under way serve this read too */
-    if (v->clients_pending)
-        return;
-    if (v->clients_rows)
-        memtable_free(v->clients_rows);
-    v->clients_rows = memtable_new();
-    struct buf own = {0};
-    encode_clients(s, &own);
-    put_clients(v, clients_table(s), buf_bytes(&own));
-    buf_free(&own);
-    for (uint16_t i = 0; i < v->node->topology.shards; i++) {
-        if (i == s->id)
-            continue;
-        struct message_clients *m = calloc(1, sizeof *m);
-        ensure(m != NULL);
-        m->head = (struct message){.sender = &v->clients_sender,
-                                   .from = s->id,
-                                   .to = i,
-                                   .verb = VERB_CLIENTS,
-                                   .needs_reply = true};
-        message_push(&s->out, &m->head);
-        v->clients_pending++;
-    }
-    if (v->clients_pending == 0)
-        clients_done(v, s);
-}
-
-/* By VERB_CLIENTS another shard asks for this one's connections. */
-static bool answer_clients(struct part *p, struct message *m)
-{
-    struct shard *s = of_part(p)->shard;
-    if (m->verb != VERB_CLIENTS)
-        return false;
-    encode_clients(s, &container_of(m, struct message_clients, head)->rows);
-    message_reply(&s->out, m, OK);
-    return true;
-}
-
-static void clients_reply(struct sender *sender, struct message *m)
-{
-    struct vtables *v = container_of(sender, struct vtables, clients_sender);
-    struct message_clients *c = container_of(m, struct message_clients, head);
-    put_clients(v, clients_table(v->shard), buf_bytes(&c->rows));
-    buf_free(&c->rows);
-    message_free(m);
-    if (--v->clients_pending == 0)
-        clients_done(v, v->shard);
+    buf_free(&values);
 }
 
 /* --- Tables that are asked for ---------------------------------------------------------------- */
@@ -714,7 +623,8 @@ static void make_gossip(struct maker *mk, const struct table *t, const struct vi
 }
 
 /* Control has but one answer, whatever the call. */
-static const struct asked_table asked_tables[2] = {
+static const struct asked_table asked_tables[3] = {
+    {"clients", ADMIN_CLIENT_ROWS, .all = true, .make_of = make_clients},
     {"pending_hints", ADMIN_HINTS, .all = true, .make = make_hints},
     {"gossip_info", ADMIN_HINTS, ENDPOINT_CONTROL, .make = make_gossip},
 };
@@ -724,51 +634,20 @@ static json_t *text_or_null(const struct buf *b)
     return b->cap ? json_stringn((const char *)b->p, b->n) : json_null();
 }
 
-static void ask_other(struct vtables *v, struct asked *x, uint16_t to)
-{
-    struct shard *s = v->shard;
-    struct message_admin *m = calloc(1, sizeof *m);
-    ensure(m != NULL);
-    m->head = (struct message){.sender = &v->asked_sender,
-                               .from = s->id,
-                               .to = to,
-                               .verb = VERB_ADMIN,
-                               .needs_reply = true};
-    m->call = x->table->call;
-    m->args = json_pack("{s:b,s:i,s:o,s:o}", "whole", 1, "what", x->table->what, "keyspace",
-                        text_or_null(&x->keyspace), "table", text_or_null(&x->name));
-    m->owner = x;
-    arena_init(&m->arena, 0);
-    m->fail.arena = &m->arena;
-    message_push(&s->out, &m->head);
-    x->pending++;
-}
-
 static void asked_begin(struct vtables *v, struct asked *x, struct message_read *r)
 {
     message_push(&x->waiting, &r->head);
     /* The answers under way serve this read too */
-    if (x->pending)
+    if (x->answers.missing)
         return;
-    forget_answers(x);
-    x->results = json_array();
-    if (!x->table->all)
-        ask_other(v, x, x->table->to);
-    for (uint16_t i = 0; x->table->all && i < v->node->topology.shards; i++)
-        ask_other(v, x, i);
-}
-
-static void take_answer(struct asked *x, struct message_admin *a)
-{
-    if (a->result)
-        json_array_append_new(x->results, a->result);
-    if (a->head.err != OK || a->data.n == 0)
-        return;
-    x->data = realloc(x->data, (x->data_count + 1) * sizeof *x->data);
-    ensure(x->data != NULL);
-    struct buf *copy = &x->data[x->data_count++];
-    *copy = (struct buf){0};
-    buf_put_bytes(copy, a->data);
+    struct message_admin question = {
+        .head = {.sender = &v->asked_sender, .from = v->shard->id},
+        .call = x->table->call,
+        .owner = x,
+        .args = json_pack("{s:b,s:i,s:o,s:o}", "whole", 1, "what", x->table->what, "keyspace",
+                          text_or_null(&x->keyspace), "table", text_or_null(&x->name))};
+    admin_gather(&x->answers, question, x->table->all ? NULL : &x->table->to,
+                 x->table->all ? v->node->topology.shards : 1, &v->shard->out);
 }
 
 static struct bytes bytes_or_null(const struct buf *b)
@@ -784,20 +663,31 @@ static void make_asked(struct vtables *v, struct asked *x)
         schema_table(view->schema, bytes_str(table->keyspace ? table->keyspace : "system_views"),
                      bytes_str(table->name));
     struct maker mk = maker_new(v);
+    const struct message_admin *all = x->answers.messages;
+    struct buf *data = calloc(x->answers.count, sizeof *data);
+    json_t *results = json_array();
+    ensure(data != NULL);
     struct asked_answers answers = {.keyspace = bytes_or_null(&x->keyspace),
                                     .name = bytes_or_null(&x->name),
-                                    .results = x->results,
-                                    .data = x->data,
-                                    .data_count = x->data_count};
+                                    .results = results,
+                                    .data = data};
+    for (const struct message_admin *m = all; m < all + x->answers.count; m++) {
+        if (m->result)
+            json_array_append(results, m->result);
+        if (m->head.err == OK && m->data.n)
+            data[answers.data_count++] = (struct buf){.p = (uint8_t *)m->data.p, .n = m->data.n};
+    }
     if (table->make_of)
         table->make_of(&mk, t, view, table, &answers);
     else
-        table->make(&mk, t, view, x->results);
+        table->make(&mk, t, view, results);
+    json_decref(results);
+    free(data);
     arena_free(&mk.arena);
     if (x->rows)
         memtable_free(x->rows);
     x->rows = mk.rows;
-    forget_answers(x);
+    admin_gather_free(&x->answers);
 }
 
 /* After the last page; who reads others yet has them made again. */
@@ -810,13 +700,8 @@ static void forget_rows(struct asked *x)
 static void asked_reply(struct sender *sender, struct message *m)
 {
     struct vtables *v = container_of(sender, struct vtables, asked_sender);
-    struct message_admin *a = container_of(m, struct message_admin, head);
-    struct asked *x = a->owner;
-    take_answer(x, a);
-    json_decref(a->args);
-    arena_free(&a->arena);
-    free(a);
-    if (--x->pending)
+    struct asked *x = container_of(m, struct message_admin, head)->owner;
+    if (!gather_reply(&x->answers))
         return;
     make_asked(v, x);
     bool more = false;
@@ -856,7 +741,7 @@ static void forget_oldest(struct vtables *v)
     struct asked **at = &v->asked, **oldest = NULL;
     size_t count = 0;
     for (; *at; at = &(*at)->next, count++)
-        if ((*at)->pending == 0)
+        if ((*at)->answers.missing == 0)
             oldest = at;
     if (count < ASKED_MAX || oldest == NULL)
         return;
@@ -907,18 +792,10 @@ static void read_made(struct part *p, struct message_read *r)
     struct vtables *v = of_part(p);
     struct shard *s = v->shard;
     const struct table *t = r->command->table;
-    if (t->is_virtual && bytes_equal_str(t->keyspace, "system_views") &&
-        bytes_equal_str(t->name, "clients")) {
-        if (r->position.set && v->clients_rows && v->clients_pending == 0)
-            answer(s, r, v->clients_rows);
-        else
-            clients_begin(v, s, r);
-        return;
-    }
     const struct asked_table *kind = kind_of(v, t);
     if (kind) {
         struct asked *x = asked_of(v, kind, r->command);
-        if (!r->position.set || x->rows == NULL || x->pending)
+        if (!r->position.set || x->rows == NULL || x->answers.missing)
             asked_begin(v, x, r);
         else if (!answer(s, r, x->rows))
             forget_rows(x);
@@ -935,14 +812,14 @@ static bool admin(struct part *p, struct message_admin *m)
     switch (m->call) {
     case ADMIN_TABLE_NUMBERS: admin_table_numbers(s, m); return true;
     case ADMIN_ESTIMATES: admin_estimates(s, m); return true;
+    case ADMIN_CLIENT_ROWS: admin_client_rows(s, m); return true;
     case ADMIN_QUERIES: admin_queries(s, m); return true;
     case ADMIN_LOST_WRITES: admin_lost_writes(s, m); return true;
     default: return false;
     }
 }
 
-static const struct part_calls calls = {.message = answer_clients,
-                                        .admin = admin,
+static const struct part_calls calls = {.admin = admin,
                                         .read_made = read_made,
                                         .view_changed = forget_made,
                                         .settings_changed = settings_changed,

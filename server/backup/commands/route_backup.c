@@ -95,7 +95,7 @@ static bool is_at_work(const struct admin *a, bool removing)
     list_for_each(it, &a->requests)
     {
         const struct admin_request *r = container_of(it, struct admin_request, item);
-        if (r->answers_missing && (removing ? r->then == backup_removed : is_of_backup(r)))
+        if (r->asked.missing && (removing ? r->then == backup_removed : is_of_backup(r)))
             return true;
     }
     return false;
