@@ -298,3 +298,14 @@ void store_set_horizons(struct store *s, const struct horizons *h)
 {
     s->horizons = h;
 }
+
+void store_tell_time(struct store *s, struct now now)
+{
+    int64_t now_s = wall_s(now.wall);
+    kv_tell_time(s->env, now.mono.us / 1000000);
+    /* Jobs purge as of these times. If the clock was set back, nobody knows what they should be. */
+    if (s->merged_s > now_s)
+        s->merged_s = 0;
+    if (s->frozen_s > now_s)
+        s->frozen_s = 0;
+}

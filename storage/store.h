@@ -92,7 +92,8 @@ bool store_is_damaged(const struct store *s);
 /* Returns how many pages the scrub has found damaged on the disk since the last call, and has
  * written again from the system's cache. */
 uint64_t store_take_rewritten(struct store *s);
-/* To be called before reads: pages that were checked a while ago are checked again. */
+/* To be called in each turn, before reads and jobs begin. Pages that were checked a while ago are
+ * checked again, and the store notices if the clock was set back. */
 void store_tell_time(struct store *s, struct now now);
 
 /* True if a damaged value was met since the start, or a table has holes. */

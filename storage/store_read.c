@@ -3,11 +3,6 @@
 
 #include <stdlib.h>
 
-void store_tell_time(struct store *s, struct now now)
-{
-    kv_tell_time(s->env, now.mono.us / 1000000);
-}
-
 void store_reader_reset(struct store *s)
 {
     if (!s->reader_open)

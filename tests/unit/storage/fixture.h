@@ -63,7 +63,6 @@ struct node {
 };
 
 UNUSED static const uint8_t fixture_top[1] = {0xFF};
-UNUSED static const struct slice slice_all = {{(const uint8_t *)"", 0}, {fixture_top, 1}};
 
 UNUSED static void check_ok(err_t err, const struct fail *f, const char *what)
 {

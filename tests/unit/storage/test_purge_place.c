@@ -113,12 +113,33 @@ static void test_few_flushes_for_walks(void **state)
     node_free(&n);
 }
 
+/* A flush ran while the clock was years ahead. A later walk must not purge as of that time. */
+static void test_a_clock_that_was_ahead(void **state)
+{
+    (void)state;
+    struct node n;
+    node_init(&n, 8 << 20);
+    node_table(&n, "t", "gc_grace_seconds", "3600");
+    put_tombstones(&n);
+    struct now right = n.now;
+    n.now.wall.us += 4 * 365 * 86400 * 1000000ll;
+    node_flush(&n); /* of nothing, so that it purges nothing itself */
+    n.now = right;
+    store_tell_time(n.store, n.now);
+    put_simple(&n, node_find(&n, "t"), bytes_str("1"), bytes_str("zzz"), n.now.wall.us,
+               bytes_str("value"));
+    node_purge(&n);
+    assert_int_equal(tombstones(&n), PARTITIONS);
+    node_free(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_no_process_ends_a_walk),
         cmocka_unit_test(test_a_walk_goes_over_all),
         cmocka_unit_test(test_few_flushes_for_walks),
+        cmocka_unit_test(test_a_clock_that_was_ahead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
