@@ -329,10 +329,12 @@ static void note_merged(struct unit *u, const uint16_t *replicas, size_t count)
 
 /* --- A chunk ---------------------------------------------------------------------------------- */
 
-/* Of several units together no more than RANGES_WINDOW of the usual ones bring. */
-static uint32_t chunk_bytes(const struct replicated *r)
+/* Of several units together no more than RANGES_WINDOW of the usual ones bring. All others wait for
+ * the first, so one that has more than a chunk does not go on in small ones. */
+static uint32_t chunk_bytes(const struct unit *u)
 {
-    if (r->concurrency == 1)
+    const struct replicated *r = u->r;
+    if (r->concurrency == 1 || (r->concurrency > RANGES_WINDOW && u == r->units && u->more))
         return CHUNK_BYTES_MAX;
     if (r->concurrency <= RANGES_WINDOW)
         return SHARED_CHUNK_BYTES_MAX;
@@ -367,7 +369,7 @@ static void set_budget(struct unit *u)
         (struct read_budget){.rows_max = rows == 0               ? 1
                                          : rows < CHUNK_ROWS_MAX ? (uint32_t)rows
                                                                  : CHUNK_ROWS_MAX,
-                             .bytes_max = chunk_bytes(r),
+                             .bytes_max = chunk_bytes(u),
                              .scanned_max = r->o.any_tombstones ? UINT32_MAX : CHUNK_SCANNED_MAX};
     uint32_t most = UINT32_MAX;
     if (u->phase == UNIT_FIND)
@@ -420,7 +422,7 @@ static void plan_long_wait(struct unit *u)
 
 bool read_may_speculate(const struct coord_read_options *o)
 {
-    return o->command->table->options.speculative.kind != RETRY_NEVER && o->cl != CL_EACH_QUORUM;
+    return o->command->table->options.speculative.kind != RETRY_NEVER;
 }
 
 /* When the table says that those who were asked are slow. Source:
@@ -431,7 +433,7 @@ static void plan_speculation(struct unit *u, struct message_queue *out)
     const struct retry_policy *p = &r->o.command->table->options.speculative;
     if (u->spare == UINT16_MAX || !read_may_speculate(&r->o))
         return;
-    if (r->o.command->is_range) {
+    if (r->o.command->is_range || r->o.cl == CL_EACH_QUORUM) { /* slow by nature */
         plan_long_wait(u);
         return;
     }
@@ -1099,7 +1101,11 @@ void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
 
 static void speculate(struct unit *u, struct message_queue *out)
 {
-    uint16_t next = another_without(u, u->unmended); /* its answer would need a repair again */
+    uint32_t without = u->unmended; /* their answers would need a repair again */
+    for (uint16_t i = 0; u->r->o.cl == CL_EACH_QUORUM && i < u->all.count; i++)
+        if (!(u->asked & bit(i)) && !level_lacks(CL_EACH_QUORUM, &u->all, u->acked, i))
+            without |= bit(i); /* its datacenter has answered */
+    uint16_t next = another_without(u, without);
     if (next == UINT16_MAX) {
         reads_several_without(u, u->failed | outstanding(u), out);
         return;

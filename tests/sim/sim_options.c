@@ -73,6 +73,7 @@ static void draw_levels(struct sim_options *o, struct prng *r)
         {CL_LOCAL_QUORUM, CL_LOCAL_QUORUM, true},
         {CL_LOCAL_QUORUM, CL_LOCAL_QUORUM, true},
         {CL_EACH_QUORUM, CL_LOCAL_QUORUM, false},
+        {CL_LOCAL_QUORUM, CL_EACH_QUORUM, false},
     };
     uint64_t i = prng_below(r, sizeof pairs / sizeof *pairs);
     o->write_level = pairs[i].write;

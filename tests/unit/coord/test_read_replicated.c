@@ -490,12 +490,7 @@ static void speculates_until_one_answers(void **state)
         struct world w;
         struct fail fail;
         world_init(&w, seed);
-        struct read_command c = {.table = &w.table,
-                                 .now_s = NOW_S,
-                                 .slices = whole,
-                                 .slices_count = 1,
-                                 .keys = w.pks,
-                                 .keys_count = 1};
+        struct read_command c = read_command_of_partition(&w.table, w.pks, NOW_S);
         if ((uint32_t)replication_factor_total(&w.ks.replication) == w.nodes_count) {
             w.mute = ~(1u << below(&w, w.nodes_count));
             w.table.options.speculative =
@@ -1060,6 +1055,17 @@ static uint32_t round_trips(struct world *w, uint16_t cl, const struct read_comm
     return n;
 }
 
+/* Six nodes, with two replicas in each of two datacenters, and some rows. */
+static void two_datacenters(struct world *w)
+{
+    uint64_t seed = 0;
+    for (world_init(w, seed); w->nodes_count < 6 || w->ks.replication.dcs_count != 2 ||
+                              w->dcs[0].factor != 2 || w->dcs[1].factor != 2;
+         world_init(w, ++seed))
+        world_free(w);
+    world_write(w, CL_ALL, 30, true);
+}
+
 /* Where other datacenters are asked, the distance is paid once or twice, not once for each window
  * of keys or ranges. */
 static void distance_is_paid_once(void **state)
@@ -1067,12 +1073,7 @@ static void distance_is_paid_once(void **state)
     (void)state;
     enum { KEYS = 60 };
     struct world w;
-    uint64_t seed = 0;
-    for (world_init(&w, seed); w.nodes_count < 6 || w.ks.replication.dcs_count != 2 ||
-                               w.dcs[0].factor != 2 || w.dcs[1].factor != 2;
-         world_init(&w, ++seed))
-        world_free(&w);
-    world_write(&w, CL_ALL, 30, true);
+    two_datacenters(&w);
     w.uncut = true;
     struct bytes keys[KEYS];
     for (uint32_t i = 0; i < KEYS; i++)
@@ -1095,6 +1096,53 @@ static void distance_is_paid_once(void **state)
     assert_in_range(round_trips(&w, CL_QUORUM, &c, 5000), 1, 2);
     assert_int_equal(round_trips(&w, CL_QUORUM, &c, UINT32_MAX), 1);
     world_free(&w);
+}
+
+/* Far ranges are asked for small chunks, many at once. If the first one went on in such chunks, a
+ * page of large rows would cost a round trip for each row. */
+static void the_first_range_goes_on_in_large_chunks(void **state)
+{
+    (void)state;
+    struct world w;
+    struct read_position from = {0};
+    size_t least_bytes = SIZE_MAX, most_bytes = 0;
+    two_datacenters(&w);
+    struct read_command c = read_command_of_table(&w.table, NOW_S);
+    w.cut = 1;
+    w.wanted = UINT32_MAX;
+    struct coord_read *r = start(&w, CL_QUORUM, &c, &from);
+    for (fly(&w); w.flying_count; answer(&w, r, OK)) {
+        size_t bytes = container_of(w.flying[0], struct message_read, head)->budget.bytes_max;
+        least_bytes = bytes < least_bytes ? bytes : least_bytes;
+        most_bytes = bytes > most_bytes ? bytes : most_bytes;
+    }
+    assert_int_equal(coord_read_err(r, NULL), OK);
+    assert_true(least_bytes < 64 * 1024 && most_bytes >= 512 * 1024);
+    coord_read_end(r);
+    world_free(&w);
+}
+
+/* A silent replica is replaced by one of its own datacenter. */
+static void speculates_at_each_quorum(void **state)
+{
+    (void)state;
+    uint32_t helped = 0;
+    for (uint32_t mute = 0; mute < NODES_MAX; mute++) {
+        struct world w;
+        struct fail fail;
+        two_datacenters(&w);
+        w.dcs[0].factor = w.dcs[1].factor = 3;
+        world_set_view(&w, 6);
+        struct read_command c = read_command_of_partition(&w.table, w.pks, NOW_S);
+        w.mute = 1u << mute;
+        w.table.options.read_repair = bytes_str("NONE");
+        w.table.options.speculative = (struct retry_policy){.kind = RETRY_FIXED, .fixed_ms = 50};
+        assert_int_equal(read_all(&w, CL_EACH_QUORUM, &c, false, &fail), OK);
+        assert_in_range(w.speculated, 0, 1);
+        helped += w.speculated;
+        world_free(&w);
+    }
+    assert_true(helped > 0);
 }
 
 /* All of it takes many times what one question may. */
@@ -1153,6 +1201,8 @@ int main(void)
         cmocka_unit_test(names_its_sources),
         cmocka_unit_test(reads_ranges_in_turn),
         cmocka_unit_test(distance_is_paid_once),
+        cmocka_unit_test(the_first_range_goes_on_in_large_chunks),
+        cmocka_unit_test(speculates_at_each_quorum),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
