@@ -48,12 +48,13 @@ ADMIN = NODE + ["server/admin"]
 OS = BASE + ["server/os"]
 CONFIG = REPAIRER + OS + ["server/config"]
 RUN = ADMIN + OS + ["server/repairer", "server/config", "server/run", "cql/tls", "cql/sstable"]
+OPTIONS = BASE + ["client/options"]
 CONNECTION = WIRE + ["client/connection"]
 CLIENT_IO = CONNECTION + ["client/io"]
 FORMAT = DATA + ["cql/wire", "client/format"]
 EDIT = TYPES + ["cql/lang", "client/edit"]
 COPY = DATA + ["cql/wire", "client/format", "client/copy"]
-CLIENT = CLIENT_IO + FORMAT + EDIT + COPY
+CLIENT = CLIENT_IO + FORMAT + EDIT + COPY + OPTIONS
 
 # folder → the folders whose headers it may include, and single headers of other folders
 ALLOWED = {
@@ -91,16 +92,17 @@ ALLOWED = {
     "server/os": OS,
     "server/config": CONFIG,
     "server/run": RUN,
+    "client/options": OPTIONS,
     "client/connection": CONNECTION,
     "client/io": CLIENT_IO,
     "client/format": FORMAT,
     "client/edit": EDIT,
     "client/copy": COPY,
     "client/shell": CLIENT + ["client/shell"],
-    "tools/cluster": CLIENT_IO + DATA + TLS + ["tools/cluster"],
+    "tools/cluster": CLIENT_IO + DATA + TLS + OPTIONS + ["tools/cluster"],
     "tools/migrate": CLIENT + SSTABLE + ["client/shell", "tools/migrate"],
-    "tools/nodetool": BASE + ["tools/nodetool"],
-    "tools/stress": CLIENT_IO + DATA + ["tools/stress"],
+    "tools/nodetool": OPTIONS + ["tools/nodetool"],
+    "tools/stress": CLIENT_IO + DATA + OPTIONS + ["tools/stress"],
     "tools/watching": ["tools/watching"],
 }
 # Folders of one layer → the other folders of that layer whose headers they may include. "" is the
