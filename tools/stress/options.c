@@ -1,31 +1,33 @@
-/* One table of options (options.def) read by one parser: see options.h. */
+/* The values of the options in options.def, and the checks across them: see options.h. */
 #include "tools/stress/options.h"
 
+#include "client/options/options.h"
 #include "cql/wire/envelope.h"
 
-#include <errno.h>
 #include <stddef.h>
 #include <stdlib.h>
 
-enum type { COUNT, DURATION, SPAN, SPLIT, DISTRIBUTION, CHOICE, TEXT, CONSISTENCY, FLAG, PIDS };
-
-struct option {
-    const char *field;
-    char letter;
-    enum type type;
-    uint64_t least, most;
-    const char *fallback, *what, *help;
-    size_t offset;
+enum {
+    FLAG = OPTION_FLAG,
+    COUNT = OPTION_OWN,
+    DURATION,
+    SPAN,
+    SPLIT,
+    DISTRIBUTION,
+    CHOICE,
+    TEXT,
+    CONSISTENCY,
+    PIDS
 };
-static const struct option options[] = {
-#define SECTION(title) {NULL, 0, FLAG, 0, 0, NULL, NULL, title, 0},
-#define X(field, letter, type, least, most, fallback, what, help) \
-    {#field, letter, type,                                        \
-     least,  most,   fallback,                                    \
-     what,   help,   offsetof(struct stress_options, field)},
+
+static const struct option_row options[] = {
+#define SECTION(title) {.help = title},
+#define X(field, letter, kind, least, most, fallback, what, help)                \
+    {#field,   letter, kind, what, help, offsetof(struct stress_options, field), \
+     fallback, least,  most, NULL},
 #include "tools/stress/options.def"
 };
-enum { OPTIONS_COUNT = sizeof options / sizeof *options, HELP_COLUMN = 40 };
+enum { HELP_COLUMN = 40 };
 
 static const struct {
     const char *name, *help;
@@ -106,11 +108,11 @@ static bool cut(struct bytes text, const char *sep, struct bytes *a, struct byte
     return true;
 }
 
-static err_t parse_span(const struct option *o, struct bytes text, struct stress_span *out,
+static err_t parse_span(const struct option_row *o, struct bytes text, struct stress_span *out,
                         struct fail *fail)
 {
     struct bytes a, b;
-    bool keys = strcmp(o->field, "keys") == 0, fine;
+    bool keys = strcmp(o->name, "keys") == 0, fine;
     if (cut(text, "..", &a, &b))
         fine = parse_count(a, &out->first) && parse_count(b, &out->last);
     else if (keys) {
@@ -126,9 +128,10 @@ static err_t parse_span(const struct option *o, struct bytes text, struct stress
     return OK;
 }
 
-static err_t parse_choice(const struct option *o, struct bytes text, int *out, struct fail *fail)
+static err_t parse_choice(const struct option_row *o, struct bytes text, int *out,
+                          struct fail *fail)
 {
-    struct bytes rest = bytes_str(o->what), word, next;
+    struct bytes rest = bytes_str(o->value), word, next;
     for (int i = 0; rest.n; i++) {
         if (!cut(rest, "|", &word, &next)) {
             word = rest;
@@ -140,7 +143,7 @@ static err_t parse_choice(const struct option *o, struct bytes text, int *out, s
         }
         rest = next;
     }
-    return fail_set(fail, ERR_CONFIG, "\"%.*s\" is none of %s", BYTES_FMT(text), o->what);
+    return fail_set(fail, ERR_CONFIG, "\"%.*s\" is none of %s", BYTES_FMT(text), o->value);
 }
 
 static err_t parse_pids(struct bytes text, struct stress_pids *out, struct fail *fail)
@@ -160,12 +163,13 @@ static err_t parse_pids(struct bytes text, struct stress_pids *out, struct fail 
     return OK;
 }
 
-static err_t parse_value(const struct option *o, const char *given, struct stress_options *out,
-                         struct fail *fail)
+static err_t parse_value(struct options_parser *p, void *field)
 {
-    struct bytes text = bytes_str(given ? given : ""), a, b;
-    void *field = (char *)out + o->offset;
-    switch (o->type) {
+    const struct option_row *o = p->option;
+    const char *given = p->value;
+    struct fail *fail = p->fail;
+    struct bytes text = bytes_str(given), a, b;
+    switch (o->kind) {
     case COUNT: {
         uint64_t v;
         if (!parse_count(text, &v) || v < o->least || v > o->most)
@@ -203,43 +207,21 @@ static err_t parse_value(const struct option *o, const char *given, struct stres
         return consistency_parse(text, field)
                    ? OK
                    : fail_set(fail, ERR_CONFIG, "\"%s\" is no consistency level", given);
-    case PIDS: return parse_pids(text, field, fail);
-    case FLAG: *(bool *)field = true; return OK;
+    default: return parse_pids(text, field, fail);
     }
-    return fail_set(fail, ERR_SERVER, "an option without type");
 }
 
 /* --- The whole -------------------------------------------------------------------------------- */
 
-static bool name_equal(const char *field, struct bytes name)
-{
-    if (strlen(field) != name.n)
-        return false;
-    for (size_t i = 0; i < name.n; i++)
-        if (name.p[i] != (field[i] == '_' ? '-' : (uint8_t)field[i]))
-            return false;
-    return true;
-}
-
-static void put_name(struct buf *out, const struct option *o)
-{
-    buf_put_str(out, "--");
-    for (const char *p = o->field; *p; p++)
-        buf_u8(out, *p == '_' ? '-' : (uint8_t)*p);
-}
-
-/* The message of a wrong value, behind the name of its option. */
-static err_t wrong(const struct option *o, struct fail *fail)
-{
-    if (!fail)
-        return ERR_CONFIG;
-    struct buf b = buf_in(fail->arena);
-    put_name(&b, o);
-    buf_put_str(&b, ": ");
-    buf_put_bytes(&b, fail->message);
-    fail->message = buf_bytes(&b);
-    return ERR_CONFIG;
-}
+static const struct options_syntax syntax = {
+    .rows = options,
+    .rows_count = sizeof options / sizeof *options,
+    .take = parse_value,
+    .unknown = "$A is no option; --help lists them",
+    .takes_none = "$N: takes no value",
+    .missing = "$N: a value is missing",
+    .wrong = "$N: $T",
+};
 
 /* "host[:port]" or "[v6]:port". */
 static err_t parse_host(struct bytes text, struct arena *a, const struct stress_options *o,
@@ -355,30 +337,6 @@ static err_t check(struct stress_options *o, bool distribution_given, struct are
     return OK;
 }
 
-/* The option that arg names; *value is what stands behind its '=', or NULL. */
-static const struct option *find(const char *arg, const char **value)
-{
-    *value = NULL;
-    if (arg[0] != '-' || !arg[1])
-        return NULL;
-    if (arg[1] != '-') {
-        for (int i = 0; i < OPTIONS_COUNT; i++)
-            if (options[i].field && options[i].letter == arg[1]) {
-                *value = arg[2] ? arg + 2 : NULL;
-                return &options[i];
-            }
-        return NULL;
-    }
-    const char *equals = strchr(arg, '=');
-    struct bytes name = bytes_of(arg + 2, equals ? (size_t)(equals - arg - 2) : strlen(arg + 2));
-    if (equals)
-        *value = equals + 1;
-    for (int i = 0; i < OPTIONS_COUNT; i++)
-        if (options[i].field && name_equal(options[i].field, name))
-            return &options[i];
-    return NULL;
-}
-
 static err_t parse_command(const char *arg, struct stress_options *out, bool *given,
                            struct fail *fail)
 {
@@ -398,62 +356,21 @@ err_t stress_options_parse(int args_count, char *const *args, struct arena *a,
 {
     *out = (struct stress_options){.partition = UINT64_MAX, .distribution.theta = 0.99};
     bool command = false, distribution = false;
-    for (int i = 0; i < OPTIONS_COUNT; i++)
-        if (options[i].fallback)
-            ensure(parse_value(&options[i], options[i].fallback, out, NULL) == OK);
-    for (int i = 0; i < args_count; i++)
-        if (strcmp(args[i], "--help") == 0 || strcmp(args[i], "help") == 0) {
-            out->help = true;
-            return OK;
-        }
-    for (int i = 0; i < args_count; i++) {
-        const char *value;
-        if (args[i][0] != '-') {
-            TRY(parse_command(args[i], out, &command, fail));
-            continue;
-        }
-        const struct option *o = find(args[i], &value);
-        if (!o)
-            return fail_set(fail, ERR_CONFIG, "%s is no option; --help lists them", args[i]);
-        if (o->type == FLAG && value) {
-            (void)fail_set(fail, ERR_CONFIG, "takes no value");
-            return wrong(o, fail);
-        }
-        if (o->type != FLAG && !value) {
-            if (i + 1 == args_count) {
-                (void)fail_set(fail, ERR_CONFIG, "a value is missing");
-                return wrong(o, fail);
-            }
-            value = args[++i];
-        }
-        if (parse_value(o, value, out, fail) != OK)
-            return wrong(o, fail);
-        distribution = distribution || o->type == DISTRIBUTION;
+    struct options_parser p =
+        options_begin(&syntax, args_count, (const char *const *)args, out, fail);
+    out->help = options_mention(&p, "--help help");
+    if (out->help)
+        return OK;
+    while (options_remain(&p)) {
+        TRY(options_next(&p));
+        if (p.option == NULL)
+            TRY(parse_command(p.arg, out, &command, fail));
+        else if (p.option->kind == DISTRIBUTION)
+            distribution = true;
     }
     if (!command)
         return fail_set(fail, ERR_CONFIG, "a command is missing; --help lists them");
     return check(out, distribution, a, fail);
-}
-
-static void put_help(struct buf *out, const struct option *o)
-{
-    if (!o->field) { /* the title of a section */
-        buf_printf(out, "\n%s:\n", o->help);
-        return;
-    }
-    size_t at = out->n;
-    if (o->letter)
-        buf_printf(out, "  -%c, ", o->letter);
-    else
-        buf_put_str(out, "      ");
-    put_name(out, o);
-    if (o->what)
-        buf_printf(out, " %s", o->what);
-    size_t n = out->n - at;
-    buf_printf(out, "%*s%s", n < HELP_COLUMN ? (int)(HELP_COLUMN - n) : 1, "", o->help);
-    if (o->fallback)
-        buf_printf(out, " [%s]", o->fallback);
-    buf_u8(out, '\n');
 }
 
 void stress_options_help(struct buf *out)
@@ -462,8 +379,7 @@ void stress_options_help(struct buf *out)
                      "Commands:\n");
     for (int i = 0; i < STRESS_COMMANDS; i++)
         buf_printf(out, "  %-10s %s\n", commands[i].name, commands[i].help);
-    for (int i = 0; i < OPTIONS_COUNT; i++)
-        put_help(out, &options[i]);
+    options_put_help(out, &syntax, HELP_COLUMN);
     buf_put_str(out,
                 "\nExit status: 0 all went well; 1 errors, wrong values or an interrupted run; "
                 "2 the command line; 3 no connection or no table.\n");
