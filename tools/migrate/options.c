@@ -1,117 +1,50 @@
 /* One list of options (options.def) for the parser and --help: see options.h. */
 #include "tools/migrate/options.h"
 
-#include <stddef.h>
+#include "client/options/options.h"
 
-enum kind { TITLE, FLAG_KIND, NUMBER_KIND, TEXT_KIND, LOGIN_KIND };
-
-struct option {
-    enum kind kind;
-    const char *field;
-    char letter;
-    size_t offset;
-    int64_t least, most, fallback;
-    const char *what, *help;
-};
-static const struct option options[] = {
-#define SECTION(title) {.kind = TITLE, .help = title},
-#define FLAG(field, letter, help) \
-    {FLAG_KIND, #field, letter, offsetof(struct migrate_options, field), 0, 0, 0, NULL, help},
-#define TEXT(field, letter, what, help) \
-    {TEXT_KIND, #field, letter, offsetof(struct migrate_options, field), 0, 0, 0, what, help},
-#define NUMBER(field, letter, least, most, fallback, what, help)                        \
-    {NUMBER_KIND, #field, letter, offsetof(struct migrate_options, field), least, most, \
-     fallback,    what,   help},
-#define LOGIN(field, letter, what, help) \
-    {LOGIN_KIND, #field, letter, offsetof(struct arguments, field), 0, 0, 0, what, help},
+#define AT(field) .offset = offsetof(struct migrate_options, field)
+static const struct option_row options[] = {
+#define SECTION(title)                  {.help = title},
+#define FLAG(field, letter, help)       {#field, letter, OPTION_FLAG, NULL, help, AT(field)},
+#define TEXT(field, letter, what, help) {#field, letter, OPTION_TEXT, what, help, AT(field)},
+#define NUMBER(field, letter, least, most, fallback, what, help) \
+    {#field, letter, OPTION_OWN, what, help, AT(field), #fallback, least, most},
+#define LOGIN(field, letter, what, help)                               \
+    {#field, letter, OPTION_TEXT, what, help, AT(both.field)},         \
+        {"from_" #field, 0, OPTION_TEXT, what, AT(login[FROM].field)}, \
+        {"to_" #field, 0, OPTION_TEXT, what, AT(login[TO].field)},
 #include "tools/migrate/options.def"
 };
-enum { OPTIONS_COUNT = sizeof options / sizeof *options, HELP_COLUMN = 34 };
+enum { HELP_COLUMN = 34 };
 
-static bool name_equal(const char *field, const char *name, size_t n)
+static err_t take_number(struct options_parser *p, void *field)
 {
-    if (strlen(field) != n)
-        return false;
-    for (size_t i = 0; i < n; i++)
-        if (name[i] != (field[i] == '_' ? '-' : field[i]))
-            return false;
-    return true;
+    long number, least = (long)p->option->least, most = (long)p->option->most;
+    if (!parse_int(p->value, least, most, &number))
+        return fail_set(p->fail, ERR_CONFIG, "\"%s\" is no whole number from %ld to %ld", p->value,
+                        least, most);
+    *(int64_t *)field = number;
+    return OK;
 }
 
-/* Where arg names an option: which; *value is what is attached to it or NULL, *sides a bit for each
- * server that it is for, *only that the name says which one. */
-static const struct option *find(const char *arg, const char **value, unsigned *sides, bool *only)
-{
-    *value = NULL;
-    *sides = 1 << FROM | 1 << TO;
-    *only = false;
-    if (arg[1] != '-') {
-        for (int i = 0; i < OPTIONS_COUNT; i++)
-            if (options[i].letter != 0 && options[i].letter == arg[1]) {
-                *value = arg[2] ? arg + 2 : NULL;
-                return &options[i];
-            }
-        return NULL;
-    }
-    const char *name = arg + 2;
-    if (strncmp(name, "from-", 5) == 0 || strncmp(name, "to-", 3) == 0) {
-        *sides = *name == 'f' ? 1 << FROM : 1 << TO;
-        *only = true;
-        name += *name == 'f' ? 5 : 3;
-    }
-    size_t n = strcspn(name, "=");
-    if (name[n] == '=')
-        *value = name + n + 1;
-    for (int i = 0; i < OPTIONS_COUNT; i++)
-        if (options[i].kind != TITLE && name_equal(options[i].field, name, n) &&
-            (!*only || options[i].kind == LOGIN_KIND))
-            return &options[i];
-    return NULL;
-}
-
-static err_t take_option(const struct option *o, const char *value, unsigned sides, bool only,
-                         struct migrate_options *out, struct migrate_options *specific,
-                         struct fail *fail)
-{
-    void *field = (char *)out + o->offset;
-    long number;
-    switch (o->kind) {
-    case FLAG_KIND: *(bool *)field = true; return OK;
-    case TEXT_KIND: *(const char **)field = value; return OK;
-    case NUMBER_KIND:
-        if (!parse_int(value, o->least, o->most, &number))
-            return fail_set(fail, ERR_CONFIG, "\"%s\" is no whole number from %lld to %lld", value,
-                            (long long)o->least, (long long)o->most);
-        *(int64_t *)field = number;
-        return OK;
-    case LOGIN_KIND:
-        for (int side = FROM; side < SIDES; side++)
-            if (sides & 1u << side)
-                *(const char **)((char *)&(only ? specific : out)->login[side] + o->offset) = value;
-        return OK;
-    case TITLE: break;
-    }
-    return fail_set(fail, ERR_SERVER, "an option without kind");
-}
+static const struct options_syntax syntax = {
+    .rows = options,
+    .rows_count = sizeof options / sizeof *options,
+    .has_end = true,
+    .take = take_number,
+    .unknown = "$A is no option; --help lists them",
+    .takes_none = "$A: takes no value",
+    .missing = "$A: a value is missing",
+    .wrong = "$A: $T",
+};
 
 /* An option of one server wins over the one for both. */
-static void merge_logins(struct migrate_options *out, const struct migrate_options *specific)
+static void merge_login(struct arguments *login, const struct arguments *both)
 {
-    for (int i = 0; i < OPTIONS_COUNT; i++)
-        for (int side = FROM; options[i].kind == LOGIN_KIND && side < SIDES; side++) {
-            const char *v =
-                *(const char *const *)((const char *)&specific->login[side] + options[i].offset);
-            if (v)
-                *(const char **)((char *)&out->login[side] + options[i].offset) = v;
-        }
-}
-
-static bool asks_for_help(int args_count, const char *const *args)
-{
-    for (int i = 1; i < args_count; i++)
-        if (strcmp(args[i], "--help") == 0 || strcmp(args[i], "-h") == 0)
-            return true;
-    return false;
+#define X(field, ...) login->field = login->field ? login->field : both->field;
+#include "client/shell/options.def"
+#undef X
 }
 
 /* The first of the names, which are all taken for keyspaces so far, are the servers. */
@@ -135,62 +68,20 @@ static err_t take_hosts(struct migrate_options *o, struct fail *fail)
 err_t migrate_options_parse(int args_count, const char *const *args, struct arena *a,
                             struct migrate_options *out, struct fail *fail)
 {
-    struct migrate_options specific = {0};
-    *out = (struct migrate_options){.help = asks_for_help(args_count, args)};
-    out->keyspaces = arena_array(a, const char *, (size_t)args_count + 1);
-    for (int i = 0; i < OPTIONS_COUNT; i++)
-        if (options[i].kind == NUMBER_KIND)
-            *(int64_t *)((char *)out + options[i].offset) = options[i].fallback;
-    bool only_names = false;
-    for (int i = 1; i < args_count && !out->help; i++) {
-        if (only_names || args[i][0] != '-') {
-            out->keyspaces[out->keyspaces_count++] = args[i];
-            continue;
-        }
-        if (strcmp(args[i], "--") == 0) {
-            only_names = true;
-            continue;
-        }
-        const char *value, *name = args[i];
-        unsigned sides;
-        bool only;
-        const struct option *o = find(name, &value, &sides, &only);
-        if (!o)
-            return fail_set(fail, ERR_CONFIG, "%s is no option; --help lists them", name);
-        if (o->what && !value && ++i < args_count)
-            value = args[i];
-        if (!o->what && value)
-            return fail_set(fail, ERR_CONFIG, "%s: takes no value", name);
-        if (o->what && !value)
-            return fail_set(fail, ERR_CONFIG, "%s: a value is missing", name);
-        struct fail why = {.arena = a};
-        if (take_option(o, value ? value : "", sides, only, out, &specific, &why) != OK)
-            return fail_set(fail, ERR_CONFIG, "%s: %.*s", name, BYTES_FMT(why.message));
+    *out =
+        (struct migrate_options){.keyspaces = arena_array(a, const char *, (size_t)args_count + 1)};
+    struct options_parser p = options_begin(&syntax, args_count - 1, args + 1, out, fail);
+    out->help = options_mention(&p, "--help -h");
+    if (out->help)
+        return OK;
+    while (options_remain(&p)) {
+        TRY(options_next(&p));
+        if (p.option == NULL)
+            out->keyspaces[out->keyspaces_count++] = p.arg;
     }
-    merge_logins(out, &specific);
-    return out->help ? OK : take_hosts(out, fail);
-}
-
-static void put_help(struct buf *out, const struct option *o)
-{
-    if (o->kind == TITLE) {
-        buf_printf(out, "\n%s:\n", o->help);
-        return;
-    }
-    size_t at = out->n;
-    if (o->letter)
-        buf_printf(out, "  -%c, --", o->letter);
-    else
-        buf_put_str(out, "      --");
-    for (const char *p = o->field; *p; p++)
-        buf_u8(out, *p == '_' ? '-' : (uint8_t)*p);
-    if (o->what)
-        buf_printf(out, " %s", o->what);
-    size_t n = out->n - at;
-    buf_printf(out, "%*s%s", n < HELP_COLUMN ? (int)(HELP_COLUMN - n) : 1, "", o->help);
-    if (o->kind == NUMBER_KIND)
-        buf_printf(out, " [%lld]", (long long)o->fallback);
-    buf_u8(out, '\n');
+    merge_login(&out->login[FROM], &out->both);
+    merge_login(&out->login[TO], &out->both);
+    return take_hosts(out, fail);
 }
 
 void migrate_options_help(struct buf *out)
@@ -204,8 +95,7 @@ void migrate_options_help(struct buf *out)
              "Without a keyspace all are copied but the servers' own.\n\n"
              "A copy that was ended goes on where it was when it is started again. A run after "
              "it brings what was written meanwhile, and with --mirror what was deleted.\n");
-    for (int i = 0; i < OPTIONS_COUNT; i++)
-        put_help(out, &options[i]);
+    options_put_help(out, &syntax, HELP_COLUMN);
     buf_put_str(out, "\nAn option of \"Where\" is for both servers; --from-username, "
                      "--to-username and so on are for one.\n\n"
                      "Exit status: 0 all is copied, or equal; 1 something differs, was refused or "

@@ -13,6 +13,7 @@ struct migrate_options {
     const char **keyspaces;   /* as they are in the schema; none: all that are the users' */
     uint32_t keyspaces_count;
     struct arguments login[SIDES]; /* as cqlsh takes them */
+    struct arguments both;         /* what was given for both servers; login has it too */
 
     bool verify, leave_out, mirror;
     const char *sstables, *tag, *replication, *state, *consistency; /* NULL: not given */
