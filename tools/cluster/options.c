@@ -2,6 +2,10 @@
  * and nodetool everything from the first word that is not an option of ours is theirs. */
 #include "tools/cluster/options.h"
 
+#include "client/options/options.h"
+
+#include <stdlib.h>
+
 enum words {
     NONE,
     NODES,
@@ -21,12 +25,12 @@ static const struct command {
 #include "tools/cluster/options.def"
 };
 
-static const struct option {
-    const char *name;
-    char letter;
-    const char *value, *commands, *help;
-} options[] = {
-#define OPTION(name, letter, value, commands, help) {name, letter, value, commands, help},
+enum { OPTION_DC = OPTION_OWN, OPTION_RACKS, OPTION_SETTING, OPTION_BASE, OPTION_SECONDS };
+
+static const struct option_row options[] = {
+#define OPTION(name, letter, kind, field, value, of, help)                                       \
+    {name,          letter, OPTION_##kind, value, help, offsetof(struct cluster_options, field), \
+     .commands = of},
 #include "tools/cluster/options.def"
 };
 enum { OPTIONS_COUNT = sizeof options / sizeof *options, HELP_COLUMN = 27 };
@@ -38,82 +42,56 @@ const char *cluster_command_name(enum cluster_command c)
 
 /* What is being parsed. */
 struct parse {
-    int left;
-    char *const *next;
-    bool command_given;
+    struct options_parser parser; /* first, so that take_value() finds the rest */
     struct arena *a;
-    struct cluster_options *out;
-    struct fail *fail;
+    bool command_given;
+    const struct option_row **given;
+    uint32_t given_count;
 };
 
-static err_t number(const char *option, const char *text, uint32_t max, uint32_t *out,
-                    struct fail *fail)
+static err_t number(const struct options_parser *p, uint32_t max, uint32_t *out)
 {
     char *end;
-    unsigned long v = text[0] >= '0' && text[0] <= '9' ? strtoul(text, &end, 10) : 0;
+    unsigned long v = p->value[0] >= '0' && p->value[0] <= '9' ? strtoul(p->value, &end, 10) : 0;
     if (v == 0 || v > max || *end)
-        return fail_set(fail, ERR_CONFIG, "--%s %s: a number from 1 to %u is wanted", option, text,
-                        max);
+        return fail_set(p->fail, ERR_CONFIG, "--%s %s: a number from 1 to %u is wanted",
+                        p->option->name, p->value, max);
     *out = (uint32_t)v;
     return OK;
 }
 
-static err_t take_option(struct parse *p, const struct option *o, const char *value)
+static err_t take_value(struct options_parser *p, void *field)
 {
     struct cluster_options *out = p->out;
-    const char *name = o->name;
-    if (strcmp(name, "name") == 0)
-        out->name = value;
-    else if (strcmp(name, "directory") == 0)
-        out->directory = value;
-    else if (strcmp(name, "helenusd") == 0)
-        out->helenusd = value;
-    else if (strcmp(name, "no-start") == 0)
-        out->no_start = true;
-    else if (strcmp(name, "follow") == 0)
-        out->follow = true;
-    else if (strcmp(name, "racks") == 0)
-        return number(name, value, PLAN_NODES_MAX, &out->racks, p->fail);
-    else if (strcmp(name, "timeout") == 0)
-        return number(name, value, 86400, &out->timeout_s, p->fail);
-    else if (strcmp(name, "set") == 0)
-        out->settings[out->settings_count++] = value;
-    else if (strcmp(name, "dc") == 0) {
-        if (out->dcs_count == PLAN_DCS_MAX)
-            return fail_set(p->fail, ERR_CONFIG, "more than %d datacenters are too many",
-                            PLAN_DCS_MAX);
-        return plan_parse_dc(value, p->a, &out->dcs[out->dcs_count++], p->fail);
-    } else {
-        ensure(strcmp(name, "base") == 0);
-        out->base_given = true;
-        return plan_parse_base(value, &out->base, p->fail);
+    switch (p->option->kind) {
+    case OPTION_RACKS: return number(p, PLAN_NODES_MAX, field);
+    case OPTION_SECONDS: return number(p, 86400, field);
+    case OPTION_SETTING: out->settings[out->settings_count++] = p->value; return OK;
+    case OPTION_BASE: out->base_given = true; return plan_parse_base(p->value, field, p->fail);
     }
-    return OK;
+    if (out->dcs_count == PLAN_DCS_MAX)
+        return fail_set(p->fail, ERR_CONFIG, "more than %d datacenters are too many", PLAN_DCS_MAX);
+    return plan_parse_dc(p->value, ((struct parse *)p)->a, &out->dcs[out->dcs_count++], p->fail);
 }
 
-/* The option that arg names; *value is what stands behind its '=', or directly behind its letter,
- * or NULL. */
-static const struct option *find(const char *arg, const char **value)
+static bool is_dash(const char *arg)
 {
-    *value = NULL;
-    if (arg[1] != '-') {
-        for (int i = 0; i < OPTIONS_COUNT; i++)
-            if (options[i].letter && options[i].letter == arg[1]) {
-                *value = arg[2] ? arg + 2 : NULL;
-                return &options[i];
-            }
-        return NULL;
-    }
-    size_t n = strcspn(arg + 2, "=");
-    if (arg[2 + n])
-        *value = arg + 2 + n + 1;
-    for (int i = 0; i < OPTIONS_COUNT; i++)
-        if (strlen(options[i].name) == n && strncmp(options[i].name, arg + 2, n) == 0)
-            return &options[i];
-    return NULL;
+    return arg[1] == 0;
 }
 
-static err_t unknown_option(const char *arg, struct fail *fail)
+static const struct options_syntax syntax = {
+    .rows = options,
+    .rows_count = OPTIONS_COUNT,
+    .is_word = is_dash,
+    .take = take_value,
+    .unknown = "$A is no option; --help lists them",
+    .takes_none = "$N takes no value",
+    .missing = "$N: a value is missing ($V)",
+    .wrong = "$T",
+};
+
+/* Replaces the message about an unknown option, if arg is close to a known one. */
+static err_t suggest_option(const char *arg, struct fail *fail)
 {
     const char *names[OPTIONS_COUNT];
     for (int i = 0; i < OPTIONS_COUNT; i++)
@@ -122,121 +100,73 @@ static err_t unknown_option(const char *arg, struct fail *fail)
     if (nearest)
         return fail_set(fail, ERR_CONFIG, "%s is no option; is it --%s that is meant?", arg,
                         nearest);
-    return fail_set(fail, ERR_CONFIG, "%s is no option; --help lists them", arg);
+    return ERR_CONFIG;
 }
 
-static err_t option(struct parse *p)
-{
-    const char *arg = *p->next, *value;
-    const struct option *o = find(arg, &value);
-    if (!o)
-        return unknown_option(arg, p->fail);
-    p->next++;
-    p->left--;
-    if (!o->value && value)
-        return fail_set(p->fail, ERR_CONFIG, "--%s takes no value", o->name);
-    if (o->value && !value) {
-        if (!p->left)
-            return fail_set(p->fail, ERR_CONFIG, "--%s: a value is missing (%s)", o->name,
-                            o->value);
-        value = *p->next++;
-        p->left--;
-    }
-    return take_option(p, o, value);
-}
-
-static err_t command(struct parse *p, const char *word)
+static err_t command(const char *word, struct cluster_options *out, struct fail *fail)
 {
     const char *names[CLUSTER_COMMANDS];
     for (int i = 0; i < CLUSTER_COMMANDS; i++) {
         names[i] = commands[i].name;
         if (strcmp(word, names[i]) == 0) {
-            p->out->command = (enum cluster_command)i;
-            p->command_given = true;
+            out->command = (enum cluster_command)i;
             return OK;
         }
     }
     const char *nearest = plan_nearest(word, names, CLUSTER_COMMANDS);
     if (nearest)
-        return fail_set(p->fail, ERR_CONFIG, "\"%s\" is no command; is it %s that is meant?", word,
+        return fail_set(fail, ERR_CONFIG, "\"%s\" is no command; is it %s that is meant?", word,
                         nearest);
-    return fail_set(p->fail, ERR_CONFIG, "\"%s\" is no command; --help lists them", word);
+    return fail_set(fail, ERR_CONFIG, "\"%s\" is no command; --help lists them", word);
 }
 
 /* Whether the words from here on are another program's: all that is not an option which every
  * command takes. */
-static bool passes_on(const struct parse *p)
+static bool passes_on(const struct parse *p, const struct cluster_options *out)
 {
-    if (!p->command_given || commands[p->out->command].words < SHELL)
+    if (!p->command_given || commands[out->command].words < SHELL)
         return false;
-    const char *value, *arg = *p->next;
-    const struct option *o = arg[0] == '-' && arg[1] ? find(arg, &value) : NULL;
-    return p->out->words_count || !o || o->commands;
+    const struct option_row *o = options_find(&p->parser, *p->parser.next);
+    return out->words_count || !o || o->commands;
 }
 
-static bool has_word(const char *list, const char *word)
+static err_t check(const struct parse *p, const struct cluster_options *o, struct fail *fail)
 {
-    size_t n = strlen(word);
-    for (const char *p = list; (p = strstr(p, word)); p += n)
-        if ((p == list || p[-1] == ' ') && (p[n] == ' ' || !p[n]))
-            return true;
-    return false;
-}
-
-/* An option that another command takes was mistaken, not meant. */
-static err_t check_options(int args_count, char *const *args, struct parse *p)
-{
-    const char *name = commands[p->out->command].name;
-    int ours =
-        args_count - (commands[p->out->command].words >= SHELL ? (int)p->out->words_count : 0);
-    for (int i = 0; i < ours; i++) {
-        const char *value;
-        const struct option *o = args[i][0] == '-' && args[i][1] ? find(args[i], &value) : NULL;
-        if (!o)
-            continue;
-        if (o->commands && !has_word(o->commands, name))
-            return fail_set(p->fail, ERR_CONFIG, "--%s is for %s, not for %s", o->name, o->commands,
-                            name);
-        if (o->value && !value)
-            i++;
-    }
-    return OK;
-}
-
-static err_t check(int args_count, char *const *args, struct parse *p)
-{
-    struct cluster_options *o = p->out;
     if (!p->command_given)
-        return fail_set(p->fail, ERR_CONFIG, "a command is missing; --help lists them");
+        return fail_set(fail, ERR_CONFIG, "a command is missing; --help lists them");
     const char *name = commands[o->command].name;
-    TRY(check_options(args_count, args, p));
+    /* An option that another command takes was mistaken, not meant. */
+    for (uint32_t i = 0; i < p->given_count; i++)
+        if (p->given[i]->commands && !options_has_word(p->given[i]->commands, bytes_str(name)))
+            return fail_set(fail, ERR_CONFIG, "--%s is for %s, not for %s", p->given[i]->name,
+                            p->given[i]->commands, name);
     if (o->name && o->directory)
-        return fail_set(p->fail, ERR_CONFIG, "--name and --directory: one of the two is enough");
+        return fail_set(fail, ERR_CONFIG, "--name and --directory: one of the two is enough");
     switch (commands[o->command].words) {
     case NONE:
         if (o->words_count)
-            return fail_set(p->fail, ERR_CONFIG, "%s takes no \"%s\"", name, o->words[0]);
+            return fail_set(fail, ERR_CONFIG, "%s takes no \"%s\"", name, o->words[0]);
         break;
     case NODE:
         if (o->words_count != 1)
-            return fail_set(p->fail, ERR_CONFIG, "%s is of one node: helenus-cluster %s NODE", name,
+            return fail_set(fail, ERR_CONFIG, "%s is of one node: helenus-cluster %s NODE", name,
                             name);
         break;
     case DCS:
     case SOME:
         if (!o->words_count)
-            return fail_set(p->fail, ERR_CONFIG, "%s what? helenus-cluster %s %s", name, name,
+            return fail_set(fail, ERR_CONFIG, "%s what? helenus-cluster %s %s", name, name,
                             commands[o->command].words == DCS ? "us-east:2" : "NODE");
         break;
     case REST:
         if (!o->words_count)
-            return fail_set(p->fail, ERR_CONFIG, "%s is of one node: helenus-cluster %s NODE …",
-                            name, name);
+            return fail_set(fail, ERR_CONFIG, "%s is of one node: helenus-cluster %s NODE …", name,
+                            name);
         break;
     default: break;
     }
     if (o->name)
-        TRY(plan_check_name("cluster", o->name, p->fail));
+        TRY(plan_check_name("cluster", o->name, fail));
     return OK;
 }
 
@@ -250,31 +180,30 @@ err_t cluster_options_parse(int args_count, char *const *args, struct arena *a,
         .settings = arena_array(a, const char *, (size_t)args_count + 1),
         .words = arena_array(a, const char *, (size_t)args_count + 1),
     };
-    struct parse p = {args_count, args, false, a, out, fail};
-    while (p.left) {
-        const char *arg = *p.next;
-        if (passes_on(&p)) {
-            for (; p.left; p.left--)
-                out->words[out->words_count++] = *p.next++;
-            break;
-        }
-        if (strcmp(arg, "--help") == 0 || strcmp(arg, "-h") == 0 ||
-            (!p.command_given && strcmp(arg, "help") == 0)) {
-            out->help = true;
-            return OK;
-        }
-        if (arg[0] == '-' && arg[1]) {
-            TRY(option(&p));
+    struct parse p = {options_begin(&syntax, args_count, (const char *const *)args, out, fail), a,
+                      .given = arena_array(a, const struct option_row *, (size_t)args_count + 1)};
+    while (options_remain(&p.parser)) {
+        const char *arg = *p.parser.next;
+        if (passes_on(&p, out)) {
+            out->words[out->words_count++] = *p.parser.next++;
             continue;
         }
-        p.next++;
-        p.left--;
-        if (!p.command_given)
-            TRY(command(&p, arg));
-        else
+        out->help =
+            options_has_word(p.command_given ? "--help -h" : "--help -h help", bytes_str(arg));
+        if (out->help)
+            return OK;
+        if (options_next(&p.parser) != OK)
+            return p.parser.option ? ERR_CONFIG : suggest_option(arg, fail);
+        if (p.parser.option) {
+            p.given[p.given_count++] = p.parser.option;
+        } else if (p.command_given) {
             out->words[out->words_count++] = arg;
+        } else {
+            TRY(command(arg, out, fail));
+            p.command_given = true;
+        }
     }
-    return check(args_count, args, &p);
+    return check(&p, out, fail);
 }
 
 void cluster_options_help(struct buf *out)
@@ -298,21 +227,7 @@ void cluster_options_help(struct buf *out)
     buf_put_str(out,
                 "\nA NODE is an address (127.0.1.2), its end (1.2), or a datacenter: all of its "
                 "nodes.\n\nOptions:\n");
-    for (int i = 0; i < OPTIONS_COUNT; i++) {
-        const struct option *o = &options[i];
-        size_t at = out->n;
-        if (o->letter)
-            buf_printf(out, "  -%c, --%s", o->letter, o->name);
-        else
-            buf_printf(out, "      --%s", o->name);
-        if (o->value)
-            buf_printf(out, " %s", o->value);
-        size_t n = out->n - at;
-        buf_printf(out, "%*s", n < HELP_COLUMN ? (int)(HELP_COLUMN - n) : 1, "");
-        if (o->commands)
-            buf_printf(out, "%s: ", o->commands);
-        buf_printf(out, "%s\n", o->help);
-    }
+    options_put_help(out, &syntax, HELP_COLUMN);
     buf_put_str(out, "\nExit status: 0 done; 1 something failed, said on standard error; 2 the "
                      "command line.\n");
 }
