@@ -14,51 +14,24 @@ enum {
     OPTIONS_MAX = 64,
 };
 
-/* Words at the given indentation; *column is where the line stands. */
-static void put_word(struct buf *out, size_t *column, size_t indent, size_t width, const char *word,
-                     size_t n)
+static void put_paragraph(struct buf *out, int indent, const char *text)
 {
-    bool first = out->p[out->n - 1] == ' '; /* at the beginning of a line */
-    if (!first && *column + 1 + n > width) {
-        buf_printf(out, "\n%*s", (int)indent, "");
-        *column = indent;
-        first = true;
-    }
-    if (!first)
-        buf_u8(out, ' ');
-    buf_put(out, word, n);
-    *column += n + !first;
-}
-
-static void put_text(struct buf *out, size_t *column, size_t indent, const char *text)
-{
-    while (*text) {
-        size_t n = strcspn(text, " ");
-        if (n)
-            put_word(out, column, indent, WIDTH, text, n);
-        text += n + (text[n] == ' ');
-    }
-}
-
-static void put_paragraph(struct buf *out, size_t indent, const char *text)
-{
-    size_t column = indent;
-    buf_printf(out, "%*s", (int)indent, "");
-    put_text(out, &column, indent, text);
+    buf_printf(out, "%*s", indent, "");
+    options_put_text(out, text, indent, WIDTH);
     buf_u8(out, '\n');
 }
 
 /* --- Options ---------------------------------------------------------------------------------- */
 
-static const char *bare(const struct nodetool_option *o)
+static const char *bare(const struct option_row *o)
 {
-    return o->names + strspn(o->names, "-");
+    return o->name + strspn(o->name, "-");
 }
 
 static int by_name(const void *a, const void *b)
 {
-    const struct nodetool_option *x = *(const struct nodetool_option *const *)a,
-                                 *y = *(const struct nodetool_option *const *)b;
+    const struct option_row *x = *(const struct option_row *const *)a,
+                            *y = *(const struct option_row *const *)b;
     size_t n = strcspn(bare(x), " "), m = strcspn(bare(y), " ");
     int order = strncasecmp(bare(x), bare(y), n < m ? n : m);
     if (order == 0)
@@ -68,10 +41,10 @@ static int by_name(const void *a, const void *b)
 
 /* All options that may be given with c, sorted. */
 static uint32_t options_of(const struct nodetool_command *c, bool common,
-                           const struct nodetool_option **out)
+                           const struct option_row **out)
 {
     uint32_t n = 0;
-    for (const struct nodetool_option *o = nodetool_common_options; common && o->names; o++)
+    for (const struct option_row *o = nodetool_common_options; common && o->name; o++)
         out[n++] = o;
     for (uint32_t i = 0; i < c->options_count; i++)
         out[n++] = &c->options[i];
@@ -81,9 +54,9 @@ static uint32_t options_of(const struct nodetool_command *c, bool common,
 }
 
 /* "-t <tag>, --tag <tag>" or "-t <tag> | --tag <tag>". */
-static void put_names(struct buf *out, const struct nodetool_option *o, const char *between)
+static void put_names(struct buf *out, const struct option_row *o, const char *between)
 {
-    for (const char *p = o->names; p;) {
+    for (const char *p = o->name; p;) {
         size_t n = strcspn(p, " ");
         buf_put(out, p, n);
         if (o->value)
@@ -95,32 +68,31 @@ static void put_names(struct buf *out, const struct nodetool_option *o, const ch
 }
 
 /* "[(-t <tag> | --tag <tag>)]": one word as lines are broken. */
-static void put_usage(struct buf *out, const struct nodetool_option *o)
+static void put_usage(struct buf *out, const struct option_row *o)
 {
-    bool many = strchr(o->names, ' ') != NULL, needed = o->takes == TAKES_REQUIRED;
+    bool many = strchr(o->name, ' ') != NULL, needed = o->kind == TAKES_REQUIRED;
     buf_put_str(out, needed ? "" : "[");
     buf_put_str(out, many ? "(" : "");
     put_names(out, o, " | ");
     buf_put_str(out, many ? ")" : "");
-    buf_put_str(out, o->takes == TAKES_LIST ? "..." : "");
+    buf_put_str(out, o->kind == TAKES_LIST ? "..." : "");
     buf_put_str(out, needed ? "" : "]");
 }
 
-static void put_usages(struct buf *out, size_t *column, const struct nodetool_option **options,
-                       uint32_t count)
+static void put_usages(struct buf *out, const struct option_row **options, uint32_t count)
 {
     struct buf one = {0};
     for (uint32_t i = 0; i < count; i++) {
         one.n = 0;
         put_usage(&one, options[i]);
-        put_word(out, column, 2 * INDENT, SYNOPSIS_WIDTH, (const char *)one.p, one.n);
+        options_put_word(out, buf_bytes(&one), 2 * INDENT, SYNOPSIS_WIDTH);
     }
     buf_free(&one);
 }
 
 void nodetool_help_synopsis(struct buf *out, const struct nodetool_command *c)
 {
-    const struct nodetool_option *options[OPTIONS_MAX];
+    const struct option_row *options[OPTIONS_MAX];
     uint32_t n = options_of(c, false, options);
     buf_put_str(out, c->name);
     for (uint32_t i = 0; i < n; i++) {
@@ -135,33 +107,25 @@ void nodetool_help_synopsis(struct buf *out, const struct nodetool_command *c)
 
 static void put_synopsis(struct buf *out, const struct nodetool_command *c)
 {
-    const struct nodetool_option *options[OPTIONS_MAX], *common[OPTIONS_MAX];
+    const struct option_row *options[OPTIONS_MAX], *common[OPTIONS_MAX];
     struct nodetool_command none = {0};
     uint32_t n = options_of(c, false, options), m = options_of(&none, true, common);
-    size_t column = INDENT + strlen("nodetool");
     buf_printf(out, "\nSYNOPSIS\n%*snodetool", INDENT, "");
-    put_usages(out, &column, common, m);
-    put_word(out, &column, 2 * INDENT, SYNOPSIS_WIDTH, c->name, strlen(c->name));
-    put_usages(out, &column, options, n);
+    put_usages(out, common, m);
+    options_put_text(out, c->name, 2 * INDENT, SYNOPSIS_WIDTH);
+    put_usages(out, options, n);
     if (*c->words) {
-        put_word(out, &column, 2 * INDENT, SYNOPSIS_WIDTH, "[--]", 4);
-        for (const char *p = c->words; *p;) {
-            size_t k = strcspn(p, " ");
-            put_word(out, &column, 2 * INDENT, SYNOPSIS_WIDTH, p, k);
-            p += k + (p[k] == ' ');
-        }
+        options_put_text(out, "[--]", 2 * INDENT, SYNOPSIS_WIDTH);
+        options_put_text(out, c->words, 2 * INDENT, SYNOPSIS_WIDTH);
     }
     buf_u8(out, '\n');
 }
 
 void nodetool_help_command(struct buf *out, const struct nodetool_command *c)
 {
-    const struct nodetool_option *options[OPTIONS_MAX];
-    size_t column = INDENT;
-    buf_printf(out, "NAME\n%*snodetool %s - ", INDENT, "", c->name);
-    column += strlen("nodetool ") + strlen(c->name) + strlen(" -");
-    out->n--;
-    put_text(out, &column, INDENT, c->help);
+    const struct option_row *options[OPTIONS_MAX];
+    buf_printf(out, "NAME\n%*snodetool %s -", INDENT, "", c->name);
+    options_put_text(out, c->help, INDENT, WIDTH);
     buf_u8(out, '\n');
     put_synopsis(out, c);
     buf_put_str(out, "\nOPTIONS\n");

@@ -2,23 +2,19 @@
 #ifndef TOOLS_NODETOOL_OPTIONS_H
 #define TOOLS_NODETOOL_OPTIONS_H
 
-#include "cql/base/buf.h"
+#include "client/options/options.h"
 
 struct nodetool;
 /* Runs a command; returns the exit status. */
 typedef int nodetool_function(struct nodetool *n);
 
+/* Kinds of options: those of a command, and the port. */
 enum nodetool_takes {
-    TAKES_FLAG,
+    TAKES_FLAG = OPTION_OWN,
     TAKES_VALUE,
     TAKES_LIST, /* a value; the option may be repeated */
     TAKES_REQUIRED,
-};
-struct nodetool_option {
-    const char *names; /* with spaces between them: "-t --tag" */
-    enum nodetool_takes takes;
-    const char *value; /* what its value is called in the help */
-    const char *help;
+    TAKES_PORT,
 };
 /* How a command is served. */
 enum nodetool_how { COMMAND_WORKS, COMMAND_NEEDLESS, COMMAND_NOMINAL, COMMAND_MISSING };
@@ -29,7 +25,7 @@ struct nodetool_command {
     enum nodetool_how how;
     const char *why;             /* one line; NULL of one that works */
     nodetool_function *function; /* NULL of one that is needless or missing */
-    const struct nodetool_option *options;
+    const struct option_row *options;
     uint32_t options_count;
 };
 
@@ -38,12 +34,12 @@ uint32_t nodetool_commands_count(void);
 const struct nodetool_command *nodetool_command_at(uint32_t i);
 /* Returns the command of that name, or NULL when there is none. */
 const struct nodetool_command *nodetool_command(const char *name);
-/* The options that every command takes. One whose names are NULL ends them. */
-extern const struct nodetool_option nodetool_common_options[];
+/* The options that every command takes. One whose name is NULL ends them. */
+extern const struct option_row nodetool_common_options[];
 
 struct nodetool_given {
-    const struct nodetool_option *option;
-    const char *value; /* NULL of a flag */
+    const struct option_row *option;
+    const char *value; /* "" of a flag */
 };
 struct nodetool_options {
     const char *host;
@@ -54,7 +50,7 @@ struct nodetool_options {
     const struct nodetool_command *command;          /* NULL: none was given */
     const char *const *words;                        /* of the command */
     uint32_t words_count;
-    const struct nodetool_given *given;
+    struct nodetool_given *given;
     uint32_t given_count;
 };
 

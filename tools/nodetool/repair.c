@@ -22,8 +22,8 @@ static const char *list_of(struct nodetool *n, const char *option)
     struct buf b = buf_in(n->arena);
     for (uint32_t i = 0; i < n->options->given_count; i++) {
         const struct nodetool_given *g = &n->options->given[i];
-        size_t length = strcspn(g->option->names, " ");
-        if (length == strlen(option) && memcmp(g->option->names, option, length) == 0)
+        size_t length = strcspn(g->option->name, " ");
+        if (length == strlen(option) && memcmp(g->option->name, option, length) == 0)
             buf_printf(&b, "%s%s", b.n ? "," : "", g->value);
     }
     return b.n ? arena_cstr(n->arena, buf_bytes(&b)) : NULL;
