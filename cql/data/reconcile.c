@@ -139,8 +139,7 @@ static err_t rows_merge(const struct row *ra, const struct row *rb, struct delet
 static err_t row_copy_whole(struct bytes body, const struct row *r, struct buf *out,
                             bool *out_empty)
 {
-    *out_empty =
-        r->cells.n == 0 && r->marker.timestamp == TIMESTAMP_NONE && deletion_is_none(r->deletion);
+    *out_empty = row_is_empty(r);
     if (!*out_empty)
         buf_put_bytes(out, body);
     return OK;

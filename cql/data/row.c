@@ -98,7 +98,7 @@ err_t row_says_nothing(struct bytes body, bool *out)
     if (body.n == 0)
         return OK;
     TRY(row_decode(body, &r));
-    *out = r.cells.n == 0 && r.marker.timestamp == TIMESTAMP_NONE && deletion_is_none(r.deletion);
+    *out = row_is_empty(&r);
     return OK;
 }
 

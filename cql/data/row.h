@@ -179,8 +179,13 @@ struct row {
  * malformed. */
 err_t row_decode(struct bytes body, struct row *out) MUST_USE;
 
-/* Sets *out to true if a body has no marker, deletion or cell, or no bytes. Returns as
- * row_decode(). */
+/* True if the row has no marker, deletion or cell. */
+static inline bool row_is_empty(const struct row *r)
+{
+    return r->cells.n == 0 && r->marker.timestamp == TIMESTAMP_NONE &&
+           deletion_is_none(r->deletion);
+}
+/* Sets *out to true if a body is such a row, or has no bytes. Returns as row_decode(). */
 err_t row_says_nothing(struct bytes body, bool *out) MUST_USE;
 
 struct cell_iter {
