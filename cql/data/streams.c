@@ -195,14 +195,7 @@ void stream_id_of(const struct stream_generation *g, uint32_t range, uint32_t sh
 void stream_key_for(const struct stream_generation *g, struct token t, uint8_t *out)
 {
     uint8_t id[STREAM_ID_BYTES];
-    uint32_t low = 0, high = g->ranges_count;
-    while (low < high) {
-        uint32_t middle = (low + high) / 2;
-        if (g->ends[middle].value < t.value)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    stream_id_of(g, low < g->ranges_count ? low : 0, token_shard(t, g->shards, g->ignore_msb), id);
+    uint32_t i = token_search(g->ends, g->ranges_count, t);
+    stream_id_of(g, i < g->ranges_count ? i : 0, token_shard(t, g->shards, g->ignore_msb), id);
     stream_key_of_id(bytes_of(id, sizeof id), out);
 }

@@ -16,6 +16,20 @@ struct token {
  * MurmurHash3 x64 128 (with signed bytes in the tail), and INT64_MAX for INT64_MIN. */
 struct token token_of_key(struct bytes pk);
 
+/* Returns the index of the first of the sorted tokens that is not below t; count if all are. */
+static inline uint32_t token_search(const struct token *tokens, uint32_t count, struct token t)
+{
+    uint32_t low = 0, high = count;
+    while (low < high) {
+        uint32_t middle = (low + high) / 2;
+        if (tokens[middle].value < t.value)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 /* Returns the shard that owns a token, as shard-aware drivers compute it (their
  * "biased-token-round-robin"): the token as an unsigned number, without its ignore_msb top bits,
  * scaled to shards. shards >= 1, ignore_msb < 64. */

@@ -99,15 +99,8 @@ bool metadata_tokens_are_sound(const struct token *tokens, size_t count)
 
 static bool member_has_token(const struct metadata_member *m, struct token t)
 {
-    uint32_t low = 0, high = m->tokens_count;
-    while (low < high) {
-        uint32_t middle = (low + high) / 2;
-        if (m->tokens[middle].value < t.value)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low < m->tokens_count && m->tokens[low].value == t.value;
+    uint32_t i = token_search(m->tokens, m->tokens_count, t);
+    return i < m->tokens_count && m->tokens[i].value == t.value;
 }
 
 bool metadata_state_has_token(const struct metadata_state *s, struct token t)
