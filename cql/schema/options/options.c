@@ -507,23 +507,23 @@ static err_t auto_repair_option(struct arena *a, const struct schema_properties 
     return OK;
 }
 
-/* --- Our own: lost_writes --------------------------------------------------------------------- */
+/* --- Our own lost_writes, and Cassandra 6's transactional_mode -------------------------------- */
 
-static err_t lost_writes_option(struct arena *a, const struct schema_properties *p,
-                                struct option_map *extensions, struct fail *fail)
+/* An option that names one of the `allowed` modes. *mode_out is -1 if it is not given. */
+static err_t mode_option(const struct schema_properties *p, const char *option,
+                         const char *(*name_of)(unsigned), const char *allowed, int *mode_out,
+                         struct fail *fail)
 {
     struct bytes text;
-    TRY(properties_text(p, "lost_writes", &text, fail));
-    for (unsigned mode = 0; text.p && lost_writes_name(mode); mode++)
-        if (bytes_equal_nocase(text, bytes_str(lost_writes_name(mode)))) {
-            lost_writes_write(a, extensions, (enum lost_writes)mode);
-            return OK;
-        }
-    return text.p ? fail_set(fail, ERR_CONFIG,
-                             "Invalid value %.*s for option 'lost_writes': only 'count', 'warn' "
-                             "and 'log' are allowed",
-                             BYTES_FMT(text))
-                  : OK;
+    *mode_out = -1;
+    TRY(properties_text(p, option, &text, fail));
+    for (unsigned mode = 0; text.p && name_of(mode); mode++)
+        if (bytes_equal_nocase(text, bytes_str(name_of(mode))))
+            *mode_out = (int)mode;
+    if (text.p && *mode_out < 0)
+        return fail_set(fail, ERR_CONFIG, "Invalid value %.*s for option '%s': only %s are allowed",
+                        BYTES_FMT(text), option, allowed);
+    return OK;
 }
 
 /* --- Our own: sloppy_quorum ------------------------------------------------------------------- */
@@ -537,25 +537,6 @@ static err_t sloppy_quorum_option(struct arena *a, const struct schema_propertie
     TRY(properties_bool(p, "sloppy_quorum", &is_sloppy, fail));
     sloppy_quorum_write(a, extensions, is_sloppy);
     return OK;
-}
-
-/* --- Cassandra 6's: transactional_mode -------------------------------------------------------- */
-
-static err_t transactional_mode_option(struct arena *a, const struct schema_properties *p,
-                                       struct option_map *extensions, struct fail *fail)
-{
-    struct bytes text;
-    TRY(properties_text(p, "transactional_mode", &text, fail));
-    for (unsigned mode = 0; text.p && transactional_mode_name(mode); mode++)
-        if (bytes_equal_nocase(text, bytes_str(transactional_mode_name(mode)))) {
-            transactional_mode_write(a, extensions, (enum transactional_mode)mode);
-            return OK;
-        }
-    return text.p ? fail_set(fail, ERR_CONFIG,
-                             "Invalid value %.*s for option 'transactional_mode': only 'off', "
-                             "'mixed_reads' and 'full' are allowed",
-                             BYTES_FMT(text))
-                  : OK;
 }
 
 /* --- All together ----------------------------------------------------------------------------- */
@@ -620,9 +601,15 @@ err_t table_options_apply(struct arena *a, const struct schema_properties *p, bo
     TRY(read_repair_option(p, &o->read_repair, fail));
     TRY(tombstone_gc_option(a, p, &o->extensions, fail));
     TRY(auto_repair_option(a, p, &o->extensions, fail));
-    TRY(lost_writes_option(a, p, &o->extensions, fail));
+    int mode;
+    TRY(mode_option(p, "lost_writes", lost_writes_name, "'count', 'warn' and 'log'", &mode, fail));
+    if (mode >= 0)
+        lost_writes_write(a, &o->extensions, (enum lost_writes)mode);
     TRY(sloppy_quorum_option(a, p, &o->extensions, fail));
-    TRY(transactional_mode_option(a, p, &o->extensions, fail));
+    TRY(mode_option(p, "transactional_mode", transactional_mode_name,
+                    "'off', 'mixed_reads' and 'full'", &mode, fail));
+    if (mode >= 0)
+        transactional_mode_write(a, &o->extensions, (enum transactional_mode)mode);
     if (is_new && !has_bloom)
         o->bloom_filter_fp_chance = compaction_is_leveled(&o->compaction) ? 0.1 : 0.01;
     return OK;
