@@ -201,8 +201,8 @@ void control_go_online(struct control *c, struct now now)
 
 void control_free(struct control *c)
 {
-    superuser_free(c); /* these two are the changes that no client waits for */
-    moves_statement_free(c);
+    change_free_own(c, &c->superuser); /* these two are the changes that no client waits for */
+    change_free_own(c, &c->statement);
     room_free(c);
     ensure(list_empty(&c->changes) && c->pending == 0);
     list_for_each_safe(it, tmp, &c->answers) free(container_of(it, struct later, link));

@@ -182,7 +182,7 @@ struct control {
     uint32_t asked;
     err_t asked_err;
     struct buf asked_text;
-    struct asked_statement *statement; /* of control_ask_statement(), while it is under way */
+    struct own_change *statement; /* of control_ask_statement(), while it is under way */
     /* What each shard has said with VERB_KEEPS; NULL until one has. */
     struct message_keeps *keeps;
     /* … and with VERB_LACKS. */
@@ -252,7 +252,7 @@ struct control {
         struct address superseded_by; /* the member that showed it; or none */
     } elsewhere;
     /* The first superuser while it is being made: control_superuser.c. */
-    struct first_superuser *superuser;
+    struct own_change *superuser;
     /* How often a control_recover() was over, and the last outcome. */
     uint32_t recoveries;
     err_t recovery_err;

@@ -354,18 +354,6 @@ static bool settle(struct control *c, struct control_change *x)
     return true;
 }
 
-void change_forget(struct control *c, const struct message_change *m)
-{
-    list_for_each_safe(it, tmp, &c->changes)
-    {
-        struct control_change *x = container_of(it, struct control_change, link);
-        if (x->m != m)
-            continue;
-        list_remove(&x->link);
-        free(x);
-    }
-}
-
 void changes_settle(struct control *c)
 {
     list_for_each_safe(it, tmp, &c->changes)
@@ -439,9 +427,19 @@ void change_begin(struct control *c, struct message_change *m)
     metadata_propose(c->metadata, c->now, p);
 }
 
-void change_begin_own(struct control *c, struct message_change *m, struct bytes text,
-                      bool about_roles, struct arena *a)
+struct own_change *change_new_own(void)
 {
+    struct own_change *own = calloc(1, sizeof *own);
+    ensure(own != NULL);
+    arena_init(&own->arena, 0);
+    return own;
+}
+
+void change_begin_own(struct control *c, struct own_change *own, struct bytes text,
+                      bool about_roles)
+{
+    struct message_change *m = &own->change;
+    struct arena *a = &own->arena;
     *m = (struct message_change){.head = {.from = ENDPOINT_CONTROL,
                                           .to = ENDPOINT_CONTROL,
                                           .verb = VERB_CHANGE,
@@ -453,6 +451,23 @@ void change_begin_own(struct control *c, struct message_change *m, struct bytes 
                                  .fail = {.arena = a},
                                  .warnings = buf_in(a)};
     change_begin(c, m);
+}
+
+void change_free_own(struct control *c, struct own_change **own)
+{
+    if (*own == NULL)
+        return;
+    list_for_each_safe(it, tmp, &c->changes)
+    {
+        struct control_change *x = container_of(it, struct control_change, link);
+        if (x->m != &(*own)->change)
+            continue;
+        list_remove(&x->link);
+        free(x);
+    }
+    arena_free(&(*own)->arena);
+    free(*own);
+    *own = NULL;
 }
 
 void change_outcome(struct control *c, const struct metadata_event *e)

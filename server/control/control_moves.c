@@ -533,21 +533,13 @@ void moves_asked(struct control *c, const struct metadata_event *e)
     moves_look_soon(c);
 }
 
-/* This node's own message to itself. */
-struct asked_statement {
-    struct arena arena;
-    struct message_change change;
-};
-
 bool control_ask_statement(struct control *c, struct now now, struct bytes text)
 {
     if (c->statement)
         return false;
-    struct asked_statement *s = c->statement = calloc(1, sizeof *s);
-    ensure(s != NULL);
-    arena_init(&s->arena, 0);
+    c->statement = change_new_own();
     c->now = now;
-    change_begin_own(c, &s->change, arena_dup(&s->arena, text), false, &s->arena);
+    change_begin_own(c, c->statement, arena_dup(&c->statement->arena, text), false);
     control_settle(c);
     return true;
 }
@@ -558,18 +550,8 @@ bool moves_statement_reply(struct control *c, const struct message *m)
         return false;
     moves_asked(
         c, &(struct metadata_event){.err = m->err, .message = c->statement->change.fail.message});
-    moves_statement_free(c);
+    change_free_own(c, &c->statement);
     return true;
-}
-
-void moves_statement_free(struct control *c)
-{
-    if (c->statement) {
-        change_forget(c, &c->statement->change);
-        arena_free(&c->statement->arena);
-    }
-    free(c->statement);
-    c->statement = NULL;
 }
 
 /* --- This node goes --------------------------------------------------------------------------- */

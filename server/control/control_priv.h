@@ -8,12 +8,18 @@
 /* --- control_change.c: clients' changes to the schema ----------------------------------------- */
 
 void change_begin(struct control *c, struct message_change *m);
-/* Makes *m a message of control to itself, and begins that statement with the owner's rights. The
- * message, the text and the arena must live until the reply or change_forget(). */
-void change_begin_own(struct control *c, struct message_change *m, struct bytes text,
-                      bool about_roles, struct arena *a);
-/* Lets go of a change that is not answered yet. */
-void change_forget(struct control *c, const struct message_change *m);
+/* A statement of this node's own. Both messages are from control to itself. */
+struct own_change {
+    struct arena arena;
+    struct message_password password; /* only for the first superuser */
+    struct message_change change;
+};
+struct own_change *change_new_own(void);
+/* Begins a statement with the owner's rights. The text must live as long as own. */
+void change_begin_own(struct control *c, struct own_change *own, struct bytes text,
+                      bool about_roles);
+/* Frees *own, answered or not, and makes it NULL. It may be NULL already. */
+void change_free_own(struct control *c, struct own_change **own);
 /* Takes the metadata log's decision on a change. */
 void change_outcome(struct control *c, const struct metadata_event *e);
 /* Answers the changes that are served everywhere, or whose time is over. Is called when something
@@ -92,7 +98,6 @@ void moves_take(struct control *c, const struct message_moved *m);
 void moves_asked(struct control *c, const struct metadata_event *e);
 /* Takes the outcome of control_ask_statement(). False: m is the reply to something else. */
 bool moves_statement_reply(struct control *c, const struct message *m);
-void moves_statement_free(struct control *c);
 /* The log has this node as a member no more, as it was to leave. */
 void moves_left(struct control *c);
 /* Has such a node say farewell, once the others know that it has left. */
@@ -114,7 +119,6 @@ void trust_settle(struct control *c);
 bool superuser_is_awaited(const struct control *c);
 void superuser_tick(struct control *c);
 void superuser_reply(struct control *c, struct message *m);
-void superuser_free(struct control *c);
 
 /* Answers a shard's VERB_ADMIN, whatever its call, with what gossip knows. */
 void control_admin(struct control *c, struct message *m);

@@ -4,18 +4,9 @@
  * other: it is hashed, and a CREATE ROLE goes into the log. */
 #include "server/control/control_priv.h"
 
-#include <stdlib.h>
-
 /* From the start on: by then nodes have told each other that all of them have the key, before which
  * no role can be made (control_trust.c). */
 enum { TRUST_US = 10 * 1000 * 1000 };
-
-/* Both are this node's own messages to itself. */
-struct first_superuser {
-    struct arena arena;
-    struct message_password password;
-    struct message_change change;
-};
 
 /* By the view, not by the log: a node that is alone has the role in its log at once, and in its
  * shards only with the next view. */
@@ -30,7 +21,7 @@ static bool is_to_be_made(const struct control *c)
     return c->options.superuser_name.n && s && s->access == NULL;
 }
 
-static void propose(struct control *c, struct first_superuser *f, struct bytes hash)
+static void propose(struct control *c, struct own_change *f, struct bytes hash)
 {
     struct buf text = buf_in(&f->arena);
     buf_put_str(&text, "CREATE ROLE '");
@@ -42,7 +33,7 @@ static void propose(struct control *c, struct first_superuser *f, struct bytes h
     }
     buf_printf(&text, "' WITH HASHED PASSWORD = '%.*s' AND LOGIN = true AND SUPERUSER = true",
                BYTES_FMT(hash));
-    change_begin_own(c, &f->change, buf_bytes(&text), true, &f->arena);
+    change_begin_own(c, f, buf_bytes(&text), true);
 }
 
 void superuser_tick(struct control *c)
@@ -54,9 +45,7 @@ void superuser_tick(struct control *c)
     if (c->now.mono.us < c->started.us + TRUST_US &&
         control_least_trusted(c, true, INTERNODE_CLOSED))
         return;
-    struct first_superuser *f = c->superuser = calloc(1, sizeof *f);
-    ensure(f != NULL);
-    arena_init(&f->arena, 0);
+    struct own_change *f = c->superuser = change_new_own();
     if (c->options.superuser_hash.n) {
         propose(c, f, c->options.superuser_hash);
         return;
@@ -73,7 +62,7 @@ void superuser_tick(struct control *c)
 
 void superuser_reply(struct control *c, struct message *m)
 {
-    struct first_superuser *f = c->superuser;
+    struct own_change *f = c->superuser;
     if (m->verb == VERB_PASSWORD && m->err == OK) {
         propose(c, f, bytes_str(f->password.made));
         return;
@@ -85,15 +74,5 @@ void superuser_reply(struct control *c, struct message *m)
                    "clients are to log in, but there is no role yet and none can be "
                    "made: %.*s",
                    BYTES_FMT(f->change.fail.message));
-    superuser_free(c);
-}
-
-void superuser_free(struct control *c)
-{
-    if (c->superuser) {
-        change_forget(c, &c->superuser->change);
-        arena_free(&c->superuser->arena);
-    }
-    free(c->superuser);
-    c->superuser = NULL;
+    change_free_own(c, &c->superuser);
 }
