@@ -2,6 +2,7 @@
 #include "repair/options.h"
 
 #include "cql/schema/cdc.h"
+#include "cql/types/value.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -345,12 +346,6 @@ void repair_put_ranges(struct buf *out, const struct repair_range *ranges, size_
     buf_put_str(out, "]");
 }
 
-static void put_uuid(struct buf *out, const struct uuid *u)
-{
-    for (size_t i = 0; i < sizeof u->b; i++)
-        buf_printf(out, "%s%02x", i == 4 || i == 6 || i == 8 || i == 10 ? "-" : "", u->b[i]);
-}
-
 static void put_names(struct buf *out, const char *before, const struct repair_names *names)
 {
     buf_printf(out, ", %s: [", before);
@@ -368,7 +363,7 @@ void repair_put_starting(struct buf *out, uint32_t command, const struct uuid *p
                          struct bytes keyspace, const struct repair_options *o, size_t ranges_shown)
 {
     buf_printf(out, "Starting repair command #%" PRIu32 " (", command);
-    put_uuid(out, parent);
+    uuid_print(parent->b, out);
     buf_printf(out, "), repairing keyspace %.*s with repair options (parallelism: %s",
                BYTES_FMT(keyspace), parallelism_names[o->parallelism]);
     put_flag(out, "primary range", o->primary_range);
@@ -392,7 +387,7 @@ void repair_put_session_ended(struct buf *out, const struct uuid *session,
                               int percent)
 {
     buf_put_str(out, "Repair session ");
-    put_uuid(out, session);
+    uuid_print(session->b, out);
     buf_put_str(out, " for range ");
     repair_put_ranges(out, ranges, count);
     if (why)
