@@ -92,20 +92,29 @@ static void test_a_write_that_waits_for_memory(void **state)
     world_stop(&w);
 }
 
+/* Alters the table while a write of c waits for memory. Returns the answer to that write. */
+static struct answer write_across(struct world *w, struct client *c, struct client *other,
+                                  const char *alter)
+{
+    world_start(w);
+    begin(w, c);
+    fill(w, c);
+    client_open(other, w, 1, 4);
+    client_query(other, alter);
+    w->jobs_stuck = false;
+    struct answer a = client_receive(c);
+    assert_true(a.arrived);
+    return a;
+}
+
 /* Applied now, it would go past the rounds of the table. */
 static void test_one_whose_table_becomes_transactional(void **state)
 {
     (void)state;
     struct world w;
     struct client c, other;
-    world_start(&w);
-    begin(&w, &c);
-    fill(&w, &c);
-    client_open(&other, &w, 1, 4);
-    client_query(&other, "ALTER TABLE k.t WITH transactional_mode = 'full'");
-    w.jobs_stuck = false;
-    struct answer a = client_receive(&c);
-    assert_true(a.arrived);
+    struct answer a =
+        write_across(&w, &c, &other, "ALTER TABLE k.t WITH transactional_mode = 'full'");
     assert_int_equal(a.e.opcode, OPCODE_ERROR);
     assert_int_equal(load_be32(a.body.p), 0x1100); /* WRITE_TIMEOUT */
     client_close(&other);
@@ -119,14 +128,7 @@ static void test_one_whose_table_gets_a_log(void **state)
     (void)state;
     struct world w;
     struct client c, other;
-    world_start(&w);
-    begin(&w, &c);
-    fill(&w, &c);
-    client_open(&other, &w, 1, 4);
-    client_query(&other, "ALTER TABLE k.t WITH cdc = {'enabled': true}");
-    w.jobs_stuck = false;
-    struct answer a = client_receive(&c);
-    assert_true(a.arrived);
+    struct answer a = write_across(&w, &c, &other, "ALTER TABLE k.t WITH cdc = {'enabled': true}");
     assert_int_equal(a.e.opcode, OPCODE_RESULT);
     a = client_query(&other, "SELECT count(*) FROM k.t_scylla_cdc_log");
     assert_int_equal(load_be64(a.body.p + a.body.n - 8), 1);
