@@ -431,7 +431,7 @@ static void begin_walk(struct ranges_given_up *g)
 static void begin_step(struct ranges_given_up *g, const struct token_map *tokens)
 {
     struct shard *s = g->shard;
-    if (s->flush_out || s->purge_out || s->file_jobs || !emptying_begin(g->walk, tokens)) {
+    if (shard_has_job(s) || !emptying_begin(g->walk, tokens)) {
         if (s->flush_out && is_awaited(g))
             __atomic_store_n(&s->flush.urgent, true, __ATOMIC_RELAXED);
         g->due = after_us(g, BUSY_US);

@@ -89,7 +89,7 @@ static void upkeep_end_turn(struct part *p)
     if (u->asks.head == NULL || is_copying(u) || u->check_out)
         return;
     if (u->dropping) {
-        if (no_job_runs(u))
+        if (!shard_has_job(u->shard))
             upkeep_drop_some(u);
         return;
     }
@@ -112,8 +112,8 @@ static struct mono_us upkeep_deadline(const struct part *p)
     const struct upkeep *u = upkeep_of(p);
     if (is_copying(u))
         return u->copy_due.us < u->release_due.us ? u->copy_due : u->release_due;
-    bool has_work =
-        (u->dropping && no_job_runs(u)) || (is_restoring(u) && may_restore(u) && !u->restore_full);
+    bool has_work = (u->dropping && !shard_has_job(u->shard)) ||
+                    (is_restoring(u) && may_restore(u) && !u->restore_full);
     return has_work ? u->shard->host.now.mono : u->release_due;
 }
 

@@ -59,12 +59,6 @@ static inline const char *text(const json_t *o, const char *key)
     return json_string_value(json_object_get(o, key));
 }
 
-static inline bool no_job_runs(const struct upkeep *u)
-{
-    const struct shard *s = u->shard;
-    return !s->flush_out && !s->purge_out && !s->file_jobs;
-}
-
 /* upkeep.c */
 void upkeep_answer(struct upkeep *u, err_t err, uint64_t seq);
 const struct table *upkeep_find_table(const struct schema *s, const char *name, struct fail *fail);

@@ -415,8 +415,7 @@ static struct token part_end(const struct message_repair *m, struct token to)
 static void maybe_begin_check(struct repair_shard *r)
 {
     struct shard *s = r->shard;
-    while (r->checks.head && !r->check_out && !s->flush_out && !s->purge_out && !s->file_jobs &&
-           !r->drained) {
+    while (r->checks.head && !r->check_out && !shard_has_job(s) && !r->drained) {
         struct message_repair *m = repair_of(r->checks.head);
         const struct repair_ask *a = m->ask;
         const struct table *t = table_of(r, a);
@@ -548,7 +547,7 @@ static bool is_flushed(const struct repair_shard *r, const struct repair_ask *a)
     bool in_memory = true, in_level;
     if (t)
         store_holds(s->store, t, &in_memory, &in_level);
-    return !a->with_others && !in_memory && !s->flush_out && !s->purge_out && !s->file_jobs;
+    return !a->with_others && !in_memory && !shard_has_job(s);
 }
 
 static void take_ask(struct repair_shard *r, struct message *m)

@@ -186,6 +186,11 @@ static inline struct token_owner shard_owner(const struct shard *s)
 struct repair_fact;
 err_t shard_record_repaired(struct shard *s, const struct repair_fact *facts, size_t count,
                             uint64_t *seq) MUST_USE;
+/* True while a flush, a step of a purge or a job of a part has the shard's file. */
+static inline bool shard_has_job(const struct shard *s)
+{
+    return s->flush_out || s->purge_out || s->file_jobs;
+}
 /* True if what is written to that table outlives the machine's power once it is acknowledged. */
 bool shard_syncs(const struct shard *s, const struct table *t);
 /* Counts a read or write that a part has made of its store, as a replica, among those of the table.

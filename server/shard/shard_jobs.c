@@ -23,7 +23,7 @@ void shard_flush(struct shard *s, struct message *m)
 void shard_begin_flush(struct shard *s)
 {
     struct now now = s->host.now;
-    if (s->flush_out || s->purge_out || s->file_jobs || now.mono.us < s->flush_retry.us)
+    if (shard_has_job(s) || now.mono.us < s->flush_retry.us)
         return;
     bool asked = s->flushing.tail && s->flushing.tail->seq > s->flushes_begun;
     if (!s->flush_now && !asked && !store_flush_wanted(s->store, now)) {
@@ -95,8 +95,7 @@ void shard_begin_purge(struct shard *s)
         s->purge_due.us = now.mono.us + s->node->purge_period_us;
     if (!s->purge_walking && store_wants_walk(s->store, now))
         s->purge_due = now.mono;
-    if (s->purge_out || s->flush_out || s->file_jobs || s->draining ||
-        now.mono.us < s->purge_due.us)
+    if (shard_has_job(s) || s->draining || now.mono.us < s->purge_due.us)
         return;
     s->purge.job = store_purge_begin(s->store, now, s->node->purge_lag_s);
     if (s->purge.job == NULL)
