@@ -54,9 +54,9 @@ static bool is_misdirected(const struct shard *s, struct bytes change, const str
 }
 
 /* Returns what the store is to apply for one that is attached to a change: that itself, or another
- * one in a. */
+ * one in a. is_owed: has_more_replicas() of the change. */
 static struct bytes place(struct shard *s, struct bytes change, struct bytes bytes,
-                          struct mutation rows, struct arena *a)
+                          struct mutation rows, bool is_owed, struct arena *a)
 {
     struct coord_env *e = &s->host.coord;
     struct buf moved = buf_in(a), batch = buf_in(a);
@@ -67,7 +67,7 @@ static struct bytes place(struct shard *s, struct bytes change, struct bytes byt
         buf_put_bytes(&moved, rows.ops);
         bytes = buf_bytes(&moved);
     }
-    if (is_own(s, &rows) && !has_more_replicas(s, change))
+    if (is_own(s, &rows) && !is_owed)
         return bytes;
     coord_timeuuid(e, id);
     batch_put(&batch, local_batches_table(e->view->schema), id, &bytes, 1, e->now.wall, a);
@@ -83,8 +83,9 @@ struct bytes shard_place_attached(struct shard *s, struct bytes mutation)
     struct buf list = buf_in(&a);
     const uint8_t *taken = had.p; /* what is before this is in the list */
     struct cur c = cur_of(had);
+    bool is_owed = has_more_replicas(s, mutation);
     for (const uint8_t *at = c.p; attached_next(&c, &bytes, &rows); at = c.p) {
-        struct bytes placed = place(s, mutation, bytes, rows, &a);
+        struct bytes placed = place(s, mutation, bytes, rows, is_owed, &a);
         if (placed.p == bytes.p)
             continue;
         buf_put(&list, taken, (size_t)(at - taken));
