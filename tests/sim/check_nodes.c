@@ -2,6 +2,8 @@
 #include "tests/sim/sim.h"
 
 enum { INBOX_MAX = 20000, LOG_TIMES = 4, LANE_BYTES_MAX = 32 << 20 };
+/* All that a cut network has held back is logged at once, before a flush can follow. */
+enum { LOG_BURST_US = 200 * 1000 };
 
 static void check_lanes(struct sim *s, const struct sim_node *n)
 {
@@ -18,7 +20,7 @@ static void check_lanes(struct sim *s, const struct sim_node *n)
 void check_bounds(struct sim *s)
 {
     for (uint32_t i = 0; i < s->options.nodes_count; i++) {
-        const struct sim_node *n = &s->nodes[i];
+        struct sim_node *n = &s->nodes[i];
         if (!n->up)
             continue;
         for (uint32_t k = 0; k < n->threads_count; k++)
@@ -30,7 +32,11 @@ void check_bounds(struct sim *s)
             LOG_TIMES * s->options.log_bytes_max + 2 * n->kills * s->options.segment_bytes;
         if (sim_has(s, MIX(STUCK))) /* while jobs stand still only the memtables set a bound */
             log_max += LOG_TIMES * s->options.memtable_bytes_max;
-        if (commitlog_bytes(n->machines.log) > log_max)
+        if (commitlog_bytes(n->machines.log) <= log_max)
+            n->log_long_us = 0;
+        else if (n->log_long_us == 0)
+            n->log_long_us = s->now_us;
+        else if (s->now_us - n->log_long_us > LOG_BURST_US)
             sim_fail(s, "node %u: the log takes %zu bytes", i, commitlog_bytes(n->machines.log));
         check_lanes(s, n);
         size_t memtables = 0, shards = n->node.topology.shards;

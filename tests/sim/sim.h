@@ -211,6 +211,7 @@ struct sim_node {
     bool lets_go;           /* its clients, as it is about to leave */
     bool has_left;          /* it knew that when it was killed, whoever else is up to know it */
     int64_t forgotten_us;   /* the others have it as a member no more, since then */
+    int64_t log_long_us;    /* since when its commit log is above its bound; 0: it is not */
     int64_t troubled_until; /* see check_liveness.c; 0: it has had no trouble */
     uint32_t features;      /* that its program knows */
     bool is_overlooked;     /* by an upgrade: its next start is of the old program */

@@ -27,7 +27,7 @@ void sim_lane_start(struct sim_thread *t, struct view *v)
     struct lane_options o = turn_lane_options(&t->turn, (struct lane_options){0});
     struct message_queue q = {0};
     o.queue_bytes_max = o.inbound_bytes_max = 1 << 20;
-    o.held_max = 64;
+    o.held_max = 1024; /* one scan of another datacenter may send 128 requests at once */
     o.connect_us = 2000000;
     t->turn.lane = lane_new(&o);
     t->links = NULL;
