@@ -212,13 +212,10 @@ static bool is_current(const struct batch *b, uint32_t attempt)
 /* Gives the round the answers that were held, as long as it is at that step. */
 static void pass_on(struct batch *b, uint32_t attempt)
 {
-    struct round_reply reply;
-    struct bytes bytes, rows;
+    const struct round_reply *reply;
     uint32_t voter;
-    while (is_current(b, attempt) && write_back_next(&b->write_back, &voter, &bytes)) {
-        bool is_yes = bytes.n && question_get_reply(b->proposer, bytes, &reply, &rows) == OK;
-        round_answer(&b->round, attempt, voter, is_yes ? &reply : NULL);
-    }
+    while (is_current(b, attempt) && write_back_next(&b->write_back, &voter, &reply))
+        round_answer(&b->round, attempt, voter, reply);
 }
 
 static void take_answer(struct batch *b, struct question *q)
@@ -238,7 +235,7 @@ static void take_answer(struct batch *b, struct question *q)
     if (err == OK)
         question_note_latency(p, q);
     if (err == OK && !reply.refused && q->what <= ROUND_PREPARE) {
-        b->out += write_back_take(&b->write_back, q->voter, bytes);
+        b->out += write_back_take(&b->write_back, q->voter, &reply);
         pass_on(b, q->attempt);
     } else {
         round_answer(&b->round, q->attempt, q->voter, err == OK ? &reply : NULL);

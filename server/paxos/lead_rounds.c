@@ -214,14 +214,11 @@ void leads_free_those_over(struct proposer *p)
 /* Gives the machine the answers that were held, as long as it is at that step. */
 static void pass_on(struct lead *l, uint32_t attempt, uint32_t part)
 {
-    struct round_reply reply;
-    struct bytes bytes, rows;
+    const struct round_reply *reply;
     uint32_t voter;
     while (l->joint.attempt == attempt &&
-           write_back_next(&l->parts[part].write_back, &voter, &bytes)) {
-        bool is_yes = bytes.n && question_get_reply(l->proposer, bytes, &reply, &rows) == OK;
-        joint_answer(&l->joint, attempt, part, voter, is_yes ? &reply : NULL);
-    }
+           write_back_next(&l->parts[part].write_back, &voter, &reply))
+        joint_answer(&l->joint, attempt, part, voter, reply);
 }
 
 static void take_answer(struct lead *l, struct question *q)
@@ -238,7 +235,7 @@ static void take_answer(struct lead *l, struct question *q)
     if (err == OK)
         question_note_latency(p, q);
     if (err == OK && !reply.refused && q->attempt == l->told_attempt) {
-        l->out += write_back_take(&part->write_back, q->voter, bytes);
+        l->out += write_back_take(&part->write_back, q->voter, &reply);
         pass_on(l, q->attempt, q->part);
     } else {
         joint_answer(&l->joint, q->attempt, q->part, q->voter, err == OK ? &reply : NULL);

@@ -47,15 +47,13 @@ static uint32_t lowest(uint32_t voters)
 
 /* --- What is shown ---------------------------------------------------------------------------- */
 
-static err_t find_base(const struct write_back *w, struct shown *s)
+static void find_base(const struct write_back *w, struct shown *s)
 {
-    struct round_reply r;
-    struct bytes rows;
     for (uint32_t left = w->told; left; left &= left - 1) {
-        TRY(ask_get_reply(w->replies[lowest(left)], &r, &rows));
-        int order = ballot_compare(r.committed.ballot, s->base.ballot);
+        const struct proposal *committed = &w->replies[lowest(left)]->committed;
+        int order = ballot_compare(committed->ballot, s->base.ballot);
         if (order > 0) {
-            s->base = r.committed;
+            s->base = *committed;
             s->have_base = 0;
         }
         s->have_base |= order >= 0 ? bit(lowest(left)) : 0;
@@ -63,7 +61,6 @@ static err_t find_base(const struct write_back *w, struct shown *s)
     /* The clock of a voter may be ahead. */
     int64_t us = w->shard->host.now.wall.us + (int64_t)NODES_APART_S * 1000000;
     s->is_base_old = decision_is_too_old(s->table, &s->base, us);
-    return OK;
 }
 
 static bool are_rows_equal(const struct write_back *w)
@@ -172,7 +169,7 @@ static err_t judge_told(struct write_back *w)
         return OK;
     }
     s.command = (struct read_command){.table = s.table, .keys = &w->key, .keys_count = 1};
-    TRY(find_base(w, &s));
+    find_base(w, &s);
     if (s.is_base_old)
         w->old = ballot_max(w->old, s.base.ballot);
     if (!are_rows_equal(w))
@@ -203,9 +200,9 @@ static uint32_t go_on(struct write_back *w)
 
 /* --- The owner's calls ------------------------------------------------------------------------ */
 
-uint32_t write_back_take(struct write_back *w, uint32_t voter, struct bytes reply)
+uint32_t write_back_take(struct write_back *w, uint32_t voter, const struct round_reply *reply)
 {
-    w->replies[voter] = reply;
+    w->replies[voter] = memcpy(arena_new(w->arena, struct round_reply), reply, sizeof *reply);
     w->told |= bit(voter);
     w->held |= bit(voter);
     w->is_stable = false;
@@ -241,13 +238,13 @@ uint32_t write_back_reply(struct write_back *w, struct message *m)
     return go_on(w);
 }
 
-bool write_back_next(struct write_back *w, uint32_t *voter, struct bytes *reply)
+bool write_back_next(struct write_back *w, uint32_t *voter, const struct round_reply **reply)
 {
     uint32_t failed = w->held & w->failed, ready = failed ? failed : w->is_stable ? w->held : 0;
     if (ready == 0)
         return false;
     *voter = lowest(ready);
-    *reply = failed ? BYTES_NULL : w->replies[*voter];
+    *reply = failed ? NULL : w->replies[*voter];
     w->held &= ~bit(*voter);
     w->told &= ~(failed & bit(*voter));
     return true;

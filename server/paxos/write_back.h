@@ -27,7 +27,7 @@ struct write_back {
     /* By voter: the rows that it has, which the operation is judged on. */
     struct bytes *rows;
 
-    struct bytes replies[ROUND_VOTERS_MAX];
+    const struct round_reply *replies[ROUND_VOTERS_MAX];
     /* Have said yes; those of them whose answers are held. */
     uint32_t told, held;
     /* Are being sent something; have been given the rows of an old decision; could not be. */
@@ -37,17 +37,18 @@ struct write_back {
     bool is_stable;    /* a majority has all that `told` have shown */
 };
 
-/* Takes a voter's answer, which says yes, and lives in the arena. Its rows are in w->rows. Returns
- * how many messages that has sent. */
-uint32_t write_back_take(struct write_back *w, uint32_t voter, struct bytes reply) MUST_USE;
+/* Takes a voter's answer, which says yes, and copies it. What it points to lives in the arena, and
+ * its rows are in w->rows. Returns how many messages that has sent. */
+uint32_t write_back_take(struct write_back *w, uint32_t voter,
+                         const struct round_reply *reply) MUST_USE;
 /* Returns the attempt and the part that one of these messages was sent for. */
 void write_back_whose(struct message *m, uint32_t *attempt, uint32_t *part);
 /* Takes such a message back, and frees it. w is NULL if its step is over. Returns as
  * write_back_take(). */
 uint32_t write_back_reply(struct write_back *w, struct message *m) MUST_USE;
-/* Returns true if an answer may go on to the rounds now. *reply is null if the voter is to count as
+/* Returns true if an answer may go on to the rounds now. *reply is NULL if the voter is to count as
  * one that has not answered. */
-bool write_back_next(struct write_back *w, uint32_t *voter, struct bytes *reply);
+bool write_back_next(struct write_back *w, uint32_t *voter, const struct round_reply **reply);
 /* Returns ask.is_recent for a question that follows this step. */
 bool write_back_is_recent(const struct write_back *w, const struct ask *a);
 

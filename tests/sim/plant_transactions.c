@@ -128,15 +128,18 @@ int64_t __wrap_modify_element_ticks(struct bytes uuid)
 
 /* --- What was read, or decided long ago, stays on the replicas that have it ------------------- */
 
-uint32_t __real_write_back_take(struct write_back *w, uint32_t voter, struct bytes reply);
-uint32_t __wrap_write_back_take(struct write_back *w, uint32_t voter, struct bytes reply);
-uint32_t __wrap_write_back_take(struct write_back *w, uint32_t voter, struct bytes reply)
+uint32_t __real_write_back_take(struct write_back *w, uint32_t voter,
+                                const struct round_reply *reply);
+uint32_t __wrap_write_back_take(struct write_back *w, uint32_t voter,
+                                const struct round_reply *reply);
+uint32_t __wrap_write_back_take(struct write_back *w, uint32_t voter,
+                                const struct round_reply *reply)
 {
     if (plant_is(PLANT_OLD_DECISION_SKIPPED))
         w->copied = UINT32_MAX;
     if (!plant_is(PLANT_NOT_WRITTEN_BACK))
         return __real_write_back_take(w, voter, reply);
-    w->replies[voter] = reply;
+    w->replies[voter] = memcpy(arena_new(w->arena, struct round_reply), reply, sizeof *reply);
     w->held |= UINT32_C(1) << voter;
     w->is_stable = true;
     return 0;
