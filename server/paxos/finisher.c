@@ -61,8 +61,8 @@ void proposer_finish(struct proposer *p, const struct proposal *intent)
     map_put(&p->finishing, bytes_of(l->key, sizeof l->key), l);
     l->joint.id = id;
     l->joint.highest = intent->ballot;
-    l->who = prng_u64(&h->random) | 1;
-    l->since_us = questions_now_us(p);
+    l->asker.who = prng_u64(&h->random) | 1;
+    l->asker.since_us = proposer_ballot_us(p);
     l->deadline.us = h->now.mono.us + FINISHING_US_MAX;
     proposer_be_due(p, l->deadline);
     lead_attempt(l);

@@ -64,7 +64,7 @@ void lead_find_commands(struct lead *l)
                 if (operation_of(it)->parts[i] == part)
                     commands[count++] = &all[i].command;
         }
-        l->parts[part].command = combined_command(commands, count, &l->told);
+        l->parts[part].command = combined_command(commands, count, &l->asker.told);
     }
 }
 
@@ -118,7 +118,7 @@ static err_t judge_and_add(struct lead *l, struct operation *o, struct combined 
 {
     const struct transaction_partition *all;
     size_t count = transaction_partitions(o->cas->run, &all);
-    struct built_mutation *mutations = arena_array(&l->told, struct built_mutation, count);
+    struct built_mutation *mutations = arena_array(&l->asker.told, struct built_mutation, count);
     o->err = judge_transaction(l, o, changes, mutations, count);
     o->is_judged = true;
     for (size_t i = 0; o->err == OK && i < count; i++) {
@@ -146,21 +146,22 @@ static void find_time(struct lead *l)
 err_t lead_judge(struct lead *l)
 {
     struct joint *j = &l->joint;
-    struct combined *changes = arena_array(&l->told, struct combined, j->count);
+    struct combined *changes = arena_array(&l->asker.told, struct combined, j->count);
     size_t bytes = 0;
     find_time(l);
     for (uint32_t i = 0; i < j->count; i++) {
         struct lead_part *part = &l->parts[i];
-        TRY(combined_merge(part->told, j->parts[i].yes, part->name.key, &l->told, &part->rows));
-        changes[i] =
-            (struct combined){.arena = &l->told, .key = part->name.key, .rows = part->rows};
+        const struct electorate *e = &part->electorate;
+        TRY(combined_merge(e->rows, j->parts[i].yes, e->key, &l->asker.told, &part->rows));
+        changes[i] = (struct combined){.arena = &l->asker.told, .key = e->key, .rows = part->rows};
         j->parts[i].must_record = cas_must_record(part->rows, j->time_s, j->parts[i].base.time_s);
     }
     list_for_each(it, &l->operations)
     {
         struct operation *o = operation_of(it);
         o->is_judged = o->is_proposed = false;
-        if (bytes == 0 || (bytes <= TOGETHER_BYTES_MAX && arena_bytes(&l->told) <= TOLD_BYTES_MAX))
+        if (bytes == 0 ||
+            (bytes <= TOGETHER_BYTES_MAX && arena_bytes(&l->asker.told) <= TOLD_BYTES_MAX))
             TRY(judge_and_add(l, o, changes, &bytes));
     }
     arena_reset(&l->proposed);
@@ -291,7 +292,7 @@ bool lead_may_go_on(struct lead *l)
     if (l->joint.is_claimed && !list_empty(&l->partition->waiting)) {
         /* It is not its turn yet: those that have come meanwhile need not wait for the next one.
          * The queue keeps its claims, or a younger one could get in before it asks again. */
-        questions_ballot(l->proposer, l->view, l->joint.highest, l->joint.contentions);
+        asker_ballot(&l->asker, l->joint.highest, l->joint.contentions);
         if (is_hindered)
             lead_release_claims(l);
         regroup(l);
@@ -319,9 +320,9 @@ static bool has_part(const struct operation *o, uint32_t part)
 static bool join_others(struct lead *l)
 {
     struct proposer *p = l->proposer;
-    const struct lead_part *obstacle = &l->parts[l->joint.obstacle];
+    const struct electorate *obstacle = &l->parts[l->joint.obstacle].electorate;
     struct message_queue moving = {0};
-    proposer_make_hot(p, &obstacle->name.table_id, obstacle->token, l->trip_us);
+    proposer_make_hot(p, &obstacle->table_id, obstacle->token, l->asker.trip_us);
     list_for_each_safe(it, tmp, &l->operations)
     {
         struct operation *o = operation_of(it);
@@ -347,10 +348,10 @@ static struct mono_us when_next(struct lead *l)
     struct execute_host *h = &p->shard->host;
     const struct joint *j = &l->joint;
     if (j->meets_intent)
-        return finisher_meet(p, &l->meeting, &j->parts[j->obstacle].open, l->trip_us);
-    if (!j->is_opposed && h->coord.view->epoch == l->view->epoch)
+        return finisher_meet(p, &l->meeting, &j->parts[j->obstacle].open, l->asker.trip_us);
+    if (!j->is_opposed && h->coord.view->epoch == l->asker.view->epoch)
         return proposer_when_unopposed(p, j->contentions);
-    int64_t us = AGAIN_US_MIN + (l->trip_us < AGAIN_US_MAX ? l->trip_us : AGAIN_US_MAX);
+    int64_t us = AGAIN_US_MIN + (l->asker.trip_us < AGAIN_US_MAX ? l->asker.trip_us : AGAIN_US_MAX);
     /* A voter nearby may refuse at once, while the questions to a slow one pile up. */
     if (j->contentions > QUICK_ATTEMPTS && us < (int64_t)j->contentions * AGAIN_US_MIN)
         us = (int64_t)j->contentions * AGAIN_US_MIN;
@@ -364,16 +365,16 @@ static struct mono_us when_next(struct lead *l)
 static bool tell_of_full_disks(struct lead *l)
 {
     uint32_t part = l->joint.obstacle;
-    const struct write_back *w = &l->parts[part].write_back;
-    if (l->joint.is_decided || !questions_lack_room(w, l->joint.parts[part].voters))
+    const struct electorate *e = &l->parts[part].electorate;
+    if (l->joint.is_decided || !electorate_lacks_room(e, l->joint.parts[part].voters))
         return false;
     list_for_each_safe(it, tmp, &l->operations)
     {
         struct operation *o = operation_of(it);
         if (o->is_proposed && !ballot_is_none(l->joint.id))
-            answer_led(l, o, questions_tell_full(w, o->cas), CAS_UNKNOWN);
+            answer_led(l, o, electorate_tell_full(e, o->cas), CAS_UNKNOWN);
         else if (has_part(o, part) && (l->joint.only_reads || transaction_may_write(o->cas->run)))
-            answer_led(l, o, questions_tell_full(w, o->cas), CAS_NOTHING_DONE);
+            answer_led(l, o, electorate_tell_full(e, o->cas), CAS_NOTHING_DONE);
     }
     l->partition->together = 1; /* or a writer would hold up readers again */
     disband(l);
@@ -502,8 +503,8 @@ static void take_along(struct lead *l, const struct gathering *g, struct operati
     o->parts = arena_alloc(&l->arena, count);
     for (size_t i = 0; i < count; i++)
         o->parts[i] = (uint8_t)find_part(g, &all[i]);
-    if (o->since_us < l->since_us)
-        l->since_us = o->since_us;
+    if (o->since_us < l->asker.since_us)
+        l->asker.since_us = o->since_us;
     list_remove(&o->turn);
     list_push_back(&l->operations, &o->turn);
 }
@@ -518,11 +519,11 @@ void lead_begin(struct proposer *p, struct partition *partition)
     struct lead *l = lead_of(p, &g);
     l->joint.leads = true;
     l->joint.only_reads = g.writer == NULL;
-    l->commit = g.writer ? g.writer->commit : CL_ANY;
+    l->asker.commit = g.writer ? g.writer->commit : CL_ANY;
     if (g.writer && !bytes_is_null(g.writer->dc))
-        l->local_dc = arena_dup(&l->arena, g.writer->dc);
-    l->who = proposer_who(p, partition);
-    l->since_us = INT64_MAX;
+        l->asker.local_dc = arena_dup(&l->arena, g.writer->dc);
+    l->asker.who = proposer_who(p, partition);
+    l->asker.since_us = INT64_MAX;
     l->partition = partition;
     partition->is_led = true;
     while (!list_empty(&g.operations))

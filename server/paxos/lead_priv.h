@@ -1,5 +1,5 @@
 /* A lead: the rounds of transactions over several partitions that go together, or of one that is
- * finished for others. joint.c decides; lead_rounds.c carries its questions to the voters and back;
+ * finished for others. joint.c decides; lead_rounds.c gives its questions to the electorates;
  * lead.c and finisher.c say what comes of it. */
 #ifndef SERVER_PAXOS_LEAD_PRIV_H
 #define SERVER_PAXOS_LEAD_PRIV_H
@@ -9,41 +9,27 @@
 #include "server/paxos/proposer_priv.h"
 
 struct lead_part {
-    struct intent_part name;
-    struct token token;
-    /* The replicas by the view of this attempt. */
-    struct replicas all;
-    /* What is read in this attempt, what each voter has told in this step, and what was judged. */
-    struct bytes command, told[ROUND_VOTERS_MAX], rows;
-    struct write_back write_back;
+    struct electorate electorate;
+    struct uuid rounds_id;
+    /* What is read in this attempt, and what was judged. */
+    struct bytes command, rows;
     /* Its share of what may be read. */
     size_t bytes_max;
     bool is_too_large;
-    /* What was decided last, in which attempt, and which replicas have not written it. */
-    struct buf decided;
-    uint32_t decided_attempt, unwritten;
 };
 
 struct lead {
     struct list link; /* of the proposer's */
-    struct sender sender;
     struct proposer *proposer;
+    struct asker asker;
     /* Is called when the machine has an outcome, or is at JOINT_AGAIN and has no again_at. */
     void (*take_progress)(struct lead *l);
     struct joint joint;
     struct lead_part *parts;
-    /* What lives as long as the lead; as the transaction's id; as the attempt. */
-    struct arena arena, proposed, told;
+    /* What lives as long as the lead; as the transaction's id. */
+    struct arena arena, proposed;
     uint32_t told_attempt;
-    struct view *view;
-    uint16_t commit;
-    struct bytes local_dc;
-    /* Of its claims. */
-    uint64_t who;
-    int64_t since_us;
-    struct mono_us again_at, asked; /* the next attempt; when voters were asked last */
-    int64_t trip_us;                /* the longest until enough of them had answered */
-    uint32_t out;                   /* messages */
+    struct mono_us again_at; /* the next attempt */
     /* Nobody waits for it any more: it is freed when its messages are back. */
     bool is_done;
 
@@ -71,7 +57,7 @@ void lead_end(struct lead *l);
 
 /* lead.c, for lead_rounds.c */
 
-/* Sets the parts' commands, in l->told. */
+/* Sets the parts' commands, in the asker's arena. */
 void lead_find_commands(struct lead *l);
 err_t lead_judge(struct lead *l) MUST_USE;
 /* Is called before another attempt. False if its operations wait again instead. */

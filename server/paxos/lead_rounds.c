@@ -11,76 +11,38 @@ static struct lead *of_joint(const struct joint *j)
 
 /* --- Questions -------------------------------------------------------------------------------- */
 
-static void leave_hints(struct lead *l, struct lead_part *part)
-{
-    if (part->decided.n && part->unwritten)
-        missed_write(&l->proposer->missed, &part->name.table_id, part->token,
-                     buf_bytes(&part->decided));
-    part->decided.n = 0;
-}
-
-static void note_decision(struct lead *l, struct lead_part *part, struct bytes mutation)
-{
-    if (!bytes_equal(buf_bytes(&part->decided), mutation))
-        leave_hints(l, part);
-    part->decided.n = 0;
-    part->decided_attempt = l->joint.attempt;
-    part->unwritten = replicas_all(&part->all);
-    buf_put_bytes(&part->decided, mutation);
-}
-
 static struct ask ask_of(const struct lead *l, const struct lead_part *part, enum round_ask what)
 {
     /* Who decides what others have left is not done with the partition by that. */
-    bool claims = what == ROUND_PREPARE || l->joint.step == JOINT_CLEAR;
     struct claim claim =
-        questions_claim(l->proposer, l->who, l->since_us, claims ? l->trip_us : -1);
+        asker_claim(&l->asker, what == ROUND_PREPARE || l->joint.step == JOINT_CLEAR);
     claim.finishes = !ballot_is_none(l->joint.id);
     return (struct ask){.what = (uint8_t)what,
-                        .token = part->token,
-                        .table_id = part->name.table_id,
-                        .key = part->name.key,
                         .claim = claim,
                         .is_for_read = (l->joint.only_reads || !l->joint.leads) &&
-                                       l->view->features >= FEATURE_ROUND_TIME,
+                                       l->asker.view->features >= FEATURE_ROUND_TIME,
                         .is_joint = true,
-                        .rounds_id = part->name.rounds_id,
+                        .rounds_id = part->rounds_id,
                         .about = l->joint.id,
                         .rows_bytes_max = part->bytes_max};
-}
-
-static void send(struct lead *l, uint32_t part, uint32_t voters, const struct ask *a)
-{
-    l->out += questions_send(l->proposer, &l->sender, &l->parts[part].all, voters, a,
-                             l->joint.attempt, part);
 }
 
 /* What voters have told in the attempt before is needed no more. */
 static void begin_telling(struct lead *l)
 {
     l->told_attempt = l->joint.attempt;
-    arena_reset(&l->told);
+    arena_reset(&l->asker.told);
     for (uint32_t i = 0; i < l->joint.count; i++) {
         struct lead_part *part = &l->parts[i];
         part->command = BYTES_NULL;
         part->is_too_large = false;
-        part->write_back = (struct write_back){.shard = l->proposer->shard,
-                                               .sender = &l->sender,
-                                               .view = l->view,
-                                               .all = &part->all,
-                                               .serial = CL_SERIAL,
-                                               .table_id = part->name.table_id,
-                                               .key = part->name.key,
-                                               .arena = &l->told,
-                                               .attempt = l->told_attempt,
-                                               .part = i,
-                                               .rows = part->told};
+        electorate_begin_telling(&part->electorate);
     }
     if (ballot_is_none(l->joint.id))
         lead_find_commands(l);
 }
 
-static void ask_these_voters(struct joint *j, uint32_t i, enum round_ask what, uint32_t voters)
+static void ask(struct joint *j, uint32_t i, enum round_ask what, uint32_t voters)
 {
     struct lead *l = of_joint(j);
     struct lead_part *part = &l->parts[i];
@@ -95,16 +57,12 @@ static void ask_these_voters(struct joint *j, uint32_t i, enum round_ask what, u
         a.proposal = j->parts[i].proposal;
     if (what == ROUND_ACCEPT)
         a.base = j->parts[i].base;
-    a.is_recent = write_back_is_recent(&part->write_back, &a);
-    if (what == ROUND_COMMIT) {
-        note_decision(l, part, a.proposal.mutation);
-        a.claim.who = 0;
-    }
-    if (what == ROUND_FORGET) /* the next ones of its queue may have a claim by now */
+    /* After a decision the next ones of its queue may have a claim. */
+    if (what == ROUND_COMMIT || what == ROUND_FORGET)
         a.claim.who = 0;
     if (voters == j->parts[i].asked)
-        l->asked = l->proposer->shard->host.now.mono;
-    send(l, i, voters, &a);
+        l->asker.asked = l->proposer->shard->host.now.mono;
+    electorate_ask(&part->electorate, voters, &a);
 }
 
 void lead_release_claims(struct lead *l)
@@ -114,31 +72,28 @@ void lead_release_claims(struct lead *l)
         struct ask a = ask_of(l, &l->parts[i], ROUND_FORGET);
         a.about = (struct ballot){0};
         if (p->what == ROUND_PREPARE && !p->is_gone)
-            send(l, i, p->asked & p->voters, &a);
+            electorate_ask(&l->parts[i].electorate, p->asked & p->voters, &a);
     }
 }
 
 static bool is_majority(const struct joint *j, uint32_t part, uint32_t voters)
 {
-    const struct replicas *all = &of_joint(j)->parts[part].all;
-    return voters && level_reached(CL_SERIAL, all, voters, false);
+    return electorate_is_majority(&of_joint(j)->parts[part].electorate, voters);
 }
 
 static bool is_written(const struct joint *j, uint32_t part, uint32_t voters)
 {
-    const struct lead *l = of_joint(j);
-    const struct lead_part *p = &l->parts[part];
-    return questions_is_written(l->commit, &p->all, &p->name.table_id, voters);
+    return electorate_is_written(&of_joint(j)->parts[part].electorate, voters);
 }
 
 static struct ballot next_ballot(struct joint *j, struct ballot above)
 {
-    return questions_ballot(of_joint(j)->proposer, of_joint(j)->view, above, j->contentions);
+    return asker_ballot(&of_joint(j)->asker, above, j->contentions);
 }
 
 static bool can_refuse(struct joint *j, struct ballot promised)
 {
-    return questions_can_refuse(of_joint(j)->proposer, promised);
+    return asker_can_refuse(&of_joint(j)->asker, promised);
 }
 
 static err_t judge(struct joint *j)
@@ -149,20 +104,20 @@ static err_t judge(struct joint *j)
 static bool has_same_rows(struct joint *j, uint32_t i)
 {
     struct lead *l = of_joint(j);
-    const struct lead_part *part = &l->parts[i];
+    const struct electorate *e = &l->parts[i].electorate;
     struct bytes rows;
-    return combined_merge(part->told, j->parts[i].yes, part->name.key, &l->told, &rows) == OK &&
-           bytes_equal(rows, part->rows);
+    return combined_merge(e->rows, j->parts[i].yes, e->key, &l->asker.told, &rows) == OK &&
+           bytes_equal(rows, l->parts[i].rows);
 }
 
-static const struct joint_calls calls = {ask_these_voters, is_majority, is_written,   next_ballot,
-                                         can_refuse,       judge,       has_same_rows};
+static const struct joint_calls calls = {ask,        is_majority, is_written,   next_ballot,
+                                         can_refuse, judge,       has_same_rows};
 
 /* --- Progress --------------------------------------------------------------------------------- */
 
 static struct mono_us widens_at(const struct lead *l)
 {
-    return questions_widen_at(l->proposer, l->asked, l->joint.step == JOINT_CONFIRM);
+    return asker_widens_at(&l->asker, l->joint.step == JOINT_CONFIRM);
 }
 
 /* Is called whenever something has happened to the machine. */
@@ -180,7 +135,7 @@ static void see_progress(struct lead *l)
 
 static void free_if_over(struct lead *l)
 {
-    if (!l->is_done || l->out)
+    if (!l->is_done || l->asker.out)
         return;
     list_remove(&l->link);
     list_push_back(&l->proposer->leads_over, &l->link);
@@ -190,7 +145,7 @@ void lead_end(struct lead *l)
 {
     joint_end(&l->joint);
     l->is_done = true;
-    proposer_be_due(l->proposer, l->out ? MONO_NEVER : l->proposer->shard->host.now.mono);
+    proposer_be_due(l->proposer, l->asker.out ? MONO_NEVER : l->proposer->shard->host.now.mono);
 }
 
 void leads_free_those_over(struct proposer *p)
@@ -198,53 +153,33 @@ void leads_free_those_over(struct proposer *p)
     while (!list_empty(&p->leads_over)) {
         struct lead *l = container_of(p->leads_over.next, struct lead, link);
         list_remove(&l->link);
-        for (uint32_t i = 0; i < l->joint.count; i++) {
-            leave_hints(l, &l->parts[i]);
-            buf_free(&l->parts[i].decided);
-        }
-        if (l->view)
-            view_unref(l->view);
+        for (uint32_t i = 0; i < l->joint.count; i++)
+            electorate_end(&l->parts[i].electorate);
+        asker_free(&l->asker);
         arena_free(&l->arena);
         arena_free(&l->proposed);
-        arena_free(&l->told);
         free(l);
     }
 }
 
-/* Gives the machine the answers that were held, as long as it is at that step. */
-static void pass_on(struct lead *l, uint32_t attempt, uint32_t part)
+static struct lead_part *part_of(struct electorate *e)
 {
-    const struct round_reply *reply;
-    uint32_t voter;
-    while (l->joint.attempt == attempt &&
-           write_back_next(&l->parts[part].write_back, &voter, &reply))
-        joint_answer(&l->joint, attempt, part, voter, reply);
+    return container_of(e, struct lead_part, electorate);
 }
 
-static void take_answer(struct lead *l, struct question *q)
+static void answer(struct electorate *e, uint32_t voter, const struct round_reply *reply)
 {
-    struct proposer *p = l->proposer;
-    struct lead_part *part = &l->parts[q->part];
-    struct round_reply reply;
-    struct bytes bytes = arena_dup(&l->told, buf_bytes(&q->message.reply));
-    int64_t trip_us = p->shard->host.now.mono.us - l->asked.us;
-    err_t err = q->message.head.err;
-    if (err == OK)
-        err = question_get_reply(p, bytes, &reply, &part->told[q->voter]);
-    part->write_back.full |= (uint32_t)(err == ERR_DISK_FULL) << q->voter;
-    if (err == OK)
-        question_note_latency(p, q);
-    if (err == OK && !reply.refused && q->attempt == l->told_attempt) {
-        l->out += write_back_take(&part->write_back, q->voter, &reply);
-        pass_on(l, q->attempt, q->part);
-    } else {
-        joint_answer(&l->joint, q->attempt, q->part, q->voter, err == OK ? &reply : NULL);
-    }
-    /* A refusal may come from nearby, however far away a majority is. */
-    if (l->joint.attempt == q->attempt || err != OK || reply.refused)
+    struct lead *l = container_of(e->asker, struct lead, asker);
+    joint_answer(&l->joint, l->joint.attempt, (uint32_t)(part_of(e) - l->parts), voter, reply);
+}
+
+/* A refusal may come from nearby, however far away a majority is. */
+static void end_step(struct asker *a, const struct question *q, int64_t trip_us, bool is_yes)
+{
+    if (!is_yes)
         return;
-    l->trip_us = trip_us > l->trip_us ? trip_us : l->trip_us;
-    question_note_trip(p, q);
+    a->trip_us = trip_us > a->trip_us ? trip_us : a->trip_us;
+    question_note_trip(q);
 }
 
 /* Who is always refused from nearby would never learn how long a trip takes, and its claims would
@@ -252,47 +187,23 @@ static void take_answer(struct lead *l, struct question *q)
 static void note_distance(struct lead *l, const struct question *q)
 {
     struct proposer *p = l->proposer;
-    const struct member *m = view_member(l->view, q->member);
+    const struct member *m = view_member(l->asker.view, q->member);
     if (m && !m->is_local_dc && p->shard->host.now.mono.us - q->asked.us > p->trip_us)
-        question_note_trip(p, q);
-}
-
-static void take_question(struct lead *l, struct question *q)
-{
-    struct lead_part *part = &l->parts[q->part];
-    const struct message *m = &q->message.head;
-    if (q->what == ROUND_COMMIT && q->attempt == part->decided_attempt && m->err == OK)
-        part->unwritten &= ~(UINT32_C(1) << q->voter);
-    part->is_too_large |= m->err == ERR_READ_FAILURE && q->attempt >= l->told_attempt;
-    if (q->attempt == l->joint.attempt && q->what != ROUND_FORGET) {
-        take_answer(l, q);
-        see_progress(l);
-    } else if (l->joint.is_opposed && q->what == ROUND_PREPARE && m->err == OK) {
-        note_distance(l, q);
-    }
-    question_free(q);
-}
-
-static void take_written_back(struct lead *l, struct message *m)
-{
-    uint32_t attempt, part;
-    write_back_whose(m, &attempt, &part);
-    bool is_current = attempt == l->joint.attempt;
-    l->out += write_back_reply(is_current ? &l->parts[part].write_back : NULL, m);
-    pass_on(l, attempt, part);
-    if (is_current)
-        see_progress(l);
+        question_note_trip(q);
 }
 
 static void take_reply(struct sender *sender, struct message *m)
 {
-    struct lead *l = container_of(sender, struct lead, sender);
+    struct lead *l = container_of(sender, struct lead, asker.sender);
     struct proposer *p = l->proposer;
-    l->out--;
-    if (m->verb == VERB_WRITE)
-        take_written_back(l, m);
-    else
-        take_question(l, question_of(m));
+    const struct question *q = question_of(m);
+    if (q && m->err == ERR_READ_FAILURE && q->attempt >= l->told_attempt)
+        part_of(q->electorate)->is_too_large = true;
+    if (q && m->err == OK && q->what == ROUND_PREPARE && q->attempt != l->joint.attempt &&
+        l->joint.is_opposed)
+        note_distance(l, q);
+    if (asker_take(&l->asker, m))
+        see_progress(l);
     free_if_over(l);
     proposer_free_those_over(p);
 }
@@ -303,12 +214,17 @@ struct lead *lead_new(struct proposer *p, struct bytes names, void (*take_progre
 {
     struct lead *l = calloc(1, sizeof *l);
     ensure(l != NULL);
-    l->sender.reply = take_reply;
+    l->asker = (struct asker){.sender.reply = take_reply,
+                              .proposer = p,
+                              .attempt = &l->joint.attempt,
+                              .answer = answer,
+                              .end_step = end_step,
+                              .serial = CL_SERIAL};
     l->proposer = p;
     l->take_progress = take_progress;
     arena_init(&l->arena, 0);
     arena_init(&l->proposed, 0);
-    arena_init(&l->told, 0);
+    arena_init(&l->asker.told, 0);
     list_init(&l->operations);
     list_push_back(&p->leads, &l->link);
     struct joint *j = &l->joint;
@@ -320,40 +236,41 @@ struct lead *lead_new(struct proposer *p, struct bytes names, void (*take_progre
     j->parts = arena_array(&l->arena, struct joint_part, j->count);
     l->parts = arena_array(&l->arena, struct lead_part, j->count);
     for (uint32_t i = 0; i < j->count; i++) {
-        l->parts[i].name = intent_next_part(&c);
-        l->parts[i].token = token_of_key(l->parts[i].name.key);
+        struct intent_part name = intent_next_part(&c);
+        struct electorate *e = &l->parts[i].electorate;
+        e->asker = &l->asker;
+        e->table_id = name.table_id;
+        e->key = name.key;
+        e->token = token_of_key(name.key);
+        l->parts[i].rounds_id = name.rounds_id;
         l->parts[i].bytes_max = ASK_ROWS_BYTES_MAX / j->count;
     }
     return l;
 }
 
-static void find_replicas(struct lead *l, struct lead_part *part, struct joint_part *p)
+static void renew_voters(struct lead *l, struct lead_part *part, struct joint_part *p)
 {
-    const struct table *rounds = schema_table_by_id(l->view->schema, &part->name.rounds_id);
+    const struct table *rounds = schema_table_by_id(l->asker.view->schema, &part->rounds_id);
     p->is_gone = rounds == NULL && !ballot_is_none(l->joint.id);
     p->voters = 0;
     if (rounds == NULL)
         return;
-    replicas_of(&l->proposer->shard->host.coord, rounds->ks, part->token, &part->all);
-    part->all.local_dc = l->local_dc;
-    p->voters = replicas_up(&part->all);
-    p->everybody = level_voters(CL_SERIAL, &part->all);
+    p->voters = electorate_find(&part->electorate, rounds->ks);
+    p->everybody = level_voters(CL_SERIAL, &part->electorate.all);
     /* Who finishes is to reach a replica that alone has the intent, too. */
     p->first = l->joint.contentions || !l->joint.leads
                    ? 0
-                   : questions_first_voters(l->proposer, CL_SERIAL, &part->all, p->voters);
+                   : electorate_nearest(&part->electorate, p->voters);
 }
 
 void lead_attempt(struct lead *l)
 {
-    if (l->view)
-        view_unref(l->view);
-    l->view = view_ref(l->proposer->shard->host.coord.view);
+    asker_renew_view(&l->asker);
     for (uint32_t i = 0; i < l->joint.count; i++)
-        find_replicas(l, &l->parts[i], &l->joint.parts[i]);
+        renew_voters(l, &l->parts[i], &l->joint.parts[i]);
     l->again_at = MONO_NEVER;
-    if (l->trip_us < l->proposer->trip_us)
-        l->trip_us = l->proposer->trip_us;
+    if (l->asker.trip_us < l->proposer->trip_us)
+        l->asker.trip_us = l->proposer->trip_us;
     joint_attempt(&l->joint);
     see_progress(l);
 }

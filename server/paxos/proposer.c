@@ -61,6 +61,11 @@ static struct mono_us now_of(const struct proposer *p)
     return p->shard->host.now.mono;
 }
 
+int64_t proposer_ballot_us(const struct proposer *p)
+{
+    return ballot_next_us(p->shard->host.now.wall.us, p->last_us, 0, false);
+}
+
 void proposer_be_due(struct proposer *p, struct mono_us when)
 {
     if (when.us < p->due.us)
@@ -252,10 +257,10 @@ static void answer_one(struct batch *b, struct operation *o)
 
 static void end_if_over(struct batch *b)
 {
-    if (b->partition || b->out || b->is_over)
+    if (b->partition || b->asker.out || b->is_over)
         return;
     b->is_over = true;
-    batch_leave_hints(b);
+    electorate_end(&b->electorate);
     b->next_over = b->proposer->over;
     b->proposer->over = b;
 }
@@ -265,10 +270,7 @@ void proposer_free_those_over(struct proposer *p)
     for (struct batch *b; (b = p->over) != NULL;) {
         p->over = b->next_over;
         list_remove(&b->link);
-        if (b->view)
-            view_unref(b->view);
-        arena_free(&b->told);
-        buf_free(&b->decided);
+        asker_free(&b->asker);
         free(b);
     }
     leads_free_those_over(p);
@@ -317,21 +319,22 @@ static struct batch *new_batch(struct proposer *p, struct partition *partition,
     memcpy(text + key, c->table->keyspace.p, ks);
     if (c->dc.n)
         memcpy(text + key + ks, c->dc.p, c->dc.n);
-    b->key = bytes_skip(bytes_of(text, key), sizeof b->table_id.b);
+    b->electorate.key = bytes_skip(bytes_of(text, key), sizeof c->table->id.b);
     b->keyspace = bytes_of(text + key, ks);
-    b->local_dc = bytes_is_null(c->dc) ? BYTES_NULL : bytes_of(text + key + ks, c->dc.n);
-    b->proposer = p;
+    b->asker.local_dc = bytes_is_null(c->dc) ? BYTES_NULL : bytes_of(text + key + ks, c->dc.n);
+    b->proposer = b->asker.proposer = p;
+    b->electorate.asker = &b->asker;
     b->partition = partition;
-    b->serial = c->serial;
-    b->commit = c->commit;
-    b->table_id = c->table->id;
+    b->asker.serial = c->serial;
+    b->asker.commit = c->commit;
+    b->electorate.table_id = c->table->id;
     b->incarnation = c->table->incarnation;
-    b->token = c->token;
-    b->who = table_is_transactional(c->table) ? proposer_who(p, partition) : 0;
-    b->since_us = first->since_us;
+    b->electorate.token = c->token;
+    b->asker.who = table_is_transactional(c->table) ? proposer_who(p, partition) : 0;
+    b->asker.since_us = first->since_us;
     b->round.is_read = c->run == NULL;
     b->only_reads = cas_only_reads(c);
-    arena_init(&b->told, 0);
+    arena_init(&b->asker.told, 0);
     list_init(&b->operations);
     list_push_back(&p->batches, &b->link);
     return b;
@@ -422,6 +425,7 @@ static void let_go(struct batch *b)
 {
     struct partition *partition = b->partition;
     b->partition = NULL;
+    b->asker.ignores_answers = true;
     end_if_over(b);
     proposer_go_on(b->proposer, partition);
 }
@@ -462,12 +466,12 @@ static bool take_fewer(struct batch *b)
  * be applied, as after any failed write. */
 static bool tell_of_full_disks(struct batch *b)
 {
-    if (b->round.is_decided || !questions_lack_room(&b->write_back, b->round.voters))
+    if (b->round.is_decided || !electorate_lacks_room(&b->electorate, b->round.voters))
         return false;
     while (!list_empty(&b->operations)) {
         struct operation *o = container_of(b->operations.next, struct operation, turn);
         leave(b, o);
-        proposer_answer(b->proposer, o, questions_tell_full(&b->write_back, o->cas),
+        proposer_answer(b->proposer, o, electorate_tell_full(&b->electorate, o->cas),
                         b->round.mine_count ? CAS_UNKNOWN : CAS_NOTHING_DONE);
     }
     round_end(&b->round);
@@ -505,7 +509,7 @@ static struct mono_us when_again(struct proposer *p, const struct message_cas *c
 static void outbid(struct batch *b)
 {
     struct ballot *highest = &b->round.highest;
-    int64_t age_us = b->trip_us + (b->again_at.us - now_of(b->proposer).us);
+    int64_t age_us = b->asker.trip_us + (b->again_at.us - now_of(b->proposer).us);
     if (highest->us < INT64_MAX - AGAIN_US_MAX)
         highest->us += age_us < AGAIN_US_MAX ? age_us : AGAIN_US_MAX;
 }
@@ -538,12 +542,12 @@ static void wait_for_others(struct batch *b)
     const struct message_cas *first = container_of(b->operations.next, struct operation, turn)->cas;
     if (take_fewer(b) || tell_of_full_disks(b))
         return;
-    if (!r->is_opposed && p->shard->host.coord.view->epoch > b->view->epoch) {
+    if (!r->is_opposed && p->shard->host.coord.view->epoch > b->asker.view->epoch) {
         b->again_at = now_of(p); /* only its view was too old */
         proposer_be_due(p, b->again_at);
         return;
     }
-    proposer_make_hot(p, &b->table_id, b->token, b->trip_us);
+    proposer_make_hot(p, &b->electorate.table_id, b->electorate.token, b->asker.trip_us);
     give_waiting_away(p, b->partition);
     list_for_each_safe(it, tmp, &b->operations)
     {
@@ -561,14 +565,14 @@ static void wait_for_others(struct batch *b)
     first = container_of(b->operations.next, struct operation, turn)->cas;
     r->yields = !r->is_read && leader_of(p, first);
     if (r->meets_intent)
-        b->again_at = finisher_meet(p, &b->meeting, &r->open, b->trip_us);
+        b->again_at = finisher_meet(p, &b->meeting, &r->open, b->asker.trip_us);
     else if (!r->is_opposed)
         b->again_at = proposer_when_unopposed(p, r->contentions);
     else if (!r->is_read && round_looks_again(r)) /* which disturbs nobody */
         b->again_at = now_of(p);
     else
-        b->again_at = when_again(p, first, b->trip_us);
-    if (r->is_opposed && !b->who && is_first(p, first)) /* claims do that for others */
+        b->again_at = when_again(p, first, b->asker.trip_us);
+    if (r->is_opposed && !b->asker.who && is_first(p, first)) /* claims do that for others */
         outbid(b);
     proposer_be_due(p, b->again_at);
 }
@@ -582,7 +586,7 @@ void proposer_take_outcome(struct batch *b)
     }
     if (r->outcome == ROUND_GOES_ON) {
         if (round_can_widen(r))
-            proposer_be_due(b->proposer, batch_widens_at(b));
+            proposer_be_due(b->proposer, asker_widens_at(&b->asker, b->round.waits));
         if (r->step == AT_AGAIN && b->again_at.us == INT64_MAX)
             wait_for_others(b);
         return;
@@ -674,7 +678,7 @@ void proposer_take(struct proposer *p, struct message_cas *c)
     o->deadline = deadline_of(p, c);
     int64_t waited_us =
         p->shard->host.limits->write_timeout_us - (c->head.deadline.us - now_of(p).us);
-    o->since_us = questions_now_us(p) - (waited_us > 0 ? waited_us : 0);
+    o->since_us = proposer_ballot_us(p) - (waited_us > 0 ? waited_us : 0);
     proposer_be_due(p, o->deadline);
     list_push_back(&partition->waiting, &o->turn);
     partition->waiting_count++;
@@ -722,7 +726,7 @@ static void tick_batch(struct proposer *p, struct batch *b)
         return;
     }
     if (round_can_widen(&b->round)) {
-        if (batch_widens_at(b).us <= now_of(p).us)
+        if (asker_widens_at(&b->asker, b->round.waits).us <= now_of(p).us)
             round_widen(&b->round);
         proposer_take_outcome(b);
         return;

@@ -4,10 +4,9 @@
 
 #include "cql/base/list.h"
 #include "cql/base/map.h"
-#include "server/paxos/ask.h"
+#include "server/paxos/electorate.h"
 #include "server/paxos/missed.h"
 #include "server/paxos/proposer.h"
-#include "server/paxos/write_back.h"
 
 enum {
     HOT_PARTITIONS = 256,
@@ -86,36 +85,19 @@ struct meeting {
 /* Operations that go through rounds together, each judged on what those before it have written. */
 struct batch {
     struct list link; /* of the proposer's */
-    struct sender sender;
     struct proposer *proposer;
+    struct asker asker; /* only that of a transactional table lays and heeds claims */
+    struct electorate electorate;
+    struct round round;
     struct partition *partition; /* NULL: its outcome is known */
     struct list operations;
     uint32_t count;
-    uint16_t serial, commit;
     bool only_reads; /* SERIAL reads, or transactions without writes */
-    struct uuid table_id;
     uint64_t incarnation;
-    struct bytes keyspace, key, local_dc; /* behind this struct */
-    struct token token;
-    struct mono_us again_at, asked; /* the next attempt; when voters were asked last */
-    int64_t trip_us;                /* the longest until enough of them had answered */
-    struct ballot refused;          /* the newest LOOK asked voters to refuse that */
-    /* For claims, which only those of transactional tables lay and heed: else `who` is 0. */
-    uint64_t who;
-    int64_t since_us;
+    struct bytes keyspace;   /* behind this struct, as are the key and the datacenter */
+    struct mono_us again_at; /* the next attempt */
+    struct ballot refused;   /* the newest LOOK asked voters to refuse that */
     struct meeting meeting;
-    /* The view that judges this attempt, and the replicas by it. */
-    struct view *view;
-    struct replicas all;
-    struct round round;
-    /* What voters told in this attempt, and what was made of it. */
-    struct arena told;
-    struct bytes rows[ROUND_VOTERS_MAX];
-    struct write_back write_back;
-    /* What was decided last, in which attempt, and which replicas have written it. */
-    struct buf decided;
-    uint32_t decided_attempt, written;
-    uint32_t out; /* messages */
     bool is_over;
     /* In this attempt a voter could not read the rows of all operations, as they are too large; and
      * it has said so for certain, which older programs cannot. */
@@ -123,68 +105,16 @@ struct batch {
     struct batch *next_over;
 };
 
-/* questions.c: what batches and leads ask voters */
-
-/* A question to one voter. */
-struct question {
-    struct message_bytes message;
-    uint32_t attempt;
-    uint8_t part, voter, what;
-    member_number member;
-    struct mono_us asked;
-};
-static inline struct question *question_of(struct message *m)
-{
-    return container_of(container_of(m, struct message_bytes, head), struct question, message);
-}
-/* Asks these of the replicas, and returns how many they are. Each question comes back to the
- * sender, with the attempt and the part. */
-uint32_t questions_send(struct proposer *p, struct sender *sender, const struct replicas *all,
-                        uint32_t voters, const struct ask *a, uint32_t attempt, uint32_t part);
-/* Decodes an answer, of which *out and *rows point into b. Returns ERR_CORRUPT. */
-err_t question_get_reply(const struct proposer *p, struct bytes b, struct round_reply *out,
-                         struct bytes *rows) MUST_USE;
-/* True if so many of the voters have no room on their disks that the others are no majority. */
-bool questions_lack_room(const struct write_back *w, uint32_t voters);
-/* Tells an operation so, and returns the error. */
-err_t questions_tell_full(const struct write_back *w, struct message_cas *c) MUST_USE;
-/* Note how long it took: for the choice of replicas; and, if it has ended a step, for patience. */
-void question_note_latency(struct proposer *p, const struct question *q);
-void question_note_trip(struct proposer *p, const struct question *q);
-void question_free(struct question *q);
-/* Returns a new ballot above that one. */
-struct ballot questions_ballot(struct proposer *p, const struct view *v, struct ballot above,
-                               uint32_t contentions);
-/* Returns the time of ballots. */
-int64_t questions_now_us(const struct proposer *p);
-/* Returns true if LOOKs with p->refused have voters refuse all up to that promise from now on. */
-bool questions_can_refuse(struct proposer *p, struct ballot promised);
-/* Returns the nearest majority of the voters; 0: all are to be asked at once. */
-uint32_t questions_first_voters(const struct proposer *p, uint16_t serial,
-                                const struct replicas *all, uint32_t voters);
-/* True if a client may be answered once these replicas have written its decision. */
-bool questions_is_written(uint16_t level, const struct replicas *all, const struct uuid *table_id,
-                          uint32_t replicas);
-/* Returns when those that were asked then take too long. for_all: more than a majority is
- * wanted. */
-struct mono_us questions_widen_at(const struct proposer *p, struct mono_us asked, bool for_all);
-/* Returns the claim of who has waited since then, and has seen voters take trip_us; below 0: it
- * lays none. */
-struct claim questions_claim(const struct proposer *p, uint64_t who, int64_t since_us,
-                             int64_t trip_us);
-
 /* batch.c: a batch's rounds */
 
 /* Begins the first attempt, or the next one. */
 void batch_begin(struct batch *b);
 void batch_again(struct batch *b);
-/* When voters that were not asked yet are asked too: round_widen(). */
-struct mono_us batch_widens_at(const struct batch *b);
-/* Sees to it that all replicas get what was decided last. */
-void batch_leave_hints(struct batch *b);
 
 /* proposer.c */
 
+/* Returns the time of ballots. */
+int64_t proposer_ballot_us(const struct proposer *p);
 /* Has proposer_tick() do something then. */
 void proposer_be_due(struct proposer *p, struct mono_us when);
 /* Is to be called whenever something has happened to a batch's round. */

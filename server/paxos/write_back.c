@@ -14,7 +14,8 @@ struct written_back {
     struct message_write message;
     struct arena arena;
     struct view *view;
-    uint32_t attempt, part, voter;
+    struct write_back *owner;
+    uint32_t attempt, voter;
     /* What the voter has then, in the step's arena. Null if an old decision's rows are copied. */
     struct bytes rows;
     struct read_command command;
@@ -128,7 +129,7 @@ static err_t mend_voter(struct write_back *w, const struct shown *s, uint32_t vo
     *x = (struct written_back){.message.head.sender = w->sender,
                                .view = view_ref(w->view),
                                .attempt = w->attempt,
-                               .part = w->part,
+                               .owner = w,
                                .voter = voter};
     arena_init(&x->arena, 0);
     struct mend m = {.env = &h->coord,
@@ -209,11 +210,11 @@ uint32_t write_back_take(struct write_back *w, uint32_t voter, const struct roun
     return go_on(w);
 }
 
-void write_back_whose(struct message *m, uint32_t *attempt, uint32_t *part)
+struct write_back *write_back_whose(struct message *m, uint32_t *attempt)
 {
     const struct written_back *x = container_of(m, struct written_back, message.head);
     *attempt = x->attempt;
-    *part = x->part;
+    return x->owner;
 }
 
 uint32_t write_back_reply(struct write_back *w, struct message *m)

@@ -23,7 +23,7 @@ struct write_back {
     struct uuid table_id;
     struct bytes key;
     struct arena *arena;
-    uint32_t attempt, part;
+    uint32_t attempt;
     /* By voter: the rows that it has, which the operation is judged on. */
     struct bytes *rows;
 
@@ -41,8 +41,8 @@ struct write_back {
  * its rows are in w->rows. Returns how many messages that has sent. */
 uint32_t write_back_take(struct write_back *w, uint32_t voter,
                          const struct round_reply *reply) MUST_USE;
-/* Returns the attempt and the part that one of these messages was sent for. */
-void write_back_whose(struct message *m, uint32_t *attempt, uint32_t *part);
+/* Returns who has sent one of these messages, and for which attempt. */
+struct write_back *write_back_whose(struct message *m, uint32_t *attempt);
 /* Takes such a message back, and frees it. w is NULL if its step is over. Returns as
  * write_back_take(). */
 uint32_t write_back_reply(struct write_back *w, struct message *m) MUST_USE;

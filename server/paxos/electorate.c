@@ -1,0 +1,296 @@
+/* See electorate.h. */
+#include "server/paxos/electorate.h"
+
+#include "server/coord/outcome.h"
+#include "server/paxos/proposer_priv.h"
+
+#include <stdlib.h>
+
+enum {
+    /* Voters that were not asked at first are asked when the others take four times as long as
+     * usual, and so long at least. */
+    PATIENCE_US_MIN = 10 * 1000,
+    /* Longer, where the last ones may save it that votes are written. */
+    PATIENCE_US_WITH_ALL = 50 * 1000,
+    /* Whose promise is so old has most likely given up. Younger ones are left alone, as voters
+     * refuse older ballots for all partitions at once. */
+    OLD_US = 2 * 1000 * 1000,
+    /* A claim holds for so many trips, and so much longer. */
+    CLAIM_TRIPS = 3,
+    CLAIM_US_MORE = 5 * 1000,
+    SHORT_GRACE_S = 24 * 3600,
+};
+
+/* --- Who votes -------------------------------------------------------------------------------- */
+
+void asker_renew_view(struct asker *a)
+{
+    if (a->view)
+        view_unref(a->view);
+    a->view = view_ref(a->proposer->shard->host.coord.view);
+}
+
+void asker_free(struct asker *a)
+{
+    if (a->view)
+        view_unref(a->view);
+    arena_free(&a->told);
+}
+
+uint32_t electorate_find(struct electorate *e, const struct keyspace *ks)
+{
+    const struct asker *a = e->asker;
+    replicas_of(&a->proposer->shard->host.coord, ks, e->token, &e->all);
+    e->all.local_dc = a->local_dc;
+    uint32_t voters = replicas_up(&e->all);
+    for (uint16_t i = 0; a->serial == CL_LOCAL_SERIAL && i < e->all.count; i++)
+        voters &= ~((uint32_t)!a->view->members[e->all.nodes[i]].is_local_dc << i);
+    return voters;
+}
+
+bool electorate_is_majority(const struct electorate *e, uint32_t voters)
+{
+    return voters && level_reached(e->asker->serial, &e->all, voters, false);
+}
+
+/* One for whom even the nearest are far away asks all, as it would take another long trip to ask
+ * the others. */
+uint32_t electorate_nearest(const struct electorate *e, uint32_t voters)
+{
+    const struct proposer *p = e->asker->proposer;
+    struct contacts nearest;
+    uint32_t first = 0;
+    if (p->trip_us > PATIENCE_US_WITH_ALL || read_contacts(e->asker->serial, &p->shard->host.coord,
+                                                           &e->all, ~voters, &nearest, NULL) != OK)
+        return 0;
+    for (uint8_t i = 0; i < nearest.count; i++)
+        first |= UINT32_C(1) << nearest.replicas[i];
+    return electorate_is_majority(e, first) ? first : 0;
+}
+
+/* A replica that is away for longer than the table's grace period may get a decision by repair when
+ * that is too old to be written (voter.h). Its rows must then be on a majority already. With a long
+ * grace period, such an absence is no longer an ordinary outage, and the level alone counts. */
+bool electorate_is_written(const struct electorate *e, uint32_t replicas)
+{
+    if (!level_reached(e->asker->commit, &e->all, replicas, true))
+        return false;
+    const struct table *t = schema_table_by_id(e->all.view->schema, &e->table_id);
+    return t == NULL || t->options.transactional_mode == TRANSACTIONAL_OFF ||
+           table_grace_us(t) >= (int64_t)SHORT_GRACE_S * 1000000 ||
+           (replicas && level_reached(CL_SERIAL, &e->all, replicas, false));
+}
+
+bool electorate_lacks_room(const struct electorate *e, uint32_t voters)
+{
+    return e->write_back.full && !electorate_is_majority(e, voters & ~e->write_back.full);
+}
+
+err_t electorate_tell_full(const struct electorate *e, struct message_cas *c)
+{
+    return outcome_of_replicas(e->asker->serial, cas_only_reads(c) ? NULL : "CAS", &e->all,
+                               e->write_back.full, ERR_DISK_FULL, &c->fail);
+}
+
+/* --- Ballots, claims, patience ---------------------------------------------------------------- */
+
+struct ballot asker_ballot(struct asker *a, struct ballot above, uint32_t contentions)
+{
+    struct proposer *p = a->proposer;
+    /* Every other time it follows any bound: if one replica has it alone the others do without. */
+    p->last_us =
+        ballot_next_us(p->shard->host.now.wall.us, p->last_us, above.us, contentions % 2 == 0);
+    uint64_t self = view_own_number(a->view);
+    return (struct ballot){p->last_us, self << 48 | prng_u64(&p->shard->host.random) >> 16};
+}
+
+/* Not where that is far ahead of the clock: voters would not do it. */
+bool asker_can_refuse(struct asker *a, struct ballot promised)
+{
+    struct proposer *p = a->proposer;
+    bool is_of_earlier_life = promised.proposer == UINT64_MAX;
+    if (promised.us >
+        p->shard->host.now.wall.us + (is_of_earlier_life ? PROMISE_AHEAD_US_MAX : -OLD_US))
+        return false;
+    p->refused = ballot_max(p->refused, (struct ballot){promised.us + 1, 0});
+    if (p->last_us < p->refused.us)
+        p->last_us = p->refused.us;
+    return true;
+}
+
+struct mono_us asker_widens_at(const struct asker *a, bool for_all)
+{
+    int64_t us = 4 * a->proposer->trip_us;
+    int64_t least_us = for_all ? PATIENCE_US_WITH_ALL : PATIENCE_US_MIN;
+    us = a->asked.us + (us < least_us ? least_us : us);
+    /* The shards of a thread wake it together. */
+    return (struct mono_us){(us / PATIENCE_US_MIN + 1) * PATIENCE_US_MIN};
+}
+
+struct claim asker_claim(const struct asker *a, bool lays)
+{
+    int64_t trip_us = a->trip_us > a->proposer->trip_us ? a->trip_us : a->proposer->trip_us;
+    return (struct claim){.who = a->who,
+                          .since_us = a->since_us,
+                          .holds_us = lays ? (uint64_t)(CLAIM_TRIPS * trip_us + CLAIM_US_MORE) : 0};
+}
+
+/* --- Questions -------------------------------------------------------------------------------- */
+
+static void leave_hints(struct electorate *e)
+{
+    if (e->decided.n && e->unwritten)
+        missed_write(&e->asker->proposer->missed, &e->table_id, e->token, buf_bytes(&e->decided));
+}
+
+void electorate_end(struct electorate *e)
+{
+    leave_hints(e);
+    buf_free(&e->decided);
+}
+
+/* A decision is being written: what was decided before it, by somebody else, is done with. */
+static void note_decision(struct electorate *e, struct bytes mutation)
+{
+    if (!bytes_equal(buf_bytes(&e->decided), mutation))
+        leave_hints(e);
+    e->decided.n = 0;
+    e->decided_attempt = *e->asker->attempt;
+    e->unwritten = replicas_all(&e->all);
+    buf_put_bytes(&e->decided, mutation);
+}
+
+void electorate_begin_telling(struct electorate *e)
+{
+    struct asker *a = e->asker;
+    e->write_back = (struct write_back){.shard = a->proposer->shard,
+                                        .sender = &a->sender,
+                                        .view = a->view,
+                                        .all = &e->all,
+                                        .serial = a->serial,
+                                        .table_id = e->table_id,
+                                        .key = e->key,
+                                        .arena = &a->told,
+                                        .attempt = *a->attempt,
+                                        .rows = e->rows};
+}
+
+void electorate_ask(struct electorate *e, uint32_t voters, struct ask *ask)
+{
+    struct asker *a = e->asker;
+    struct shard *s = a->proposer->shard;
+    const struct replicas *all = &e->all;
+    const struct question *first = NULL;
+    ask->token = e->token;
+    ask->table_id = e->table_id;
+    ask->key = e->key;
+    ask->is_recent = write_back_is_recent(&e->write_back, ask);
+    if (ask->what == ROUND_COMMIT)
+        note_decision(e, ask->proposal.mutation);
+    for (uint32_t left = voters; left; left &= left - 1, a->out++) {
+        struct question *q = calloc(1, sizeof *q);
+        ensure(q != NULL);
+        q->electorate = e;
+        q->attempt = *a->attempt;
+        q->voter = (uint8_t)__builtin_ctz(left);
+        q->what = ask->what;
+        q->member = all->view->members[all->nodes[q->voter]].number;
+        q->asked = s->host.now.mono;
+        if (first)
+            buf_put_bytes(&q->message.request, buf_bytes(&first->message.request));
+        else
+            ask_put(&q->message.request, ask);
+        first = q;
+        bool is_self = all->nodes[q->voter] == all->view->self;
+        q->message.head = (struct message){
+            .sender = &a->sender,
+            .from = s->id,
+            .to = is_self ? topology_shard(s->host.topology, e->token) : ENDPOINT_TOKEN,
+            .node = is_self ? 0 : q->member,
+            .verb = VERB_PAXOS,
+            .needs_reply = true,
+            .deadline = {s->host.now.mono.us + s->host.limits->write_timeout_us},
+            .epoch = all->view->epoch,
+        };
+        message_push(&s->out, &q->message.head);
+    }
+}
+
+/* --- Answers ---------------------------------------------------------------------------------- */
+
+/* Without the patience with others before it: that would grow by itself. */
+void question_note_trip(const struct question *q)
+{
+    struct proposer *p = q->electorate->asker->proposer;
+    p->trip_us += (p->shard->host.now.mono.us - q->asked.us - p->trip_us) / 8;
+}
+
+/* Gives the machine the answers that were held, as long as it is at that step. */
+static void pass_on(struct electorate *e, uint32_t attempt)
+{
+    const struct round_reply *reply;
+    uint32_t voter;
+    while (asker_is_at(e->asker, attempt) && write_back_next(&e->write_back, &voter, &reply))
+        e->asker->answer(e, voter, reply);
+}
+
+/* *out and the voter's rows point into the asker's arena. */
+static err_t read_answer(struct electorate *e, const struct question *q, struct round_reply *out)
+{
+    const struct execute_host *h = &e->asker->proposer->shard->host;
+    TRY(q->message.head.err);
+    struct bytes bytes = arena_dup(&e->asker->told, buf_bytes(&q->message.reply));
+    TRY(ask_get_reply(bytes, out, &e->rows[q->voter]));
+    out->accepted.time_s = cas_believe_time(h, out->accepted.time_s);
+    out->committed.time_s = cas_believe_time(h, out->committed.time_s);
+    if (h->coord.latency && (q->what == ROUND_LOOK || q->what == ROUND_PREPARE))
+        latency_sample(h->coord.latency, q->member, h->now.mono.us - q->asked.us);
+    return OK;
+}
+
+static void take_answer(struct electorate *e, const struct question *q)
+{
+    struct asker *a = e->asker;
+    struct round_reply reply;
+    int64_t trip_us = a->proposer->shard->host.now.mono.us - a->asked.us;
+    err_t err = read_answer(e, q, &reply);
+    bool is_yes = err == OK && !reply.refused;
+    e->write_back.full |= (uint32_t)(err == ERR_DISK_FULL) << q->voter;
+    if (is_yes && q->attempt == e->write_back.attempt) {
+        a->out += write_back_take(&e->write_back, q->voter, &reply);
+        pass_on(e, q->attempt);
+    } else {
+        a->answer(e, q->voter, err == OK ? &reply : NULL);
+    }
+    if (*a->attempt != q->attempt)
+        a->end_step(a, q, trip_us, is_yes);
+}
+
+static bool take_written_back(struct asker *a, struct message *m)
+{
+    uint32_t attempt;
+    struct electorate *e =
+        container_of(write_back_whose(m, &attempt), struct electorate, write_back);
+    bool is_current = asker_is_at(a, attempt);
+    a->out += write_back_reply(is_current ? &e->write_back : NULL, m);
+    pass_on(e, attempt);
+    return is_current;
+}
+
+bool asker_take(struct asker *a, struct message *m)
+{
+    struct question *q = question_of(m);
+    a->out--;
+    if (q == NULL)
+        return take_written_back(a, m);
+    struct electorate *e = q->electorate;
+    bool is_current = asker_is_at(a, q->attempt) && q->what != ROUND_FORGET;
+    if (q->what == ROUND_COMMIT && q->attempt == e->decided_attempt && m->err == OK)
+        e->unwritten &= ~(UINT32_C(1) << q->voter);
+    if (is_current)
+        take_answer(e, q);
+    buf_free(&q->message.request);
+    buf_free(&q->message.reply);
+    free(q);
+    return is_current;
+}
