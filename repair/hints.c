@@ -1,6 +1,7 @@
 /* Delivering hints: see hints.h. */
 #include "repair/hints.h"
 
+#include "cql/base/rate.h"
 #include "cql/data/mutation.h"
 
 #include <stdatomic.h>
@@ -141,11 +142,12 @@ struct mono_us hints_pace_take(struct hints_pace *p, uint16_t member, struct now
         return now.mono;
     uint32_t nodes = atomic_load_explicit(&p->nodes, memory_order_relaxed);
     int64_t rate = bytes_per_s / (live_count > nodes ? live_count - nodes : 1);
-    int64_t took_us = (int64_t)bytes * 1000000 / (rate > RATE_MIN ? rate : RATE_MIN);
     _Atomic int64_t *at = &lane_of(p, member)->busy_until_us;
     int64_t before = atomic_load_explicit(at, memory_order_relaxed), until;
     do
-        until = (before > now.mono.us ? before : now.mono.us) + took_us;
+        until =
+            rate_take((struct mono_us){before}, now.mono, bytes, rate > RATE_MIN ? rate : RATE_MIN)
+                .us;
     while (!atomic_compare_exchange_weak_explicit(at, &before, until, memory_order_relaxed,
                                                   memory_order_relaxed));
     return (struct mono_us){until};

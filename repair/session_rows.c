@@ -11,6 +11,7 @@
  * ones (`carry`), which all have by then, cover its later rows. */
 #include "repair/session_priv.h"
 
+#include "cql/base/rate.h"
 #include "cql/data/read.h"
 #include "cql/data/result_diff.h"
 #include "storage/level/level.h"
@@ -150,11 +151,7 @@ void work_start(struct repair_session *s, uint32_t work)
 
 void repair_session_throttle(struct repair_session *s, struct now now, size_t bytes)
 {
-    if (s->o.bytes_per_s <= 0)
-        return;
-    if (s->throttled.us < now.mono.us)
-        s->throttled = now.mono;
-    s->throttled.us += (int64_t)(bytes * 1000000 / (uint64_t)s->o.bytes_per_s);
+    s->throttled = rate_take(s->throttled, now.mono, bytes, s->o.bytes_per_s);
 }
 
 void repair_session_set_rate(struct repair_session *s, int64_t bytes_per_s)

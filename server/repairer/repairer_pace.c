@@ -3,6 +3,7 @@
  * it moves itself is bounded by the same rate.
  *
  * The floor is what costs a core a few hundredths of its time: to go slower would spare nobody. */
+#include "cql/base/rate.h"
 #include "server/cluster/metadata/change.h"
 #include "server/repairer/repairer_priv.h"
 
@@ -65,15 +66,10 @@ bool repairer_pace_keeps(struct repairer *r, const struct repair_ask *ask, struc
 
 void repairer_pace_answered(struct repairer *r, const struct repair_ask *ask, size_t bytes)
 {
-    int64_t now_us = repairer_env(r)->now.mono.us;
     if (!is_paced(ask))
         return;
     r->answering--;
-    if (r->pace.rate == 0)
-        return;
-    if (r->rest.us < now_us)
-        r->rest.us = now_us;
-    r->rest.us += (int64_t)(bytes + ANSWER_BYTES) * 1000000 / r->pace.rate;
+    r->rest = rate_take(r->rest, repairer_env(r)->now.mono, bytes + ANSWER_BYTES, r->pace.rate);
 }
 
 struct message *repairer_pace_next(struct repairer *r)
