@@ -1,6 +1,7 @@
 /* Delivering hints: see hints.h. */
 #include "repair/hints.h"
 
+#include "cql/base/backoff.h"
 #include "cql/base/rate.h"
 #include "cql/data/mutation.h"
 
@@ -75,9 +76,8 @@ static void fail(struct hints_delivery *d, const struct hints_options *o, struct
         return;
     d->failing = true;
     d->window = 1;
-    d->backoff_us = d->backoff_us == 0 ? o->backoff_us_min : 2 * d->backoff_us;
-    if (d->backoff_us > o->backoff_us_max)
-        d->backoff_us = o->backoff_us_max;
+    struct backoff b = {.first_us = o->backoff_us_min, .max_us = o->backoff_us_max};
+    d->backoff_us = backoff_next_us(b, d->backoff_us);
     d->due.us = now.mono.us + d->backoff_us;
 }
 

@@ -1,6 +1,7 @@
 /* The scheduler of a node: see schedule.h. */
 #include "repair/schedule.h"
 
+#include "cql/base/backoff.h"
 #include "cql/base/map.h"
 #include "cql/base/prng.h"
 #include "repair/pace.h"
@@ -524,12 +525,10 @@ struct mono_us schedule_deadline(const struct schedule *s)
 
 static int64_t backoff_of(struct schedule *s, const struct unit *u)
 {
-    int64_t us = s->o.backoff_us;
+    struct backoff b = {.first_us = s->o.backoff_us, .max_us = s->o.backoff_us_max};
     uint32_t times = u->failures > u->excluded ? u->failures : u->excluded;
-    for (uint32_t i = 1; i < times && us < s->o.backoff_us_max; i++)
-        us *= 2;
-    if (us > s->o.backoff_us_max || u->failures > s->o.retries_max)
-        us = s->o.backoff_us_max;
+    int64_t us =
+        u->failures > s->o.retries_max ? b.max_us : backoff_after_us(b, times ? times - 1 : 0);
     /* A table whose gc_grace_seconds is short is not kept waiting for long. */
     int64_t part = interval_of(s, u) * 1000000 / 8;
     if (us > part)

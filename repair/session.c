@@ -6,14 +6,13 @@
  * first failure ends everything: what is out is waited for, nothing but END is sent. */
 #include "repair/session_priv.h"
 
+#include "cql/base/backoff.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
 enum {
     ALIVE_US = 15000000, /* a quarter of a lease */
-    BUSY_FIRST_US = 2000,
-    BUSY_US_MAX = 1000000,
-    RETRY_US = 200000,
     ATTEMPTS_MAX = 3,
     LANE_BYTES_MIN = 64 << 10,
     CHUNK_MIN = 4 << 10,
@@ -23,6 +22,9 @@ enum {
     MEMORY_DEFAULT = 4 << 20,
     SLOT_KEEP = 4 << 10 /* bytes of a request's buffer that wait for the next */
 };
+/* Before a participant that is busy is asked again; before a request that has failed is repeated. */
+static const struct backoff when_busy = {.first_us = 2000, .max_us = 1000000, .is_gentle = true};
+static const struct backoff when_failed = {.first_us = 400000, .max_us = 800000};
 /* How long a participant may say that it is busy: with PREPARE until it knows the schema; with a
  * flush or check of much data. */
 static const int64_t prepare_us_max = 10 * 1000000ll, busy_us_max = 3 * 3600 * 1000000ll;
@@ -276,7 +278,7 @@ void repair_session_begin_phase(struct repair_session *s, enum phase phase)
         p->step = takes ? ASK_TODO : ASK_NONE;
         p->due = (struct mono_us){0};
         p->since = (struct mono_us){INT64_MIN};
-        p->backoff_us = BUSY_FIRST_US;
+        p->backoff_us = when_busy.first_us;
         any |= takes;
     }
     if (!any)
@@ -365,9 +367,7 @@ static void step_busy(struct repair_session *s, struct now now, size_t part)
     }
     p->step = ASK_TODO;
     p->due.us = now.mono.us + p->backoff_us;
-    p->backoff_us = p->backoff_us * 3 / 2;
-    if (p->backoff_us > BUSY_US_MAX)
-        p->backoff_us = BUSY_US_MAX;
+    p->backoff_us = backoff_next_us(when_busy, p->backoff_us);
 }
 
 static err_t take_flushed(struct repair_session *s, struct part *p, struct bytes body)
@@ -684,7 +684,7 @@ static bool again(struct repair_session *s, struct now now, struct slot *slot, e
     s->slots_ready++;
     size_t index = (size_t)(slot - s->slots);
     s->ready_from = index < s->ready_from ? index : s->ready_from;
-    slot->due.us = now.mono.us + (RETRY_US << slot->attempts);
+    slot->due.us = now.mono.us + backoff_after_us(when_failed, slot->attempts - 1);
     return true;
 }
 

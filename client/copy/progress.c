@@ -1,6 +1,8 @@
 /* The arithmetic of progress.h: no clock is read here. */
 #include "client/copy/progress.h"
 
+#include "cql/base/backoff.h"
+
 void copy_meter_init(struct copy_meter *m, struct mono_us now, double interval_s)
 {
     *m = (struct copy_meter){
@@ -80,8 +82,7 @@ struct mono_us copy_limiter_next(const struct copy_limiter *l)
 
 int64_t copy_backoff_us(struct prng *r, unsigned attempt)
 {
-    int64_t most = attempt < 7 ? INT64_C(100000) << attempt : INT64_C(10000000);
-    if (most > INT64_C(10000000))
-        most = INT64_C(10000000);
+    int64_t most =
+        backoff_after_us((struct backoff){.first_us = 100000, .max_us = 10000000}, attempt);
     return 1 + (int64_t)prng_below(r, (uint64_t)most);
 }

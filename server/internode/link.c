@@ -1,6 +1,7 @@
 /* Links: see link.h. Handshake, states, frames in; frames out are link_queue.c's. */
 #include "server/internode/link.h"
 
+#include "cql/base/backoff.h"
 #include "cql/base/hash.h"
 #include "server/internode/link_queue.h"
 
@@ -245,10 +246,8 @@ void link_broke(struct link *l, struct now now)
         l->due = MONO_NEVER;
         return;
     }
-    int64_t doubled = l->backoff_us * 2;
-    l->backoff_us = was_open || doubled < l->o.backoff_us_min ? l->o.backoff_us_min : doubled;
-    if (l->backoff_us > l->o.backoff_us_max)
-        l->backoff_us = l->o.backoff_us_max;
+    struct backoff b = {.first_us = l->o.backoff_us_min, .max_us = l->o.backoff_us_max};
+    l->backoff_us = backoff_next_us(b, was_open ? 0 : l->backoff_us);
     /* Between half of it and all of it, so that a restarted node is not dialled by all at once. */
     l->due.us = now.mono.us + l->backoff_us / 2 +
                 (int64_t)prng_below(&l->random, (uint64_t)l->backoff_us / 2 + 1);

@@ -11,6 +11,7 @@
  * one where others were in the way. */
 #include "server/paxos/proposer_priv.h"
 
+#include "cql/base/backoff.h"
 #include "cql/base/hash.h"
 #include "cql/plan/write/transaction.h"
 
@@ -22,7 +23,6 @@ enum {
     /* Who was refused tries again after two trips: see when_again(). */
     AGAIN_US_MIN = 2 * 1000,
     AGAIN_US_MAX = 800 * 1000,
-    AGAIN_DOUBLINGS = 6,
     TIMEOUT_US_DEFAULT = 1800 * 1000,
     /* Operations that may wait for a partition. */
     WAITING_MAX = 8192,
@@ -518,10 +518,8 @@ static void outbid(struct batch *b)
  * are few. */
 struct mono_us proposer_when_unopposed(const struct proposer *p, uint32_t contentions)
 {
-    uint32_t doublings = contentions / 2;
-    int64_t us = (int64_t)AGAIN_US_MIN
-                 << (doublings < AGAIN_DOUBLINGS ? doublings : AGAIN_DOUBLINGS);
-    return (struct mono_us){now_of(p).us + us};
+    struct backoff b = {.first_us = AGAIN_US_MIN, .max_us = 64 * AGAIN_US_MIN};
+    return (struct mono_us){now_of(p).us + backoff_after_us(b, contentions / 2)};
 }
 
 /* Those that wait need not learn what becomes of the ones that are led here. */

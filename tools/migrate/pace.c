@@ -1,11 +1,13 @@
 /* See pace.h. */
 #include "tools/migrate/pace.h"
 
+#include "cql/base/backoff.h"
 #include "tools/migrate/rows.h"
 
 #include <time.h>
 
-enum { PAUSE_FIRST_US = 50000, PAUSE_MAX_US = 5000000, STEP_US = 100000 };
+enum { STEP_US = 100000 };
+static const struct backoff pauses = {.first_us = 50000, .max_us = 5000000};
 
 void pace_init(struct pace *p, int64_t rate, int64_t latency_ms, uint32_t threads,
                const volatile bool *stop)
@@ -66,11 +68,9 @@ void pace_judge(struct pace *p, int64_t latency_us)
         if (p->readers_max > 1)
             p->readers_max /= 2;
         else
-            p->pause_us = p->pause_us == 0                 ? PAUSE_FIRST_US
-                          : p->pause_us > PAUSE_MAX_US / 2 ? PAUSE_MAX_US
-                                                           : 2 * p->pause_us;
+            p->pause_us = backoff_next_us(pauses, p->pause_us);
     } else if (p->pause_us > 0) {
-        p->pause_us = p->pause_us > PAUSE_FIRST_US ? p->pause_us / 2 : 0;
+        p->pause_us = p->pause_us > pauses.first_us ? p->pause_us / 2 : 0;
     } else if (p->readers_max < p->threads) {
         p->readers_max++;
     }

@@ -2,6 +2,7 @@
 #include "tools/migrate/run.h"
 
 #include "client/shell/files.h"
+#include "cql/base/backoff.h"
 #include "tools/migrate/replicas.h"
 #include "tools/migrate/rows.h"
 #include "tools/migrate/say.h"
@@ -15,7 +16,8 @@
 #include <unistd.h>
 
 enum { TICK_MS = 250, SAVE_TICKS = 4, SMALL_ROWS = 1000, USAGE = 2 };
-enum { TRIES = 20 /* without any progress */, BACKOFF_MAX_MS = 10000 };
+enum { TRIES = 20 /* without any progress */ };
+static const struct backoff backoff = {.first_us = 100000, .max_us = 10000000};
 
 static struct run *signalled; /* the process has one run */
 
@@ -120,8 +122,7 @@ bool run_try_again(struct run *r, uint32_t *tries, err_t err, struct bytes why)
     }
     if (*tries == 3) /* what passes at once is nobody's concern */
         run_say(r, stderr, "%.*s; it is tried again", BYTES_FMT(why));
-    int64_t ms = *tries < 7 ? INT64_C(100) << *tries : BACKOFF_MAX_MS;
-    for (; ms > 0 && !r->stop; ms -= 100)
+    for (int64_t us = backoff_after_us(backoff, *tries); us > 0 && !r->stop; us -= 100000)
         nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
     return true;
 }

@@ -3,18 +3,18 @@
  * same number and tokens: a host id joins once. */
 #include "server/cluster/metadata/metadata_priv.h"
 
+#include "cql/base/backoff.h"
 #include "cql/types/value.h"
 
 #include <stdlib.h>
 
 enum {
-    PAUSE_US = 50 * 1000,
-    ROUNDS_MAX = 5,
     ADDED_SEEDS_MAX = 8,
     SHOWN_MAX = 1024,                /* bytes of what others say */
     TELL_US = 5 * 1000 * 1000,       /* after which a node that waits says why, … */
     TELL_AGAIN_US = 60 * 1000 * 1000 /* … and again */
 };
+static const struct backoff pauses = {.first_us = 50 * 1000, .max_us = 1600 * 1000};
 
 /* --- The member that is asked ---------------------------------------------------------------- */
 
@@ -328,7 +328,8 @@ void metadata_join(struct metadata *m, struct now now, const struct metadata_joi
     arena_free(&g->arena);
     arena_init(&g->arena, 256);
     g->is_active = true;
-    g->next = g->rounds = 0;
+    g->next = 0;
+    g->pause_us = 0;
     g->again = now.mono;
     g->tell = metadata_after_us(m, TELL_US);
     g->seeds_max = j->seeds_count + ADDED_SEEDS_MAX;
@@ -412,9 +413,7 @@ static void ask_next(struct metadata *m)
     if (++g->next < g->seeds_count)
         return;
     g->next = 0;
-    int64_t us = (int64_t)PAUSE_US << g->rounds;
-    if (g->rounds < ROUNDS_MAX)
-        g->rounds++;
+    int64_t us = g->pause_us = backoff_next_us(pauses, g->pause_us);
     g->again = metadata_after_us(m, us / 2 + (int64_t)prng_below(&m->random, (uint64_t)us));
 }
 

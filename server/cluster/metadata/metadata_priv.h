@@ -213,7 +213,7 @@ struct attempt {
     bool told[METADATA_VOTERS_MAX];    /* sent what it lacked, once in an attempt */
     struct ballot best;                /* of value, as promised with; round 0: none */
     struct buf value;
-    uint8_t pauses;                         /* in a row */
+    int64_t pause_us;                       /* the last one in a row */
     bool has_answered[METADATA_VOTERS_MAX]; /* anything at all */
 };
 
@@ -295,7 +295,7 @@ struct joining {
     struct metadata_request request;
     struct address *seeds;
     size_t seeds_count, seeds_max, next;
-    uint8_t rounds;
+    int64_t pause_us; /* after all seeds were last asked */
     struct mono_us again;
     struct mono_us tell; /* why it waits: not before then */
 };

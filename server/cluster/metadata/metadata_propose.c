@@ -4,12 +4,13 @@
  * A value that was offered to the voters stays the proposal's for its epoch, whatever becomes of
  * the round: others may yet put it through. Only when the epoch is decided it is known whose it
  * was; a proposal that must answer before says that its outcome is unknown. */
+#include "cql/base/backoff.h"
 #include "cql/schema/patch.h"
 #include "server/cluster/metadata/metadata_priv.h"
 
 #include <stdlib.h>
 
-enum { PAUSE_US = 10 * 1000, PAUSES_MAX = 5 };
+static const struct backoff pauses = {.first_us = 10 * 1000, .max_us = 320 * 1000};
 
 static struct proposal *first(const struct metadata *m)
 {
@@ -233,7 +234,7 @@ static bool make(struct metadata *m, struct proposal *p)
 void metadata_proposals_applied(struct metadata *m, uint64_t epoch, struct bytes value)
 {
     struct proposal *p = first(m);
-    m->attempt.pauses = 0;
+    m->attempt.pause_us = 0;
     if (p == NULL)
         return;
     bool is_its_epoch = p->made_on == epoch;
@@ -352,9 +353,7 @@ static void tell_all(struct metadata *m, member_number proposer)
 static void set_pause(struct metadata *m)
 {
     struct attempt *t = &m->attempt;
-    int64_t us = (int64_t)PAUSE_US << t->pauses;
-    if (t->pauses < PAUSES_MAX)
-        t->pauses++;
+    int64_t us = t->pause_us = backoff_next_us(pauses, t->pause_us);
     t->phase = PHASE_PAUSE;
     t->until = metadata_after_us(m, us / 2 + (int64_t)prng_below(&m->random, (uint64_t)us));
 }
