@@ -63,9 +63,8 @@ struct repair_session_options {
     /* A participant that refuses rows for want of space only gives; the outcome names it. Not with
      * all_replicas. */
     bool spares_full;
-    bool incremental;    /* skip leaves unchanged since they were last repaired in agreement */
-    int64_t bytes_per_s; /* of rows moved; 0: not throttled */
-    size_t memory_max;   /* of entries and rows held; 4 MiB */
+    bool incremental;  /* skip leaves unchanged since they were last repaired in agreement */
+    size_t memory_max; /* of entries and rows held; 4 MiB */
     /* time limit of a request; PREPARE and flushes get more by being asked again */
     int64_t request_us;
 };
@@ -94,7 +93,7 @@ void repair_session_reply(struct repair_session *s, struct now now, uint32_t slo
                           struct bytes body);
 /* When repair_session_next() may have something though nothing came: throttle, asking again. */
 struct mono_us repair_session_deadline(const struct repair_session *s);
-/* Of rows moved, from the next ones on; 0: not throttled. */
+/* Of rows moved, from the next ones on; 0, as at first: not throttled. */
 void repair_session_set_rate(struct repair_session *s, int64_t bytes_per_s);
 /* Stops as soon as what is out has come back; the participants are told. */
 void repair_session_cancel(struct repair_session *s);

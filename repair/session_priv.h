@@ -219,6 +219,7 @@ struct repair_session {
     uint64_t works_moved;               /* raised when one ends */
     size_t rows_reserved, rows_max, chunk_bytes;
     size_t row_bytes;         /* that a row took lately */
+    int64_t bytes_per_s;      /* of rows moved; 0: not throttled */
     struct mono_us throttled; /* no rows are asked for before */
     bool throttle_waits;
     /* What one turn may do, in entries compared: the node's clients wait meanwhile. */

@@ -151,12 +151,12 @@ void work_start(struct repair_session *s, uint32_t work)
 
 void repair_session_throttle(struct repair_session *s, struct now now, size_t bytes)
 {
-    s->throttled = rate_take(s->throttled, now.mono, bytes, s->o.bytes_per_s);
+    s->throttled = rate_take(s->throttled, now.mono, bytes, s->bytes_per_s);
 }
 
 void repair_session_set_rate(struct repair_session *s, int64_t bytes_per_s)
 {
-    s->o.bytes_per_s = bytes_per_s;
+    s->bytes_per_s = bytes_per_s;
 }
 
 static bool is_source(const struct work *w, size_t key, size_t part)

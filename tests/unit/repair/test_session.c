@@ -526,9 +526,12 @@ static void moving_rows_is_throttled_and_leases_live_on(void **state)
     cluster_init(&w, 1, 3);
     cluster_random_fill(&w, 400, 50);
     struct repair_session_options o = cluster_options(&w);
-    o.bytes_per_s = 80;
     int64_t begun = w.now.mono.us;
-    struct repair_outcome out = cluster_repair(&w, &o);
+    size_t session = cluster_begin(&w, &o);
+    repair_session_set_rate(w.sessions[session].machine, 80);
+    cluster_run(&w);
+    struct repair_outcome out = w.sessions[session].outcome;
+    cluster_session_free(&w, session);
     assert_int_equal(out.err, OK);
     double seconds = (double)(w.now.mono.us - begun) / 1e6;
     if (seconds <= 120) /* two leases */
