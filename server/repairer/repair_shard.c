@@ -186,6 +186,9 @@ static err_t sum_next_range(struct repair_shard *r, const struct table *t, struc
 {
     const struct shard *s = r->shard;
     const struct repair_range *x = &m->ask->ranges[m->range];
+    *more = false;
+    if (!repair_shard_owns(&s->node->topology, s->id, x->after, x->to))
+        return OK;
     int64_t horizon_s =
         horizon_of_range(s->horizons, t, x->after, x->to, wall_s(s->host.now.wall), NULL);
     m->at.range = 0;
