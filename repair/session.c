@@ -22,7 +22,7 @@ enum {
     MEMORY_DEFAULT = 4 << 20,
     SLOT_KEEP = 4 << 10 /* bytes of a request's buffer that wait for the next */
 };
-/* Before a participant that is busy is asked again; before a request that has failed is repeated. */
+/* The pauses before a busy participant is asked again, and before a failed request is repeated. */
 static const struct backoff when_busy = {.first_us = 2000, .max_us = 1000000, .is_gentle = true};
 static const struct backoff when_failed = {.first_us = 400000, .max_us = 800000};
 /* How long a participant may say that it is busy: with PREPARE until it knows the schema; with a
