@@ -144,6 +144,9 @@ struct admin {
     struct schema *keeping;
     struct mono_us keeping_until; /* then the shards get the next schema at the latest */
     struct mono_us snapshot_due;  /* when the next snapshot expires, or it is to be found out */
+    /* The limiter of server/backup/commands/pace.h, and the limit by which it is busy. */
+    struct mono_us backup_busy_until;
+    int64_t backup_bytes_per_s;
 };
 
 enum admin_method { ADMIN_METHOD_GET, ADMIN_METHOD_POST };
@@ -181,7 +184,8 @@ struct admin_request {
     struct message_admin *answers;
     uint32_t answers_count, answers_missing;
     admin_route *then;
-    uint32_t delivering; /* admin_message() is within `then` */
+    struct mono_us paced_until; /* it waits in backup_pace_take(); 0: it does not */
+    uint32_t delivering;        /* admin_message() is within `then` */
 };
 
 void admin_init(struct admin *a, const struct admin_options *o, struct now now);

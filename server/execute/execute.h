@@ -37,6 +37,7 @@ struct request_limits {
     int64_t slow_us;            /* slow_query_log_timeout; 0: nothing is slow */
     int32_t trace_ttl_s; /* trace_type_query_ttl: of the rows in system_traces; 0: they stay */
     double trace_share;  /* 0 to 1, of all requests: traced unasked, see execute_host_trace() */
+    int64_t backup_bytes_per_s; /* backup_throughput; 0: no bound */
     struct batch_limits batches;
     struct function_limits functions;
 };

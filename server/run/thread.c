@@ -1,6 +1,7 @@
 /* Threads and turns: see thread.h. */
 #include "server/run/thread.h"
 
+#include "server/backup/commands/pace.h"
 #include "server/os/log.h"
 #include "server/run/admin_http.h"
 #include "server/run/alive.h"
@@ -346,10 +347,10 @@ static void end_turn_control(struct thread *t)
     tell_start(t);
     admin_see_to_clients(a, t->turn.now);
     note_alive(t);
-    if (admin_deadline(a).us <= t->turn.now.mono.us) {
+    if (admin_deadline(a).us <= t->turn.now.mono.us)
         admin_tick(a, t->turn.now);
-        turn_route(&t->turn, &a->out);
-    }
+    turn_wake_at(&t->turn, backup_pace_tick(a, t->turn.now));
+    turn_route(&t->turn, &a->out);
     turn_wake_at(&t->turn, admin_deadline(a));
     internode_end_turn(t->internode);
     note_lane(t);

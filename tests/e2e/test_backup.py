@@ -181,6 +181,45 @@ def test_a_schema_that_changes_meanwhile(make_cluster, tmp_path):
     assert session.execute('SELECT count(*) FROM ks.a').one()[0] == 60
 
 
+def test_throughput_is_limited(make_cluster, tmp_path):
+    cluster = make_cluster({'dc1': 1}, 'backup_throughput=1B/s')
+    node, directory = cluster.nodes[0], str(tmp_path / 'backups')
+    session = cluster.session(node)
+    cluster.keyspace(session, 'ks')
+    for i in range(3):  # a piece each
+        session.execute(f'CREATE TABLE ks.t{i} (k int PRIMARY KEY, v blob)')
+        session.execute(f'INSERT INTO ks.t{i} (k, v) VALUES (1, %s)', (os.urandom(1 << 19),))
+
+    def begin_backup(until_pieces):
+        process = subprocess.Popen([str(helenus.binary().parent / 'nodetool'), '-h', node, 'backup',
+                                    '-t', 'slow', directory])
+        deadline = time.monotonic() + 60
+        while len(pieces(directory)) < until_pieces:
+            assert time.monotonic() < deadline
+            time.sleep(0.05)
+        with pytest.raises(subprocess.TimeoutExpired):
+            process.wait(0.5)
+        return process
+
+    # The second piece would wait for days: its backup is still at work, and can be interrupted.
+    backup = begin_backup(1)
+    assert len(pieces(directory)) == 1
+    assert 'being made' in nodetool(node, 'clearbackup', '-t', 'slow', directory, status=1)
+    backup.kill()
+    backup.wait()
+    # A new limit holds for a backup that waits.
+    backup = begin_backup(1)
+    nodetool(node, 'setbackupthroughput', '0')
+    assert backup.wait(60) == 0
+
+    for command in ('backup', 'restorebackup'):
+        nodetool(node, 'setbackupthroughput', '1')
+        began = time.monotonic()
+        nodetool(node, command, '-cl', 'ONE', directory)
+        assert time.monotonic() - began >= 1  # the third piece follows 1 MiB
+    assert 'being made' not in nodetool(node, 'clearbackup', '-t', 'slow', directory)
+
+
 def test_what_is_refused(make_cluster, tmp_path):
     cluster = make_cluster({'dc1': 1})
     node = cluster.nodes[0]

@@ -7,6 +7,7 @@ import pathlib
 import random
 import re
 import shutil
+import time
 import types
 
 import pytest
@@ -139,6 +140,17 @@ def test_refresh_removes_leftovers(node):
     (place / LOG).write_text(log_record('ADD', half))
     assert f'{half}: skipped: unfinished' in nodetool(node, 'refresh', 'ks', 't')
     assert take_keys(c) == [1] and not list(place.glob('nb*'))
+
+
+def test_import_keeps_to_backup_throughput(make_node, tmp_path):
+    node = make_node('--backup-throughput', '10B/s').start()
+    c, place = plain_table(node), tmp_path / 'data/ks' / NEW
+    for k in (1, 2):
+        sstable(place, k)
+    began = time.monotonic()
+    nodetool(node, 'import', 'ks', 't', place)
+    assert time.monotonic() - began >= 1  # the second file waits for the first one's row
+    assert take_keys(c) == [1, 2]
 
 
 # --- Directories ---------------------------------------------------------------------------------

@@ -14,6 +14,7 @@
 #include "cql/types/calendar.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
+#include "server/backup/commands/pace.h"
 #include "server/backup/rows/backup.h"
 
 enum { TAG_BYTES_MAX = 200, MANIFEST_VERSION = 1 };
@@ -23,13 +24,13 @@ static const char *text(const json_t *o, const char *key)
     return json_string_value(json_object_get(o, key));
 }
 
-static admin_route piece_came, piece_kept, backup_ended, backups_listed, schema_came, restore_next,
-    piece_read, backup_removed;
+static admin_route piece_came, keep_piece, piece_kept, backup_ended, backups_listed, schema_came,
+    restore_next, piece_read, write_piece, backup_removed;
 
 static bool is_of_backup(const struct admin_request *r)
 {
-    admin_route *const own[] = {piece_came,  piece_kept,   backup_ended, backups_listed,
-                                schema_came, restore_next, piece_read};
+    admin_route *const own[] = {piece_came,  keep_piece,   piece_kept, backup_ended, backups_listed,
+                                schema_came, restore_next, piece_read, write_piece};
     for (size_t i = 0; i < sizeof own / sizeof *own; i++)
         if (r->then == own[i])
             return true;
@@ -380,7 +381,7 @@ static void piece_came(struct admin_request *r)
     bool dropped = was_dropped(r, table_at(r, x->next));
     bool goes_on = r->done && (dropped || !admin_refuse_failed(r));
     if (goes_on && !dropped && x->piece.rows.n)
-        keep_piece(r);
+        backup_pace_take(r, x->piece.rows.n, keep_piece);
     else
         next_piece(r, goes_on, !dropped && x->piece.more);
 }
@@ -515,15 +516,23 @@ static bool find_piece(struct admin_request *r)
     return false;
 }
 
+static void write_piece(struct admin_request *r)
+{
+    struct restoring_backup *x = r->state;
+    x->write.rows = buf_bytes(&x->rows);
+    if (r->done)
+        ask_to_restore(r, ADMIN_BACKUP_WRITE, bytes_of(&x->write, sizeof x->write));
+    else
+        let_go(x);
+}
+
 static void piece_read(struct admin_request *r)
 {
     struct restoring_backup *x = r->state;
-    if (!files_went_well(r, &x->work)) {
+    if (files_went_well(r, &x->work))
+        backup_pace_take(r, x->rows.n, write_piece);
+    else
         let_go(x);
-        return;
-    }
-    x->write.rows = buf_bytes(&x->rows);
-    ask_to_restore(r, ADMIN_BACKUP_WRITE, bytes_of(&x->write, sizeof x->write));
 }
 
 static void read_piece(struct admin_request *r)

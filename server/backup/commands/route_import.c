@@ -8,6 +8,7 @@
 #include "cql/data/consistency.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
+#include "server/backup/commands/pace.h"
 #include "server/backup/commands/sstable_work.h"
 #include "server/backup/rows/backup.h"
 
@@ -167,7 +168,7 @@ static void pieces_written(struct admin_request *r)
         end_well(r);
 }
 
-static void pieces_read(struct admin_request *r)
+static void write_pieces(struct admin_request *r)
 {
     struct importing *x = r->state;
     uint16_t shards[SSTABLE_WORK_PIECES];
@@ -185,6 +186,18 @@ static void pieces_read(struct admin_request *r)
                                              .only_checks = x->only_checks};
         r->answers[i].data = bytes_of(&x->writes[i], sizeof x->writes[i]);
     }
+}
+
+static void pieces_read(struct admin_request *r)
+{
+    struct importing *x = r->state;
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < x->file.pieces_count; i++)
+        bytes += x->file.pieces[i].n;
+    if (bytes && x->file.err == OK && !x->only_checks)
+        backup_pace_take(r, bytes, write_pieces);
+    else
+        write_pieces(r);
 }
 
 /* POST {"keyspace", "table", "file": the path of a Data.db, "position": where to go on, "verify":
