@@ -143,7 +143,7 @@ def test_refresh_removes_leftovers(node):
 
 
 def test_import_keeps_to_backup_throughput(make_node, tmp_path):
-    node = make_node('--backup-throughput', '10B/s').start()
+    node = make_node('--backup-throughput', '80B/s').start()
     c, place = plain_table(node), tmp_path / 'data/ks' / NEW
     for k in (1, 2):
         sstable(place, k)
