@@ -168,15 +168,6 @@ static void answer(struct electorate *e, uint32_t voter, const struct round_repl
     round_answer(r, r->attempt, voter, reply);
 }
 
-static void end_step(struct asker *a, const struct question *q, int64_t trip_us, bool is_yes)
-{
-    (void)is_yes;
-    a->trip_us = trip_us > a->trip_us ? trip_us : a->trip_us;
-    /* Claims must last for a whole trip. */
-    if (!a->who || container_of(a, struct batch, asker)->round.step != AT_AGAIN)
-        question_note_trip(q);
-}
-
 static void take_reply(struct sender *sender, struct message *m)
 {
     struct batch *b = container_of(sender, struct batch, asker.sender);
@@ -217,7 +208,6 @@ void batch_begin(struct batch *b)
     b->asker.sender.reply = take_reply;
     b->asker.attempt = &b->round.attempt;
     b->asker.answer = answer;
-    b->asker.end_step = end_step;
     b->round.calls = &calls;
     if (renew_voters(b))
         round_begin(&b->round);

@@ -262,8 +262,13 @@ static void take_answer(struct electorate *e, const struct question *q)
     } else {
         a->answer(e, q->voter, err == OK ? &reply : NULL);
     }
-    if (*a->attempt != q->attempt)
-        a->end_step(a, q, trip_us, is_yes);
+    if (*a->attempt == q->attempt || err != OK)
+        return;
+    /* It has ended the step. A refusal may come from nearby, however far away a majority is: it
+     * shows only how long a trip takes at least. */
+    a->trip_us = trip_us > a->trip_us ? trip_us : a->trip_us;
+    if (is_yes)
+        question_note_trip(q);
 }
 
 static bool take_written_back(struct asker *a, struct message *m)

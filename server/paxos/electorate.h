@@ -11,7 +11,6 @@
 
 struct electorate;
 struct message_cas;
-struct question;
 
 struct asker {
     /* The owner sets these. */
@@ -20,8 +19,6 @@ struct asker {
     const uint32_t *attempt; /* the machine's: answers to earlier ones do not count */
     /* Gives the machine a voter's answer to its current attempt. NULL: there will be none. */
     void (*answer)(struct electorate *e, uint32_t voter, const struct round_reply *reply);
-    /* Hears of the answer that has ended a step after trip_us. */
-    void (*end_step)(struct asker *a, const struct question *q, int64_t trip_us, bool is_yes);
     uint16_t serial, commit;
     struct bytes local_dc;
     /* Of its claims; `who` is 0 if it neither lays nor heeds any. */

@@ -173,15 +173,6 @@ static void answer(struct electorate *e, uint32_t voter, const struct round_repl
     joint_answer(&l->joint, l->joint.attempt, (uint32_t)(part_of(e) - l->parts), voter, reply);
 }
 
-/* A refusal may come from nearby, however far away a majority is. */
-static void end_step(struct asker *a, const struct question *q, int64_t trip_us, bool is_yes)
-{
-    if (!is_yes)
-        return;
-    a->trip_us = trip_us > a->trip_us ? trip_us : a->trip_us;
-    question_note_trip(q);
-}
-
 /* Who is always refused from nearby would never learn how long a trip takes, and its claims would
  * end before they have arrived everywhere. So late answers from other datacenters count, too. */
 static void note_distance(struct lead *l, const struct question *q)
@@ -218,7 +209,6 @@ struct lead *lead_new(struct proposer *p, struct bytes names, void (*take_progre
                               .proposer = p,
                               .attempt = &l->joint.attempt,
                               .answer = answer,
-                              .end_step = end_step,
                               .serial = CL_SERIAL};
     l->proposer = p;
     l->take_progress = take_progress;
