@@ -1,6 +1,8 @@
 /* Delivering hints: see hints.h. */
 #include "repair/hints.h"
 
+#include "cql/base/backoff.h"
+#include "cql/base/rate.h"
 #include "cql/data/mutation.h"
 
 #include <stdatomic.h>
@@ -74,9 +76,8 @@ static void fail(struct hints_delivery *d, const struct hints_options *o, struct
         return;
     d->failing = true;
     d->window = 1;
-    d->backoff_us = d->backoff_us == 0 ? o->backoff_us_min : 2 * d->backoff_us;
-    if (d->backoff_us > o->backoff_us_max)
-        d->backoff_us = o->backoff_us_max;
+    struct backoff b = {.first_us = o->backoff_us_min, .max_us = o->backoff_us_max};
+    d->backoff_us = backoff_next_us(b, d->backoff_us);
     d->due.us = now.mono.us + d->backoff_us;
 }
 
@@ -141,11 +142,12 @@ struct mono_us hints_pace_take(struct hints_pace *p, uint16_t member, struct now
         return now.mono;
     uint32_t nodes = atomic_load_explicit(&p->nodes, memory_order_relaxed);
     int64_t rate = bytes_per_s / (live_count > nodes ? live_count - nodes : 1);
-    int64_t took_us = (int64_t)bytes * 1000000 / (rate > RATE_MIN ? rate : RATE_MIN);
     _Atomic int64_t *at = &lane_of(p, member)->busy_until_us;
     int64_t before = atomic_load_explicit(at, memory_order_relaxed), until;
     do
-        until = (before > now.mono.us ? before : now.mono.us) + took_us;
+        until =
+            rate_take((struct mono_us){before}, now.mono, bytes, rate > RATE_MIN ? rate : RATE_MIN)
+                .us;
     while (!atomic_compare_exchange_weak_explicit(at, &before, until, memory_order_relaxed,
                                                   memory_order_relaxed));
     return (struct mono_us){until};
