@@ -212,10 +212,10 @@ static err_t make_by_role(void *tag, const struct metadata_state *base, struct n
     struct control_change *x = tag;
     struct control *c = x->control;
     struct message_change *m = x->m;
-    struct asker who = {.access = base->access,
-                        .role = m->author,
-                        .checks_permissions = m->checks_permissions,
-                        .keyspace = m->keyspace};
+    struct requester who = {.access = base->access,
+                            .role = m->author,
+                            .checks_permissions = m->checks_permissions,
+                            .keyspace = m->keyspace};
     c->now = now;
     m->warnings.n = 0;
     m->fail = (struct fail){.arena = m->fail.arena};

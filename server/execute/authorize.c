@@ -13,14 +13,14 @@ bool authorize_any_masks(const struct execute_host *h)
     return a && a->masks && a->authorizes && !a->only_counts && h->schema->marks & SCHEMA_HAS_MASKS;
 }
 
-static struct asker asker_of(const struct request *r, struct bytes keyspace)
+static struct requester asker_of(const struct request *r, struct bytes keyspace)
 {
     const struct execute_access *a = r->host->access;
-    return (struct asker){.access = r->host->coord.view->access,
-                          .role = r->caller->role,
-                          .checks_permissions = r->caller->guarded && a && a->authorizes,
-                          .has_masks = authorize_any_masks(r->host),
-                          .keyspace = keyspace};
+    return (struct requester){.access = r->host->coord.view->access,
+                              .role = r->caller->role,
+                              .checks_permissions = r->caller->guarded && a && a->authorizes,
+                              .has_masks = authorize_any_masks(r->host),
+                              .keyspace = keyspace};
 }
 
 /* MONITOR: what would have been refused is told, a line a second. */
@@ -69,7 +69,7 @@ err_t authorize_slow(struct request *r, const struct statement *s, struct bytes 
     struct caller *x = r->caller;
     const struct view *v = r->host->coord.view;
     const struct execute_access *a = r->host->access;
-    struct asker who = asker_of(r, keyspace);
+    struct requester who = asker_of(r, keyspace);
     TRY(check_datacenter(r));
     err_t err = needs_check(s, &who, &r->fail);
     if (err != OK && a->only_counts && s->kind != STATEMENT_ACCESS) {
@@ -92,13 +92,13 @@ err_t authorize_slow(struct request *r, const struct statement *s, struct bytes 
 bool authorize_masks(const struct request *r, const struct statement *s)
 {
     const struct execute_access *a = r->host->access;
-    struct asker who = asker_of(r, BYTES_NULL);
+    struct requester who = asker_of(r, BYTES_NULL);
     return a && a->masks && !a->only_counts && who.checks_permissions && needs_masks(s, &who);
 }
 
 bool authorize_masks_table(const struct request *r, const struct table *t)
 {
-    struct asker who = asker_of(r, BYTES_NULL);
+    struct requester who = asker_of(r, BYTES_NULL);
     return t->has_masks && who.has_masks && !needs_unmasks(t, &who);
 }
 
@@ -252,7 +252,7 @@ void access_respond_changed(struct request *r)
 void access_list(struct request *r, struct bytes keyspace)
 {
     struct describe_result d;
-    struct asker who = asker_of(r, keyspace);
+    struct requester who = asker_of(r, keyspace);
     err_t err = check_login(r);
     if (err == OK)
         err = plan_access_list(r->statement->ast, r->host->schema, &who, &r->arena, &d, &r->fail);

@@ -8,9 +8,9 @@
 
 /* --- What a role was permitted once, or refused, stays so ------------------------------------- */
 
-err_t __real_needs_check(const struct statement *s, const struct asker *who, struct fail *fail);
-err_t __wrap_needs_check(const struct statement *s, const struct asker *who, struct fail *fail);
-err_t __wrap_needs_check(const struct statement *s, const struct asker *who, struct fail *fail)
+err_t __real_needs_check(const struct statement *s, const struct requester *who, struct fail *fail);
+err_t __wrap_needs_check(const struct statement *s, const struct requester *who, struct fail *fail);
+err_t __wrap_needs_check(const struct statement *s, const struct requester *who, struct fail *fail)
 {
     static uint64_t permitted[4096], refused[4096];
     uint64_t what = s->serial << 16 | (who->role & 0xffff);

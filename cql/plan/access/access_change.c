@@ -9,7 +9,7 @@
 struct change {
     const struct ast_statement *s;
     const struct schema *schema;
-    const struct asker *who;
+    const struct requester *who;
     const struct schema_env *env;
     struct access *next;
     struct fail *fail;
@@ -318,8 +318,8 @@ static err_t change(struct change *c)
 }
 
 err_t plan_access_change(const struct ast_statement *s, const struct schema *schema,
-                         const struct asker *who, const struct schema_env *env, struct access **out,
-                         struct fail *fail)
+                         const struct requester *who, const struct schema_env *env,
+                         struct access **out, struct fail *fail)
 {
     struct change c = {.s = s, .schema = schema, .who = who, .env = env, .fail = fail};
     *out = NULL;

@@ -14,8 +14,8 @@ enum { PASSWORD_REST_S = 5 };
 /* Makes the next roles of those that who->access has; *out is one reference, or NULL when there is
  * nothing to do. Passwords must have been hashed: see access_password(). */
 err_t plan_access_change(const struct ast_statement *s, const struct schema *schema,
-                         const struct asker *who, const struct schema_env *env, struct access **out,
-                         struct fail *fail) MUST_USE;
+                         const struct requester *who, const struct schema_env *env,
+                         struct access **out, struct fail *fail) MUST_USE;
 /* Returns the password in the clear that a CREATE or ALTER sets, or null. */
 struct bytes access_password(const struct ast_statement *s);
 /* Returns ERR_OVERLOADED if the role's password was changed a moment ago. */
@@ -34,7 +34,7 @@ struct bytes access_hashed_text(const struct ast_statement *s, struct bytes name
 
 /* Makes the rows of LIST. With none of them, Cassandra answers without a result. */
 err_t plan_access_list(const struct ast_statement *s, const struct schema *schema,
-                       const struct asker *who, struct arena *a, struct describe_result *out,
+                       const struct requester *who, struct arena *a, struct describe_result *out,
                        struct fail *fail) MUST_USE;
 
 #endif

@@ -8,7 +8,7 @@
 struct list {
     const struct ast_statement *s;
     const struct schema *schema;
-    const struct asker *who;
+    const struct requester *who;
     struct arena *a;
     struct describe_result *out;
     struct fail *fail;
@@ -225,7 +225,7 @@ static void add_grants(struct list *l, const struct access_role *r, struct bytes
 
 static bool may_see(const struct list *l, const struct access_role *of)
 {
-    const struct asker *w = l->who;
+    const struct requester *w = l->who;
     return access_is_superuser(w->access, w->role) || may_see_all(l) ||
            (of && (has_role(l, of->id) || access_permits(w->access, w->role, PERMISSION_DESCRIBE,
                                                          resource_role(l->a, of->name))));
@@ -267,7 +267,7 @@ static err_t list_permissions(struct list *l)
 }
 
 err_t plan_access_list(const struct ast_statement *s, const struct schema *schema,
-                       const struct asker *who, struct arena *a, struct describe_result *out,
+                       const struct requester *who, struct arena *a, struct describe_result *out,
                        struct fail *fail)
 {
     struct list l = {.s = s, .schema = schema, .who = who, .a = a, .out = out, .fail = fail};

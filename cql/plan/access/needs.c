@@ -11,13 +11,13 @@
 #include "cql/schema/index.h"
 
 struct check {
-    const struct asker *who;
+    const struct requester *who;
     const struct schema *schema;
     struct arena *arena;
     struct fail *fail;
 };
 
-struct bytes asker_name(const struct asker *who)
+struct bytes requester_name(const struct requester *who)
 {
     const struct access_role *r = access_role(who->access, who->role);
     return r ? r->name : bytes_str(who->role == ROLE_OWNER ? "owner" : "anonymous");
@@ -44,9 +44,9 @@ static err_t need(const struct check *c, enum permission p, struct bytes resourc
         return OK;
     struct buf text = buf_in(c->arena);
     resource_print(resource, &text);
-    return fail_set(c->fail, ERR_UNAUTHORIZED,
-                    "User %.*s has no %s permission on %.*s or any of its parents",
-                    BYTES_FMT(asker_name(c->who)), permission_name(p), BYTES_FMT(buf_bytes(&text)));
+    return fail_set(
+        c->fail, ERR_UNAUTHORIZED, "User %.*s has no %s permission on %.*s or any of its parents",
+        BYTES_FMT(requester_name(c->who)), permission_name(p), BYTES_FMT(buf_bytes(&text)));
 }
 
 /* --- Data ------------------------------------------------------------------------------------- */
@@ -128,7 +128,7 @@ static err_t need_masked(const struct check *c, const struct table *t, const boo
     return fail_set(c->fail, ERR_UNAUTHORIZED,
                     "User %.*s has no UNMASK nor SELECT_MASKED permission on table %.*s.%.*s, "
                     "cannot query masked columns [%.*s]",
-                    BYTES_FMT(asker_name(c->who)), BYTES_FMT(t->keyspace), BYTES_FMT(t->name),
+                    BYTES_FMT(requester_name(c->who)), BYTES_FMT(t->keyspace), BYTES_FMT(t->name),
                     BYTES_FMT(buf_bytes(&names)));
 }
 
@@ -412,7 +412,7 @@ static err_t need_role(const struct check *c, enum permission p, struct bytes na
     return fail_set(c->fail, ERR_UNAUTHORIZED,
                     "User %.*s does not have sufficient privileges to perform the requested "
                     "operation",
-                    BYTES_FMT(asker_name(c->who)));
+                    BYTES_FMT(requester_name(c->who)));
 }
 
 const struct ast_role_option *role_option_of(const struct ast_role *r,
@@ -481,7 +481,7 @@ static err_t check_alter_role(const struct check *c, const struct ast_role *r)
         return refuse(c, "Only superusers are allowed to alter access to datacenters.");
     if (role_option_of(r, AST_ROLE_CIDRS))
         return refuse(c, "Only superusers are allowed to alter access from CIDR groups.");
-    if (bytes_equal(asker_name(c->who), r->name.text))
+    if (bytes_equal(requester_name(c->who), r->name.text))
         return check_own_options(c, r);
     TRY(need_role(c, PERMISSION_ALTER, r->name.text));
     return is_of_superuser(c, r->name.text)
@@ -621,7 +621,7 @@ static err_t check(const struct check *c, const struct statement *s)
     return refuse(c, "This statement is not permitted");
 }
 
-err_t needs_check(const struct statement *s, const struct asker *who, struct fail *fail)
+err_t needs_check(const struct statement *s, const struct requester *who, struct fail *fail)
 {
     struct arena a;
     arena_init(&a, 512);
@@ -631,7 +631,7 @@ err_t needs_check(const struct statement *s, const struct asker *who, struct fai
     return err;
 }
 
-bool needs_unmasks(const struct table *t, const struct asker *who)
+bool needs_unmasks(const struct table *t, const struct requester *who)
 {
     struct arena a;
     arena_init(&a, 512);
@@ -640,7 +640,7 @@ bool needs_unmasks(const struct table *t, const struct asker *who)
     return sees;
 }
 
-bool needs_masks(const struct statement *s, const struct asker *who)
+bool needs_masks(const struct statement *s, const struct requester *who)
 {
     if (s->table)
         return !needs_unmasks(s->table, who);

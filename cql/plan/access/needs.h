@@ -6,7 +6,7 @@
 #include "cql/plan/statement.h"
 
 /* Who has a statement executed. */
-struct asker {
+struct requester {
     const struct access *access; /* may be NULL */
     uint32_t role;               /* or ROLE_NOBODY, ROLE_OWNER */
     /* False: the node has the AllowAllAuthorizer. Only who may make superusers is checked then. */
@@ -17,11 +17,12 @@ struct asker {
 
 /* Returns OK if who may have s executed, else ERR_UNAUTHORIZED with a message. Statements that fail
  * for another reason may pass: whoever executes them says so. */
-err_t needs_check(const struct statement *s, const struct asker *who, struct fail *fail) MUST_USE;
+err_t needs_check(const struct statement *s, const struct requester *who,
+                  struct fail *fail) MUST_USE;
 /* True if who sees the masks of s->has_masks, and not the values. */
-bool needs_masks(const struct statement *s, const struct asker *who);
+bool needs_masks(const struct statement *s, const struct requester *who);
 /* True if who may see what the masked columns of t hold. */
-bool needs_unmasks(const struct table *t, const struct asker *who);
+bool needs_unmasks(const struct table *t, const struct requester *who);
 /* True of a table whose rows tell of other tables: all may read it, and get the rows of those
  * tables that they may read (struct select_guard). */
 bool needs_guard(const struct table *t);
@@ -35,7 +36,7 @@ struct bytes needs_resource(const struct ast_resource *r, const struct schema *s
 /* True if there is such a thing. */
 bool needs_resource_exists(struct bytes resource, const struct schema *s, const struct access *a);
 /* Returns the name of who asks, for messages. */
-struct bytes asker_name(const struct asker *who) PURE;
+struct bytes requester_name(const struct requester *who) PURE;
 
 /* Returns the option of that kind which a statement about a role has, or NULL. */
 const struct ast_role_option *role_option_of(const struct ast_role *r,

@@ -24,7 +24,7 @@ void backup_pace_take(struct admin_request *r, size_t bytes, admin_route *then)
     }
     r->paced_until = turn;
     r->then = then;
-    r->answers_missing = 1;
+    r->asked.missing = 1;
 }
 
 struct mono_us backup_pace_tick(struct admin *a, struct now now)
