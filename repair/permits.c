@@ -74,15 +74,13 @@ struct permits {
 
 static void *grown(void *p, size_t count, size_t size)
 {
-    void *q = realloc(p, (count ? count : 1) * size);
-    ensure(q != NULL);
+    void *q = xrealloc(p, (count ? count : 1) * size);
     return q;
 }
 
 struct permits *permits_new(const struct permits_options *o, struct now now)
 {
-    struct permits *p = calloc(1, sizeof *p);
-    ensure(p != NULL);
+    struct permits *p = xcalloc(1, sizeof *p);
     p->o = *o;
     p->lends_from_us = now.mono.us + (o->fresh ? 0 : o->lease_us);
     prng_init(&p->random, o->seed);
@@ -408,8 +406,7 @@ static int newest_first(const void *a, const void *b)
 /* Until when a majority has lent it for certain; INT64_MIN: no majority. */
 static int64_t trusted_until(const struct permits *p, const struct permit *w)
 {
-    int64_t *at = malloc((w->votes_count ? w->votes_count : 1) * sizeof *at);
-    ensure(at != NULL);
+    int64_t *at = xmalloc((w->votes_count ? w->votes_count : 1) * sizeof *at);
     for (size_t i = 0; i < w->votes_count; i++)
         at[i] = w->votes[i].granted_us;
     qsort(at, w->votes_count, sizeof *at, newest_first);

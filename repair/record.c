@@ -19,8 +19,7 @@ struct repair_records {
 
 struct repair_records *repair_records_new(void)
 {
-    struct repair_records *r = calloc(1, sizeof *r);
-    ensure(r != NULL);
+    struct repair_records *r = xcalloc(1, sizeof *r);
     return r;
 }
 
@@ -55,15 +54,13 @@ static void add(struct repair_records *r, const struct repair_fact *f)
 {
     struct table_facts *t = table_of(r, &f->table_id);
     if (t == NULL) {
-        t = calloc(1, sizeof *t);
-        ensure(t != NULL);
+        t = xcalloc(1, sizeof *t);
         t->table_id = f->table_id;
         map_put(&r->tables, bytes_of(t->table_id.b, sizeof t->table_id.b), t);
     }
     if (t->count == t->cap) {
         t->cap = t->cap ? 2 * t->cap : 4;
-        t->facts = realloc(t->facts, t->cap * sizeof *t->facts);
-        ensure(t->facts != NULL);
+        t->facts = xrealloc(t->facts, t->cap * sizeof *t->facts);
     }
     t->facts[t->count++] = *f;
 }
@@ -198,8 +195,7 @@ static void change(struct changes *c, const struct table *t, const struct repair
 {
     if (c->count == c->cap) {
         c->cap = c->cap ? 2 * c->cap : 8;
-        c->items = realloc(c->items, c->cap * sizeof *c->items);
-        ensure(c->items != NULL);
+        c->items = xrealloc(c->items, c->cap * sizeof *c->items);
     }
     struct change *x = &c->items[c->count++];
     *x = (struct change){.put = put ? f : NULL};

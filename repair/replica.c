@@ -41,11 +41,10 @@ struct repair_replica {
 
 struct repair_replica *repair_replica_new(const struct repair_replica_options *o)
 {
-    struct repair_replica *r = calloc(1, sizeof *r);
-    ensure(r != NULL && o->sessions_max > 0);
+    struct repair_replica *r = xcalloc(1, sizeof *r);
+    ensure(o->sessions_max > 0);
     r->o = *o;
-    r->members = calloc(o->sessions_max, sizeof *r->members);
-    ensure(r->members != NULL);
+    r->members = xcalloc(o->sessions_max, sizeof *r->members);
     arena_init(&r->arena, 0);
     return r;
 }
@@ -182,8 +181,7 @@ static err_t table_check(const struct schema *schema, const struct repair_messag
 
 static struct member *member_new(const struct repair_message *m, uint16_t from, struct now now)
 {
-    struct member *x = calloc(1, sizeof *x);
-    ensure(x != NULL);
+    struct member *x = xcalloc(1, sizeof *x);
     *x = (struct member){.s = {.id = m->session,
                                .parent = m->parent,
                                .table_id = m->table_id,
@@ -196,8 +194,7 @@ static struct member *member_new(const struct repair_message *m, uint16_t from, 
                          .all_replicas = m->all_replicas && !m->preview,
                          .with_others = m->with_others,
                          .cutoff_s = INT64_MIN};
-    x->ranges = malloc(m->ranges_count * sizeof *x->ranges);
-    ensure(x->ranges != NULL);
+    x->ranges = xmalloc(m->ranges_count * sizeof *x->ranges);
     memcpy(x->ranges, m->ranges, m->ranges_count * sizeof *x->ranges);
     return x;
 }

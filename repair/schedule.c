@@ -59,8 +59,7 @@ struct schedule {
 struct schedule *schedule_new(const struct schedule_options *o, const struct permits_options *p,
                               struct now now)
 {
-    struct schedule *s = calloc(1, sizeof *s);
-    ensure(s != NULL);
+    struct schedule *s = xcalloc(1, sizeof *s);
     s->permits = permits_new(p, now);
     prng_init(&s->random, p->seed ^ 0x5c4ed);
     s->self = p->self;
@@ -125,8 +124,7 @@ void schedule_set_options(struct schedule *s, const struct schedule_options *o)
 
 void schedule_set_members(struct schedule *s, const struct permits_member *members, size_t count)
 {
-    struct permits_member *all = malloc((count ? count : 1) * sizeof *all);
-    ensure(all != NULL);
+    struct permits_member *all = xmalloc((count ? count : 1) * sizeof *all);
     if (count)
         memcpy(all, members, count * sizeof *all);
     free(s->members);
@@ -153,12 +151,10 @@ static struct unit *unit_add(struct schedule *s, uint64_t key)
 {
     if (s->count == s->cap) {
         s->cap = s->cap ? 2 * s->cap : 64;
-        s->units = realloc(s->units, s->cap * sizeof(struct unit *));
-        s->turns = realloc(s->turns, s->cap * sizeof *s->turns);
-        ensure(s->units != NULL && s->turns != NULL);
+        s->units = xrealloc(s->units, s->cap * sizeof(struct unit *));
+        s->turns = xrealloc(s->turns, s->cap * sizeof *s->turns);
     }
-    struct unit *u = calloc(1, sizeof *u);
-    ensure(u != NULL);
+    struct unit *u = xcalloc(1, sizeof *u);
     u->key = key;
     u->at = s->count;
     s->units[s->count++] = u;
@@ -173,8 +169,7 @@ void schedule_unit_put(struct schedule *s, const struct schedule_unit *u)
         x = unit_add(s, u->key);
     size_t bytes = u->replicas_count * sizeof *x->replicas;
     free(x->replicas);
-    x->replicas = malloc(bytes ? bytes : 1);
-    ensure(x->replicas != NULL);
+    x->replicas = xmalloc(bytes ? bytes : 1);
     if (bytes)
         memcpy(x->replicas, u->replicas, bytes);
     int64_t repaired_s =

@@ -54,8 +54,7 @@ static size_t ranges_join(struct repair_range *ranges, size_t count)
 
 static void *copy(const void *p, size_t n)
 {
-    void *c = malloc(n);
-    ensure(c != NULL);
+    void *c = xmalloc(n);
     memcpy(c, p, n);
     return c;
 }
@@ -79,8 +78,7 @@ struct repair_session *repair_session_new(const struct repair_session_options *o
 {
     ensure(o->ranges_count > 0 && o->ranges_count <= REPAIR_RANGES_MAX);
     ensure(o->participants_count > 0 && o->participants_count <= REPAIR_PARTICIPANTS_MAX);
-    struct repair_session *s = calloc(1, sizeof *s);
-    ensure(s != NULL);
+    struct repair_session *s = xcalloc(1, sizeof *s);
     s->o = *o;
     s->o.schema = schema_ref((struct schema *)o->schema);
     struct repair_range *ranges = copy(o->ranges, o->ranges_count * sizeof *ranges);
@@ -88,8 +86,8 @@ struct repair_session *repair_session_new(const struct repair_session_options *o
     s->o.ranges = ranges;
     s->o.participants = NULL;
     s->o.others = NULL;
-    s->others = calloc(o->others_count + 1, sizeof *s->others);
-    ensure(s->others != NULL && o->others_count <= REPAIR_TABLES_MAX);
+    s->others = xcalloc(o->others_count + 1, sizeof *s->others);
+    ensure(o->others_count <= REPAIR_TABLES_MAX);
     for (size_t i = 0; i < o->others_count; i++) {
         s->others[i] = (struct repair_table){o->others[i]->id, o->others[i]->incarnation};
         s->outcome.agrees[i] = true;
@@ -102,15 +100,13 @@ struct repair_session *repair_session_new(const struct repair_session_options *o
     if (s->leaf_parts > LEAF_PARTS_MAX)
         s->leaf_parts = LEAF_PARTS_MAX;
     s->parts_count = o->participants_count;
-    s->parts = calloc(s->parts_count, sizeof *s->parts);
-    ensure(s->parts != NULL);
+    s->parts = xcalloc(s->parts_count, sizeof *s->parts);
     for (size_t i = 0; i < s->parts_count; i++)
         s->parts[i] = (struct part){.member = o->participants[i], .horizon_s = INT64_MIN};
     budget(s);
     size_t each = 4 + SUMS_WINDOW + LANES_MAX + WORKS_MAX;
     s->slots_count = each * s->parts_count + HEALS_WINDOW;
-    s->slots = malloc(s->slots_count * sizeof *s->slots);
-    ensure(s->slots != NULL);
+    s->slots = xmalloc(s->slots_count * sizeof *s->slots);
     for (size_t i = 0; i < s->o.ranges_count; i++)
         s->progress.leaves_compared +=
             tree_leaf(ranges[i].to) - tree_leaf((struct token){ranges[i].after.value + 1}) + 1;

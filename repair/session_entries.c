@@ -64,8 +64,7 @@ static void lane_begin(struct repair_session *s, struct lane *l)
                        .filling = NONE,
                        .pk = l->pk,
                        .carry = l->carry};
-    l->streams = calloc(s->parts_count, sizeof *l->streams);
-    ensure(l->streams != NULL);
+    l->streams = xcalloc(s->parts_count, sizeof *l->streams);
     for (size_t p = 0; p < s->parts_count; p++)
         l->streams[p].more = true;
     s->leaf_next = end;

@@ -113,8 +113,7 @@ void work_add(struct repair_session *s, uint32_t work, uint8_t kind, struct byte
     struct work *w = &s->works[work];
     if (w->count == w->cap) {
         w->cap = w->cap ? 2 * w->cap : 4;
-        w->keys = realloc(w->keys, w->cap * sizeof *w->keys);
-        ensure(w->keys != NULL);
+        w->keys = xrealloc(w->keys, w->cap * sizeof *w->keys);
     }
     int8_t *own = arena_alloc(&w->arena, s->parts_count);
     memcpy(own, from, s->parts_count);
@@ -140,8 +139,7 @@ void work_start(struct repair_session *s, uint32_t work)
         s->rows_reserved += room - w->reserved;
         w->reserved = room;
     }
-    w->sources = calloc(s->parts_count, sizeof *w->sources);
-    ensure(w->sources != NULL);
+    w->sources = xcalloc(s->parts_count, sizeof *w->sources);
     w->state = WORK_ROWS;
     s->works_busy++;
     work_wake(s, w);
@@ -408,8 +406,7 @@ void write_reply(struct repair_session *s, uint32_t work, size_t part)
 static void heal_put(struct repair_session *s, const struct work *w, size_t part, struct bytes keys,
                      size_t count)
 {
-    struct heal *h = malloc(sizeof *h + w->pk.n + keys.n);
-    ensure(h != NULL);
+    struct heal *h = xmalloc(sizeof *h + w->pk.n + keys.n);
     *h = (struct heal){.part = (uint16_t)part, .count = count};
     memcpy(h->bytes, w->pk.p, w->pk.n);
     memcpy(h->bytes + w->pk.n, keys.p, keys.n);
@@ -417,8 +414,7 @@ static void heal_put(struct repair_session *s, const struct work *w, size_t part
     h->keys = bytes_of(h->bytes + w->pk.n, keys.n);
     if (s->heals_count == s->heals_cap) {
         s->heals_cap = s->heals_cap ? 2 * s->heals_cap : 16;
-        s->heals = realloc(s->heals, s->heals_cap * sizeof *s->heals);
-        ensure(s->heals != NULL);
+        s->heals = xrealloc(s->heals, s->heals_cap * sizeof *s->heals);
     }
     s->heals[s->heals_count++] = h;
     s->heal_bytes += sizeof *h + w->pk.n + keys.n;

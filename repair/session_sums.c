@@ -16,8 +16,7 @@ void spans_add(struct spans *l, struct token after, struct token to)
 {
     if (l->count == l->cap) {
         l->cap = l->cap ? 2 * l->cap : 16;
-        l->items = realloc(l->items, l->cap * sizeof *l->items);
-        ensure(l->items != NULL);
+        l->items = xrealloc(l->items, l->cap * sizeof *l->items);
     }
     l->items[l->count++] = (struct repair_range){after, to};
 }
@@ -139,10 +138,9 @@ static void ask_for_sums(struct repair_session *s, uint32_t index)
         take_part(s, &part);
     }
     *b = (struct sums_batch){.used = true, .count = count};
-    b->bounds = malloc((count + 1) * sizeof *b->bounds);
-    b->gaps = malloc(count * sizeof *b->gaps);
-    b->sums = calloc(count * s->parts_count, sizeof *b->sums);
-    ensure(b->bounds != NULL && b->gaps != NULL && b->sums != NULL);
+    b->bounds = xmalloc((count + 1) * sizeof *b->bounds);
+    b->gaps = xmalloc(count * sizeof *b->gaps);
+    b->sums = xcalloc(count * s->parts_count, sizeof *b->sums);
     memcpy(b->bounds, bounds, (count + 1) * sizeof *bounds);
     memcpy(b->gaps, gaps, count * sizeof *gaps);
     s->sums_out += count;

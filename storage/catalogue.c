@@ -14,15 +14,12 @@ void catalogue_set(struct catalogue *c, const struct level_table *t)
         uint32_t cap = c->cap ? c->cap : 64;
         while (cap <= t->slot)
             cap *= 2;
-        c->by_slot = realloc(c->by_slot, cap * sizeof(struct level_table *));
-        ensure(c->by_slot != NULL);
+        c->by_slot = xrealloc(c->by_slot, cap * sizeof(struct level_table *));
         memset(c->by_slot + c->cap, 0, (cap - c->cap) * sizeof(struct level_table *));
         c->cap = cap;
     }
-    if (!c->by_slot[t->slot]) {
-        c->by_slot[t->slot] = malloc(sizeof *t);
-        ensure(c->by_slot[t->slot] != NULL);
-    }
+    if (!c->by_slot[t->slot])
+        c->by_slot[t->slot] = xmalloc(sizeof *t);
     *c->by_slot[t->slot] = *t;
     catalogue_take(c, t->kv_slot);
 }
@@ -65,8 +62,7 @@ void catalogue_free(struct catalogue *c)
 
 void catalogue_keep(struct catalogue *c, const struct level_table *t)
 {
-    c->kept = realloc(c->kept, (c->kept_count + 1) * sizeof *c->kept);
-    ensure(c->kept != NULL);
+    c->kept = xrealloc(c->kept, (c->kept_count + 1) * sizeof *c->kept);
     c->kept[c->kept_count++] = *t;
     catalogue_take(c, t->kv_slot);
 }
@@ -91,9 +87,8 @@ bool kept_list_has(const struct kept_list *l, const struct level_table *t)
 
 struct kept_list kept_list_copy(const struct kept_list *l)
 {
-    struct kept_list copy = {.tables = calloc(l->count + 1, sizeof *copy.tables),
+    struct kept_list copy = {.tables = xcalloc(l->count + 1, sizeof *copy.tables),
                              .count = l->count};
-    ensure(copy.tables != NULL);
     if (l->count)
         memcpy(copy.tables, l->tables, l->count * sizeof *copy.tables);
     return copy;

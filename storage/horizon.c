@@ -48,8 +48,7 @@ struct horizons {
 
 struct horizons *horizons_new(void)
 {
-    struct horizons *h = calloc(1, sizeof *h);
-    ensure(h != NULL);
+    struct horizons *h = xcalloc(1, sizeof *h);
     h->since_s = INT64_MAX;
     arena_init(&h->names, 256);
     return h;
@@ -92,8 +91,7 @@ static void facts_reserve(struct facts *f, size_t count)
     if (count <= f->cap)
         return;
     f->cap = count < 8 ? 8 : 2 * count;
-    f->items = realloc(f->items, f->cap * sizeof *f->items);
-    ensure(f->items != NULL);
+    f->items = xrealloc(f->items, f->cap * sizeof *f->items);
 }
 
 static void tables_copy(const struct map *tables, struct map *copy)
@@ -101,8 +99,7 @@ static void tables_copy(const struct map *tables, struct map *copy)
     struct map_slot *slot;
     for (size_t i = 0; (slot = map_next(tables, &i));) {
         const struct facts *from = slot->value;
-        struct facts *f = malloc(sizeof *f);
-        ensure(f != NULL);
+        struct facts *f = xmalloc(sizeof *f);
         *f = *from;
         f->items = NULL;
         f->cap = 0;
@@ -132,8 +129,7 @@ struct horizons *horizons_copy(const struct horizons *h)
     tables_copy(&h->tables, &copy->tables);
     tables_copy(&h->later, &copy->later);
     if (h->holds_count) {
-        copy->holds = malloc(h->holds_count * sizeof *h->holds);
-        ensure(copy->holds != NULL);
+        copy->holds = xmalloc(h->holds_count * sizeof *h->holds);
         memcpy(copy->holds, h->holds, h->holds_count * sizeof *h->holds);
         copy->holds_count = copy->holds_cap = h->holds_count;
     }
@@ -268,8 +264,7 @@ static void add_fact(struct map *tables, const struct uuid *table_id, struct int
 {
     struct facts *f = map_get(tables, id_bytes(table_id));
     if (f == NULL) {
-        f = calloc(1, sizeof *f);
-        ensure(f != NULL);
+        f = xcalloc(1, sizeof *f);
         f->table_id = *table_id;
         map_put(tables, id_bytes(&f->table_id), f);
     }
@@ -344,8 +339,7 @@ void horizons_hold(struct horizons *h, const struct uuid *session, const struct 
 {
     if (h->holds_count == h->holds_cap) {
         h->holds_cap = h->holds_cap ? 2 * h->holds_cap : 8;
-        h->holds = realloc(h->holds, h->holds_cap * sizeof *h->holds);
-        ensure(h->holds != NULL);
+        h->holds = xrealloc(h->holds, h->holds_cap * sizeof *h->holds);
     }
     h->holds[h->holds_count++] = (struct hold){*session, *table_id, after, to, horizon_s};
 }

@@ -58,8 +58,7 @@ static void lost_take(struct store *s, struct bytes list)
     s->lost_count = list.n / LOST_BYTES;
     if (s->lost_count == 0)
         return;
-    s->lost = malloc(list.n);
-    ensure(s->lost != NULL);
+    s->lost = xmalloc(list.n);
     memcpy(s->lost, list.p, list.n);
 }
 

@@ -71,8 +71,7 @@ static bool open_file(struct reserve *r)
 
 struct reserve *reserve_open(const struct reserve_options *o)
 {
-    struct reserve *r = calloc(1, sizeof *r);
-    ensure(r != NULL);
+    struct reserve *r = xcalloc(1, sizeof *r);
     r->disk = o->disk;
     r->bytes = o->bytes / BLOCK_BYTES * BLOCK_BYTES;
     r->portion_bytes = o->portion_bytes;

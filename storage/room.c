@@ -52,9 +52,8 @@ static uint64_t look_at_disk(struct room *r)
 
 struct room *room_open(const struct room_options *o)
 {
-    struct room *r = calloc(1, sizeof *r + o->shards * sizeof r->claims[0]);
+    struct room *r = xcalloc(1, sizeof *r + o->shards * sizeof r->claims[0]);
     char directory[PATH_BYTES + 16];
-    ensure(r != NULL);
     r->options = *o;
     snprintf(r->directory, sizeof r->directory, "%s", o->directory);
     snprintf(directory, sizeof directory, "%s/reserve", r->directory);

@@ -91,8 +91,7 @@ static err_t read_format(struct store *s, struct fail *fail)
 
 err_t store_open(const struct store_options *o, struct store **out, struct fail *fail)
 {
-    struct store *s = calloc(1, sizeof *s);
-    ensure(s != NULL);
+    struct store *s = xcalloc(1, sizeof *s);
     s->options = *o;
     if (s->options.mutation_bytes_max == 0)
         s->options.mutation_bytes_max = MUTATION_BYTES_MAX_DEFAULT;
@@ -274,8 +273,7 @@ err_t store_open_kept(struct store *s, const struct table *t, struct store **out
     if (record == NULL)
         return fail_set(fail, ERR_NOT_FOUND, "shard %u keeps nothing of the table",
                         s->options.shard);
-    struct store *k = calloc(1, sizeof *k);
-    ensure(k != NULL);
+    struct store *k = xcalloc(1, sizeof *k);
     *k = (struct store){.options = {.shard = s->options.shard},
                         .env = s->env,
                         .borrows = true,

@@ -34,8 +34,7 @@ static struct kv_cursor **cursor_of(struct store *s, uint32_t kv_slot)
         uint32_t n = s->cursors_count ? s->cursors_count : 32;
         while (n <= kv_slot)
             n *= 2;
-        s->cursors = realloc(s->cursors, n * sizeof *s->cursors);
-        ensure(s->cursors != NULL);
+        s->cursors = xrealloc(s->cursors, n * sizeof *s->cursors);
         memset(s->cursors + s->cursors_count, 0, (n - s->cursors_count) * sizeof *s->cursors);
         s->cursors_count = n;
     }

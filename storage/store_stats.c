@@ -10,13 +10,11 @@ struct table_counter *table_counter_new(struct table_counters *c, uint32_t slot)
         size_t cap = c->cap ? c->cap : 64;
         while (cap <= slot)
             cap *= 2;
-        c->by_slot = realloc(c->by_slot, cap * sizeof(struct table_counter *));
-        ensure(c->by_slot != NULL);
+        c->by_slot = xrealloc(c->by_slot, cap * sizeof(struct table_counter *));
         memset(c->by_slot + c->cap, 0, (cap - c->cap) * sizeof(struct table_counter *));
         c->cap = cap;
     }
-    c->by_slot[slot] = calloc(1, sizeof *c->by_slot[slot]);
-    ensure(c->by_slot[slot] != NULL);
+    c->by_slot[slot] = xcalloc(1, sizeof *c->by_slot[slot]);
     return c->by_slot[slot];
 }
 

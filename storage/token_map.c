@@ -25,8 +25,7 @@ void token_set_add(struct token_set *s, struct token after, struct token to)
     }
     if (s->count == s->cap) {
         s->cap = s->cap ? 2 * s->cap : 8;
-        s->spans = realloc(s->spans, s->cap * sizeof *s->spans);
-        ensure(s->spans != NULL);
+        s->spans = xrealloc(s->spans, s->cap * sizeof *s->spans);
     }
     s->spans[s->count++] = (struct token_span){after, to};
 }
@@ -115,11 +114,9 @@ static void append(struct token_map *m, struct bytes keyspace, struct token_set 
 {
     if (m->count == m->cap) {
         m->cap = m->cap ? 2 * m->cap : 8;
-        m->entries = realloc(m->entries, m->cap * sizeof *m->entries);
-        ensure(m->entries != NULL);
+        m->entries = xrealloc(m->entries, m->cap * sizeof *m->entries);
     }
-    uint8_t *name = malloc(keyspace.n + 1);
-    ensure(name != NULL);
+    uint8_t *name = xmalloc(keyspace.n + 1);
     if (keyspace.n)
         memcpy(name, keyspace.p, keyspace.n);
     m->entries[m->count++] = (struct token_map_entry){bytes_of(name, keyspace.n), tokens};

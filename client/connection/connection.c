@@ -17,8 +17,7 @@ static const char *dup_string(struct arena *a, const char *s)
 struct connection *connection_new(const struct connection_options *options,
                                   struct connection_owner owner)
 {
-    struct connection *c = calloc(1, sizeof *c);
-    ensure(c != NULL);
+    struct connection *c = xcalloc(1, sizeof *c);
     arena_init(&c->arena, 0);
     c->options = *options;
     c->options.username = arena_dup(&c->arena, options->username);
@@ -141,9 +140,8 @@ void connection_lose(struct connection *c, const char *why)
 static void grow_streams(struct connection *c)
 {
     c->tags_cap = c->tags_cap ? c->tags_cap * 2 : 64;
-    c->tags = realloc(c->tags, sizeof *c->tags * c->tags_cap);
-    c->free_ids = realloc(c->free_ids, sizeof *c->free_ids * c->tags_cap);
-    ensure(c->tags && c->free_ids);
+    c->tags = xrealloc(c->tags, sizeof *c->tags * c->tags_cap);
+    c->free_ids = xrealloc(c->free_ids, sizeof *c->free_ids * c->tags_cap);
 }
 
 static struct buf *begin_envelope(struct connection *c, uint8_t opcode, uint8_t flags,

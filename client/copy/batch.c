@@ -1,6 +1,8 @@
 /* Batches by ring position: a sort of (position, row) pairs, then two passes. */
 #include "client/copy/batch.h"
 
+#include "cql/base/heap.h"
+
 #include <stdlib.h>
 
 struct placed {
@@ -36,9 +38,7 @@ uint32_t batch_plan(const struct token *tokens, uint32_t count, const struct tok
     uint32_t batches = 0, n = 0, rest = 0;
     if (count == 0)
         return 0;
-    struct placed *placed = calloc(count, 2 * sizeof *placed), *left = placed + count;
-    if (placed == NULL)
-        abort();
+    struct placed *placed = xcalloc(count, 2 * sizeof *placed), *left = placed + count;
     for (uint32_t i = 0; i < count; i++)
         placed[i] = (struct placed){ring_position(ring, ring_count, tokens[i]), i};
     if (ring_count) /* else they are in order */

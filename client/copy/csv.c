@@ -101,9 +101,8 @@ static void field_end(struct csv_reader *r, const struct field *f)
 {
     if (r->fields_count == r->fields_cap) {
         r->fields_cap = r->fields_cap ? r->fields_cap * 2 : 16;
-        r->fields = realloc(r->fields, r->fields_cap * sizeof *r->fields);
-        r->quoted = realloc(r->quoted, r->fields_cap * sizeof *r->quoted);
-        ensure(r->fields != NULL && r->quoted != NULL);
+        r->fields = xrealloc(r->fields, r->fields_cap * sizeof *r->fields);
+        r->quoted = xrealloc(r->quoted, r->fields_cap * sizeof *r->quoted);
     }
     struct bytes v = f->copied
                          ? bytes_of(r->scratch.p + f->scratch_at, r->scratch.n - f->scratch_at)

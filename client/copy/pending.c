@@ -9,8 +9,7 @@ void pending_init(struct pending *p, uint32_t max)
     uint32_t size = 16;
     while (size < 2 * (uint64_t)max)
         size *= 2;
-    p->hashes = calloc(size, sizeof *p->hashes);
-    ensure(p->hashes != NULL);
+    p->hashes = xcalloc(size, sizeof *p->hashes);
     p->mask = size - 1;
 }
 

@@ -20,8 +20,7 @@ enum { ASK_ALWAYS_BYTES = 256 << 10 };
 
 struct edit *edit_new(struct edit_owner owner)
 {
-    struct edit *e = calloc(1, sizeof *e);
-    ensure(e != NULL);
+    struct edit *e = xcalloc(1, sizeof *e);
     e->owner = owner;
     e->columns = 80;
     e->rows = 24;

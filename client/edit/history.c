@@ -17,8 +17,7 @@ enum { HISTORY_MAX_DEFAULT = 1000, NEWLINE_IN_FILE = '\v' };
 
 static uint8_t *copy_of(struct bytes b)
 {
-    uint8_t *p = malloc(b.n ? b.n : 1);
-    ensure(p != NULL);
+    uint8_t *p = xmalloc(b.n ? b.n : 1);
     if (b.n)
         memcpy(p, b.p, b.n);
     return p;
@@ -73,8 +72,7 @@ void edit_history_add(struct edit *e, struct bytes text)
         return;
     if (e->entries_end == e->entries_cap) {
         e->entries_cap = e->entries_cap ? 2 * e->entries_cap : 64;
-        e->entries = realloc(e->entries, e->entries_cap * sizeof e->entries[0]);
-        ensure(e->entries != NULL);
+        e->entries = xrealloc(e->entries, e->entries_cap * sizeof e->entries[0]);
     }
     e->entries[e->entries_end++] = bytes_of(copy_of(text), text.n);
     e->entries_bytes += text.n;
@@ -161,8 +159,7 @@ static void past_keep(struct edit *e)
     if (!p) {
         if (e->pasts_count == e->pasts_cap) {
             e->pasts_cap = e->pasts_cap ? 2 * e->pasts_cap : 8;
-            e->pasts = realloc(e->pasts, e->pasts_cap * sizeof e->pasts[0]);
-            ensure(e->pasts != NULL);
+            e->pasts = xrealloc(e->pasts, e->pasts_cap * sizeof e->pasts[0]);
         }
         p = &e->pasts[e->pasts_count++];
         *p = (struct past){.index = e->entry};

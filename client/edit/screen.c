@@ -97,8 +97,7 @@ static void layout_add(struct edit *e, size_t at, bool starts_line)
 {
     if (e->layout_count == e->layout_cap) {
         e->layout_cap = e->layout_cap ? 2 * e->layout_cap : 32;
-        e->layout = realloc(e->layout, e->layout_cap * sizeof e->layout[0]);
-        ensure(e->layout != NULL);
+        e->layout = xrealloc(e->layout, e->layout_cap * sizeof e->layout[0]);
     }
     e->layout[e->layout_count++] = (struct row){(uint32_t)at, starts_line};
 }
@@ -212,8 +211,7 @@ static void span_add(struct edit *e, size_t at, size_t style_at)
 {
     if (e->spans_count == e->spans_cap) {
         e->spans_cap = e->spans_cap ? 2 * e->spans_cap : 64;
-        e->spans = realloc(e->spans, e->spans_cap * sizeof e->spans[0]);
-        ensure(e->spans != NULL);
+        e->spans = xrealloc(e->spans, e->spans_cap * sizeof e->spans[0]);
     }
     e->spans[e->spans_count++] = (struct span){at, style_at, e->styles.n - style_at};
 }
@@ -337,14 +335,12 @@ static void shown_set(struct edit *e, size_t i, struct bytes bytes, int width)
 {
     if (i == e->shown_cap) {
         size_t cap = e->shown_cap ? 2 * e->shown_cap : 8;
-        e->shown = realloc(e->shown, cap * sizeof e->shown[0]);
-        ensure(e->shown != NULL);
+        e->shown = xrealloc(e->shown, cap * sizeof e->shown[0]);
         memset(e->shown + e->shown_cap, 0, (cap - e->shown_cap) * sizeof e->shown[0]);
         e->shown_cap = cap;
     }
     struct shown_row *s = &e->shown[i];
-    s->p = realloc(s->p, bytes.n ? bytes.n : 1);
-    ensure(s->p != NULL);
+    s->p = xrealloc(s->p, bytes.n ? bytes.n : 1);
     memcpy(s->p, bytes.p, bytes.n);
     s->n = bytes.n;
     s->width = width;

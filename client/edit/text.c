@@ -30,8 +30,7 @@ void text_undo_clear(struct edit *e)
 
 static uint8_t *copy_of(const void *p, size_t n)
 {
-    uint8_t *copy = malloc(n ? n : 1);
-    ensure(copy != NULL);
+    uint8_t *copy = xmalloc(n ? n : 1);
     if (n)
         memcpy(copy, p, n);
     return copy;
@@ -51,8 +50,7 @@ static void undo_push(struct edit *e, size_t at, size_t n, size_t inserted)
         undo_drop_oldest(e, 1);
     if (e->undos_count == e->undos_cap) {
         e->undos_cap = e->undos_cap ? 2 * e->undos_cap : 64;
-        e->undos = realloc(e->undos, e->undos_cap * sizeof e->undos[0]);
-        ensure(e->undos != NULL);
+        e->undos = xrealloc(e->undos, e->undos_cap * sizeof e->undos[0]);
     }
     e->undos[e->undos_count++] = (struct undo){
         .at = at,

@@ -31,12 +31,11 @@ static void on_end_of_turn(struct ev_loop *loop, ev_prepare *w, int events)
 
 struct net *net_new(struct ev_loop *loop)
 {
-    struct net *n = calloc(1, sizeof *n);
-    ensure(n != NULL);
+    struct net *n = xcalloc(1, sizeof *n);
     n->own_loop = loop == NULL;
     n->loop = loop ? loop : ev_loop_new(EVFLAG_AUTO);
-    n->read_buffer = malloc(READ_BYTES);
-    ensure(n->loop && n->read_buffer);
+    n->read_buffer = xmalloc(READ_BYTES);
+    ensure(n->loop != NULL);
     list_init(&n->connections);
     list_init(&n->dirty);
     list_init(&n->waits);
@@ -304,8 +303,7 @@ struct kept {
 
 static void keep(struct net_connection *c, const struct connection_answer *a)
 {
-    struct kept *k = malloc(sizeof *k + a->body.n);
-    ensure(k != NULL);
+    struct kept *k = xmalloc(sizeof *k + a->body.n);
     *k = (struct kept){.c = c, .tag = a->tag, .envelope = a->envelope, .lost = a->lost};
     k->n = a->body.n;
     if (k->n)

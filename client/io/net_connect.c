@@ -274,9 +274,8 @@ static void name_address(struct net_connection *c)
     if (c->at->ai_family == AF_UNIX) {
         free(c->name);
         free(c->endpoint);
-        c->name = strdup(c->options.host);
-        c->endpoint = strdup(c->options.host);
-        ensure(c->name && c->endpoint);
+        c->name = xstrdup(c->options.host);
+        c->endpoint = xstrdup(c->options.host);
         return;
     }
     char text[INET6_ADDRSTRLEN] = "";
@@ -499,8 +498,7 @@ static void copy_options(struct net_connection *c, const struct net_options *fro
 void net_connect_start(struct net *n, const struct net_options *options,
                        struct connection_owner owner, net_ready_fn *ready_fn, void *context)
 {
-    struct net_connection *c = calloc(1, sizeof *c);
-    ensure(c != NULL);
+    struct net_connection *c = xcalloc(1, sizeof *c);
     c->net = n;
     c->owner = owner;
     c->fd = -1;

@@ -74,8 +74,7 @@ static err_t set_up(struct tls *t, const struct net_options *o, int fd, struct f
 
 struct tls *tls_new(const struct net_options *options, int fd, struct fail *fail)
 {
-    struct tls *t = calloc(1, sizeof *t);
-    ensure(t != NULL);
+    struct tls *t = xcalloc(1, sizeof *t);
     ERR_clear_error();
     if (set_up(t, options, fd, fail) != OK) {
         tls_free(t);

@@ -539,8 +539,7 @@ static void run(struct copy_job *j, struct bytes text)
 
 bool copy_run(const struct copy_context *c, struct bytes text)
 {
-    struct copy_job *j = calloc(1, sizeof *j);
-    ensure(j != NULL);
+    struct copy_job *j = xcalloc(1, sizeof *j);
     j->c = c;
     j->started = copy_now();
     arena_init(&j->arena, 0);

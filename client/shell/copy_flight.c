@@ -48,8 +48,7 @@ void flight_tally(struct import *im, struct bytes text, uint64_t rows)
         }
     if (im->tallies_count == TALLIES)
         flight_say(im);
-    uint8_t *copy = malloc(text.n + 1);
-    ensure(copy != NULL);
+    uint8_t *copy = xmalloc(text.n + 1);
     memcpy(copy, text.p, text.n);
     im->tallies[im->tallies_count++] = (struct tally){bytes_of(copy, text.n), rows};
 }
@@ -155,9 +154,8 @@ struct slot *flight_take(struct import *im)
     im->busy++;
     s->attempts = s->unprepared = 0;
     if (s->value_ends == NULL) {
-        s->value_ends = calloc(im->batch_max, 2 * sizeof *s->value_ends);
-        s->keys = calloc(im->batch_max, sizeof *s->keys);
-        ensure(s->value_ends != NULL && s->keys != NULL);
+        s->value_ends = xcalloc(im->batch_max, 2 * sizeof *s->value_ends);
+        s->keys = xcalloc(im->batch_max, sizeof *s->keys);
         s->raw_ends = s->value_ends + im->batch_max;
     }
     return s;

@@ -659,18 +659,16 @@ static bool set_up(struct import *im)
     im->slots_count = slots > SLOTS_MAX ? SLOTS_MAX : (uint32_t)slots;
     im->flight_rows_max = im->slots_count; /* a batch counts as its rows: a server works on rows */
     pending_init(&im->pending, im->slots_count + im->batch_max);
-    im->slots = calloc(im->slots_count, sizeof *im->slots);
-    ensure(im->slots != NULL);
+    im->slots = xcalloc(im->slots_count, sizeof *im->slots);
     for (uint32_t i = 0; i < im->slots_count; i++)
         im->slots[i].next_free = i + 1;
     size_t rows = (size_t)o->number[COPY_CHUNKSIZE];
     struct chunk *c = &im->chunk;
-    c->rows = calloc(rows, sizeof *c->rows);
-    c->tokens = calloc(rows, sizeof *c->tokens);
-    c->order = calloc(rows, sizeof *c->order);
-    c->ends = calloc(rows, sizeof *c->ends);
-    c->keys = calloc(rows, sizeof *c->keys);
-    ensure(c->rows && c->tokens && c->order && c->ends && c->keys);
+    c->rows = xcalloc(rows, sizeof *c->rows);
+    c->tokens = xcalloc(rows, sizeof *c->tokens);
+    c->order = xcalloc(rows, sizeof *c->order);
+    c->ends = xcalloc(rows, sizeof *c->ends);
+    c->keys = xcalloc(rows, sizeof *c->keys);
     return true;
 }
 
@@ -738,8 +736,7 @@ static bool read_first_header(struct import *im)
 
 void copy_from(struct copy_job *j)
 {
-    struct import *im = calloc(1, sizeof *im);
-    ensure(im != NULL);
+    struct import *im = xcalloc(1, sizeof *im);
     im->j = j;
     im->error_file = -1;
     j->import = im;

@@ -407,8 +407,7 @@ static bool cut_ranges(struct export *ex)
         count = RANGES_MAX;
     if (width < count)
         count = width ? width : 1;
-    ex->ranges = calloc(count, sizeof *ex->ranges);
-    ensure(ex->ranges != NULL);
+    ex->ranges = xcalloc(count, sizeof *ex->ranges);
     ex->ranges_count = (uint32_t)count;
     for (uint64_t i = 0; i < count; i++) {
         ex->ranges[i].begin = (int64_t)((uint64_t)begin + width / count * i);
@@ -505,8 +504,7 @@ static void say_end(struct export *ex)
 
 void copy_to(struct copy_job *j)
 {
-    struct export *ex = calloc(1, sizeof *ex);
-    ensure(ex != NULL);
+    struct export *ex = xcalloc(1, sizeof *ex);
     ex->j = j;
     ex->fd = -1;
     j->export = ex;

@@ -35,8 +35,7 @@ void columnize(const struct bytes *names, size_t count, size_t width, struct buf
         buf_put_str(out, "<empty>\n");
         return;
     }
-    size_t *n = calloc(count * 2, sizeof(*n)), *widths = n + count;
-    ensure(n != NULL);
+    size_t *n = xcalloc(count * 2, sizeof(*n)), *widths = n + count;
     for (size_t i = 0; i < count; i++)
         n[i] = format_width(names[i]);
     size_t rows = count == 1 ? 1 : rows_that_fit(n, count, width, widths);

@@ -75,8 +75,7 @@ static void *grown(void *p, size_t *cap, size_t count, size_t item_bytes)
     if (count < *cap)
         return p;
     *cap = *cap == 0 ? 64 : *cap * 2;
-    p = realloc(p, *cap * item_bytes);
-    ensure(p != NULL);
+    p = xrealloc(p, *cap * item_bytes);
     return p;
 }
 

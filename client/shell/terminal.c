@@ -133,8 +133,7 @@ struct terminal *terminal_open(struct ev_loop *loop, struct edit_owner owner)
 {
     if (!isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO) || tcgetattr(STDIN_FILENO, &cooked) != 0)
         return NULL;
-    struct terminal *t = calloc(1, sizeof(*t));
-    ensure(t != NULL);
+    struct terminal *t = xcalloc(1, sizeof(*t));
     t->loop = loop;
     t->edit = edit_new(owner);
     ev_io_init(&t->input, on_input, STDIN_FILENO, EV_READ);

@@ -202,8 +202,7 @@ static void copy_role(struct arena *a, const struct access_role *from, struct ac
 
 struct access *access_copy(const struct access *from)
 {
-    struct access *a = calloc(1, sizeof *a);
-    ensure(a != NULL);
+    struct access *a = xcalloc(1, sizeof *a);
     a->refs = 1;
     arena_init(&a->arena, 0);
     a->next_id = from ? from->next_id : 1;

@@ -23,8 +23,7 @@ void buf_reserve_slow(struct buf *b, size_t n)
             memcpy(p, b->p, b->n);
         b->p = p;
     } else {
-        b->p = realloc(b->p, cap);
-        ensure(b->p != NULL);
+        b->p = xrealloc(b->p, cap);
     }
     b->cap = cap;
 }
@@ -62,8 +61,7 @@ struct bytes bytes_malloc(struct bytes b)
 {
     if (bytes_is_null(b))
         return BYTES_NULL;
-    uint8_t *p = malloc(b.n + 1);
-    ensure(p != NULL);
+    uint8_t *p = xmalloc(b.n + 1);
     memcpy(p, b.p, b.n);
     return bytes_of(p, b.n);
 }

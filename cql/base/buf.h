@@ -169,6 +169,20 @@ static inline struct bytes cur_take(struct cur *c, size_t n)
     c->p += n;
     return (struct bytes){c->p - n, n};
 }
+static inline void cur_skip_spaces(struct cur *c)
+{
+    while (c->p < c->end && *c->p == ' ')
+        c->p++;
+}
+/* Skips spaces, and takes the next character if it is this one. */
+static inline bool cur_take_char(struct cur *c, char ch)
+{
+    cur_skip_spaces(c);
+    if (c->p == c->end || *c->p != (uint8_t)ch)
+        return false;
+    c->p++;
+    return true;
+}
 /* A varint and where it ends; next is NULL, and value 0, if it is cut or has too many bytes. */
 struct varint {
     const uint8_t *next;

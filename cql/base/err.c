@@ -12,6 +12,12 @@ void ensure_failed(const char *expr, const char *file, int line, const char *fun
     abort();
 }
 
+void heap_failed(const char *file, int line)
+{
+    fprintf(stderr, "%s:%d: out of memory\n", file, line);
+    abort();
+}
+
 uint16_t err_protocol_code(err_t err)
 {
     switch (err) {

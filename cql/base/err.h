@@ -5,6 +5,7 @@
 #define CQL_BASE_ERR_H
 
 #include "cql/base/bytes.h"
+#include "cql/base/heap.h"
 
 #include <stdarg.h>
 

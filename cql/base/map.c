@@ -54,8 +54,7 @@ static void grow(struct map *m)
 {
     struct map old = *m;
     m->cap = m->count * 2 >= old.cap ? (old.cap ? old.cap * 2 : 16) : old.cap;
-    m->slots = calloc(m->cap, sizeof *m->slots);
-    ensure(m->slots != NULL);
+    m->slots = xcalloc(m->cap, sizeof *m->slots);
     m->count = m->used = 0;
     for (size_t i = 0; i < old.cap; i++)
         if (old.slots[i].hash > SLOT_DELETED)

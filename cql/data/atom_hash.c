@@ -39,8 +39,7 @@ struct tree_sum *bucket_sums_at(struct bucket_sums *s, int64_t end_s)
         return &s->items[low].sum;
     if (s->count == s->cap) {
         s->cap = s->cap ? s->cap * 2 : 8;
-        s->items = realloc(s->items, s->cap * sizeof *s->items);
-        ensure(s->items != NULL);
+        s->items = xrealloc(s->items, s->cap * sizeof *s->items);
     }
     memmove(s->items + low + 1, s->items + low, (s->count - low) * sizeof *s->items);
     s->count++;

@@ -272,10 +272,8 @@ void range_list_add(struct range_list *l, struct arena *a, struct range_tombston
     struct range_tombstone few[16];
     size_t needed = 2 * count + 3;
     struct pieces p = {few, 0};
-    if (needed > sizeof few / sizeof *few) {
-        p.items = malloc(needed * sizeof *p.items);
-        ensure(p.items != NULL);
-    }
+    if (needed > sizeof few / sizeof *few)
+        p.items = xmalloc(needed * sizeof *p.items);
     /* Neighbours that t only touches may join with what it leaves at its ends. */
     const struct range_tombstone *left = step_back(l, &before), *right = run_at(l, w.place);
     bool touches_left = left && bytes_equal(left->upper, t.lower);

@@ -7,8 +7,7 @@
 
 static struct streams *streams_new(uint32_t room)
 {
-    struct streams *s = calloc(1, sizeof *s);
-    ensure(s != NULL);
+    struct streams *s = xcalloc(1, sizeof *s);
     arena_init(&s->arena, 0);
     s->refs = 1;
     s->generations = arena_array(&s->arena, struct stream_generation, room);

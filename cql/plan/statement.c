@@ -318,8 +318,7 @@ static err_t compile_new(struct bytes text, struct schema *schema, struct bytes 
                          const struct zones *zones, bool of_view, struct statement **out,
                          struct fail *fail)
 {
-    struct statement *s = calloc(1, sizeof *s);
-    ensure(s != NULL);
+    struct statement *s = xcalloc(1, sizeof *s);
     arena_init(&s->arena, 0);
     s->refs = 1;
     s->serial = __atomic_add_fetch(&serials, 1, __ATOMIC_RELAXED);

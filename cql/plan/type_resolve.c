@@ -121,24 +121,9 @@ static const struct {
 #undef X
 };
 
-static void skip_spaces(struct cur *c)
-{
-    while (c->p < c->end && *c->p == ' ')
-        c->p++;
-}
-
-static bool take_char(struct cur *c, char ch)
-{
-    skip_spaces(c);
-    if (c->p == c->end || *c->p != (uint8_t)ch)
-        return false;
-    c->p++;
-    return true;
-}
-
 static struct bytes class_word(struct cur *c)
 {
-    skip_spaces(c);
+    cur_skip_spaces(c);
     const uint8_t *from = c->p;
     while (c->p < c->end && !memchr("(), ", *c->p, 4))
         c->p++;
@@ -153,21 +138,21 @@ static size_t class_params(struct resolver *r, struct cur *c, const struct type 
                            size_t max, bool frozen, unsigned depth)
 {
     size_t count = 0;
-    if (!take_char(c, '('))
+    if (!cur_take_char(c, '('))
         return 0;
     do {
         if (count == max || !(params[count++] = parse_class(r, c, frozen, depth + 1)))
             return 0;
-    } while (take_char(c, ','));
-    return take_char(c, ')') ? count : 0;
+    } while (cur_take_char(c, ','));
+    return cur_take_char(c, ')') ? count : 0;
 }
 
 static const struct type *class_vector(struct resolver *r, struct cur *c, unsigned depth)
 {
-    if (!take_char(c, '('))
+    if (!cur_take_char(c, '('))
         return NULL;
     const struct type *element = parse_class(r, c, false, depth + 1);
-    if (!element || !take_char(c, ','))
+    if (!element || !cur_take_char(c, ','))
         return NULL;
     struct bytes digits = class_word(c);
     uint64_t dimension = 0;
@@ -178,8 +163,8 @@ static const struct type *class_vector(struct resolver *r, struct cur *c, unsign
             return NULL;
         dimension = dimension * 10 + (digits.p[i] - '0');
     }
-    return dimension && take_char(c, ')') ? type_vector(r->arena, element, (uint32_t)dimension)
-                                          : NULL;
+    return dimension && cur_take_char(c, ')') ? type_vector(r->arena, element, (uint32_t)dimension)
+                                              : NULL;
 }
 
 /* NULL when it is not a class that stands for a CQL type. */
@@ -241,7 +226,7 @@ static err_t resolve_class(struct resolver *r, struct bytes name, const struct t
 {
     struct cur c = cur_of(name);
     const struct type *t = parse_class(r, &c, false, 0);
-    skip_spaces(&c);
+    cur_skip_spaces(&c);
     if (t && cur_at_end(&c)) {
         *out = t;
         return OK;

@@ -28,8 +28,7 @@ struct schema_edit {
 
 struct schema *schema_new_empty(void)
 {
-    struct schema *s = calloc(1, sizeof *s);
-    ensure(s != NULL);
+    struct schema *s = xcalloc(1, sizeof *s);
     arena_init(&s->arena, 0);
     s->refs = 1;
     s->next_slot = SCHEMA_SLOT_USER_FIRST;

@@ -13,8 +13,7 @@ enum { RECORD_BYTES = 1024 };
 
 struct schema_record *record_new(void)
 {
-    struct schema_record *r = calloc(1, sizeof *r);
-    ensure(r != NULL);
+    struct schema_record *r = xcalloc(1, sizeof *r);
     r->refs = 1;
     arena_init(&r->arena, RECORD_BYTES);
     return r;
@@ -48,8 +47,7 @@ static int compare(const struct schema_record *r, const struct record_key *key)
 
 static struct shared_chunk *chunk_new(struct schema_record *const *records, uint32_t count)
 {
-    struct shared_chunk *c = malloc(sizeof *c);
-    ensure(c != NULL);
+    struct shared_chunk *c = xmalloc(sizeof *c);
     c->refs = 1;
     c->count = count;
     c->is_summed = false;
@@ -86,8 +84,7 @@ static void insert_chunk(struct shared_list *l, size_t at, struct shared_chunk *
     /* The array has room up to the next power of two. */
     if ((l->chunks_count & (l->chunks_count - 1)) == 0) {
         size_t cap = l->chunks_count ? 2 * l->chunks_count : 1;
-        l->chunks = realloc(l->chunks, cap * sizeof(struct shared_chunk *));
-        ensure(l->chunks != NULL);
+        l->chunks = xrealloc(l->chunks, cap * sizeof(struct shared_chunk *));
     }
     memmove(l->chunks + at + 1, l->chunks + at,
             (l->chunks_count - at) * sizeof(struct shared_chunk *));
@@ -113,8 +110,7 @@ void shared_list_copy(struct shared_list *l, const struct shared_list *from)
     *l = *from;
     if (from->chunks_count == 0)
         return;
-    l->chunks = malloc(cap * sizeof(struct shared_chunk *));
-    ensure(l->chunks != NULL);
+    l->chunks = xmalloc(cap * sizeof(struct shared_chunk *));
     for (size_t i = 0; i < from->chunks_count; i++) {
         l->chunks[i] = from->chunks[i];
         __atomic_fetch_add(&l->chunks[i]->refs, 1, __ATOMIC_RELAXED);

@@ -24,8 +24,7 @@ static uint32_t page_of(const struct table_index *x, const struct uuid *id)
 
 static struct index_page *page_new(const struct index_page *from, uint32_t count)
 {
-    struct index_page *p = calloc(1, sizeof *p + count * sizeof *p->entries);
-    ensure(p != NULL);
+    struct index_page *p = xcalloc(1, sizeof *p + count * sizeof *p->entries);
     p->refs = 1;
     if (from) {
         p->count = from->count < count ? from->count : count;
@@ -45,8 +44,7 @@ void table_index_copy(struct table_index *x, const struct table_index *from)
     *x = *from;
     if (from->pages_count == 0)
         return;
-    x->pages = malloc(from->pages_count * sizeof(struct index_page *));
-    ensure(x->pages != NULL);
+    x->pages = xmalloc(from->pages_count * sizeof(struct index_page *));
     for (uint32_t i = 0; i < from->pages_count; i++) {
         x->pages[i] = from->pages[i];
         if (x->pages[i])
@@ -91,8 +89,7 @@ static void grow(struct table_index *x)
 {
     struct table_index old = *x;
     x->pages_count = old.pages_count ? 2 * old.pages_count : 8;
-    x->pages = calloc(x->pages_count, sizeof(struct index_page *));
-    ensure(x->pages != NULL);
+    x->pages = xcalloc(x->pages_count, sizeof(struct index_page *));
     for (uint32_t i = 0; i < old.pages_count; i++)
         for (uint32_t k = 0; old.pages[i] && k < old.pages[i]->count; k++)
             append(x, old.pages[i]->entries[k].table);

@@ -3,24 +3,9 @@
 
 static const struct type *parse(struct arena *a, struct cur *c, unsigned depth);
 
-static void skip_spaces(struct cur *c)
-{
-    while (c->p < c->end && *c->p == ' ')
-        c->p++;
-}
-
-static bool take_char(struct cur *c, char ch)
-{
-    skip_spaces(c);
-    if (c->p == c->end || *c->p != (uint8_t)ch)
-        return false;
-    c->p++;
-    return true;
-}
-
 static struct bytes word(struct cur *c)
 {
-    skip_spaces(c);
+    cur_skip_spaces(c);
     const uint8_t *from = c->p;
     while (c->p < c->end && ((*c->p >= 'a' && *c->p <= 'z') || (*c->p >= '0' && *c->p <= '9')))
         c->p++;
@@ -32,13 +17,13 @@ static size_t parameters(struct arena *a, struct cur *c, const struct type **par
                          unsigned depth)
 {
     size_t count = 0;
-    if (!take_char(c, '<'))
+    if (!cur_take_char(c, '<'))
         return 0;
     do {
         if (count == max || !(params[count++] = parse(a, c, depth + 1)))
             return 0;
-    } while (take_char(c, ','));
-    return take_char(c, '>') ? count : 0;
+    } while (cur_take_char(c, ','));
+    return cur_take_char(c, '>') ? count : 0;
 }
 
 static const struct type *parse(struct arena *a, struct cur *c, unsigned depth)
@@ -70,6 +55,6 @@ const struct type *schema_type_of_text(struct arena *a, struct bytes text)
 {
     struct cur c = cur_of(text);
     const struct type *t = parse(a, &c, 0);
-    skip_spaces(&c);
+    cur_skip_spaces(&c);
     return t && cur_at_end(&c) ? t : NULL;
 }

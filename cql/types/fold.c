@@ -132,8 +132,7 @@ enum { SEARCHED_BYTES_MAX = 32, LETTERS = 0x10000 };
 static uint8_t *looks_by_letter(void)
 {
     _Static_assert(sizeof looks / sizeof *looks < 256, "a place has one byte");
-    uint8_t *places = calloc(LETTERS, 1);
-    ensure(places != NULL);
+    uint8_t *places = xcalloc(LETTERS, 1);
     utf8proc_int32_t letter;
     for (size_t i = 0; i < sizeof looks / sizeof *looks; i++) {
         struct bytes all = bytes_str(looks[i].letters);

@@ -169,8 +169,7 @@ static bool parse_java(struct bytes text, bool is_float, double *out)
             text.n--;
         if (end != text.n)
             return false;
-        char small[128], *s = text.n < sizeof small ? small : malloc(text.n + 1);
-        ensure(s != NULL);
+        char small[128], *s = text.n < sizeof small ? small : xmalloc(text.n + 1);
         memcpy(s, text.p, text.n);
         s[text.n] = 0;
         d = is_float ? (double)strtof(s, NULL) : strtod(s, NULL);

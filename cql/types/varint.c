@@ -74,8 +74,7 @@ void big_init(mpz_t x, struct bytes v)
         mpz_import(x, v.n, 1, 1, 1, 0, v.p);
         return;
     }
-    uint8_t small[64], *p = v.n <= sizeof small ? small : malloc(v.n);
-    ensure(p != NULL);
+    uint8_t small[64], *p = v.n <= sizeof small ? small : xmalloc(v.n);
     for (size_t i = 0; i < v.n; i++)
         p[i] = (uint8_t)~v.p[i];
     mpz_import(x, v.n, 1, 1, 1, 0, p);

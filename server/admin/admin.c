@@ -118,8 +118,7 @@ void admin_tick(struct admin *a, struct now now)
 
 struct admin_request *admin_request_new(struct admin *a)
 {
-    struct admin_request *r = calloc(1, sizeof *r);
-    ensure(r != NULL);
+    struct admin_request *r = xcalloc(1, sizeof *r);
     r->admin = a;
     arena_init(&r->arena, 0);
     list_push_back(&a->requests, &r->item);

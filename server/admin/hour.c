@@ -27,8 +27,7 @@ struct hour {
 
 struct hour *hour_new(void)
 {
-    struct hour *h = calloc(1, sizeof *h);
-    ensure(h != NULL);
+    struct hour *h = xcalloc(1, sizeof *h);
     return h;
 }
 

@@ -695,8 +695,7 @@ void http_receive(struct http_connection *c, struct now now, struct bytes b)
 struct http_connection *http_open(struct http_server *s, struct address dialled, struct now now,
                                   void (*answered)(void *ctx), void *ctx)
 {
-    struct http_connection *c = calloc(1, sizeof *c);
-    ensure(c != NULL);
+    struct http_connection *c = xcalloc(1, sizeof *c);
     c->server = s;
     c->dialled = dialled;
     c->answered = answered;

@@ -256,8 +256,7 @@ static void copy_members(struct view *v, const struct view_input *in, const stru
 err_t view_new(const struct view_input *in, struct view **out, struct fail *fail)
 {
     ensure(in->members_count <= MEMBERS_MAX);
-    struct view *v = calloc(1, sizeof *v);
-    ensure(v != NULL);
+    struct view *v = xcalloc(1, sizeof *v);
     v->refs = 1;
     v->epoch = in->epoch;
     v->cluster_id = in->cluster_id;

@@ -46,8 +46,7 @@ static struct heard_clock *add(struct common_time *t)
         return NULL;
     if (t->clocks_count == t->clocks_cap) {
         t->clocks_cap = t->clocks_cap ? 2 * t->clocks_cap : 8;
-        t->clocks = realloc(t->clocks, t->clocks_cap * sizeof *t->clocks);
-        ensure(t->clocks != NULL);
+        t->clocks = xrealloc(t->clocks, t->clocks_cap * sizeof *t->clocks);
     }
     return &t->clocks[t->clocks_count++];
 }

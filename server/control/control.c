@@ -88,8 +88,7 @@ static void announce_bytes(struct control *c, enum gossip_key key, uint64_t byte
 static void start_gossip(struct control *c, struct now now)
 {
     const struct node *n = c->node;
-    struct address *last = calloc(c->peers_count + 1, sizeof *last);
-    ensure(last != NULL);
+    struct address *last = xcalloc(c->peers_count + 1, sizeof *last);
     for (uint32_t i = 0; i < c->peers_count; i++)
         last[i] = c->peers[i].internode;
     struct gossip_options o = {
@@ -181,8 +180,7 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
     TRY(identity_load(c, fail));
     peers_load(c);
     start_gossip(c, now);
-    c->messages = calloc((size_t)o->node->topology.shards + o->lanes, sizeof *c->messages);
-    ensure(c->messages != NULL);
+    c->messages = xcalloc((size_t)o->node->topology.shards + o->lanes, sizeof *c->messages);
     if (o->sends_pulses)
         pulses_init(&c->pulses, o->lanes - 1u, now.mono);
     TRY(enter_cluster(c, schema != NULL, fail));
@@ -356,8 +354,7 @@ static void maybe_give_up(struct control *c)
 
 struct message_bytes *control_gossip_message(const struct control *c, struct address to)
 {
-    struct message_bytes *m = calloc(1, sizeof *m);
-    ensure(m != NULL);
+    struct message_bytes *m = xcalloc(1, sizeof *m);
     m->head = (struct message){.from = ENDPOINT_CONTROL,
                                .to = ENDPOINT_CONTROL,
                                .node = NODE_BY_ADDRESS,
@@ -384,8 +381,7 @@ static void send_questions(struct control *c)
 {
     struct metadata_send s;
     while (metadata_next_send(c->metadata, &s)) {
-        struct question *q = calloc(1, sizeof *q);
-        ensure(q != NULL);
+        struct question *q = xcalloc(1, sizeof *q);
         q->id = s.id;
         q->message.head = (struct message){.from = ENDPOINT_CONTROL,
                                            .to = ENDPOINT_CONTROL,
@@ -617,8 +613,7 @@ static void handle_metadata_request(struct control *c, struct message *m)
         message_reply(&c->out, m, err);
         return;
     }
-    struct later *l = calloc(1, sizeof *l);
-    ensure(l != NULL);
+    struct later *l = xcalloc(1, sizeof *l);
     l->id = later;
     l->m = b;
     list_push_back(&c->answers, &l->link);

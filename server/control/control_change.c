@@ -416,8 +416,7 @@ void change_begin(struct control *c, struct message_change *m)
     }
     if (room_ask(c, m))
         return;
-    struct control_change *x = calloc(1, sizeof *x);
-    ensure(x != NULL);
+    struct control_change *x = xcalloc(1, sizeof *x);
     x->control = c;
     x->m = m;
     list_push_back(&c->changes, &x->link);
@@ -429,8 +428,7 @@ void change_begin(struct control *c, struct message_change *m)
 
 struct own_change *change_new_own(void)
 {
-    struct own_change *own = calloc(1, sizeof *own);
-    ensure(own != NULL);
+    struct own_change *own = xcalloc(1, sizeof *own);
     arena_init(&own->arena, 0);
     return own;
 }

@@ -18,10 +18,8 @@ static bool keeps_for(const struct control *c, member_number member)
 void keeps_take(struct control *c, const struct message_keeps *m)
 {
     struct buf value = {0};
-    if (c->keeps == NULL) {
-        c->keeps = calloc(c->node->topology.shards, sizeof *c->keeps);
-        ensure(c->keeps != NULL);
-    }
+    if (c->keeps == NULL)
+        c->keeps = xcalloc(c->node->topology.shards, sizeof *c->keeps);
     c->keeps[m->head.from].count = m->count;
     memcpy(c->keeps[m->head.from].members, m->members, sizeof m->members);
     for (uint32_t i = 0; c->view && i < c->view->members_count; i++)
@@ -38,10 +36,8 @@ void lacks_take(struct control *c, const struct message_lacks *m)
 {
     uint32_t shards = c->node->topology.shards;
     uint8_t most = LACKS_NOTHING;
-    if (c->lacks == NULL) {
-        c->lacks = calloc(shards, 1);
-        ensure(c->lacks != NULL);
-    }
+    if (c->lacks == NULL)
+        c->lacks = xcalloc(shards, 1);
     c->lacks[m->head.from] = m->lacks;
     for (uint32_t i = 0; i < shards; i++)
         most = c->lacks[i] > most ? c->lacks[i] : most;

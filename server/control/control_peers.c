@@ -28,8 +28,7 @@ static struct control_peer *find(struct control *c, const struct uuid *id)
 static struct control_peer *add(struct control *c, const struct uuid *id)
 {
     if ((c->peers_count & (c->peers_count - 1)) == 0) { /* room is doubled */
-        c->peers = realloc(c->peers, (2 * (size_t)c->peers_count + 1) * sizeof *c->peers);
-        ensure(c->peers != NULL);
+        c->peers = xrealloc(c->peers, (2 * (size_t)c->peers_count + 1) * sizeof *c->peers);
     }
     struct control_peer *p = &c->peers[c->peers_count++];
     *p = (struct control_peer){.host_id = *id};

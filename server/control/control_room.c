@@ -16,8 +16,7 @@ bool room_ask(struct control *c, struct message_change *m)
 {
     if (bytes_is_null(m->places) || m->places_asked || view_is_alone(c->view))
         return false;
-    struct room_question *q = calloc(1, sizeof *q);
-    ensure(q != NULL);
+    struct room_question *q = xcalloc(1, sizeof *q);
     q->m = m;
     m->places_asked = true;
     list_push_back(&c->room_questions, &q->link);

@@ -158,8 +158,7 @@ static void add_event(struct control *c, const struct view_event *e)
 {
     if (c->events_count == c->events_cap) {
         c->events_cap = c->events_cap ? 2 * c->events_cap : 16;
-        c->events = realloc(c->events, c->events_cap * sizeof *c->events);
-        ensure(c->events != NULL);
+        c->events = xrealloc(c->events, c->events_cap * sizeof *c->events);
     }
     c->events[c->events_count++] = *e;
 }

@@ -19,8 +19,7 @@ enum {
 void pulses_init(struct pulses *p, uint32_t loops_count, struct mono_us now)
 {
     *p = (struct pulses){.count = loops_count + 2, .due = {now.us + PULSE_BEAT_US}};
-    p->threads = calloc(p->count, sizeof *p->threads);
-    ensure(p->threads != NULL);
+    p->threads = xcalloc(p->count, sizeof *p->threads);
 }
 
 void pulses_free(struct pulses *p)

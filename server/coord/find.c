@@ -191,8 +191,7 @@ err_t unit_found(struct unit *u, const struct replica_answer *answers, size_t co
 {
     struct found *f = u->found;
     if (f == NULL) {
-        f = u->found = calloc(1, sizeof *f);
-        ensure(f != NULL);
+        f = u->found = xcalloc(1, sizeof *f);
         arena_init(&f->arena, 0);
     }
     if (u->out == 0)

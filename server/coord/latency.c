@@ -71,8 +71,7 @@ struct latency {
 struct latency *latency_new(uint64_t seed)
 {
     (void)seed; /* nothing is drawn: kept for a reservoir of samples */
-    struct latency *l = calloc(1, sizeof *l);
-    ensure(l != NULL);
+    struct latency *l = xcalloc(1, sizeof *l);
     return l;
 }
 
@@ -122,14 +121,12 @@ static struct latency_node *node_of(struct latency *l, member_number node)
 {
     if (node >= l->nodes_count) {
         uint32_t count = node + 16u;
-        l->nodes = realloc(l->nodes, count * sizeof *l->nodes);
-        ensure(l->nodes != NULL);
+        l->nodes = xrealloc(l->nodes, count * sizeof *l->nodes);
         memset(l->nodes + l->nodes_count, 0, (count - l->nodes_count) * sizeof *l->nodes);
         l->nodes_count = count;
     }
     if (l->nodes[node] == NULL) {
-        struct latency_node *n = l->nodes[node] = calloc(1, sizeof *n);
-        ensure(n != NULL);
+        struct latency_node *n = l->nodes[node] = xcalloc(1, sizeof *n);
         list_init(&n->questions);
     }
     return l->nodes[node];

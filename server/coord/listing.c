@@ -198,8 +198,7 @@ static err_t take_listed(const struct message_read *m, struct entries *e)
     while (result_next_row(&it)) {
         if (e->count == e->cap) {
             e->cap = e->cap ? 2 * e->cap : 256;
-            e->items = realloc(e->items, e->cap * sizeof *e->items);
-            ensure(e->items != NULL);
+            e->items = xrealloc(e->items, e->cap * sizeof *e->items);
         }
         e->items[e->count++] = it.op.ck;
     }

@@ -360,8 +360,7 @@ static void take_reply(struct sender *sender, struct message *m)
 static struct mending *mending_new(const struct mend *m, struct message_write *w,
                                    struct message_queue *out)
 {
-    struct mending *x = calloc(1, sizeof *x);
-    ensure(x != NULL);
+    struct mending *x = xcalloc(1, sizeof *x);
     x->sender.reply = take_reply;
     x->m = *m;
     x->all = *m->all;

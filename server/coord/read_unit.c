@@ -831,8 +831,7 @@ static void resolve(struct unit *u, const struct replica_answer *answers, const 
                                .horizon_s = u->horizon_s};
     found.live.n = 0;
     if (mends) {
-        batch = calloc(1, sizeof *batch);
-        ensure(batch != NULL);
+        batch = xcalloc(1, sizeof *batch);
         arena_init(&batch->arena, 0);
         found.repairs_arena = &batch->arena;
     }

@@ -40,8 +40,7 @@ static struct scan *scan_take(struct scans *s)
         s->free_count--;
         return x;
     }
-    x = calloc(1, sizeof *x);
-    ensure(x != NULL);
+    x = xcalloc(1, sizeof *x);
     arena_init(&x->arena, SCAN_ARENA_BYTES);
     x->sender.reply = reply;
     x->owner = s;

@@ -9,23 +9,19 @@ struct table_metrics *table_metrics_of(struct tables_metrics *m, uint32_t slot)
         uint32_t cap = m->cap ? m->cap : 64;
         while (cap <= slot)
             cap *= 2;
-        m->by_slot = realloc(m->by_slot, cap * sizeof(struct table_metrics *));
-        ensure(m->by_slot != NULL);
+        m->by_slot = xrealloc(m->by_slot, cap * sizeof(struct table_metrics *));
         memset(m->by_slot + m->cap, 0, (cap - m->cap) * sizeof(struct table_metrics *));
         m->cap = cap;
     }
-    if (m->by_slot[slot] == NULL) {
-        m->by_slot[slot] = calloc(1, sizeof *m->by_slot[slot]);
-        ensure(m->by_slot[slot] != NULL);
-    }
+    if (m->by_slot[slot] == NULL)
+        m->by_slot[slot] = xcalloc(1, sizeof *m->by_slot[slot]);
     return m->by_slot[slot];
 }
 
 struct histogram *table_latency_new(struct tables_metrics *m, uint32_t slot,
                                     enum table_latency kind)
 {
-    struct histogram *h = calloc(1, sizeof *h);
-    ensure(h != NULL);
+    struct histogram *h = xcalloc(1, sizeof *h);
     return table_metrics_of(m, slot)->latencies[kind] = h;
 }
 

@@ -56,8 +56,7 @@ static void open_window(struct coord_env *e, struct window_key to, const struct 
     if (i == WINDOWS_MAX)
         return;
     if (e->windows == NULL)
-        e->windows = calloc(WINDOWS_MAX, sizeof *e->windows);
-    ensure(e->windows != NULL);
+        e->windows = xcalloc(WINDOWS_MAX, sizeof *e->windows);
     e->windows_count += i == e->windows_count;
     int64_t limit_us =
         (m->head.deadline.us - e->now.mono.us) / (READ_TARGET_PARTS - 1) / FIRST_PARTS;

@@ -11,8 +11,7 @@
 
 struct denylist *denylist_new(void)
 {
-    struct denylist *d = calloc(1, sizeof *d);
-    ensure(d != NULL);
+    struct denylist *d = xcalloc(1, sizeof *d);
     d->refs = 1;
     arena_init(&d->arena, 0);
     return d;
@@ -46,8 +45,7 @@ static void *grow(void *array, size_t count, size_t element)
 {
     if (count & (count - 1))
         return array;
-    array = realloc(array, (count ? 2 * count : 1) * element);
-    ensure(array != NULL);
+    array = xrealloc(array, (count ? 2 * count : 1) * element);
     return array;
 }
 

@@ -50,8 +50,7 @@ static void grow(struct caller *c)
         c->heard_count = 0;
         return;
     }
-    c->heard = calloc(cap, sizeof *c->heard);
-    ensure(c->heard != NULL);
+    c->heard = xcalloc(cap, sizeof *c->heard);
     c->heard_cap = cap;
     c->host->callers_bytes += (cap - old_cap) * sizeof *old;
     for (uint32_t i = 0; i < old_cap; i++)

@@ -152,10 +152,8 @@ static void keep(struct request *r, const struct table *t, const struct mutation
                  const struct write_loss *loss)
 {
     struct execute_host *h = r->host;
-    if (h->losses == NULL) {
-        h->losses = calloc(1, sizeof *h->losses);
-        ensure(h->losses != NULL);
-    }
+    if (h->losses == NULL)
+        h->losses = xcalloc(1, sizeof *h->losses);
     struct loss_log *log = h->losses;
     struct kept_loss *x = &log->items[(log->first + log->count) % KEPT];
     if (log->count == KEPT)

@@ -121,8 +121,7 @@ static struct prepared *add(struct execute_host *h, const struct prepared_form *
         prepared_free(h, container_of(h->prepared_lru.next, struct prepared, lru));
         h->counters.prepared_evicted++;
     }
-    struct prepared *p = calloc(1, sizeof *p);
-    ensure(p != NULL);
+    struct prepared *p = xcalloc(1, sizeof *p);
     memcpy(p->id, f->id, sizeof p->id);
     memcpy(p->metadata_id, f->metadata_id, sizeof p->metadata_id);
     p->shape = ++h->shapes;

@@ -39,8 +39,7 @@ static struct role_use *use_of(struct rate_uses *u, uint32_t role)
     struct role_use *head = atomic_load(first), *found = find(head, role), *made = NULL;
     while (found == NULL) {
         if (made == NULL)
-            made = calloc(1, sizeof *made);
-        ensure(made != NULL);
+            made = xcalloc(1, sizeof *made);
         made->role = role;
         made->next = head;
         if (atomic_compare_exchange_strong(first, &head, made))

@@ -18,8 +18,7 @@ struct request *request_take(struct execute_host *h, size_t bytes)
 {
     struct request *r;
     if (list_empty(&h->free_requests)) {
-        r = calloc(1, sizeof *r);
-        ensure(r != NULL);
+        r = xcalloc(1, sizeof *r);
         arena_init(&r->arena, REQUEST_ARENA_BYTES);
     } else {
         r = container_of(h->free_requests.next, struct request, link);

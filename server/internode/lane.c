@@ -27,8 +27,7 @@ static struct mono_us earlier(struct mono_us a, struct mono_us b)
 
 struct lane *lane_new(const struct lane_options *o)
 {
-    struct lane *l = calloc(1, sizeof *l);
-    ensure(l != NULL);
+    struct lane *l = xcalloc(1, sizeof *l);
     l->o = *o;
     if (l->o.received_bytes_max == 0)
         l->o.received_bytes_max = SIZE_MAX;
@@ -65,8 +64,7 @@ static struct link_options link_options(struct lane *l, size_t queue_bytes_max)
 
 static struct peer *peer_new(struct lane *l, struct link *link)
 {
-    struct peer *p = calloc(1, sizeof *p);
-    ensure(p != NULL);
+    struct peer *p = xcalloc(1, sizeof *p);
     p->link = link;
     link_set_owner(link, p);
     list_init(&p->dial);
@@ -195,8 +193,7 @@ static struct peer *peer_of_member(struct lane *l, member_number number)
         return NULL;
     if (number >= l->by_number_count) {
         uint32_t n = number + 16u;
-        l->by_number = realloc(l->by_number, n * sizeof *l->by_number);
-        ensure(l->by_number != NULL);
+        l->by_number = xrealloc(l->by_number, n * sizeof *l->by_number);
         memset(l->by_number + l->by_number_count, 0,
                (n - l->by_number_count) * sizeof *l->by_number);
         l->by_number_count = n;
@@ -411,8 +408,7 @@ void lane_tell_behind(struct lane *l, struct now now, struct peer *p, uint64_t e
         return;
     l->behind_epoch = epoch;
     l->behind_until.us = now.mono.us + BEHIND_AGAIN_US;
-    struct message_behind *m = calloc(1, sizeof *m);
-    ensure(m != NULL);
+    struct message_behind *m = xcalloc(1, sizeof *m);
     m->head = (struct message){.from = l->o.endpoint, .to = ENDPOINT_CONTROL, .verb = VERB_BEHIND};
     m->peer = link_peer(p->link);
     m->epoch = epoch;
@@ -662,8 +658,7 @@ static void tell_broken(struct lane *l, const struct peer *p, struct message_que
     if (l->o.is_control || l->shut || p->member == NULL || !p->member->up ||
         l->view->members_count <= MEMBERS_FEW)
         return;
-    struct message_broken *m = calloc(1, sizeof *m);
-    ensure(m != NULL);
+    struct message_broken *m = xcalloc(1, sizeof *m);
     m->head = (struct message){.from = l->o.endpoint, .to = ENDPOINT_CONTROL, .verb = VERB_BROKEN};
     m->peer = link_peer(p->link);
     message_push(out, &m->head);

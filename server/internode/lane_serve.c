@@ -30,8 +30,7 @@ static struct inbound *inbound_get(struct lane *l, struct peer *p, size_t bytes)
 {
     struct inbound *in;
     if (list_empty(&l->spares)) {
-        in = calloc(1, sizeof *in);
-        ensure(in != NULL);
+        in = xcalloc(1, sizeof *in);
         arena_init(&in->arena, 1024);
         arena_init(&in->position_arena, 1024);
         list_init(&in->held);
@@ -480,8 +479,7 @@ bool serve_one_way(struct lane *l, struct peer *p, uint8_t verb, struct cur *c,
     (void)l;
     if (wire_verbs[verb].body != BODY_ONE_WAY)
         return false;
-    struct message_bytes *m = calloc(1, sizeof *m);
-    ensure(m != NULL);
+    struct message_bytes *m = xcalloc(1, sizeof *m);
     m->head = (struct message){.to = ENDPOINT_CONTROL, .verb = verb};
     m->from_address = link_peer(p->link);
     buf_put_bytes(&m->request, cur_take(c, cur_left(c)));

@@ -54,8 +54,7 @@ struct link {
 
 static struct link *make(const struct link_options *o)
 {
-    struct link *l = calloc(1, sizeof *l);
-    ensure(l != NULL);
+    struct link *l = xcalloc(1, sizeof *l);
     l->o = *o;
     l->due = MONO_NEVER;
     prng_init(&l->random, o->seed);

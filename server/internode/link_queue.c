@@ -26,8 +26,7 @@ void frame_put_header(uint8_t *at, uint8_t flags, struct bytes payload)
 static void *grown(void *items, size_t *cap, size_t item_bytes)
 {
     *cap = *cap ? *cap * 2 : 16;
-    void *p = realloc(items, *cap * item_bytes);
-    ensure(p != NULL);
+    void *p = xrealloc(items, *cap * item_bytes);
     return p;
 }
 

@@ -6,8 +6,7 @@
 void pending_init(struct pending *p)
 {
     *p = (struct pending){.slots_count = 1, .next_tick = INT64_MAX};
-    p->buckets = calloc(PENDING_BUCKETS, sizeof *p->buckets);
-    ensure(p->buckets != NULL);
+    p->buckets = xcalloc(PENDING_BUCKETS, sizeof *p->buckets);
 }
 
 void pending_free(struct pending *p)
@@ -35,8 +34,7 @@ static uint32_t new_slot(struct pending *p)
     }
     if (p->slots_count >= p->slots_cap) {
         p->slots_cap = p->slots_cap ? p->slots_cap * 2 : 64;
-        p->slots = realloc(p->slots, p->slots_cap * sizeof *p->slots);
-        ensure(p->slots != NULL);
+        p->slots = xrealloc(p->slots, p->slots_cap * sizeof *p->slots);
     }
     i = p->slots_count++;
     p->slots[i] = (struct pending_slot){0};

@@ -8,8 +8,7 @@ void gather_ask(struct gather *g, const struct message *question, size_t bytes, 
 {
     ensure(g->missing == 0);
     gather_free(g);
-    *g = (struct gather){count ? malloc(count * bytes) : NULL, count, count};
-    ensure(g->messages != NULL || count == 0);
+    *g = (struct gather){count ? xmalloc(count * bytes) : NULL, count, count};
     for (uint32_t i = 0; i < count; i++) {
         struct message *m = memcpy((char *)g->messages + i * bytes, question, bytes);
         m->to = to ? to[i] : (uint16_t)i;

@@ -10,8 +10,7 @@ void message_free(struct message *m)
 
 struct write_loss *write_loss_new(const struct row_loss *row, struct bytes won)
 {
-    struct write_loss *loss = malloc(sizeof *loss + won.n);
-    ensure(loss != NULL);
+    struct write_loss *loss = xmalloc(sizeof *loss + won.n);
     *loss = (struct write_loss){.row = *row, .won_bytes = won.n};
     if (won.n)
         memcpy(loss->won, won.p, won.n);

@@ -169,9 +169,8 @@ void boot_shards(struct machines *m, struct store **stores, struct view *view,
     const struct node *n = m->node;
     uint32_t shards = n->topology.shards;
     m->node->hints_pace = &m->hints_pace;
-    m->shards = calloc(shards, sizeof *m->shards);
-    uint64_t *flushed = calloc(shards, sizeof *flushed);
-    ensure(m->shards && flushed);
+    m->shards = xcalloc(shards, sizeof *m->shards);
+    uint64_t *flushed = xcalloc(shards, sizeof *flushed);
     for (uint32_t i = 0; i < shards; i++) {
         shard_init(&m->shards[i], n, (uint16_t)i, stores[i], view, m->random(m->ctx));
         boot_add_parts(&m->shards[i]);
@@ -180,8 +179,7 @@ void boot_shards(struct machines *m, struct store **stores, struct view *view,
     }
     log_writer_init(&m->log_writer, n, m->log, flushed);
     jobs_init(&m->jobs);
-    m->passwords = calloc(m->passwords_count + 1, sizeof *m->passwords);
-    ensure(m->passwords != NULL);
+    m->passwords = xcalloc(m->passwords_count + 1, sizeof *m->passwords);
     for (uint32_t i = 0; i < m->passwords_count; i++)
         passwords_init(&m->passwords[i], m->random(m->ctx), n->access.credentials_validity_us);
     free(flushed);

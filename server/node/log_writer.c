@@ -22,11 +22,9 @@ void log_writer_init(struct log_writer *w, const struct node *node, struct commi
 {
     *w = (struct log_writer){.node = node, .log = log, .pressed = -1};
     size_t n = node->topology.shards;
-    w->flushed_seq = malloc(n * sizeof *w->flushed_seq);
-    ensure(w->flushed_seq != NULL);
+    w->flushed_seq = xmalloc(n * sizeof *w->flushed_seq);
     memcpy(w->flushed_seq, flushed_seq, n * sizeof *w->flushed_seq);
-    w->batches = malloc(n * sizeof *w->batches);
-    ensure(w->batches != NULL);
+    w->batches = xmalloc(n * sizeof *w->batches);
     arena_init(&w->arena, 0);
     w->fail.arena = &w->arena;
     tell_room(w);
@@ -136,8 +134,7 @@ void log_writer_message(struct log_writer *w, struct message *m)
 static void send_to_jobs(struct log_writer *w, struct commitlog_sync *sync,
                          struct commitlog_next *next)
 {
-    struct message_sync *m = calloc(1, sizeof *m);
-    ensure(m != NULL);
+    struct message_sync *m = xcalloc(1, sizeof *m);
     m->head = (struct message){.from = ENDPOINT_LOG, .to = ENDPOINT_JOBS, .verb = VERB_LOG_SYNC};
     m->sync = sync;
     m->next = next;
@@ -158,8 +155,7 @@ static void press(struct log_writer *w)
     int shard = commitlog_pressure(w->log, w->flushed_seq);
     if (shard < 0)
         return;
-    struct message_flush *f = calloc(1, sizeof *f);
-    ensure(f != NULL);
+    struct message_flush *f = xcalloc(1, sizeof *f);
     f->head = (struct message){.from = ENDPOINT_LOG, .to = (uint16_t)shard, .verb = VERB_FLUSH};
     w->pressed = shard;
     message_push(&w->out, &f->head);

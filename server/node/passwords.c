@@ -219,8 +219,7 @@ void passwords_message(struct passwords *p, struct now now, struct message *head
     struct message_password *m = container_of(head, struct message_password, head);
     uint8_t d[DIGEST_BYTES];
     p->now = now.mono;
-    struct asked_password *a = calloc(1, sizeof *a);
-    ensure(a != NULL);
+    struct asked_password *a = xcalloc(1, sizeof *a);
     a->m = m;
     a->due = p->now;
     list_push_back(&p->waiting, &a->link);

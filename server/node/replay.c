@@ -72,8 +72,7 @@ static err_t collect(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutat
     struct replay_list *l = &r->collected[shard];
     if (l->count == l->cap) {
         l->cap = l->cap ? l->cap * 2 : 64;
-        l->records = realloc(l->records, l->cap * sizeof *l->records);
-        ensure(l->records != NULL);
+        l->records = xrealloc(l->records, l->cap * sizeof *l->records);
     }
     l->records[l->count++] = (struct replay_record){seq, mutation};
     r->records++;
@@ -142,8 +141,7 @@ static bool count_losses(struct replay *r, const struct commitlog *log)
 
 static err_t begin_log(const struct replay *r, struct commitlog *log, struct fail *fail)
 {
-    uint64_t *flushed = calloc(r->shards, sizeof *flushed);
-    ensure(flushed != NULL);
+    uint64_t *flushed = xcalloc(r->shards, sizeof *flushed);
     for (uint32_t i = 0; i < r->shards; i++)
         flushed[i] = store_flushed_seq(r->stores[i]);
     err_t err = commitlog_begin(log, flushed, fail);
@@ -176,11 +174,10 @@ err_t replay_log(struct commitlog *log, struct store **stores, uint32_t shards,
                        .shares_count = shares_count,
                        .threads = threads,
                        .progress = {.all = commitlog_segments(log)}};
-    r.shares = calloc(shares_count, sizeof *r.shares);
-    r.lists = calloc(shards, sizeof *r.lists);
-    r.collected = calloc(shards, sizeof *r.collected);
-    r.losses = calloc(shards, sizeof *r.losses);
-    ensure(r.shares && r.lists && r.collected && r.losses);
+    r.shares = xcalloc(shares_count, sizeof *r.shares);
+    r.lists = xcalloc(shards, sizeof *r.lists);
+    r.collected = xcalloc(shards, sizeof *r.collected);
+    r.losses = xcalloc(shards, sizeof *r.losses);
     for (uint32_t i = 0; i < shares_count; i++)
         r.shares[i] = (struct replay_share){.replay = &r, .first = i};
     bool is_damaged = false;

@@ -27,9 +27,8 @@ void turn_init(struct turn *t, struct machines *m, uint32_t thread, struct now n
                        .take = take};
     list_init(&t->log_line);
     list_init(&t->log_out);
-    t->queues = calloc(loops + TURN_SERVICES + m->passwords_count, sizeof *t->queues);
-    t->awake = calloc(shards, sizeof *t->awake);
-    ensure(t->queues && t->awake);
+    t->queues = xcalloc(loops + TURN_SERVICES + m->passwords_count, sizeof *t->queues);
+    t->awake = xcalloc(shards, sizeof *t->awake);
     for (uint32_t i = thread; t->kind == TURN_LOOP && i < shards; i += loops)
         turn_awake(t, &m->shards[i]);
 }

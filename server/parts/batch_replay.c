@@ -209,8 +209,7 @@ void batch_replay_new(struct shard *s)
                                             .is_idle = is_idle,
                                             .metrics = metrics,
                                             .free = free_part};
-    struct batch_replay *b = calloc(1, sizeof *b);
-    ensure(b != NULL);
+    struct batch_replay *b = xcalloc(1, sizeof *b);
     b->part.calls = &calls;
     b->sender.reply = reply;
     b->shard = s;

@@ -250,8 +250,7 @@ static struct update *update_new(struct counters *c, struct message_bytes *ask)
         c->spares = u->next;
         c->spares_count--;
     } else {
-        u = calloc(1, sizeof *u);
-        ensure(u != NULL);
+        u = xcalloc(1, sizeof *u);
         arena_init(&u->arena, 0);
     }
     u->sender.reply = reply;
@@ -651,8 +650,7 @@ static bool lead_counter(struct part *p, struct message *m)
         return true;
     if (!mutation_deletes_at_large(&r.mutation))
         return lead(c, &r, c->shard->host.now.mono);
-    struct look *l = calloc(1, sizeof *l);
-    ensure(l != NULL);
+    struct look *l = xcalloc(1, sizeof *l);
     l->ask = r.ask;
     l->since = c->shard->host.now.mono;
     look_later(c, l);
@@ -729,8 +727,7 @@ static const struct part_calls calls = {
 
 void counters_new(struct shard *s)
 {
-    struct counters *c = calloc(1, sizeof *c);
-    ensure(c != NULL);
+    struct counters *c = xcalloc(1, sizeof *c);
     c->part.calls = &calls;
     c->shard = s;
     c->looks_end = &c->looks;

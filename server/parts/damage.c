@@ -40,8 +40,7 @@ static err_t drop_entries(struct shard *s, const struct table *t, struct bytes c
     while (tree_entry_next(&it, &e)) {
         if (!e.damaged)
             continue;
-        damaged = realloc(damaged, (count + 1) * sizeof *damaged);
-        ensure(damaged != NULL);
+        damaged = xrealloc(damaged, (count + 1) * sizeof *damaged);
         damaged[count++] = e;
     }
     err_t err = count ? note_promises(s, t) : OK;
@@ -169,8 +168,7 @@ void damage_new(struct shard *s)
                                             .drain = drain,
                                             .metrics = metrics,
                                             .free = free_part};
-    struct damage *d = calloc(1, sizeof *d);
-    ensure(d != NULL);
+    struct damage *d = xcalloc(1, sizeof *d);
     *d = (struct damage){.part.calls = &calls, .shard = s, .due = MONO_NEVER};
     shard_add_part(s, &d->part);
 }

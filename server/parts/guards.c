@@ -115,8 +115,7 @@ static void free_part(struct part *p)
 void guards_new(struct shard *s)
 {
     static const struct part_calls calls = {.admin = admin, .flushed = flushed, .free = free_part};
-    struct guards *g = malloc(sizeof *g);
-    ensure(g != NULL);
+    struct guards *g = xmalloc(sizeof *g);
     *g = (struct guards){{&calls}, s};
     watch_partitions(s);
     shard_add_part(s, &g->part);

@@ -338,8 +338,7 @@ static const struct part_calls calls = {.view_changed = view_changed,
 
 void handover_new(struct shard *s)
 {
-    struct handover *h = calloc(1, sizeof *h);
-    ensure(h != NULL);
+    struct handover *h = xcalloc(1, sizeof *h);
     h->part.calls = &calls;
     h->sender.reply = reply;
     h->shard = s;

@@ -95,8 +95,7 @@ static void keeps_told(struct sender *sender, struct message *m);
 
 void hinter_new(struct shard *s)
 {
-    struct hinter *h = calloc(1, sizeof *h);
-    ensure(h != NULL);
+    struct hinter *h = xcalloc(1, sizeof *h);
     h->part.calls = &hinter_calls;
     h->sender.reply = reply;
     h->keeps_sender.reply = keeps_told;
@@ -182,8 +181,7 @@ static void keep(struct buf *to, struct bytes b)
 
 static struct batch *batch_new(struct target *t)
 {
-    struct batch *b = calloc(1, sizeof *b);
-    ensure(b != NULL);
+    struct batch *b = xcalloc(1, sizeof *b);
     arena_init(&b->arena, 0);
     b->target = t;
     b->number = ++t->batches_count;
@@ -515,8 +513,7 @@ static void target_add(struct hinter *h, struct bytes id)
             t->at_end = false; /* there may be new ones behind those that are on their way */
             return;
         }
-    struct target *t = calloc(1, sizeof *t);
-    ensure(t != NULL);
+    struct target *t = xcalloc(1, sizeof *t);
     memcpy(t->id.b, id.p, id.n);
     list_init(&t->batches);
     /* What is found first, after a start, waits since before it. */

@@ -296,8 +296,7 @@ static const struct part_calls calls = {
 
 void partition_denylist_new(struct shard *s, const struct denylist_options *o)
 {
-    struct partition_denylist *d = calloc(1, sizeof *d);
-    ensure(d != NULL);
+    struct partition_denylist *d = xcalloc(1, sizeof *d);
     d->part.calls = &calls;
     d->sender.reply = reply;
     d->shard = s;

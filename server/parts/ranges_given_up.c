@@ -597,8 +597,7 @@ static const struct part_calls calls = {.admin = admin,
 
 void ranges_given_up_new(struct shard *s)
 {
-    struct ranges_given_up *g = calloc(1, sizeof *g);
-    ensure(g != NULL);
+    struct ranges_given_up *g = xcalloc(1, sizeof *g);
     g->part.calls = &calls;
     g->sender.reply = reply;
     g->shard = s;

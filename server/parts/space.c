@@ -69,8 +69,7 @@ void space_new(struct shard *s)
 {
     static const struct part_calls calls = {
         .tick = look_at_room, .flushed = look_at_room, .free = space_free};
-    struct space *x = calloc(1, sizeof *x);
-    ensure(x != NULL);
+    struct space *x = xcalloc(1, sizeof *x);
     *x = (struct space){.part.calls = &calls, .shard = s};
     shard_add_part(s, &x->part);
 }

@@ -12,8 +12,7 @@ static void reply(struct sender *sender, struct message *m);
 
 void upkeep_new(struct shard *s)
 {
-    struct upkeep *u = calloc(1, sizeof *u);
-    ensure(u != NULL);
+    struct upkeep *u = xcalloc(1, sizeof *u);
     u->part.calls = &upkeep_calls;
     u->sender.reply = reply;
     u->shard = s;

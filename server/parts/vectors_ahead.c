@@ -127,8 +127,7 @@ static const struct part_calls calls = {.view_changed = view_changed,
 
 void vectors_ahead_new(struct shard *s)
 {
-    struct vectors_ahead *l = calloc(1, sizeof *l);
-    ensure(l != NULL);
+    struct vectors_ahead *l = xcalloc(1, sizeof *l);
     l->part.calls = &calls;
     l->shard = s;
     shard_add_part(s, &l->part);

@@ -106,8 +106,7 @@ void admin_view_status(struct shard *s, struct message_admin *m)
         return;
     }
     struct view_status *all =
-        calloc(1, sizeof *all + v->members_count * sizeof(struct message_read));
-    ensure(all != NULL);
+        xcalloc(1, sizeof *all + v->members_count * sizeof(struct message_read));
     all->sender.reply = reply;
     all->shard = s;
     all->asked = m;

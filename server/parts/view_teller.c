@@ -57,8 +57,7 @@ static struct status_row *row_of(struct view_teller *t, const struct mview *v)
             return row;
         }
     }
-    struct status_row *row = calloc(1, sizeof *row);
-    ensure(row != NULL);
+    struct status_row *row = xcalloc(1, sizeof *row);
     row->pk = pk;
     /* A view that is there at the start has its row: SUCCESS is not taken back meanwhile. */
     row->told = t->schema ? STATUS_NONE : STATUS_STARTED;
@@ -317,8 +316,7 @@ static const struct part_calls calls = {
 
 void view_teller_new(struct shard *s)
 {
-    struct view_teller *t = calloc(1, sizeof *t);
-    ensure(t != NULL);
+    struct view_teller *t = xcalloc(1, sizeof *t);
     t->part.calls = &calls;
     t->sender.reply = reply;
     t->shard = s;

@@ -52,8 +52,7 @@ bool claims_admit(struct claims *c, uint64_t partition, const struct claim *x, s
     if (x->who == 0)
         return true;
     if (c->held == NULL)
-        c->held = calloc(PLACES, sizeof *c->held);
-    ensure(c->held != NULL);
+        c->held = xcalloc(PLACES, sizeof *c->held);
     struct held_claim *h = &c->held[partition % PLACES];
     claims_release(c, partition, x);
     if (claims_have(c, partition, now) && h->who != x->who && !goes_before(x, h))

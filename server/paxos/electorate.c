@@ -188,8 +188,7 @@ void electorate_ask(struct electorate *e, uint32_t voters, struct ask *ask)
     if (ask->what == ROUND_COMMIT)
         note_decision(e, ask->proposal.mutation);
     for (uint32_t left = voters; left; left &= left - 1, a->out++) {
-        struct question *q = calloc(1, sizeof *q);
-        ensure(q != NULL);
+        struct question *q = xcalloc(1, sizeof *q);
         q->electorate = e;
         q->attempt = *a->attempt;
         q->voter = (uint8_t)__builtin_ctz(left);

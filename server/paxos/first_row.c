@@ -59,8 +59,7 @@ void first_row_read(struct proposer *p, struct message_cas *c)
 {
     static const struct read_position start;
     struct execute_host *h = &p->shard->host;
-    struct first_row *x = calloc(1, sizeof *x);
-    ensure(x != NULL);
+    struct first_row *x = xcalloc(1, sizeof *x);
     arena_init(&x->arena, 0);
     x->sender.reply = take_reply;
     x->proposer = p;

@@ -77,8 +77,7 @@ struct served {
 struct forwards *forwards_new(struct shard *s, void (*take)(void *ctx, struct message_cas *c),
                               void *ctx)
 {
-    struct forwards *f = calloc(1, sizeof *f);
-    ensure(f != NULL);
+    struct forwards *f = xcalloc(1, sizeof *f);
     f->shard = s;
     f->take = take;
     f->ctx = ctx;
@@ -283,8 +282,7 @@ void forwards_drain(struct forwards *f)
 void forwards_send(struct forwards *f, struct message_cas *c, const struct member *m)
 {
     struct shard *s = f->shard;
-    struct sent *x = calloc(1, sizeof *x);
-    ensure(x != NULL);
+    struct sent *x = xcalloc(1, sizeof *x);
     x->sender.reply = take_reply;
     x->forwards = f;
     x->cas = c;
@@ -314,8 +312,7 @@ void forwards_send(struct forwards *f, struct message_cas *c, const struct membe
 static struct served *served_new(struct forwards *f, struct message *asked,
                                  void (*reply)(struct sender *, struct message *))
 {
-    struct served *x = calloc(1, sizeof *x);
-    ensure(x != NULL);
+    struct served *x = xcalloc(1, sizeof *x);
     x->sender.reply = reply;
     x->forwards = f;
     x->asked = asked;

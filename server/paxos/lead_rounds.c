@@ -203,8 +203,7 @@ static void take_reply(struct sender *sender, struct message *m)
 
 struct lead *lead_new(struct proposer *p, struct bytes names, void (*take_progress)(struct lead *))
 {
-    struct lead *l = calloc(1, sizeof *l);
-    ensure(l != NULL);
+    struct lead *l = xcalloc(1, sizeof *l);
     l->asker = (struct asker){.sender.reply = take_reply,
                               .proposer = p,
                               .attempt = &l->joint.attempt,

@@ -48,8 +48,7 @@ struct leftovers {
 
 struct leftovers *leftovers_new(struct shard *s, struct proposer *p)
 {
-    struct leftovers *l = calloc(1, sizeof *l);
-    ensure(l != NULL);
+    struct leftovers *l = xcalloc(1, sizeof *l);
     l->shard = s;
     l->proposer = p;
     l->due = MONO_NEVER;
@@ -88,8 +87,7 @@ static struct note *note_of(struct leftovers *l, struct leftover x)
     struct note *n = map_get(&l->notes, name);
     if (n || l->notes_bytes > NOTES_BYTES_MAX)
         return n;
-    n = calloc(1, sizeof *n + name.n);
-    ensure(n != NULL);
+    n = xcalloc(1, sizeof *n + name.n);
     n->name = bytes_of(memcpy(n + 1, name.p, name.n), name.n);
     n->what = (struct leftover){x.rounds_id, bytes_of(n->name.p + x.ck.n, x.key.n),
                                 bytes_of(n->name.p, x.ck.n), x.id};

@@ -52,8 +52,7 @@ static void take_reply(struct sender *sender, struct message *m)
 static struct missed_one *add(struct missed *m, struct missed_one *x, struct coord_mutation one)
 {
     if (x == NULL) {
-        x = calloc(1, sizeof *x);
-        ensure(x != NULL);
+        x = xcalloc(1, sizeof *x);
         arena_init(&x->arena, 0);
         x->sender.reply = take_reply;
         x->missed = m;

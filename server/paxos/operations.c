@@ -260,8 +260,7 @@ static const struct part_calls operations_calls = {
 
 struct operations *operations_new(struct shard *s)
 {
-    struct operations *o = calloc(1, sizeof *o);
-    ensure(o != NULL);
+    struct operations *o = xcalloc(1, sizeof *o);
     o->part.calls = &operations_calls;
     o->shard = s;
     o->forwards = forwards_new(s, take_operation, o);

@@ -34,8 +34,7 @@ enum {
 
 struct proposer *proposer_new(struct shard *s, struct forwards *f)
 {
-    struct proposer *p = calloc(1, sizeof *p);
-    ensure(p != NULL);
+    struct proposer *p = xcalloc(1, sizeof *p);
     p->shard = s;
     p->forwards = f;
     p->missed.shard = s;
@@ -312,8 +311,7 @@ static struct batch *new_batch(struct proposer *p, struct partition *partition,
 {
     const struct message_cas *c = first->cas;
     size_t key = partition->key.n, ks = c->table->keyspace.n;
-    struct batch *b = calloc(1, sizeof *b + key + ks + c->dc.n);
-    ensure(b != NULL);
+    struct batch *b = xcalloc(1, sizeof *b + key + ks + c->dc.n);
     uint8_t *text = (uint8_t *)(b + 1);
     memcpy(text, partition->key.p, key);
     memcpy(text + key, c->table->keyspace.p, ks);
@@ -602,8 +600,7 @@ void proposer_take_outcome(struct batch *b)
 static struct partition *find_partition(struct proposer *p, const struct message_cas *c)
 {
     size_t id = sizeof c->table->id.b;
-    struct partition *x = malloc(sizeof *x + id + c->key.n);
-    ensure(x != NULL);
+    struct partition *x = xmalloc(sizeof *x + id + c->key.n);
     uint8_t *text = (uint8_t *)(x + 1);
     memcpy(text, c->table->id.b, id);
     memcpy(text + id, c->key.p, c->key.n);
@@ -670,8 +667,7 @@ void proposer_take(struct proposer *p, struct message_cas *c)
                                WAITING_MAX));
         return;
     }
-    struct operation *o = calloc(1, sizeof *o);
-    ensure(o != NULL);
+    struct operation *o = xcalloc(1, sizeof *o);
     o->cas = c;
     o->deadline = deadline_of(p, c);
     int64_t waited_us =

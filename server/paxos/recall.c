@@ -40,8 +40,7 @@ void recall_free(struct recall *r)
 static struct recall_bucket *bucket_of(struct recall *r, uint64_t *partition)
 {
     if (r->buckets == NULL)
-        r->buckets = calloc(BUCKETS, sizeof *r->buckets);
-    ensure(r->buckets != NULL);
+        r->buckets = xcalloc(BUCKETS, sizeof *r->buckets);
     *partition |= *partition == 0;
     return &r->buckets[*partition % BUCKETS];
 }
@@ -119,8 +118,7 @@ static uint64_t mark_of(uint64_t partition, struct ballot b)
 void recall_note_written(struct recall *r, uint64_t partition, struct ballot decision)
 {
     if (r->written == NULL)
-        r->written = calloc(WRITTEN, sizeof *r->written);
-    ensure(r->written != NULL);
+        r->written = xcalloc(WRITTEN, sizeof *r->written);
     r->written[partition % WRITTEN] = mark_of(partition, decision);
 }
 

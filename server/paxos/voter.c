@@ -47,8 +47,7 @@ struct voter {
 
 struct voter *voter_new(struct shard *s, struct leftovers *l)
 {
-    struct voter *v = calloc(1, sizeof *v);
-    ensure(v != NULL);
+    struct voter *v = xcalloc(1, sizeof *v);
     v->shard = s;
     v->leftovers = l;
     ceiling_begin(&v->ceiling, s);

@@ -124,8 +124,7 @@ static err_t mend_voter(struct write_back *w, const struct shown *s, uint32_t vo
                         struct bytes mutation)
 {
     struct execute_host *h = &w->shard->host;
-    struct written_back *x = malloc(sizeof *x);
-    ensure(x != NULL);
+    struct written_back *x = xmalloc(sizeof *x);
     *x = (struct written_back){.message.head.sender = w->sender,
                                .view = view_ref(w->view),
                                .attempt = w->attempt,

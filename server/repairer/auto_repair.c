@@ -288,8 +288,7 @@ static int64_t repaired_s(const struct auto_repair *a, const struct auto_repair_
 static void tell_members(struct auto_repair *a)
 {
     const struct view *v = env_of(a)->view;
-    struct permits_member *all = calloc(v->members_count, sizeof *all);
-    ensure(all != NULL);
+    struct permits_member *all = xcalloc(v->members_count, sizeof *all);
     for (uint32_t i = 0; i < v->members_count; i++) {
         const struct member *m = &v->members[i];
         bool is_spared = member_has(m, TROUBLE_STUCK) || member_has(m, TROUBLE_OVER);
@@ -419,8 +418,7 @@ static void start(struct auto_repair *a, uint64_t key, bool forced)
         schedule_put_off(a->schedule, now_of(a), key);
         return;
     }
-    struct run *x = calloc(1, sizeof *x);
-    ensure(x != NULL);
+    struct run *x = xcalloc(1, sizeof *x);
     *x = (struct run){.next = a->runs, .a = a, .key = key};
     a->runs = x;
     a->latency_due = now_of(a).mono;
@@ -475,8 +473,7 @@ static void send_asks(struct auto_repair *a)
 {
     struct permits_send s;
     while (permits_next_send(schedule_permits(a->schedule), now_of(a), &s)) {
-        struct permit_ask *x = calloc(1, sizeof *x);
-        ensure(x != NULL);
+        struct permit_ask *x = xcalloc(1, sizeof *x);
         x->id = s.id;
         x->message.head = (struct message){.sender = &a->permits_sender,
                                            .from = a->shard->id,
@@ -643,8 +640,7 @@ static const struct part_calls auto_repair_calls = {.message = message,
 
 void auto_repair_new(struct shard *s, struct repairer *r)
 {
-    struct auto_repair *a = calloc(1, sizeof *a);
-    ensure(a != NULL);
+    struct auto_repair *a = xcalloc(1, sizeof *a);
     a->part.calls = &auto_repair_calls;
     a->permits_sender.reply = permit_reply;
     a->latency_sender.reply = latency_reply;

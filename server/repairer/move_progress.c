@@ -10,8 +10,7 @@ static struct move_peer *peer_of(struct move_progress *p, member_number number)
     for (size_t i = 0; i < p->count; i++)
         if (p->peers[i].number == number)
             return &p->peers[i];
-    p->peers = realloc(p->peers, (p->count + 1) * sizeof *p->peers);
-    ensure(p->peers != NULL);
+    p->peers = xrealloc(p->peers, (p->count + 1) * sizeof *p->peers);
     p->peers[p->count] = (struct move_peer){.number = number};
     return &p->peers[p->count++];
 }
@@ -82,8 +81,7 @@ struct move_progress move_progress_copy(const struct move_progress *p)
 {
     struct move_progress out = {.count = p->count};
     if (p->count) {
-        out.peers = malloc(p->count * sizeof *out.peers);
-        ensure(out.peers != NULL);
+        out.peers = xmalloc(p->count * sizeof *out.peers);
         memcpy(out.peers, p->peers, p->count * sizeof *out.peers);
     }
     return out;

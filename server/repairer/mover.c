@@ -194,8 +194,7 @@ static struct move_progress progress_of(const struct mover *m)
 /* Tells control, which tells all others. */
 static void say(struct mover *m)
 {
-    struct message_progress *x = calloc(1, sizeof *x);
-    ensure(x != NULL);
+    struct message_progress *x = xcalloc(1, sizeof *x);
     struct move_progress p = progress_of(m);
     *x = (struct message_progress){
         .head = {.from = m->shard->id, .to = ENDPOINT_CONTROL, .verb = VERB_PROGRESS},
@@ -307,8 +306,7 @@ static const struct part_calls calls = {.admin = admin,
 
 void mover_new(struct shard *s, struct repairer *r)
 {
-    struct mover *m = calloc(1, sizeof *m);
-    ensure(m != NULL);
+    struct mover *m = xcalloc(1, sizeof *m);
     m->part.calls = &calls;
     m->sender.reply = told;
     m->shard = s;

@@ -80,8 +80,7 @@ static void say_rebuilt(struct shard *s, const struct table *const *lost, size_t
 /* Nothing is missing any more. */
 static err_t end_rebuild(struct shard *s, const struct message_rebuild *m)
 {
-    const struct table **lost = malloc((m->alone_count + 1) * sizeof *lost);
-    ensure(lost != NULL);
+    const struct table **lost = xmalloc((m->alone_count + 1) * sizeof *lost);
     size_t count = lost_tables(s, m, lost);
     err_t err = store_rebuilt(s->store, lost, count);
     if (err == OK)
@@ -159,8 +158,7 @@ static void tell_of_holes(struct shard *s)
     for (size_t i = 0; (t = schema_next_table(s->host.schema, NULL, &i));)
         if (store_has_holes(s->store, t) && !table_is_local(t)) /* see parts/damage.h */
             say_holes(s, t);
-    struct message_rebuild *m = calloc(1, sizeof *m);
-    ensure(m != NULL);
+    struct message_rebuild *m = xcalloc(1, sizeof *m);
     m->head = (struct message){.from = s->id, .to = 0, .verb = VERB_REBUILD};
     message_push(&s->out, &m->head);
 }
@@ -176,8 +174,7 @@ void rebuild_tell(struct shard *s, uint8_t *told)
         tell_of_holes(s);
     if (lacks == *told)
         return;
-    struct message_lacks *m = calloc(1, sizeof *m);
-    ensure(m != NULL);
+    struct message_lacks *m = xcalloc(1, sizeof *m);
     *m = (struct message_lacks){.head = {.from = s->id, .to = ENDPOINT_CONTROL, .verb = VERB_LACKS},
                                 .lacks = lacks};
     *told = lacks;
@@ -215,16 +212,14 @@ static void reply(struct sender *sender, struct message *m);
 
 void rebuilder_new(struct shard *s, struct repairer *repairer)
 {
-    struct rebuilder *r = calloc(1, sizeof *r);
-    ensure(r != NULL);
+    struct rebuilder *r = xcalloc(1, sizeof *r);
     r->part.calls = &calls;
     r->sender.reply = reply;
     r->shard = s;
     r->repairer = repairer;
     r->again_us = AGAIN_US;
     r->rebuilding_count = s->node->topology.shards;
-    r->rebuilding = calloc(2, r->rebuilding_count);
-    ensure(r->rebuilding != NULL);
+    r->rebuilding = xcalloc(2, r->rebuilding_count);
     r->told = r->rebuilding + r->rebuilding_count;
     memset(r->rebuilding, 1, r->rebuilding_count);
     arena_init(&r->arena, 0);

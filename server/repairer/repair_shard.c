@@ -49,8 +49,7 @@ static void check_reply(struct sender *sender, struct message *m);
 
 void repair_shard_new(struct shard *s)
 {
-    struct repair_shard *r = calloc(1, sizeof *r);
-    ensure(r != NULL);
+    struct repair_shard *r = xcalloc(1, sizeof *r);
     r->part.calls = &calls;
     r->checks_sender.reply = check_reply;
     r->shard = s;

@@ -25,8 +25,7 @@ static const struct part_calls repairer_calls;
 
 struct repairer *repairer_new(struct shard *s)
 {
-    struct repairer *r = calloc(1, sizeof *r);
-    ensure(r != NULL);
+    struct repairer *r = xcalloc(1, sizeof *r);
     r->part.calls = &repairer_calls;
     r->shard = s;
     list_init(&r->gathers);
@@ -289,8 +288,7 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
     const struct repair_plan *plan = command_plan(c);
     const struct repair_options *o = command_options(c);
     const struct repair_group *g = &plan->groups[group];
-    struct repair_run *x = calloc(1, sizeof *x);
-    ensure(x != NULL);
+    struct repair_run *x = xcalloc(1, sizeof *x);
     x->repairer = r;
     x->command = c;
     x->group = group;
@@ -376,8 +374,7 @@ static void ask_next(struct repair_run *x)
     struct repair_request q;
     repair_session_set_rate(x->machine, command_session_rate(x->command));
     while (repair_session_next(x->machine, now_of(x->repairer), &q)) {
-        struct send *h = calloc(1, sizeof *h);
-        ensure(h != NULL);
+        struct send *h = xcalloc(1, sizeof *h);
         h->sender.reply = take_answer;
         h->run = x;
         h->request = q;

@@ -150,8 +150,7 @@ static void say(struct command *c, enum repair_line_kind kind, struct buf *text)
 {
     if (c->lines_count == c->lines_room) {
         c->lines_room = c->lines_room ? 2 * c->lines_room : 8;
-        c->lines = realloc(c->lines, c->lines_room * sizeof *c->lines);
-        ensure(c->lines != NULL);
+        c->lines = xrealloc(c->lines, c->lines_room * sizeof *c->lines);
     }
     c->lines[c->lines_count++] = (struct line){now_of(c).wall, kind, *text};
     c->lines_bytes += text->n;
@@ -610,8 +609,7 @@ void commands_trim(struct repairer *r)
 
 static struct command *command_new(struct repairer *r, const struct repairer_command *q)
 {
-    struct command *c = calloc(1, sizeof *c);
-    ensure(c != NULL);
+    struct command *c = xcalloc(1, sizeof *c);
     arena_init(&c->arena, 0);
     c->repairer = r;
     c->view = view_ref(repairer_env(r)->view);

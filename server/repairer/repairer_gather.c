@@ -317,8 +317,7 @@ static void take_part(struct sender *sender, struct message *m)
 void gather_start(struct repairer *r, const struct repair_ask *ask, struct message_bytes *to)
 {
     const struct topology *t = &r->shard->node->topology;
-    struct merged_ask *g = calloc(1, sizeof *g);
-    ensure(g != NULL);
+    struct merged_ask *g = xcalloc(1, sizeof *g);
     arena_init(&g->arena, 0);
     g->sender.reply = take_part;
     g->repairer = r;

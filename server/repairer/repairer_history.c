@@ -23,8 +23,7 @@ static void reply(struct sender *sender, struct message *m);
 
 struct repair_history *history_new(struct repairer *r)
 {
-    struct repair_history *h = calloc(1, sizeof *h);
-    ensure(h != NULL);
+    struct repair_history *h = xcalloc(1, sizeof *h);
     h->sender.reply = reply;
     h->repairer = r;
     arena_init(&h->arena, 0);

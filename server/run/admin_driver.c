@@ -25,8 +25,7 @@ static void serve_clients(void *ctx, bool on, bool force)
     turn_route(turn, &s->machines.control.out);
     log_info("admin", on ? "taking clients again" : "letting the clients go, and taking no more");
     for (uint32_t i = 0; i < s->machines.loops_count; i++) {
-        struct message_serve *m = calloc(1, sizeof *m);
-        ensure(m != NULL);
+        struct message_serve *m = xcalloc(1, sizeof *m);
         m->head = (struct message){.from = ENDPOINT_CONTROL,
                                    .to = (uint16_t)i,
                                    .verb = VERB_SERVE,

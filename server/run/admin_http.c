@@ -306,9 +306,8 @@ static void accept_client(struct listener *l, int fd, const struct sockaddr_stor
         return;
     }
     if (h->buffer == NULL)
-        h->buffer = malloc(STREAM_READ_BYTES_MIN);
-    struct admin_connection *c = calloc(1, sizeof *c);
-    ensure(c && h->buffer);
+        h->buffer = xmalloc(STREAM_READ_BYTES_MIN);
+    struct admin_connection *c = xcalloc(1, sizeof *c);
     struct sockaddr_storage dialled = {0};
     socklen_t size = sizeof dialled;
     if (getsockname(fd, (struct sockaddr *)&dialled, &size) != 0)
@@ -384,8 +383,7 @@ err_t admin_http_open(const struct config *c, struct admin *admin, const struct 
     *out = NULL;
     if (c->admin_port == 0)
         return OK;
-    struct admin_http *h = calloc(1, sizeof *h);
-    ensure(h != NULL);
+    struct admin_http *h = xcalloc(1, sizeof *h);
     h->listener = (struct listener){
         .component = "admin", .accepts_max = ACCEPT_MAX, .take = accept_client, .fd = -1};
     h->now = now;

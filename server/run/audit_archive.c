@@ -117,9 +117,8 @@ static void look_at_files(struct archive *a)
     int found = scandir(a->directory, &names, audit_file_is_one, alphasort);
     if (found < 0)
         return;
-    struct file *files = calloc((size_t)found + 1, sizeof *files);
+    struct file *files = xcalloc((size_t)found + 1, sizeof *files);
     size_t count = 0, known = 0;
-    ensure(files != NULL);
     audit_file_name(&a->options, time(NULL) - WRITTEN_S, now);
     for (int i = 0; i < found; i++) {
         int order = -1;
@@ -189,8 +188,7 @@ void audit_archive_start(const struct audit_options *o, const char *data_directo
     if (!o->enabled || o->archive_command == NULL || *o->archive_command == 0)
         return;
     a.options = *o;
-    a.command = strdup(o->archive_command);
-    ensure(a.command != NULL);
+    a.command = xstrdup(o->archive_command);
     audit_file_directory(o, data_directory, a.directory);
     sigfillset(&all); /* signals are the main thread's */
     pthread_sigmask(SIG_SETMASK, &all, &before);

@@ -342,8 +342,7 @@ void connections_accept_fd(struct thread *t, struct message *m)
         message_free(m);
         return;
     }
-    struct connection *c = calloc(1, sizeof *c);
-    ensure(c != NULL);
+    struct connection *c = xcalloc(1, sizeof *c);
     c->thread = t;
     c->fd = x->fd;
     c->peer = container_of(x, struct accepted, m)->peer;
@@ -361,10 +360,8 @@ void connections_accept_fd(struct thread *t, struct message *m)
     pthread_mutex_lock(&t->sockets_lock);
     list_push_back(&t->sockets, &c->socket);
     pthread_mutex_unlock(&t->sockets_lock);
-    if (t->read_buffer == NULL) {
-        t->read_buffer = malloc(READ_BYTES);
-        ensure(t->read_buffer != NULL);
-    }
+    if (t->read_buffer == NULL)
+        t->read_buffer = xmalloc(READ_BYTES);
     ev_io_start(t->ev, &c->in);
     message_free(m);
 }
@@ -453,8 +450,7 @@ static struct peer *find_peer(struct client_port *l, const struct sockaddr_stora
     if (p)
         return p;
     sweep_peers(l);
-    p = calloc(1, sizeof *p);
-    ensure(p != NULL);
+    p = xcalloc(1, sizeof *p);
     p->address = address;
     map_put(&l->peers, address_client(&p->address), p);
     return p;
@@ -493,8 +489,7 @@ static void send_accepted(struct server *s, struct message_connection *m, uint16
 
 void connections_take_owner(struct server *s, int fd)
 {
-    struct accepted *accepted = calloc(1, sizeof *accepted);
-    ensure(accepted != NULL);
+    struct accepted *accepted = xcalloc(1, sizeof *accepted);
     accepted->is_owner = true;
     accepted->m.fd = fd;
     snprintf(accepted->m.address, sizeof accepted->m.address, "127.0.0.1");
@@ -513,8 +508,7 @@ static void hand_over(struct listener *listener, int fd, const struct sockaddr_s
         close(fd);
         return;
     }
-    struct accepted *accepted = calloc(1, sizeof *accepted);
-    ensure(accepted != NULL);
+    struct accepted *accepted = xcalloc(1, sizeof *accepted);
     accepted->peer = peer;
     if (s->tls)
         accepted->stream = stream_open(s->tls, fd, address_of_socket(from));
@@ -558,8 +552,7 @@ static err_t listen_on(struct server *s, struct client_port *l, const char *addr
 err_t listeners_open(struct server *s, struct fail *fail)
 {
     const struct config *c = s->config;
-    s->listeners = calloc(2, sizeof *s->listeners);
-    ensure(s->listeners != NULL);
+    s->listeners = xcalloc(2, sizeof *s->listeners);
     s->listeners[0].peers_sweep_at = PEERS_SWEEP_MIN;
     uint64_t *seed = &s->listeners[0].peers.seed; /* addresses come from outside */
     if (getrandom(seed, sizeof *seed, 0) != sizeof *seed)

@@ -97,13 +97,11 @@ static void on_timer(struct ev_loop *ev, ev_timer *w, int events)
 
 struct internode *internode_new(const struct internode_options *o)
 {
-    struct internode *n = calloc(1, sizeof *n);
-    ensure(n != NULL);
+    struct internode *n = xcalloc(1, sizeof *n);
     n->o = *o;
     n->lane = lane_new(&o->lane);
     n->timer_at = MONO_NEVER;
-    n->read_buffer = malloc(READ_BYTES);
-    ensure(n->read_buffer != NULL);
+    n->read_buffer = xmalloc(READ_BYTES);
     list_init(&n->connections);
     newcomers_init(&n->newcomers, o->newcomers_max);
     ev_timer_init(&n->timer, on_timer, 0, 0);
@@ -355,8 +353,7 @@ static void take_socket(struct connection *c, int fd)
 
 static struct connection *connection_new(struct internode *n, struct link *link, int fd)
 {
-    struct connection *c = calloc(1, sizeof *c);
-    ensure(c != NULL);
+    struct connection *c = xcalloc(1, sizeof *c);
     c->n = n;
     c->link = link;
     take_socket(c, fd);

@@ -121,8 +121,7 @@ static int no_password(char *out, int size, int writes, void *ctx)
 
 static struct material *material_of(struct bytes text)
 {
-    struct material *m = calloc(1, sizeof *m);
-    ensure(m != NULL);
+    struct material *m = xcalloc(1, sizeof *m);
     m->trusted = sk_X509_new_null();
     BIO *keys = BIO_new_mem_buf(text.p, (int)text.n);
     ensure(m->trusted && keys);
@@ -232,10 +231,8 @@ static void *run(void *keys)
 
 struct internode_keys *internode_keys_begin(const struct internode_keys_options *o)
 {
-    struct internode_keys *k = calloc(1, sizeof *k);
-    ensure(k != NULL);
-    k->path = strdup(o->path);
-    ensure(k->path != NULL);
+    struct internode_keys *k = xcalloc(1, sizeof *k);
+    k->path = xstrdup(o->path);
     k->options = o;
     arena_init(&k->arena, 0);
     k->fail.arena = &k->arena;

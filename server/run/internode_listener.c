@@ -74,8 +74,7 @@ static void on_silence(struct ev_loop *ev, ev_timer *w, int events)
 static void accept_link(struct listener *listener, int fd, const struct sockaddr_storage *from)
 {
     struct internode_listener *l = container_of(listener, struct internode_listener, listener);
-    struct silent *c = calloc(1, sizeof *c);
-    ensure(c != NULL);
+    struct silent *c = xcalloc(1, sizeof *c);
     c->l = l;
     c->fd = fd;
     int head = LINK_HELLO_HEAD;
@@ -94,8 +93,7 @@ err_t internode_listen(struct address at, uint32_t newcomers_max,
                        void (*adopt)(void *ctx, uint16_t lane, int fd), void *ctx,
                        struct internode_listener **out, struct fail *fail)
 {
-    struct internode_listener *l = calloc(1, sizeof *l);
-    ensure(l != NULL);
+    struct internode_listener *l = xcalloc(1, sizeof *l);
     l->listener =
         (struct listener){.component = "internode", .accepts_max = ACCEPT_MAX, .take = accept_link};
     l->adopt = adopt;

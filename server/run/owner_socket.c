@@ -92,9 +92,8 @@ static void on_accept_again(struct ev_loop *ev, ev_timer *w, int events)
 
 err_t owner_socket_open(struct server *s, struct owner_socket **out, struct fail *fail)
 {
-    struct owner_socket *o = calloc(1, sizeof *o);
+    struct owner_socket *o = xcalloc(1, sizeof *o);
     struct sockaddr_un at;
-    ensure(o != NULL);
     o->server = s;
     for (int i = 0; i < SPARES; i++)
         atomic_init(&o->spares[i], -1);

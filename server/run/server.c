@@ -421,8 +421,7 @@ static void send_message(struct server *s, struct message *m)
 static void adopt(void *ctx, uint16_t lane, int fd)
 {
     struct server *s = ctx;
-    struct message_socket *m = calloc(1, sizeof *m);
-    ensure(m != NULL);
+    struct message_socket *m = xcalloc(1, sizeof *m);
     uint32_t index =
         lane == LINK_LANE_CONTROL ? s->machines.loops_count : lane % s->machines.loops_count;
     m->head = (struct message){.to = (uint16_t)(ENDPOINT_LANE + index), .verb = VERB_CONNECTION};
@@ -478,8 +477,7 @@ static void make_lane(struct server *s, struct thread *t)
 static void make_threads(struct server *s)
 {
     s->threads_count = s->machines.loops_count + TURN_SERVICES + s->machines.passwords_count;
-    s->threads = calloc(s->threads_count, sizeof *s->threads);
-    ensure(s->threads != NULL);
+    s->threads = xcalloc(s->threads_count, sizeof *s->threads);
     for (uint32_t i = 0; i < s->threads_count; i++) {
         thread_init(&s->threads[i], s, i);
         if (i <= s->machines.loops_count)
@@ -647,8 +645,7 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
                                thread_clocks(), fail));
     s->node.rolled_back = rolled_back && s->config->rolled_back_start == ROLLED_BACK_ALLOW;
     boot_shards(m, stores, m->control.view, repairer_add_parts);
-    s->shard_connections = calloc(d->shards, sizeof *s->shard_connections);
-    ensure(s->shard_connections != NULL);
+    s->shard_connections = xcalloc(d->shards, sizeof *s->shard_connections);
     return OK;
 }
 
@@ -731,8 +728,7 @@ static void has_drained(struct sender *sender, struct message *m)
 
 static void send_to(struct server *s, uint16_t endpoint, uint8_t verb)
 {
-    struct message *m = calloc(1, sizeof *m);
-    ensure(m != NULL);
+    struct message *m = xcalloc(1, sizeof *m);
     *m = (struct message){.sender = &s->drain_sender,
                           .from = endpoint,
                           .to = endpoint,

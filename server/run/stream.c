@@ -86,10 +86,10 @@ static void make_method(void)
 static struct stream *make(SSL_CTX *context, int fd, struct address from)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
-    struct stream *s = calloc(1, sizeof *s);
+    struct stream *s = xcalloc(1, sizeof *s);
     pthread_once(&once, make_method);
     BIO *b = BIO_new(method);
-    ensure(s != NULL && b != NULL);
+    ensure(b != NULL);
     s->ssl = SSL_new(context);
     ensure(s->ssl != NULL);
     s->fd = fd;

@@ -271,8 +271,7 @@ static void maybe_open(struct thread *t)
     if (!c->ready || c->ready_told)
         return;
     c->ready_told = true;
-    struct message *m = calloc(1, sizeof *m);
-    ensure(m != NULL);
+    struct message *m = xcalloc(1, sizeof *m);
     *m =
         (struct message){.from = ENDPOINT_CONTROL, .to = 0, .verb = VERB_OPEN, .needs_reply = true};
     struct message_queue q = {0};

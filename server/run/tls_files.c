@@ -334,8 +334,7 @@ static void on_minute(struct ev_loop *ev, ev_timer *w, int events)
 
 err_t tls_files_open(const struct tls_options *o, struct tls_files **out, struct fail *fail)
 {
-    struct tls_files *t = calloc(1, sizeof *t);
-    ensure(t != NULL);
+    struct tls_files *t = xcalloc(1, sizeof *t);
     t->options = o;
     err_t err = tls_files_reload(t, fail);
     if (err != OK) {

@@ -114,8 +114,7 @@ static void use_file(struct zone_files *f, const char *path)
 
 const struct zones *zone_files_open(const struct zone_places *places)
 {
-    struct zone_files *f = calloc(1, sizeof *f);
-    ensure(f != NULL);
+    struct zone_files *f = xcalloc(1, sizeof *f);
     pthread_mutex_init(&f->lock, NULL);
     arena_init(&f->arena, 0);
     f->directory = places->directory && *places->directory ? places->directory : ZONE_DIRECTORY;

@@ -16,8 +16,7 @@ static void add_piece(struct output *o, struct buf *b)
 {
     if (b->n == 0)
         return;
-    struct output_piece *p = malloc(sizeof *p);
-    ensure(p != NULL);
+    struct output_piece *p = xmalloc(sizeof *p);
     *p = (struct output_piece){.bytes = *b};
     *(o->first ? &o->newest->next : &o->first) = p;
     o->newest = p;

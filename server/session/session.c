@@ -49,8 +49,7 @@ struct session *session_of_request(const struct request *r)
 struct session *session_open(struct sessions *all, const char *address, uint16_t port)
 {
     struct execute_host *h = all->host;
-    struct session *s = calloc(1, sizeof *s);
-    ensure(s != NULL);
+    struct session *s = xcalloc(1, sizeof *s);
     caller_open(&s->caller, h, &session_calls, address, port);
     s->all = all;
     s->last_input = h->now.mono;

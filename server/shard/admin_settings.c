@@ -65,8 +65,7 @@ static void take_list(const json_t *v, const struct bytes **list, size_t *count,
     size_t n = json_array_size(v), size = (n + 1) * sizeof(struct bytes);
     for (size_t i = 0; i < n; i++)
         size += json_string_length(json_array_get(v, i));
-    struct bytes *own = malloc(size);
-    ensure(own != NULL);
+    struct bytes *own = xmalloc(size);
     uint8_t *p = (uint8_t *)(own + n + 1);
     for (size_t i = 0; i < n; i++) {
         const json_t *one = json_array_get(v, i);

@@ -188,8 +188,7 @@ void sampler_new(struct shard *s)
 {
     static const struct part_calls calls = {
         .admin = admin, .tick = tick, .drain = answer, .free = free_part};
-    struct sampler *x = malloc(sizeof *x);
-    ensure(x != NULL);
+    struct sampler *x = xmalloc(sizeof *x);
     *x = (struct sampler){.part = {&calls}, .shard = s};
     shard_add_part(s, &x->part);
 }

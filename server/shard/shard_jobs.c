@@ -63,8 +63,7 @@ void shard_send_flush(struct shard *s)
 
 void shard_trim_log(struct shard *s)
 {
-    struct message_trim *t = calloc(1, sizeof *t);
-    ensure(t != NULL);
+    struct message_trim *t = xcalloc(1, sizeof *t);
     t->head = (struct message){.from = s->id, .to = ENDPOINT_LOG, .verb = VERB_LOG_TRIM};
     t->shard = s->id;
     t->flushed_seq = store_flushed_seq(s->store);

@@ -59,8 +59,7 @@ static struct vtables *of_part(const struct part *p)
 
 void vtables_new(struct shard *s)
 {
-    struct vtables *v = calloc(1, sizeof *v);
-    ensure(v != NULL);
+    struct vtables *v = xcalloc(1, sizeof *v);
     v->part.calls = &calls;
     v->asked_sender.reply = asked_reply;
     v->shard = s;
@@ -76,8 +75,7 @@ void vtables_add(struct shard *s, const struct asked_table *tables, size_t count
 {
     struct vtables *v = of_part(shard_part(s, &calls));
     for (size_t i = 0; i < count; i++) {
-        struct asked_kind *x = calloc(1, sizeof *x);
-        ensure(x != NULL);
+        struct asked_kind *x = xcalloc(1, sizeof *x);
         *x = (struct asked_kind){.next = v->kinds, .table = &tables[i]};
         v->kinds = x;
     }
@@ -362,8 +360,7 @@ static struct memtable *made_rows(struct vtables *v, const struct view *view, co
     struct maker mk = maker_new(v);
     make(v, view, t, &mk);
     arena_free(&mk.arena);
-    struct made *m = calloc(1, sizeof *m);
-    ensure(m != NULL);
+    struct made *m = xcalloc(1, sizeof *m);
     m->table_id = t->id;
     m->rows = mk.rows;
     m->next = v->made;
@@ -664,9 +661,8 @@ static void make_asked(struct vtables *v, struct asked *x)
                      bytes_str(table->name));
     struct maker mk = maker_new(v);
     const struct message_admin *all = x->answers.messages;
-    struct buf *data = calloc(x->answers.count, sizeof *data);
+    struct buf *data = xcalloc(x->answers.count, sizeof *data);
     json_t *results = json_array();
-    ensure(data != NULL);
     struct asked_answers answers = {.keyspace = bytes_or_null(&x->keyspace),
                                     .name = bytes_or_null(&x->name),
                                     .results = results,
@@ -776,8 +772,7 @@ static struct asked *asked_of(struct vtables *v, const struct asked_table *table
         x = x->next;
     if (x == NULL) {
         forget_oldest(v);
-        x = calloc(1, sizeof *x);
-        ensure(x != NULL);
+        x = xcalloc(1, sizeof *x);
         *x = (struct asked){.next = v->asked, .table = table};
         keep_bytes(&x->keyspace, keyspace);
         keep_bytes(&x->name, name);

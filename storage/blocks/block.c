@@ -415,8 +415,7 @@ void unpacked_reserve(struct unpacked *u, size_t count)
     if (count <= u->cap)
         return;
     u->cap = count + count / 2;
-    u->entries = realloc(u->entries, u->cap * sizeof *u->entries);
-    ensure(u->entries != NULL);
+    u->entries = xrealloc(u->entries, u->cap * sizeof *u->entries);
 }
 
 /* Appends to `to` what was packed, and returns it. False: it is damaged. */

@@ -45,9 +45,8 @@ static size_t pack_lz4(struct packer *p, struct bytes in, char *to, size_t room)
     if (!is_high && p->dictionary.n == 0)
         return (size_t)LZ4_compress_default(from, to, (int)in.n, (int)room);
     if (p->prepared == NULL) {
-        p->prepared = malloc(bytes);
-        p->context = malloc(bytes);
-        ensure(p->prepared != NULL && p->context != NULL);
+        p->prepared = xmalloc(bytes);
+        p->context = xmalloc(bytes);
         if (is_high)
             LZ4_resetStreamHC_fast(LZ4_initStreamHC(p->prepared, bytes), p->packing.level);
         if (is_high && p->dictionary.n)

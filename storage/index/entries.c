@@ -138,8 +138,7 @@ err_t entries_open(struct entries_writer *e, struct kv_txn *txn, struct catalogu
 {
     *e = (struct entries_writer){.table = t};
     arena_init(&e->arena, 0);
-    e->indexes = calloc(t->lists_count + 1, sizeof *e->indexes);
-    ensure(e->indexes != NULL);
+    e->indexes = xcalloc(t->lists_count + 1, sizeof *e->indexes);
     err_t err = OK;
     for (size_t i = 0; i < t->lists_count && err == OK; i++)
         if (!index_is_of_vectors(t, &t->indexes[i]))
@@ -152,8 +151,7 @@ static void note(struct entries_writer *e, struct entries_of_index *of, struct b
 {
     if (e->changes_count == e->changes_cap) {
         e->changes_cap = e->changes_cap ? 2 * e->changes_cap : 16;
-        e->changes = realloc(e->changes, e->changes_cap * sizeof *e->changes);
-        ensure(e->changes != NULL);
+        e->changes = xrealloc(e->changes, e->changes_cap * sizeof *e->changes);
     }
     struct buf entry = buf_in(&e->arena);
     entry_put(&entry, of->index, term, e->token, e->pk, ck);

@@ -23,8 +23,7 @@ static void is_late(struct store *s, const struct table *t, const struct index *
     bool in_active = store_memtable_holds(s->active, t);
     if (!in_active && !store_memtable_holds(s->frozen, t))
         return;
-    s->late = realloc(s->late, (s->late_count + 1) * sizeof *s->late);
-    ensure(s->late != NULL);
+    s->late = xrealloc(s->late, (s->late_count + 1) * sizeof *s->late);
     s->late[s->late_count++] = (struct late_index){x->slot, in_active};
 }
 
@@ -100,8 +99,7 @@ void store_rebuild_index(struct store *s, uint32_t slot)
 {
     if (is_rebuilt(s, slot))
         return;
-    s->rebuilds = realloc(s->rebuilds, (s->rebuilds_count + 1) * sizeof *s->rebuilds);
-    ensure(s->rebuilds != NULL);
+    s->rebuilds = xrealloc(s->rebuilds, (s->rebuilds_count + 1) * sizeof *s->rebuilds);
     s->rebuilds[s->rebuilds_count++] = slot;
 }
 
@@ -586,8 +584,7 @@ bool store_find(struct store *s, const struct read_command *cmd, struct read_pos
     if (index == NULL || index->engine == INDEX_VIEW || !cmd->is_range || cmd->reversed ||
         cmd->with_tombstones || cmd->partition_limit > 1)
         return false;
-    struct search *x = calloc(1, sizeof *x);
-    ensure(x != NULL);
+    struct search *x = xcalloc(1, sizeof *x);
     *x = (struct search){.store = s,
                          .cmd = cmd,
                          .index = index,

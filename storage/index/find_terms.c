@@ -73,8 +73,7 @@ static void keep(struct kept *k, struct bytes rest)
         return;
     if (k->count == k->cap) {
         k->cap = k->cap ? 2 * k->cap : 64;
-        k->places = realloc(k->places, k->cap * sizeof *k->places);
-        ensure(k->places != NULL);
+        k->places = xrealloc(k->places, k->cap * sizeof *k->places);
     }
     k->places[k->count++] = (struct place){k->bytes.n, (uint32_t)rest.n};
     buf_put_bytes(&k->bytes, rest);

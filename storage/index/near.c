@@ -159,8 +159,7 @@ static void note_found(struct search *x, struct bytes key, struct bytes value)
 {
     if (x->found_count == x->found_cap) {
         x->found_cap = x->found_cap ? 2 * x->found_cap : VECTORS_ROWS;
-        x->found = realloc(x->found, x->found_cap * sizeof *x->found);
-        ensure(x->found != NULL);
+        x->found = xrealloc(x->found, x->found_cap * sizeof *x->found);
     }
     x->found[x->found_count++] = (struct vector_row){key, value};
 }
@@ -312,8 +311,7 @@ static int by_bytes(const void *a, const void *b)
 static size_t pick(struct search *x, const struct vector_part *part, struct bytes upper,
                    struct bytes *keys)
 {
-    uint32_t *numbers = malloc((part->count + 1) * sizeof *numbers);
-    ensure(numbers != NULL);
+    uint32_t *numbers = xmalloc((part->count + 1) * sizeof *numbers);
     uint32_t count = vectors_search(x->list, part, &x->near->probe, near_least(x->near), numbers);
     size_t picked = 0, kept = 0;
     for (uint32_t i = 0; i < count; i++) {
@@ -381,8 +379,7 @@ static err_t search_part(struct search *x, const struct vector_part *part)
         go_to(x, upper);
         return OK;
     }
-    struct bytes *keys = malloc((part->count + 1) * sizeof *keys);
-    ensure(keys != NULL);
+    struct bytes *keys = xmalloc((part->count + 1) * sizeof *keys);
     size_t count = x->near->learns ? 0 : pick(x, part, upper, keys), i = 0;
     x->work += x->near->learns ? WORK_OF_PASSING : part->count;
     if (count * LOOKS_SHARE > part->count) {

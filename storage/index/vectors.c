@@ -38,8 +38,7 @@ static void part_free(struct vector_part *p)
 
 static void *grown(void *p, size_t bytes)
 {
-    p = realloc(p, bytes);
-    ensure(p != NULL);
+    p = xrealloc(p, bytes);
     return p;
 }
 
@@ -97,9 +96,8 @@ struct vector_list *vectors_of(struct vectors *v, const struct table *t, const s
         break;
     }
     const struct type *type = table_column_by_id(t, x->column_id)->type;
-    struct vector_list *l = calloc(1, sizeof *l);
+    struct vector_list *l = xcalloc(1, sizeof *l);
     v->lists = grown(v->lists, (v->count + 1) * sizeof *v->lists);
-    ensure(l != NULL);
     *l = (struct vector_list){.slot = x->slot,
                               .column_id = x->column_id,
                               .incarnation = t->incarnation,
@@ -241,10 +239,8 @@ static void set_steps(const struct vector_list *l, struct vector_part *p, const 
 
 static struct vector_part *part_new(const struct vector_list *l, size_t rows, size_t keys_bytes)
 {
-    struct vector_part *p = calloc(1, sizeof *p);
-    ensure(p != NULL);
-    p->low = calloc(3 * l->width, sizeof *p->low);
-    ensure(p->low != NULL);
+    struct vector_part *p = xcalloc(1, sizeof *p);
+    p->low = xcalloc(3 * l->width, sizeof *p->low);
     p->step = p->low + l->width;
     p->inverse = p->step + l->width;
     part_reserve(l, p, (uint32_t)rows + 1);
@@ -261,9 +257,8 @@ bool vectors_learn(struct vectors *v, struct vector_list *l, struct bytes from, 
     if (!has_room(v, l, count * (l->stride + 12) + keys_bytes + 12 * l->width + 512))
         return false;
     struct vector_part *p = part_new(l, count, keys_bytes);
-    float *all = malloc((count + 1) * (l->width + 1) * sizeof *all), *halves = all;
-    bool *has_code = malloc(count + 1);
-    ensure(all && has_code);
+    float *all = xmalloc((count + 1) * (l->width + 1) * sizeof *all), *halves = all;
+    bool *has_code = xmalloc(count + 1);
     halves += (count + 1) * l->width;
     for (size_t i = 0; i < count; i++)
         has_code[i] = read_vector(l, rows[i].value, all + i * l->width, &halves[i]);
@@ -337,8 +332,7 @@ uint32_t vectors_search(const struct vector_list *l, const struct vector_part *p
     bool is_cosine = l->similarity == SIMILARITY_COSINE;
     float factor = is_cosine ? 1 / sqrtf(probe->squares) : 1, base, scale;
     float length = is_cosine ? 1 : sqrtf(probe->squares);
-    int32_t *products = malloc(part->count * sizeof *products + l->width);
-    ensure(products != NULL);
+    int32_t *products = xmalloc(part->count * sizeof *products + l->width);
     int8_t *weights = (int8_t *)(products + part->count);
     memset(weights, 0, l->width);
     float error = weigh(l, part, probe, factor, weights, &base, &scale);

@@ -38,8 +38,7 @@ struct check_job *store_check_begin(struct store *s, const struct table *t, stru
     const struct table *own = s->schema ? schema_table_by_id(s->schema, &t->id) : NULL;
     if (store_is_busy(s) || !own)
         return NULL;
-    struct check_job *j = calloc(1, sizeof *j);
-    ensure(j != NULL);
+    struct check_job *j = xcalloc(1, sizeof *j);
     j->store = s;
     j->schema = schema_ref(s->schema);
     j->table = own;

@@ -26,8 +26,7 @@ static struct copy_job *copy_begin(struct store *s, const char *directory, struc
     s->shed = NULL;
     if (kv_copy_begin(s->env, directory, &copy, fail) != OK)
         return NULL;
-    struct copy_job *j = calloc(1, sizeof *j);
-    ensure(j != NULL);
+    struct copy_job *j = xcalloc(1, sizeof *j);
     *j = (struct copy_job){.store = s,
                            .copy = copy,
                            .room = s->options.room,

@@ -28,8 +28,7 @@ struct emptying {
 
 struct emptying *emptying_new(struct store *s)
 {
-    struct emptying *e = calloc(1, sizeof *e);
-    ensure(e != NULL);
+    struct emptying *e = xcalloc(1, sizeof *e);
     e->store = s;
     return e;
 }

@@ -543,8 +543,7 @@ static bool unlogged_or_newer(const struct store *s)
 /* Takes what was copied, and the turn. now_s: what has expired by then has. */
 static struct flush_job *job_begin(struct store *s, int64_t now_s)
 {
-    struct flush_job *j = calloc(1, sizeof *j);
-    ensure(j != NULL);
+    struct flush_job *j = xcalloc(1, sizeof *j);
     j->store = s;
     j->env = s->env;
     j->schema = schema_ref(s->schema);

@@ -18,9 +18,8 @@ void large_note(struct large_list *l, const struct table *t, struct bytes pk,
     if (!is_large || l->count == LARGE_NOTED_MAX)
         return;
     if (l->items == NULL)
-        l->items = calloc(LARGE_NOTED_MAX, sizeof *l->items);
-    uint8_t *key = malloc(pk.n + 1);
-    ensure(l->items != NULL && key != NULL);
+        l->items = xcalloc(LARGE_NOTED_MAX, sizeof *l->items);
+    uint8_t *key = xmalloc(pk.n + 1);
     memcpy(key, pk.p, pk.n);
     l->items[l->count++] =
         (struct large_partition){.table_id = t->id, .pk = bytes_of(key, pk.n), .extent = *extent};

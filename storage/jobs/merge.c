@@ -553,8 +553,7 @@ static void take_range(struct merge *m, struct taken *t, const struct range_tomb
     hash_tree_deletion(m->w->tree, LEVEL_RANGE, r->lower, r->deletion, r->upper, true);
     if (t->count == t->cap) {
         t->cap = t->cap ? t->cap * 2 : 16;
-        t->lowers = realloc(t->lowers, t->cap * sizeof *t->lowers);
-        ensure(t->lowers != NULL);
+        t->lowers = xrealloc(t->lowers, t->cap * sizeof *t->lowers);
     }
     t->lowers[t->count++] = arena_dup(&t->arena, r->lower);
     range_list_add(&t->runs, &t->arena, *r);

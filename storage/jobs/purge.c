@@ -133,8 +133,7 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
     if (!s->schema || store_is_busy(s))
         return NULL;
     if (!j) {
-        s->purge = j = calloc(1, sizeof *j);
-        ensure(j != NULL);
+        s->purge = j = xcalloc(1, sizeof *j);
         j->store = s;
         if (!s->purge_place_known)
             s->purge_place = place_load(s);

@@ -75,8 +75,7 @@ err_t store_restore_begin(struct store *s, const char *directory, struct schema 
                           const struct table *from, const struct table *t, struct restore **out,
                           struct fail *fail)
 {
-    struct restore *r = calloc(1, sizeof *r);
-    ensure(r != NULL);
+    struct restore *r = xcalloc(1, sizeof *r);
     *r = (struct restore){
         .to = s, .was = from, .id = t->id, .incarnation = t->incarnation, .more = true};
     struct store_options o = {.shard = s->options.shard,

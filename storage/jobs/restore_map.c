@@ -52,8 +52,7 @@ err_t restore_map_init(struct restore_map *m, const struct table *was, const str
                        struct fail *fail)
 {
     *m = (struct restore_map){.was = was};
-    m->columns = calloc(was->next_column_id + 1, sizeof *m->columns);
-    ensure(m->columns != NULL);
+    m->columns = xcalloc(was->next_column_id + 1, sizeof *m->columns);
     /* Cells of a column that had been dropped may still be stored. */
     m->same_columns = was->dropped_count == 0;
     m->rows_to_static = is_static_now(m, t);
@@ -91,8 +90,7 @@ static err_t translate(struct restore_map *m, struct bytes body)
             continue;
         if (count == m->cells_cap) {
             m->cells_cap = count ? 2 * count : 16;
-            m->cells = realloc(m->cells, m->cells_cap * sizeof *m->cells);
-            ensure(m->cells != NULL);
+            m->cells = xrealloc(m->cells, m->cells_cap * sizeof *m->cells);
         }
         c.column_id = id;
         if (m->drops_forms)

@@ -10,8 +10,7 @@ enum { KEPT_BYTES_MAX = 64 << 10 };
 
 struct map_memory *map_memory_new(void)
 {
-    struct map_memory *m = calloc(1, sizeof *m);
-    ensure(m != NULL);
+    struct map_memory *m = xcalloc(1, sizeof *m);
     arena_init(&m->arena, 64 << 10);
     return m;
 }
@@ -149,8 +148,7 @@ static struct piece *free_piece(struct map_memory *m)
     while (*p && is_held(m, *p))
         p++;
     if (*p == NULL)
-        *p = calloc(1, sizeof **p);
-    ensure(*p != NULL);
+        *p = xcalloc(1, sizeof **p);
     (*p)->address = NULL;
     return *p;
 }
@@ -620,8 +618,7 @@ static err_t find_place(const struct entry_map *m, struct bytes key, bool *is_th
     struct cursor *c = &y->cursors[MAP_GETS];
     err_t err = map_locate(m, c, key);
     if (err == ERR_NOT_FOUND) {
-        c->piece = y->tail = calloc(1, sizeof *y->tail);
-        ensure(y->tail != NULL);
+        c->piece = y->tail = xcalloc(1, sizeof *y->tail);
         y->tail->is_open = true;
         c->at = 0;
     } else {

@@ -86,8 +86,7 @@ err_t kv_reader_new(struct kv_env *e, struct kv_txn **out)
     MDB_txn *txn;
     TRY(kv_translate(e, mdb_txn_begin(e->env, NULL, MDB_RDONLY, &txn)));
     mdb_txn_reset(txn);
-    struct kv_txn *t = calloc(1, sizeof *t);
-    ensure(t != NULL);
+    struct kv_txn *t = xcalloc(1, sizeof *t);
     *t = (struct kv_txn){.env = e, .txn = txn, .is_reset = true};
     *out = t;
     return OK;
@@ -148,8 +147,7 @@ err_t kv_write_begin(struct kv_env *e, struct kv_txn **out)
         kv_work_end();
         return err;
     }
-    struct kv_txn *t = calloc(1, sizeof *t);
-    ensure(t != NULL);
+    struct kv_txn *t = xcalloc(1, sizeof *t);
     *t = (struct kv_txn){.env = e, .txn = txn, .is_writer = true, .names = kv_sealed_names(e)};
     err = kv_guard_begin(t);
     if (err != OK) {
@@ -212,8 +210,7 @@ err_t kv_slot_create(struct kv_txn *t, uint32_t slot)
     char name[16];
     snprintf(name, sizeof name, "s%u", slot);
     TRY(kv_translate(t->env, mdb_dbi_open(t->txn, name, MDB_CREATE, &dbi)));
-    t->created = realloc(t->created, (t->created_count + 1) * sizeof *t->created);
-    ensure(t->created != NULL);
+    t->created = xrealloc(t->created, (t->created_count + 1) * sizeof *t->created);
     t->created[t->created_count++] = (struct created){slot, dbi};
     return OK;
 }

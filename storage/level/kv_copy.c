@@ -59,8 +59,7 @@ void kv_copy_remove_rests(const char *directory)
 
 err_t kv_copy_begin(struct kv_env *e, const char *to, struct kv_copy **out, struct fail *fail)
 {
-    struct kv_copy *c = calloc(1, sizeof *c);
-    ensure(c != NULL);
+    struct kv_copy *c = xcalloc(1, sizeof *c);
     c->from = e;
     c->end = e->slots_max;
     c->is_inside = to == NULL;

@@ -37,8 +37,7 @@ err_t kv_cursor_new(struct kv_txn *t, uint32_t slot, struct kv_cursor **out)
         return ERR_NOT_FOUND;
     TRY(t->is_writer ? kv_translate(t->env, mdb_cursor_open(t->txn, dbi, &c.cursor))
                      : begin_path(&c));
-    *out = malloc(sizeof c);
-    ensure(*out != NULL);
+    *out = xmalloc(sizeof c);
     **out = c;
     return OK;
 }

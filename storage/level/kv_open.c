@@ -234,14 +234,12 @@ err_t kv_open(const struct kv_options *o, struct kv_env **out, struct fail *fail
     size_t n = strlen(o->directory);
     if (n >= KV_PATH_BYTES)
         return fail_set(fail, ERR_IO, "%s: the path is too long", o->directory);
-    struct kv_env *e = calloc(1, sizeof *e);
-    ensure(e != NULL);
+    struct kv_env *e = xcalloc(1, sizeof *e);
     memcpy(e->directory, o->directory, n + 1);
     e->lock_fd = e->file.sums.fd = e->file.sums.log_fd = -1;
     e->slots_max = o->slots_max;
     e->open_max = o->open_max ? o->open_max : o->slots_max;
-    e->dbi = calloc(o->slots_max, sizeof *e->dbi); /* all KV_DBI_NONE */
-    ensure(e->dbi != NULL);
+    e->dbi = xcalloc(o->slots_max, sizeof *e->dbi); /* all KV_DBI_NONE */
     err_t err = open_env(e, o, fail);
     if (err != OK) {
         kv_close(e);

@@ -146,8 +146,7 @@ bool kv_sums_open(struct kv_sums *s, const char *directory, struct kv_metas *las
     s->count = file_bytes(s->fd) / ENTRY_BYTES / GROUP_ENTRIES * GROUP_ENTRIES;
     /* A log is never much larger than its share, however large a damaged file may be. */
     size_t n = file_bytes(s->log_fd), n_max = (64u << 20) + s->count * ENTRY_BYTES / LOG_SHARE;
-    uint8_t *log = malloc((n = n < n_max ? n : n_max) + 1);
-    ensure(log != NULL);
+    uint8_t *log = xmalloc((n = n < n_max ? n : n_max) + 1);
     bool is_known =
         n && pread(s->log_fd, log, n, 0) == (ssize_t)n && replay(s, bytes_of(log, n), last);
     free(log);

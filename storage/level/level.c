@@ -451,8 +451,7 @@ err_t level_range_at(const struct level_view *v, const struct level_prefix *p, s
     /* The last one whose lower bound is <= ck. The bound of the search lives on the stack or,
      * rarely, the heap. */
     uint8_t small[512];
-    uint8_t *upper = ck.n < sizeof small ? small : malloc(ck.n + 1);
-    ensure(upper != NULL);
+    uint8_t *upper = ck.n < sizeof small ? small : xmalloc(ck.n + 1);
     if (ck.n)
         memcpy(upper, ck.p, ck.n);
     upper[ck.n] = 0;

@@ -19,8 +19,7 @@ err_t level_chunk_parse(struct bytes payload, struct level_entry **entries, size
     while (!cur_at_end(&c)) {
         if (*count == *cap) {
             *cap = *cap ? *cap * 2 : 64;
-            *entries = realloc(*entries, *cap * sizeof **entries);
-            ensure(*entries != NULL);
+            *entries = xrealloc(*entries, *cap * sizeof **entries);
         }
         struct level_entry *e = &(*entries)[(*count)++];
         e->ck = cur_lstr(&c);
@@ -206,8 +205,7 @@ static err_t make_gap(const struct group *g, uint64_t ordinal)
         end = found ? next : UINT64_MAX;
         if (!found || (end - ordinal) / (count + 2) >= 1 << 16)
             break;
-        items = realloc(items, (count + 1) * sizeof *items);
-        ensure(items != NULL);
+        items = xrealloc(items, (count + 1) * sizeof *items);
         err = take_chunk(g, next, &items[count]);
         if (err != OK)
             goto out;
@@ -354,8 +352,7 @@ err_t level_chunk_put(struct level_writer *w, const struct level_prefix *p, enum
         while (at < count && bytes_compare(entries[at].ck, ck) < 0)
             at++;
         if (at == count || !bytes_equal(entries[at].ck, ck)) {
-            entries = realloc(entries, (count + 1) * sizeof *entries);
-            ensure(entries != NULL);
+            entries = xrealloc(entries, (count + 1) * sizeof *entries);
             memmove(entries + at + 1, entries + at, (count - at) * sizeof *entries);
             count++;
         }

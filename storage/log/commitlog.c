@@ -73,20 +73,17 @@ static void tmp_path(const struct commitlog *l, char *out)
 
 static struct segment *segment_add(struct commitlog *l, uint64_t number)
 {
-    struct segment *p = realloc(l->segments, (l->segments_count + 1) * sizeof *p);
-    ensure(p != NULL);
+    struct segment *p = xrealloc(l->segments, (l->segments_count + 1) * sizeof *p);
     l->segments = p;
     struct segment *s = &p[l->segments_count++];
     *s = (struct segment){.number = number, .end = LOG_HEADER_BYTES};
-    s->last_seq = calloc(l->options.shards, sizeof *s->last_seq);
-    ensure(s->last_seq != NULL);
+    s->last_seq = xcalloc(l->options.shards, sizeof *s->last_seq);
     return s;
 }
 
 static void spare_add(struct commitlog *l, uint64_t number)
 {
-    uint64_t *p = realloc(l->spares, (l->spares_count + 1) * sizeof *p);
-    ensure(p != NULL);
+    uint64_t *p = xrealloc(l->spares, (l->spares_count + 1) * sizeof *p);
     l->spares = p;
     p[l->spares_count++] = number;
 }
@@ -205,8 +202,7 @@ err_t commitlog_open(struct disk *disk, const struct commitlog_options *o, struc
     if (n >= LOG_DIRECTORY_BYTES)
         return fail_set(fail, ERR_IO, "%s: the path is too long", o->directory);
     ensure(o->shards >= 1 && o->shards <= 65536);
-    struct commitlog *l = calloc(1, sizeof *l);
-    ensure(l != NULL);
+    struct commitlog *l = xcalloc(1, sizeof *l);
     l->disk = disk;
     l->options = *o;
     if (l->options.segment_bytes == 0)
@@ -214,10 +210,9 @@ err_t commitlog_open(struct disk *disk, const struct commitlog_options *o, struc
     if (l->options.segment_bytes < 2 * LOG_HEADER_BYTES)
         l->options.segment_bytes = 2 * LOG_HEADER_BYTES;
     memcpy(l->directory, o->directory, n + 1);
-    l->checkpoint.shards = calloc(o->shards, sizeof *l->checkpoint.shards);
+    l->checkpoint.shards = xcalloc(o->shards, sizeof *l->checkpoint.shards);
     l->checkpoint.shards_count = o->shards;
-    l->may_have_more = calloc(o->shards, sizeof *l->may_have_more);
-    ensure(l->checkpoint.shards && l->may_have_more);
+    l->may_have_more = xcalloc(o->shards, sizeof *l->may_have_more);
     err_t err = open_existing(l, fail);
     if (err != OK) {
         commitlog_close(l);

@@ -246,8 +246,7 @@ err_t commitlog_replay(struct commitlog *l,
 {
     ensure(!l->replayed);
     struct replay r = {.log = l, .apply = apply, .ctx = ctx};
-    r.last_seq = calloc(l->options.shards, sizeof *r.last_seq);
-    ensure(r.last_seq != NULL);
+    r.last_seq = xcalloc(l->options.shards, sizeof *r.last_seq);
     struct buf contents[2] = {{0}};
     err_t err = OK;
     bool is_end = false;

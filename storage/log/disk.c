@@ -61,8 +61,7 @@ static err_t real_open(struct disk *d, const char *path, bool create, struct dis
     int fd = open(path, O_RDWR | O_CLOEXEC | (create ? O_CREAT | O_TRUNC : 0), 0600);
     if (fd < 0)
         return failed(d);
-    struct real_file *f = calloc(1, sizeof *f);
-    ensure(f != NULL);
+    struct real_file *f = xcalloc(1, sizeof *f);
     f->base.disk = d;
     f->fd = fd;
     *out = &f->base;

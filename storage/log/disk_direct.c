@@ -13,8 +13,7 @@ void disk_direct_begin(struct disk_file *f, uint64_t size)
 {
     if (size % BLOCK != 0)
         return;
-    f->direct = calloc(1, sizeof *f->direct);
-    ensure(f->direct != NULL);
+    f->direct = xcalloc(1, sizeof *f->direct);
     f->direct->blocks = disk_blocks_new(WRITE_BYTES_MAX);
     if (f->direct->blocks == NULL || !f->disk->ops->set_direct(f, true))
         disk_direct_free(f);

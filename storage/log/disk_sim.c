@@ -63,8 +63,7 @@ static struct disk_sim *sim(struct disk *d)
 
 static void *grow(void *p, size_t n)
 {
-    p = realloc(p, n ? n : 1);
-    ensure(p != NULL);
+    p = xrealloc(p, n ? n : 1);
     return p;
 }
 
@@ -205,13 +204,11 @@ static err_t sim_open(struct disk *d, const char *path, bool create, struct disk
         return ERR_NOT_FOUND;
     }
     if (create) {
-        struct inode *inode = calloc(1, sizeof *inode);
-        ensure(inode != NULL);
+        struct inode *inode = xcalloc(1, sizeof *inode);
         change_add(s, CHANGE_CREATE, path, NULL, inode);
         n = names_find(&s->now, path);
     }
-    struct sim_file *f = calloc(1, sizeof *f);
-    ensure(f != NULL);
+    struct sim_file *f = xcalloc(1, sizeof *f);
     f->base.disk = d;
     f->inode = n->inode;
     f->inode->refs++;
@@ -409,8 +406,7 @@ static const struct disk_ops sim_ops = {
 
 struct disk_sim *disk_sim_new(void)
 {
-    struct disk_sim *s = calloc(1, sizeof *s);
-    ensure(s != NULL);
+    struct disk_sim *s = xcalloc(1, sizeof *s);
     s->disk.ops = &sim_ops;
     s->fail_at = UINT64_MAX;
     s->capacity = UINT64_MAX;
@@ -456,14 +452,12 @@ void disk_sim_set_capacity(struct disk_sim *s, uint64_t bytes)
 /* The content after a power loss: a file whose growth was not synced may have either length. */
 static struct inode *inode_torn(const struct inode *i, struct prng *random)
 {
-    struct inode *o = calloc(1, sizeof *o);
-    ensure(o != NULL);
+    struct inode *o = xcalloc(1, sizeof *o);
     uint64_t bytes = i->now_bytes;
     if (bytes != i->synced_bytes && prng_below(random, 2) == 0)
         bytes = i->synced_bytes;
     size_t sectors = (size_t)(bytes + SECTOR - 1) / SECTOR;
-    o->now = calloc(sectors ? sectors : 1, SECTOR);
-    ensure(o->now != NULL);
+    o->now = xcalloc(sectors ? sectors : 1, SECTOR);
     uint64_t keep = bytes < i->synced_bytes ? bytes : i->synced_bytes;
     if (keep)
         memcpy(o->now, i->synced, (size_t)keep);
@@ -476,8 +470,7 @@ static struct inode *inode_torn(const struct inode *i, struct prng *random)
         }
     o->now_bytes = bytes;
     o->sectors_cap = sectors;
-    o->sectors = malloc(sectors ? sectors : 1);
-    ensure(o->sectors != NULL);
+    o->sectors = xmalloc(sectors ? sectors : 1);
     memset(o->sectors, SECTOR_DIRTY, sectors);
     inode_sync(o);
     return o;

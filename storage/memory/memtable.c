@@ -53,8 +53,7 @@ static const struct range_list no_ranges = {0};
 
 struct memtable *memtable_new(void)
 {
-    struct memtable *m = calloc(1, sizeof *m);
-    ensure(m != NULL);
+    struct memtable *m = xcalloc(1, sizeof *m);
     arena_init(&m->arena, 0);
     m->nodes.arena = m->bodies.arena = &m->arena;
     return m;
@@ -133,8 +132,7 @@ static struct table_content *table_for(struct memtable *m, const struct table *t
     }
     if (m->tables_count == m->tables_cap) {
         m->tables_cap = m->tables_cap ? m->tables_cap * 2 : 4;
-        m->tables = realloc(m->tables, m->tables_cap * sizeof *m->tables);
-        ensure(m->tables != NULL);
+        m->tables = xrealloc(m->tables, m->tables_cap * sizeof *m->tables);
     }
     memmove(&m->tables[i + 1], &m->tables[i], (m->tables_count - i) * sizeof *m->tables);
     m->tables_count++;

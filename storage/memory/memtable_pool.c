@@ -29,8 +29,7 @@ static void set(size_t *x, size_t n, size_t *sum)
 
 struct memtable_pool *memtable_pool_new(size_t bytes_max, uint32_t members)
 {
-    struct memtable_pool *p = calloc(1, sizeof *p + members * sizeof p->members[0]);
-    ensure(p != NULL);
+    struct memtable_pool *p = xcalloc(1, sizeof *p + members * sizeof p->members[0]);
     p->bytes_max = bytes_max;
     p->count = members;
     return p;

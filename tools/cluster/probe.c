@@ -189,8 +189,7 @@ bool probe_wait(struct probe *probes, size_t count, double timeout_s,
                        .count = count,
                        .until = (double)probe_clock_us() / 1e6 + timeout_s,
                        .cancelled = cancelled};
-    w.asked = calloc(count ? count : 1, sizeof *w.asked);
-    ensure(w.asked != NULL);
+    w.asked = xcalloc(count ? count : 1, sizeof *w.asked);
     for (size_t i = 0; i < count; i++)
         w.asked[i] = (struct asked){.probe = &probes[i], .waiter = &w};
     struct ev_loop *loop = net_loop(w.net);

@@ -45,8 +45,7 @@ void report_put_status(const struct plan *p, const struct report_node *nodes, st
 {
     static const char *const titles[COLUMNS] = {"datacenter", "rack",   "address", "pid",
                                                 "state",      "memory", "started", "tokens"};
-    struct table_row *rows = calloc(p->nodes_count + 1, sizeof *rows);
-    ensure(rows != NULL);
+    struct table_row *rows = xcalloc(p->nodes_count + 1, sizeof *rows);
     for (int c = 0; c < COLUMNS; c++)
         snprintf(rows[0].cells[c], CELL_BYTES, "%s", titles[c]);
     for (uint32_t i = 0; i < p->nodes_count; i++) {

@@ -58,8 +58,7 @@ static struct state_table *add(struct state *s)
 {
     if (s->count == s->room) {
         s->room = s->room ? 2 * s->room : 16;
-        s->tables = realloc(s->tables, s->room * sizeof *s->tables);
-        ensure(s->tables != NULL);
+        s->tables = xrealloc(s->tables, s->room * sizeof *s->tables);
     }
     s->tables[s->count] = (struct state_table){0};
     return &s->tables[s->count++];

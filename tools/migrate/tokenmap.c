@@ -98,8 +98,7 @@ static void mark_owned(const struct tokenmap *m, uint32_t node, struct placement
     long racks_count = p.spreads_over_racks ? m->racks_count : 1;
     long repeats = p.replicas > racks_count ? p.replicas - racks_count : 0;
     /* For each node and rack, the number of the last walk that has met it. */
-    size_t *node_met = calloc((size_t)m->nodes_count + m->racks_count, sizeof *node_met);
-    ensure(node_met != NULL);
+    size_t *node_met = xcalloc((size_t)m->nodes_count + m->racks_count, sizeof *node_met);
     size_t *rack_met = node_met + m->nodes_count;
     for (size_t from = 0; from < m->tokens_count; from++) {
         long new_racks = 0, repeated = 0;
@@ -126,9 +125,8 @@ static void mark_owned(const struct tokenmap *m, uint32_t node, struct placement
 struct sstable_ranges tokenmap_ranges(const struct tokenmap *m, uint32_t node, struct placement p,
                                       struct arena *a)
 {
-    bool *is_owned = calloc(m->tokens_count, sizeof *is_owned);
+    bool *is_owned = xcalloc(m->tokens_count, sizeof *is_owned);
     struct buf tokens = buf_in(a), owned = buf_in(a);
-    ensure(is_owned != NULL);
     if (p.replicas > 0)
         mark_owned(m, node, p, is_owned);
     /* Neighbours of the same kind are joined, so the result does not grow with the cluster. */

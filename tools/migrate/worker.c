@@ -239,8 +239,7 @@ static void *work(void *context)
 
 struct worker *worker_start(struct run *run, uint32_t number)
 {
-    struct worker *w = calloc(1, sizeof *w);
-    ensure(w != NULL);
+    struct worker *w = xcalloc(1, sizeof *w);
     w->run = run;
     w->number = number;
     w->net = net_new(NULL);

@@ -131,8 +131,7 @@ err_t tls_open(int fd, const char *host, const struct tls_trust *trust, int64_t 
     *out = NULL;
     signal(SIGPIPE, SIG_IGN); /* OpenSSL writes to the socket as to a file */
     TRY(load(fail));
-    struct tls *t = calloc(1, sizeof *t);
-    ensure(t != NULL);
+    struct tls *t = xcalloc(1, sizeof *t);
     err_t err = set_up(t, fd, host, trust, fail);
     if (err == OK)
         err = shake_hands(t, fd, host, limit_ms, fail);

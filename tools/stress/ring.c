@@ -24,8 +24,7 @@ bool ring_add(struct ring *r, struct bytes text, uint32_t host)
         return false;
     if (r->count == r->capacity) {
         r->capacity = r->capacity ? 2 * r->capacity : 64;
-        r->entries = realloc(r->entries, r->capacity * sizeof *r->entries);
-        ensure(r->entries);
+        r->entries = xrealloc(r->entries, r->capacity * sizeof *r->entries);
     }
     r->entries[r->count++] = (struct ring_entry){token, host};
     return true;

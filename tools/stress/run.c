@@ -113,8 +113,7 @@ static void close_interval(struct monitor *m, int64_t now_ns)
     if (m->o->interval && m->intervals_count < INTERVALS_MAX) {
         if (m->intervals_count == m->intervals_capacity) {
             m->intervals_capacity = m->intervals_capacity ? 2 * m->intervals_capacity : 64;
-            m->intervals = realloc(m->intervals, m->intervals_capacity * sizeof *m->intervals);
-            ensure(m->intervals);
+            m->intervals = xrealloc(m->intervals, m->intervals_capacity * sizeof *m->intervals);
         }
         tally_add(&m->taken->of[0], &m->taken->of[1]);
         struct report_interval *v = &m->intervals[m->intervals_count++];
@@ -279,13 +278,11 @@ static bool prepare(struct monitor *m, int *status)
 
 int stress_run(const struct stress_options *o)
 {
-    struct monitor *m = calloc(1, sizeof *m);
-    ensure(m);
+    struct monitor *m = xcalloc(1, sizeof *m);
     m->o = o;
     m->say = o->json && strcmp(o->json, "-") == 0 ? stderr : stdout;
-    m->taken = calloc(1, sizeof *m->taken);
-    m->total = calloc(1, sizeof *m->total);
-    ensure(m->taken && m->total);
+    m->taken = xcalloc(1, sizeof *m->taken);
+    m->total = xcalloc(1, sizeof *m->total);
     int status;
     if (prepare(m, &status)) {
         /* Threads inherit the mask: signals come to the main thread's descriptor only. */

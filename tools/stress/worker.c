@@ -659,8 +659,7 @@ static void *run_worker(void *context)
 
 static void *zalloc(size_t count, size_t size)
 {
-    void *p = calloc(count ? count : 1, size);
-    ensure(p);
+    void *p = xcalloc(count ? count : 1, size);
     return p;
 }
 

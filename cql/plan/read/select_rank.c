@@ -166,8 +166,7 @@ static int by_start(const void *a, const void *b)
 static void squeeze(struct select_run *r)
 {
     struct rank *k = r->rank;
-    struct ranked **order = malloc(k->count * sizeof(struct ranked *));
-    ensure(order != NULL);
+    struct ranked **order = xmalloc(k->count * sizeof(struct ranked *));
     for (uint32_t i = 0; i < k->count; i++)
         order[i] = &k->heap[i];
     qsort(order, k->count, sizeof *order, by_start);

@@ -221,8 +221,7 @@ uint32_t describe_name_place(struct bytes name, size_t count)
 /* Cassandra keeps dropped columns in a HashMap and prints them in its order. malloc'ed. */
 static const struct dropped_column **dropped_order(const struct table *t)
 {
-    const struct dropped_column **order = calloc(t->dropped_count + 1, sizeof *order);
-    ensure(order != NULL);
+    const struct dropped_column **order = xcalloc(t->dropped_count + 1, sizeof *order);
     size_t count = 0;
     for (uint32_t bucket = 0; count < t->dropped_count; bucket++)
         for (size_t i = 0; i < t->dropped_count; i++)
@@ -234,8 +233,7 @@ static const struct dropped_column **dropped_order(const struct table *t)
 static void column_definitions(const struct table *t, bool with_dropped, bool inline_key,
                                struct buf *out)
 {
-    const struct column **order = calloc((size_t)t->columns_count + 1, sizeof *order);
-    ensure(order != NULL);
+    const struct column **order = xcalloc((size_t)t->columns_count + 1, sizeof *order);
     size_t count = create_order(t, order);
     for (size_t i = 0; i < count; i++) {
         const struct column *c = order[i];

@@ -201,8 +201,7 @@ static json_t *list_but(const char *directory, const char *but, struct arena *a,
             *unclear = path;
             continue;
         }
-        found = realloc(found, (count + 1) * sizeof *found);
-        ensure(found != NULL);
+        found = xrealloc(found, (count + 1) * sizeof *found);
         found[count++] = m;
     }
     if (count)

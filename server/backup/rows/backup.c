@@ -421,8 +421,7 @@ static err_t find_table(struct task *t, const char *name)
 
 static void begin(struct backup *b, struct message_admin *m)
 {
-    struct task *t = calloc(1, sizeof *t);
-    ensure(t != NULL);
+    struct task *t = xcalloc(1, sizeof *t);
     t->sender.reply = reply;
     t->b = b;
     t->ask = m;
@@ -505,8 +504,7 @@ static const struct part_calls calls = {
 
 void backup_new(struct shard *s)
 {
-    struct backup *b = calloc(1, sizeof *b);
-    ensure(b != NULL);
+    struct backup *b = xcalloc(1, sizeof *b);
     b->part.calls = &calls;
     b->shard = s;
     list_init(&b->tasks);

@@ -156,8 +156,7 @@ void upkeep_keep(struct store *store, const json_t *manifests)
             continue;
         json_array_foreach(json_object_get(m, "tables"), k, t)
         {
-            tables = realloc(tables, (count + 1) * sizeof *tables);
-            ensure(tables != NULL);
+            tables = xrealloc(tables, (count + 1) * sizeof *tables);
             tables[count++] = (struct kept_table){
                 .id = uuid_of(text(t, "id")),
                 .incarnation = (uint64_t)json_integer_value(json_object_get(t, "incarnation"))};

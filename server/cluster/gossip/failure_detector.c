@@ -54,8 +54,7 @@ static void grow(struct arrivals *a)
 {
     size_t capacity = a->capacity ? a->capacity * 2u : CAPACITY_FIRST;
     a->capacity = (uint16_t)(capacity < ARRIVALS_MAX ? capacity : ARRIVALS_MAX);
-    a->intervals_us = realloc(a->intervals_us, a->capacity * sizeof *a->intervals_us);
-    ensure(a->intervals_us != NULL);
+    a->intervals_us = xrealloc(a->intervals_us, a->capacity * sizeof *a->intervals_us);
 }
 
 static void record(struct arrivals *a, uint32_t interval_us)

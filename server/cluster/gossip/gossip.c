@@ -36,8 +36,7 @@ enum {
 /* Of those addresses all but this node's. */
 static void copy_others(const struct gossip *g, const struct address **all, size_t *count)
 {
-    struct address *others = calloc(*count + 1, sizeof *others);
-    ensure(others != NULL);
+    struct address *others = xcalloc(*count + 1, sizeof *others);
     size_t n = 0;
     for (size_t i = 0; i < *count; i++)
         if (!address_equal((*all)[i], g->options.address))
@@ -50,8 +49,7 @@ struct gossip *gossip_new(const struct gossip_options *o, struct now now)
 {
     ensure(o->generation > 0 && o->interval_us > 0 && o->interval_us < INT32_MAX);
     ensure(o->silent_us_max > 0 && o->phi_threshold > 0 && !address_is_none(o->address));
-    struct gossip *g = calloc(1, sizeof *g);
-    ensure(g != NULL);
+    struct gossip *g = xcalloc(1, sizeof *g);
     g->options = *o;
     g->now = now;
     g->started = g->round_at = g->ask_at = now.mono;

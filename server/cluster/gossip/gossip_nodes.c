@@ -30,8 +30,7 @@ void gossip_event(struct gossip *g, enum gossip_event_kind kind, const struct no
 {
     if (g->events_count == g->events_capacity) {
         g->events_capacity = g->events_capacity ? g->events_capacity * 2 : 16;
-        g->events = realloc(g->events, g->events_capacity * sizeof *g->events);
-        ensure(g->events != NULL);
+        g->events = xrealloc(g->events, g->events_capacity * sizeof *g->events);
     }
     g->events[g->events_count++] =
         (struct gossip_event){.kind = kind, .host_id = n->host_id, .key = key};
@@ -119,11 +118,9 @@ struct node *node_add(struct gossip *g, const struct uuid *host_id)
         return NULL;
     if (g->nodes_count == g->nodes_capacity) {
         g->nodes_capacity = g->nodes_capacity ? g->nodes_capacity * 2 : 16;
-        g->nodes = realloc(g->nodes, g->nodes_capacity * sizeof(struct node *));
-        ensure(g->nodes != NULL);
+        g->nodes = xrealloc(g->nodes, g->nodes_capacity * sizeof(struct node *));
     }
-    struct node *n = calloc(1, sizeof *n);
-    ensure(n != NULL);
+    struct node *n = xcalloc(1, sizeof *n);
     n->host_id = *host_id;
     n->place = gossip_mix(gossip_mix(load_be64(host_id->b)) + load_be64(host_id->b + 8));
     n->down_at = g->now.mono;
@@ -148,8 +145,7 @@ static void set_value(struct gossip *g, struct node *n, unsigned key, uint64_t v
                       struct bytes value)
 {
     struct value *v = &n->values[key];
-    uint8_t *p = malloc(value.n ? value.n : 1);
-    ensure(p != NULL);
+    uint8_t *p = xmalloc(value.n ? value.n : 1);
     if (value.n)
         memcpy(p, value.p, value.n);
     g->values_bytes += value.n;

@@ -7,8 +7,7 @@ struct buf *say_begin(struct gossip *g, struct address to, enum gossip_kind kind
 {
     if (g->out_count == g->out_capacity) {
         g->out_capacity = g->out_capacity ? g->out_capacity * 2 : 16;
-        g->out = realloc(g->out, g->out_capacity * sizeof *g->out);
-        ensure(g->out != NULL);
+        g->out = xrealloc(g->out, g->out_capacity * sizeof *g->out);
     }
     struct outgoing *o = &g->out[g->out_count++];
     *o = (struct outgoing){.to = to};

@@ -33,8 +33,7 @@ struct host *metadata_host_get(struct metadata *m, const struct uuid *id)
     struct host *h = metadata_host_find(m, id);
     if (h)
         return h;
-    h = calloc(1, sizeof *h);
-    ensure(h != NULL);
+    h = xcalloc(1, sizeof *h);
     h->id = *id;
     h->down_since = m->now.mono;
     map_put(&m->hosts, bytes_of(h->id.b, sizeof h->id.b), h);
@@ -88,8 +87,7 @@ struct event *metadata_event_add(struct metadata *m, enum metadata_event_kind ki
         if (last->e.kind == METADATA_APPLIED)
             return last;
     }
-    struct event *e = calloc(1, sizeof *e);
-    ensure(e != NULL);
+    struct event *e = xcalloc(1, sizeof *e);
     e->e.kind = kind;
     list_push_back(&m->events, &e->link);
     return e;
@@ -141,8 +139,7 @@ struct pending *metadata_send_request(struct metadata *m, enum send_purpose purp
         buf_free(&b);
         return NULL;
     }
-    struct pending *p = calloc(1, sizeof *p);
-    ensure(p != NULL);
+    struct pending *p = xcalloc(1, sizeof *p);
     p->id = ++m->next_id;
     p->purpose = purpose;
     p->to = to;
@@ -478,8 +475,7 @@ err_t metadata_open(const struct metadata_options *o,
                     void *load_ctx, struct schema *schema, struct metadata **out, struct fail *fail)
 {
     ensure(o->attempt_us > 0 && o->proposal_us > 0 && o->voter_down_us > 0);
-    struct metadata *m = calloc(1, sizeof *m);
-    ensure(m != NULL);
+    struct metadata *m = xcalloc(1, sizeof *m);
     m->o = *o;
     arena_init(&m->arena, 256);
     arena_init(&m->joining.arena, 256);

@@ -44,8 +44,7 @@ static const struct metadata_member *voter_at(const struct metadata *m, uint8_t 
 
 struct proposal *metadata_proposal_new(struct metadata *m, enum metadata_kind kind)
 {
-    struct proposal *p = calloc(1, sizeof *p);
-    ensure(p != NULL);
+    struct proposal *p = xcalloc(1, sizeof *p);
     p->kind = kind;
     p->begun = m->now.mono;
     p->deadline = metadata_after_us(m, m->o.proposal_us);

@@ -118,9 +118,8 @@ err_t metadata_check_room_placed(struct metadata *m, const struct keyspace *ks,
     err_t err = OK;
     if (bytes == 0 || self == NULL)
         return OK;
-    double *had = calloc(2 * (size_t)s->members_count, sizeof *had),
+    double *had = xcalloc(2 * (size_t)s->members_count, sizeof *had),
            *gains = had + s->members_count;
-    ensure(had != NULL);
     metadata_place_shares(s, ks, is, had, gains);
     double whole = had[self - s->members] > 0 ? (double)bytes / had[self - s->members] : 0;
     for (uint32_t i = 0; i < s->members_count && err == OK; i++) {

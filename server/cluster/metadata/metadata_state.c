@@ -128,8 +128,7 @@ bool metadata_state_holds_data(const struct metadata_state *s)
 /* A copy of all but the schema's reference, which the caller gives; before may be NULL. */
 struct metadata_state *metadata_state_new(const struct metadata_state *before)
 {
-    struct metadata_state *s = calloc(1, sizeof *s);
-    ensure(s != NULL);
+    struct metadata_state *s = xcalloc(1, sizeof *s);
     if (before)
         *s = *before;
     s->refs = 1;
@@ -316,8 +315,7 @@ err_t metadata_state_check_tokens(const struct metadata_state *s, struct fail *f
     size_t count = 0, n = 0;
     for (uint32_t i = 0; i < s->members_count; i++)
         count += s->members[i].tokens_count;
-    struct token *all = malloc((count ? count : 1) * sizeof *all);
-    ensure(all != NULL);
+    struct token *all = xmalloc((count ? count : 1) * sizeof *all);
     for (uint32_t i = 0; i < s->members_count; i++)
         for (uint32_t j = 0; j < s->members[i].tokens_count && !replaces(s, &s->members[i]); j++)
             all[n++] = s->members[i].tokens[j];

@@ -115,9 +115,8 @@ static void gather(struct allocation *a, struct bytes dc, struct bytes rack, boo
             tokens += m->tokens_count;
         }
     }
-    a->ranges = calloc(tokens + 1, sizeof *a->ranges);
-    a->owners = calloc(a->owners_count + 1, sizeof *a->owners);
-    ensure(a->ranges != NULL && a->owners != NULL);
+    a->ranges = xcalloc(tokens + 1, sizeof *a->ranges);
+    a->owners = xcalloc(a->owners_count + 1, sizeof *a->owners);
     for (uint32_t i = 0; i < a->owners_count; i++) {
         a->owners[i].tokens = a->members[i]->tokens_count;
         for (uint32_t j = 0; j < a->members[i]->tokens_count; j++)
@@ -245,8 +244,7 @@ static double unevenness(const struct ring *ring, struct bytes dc, uint32_t fact
     struct replication r = {.class = REPLICATION_NETWORK_TOPOLOGY, .dcs = &rdc, .dcs_count = 1};
     struct ring *shared = ring_ref((struct ring *)ring);
     struct placement *p = placement_new(shared, &r);
-    double *held = calloc(ring->nodes_count, sizeof *held);
-    ensure(held != NULL);
+    double *held = xcalloc(ring->nodes_count, sizeof *held);
     double all = 0, tokens = 0, worst = 0;
     for (uint32_t i = 0; i < ring->tokens_count; i++) {
         const struct ring_token *before = &ring->tokens[i ? i - 1 : ring->tokens_count - 1];
@@ -273,8 +271,7 @@ static double judge(const struct allocation *a, struct bytes dc, struct bytes ra
                     const struct token *mine, uint32_t count, uint32_t factor)
 {
     size_t n = 0;
-    struct ring_node *nodes = calloc(a->all_count + 1, sizeof *nodes);
-    ensure(nodes != NULL);
+    struct ring_node *nodes = xcalloc(a->all_count + 1, sizeof *nodes);
     for (size_t i = 0; i < a->all_count; i++)
         if (bytes_equal(a->all[i].dc, dc))
             nodes[n++] = (struct ring_node){.host_id = a->all[i].host_id,
@@ -301,9 +298,8 @@ static void choose_best(struct allocation *a, struct bytes dc, struct bytes rack
         tokens += bytes_equal(a->all[i].dc, dc) ? a->all[i].tokens_count : 0;
     size_t choices = LOOKED_AT_MAX / tokens;
     choices = choices < 1 ? 1 : choices > CHOICES ? CHOICES : choices;
-    struct token *mine = calloc(count, sizeof *mine);
-    struct range *ranges = calloc(a->ranges_count + 1, sizeof *ranges);
-    ensure(mine != NULL && ranges != NULL);
+    struct token *mine = xcalloc(count, sizeof *mine);
+    struct range *ranges = xcalloc(a->ranges_count + 1, sizeof *ranges);
     double best = INFINITY;
     settle_dues(a, count);
     for (size_t i = 0; i < choices; i++) {
@@ -324,8 +320,7 @@ void tokens_allocate(const struct metadata_member *members, size_t members_count
 {
     ensure(count > 0 && count <= METADATA_TOKENS_MAX);
     struct allocation a = {.all = members, .all_count = members_count};
-    a.members = calloc(members_count + 1, sizeof(struct metadata_member *));
-    ensure(a.members != NULL);
+    a.members = xcalloc(members_count + 1, sizeof(struct metadata_member *));
     bool by_rack =
         local_factor > 1 && racks_count(members, members_count, dc, rack) == local_factor;
     if (local_factor)

@@ -126,8 +126,7 @@ static struct placement *placement_alloc(struct ring *ring, uint16_t width, bool
 {
     size_t ranges = ring->tokens_count, sets = two_sets ? ranges : 0;
     struct placement *p =
-        calloc(1, sizeof *p + sets * sizeof *p->sets + ranges * sizeof(uint16_t) * (width + 1u));
-    ensure(p);
+        xcalloc(1, sizeof *p + sets * sizeof *p->sets + ranges * sizeof(uint16_t) * (width + 1u));
     p->refs = 1;
     p->ring = ring_ref(ring);
     p->width = width;

@@ -31,8 +31,7 @@ static size_t run_end(const struct ring_token *tokens, size_t from, size_t count
 static void sort_tokens(struct ring *r)
 {
     size_t count = r->tokens_count;
-    struct ring_token *spare = malloc((count + 1) * sizeof *spare), *from = r->tokens, *to = spare;
-    ensure(spare != NULL);
+    struct ring_token *spare = xmalloc((count + 1) * sizeof *spare), *from = r->tokens, *to = spare;
     while (run_end(from, 0, count) < count) {
         for (size_t at = 0, middle, end; at < count; at = end) {
             middle = run_end(from, at, count);
