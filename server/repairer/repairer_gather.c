@@ -24,8 +24,8 @@ struct merged_ask {
     struct repair_ask ask;    /* copied; its bytes_max is of one shard */
     size_t bytes_max;         /* of the answer */
     struct message_bytes *to; /* NULL: the replica machine is told */
-    struct message_repair *parts;
-    size_t count, missing;
+    struct gather asked;
+    struct message_repair *parts; /* its messages */
     /* LEAVES: whose turn it is, as next_turn() has it. */
     uint32_t turn;
     /* TAKE: by shard, whether any of the mutations is its own. */
@@ -150,7 +150,7 @@ static err_t least_position(const struct merged_ask *g, struct bytes *position,
                             struct tree_entry *key)
 {
     *position = BYTES_NULL;
-    for (size_t i = 0; i < g->count; i++) {
+    for (size_t i = 0; i < g->asked.count; i++) {
         struct tree_entry k;
         if (!g->parts[i].more)
             continue;
@@ -185,12 +185,12 @@ static err_t merge_entries(struct merged_ask *g, struct repair_answer *a)
     struct tree_entry limit;
     TRY(least_position(g, &a->position, &limit));
     a->more = a->position.p != NULL;
-    if (g->count == 1) {
+    if (g->asked.count == 1) {
         a->bytes = buf_bytes(&g->parts[0].bytes);
         return OK;
     }
-    struct head *heads = arena_array(&g->arena, struct head, g->count);
-    for (size_t i = 0; i < g->count; i++) {
+    struct head *heads = arena_array(&g->arena, struct head, g->asked.count);
+    for (size_t i = 0; i < g->asked.count; i++) {
         heads[i].it.cur = cur_of(buf_bytes(&g->parts[i].bytes));
         if (!advance(&heads[i]))
             return ERR_CORRUPT;
@@ -198,7 +198,7 @@ static err_t merge_entries(struct merged_ask *g, struct repair_answer *a)
     struct buf out = buf_in(&g->arena);
     struct tree_entry before;
     bool any = false;
-    for (struct head *h; (h = least_head(heads, g->count));) {
+    for (struct head *h; (h = least_head(heads, g->asked.count));) {
         if (a->more && is_behind(&h->entry, &limit))
             break;
         if (any && out.n >= g->bytes_max) {
@@ -222,7 +222,7 @@ static void add_sums(struct merged_ask *g, struct repair_answer *a)
 {
     size_t count = repair_ask_sums(&g->ask);
     struct tree_sum *sums = arena_array(&g->arena, struct tree_sum, count);
-    for (size_t i = 0; i < g->count; i++)
+    for (size_t i = 0; i < g->asked.count; i++)
         for (size_t k = 0; k < count; k++)
             tree_sum_add(&sums[k], g->parts[i].sums[k]);
     a->sums = sums;
@@ -232,7 +232,7 @@ static void add_sums(struct merged_ask *g, struct repair_answer *a)
 static void take_leaves(struct merged_ask *g, struct repair_answer *a)
 {
     const struct topology *t = &g->repairer->shard->node->topology;
-    if (g->count == 0)
+    if (g->asked.count == 0)
         return;
     const struct message_repair *part = &g->parts[0];
     uint32_t next = part->more ? g->turn : next_turn(t, &g->ask, g->turn + 1);
@@ -251,13 +251,13 @@ static void take_leaves(struct merged_ask *g, struct repair_answer *a)
 static void merge(struct merged_ask *g, struct repair_answer *a)
 {
     *a = (struct repair_answer){.err = OK};
-    for (size_t i = 0; i < g->count && a->err == OK; i++)
+    for (size_t i = 0; i < g->asked.count && a->err == OK; i++)
         a->err = g->parts[i].head.err;
     if (a->err != OK)
         return;
     switch (g->ask.kind) {
     case ASK_HOLD:
-        for (size_t i = 0; i < g->count; i++)
+        for (size_t i = 0; i < g->asked.count; i++)
             a->lacks |= g->parts[i].lacks;
         return;
     case ASK_SUMS:
@@ -274,11 +274,12 @@ static void merge(struct merged_ask *g, struct repair_answer *a)
 
 static void merged_ask_free(struct merged_ask *g)
 {
-    for (size_t i = 0; i < g->count; i++) {
+    for (size_t i = 0; i < g->asked.count; i++) {
         buf_free(&g->parts[i].bytes);
         buf_free(&g->parts[i].position);
     }
     list_remove(&g->item);
+    gather_free(&g->asked);
     arena_free(&g->arena);
     free(g);
 }
@@ -310,7 +311,7 @@ static void take_part(struct sender *sender, struct message *m)
 {
     struct merged_ask *g = container_of(sender, struct merged_ask, sender);
     (void)m;
-    if (--g->missing == 0)
+    if (gather_reply(&g->asked))
         finish(g);
 }
 
@@ -328,33 +329,27 @@ void gather_start(struct repairer *r, const struct repair_ask *ask, struct messa
         take_turn(g, t);
     if (ask->kind == ASK_TAKE)
         find_takers(g, t);
-    g->parts = arena_array(&g->arena, struct message_repair, t->shards);
-    for (uint16_t i = 0; i < t->shards; i++) {
-        if (!concerns(t, g, i))
-            continue;
-        struct message_repair *part = &g->parts[g->count++];
-        part->ask = &g->ask;
-        part->head = (struct message){
-            .sender = &g->sender,
-            .from = r->shard->id,
-            .to = i,
-            .verb = VERB_REPAIR_ASK,
-            .needs_reply = true,
-            .deadline = {ask->kind == ASK_RELEASE ? 0 : repairer_env(r)->now.mono.us + EARLY_US},
-            .epoch = ask->kind == ASK_TAKE ? to->head.epoch : repairer_env(r)->view->epoch};
-        if (repair_ask_sums(ask))
-            part->sums = arena_array(&g->arena, struct tree_sum, repair_ask_sums(ask));
-    }
+    uint16_t *shards = arena_array(&g->arena, uint16_t, t->shards), count = 0;
+    for (uint16_t i = 0; i < t->shards; i++)
+        if (concerns(t, g, i))
+            shards[count++] = i;
+    struct message_repair question = {
+        .head = {.sender = &g->sender,
+                 .from = r->shard->id,
+                 .verb = VERB_REPAIR_ASK,
+                 .deadline = {ask->kind == ASK_RELEASE ? 0
+                                                       : repairer_env(r)->now.mono.us + EARLY_US},
+                 .epoch = ask->kind == ASK_TAKE ? to->head.epoch : repairer_env(r)->view->epoch},
+        .ask = &g->ask};
+    gather_ask(&g->asked, &question.head, sizeof question, shards, count, &r->shard->out);
+    g->parts = g->asked.messages;
+    for (size_t i = 0; i < count && repair_ask_sums(ask); i++)
+        g->parts[i].sums = arena_array(&g->arena, struct tree_sum, repair_ask_sums(ask));
     g->bytes_max = ask->bytes_max;
-    if (g->count > 1) {
-        size_t share = ask->bytes_max / g->count;
+    if (g->asked.count > 1) {
+        size_t share = ask->bytes_max / g->asked.count;
         g->ask.bytes_max = share > SHARD_BYTES_MIN ? share : SHARD_BYTES_MIN;
     }
-    g->missing = g->count;
-    if (g->count == 0) {
+    if (count == 0)
         finish(g);
-        return;
-    }
-    for (size_t i = 0; i < g->count; i++)
-        message_push(&r->shard->out, &g->parts[i].head);
 }
