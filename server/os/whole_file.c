@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static err_t io(struct fail *fail, const char *what, const char *path)
+err_t whole_file_fail(struct fail *fail, const char *what, const char *path)
 {
     return fail_set(fail, errno == ENOSPC || errno == EDQUOT ? ERR_DISK_FULL : ERR_IO,
                     "cannot %s %s: %s", what, path, strerror(errno));
@@ -52,11 +52,13 @@ err_t whole_file_write(const struct whole_file *f, struct bytes b, struct fail *
     const char *fresh = name_of_new(f, fail->arena);
     int fd = create(f, fresh);
     if (fd < 0)
-        return io(fail, "create", fresh);
-    err_t err = put(fd, b) && (f->is_fleeting || fsync(fd) == 0) ? OK : io(fail, "write", f->path);
+        return whole_file_fail(fail, "create", fresh);
+    err_t err = put(fd, b) && (f->is_fleeting || fsync(fd) == 0)
+                    ? OK
+                    : whole_file_fail(fail, "write", f->path);
     close(fd);
     if (err == OK && rename(fresh, f->path) != 0)
-        err = io(fail, "replace", f->path);
+        err = whole_file_fail(fail, "replace", f->path);
     if (err != OK) {
         unlink(fresh);
         return err;
@@ -72,7 +74,7 @@ err_t whole_file_write(const struct whole_file *f, struct bytes b, struct fail *
 err_t whole_file_sync_directory(const char *path, struct fail *fail)
 {
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    err_t err = fd >= 0 && fsync(fd) == 0 ? OK : io(fail, "sync", path);
+    err_t err = fd >= 0 && fsync(fd) == 0 ? OK : whole_file_fail(fail, "sync", path);
     if (fd >= 0)
         close(fd);
     return err;
@@ -95,4 +97,11 @@ err_t whole_file_read(const char *path, size_t bytes_max, struct buf *out)
     close(fd);
     errno = error;
     return n < 0 ? ERR_IO : OK;
+}
+
+err_t whole_file_make_directory(const char *path, struct fail *fail)
+{
+    return mkdir(path, 0750) == 0 || errno == EEXIST
+               ? OK
+               : whole_file_fail(fail, "make directory", path);
 }

@@ -23,6 +23,10 @@ struct whole_file {
  * is as it was, or the new one, which a crash may take back: ERR_DISK_FULL or ERR_IO, with a
  * message. */
 err_t whole_file_write(const struct whole_file *f, struct bytes b, struct fail *fail) MUST_USE;
+/* Says "cannot <what> <path>" and why, by errno. Returns ERR_DISK_FULL or ERR_IO. */
+err_t whole_file_fail(struct fail *fail, const char *what, const char *path);
+/* Makes a directory unless it exists. */
+err_t whole_file_make_directory(const char *path, struct fail *fail) MUST_USE;
 /* Has the disk keep the names in a directory. */
 err_t whole_file_sync_directory(const char *path, struct fail *fail) MUST_USE;
 /* Appends the file to *out until that has bytes_max, and a 0 behind it that is not counted.

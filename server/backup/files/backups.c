@@ -18,20 +18,9 @@
 #define UNFINISHED ".new"
 enum { FILE_BYTES_MAX = 512 << 20 };
 
-static err_t io(struct fail *fail, const char *what, const char *path)
-{
-    return fail_set(fail, errno == ENOSPC ? ERR_DISK_FULL : ERR_IO, "cannot %s %s: %s", what, path,
-                    strerror(errno));
-}
-
 static const char *join(struct arena *a, const char *directory, const char *name)
 {
     return arena_cstr(a, arena_printf(a, "%s/%s", directory, name));
-}
-
-static err_t make_directory(const char *path, struct fail *fail)
-{
-    return mkdir(path, 0750) == 0 || errno == EEXIST ? OK : io(fail, "make directory", path);
 }
 
 /* A file that is there is whole. Another backup, of this node or of another one, may write the same
@@ -47,7 +36,7 @@ static err_t read_file(const char *path, struct buf *out, struct fail *fail)
     struct stat st;
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
-        return io(fail, "open", path);
+        return whole_file_fail(fail, "open", path);
     bool fits = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_size < FILE_BYTES_MAX;
     ssize_t n = fits ? 1 : -1;
     while (n > 0) {
@@ -92,9 +81,9 @@ err_t backups_put(const char *directory, struct bytes piece, char name[BACKUP_PI
     const char *top = join(fail->arena, directory, PIECES);
     char digits[3] = {name[0], name[1], 0};
     const char *folder = join(fail->arena, top, digits);
-    TRY(make_directory(directory, fail));
-    TRY(make_directory(top, fail));
-    TRY(make_directory(folder, fail));
+    TRY(whole_file_make_directory(directory, fail));
+    TRY(whole_file_make_directory(top, fail));
+    TRY(whole_file_make_directory(folder, fail));
     return write_file(path, piece, fail);
 }
 
@@ -154,14 +143,14 @@ err_t backups_end(const char *directory, const char *tag, const json_t *manifest
     struct arena *a = fail->arena;
     const char *path = join(a, directory, tag),
                *fresh = arena_cstr(a, arena_printf(a, "%s/" BEING_MADE "%s", directory, tag));
-    TRY(make_directory(directory, fail));
+    TRY(whole_file_make_directory(directory, fail));
     if (access(path, F_OK) == 0)
         return fail_set(fail, ERR_ALREADY_EXISTS, "%s is there already", path);
     TRY(sync_pieces(directory, fail));
-    TRY(make_directory(fresh, fail));
+    TRY(whole_file_make_directory(fresh, fail));
     err_t err = complete(fresh, manifest, cql, schema, fail);
     if (err == OK && rename(fresh, path) != 0)
-        err = io(fail, "rename", fresh);
+        err = whole_file_fail(fail, "rename", fresh);
     if (err != OK) {
         remove_backup(a, fresh);
         return err;
@@ -286,7 +275,7 @@ err_t backups_remove(const char *directory, const char *tag, uint64_t *removed, 
         err = fail_set(fail, ERR_CORRUPT,
                        "%s cannot be read: it may need pieces that would be removed", unclear);
     else if (unlink(manifest) != 0) /* without it, it is no backup any more */
-        err = io(fail, "remove", manifest);
+        err = whole_file_fail(fail, "remove", manifest);
     if (err == OK)
         remove_backup(a, path);
     for (int k = 0; k < 256 && err == OK; k++) {

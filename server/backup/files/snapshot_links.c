@@ -2,6 +2,7 @@
 #include "server/backup/files/snapshot_links.h"
 
 #include "cql/base/buf.h"
+#include "server/os/whole_file.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -67,8 +68,7 @@ static err_t link_as(const char *file, const char *to, const char *name, struct 
     }
     if (link(file, path) == 0)
         return OK;
-    return fail_set(fail, errno == ENOSPC ? ERR_DISK_FULL : ERR_IO, "cannot link %s: %s", path,
-                    strerror(errno));
+    return whole_file_fail(fail, "link", path);
 }
 
 err_t snapshot_links_note(const char *data_directory, const char *directory, const char *name,

@@ -19,20 +19,9 @@
 #define BEING_REMOVED ".old-"
 enum { OPEN_FILES_MAX = 16, NAMES_MAX = 10000, FILE_BYTES_MAX = 256 << 20 };
 
-static err_t io(struct fail *fail, const char *what, const char *path)
-{
-    return fail_set(fail, errno == ENOSPC ? ERR_DISK_FULL : ERR_IO, "cannot %s %s: %s", what, path,
-                    strerror(errno));
-}
-
 static const char *join(struct arena *a, const char *directory, const char *name)
 {
     return arena_cstr(a, arena_printf(a, "%s/%s", directory, name));
-}
-
-static err_t make_directory(const char *path, struct fail *fail)
-{
-    return mkdir(path, 0750) == 0 || errno == EEXIST ? OK : io(fail, "make directory", path);
 }
 
 static bool exists(const char *path)
@@ -50,7 +39,7 @@ static int remove_one(const char *path, const struct stat *st, int type, struct 
 static err_t remove_tree(const char *path, struct fail *fail)
 {
     if (nftw(path, remove_one, OPEN_FILES_MAX, FTW_DEPTH | FTW_PHYS) != 0 && errno != ENOENT)
-        return io(fail, "remove", path);
+        return whole_file_fail(fail, "remove", path);
     return OK;
 }
 
@@ -69,7 +58,7 @@ static err_t sync_tree(const char *path, struct fail *fail)
 {
     return nftw(path, sync_directory, OPEN_FILES_MAX, FTW_DEPTH | FTW_PHYS) == 0
                ? OK
-               : io(fail, "sync", path);
+               : whole_file_fail(fail, "sync", path);
 }
 
 /* In the place of the one before, if any. */
@@ -288,8 +277,8 @@ static err_t make_tables(const char *directory, const json_t *tables, struct fai
         const char *name = json_string_value(v), *dot = strchr(name, '.');
         const char *keyspace =
             arena_cstr(a, arena_printf(a, "%s/%.*s", directory, (int)(dot - name), name));
-        TRY(make_directory(keyspace, fail));
-        TRY(make_directory(join(a, keyspace, dot + 1), fail));
+        TRY(whole_file_make_directory(keyspace, fail));
+        TRY(whole_file_make_directory(join(a, keyspace, dot + 1), fail));
     }
     return OK;
 }
@@ -299,9 +288,9 @@ err_t snapshots_begin(const char *data_directory, const char *tag, const json_t 
 {
     const char *top = join(fail->arena, data_directory, "snapshots");
     struct fail ignored = {.arena = fail->arena};
-    TRY(make_directory(top, fail));
+    TRY(whole_file_make_directory(top, fail));
     TRY(free_name(top, tag, out, fail));
-    err_t err = make_directory(*out, fail);
+    err_t err = whole_file_make_directory(*out, fail);
     if (err == OK)
         err = make_tables(*out, tables, fail);
     if (err != OK && remove_tree(*out, &ignored) != OK)
@@ -321,7 +310,7 @@ static err_t complete(const char *data_directory, const char *directory, const j
     TRY(sync_tree(directory, fail));
     TRY(make_places(data_directory, directory, strrchr(*out, '/') + 1, manifest, fail));
     if (rename(directory, *out) != 0)
-        return io(fail, "rename", directory);
+        return whole_file_fail(fail, "rename", directory);
     return whole_file_sync_directory(top, fail);
 }
 
@@ -347,7 +336,7 @@ err_t snapshots_remove(const char *data_directory, const char *directory, struct
         return remove_tree(directory, fail);
     TRY(remove_tree(old, fail)); /* an earlier one that could not be removed */
     if (rename(directory, old) != 0)
-        return io(fail, "rename", directory);
+        return whole_file_fail(fail, "rename", directory);
     TRY(snapshot_links_sweep(data_directory, remove_place, fail));
     return remove_tree(old, fail);
 }
@@ -447,6 +436,6 @@ err_t snapshots_schema(const char *directory, struct arena *a, struct bytes *out
     err_t err = whole_file_read(path, FILE_BYTES_MAX, &b);
     *out = buf_bytes(&b);
     if (err == ERR_NOT_FOUND)
-        return io(fail, "open", path);
+        return whole_file_fail(fail, "open", path);
     return err == OK && b.n < FILE_BYTES_MAX ? OK : fail_set(fail, ERR_IO, "cannot read %s", path);
 }
