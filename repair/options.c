@@ -1,6 +1,7 @@
 /* Options and lines of `nodetool repair`. See options.h. */
 #include "repair/options.h"
 
+#include "cql/base/ascii.h"
 #include "cql/schema/cdc.h"
 #include "cql/types/value.h"
 
@@ -17,15 +18,6 @@ void repair_options_init(struct repair_options *o, struct arena *a)
 
 /* --- One option ------------------------------------------------------------------------------- */
 
-static struct bytes trim(struct bytes b)
-{
-    while (b.n && (b.p[0] == ' ' || b.p[0] == '\t'))
-        b = bytes_skip(b, 1);
-    while (b.n && (b.p[b.n - 1] == ' ' || b.p[b.n - 1] == '\t'))
-        b.n--;
-    return b;
-}
-
 /* The text up to the next sep; *rest is what is behind it, null at the end. */
 static struct bytes next_item(struct bytes *rest, char sep)
 {
@@ -37,7 +29,7 @@ static struct bytes next_item(struct bytes *rest, char sep)
         item.n = (size_t)(at - rest->p);
         *rest = bytes_skip(*rest, item.n + 1);
     }
-    return trim(item);
+    return ascii_trim(item, " \t");
 }
 
 static bool parse_i64(struct bytes b, int64_t *out)
@@ -57,7 +49,7 @@ static err_t set_names(struct repair_options *o, struct repair_names *out, struc
 {
     struct bytes *items = arena_array(o->arena, struct bytes, REPAIR_OPTION_LIST_MAX);
     size_t count = 0;
-    value = trim(value);
+    value = ascii_trim(value, " \t");
     for (struct bytes rest = value; value.n && rest.p;) {
         struct bytes item = next_item(&rest, ',');
         if (item.n == 0)
@@ -83,14 +75,15 @@ static err_t set_ranges(struct repair_options *o, struct bytes value, struct fai
     struct repair_range *ranges =
         arena_array(o->arena, struct repair_range, REPAIR_OPTION_RANGES_MAX + 2);
     size_t count = 0;
-    value = trim(value);
+    value = ascii_trim(value, " \t");
     for (struct bytes rest = value; value.n && rest.p;) {
         struct bytes item = next_item(&rest, ','), to_text = item;
         if (item.n == 0)
             continue;
         struct bytes from_text = next_item(&to_text, ':');
         int64_t from, to;
-        if (!parse_i64(from_text, &from) || !to_text.p || !parse_i64(trim(to_text), &to))
+        if (!parse_i64(from_text, &from) || !to_text.p ||
+            !parse_i64(ascii_trim(to_text, " \t"), &to))
             return fail_set(fail, ERR_INVALID, "Invalid token range %.*s", BYTES_FMT(item));
         if (from == to)
             return fail_set(fail, ERR_INVALID, "Start and end tokens must be different.");
@@ -111,7 +104,7 @@ static err_t set_ranges(struct repair_options *o, struct bytes value, struct fai
 
 static err_t set_bool(bool *out, struct bytes name, struct bytes value, struct fail *fail)
 {
-    value = trim(value);
+    value = ascii_trim(value, " \t");
     if (!bytes_equal_nocase(value, bytes_str("true")) &&
         !bytes_equal_nocase(value, bytes_str("false")))
         return fail_set(fail, ERR_INVALID, "%.*s is true or false, not %.*s", BYTES_FMT(name),
@@ -132,7 +125,7 @@ static const char *const preview_names[] = {[REPAIR_PREVIEW_NONE] = "NONE",
 static size_t name_index(const char *const *names, size_t count, struct bytes value)
 {
     size_t i = 0;
-    while (i < count && !bytes_equal_nocase(trim(value), bytes_str(names[i])))
+    while (i < count && !bytes_equal_nocase(ascii_trim(value, " \t"), bytes_str(names[i])))
         i++;
     return i;
 }
@@ -158,7 +151,7 @@ static err_t set_preview(struct repair_options *o, struct bytes value, struct fa
 static err_t set_job_threads(struct repair_options *o, struct bytes value, struct fail *fail)
 {
     int64_t n;
-    if (!parse_i64(trim(value), &n) || n < 1)
+    if (!parse_i64(ascii_trim(value, " \t"), &n) || n < 1)
         return fail_set(fail, ERR_INVALID, "Invalid number of job threads: %.*s", BYTES_FMT(value));
     if (n > REPAIR_JOB_THREADS_MAX)
         return fail_set(fail, ERR_INVALID, "Too many job threads. Max is %d",

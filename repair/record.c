@@ -331,7 +331,7 @@ const struct repair_fact *repair_records_next(const struct repair_records *r,
     size_t left = *i;
     for (size_t k = 0; (slot = map_next(&r->tables, &k));) {
         const struct table_facts *f = slot->value;
-        if (table_id && memcmp(&f->table_id, table_id, sizeof *table_id) != 0)
+        if (table_id && !uuid_equal(&f->table_id, table_id))
             continue;
         if (left < f->count) {
             ++*i;

@@ -74,11 +74,6 @@ void repair_replica_set_horizons(struct repair_replica *r, repair_horizon_of *of
     r->horizon_ctx = ctx;
 }
 
-static bool uuid_equal(const struct uuid *a, const struct uuid *b)
-{
-    return memcmp(a->b, b->b, sizeof a->b) == 0;
-}
-
 static struct member *find_member(const struct repair_replica *r, const struct uuid *id)
 {
     for (size_t i = 0; i < r->count; i++)

@@ -127,8 +127,8 @@ static bool are_asked_for(const struct repair_session *s, struct bytes mutations
         struct mutation m;
         struct bytes one = cur_take(&c, cur_be32(&c));
         if (!cur_ok(&c) || mutation_decode(one, &m) != OK ||
-            memcmp(&m.table_id, &s->o.table->id, sizeof m.table_id) != 0 ||
-            m.incarnation != s->o.table->incarnation || !is_within(s, m.token))
+            !uuid_equal(&m.table_id, &s->o.table->id) || m.incarnation != s->o.table->incarnation ||
+            !is_within(s, m.token))
             return false;
     }
     return true;

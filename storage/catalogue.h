@@ -40,7 +40,7 @@ struct level_table *catalogue_find(const struct catalogue *c, uint32_t slot);
 static inline bool record_is_of(const struct level_table *r, const struct uuid *id,
                                 uint64_t incarnation)
 {
-    return r && r->incarnation == incarnation && memcmp(&r->id, id, sizeof *id) == 0;
+    return r && r->incarnation == incarnation && uuid_equal(&r->id, id);
 }
 /* Returns the record of this table and incarnation, or NULL if nothing of it is stored. What an
  * earlier one has left in its slot is emptied by the next flush. */

@@ -159,7 +159,7 @@ bool horizon_is_of_keyspace(const struct schema *schema, const struct uuid *id)
     const struct keyspace *ks;
     for (size_t i = 0; is_keyspace_id(id) && (ks = schema_next_keyspace(schema, &i));) {
         struct uuid its = horizon_keyspace_id(ks->name);
-        if (memcmp(&its, id, sizeof its) == 0)
+        if (uuid_equal(&its, id))
             return true;
     }
     return false;
@@ -348,7 +348,7 @@ void horizons_release(struct horizons *h, const struct uuid *session)
 {
     size_t kept = 0;
     for (size_t i = 0; i < h->holds_count; i++)
-        if (memcmp(&h->holds[i].session, session, sizeof *session) != 0)
+        if (!uuid_equal(&h->holds[i].session, session))
             h->holds[kept++] = h->holds[i];
     h->holds_count = kept;
 }
@@ -460,7 +460,7 @@ int64_t horizon_for_purge(const struct horizons *h, const struct table *t, struc
     for (size_t i = 0; i < h->holds_count; i++) {
         const struct hold *x = &h->holds[i];
         if (x->horizon_s < horizon_s && token.value > x->after.value &&
-            token.value <= x->to.value && memcmp(&x->table_id, &t->id, sizeof t->id) == 0)
+            token.value <= x->to.value && uuid_equal(&x->table_id, &t->id))
             horizon_s = x->horizon_s;
     }
     return horizon_s;

@@ -54,7 +54,7 @@ static err_t tree_view_begin(struct store *s, const struct table *t, struct tree
     TRY(err);
     TRY(level_table_decode(bytes_of(key, sizeof key), value, &v->table));
     *has = v->table.kv_slot == shared.table->kv_slot && v->table.incarnation == t->incarnation &&
-           memcmp(&v->table.id, &t->id, sizeof t->id) == 0;
+           uuid_equal(&v->table.id, &t->id);
     v->level = shared;
     v->level.table = &v->table;
     v->level.map.passes_holes = true;

@@ -239,7 +239,7 @@ static bool copied_has(struct bytes copied, const struct table *t, const struct 
     struct mutation m;
     for (struct cur c = cur_of(copied); !cur_at_end(&c);)
         if (mutation_decode(cur_take(&c, cur_be32(&c)), &m) == OK &&
-            memcmp(&m.table_id, &t->id, sizeof t->id) == 0 && m.incarnation == t->incarnation &&
+            uuid_equal(&m.table_id, &t->id) && m.incarnation == t->incarnation &&
             (tokens == NULL || token_set_has(tokens, m.token)))
             return true;
     return false;

@@ -19,7 +19,7 @@ void store_set_log_disk_full(struct store *s, bool full)
 /* Writes to one table mostly follow each other. */
 const struct table *store_table_of(struct store *s, const struct uuid *id)
 {
-    if (s->last_table && memcmp(&s->last_table->id, id, sizeof *id) == 0)
+    if (s->last_table && uuid_equal(&s->last_table->id, id))
         return s->last_table;
     const struct table *t = s->schema ? schema_table_by_id(s->schema, id) : NULL;
     return s->last_table = t && t->base ? NULL : t; /* entries follow from rows */

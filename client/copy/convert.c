@@ -6,6 +6,7 @@
 #include "client/copy/convert_priv.h"
 
 #include "client/copy/csv.h"
+#include "cql/base/ascii.h"
 #include "cql/base/utf8.h"
 #include "cql/types/calendar.h"
 #include "cql/types/value.h"
@@ -268,14 +269,6 @@ static err_t convert_decimal(const struct conversion *c, const struct type *t, s
         return fail_set(c->fail, ERR_INVALID, "invalid decimal: '%.*s'", BYTES_FMT(given));
     buf_put_bytes(out, v);
     return OK;
-}
-
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
 /* 0x and pairs of digits, blanks between pairs allowed. */

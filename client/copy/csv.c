@@ -3,14 +3,9 @@
  * escape); then it moves to the scratch buffer. */
 #include "client/copy/csv.h"
 
-#include <stdlib.h>
+#include "cql/base/ascii.h"
 
-static int hex_digit(uint8_t c)
-{
-    return c >= '0' && c <= '9'                     ? c - '0'
-           : (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10
-                                                    : -1;
-}
+#include <stdlib.h>
 
 /* The character that \t, \\ or \x01 stands for; 0: none. */
 static uint8_t named_char(struct bytes text)

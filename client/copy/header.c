@@ -1,14 +1,7 @@
 /* See header.h. Headers are short: all pairs are compared. */
 #include "client/copy/header.h"
 
-static struct bytes trimmed(struct bytes text)
-{
-    while (text.n && (text.p[0] == ' ' || text.p[0] == '\t'))
-        text = bytes_skip(text, 1);
-    while (text.n && (text.p[text.n - 1] == ' ' || text.p[text.n - 1] == '\t'))
-        text.n--;
-    return text;
-}
+#include "cql/base/ascii.h"
 
 static uint8_t folded(uint8_t c)
 {
@@ -31,7 +24,7 @@ static uint32_t name_of(struct bytes cell, const struct bytes *names, uint32_t c
     for (uint32_t i = 0; i < count; i++)
         if (bytes_equal(cell, names[i]))
             return i;
-    cell = trimmed(cell);
+    cell = ascii_trim(cell, " \t");
     for (uint32_t i = 0; i < count; i++)
         if (alike(cell, names[i])) {
             found = i;

@@ -1,5 +1,6 @@
 /* The options of COPY by their list (options.def). */
 #include "client/copy/statement.h"
+#include "cql/base/ascii.h"
 
 enum direction { BOTH, FROM, TO };
 enum kind { TEXT, CHAR, INT, REAL, BOOL };
@@ -73,22 +74,13 @@ static bool parse_real(struct bytes text, double *out)
     return digits;
 }
 
-static struct bytes trim(struct bytes text)
-{
-    while (text.n && text.p[0] == ' ')
-        text = bytes_skip(text, 1);
-    while (text.n && text.p[text.n - 1] == ' ')
-        text.n--;
-    return text;
-}
-
 static err_t parse_bool_style(struct copy_options *o, struct fail *fail)
 {
     struct bytes style = o->text[COPY_BOOLSTYLE];
     const uint8_t *comma = style.n ? memchr(style.p, ',', style.n) : NULL;
     if (comma) {
-        o->bool_true = trim(bytes_of(style.p, (size_t)(comma - style.p)));
-        o->bool_false = trim(bytes_skip(style, (size_t)(comma + 1 - style.p)));
+        o->bool_true = ascii_trim(bytes_of(style.p, (size_t)(comma - style.p)), " ");
+        o->bool_false = ascii_trim(bytes_skip(style, (size_t)(comma + 1 - style.p)), " ");
     }
     if (comma == NULL || o->bool_true.n == 0 || o->bool_false.n == 0 ||
         memchr(o->bool_false.p, ',', o->bool_false.n) || bytes_equal(o->bool_true, o->bool_false))

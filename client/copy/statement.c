@@ -1,6 +1,8 @@
 /* The COPY statement: its few tokens are read by hand, as the shell's commands are no CQL. */
 #include "client/copy/statement.h"
 
+#include "cql/base/ascii.h"
+
 enum token_kind { TOKEN_END, TOKEN_WORD, TOKEN_NAME, TOKEN_STRING, TOKEN_OTHER, TOKEN_BAD };
 struct token {
     enum token_kind kind;
@@ -130,18 +132,10 @@ static bool take_char(struct lexer *l, const char *c)
     return true;
 }
 
-static struct bytes lower(struct bytes text, struct arena *a)
-{
-    uint8_t *p = arena_alloc(a, text.n);
-    for (size_t i = 0; i < text.n; i++)
-        p[i] = text.p[i] >= 'A' && text.p[i] <= 'Z' ? text.p[i] | 0x20 : text.p[i];
-    return bytes_of(p, text.n);
-}
-
 static bool take_name(struct lexer *l, struct bytes *out)
 {
     if (l->token.kind == TOKEN_WORD)
-        *out = lower(l->token.text, l->a);
+        *out = ascii_lower_copy(l->a, l->token.text);
     else if (l->token.kind == TOKEN_NAME)
         *out = l->token.text;
     else
@@ -175,7 +169,7 @@ static bool take_setting(struct lexer *l, struct copy_statement *out)
     if (l->token.kind != TOKEN_WORD || out->settings_count == MAX)
         return false;
     struct copy_setting *s = &out->settings[out->settings_count++];
-    s->name = lower(l->token.text, l->a);
+    s->name = ascii_lower_copy(l->a, l->token.text);
     next(l);
     if (!take_char(l, "="))
         return false;

@@ -2,6 +2,7 @@
  * on after anything: what is typed is rarely whole, and where it is broken is what there is to
  * know. Cost linear, no memory. */
 #include "client/edit/complete_priv.h"
+#include "cql/base/ascii.h"
 
 static bool is_letter(uint8_t c)
 {
@@ -10,10 +11,6 @@ static bool is_letter(uint8_t c)
 static bool is_digit(uint8_t c)
 {
     return (uint8_t)(c - '0') < 10;
-}
-static bool is_hex(uint8_t c)
-{
-    return is_digit(c) || (uint8_t)((c | 0x20) - 'a') < 6;
 }
 static bool is_name(uint8_t c)
 {
@@ -33,7 +30,7 @@ static size_t uuid_bytes(struct bytes b)
         if (g && byte_at(b, i++) != '-')
             return 0;
         for (int k = 0; k < groups[g]; k++)
-            if (!is_hex(byte_at(b, i++)))
+            if (hex_digit(byte_at(b, i++)) < 0)
                 return 0;
     }
     return i;
@@ -94,7 +91,7 @@ static struct token token_of(struct bytes b)
 {
     struct token t = {.kind = TOKEN_PUNCT};
     uint8_t c = b.p[0], next = byte_at(b, 1);
-    size_t uuid = is_hex(c) ? uuid_bytes(b) : 0;
+    size_t uuid = hex_digit(c) >= 0 ? uuid_bytes(b) : 0;
     if ((c == '-' && next == '-') || (c == '/' && next == '/')) {
         t.kind = TOKEN_COMMENT;
         t.n = line_bytes(b, &t.open);

@@ -2,6 +2,7 @@
  * values, native functions. Quoting and the blank after a word are added here, so that a candidate
  * is what is to be written. */
 #include "client/edit/complete_priv.h"
+#include "cql/base/ascii.h"
 #include "cql/lang/parse.h"
 
 static const char *const slot_words[] = {
@@ -12,17 +13,12 @@ static const char *const slot_words[] = {
 
 /* --- Candidates as they are written ----------------------------------------------------------- */
 
-static uint8_t lower(uint8_t c)
-{
-    return c >= 'A' && c <= 'Z' ? (uint8_t)(c | 0x20) : c;
-}
-
 static bool starts_nocase(struct bytes text, struct bytes start)
 {
     if (text.n < start.n)
         return false;
     for (size_t i = 0; i < start.n; i++)
-        if (lower(text.p[i]) != lower(start.p[i]))
+        if (ascii_lower(text.p[i]) != ascii_lower(start.p[i]))
             return false;
     return true;
 }
@@ -54,24 +50,13 @@ void offer_text(struct request *r, const char *text)
         offer_bytes(r, bytes_str(text));
 }
 
-static void put_quoted(struct buf *b, uint8_t quote, struct bytes text)
-{
-    buf_u8(b, quote);
-    for (size_t i = 0; i < text.n; i++) {
-        if (text.p[i] == quote)
-            buf_u8(b, quote);
-        buf_u8(b, text.p[i]);
-    }
-    buf_u8(b, quote);
-}
-
 static void offer_name(struct request *r, struct bytes name, const char *end)
 {
     if (r->quoted == TOKEN_STRING || !starts_nocase(name, r->partial))
         return;
     struct buf b = buf_in(r->arena);
     if (r->quoted == TOKEN_NAME)
-        put_quoted(&b, '"', name);
+        buf_put_quoted(&b, '"', name);
     else
         cql_quote_identifier(&b, name);
     buf_put_str(&b, end);
@@ -84,7 +69,7 @@ static void offer_string(struct request *r, struct bytes text)
     if (r->quoted == TOKEN_NAME || (!begun && r->partial.n) || !starts_nocase(text, r->partial))
         return;
     struct buf b = buf_in(r->arena);
-    put_quoted(&b, '\'', text);
+    buf_put_quoted(&b, '\'', text);
     offer_bytes(r, buf_bytes(&b));
 }
 
@@ -123,7 +108,7 @@ static struct bytes value_of(struct request *r, struct bytes text, struct token 
     bool quoted = t.kind == TOKEN_NAME || (t.kind == TOKEN_STRING && b.p[0] == '\'');
     if (!quoted) {
         for (size_t i = 0; i < b.n; i++)
-            buf_u8(&out, t.kind == TOKEN_WORD ? lower(b.p[i]) : b.p[i]);
+            buf_u8(&out, t.kind == TOKEN_WORD ? ascii_lower(b.p[i]) : b.p[i]);
         return buf_bytes(&out);
     }
     size_t end = t.open || b.n < 2 ? b.n : b.n - 1;
@@ -667,7 +652,7 @@ static void offer_files(struct request *r)
     struct edit_candidates names = ask_names(r, COMPLETE_FILES, BYTES_NULL, r->partial);
     for (size_t i = 0; i < names.count; i++) {
         struct buf b = buf_in(r->arena);
-        put_quoted(&b, '\'', names.items[i]);
+        buf_put_quoted(&b, '\'', names.items[i]);
         bool folder = names.items[i].n && names.items[i].p[names.items[i].n - 1] == '/';
         edit_candidate(r->out, bytes_of(b.p, folder ? b.n - 1 : b.n)); /* there is more to come */
     }
@@ -694,7 +679,7 @@ static void offer_copy_option(struct request *r, const struct bound *b)
             size_t n = strcspn(p, " ");
             struct buf lowered = buf_in(r->arena);
             for (size_t i = 0; i < n; i++)
-                buf_u8(&lowered, lower((uint8_t)p[i]));
+                buf_u8(&lowered, ascii_lower((uint8_t)p[i]));
             if (!is_used(r, b, SLOT_copy_option, buf_bytes(&lowered)) && r->quoted == TOKEN_WORD &&
                 starts_nocase(bytes_of(p, n), r->partial))
                 offer_bytes(r, arena_printf(r->arena, "%.*s ", (int)n, p));

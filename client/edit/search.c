@@ -5,21 +5,18 @@
  * The text of the match is the text under edit, with the cursor at the match; ctrl-G brings back
  * what was there before. A pattern without capitals matches either case, as CQL's keywords do. */
 #include "client/edit/edit_priv.h"
-
-static uint8_t lower(uint8_t c)
-{
-    return c >= 'A' && c <= 'Z' ? (uint8_t)(c | 0x20) : c;
-}
+#include "cql/base/ascii.h"
 
 /* Where the pattern is in the text, the last place; SIZE_MAX: nowhere. */
 static size_t find_last(struct bytes text, struct bytes pattern)
 {
     bool exact = false;
     for (size_t i = 0; i < pattern.n; i++)
-        exact |= lower(pattern.p[i]) != pattern.p[i];
+        exact |= ascii_lower(pattern.p[i]) != pattern.p[i];
     for (size_t at = text.n - pattern.n + 1; text.n >= pattern.n && at-- > 0;) {
         size_t i = 0;
-        while (i < pattern.n && (exact ? text.p[at + i] : lower(text.p[at + i])) == pattern.p[i])
+        while (i < pattern.n &&
+               (exact ? text.p[at + i] : ascii_lower(text.p[at + i])) == pattern.p[i])
             i++;
         if (i == pattern.n)
             return at;

@@ -1,6 +1,8 @@
 /* Completion as readline does it: what all candidates share is put in; when there is nothing to
  * add, a second Tab lists them. */
 #include "client/edit/edit_priv.h"
+#include "cql/base/ascii.h"
+#include "cql/base/order.h"
 
 #include <stdlib.h>
 
@@ -20,16 +22,11 @@ void edit_candidate(struct edit_candidates *c, struct bytes text)
     c->items[c->count++] = copy;
 }
 
-static int compare_items(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 void edit_candidates_sort(struct edit_candidates *c)
 {
     if (c->count == 0)
         return;
-    qsort(c->items, c->count, sizeof c->items[0], compare_items);
+    qsort(c->items, c->count, sizeof c->items[0], order_bytes);
     size_t kept = 1;
     for (size_t i = 1; i < c->count; i++)
         if (!bytes_equal(c->items[i], c->items[kept - 1]))
@@ -48,15 +45,6 @@ static struct bytes shared_start(const struct edit_candidates *c)
     while (n > 0 && n < first.n && (first.p[n] & 0xc0) == 0x80)
         n--;
     return bytes_of(first.p, n);
-}
-
-static struct bytes trimmed(struct bytes b)
-{
-    while (b.n && b.p[b.n - 1] == ' ')
-        b.n--;
-    while (b.n && b.p[0] == ' ')
-        b = bytes_skip(b, 1);
-    return b;
 }
 
 /* Appends what may be shown of an item, in rows of so many columns; returns its width. */
@@ -87,7 +75,7 @@ static void list(struct edit *e, const struct edit_candidates *c)
 {
     int widest = 1;
     for (size_t i = 0; i < c->count; i++) {
-        int width = item_put(trimmed(c->items[i]), e->columns, NULL);
+        int width = item_put(ascii_trim(c->items[i], " "), e->columns, NULL);
         widest = width > widest ? width : widest;
     }
     size_t across = (size_t)(e->columns / (widest + COLUMN_GAP));
@@ -97,7 +85,7 @@ static void list(struct edit *e, const struct edit_candidates *c)
     e->cursor = cursor;
     for (size_t row = 0; row < down; row++) {
         for (size_t i = row; i < c->count; i += down) {
-            int width = item_put(trimmed(c->items[i]), e->columns, &e->out);
+            int width = item_put(ascii_trim(c->items[i], " "), e->columns, &e->out);
             if (i + down < c->count)
                 buf_printf(&e->out, "%*s", widest + COLUMN_GAP - width, "");
         }

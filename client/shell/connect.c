@@ -34,13 +34,8 @@ static err_t use_keyspace(struct shell *s, struct net_connection *c, struct byte
                           struct fail *fail)
 {
     struct buf text = buf_in(&s->arena);
-    buf_put_str(&text, "USE \"");
-    for (size_t i = 0; i < keyspace.n; i++) {
-        if (keyspace.p[i] == '"')
-            buf_u8(&text, '"');
-        buf_u8(&text, keyspace.p[i]);
-    }
-    buf_u8(&text, '"');
+    buf_put_str(&text, "USE ");
+    buf_put_quoted(&text, '"', keyspace);
     struct query_params p = query_params_of(CL_ONE);
     struct response r;
     TRY(net_query(c, buf_bytes(&text), &p, false, s->settings->request_timeout_s, NULL, &s->arena,

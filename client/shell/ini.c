@@ -2,6 +2,7 @@
  * configparser. */
 #include "client/shell/ini.h"
 
+#include "cql/base/ascii.h"
 #include "cql/base/buf.h"
 
 enum { INTERPOLATION_DEPTH_MAX = 10 };
@@ -18,14 +19,6 @@ static struct bytes trimmed(struct bytes b)
     while (b.n > 0 && is_blank(b.p[b.n - 1]))
         b.n--;
     return b;
-}
-
-static struct bytes lower(struct bytes b, struct arena *a)
-{
-    uint8_t *p = arena_alloc(a, b.n);
-    for (size_t i = 0; i < b.n; i++)
-        p[i] = b.p[i] >= 'A' && b.p[i] <= 'Z' ? b.p[i] | 0x20 : b.p[i];
-    return bytes_of(p, b.n);
 }
 
 static struct ini_entry *add(struct ini *ini, struct arena *a, struct ini_entry entry)
@@ -80,9 +73,10 @@ err_t ini_parse(struct bytes text, struct arena *a, struct ini *out, struct fail
         if (section.p == NULL)
             return fail_set(fail, ERR_INVALID, "line %u is in no section: %.*s", number,
                             BYTES_FMT(content));
-        last = add(out, a,
-                   (struct ini_entry){section, lower(trimmed(bytes_of(content.p, at)), a),
-                                      arena_dup(a, trimmed(bytes_skip(content, at + 1)))});
+        last =
+            add(out, a,
+                (struct ini_entry){section, ascii_lower_copy(a, trimmed(bytes_of(content.p, at))),
+                                   arena_dup(a, trimmed(bytes_skip(content, at + 1)))});
     }
     return OK;
 }
@@ -133,7 +127,8 @@ static bool interpolate(const struct ini *ini, const char *section, struct bytes
             const uint8_t *close = memchr(v.p + i, ')', v.n - i);
             if (close == NULL || close + 1 == v.p + v.n || close[1] != 's')
                 return false;
-            struct bytes name = lower(bytes_of(v.p + i + 2, (size_t)(close - v.p) - i - 2), a);
+            struct bytes name =
+                ascii_lower_copy(a, bytes_of(v.p + i + 2, (size_t)(close - v.p) - i - 2));
             struct bytes other = find_or_default(ini, section, name);
             if (other.p == NULL || !interpolate(ini, section, other, depth + 1, a, out) ||
                 out->n > 65536)

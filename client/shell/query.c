@@ -55,13 +55,7 @@ struct bytes query_value(const struct response *r, const struct bytes *values, c
 struct bytes query_quote(struct arena *a, struct bytes text)
 {
     struct buf out = buf_in(a);
-    buf_u8(&out, '\'');
-    for (size_t i = 0; i < text.n; i++) {
-        if (text.p[i] == '\'')
-            buf_u8(&out, '\'');
-        buf_u8(&out, text.p[i]);
-    }
-    buf_u8(&out, '\'');
+    buf_put_quoted(&out, '\'', text);
     return buf_bytes(&out);
 }
 

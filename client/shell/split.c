@@ -6,6 +6,8 @@
  * are. */
 #include "client/shell/split.h"
 
+#include "cql/base/ascii.h"
+
 #include <stdlib.h>
 
 static const char *const newline_commands[] = {
@@ -43,11 +45,6 @@ bool split_newline_ends(struct bytes word)
 static bool is_digit(uint8_t c)
 {
     return c >= '0' && c <= '9';
-}
-
-static bool is_hex(uint8_t c)
-{
-    return is_digit(c) || ((c | 0x20) >= 'a' && (c | 0x20) <= 'f');
 }
 
 static bool is_letter(uint8_t c)
@@ -162,7 +159,7 @@ static bool is_uuid(const uint8_t *p, const uint8_t *end)
         return false;
     for (int i = 0; i < 36; i++) {
         bool dash = i == 8 || i == 13 || i == 18 || i == 23;
-        if (dash ? p[i] != '-' : !is_hex(p[i]))
+        if (dash ? p[i] != '-' : hex_digit(p[i]) < 0)
             return false;
     }
     return true;
@@ -188,9 +185,9 @@ static size_t number(const uint8_t *p, const uint8_t *end, enum token_kind *kind
         *kind = TOKEN_UUID;
         return 36;
     }
-    if (p + 2 < end && p[0] == '0' && (p[1] | 0x20) == 'x' && is_hex(p[2])) {
+    if (p + 2 < end && p[0] == '0' && (p[1] | 0x20) == 'x' && hex_digit(p[2]) >= 0) {
         *kind = TOKEN_BLOB;
-        for (n = 2; p + n < end && is_hex(p[n]);)
+        for (n = 2; p + n < end && hex_digit(p[n]) >= 0;)
             n++;
         return n;
     }

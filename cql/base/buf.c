@@ -42,6 +42,17 @@ void buf_printf(struct buf *b, const char *fmt, ...)
     b->n += (size_t)n;
 }
 
+void buf_put_quoted(struct buf *b, uint8_t quote, struct bytes text)
+{
+    buf_u8(b, quote);
+    for (size_t i = 0; i < text.n; i++) {
+        if (text.p[i] == quote)
+            buf_u8(b, quote);
+        buf_u8(b, text.p[i]);
+    }
+    buf_u8(b, quote);
+}
+
 struct varint varint_load(const uint8_t *p, const uint8_t *end)
 {
     struct varint at_once = varint_load_at_once(p, end);

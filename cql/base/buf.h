@@ -69,6 +69,8 @@ static inline void buf_put_str(struct buf *b, const char *s)
     buf_put(b, s, strlen(s));
 }
 void buf_printf(struct buf *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Appends text between two quotes, with each quote in it doubled, as CQL and YAML write it. */
+void buf_put_quoted(struct buf *b, uint8_t quote, struct bytes text);
 /* LEB128, at most 10 bytes. */
 static inline void buf_varint(struct buf *b, uint64_t v)
 {

@@ -213,6 +213,14 @@ static inline bool read_command_has_one_token(const struct read_command *c)
     return c->is_range && !c->start_inclusive && !c->end_exclusive &&
            c->start.value == c->end.value - 1;
 }
+
+static inline bool read_command_slices_have(const struct read_command *c, struct bytes ck)
+{
+    for (size_t i = 0; i < c->slices_count; i++)
+        if (bytes_compare(ck, c->slices[i].lower) >= 0 && bytes_compare(ck, c->slices[i].upper) < 0)
+            return true;
+    return false;
+}
 /* True if a chunk that begins there is one of the first rows. */
 static inline bool read_position_is_first(const struct read_position *p)
 {

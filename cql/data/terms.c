@@ -1,6 +1,7 @@
 /* See terms.h. */
 #include "cql/data/terms.h"
 
+#include "cql/base/order.h"
 #include "cql/data/mutation.h"
 #include "cql/types/fold.h"
 #include "cql/types/words.h"
@@ -276,16 +277,11 @@ err_t view_entry_row(const struct table *t, const struct index *x, struct bytes 
 
 /* --- The terms of a row ----------------------------------------------------------------------- */
 
-static int compare_terms(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 static void sort_terms(struct terms *t)
 {
     size_t kept = 0;
     if (t->count > 1)
-        qsort(t->items, t->count, sizeof *t->items, compare_terms);
+        qsort(t->items, t->count, sizeof *t->items, order_bytes);
     for (size_t i = 0; i < t->count; i++)
         if (kept == 0 || !bytes_equal(t->items[kept - 1], t->items[i]))
             t->items[kept++] = t->items[i];
@@ -322,7 +318,7 @@ err_t terms_of_row(const struct table *t, const struct index *x, struct bytes pk
 
 bool terms_have(const struct terms *t, struct bytes term)
 {
-    return t->count && bsearch(&term, t->items, t->count, sizeof term, compare_terms);
+    return t->count && bsearch(&term, t->items, t->count, sizeof term, order_bytes);
 }
 
 struct bytes term_of_condition(const struct table *t, const struct index *x, struct bytes key,

@@ -333,6 +333,11 @@ static err_t finish_varint_avg(const struct func *f, struct func_env *env, void 
         "avg", NULL, 1, {TYPE_##type}, TYPE_##type, false, NULL, sizeof(struct float_state), \
             add_float, finish_float_avg, 1                                                   \
     }
+#define BIG(name, type, finish, is_average)                                                        \
+    {                                                                                              \
+        name, NULL, 1, {TYPE_##type}, TYPE_##type, false, NULL, sizeof(struct big_state), add_big, \
+            finish, is_average                                                                     \
+    }
 #define COUNT(args_count, ...)                                                              \
     args_count, __VA_ARGS__, TYPE_BIGINT, false, NULL, sizeof(struct count_state), add_row, \
         finish_count, 0
@@ -347,50 +352,10 @@ static const struct signature aggregates[] = {
     INTEGER(COUNTER),
     FLOATING(FLOAT),
     FLOATING(DOUBLE),
-    {"sum",
-     NULL,
-     1,
-     {TYPE_DECIMAL},
-     TYPE_DECIMAL,
-     false,
-     NULL,
-     sizeof(struct big_state),
-     add_big,
-     finish_big,
-     0},
-    {"avg",
-     NULL,
-     1,
-     {TYPE_DECIMAL},
-     TYPE_DECIMAL,
-     false,
-     NULL,
-     sizeof(struct big_state),
-     add_big,
-     finish_big,
-     1},
-    {"sum",
-     NULL,
-     1,
-     {TYPE_VARINT},
-     TYPE_VARINT,
-     false,
-     NULL,
-     sizeof(struct big_state),
-     add_big,
-     finish_big,
-     0},
-    {"avg",
-     NULL,
-     1,
-     {TYPE_VARINT},
-     TYPE_VARINT,
-     false,
-     NULL,
-     sizeof(struct big_state),
-     add_big,
-     finish_varint_avg,
-     0},
+    BIG("sum", DECIMAL, finish_big, 0),
+    BIG("avg", DECIMAL, finish_big, 1),
+    BIG("sum", VARINT, finish_big, 0),
+    BIG("avg", VARINT, finish_varint_avg, 0),
 };
 
 void candidates_of_aggregates(struct candidates *l)

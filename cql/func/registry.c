@@ -3,6 +3,7 @@
  * Most functions are rows of tables over native types (struct signature). min, max, the collection
  * and the vector functions take whole families of types and are made for the arguments of each
  * call, as in Cassandra, whose FunctionResolver this follows. */
+#include "cql/base/order.h"
 #include "cql/func/func_priv.h"
 
 const enum type_id func_numeric_types[9] = {TYPE_TINYINT, TYPE_SMALLINT, TYPE_INT,
@@ -121,18 +122,13 @@ static struct bytes signature_text(struct bytes name, const struct signature *s,
     return buf_bytes(&b);
 }
 
-static int compare_texts(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 /* The signatures in order of their texts (Cassandra's own order changes from start to start). */
 static struct bytes signatures_text(const struct candidates *l)
 {
     struct bytes *texts = arena_array(l->arena, struct bytes, l->count);
     for (size_t i = 0; i < l->count; i++)
         texts[i] = signature_text(l->name, l->items[i], l->arena);
-    qsort(texts, l->count, sizeof *texts, compare_texts);
+    qsort(texts, l->count, sizeof *texts, order_bytes);
     struct buf b = buf_in(l->arena);
     for (size_t i = 0; i < l->count; i++) {
         if (i)

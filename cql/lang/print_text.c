@@ -108,22 +108,10 @@ bool cql_needs_quotes(struct bytes ident)
     return cql_is_reserved(ident);
 }
 
-static void put_quoted(struct buf *out, struct bytes text, uint8_t quote)
-{
-    buf_u8(out, quote);
-    for (size_t i = 0; i < text.n; i++) {
-        if (text.p[i] == quote) {
-            buf_u8(out, quote);
-        }
-        buf_u8(out, text.p[i]);
-    }
-    buf_u8(out, quote);
-}
-
 void cql_quote_identifier(struct buf *out, struct bytes ident)
 {
     if (cql_needs_quotes(ident)) {
-        put_quoted(out, ident, '"');
+        buf_put_quoted(out, '"', ident);
     } else {
         buf_put_bytes(out, ident);
     }
@@ -131,5 +119,5 @@ void cql_quote_identifier(struct buf *out, struct bytes ident)
 
 void cql_quote_string(struct buf *out, struct bytes text)
 {
-    put_quoted(out, text, '\'');
+    buf_put_quoted(out, '\'', text);
 }

@@ -7,6 +7,7 @@
  * Ranges of a start and an end are intersected and neighbours joined. */
 #include "cql/plan/restrict_priv.h"
 
+#include "cql/base/order.h"
 #include "cql/data/mutation.h"
 #include "cql/types/key_form.h"
 
@@ -37,11 +38,6 @@ static struct bytes encode(const struct column *c, struct bytes v, struct arena 
     buf_reserve(&out, v.n + 16);
     type_key_encode(c->type, v, c->desc, &out);
     return buf_bytes(&out);
-}
-
-static int compare_keys(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
 }
 
 struct written {
@@ -95,7 +91,7 @@ static err_t eval_alternatives(const struct restriction *r, struct exec_env *env
     if (out->count < 2)
         return OK;
     if (!with_forms)
-        qsort(out->items, out->count, sizeof *out->items, compare_keys);
+        qsort(out->items, out->count, sizeof *out->items, order_bytes);
     size_t kept = 1;
     for (size_t i = 1; i < out->count; i++) {
         if (bytes_equal(out->items[kept - 1], out->items[i]))
@@ -267,7 +263,7 @@ static err_t ranges_around(const struct restriction *r, struct exec_env *env, st
     struct bytes *keys = arena_array(env->arena, struct bytes, count + 1), from = whole.lower;
     if (count)
         memcpy(keys, all.p, all.n);
-    qsort(keys, count, sizeof *keys, compare_keys);
+    qsort(keys, count, sizeof *keys, order_bytes);
     *out = (struct ranges){arena_array(env->arena, struct slice, count + 1), 0};
     for (size_t i = 0; i < count; i++) {
         struct bytes after = join(env->arena, keys[i], BYTES_NULL, true);

@@ -35,7 +35,7 @@ void statement_unref(struct statement *s)
 
 static bool same_table(const struct table *a, const struct table *b)
 {
-    return a == b || (a && b && memcmp(&a->id, &b->id, sizeof a->id) == 0);
+    return a == b || (a && b && uuid_equal(&a->id, &b->id));
 }
 
 const struct table *statement_table(const struct statement *s, size_t index)

@@ -1,6 +1,7 @@
 /* Literals: which types a constant may become, and its value (Cassandra's Constants.Literal). */
 #include "cql/plan/term_priv.h"
 
+#include "cql/base/ascii.h"
 #include "cql/types/calendar.h"
 #include "cql/types/custom.h"
 #include "cql/types/number.h"
@@ -94,14 +95,6 @@ enum assignment literal_test(const struct ast_literal *l, const struct type *rec
     if (preferred->id == receiver->id)
         return ASSIGN_EXACT;
     return literal_targets[l->kind] & (1u << receiver->id) ? ASSIGN_WEAK : ASSIGN_NO;
-}
-
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
 static err_t parse_hex(struct bytes text, struct arena *a, struct bytes *out, struct fail *fail)

@@ -20,6 +20,10 @@
 struct uuid {
     uint8_t b[16];
 };
+static inline bool uuid_equal(const struct uuid *a, const struct uuid *b)
+{
+    return memcmp(a->b, b->b, sizeof a->b) == 0;
+}
 
 /* What a column shows to those who may not see its values: what a function of keyspace system gives
  * for the value and these arguments. An argument may be null. */
@@ -420,8 +424,7 @@ bool schema_next_change(struct schema_changes *c, const struct table **was,
  * truncated. */
 static inline bool table_is_lost(const struct table *was, const struct table *is)
 {
-    return is == NULL || is->incarnation != was->incarnation ||
-           memcmp(&is->id, &was->id, sizeof is->id) != 0;
+    return is == NULL || is->incarnation != was->incarnation || !uuid_equal(&is->id, &was->id);
 }
 /* True if a keyspace has the same user types and functions in both snapshots. */
 bool schema_same_types(const struct schema *a, const struct schema *b, struct bytes ks);
@@ -472,6 +475,8 @@ static inline PURE const struct column *table_ck(const struct table *t, uint16_t
 
 /* Returns how many replicas each key has in all datacenters together; 1 for LocalStrategy. */
 int replication_factor_total(const struct replication *r);
+/* Returns how many replicas a datacenter has under NetworkTopologyStrategy; 0 if it has none. */
+int32_t replication_factor_of_dc(const struct replication *r, struct bytes dc);
 /* True if the two place replicas alike. */
 bool replication_is_same(const struct replication *a, const struct replication *b);
 /* Returns the replication of a keyspace as users see it: what was asked for last. */

@@ -65,7 +65,7 @@ static struct index_entry *find(const struct table_index *x, const struct uuid *
     struct index_page *p = x->pages_count ? x->pages[page_of(x, id)] : NULL;
     uint64_t low = low_of(id);
     for (uint32_t i = 0; p && i < p->count; i++)
-        if (p->entries[i].low == low && memcmp(&p->entries[i].table->id, id, sizeof *id) == 0)
+        if (p->entries[i].low == low && uuid_equal(&p->entries[i].table->id, id))
             return &p->entries[i];
     return NULL;
 }

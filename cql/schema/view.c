@@ -3,6 +3,7 @@
  * of both whenever it is asked for. */
 #include "cql/schema/schema_priv.h"
 
+#include "cql/base/order.h"
 #include "cql/schema/compact.h"
 #include "cql/types/key_form.h"
 
@@ -25,7 +26,7 @@ const struct mview *schema_view_of(const struct schema *s, const struct table *b
     const struct mview *v;
     const struct keyspace *ks = schema_keyspace(s, base->keyspace);
     for (size_t i = 0; s->marks & SCHEMA_HAS_VIEWS && (v = schema_next_view(s, ks, &i));)
-        if (memcmp(&v->base_id, &base->id, sizeof base->id) == 0)
+        if (uuid_equal(&v->base_id, &base->id))
             return v;
     return NULL;
 }
@@ -66,7 +67,7 @@ struct table *mview_table(const struct schema *s, const struct mview *v, struct 
 {
     const struct table *base = schema_table(s, v->keyspace, v->base);
     uint16_t keys = v->pk_count + v->ck_count;
-    if (base == NULL || memcmp(&base->id, &v->base_id, sizeof base->id) != 0)
+    if (base == NULL || !uuid_equal(&base->id, &v->base_id))
         return NULL;
     struct table *t = arena_new(a, struct table);
     *t = (struct table){.keyspace = v->keyspace,
@@ -176,19 +177,13 @@ static err_t read_relations(struct cur *c, struct arena *a, struct mview *v, str
     return cur_ok(c) ? OK : corrupt(fail);
 }
 
-static int compare_ids(const void *a, const void *b)
-{
-    uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
-    return (x > y) - (x < y);
-}
-
 static bool has_duplicates(const struct mview *v, struct arena *a)
 {
     uint32_t *ids = arena_array(a, uint32_t, v->columns_count);
     bool found = false;
     for (uint16_t i = 0; i < v->columns_count; i++)
         ids[i] = v->columns[i].id;
-    qsort(ids, v->columns_count, sizeof *ids, compare_ids);
+    qsort(ids, v->columns_count, sizeof *ids, order_u32);
     for (uint16_t i = 1; i < v->columns_count; i++)
         found |= ids[i - 1] == ids[i];
     return found;

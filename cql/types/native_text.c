@@ -1,4 +1,5 @@
 /* Texts and blobs: ascii, text, blob, empty, and custom types, whose bytes are opaque. */
+#include "cql/base/ascii.h"
 #include "cql/types/ops.h"
 
 static const char hex_digits[] = "0123456789abcdef";
@@ -112,13 +113,7 @@ void text_to_text(const struct type *t, struct bytes v, struct buf *out)
 void text_to_literal(const struct type *t, struct bytes v, struct buf *out)
 {
     (void)t;
-    buf_u8(out, '\'');
-    for (size_t i = 0; i < v.n; i++) {
-        if (v.p[i] == '\'')
-            buf_u8(out, '\'');
-        buf_u8(out, v.p[i]);
-    }
-    buf_u8(out, '\'');
+    buf_put_quoted(out, '\'', v);
 }
 
 void quoted_to_literal(const struct type *t, struct bytes v, struct buf *out)
@@ -175,14 +170,6 @@ void blob_to_literal(const struct type *t, struct bytes v, struct buf *out)
     (void)t;
     buf_put_str(out, "0x");
     hex_print(v, out);
-}
-
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
 /* Hex digits, with or without 0x before them. */

@@ -43,17 +43,10 @@ static bool is_plain_identifier(struct bytes name)
 
 void identifier_print(struct bytes name, struct buf *out)
 {
-    if (is_plain_identifier(name)) {
+    if (is_plain_identifier(name))
         buf_put_bytes(out, name);
-        return;
-    }
-    buf_u8(out, '"');
-    for (size_t i = 0; i < name.n; i++) {
-        if (name.p[i] == '"')
-            buf_u8(out, '"');
-        buf_u8(out, name.p[i]);
-    }
-    buf_u8(out, '"');
+    else
+        buf_put_quoted(out, '"', name);
 }
 
 static void print_params(const struct type *t, struct buf *out)

@@ -1,6 +1,7 @@
 /* Serialised values taken apart and put together: see value.h. */
 #include "cql/types/value.h"
 
+#include "cql/base/ascii.h"
 #include "cql/types/ops.h"
 
 #include <stdlib.h>
@@ -294,14 +295,6 @@ void uuid_print(const uint8_t *uuid, struct buf *out)
             buf_u8(out, '-');
         hex_print(bytes_of(uuid + starts[i], (size_t)(starts[i + 1] - starts[i])), out);
     }
-}
-
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
 bool uuid_parse(struct bytes text, uint8_t *out)

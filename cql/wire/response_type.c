@@ -6,6 +6,7 @@
  * without a dot is of Cassandra's own package. Whatever is not understood makes the whole name a
  * CUSTOM type, as drivers do; only nesting beyond TYPE_DEPTH_MAX is an error, since it would
  * exhaust the stack. */
+#include "cql/base/ascii.h"
 #include "cql/wire/response.h"
 
 #define MARSHAL "org.apache.cassandra.db.marshal."
@@ -65,14 +66,6 @@ static struct bytes take_word(struct class_parser *p)
     if (p->in.p == from)
         p->unknown = true;
     return bytes_of(from, (size_t)(p->in.p - from));
-}
-
-static int hex_digit(uint8_t c)
-{
-    return c >= '0' && c <= '9'   ? c - '0'
-           : c >= 'a' && c <= 'f' ? c - 'a' + 10
-           : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                  : -1;
 }
 
 /* A name in hexadecimal digits, as class names of UDTs carry them. */

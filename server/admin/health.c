@@ -266,8 +266,7 @@ static void judge_schema(struct judge *j)
     for (uint32_t i = 0; i < v->members_count; i++) {
         const struct member *m = &v->members[i];
         char address[ADDRESS_TEXT_MAX];
-        if (!m->up || i == v->self ||
-            memcmp(&m->schema_version, view_schema_version(v), sizeof m->schema_version) == 0)
+        if (!m->up || i == v->self || uuid_equal(&m->schema_version, view_schema_version(v)))
             continue;
         address_format(m->internode, address);
         note(j, HEALTH_WARN, ITEM_schema_disagreement,

@@ -5,6 +5,7 @@
  *      └──wrong, late──▶ writing, then over     └──the peer or the request asked for it──▶ over */
 #include "server/admin/http.h"
 
+#include "cql/base/ascii.h"
 #include "cql/base/sha256.h"
 #include "server/admin/login.h"
 
@@ -471,14 +472,6 @@ static int on_complete(http_parser *p)
 
 /* --- Arguments -------------------------------------------------------------------------------- */
 
-static int hex_of(uint8_t x)
-{
-    if (x >= '0' && x <= '9')
-        return x - '0';
-    x |= 0x20;
-    return x >= 'a' && x <= 'f' ? x - 'a' + 10 : -1;
-}
-
 /* A name or value of a query, decoded; NULL: not a text. */
 static json_t *decode(struct bytes b, struct buf *scratch)
 {
@@ -486,9 +479,9 @@ static json_t *decode(struct bytes b, struct buf *scratch)
     for (size_t i = 0; i < b.n; i++) {
         uint8_t x = b.p[i];
         if (x == '%') {
-            if (i + 2 >= b.n || hex_of(b.p[i + 1]) < 0 || hex_of(b.p[i + 2]) < 0)
+            if (i + 2 >= b.n || hex_digit(b.p[i + 1]) < 0 || hex_digit(b.p[i + 2]) < 0)
                 return NULL;
-            x = (uint8_t)(hex_of(b.p[i + 1]) << 4 | hex_of(b.p[i + 2]));
+            x = (uint8_t)(hex_digit(b.p[i + 1]) << 4 | hex_digit(b.p[i + 2]));
             i += 2;
         } else if (x == '+') {
             x = ' ';

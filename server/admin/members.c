@@ -37,7 +37,7 @@ static double *ownership(struct arena *a, const struct view *v, const struct pla
 
 static bool is_own(const struct control *c, const struct uuid *host_id)
 {
-    return memcmp(host_id, &c->node->host_id, sizeof *host_id) == 0;
+    return uuid_equal(host_id, &c->node->host_id);
 }
 
 static void add(const struct control *c, const struct member *m, struct shown_member *out,

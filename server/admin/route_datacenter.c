@@ -159,13 +159,9 @@ static void alter(struct removal *x, const struct keyspace *ks)
         struct bytes dc = was->dcs[i].dc;
         if (was->dcs[i].factor == 0 || bytes_equal(dc, x->dc))
             continue;
-        buf_put_str(&text, ", '");
-        for (size_t k = 0; k < dc.n; k++) {
-            if (dc.p[k] == '\'')
-                buf_u8(&text, '\'');
-            buf_u8(&text, dc.p[k]);
-        }
-        buf_printf(&text, "': %d", (int)was->dcs[i].factor);
+        buf_put_str(&text, ", ");
+        buf_put_quoted(&text, '\'', dc);
+        buf_printf(&text, ": %d", (int)was->dcs[i].factor);
     }
     buf_put_str(&text, "}");
     uint32_t asked = x->c->asked;

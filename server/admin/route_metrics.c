@@ -333,8 +333,7 @@ static void put_cluster(struct prometheus *p, struct admin *a)
     for (uint32_t i = 0; i < v->members_count; i++) {
         const struct member *m = &v->members[i];
         up += m->up;
-        agree &= !m->up || i == v->self ||
-                 memcmp(&m->schema_version, view_schema_version(v), sizeof m->schema_version) == 0;
+        agree &= !m->up || i == v->self || uuid_equal(&m->schema_version, view_schema_version(v));
     }
     prometheus_family(p, METRIC_helenus_members);
     prometheus_put(p, up, "state", "up", NULL);

@@ -44,8 +44,7 @@ static json_t *member_json(const struct admin *a, const struct shown_member *x)
         x->owns < 0 ? 0.0 : 100 * x->owns, "clock_behind_s",
         clock ? json_real((double)us / 1e6) : json_null(), "tokens", (int)x->tokens_count,
         "schema_agrees",
-        (int)(self || memcmp(&m->schema_version, view_schema_version(a->control->view),
-                             sizeof m->schema_version) == 0),
+        (int)(self || uuid_equal(&m->schema_version, view_schema_version(a->control->view))),
         "state", member_state(x), "progress", json_of(buf_bytes(&progress)));
     buf_free(&progress);
     return o;

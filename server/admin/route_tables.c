@@ -1,4 +1,5 @@
 /* What tables hold, how they are used, where they lie. */
+#include "cql/base/order.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
 #include "server/shard/admin_metrics.h"
@@ -252,12 +253,6 @@ void route_tablestats(struct admin_request *r)
 
 /* --- tablehistograms -------------------------------------------------------------------------- */
 
-static int by_value(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return x < y ? -1 : x > y;
-}
-
 static json_t *json_of_values(uint64_t *values, size_t n)
 {
     static const struct {
@@ -266,7 +261,7 @@ static json_t *json_of_values(uint64_t *values, size_t n)
     } parts[] = {{"p50", 0.5},  {"p75", 0.75}, {"p95", 0.95}, {"p98", 0.98},
                  {"p99", 0.99}, {"min", 0},    {"max", 1}};
     json_t *o = json_object();
-    qsort(values, n, sizeof *values, by_value);
+    qsort(values, n, sizeof *values, order_u64);
     for (size_t p = 0; p < sizeof parts / sizeof *parts; p++)
         put_number(o, parts[p].name, n ? values[(size_t)(parts[p].q * (double)(n - 1))] : 0);
     return o;

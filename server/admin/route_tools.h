@@ -23,24 +23,6 @@ static inline json_t *json_of(struct bytes b)
     return bytes_is_null(b) ? json_null() : json_of_text(b);
 }
 
-static inline json_t *json_of_uuid(const struct uuid *u)
-{
-    const uint8_t *b = u->b;
-    return json_sprintf("%02x%02x%02x%02x-%02x%02x-%02x%02x-%02x%02x-%02x%02x%02x%02x%02x%02x",
-                        b[0], b[1], b[2], b[3], b[4], b[5], b[6], b[7], b[8], b[9], b[10], b[11],
-                        b[12], b[13], b[14], b[15]);
-}
-
-/* Returns "127.0.0.1:7000", or null when there is no address. */
-static inline json_t *json_of_address(struct address a)
-{
-    char text[ADDRESS_TEXT_MAX];
-    if (address_is_none(a))
-        return json_null();
-    address_format(a, text);
-    return json_string(text);
-}
-
 /* Returns the same without the port: "127.0.0.1". */
 static inline json_t *json_of_ip(struct address a)
 {

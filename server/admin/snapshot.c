@@ -60,8 +60,7 @@ static void take_tables(struct admin_request *r)
         sum->name = arena_dup(&r->arena, t->name);
         for (uint32_t k = 0; k < r->answers_count; k++) {
             const struct table_counts *one = (const void *)r->answers[k].data.p;
-            if (i >= r->answers[k].data.n / sizeof *one ||
-                memcmp(&one[i].id, &first[i].id, sizeof first[i].id) != 0)
+            if (i >= r->answers[k].data.n / sizeof *one || !uuid_equal(&one[i].id, &first[i].id))
                 continue;
             table_stats_add(&sum->store, &one[i].store);
             sum->disk_bytes += one[i].disk_bytes;

@@ -237,7 +237,7 @@ static void copy_members(struct view *v, const struct view_input *in, const stru
     struct bytes local_dc = BYTES_NULL;
     v->self = UINT32_MAX;
     for (uint32_t i = 0; i < in->members_count; i++)
-        if (memcmp(&in->members[order[i].at].host_id, &in->self, sizeof in->self) == 0) {
+        if (uuid_equal(&in->members[order[i].at].host_id, &in->self)) {
             v->self = i;
             local_dc = in->members[order[i].at].dc;
         }
@@ -342,7 +342,7 @@ member_number view_own_number(const struct view *v)
 const struct member *view_member_by_id(const struct view *v, const struct uuid *host_id)
 {
     for (uint32_t i = 0; i < v->members_count; i++)
-        if (memcmp(&v->members[i].host_id, host_id, sizeof *host_id) == 0)
+        if (uuid_equal(&v->members[i].host_id, host_id))
             return &v->members[i];
     return v->next ? view_member_by_id(v->next, host_id) : NULL;
 }

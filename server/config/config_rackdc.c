@@ -7,6 +7,7 @@
  * that is well-formed UTF-8 as UTF-8, and skips a byte-order mark. */
 #include "server/config/config_rackdc.h"
 
+#include "cql/base/ascii.h"
 #include "cql/base/utf8.h"
 #include "server/config/config_address.h"
 #include "server/os/log.h"
@@ -109,11 +110,7 @@ static const char *unescaped(struct bytes raw, struct arena *a)
 /* Cassandra trims the names of datacenters and racks, after Java has resolved the escapes. */
 static const char *trimmed(struct bytes text, struct arena *a)
 {
-    while (text.n && text.p[0] <= ' ')
-        text = bytes_skip(text, 1);
-    while (text.n && text.p[text.n - 1] <= ' ')
-        text.n--;
-    return arena_cstr(a, text);
+    return arena_cstr(a, ascii_trim_as_java(text));
 }
 
 /* *name and *value are NULL if they have a malformed escape. */

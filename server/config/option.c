@@ -2,6 +2,7 @@
 #include "server/config/option.h"
 
 #include "cql/base/amount.h"
+#include "cql/base/ascii.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -75,42 +76,10 @@ bool option_is_group(struct bytes name)
     return false;
 }
 
-enum { NAME_MAX_BYTES = 128 };
-
-/* Insertions, deletions, replacements and exchanges of neighbours (optimal string alignment) that
- * make b of a; b is a known name. */
-static unsigned distance(struct bytes a, struct bytes b)
-{
-    unsigned rows[3][NAME_MAX_BYTES + 1];
-    unsigned *before = rows[0], *last = rows[1], *now = rows[2];
-    ensure(b.n <= NAME_MAX_BYTES);
-    for (size_t j = 0; j <= b.n; j++)
-        last[j] = (unsigned)j;
-    for (size_t i = 1; i <= a.n; i++) {
-        now[0] = (unsigned)i;
-        for (size_t j = 1; j <= b.n; j++) {
-            unsigned best = last[j - 1] + (a.p[i - 1] != b.p[j - 1]);
-            if (last[j] + 1 < best)
-                best = last[j] + 1;
-            if (now[j - 1] + 1 < best)
-                best = now[j - 1] + 1;
-            bool swapped = i > 1 && j > 1 && a.p[i - 1] == b.p[j - 2] && a.p[i - 2] == b.p[j - 1];
-            if (swapped && before[j - 2] + 1 < best)
-                best = before[j - 2] + 1;
-            now[j] = best;
-        }
-        unsigned *spare = before;
-        before = last;
-        last = now;
-        now = spare;
-    }
-    return last[b.n];
-}
-
 const char *option_nearest(struct bytes name)
 {
-    if (name.n > NAME_MAX_BYTES)
-        name.n = NAME_MAX_BYTES;
+    if (name.n > EDIT_DISTANCE_BYTES_MAX)
+        name.n = EDIT_DISTANCE_BYTES_MAX;
     const char *nearest = NULL;
     unsigned least = UINT32_MAX;
     for (size_t i = 0; i < OPTIONS_COUNT + option_aliases_count; i++) {
@@ -120,7 +89,7 @@ const char *option_nearest(struct bytes name)
         /* At least so many edits */
         if (apart >= least)
             continue;
-        unsigned d = distance(name, bytes_str(known));
+        unsigned d = edit_distance(name, bytes_str(known));
         if (d < least) {
             least = d;
             nearest = known;
@@ -274,28 +243,19 @@ static PURE bool printable(struct bytes text)
     return true;
 }
 
-static struct bytes trim(struct bytes b)
-{
-    while (b.n && b.p[0] == ' ')
-        b = bytes_skip(b, 1);
-    while (b.n && b.p[b.n - 1] == ' ')
-        b.n--;
-    return b;
-}
-
 /* "a, b" or "[a, b]": the list in both forms. */
 static void parse_list(struct bytes text, struct arena *a, struct option_value *out)
 {
-    text = trim(text);
+    text = ascii_trim(text, " ");
     if (text.n >= 2 && text.p[0] == '[' && text.p[text.n - 1] == ']')
-        text = trim(bytes_of(text.p + 1, text.n - 2));
+        text = ascii_trim(bytes_of(text.p + 1, text.n - 2), " ");
     struct buf yaml = buf_in(a), shown = buf_in(a);
     buf_u8(&yaml, '[');
     buf_u8(&shown, '[');
     for (bool first = true; text.n; first = false) {
         const uint8_t *comma = memchr(text.p, ',', text.n);
         size_t n = comma ? (size_t)(comma - text.p) : text.n;
-        struct bytes word = trim(bytes_of(text.p, n));
+        struct bytes word = ascii_trim(bytes_of(text.p, n), " ");
         buf_put_str(&yaml, first ? "" : ", ");
         buf_put_str(&shown, first ? "" : ", ");
         option_put_scalar(&yaml, word);
@@ -426,11 +386,5 @@ void option_put_scalar(struct buf *b, struct bytes text)
         put_lines(b, text);
         return;
     }
-    buf_u8(b, '\'');
-    for (size_t i = 0; i < text.n; i++) {
-        if (text.p[i] == '\'')
-            buf_u8(b, '\'');
-        buf_u8(b, text.p[i]);
-    }
-    buf_u8(b, '\'');
+    buf_put_quoted(b, '\'', text);
 }

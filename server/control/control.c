@@ -27,7 +27,7 @@ struct later {
 
 bool control_is_self(const struct control *c, const struct uuid *host_id)
 {
-    return memcmp(host_id, &c->node->host_id, sizeof *host_id) == 0;
+    return uuid_equal(host_id, &c->node->host_id);
 }
 
 uint64_t control_peer_epoch(const struct control *c, const struct uuid *host_id)
@@ -284,7 +284,7 @@ static void handle_view_reply(struct control *c)
     if (--c->pending)
         return;
     bool fresh = c->served_epoch != c->view->epoch ||
-                 memcmp(&c->announced_schema, view_schema_version(c->view), 16) != 0;
+                 !uuid_equal(&c->announced_schema, view_schema_version(c->view));
     c->served_epoch = c->view->epoch;
     if (fresh)
         announce_served(c);

@@ -3,28 +3,13 @@
 #include "server/control/control_priv.h"
 #include "server/shard/admin_call.h"
 
-static json_t *text_of(struct bytes b)
-{
-    json_t *s = json_stringn((const char *)b.p, b.n);
-    return s ? s : json_string("?");
-}
-
 static json_t *text_of_uuid(const struct uuid *u)
 {
     struct buf b = {0};
     uuid_print(u->b, &b);
-    json_t *s = text_of(buf_bytes(&b));
+    json_t *s = json_of_text(buf_bytes(&b));
     buf_free(&b);
     return s;
-}
-
-static json_t *text_of_address(struct address a)
-{
-    char text[ADDRESS_TEXT_MAX];
-    if (address_is_none(a))
-        return json_null();
-    address_format(a, text);
-    return json_string(text);
 }
 
 /* The names of Cassandra's application states, where they say the same. */
@@ -51,7 +36,7 @@ static json_t *text_of_troubles(struct bytes value)
     for (enum trouble i = 0; i < TROUBLES_COUNT; i++)
         if (troubles_have(&t, i))
             buf_printf(&b, "%s%s", b.n ? ", " : "", trouble_name(i));
-    json_t *s = b.n ? text_of(buf_bytes(&b)) : json_string("well");
+    json_t *s = b.n ? json_of_text(buf_bytes(&b)) : json_string("well");
     buf_free(&b);
     return s;
 }
@@ -63,7 +48,7 @@ static json_t *gossip_text(enum gossip_key key, struct bytes b)
     switch (key) {
     case GOSSIP_ADDRESS:
     case GOSSIP_NATIVE_ADDRESS:
-        return gossip_get_address(b, &address) == OK ? text_of_address(address) : json_string("?");
+        return gossip_get_address(b, &address) == OK ? json_of_address(address) : json_string("?");
     case GOSSIP_SCHEMA:
     case GOSSIP_CLUSTER_ID:
         if (b.n != 16)
@@ -95,7 +80,7 @@ static json_t *gossip_text(enum gossip_key key, struct bytes b)
                                                         : "without TLS");
     case GOSSIP_FEATURES:
     case GOSSIP_SHARDS: return b.n >= 2 ? json_sprintf("%u", load_be16(b.p)) : json_string("?");
-    default: return text_of(b);
+    default: return json_of_text(b);
     }
 }
 
@@ -129,7 +114,7 @@ json_t *control_gossip_json(const struct control *c, struct now now)
     for (size_t i = 0, count = gossip_nodes_count(g); i < count; i++) {
         struct gossip_node n = gossip_node_at(g, i, now);
         json_array_append_new(list, json_pack("{s:o,s:o,s:b,s:I,s:I,s:o}", "address",
-                                              text_of_address(gossip_address(g, &n.host_id)),
+                                              json_of_address(gossip_address(g, &n.host_id)),
                                               "host_id", text_of_uuid(&n.host_id), "up", (int)n.up,
                                               "generation", (json_int_t)n.generation, "heartbeat",
                                               (json_int_t)n.heartbeat, "values",

@@ -17,7 +17,7 @@ static struct control_peer *find(struct control *c, const struct uuid *id)
 {
     for (uint32_t i = 0; i < c->peers_count; i++) {
         uint32_t at = (c->peers_next + i) % c->peers_count;
-        if (memcmp(&c->peers[at].host_id, id, sizeof *id) != 0)
+        if (!uuid_equal(&c->peers[at].host_id, id))
             continue;
         c->peers_next = at + 1;
         return &c->peers[at];
@@ -79,7 +79,7 @@ static void put_address(struct buf *out, struct address a)
 static bool is_member(const struct metadata_state *s, struct control_peer *p)
 {
     const struct metadata_member *m = metadata_state_member(s, p->number);
-    if (m == NULL || memcmp(&m->host_id, &p->host_id, sizeof p->host_id) != 0)
+    if (m == NULL || !uuid_equal(&m->host_id, &p->host_id))
         m = metadata_state_member_by_id(s, &p->host_id);
     p->number = m ? m->number : MEMBER_NONE;
     return m != NULL;

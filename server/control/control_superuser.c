@@ -24,14 +24,9 @@ static bool is_to_be_made(const struct control *c)
 static void propose(struct control *c, struct own_change *f, struct bytes hash)
 {
     struct buf text = buf_in(&f->arena);
-    buf_put_str(&text, "CREATE ROLE '");
-    for (size_t i = 0; i < c->options.superuser_name.n; i++) {
-        uint8_t letter = c->options.superuser_name.p[i];
-        if (letter == '\'')
-            buf_u8(&text, letter);
-        buf_u8(&text, letter);
-    }
-    buf_printf(&text, "' WITH HASHED PASSWORD = '%.*s' AND LOGIN = true AND SUPERUSER = true",
+    buf_put_str(&text, "CREATE ROLE ");
+    buf_put_quoted(&text, '\'', c->options.superuser_name);
+    buf_printf(&text, " WITH HASHED PASSWORD = '%.*s' AND LOGIN = true AND SUPERUSER = true",
                BYTES_FMT(hash));
     change_begin_own(c, f, buf_bytes(&text), true);
 }

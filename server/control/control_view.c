@@ -18,7 +18,7 @@ static struct address known_address(const struct control *c, const struct uuid *
 void control_note_heard(struct control *c, const struct uuid *host_id)
 {
     if (c->heard_count > CONTROL_HEARD_MAX ||
-        (c->heard_count && memcmp(&c->heard[c->heard_count - 1], host_id, sizeof *host_id) == 0))
+        (c->heard_count && uuid_equal(&c->heard[c->heard_count - 1], host_id)))
         return;
     if (c->heard_count < CONTROL_HEARD_MAX)
         c->heard[c->heard_count] = *host_id;
@@ -34,7 +34,7 @@ static const struct member *unchanged_member(const struct control *c,
         c->heard_count > CONTROL_HEARD_MAX || control_is_self(c, &m->host_id))
         return NULL;
     for (uint32_t i = 0; i < c->heard_count; i++)
-        if (memcmp(&c->heard[i], &m->host_id, sizeof m->host_id) == 0)
+        if (uuid_equal(&c->heard[i], &m->host_id))
             return NULL;
     const struct member *was = view_member(c->view, m->number);
     return was && was->up_since.us == 0 && was->up == was->takes_clients ? was : NULL;
@@ -232,7 +232,7 @@ static struct listed list_members(struct control *c, const struct changes *q, bo
                        .tokens_count = arena_array(a, uint32_t, s->members_count),
                        .next_count = arena_array(a, uint32_t, s->members_count)};
     struct uuid shown = shown_version(c);
-    bool shows_same = c->view && memcmp(&shown, view_schema_version(c->view), sizeof shown) == 0;
+    bool shows_same = c->view && uuid_equal(&shown, view_schema_version(c->view));
     for (uint32_t i = 0; i < s->members_count; i++) {
         const struct metadata_member *m = &s->members[i];
         bool before = change_counts_before(q, m->number);

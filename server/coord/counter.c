@@ -111,8 +111,7 @@ static uint32_t who_refused(const struct counter_part *p, const struct replicas 
     uint32_t set = 0;
     for (uint16_t i = 0; i < all->count; i++)
         for (uint16_t k = 0; k < p->refused_count; k++)
-            if (memcmp(&all->view->members[all->nodes[i]].host_id, &p->refused[k],
-                       sizeof p->refused[k]) == 0)
+            if (uuid_equal(&all->view->members[all->nodes[i]].host_id, &p->refused[k]))
                 set |= UINT32_C(1) << i;
     return set;
 }

@@ -7,6 +7,7 @@
  * value by now, falls out when the whole WHERE is checked. */
 #include "server/coord/read_priv.h"
 
+#include "cql/base/order.h"
 #include "cql/schema/index.h"
 #include "server/cluster/features.h"
 
@@ -68,11 +69,6 @@ static int by_place(const void *a, const void *b)
 {
     const struct bytes *x = a, *y = b;
     return partition_compare(token_of_key(*x), *x, token_of_key(*y), *y);
-}
-
-static int by_bytes(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
 }
 
 /* Sorts and drops what is there twice. */
@@ -201,7 +197,7 @@ err_t unit_found(struct unit *u, const struct replica_answer *answers, size_t co
     for (size_t i = 0; i < count; i++)
         TRY(collect(&answers[i], end, &f->arena, &keys, &rows));
     keys.count = sort(keys.items, keys.count, by_place);
-    rows.count = sort(rows.items, rows.count, by_bytes);
+    rows.count = sort(rows.items, rows.count, order_bytes);
     f->range = u->command;
     f->more = end != NULL;
     bool whole = finds_partitions(&u->command);

@@ -26,14 +26,6 @@ static int32_t factor_total(const struct replication *r)
     return total;
 }
 
-int32_t replication_factor_of_dc(const struct replication *r, struct bytes dc)
-{
-    for (size_t i = 0; i < r->dcs_count; i++)
-        if (bytes_equal(r->dcs[i].dc, dc))
-            return r->dcs[i].factor;
-    return 0;
-}
-
 static int32_t factor_local(const struct replication *r, struct bytes local_dc)
 {
     return r->class == REPLICATION_NETWORK_TOPOLOGY ? replication_factor_of_dc(r, local_dc)

@@ -9,6 +9,7 @@
  * listing begins again without them, if the level allows it. */
 #include "server/coord/read_priv.h"
 
+#include "cql/base/order.h"
 #include "server/cluster/features.h"
 
 #include <stdlib.h>
@@ -205,14 +206,9 @@ static err_t take_listed(const struct message_read *m, struct entries *e)
     return it.err;
 }
 
-static int ascending(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 static int descending(const void *a, const void *b)
 {
-    return ascending(b, a);
+    return order_bytes(b, a);
 }
 
 /* Puts them in order, each once, up to the least place at which an answer ended early: *end, or
@@ -220,7 +216,7 @@ static int descending(const void *a, const void *b)
 static void put(const struct listing *l, struct entries *e, struct buf *out,
                 const struct read_position **least)
 {
-    int (*order)(const void *, const void *) = l->o.command->reversed ? descending : ascending;
+    int (*order)(const void *, const void *) = l->o.command->reversed ? descending : order_bytes;
     const struct bytes *end = NULL;
     *least = NULL;
     for (uint32_t i = 0; i < l->count; i++) {

@@ -5,6 +5,7 @@
 #include "server/coord/mend.h"
 
 #include "cql/base/list.h"
+#include "cql/base/order.h"
 #include "cql/data/attached.h"
 #include "cql/data/result_diff.h"
 #include "cql/data/streams.h"
@@ -154,12 +155,6 @@ static err_t add_times_of_row(struct mending *x, struct bytes body)
     return it.cur.bad ? ERR_CORRUPT : OK;
 }
 
-static int compare_times(const void *pa, const void *pb)
-{
-    int64_t a = *(const int64_t *)pa, b = *(const int64_t *)pb;
-    return (a > b) - (a < b);
-}
-
 static err_t find_times(struct mending *x)
 {
     struct mutation m;
@@ -175,7 +170,7 @@ static err_t find_times(struct mending *x)
     int64_t *times = times_of(x);
     size_t count = times_count(x), kept = 0;
     if (count)
-        qsort(times, count, sizeof *times, compare_times);
+        qsort(times, count, sizeof *times, order_i64);
     for (size_t i = 0; i < count; i++)
         if (kept == 0 || times[kept - 1] != times[i])
             times[kept++] = times[i];

@@ -12,6 +12,7 @@
 #include "server/coord/outcome.h"
 #include "server/coord/read_priv.h"
 
+#include "cql/base/order.h"
 #include "cql/data/expiry.h"
 
 #include <stdatomic.h>
@@ -67,11 +68,6 @@ void replicated_stop(struct replicated *r, err_t err)
 
 /* --- Planning --------------------------------------------------------------------------------- */
 
-static int by_number(const void *a, const void *b)
-{
-    return (int)*(const uint16_t *)a - (int)*(const uint16_t *)b;
-}
-
 /* True if the same nodes are in the same sets. */
 static bool same_nodes(const struct replicas *a, const struct replicas *b)
 {
@@ -84,8 +80,8 @@ static bool same_nodes(const struct replicas *a, const struct replicas *b)
     uint16_t x[REPLICAS_MAX], y[REPLICAS_MAX];
     memcpy(x, a->nodes, sizeof x);
     memcpy(y, b->nodes, sizeof y);
-    qsort(x, a->count, sizeof *x, by_number);
-    qsort(y, b->count, sizeof *y, by_number);
+    qsort(x, a->count, sizeof *x, order_u16);
+    qsort(y, b->count, sizeof *y, order_u16);
     return memcmp(x, y, a->count * sizeof *x) == 0;
 }
 

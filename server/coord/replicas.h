@@ -172,8 +172,6 @@ static inline bool level_is_serial(uint16_t cl)
 }
 /* True if the level counts only replicas of this node's datacenter. */
 bool level_is_local(uint16_t cl);
-/* Returns how many replicas a datacenter has under NetworkTopologyStrategy; 0 if it has none. */
-int32_t replication_factor_of_dc(const struct replication *r, struct bytes dc);
 /* Returns how many replicas, or votes, a level waits for under a replication: Cassandra's
  * blockFor. */
 int32_t level_block_for(uint16_t cl, const struct replication *r, struct bytes local_dc);

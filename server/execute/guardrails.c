@@ -1,6 +1,7 @@
 /* See guardrails.h: the texts, and what follows from statements alone. */
 #include "server/execute/guardrails.h"
 
+#include "cql/base/order.h"
 #include "server/execute/execute_priv.h"
 
 #include <stdlib.h>
@@ -208,18 +209,13 @@ static bool ends_with(struct bytes name, const char *end)
     return name.n >= n && memcmp(name.p + name.n - n, end, n) == 0;
 }
 
-static int by_name(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 static err_t check_properties(struct request *r, const struct ast_properties *p)
 {
     struct bytes *names = arena_array(&r->arena, struct bytes, p->items_count);
     for (size_t i = 0; i < p->items_count; i++)
         names[i] = p->items[i].name.text;
     if (p->items_count)
-        qsort(names, p->items_count, sizeof *names, by_name);
+        qsort(names, p->items_count, sizeof *names, order_bytes);
     return guardrails_values(r, GUARD_TABLE_PROPERTIES, names, p->items_count);
 }
 
@@ -432,7 +428,7 @@ static err_t check_create_view(struct request *r, const struct ast_create_view *
     int64_t count = 1;
     TRY(check_properties(r, &a->with));
     for (size_t i = 0; t && (v = schema_next_view(r->host->schema, t->ks, &i));)
-        count += memcmp(&v->base_id, &t->id, sizeof t->id) == 0;
+        count += uuid_equal(&v->base_id, &t->id);
     return t ? guardrails_bound(r, GUARD_MATERIALIZED_VIEWS_PER_TABLE, a->name.name.text, count)
              : OK;
 }

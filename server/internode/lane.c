@@ -509,7 +509,7 @@ static void look_who_dialled(const struct lane *l, struct peer *p)
 {
     struct uuid id = link_peer_id(p->link);
     const struct member *m = l->view ? view_member(l->view, p->dialler) : NULL;
-    if (l->view && (m == NULL || memcmp(&m->host_id, &id, sizeof id) != 0))
+    if (l->view && (m == NULL || !uuid_equal(&m->host_id, &id)))
         m = view_member_by_id(l->view, &id);
     p->dialler = m ? m->number : MEMBER_NONE;
     p->is_stranger = l->view && view_self(l->view) && (m == NULL || m->is_dead);
@@ -827,7 +827,7 @@ static bool was_up(const struct view *v, const struct member *m)
 static bool is_another(const struct peer *p)
 {
     struct uuid id = link_peer_id(p->link);
-    return memcmp(&id, &p->member->host_id, sizeof id) != 0;
+    return !uuid_equal(&id, &p->member->host_id);
 }
 
 /* A link as the new view has it. */

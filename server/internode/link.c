@@ -137,7 +137,7 @@ void link_expect(struct link *l, struct uuid host_id)
 {
     static const struct uuid none;
     l->expected_id = host_id;
-    l->expects = memcmp(&host_id, &none, sizeof none) != 0;
+    l->expects = !uuid_equal(&host_id, &none);
 }
 struct bytes link_why(const struct link *l)
 {
@@ -370,11 +370,10 @@ static enum link_refused judge(const struct link *l, const struct link_identity 
         return LINK_REFUSED_CLEAR;
     if (!bytes_equal(self->cluster_name, peer->cluster_name))
         return LINK_REFUSED_CLUSTER_NAME;
-    if (memcmp(&self->cluster_id, &none, sizeof none) != 0 &&
-        memcmp(&peer->cluster_id, &none, sizeof none) != 0 &&
-        memcmp(&self->cluster_id, &peer->cluster_id, sizeof none) != 0)
+    if (!uuid_equal(&self->cluster_id, &none) && !uuid_equal(&peer->cluster_id, &none) &&
+        !uuid_equal(&self->cluster_id, &peer->cluster_id))
         return LINK_REFUSED_CLUSTER_ID;
-    if (memcmp(&self->host_id, &peer->host_id, sizeof none) == 0)
+    if (uuid_equal(&self->host_id, &peer->host_id))
         return address_equal(self->address, peer->address) ? LINK_REFUSED_SELF : LINK_REFUSED_TWIN;
     return l->full ? LINK_REFUSED_FULL : LINK_WELCOME;
 }
@@ -486,7 +485,7 @@ static err_t receive_answer(struct link *l, struct bytes *in)
     if (l->in.p[4] != LINK_VERSION)
         return fail_with(l, ERR_PROTOCOL, "the peer speaks another version");
     memcpy(&l->peer_id, host.p, 16);
-    if (l->expects && memcmp(&l->peer_id, &l->expected_id, 16) != 0)
+    if (l->expects && !uuid_equal(&l->peer_id, &l->expected_id))
         return fail_with(l, ERR_PROTOCOL, "another node answers at this address");
     l->state = LINK_OPEN;
     l->due = MONO_NEVER;

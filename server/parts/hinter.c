@@ -231,7 +231,7 @@ static bool is_for(const struct hinter *h, const struct target *t, const struct 
     struct replicas all;
     replicas_of(e, table->ks, m->token, &all);
     for (uint16_t i = 0; i < all.count; i++)
-        if (memcmp(&e->view->members[all.nodes[i]].host_id, &t->id, sizeof t->id) == 0)
+        if (uuid_equal(&e->view->members[all.nodes[i]].host_id, &t->id))
             return all.before & all.after & UINT32_C(1) << i;
     return false;
 }

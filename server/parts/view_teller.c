@@ -76,7 +76,7 @@ static void see_view(struct view_teller *t, const struct mview *v)
 {
     struct status_row *row = row_of(t, v);
     row->is_seen = true;
-    if (row->is != STATUS_NONE && memcmp(&row->view_id, &v->id, sizeof v->id) == 0)
+    if (row->is != STATUS_NONE && uuid_equal(&row->view_id, &v->id))
         return;
     row->view_id = v->id;
     row->is = STATUS_STARTED;

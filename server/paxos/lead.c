@@ -410,10 +410,9 @@ struct gathering {
 static uint32_t find_part(const struct gathering *g, const struct transaction_partition *x)
 {
     uint32_t i = 0;
-    while (i < g->count &&
-           (g->parts[i]->token.value != x->token.value ||
-            memcmp(&g->parts[i]->table->id, &x->table->id, sizeof x->table->id) != 0 ||
-            !bytes_equal(g->parts[i]->key, x->key)))
+    while (i < g->count && (g->parts[i]->token.value != x->token.value ||
+                            !uuid_equal(&g->parts[i]->table->id, &x->table->id) ||
+                            !bytes_equal(g->parts[i]->key, x->key)))
         i++;
     return i;
 }

@@ -17,12 +17,6 @@ static struct bytes text_arg(const struct message_admin *m, const char *name)
                              : bytes_str("");
 }
 
-static json_t *text_of(struct bytes b)
-{
-    json_t *s = json_stringn((const char *)b.p, b.n);
-    return s ? s : json_string("?");
-}
-
 /* null: never. */
 static json_t *time_of(int64_t s)
 {
@@ -60,7 +54,7 @@ static void list_unit(void *ctx, const struct auto_repair_unit *u, const struct 
         json_array_append_new(replicas, json_integer(u->replicas[i]));
     json_t *o = json_pack(
         "{s:o, s:o, s:s, s:b, s:b, s:o, s:o, s:I, s:o, s:o, s:i, s:I, s:I, s:s, s:i, s:o, s:o}",
-        "keyspace", text_of(u->keyspace), "table", text_of(u->table), "state",
+        "keyspace", json_of_text(u->keyspace), "table", json_of_text(u->table), "state",
         schedule_state_name(x->state), "overdue", x->overdue, "forced", x->forced, "repaired_at",
         time_of(x->repaired_s), "due_at", time_of(x->due_s), "unrepaired_s", (json_int_t)x->age_s,
         "began_at", time_of(x->began_s), "ended_at", time_of(x->ended_s), "failures",
@@ -119,7 +113,7 @@ static void config(struct auto_repair *a, struct shard *s, struct message_admin 
     for (size_t i = 0; auto_repair_setting_show(auto_repair_settings(a), i, &name, &help, &value);
          i++) {
         json_array_append_new(all, json_pack("{s:s, s:o, s:s}", "name", name, "value",
-                                             text_of(buf_bytes(&value)), "help", help));
+                                             json_of_text(buf_bytes(&value)), "help", help));
         value.n = 0;
     }
     buf_free(&value);

@@ -3,20 +3,6 @@
 
 enum { LINES_MAX = 200, LISTED_MAX = 256, LINES_BYTES_MAX = 256 * 1024 };
 
-static json_t *text_of(struct bytes b)
-{
-    json_t *s = json_stringn((const char *)b.p, b.n);
-    return s ? s : json_string("?");
-}
-
-static json_t *uuid_of(const struct uuid *u)
-{
-    const uint8_t *b = u->b;
-    return json_sprintf("%02x%02x%02x%02x-%02x%02x-%02x%02x-%02x%02x-%02x%02x%02x%02x%02x%02x",
-                        b[0], b[1], b[2], b[3], b[4], b[5], b[6], b[7], b[8], b[9], b[10], b[11],
-                        b[12], b[13], b[14], b[15]);
-}
-
 static void reply(struct repairer *r, struct message_admin *m, json_t *result)
 {
     m->result = result;
@@ -100,11 +86,11 @@ static void start(struct repairer *r, struct message_admin *m)
     struct bytes skipped;
     err = repairer_start(r, &c, &number, &id, &skipped, &m->fail);
     if (number)
-        reply(r, m, json_pack("{s:I,s:o}", "command", (json_int_t)number, "id", uuid_of(&id)));
+        reply(r, m, json_pack("{s:I,s:o}", "command", (json_int_t)number, "id", json_of_uuid(&id)));
     else if (err != OK)
         refuse(r, m, err);
     else
-        reply(r, m, json_pack("{s:i,s:o}", "command", 0, "message", text_of(skipped)));
+        reply(r, m, json_pack("{s:i,s:o}", "command", 0, "message", json_of_text(skipped)));
 }
 
 /* --- Status ----------------------------------------------------------------------------------- */
@@ -126,18 +112,18 @@ static json_t *progress_json(const struct repair_progress *p)
 static json_t *info_json(const struct repair_command_info *i)
 {
     bool over = i->state != REPAIR_COMMAND_RUNNING;
-    return json_pack("{s:I,s:o,s:o,s:s,s:o,s:b,s:b,s:b,s:b,s:I,s:o,s:I,s:I,s:I,s:I,s:I,s:o,s:I}",
-                     "command", (json_int_t)i->number, "id", uuid_of(&i->id), "keyspace",
-                     text_of(i->keyspace), "state", states[i->state], "error",
-                     i->error.n ? text_of(i->error) : json_null(), "automatic", (int)i->automatic,
-                     "moves", (int)i->moves, "incremental", (int)i->options->incremental, "preview",
-                     (int)(i->options->preview != REPAIR_PREVIEW_NONE), "started_ms",
-                     (json_int_t)(i->began.wall.us / 1000), "ended_ms",
-                     over ? json_integer(i->ended.wall.us / 1000) : json_null(), "tables",
-                     (json_int_t)i->tables_count, "ranges", (json_int_t)i->ranges_count, "sessions",
-                     (json_int_t)i->sessions_count, "sessions_ended", (json_int_t)i->sessions_ended,
-                     "sessions_failed", (json_int_t)i->sessions_failed, "progress",
-                     progress_json(&i->progress), "lines_said", (json_int_t)i->lines);
+    return json_pack(
+        "{s:I,s:o,s:o,s:s,s:o,s:b,s:b,s:b,s:b,s:I,s:o,s:I,s:I,s:I,s:I,s:I,s:o,s:I}", "command",
+        (json_int_t)i->number, "id", json_of_uuid(&i->id), "keyspace", json_of_text(i->keyspace),
+        "state", states[i->state], "error", i->error.n ? json_of_text(i->error) : json_null(),
+        "automatic", (int)i->automatic, "moves", (int)i->moves, "incremental",
+        (int)i->options->incremental, "preview", (int)(i->options->preview != REPAIR_PREVIEW_NONE),
+        "started_ms", (json_int_t)(i->began.wall.us / 1000), "ended_ms",
+        over ? json_integer(i->ended.wall.us / 1000) : json_null(), "tables",
+        (json_int_t)i->tables_count, "ranges", (json_int_t)i->ranges_count, "sessions",
+        (json_int_t)i->sessions_count, "sessions_ended", (json_int_t)i->sessions_ended,
+        "sessions_failed", (json_int_t)i->sessions_failed, "progress", progress_json(&i->progress),
+        "lines_said", (json_int_t)i->lines);
 }
 
 static void put_lines(const struct repairer *r, uint32_t number, uint64_t since, json_t *out)
@@ -151,7 +137,7 @@ static void put_lines(const struct repairer *r, uint32_t number, uint64_t since,
         if (repairer_line(r, number, n, &l, &forgotten)) {
             json_array_append_new(lines, json_pack("{s:I,s:I,s:s,s:o}", "n", (json_int_t)n,
                                                    "time_ms", (json_int_t)(l.at.us / 1000), "kind",
-                                                   kinds[l.kind], "text", text_of(l.text)));
+                                                   kinds[l.kind], "text", json_of_text(l.text)));
             bytes += l.text.n;
         } else if (!forgotten) {
             break;
@@ -203,9 +189,10 @@ static json_t *participation_json(const struct shard *s, const struct repair_rep
     if (c)
         address_format(c->internode, address);
     int64_t age_us = s->host.now.mono.us - p->began.us;
-    return json_pack("{s:o,s:o,s:o,s:o,s:o,s:b,s:I,s:I}", "id", uuid_of(&p->id), "parent",
-                     uuid_of(&p->parent), "keyspace", t ? text_of(t->keyspace) : json_null(),
-                     "table", t ? text_of(t->name) : json_null(), "coordinator",
+    return json_pack("{s:o,s:o,s:o,s:o,s:o,s:b,s:I,s:I}", "id", json_of_uuid(&p->id), "parent",
+                     json_of_uuid(&p->parent), "keyspace",
+                     t ? json_of_text(t->keyspace) : json_null(), "table",
+                     t ? json_of_text(t->name) : json_null(), "coordinator",
                      c ? json_string(address) : json_null(), "preview", (int)p->preview, "age_s",
                      (json_int_t)(age_us / 1000000), "began_ms",
                      (json_int_t)((s->host.now.wall.us - age_us) / 1000));
@@ -215,7 +202,7 @@ static json_t *names_json(const struct repair_names *names)
 {
     json_t *all = json_array();
     for (size_t i = 0; i < names->count; i++)
-        json_array_append_new(all, text_of(names->items[i]));
+        json_array_append_new(all, json_of_text(names->items[i]));
     return all;
 }
 
@@ -237,7 +224,7 @@ static void add_plan(const struct repair_command_info *i, json_t *out)
     json_t *tables = json_array(), *groups = json_array(), *participants = json_array();
     uint64_t seen[65536 / 64] = {0};
     for (size_t k = 0; k < i->plan->tables_count; k++)
-        json_array_append_new(tables, text_of(i->plan->tables[k]->name));
+        json_array_append_new(tables, json_of_text(i->plan->tables[k]->name));
     for (size_t k = 0; k < i->plan->groups_count; k++) {
         const struct repair_group *g = &i->plan->groups[k];
         json_array_append_new(groups, ranges_json(g->ranges, g->ranges_count));
@@ -298,14 +285,13 @@ static uint32_t command_of_id(const struct repairer *r, struct message_admin *m,
         arena_array(&m->arena, struct repair_replica_session, LISTED_MAX);
     size_t count = repairer_participations(r, all, LISTED_MAX);
     for (uint32_t n = UINT32_MAX; !found && repairer_list(r, &n, &i);) {
-        json_t *u = uuid_of(&i.id);
+        json_t *u = json_of_uuid(&i.id);
         if (strcmp(json_string_value(u), id) == 0)
             found = i.number;
         json_decref(u);
         for (size_t k = 0; k < count && !found; k++) {
-            u = uuid_of(&all[k].id);
-            if (memcmp(&all[k].parent, &i.id, sizeof i.id) == 0 &&
-                strcmp(json_string_value(u), id) == 0)
+            u = json_of_uuid(&all[k].id);
+            if (uuid_equal(&all[k].parent, &i.id) && strcmp(json_string_value(u), id) == 0)
                 found = i.number;
             json_decref(u);
         }

@@ -1,6 +1,7 @@
 /* What automatic repair has to repair, out of a view: see auto_repair.h. */
 #include "server/repairer/auto_repair.h"
 
+#include "cql/base/order.h"
 #include "server/coord/replicas.h"
 #include "server/repairer/repair_plan.h"
 #include "storage/horizon.h"
@@ -29,12 +30,6 @@ struct planner {
     size_t tables;
 };
 
-static int by_number(const void *a, const void *b)
-{
-    member_number x = *(const member_number *)a, y = *(const member_number *)b;
-    return (x > y) - (x < y);
-}
-
 /* False: this node is not one of them, or the only one. */
 static bool set_of(const struct view *v, const uint16_t *nodes, uint16_t count,
                    struct range_set *out)
@@ -47,7 +42,7 @@ static bool set_of(const struct view *v, const uint16_t *nodes, uint16_t count,
         return false;
     for (size_t i = 0; i < out->count; i++)
         out->replicas[i] = v->members[nodes[i]].number;
-    qsort(out->replicas, out->count, sizeof *out->replicas, by_number);
+    qsort(out->replicas, out->count, sizeof *out->replicas, order_u16);
     return out->count > 1;
 }
 

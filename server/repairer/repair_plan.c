@@ -3,6 +3,8 @@
  * ActiveRepairService.getNeighbors(). */
 #include "server/repairer/repair_plan.h"
 
+#include "cql/base/order.h"
+
 #include <stdlib.h>
 
 struct planner {
@@ -139,12 +141,6 @@ static err_t not_alive(const struct planner *p, const struct member *m)
     return fail_set(p->fail, ERR_UNAVAILABLE, "%.*s", BYTES_FMT(buf_bytes(&b)));
 }
 
-static int by_number(const void *a, const void *b)
-{
-    member_number x = *(const member_number *)a, y = *(const member_number *)b;
-    return (x > y) - (x < y);
-}
-
 /* Who takes part in repairing what these nodes replicate. */
 static err_t participants(const struct planner *p, const uint16_t *nodes, uint16_t count,
                           struct repair_group *out)
@@ -166,7 +162,7 @@ static err_t participants(const struct planner *p, const uint16_t *nodes, uint16
         else if (out->participants_count < REPLICAS_MAX)
             out->participants[out->participants_count++] = m->number;
     }
-    qsort(out->participants + 1, out->participants_count - 1, sizeof *out->participants, by_number);
+    qsort(out->participants + 1, out->participants_count - 1, sizeof *out->participants, order_u16);
     if (o->hosts.count == 0 || out->participants_count > 1)
         return OK;
     struct buf b = buf_in(p->a);

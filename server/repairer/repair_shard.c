@@ -358,7 +358,7 @@ static err_t take_chunk(struct repair_shard *r, struct message_repair *m, size_t
             return OK;
         ++*rows;
         TRY(mutation_validate(one));
-        if (memcmp(&x.table_id, &a->table_id, sizeof x.table_id) != 0)
+        if (!uuid_equal(&x.table_id, &a->table_id))
             return ERR_CORRUPT;
         err_t err = store_write_copied(s->store, one);
         if (err == ERR_OVERLOADED) {

@@ -1,5 +1,6 @@
 /* system_views.auto_repair, repairs, repair_participates, repair_sessions, repair_jobs. What has
  * ended is in system_distributed.repair_history. */
+#include "cql/base/order.h"
 #include "server/repairer/repairer_priv.h"
 #include "server/views/vtables_make.h"
 
@@ -40,11 +41,6 @@ static void set_uuid(struct made_row *r, const char *column, const char *text)
         set(r, column, id);
 }
 
-static int by_bytes(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 /* A list (or, sorted, a set) of texts. */
 static struct bytes texts_of(struct arena *a, const json_t *all, bool sorted)
 {
@@ -53,7 +49,7 @@ static struct bytes texts_of(struct arena *a, const json_t *all, bool sorted)
     for (size_t i = 0; i < n; i++)
         texts[i] = arena_dup(a, bytes_str(json_string_value(json_array_get(all, i))));
     if (sorted && n)
-        qsort(texts, n, sizeof *texts, by_bytes);
+        qsort(texts, n, sizeof *texts, order_bytes);
     struct buf b = buf_in(a);
     collection_begin(&b, (uint32_t)n);
     for (size_t i = 0; i < n; i++)

@@ -3,6 +3,7 @@
  * made for each first page. */
 #include "server/views/vtables_make.h"
 
+#include "cql/base/order.h"
 #include "cql/base/utf8.h"
 #include "cql/schema/cdc.h"
 #include "cql/schema/describe/vtables.h"
@@ -195,11 +196,6 @@ void vtables_put_row(void *ctx, const struct table *t, const struct bytes *value
 
 /* --- What the node knows ---------------------------------------------------------------------- */
 
-static int by_bytes(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 /* set<text>, sorted as text. */
 static void set_tokens(struct made_row *r, const struct token *tokens, uint32_t count)
 {
@@ -207,7 +203,7 @@ static void set_tokens(struct made_row *r, const struct token *tokens, uint32_t 
     for (uint32_t i = 0; i < count; i++)
         texts[i] = arena_printf(r->a, "%lld", (long long)tokens[i].value);
     if (count)
-        qsort(texts, count, sizeof *texts, by_bytes);
+        qsort(texts, count, sizeof *texts, order_bytes);
     struct buf b = buf_in(r->a);
     collection_begin(&b, count);
     for (uint32_t i = 0; i < count; i++)
@@ -262,7 +258,7 @@ static bool is_known(const struct member *m)
 {
     static const struct uuid none;
     return !m->is_joining && !address_is_none(m->internode) && !address_is_none(m->native) &&
-           memcmp(&m->schema_version, &none, sizeof none) != 0;
+           !uuid_equal(&m->schema_version, &none);
 }
 
 /* system.peers and peers_v2, which has ports too: a column that a table lacks is passed over. */
@@ -347,7 +343,7 @@ static struct maker maker_new(const struct vtables *v)
 static struct memtable *find_made(const struct vtables *v, const struct table *t)
 {
     for (const struct made *m = v->made; m; m = m->next)
-        if (memcmp(&m->table_id, &t->id, sizeof t->id) == 0)
+        if (uuid_equal(&m->table_id, &t->id))
             return m->rows;
     return NULL;
 }

@@ -332,7 +332,7 @@ err_t entries_build(struct entries_build *b, struct kv_txn *txn, struct catalogu
     struct level_writer rows = {0};
     struct level_table *stored = catalogue_record(tables, t);
     bool is_fresh = stored == NULL, done = is_fresh;
-    if (memcmp(&b->table_id, &t->id, sizeof t->id) != 0)
+    if (!uuid_equal(&b->table_id, &t->id))
         b->in_leaf = false;
     b->table_id = t->id;
     TRY(entries_open(&e, txn, tables, t, setup, &is_fresh));

@@ -5,6 +5,7 @@
  * each chunk gives fewer: of N rows some k * log(N / k) in all. What is known of a stretch of rows
  * (vectors.h) says which of them to look at. The others are read one after another, and are known
  * then. Either way each row is looked at as memtables and level have it now. */
+#include "cql/base/order.h"
 #include "storage/index/entries.h"
 #include "storage/store_priv.h"
 
@@ -302,11 +303,6 @@ static err_t read_stretch(struct search *x, struct bytes upper, bool learns)
 
 /* --- What is known ---------------------------------------------------------------------------- */
 
-static int by_bytes(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 /* The keys of rows that may be near, within bounds, each once. */
 static size_t pick(struct search *x, const struct vector_part *part, struct bytes upper,
                    struct bytes *keys)
@@ -321,7 +317,7 @@ static size_t pick(struct search *x, const struct vector_part *part, struct byte
     }
     free(numbers);
     if (picked > 1)
-        qsort(keys, picked, sizeof *keys, by_bytes);
+        qsort(keys, picked, sizeof *keys, order_bytes);
     for (size_t i = 0; i < picked; i++)
         if (kept == 0 || !bytes_equal(keys[kept - 1], keys[i]))
             keys[kept++] = keys[i];

@@ -176,7 +176,7 @@ static struct level_table *next_table(struct emptying *e, const struct table **t
         *tokens = token_map_find(&e->tokens, found->ks->name);
         if (*tokens == NULL)
             continue;
-        if (memcmp(&e->table_id, &t->id, sizeof t->id) != 0)
+        if (!uuid_equal(&e->table_id, &t->id))
             forget_position(e);
         e->table_id = t->id;
         *table = found;

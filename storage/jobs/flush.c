@@ -343,7 +343,7 @@ static err_t merge_mutations(struct flush_job *j, struct progress *p, struct lev
     struct mutation m;
     size_t after;
     while (merge_has_room(w, *work, work_max) && next_copied(j, p->copied_at, &m, &after) &&
-           memcmp(&m.table_id, &rules->table->id, sizeof m.table_id) == 0 &&
+           uuid_equal(&m.table_id, &rules->table->id) &&
            m.incarnation == rules->table->incarnation) {
         TRY(merge_copied(w, rules, &m, work, &j->corrupt_values));
         p->copied_at = after;

@@ -143,7 +143,7 @@ static err_t read_header(struct commitlog *l, struct segment *s, struct fail *fa
         return commitlog_io_error(l, path, fail);
     if (log_header_load(bytes_of(header, got), &s->header, &s->bad_header) == ERR_CONFIG)
         return fail_set(fail, ERR_CONFIG, "%s has another format version", path);
-    if (!s->bad_header && memcmp(&s->header.directory_id, &l->options.directory_id, 16) != 0)
+    if (!s->bad_header && !uuid_equal(&s->header.directory_id, &l->options.directory_id))
         return fail_set(fail, ERR_CORRUPT,
                         "%s belongs to another data directory: mount this node's own commit log",
                         path);

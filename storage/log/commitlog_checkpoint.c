@@ -35,7 +35,7 @@ err_t commitlog_checkpoint_read(struct commitlog *l, struct fail *fail)
     struct buf bytes = {0};
     bool is_valid = read_file(l, &bytes) && log_checkpoint_load(buf_bytes(&bytes), c);
     buf_free(&bytes);
-    bool is_foreign = is_valid && memcmp(&c->directory_id, &l->options.directory_id, 16) != 0;
+    bool is_foreign = is_valid && !uuid_equal(&c->directory_id, &l->options.directory_id);
     if (is_foreign && newest == NULL)
         return fail_set(fail, ERR_CORRUPT,
                         "%s belongs to another data directory: mount this node's own commit log",

@@ -1,6 +1,8 @@
 /* Nodes, addresses, names, helenus.yaml: see plan.h. */
 #include "tools/cluster/plan.h"
 
+#include "cql/base/ascii.h"
+
 #include <stdio.h>
 
 enum { SEEDS_MAX = 3 }; /* of a node that comes later */
@@ -372,40 +374,6 @@ void plan_put_with_seeds(struct bytes yaml, const struct plan *p, const bool *no
 
 /* --- Names of nodes --------------------------------------------------------------------------- */
 
-enum { WORD_BYTES_MAX = 128 };
-
-/* Insertions, deletions, replacements and exchanges of neighbours (optimal string alignment) that
- * make b of a. */
-static uint32_t distance(const char *a, const char *b)
-{
-    size_t a_bytes = strlen(a), b_bytes = strlen(b);
-    uint32_t rows[3][WORD_BYTES_MAX + 1];
-    uint32_t *before = rows[0], *last = rows[1], *now = rows[2];
-    if (a_bytes > WORD_BYTES_MAX || b_bytes > WORD_BYTES_MAX)
-        return UINT32_MAX;
-    for (size_t j = 0; j <= b_bytes; j++)
-        last[j] = (uint32_t)j;
-    for (size_t i = 1; i <= a_bytes; i++) {
-        now[0] = (uint32_t)i;
-        for (size_t j = 1; j <= b_bytes; j++) {
-            uint32_t best = last[j - 1] + (a[i - 1] != b[j - 1]);
-            if (last[j] + 1 < best)
-                best = last[j] + 1;
-            if (now[j - 1] + 1 < best)
-                best = now[j - 1] + 1;
-            bool swapped = i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1];
-            if (swapped && before[j - 2] + 1 < best)
-                best = before[j - 2] + 1;
-            now[j] = best;
-        }
-        uint32_t *spare = before;
-        before = last;
-        last = now;
-        now = spare;
-    }
-    return last[b_bytes];
-}
-
 const char *plan_nearest(const char *word, const char *const *candidates, size_t count)
 {
     const char *nearest = NULL;
@@ -413,7 +381,7 @@ const char *plan_nearest(const char *word, const char *const *candidates, size_t
     /* Further away is no typing error */
     uint32_t least = (uint32_t)(n < 3 ? 1 : n < 7 ? 2 : 3) + 1;
     for (size_t i = 0; i < count; i++) {
-        uint32_t d = distance(word, candidates[i]);
+        uint32_t d = edit_distance(bytes_str(word), bytes_str(candidates[i]));
         if (d < least) {
             least = d;
             nearest = candidates[i];

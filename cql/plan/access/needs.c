@@ -210,7 +210,7 @@ static err_t need_views(const struct check *c, const struct table *t)
         return OK;
     TRY(need_table(c, PERMISSION_SELECT, t));
     for (size_t i = 0; (v = schema_next_view(c->schema, t->ks, &i));)
-        if (memcmp(&v->base_id, &t->id, sizeof t->id) == 0)
+        if (uuid_equal(&v->base_id, &t->id))
             TRY(need(c, PERMISSION_MODIFY, resource_data(c->arena, v->keyspace, v->name)));
     return OK;
 }

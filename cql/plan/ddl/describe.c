@@ -67,7 +67,7 @@ static void put_views_of(struct describe *d, const struct table *t)
     const struct keyspace *ks = schema_keyspace(d->schema, t->keyspace);
     for (size_t i = 0;
          d->schema->marks & SCHEMA_HAS_VIEWS && (v = schema_next_view(d->schema, ks, &i));)
-        if (memcmp(&v->base_id, &t->id, sizeof t->id) == 0)
+        if (uuid_equal(&v->base_id, &t->id))
             put_view(d, v);
 }
 

@@ -144,14 +144,6 @@ static bool find_partition(const struct select_run *r, struct bytes pk, struct h
            (c->end_exclusive ? t < c->end.value : t <= c->end.value);
 }
 
-static bool in_slices(const struct read_command *c, struct bytes ck)
-{
-    for (size_t i = 0; i < c->slices_count; i++)
-        if (bytes_compare(ck, c->slices[i].lower) >= 0 && bytes_compare(ck, c->slices[i].upper) < 0)
-            return true;
-    return false;
-}
-
 /* A cell's own form says how the base's row was written. */
 static void drop_row_form(struct cell *cell)
 {
@@ -289,7 +281,8 @@ err_t select_view_take(struct select_run *r, const struct row_view *row, struct 
     if (fits)
         TRY(make_key(r, row, a, &pk, &ck, &forms, &fits));
     struct bytes key = buf_bytes(&pk), clustering = ck.n ? buf_bytes(&ck) : bytes_str("");
-    if (!fits || !find_partition(r, key, &h) || !in_slices(&r->command, clustering) ||
+    if (!fits || !find_partition(r, key, &h) ||
+        !read_command_slices_have(&r->command, clustering) ||
         !view_search_has(r, h.key, key, clustering, a))
         return OK;
     buf_put_bytes(&v->rows, key);

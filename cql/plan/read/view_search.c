@@ -166,14 +166,6 @@ static struct bytes found_entry(const struct view_search *s, size_t i)
     return bytes_of(s->found.p + begin, s->ends[i] - begin);
 }
 
-static bool slices_have(const struct read_command *c, struct bytes ck)
-{
-    for (size_t i = 0; i < c->slices_count; i++)
-        if (bytes_compare(ck, c->slices[i].lower) >= 0 && bytes_compare(ck, c->slices[i].upper) < 0)
-            return true;
-    return false;
-}
-
 /* True if the view's own WHERE leaves that place of the base table. */
 static bool covers(const struct read_command *c, struct token token, struct bytes pk,
                    struct bytes ck)
@@ -183,7 +175,7 @@ static bool covers(const struct read_command *c, struct token token, struct byte
                (c->end_exclusive ? t < c->end.value : t <= c->end.value);
     for (size_t i = 0; i < c->keys_count && !c->is_range && !has; i++)
         has = bytes_equal(c->keys[i], pk);
-    return has && slices_have(c, ck);
+    return has && read_command_slices_have(c, ck);
 }
 
 static struct bytes row_pk(const struct view_batch *b, const struct batch_row *row)

@@ -7,6 +7,7 @@
 #include "cql/plan/context.h"
 #include "cql/plan/mask.h"
 
+#include "cql/base/order.h"
 #include "cql/data/counter.h"
 #include "cql/data/reconcile.h"
 #include "cql/types/key_form.h"
@@ -310,11 +311,6 @@ static err_t find_index(struct modify_cells *l, const struct modify_op *op, cons
     return OK;
 }
 
-static int compare_values(const void *a, const void *b)
-{
-    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
-}
-
 static err_t list_remove_values(struct modify_cells *l, const struct column *c, struct bytes list)
 {
     const struct modify_cells *current;
@@ -326,9 +322,9 @@ static err_t list_remove_values(struct modify_cells *l, const struct column *c, 
     size_t count = 0;
     while (collection_next(&it, &values[count]))
         count++;
-    qsort(values, count, sizeof *values, compare_values);
+    qsort(values, count, sizeof *values, order_bytes);
     for (size_t i = 0; i < current->count; i++)
-        if (bsearch(&current->items[i].value, values, count, sizeof *values, compare_values))
+        if (bsearch(&current->items[i].value, values, count, sizeof *values, order_bytes))
             push_tombstone(l, c, current->items[i].path);
     return OK;
 }

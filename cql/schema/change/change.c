@@ -48,7 +48,7 @@ void change_done(const struct schema *s, struct schema *next, enum schema_event_
 {
     schema_finish(next);
     *change = (struct schema_change){next, {kind, target, keyspace, name, NULL, 0}};
-    if (memcmp(&next->version, &s->version, sizeof next->version) == 0) {
+    if (uuid_equal(&next->version, &s->version)) {
         schema_unref(next);
         change->schema = NULL;
     }

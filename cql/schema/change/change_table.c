@@ -342,7 +342,7 @@ static err_t create_table(const struct schema *s, struct schema *next,
     t->name = arena_dup(a, def->name);
     t->is_compact = def->compact_storage;
     /* An id that was given may have been another table's: its writes are not of this one. */
-    if (memcmp(&t->id, &env->new_table_id, sizeof t->id) != 0)
+    if (!uuid_equal(&t->id, &env->new_table_id))
         t->incarnation = (uint64_t)t->slot << 32;
     t->keyspace = arena_dup(a, def->keyspace);
     add_columns(next, t, def);

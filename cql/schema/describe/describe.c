@@ -13,13 +13,7 @@
 
 void describe_string(struct bytes text, struct buf *out)
 {
-    buf_u8(out, '\'');
-    for (size_t i = 0; i < text.n; i++) {
-        if (text.p[i] == '\'')
-            buf_u8(out, '\'');
-        buf_u8(out, text.p[i]);
-    }
-    buf_u8(out, '\'');
+    buf_put_quoted(out, '\'', text);
 }
 
 void describe_map(const struct option_map *m, struct buf *out)

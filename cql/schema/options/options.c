@@ -3,6 +3,7 @@
  * checked, kept and echoed. */
 #include "cql/schema/options/options_priv.h"
 
+#include "cql/base/ascii.h"
 #include "cql/types/number.h"
 #include "cql/types/value.h"
 
@@ -330,15 +331,6 @@ static void read_part(struct bytes text, struct retry_policy *p, enum retry_kind
     }
 }
 
-static struct bytes trim(struct bytes text)
-{
-    while (text.n && (text.p[0] == ' ' || text.p[0] == '\t'))
-        text = bytes_skip(text, 1);
-    while (text.n && (text.p[text.n - 1] == ' ' || text.p[text.n - 1] == '\t'))
-        text.n--;
-    return text;
-}
-
 /* MIN(99p,50ms), MAX(…). */
 static err_t policy_read(struct arena *a, struct bytes text, struct bytes *out, struct fail *fail)
 {
@@ -355,7 +347,7 @@ static err_t policy_read(struct arena *a, struct bytes text, struct bytes *out, 
                              bytes_skip(inside, (size_t)(comma - inside.p) + 1)};
     struct bytes printed[2];
     for (int i = 0; i < 2; i++) {
-        if (simple_policy(a, trim(sides[i]), &kinds[i], &printed[i], NULL) != OK ||
+        if (simple_policy(a, ascii_trim(sides[i], " \t"), &kinds[i], &printed[i], NULL) != OK ||
             kinds[i] > POLICY_FIXED)
             return bad_policy(text, fail);
     }
@@ -383,8 +375,8 @@ struct retry_policy retry_policy_read(struct bytes text)
         return p;
     }
     size_t at = (size_t)(comma - text.p);
-    read_part(trim(bytes_of(text.p + 4, at - 4)), &p, &kinds[0]);
-    read_part(trim(bytes_of(comma + 1, text.n - at - 2)), &p, &kinds[1]);
+    read_part(ascii_trim(bytes_of(text.p + 4, at - 4), " \t"), &p, &kinds[0]);
+    read_part(ascii_trim(bytes_of(comma + 1, text.n - at - 2), " \t"), &p, &kinds[1]);
     bool both = (kinds[0] == RETRY_PERCENTILE && kinds[1] == RETRY_FIXED) ||
                 (kinds[0] == RETRY_FIXED && kinds[1] == RETRY_PERCENTILE);
     if (both)

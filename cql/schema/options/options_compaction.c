@@ -2,6 +2,7 @@
  * kept and echoed. */
 #include "cql/schema/options/options_priv.h"
 
+#include "cql/base/ascii.h"
 #include "cql/types/number.h"
 
 #include <math.h>
@@ -300,15 +301,6 @@ static err_t check_scaling_parameter(const struct check *c, struct bytes v)
     return OK;
 }
 
-static struct bytes trimmed(struct bytes text)
-{
-    while (text.n && text.p[0] <= ' ')
-        text = bytes_skip(text, 1);
-    while (text.n && text.p[text.n - 1] <= ' ')
-        text.n--;
-    return text;
-}
-
 static err_t check_scaling(const struct check *c)
 {
     struct bytes v = get(c, "scaling_parameters");
@@ -317,7 +309,7 @@ static err_t check_scaling(const struct check *c)
     for (;;) {
         const uint8_t *comma = v.n ? memchr(v.p, ',', v.n) : NULL;
         struct bytes one = comma ? bytes_of(v.p, (size_t)(comma - v.p)) : v;
-        TRY(check_scaling_parameter(c, trimmed(one)));
+        TRY(check_scaling_parameter(c, ascii_trim_as_java(one)));
         if (!comma)
             return OK;
         v = bytes_skip(v, one.n + 1);
@@ -340,7 +332,7 @@ static int parse_size(struct bytes text, double *out)
         n++;
     if (!java_parse_double(bytes_of(text.p, n), out))
         return SIZE_MALFORMED;
-    text = trimmed(bytes_skip(text, n));
+    text = ascii_trim_as_java(bytes_skip(text, n));
     if (text.n == 0)
         return SIZE_OK;
     const char *prefix =
@@ -458,7 +450,7 @@ static err_t check_unified(const struct check *c)
     v = get(c, "sstable_growth");
     if (!v.p)
         return OK;
-    struct bytes digits = trimmed(v);
+    struct bytes digits = ascii_trim_as_java(v);
     bool percent = digits.n && digits.p[digits.n - 1] == '%';
     if (percent)
         digits.n--;

@@ -323,6 +323,14 @@ int replication_factor_total(const struct replication *r)
     return r->class == REPLICATION_LOCAL ? 1 : total;
 }
 
+int32_t replication_factor_of_dc(const struct replication *r, struct bytes dc)
+{
+    for (size_t i = 0; i < r->dcs_count; i++)
+        if (bytes_equal(r->dcs[i].dc, dc))
+            return r->dcs[i].factor;
+    return 0;
+}
+
 bool replication_is_same(const struct replication *a, const struct replication *b)
 {
     if (a->class != b->class || a->factor != b->factor || a->dcs_count != b->dcs_count)

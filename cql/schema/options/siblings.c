@@ -2,6 +2,7 @@
  * each other (cql/plan/context.h). It is our own, and is kept in extensions as "siblings": format
  * version 1, then the id of each such column, be32. Ids last: a column that is dropped and made
  * again still has the cells that it had, and keeps siblings as before. */
+#include "cql/base/ascii.h"
 #include "cql/schema/notes.h"
 #include "cql/schema/options/options_priv.h"
 
@@ -27,21 +28,12 @@ void siblings_read(struct table *t)
     }
 }
 
-static struct bytes trim(struct bytes text)
-{
-    while (text.n && text.p[0] == ' ')
-        text = bytes_skip(text, 1);
-    while (text.n && text.p[text.n - 1] == ' ')
-        text.n--;
-    return text;
-}
-
 /* Takes the first of the names that are parted by commas. */
 static struct bytes next_name(struct bytes *text)
 {
     const uint8_t *comma = memchr(text->p, ',', text->n);
     size_t n = comma ? (size_t)(comma - text->p) : text->n;
-    struct bytes name = trim(bytes_of(text->p, n));
+    struct bytes name = ascii_trim(bytes_of(text->p, n), " ");
     *text = bytes_skip(*text, comma ? n + 1 : n);
     return name;
 }

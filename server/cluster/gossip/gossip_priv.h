@@ -132,11 +132,6 @@ struct gossip {
     size_t events_count, events_capacity, events_taken;
 };
 
-static inline bool uuid_equal(const struct uuid *a, const struct uuid *b)
-{
-    return memcmp(a->b, b->b, sizeof a->b) == 0;
-}
-
 /* True if the cluster is large, or may be on its way there. */
 static inline bool gossip_is_large(const struct gossip *g)
 {

@@ -284,8 +284,7 @@ static void expire(struct metadata *m, const struct list *l)
 
 static bool is_of_other_cluster(const struct metadata *m, const struct metadata_request *r)
 {
-    return m->state && r->kind != REQ_JOIN &&
-           memcmp(&r->cluster_id, &m->state->cluster_id, sizeof r->cluster_id) != 0;
+    return m->state && r->kind != REQ_JOIN && !uuid_equal(&r->cluster_id, &m->state->cluster_id);
 }
 
 static void answer_request(struct metadata *m, const struct metadata_request *r,

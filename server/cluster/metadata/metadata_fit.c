@@ -168,7 +168,7 @@ static void add_passed(struct fit *f, const struct placement *both, const struct
     for (uint8_t i = 0; i < f->q->passed.count; i++) {
         const struct metadata_member *m = metadata_state_member(f->s, f->q->passed.members[i]);
         for (uint32_t node = 0; m && node < both->ring->nodes_count; node++)
-            if (memcmp(&both->ring->nodes[node].host_id, &m->host_id, sizeof m->host_id) == 0)
+            if (uuid_equal(&both->ring->nodes[node].host_id, &m->host_id))
                 add_missed(both, ks, node, a, out);
     }
 }

@@ -126,8 +126,7 @@ static void drop_earlier(struct metadata *m, const struct uuid *host_id)
     list_for_each(it, &m->queue)
     {
         struct proposal *p = container_of(it, struct proposal, link);
-        if (p->kind != METADATA_JOIN || p->later == 0 ||
-            memcmp(&p->join.host_id, host_id, sizeof *host_id) != 0)
+        if (p->kind != METADATA_JOIN || p->later == 0 || !uuid_equal(&p->join.host_id, host_id))
             continue;
         struct buf b = {0};
         answer(&b, ANS_LATER, bytes_str("asked again"));

@@ -181,8 +181,7 @@ err_t metadata_log_commit(struct metadata *m, struct bytes value, struct metadat
 err_t metadata_log_install(struct metadata *m, struct metadata_state *s)
 {
     bool is_ours = bytes_equal(s->cluster_name, m->o.cluster_name) &&
-                   (m->state == NULL ||
-                    memcmp(&s->cluster_id, &m->state->cluster_id, sizeof s->cluster_id) == 0);
+                   (m->state == NULL || uuid_equal(&s->cluster_id, &m->state->cluster_id));
     bool is_member = metadata_state_member_by_id(s, &m->o.host_id);
     bool is_newer = m->state == NULL || s->epoch > m->state->epoch;
     err_t err = is_ours && is_member ? OK : ERR_INVALID;

@@ -68,7 +68,7 @@ const struct metadata_member *metadata_state_member_by_id(const struct metadata_
                                                           const struct uuid *host_id)
 {
     for (uint32_t i = 0; i < s->members_count; i++)
-        if (memcmp(&s->members[i].host_id, host_id, sizeof *host_id) == 0)
+        if (uuid_equal(&s->members[i].host_id, host_id))
             return &s->members[i];
     return NULL;
 }

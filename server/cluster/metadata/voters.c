@@ -1,6 +1,7 @@
 /* Which members vote on the metadata log: an odd number, as far from one another as can be, the
  * longest there first. Follows from the members alone but for those that are to be passed over
  * because they have been down for long. */
+#include "cql/base/order.h"
 #include "server/cluster/metadata/metadata_priv.h"
 
 #include <stdlib.h>
@@ -33,12 +34,6 @@ static uint32_t crowd(const struct metadata_member *m, const struct metadata_mem
     return in_dc * (METADATA_VOTERS_MAX + 1) + in_rack;
 }
 
-static int by_number(const void *a, const void *b)
-{
-    const member_number *x = a, *y = b;
-    return (*x > *y) - (*x < *y);
-}
-
 uint8_t voters_choose(const struct metadata_member *members, size_t members_count,
                       const member_number *avoid, size_t avoid_count, member_number *out)
 {
@@ -66,7 +61,7 @@ uint8_t voters_choose(const struct metadata_member *members, size_t members_coun
         chosen[count] = best;
         out[count] = best->number;
     }
-    qsort(out, count, sizeof *out, by_number);
+    qsort(out, count, sizeof *out, order_u16);
     return (uint8_t)count;
 }
 
@@ -74,7 +69,7 @@ uint8_t voters_choose(const struct metadata_member *members, size_t members_coun
 
 int64_t metadata_down_us(struct metadata *m, const struct uuid *host_id)
 {
-    if (memcmp(host_id, &m->o.host_id, sizeof *host_id) == 0)
+    if (uuid_equal(host_id, &m->o.host_id))
         return 0;
     struct host *h = metadata_host_get(m, host_id);
     if (h->down_since.us == 0) /* known from disk alone */

@@ -27,7 +27,7 @@ struct owed_list owed_copy(const struct owed_list *l, struct arena *a,
 
 static bool is_of(const struct owed *m, const struct uuid *host_id)
 {
-    return memcmp(&m->host_id, host_id, sizeof *host_id) == 0;
+    return uuid_equal(&m->host_id, host_id);
 }
 
 bool owed_has(const struct owed_list *l, const struct uuid *host_id)
@@ -96,7 +96,7 @@ static struct token *find_cuts(const struct owed_list *l, struct arena *a, uint3
 
 static bool same_node(const struct ring_node *a, const struct ring_node *b)
 {
-    return memcmp(&a->host_id, &b->host_id, sizeof a->host_id) == 0 && bytes_equal(a->dc, b->dc) &&
+    return uuid_equal(&a->host_id, &b->host_id) && bytes_equal(a->dc, b->dc) &&
            bytes_equal(a->rack, b->rack) && a->tokens_count == b->tokens_count &&
            (a->tokens_count == 0 ||
             memcmp(a->tokens, b->tokens, a->tokens_count * sizeof *a->tokens) == 0);
@@ -134,8 +134,7 @@ static void leave_out(struct placement *p, const struct owed *m)
 {
     const struct ring *ring = p->ring;
     uint32_t node = 0;
-    while (node < ring->nodes_count &&
-           memcmp(&ring->nodes[node].host_id, &m->host_id, sizeof m->host_id) != 0)
+    while (node < ring->nodes_count && !uuid_equal(&ring->nodes[node].host_id, &m->host_id))
         node++;
     if (node == ring->nodes_count)
         return;

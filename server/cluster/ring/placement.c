@@ -30,21 +30,13 @@ static int32_t at_most(int32_t n, uint32_t max)
     return (uint32_t)n < max ? n : (int32_t)max;
 }
 
-static int32_t dc_factor(const struct replication *r, struct bytes dc)
-{
-    for (size_t i = 0; i < r->dcs_count; i++)
-        if (bytes_equal(r->dcs[i].dc, dc))
-            return r->dcs[i].factor;
-    return 0;
-}
-
 static uint16_t replicas_max(const struct ring *ring, const struct replication *r)
 {
     if (r->class == REPLICATION_SIMPLE)
         return (uint16_t)at_most(r->factor, ring->nodes_count);
     int32_t n = 0;
     for (uint32_t i = 0; i < ring->dcs_count; i++)
-        n += at_most(dc_factor(r, ring->dcs[i].name), ring->dcs[i].nodes_count);
+        n += at_most(replication_factor_of_dc(r, ring->dcs[i].name), ring->dcs[i].nodes_count);
     return (uint16_t)n;
 }
 
@@ -60,7 +52,7 @@ static struct walk walk_new(const struct ring *ring, const struct replication *r
     };
     for (uint32_t i = 0; i < ring->dcs_count; i++) {
         const struct ring_dc *dc = &ring->dcs[i];
-        int32_t factor = dc_factor(r, dc->name);
+        int32_t factor = replication_factor_of_dc(r, dc->name);
         w.first_needs[i] =
             w.is_simple ? (struct dc_need){r->factor, INT32_MAX}
                         : (struct dc_need){.left = at_most(factor, dc->nodes_count),

@@ -190,7 +190,7 @@ err_t ring_new_cut(const struct ring_node *nodes, size_t count, const struct tok
 
 static bool is_same_node(const struct ring_node *a, const struct ring_node *b)
 {
-    return memcmp(&a->host_id, &b->host_id, sizeof a->host_id) == 0;
+    return uuid_equal(&a->host_id, &b->host_id);
 }
 
 const uint16_t *ring_map(const struct ring *r, const struct ring *all, struct arena *a)

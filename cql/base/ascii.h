@@ -1,0 +1,31 @@
+/* Text as ASCII, whatever the locale. Other bytes are left as they are. */
+#ifndef CQL_BASE_ASCII_H
+#define CQL_BASE_ASCII_H
+
+#include "cql/base/arena.h"
+
+static inline uint8_t ascii_lower(uint8_t c)
+{
+    return c >= 'A' && c <= 'Z' ? (uint8_t)(c | 0x20) : c;
+}
+/* Returns the value of a hexadecimal digit of either case, or -1. */
+static inline int hex_digit(uint8_t c)
+{
+    if (c >= '0' && c <= '9')
+        return c - '0';
+    c |= 0x20;
+    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+struct bytes ascii_lower_copy(struct arena *a, struct bytes text);
+/* Returns the text without the characters of `blanks` at both of its ends. */
+struct bytes ascii_trim(struct bytes text, const char *blanks) PURE;
+/* The same for all characters up to the space, as Java's String.trim() does. */
+struct bytes ascii_trim_as_java(struct bytes text) PURE;
+
+enum { EDIT_DISTANCE_BYTES_MAX = 128 };
+/* Returns how many insertions, deletions, replacements and exchanges of neighbours make b of a
+ * (optimal string alignment); UINT32_MAX if either is longer than the limit. */
+uint32_t edit_distance(struct bytes a, struct bytes b);
+
+#endif

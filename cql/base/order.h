@@ -1,0 +1,24 @@
+/* Comparison functions for qsort() and bsearch() over arrays of plain values: ascending. */
+#ifndef CQL_BASE_ORDER_H
+#define CQL_BASE_ORDER_H
+
+#include "cql/base/bytes.h"
+
+static inline int order_bytes(const void *a, const void *b)
+{
+    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
+}
+
+#define ORDER_OF(name, type)                             \
+    static inline int name(const void *a, const void *b) \
+    {                                                    \
+        type x = *(const type *)a, y = *(const type *)b; \
+        return (x > y) - (x < y);                        \
+    }
+ORDER_OF(order_u16, uint16_t)
+ORDER_OF(order_u32, uint32_t)
+ORDER_OF(order_u64, uint64_t)
+ORDER_OF(order_i64, int64_t)
+#undef ORDER_OF
+
+#endif
