@@ -61,25 +61,6 @@ void copy_interval_print(int64_t us, struct buf *out)
                (double)seconds + (double)(us % 1000000) / 1e6);
 }
 
-int64_t copy_limiter_take(struct copy_limiter *l, int64_t wanted, struct mono_us now)
-{
-    if (l->rate < 1)
-        return wanted;
-    if (now.us - l->window.us >= 1000000) {
-        l->window = now;
-        l->used = 0;
-    }
-    int64_t room = l->rate - l->used;
-    int64_t n = wanted < room ? wanted : room;
-    l->used += n;
-    return n;
-}
-
-struct mono_us copy_limiter_next(const struct copy_limiter *l)
-{
-    return (struct mono_us){l->window.us + 1000000};
-}
-
 int64_t copy_backoff_us(struct prng *r, unsigned attempt)
 {
     int64_t most =

@@ -1,4 +1,4 @@
-/* How far a COPY is: the progress line, the rate limit and the times of retries, as arithmetic on
+/* How far a COPY is: the progress line and the times of retries, as arithmetic on
  * times that are passed in. */
 #ifndef CLIENT_COPY_PROGRESS_H
 #define CLIENT_COPY_PROGRESS_H
@@ -27,17 +27,6 @@ void copy_meter_print(const struct copy_meter *m, struct mono_us now, struct buf
 
 /* "0.112 seconds", "1 minute and 30.163 seconds", "1 hour, 2 minutes, and 0.500 seconds". */
 void copy_interval_print(int64_t us, struct buf *out);
-
-/* At most rate rows in any second, counted in windows as cqlsh does. rate < 1: no limit. */
-struct copy_limiter {
-    int64_t rate;
-    struct mono_us window;
-    int64_t used;
-};
-/* How many of `wanted` rows may go now. */
-int64_t copy_limiter_take(struct copy_limiter *l, int64_t wanted, struct mono_us now);
-/* When more may go, if copy_limiter_take() gave nothing. */
-struct mono_us copy_limiter_next(const struct copy_limiter *l);
 
 /* Before retry number `attempt` (1 …): a random time up to 100 ms × 2^attempt, at most 10 s. */
 int64_t copy_backoff_us(struct prng *r, unsigned attempt);

@@ -10,6 +10,7 @@
 #include "client/copy/batch.h"
 #include "client/shell/copy_from_priv.h"
 #include "client/shell/files.h"
+#include "cql/base/rate.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -439,6 +440,21 @@ static void put_back(struct import *im, uint32_t from, uint32_t to)
     }
 }
 
+/* Returns true, and counts the rows, if INGESTRATE lets them go now. COPY may be ahead of its rate
+ * by more than a tick of its timer, or it would fall behind while it waits for one. */
+static bool take_rate(struct import *im, uint32_t rows)
+{
+    enum { AHEAD_US = 100000 };
+    int64_t rate = im->j->options.number[COPY_INGESTRATE];
+    if (rate < 1)
+        return true;
+    struct mono_us now = copy_now();
+    if (im->limited_until.us > now.us + AHEAD_US)
+        return false;
+    im->limited_until = rate_take(im->limited_until, now, rows, rate);
+    return true;
+}
+
 /* Sends batches of the chunk while there is room for them. */
 static void send_chunk(struct import *im)
 {
@@ -453,8 +469,7 @@ static void send_chunk(struct import *im)
             continue;
         if (to == from) /* an earlier row with the same key is not done */
             return;
-        if (rows && im->limiter.rate >= 1 &&
-            copy_limiter_take(&im->limiter, rows, copy_now()) == 0) {
+        if (rows && !take_rate(im, rows)) {
             put_back(im, from, to);
             return;
         }
@@ -643,7 +658,6 @@ static bool set_up(struct import *im)
     im->prepared = o->number[COPY_PREPAREDSTATEMENTS] != 0;
     im->batch_max = (uint32_t)o->number[COPY_MAXBATCHSIZE];
     im->batch_min = o->number[COPY_MINBATCHSIZE] < 0 ? 0 : (uint32_t)o->number[COPY_MINBATCHSIZE];
-    im->limiter = (struct copy_limiter){.rate = o->number[COPY_INGESTRATE], .window = copy_now()};
     im->timeout_us = o->number[COPY_REQUESTTIMEOUT] > 0 ? o->number[COPY_REQUESTTIMEOUT] * 1000000
                                                         : INT64_C(60000000);
     if (!copy_connect(j, flight_answer))

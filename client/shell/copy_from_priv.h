@@ -106,8 +106,8 @@ struct import {
     uint32_t busy, waiting;
     size_t flight_bytes;
     uint64_t flight_rows, flight_rows_max;
-    struct copy_limiter limiter;
-    struct mono_us limited_until, next_scan, stop_at;
+    struct mono_us limited_until; /* by INGESTRATE: see rate.h */
+    struct mono_us next_scan, stop_at;
 
     int64_t read;  /* records, skipped ones too */
     int64_t taken; /* of those, sent or failed */

@@ -687,6 +687,15 @@ def wait_for_rows(cql, table, least):
         assert time.monotonic() < deadline
 
 
+def test_ingestrate_limits_the_rows_a_second(shell, cql, keyspace, tmp_path):
+    cql.execute('CREATE TABLE big (k bigint PRIMARY KEY, v text)')
+    make_big(tmp_path / 'big.csv', 10000)
+    began = time.monotonic()
+    done = shell(f"COPY {keyspace}.big FROM 'big.csv' WITH INGESTRATE=12500")
+    assert done.status == 0 and done.imported == 10000, done
+    assert time.monotonic() - began > 0.6
+
+
 @pytest.mark.slow
 def test_interrupted_and_continued(shell, cql, keyspace, server, tmp_path):
     cql.execute('CREATE TABLE big (k bigint PRIMARY KEY, v text)')

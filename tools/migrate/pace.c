@@ -2,6 +2,7 @@
 #include "tools/migrate/pace.h"
 
 #include "cql/base/backoff.h"
+#include "cql/base/rate.h"
 #include "tools/migrate/rows.h"
 
 #include <time.h>
@@ -12,7 +13,7 @@ static const struct backoff pauses = {.first_us = 50000, .max_us = 5000000};
 void pace_init(struct pace *p, int64_t rate, int64_t latency_ms, uint32_t threads,
                const volatile bool *stop)
 {
-    *p = (struct pace){.limiter.rate = rate,
+    *p = (struct pace){.rate = rate,
                        .latency_limit_us = latency_ms * 1000,
                        .readers_max = threads,
                        .threads = threads,
@@ -36,27 +37,27 @@ uint32_t pace_begin(struct pace *p, uint32_t wanted)
     while (p->readers >= p->readers_max && !*p->stop)
         pthread_cond_wait(&p->changed, &p->lock);
     p->readers++;
-    int64_t pause_us = p->pause_us, granted = 0;
-    pthread_mutex_unlock(&p->lock);
-    rest(p, pause_us);
-    while (!*p->stop) {
-        struct mono_us now = {clock_mono_ns() / 1000};
-        pthread_mutex_lock(&p->lock);
-        granted = copy_limiter_take(&p->limiter, wanted, now);
-        struct mono_us next = copy_limiter_next(&p->limiter);
+    uint32_t rows = p->rate > 0 && p->rate < wanted ? (uint32_t)p->rate : wanted;
+    struct mono_us now;
+    int64_t wait_us = p->pause_us;
+    do {
         pthread_mutex_unlock(&p->lock);
-        if (granted > 0)
-            break;
-        rest(p, next.us - now.us);
-    }
-    return granted > 0 ? (uint32_t)granted : 1;
+        rest(p, wait_us);
+        pthread_mutex_lock(&p->lock);
+        now.us = clock_mono_ns() / 1000;
+        wait_us = p->limited_until.us - now.us;
+    } while (wait_us > 0 && !*p->stop);
+    p->limited_until = rate_take(p->limited_until, now, rows, p->rate);
+    pthread_mutex_unlock(&p->lock);
+    return rows;
 }
 
 void pace_end(struct pace *p, uint32_t unused)
 {
     pthread_mutex_lock(&p->lock);
     p->readers--;
-    p->limiter.used -= unused < p->limiter.used ? unused : p->limiter.used;
+    if (p->rate > 0)
+        p->limited_until.us -= (int64_t)unused * 1000000 / p->rate;
     pthread_cond_broadcast(&p->changed);
     pthread_mutex_unlock(&p->lock);
 }

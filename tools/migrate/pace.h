@@ -3,14 +3,16 @@
 #ifndef TOOLS_MIGRATE_PACE_H
 #define TOOLS_MIGRATE_PACE_H
 
-#include "client/copy/progress.h"
+#include "cql/base/time.h"
 
 #include <pthread.h>
+#include <stdbool.h>
 
 struct pace {
     pthread_mutex_t lock;
     pthread_cond_t changed;
-    struct copy_limiter limiter;
+    int64_t rate;                 /* rows a second; 0: no limit */
+    struct mono_us limited_until; /* see rate.h */
     int64_t latency_limit_us;
     uint32_t readers, readers_max, threads;
     int64_t pause_us; /* before each page, when one reader is still too much */

@@ -204,17 +204,9 @@ static void progress_and_its_texts(void **state)
     }
 }
 
-static void the_limiter_counts_windows(void **state)
+static void pauses_between_tries_are_bounded(void **state)
 {
     (void)state;
-    struct copy_limiter l = {.rate = 100, .window = at(0)};
-    assert_int_equal(copy_limiter_take(&l, 60, at(1)), 60);
-    assert_int_equal(copy_limiter_take(&l, 60, at(2)), 40);
-    assert_int_equal(copy_limiter_take(&l, 60, at(999)), 0);
-    assert_int_equal(copy_limiter_next(&l).us, 1000000);
-    assert_int_equal(copy_limiter_take(&l, 60, at(1000)), 60);
-    struct copy_limiter free_ = {.rate = -1};
-    assert_int_equal(copy_limiter_take(&free_, 1000000, at(5)), 1000000);
     struct prng r;
     prng_init(&r, 1);
     for (unsigned i = 1; i < 100; i++) {
@@ -234,7 +226,7 @@ int main(void)
         cmocka_unit_test_teardown(wrong_options_are_named, reset),
         cmocka_unit_test_teardown(batches_by_ring_position, reset),
         cmocka_unit_test_teardown(progress_and_its_texts, reset),
-        cmocka_unit_test_teardown(the_limiter_counts_windows, reset),
+        cmocka_unit_test_teardown(pauses_between_tries_are_bounded, reset),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

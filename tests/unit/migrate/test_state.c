@@ -1,6 +1,7 @@
 /* The state's file reads back, refuses what is damaged, and its ranges cover every token once. */
 #include "tools/migrate/options.h"
 #include "tools/migrate/pace.h"
+#include "tools/migrate/rows.h"
 #include "tools/migrate/state.h"
 
 #include <setjmp.h>
@@ -79,10 +80,16 @@ static void test_pace(void **state)
     assert_true(p.readers_max == 8 && p.pause_us == 0);
     assert_int_equal(pace_begin(&p, 500), 500);
     pace_end(&p, 0);
-    p.limiter.rate = 300;
+    p.rate = 300;
     assert_int_equal(pace_begin(&p, 500), 300);
-    pace_end(&p, 200);
-    assert_int_equal(p.limiter.used, 100);
+    int64_t until_us = p.limited_until.us;
+    pace_end(&p, 270);
+    assert_int_equal(until_us - p.limited_until.us, 900000);
+    /* The next page waits for the 30 rows that were read. */
+    until_us = p.limited_until.us;
+    assert_int_equal(pace_begin(&p, 30), 30);
+    assert_true(clock_mono_ns() / 1000 >= until_us);
+    assert_true(p.limited_until.us >= until_us + 100000);
 }
 
 static void test_options(void **state)
