@@ -4,7 +4,8 @@
  * after ASK_US.
  *
  * New nodes that are started together may each have itself as the first seed. They tell each other
- * that they are about to found (GOSSIP_FOUNDS), and the one with the lowest address does.
+ * that they are about to found (GOSSIP_FOUNDS), and the one with the lowest address does, once the
+ * others have withdrawn: one that has not yet heard of it may found a cluster at any moment.
  *
  * A first seed that was not told of its cluster in time founds a second one: control_elsewhere.c.
  * One that is told to replace a member never founds. It has perhaps no other seed, so it also asks
@@ -103,10 +104,15 @@ bool found_comes_before(struct address a, struct address b)
     return order ? order < 0 : a.port < b.port;
 }
 
+static bool is_about_to_found(const struct control *c, const struct gossip_node *n)
+{
+    return n->up && bytes_equal_str(gossip_value(c->gossip, &n->host_id, GOSSIP_FOUNDS), "1");
+}
+
 /* Somebody else is about to found a cluster, and comes first. */
 static bool is_before(const struct control *c, const struct gossip_node *n)
 {
-    return n->up && bytes_equal_str(gossip_value(c->gossip, &n->host_id, GOSSIP_FOUNDS), "1") &&
+    return is_about_to_found(c, n) &&
            found_comes_before(gossip_address(c->gossip, &n->host_id), c->node->internode);
 }
 
@@ -123,7 +129,7 @@ static bool have_answered(const struct control *c, bool *cluster)
         if (n.is_self)
             continue;
         *cluster |= is_of_cluster(c, &n.host_id) || is_before(c, &n);
-        if (seed < count && n.up)
+        if (seed < count && n.up && !is_about_to_found(c, &n))
             answered |= UINT64_C(1) << seed;
     }
     for (size_t i = 1; i < count; i++)

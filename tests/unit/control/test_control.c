@@ -1052,6 +1052,30 @@ static void test_two_are_their_own_first_seeds(void **state)
     }
 }
 
+/* The second was refused by the first before that listened, and decides on this at any moment
+ * after it has called again. */
+static void test_a_founder_goes_by_an_old_refusal(void **state)
+{
+    (void)state;
+    static struct cluster c;
+    for (int64_t us = 0; us < 10 * LATENCY_US; us += 500) {
+        begin_with_two_seeds(&c);
+        c.own_first = true;
+        start(&c, 0);
+        c.nodes[1].running = c.nodes[1].silent = true; /* the first one's own call is lost */
+        step(&c, 2 * LATENCY_US);
+        start(&c, 1);
+        step(&c, us);
+        control_unreached(&c.nodes[1].control, c.now, address_of(0), true);
+        c.nodes[1].unreached |= 1;
+        carry(&c, 1);
+        UNTIL(&c, all_ready(&c) && all_agree(&c) && all_up(&c), 5);
+        assert_int_equal(c.nodes[0].control.view->members_count, 2);
+        assert_int_equal(c.nodes[0].control.failed.n + c.nodes[1].control.failed.n, 0);
+        end(&c);
+    }
+}
+
 /* Of two that could not hear each other, and then can, one stays. */
 static void test_one_of_two_founders_gives_way(void **state)
 {
@@ -1444,6 +1468,7 @@ int main(void)
         cmocka_unit_test(test_seeds_start_together),
         cmocka_unit_test(test_two_are_their_own_first_seeds),
         cmocka_unit_test(test_a_founder_says_so_at_once),
+        cmocka_unit_test(test_a_founder_goes_by_an_old_refusal),
         cmocka_unit_test(test_one_of_two_founders_gives_way),
         cmocka_unit_test(test_a_founder_gives_way),
         cmocka_unit_test(test_a_founder_is_superseded),
