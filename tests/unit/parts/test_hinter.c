@@ -712,7 +712,7 @@ static void test_many_left(void **state)
     world_stop(&w);
 }
 
-/* Returns how many looks a shard needs to replay a batch among so many that have ended. */
+/* Returns how many looks a shard needs to replay a batch behind so many that have ended. */
 static int looks_among(int ended)
 {
     enum { LOOK_US = SECOND / 20 };
@@ -723,11 +723,16 @@ static int looks_among(int ended)
     begin(&w, &c, &n);
     world_show_neighbour(&w, true);
     advance(&w, 11 * SECOND); /* past the first walk */
-    for (int i = 1; i <= ended; i++) {
+    uint8_t id[16];
+    begin_id(&w, 0, id);
+    struct token of_batch = token_of_key(bytes_of(id, 16));
+    for (int i = 1; ended > 0; i++) {
         struct buf b = {0};
-        uint8_t id[16];
         uint64_t seq;
         begin_id(&w, i, id);
+        if (token_of_key(bytes_of(id, 16)).value >= of_batch.value)
+            continue;
+        ended--;
         batch_put_removal(&b, local_batches_table(w.machines.control.view->schema), id, w.now.wall);
         for (int k = 0; k < WORLD_SHARDS; k++)
             assert_int_equal(store_write(w.shards[k].store, buf_bytes(&b), true, &seq), OK);
@@ -749,7 +754,7 @@ static void test_many_ended(void **state)
     enum { ENDED = 20000, A_LOOK_MAX = 4000 };
     int alone = looks_among(0), among = looks_among(ENDED);
     assert_in_range(among, alone + 1, 999);
-    assert_true(among - alone >= ENDED / 2 / A_LOOK_MAX);
+    assert_true(among - alone >= ENDED / A_LOOK_MAX);
 }
 
 /* A node that leaves has batches which their coordinators did not end, and perhaps no other node
