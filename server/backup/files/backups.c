@@ -141,16 +141,21 @@ err_t backups_end(const char *directory, const char *tag, const json_t *manifest
                   struct bytes schema, struct fail *fail)
 {
     struct arena *a = fail->arena;
-    const char *path = join(a, directory, tag),
-               *fresh = arena_cstr(a, arena_printf(a, "%s/" BEING_MADE "%s", directory, tag));
+    const char *path = join(a, directory, tag);
+    /* Others, also of other nodes, may be making a backup of this tag. */
+    char *fresh = arena_cstr(a, arena_printf(a, "%s/" BEING_MADE "%s.XXXXXX", directory, tag));
     TRY(whole_file_make_directory(directory, fail));
     if (access(path, F_OK) == 0)
         return fail_set(fail, ERR_ALREADY_EXISTS, "%s is there already", path);
     TRY(sync_pieces(directory, fail));
-    TRY(whole_file_make_directory(fresh, fail));
+    if (mkdtemp(fresh) == NULL)
+        return whole_file_fail(fail, "make directory", fresh);
+    (void)chmod(fresh, 0750); /* some file systems have no modes */
     err_t err = complete(fresh, manifest, cql, schema, fail);
     if (err == OK && rename(fresh, path) != 0)
-        err = whole_file_fail(fail, "rename", fresh);
+        err = errno == ENOTEMPTY || errno == EEXIST
+                  ? fail_set(fail, ERR_ALREADY_EXISTS, "%s is there already", path)
+                  : whole_file_fail(fail, "rename", fresh);
     if (err != OK) {
         remove_backup(a, fresh);
         return err;

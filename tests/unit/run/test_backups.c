@@ -2,6 +2,7 @@
  * cannot be read. */
 #include "server/backup/files/backups.h"
 
+#include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -138,6 +139,55 @@ static void pieces_that_are_written_twice_are_whole(void **state)
     close_place(&p);
 }
 
+struct maker {
+    const char *directory;
+    const char *text; /* of all its files */
+    pthread_barrier_t *start;
+    err_t err;
+};
+
+static void *end_backup(void *arg)
+{
+    struct maker *x = arg;
+    struct arena a;
+    arena_init(&a, 0);
+    json_t *m = json_pack("{s:s,s:[]}", "cluster", x->text, "tables");
+    pthread_barrier_wait(x->start);
+    x->err = backups_end(x->directory, "same", m, bytes_str(x->text), bytes_str(x->text),
+                         &(struct fail){.arena = &a});
+    json_decref(m);
+    arena_free(&a);
+    return NULL;
+}
+
+static void of_two_backups_of_one_tag_one_is_kept_whole(void **state)
+{
+    (void)state;
+    for (int round = 0; round < 10; round++) {
+        struct place p;
+        pthread_t thread;
+        pthread_barrier_t start;
+        struct bytes schema;
+        open_place(&p);
+        struct maker x[] = {{p.directory, "one", &start, OK}, {p.directory, "two", &start, OK}};
+        pthread_barrier_init(&start, NULL, 2);
+        assert_int_equal(pthread_create(&thread, NULL, end_backup, &x[0]), 0);
+        end_backup(&x[1]);
+        pthread_join(thread, NULL);
+        pthread_barrier_destroy(&start);
+        int kept = x[0].err != OK;
+        assert_int_equal(x[kept].err, OK);
+        assert_int_equal(x[!kept].err, ERR_ALREADY_EXISTS);
+        assert_int_equal(backups_schema(p.directory, "same", &p.arena, &schema, &p.fail), OK);
+        assert_true(bytes_equal_str(schema, x[kept].text));
+        json_t *list = backups_list(p.directory);
+        assert_string_equal(json_string_value(json_object_get(json_array_get(list, 0), "cluster")),
+                            x[kept].text);
+        json_decref(list);
+        close_place(&p);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -145,6 +195,7 @@ int main(void)
         cmocka_unit_test(damaged_manifests_keep_their_pieces),
         cmocka_unit_test(names_that_are_no_text_are_passed_over),
         cmocka_unit_test(pieces_that_are_written_twice_are_whole),
+        cmocka_unit_test(of_two_backups_of_one_tag_one_is_kept_whole),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
