@@ -207,6 +207,10 @@ def test_throughput_is_limited(make_cluster, tmp_path):
     assert 'being made' in nodetool(node, 'clearbackup', '-t', 'slow', directory, status=1)
     backup.kill()
     backup.wait()
+    clear = [str(helenus.binary().parent / 'nodetool'), '-h', node, 'clearbackup', '-t', 'slow',
+             directory]
+    clusters.eventually(
+        lambda: 'being made' not in subprocess.run(clear, capture_output=True, text=True).stderr)
     # A new limit holds for a backup that waits.
     backup = begin_backup(1)
     nodetool(node, 'setbackupthroughput', '0')

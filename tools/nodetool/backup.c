@@ -20,6 +20,7 @@ static json_t *arguments(struct nodetool *n)
  * "written_bytes"} */
 int command_backup(struct nodetool *n)
 {
+    n->stops_if_interrupted = true;
     json_t *a = nodetool_ask(n, NODETOOL_POST, "backup", arguments(n));
     if (a == NULL)
         return n->status;

@@ -151,6 +151,12 @@ err_t http_secure(struct http_connection *c, const struct tls_trust *trust, stru
     return tls_open(c->fd, c->host, trust, c->connect_ms, &c->tls, fail);
 }
 
+void http_reset_at_end(struct http_connection *c)
+{
+    struct linger at_once = {.l_onoff = 1};
+    setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+}
+
 void http_close(struct http_connection *c)
 {
     tls_close(c->tls);

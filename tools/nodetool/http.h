@@ -46,6 +46,9 @@ err_t http_connect(struct http_connection *c, struct fail *fail) MUST_USE;
 /* Goes on under TLS. ERR_UNAVAILABLE if the node does not, or is not to be trusted. */
 err_t http_secure(struct http_connection *c, const struct tls_trust *trust,
                   struct fail *fail) MUST_USE;
+/* Has the connection reset when it ends, also by a signal. The node then drops the request. An
+ * orderly end does not do that, as a client may close its side and still wait for the answer. */
+void http_reset_at_end(struct http_connection *c);
 void http_close(struct http_connection *c);
 /* Asks and waits for the answer, whose body has at most HTTP_BODY_MAX bytes. ERR_UNAVAILABLE when
  * the node goes away or is silent; ERR_PROTOCOL when what comes is no answer. */

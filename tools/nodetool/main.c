@@ -189,6 +189,8 @@ static err_t ask_node(struct nodetool *n, enum nodetool_method method, const cha
     bool is_password;
     TRY(login_of_options(n->options, n->arena, &q.allowed, &is_password, fail));
     TRY(http_connect(&c, fail));
+    if (n->stops_if_interrupted)
+        http_reset_at_end(&c);
     err_t err = OK;
     struct tls_trust trust = login_trust(n->arena);
     if (n->options->wants_tls && !c.is_local) /* on one machine nobody listens in between */
