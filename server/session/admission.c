@@ -138,8 +138,6 @@ void session_sated(struct session *s)
 struct session *session_next_starved(struct sessions *all)
 {
     struct execute_host *h = all->host;
-    if (list_empty(&all->starved))
-        return NULL;
     struct session *s = container_of(all->starved.next, struct session, link_starved);
     if (!is_late(s) && !has_room(h, s->starved_bytes))
         return NULL;

@@ -167,7 +167,7 @@ void session_touch_output(struct session *s)
 struct session *session_next_output(struct sessions *all)
 {
     if (list_empty(&all->output_pending))
-        return session_next_starved(all);
+        return list_empty(&all->starved) ? NULL : session_next_starved(all);
     struct session *s = container_of(all->output_pending.next, struct session, link_output);
     list_remove(&s->link_output);
     return s;

@@ -82,7 +82,7 @@ void session_unreserve(struct session *s);
 /* Notes that s does not wait for memory any more. */
 void session_sated(struct session *s);
 /* Returns the first session that waits for memory, when there is some: it is to go on with its
- * input. It returns NULL when there is none. */
+ * input. It returns NULL when there is none. At least one session must be waiting. */
 struct session *session_next_starved(struct sessions *all);
 /* Lets sessions begin more requests when theirs wait for other nodes. It is due at look_due. */
 void session_look(struct sessions *all);
