@@ -1,4 +1,5 @@
-/* FOLLOW: prints the changes of a table as they happen, of its log (tools/manual/changes.md).
+/* FOLLOW: prints the changes of a table as they happen, of its log
+ * (tools/manual/change-data-capture.md).
  *
  * It asks all streams at once for their rows since some time, and so need not know generations. A
  * row may arrive after newer ones: each look goes back a little, now and then as far as the

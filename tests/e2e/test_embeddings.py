@@ -72,7 +72,7 @@ def test_program_to_copy(node):
     for module in ('cassandra', 'huggingface_hub', 'numpy', 'onnxruntime', 'tokenizers'):
         pytest.importorskip(module)
     root = pathlib.Path(__file__).resolve().parent.parent.parent
-    page = (root / 'tools/manual/search-by-meaning.md').read_text()
+    page = (root / 'tools/manual/vector-search.md').read_text()
     program = '\n'.join(line[4:] for line in page.splitlines()
                         if not line or line.startswith('    '))
     node.start()

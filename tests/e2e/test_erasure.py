@@ -1,5 +1,5 @@
 """Deleted means gone: after nodetool compact no file has the keys or values of purged data, and
-tombstones do not pile up. tools/manual/erasure.md has the promises."""
+tombstones do not pile up. tools/manual/erasing-data.md has the promises."""
 
 import concurrent.futures
 import http.server

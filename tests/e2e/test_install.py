@@ -308,7 +308,7 @@ def test_portable_archive_needs_nothing_of_its_machine(build, tmp_path):
         (root / 'bin' / applet).symlink_to('busybox')
     subprocess.run(['tar', 'xf', archive, '--strip-components=1'], cwd=root / 'my programs',
                    check=True)
-    assert (root / 'my programs/doc/three-machines.md').exists()
+    assert (root / 'my programs/doc/cluster-setup.md').exists()
     room = rooms.Room(root, ['sleep', '1000'])
     try:
         room.shell('ln -s "/my programs"/bin/* /bin')

@@ -76,7 +76,7 @@ def test_what_cql_refuses_is_what_it_lists(make_node):
         CREATE FUNCTION clock (n int) CALLED ON NULL INPUT RETURNS int LANGUAGE java
             AS 'return (int) System.nanoTime();'""") == ''
     errors = []
-    for _, statement, says in table(section('differences.md', 'CQL')):
+    for _, statement, says in table(section('differences-from-cassandra.md', 'CQL')):
         errors.append(cqlsh('USE k; ' + statement.strip('`').replace(
             '<id>', str(uuid.uuid1()))))
         assert says.strip('`') in errors[-1], statement
@@ -189,7 +189,7 @@ def site(packages, tmp_path):  # noqa: F811
             print(name, site.run(name, 'tail -n 20 /var/log/helenus 2>&1 || true'))
 
 
-THREE = 'three-machines.md'
+THREE = 'cluster-setup.md'
 ORDERS = 'id,item\n1,a lamp\n'
 
 
@@ -221,27 +221,27 @@ def test_who_copies_its_commands(site):
         site.run('db2', f'! SSL_CERTFILE=/etc/helenus/ca.pem {refused} -e "DESC KEYSPACES"')
 
     before = site.run('db2', 'cat /run/helenus.pid')
-    site.follow('upgrade.md', 'Upgrade')
+    site.follow('upgrade-and-rollback.md', 'Upgrade')
     assert site.run('db2', 'cat /run/helenus.pid') != before
     assert '0.0.9' not in site.run('db3', 'dpkg-query --show helenus')
     assert site.orders('db3', 'ALL') == ORDERS
-    site.follow('backup.md', 'Keep a backup on another machine')
+    site.follow('backup-and-restore.md', 'Keep a backup on another machine')
 
-    site.follow('nodes.md', 'Add a datacenter: its nodes')
+    site.follow('adding-and-removing-nodes.md', 'Add a datacenter: its nodes')
     site.follow(THREE, '3. Install and start', on=['db4'])
-    site.follow('nodes.md', 'Add a datacenter: its replicas')
+    site.follow('adding-and-removing-nodes.md', 'Add a datacenter: its replicas')
     assert site.states('db1') == up(1, 2, 3, 4) and site.orders('db4', 'LOCAL_QUORUM') == ORDERS
 
     site.run('db3', 'kill -9 $(cat /run/helenus.pid)')
-    site.follow('nodes.md', 'Replace a dead node')
+    site.follow('adding-and-removing-nodes.md', 'Replace a dead node')
     site.follow(THREE, '3. Install and start', on=['db5'])
     assert site.states('db5') == up(1, 2, 4, 5) and site.orders('db5', 'ALL') == ORDERS
 
-    site.follow('nodes.md', 'Remove a node')
+    site.follow('adding-and-removing-nodes.md', 'Remove a node')
     assert site.states('db1') == up(1, 2, 5)
 
     site.run('db1', 'cqlsh /var/lib/helenus/cql.sock -e "DROP KEYSPACE shop"')
-    site.follow('backup.md', 'Bring it back')
+    site.follow('backup-and-restore.md', 'Bring it back')
     assert site.orders('db5', 'ALL') == ORDERS
 
 

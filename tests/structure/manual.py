@@ -12,6 +12,8 @@ import re
 import subprocess
 import sys
 
+LIMITS = "sizing-and-limits.md"
+
 
 def anchors(text: str) -> set[str]:
     return {re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-")
@@ -33,20 +35,20 @@ def problems(pages: dict[str, str]) -> list[str]:
             elif anchor and anchor not in anchors(pages[page or name]):
                 found.append(f"{name} links {page}#{anchor}, which is no heading")
     defaults = dict(re.findall(r"^\| `(\S+)` \|[^|]*\| `(.*?)` \|", pages["options.md"], re.M))
-    return found + [f"limits.md: {option} is {defaults.get(option)}, not {value}"
-                    for value, option in re.findall(r"\| (\S+) \| `(\S+)` \|$", pages["limits.md"],
-                                                    re.M) if defaults.get(option) != value]
+    limits = re.findall(r"\| (\S+) \| `(\S+)` \|$", pages[LIMITS], re.M)
+    return found + [f"{LIMITS}: {option} is {defaults.get(option)}, not {value}"
+                    for value, option in limits if defaults.get(option) != value]
 
 
 def prove() -> None:
-    fine = {"README.md": "[a](options.md#1-its-name) [b](limits.md) [c](https://c)\n",
+    fine = {"README.md": "[a](options.md#1-its-name) [b](sizing-and-limits.md) [c](https://c)\n",
             "options.md": "## 1. It's name\n| `size` | size | `1KiB` | a text |\n",
-            "limits.md": "# Top\n[up](#top)\n| a row | 1KiB | `size` |\n"}
+            LIMITS: "# Top\n[up](#top)\n| a row | 1KiB | `size` |\n"}
     if problems(fine):
         sys.exit(f"good pages are refused: {problems(fine)}")
-    for name, text in (("alone.md", ""), ("limits.md", "[a](../README.md)"),
-                       ("limits.md", "[a](options.md#top)"),
-                       ("limits.md", "| a | 2KiB | `size` |")):
+    for name, text in (("alone.md", ""), (LIMITS, "[a](../README.md)"),
+                       (LIMITS, "[a](options.md#top)"),
+                       (LIMITS, "| a | 2KiB | `size` |")):
         if len(problems({**fine, name: fine.get(name, "") + text})) != 1:
             sys.exit(f"planted in {name} and not found: {text}")
 

@@ -100,7 +100,7 @@ def nodetool_page() -> str:
         return [(name, why) for name, why in rows(path, **{macro: "(n,w,l,m,h,y) #n,y"})]
     return f"""# The commands of nodetool
 
-`nodetool help COMMAND` tells a command's options; [Watch a cluster](watching.md#nodetool) tells of
+`nodetool help COMMAND` tells a command's options; [Watch a cluster](monitoring.md#nodetool) tells of
 logins and exit statuses.
 
 ## Commands that act

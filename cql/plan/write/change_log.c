@@ -1,4 +1,5 @@
-/* From a mutation to the rows of the log, in ScyllaDB's layout (tools/manual/changes.md).
+/* From a mutation to the rows of the log, in ScyllaDB's layout
+ * (tools/manual/change-data-capture.md).
  *
  * The mutation is taken apart into atoms, which are sorted by time, kind, row and TTL. Those of one
  * time are a *group*, with one cdc$time: its preimages, a delta row for each run of atoms that
