@@ -115,13 +115,19 @@ def test_package_lives_and_goes_as_debian_users_expect(machine, packages):
     assert not machine.shell('command -v helenusd || true').startswith('/usr/bin')
     assert machine.shell(f'tail -n 1 {YAML}; cat /var/lib/helenus/data') == '# mine\nrow\n'
 
-    # debconf asks before data is deleted; "no" is heard.
+    def purge(answer=None):
+        if answer:
+            machine.run('debconf-set-selections',
+                        text=f'helenus helenus/purge_data boolean {answer}\n')
+        machine.run('dpkg', '--purge', 'helenus', DEBIAN_FRONTEND='noninteractive')
+
+    # A purge keeps the data unless debconf's question is answered with yes.
+    for answer in (None, 'false'):
+        install(machine, new)
+        purge(answer)
+        assert machine.shell(f'test ! -e {YAML} && cat /var/lib/helenus/data') == 'row\n'
     install(machine, new)
-    machine.run('debconf-set-selections', text='helenus helenus/purge_data boolean false\n')
-    machine.run('dpkg', '--purge', 'helenus', DEBIAN_FRONTEND='noninteractive')
-    assert machine.shell(f'test ! -e {YAML} && cat /var/lib/helenus/data') == 'row\n'
-    install(machine, new)
-    machine.run('dpkg', '--purge', 'helenus', DEBIAN_FRONTEND='noninteractive')
+    purge('true')
     assert machine.shell('ls -d /etc/helenus /var/lib/helenus 2>/dev/null || true') == ''
 
     # Backups stay, wherever in it they are.
@@ -129,7 +135,7 @@ def test_package_lives_and_goes_as_debian_users_expect(machine, packages):
     machine.shell("""cd /var/lib/helenus; mkdir -p backups shards/000 mine/a/monday snapshots/b
         echo '{"tables": [{"pieces": []}]}' >mine/a/monday/manifest.json
         echo '{"tables": []}' >snapshots/b/manifest.json; touch backups/saved.tar format""")
-    machine.run('dpkg', '--purge', 'helenus', DEBIAN_FRONTEND='noninteractive')
+    purge('true')
     assert machine.shell('cd /var/lib/helenus; find . -type f | sort').split() == [
         './backups/saved.tar', './mine/a/monday/manifest.json']
 
