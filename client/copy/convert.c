@@ -13,18 +13,11 @@
 
 #include <math.h>
 
-static bool is_space(uint8_t c)
-{
-    return c == ' ' || (c >= '\t' && c <= '\r') || (c >= 0x1C && c <= 0x1F);
-}
+#define SPACES " \t\n\v\f\r\x1c\x1d\x1e\x1f"
 
 struct bytes text_trim(struct bytes text)
 {
-    while (text.n && is_space(text.p[0]))
-        text = bytes_skip(text, 1);
-    while (text.n && is_space(text.p[text.n - 1]))
-        text.n--;
-    return text;
+    return ascii_trim(text, SPACES);
 }
 
 struct bytes text_unquote(struct bytes text, struct arena *scratch, bool *quoted)
@@ -280,7 +273,7 @@ static err_t convert_blob(const struct conversion *c, struct bytes text, struct 
     if (text.n < 2 || text.p[0] != '0' || (text.p[1] | 0x20) != 'x')
         return fail_set(c->fail, ERR_INVALID, "a blob must start with 0x");
     for (size_t i = 2; i < text.n;) {
-        if (is_space(text.p[i])) {
+        if (memchr(SPACES, text.p[i], sizeof SPACES - 1)) {
             i++;
             continue;
         }
@@ -552,6 +545,8 @@ err_t convert_row(const struct convert *c, const struct convert_column *columns,
             err = null_key(c, columns[i].name, fail);
         if (err != OK) {
             out->n = start;
+            if (fail)
+                fail->name = columns[i].name;
             return err;
         }
         if (null && columns[i].null_is_zero) {

@@ -7,18 +7,11 @@
 
 enum { INTERPOLATION_DEPTH_MAX = 10 };
 
-static bool is_blank(uint8_t c)
-{
-    return c == ' ' || c == '\t' || c == '\r' || c == '\f' || c == '\v';
-}
+#define BLANKS " \t\r\f\v"
 
 static struct bytes trimmed(struct bytes b)
 {
-    while (b.n > 0 && is_blank(b.p[0]))
-        b = bytes_skip(b, 1);
-    while (b.n > 0 && is_blank(b.p[b.n - 1]))
-        b.n--;
-    return b;
+    return ascii_trim(b, BLANKS);
 }
 
 static struct ini_entry *add(struct ini *ini, struct arena *a, struct ini_entry entry)
@@ -51,7 +44,7 @@ err_t ini_parse(struct bytes text, struct arena *a, struct ini *out, struct fail
             continue;
         } else if (content.p[0] == '#' || content.p[0] == ';') {
             continue;
-        } else if (is_blank(line.p[0]) && last != NULL) {
+        } else if (memchr(BLANKS, line.p[0], sizeof BLANKS - 1) && last != NULL) {
             last->value = arena_printf(a, "%.*s\n%.*s", BYTES_FMT(last->value), BYTES_FMT(content));
             continue;
         }
@@ -68,10 +61,10 @@ err_t ini_parse(struct bytes text, struct arena *a, struct ini *out, struct fail
         while (at < content.n && content.p[at] != '=' && content.p[at] != ':')
             at++;
         if (at == content.n || at == 0)
-            return fail_set(fail, ERR_INVALID, "line %u is no \"name = value\": %.*s", number,
-                            BYTES_FMT(content));
+            return fail_set(fail, ERR_INVALID, "line %u is not of the form \"name = value\": %.*s",
+                            number, BYTES_FMT(content));
         if (section.p == NULL)
-            return fail_set(fail, ERR_INVALID, "line %u is in no section: %.*s", number,
+            return fail_set(fail, ERR_INVALID, "line %u is outside any section: %.*s", number,
                             BYTES_FMT(content));
         last =
             add(out, a,

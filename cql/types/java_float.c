@@ -1,4 +1,5 @@
 /* Floating-point numbers as Java reads, prints and narrows them. */
+#include "cql/base/ascii.h"
 #include "cql/types/java_digits.h"
 #include "cql/types/number.h"
 
@@ -101,7 +102,7 @@ static bool is_digit(uint8_t c)
 
 static bool is_hex(uint8_t c)
 {
-    return is_digit(c) || ((c | 0x20) >= 'a' && (c | 0x20) <= 'f');
+    return hex_digit(c) >= 0;
 }
 
 static size_t skip_while(struct bytes s, size_t at, bool (*of_class)(uint8_t))

@@ -3,15 +3,6 @@
 #include "server/control/control_priv.h"
 #include "server/shard/admin_call.h"
 
-static json_t *text_of_uuid(const struct uuid *u)
-{
-    struct buf b = {0};
-    uuid_print(u->b, &b);
-    json_t *s = json_of_text(buf_bytes(&b));
-    buf_free(&b);
-    return s;
-}
-
 /* The names of Cassandra's application states, where they say the same. */
 static const char *gossip_name(enum gossip_key key)
 {
@@ -54,7 +45,7 @@ static json_t *gossip_text(enum gossip_key key, struct bytes b)
         if (b.n != 16)
             return json_string("?");
         memcpy(id.b, b.p, 16);
-        return text_of_uuid(&id);
+        return json_of_uuid(&id);
     case GOSSIP_EPOCH:
     case GOSSIP_LOAD:
     case GOSSIP_ROOM:
@@ -102,7 +93,7 @@ static json_t *gossip_values(const struct gossip *g, const struct uuid *id)
                                         gossip_text(keys[i], v)));
     }
     json_array_append_new(list, json_pack("{s:s,s:I,s:o}", "name", "HOST_ID", "version",
-                                          (json_int_t)0, "value", text_of_uuid(id)));
+                                          (json_int_t)0, "value", json_of_uuid(id)));
     return list;
 }
 
@@ -115,7 +106,7 @@ json_t *control_gossip_json(const struct control *c, struct now now)
         struct gossip_node n = gossip_node_at(g, i, now);
         json_array_append_new(list, json_pack("{s:o,s:o,s:b,s:I,s:I,s:o}", "address",
                                               json_of_address(gossip_address(g, &n.host_id)),
-                                              "host_id", text_of_uuid(&n.host_id), "up", (int)n.up,
+                                              "host_id", json_of_uuid(&n.host_id), "up", (int)n.up,
                                               "generation", (json_int_t)n.generation, "heartbeat",
                                               (json_int_t)n.heartbeat, "values",
                                               gossip_values(g, &n.host_id)));

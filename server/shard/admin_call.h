@@ -10,6 +10,7 @@
 #define SERVER_SHARD_ADMIN_CALL_H
 
 #include "cql/base/utf8.h"
+#include "cql/types/value.h"
 #include "server/message/gather.h"
 
 #include <jansson.h>
@@ -26,10 +27,11 @@ static inline json_t *json_of_text(struct bytes text)
 
 static inline json_t *json_of_uuid(const struct uuid *u)
 {
-    const uint8_t *b = u->b;
-    return json_sprintf("%02x%02x%02x%02x-%02x%02x-%02x%02x-%02x%02x-%02x%02x%02x%02x%02x%02x",
-                        b[0], b[1], b[2], b[3], b[4], b[5], b[6], b[7], b[8], b[9], b[10], b[11],
-                        b[12], b[13], b[14], b[15]);
+    struct buf text = {0};
+    uuid_print(u->b, &text);
+    json_t *s = json_of_text(buf_bytes(&text));
+    buf_free(&text);
+    return s;
 }
 
 /* Returns "127.0.0.1:7000", or null when there is no address. */

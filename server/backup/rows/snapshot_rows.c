@@ -2,6 +2,8 @@
  * are asks of server/parts/upkeep.c, which does one at a time. */
 #include "server/parts/upkeep_priv.h"
 
+#include "cql/base/ascii.h"
+
 #include <stdlib.h>
 
 /* The next table of which something is stored here; the ask is answered after the last. */
@@ -12,9 +14,10 @@ void upkeep_begin_table_copy(struct upkeep *u)
     if (store_is_rebuilding(u->shard->store)) {
         upkeep_answer(
             u,
-            fail_set(&m->fail, ERR_UNAVAILABLE,
-                     "shard %u is being rebuilt: it lacks rows until a full repair has ended",
-                     (unsigned)u->shard->id),
+            fail_set(
+                &m->fail, ERR_UNAVAILABLE,
+                "shard %u is being rebuilt: it is missing rows until a full repair has finished",
+                (unsigned)u->shard->id),
             0);
         return;
     }
@@ -55,18 +58,13 @@ static bool has_shard(const json_t *entry, uint16_t shard)
     return false;
 }
 
-static int nibble(char c)
-{
-    return c <= '9' ? c - '0' : c - 'a' + 10;
-}
-
 static err_t decode_schema(struct message_admin *m, struct schema **out)
 {
     const char *hex = text(m->args, "schema");
     size_t n = strlen(hex) / 2;
     uint8_t *b = arena_alloc(&m->arena, n + 1);
     for (size_t i = 0; i < n; i++)
-        b[i] = (uint8_t)(nibble(hex[2 * i]) << 4 | nibble(hex[2 * i + 1]));
+        b[i] = (uint8_t)(16 * hex_digit((uint8_t)hex[2 * i]) + hex_digit((uint8_t)hex[2 * i + 1]));
     return schema_decode(bytes_of(b, n), out, &m->fail);
 }
 
@@ -139,7 +137,7 @@ static struct uuid uuid_of(const char *s)
     struct uuid id = {{0}};
     for (size_t digits = 0; s && *s && digits < 32; s++)
         if (*s != '-') {
-            id.b[digits / 2] = (uint8_t)(id.b[digits / 2] << 4 | (nibble(*s) & 15));
+            id.b[digits / 2] = (uint8_t)(id.b[digits / 2] << 4 | (hex_digit((uint8_t)*s) & 15));
             digits++;
         }
     return id;
