@@ -37,6 +37,8 @@ void admin_init(struct admin *a, const struct admin_options *o, struct now now)
     a->hour_due = now.mono;
 }
 
+static void resume(struct admin_request *r);
+
 /* --- Requests --------------------------------------------------------------------------------- */
 
 static void request_end(struct admin_request *r)
@@ -100,6 +102,12 @@ struct mono_us admin_deadline(const struct admin *a)
     struct mono_us d = a->hour_due.us < a->load_due.us ? a->hour_due : a->load_due;
     if (a->keeping && a->keeping_until.us < d.us)
         d = a->keeping_until;
+    list_for_each(it, &a->requests)
+    {
+        struct mono_us until = container_of(it, struct admin_request, item)->sleeps_until;
+        if (until.us && until.us < d.us)
+            d = until;
+    }
     return d.us < a->snapshot_due.us ? d : a->snapshot_due;
 }
 
@@ -114,6 +122,32 @@ void admin_tick(struct admin *a, struct now now)
         admin_expire_snapshots(a);
     if (now.mono.us >= a->hour_due.us)
         take_sample(a);
+    list_for_each_safe(it, tmp, &a->requests)
+    {
+        struct admin_request *r = container_of(it, struct admin_request, item);
+        if (r->sleeps_until.us && r->sleeps_until.us <= now.mono.us) {
+            r->sleeps_until.us = 0;
+            resume(r);
+        }
+    }
+}
+
+void admin_sleep(struct admin_request *r, struct mono_us until, admin_route *then)
+{
+    r->sleeps_until = r->done ? until : r->admin->now.mono;
+    r->then = then;
+    r->asked.missing = 1; /* the time: it keeps the request alive as an answer would */
+}
+
+static void wake(struct admin_request *r)
+{
+    if (r->sleeps_until.us)
+        r->sleeps_until = r->admin->now.mono;
+}
+
+void admin_wake_all(struct admin *a)
+{
+    list_for_each(it, &a->requests) wake(container_of(it, struct admin_request, item));
 }
 
 struct admin_request *admin_request_new(struct admin *a)
@@ -128,6 +162,7 @@ struct admin_request *admin_request_new(struct admin *a)
 void admin_request_free(struct admin_request *r)
 {
     r->done = NULL;
+    wake(r);
     if (r->asked.missing == 0 && r->delivering == 0)
         request_end(r);
 }
@@ -372,15 +407,10 @@ static void rest(struct admin *a)
     a->at_rest = false;
 }
 
-void admin_message(struct admin *a, struct now now, struct message *m)
+/* One of the things that the request waits for has come. After the last one its route goes on. */
+static void resume(struct admin_request *r)
 {
-    if (m->verb == VERB_PASSWORD) {
-        a->now = now;
-        password_checked(a, m);
-        return;
-    }
-    struct admin_request *r = container_of(m, struct message_admin, head)->owner;
-    a->now = now;
+    struct admin *a = r->admin;
     if (!gather_reply(&r->asked))
         return;
     r->delivering++;
@@ -390,6 +420,15 @@ void admin_message(struct admin *a, struct now now, struct message *m)
     if (r->done == NULL && r->asked.missing == 0)
         request_end(r);
     rest(a);
+}
+
+void admin_message(struct admin *a, struct now now, struct message *m)
+{
+    a->now = now;
+    if (m->verb == VERB_PASSWORD)
+        password_checked(a, m);
+    else
+        resume(container_of(m, struct message_admin, head)->owner);
 }
 
 bool admin_refuse_failed(struct admin_request *r)

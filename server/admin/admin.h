@@ -144,9 +144,8 @@ struct admin {
     struct schema *keeping;
     struct mono_us keeping_until; /* then the shards get the next schema at the latest */
     struct mono_us snapshot_due;  /* when the next snapshot expires, or it is to be found out */
-    /* The limiter of server/backup/commands/pace.h, and the limit by which it is busy. */
+    /* The rate limiter of server/backup/commands/pace.h. */
     struct mono_us backup_busy_until;
-    int64_t backup_bytes_per_s;
 };
 
 enum admin_method { ADMIN_METHOD_GET, ADMIN_METHOD_POST };
@@ -185,21 +184,25 @@ struct admin_request {
     uint32_t answers_count;
     struct gather asked;
     admin_route *then;
-    struct mono_us paced_until; /* it waits in backup_pace_take(); 0: it does not */
-    uint32_t delivering;        /* admin_message() is within `then` */
+    struct mono_us sleeps_until; /* see admin_sleep(); 0: it does not sleep */
+    uint32_t delivering;         /* admin_message() is within `then` */
 };
 
 void admin_init(struct admin *a, const struct admin_options *o, struct now now);
 /* Ends all requests without an answer. It may be called when nothing is lent out any more, or when
  * nobody is left who could touch it. */
 void admin_free(struct admin *a);
-/* Does what is due: samples, snapshots that expire, what gossip is to tell. It must be called at
- * admin_deadline() at the latest. */
+/* Does what is due: samples, snapshots that expire, the load for gossip, requests that sleep. It
+ * must be called at admin_deadline() at the latest. */
 void admin_tick(struct admin *a, struct now now);
 /* Lets the clients go when control says that the node is about to leave its cluster, and takes them
  * again when it stays after all. */
 void admin_see_to_clients(struct admin *a, struct now now);
 struct mono_us admin_deadline(const struct admin *a);
+/* Calls then() at the given time, as it would be called after a question. The sleep ends early when
+ * the client goes away, and at admin_wake_all(). */
+void admin_sleep(struct admin_request *r, struct mono_us until, admin_route *then);
+void admin_wake_all(struct admin *a);
 /* Takes the reply to a VERB_ADMIN or VERB_PASSWORD that came from a->out. */
 void admin_message(struct admin *a, struct now now, struct message *m);
 

@@ -84,6 +84,11 @@ static void tell_shards(struct admin_request *r, json_t *change)
     json_object_update(r->admin->settings, change);
     if (truncate)
         c->truncate_timeout_us = json_integer_value(truncate) * 1000;
+    /* No backup waits any longer for what it wrote under the old limit. */
+    if (json_object_get(change, "backup_bytes_per_s")) {
+        r->admin->backup_busy_until.us = 0;
+        admin_wake_all(r->admin);
+    }
     admin_ask_shards(r, ADMIN_SETTINGS, change, settings_told);
 }
 
@@ -130,7 +135,7 @@ static void change_dcs(struct admin_request *r, bool disabled)
 {
     const char *dc = admin_text(r, "datacenter");
     if (dc == NULL) {
-        admin_refuse(r, 400, "datacenter: which one");
+        admin_refuse(r, 400, "datacenter is required");
         return;
     }
     json_t *list = json_array(), *one;
@@ -209,7 +214,7 @@ void route_settimeout(struct admin_request *r)
     if (key == NULL || !admin_number(r, "ms", -1, 0, INT32_MAX, &v))
         return;
     if (v < 0)
-        admin_refuse(r, 400, "ms: how long");
+        admin_refuse(r, 400, "ms is required");
     else
         tell_shards(r, json_pack("{s:I}", key, v ? (json_int_t)v : year_ms));
 }
@@ -256,7 +261,7 @@ static void binary_changed(struct admin_request *r)
 void route_enablebinary(struct admin_request *r)
 {
     if (r->admin->drained) {
-        admin_refuse(r, 409, "this node is drained: it takes clients again after a restart");
+        admin_refuse(r, 409, "this node is drained: restart it to accept clients again");
         return;
     }
     if (control_is_superseded(r->admin->control)) {
@@ -286,7 +291,7 @@ static void enable_gossip(struct admin_request *r, bool on)
 void route_enablegossip(struct admin_request *r)
 {
     if (r->admin->drained) {
-        admin_refuse(r, 409, "this node is drained: it gossips again after a restart");
+        admin_refuse(r, 409, "this node is drained: restart it to enable gossip again");
         return;
     }
     enable_gossip(r, true);
@@ -305,15 +310,14 @@ void route_setlogginglevel(struct admin_request *r)
     const struct admin_driver *d = r->admin->options.driver;
     const char *component = admin_text(r, "component"), *level = admin_text(r, "level");
     if (d == NULL || d->set_log_level == NULL)
-        admin_refuse(r, 501, "this node has no log");
+        admin_refuse(r, 501, "this node has no server log");
     else if (!d->set_log_level(r->admin->options.ctx, component, level))
-        admin_refuse(
-            r, 400,
-            "%s: the levels are ERROR, WARN, INFO, DEBUG and OFF; at most 32 components of "
-            "up to 31 letters have one of their own",
-            level       ? level
-            : component ? component
-                        : "");
+        admin_refuse(r, 400,
+                     "%s: the levels are ERROR, WARN, INFO, DEBUG and OFF; at most 32 components, "
+                     "with names of up to 31 characters, can have their own level",
+                     level       ? level
+                     : component ? component
+                                 : "");
     else
         admin_answer(r, json_object());
 }
@@ -360,7 +364,7 @@ void route_reloadssl(struct admin_request *r)
     const struct admin_driver *d = r->admin->options.driver;
     struct fail fail = {.arena = &r->arena};
     if (d == NULL || d->reload_tls == NULL) {
-        admin_refuse(r, 501, "this node has no TLS");
+        admin_refuse(r, 501, "TLS is not configured on this node");
         return;
     }
     err_t err = d->reload_tls(r->admin->options.ctx, &fail);
@@ -376,7 +380,7 @@ void route_tokenfile(struct admin_request *r)
 {
     const struct admin_driver *d = r->admin->options.driver;
     if (d == NULL || d->directory == NULL)
-        admin_refuse(r, 501, "this node has no directory");
+        admin_refuse(r, 501, "this node has no data directory");
     else
         admin_answer(r,
                      json_pack("{s:o,s:s?}", "file",

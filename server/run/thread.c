@@ -1,7 +1,6 @@
 /* Threads and turns: see thread.h. */
 #include "server/run/thread.h"
 
-#include "server/backup/commands/pace.h"
 #include "server/os/log.h"
 #include "server/run/admin_http.h"
 #include "server/run/alive.h"
@@ -246,8 +245,8 @@ static void stop_if_damaged(struct shard *s)
         return;
     log_error("shard", "shard %u: its data file is damaged", s->id);
     server_exit(EXIT_SHARD_DAMAGED, "shard",
-                "the node stops: when it is started again it sets the file aside, and "
-                "brings back what it held");
+                "the node is stopping: at its next start it sets the file aside and rebuilds its "
+                "data from other replicas");
 }
 
 static void end_turn_loop(struct thread *t)
@@ -293,7 +292,7 @@ static void tell_start(struct thread *t)
         notify_joining();
     } else if (t->turn.now.mono.us >= s->start_told.us + PERIOD_US) {
         if (s->start_told.us)
-            notify_status("waits for its cluster: the log tells why");
+            notify_status("waiting for the cluster: see the server log");
         s->start_told = t->turn.now.mono;
     }
 }
@@ -348,7 +347,6 @@ static void end_turn_control(struct thread *t)
     note_alive(t);
     if (admin_deadline(a).us <= t->turn.now.mono.us)
         admin_tick(a, t->turn.now);
-    turn_wake_at(&t->turn, backup_pace_tick(a, t->turn.now));
     turn_route(&t->turn, &a->out);
     turn_wake_at(&t->turn, admin_deadline(a));
     internode_end_turn(t->internode);
@@ -367,9 +365,9 @@ _Noreturn static void control_failed(struct server *s)
     const struct control *c = &s->machines.control;
     log_error("cluster", "%.*s", BYTES_FMT(buf_bytes(&c->failed)));
     if (c->rolled_back_mark && rolled_back_note(s->config->directory, c->rolled_back_mark))
-        server_die("cluster", "the node stops; how it goes on when it is started again is decided "
-                              "by rolled_back_start: rebuild, or allow");
-    server_die("cluster", "this node cannot be a member of the cluster: it stops");
+        server_die("cluster", "the node is stopping; before its next start, set rolled_back_start "
+                              "to rebuild or allow");
+    server_die("cluster", "this node cannot be a member of the cluster and is stopping");
 }
 
 /* A machine cannot go on. */
@@ -383,14 +381,15 @@ _Noreturn static void failed(struct thread *t)
         /* Nothing may be acknowledged after a failed sync, by this node, ever: see log_writer.c. */
         log_error("commitlog", "%.*s", BYTES_FMT(s->machines.log_writer.fail.message));
         server_exit(EXIT_LOG_FAILED, "commitlog",
-                    "the commit log failed: the node stops, as nothing can be promised any more");
+                    "the commit log failed: the node is stopping because it can no longer make "
+                    "writes durable");
     case TURN_PASSWORDS: break;
     case TURN_JOBS: end_turn_jobs(t); break;
     }
     /* After a failed write or sync LMDB itself answers nothing but errors; nothing acknowledged is
      * lost, the log holds it. */
     server_exit(s->machines.jobs.fail.err == ERR_CORRUPT ? EXIT_SHARD_DAMAGED : EXIT_CANNOT_GO_ON,
-                "flush", "writing the level failed: the node stops");
+                "flush", "writing a data file failed: the node is stopping");
 }
 
 static void on_prepare(struct ev_loop *ev, ev_prepare *w, int events)
@@ -462,7 +461,7 @@ void thread_init(struct thread *t, struct server *s, uint32_t index)
     t->timer_at = MONO_NEVER;
     t->ev = ev_loop_new(EVFLAG_NOENV | EVBACKEND_EPOLL);
     if (t->ev == NULL)
-        server_die("start", "the system gives no event loop: too many open files?");
+        server_die("start", "cannot create an event loop: too many open files?");
     list_init(&t->connections);
     list_init(&t->leaving);
     list_init(&t->sockets);
@@ -513,7 +512,7 @@ void thread_start(struct thread *t)
     int rc = pthread_create(&t->id, NULL, thread_main, t);
     if (rc != 0) {
         char why[128];
-        snprintf(why, sizeof why, "the system gives no thread: %s", strerror(rc));
+        snprintf(why, sizeof why, "cannot create a thread: %s", strerror(rc));
         server_die("start", why);
     }
     t->started = true;
