@@ -54,7 +54,7 @@ static err_t number(const struct options_parser *p, uint32_t max, uint32_t *out)
     char *end;
     unsigned long v = p->value[0] >= '0' && p->value[0] <= '9' ? strtoul(p->value, &end, 10) : 0;
     if (v == 0 || v > max || *end)
-        return fail_set(p->fail, ERR_CONFIG, "--%s %s: a number from 1 to %u is wanted",
+        return fail_set(p->fail, ERR_CONFIG, "--%s %s: a number from 1 to %u is expected",
                         p->option->name, p->value, max);
     *out = (uint32_t)v;
     return OK;
@@ -70,7 +70,7 @@ static err_t take_value(struct options_parser *p, void *field)
     case OPTION_BASE: out->base_given = true; return plan_parse_base(p->value, field, p->fail);
     }
     if (out->dcs_count == PLAN_DCS_MAX)
-        return fail_set(p->fail, ERR_CONFIG, "more than %d datacenters are too many", PLAN_DCS_MAX);
+        return fail_set(p->fail, ERR_CONFIG, "at most %d datacenters are allowed", PLAN_DCS_MAX);
     return plan_parse_dc(p->value, ((struct parse *)p)->a, &out->dcs[out->dcs_count++], p->fail);
 }
 
@@ -84,7 +84,7 @@ static const struct options_syntax syntax = {
     .rows_count = OPTIONS_COUNT,
     .is_word = is_dash,
     .take = take_value,
-    .unknown = "$A is no option; --help lists them",
+    .unknown = "$A is not an option; --help lists the options",
     .takes_none = "$N takes no value",
     .missing = "$N: a value is missing ($V)",
     .wrong = "$T",
@@ -98,8 +98,7 @@ static err_t suggest_option(const char *arg, struct fail *fail)
         names[i] = options[i].name;
     const char *nearest = arg[1] == '-' ? plan_nearest(arg + 2, names, OPTIONS_COUNT) : NULL;
     if (nearest)
-        return fail_set(fail, ERR_CONFIG, "%s is no option; is it --%s that is meant?", arg,
-                        nearest);
+        return fail_set(fail, ERR_CONFIG, "%s is not an option; did you mean --%s?", arg, nearest);
     return ERR_CONFIG;
 }
 
@@ -115,9 +114,9 @@ static err_t command(const char *word, struct cluster_options *out, struct fail 
     }
     const char *nearest = plan_nearest(word, names, CLUSTER_COMMANDS);
     if (nearest)
-        return fail_set(fail, ERR_CONFIG, "\"%s\" is no command; is it %s that is meant?", word,
+        return fail_set(fail, ERR_CONFIG, "\"%s\" is not a command; did you mean %s?", word,
                         nearest);
-    return fail_set(fail, ERR_CONFIG, "\"%s\" is no command; --help lists them", word);
+    return fail_set(fail, ERR_CONFIG, "\"%s\" is not a command; --help lists the commands", word);
 }
 
 /* Whether the words from here on are another program's: all that is not an option which every
@@ -133,7 +132,7 @@ static bool passes_on(const struct parse *p, const struct cluster_options *out)
 static err_t check(const struct parse *p, const struct cluster_options *o, struct fail *fail)
 {
     if (!p->command_given)
-        return fail_set(fail, ERR_CONFIG, "a command is missing; --help lists them");
+        return fail_set(fail, ERR_CONFIG, "a command is missing; --help lists the commands");
     const char *name = commands[o->command].name;
     /* An option that another command takes was mistaken, not meant. */
     for (uint32_t i = 0; i < p->given_count; i++)
@@ -141,7 +140,7 @@ static err_t check(const struct parse *p, const struct cluster_options *o, struc
             return fail_set(fail, ERR_CONFIG, "--%s is for %s, not for %s", p->given[i]->name,
                             p->given[i]->commands, name);
     if (o->name && o->directory)
-        return fail_set(fail, ERR_CONFIG, "--name and --directory: one of the two is enough");
+        return fail_set(fail, ERR_CONFIG, "--name and --directory cannot be used together");
     switch (commands[o->command].words) {
     case NONE:
         if (o->words_count)
@@ -149,18 +148,18 @@ static err_t check(const struct parse *p, const struct cluster_options *o, struc
         break;
     case NODE:
         if (o->words_count != 1)
-            return fail_set(fail, ERR_CONFIG, "%s is of one node: helenus-cluster %s NODE", name,
-                            name);
+            return fail_set(fail, ERR_CONFIG, "%s needs exactly one node: helenus-cluster %s NODE",
+                            name, name);
         break;
     case DCS:
     case SOME:
         if (!o->words_count)
-            return fail_set(fail, ERR_CONFIG, "%s what? helenus-cluster %s %s", name, name,
-                            commands[o->command].words == DCS ? "us-east:2" : "NODE");
+            return fail_set(fail, ERR_CONFIG, "%s needs an argument: helenus-cluster %s %s", name,
+                            name, commands[o->command].words == DCS ? "us-east:2" : "NODE");
         break;
     case REST:
         if (!o->words_count)
-            return fail_set(fail, ERR_CONFIG, "%s is of one node: helenus-cluster %s NODE …", name,
+            return fail_set(fail, ERR_CONFIG, "%s needs a node: helenus-cluster %s NODE …", name,
                             name);
         break;
     default: break;
@@ -215,8 +214,8 @@ void cluster_options_help(struct buf *out)
                                         [DCS] = " NAME:NODES...",
                                         [SOME] = " NODE...",
                                         [REST] = " NODE [ARG...]"};
-    buf_put_str(out, "helenus-cluster COMMAND [OPTION]...: Helenus clusters on this machine, each "
-                     "node on a loopback address of its own\n\n"
+    buf_put_str(out, "helenus-cluster COMMAND [OPTION]...: runs Helenus clusters on this machine, "
+                     "with a separate loopback address for each node\n\n"
                      "  helenus-cluster create --dc us-east:3 --dc eu-west:3\n"
                      "  helenus-cluster kill 127.0.1.2\n\nCommands:\n");
     for (int i = 0; i < CLUSTER_COMMANDS; i++) {
@@ -224,10 +223,9 @@ void cluster_options_help(struct buf *out)
         buf_printf(out, "  %s%s", commands[i].name, words[commands[i].words]);
         buf_printf(out, "%*s%s\n", (int)(HELP_COLUMN - (out->n - at)), "", commands[i].help);
     }
-    buf_put_str(out,
-                "\nA NODE is an address (127.0.1.2), its end (1.2), or a datacenter: all of its "
-                "nodes.\n\nOptions:\n");
+    buf_put_str(out, "\nA NODE is an address (127.0.1.2), its last two parts (1.2), or a "
+                     "datacenter name for all its nodes.\n\nOptions:\n");
     options_put_help(out, &syntax, HELP_COLUMN);
-    buf_put_str(out, "\nExit status: 0 done; 1 something failed, said on standard error; 2 the "
-                     "command line.\n");
+    buf_put_str(out, "\nExit status: 0 on success, 1 on failure (see standard error), 2 for an "
+                     "invalid command line.\n");
 }

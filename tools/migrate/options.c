@@ -22,8 +22,8 @@ static err_t take_number(struct options_parser *p, void *field)
 {
     long number, least = (long)p->option->least, most = (long)p->option->most;
     if (!parse_int(p->value, least, most, &number))
-        return fail_set(p->fail, ERR_CONFIG, "\"%s\" is no whole number from %ld to %ld", p->value,
-                        least, most);
+        return fail_set(p->fail, ERR_CONFIG, "\"%s\" is not a whole number from %ld to %ld",
+                        p->value, least, most);
     *(int64_t *)field = number;
     return OK;
 }
@@ -33,7 +33,7 @@ static const struct options_syntax syntax = {
     .rows_count = sizeof options / sizeof *options,
     .has_end = true,
     .take = take_number,
-    .unknown = "$A is no option; --help lists them",
+    .unknown = "$A is not an option; --help lists the options",
     .takes_none = "$A: takes no value",
     .missing = "$A: a value is missing",
     .wrong = "$A: $T",
@@ -60,7 +60,8 @@ static err_t take_hosts(struct migrate_options *o, struct fail *fail)
         o->keyspaces_count--;
     }
     if (o->sstables && (o->verify || o->mirror))
-        return fail_set(fail, ERR_CONFIG, "%s compares two servers: it does not go with --sstables",
+        return fail_set(fail, ERR_CONFIG,
+                        "%s compares two servers and cannot be used with --sstables",
                         o->verify ? "--verify" : "--mirror");
     return o->tag && !o->sstables ? fail_set(fail, ERR_CONFIG, "--tag needs --sstables") : OK;
 }
@@ -86,18 +87,20 @@ err_t migrate_options_parse(int args_count, const char *const *args, struct aren
 
 void migrate_options_help(struct buf *out)
 {
-    buf_put_str(
-        out, "helenus-migrate [OPTION]... FROM TO [KEYSPACE]...: copies schema and rows from a "
-             "CQL server to another one while both serve\n"
-             "helenus-migrate [OPTION]... --sstables DIRECTORY TO [KEYSPACE]...: copies them out "
-             "of Cassandra's files to Helenus\n\n"
-             "FROM and TO are HOST[:PORT], or several of one cluster with commas between them. "
-             "Without a keyspace all are copied but the servers' own.\n\n"
-             "A copy that was ended goes on where it was when it is started again. A run after "
-             "it brings what was written meanwhile, and with --mirror what was deleted.\n");
+    buf_put_str(out, "helenus-migrate [OPTION]... FROM TO [KEYSPACE]...: copies the schema and "
+                     "rows from one running CQL cluster to another\n"
+                     "helenus-migrate [OPTION]... --sstables DIRECTORY TO [KEYSPACE]...: copies "
+                     "them from Cassandra's SSTables to Helenus\n\n"
+                     "FROM is the source and TO is the target. Each is HOST[:PORT], or a "
+                     "comma-separated list of nodes of\none cluster. If no keyspace is given, all "
+                     "keyspaces except the system keyspaces are copied.\n\n"
+                     "An interrupted copy resumes where it stopped when you run the same command "
+                     "again. A further run\ncopies what was written in the meantime. With "
+                     "--mirror, it also applies deletions.\n");
     options_put_help(out, &syntax, HELP_COLUMN);
-    buf_put_str(out, "\nAn option of \"Where\" is for both servers; --from-username, "
-                     "--to-username and so on are for one.\n\n"
-                     "Exit status: 0 all is copied, or equal; 1 something differs, was refused or "
-                     "failed; 2 the command line.\n");
+    buf_put_str(out,
+                "\nThe login, TLS and timeout options apply to both clusters. To set one for a "
+                "single cluster, prefix\nits name with from- or to-, as in --from-username.\n\n"
+                "Exit status: 0 if everything was copied or is equal, 1 if something differs, was "
+                "rejected or failed,\n2 for an invalid command line.\n");
 }

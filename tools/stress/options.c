@@ -32,18 +32,20 @@ enum { HELP_COLUMN = 40 };
 static const struct {
     const char *name, *help;
 } commands[STRESS_COMMANDS] = {
-    [STRESS_WRITE] = {"write", "write rows; makes keyspace and table first"},
-    [STRESS_OVERWRITE] = {"overwrite", "write new values over rows that are there"},
+    [STRESS_WRITE] = {"write", "write rows, after creating the keyspace and table"},
+    [STRESS_OVERWRITE] = {"overwrite", "overwrite existing rows with new values"},
     [STRESS_READ] = {"read", "read one row"},
-    [STRESS_MIXED] = {"mixed", "reads and overwrites as --ratio has them"},
-    [STRESS_SLICE] = {"slice", "read --slice-rows rows of a partition (--rows is what it holds)"},
-    [STRESS_SCAN] = {"scan", "read the whole table by token ranges, in pages; or one partition"},
-    [STRESS_COUNT] = {"count", "SELECT COUNT(*)"},
-    [STRESS_LWT] = {"lwt", "write new values over rows that are there, each IF EXISTS"},
+    [STRESS_MIXED] = {"mixed", "read and overwrite rows in the proportion given by --ratio"},
+    [STRESS_SLICE] =
+        {"slice", "read --slice-rows rows of a partition (--rows is the size of the partition)"},
+    [STRESS_SCAN] = {"scan",
+                     "page through the whole table by token ranges, or through one partition"},
+    [STRESS_COUNT] = {"count", "run SELECT COUNT(*)"},
+    [STRESS_LWT] = {"lwt", "overwrite existing rows with lightweight transactions (IF EXISTS)"},
     [STRESS_COUNTER_WRITE] = {"counter_write",
-                              "add 1 to each counter of a row; makes the table first"},
+                              "increment each counter of a row, after creating the table"},
     [STRESS_COUNTER_READ] = {"counter_read", "read one row of counters"},
-    [STRESS_SETUP] = {"setup", "make keyspace and table"},
+    [STRESS_SETUP] = {"setup", "create the keyspace and table"},
     [STRESS_DROP] = {"drop", "drop the keyspace"},
 };
 
@@ -378,9 +380,9 @@ void stress_options_help(struct buf *out)
     buf_put_str(out, "helenus-stress COMMAND [OPTION]...: a load generator for any CQL server\n\n"
                      "Commands:\n");
     for (int i = 0; i < STRESS_COMMANDS; i++)
-        buf_printf(out, "  %-10s %s\n", commands[i].name, commands[i].help);
+        buf_printf(out, "  %-14s %s\n", commands[i].name, commands[i].help);
     options_put_help(out, &syntax, HELP_COLUMN);
     buf_put_str(out,
-                "\nExit status: 0 all went well; 1 errors, wrong values or an interrupted run; "
-                "2 the command line; 3 no connection or no table.\n");
+                "\nExit status: 0 on success, 1 after errors, wrong values or an interruption, 2 "
+                "for an invalid\ncommand line, 3 if there is no connection or no table.\n");
 }
