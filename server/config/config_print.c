@@ -1,7 +1,24 @@
 /* --help and --print-config, made of options.def. */
 #include "server/config/config_values.h"
 
-enum { INDENT = 4, LINE_MAX = 100 };
+enum { INDENT = 4, HELP_INDENT = 6, LINE_MAX = 100 };
+
+/* Returns the title of the section that starts with this option, or NULL. */
+static const char *section_at(int option)
+{
+    static const struct {
+        bool is_option;
+        const char *title;
+    } rows[] = {
+#define SECTION(title)                                {false, title},
+#define X(name, type, allowed, default, effect, help) {true, NULL},
+#include "server/config/options.def"
+    };
+    size_t i = 0;
+    for (int before = 0; before < option; i++)
+        before += rows[i].is_option;
+    return rows[i].title;
+}
 
 /* --- --help ----------------------------------------------------------------------------------- */
 
@@ -37,39 +54,58 @@ static void put_column(struct buf *b, size_t *column, const char *name)
     *column += n + (*column == 0 ? 4 : 3);
 }
 
+/* Wraps the text. No line starts with "-", which tools/install/man.awk would read as an option. */
+static void put_description(struct buf *b, const char *text)
+{
+    while (*text) {
+        size_t n = strlen(text);
+        if (n > LINE_MAX - HELP_INDENT)
+            for (size_t i = 1; i <= LINE_MAX - HELP_INDENT; i++)
+                if (text[i] == ' ' && text[i + 1] != '-')
+                    n = i;
+        buf_printf(b, "%*s%.*s\n", HELP_INDENT, "", (int)n, text);
+        text += n + (text[n] == ' ');
+    }
+}
+
 struct bytes config_help(struct arena *a)
 {
     struct buf b = buf_in(a);
     buf_put_str(
         &b,
         "usage: helenusd --directory DIR [--config FILE] [--OPTION VALUE]...\n\n"
-        "  --config FILE\n      helenus.yaml: options as cassandra.yaml writes them; the command "
-        "line wins\n"
-        "  --print-config\n      print every option with its value, as a helenus.yaml, and exit\n"
-        "  --help\n      print this and exit\n"
-        "  --version\n      print the version and exit\n\n"
-        "Options that act (a VALUE may also follow an \"=\"):\n\n");
+        "Runs a Helenus node. An option can be written as --OPTION VALUE or --OPTION=VALUE.\n\n"
+        "  --config FILE\n      Read options from FILE, which has the format of cassandra.yaml. "
+        "The "
+        "command line overrides it.\n"
+        "  --print-config\n      Print every option with its value, as a helenus.yaml, and exit.\n"
+        "  --help\n      Print this help and exit.\n"
+        "  --version\n      Print the version and exit.\n");
     for (int i = 0; i < OPTIONS_COUNT; i++) {
         const struct option *o = &options[i];
         if (!o->works)
             continue;
+        if (section_at(i))
+            buf_printf(&b, "\n%s:\n\n", section_at(i));
         buf_put_str(&b, "  --");
         put_dashed(&b, o->name);
         put_value_kind(&b, o);
-        buf_printf(&b, "\n      %s", o->help);
-        if (o->fallback)
-            buf_printf(&b, " (%s)", o->fallback);
         buf_u8(&b, '\n');
+        const char *text = o->help;
+        if (o->fallback && *o->fallback && !strstr(text, "Default: "))
+            text = arena_cstr(a, arena_printf(a, "%s Default: %s.", text, o->fallback));
+        put_description(&b, text);
     }
-    buf_put_str(
-        &b, "\nOptions of Cassandra that are accepted without effect, but for those that promise "
-            "safety, which are\nrefused unless they are off:\n\n");
+    buf_put_str(&b, "\nOther Cassandra options:\n\n"
+                    "These options are accepted but have no effect. The node refuses to start if "
+                    "one of them enables a\nsecurity feature that Helenus does not support.\n\n");
     size_t column = 0;
     for (int i = 0; i < OPTIONS_COUNT; i++)
         if (!options[i].works)
             put_column(&b, &column, options[i].name);
     buf_put_str(
-        &b, "\n\nCassandra's older names (as --read-request-timeout-in-ms) are taken as well.\n");
+        &b,
+        "\n\nOlder Cassandra names, such as --read-request-timeout-in-ms, are also accepted.\n");
     return buf_bytes(&b);
 }
 
@@ -149,16 +185,19 @@ struct bytes config_print(const struct config_values *v, struct arena *a)
     struct buf b = buf_in(a);
     buf_put_str(
         &b,
-        "# Helenus: every option, with its value in force. What is commented out is not set.\n");
+        "# Helenus: every option with its effective value. Commented-out options are not set.\n");
     const char *before = "";
     for (int i = 0; i < OPTIONS_COUNT; i++) {
         if (!options[i].works)
             continue;
+        if (section_at(i))
+            buf_printf(&b, "\n# --- %s ---\n", section_at(i));
         put_option(&b, v, i, before);
         before = options[i].name;
     }
-    buf_put_str(&b, "\n# Options of Cassandra that are accepted without effect, but for those that "
-                    "promise safety, which are\n# refused unless they are off.\n");
+    buf_put_str(&b, "\n# --- Other Cassandra options ---\n\n"
+                    "# These options are accepted but have no effect. The node refuses to start if "
+                    "one of them enables a\n# security feature that Helenus does not support.\n");
     before = "";
     for (int i = 0; i < OPTIONS_COUNT; i++) {
         if (options[i].works)

@@ -69,13 +69,13 @@ def test_commands_of_scripts(make_node):
                           ('rebuild nosuch', "'nosuch' is not a valid datacenter"),
                           ('rebuild -ks nosuch', 'does not exist'),
                           ('getcompactionthreshold ks nosuch', 'Unknown keyspace/cf pair'),
-                          ('setdefaultrf 3', 'it is always 1'),
+                          ('setdefaultrf 3', 'the default is always 1'),
                           ('toppartitions -a LOCAL_READ_TIME 1', 'sampler is not available'),
                           ('toppartitions -s 5000 1', 'capacity')):
         assert said in nodetool(node, *command.split(), status=1)
     marks = dict(re.findall(r'(?m)^    (\w+) .*?(?: \[(.*)\])?$', nodetool(node, 'help')))
     assert [marks[x] for x in ('status', 'gcstats', 'stop', 'sjk')] == [
-        '', 'no effect', 'no effect', 'not possible']
+        '', 'no effect', 'no effect', 'not supported']
 
 
 def test_the_partition_that_is_used_most(make_node):
@@ -262,7 +262,8 @@ def test_a_damaged_certificate(make_node, tmp_path, damage):
     (tmp_path / 'keys.pem').write_text(text)
     (tmp_path / 'keys.pem').chmod(0o600)
     assert 'is damaged' in refusal(make_node(*SMALL, *tls_options(tmp_path / 'keys.pem')))
-    assert 'is damaged' in refusal(make_node(*SMALL, '--internode-key-file', tmp_path / 'keys.pem'))
+    assert 'no damaged certificate' in refusal(
+        make_node(*SMALL, '--internode-key-file', tmp_path / 'keys.pem'))
 
 
 def test_the_legacy_provider_is_missed(make_node, tmp_path):
@@ -289,7 +290,7 @@ def test_a_name_server_that_answers_late(tmp_path):
                                     '--directory', tmp_path / 'data', *SMALL, '--seeds', 'late'],
                                    stdout=out, stderr=out)
     try:
-        clusters.eventually(lambda: 'it is asked again' in log.read_text(), 30, 'a second try')
+        clusters.eventually(lambda: '; retrying' in log.read_text(), 30, 'a second try')
         hosts.write_text('127.0.0.1 late\n')
         clusters.eventually(lambda: 'serving CQL' in log.read_text(), 60, 'the start')
     finally:
@@ -337,7 +338,7 @@ def test_a_lost_disk_and_what_systemd_hears(make_cluster, tmp_path):
     assert all('EXTEND_TIMEOUT_USEC=' in x and 'READY' not in x for x in heard)
     assert not admin.Admin(first, cluster.directory / first).get('moves')['changes']
     heard = run_until(lambda x: x == 'READY=1\nSTATUS=', '--replace-address-first-boot', lost)
-    assert heard[-2].startswith('READY=1\nSTATUS=joins the cluster')
+    assert heard[-2].startswith('READY=1\nSTATUS=joining the cluster')
 
 
 def test_what_the_container_makes_of_cassandras_command(tmp_path):

@@ -87,7 +87,7 @@ install(FILES ${debian}/helenus.service DESTINATION /lib/systemd/system COMPONEN
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS server/config/helenus.yaml)
 file(READ server/config/helenus.yaml yaml)
 string(REPLACE "# directory: /var/lib/helenus\n"
-    "# The service may write nowhere else: for another one also `systemctl edit helenus` and give it ReadWritePaths=.\ndirectory: /var/lib/helenus\n"
+    "# The service can write only to this directory. To use another one, also run\n# `systemctl edit helenus` and add it to ReadWritePaths=.\ndirectory: /var/lib/helenus\n"
     package_yaml "${yaml}")
 if(package_yaml STREQUAL yaml)
     message(FATAL_ERROR "server/config/helenus.yaml lacks the line '# directory: /var/lib/helenus' that the package sets")

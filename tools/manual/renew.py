@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Writes the pages of the manual that are made of the programs' own lists.
+"""Generates the manual pages that are derived from the programs' own lists.
 
-    tools/manual/renew.py            after a change of options.def or commands.def
+    tools/manual/renew.py            rewrites the pages; run it after changing one of the .def files
     tools/manual/renew.py --check    changes nothing, and fails if a page is out of date
 
-The C preprocessor reads the lists, as it does for the programs. Nothing has to be built.
+The C preprocessor reads the lists, as it does for the programs, so no build is needed.
 """
 import ast
 import pathlib
@@ -14,8 +14,8 @@ from collections.abc import Iterable, Sequence
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-KINDS = {"BOOL": "true, false", "INT": "number", "LONG": "number", "DOUBLE": "fraction",
-         "STRING": "text", "DURATION": "time", "SIZE": "size", "RATE": "rate", "LIST": "list",
+KINDS = {"BOOL": "true, false", "INT": "number", "LONG": "number", "DOUBLE": "decimal number",
+         "STRING": "text", "DURATION": "duration", "SIZE": "size", "RATE": "rate", "LIST": "list",
          "MAP": "map"}
 
 
@@ -38,11 +38,11 @@ def table(head: Sequence[str], body: Iterable[Sequence[str]]) -> str:
 
 
 def by_reason(what: str, named: Iterable[tuple[str, str]]) -> str:
-    """A table with a row for each reason, and all names that have it."""
+    """A table with a row for each reason, which lists all names that share it."""
     names: dict[str, list[str]] = {}
     for name, reason in sorted(named):
         names.setdefault(reason, []).append(code(name))
-    return table((what, "why"), ((", ".join(some), reason) for reason, some in names.items()))
+    return table((what, "Reason"), ((", ".join(some), reason) for reason, some in names.items()))
 
 
 def values(kind: str, allowed: str) -> str:
@@ -57,38 +57,69 @@ def values(kind: str, allowed: str) -> str:
     return f"{least} to {most}{unit}" if most else f"{least}{unit} or more"
 
 
+def anchor(title: str) -> str:
+    return title.lower().replace(" ", "-")
+
+
+def option_sections(listed: Iterable[tuple[str, ...]]) -> dict[str, list[tuple[str, ...]]]:
+    """The table rows of the supported options, by the title of their section."""
+    sections: dict[str, list[tuple[str, ...]]] = {}
+    title = ""
+    for row in listed:
+        if len(row) == 1:
+            title = row[0]
+            continue
+        name, kind, allowed, default, effect, text = row
+        if effect in ("NO_EFFECT", "REFUSED"):
+            continue
+        if not title:
+            sys.exit(f"options.def: {name} has an effect, so it belongs in a SECTION with a title")
+        shown = "see description" if "Default: " in text else code(default)
+        sections.setdefault(title, []).append((code(name), values(kind, allowed), shown, text))
+    return sections
+
+
 def options_page() -> str:
     path = "server/config/options.def"
-    options = rows(path, X="(n,t,a,d,e,h) #n,#t,a,d,#e,h")
-    acting = sorted((code(name), values(kind, allowed), code(default), text)
-                    for name, kind, allowed, default, effect, text in options
-                    if effect not in ("NO_EFFECT", "REFUSED"))
+    listed = rows(path, X="(n,t,a,d,e,h) #n,#t,a,d,#e,h", SECTION="(t) t,")
+    sections = option_sections(listed)
+    titles = [*sections, "Refused", "Without effect", "Older names"]
+    contents = "".join(f"- [{title}](#{anchor(title)})\n" for title in titles)
+    head = ("Option", "Values", "Default", "Description")
+    tables = "".join(f"## {title}\n\n{table(head, body)}\n" for title, body in sections.items())
 
     def having(effect: str) -> list[tuple[str, str]]:
-        return [(row[0], row[5]) for row in options if row[4] == effect]
+        return [(row[0], row[5]) for row in listed if row[4:5] == (effect,)]
     gone = [(name, why) for name, why in rows(path, GONE="(n,h) #n,h")]
     older = sorted((code(old), code(new)) for old, new in rows(path, ALIAS="(o,n,u) #o,#n"))
-    return f"""# All options
+    return f"""# Configuration options
 
-[Configure a node](configuration.md) says where they stand. A dot is a level of nesting in the file.
-Times are written as `500ms`, `10s`, `3h`; sizes as `64KiB`, `2GiB`; rates as `24MiB/s`.
+This page lists every option of `helenusd`. The [basic options](#basic-options) are the ones to
+consider when you set up a new cluster. [Configuration](configuration.md) explains how to set an
+option in `helenus.yaml` or on the command line.
 
-## Options that act
+A dot in a name stands for one level of nesting in `helenus.yaml`. Write durations as `500ms`, `10s`
+or `3h`, sizes as `64KiB` or `2GiB`, and rates as `24MiB/s`. If the Default column is empty, the
+option is not set by default. A guardrail threshold that is not set is not checked.
 
-{table(("option", "values", "default", "what it is"), acting)}
-## Refused
+{contents}
+{tables}## Refused
 
-These promise safety that Helenus does not give. A node starts only if they are off.
+These Cassandra options enable security features that Helenus does not support. The node refuses to
+start if one of them is enabled.
 
-{by_reason("options", having("REFUSED"))}
+{by_reason("Options", having("REFUSED"))}
 ## Without effect
 
-These are accepted, so that a `cassandra.yaml` can be taken as it is.
+Helenus accepts these options so that you can reuse an existing `cassandra.yaml`, but they have no
+effect. If you set one, the node writes a warning with the reason to the server log at startup.
 
-{by_reason("options", having("NO_EFFECT") + gone)}
+{by_reason("Options", having("NO_EFFECT") + gone)}
 ## Older names
 
-{table(("older name", "option"), older)}"""
+Helenus also accepts these names from earlier versions of Cassandra.
+
+{table(("Older name", "Current name"), older)}"""
 
 
 def nodetool_page() -> str:
@@ -98,40 +129,72 @@ def nodetool_page() -> str:
 
     def having(macro: str) -> list[tuple[str, str]]:
         return [(name, why) for name, why in rows(path, **{macro: "(n,w,l,m,h,y) #n,y"})]
-    return f"""# The commands of nodetool
+    return f"""# nodetool commands
 
-`nodetool help COMMAND` tells a command's options; [Watch a cluster](monitoring.md#nodetool) tells of
-logins and exit statuses.
+This page lists every command of `nodetool`. To see the options of a command, run
+`nodetool help COMMAND`. [Monitoring](monitoring.md) explains how `nodetool` logs in and what its
+exit statuses mean.
 
-## Commands that act
+A setting that you change with `nodetool` lasts until the node restarts. To make the change
+permanent, also set the [option](options.md) in `helenus.yaml`.
 
-{table(("command", "what it does"), working)}
+## Supported commands
+
+{table(("Command", "Description"), working)}
 ## Nothing to do
 
-These say so on standard error and end with exit status 0, so that scripts go on.
+These Cassandra commands are not needed in Helenus. They print the reason on standard error and exit
+with status 0, so that existing scripts continue to run.
 
-{by_reason("commands", having("NEEDLESS"))}
+{by_reason("Commands", having("NEEDLESS"))}
 ## Values without effect
 
-These print what the configuration has, laid out as Cassandra does, and say why on standard error.
+These commands print a value in Cassandra's format, for scripts that parse it. The value has no
+effect in Helenus, and the command prints the reason on standard error.
 
-{by_reason("commands", having("NOMINAL"))}
+{by_reason("Commands", having("NOMINAL"))}
 ## Refused
 
-These say why, and end with exit status 1.
+These Cassandra commands are not supported. They print the reason and exit with status 1.
 
-{by_reason("commands", having("MISSING"))}"""
+{by_reason("Commands", having("MISSING"))}"""
+
+
+def metrics_page() -> str:
+    checks = [(code(name), text) for name, text in rows("server/admin/health.def", X="(n,h) #n,h")]
+    metrics = sorted((code(name), kind, text)
+                     for name, kind, text in rows("server/admin/metrics.def", X="(n,t,h) #n,#t,h"))
+    return f"""# Metrics and health checks
+
+This page lists the health checks and the metrics of a node. [Monitoring](monitoring.md) explains
+how to collect them and how to set up dashboards and alerts. It also describes the additional
+metrics that a node exports under Cassandra's names.
+
+## Health checks
+
+`nodetool health` and the `/health` endpoint report each check that finds a problem, with details
+and a recommended action. The metric `helenus_health` has the status of every check.
+
+{table(("Check", "Meaning"), checks)}
+## Metrics
+
+Each node serves these metrics in the Prometheus text format at `/metrics` on its admin port (7199
+by default).
+
+{table(("Metric", "Type", "Description"), metrics)}"""
 
 
 def main() -> None:
     if sys.argv[1:] not in ([], ["--check"]):
         sys.exit(__doc__)
-    for name, text in (("options.md", options_page()), ("nodetool.md", nodetool_page())):
+    pages = {"options.md": options_page(), "nodetool.md": nodetool_page(),
+             "metrics.md": metrics_page()}
+    for name, text in pages.items():
         page = HERE / name
-        text += "\n<!-- Made by tools/manual/renew.py: change the program's list, not this page. -->\n"
+        text += "\n<!-- Generated by tools/manual/renew.py. Edit the .def file, not this page. -->\n"
         if not sys.argv[1:]:
             page.write_text(text)
-        elif page.read_text() != text:
+        elif not page.exists() or page.read_text() != text:
             sys.exit(f"tools/manual/{name} is out of date: run tools/manual/renew.py")
 
 

@@ -139,16 +139,17 @@ void nodetool_help_command(struct buf *out, const struct nodetool_command *c)
     }
     if (*c->words) {
         buf_printf(out, "%*s--\n", INDENT, "");
-        put_paragraph(out, INDENT + 4, "Ends the options: what follows are words");
+        put_paragraph(out, INDENT + 4,
+                      "Marks the end of the options; everything after it is an argument");
         buf_u8(out, '\n');
     }
     if (c->how == COMMAND_WORKS)
         return;
     buf_put_str(out, "NOTE\n");
     put_paragraph(out, INDENT,
-                  c->how == COMMAND_NEEDLESS  ? "Does nothing:"
-                  : c->how == COMMAND_NOMINAL ? "What it shows has no effect:"
-                                              : "Not possible:");
+                  c->how == COMMAND_NEEDLESS  ? "This command has no effect:"
+                  : c->how == COMMAND_NOMINAL ? "The value that this command shows has no effect:"
+                                              : "This command is not supported:");
     put_paragraph(out, INDENT, c->why);
     buf_u8(out, '\n');
 }
@@ -164,7 +165,7 @@ void nodetool_help_all(struct buf *out)
         const struct nodetool_command *c = nodetool_command_at(i);
         buf_printf(out, "    %-*s%s%s\n", COMMAND_COLUMN, c->name, c->help,
                    c->how == COMMAND_WORKS     ? ""
-                   : c->how == COMMAND_MISSING ? " [not possible]"
+                   : c->how == COMMAND_MISSING ? " [not supported]"
                                                : " [no effect]");
     }
     buf_put_str(out,

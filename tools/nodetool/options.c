@@ -31,17 +31,19 @@ static const struct option_row options[] = {
 
 #define AT(field) .offset = offsetof(struct nodetool_options, field)
 const struct option_row nodetool_common_options[] = {
-    {"-h --host", 0, OPTION_TEXT, "host", "The node's name or address (127.0.0.1)", AT(host)},
-    {"-p --port", 0, TAKES_PORT, "port", "Port of its admin interface (7199)", AT(port)},
+    {"-h --host", 0, OPTION_TEXT, "host", "Host name or address of the node (default: 127.0.0.1)",
+     AT(host)},
+    {"-p --port", 0, TAKES_PORT, "port", "Port of the admin interface (default: 7199)", AT(port)},
     {"-pp --print-port", 0, OPTION_FLAG, NULL, "Show nodes with their ports", AT(print_port)},
     {"-pw --password", 0, OPTION_TEXT, "password",
-     "The password of -u; or the node's admin token, which is sent. Without, nodetool proves that "
-     "it can read the token's file",
+     "Password for -u, or the node's admin token, which is then sent to the node. Without this "
+     "option, nodetool proves that it can read the token file",
      AT(password)},
     {"-pwf --password-file", 0, OPTION_TEXT, "passwordFilePath",
-     "A file with a line \"name password\" for -u, or with the admin token", AT(password_file)},
+     "File with a line \"name password\" for -u, or with the admin token", AT(password_file)},
     {"-u --username", 0, OPTION_TEXT, "username",
-     "A role that may do this: SELECT on ALL MBEANS to read, EXECUTE to change", AT(username)},
+     "Role to log in as. It needs SELECT on ALL MBEANS to read, and EXECUTE to make changes",
+     AT(username)},
     {0},
 };
 

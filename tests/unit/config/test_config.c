@@ -140,7 +140,7 @@ static void test_wrong_files_name_line_option_and_what_is_allowed(void **state)
          "h.yaml:2: read_request_timeout_in_ms: given twice; first at h.yaml:1"},
         {"rack:\nrack: r\n", "h.yaml:2: rack: given twice; first at h.yaml:1"},
         {"audit_logging_options:\n\tenabled: false\n",
-         "h.yaml:2: not YAML: a tab cannot indent a line, only blanks can"},
+         "h.yaml:2: not YAML: lines must be indented with spaces, not tabs"},
         {"audit_logging_options:\n  enabeld: true\n",
          "h.yaml:2: unknown option \"audit_logging_options.enabeld\"; did you mean "
          "\"audit_logging_options.enabled\"?"},
@@ -547,11 +547,11 @@ static void test_promises_of_safety_are_refused(void **state)
 {
     (void)state;
     wants_failure(load("--directory /d --authenticator org.example.Ldap"),
-                  "--authenticator: \"Ldap\" is not built; allowed: AllowAllAuthenticator, "
+                  "--authenticator: \"Ldap\" is not supported; allowed: AllowAllAuthenticator, "
                   "PasswordAuthenticator");
     wants_failure(load("--directory /d --authorizer org.apache.cassandra.auth.CassandraAuthorizer"),
-                  "--authorizer: CassandraAuthorizer needs PasswordAuthenticator: without a login "
-                  "there is nobody to be permitted anything");
+                  "--authorizer: CassandraAuthorizer needs PasswordAuthenticator: permissions "
+                  "apply only to clients that have logged in");
     assert_int_equal(
         load("--directory /d --authenticator org.apache.cassandra.auth.AllowAllAuthenticator"), OK);
     assert_false(config.access.authenticates || config.access.authorizes);
@@ -562,10 +562,10 @@ static void test_promises_of_safety_are_refused(void **state)
         load("--directory /d --authenticator PasswordAuthenticator --rpc-address 10.0.0.1"), OK);
     static const char *const promises[][2] = {
         {"--transparent-data-encryption-options.enabled true",
-         "data is not encrypted on the disk yet"},
-        {"--network-authorizer org.example.Places", "is not built; allowed"},
-        {"--cidr-authorizer org.example.Cidr", "only the AllowAll class is built"},
-        {"--role-manager org.example.Ldap", "only CassandraRoleManager is built"},
+         "encryption at rest is not supported"},
+        {"--network-authorizer org.example.Places", "is not supported; allowed"},
+        {"--cidr-authorizer org.example.Cidr", "only the AllowAll class is supported"},
+        {"--role-manager org.example.Ldap", "only CassandraRoleManager is supported"},
     };
     for (size_t i = 0; i < sizeof promises / sizeof *promises; i++) {
         const char *words = promises[i][0];
@@ -588,9 +588,9 @@ static void test_what_is_not_promised_is_taken(void **state)
     unlink(path);
     wants_failure(err, (const char *)arena_printf(
                            &arena,
-                           "%s:2: role_manager.class_name: only CassandraRoleManager is built\n"
-                           "%s:4: transparent_data_encryption_options.enabled: data is not "
-                           "encrypted on the disk yet",
+                           "%s:2: role_manager.class_name: only CassandraRoleManager is supported\n"
+                           "%s:4: transparent_data_encryption_options.enabled: encryption at rest "
+                           "is not supported",
                            path, path)
                            .p);
     path = write_file("audit_logging_options:\n  enabled: false\n  audit_logs_dir: /x\n"

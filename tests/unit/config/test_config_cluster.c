@@ -141,8 +141,8 @@ static void test_seeds(void **state)
         refuses((const char *)arena_printf(&arena, "--seeds %s", wrong[i]).p, text);
     }
     refuses("--seeds no.such.host.invalid,,",
-            "--seeds: \"no.such.host.invalid,,\": no address of a node is among these");
-    refuses("--seeds=", "--seeds: \"\": no address of a node is among these");
+            "--seeds: \"no.such.host.invalid,,\": the list contains no address of a node");
+    refuses("--seeds=", "--seeds: \"\": the list contains no address of a node");
 }
 
 static void test_seeds_of_cassandra_yaml(void **state)
@@ -169,11 +169,12 @@ static void test_seeds_of_cassandra_yaml(void **state)
                                "{seeds: 127.0.0.1}}\n",
                                NULL, ""),
                      ERR_CONFIG);
-    assert_true(says("helenus.yaml:1: seeds: seed_provider gives seeds too: only one may"));
+    assert_true(says(
+        "helenus.yaml:1: seeds: seed_provider also sets seeds: only one of the two is allowed"));
     static const char *const wrong[][2] = {
         {"seed_provider: {class_name: org.example.K8sSeedProvider, parameters: {seeds: "
          "127.0.0.1}}\n",
-         "seed_provider.class_name: \"org.example.K8sSeedProvider\" is not built; allowed: "
+         "seed_provider.class_name: \"org.example.K8sSeedProvider\" is not supported; allowed: "
          "SimpleSeedProvider"},
         {"seed_provider: {class_name: SimpleSeedProvider, parameters: {seed: 127.0.0.1}}\n",
          "seed_provider.parameters: \"seed\" is not known; allowed: seeds"},
@@ -181,7 +182,7 @@ static void test_seeds_of_cassandra_yaml(void **state)
         {"seed_provider: {parameters: {seeds: ''}}\n", "no address of a node"},
         {"seed_provider: {parameters: {seeds: 127.0.0.1, "
          "resolve_multiple_ip_addresses_per_dns_record: true}}\n",
-         "resolve_multiple_ip_addresses_per_dns_record is not built yet"},
+         "resolve_multiple_ip_addresses_per_dns_record is not implemented yet"},
     };
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         assert_int_equal(load_file(wrong[i][0], NULL, ""), ERR_CONFIG);
@@ -260,7 +261,7 @@ static void test_other_snitches(void **state)
     assert_int_equal(load_topology("default=a\n", ""), ERR_CONFIG);
     assert_true(says(":1: default: DATACENTER:RACK is expected"));
     assert_int_equal(load_file("endpoint_snitch: PropertyFileSnitch\n", NULL, ""), ERR_CONFIG);
-    assert_true(says(TOPOLOGY_FILE) && says("data_center and rack must be given"));
+    assert_true(says(TOPOLOGY_FILE) && says("or set data_center and rack"));
 
     takes("--endpoint-snitch RackInferringSnitch --listen-address 127.35.4.1");
     stands_in("35", "4");
@@ -269,7 +270,7 @@ static void test_other_snitches(void **state)
     stands_in("us-east-1", "1a");
     assert_string_equal(config.snitch, "Ec2Snitch");
     assert_int_equal(load("--endpoint-snitch GoogleCloudSnitch --rack a"), ERR_CONFIG);
-    assert_true(says("give data_center and rack, with the names that the keyspaces use"));
+    assert_true(says("set data_center and rack to the names that the keyspaces use"));
 }
 
 static void test_snitches_that_are_refused(void **state)
@@ -280,10 +281,9 @@ static void test_snitches_that_are_refused(void **state)
         "--endpoint-snitch: \"my.SimpleSnitch\" is not allowed; allowed: one of SimpleSnitch, "
         "GossipingPropertyFileSnitch, PropertyFileSnitch, RackInferringSnitch, AlibabaCloudSnitch, "
         "AzureSnitch, CloudstackSnitch, Ec2Snitch, Ec2MultiRegionSnitch, GoogleCloudSnitch");
-    refuses(
-        "--endpoint-snitch GossipingPropertyFileSnitch --rack r",
-        "--endpoint-snitch: GossipingPropertyFileSnitch reads cassandra-rackdc.properties beside "
-        "the file of --config: that, or data_center and rack must be given");
+    refuses("--endpoint-snitch GossipingPropertyFileSnitch --rack r",
+            "--endpoint-snitch: GossipingPropertyFileSnitch reads cassandra-rackdc.properties from "
+            "the directory of the --config file: provide that file, or set data_center and rack");
     refuses("--data-center=", "--data-center: it must not be empty");
     refuses("--rack=", "--rack: it must not be empty");
     static const char gossiping[] = "endpoint_snitch: GossipingPropertyFileSnitch\n";
@@ -443,15 +443,16 @@ static void test_refused_by_name(void **state)
 {
     (void)state;
     refuses("--server-encryption-options.legacy-ssl-storage-port-enabled true",
-            "--server-encryption-options.legacy-ssl-storage-port-enabled: there is one port for "
-            "other nodes, with and without TLS");
+            "--server-encryption-options.legacy-ssl-storage-port-enabled: storage_port is the "
+            "only internode port, both with and without TLS");
     refuses("--internode-authenticator org.example.Mtls",
-            "--internode-authenticator: only the AllowAll class is built");
+            "--internode-authenticator: only the AllowAll class is supported");
     refuses("--listen-address 10.0.0.1 --rpc-address 127.0.0.1 "
             "--server-encryption-options.optional true",
-            "--listen-address: 10.0.0.1 is not a loopback address, and there is no TLS asked of "
-            "other nodes (server_encryption_options.optional): add --allow-open-access to let "
-            "everybody in who reaches it");
+            "--listen-address: 10.0.0.1 is not a loopback address, and there is no TLS "
+            "requirement for other nodes (server_encryption_options.optional): add "
+            "--allow-open-access to give "
+            "access to anyone who can reach it");
     takes("--listen-address 10.0.0.1 --rpc-address 127.0.0.1");
     refuses("--storage-port 9042", "--storage-port: it is the same as native_transport_port");
     takes("--listen-address 10.0.0.1 --rpc-address 127.0.0.1 --allow-open-access");

@@ -175,17 +175,15 @@ static void test_missing(void **state)
         int status;
     } cases[] = {
         {"disableoldprotocolversions", "",
-         "nodetool: disableoldprotocolversions: clients may always use protocol versions 3 to 5\n",
-         1},
+         "nodetool: disableoldprotocolversions: protocol versions 3 to 5 are always enabled\n", 1},
         {"invalidatekeycache", "",
          "nodetool: invalidatekeycache: there is no such cache: nothing to invalidate\n", 0},
         {"setcompactionthroughput 64", "",
-         "nodetool: setcompactionthroughput: tables are never compacted behind the scenes: there "
-         "is no "
-         "throughput to bound\n",
+         "nodetool: setcompactionthroughput: there is no SSTable compaction; auto_compact_after "
+         "controls the compaction of data files\n",
          0},
         {"getsnapshotthrottle", "Snapshot throttle is disabled\n",
-         "nodetool: getsnapshotthrottle: snapshots have no throttle\n", 0},
+         "nodetool: getsnapshotthrottle: snapshots have no rate limit\n", 0},
         {"compactionhistory", "Compaction History: \nThere is no compaction history\n", "", 0},
         {"help nosuch", "Unknown command nosuch\n", "", 0},
     };
