@@ -21,26 +21,27 @@ function draw(tag, attributes, ...children) {
   return e;
 }
 
+// A no-break space keeps each number on one line with its unit.
 function duration(s) {
-  if (s < 120) return `${Math.round(s)} s`;
-  if (s < 7200) return `${Math.round(s / 60)} min`;
-  if (s < 172800) return `${Math.round(s / 3600)} h`;
-  return `${Math.round(s / 86400)} days`;
+  if (s < 120) return `${Math.round(s)}\u00a0s`;
+  if (s < 7200) return `${Math.round(s / 60)}\u00a0min`;
+  if (s < 172800) return `${Math.round(s / 3600)}\u00a0h`;
+  return `${Math.round(s / 86400)}\u00a0days`;
 }
 
 function size(bytes) {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
   let i = 0;
   for (; bytes >= 1024 && i < units.length - 1; i++) bytes /= 1024;
-  return `${bytes < 10 && i ? bytes.toFixed(1) : Math.round(bytes)} ${units[i]}`;
+  return `${bytes < 10 && i ? bytes.toFixed(1) : Math.round(bytes)}\u00a0${units[i]}`;
 }
 
 function latency(us) {
-  return us < 1000 ? `${Math.round(us)} µs` : us < 1e6 ? `${(us / 1000).toFixed(us < 10000 ? 1 : 0)} ms` : `${(us / 1e6).toFixed(1)} s`;
+  return us < 1000 ? `${Math.round(us)}\u00a0µs` : us < 1e6 ? `${(us / 1000).toFixed(us < 10000 ? 1 : 0)}\u00a0ms` : `${(us / 1e6).toFixed(1)}\u00a0s`;
 }
 
 function rate(n) {
-  return n >= 1000 ? `${(n / 1000).toFixed(1)} k/s` : `${n < 10 && n ? n.toFixed(1) : Math.round(n)}/s`;
+  return n >= 1000 ? `${(n / 1000).toFixed(1)}\u00a0k/s` : `${n < 10 && n ? n.toFixed(1) : Math.round(n)}/s`;
 }
 
 function count(n, what) {
@@ -48,7 +49,7 @@ function count(n, what) {
 }
 
 const sum = numbers => numbers.reduce((a, b) => a + b, 0);
-const percent = n => `${Math.round(n)} %`;
+const percent = n => `${Math.round(n)}\u00a0%`;
 const whole = n => n.toLocaleString('en');
 const shown = (value, text) => Number.isFinite(value) ? text(value) : '–';
 
@@ -80,7 +81,7 @@ function choice(name, value, label) {
 
 // The first rows, and a button for the others.
 function showList(id, columns, rows, none, ...tools) {
-  if (rows.length > ROWS_SHOWN) tools.push(choice(id, true, `all ${rows.length}`));
+  if (rows.length > ROWS_SHOWN) tools.push(choice(id, true, `show all ${rows.length}`));
   if (rows.length) put(id, table(columns, choices[id] ? rows : rows.slice(0, ROWS_SHOWN)), make('p', { class: 'tools' }, ...tools));
   else put(id, make('p', { class: 'empty' }, none));
 }
@@ -120,12 +121,12 @@ function figures(m) {
 function showTotals(members) {
   const all = members.map(figures), own = figures(members.find(m => m.self) || {});
   const most = numbers => Math.max(...numbers), least = numbers => Math.min(...numbers);
-  const tiles = [['Reads', 'reads', sum, rate], ['Writes', 'writes', sum, rate], ['Failed', 'failures', sum, rate], ['Worst p99', 'p99_us', most, latency],
+  const tiles = [['Reads', 'reads', sum, rate], ['Writes', 'writes', sum, rate], ['Failures', 'failures', sum, rate], ['Worst p99', 'p99_us', most, latency],
     ['Highest CPU', 'cpu', most, percent], ['Stored', 'load', sum, size], ['Least free disk', 'free', least, size], ['Connections', 'connections', sum, whole]];
   put('totals', ...tiles.map(([title, field, combine, text]) => {
     const known = all.map(f => f[field]).filter(Number.isFinite), total = known.length ? combine(known) : null;
     return make('section', { 'data-total': field, class: field === 'failures' && total ? 'bad' : '' }, make('h2', {}, title),
-      make('strong', { title: `of ${known.length} of ${count(members.length, 'node')}` }, shown(total, text)), make('span', {}, `this node ${shown(own[field], text)}`));
+      make('strong', { title: `reported by ${known.length} of ${count(members.length, 'node')}` }, shown(total, text)), make('span', {}, `this node ${shown(own[field], text)}`));
   }));
 }
 
@@ -138,27 +139,25 @@ function linkTo(m) {
   const told = m.vitals && m.vitals.admin_address, ip = /^(0\.0\.0\.0|::)$/.test(told) ? m.address : told;
   if (m.self) return m.address;
   if (!/^[\da-f.:]+$/i.test(ip || '') || (isLoopback(ip) && !isLoopback(m.address)))
-    return make('span', { title: 'It has not told of a page that other machines can reach (admin_address).' }, m.address);
+    return make('span', { title: 'This node has not announced an admin_address that other machines can reach.' }, m.address);
   return make('a', { href: `${location.protocol}//${ip.includes(':') ? `[${ip}]` : ip}:${Number(m.vitals.admin_port)}/` }, m.address);
 }
 
 function stateOf(m) {
-  return (m.up ? (m.schema_agrees ? 'up' : 'up, other schema') : `down${m.down_s === null ? '' : ' ' + duration(m.down_s)}`) + ({ JOINING: ', joins', LEAVING: ', leaves' }[m.state] || '');
+  return (m.up ? (m.schema_agrees ? 'up' : 'up, schema differs') : `down${m.down_s === null ? '' : ' ' + duration(m.down_s)}`) + ({ JOINING: ', joining', LEAVING: ', leaving' }[m.state] || '');
 }
 
 function clockOf(m) {
   return m.clock_behind_s === null ? '–' : Math.abs(m.clock_behind_s) < 0.001 ? '±0' : `${m.clock_behind_s > 0 ? '−' : '+'}${latency(Math.abs(m.clock_behind_s) * 1e6)}`;
 }
 
-// Where keyspaces are replicated differently nobody owns one share: then that of the tokens is shown.
-function memberColumns(members) {
+function memberColumns() {
   const figure = (name, field, text, style = 'number') => [name, m => shown(figures(m)[field], text), style];
-  const [heading, share] = members.some(m => m.owns !== null) ? ['owns', 'owns'] : ['tokens', 'share'];
   return [['node', m => [make('span', { class: 'dot' }), linkTo(m)]], ['rack', m => m.rack], ['state', m => [stateOf(m), ...Object.entries(m.up ? m.troubles : {})
     .map(([name, cause]) => make('span', { class: 'attention', title: cause }, `, ${name.replaceAll('_', ' ')}`))]],
-    [heading, m => shown(m[share], n => `${n.toFixed(1)} %`), 'number'], figure('reads', 'reads', rate), figure('writes', 'writes', rate), figure('p99', 'p99_us', latency),
+    ['owns', m => shown(m.owns, n => `${n.toFixed(1)} %`), 'number'], figure('reads', 'reads', rate), figure('writes', 'writes', rate), figure('p99', 'p99_us', latency),
     figure('CPU', 'cpu', percent), figure('memory', 'rss_mib', n => size(n * 2 ** 20)), figure('load', 'load', size),
-    figure('disk free', 'free', size, m => m.free_bytes < figures(m).disk_bytes / 10 ? 'bad' : ''), ['clock', clockOf, 'number']];
+    figure('disk free', 'free', size, m => m.free_bytes < figures(m).disk_bytes / 10 ? 'bad' : ''), ['clock skew', clockOf, 'number']];
 }
 
 function arc(from, to, radius) {
@@ -171,21 +170,43 @@ function arc(from, to, radius) {
 
 const byRack = (a, b) => a.rack.localeCompare(b.rack, 'en', { numeric: true }) || a.address.localeCompare(b.address, 'en', { numeric: true });
 
-// One circle a datacenter, each node's share of the ring as an arc of it: of one colour in a rack, red where it is down.
-function showRing(members) {
+const DOWN_COLOUR = '#d8453f';
+const rackColour = (rack, lightness) => `hsl(${(152 + rack * 53) % 360} 42% ${lightness}%)`;
+
+function swatch(colour, text) {
+  const box = make('i');
+  box.style.background = colour;
+  return make('span', {}, box, text);
+}
+
+// Effective ownership depends on the replication: there is a button for one keyspace of each.
+function ownershipNote(ownership) {
+  if (ownership.length === 0) return '';
+  return make('p', { class: 'tools', id: 'ownership' }, '"owns" is the effective ownership: the percentage of the data for which a node is a replica, in keyspaces replicated like ',
+    ...(ownership.length > 1 ? ownership.map(k => choice('keyspace', k.keyspace, k.keyspace)) : [`${ownership[0].keyspace}.`]));
+}
+
+// One circle for each datacenter and one arc for each node, sized by its ownership and coloured by its rack; red if it is down.
+function showRing(all, ownership) {
+  const chosen = ownership.find(k => k.keyspace === choices.keyspace) || ownership[0];
+  choices.keyspace = chosen?.keyspace;
+  const members = all.map((m, i) => ({ ...m, owns: chosen ? chosen.owns[i] : null }));
   const dcs = [...new Set(members.map(m => m.dc))].sort();
-  const shapes = [];
+  const shapes = [], legend = [];
   dcs.forEach((dc, i) => {
     const own = members.filter(m => m.dc === dc).sort(byRack), racks = [...new Set(own.map(m => m.rack))];
-    const total = own.reduce((sum, m) => sum + m.share, 0) || 1;
+    const weight = own.some(m => m.owns) ? m => m.owns || 0 : () => 1; // equal arcs in a datacenter without replicas
+    const total = sum(own.map(weight));
+    const position = dcs.length === 1 ? '' : i === 0 ? ' (outer)' : i === dcs.length - 1 ? ' (inner)' : '';
+    legend.push(make('p', {}, make('span', {}, `${dc}${position}:`), ...racks.map((rack, k) => swatch(rackColour(k, 49), rack))));
     const radius = 98 - i * Math.min(24, 80 / dcs.length);
     let at = 0;
     own.forEach((m, k) => {
-      const end = at + m.share / total;
-      const stroke = m.up ? `hsl(${(152 + racks.indexOf(m.rack) * 53) % 360} 42% ${k % 2 ? 52 : 46}%)` : '#d8453f';
+      const end = at + weight(m) / total;
+      const stroke = m.up ? rackColour(racks.indexOf(m.rack), k % 2 ? 52 : 46) : DOWN_COLOUR;
       const path = draw('path', { d: arc(at + 0.003, Math.max(end - 0.003, at + 0.004), radius), fill: 'none', stroke, 'stroke-width': Math.min(18, 60 / dcs.length),
         'stroke-dasharray': m.up ? 'none' : '3 2' });
-      path.append(draw('title', {}, `${m.address} (${m.dc}, ${m.rack}): ${m.up ? 'up' : 'down'}, ${m.share.toFixed(1)} % of the tokens`));
+      path.append(draw('title', {}, `${m.address} (${m.dc}, ${m.rack}): ${m.up ? 'up' : 'down'}, owns ${shown(m.owns, n => `${n.toFixed(1)} %`)}`));
       shapes.push(path);
       at = end;
     });
@@ -194,11 +215,13 @@ function showRing(members) {
   shapes.push(draw('text', { 'text-anchor': 'middle', y: 2, 'font-size': 22, fill: 'currentColor', 'font-weight': 600 }, `${up}/${members.length}`),
     draw('text', { 'text-anchor': 'middle', y: 17, 'font-size': 10, fill: 'currentColor' }, 'up'));
   $('ring').replaceChildren(...shapes);
+  put('ring-legend', ...legend, make('p', {}, swatch(`repeating-linear-gradient(90deg, ${DOWN_COLOUR} 0 3px, transparent 3px 4px)`, 'node is down')),
+    make('p', {}, 'Each arc is a node, sized by its ownership.'));
   put('members', ...dcs.map(dc => {
     const rows = members.filter(m => m.dc === dc).sort(byRack), racks = new Set(rows.map(m => m.rack)).size;
     return make('div', { class: 'dc' }, make('h3', {}, `${dc} `, make('small', {}, `${count(rows.length, 'node')} in ${count(racks, 'rack')}`)),
-      table(memberColumns(members), rows, m => ({ class: (m.up ? 'up' : 'down') + (m.self ? ' self' : ''), 'data-node': m.address })));
-  }));
+      table(memberColumns(), rows, m => ({ class: (m.up ? 'up' : 'down') + (m.self ? ' self' : ''), 'data-node': m.address })));
+  }), ownershipNote(ownership));
 }
 
 // --- The last hour
@@ -239,7 +262,7 @@ function chart(title, series, text, at, now) {
     const i = pointedAt(title, at), here = pointed && pointed.title === title && at.length > 0;
     cursor.setAttribute('visibility', here ? 'visible' : 'hidden');
     if (here) for (const end of ['x1', 'x2']) cursor.setAttribute(end, place.x(i));
-    when.textContent = here ? new Date(at[i] * 1000).toLocaleTimeString() : most ? `most ${text(most)}` : '';
+    when.textContent = here ? new Date(at[i] * 1000).toLocaleTimeString() : most ? `max ${text(most)}` : '';
     legend.replaceChildren(...series.map(s => make('span', {}, make('i', { class: s.name }), `${s.name} ${i < 0 || s.values[i] === null ? '–' : text(s.values[i])}`)));
   };
   svg.addEventListener('pointermove', e => {
@@ -268,8 +291,8 @@ function showTables(tables) {
   const orders = { requests: (a, b) => requests(b) - requests(a) || isSystem(a) - isSystem(b) || ever(b) - ever(a), size: (a, b) => b.bytes - a.bytes };
   choices.order ||= 'requests';
   showList('tables', [['table', t => t.key], ['reads', t => shown(t.reads_rate, rate), 'number'], ['writes', t => shown(t.writes_rate, rate), 'number'],
-    ['since the start', t => whole(ever(t)), 'number'], ['on disk', t => size(t.bytes), 'number']],
-  tables.filter(t => !isSystem(t) || requests(t) || t.bytes).sort(orders[choices.order]), 'There are none.', 'By', choice('order', 'requests', 'requests'), choice('order', 'size', 'size'));
+    ['total requests', t => whole(ever(t)), 'number'], ['on disk', t => size(t.bytes), 'number']],
+  tables.filter(t => !isSystem(t) || requests(t) || t.bytes).sort(orders[choices.order]), 'No tables.', 'Sort by', choice('order', 'requests', 'requests'), choice('order', 'size', 'size'));
 }
 
 // One row of those that several shards tell.
@@ -285,10 +308,10 @@ function merged(rows, keyOf, merge) {
 function showSlow(shards) {
   const rows = merged(shards.flatMap(s => s.slow), q => [q.text, q.keyspace, q.in_batch],
     (a, b) => ({ count: a.count + b.count, max_us: Math.max(a.max_us, b.max_us), ago_us: Math.min(a.ago_us, b.ago_us) }));
-  const bound = shards[0].slow_us, note = q => [q.in_batch ? 'last of a batch' : '', q.text.includes(`${q.keyspace}.`) ? '' : q.keyspace].filter(Boolean).join(', ');
-  showList('slow', [['statement', q => [make('code', {}, q.text), ' ', make('small', {}, note(q))]], ['times', q => whole(q.count), 'number'], ['slowest', q => latency(q.max_us), 'number'],
-    ['last', q => `${duration(q.ago_us / 1e6)} ago`, 'number']], rows.sort((a, b) => a.ago_us - b.ago_us),
-  bound ? `None has taken more than ${latency(bound)}.` : 'They are not noted: slow_query_log_timeout is 0.', `Those of more than ${latency(bound)}.`);
+  const bound = shards[0].slow_us, note = q => [q.in_batch ? 'last statement of a batch' : '', q.text.includes(`${q.keyspace}.`) ? '' : q.keyspace].filter(Boolean).join(', ');
+  showList('slow', [['statement', q => [make('code', {}, q.text), ' ', make('small', {}, note(q))]], ['count', q => whole(q.count), 'number'], ['slowest', q => latency(q.max_us), 'number'],
+    ['last seen', q => `${duration(q.ago_us / 1e6)} ago`, 'number']], rows.sort((a, b) => a.ago_us - b.ago_us),
+  bound ? `No query has taken longer than ${latency(bound)}.` : 'Slow queries are not recorded, because slow_query_log_timeout is 0.', `Queries that took longer than ${latency(bound)}.`);
 }
 
 function clientsOf(shards) {
@@ -299,41 +322,41 @@ function clientsOf(shards) {
 function showClients(clients, others) {
   showList('clients', [['address', c => [c.address, make('small', {}, c.tls ? ' TLS' : '')]], ['role', c => c.user], ['driver', c => `${c.driver_name} ${c.driver_version}`.trim()],
     ['connections', c => whole(c.connections), 'number'], ['requests', c => shown(c.requests_rate, rate), 'number']],
-  clients.sort((a, b) => b.requests_rate - a.requests_rate || b.connections - a.connections), 'None is connected.', others ? `${count(others, 'more connection')} of other clients.` : '');
+  clients.sort((a, b) => b.requests_rate - a.requests_rate || b.connections - a.connections), 'No clients are connected.', others ? `${count(others, 'more connection')} from other clients.` : '');
 }
 
 function showRunning(o, { repairs, replication }) {
   const own = new Set(repairs.own.map(r => r.id));
   const rows = [
-    ...o.members.filter(m => m.progress).map(m => [`${m.address} ${{ JOINING: 'joins', LEAVING: 'leaves' }[m.state] || 'has missed ranges'}`, m.progress]),
-    ...(replication ? [['Keyspaces get another replication', replication]] : []),
-    ...repairs.own.map(r => [`${r.moves ? 'Move' : r.automatic ? 'Automatic repair' : 'Repair'} of ${r.keyspace}`, [make('progress', { max: 100, value: r.progress.percent }),
-      `${percent(r.progress.percent)}, ${count(r.progress.rows_moved, 'row')} moved in ${duration(Math.max(0, o.now_s - r.started_ms / 1000))}`]]),
-    ...repairs.sessions.filter(s => !own.has(s.parent)).map(s => [`Repair of ${s.keyspace}.${s.table}`, `led by ${s.coordinator}, for ${duration(s.age_s)}`])];
-  showList('running', [['what', r => r[0]], ['how far', r => r[1]]], rows, 'Nothing.');
+    ...o.members.filter(m => m.progress).map(m => [`${m.address} ${{ JOINING: 'is joining', LEAVING: 'is leaving' }[m.state] || 'has missed ranges'}`, m.progress]),
+    ...(replication ? [['Replication change', replication]] : []),
+    ...repairs.own.map(r => [`${r.moves ? 'Streaming' : r.automatic ? 'Automatic repair' : 'Repair'} of ${r.keyspace}`, [make('progress', { max: 100, value: r.progress.percent }),
+      `${percent(r.progress.percent)}, ${count(r.progress.rows_moved, 'row')} transferred in ${duration(Math.max(0, o.now_s - r.started_ms / 1000))}`]]),
+    ...repairs.sessions.filter(s => !own.has(s.parent)).map(s => [`Repair of ${s.keyspace}.${s.table}`, `coordinated by ${s.coordinator}, running for ${duration(s.age_s)}`])];
+  showList('running', [['operation', r => r[0]], ['progress', r => r[1]]], rows, 'No operations are running.');
 }
 
 // --- Hints
 
 function showHints(o) {
   const name = id => (o.members.find(m => m.host_id === id) || { address: id }).address;
-  const columns = [['for', h => name(h.host_id)], ['hints', h => (h.more ? 'more than ' : '') + whole(h.count), 'number'], ['oldest', h => duration(h.oldest_s), 'number']];
-  put('hints', o.hints.length ? table(columns, o.hints) : make('p', { class: 'empty' }, 'None wait.'),
-    chart('Waiting', [{ name: 'hints', values: o.history.hints }], n => Math.round(n).toLocaleString('en'), o.history.at_s, o.now_s));
+  const columns = [['target node', h => name(h.host_id)], ['hints', h => (h.more ? 'more than ' : '') + whole(h.count), 'number'], ['oldest', h => duration(h.oldest_s), 'number']];
+  put('hints', o.hints.length ? table(columns, o.hints) : make('p', { class: 'empty' }, 'No hints are pending.'),
+    chart('Pending hints', [{ name: 'hints', values: o.history.hints }], n => Math.round(n).toLocaleString('en'), o.history.at_s, o.now_s));
 }
 
 // --- Repair
 
 function heatClass(value, grace, now, born) {
-  if (value === false) return ['none', 'not of this node'];
-  if (value === null) return [now - born > grace ? 'late' : 'never', `never repaired with all replicas, there for ${duration(now - born)}`];
+  if (value === false) return ['none', 'not replicated on this node'];
+  if (value === null) return [now - born > grace ? 'late' : 'never', `never repaired with all replicas; created ${duration(now - born)} ago`];
   const part = (now - value) / (grace || 1);
   return [part > 1 ? 'late' : `a${Math.min(3, Math.floor(part * 4))}`, `repaired ${duration(now - value)} ago, ${Math.round(part * 100)} % of gc_grace`];
 }
 
 function showRepair(o) {
   if (o.repair.length === 0) {
-    $('repair').replaceChildren(make('p', { class: 'empty' }, 'No table here has more than one replica.'));
+    $('repair').replaceChildren(make('p', { class: 'empty' }, 'No table on this node has more than one replica.'));
     return;
   }
   const isSystem = t => t.keyspace.startsWith('system_');
@@ -343,11 +366,11 @@ function showRepair(o) {
       const [style, text] = heatClass(b, t.gc_grace_s, o.now_s, t.born_s);
       return make('td', { class: `cell ${style}` }, make('div', { title: `${t.keyspace}.${t.table}, part ${i + 1} of ${t.bins.length}: ${text}` }));
     }), make('td', { 'data-label': 'oldest' }, t.oldest_s === null ? 'never' : `${duration(o.now_s - t.oldest_s)} ago`)));
-  const key = [['a0', 'fresh'], ['a1', '¼ of gc_grace'], ['a2', '½'], ['a3', '¾'], ['late', 'overdue'], ['never', 'never'], ['none', 'not of this node']];
-  const state = !a.enabled ? 'off' : a.paused ? 'paused' : a.running ? `${count(a.running, 'range')} under way` : 'on';
-  const automatic = `Automatic repair: ${state}${a.overdue ? `, ${count(a.overdue, 'range')} overdue` : ''}. ${count(a.rows_moved, 'row')} moved since the start.`;
+  const key = [['a0', 'under 25 % of gc_grace'], ['a1', '25–50 %'], ['a2', '50–75 %'], ['a3', '75–100 %'], ['late', 'overdue'], ['never', 'never repaired'], ['none', 'not replicated on this node']];
+  const state = !a.enabled ? 'off' : a.paused ? 'paused' : a.running ? `${count(a.running, 'range')} in progress` : 'on';
+  const automatic = `Automatic repair: ${state}${a.overdue ? `, ${count(a.overdue, 'range')} overdue` : ''}. ${count(a.rows_moved, 'row')} transferred since the node started.`;
   put('repair', make('p', { class: a.enabled && !a.overdue ? 'empty' : 'empty attention' }, automatic), make('div', { class: 'heat' }, make('table', {},
-    make('tr', { class: 'head' }, make('th', {}, 'table'), make('th', { class: 'number' }, 'gc_grace'), make('th', { colspan: o.repair[0].bins.length }, 'ring, from −2⁶³ to 2⁶³'), make('th', {}, 'oldest')), ...rows)),
+    make('tr', { class: 'head' }, make('th', {}, 'table'), make('th', { class: 'number' }, 'gc_grace'), make('th', { colspan: o.repair[0].bins.length }, 'token range, from −2⁶³ to 2⁶³'), make('th', {}, 'oldest')), ...rows)),
     make('div', { class: 'key heat' }, ...key.map(([style, text]) => make('span', {}, make('span', { class: `cell ${style}` }, make('div')), text))));
 }
 
@@ -360,7 +383,7 @@ function show() {
   showNode(o);
   showHealth(o.health);
   showTotals(o.members);
-  showRing(o.members);
+  showRing(o.members, o.ownership);
   showCharts(o.history, o.now_s);
   showTables(tables);
   showSlow(activity.shards);

@@ -66,22 +66,54 @@ static json_t *told_json(const struct control *c, const struct member *m)
                      troubles_json(c, &m->host_id));
 }
 
+/* Appends the effective ownership of each member in ks, in the order of members_json(). */
+static void add_ownership(struct admin_request *r, const struct keyspace *ks, json_t *list)
+{
+    const struct control *c = r->admin->control;
+    const struct view_keyspace *placed = ks ? view_keyspace(c->view, ks->name) : NULL;
+    if (placed == NULL || placed->placement == NULL)
+        return;
+    uint32_t count;
+    const struct shown_member *all = members_shown(c, &r->arena, placed->placement, &count);
+    json_t *owns = json_array();
+    for (uint32_t i = 0; i < count; i++)
+        json_array_append_new(owns, all[i].owns < 0 ? json_null() : json_real(100 * all[i].owns));
+    json_array_append_new(list,
+                          json_pack("{s:o,s:o}", "keyspace", json_of(ks->name), "owns", owns));
+}
+
+/* One entry for each distinct replication among the user keyspaces. Without any, the entry is that
+ * of the keyspace which `nodetool status` uses. */
+static json_t *ownership_json(struct admin_request *r)
+{
+    enum { REPLICATIONS_SHOWN = 8 };
+    const struct schema *schema = r->admin->control->view->schema;
+    const struct keyspace *shown[REPLICATIONS_SHOWN], *ks;
+    const char *note;
+    json_t *list = json_array();
+    size_t count = 0;
+    for (size_t i = 0; count < REPLICATIONS_SHOWN && (ks = schema_next_keyspace(schema, &i));) {
+        bool skip = ks->is_system || ks->is_virtual;
+        for (size_t k = 0; k < count && !skip; k++)
+            skip = replication_is_same(&shown[k]->replication, &ks->replication);
+        if (skip)
+            continue;
+        shown[count++] = ks;
+        add_ownership(r, ks, list);
+    }
+    if (count == 0)
+        add_ownership(r, common_keyspace(schema, &note), list);
+    return list;
+}
+
 static json_t *members_json(struct admin_request *r)
 {
     const struct control *c = r->admin->control;
-    const char *note;
-    const struct keyspace *ks = common_keyspace(c->view->schema, &note);
-    const struct view_keyspace *placed = ks ? view_keyspace(c->view, ks->name) : NULL;
     json_t *list = json_array();
     uint32_t count;
-    const struct shown_member *replicas =
-        placed && placed->placement ? members_shown(c, &r->arena, placed->placement, &count) : NULL;
     const struct shown_member *all = members_shown(c, &r->arena, NULL, &count);
     for (uint32_t i = 0; i < count; i++) {
         json_t *o = member_json(r->admin, &all[i]);
-        json_object_set_new(o, "owns",
-                            replicas && replicas[i].owns >= 0 ? json_real(100 * replicas[i].owns)
-                                                              : json_null());
         json_object_update_new(o, told_json(c, &all[i].m));
         json_array_append_new(list, o);
     }
@@ -127,28 +159,31 @@ static void overview_answer(struct admin_request *r)
     const struct snapshot *s = r->state;
     const struct node *n = a->node;
     admin_answer(
-        r, json_pack("{s:o,s:o,s:o,s:o,s:o,s:I,s:I,s:I,s:I,s:I,s:I,s:o,s:o,s:O,s:o,s:o,s:o,s:o}",
-                     "cluster", json_of(n->cluster_name), "address", json_of_ip(n->internode), "dc",
-                     json_of(n->data_center), "rack", json_of(n->rack), "version",
-                     json_of(n->product_version), "now_s", (json_int_t)wall_s(a->now.wall),
-                     "uptime_s", (json_int_t)((a->now.mono.us - a->started.us) / 1000000),
-                     "rss_bytes", (json_int_t)s->process.rss_bytes, "level_bytes",
-                     (json_int_t)s->shards.store.level_bytes, "disk_free_bytes",
-                     (json_int_t)s->process.disk_free_bytes, "connections",
-                     (json_int_t)s->shards.sessions, "members", members_json(r), "hints",
-                     hints_json(a, s), "repair", s->ages, "autorepair", autorepair_json(&s->shards),
-                     "health", health_judge(a, s, NULL, NULL), "history", hour_json(a), "tables",
-                     tables_json(s)));
+        r,
+        json_pack("{s:o,s:o,s:o,s:o,s:o,s:I,s:I,s:I,s:I,s:I,s:I,s:o,s:o,s:O,s:o,s:o,s:o,s:o,s:o}",
+                  "cluster", json_of(n->cluster_name), "address", json_of_ip(n->internode), "dc",
+                  json_of(n->data_center), "rack", json_of(n->rack), "version",
+                  json_of(n->product_version), "now_s", (json_int_t)wall_s(a->now.wall), "uptime_s",
+                  (json_int_t)((a->now.mono.us - a->started.us) / 1000000), "rss_bytes",
+                  (json_int_t)s->process.rss_bytes, "level_bytes",
+                  (json_int_t)s->shards.store.level_bytes, "disk_free_bytes",
+                  (json_int_t)s->process.disk_free_bytes, "connections",
+                  (json_int_t)s->shards.sessions, "members", members_json(r), "hints",
+                  hints_json(a, s), "repair", s->ages, "autorepair", autorepair_json(&s->shards),
+                  "health", health_judge(a, s, NULL, NULL), "history", hour_json(a), "tables",
+                  tables_json(s), "ownership", ownership_json(r)));
 }
 
 /* What the page shows: "members": [{"host_id", "address", "dc", "rack", "up", "self", "down_s",
- * "share": percent of the tokens, "owns": percent as `nodetool status` has it, or null,
+ * "share": percent of the tokens,
  * "clock_behind_s", "tokens", "schema_agrees", "troubles": {name: cause}, "state": "NORMAL",
  * "JOINING" or "LEAVING", "progress": how far that is, "load_bytes", "free_bytes", "vitals": see
  * hour.h; each null where there is none}], "hints": [{"host_id", "count", "more", "oldest_s"}],
  * "repair": as ADMIN_REPAIR_AGES, "autorepair": {"enabled", "paused", "running", "overdue": ranges,
  * "rows_moved"}, "health": as health_judge(), "history": as hour_json(), "tables": [[keyspace,
- * name, reads, writes: as a replica, since the start, bytes on disk]], and the node itself. */
+ * name, reads, writes: as a replica, since the start, bytes on disk]], "ownership": [{"keyspace",
+ * "owns": [percent as in `nodetool status KEYSPACE`, or null, for each member]}], and the node
+ * itself. */
 void route_overview(struct admin_request *r)
 {
     snapshot_take(r, SNAPSHOT_TABLES | SNAPSHOT_HINTS | SNAPSHOT_REPAIR, overview_answer);

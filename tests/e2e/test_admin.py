@@ -304,6 +304,17 @@ def slow_queries(address, port=7199):
             if 'img' in q['text']]
 
 
+def test_ownership_is_given_for_each_replication(make_cluster):
+    cluster = make_cluster({'dc1': 2})
+    address = cluster.nodes[0]
+    session = cluster.session(address)
+    for name, factor in ('one', 1), ('two', 2), ('two_again', 2):
+        session.execute(f"CREATE KEYSPACE {name} WITH replication = {{'class': 'SimpleStrategy', "
+                        f"'replication_factor': {factor}}}")
+    ownership = api(address, 'overview')['ownership']
+    assert sorted(round(sum(k['owns'])) for k in ownership) == [100, 200]
+
+
 def test_slow_queries_and_clients_are_told_without_values(make_node, driver):
     node = make_node('--slow-query-log-timeout', '1ms')
     node.start()
@@ -383,6 +394,8 @@ def test_the_page_in_a_browser(make_cluster, tmp_path):
                                           '.map(e => e[arguments[1]])', selector, what)
         assert texts(f'tr[data-node="{second}"] a', 'href') == [f'http://{second}:7199/']
         assert texts('#members td[data-label=owns]') == ['100.0 %'] * 3
+        assert texts('#ring-legend p')[:3] == ['dc1 (outer):rack1', 'dc2 (inner):rack1',
+                                               'node is down']
         clusters.eventually(lambda: '%' in texts(f'tr[data-node="{second}"] [data-label=CPU]')[0],
                             60, 'what another node tells of itself')
         assert '/s' in texts('[data-total=reads] strong')[0]
