@@ -33,7 +33,8 @@ err_t convert_cell(const struct convert *c, const struct type *t, struct bytes c
                    struct arena *scratch, struct buf *out, bool *null, struct fail *fail) MUST_USE;
 /* Appends a row as the [value]s of a bound statement (int length, -1 for null; bytes), in the order
  * of the columns. quoted: of each cell. ERR_INVALID when the row has not count cells, a column of
- * the primary key is null, or a cell does not parse; out is then as it was. */
+ * the primary key is null, or a cell does not parse; out is then as it was. If a cell does not
+ * parse, fail->name is the name of its column. */
 err_t convert_row(const struct convert *c, const struct convert_column *columns, uint32_t count,
                   const struct bytes *cells, const bool *quoted, uint32_t cells_count,
                   struct arena *scratch, struct buf *out, struct fail *fail) MUST_USE;

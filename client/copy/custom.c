@@ -145,8 +145,8 @@ static bool plain_number(struct custom *c, const struct type *t, struct bytes te
         way = choose(&c->numbers, ways, is_plain ? POINT : 0);
     }
     if (way == 0) {
-        *out = bytes_str("WITH DECIMALSEP = '.' AND THOUSANDSSEP = ',' is for 1,250.5, and "
-                         "WITH DECIMALSEP = ',' AND THOUSANDSSEP = '.' for 1.250,5");
+        *out = bytes_str("use WITH DECIMALSEP = '.' AND THOUSANDSSEP = ',' for 1,250.5, or WITH "
+                         "DECIMALSEP = ',' AND THOUSANDSSEP = '.' for 1.250,5");
         return false;
     }
     struct buf plain = buf_in(a);

@@ -98,7 +98,8 @@ static err_t parse_dialect(struct copy_options *o, struct fail *fail)
     o->dialect.escapes_formulas = o->number[COPY_ESCAPEFORMULAS] != 0;
     if (o->dialect.escapes_formulas && o->given[COPY_ESCAPE] && !doubles_quotes)
         return fail_set(fail, ERR_INVALID,
-                        "ESCAPEFORMULAS doubles quotes, as spreadsheets expect: leave ESCAPE out");
+                        "ESCAPEFORMULAS doubles quotes, as spreadsheets expect, and cannot be used "
+                        "with ESCAPE");
     if (doubles_quotes || o->dialect.escapes_formulas)
         return OK;
     return csv_char_of(o->text[COPY_ESCAPE], "escapechar", &o->dialect.escape, fail);

@@ -136,12 +136,12 @@ static bool look_below(struct import *im, const struct header *h, struct bytes r
             full += filled[i] == below.count;
         if (full > 1) {
             copy_fail(im->j,
-                      "%s was left out: line %llu names columns, but those above it look like "
-                      "rows\n",
+                      "%s was skipped: line %llu looks like a header, but the lines above it look "
+                      "like rows\n",
                       copy_source_name(s), (unsigned long long)s->line);
             return false;
         }
-        copy_warn(im->j, "the header of %s is in line %llu; what is above it was left out\n",
+        copy_warn(im->j, "the header of %s is in line %llu; the lines above it were skipped\n",
                   copy_source_name(s), (unsigned long long)s->line);
         *found_out = copy_source_mark(s, raw);
         im->titles += n;
@@ -168,7 +168,9 @@ static bool read_header(struct import *im, struct bytes *raw, struct header *out
     if (other) {
         csv_reader_delimit(&s->csv, (struct csv_char){{(uint8_t)other}, 1});
         s->delimited = true;
-        copy_warn(j, "%s has %s between its cells and was read so; WITH DELIMITER = %s says it\n",
+        copy_warn(j,
+                  "%s uses %s as its delimiter and was read that way; specify WITH DELIMITER = %s "
+                  "to avoid this warning\n",
                   copy_source_name(s), delimiter_name(other), delimiter_name(other));
     }
     copy_source_return(s, at, raw);
@@ -187,8 +189,8 @@ static void compare_with_list(struct import *im, const struct header *h)
         for (uint32_t k = 0; k < j->names_count; k++)
             if (k != i && bytes_equal(j->names[k], name)) {
                 copy_warn(j,
-                          "%s has '%.*s' where the list of columns has '%.*s'; cells were taken in "
-                          "the order of the list: %s\n",
+                          "%s has '%.*s' where the column list has '%.*s'; fields were read in the "
+                          "order of the list: %s\n",
                           copy_source_name(&im->source), BYTES_FMT(name), BYTES_FMT(j->names[i]),
                           arena_cstr(&j->arena, joined(j, j->names, j->names_count)));
                 return;
@@ -209,8 +211,8 @@ static void warn_of_header(struct import *im, const struct header *h)
 {
     struct copy_job *j = im->j;
     copy_warn(j,
-              "the header of %s has '%.*s', which is no column; cells were taken in the table's "
-              "order: %s\n",
+              "the header of %s has '%.*s', which is not a column; fields were read in the table's "
+              "column order: %s\n",
               copy_source_name(&im->source), BYTES_FMT(h->cells[h->wrong]),
               arena_cstr(&j->arena, joined(j, j->names, j->names_count)));
 }
@@ -231,12 +233,12 @@ static bool leave_out_unknown(struct import *im, struct header *h)
     h->wrong = header_wrong(h->column, h->skip, h->count);
     if (h->wrong < h->count) {
         copy_fail(j,
-                  "%s was left out: its header has '%.*s' twice; a list of columns behind the "
-                  "table's name says which is which\n",
+                  "%s was skipped: its header has '%.*s' twice; add a column list after the table "
+                  "name to assign the fields\n",
                   copy_source_name(&im->source), BYTES_FMT(h->cells[h->wrong]));
         return false;
     }
-    copy_warn(j, "%.*s of %s is no column and was left out\n", BYTES_FMT(buf_bytes(&names)),
+    copy_warn(j, "%.*s of %s is not a column and was skipped\n", BYTES_FMT(buf_bytes(&names)),
               copy_source_name(&im->source));
     return true;
 }
@@ -269,7 +271,7 @@ bool columns_of_header(struct import *im, struct bytes raw)
     if (h.count == 1 && j->names_count > 1)
         other = header_delimiter(&im->source.csv.dialect, raw, 0);
     if (other) {
-        copy_fail(j, "%s has %s between its cells: WITH DELIMITER = %s\n",
+        copy_fail(j, "%s uses %s as its delimiter: specify WITH DELIMITER = %s\n",
                   copy_source_name(&im->source), delimiter_name(other), delimiter_name(other));
         return false;
     }
@@ -299,7 +301,7 @@ static const char *cells_by_header(struct import *im, const struct header *h, st
         out->skip[i] = h->skip[i];
         used += h->skip[i];
     }
-    return used == h->count ? NULL : "has a column that the first file has not";
+    return used == h->count ? NULL : "has a column that the first file does not have";
 }
 
 /* COPY TO with MAXOUTPUTSIZE writes a header into the first of its files only. */
@@ -328,7 +330,7 @@ bool columns_next_header(struct import *im, struct bytes *raw)
         copy_source_skip_file(&im->source);
         return true;
     }
-    const char *why = "names what is no column, unlike that of the first file";
+    const char *why = "has a name that is not a column, unlike the header of the first file";
     if (h.wrong == h.count)
         why = cells_by_header(im, &h, &im->cells_at);
     else if (!im->by_header) {
@@ -339,7 +341,7 @@ bool columns_next_header(struct import *im, struct bytes *raw)
         im->rewrite = true;
         return true;
     }
-    copy_fail(j, "%s was left out: its header %s\n", copy_source_name(&im->source), why);
+    copy_fail(j, "%s was skipped: its header %s\n", copy_source_name(&im->source), why);
     copy_source_skip_file(&im->source);
     return true;
 }
@@ -364,8 +366,8 @@ void columns_check_first(struct import *im)
     struct header h = match_header(im);
     if (h.wrong == h.count && !h.skip[0])
         copy_warn(j,
-                  "the first line of %s names columns, but was taken for a row; WITH HEADER = true "
-                  "says that it is none\n",
+                  "the first line of %s looks like a header, but was read as a row; specify WITH "
+                  "HEADER = true to skip it\n",
                   copy_source_name(&im->source));
 }
 
@@ -391,12 +393,12 @@ void columns_hint(struct import *im, struct bytes raw)
         return;
     char other = cells < expected ? header_delimiter(d, raw, expected) : 0;
     if (other) {
-        copy_warn(im->j, "%s seems to have %s between its cells: WITH DELIMITER = %s\n",
+        copy_warn(im->j, "%s seems to use %s as its delimiter: specify WITH DELIMITER = %s\n",
                   copy_source_name(&im->source), delimiter_name(other), delimiter_name(other));
     } else if (has_escape(d, raw)) {
         copy_warn(im->j,
-                  "in line %llu of %s, %.*s takes the meaning from what is behind it; "
-                  "WITH ESCAPE = '%.*s' is for files where it does not\n",
+                  "in line %llu of %s, %.*s escapes the character after it; specify WITH ESCAPE = "
+                  "'%.*s' if it is an ordinary character in this file\n",
                   (unsigned long long)im->source.line, copy_source_name(&im->source),
                   (int)d->escape.n, d->escape.p, (int)d->quote.n, d->quote.p);
     } else {
@@ -418,11 +420,11 @@ void columns_check_times(struct import *im, const struct bytes *cells)
                        n / 100 % 100 <= 12 && n % 100 >= 1 && n % 100 <= 31;
         if (cell.n == 8 && !is_date)
             continue;
-        copy_warn(im->j, "%.*s in line %llu of %s was taken for milliseconds since 1970; %s\n",
+        copy_warn(im->j, "%.*s in line %llu of %s was read as milliseconds since 1970; %s\n",
                   BYTES_FMT(cell), (unsigned long long)im->source.line,
                   copy_source_name(&im->source),
                   is_date ? "WITH DATETIMEFORMAT = '%Y%m%d' reads it as a date"
-                          : "if these are seconds they lack three zeros");
+                          : "if the values are seconds, multiply them by 1000");
         im->times_warned = true;
     }
 }

@@ -1,6 +1,7 @@
 /* Rows on their way to the server: slots, requests, answers, failures and what becomes of them. See
  * copy_from.c for the whole. */
 #include "client/shell/copy_from_priv.h"
+#include "client/shell/files.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -31,6 +32,11 @@ void flight_say(struct import *im)
     for (uint32_t i = 0; i < im->tallies_count; i++) {
         struct buf text = {0};
         put_line(im->tallies[i].text, &text);
+        if (im->tallies[i].place.n) {
+            buf_put_str(&text, im->tallies[i].rows > 1 ? " (first in " : " (");
+            put_line(im->tallies[i].place, &text);
+            buf_u8(&text, ')');
+        }
         copy_fail(im->j, "Failed to import %llu rows: %.*s\n",
                   (unsigned long long)im->tallies[i].rows, BYTES_FMT(buf_bytes(&text)));
         buf_free(&text);
@@ -39,7 +45,7 @@ void flight_say(struct import *im)
     im->tallies_count = 0;
 }
 
-void flight_tally(struct import *im, struct bytes text, uint64_t rows)
+static void tally_at(struct import *im, struct bytes text, struct bytes place, uint64_t rows)
 {
     for (uint32_t i = 0; i < im->tallies_count; i++)
         if (bytes_equal(im->tallies[i].text, text)) {
@@ -48,9 +54,16 @@ void flight_tally(struct import *im, struct bytes text, uint64_t rows)
         }
     if (im->tallies_count == TALLIES)
         flight_say(im);
-    uint8_t *copy = xmalloc(text.n + 1);
+    uint8_t *copy = xmalloc(text.n + place.n + 1);
     memcpy(copy, text.p, text.n);
-    im->tallies[im->tallies_count++] = (struct tally){bytes_of(copy, text.n), rows};
+    memcpy(copy + text.n, place.p, place.n);
+    im->tallies[im->tallies_count++] =
+        (struct tally){bytes_of(copy, text.n), bytes_of(copy + text.n, place.n), rows};
+}
+
+void flight_tally(struct import *im, struct bytes text, uint64_t rows)
+{
+    tally_at(im, text, bytes_str(""), rows);
 }
 
 static bool open_error_file(struct import *im)
@@ -115,11 +128,18 @@ static void check_exceeded(struct import *im)
         exceeded(im, "parse", im->parse_errors, o->number[COPY_MAXPARSEERRORS]);
 }
 
-void flight_parse_error(struct import *im, struct bytes message, struct bytes raw)
+void flight_parse_error(struct import *im, const struct fail *why, struct bytes raw)
 {
     struct bytes text = arena_printf(&im->scratch, "ParseError - %.*s,  given up without retries",
-                                     BYTES_FMT(message));
-    flight_tally(im, text, 1);
+                                     BYTES_FMT(why->message));
+    const char *path = im->source.path;
+    struct buf place = buf_in(&im->scratch);
+    buf_printf(&place, "line %llu of ", (unsigned long long)im->source.line);
+    buf_put_bytes(&place,
+                  path ? quote_as_python(bytes_str(path), &im->scratch) : bytes_str("STDIN"));
+    if (why->name.n)
+        buf_printf(&place, ", column '%.*s'", BYTES_FMT(why->name));
+    tally_at(im, text, buf_bytes(&place), 1);
     write_failed(im, raw);
     im->parse_errors++;
     im->rows_failed++;

@@ -245,12 +245,10 @@ static void explain_bytes(struct import *im, struct bytes raw, struct fail *fail
         line += raw.p[i] == '\n';
     }
     if (im->not_utf8.p == NULL)
-        im->not_utf8 =
-            arena_printf(&im->j->arena,
-                         "Text that is no UTF-8, first in line %zu of %s, byte %zu (0x%02x); "
-                         "ENCODING = 'latin1' or "
-                         "'cp1252' reads Latin-1 or Windows' form of it",
-                         line, copy_source_name(&im->source), column, raw.p[at]);
+        im->not_utf8 = arena_printf(&im->j->arena,
+                                    "Invalid UTF-8, first in line %zu of %s, byte %zu (0x%02x); "
+                                    "ENCODING = 'latin1' or 'cp1252' reads Latin-1 or Windows-1252",
+                                    line, copy_source_name(&im->source), column, raw.p[at]);
     fail->message = im->not_utf8;
 }
 
@@ -281,7 +279,7 @@ static void take_record(struct import *im, struct bytes raw)
     if (im->rewrite || im->source.delimited)
         raw = in_first_form(im);
     if (err != OK) {
-        flight_parse_error(im, fail.message, raw);
+        flight_parse_error(im, &fail, raw);
         im->taken++;
         return;
     }
@@ -652,7 +650,7 @@ static bool set_up(struct import *im)
                                    .zone_offset_s = local_offset};
     char unknown = strptime_unknown(o->text[COPY_DATETIMEFORMAT]);
     if (unknown && o->given[COPY_DATETIMEFORMAT]) {
-        copy_fail(j, "DATETIMEFORMAT: %%%c is not known to COPY FROM\n", unknown);
+        copy_fail(j, "DATETIMEFORMAT: %%%c is not supported by COPY FROM\n", unknown);
         return false;
     }
     im->prepared = o->number[COPY_PREPAREDSTATEMENTS] != 0;
@@ -725,7 +723,7 @@ static void say_end(struct import *im)
              (long long)(j->meter.total - im->rows_failed), im->source.files,
              BYTES_FMT(buf_bytes(&interval)), (long long)im->skipped);
     if (im->stop && im->taken > 0)
-        copy_say(j, "Stopped after %lld records; SKIPROWS=%lld goes on behind them.\n",
+        copy_say(j, "Stopped after %lld records; use SKIPROWS=%lld to continue after them.\n",
                  (long long)im->taken, (long long)(im->taken + im->titles));
 }
 

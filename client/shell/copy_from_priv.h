@@ -55,7 +55,8 @@ struct chunk {
 };
 /* Messages of failures and how many rows each stands for: many rows, one line. */
 struct tally {
-    struct bytes text; /* malloc'ed */
+    struct bytes text;  /* malloc'ed */
+    struct bytes place; /* of the first row in its file; shares text's allocation; may be empty */
     uint64_t rows;
 };
 
@@ -149,7 +150,7 @@ err_t customs_read(struct import *im, const struct bytes **cells, struct fail *f
 void flight_tally(struct import *im, struct bytes text, uint64_t rows);
 void flight_say(struct import *im);
 /* A record that is no row: counted, said, and written to ERRFILE. */
-void flight_parse_error(struct import *im, struct bytes message, struct bytes raw);
+void flight_parse_error(struct import *im, const struct fail *why, struct bytes raw);
 /* The values of a converted row, which are behind their lengths, into values[0 … columns_count). */
 void flight_row_values(const struct import *im, struct bytes row, struct bytes *values);
 

@@ -114,7 +114,7 @@ static enum copy_read next_file(struct copy_source *s, struct buf *why)
     }
     const char *name = *s->matches++, *path = path_now(s, name);
     if (path == NULL) {
-        buf_printf(why, "%s is left out: this COPY writes its failed rows there", name);
+        buf_printf(why, "%s is skipped: this COPY writes its failed rows there", name);
         return COPY_READ_ERROR;
     }
     s->fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -210,7 +210,8 @@ static bool decode(struct copy_source *s, struct buf *why)
     memmove(s->coded.p, s->coded.p + used, s->coded.n);
     if (!bad && (s->coded.n == 0 || !s->end_of_file))
         return true;
-    buf_printf(why, "%s has bytes that are no %s", copy_source_name(s), encoding_name(s->encoding));
+    buf_printf(why, "%s has bytes that are not valid %s", copy_source_name(s),
+               encoding_name(s->encoding));
     return false;
 }
 
@@ -230,10 +231,10 @@ static bool start(struct copy_source *s, struct buf *why)
     if (s->encoding == ENCODING_UTF8)
         return true;
     if (mark)
-        copy_warn(s->job, "%s is in %s and read as such\n", copy_source_name(s),
+        copy_warn(s->job, "%s is encoded in %s and is read that way\n", copy_source_name(s),
                   encoding_name(s->encoding));
     if (s->fd < 0 && s->encoding != ENCODING_LATIN1 && s->encoding != ENCODING_CP1252) {
-        buf_printf(why, "%s is read from files only", encoding_name(s->encoding));
+        buf_printf(why, "%s can be read only from files", encoding_name(s->encoding));
         return false; /* lines of input end in one byte */
     }
     buf_put_bytes(&s->coded, bytes_of(s->in.p + mark, s->in.n - mark));
@@ -386,7 +387,8 @@ enum copy_read copy_source_next(struct copy_source *s, struct bytes *raw, struct
                 continue;
             s->first = s->at_start;
             if (s->csv.unclosed)
-                copy_warn(s->job, "%s ends inside of quotes that open in line %llu or later\n",
+                copy_warn(s->job,
+                          "%s ends inside a quoted field that starts in line %llu or later\n",
                           copy_source_name(s), (unsigned long long)s->line);
             if (!s->at_start)
                 return r;

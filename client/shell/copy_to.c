@@ -282,7 +282,7 @@ static void on_answer(void *context, struct connection *c, const struct connecti
         if (page.opcode == OPCODE_ERROR)
             copy_put_error(&page, &text);
         else
-            buf_put_str(&text, "an answer that was not asked for");
+            buf_put_str(&text, "an unexpected response");
         range_fail(ex, r, buf_bytes(&text), page.error_code >= 0x2000 && page.error_code < 0x2500);
     }
 }
@@ -437,14 +437,14 @@ static void warn_of_times(struct export *ex)
     if (!any || j->quiet)
         return;
     if (!has_directive(format, "zZ"))
-        copy_warn(
-            j,
-            "DATETIMEFORMAT '%.*s' has no time zone: times are written in UTC, but COPY FROM takes "
-            "them for local ones; %%z adds it\n",
-            BYTES_FMT(format));
+        copy_warn(j,
+                  "DATETIMEFORMAT '%.*s' has no time zone: times are written in UTC, but COPY FROM "
+                  "reads them as local times; add %%z to include the zone\n",
+                  BYTES_FMT(format));
     if (!has_directive(format, "f") && !j->options.given[COPY_DATETIMEFORMAT])
         copy_warn(j,
-                  "cqlshrc's time_format '%.*s' has no milliseconds; DATETIMEFORMAT = '%s' has\n",
+                  "cqlshrc's time_format '%.*s' has no milliseconds; use DATETIMEFORMAT = '%s' to "
+                  "keep them\n",
                   BYTES_FMT(format), COPY_TIME_FORMAT);
 }
 

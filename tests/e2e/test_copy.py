@@ -186,7 +186,7 @@ def test_formulas_can_be_escaped(shell, cql, keyspace, tmp_path):
     done = shell(f"COPY {table} FROM 'x.csv' {options}")
     assert done.status == 0 and not done.err, done
     assert {row[0]: row[1] for row in cql.execute('SELECT * FROM x')} == texts
-    assert b'leave ESCAPE out' in shell(f"COPY {table} TO 'x.csv' {options} AND ESCAPE='^'").err
+    assert b'cannot be used with ESCAPE' in shell(f"COPY {table} TO 'x.csv' {options} AND ESCAPE='^'").err
 
 
 @pytest.mark.parametrize('options', ['', "WITH ESCAPE='\"'", "WITH NULL='NULL'",
@@ -260,15 +260,15 @@ PLAIN = 'a,b,c\n1,Ada,"She said ""yes"""\n2,Zoë,C:\\temp\n3,Grace,"two\nlines"\
     ('other case', PLAIN.replace('a,b,c', 'A, B ,C').encode(), ''),
     ('other order',
      b'c,a,b\n"She said ""yes""",1,Ada\nC:\\temp,2,Zo\xc3\xab\n"two\nlines",3,Grace\n,4,Ann\n', ''),
-    ('semicolons', PLAIN.replace(',', ';').encode(), "'x.csv' has ';' between its cells"),
-    ('tabs', PLAIN.replace(',', '\t').encode('utf-16'), "'x.csv' has '\\t' between its cells"),
+    ('semicolons', PLAIN.replace(',', ';').encode(), "'x.csv' uses ';' as its delimiter"),
+    ('tabs', PLAIN.replace(',', '\t').encode('utf-16'), "'x.csv' uses '\\t' as its delimiter"),
     ('named delimiter', b'sep=;\r\n' + PLAIN.replace(',', ';').encode(), ''),
     ('a title', ('People,,\n,,\n' + PLAIN).encode(), "the header of 'x.csv' is in line 3"),
     ('comments', ('# a, b and c\n#made,by,hand\nb\n' + PLAIN).encode(), 'is in line 4'),
     ('a title and semicolons', ('People, all;;\n' + PLAIN.replace(',', ';')).encode('utf-16'),
      'is in line 2'),
     ('another column', re.sub(r'([cp"])\n|(?<=Ann,)\n', r'\1,z\n', PLAIN).encode(),
-     "'z' of 'x.csv' is no column and was left out"),
+     "'z' of 'x.csv' is not a column and was skipped"),
 ])
 def test_files_of_spreadsheets(shell, cql, table, tmp_path, name, content, said):
     (tmp_path / 'x.csv').write_bytes(content)
@@ -282,22 +282,22 @@ def test_other_encodings_are_named(shell, cql, table, tmp_path):
     (tmp_path / 'x.csv').write_bytes('1,a,b\n2,Ann,"x\nZoë"\n3,ë,€\n'.encode('cp1252'))
     done = shell(f"COPY {table} FROM 'x.csv'")
     assert done.status == 2 and done.imported == 1, done
-    assert b"no UTF-8, first in line 3 of 'x.csv', byte 3 (0xeb); ENCODING = 'latin1'" in done.err and done.err.count(b'ParseError') == 1, done
+    assert b"Invalid UTF-8, first in line 3 of 'x.csv', byte 3 (0xeb); ENCODING = 'latin1'" in done.err and done.err.count(b'ParseError') == 1, done
     assert shell(f"COPY {table} FROM 'x.csv' WITH ENCODING='cp1252'").status == 0
     assert rows(cql) == [(1, 'a', 'b'), (2, 'Ann', 'x\nZoë'), (3, 'ë', '€')]
     (tmp_path / 'x.csv').write_bytes(b'\xff\xfe1\0,\0a\0,\0\0\xdc\n\0')
     done = shell(f"COPY {table} FROM 'x.csv'")
-    assert done.status == 2 and b"'x.csv' has bytes that are no UTF-16" in done.err, done
+    assert done.status == 2 and b"'x.csv' has bytes that are not valid UTF-16" in done.err, done
 
 
 @pytest.mark.parametrize('header, statement, expected, said', [
     ('a,c,b', '{t}', (1, 'y', 'x'), ''),
     ('b,a', '{t}', (2, '1', None), ''),
-    ('a,c,name', '{t}', (1, None, 'x'), "'name' of 'x.csv' is no column and was left out"),
-    ('a,name,c', '{t}', (1, 'x', 'y'), "the header of 'x.csv' has 'name', which is no column; "
-                                       "cells were taken in the table's order: a, b, c"),
-    ('a,c,b', '{t} (a, b, c)', (1, 'x', 'y'), "'x.csv' has 'c' where the list of columns has 'b'; "
-                                              "cells were taken in the order of the list: a, b, c"),
+    ('a,c,name', '{t}', (1, None, 'x'), "'name' of 'x.csv' is not a column and was skipped"),
+    ('a,name,c', '{t}', (1, 'x', 'y'), "the header of 'x.csv' has 'name', which is not a "
+                                       "column; fields were read in the table's column order: a, b, c"),
+    ('a,c,b', '{t} (a, b, c)', (1, 'x', 'y'), "'x.csv' has 'c' where the column list has 'b'; "
+                                              "fields were read in the order of the list: a, b, c"),
     ('id,first,last', '{t} (a, b, c)', (1, 'x', 'y'), ''),
     ('a,c,b', '{t} (a, c, b)', (1, 'y', 'x'), ''),
 ])
@@ -310,7 +310,7 @@ def test_headers_and_lists(shell, cql, table, tmp_path, header, statement, expec
 
 def test_headers_that_leave_doubt(shell, cql, table, tmp_path):
     for text, said in (('a,b,b\n1,x,y\n', b"its header has 'b' twice"),
-                       ('i,j,k\n1,x,y\na,c,b\n2,x,y\n', b'those above it look like rows')):
+                       ('i,j,k\n1,x,y\na,c,b\n2,x,y\n', b'the lines above it look like rows')):
         (tmp_path / 'x.csv').write_text(text)
         done = shell(f"COPY {table} FROM 'x.csv' WITH HEADER=true")
         assert done.status == 2 and said in done.err and rows(cql) == [], done
@@ -353,7 +353,7 @@ def test_headers_without_a_key_and_headers_taken_for_rows(shell, cql, keyspace, 
     cql.execute('CREATE TABLE names (id text PRIMARY KEY, name text)')
     (tmp_path / 'x.csv').write_text('id,name\n1,x\n')
     done = shell(f"COPY {keyspace}.names FROM 'x.csv'")
-    assert b"the first line of 'x.csv' names columns, but was taken for a row; WITH HEADER = true" in done.err, done
+    assert b"the first line of 'x.csv' looks like a header, but was read as a row; specify WITH HEADER = true" in done.err, done
     (tmp_path / 'x.csv').write_text('id,name,other\n1,x,5\n')
     done = shell(f"COPY {keyspace}.names FROM 'x.csv' WITH HEADER=true AND SKIPCOLS='other'")
     assert done.status == 0 and done.err == b'' and ('1', 'x') in rows(cql, table='names'), done
@@ -366,7 +366,7 @@ def test_each_file_has_a_header_of_its_own(shell, cql, table, tmp_path):
     (tmp_path / '4.csv').write_text('a,b,c\n4,b,c\n')
     done = shell(f"COPY {table} FROM '*.csv' WITH HEADER=true AND ERRFILE='failed'")
     assert done.status == 2 and rows(cql) == [(i, 'b', 'c') for i in (1, 2, 4)], done
-    assert b"'3.csv' was left out: its header lacks a column of the first file" in done.err, done
+    assert b"'3.csv' was skipped: its header lacks a column of the first file" in done.err, done
     # What failed is there in the first file's order, with its header, to be read by the same
     # statement.
     assert (tmp_path / 'failed').read_bytes() == b'a,b,c\r\nx,"",bad\r\n'
@@ -378,10 +378,10 @@ def test_what_delimiters_and_escapes_may_be(shell, cql, table, tmp_path):
     (tmp_path / 'x.csv').write_text('1;x;y\n')
     done = shell(f"COPY {table} FROM 'x.csv'")
     assert done.status == 2, done
-    assert b"'x.csv' seems to have ';' between its cells: WITH DELIMITER = ';'" in done.err, done
+    assert b"'x.csv' seems to use ';' as its delimiter: specify WITH DELIMITER = ';'" in done.err, done
     (tmp_path / 'x.csv').write_text('2,C:\\dir\\,y\n')
     done = shell(f"COPY {table} FROM 'x.csv'")
-    assert done.status == 2 and b"in line 1 of 'x.csv', \\ takes the meaning" in done.err, done
+    assert done.status == 2 and b"in line 1 of 'x.csv', \\ escapes the character after it" in done.err, done
     assert shell(f"COPY {table} FROM 'x.csv' WITH ESCAPE='\"'").status == 0
     assert rows(cql) == [(1, 'x', 'y'), (2, 'C:\\dir\\', 'y')]
 
@@ -402,7 +402,7 @@ def test_times_without_a_zone_are_local(shell, cql, keyspace, tmp_path):
 
 @pytest.mark.parametrize('cell, said', [
     ('20240102', "DATETIMEFORMAT = '%Y%m%d' reads it as a date"),
-    ('1704164645', 'if these are seconds they lack three zeros'),
+    ('1704164645', 'if the values are seconds, multiply them by 1000'),
     ('1704164645000', None), ('86400000', None), ('2024-01-02', None)])
 def test_times_that_are_hardly_milliseconds(shell, cql, keyspace, tmp_path, cell, said):
     cql.execute('CREATE TABLE when_ (a int PRIMARY KEY, b timestamp)')
@@ -452,7 +452,7 @@ def test_errors_are_counted_said_and_written(shell, cql, table, tmp_path):
     assert "Failed to import 1 rows: ParseError - Invalid row length 2 should be 3,  given up without retries" in err
     assert "ParseError - Failed to parse foo : invalid literal for int() with base 10: 'foo',  given up without retries" in err
     assert 'Invalid row length 4 should be 3' in err
-    assert "no UTF-8, first in line 10 of 'bad.csv', byte 3 (0xff)" in err
+    assert "Invalid UTF-8, first in line 10 of 'bad.csv', byte 3 (0xff)" in err
     assert "Cannot insert null value for primary key column 'a'. If you want to insert empty strings, consider using the WITH NULL=<marker> option for COPY." in err
     name = table.replace('.', '_')
     assert f'Failed to process 6 rows; failed rows written to import_{name}.err' in err
@@ -466,6 +466,17 @@ def test_errors_are_counted_said_and_written(shell, cql, table, tmp_path):
     assert len(old) == 1 and old[0].read_bytes() == bad
     shell(f"COPY {table} FROM 'bad.csv' WITH ERRFILE='my.err'")
     assert (tmp_path / 'my.err').read_bytes() == b'zzz,1,2\r\n'
+
+
+def test_rejected_values_are_named_by_line_and_column(shell, cql, table, tmp_path):
+    (tmp_path / 'a.csv').write_text('b,c,a\n"two\nlines",y,1\n\nx,y,foo\nx,y\nx,y,bar\nz,z,bar\n')
+    done = shell(f"COPY {table} FROM 'a.csv' WITH HEADER=true")
+    assert done.status == 2 and done.imported == 1, done
+    errors = [line for line in done.err.decode().splitlines() if 'ParseError' in line]
+    assert [line.split('given up without retries ')[1] for line in errors] == [
+        "(line 5 of 'a.csv', column 'a')", "(line 6 of 'a.csv')",
+        "(first in line 7 of 'a.csv', column 'a')"]
+    assert 'Failed to import 2 rows: ParseError - Failed to parse bar' in errors[2]
 
 
 def test_the_file_of_errors_is_read_again(shell, cql, table, tmp_path):
@@ -483,7 +494,7 @@ def test_the_file_of_errors_is_read_again(shell, cql, table, tmp_path):
     (tmp_path / name).unlink()
     done = shell(f"COPY {table} FROM 'bad.csv, import_*.err'")
     assert done.status == 2 and done.imported == 1, done
-    assert f'{name} is left out: this COPY writes its failed rows there' in done.err.decode()
+    assert f'{name} is skipped: this COPY writes its failed rows there' in done.err.decode()
     assert rows(cql, 'a') == [(2,), (3,)]
 
 
@@ -491,7 +502,7 @@ def test_files_do_not_control_the_terminal(shell, table, tmp_path):
     (tmp_path / 'a.csv').write_text('a,\033[31mred,\u009b2J\n\u009b31mx,ä\033[0m,c\n')
     done = shell(f"COPY {table} FROM 'a.csv' WITH HEADER=true")
     said = done.err.decode()
-    assert done.status == 2 and r"'\x1b[31mred', which is no column" in said, done
+    assert done.status == 2 and r"'\x1b[31mred', which is not a column" in said, done
     assert r'Failed to parse \u009b31mx' in said
     assert '\033' not in said + done.out.decode() and '\u009b' not in said + done.out.decode()
 
@@ -706,7 +717,7 @@ def test_interrupted_and_continued(shell, cql, keyspace, server, tmp_path):
     process.send_signal(signal.SIGINT)
     out, err = process.communicate(timeout=30)
     counts = re.search(rb'(\d+) rows imported', out)
-    again = re.search(rb'SKIPROWS=(\d+) goes on', out)
+    again = re.search(rb'SKIPROWS=(\d+) to continue', out)
     assert counts and again, (out, err)
     assert int(counts.group(1)) == int(again.group(1)) < 100000
     done = shell(f"COPY {keyspace}.big FROM 'big.csv' WITH SKIPROWS={int(again.group(1))}")
@@ -748,7 +759,7 @@ def test_the_server_dies(shell, node, tmp_path):
     assert process.returncode == 2, (out, err)
     assert b'cannot be reached' in err or b'ConnectionShutdown' in err, err
     imported, = map(int, re.findall(rb'(\d+) rows imported', out))
-    taken, = map(int, re.findall(rb'SKIPROWS=(\d+) goes on', out))
+    taken, = map(int, re.findall(rb'SKIPROWS=(\d+) to continue', out))
     failed = len((tmp_path / 'import_c_big.err').read_bytes().splitlines()) if (
         tmp_path / 'import_c_big.err').exists() else 0
     assert imported + failed == taken, (imported, failed, taken)

@@ -353,6 +353,10 @@ static void rows_are_checked_and_bound(void **state)
     assert_int_equal(convert_row(&c, columns, 3, row, quoted, 3, &a, &out, &fail), ERR_INVALID);
     assert_true(
         bytes_equal_str(fail.message, "Cannot insert null value for primary key column 'k'."));
+    row[0] = bytes_str("1");
+    row[2] = bytes_str("x");
+    assert_int_equal(convert_row(&c, columns, 3, row, quoted, 3, &a, &out, &fail), ERR_INVALID);
+    assert_true(bytes_equal(fail.name, columns[2].name));
     assert_int_equal(out.n, sizeof expected);
     arena_free(&a);
 }
