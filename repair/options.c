@@ -55,7 +55,7 @@ static err_t set_names(struct repair_options *o, struct repair_names *out, struc
         if (item.n == 0)
             continue;
         if (count == REPAIR_OPTION_LIST_MAX)
-            return fail_set(fail, ERR_INVALID, "More than %d names in one option of repair",
+            return fail_set(fail, ERR_INVALID, "More than %d names in one repair option",
                             REPAIR_OPTION_LIST_MAX);
         items[count++] = arena_dup(o->arena, item);
     }
@@ -107,7 +107,7 @@ static err_t set_bool(bool *out, struct bytes name, struct bytes value, struct f
     value = ascii_trim(value, " \t");
     if (!bytes_equal_nocase(value, bytes_str("true")) &&
         !bytes_equal_nocase(value, bytes_str("false")))
-        return fail_set(fail, ERR_INVALID, "%.*s is true or false, not %.*s", BYTES_FMT(name),
+        return fail_set(fail, ERR_INVALID, "%.*s must be true or false, not %.*s", BYTES_FMT(name),
                         BYTES_FMT(value));
     *out = value.n == 4;
     return OK;
@@ -194,7 +194,7 @@ err_t repair_options_set(struct repair_options *o, struct bytes name, struct byt
         return set_names(o, &o->dcs, value, fail);
     if (bytes_equal_str(name, "hosts"))
         return set_names(o, &o->hosts, value, fail);
-    return fail_set(fail, ERR_INVALID, "Unknown option of repair: %.*s", BYTES_FMT(name));
+    return fail_set(fail, ERR_INVALID, "Unknown repair option: %.*s", BYTES_FMT(name));
 }
 
 /* --- All of them ------------------------------------------------------------------------------ */

@@ -143,17 +143,17 @@ void repair_session_free(struct repair_session *s)
 static const char *const phase_names[] = {
     [PHASE_PREPARE] = "preparing",
     [PHASE_FLUSH] = "flushing",
-    [PHASE_HOLD] = "agreeing on what is purged",
+    [PHASE_HOLD] = "agreeing on which tombstones are purged",
     [PHASE_TABLES] = "comparing other tables",
-    [PHASE_SUMS] = "comparing hash trees",
-    [PHASE_LEAVES] = "copying what is missing as a whole",
-    [PHASE_FLUSH_AGAIN] = "flushing what was under way",
-    [PHASE_SUMS_AGAIN] = "comparing hash trees again",
+    [PHASE_SUMS] = "comparing Merkle trees",
+    [PHASE_LEAVES] = "streaming ranges that are missing entirely",
+    [PHASE_FLUSH_AGAIN] = "flushing writes that were in flight",
+    [PHASE_SUMS_AGAIN] = "comparing Merkle trees again",
     [PHASE_PARTS] = "comparing parts of leaves",
     [PHASE_ROWS] = "comparing rows",
     [PHASE_FLUSH_ROWS] = "flushing repaired rows",
-    [PHASE_HEAL] = "healing damaged rows",
-    [PHASE_CHECK] = "checking hash trees",
+    [PHASE_HEAL] = "restoring damaged rows",
+    [PHASE_CHECK] = "checking Merkle trees",
     [PHASE_END] = "ending",
     [PHASE_OVER] = "over",
 };
@@ -398,7 +398,7 @@ static void step_done(struct repair_session *s, size_t part, struct bytes body)
                 : s->phase == PHASE_TABLES ? compare_others(s, body)
                                            : OK;
     if (err != OK) {
-        repair_session_fail(s, part, ERR_CORRUPT, "answered what cannot be read");
+        repair_session_fail(s, part, ERR_CORRUPT, "sent a malformed response");
         return;
     }
     p->lacks |= s->phase == PHASE_PREPARE && body.n;
@@ -641,18 +641,18 @@ static const char *error_text(err_t err)
     switch (err) {
     case ERR_LOST: return "died";
     case ERR_TIMED_OUT: return "did not answer in time";
-    case ERR_OVERLAPS: return "has another repair of some of these ranges going on";
+    case ERR_OVERLAPS: return "is already running another repair of some of these ranges";
     case ERR_NOT_FOUND:
-        return "does not know this repair any more (it was restarted, or not asked for long), or "
-               "not this table";
-    case ERR_STALE: return "has truncated the table meanwhile";
+        return "no longer knows this repair (it was restarted, or the session timed out) or does "
+               "not know this table";
+    case ERR_STALE: return "has truncated the table";
     case ERR_OVERLOADED: return "is overloaded";
     case ERR_DISK_FULL: return "has no space left on its disk";
     case ERR_IO: return "cannot read or write its disk";
-    case ERR_CORRUPT: return "found bytes that cannot be read";
+    case ERR_CORRUPT: return "found corrupt data";
     case ERR_BUSY: return "was not ready in time";
     case ERR_INVALID:
-        return "has a row that is larger than an answer between nodes may be (280 MiB)";
+        return "has a row that exceeds the maximum size of an internode response (280 MiB)";
     default: return "failed";
     }
 }

@@ -105,7 +105,7 @@ void entries_reply(struct repair_session *s, uint32_t lane, size_t part, struct 
     if (repair_entries_decode(body, &more, &position, &entries) != OK ||
         body.n > 2 * s->chunk_bytes + 2 * (size_t)REPAIR_POSITION_MAX ||
         (more && bytes_equal(position, buf_bytes(&st->position)))) {
-        repair_session_fail(s, part, ERR_CORRUPT, "answered with entries that are none");
+        repair_session_fail(s, part, ERR_CORRUPT, "sent malformed entries");
         return;
     }
     st->more = more;
@@ -130,7 +130,7 @@ static bool stream_next(struct repair_session *s, struct lane *l, size_t part)
         st->any = true;
     }
     if (bad)
-        repair_session_fail(s, part, ERR_CORRUPT, "answered with entries that are none");
+        repair_session_fail(s, part, ERR_CORRUPT, "sent malformed entries");
     return !bad;
 }
 

@@ -167,7 +167,7 @@ void leaves_reply(struct repair_session *s, struct now now, uint32_t lane, struc
     if (repair_leaves_decode(body, &more, &position, &rows, &mutations) != OK ||
         (more && (position.n < 2 || bytes_equal(position, buf_bytes(&l->position)))) ||
         !are_asked_for(s, mutations)) {
-        repair_session_fail(s, 1, ERR_CORRUPT, "answered with rows that are none");
+        repair_session_fail(s, 1, ERR_CORRUPT, "sent malformed rows");
         return;
     }
     lane_move(s, l, more, position);

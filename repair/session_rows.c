@@ -240,7 +240,7 @@ void rows_reply(struct repair_session *s, struct now now, uint32_t work, size_t 
         left += is_source(w, i, part);
     if (repair_rows_decode(body, left, &done, &operations) != OK ||
         !rows_valid(s, w, part, done, operations)) {
-        repair_session_fail(s, part, ERR_CORRUPT, "answered with rows that are none");
+        repair_session_fail(s, part, ERR_CORRUPT, "sent malformed rows");
         return;
     }
     if (part != 0) {

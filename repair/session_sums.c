@@ -248,7 +248,7 @@ void sums_reply(struct repair_session *s, uint32_t batch, size_t part, struct by
     struct sums_batch *b = &s->batches[batch];
     s->progress.bytes_compared += body.n;
     if (repair_sums_decode(body, b->sums + part * b->count, b->count) != OK) {
-        repair_session_fail(s, part, ERR_CORRUPT, "answered with sums that are none");
+        repair_session_fail(s, part, ERR_CORRUPT, "sent malformed hashes");
         return;
     }
     b->got |= 1ull << part;

@@ -80,7 +80,7 @@ static err_t read_format(struct store *s, struct fail *fail)
         if (err == OK && v.n == 8)
             s->flushed_seq = load_be64(v.p);
         else if (err != ERR_NOT_FOUND)
-            err = fail_set(fail, ERR_CORRUPT, "%s: its log position is damaged",
+            err = fail_set(fail, ERR_CORRUPT, "%s: its commit log position is damaged",
                            s->options.directory);
         if (err == ERR_NOT_FOUND)
             err = OK;
@@ -271,7 +271,7 @@ err_t store_open_kept(struct store *s, const struct table *t, struct store **out
 {
     const struct level_table *record = find_kept(s, t);
     if (record == NULL)
-        return fail_set(fail, ERR_NOT_FOUND, "shard %u keeps nothing of the table",
+        return fail_set(fail, ERR_NOT_FOUND, "shard %u stores no data of the table",
                         s->options.shard);
     struct store *k = xcalloc(1, sizeof *k);
     *k = (struct store){.options = {.shard = s->options.shard},

@@ -253,7 +253,7 @@ void connection_sent(struct connection *c, size_t n)
 static err_t check_header(struct connection *c, const struct envelope *e)
 {
     if (!e->response)
-        return connection_fail(c, ERR_PROTOCOL, "The server sent a request instead of an answer");
+        return connection_fail(c, ERR_PROTOCOL, "The server sent a request instead of a response");
     if (e->version != c->version && (c->state == CONNECTION_READY || e->opcode != OPCODE_ERROR))
         return connection_fail(c, ERR_PROTOCOL,
                                "The server answered in protocol version %u, not %u", e->version,
@@ -281,7 +281,8 @@ static err_t unexpected_answer(struct connection *c, const struct envelope *e, s
             return connection_fail(c, r.error.err, "%.*s", BYTES_FMT(r.error.message));
     }
     return connection_fail(c, ERR_PROTOCOL,
-                           "The server answered on stream %d, where nothing was asked", e->stream);
+                           "The server answered on stream %d, which has no pending request",
+                           e->stream);
 }
 
 static err_t deliver(struct connection *c, const struct envelope *e, struct bytes body)
@@ -313,7 +314,8 @@ static err_t take_envelope(struct connection *c, const struct envelope *e, const
     c->scratch.n = 0;
     if (c->chosen == COMPRESSION_NONE ||
         compression_inflate(c->chosen, body, BODY_BYTES_MAX, &c->scratch) != OK)
-        return connection_fail(c, ERR_PROTOCOL, "The server sent a body that cannot be inflated");
+        return connection_fail(c, ERR_PROTOCOL,
+                               "The server sent a body that cannot be decompressed");
     err_t err = deliver(c, e, buf_bytes(&c->scratch));
     if (c->scratch.cap > KEEP_BYTES)
         buf_free(&c->scratch);

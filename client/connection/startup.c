@@ -190,7 +190,7 @@ static err_t on_challenge(struct connection *c)
 {
     if (c->challenges_count++)
         return connection_fail(c, ERR_BAD_CREDENTIALS,
-                               "The server asks for more than a name and a password");
+                               "The server asks for more than a username and a password");
     return send_credentials(c);
 }
 

@@ -449,7 +449,7 @@ static struct buf *begin(struct net_connection *c, uint8_t opcode, uint8_t flags
     if (out == NULL)
         *err = connection_state(c->machine) == CONNECTION_FAILED
                    ? set_lost(c, fail)
-                   : fail_set(fail, ERR_FULL, "Too many requests are under way on a connection");
+                   : fail_set(fail, ERR_FULL, "Too many requests are in flight on a connection");
     return out;
 }
 

@@ -15,7 +15,7 @@ int output_end(const char *program, int status, int error)
     if (error == 0 && !ferror(stdout))
         return status;
     if (error != EPIPE && (poll(&reader, 1, 0) != 1 || !(reader.revents & POLLERR)))
-        fprintf(stderr, "%s: the output is not whole%s%s\n", program, error ? ": " : "",
+        fprintf(stderr, "%s: the output is incomplete%s%s\n", program, error ? ": " : "",
                 error ? strerror(error) : "");
     return status ? status : 1;
 }

@@ -120,7 +120,7 @@ static void set_paging(struct shell *s, const struct command *c)
 static void set_output(struct shell *s, const struct command *c)
 {
     if (c->argument.p != NULL && !output_parse(c->argument, &s->session.output))
-        shell_error(s, "OUTPUT is TABLE, CSV or JSON, not %.*s.", BYTES_FMT(c->argument));
+        shell_error(s, "OUTPUT must be TABLE, CSV or JSON, not %.*s.", BYTES_FMT(c->argument));
     else if (c->argument.p == NULL || s->input->tty)
         say(s, "OUTPUT is %s\n", output_name(s->session.output));
 }
@@ -207,7 +207,7 @@ static void login(struct shell *s, const struct command *c)
 static void history(struct shell *s, const struct command *c)
 {
     if (s->terminal == NULL) {
-        shell_error(s, "There is a history at a terminal only.");
+        shell_error(s, "The history is available only at a terminal.");
         return;
     }
     long n;
@@ -336,7 +336,7 @@ void command_run(struct shell *s, const struct statement *st, const struct comma
     case COMMAND_CLEAR: shell_print(s, "\033[H\033[2J\033[3J"); break;
     case COMMAND_EXIT: s->input->stop = true; break;
     case COMMAND_DEBUG:
-        shell_error(s, "DEBUG is not supported: it opens Python's debugger in the shell that is "
+        shell_error(s, "DEBUG is not supported: it opens Python's debugger, and this cqlsh is not "
                        "written in Python.");
         break;
     default: settings_command(s, c); break;

@@ -253,8 +253,8 @@ static bool begin(struct follow *f, struct bytes keyspace, struct bytes table)
         return false;
     if (!has_log)
         shell_error(s,
-                    "There is no log of the changes of %.*s.%.*s. A table gets one by ALTER TABLE "
-                    "... WITH cdc = {'enabled': true}.",
+                    "%.*s.%.*s has no change log. Enable it with ALTER TABLE ... WITH cdc = "
+                    "{'enabled': true}.",
                     BYTES_FMT(keyspace), BYTES_FMT(table));
     identifier_print(keyspace, &name);
     buf_u8(&name, '.');
@@ -278,7 +278,7 @@ void follow_run(struct shell *s, const struct command *c)
     terminal_cancelled = false;
     if (!connect_ensure(s) || !begin(&f, keyspace, c->argument))
         return;
-    shell_put_aside(s, bytes_str("Following the changes from now on; ctrl-C ends it.\n"));
+    shell_put_aside(s, bytes_str("Following the changes from now on; press Ctrl-C to stop.\n"));
     fflush(NULL);
     /* Each look has memory of its own, in the place of the statement's. */
     struct arena kept = s->arena;

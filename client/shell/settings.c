@@ -117,7 +117,7 @@ static void load_ui(struct loader *l)
     s->timezone = config(l, "ui", "timezone");
     const char *key = config(l, "ui", "completekey");
     if (key != NULL && !bytes_equal_nocase(bytes_str(key), bytes_str("tab")))
-        fail_config(l, "ui", "completekey", "only tab completes here");
+        fail_config(l, "ui", "completekey", "only tab is supported as the completion key");
     static const char *const unused[] = {"date_format", "nanotime_format"};
     for (size_t i = 0; i < 2; i++)
         if (config(l, "ui", unused[i]) != NULL)

@@ -34,7 +34,7 @@ static const struct {
     {"cassandra_client_request_timeouts_total", "timeouts", "Requests that timed out.",
      FAILED_TIMEOUT},
     {"cassandra_client_request_unavailable_exceptions_total", "unavailables",
-     "Requests that too few replicas were up for.", FAILED_UNAVAILABLE},
+     "Requests that failed because too few replicas were up.", FAILED_UNAVAILABLE},
     {"cassandra_client_request_failures_total", "failures", "Requests that replicas refused.",
      FAILED_FAILURE},
 };
@@ -122,15 +122,16 @@ static void put_node(const struct telling *t)
         const char *name, *type, *help;
         uint64_t value;
     } rows[] = {
-        {"cassandra_commit_log_pending_tasks", "gauge", "Writes that wait for the commit log.",
-         x->writes_waiting},
+        {"cassandra_commit_log_pending_tasks", "gauge",
+         "Writes that are waiting for the commit log.", x->writes_waiting},
         {"cassandra_commit_log_size_bytes", "gauge", "Size of the commit log.",
          t->s->threads[t->s->loops_count + 1].log_bytes},
         {"cassandra_storage_exceptions_total", "counter",
-         "Stored values met that fail their checksum.", x->store.corrupt_values},
+         "Stored values that failed their checksum.", x->store.corrupt_values},
         {"cassandra_storage_hints_total", "counter", "Hints written.", x->hints_stored},
-        {"cassandra_storage_load_bytes", "gauge", "Used in the files.", x->store.level_bytes},
-        {"cassandra_client_native_connections", "gauge", "Connections of clients.", x->sessions},
+        {"cassandra_storage_load_bytes", "gauge", "Space used in the data files.",
+         x->store.level_bytes},
+        {"cassandra_client_native_connections", "gauge", "Client connections.", x->sessions},
         {"cassandra_client_authentication_failures_total", "counter", "Logins that were refused.",
          x->logins_refused},
     };
@@ -139,10 +140,10 @@ static void put_node(const struct telling *t)
         PUT(t, rows[i].value, NULL);
     }
     prometheus_family_named(t->p, "cassandra_thread_pool_blocked_tasks", "gauge",
-                            "Writes that wait for a flush; no compaction ever waits.");
+                            "Writes that are waiting for a flush; compactions are never pending.");
     PUT(t, x->writes_held, "pool", "MemtableFlushWriter");
     PUT(t, 0, "pool", "CompactionExecutor");
-    prometheus_family_named(t->p, "cassandra_endpoint_active", "gauge", "1: that node answers.");
+    prometheus_family_named(t->p, "cassandra_endpoint_active", "gauge", "1 if that node is up.");
     const struct view *v = t->a->control->view;
     for (uint32_t i = 0; i < v->members_count; i++) {
         char address[ADDRESS_TEXT_MAX], number[8];
@@ -160,7 +161,7 @@ static void put_requests(const struct telling *t)
             PUT(t, failed(t, o, failures[f].class), "operation", o->label);
     }
     prometheus_family_named(t->p, "cassandra_client_request_latency_seconds", "summary",
-                            "Requests of clients, from arrival to answer.");
+                            "Latency of client requests, from arrival to response.");
     for (const struct operation *o = operations; o < operations + COUNT(operations); o++) {
         struct histogram h = latency_of(t, o);
         t->p->name = "cassandra_client_request_latency_seconds_sum";
@@ -173,9 +174,10 @@ static void put_requests(const struct telling *t)
 static void put_tables(const struct telling *t)
 {
     static const char *const families[][2] = {
-        {"cassandra_table_estimated_pending_compactions", "No compaction ever waits."},
-        {"cassandra_table_live_disk_space_bytes", "Pages of the files that its rows take."},
-        {"cassandra_table_tombstones_scanned", "Tombstones that a read met."},
+        {"cassandra_table_estimated_pending_compactions", "Compactions are never pending."},
+        {"cassandra_table_live_disk_space_bytes",
+         "Space that the table's rows use in the data files."},
+        {"cassandra_table_tombstones_scanned", "Tombstones scanned by a read."},
     };
     for (size_t f = 0; f < COUNT(families); f++) {
         prometheus_family_named(t->p, families[f][0], "untyped", families[f][1]);
@@ -245,7 +247,7 @@ static void put_stats(const struct telling *t)
         {"metrics:cache:keycache:hitrate:value", (double)NAN},
     };
     prometheus_family_named(t->p, "cassandra_stats", "gauge",
-                            "Numbers by the names of Cassandra's beans.");
+                            "Values under the names of Cassandra's MBeans.");
     for (size_t i = 0; i < COUNT(rows); i++)
         put_stat(t, rows[i].name, rows[i].value);
     for (const struct operation *o = operations; o < operations + COUNT(operations); o++) {

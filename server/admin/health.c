@@ -64,13 +64,14 @@ static const char *advice(const struct judge *j, const struct member *m, int64_t
                           int64_t down_us)
 {
     if (silence_us >= 0 && silence_us < HEARD_US && silence_us + HEARD_AFTER_US < down_us)
-        return "It runs, as other nodes hear from it. Look at the network between it and this "
-               "node; "
-               "hints are kept for it meanwhile";
+        return "The node is running, because other nodes receive its gossip. Check the network "
+               "between it and this node. Hints are stored for it in the meantime";
     if (members_all_down(j->a->control->view, m->dc))
-        return "No node of its data center answers: look at the network in between first; hints "
-               "are kept for them meanwhile. If they are lost for good: nodetool removedatacenter";
-    return "Start it, or look at its log and network; hints are kept for it meanwhile";
+        return "No node of its datacenter answers: check the network between the datacenters "
+               "first. Hints are stored for those nodes in the meantime. If the datacenter is "
+               "permanently lost, run nodetool removedatacenter";
+    return "Start the node, or check its server log and its network. Hints are stored for it in "
+           "the meantime";
 }
 
 static void judge_members(struct judge *j)
@@ -93,10 +94,9 @@ static void judge_members(struct judge *j)
              json_sprintf("%s (%.*s, %.*s) has not answered for %s",
                           address_is_none(m->internode) ? "a node" : address, BYTES_FMT(m->dc),
                           BYTES_FMT(m->rack), since),
-             long_ago
-                 ? "Writes are no longer kept for it as hints. Bring it back and repair it, or "
-                   "replace it before the shortest gc_grace_seconds is over"
-                 : advice(j, m, silence_us, down_us));
+             long_ago ? "Hints are no longer stored for this node. Start it and repair it, or "
+                        "replace it, before the shortest gc_grace_seconds has passed"
+                      : advice(j, m, silence_us, down_us));
     }
 }
 
@@ -119,8 +119,8 @@ static void judge_other_cluster(struct judge *j)
         note(j, HEALTH_WARN, ITEM_other_cluster,
              json_sprintf("another cluster of the same name runs at %.*s",
                           BYTES_FMT(buf_bytes(&strangers))),
-             "A seed that has lost its disk may have founded it. Run nodetool health there, and "
-             "replace the nodes of the wrong cluster (replace_address_first_boot)");
+             "A seed that lost its disk may have founded that cluster. Run nodetool health there, "
+             "and replace the nodes of the wrong cluster (replace_address_first_boot)");
     buf_free(&strangers);
 }
 
@@ -137,8 +137,8 @@ static void judge_unreached(struct judge *j)
         note(j, HEALTH_WARN, ITEM_not_reached,
              json_sprintf("%u %s from %s and cannot connect to it", counts[i],
                           counts[i] == 1 ? "node hears" : "nodes hear", address),
-             "Open that port in this direction, and see that its broadcast_address is where it "
-             "listens");
+             "Open that port for incoming connections, and check that the node's broadcast_address "
+             "is an address on which it listens");
     }
 }
 
@@ -149,19 +149,21 @@ static const struct {
     const char *action;
 } trouble_items[TROUBLES_COUNT] = {
     [TROUBLE_SLOW] = {ITEM_node_slow, HEALTH_WARN, 30,
-                      "Look at its disk (iostat) and at what else runs there; other replicas are "
-                      "asked first meanwhile"},
-    [TROUBLE_STUCK] = {ITEM_node_stuck, HEALTH_WARN, 0,
-                       "Look at dmesg and iostat there; restart it if the disk is well, else "
-                       "replace it. Other replicas answer for it meanwhile"},
+                      "Check the node's disk (iostat) and the other processes on its machine. "
+                      "Other replicas are preferred for reads in the meantime"},
+    [TROUBLE_STUCK] =
+        {ITEM_node_stuck, HEALTH_WARN, 0,
+         "Check dmesg and iostat on that machine. Restart the node if its disk is healthy; "
+         "otherwise replace it. Other replicas serve its requests in the meantime"},
     [TROUBLE_OVER] = {ITEM_node_overloaded, HEALTH_WARN, 0,
-                      "Spread the partitions of its busiest table, ask for less at once, or add "
-                      "nodes"},
+                      "Spread the load of its busiest table over more partitions, reduce the "
+                      "number of concurrent requests, or add nodes"},
     [TROUBLE_FULL] = {ITEM_disk_full, HEALTH_ERROR, 0,
-                      "Make room there: its own nodetool health says how. It goes on by itself"},
+                      "Free disk space on that node; nodetool health on that node explains how. "
+                      "The node resumes writes automatically"},
     [TROUBLE_CLOCK] = {ITEM_clock_wrong, HEALTH_WARN, 0,
-                       "Mend chrony or ntpd there; what it writes meanwhile has the time of the "
-                       "cluster"},
+                       "Fix time synchronization (chrony, ntpd) on that node. In the meantime it "
+                       "uses the cluster's time for its writes"},
 };
 
 static void judge_troubles_of(struct judge *j, const struct uuid *host_id, struct address at)
@@ -203,10 +205,10 @@ static void judge_straggler(struct judge *j)
         return;
     address_format(m->internode, address);
     note(j, HEALTH_WARN, ITEM_straggler,
-         json_sprintf("%s took %.0f ms to answer a read in the last minutes, other nodes %.1f ms",
+         json_sprintf("%s recently took %.0f ms to answer a read, while other nodes took %.1f ms",
                       address, (double)s->us / 1e3, (double)s->others_us / 1e3),
-         "Look at its disk (iostat, smartctl) and at what else runs there; reads go to other "
-         "replicas where they can");
+         "Check the node's disk (iostat, smartctl) and the other processes on its machine. Reads "
+         "are sent to other replicas where possible");
 }
 
 /* That members come and go is well, unless it waits for somebody. */
@@ -220,7 +222,8 @@ static void judge_changes(struct judge *j)
     const char *place_action;
     if (places_progress(c, &placed, &place_action))
         note(j, place_action ? HEALTH_WARN : HEALTH_OK, ITEM_replication_changes,
-             json_sprintf("keyspaces get another replication: %.*s", BYTES_FMT(buf_bytes(&placed))),
+             json_sprintf("a replication change is in progress: %.*s",
+                          BYTES_FMT(buf_bytes(&placed))),
              place_action ? place_action : "");
     const struct shown_member *all = members_shown(c, &a, NULL, &count);
     for (uint32_t i = 0; i < count; i++) {
@@ -237,8 +240,8 @@ static void judge_changes(struct judge *j)
              : m->leaves ? ITEM_node_leaves
                          : ITEM_node_missed,
              json_sprintf("%s %s: %.*s", address_is_none(m->m.internode) ? "a node" : address,
-                          m->joins    ? "joins"
-                          : m->leaves ? "leaves"
+                          m->joins    ? "is joining"
+                          : m->leaves ? "is leaving"
                                       : "has missed ranges",
                           BYTES_FMT(buf_bytes(&text))),
              action ? action : "");
@@ -253,11 +256,11 @@ static void judge_voters(struct judge *j)
     uint8_t up = members_voters_up(j->a->control);
     if (s && up <= s->voters_count / 2)
         note(j, HEALTH_ERROR, ITEM_voters_lost,
-             json_sprintf("%u of the %u voters of the metadata log are down: schema and members "
-                          "cannot be changed",
+             json_sprintf("%u of the %u metadata voters are down: the schema and the cluster "
+                          "membership cannot be changed",
                           (unsigned)(s->voters_count - up), (unsigned)s->voters_count),
-             "Start them (nodetool metadata lists them). If they are lost for good: nodetool "
-             "metadata recover, on one node");
+             "Start them (nodetool metadata lists them). If they are permanently lost, run "
+             "nodetool metadata recover on one node");
 }
 
 static void judge_schema(struct judge *j)
@@ -270,9 +273,9 @@ static void judge_schema(struct judge *j)
             continue;
         address_format(m->internode, address);
         note(j, HEALTH_WARN, ITEM_schema_disagreement,
-             json_sprintf("%s serves another version of the schema", address),
-             "If it stays so for longer than a minute, look at that node's log; it catches up by "
-             "itself once it reaches the others");
+             json_sprintf("%s has a different schema version", address),
+             "If this lasts longer than a minute, check that node's server log. The node catches "
+             "up automatically once it can reach the other nodes");
     }
 }
 
@@ -288,14 +291,14 @@ static void judge_trust(struct judge *j)
     if (m && !address_is_none(m->internode))
         address_format(m->internode, address);
     note(j, HEALTH_WARN, ITEM_nodes_without_tls,
-         m ? json_sprintf("%s lacks the key by which nodes know each other: whoever reaches a "
-                          "node's storage_port can read and change everything",
+         m ? json_sprintf("%s does not have the internode key: anyone who can reach a node's "
+                          "storage_port can read and change all data",
                           address)
-           : json_string("other nodes are taken without TLS, too: whoever reaches storage_port can "
-                         "read and change everything"),
-         m ? "Copy internode.key there from the data directory of another node (the first of the "
-             "seeds has one), and restart it"
-           : "All nodes have their key: set server_encryption_options.optional to false");
+           : json_string("internode connections without TLS are accepted: anyone who can reach "
+                         "storage_port can read and change all data"),
+         m ? "Copy internode.key to that node from the data directory of another node (the first "
+             "seed has one), and restart it"
+           : "All nodes have the internode key: set server_encryption_options.optional to false");
 }
 
 static void judge_certificates(struct judge *j)
@@ -308,11 +311,11 @@ static void judge_certificates(struct judge *j)
     int64_t left_s = end_s - j->a->now.wall.us / 1000000;
     if (left_s < CERTIFICATE_WARN_S)
         note(j, left_s > 0 ? HEALTH_WARN : HEALTH_ERROR, ITEM_certificate_ends,
-             left_s > 0 ? json_sprintf("a certificate for clients ends in %s",
+             left_s > 0 ? json_sprintf("a TLS certificate for client connections expires in %s",
                                        duration(left_s * 1000000, text, sizeof text))
-                        : json_sprintf("a certificate for clients has ended"),
-             "Put a new one into the keystore; it is read within a minute, or by nodetool "
-             "reloadssl");
+                        : json_sprintf("a TLS certificate for client connections has expired"),
+             "Put a new certificate into the keystore. The node reloads it within a minute, or "
+             "immediately with nodetool reloadssl");
 }
 
 static void judge_logins(struct judge *j)
@@ -322,8 +325,8 @@ static void judge_logins(struct judge *j)
     bool has_tls = d && d->tls_end_s && d->tls_end_s(j->a->options.ctx) != INT64_MAX;
     if (access->authenticates && access->refuses_default && !has_tls)
         note(j, HEALTH_WARN, ITEM_passwords_in_clear,
-             json_string("clients from other machines send their passwords without TLS"),
-             "Set client_encryption_options: the manual's security.md, Encrypt what clients say");
+             json_string("clients on other machines send their passwords without TLS"),
+             "Enable TLS with client_encryption_options; see tls.md in the manual");
 }
 
 /* A clock that its node does not go by does no harm: that is clock_wrong. */
@@ -345,8 +348,8 @@ static void judge_clocks(struct judge *j)
         note(j, apart < CLOCK_ERROR_US ? HEALTH_WARN : HEALTH_ERROR, ITEM_clock_skew,
              json_sprintf("the clock of %s is %.1f s %s this node's", address, (double)apart / 1e6,
                           us < 0 ? "ahead of" : "behind"),
-             "Synchronise the clocks (chrony, ntpd): the later timestamp wins, so writes that come "
-             "through the slower clock can be lost");
+             "Synchronize the clocks (chrony, ntpd). The later timestamp wins, so writes "
+             "coordinated by the node with the slower clock can be lost");
     }
 }
 
@@ -359,11 +362,11 @@ static void judge_hints(struct judge *j)
             continue;
         duration(j->a->now.wall.us - h->oldest.us, age, sizeof age);
         note(j, HEALTH_WARN, ITEM_hints_pending,
-             json_sprintf("%s%llu hints wait for %.*s, the oldest for %s",
+             json_sprintf("%s%llu hints are pending for %.*s; the oldest is %s old",
                           h->more ? "more than " : "", (unsigned long long)h->count,
                           BYTES_FMT(h->host_id), age),
-             "Bring the node back; when it is up, raise hinted_handoff_throttle, or drop them "
-             "(nodetool truncatehints) and repair the node");
+             "Start the node. If it is already up, raise hinted_handoff_throttle, or delete the "
+             "hints (nodetool truncatehints) and repair the node");
     }
 }
 
@@ -374,16 +377,17 @@ static void judge_lost_writes(struct judge *j)
     if (recent.lost_writes < LOST_MANY)
         return;
     note(j, HEALTH_WARN, ITEM_lost_writes,
-         json_sprintf("%llu writes of the last five minutes lost to newer ones",
+         json_sprintf("%llu writes in the last five minutes lost a conflict with a newer write",
                       (unsigned long long)recent.lost_writes),
-         "See who writes the same rows: ALTER TABLE … WITH lost_writes = 'log', then "
-         "system_views.lost_writes. Columns can keep both values: option siblings");
+         "To find the clients that write the same rows, run ALTER TABLE … WITH lost_writes = 'log' "
+         "and read system_views.lost_writes. The table option siblings makes columns keep both "
+         "values");
     if (recent.late_writes >= LOST_MANY)
         note(j, HEALTH_WARN, ITEM_client_clock,
-             json_sprintf("%llu of them came with timestamps of more than a second ago",
+             json_sprintf("%llu of the lost writes arrived with timestamps more than a second old",
                           (unsigned long long)recent.late_writes),
-             "Synchronise the clocks of the clients (chrony, ntpd), or let the nodes give the "
-             "timestamps: drivers have an option for it");
+             "Synchronize the clients' clocks (chrony, ntpd), or configure the driver to use "
+             "server-side timestamps");
 }
 
 static void judge_hints_lost(struct judge *j)
@@ -391,10 +395,11 @@ static void judge_hints_lost(struct judge *j)
     uint64_t n = j->s->shards.coord.hints_failed;
     if (n)
         note(j, HEALTH_WARN, ITEM_hints_lost,
-             json_sprintf("%llu hints could not be stored since the start: replicas lack these "
-                          "writes",
+             json_sprintf("%llu hints could not be stored since the node started: some replicas "
+                          "are missing these writes",
                           (unsigned long long)n),
-             "Repair the tables (nodetool repair); look for a full disk at that time in the log");
+             "Repair the tables (nodetool repair), and check the server log for a full disk at "
+             "that time");
 }
 
 /* Of a datacenter with fewer nodes than it is to have replicas. */
@@ -408,11 +413,12 @@ static void judge_replication(struct judge *j, const struct keyspace *ks)
             nodes += bytes_equal(v->members[i].dc, dc->dc);
         if (nodes < dc->factor)
             note(j, HEALTH_WARN, ITEM_replication_short,
-                 json_sprintf("keyspace %.*s is to have %d replicas in %.*s, which has %d node%s",
-                              BYTES_FMT(ks->name), dc->factor, BYTES_FMT(dc->dc), nodes,
-                              nodes == 1 ? "" : "s"),
-                 "Add nodes there, or lower the replication factor: levels count replicas that "
-                 "do not exist");
+                 json_sprintf(
+                     "keyspace %.*s has replication factor %d in %.*s, which has only %d node%s",
+                     BYTES_FMT(ks->name), dc->factor, BYTES_FMT(dc->dc), nodes,
+                     nodes == 1 ? "" : "s"),
+                 "Add nodes to that datacenter, or lower the replication factor: consistency "
+                 "levels count replicas that do not exist");
     }
 }
 
@@ -436,10 +442,12 @@ static void judge_quorum(struct judge *j, const struct keyspace *ks)
         note(j, lost ? HEALTH_ERROR : HEALTH_WARN, ITEM_quorum_at_risk,
              lost ? json_sprintf("%u of %u ranges of keyspace %.*s have no quorum of replicas",
                                  lost, v->ring->tokens_count, BYTES_FMT(ks->name))
-                  : json_sprintf("one more failure takes %u of %u ranges of keyspace %.*s their "
-                                 "quorum",
+                  : json_sprintf("%u of %u ranges of keyspace %.*s will lose their quorum if one "
+                                 "more node fails",
                                  at_risk, v->ring->tokens_count, BYTES_FMT(ks->name)),
-             "Bring back the nodes that are down before anything else");
+             "Start the nodes that are down before doing other maintenance. If a node is "
+             "permanently lost, replace it or run nodetool removenode; if a whole datacenter is, "
+             "run nodetool removedatacenter");
 }
 
 static void judge_keyspaces(struct judge *j)
@@ -462,7 +470,7 @@ static void judge_room(struct judge *j, const struct store_room *r)
 {
     char figures[64] = "", kept[64] = "";
     if (r->free_bytes < r->needed_bytes)
-        snprintf(figures, sizeof figures, "; %.1f MiB are free, %.1f are needed",
+        snprintf(figures, sizeof figures, "; %.1f MiB are free, %.1f MiB are needed",
                  (double)r->free_bytes / (1 << 20), (double)r->needed_bytes / (1 << 20));
     if (r->kept_bytes)
         snprintf(kept, sizeof kept, "; dropped and truncated tables hold %.1f MiB",
@@ -471,13 +479,14 @@ static void judge_room(struct judge *j, const struct store_room *r)
         note(j, HEALTH_ERROR, ITEM_level_full,
              json_sprintf("shard %u has reached level_map_size: writes are refused%s%s", r->shard,
                           figures, kept),
-             "Raise it and restart, or drop or truncate a table and clear its snapshot (nodetool "
-             "listsnapshots, clearsnapshot). The node goes on by itself");
+             "Raise level_map_size and restart the node, or drop or truncate a table and clear its "
+             "snapshot (nodetool listsnapshots, clearsnapshot). The node resumes writes "
+             "automatically");
     else
         note(j, HEALTH_ERROR, ITEM_disk_full,
              json_sprintf("the disk is full: writes are refused%s%s", figures, kept),
              "Clear snapshots (nodetool listsnapshots, clearsnapshot), drop or truncate a table, "
-             "or add disk. The node goes on by itself");
+             "or add disk space. The node resumes writes automatically");
 }
 
 static void judge_disk(struct judge *j)
@@ -493,7 +502,8 @@ static void judge_disk(struct judge *j)
     note(j, percent < DISK_ERROR_PERCENT ? HEALTH_ERROR : HEALTH_WARN, ITEM_disk_nearly_full,
          json_sprintf("%.1f %% of the data directory's disk is free (%llu MiB)", percent,
                       (unsigned long long)(p->disk_free_bytes >> 20)),
-         "Make room, or add disk: a flush needs about as much free as the tables that it writes");
+         "Free or add disk space: a flush needs about as much free space as the tables that it "
+         "writes");
 }
 
 /* With an archive_command nothing else takes them away, as in Cassandra. */
@@ -501,15 +511,14 @@ static void judge_audit(struct judge *j)
 {
     const struct admin_process *p = &j->s->process;
     if (p->audit_failed)
-        note(
-            j, HEALTH_WARN, ITEM_audit_not_taken,
-            json_sprintf("files of the audit log for which archive_command has failed: %llu (%llu "
-                         "MiB); not tried again before the next start: %llu",
-                         (unsigned long long)p->audit_failed,
-                         (unsigned long long)(p->audit_failed_bytes >> 20),
-                         (unsigned long long)p->audit_left),
-            "See the node's log, mend the command and start the node again, or take the files away "
-            "yourself: they stay whatever max_log_size is");
+        note(j, HEALTH_WARN, ITEM_audit_not_taken,
+             json_sprintf("audit log files for which archive_command has failed: %llu (%llu MiB); "
+                          "not retried until the next start: %llu",
+                          (unsigned long long)p->audit_failed,
+                          (unsigned long long)(p->audit_failed_bytes >> 20),
+                          (unsigned long long)p->audit_left),
+             "Check the server log, fix the command and restart the node, or move the files away "
+             "yourself. They are kept regardless of max_log_size");
 }
 
 static void judge_damage(struct judge *j)
@@ -517,16 +526,15 @@ static void judge_damage(struct judge *j)
     uint64_t n = j->s->shards.store.corrupt_values;
     if (n)
         note(j, HEALTH_WARN, ITEM_damaged_values,
-             json_sprintf("%llu stored values that fail their checksum were met",
-                          (unsigned long long)n),
-             "The node repairs them from other replicas by itself; its log names those that have "
-             "none. Look at the disk (smartctl, kernel log)");
+             json_sprintf("%llu stored values have failed their checksum", (unsigned long long)n),
+             "The node repairs them automatically from other replicas; the server log lists those "
+             "that have no other replica. Check the disk (smartctl, kernel log)");
     if ((n = j->s->shards.store.damaged_files))
         note(j, HEALTH_ERROR, ITEM_damaged_file,
              json_sprintf("the data files of %llu shards are damaged, and some reads fail",
                           (unsigned long long)n),
-             "Export what can be read (COPY TO), or restore a backup: the next start sets the "
-             "files aside");
+             "Export the readable data (COPY TO) or restore a backup: the next start moves the "
+             "damaged files aside");
 }
 
 static void judge_rebuild(struct judge *j)
@@ -534,19 +542,17 @@ static void judge_rebuild(struct judge *j)
     const struct rebuild_stats *r = &j->s->shards.rebuild;
     if (r->shards)
         note(j, HEALTH_ERROR, ITEM_shard_rebuilding,
-             json_sprintf(
-                 "%u shard%s lost what a damaged or outdated file held, which is brought back from "
-                 "other replicas: %zu of %zu repairs are left%s%s",
-                 r->shards, r->shards == 1 ? "" : "s", r->missing, r->units,
-                 r->waits_for[0] ? "; " : "", r->waits_for),
-             "It goes on by itself while all replicas are up; until then other replicas answer "
-             "reads. Look at the disk (smartctl, kernel log)");
+             json_sprintf("%u shard%s lost data in a damaged or outdated file; rebuilding from "
+                          "other replicas: %zu of %zu repairs are left%s%s",
+                          r->shards, r->shards == 1 ? "" : "s", r->missing, r->units,
+                          r->waits_for[0] ? "; " : "", r->waits_for),
+             "The rebuild proceeds automatically while all replicas are up, and other replicas "
+             "serve reads until it finishes. Check the disk (smartctl, kernel log)");
     if (j->s->shards.tables_lost)
         note(j, HEALTH_ERROR, ITEM_rows_lost,
-             json_string(
-                 "rows of tables without a replica on another node were in a damaged file: reads "
-                 "of them fail (the log names them)"),
-             "Restore a snapshot, or go on without what was lost: nodetool acceptloss");
+             json_string("a damaged file held rows that have no replica on another node: reads of "
+                         "those tables fail (the server log lists them)"),
+             "Restore a snapshot, or run nodetool acceptloss to continue without the lost rows");
 }
 
 /* Until the next start: by then the repairs that it needs should have been. */
@@ -556,13 +562,14 @@ static void judge_start(struct judge *j)
     if (n->rolled_back)
         note(j, HEALTH_WARN, ITEM_rolled_back,
              json_string("this node was started from an older copy of its data directory "
-                         "(rolled_back_start: allow): it lacks later writes"),
-             "Run nodetool repair -full on it, and look for rows that had been deleted");
+                         "(rolled_back_start: allow) and is missing later writes"),
+             "Run nodetool repair -full on this node, and check for deleted rows that have "
+             "reappeared");
     if (n->stale)
         note(j, HEALTH_WARN, ITEM_stale_start,
-             json_string("this node was down too long for gc_grace_seconds of a table with "
-                         "tombstone_gc timeout (allow_stale_start)"),
-             "Look for rows that had been deleted: repairs bring them back to all replicas");
+             json_string("this node was down too long for the gc_grace_seconds of a table whose "
+                         "tombstone_gc mode is timeout (allow_stale_start)"),
+             "Check for deleted rows that have reappeared: repair copies them to all replicas");
 }
 
 /* Automatic repair comes after half of gc_grace_seconds: who is at three quarters was forgotten, or
@@ -579,20 +586,20 @@ static void judge_age(struct judge *j, const json_t *t, int64_t age_s)
     if (age_s <= grace_s) {
         duration((grace_s - age_s) * 1000000, left, sizeof left);
         note(j, HEALTH_WARN, ITEM_repair_late,
-             json_sprintf("some of %s.%s was not repaired for %s; it is overdue in %s", ks, table,
-                          age, left),
-             "See nodetool autorepairstatus for what holds it up, or repair it now (nodetool "
-             "repair)");
+             json_sprintf("part of %s.%s has not been repaired for %s; it will be overdue in %s",
+                          ks, table, age, left),
+             "Run nodetool autorepairstatus to see what is delaying it, or repair the table now "
+             "(nodetool repair)");
         return;
     }
     note(j, HEALTH_ERROR, ITEM_repair_overdue,
-         json_sprintf("some of %s.%s was not repaired for %s; its gc_grace_seconds is %lld", ks,
-                      table, age, (long long)grace_s),
+         json_sprintf("part of %s.%s has not been repaired for %s; its gc_grace_seconds is %lld",
+                      ks, table, age, (long long)grace_s),
          json_is_true(json_object_get(t, "by_time"))
-             ? "Repair it now (nodetool repair): its tombstones go by time, so deleted data "
-               "may come back from a replica that missed them"
-             : "Repair it (nodetool repair), and see nodetool autorepairstatus for what holds "
-               "it up; deleted data is kept until then");
+             ? "Repair the table now (nodetool repair). Its tombstones are purged by age, so "
+               "deleted data may reappear from a replica that missed them"
+             : "Repair the table (nodetool repair), and run nodetool autorepairstatus to see what "
+               "is delaying it. Tombstones are kept until it is repaired");
 }
 
 static void judge_repair(struct judge *j)
@@ -619,10 +626,12 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
                       .worst = items};
     if (!a->control->ready)
         note(&j, HEALTH_ERROR, ITEM_not_ready, json_string("this node is not serving clients yet"),
-             "Wait until it has joined and caught up; its log says what it waits for");
+             "Wait until the node has joined the cluster and caught up; its server log shows what "
+             "it is waiting for");
     else if (!a->control->serves && !control_is_superseded(a->control))
-        note(&j, HEALTH_WARN, ITEM_no_clients, json_string("this node takes no clients"),
-             "nodetool enablebinary lets them in again; a node that was drained must be restarted");
+        note(&j, HEALTH_WARN, ITEM_no_clients,
+             json_string("this node is not accepting client connections"),
+             "Run nodetool enablebinary to accept them again. A drained node must be restarted");
     judge_other_cluster(&j);
     judge_disk(&j);
     judge_audit(&j);

@@ -284,7 +284,7 @@ static bool take_absolute_target(struct http_connection *c)
     while (end < url.n && url.p[end] != '/' && url.p[end] != '?' && url.p[end] != '#')
         end++;
     if (end == from || end - from >= VALUE_BYTES_MAX)
-        return refuse(c, 400, "the target names no host");
+        return refuse(c, 400, "the request target has no host");
     c->seen[HEADER_HOST] |= c->parser.http_minor == 0; /* HTTP/1.1 wants Host as well */
     memcpy(c->values[HEADER_HOST], url.p + from, end - from);
     c->values[HEADER_HOST][end - from] = 0;
@@ -305,7 +305,8 @@ static bool has_token(const struct http_connection *c)
 static bool may_log_in(struct http_connection *c)
 {
     return c->secured || !is_elsewhere(c) ||
-           refuse(c, 403, "a password may come from another machine under TLS only: https://");
+           refuse(c, 403,
+                  "a password from another machine is accepted only over TLS: use https://");
 }
 
 static bool check_reader(struct http_connection *c)
@@ -314,8 +315,9 @@ static bool check_reader(struct http_connection *c)
         return true;
     if (credentials(c, "Basic"))
         return may_log_in(c);
-    return refuse(c, 401,
-                  "who asks from another machine must log in: a role with SELECT on ALL MBEANS");
+    return refuse(
+        c, 401,
+        "requests from another machine must log in with a role that has SELECT on ALL MBEANS");
 }
 
 /* Whether a change may be made, as far as the headers tell: a proof is looked at when the body is
@@ -324,18 +326,19 @@ static bool check_authorization(struct http_connection *c)
 {
     if (!c->seen[HEADER_AUTHORIZATION])
         return refuse(c, 401,
-                      "a change needs the token of the file admin.token in the data directory");
+                      "a change needs the token from the file admin.token in the data directory");
     if (credentials(c, HTTP_PROOF_SCHEME) || has_token(c))
         return true;
     if (credentials(c, "Basic") && c->server->admin->node->access.authenticates) {
         static const char json[] = "application/json";
         if (strncmp(c->values[HEADER_CONTENT_TYPE], json, sizeof json - 1) != 0 ||
             !c->seen[HEADER_CONTENT_TYPE])
-            return refuse(c, 403,
-                          "a change by name and password needs Content-Type: application/json");
+            return refuse(
+                c, 403,
+                "a change with a username and password needs Content-Type: application/json");
         return may_log_in(c);
     }
-    return refuse(c, 401, "the token is not that of the file admin.token in the data directory");
+    return refuse(c, 401, "the token does not match the file admin.token in the data directory");
 }
 
 /* Once the headers are there. */
@@ -349,7 +352,7 @@ static bool check_head(struct http_connection *c)
                       "the Host header does not name this node; the option admin_hosts can add "
                       "names");
     if (c->seen[HEADER_ORIGIN] && !is_own_origin(c))
-        return refuse(c, 403, "requests of foreign pages are refused");
+        return refuse(c, 403, "cross-origin requests are refused");
     if (method != HTTP_GET && method != HTTP_HEAD && method != HTTP_POST)
         return refuse(c, 405, "GET, HEAD or POST is expected");
     if (method == HTTP_POST ? !check_authorization(c) : !check_reader(c))
@@ -358,7 +361,7 @@ static bool check_head(struct http_connection *c)
         return refuse(c, 413, "the body is too long");
     if (c->seen[HEADER_EXPECT] && c->parser.http_minor > 0) {
         if (!bytes_equal_nocase(bytes_str(c->values[HEADER_EXPECT]), bytes_str("100-continue")))
-            return refuse(c, 417, "only 100-continue can be expected");
+            return refuse(c, 417, "the only supported Expect header is 100-continue");
         buf_put_str(&c->out, "HTTP/1.1 100 Continue\r\n\r\n");
     }
     return true;
@@ -371,7 +374,7 @@ static int count_head(struct http_connection *c, size_t n)
     c->head_bytes += n;
     if (c->head_bytes <= HTTP_HEAD_BYTES_MAX)
         return 0;
-    refuse(c, 431, "the request's line and headers are too long");
+    refuse(c, 431, "the request line and headers are too long");
     return 1;
 }
 
@@ -577,8 +580,8 @@ static void begin_request(struct http_connection *c)
     const char *proof = credentials(c, HTTP_PROOF_SCHEME);
     if (c->parser.method == HTTP_POST && proof && !is_proven(c, proof))
         return put_refusal(c, 401,
-                           "the proof does not fit: the token is another one, or the connection "
-                           "was forwarded: nodetool -pwf sends the token itself");
+                           "the proof of the admin token is invalid: the token is different, or "
+                           "the connection was forwarded; nodetool -pwf sends the token itself");
     struct bytes url = buf_bytes(&c->url), path = BYTES_NULL, query = BYTES_NULL;
     http_parser_url_init(&u);
     if (url.n == 0 || *url.p != '/' ||
@@ -592,7 +595,7 @@ static void begin_request(struct http_connection *c)
     bool post = c->parser.method == HTTP_POST;
     if (!put_query(args, query) || (post && !put_body(args, buf_bytes(&c->body)))) {
         json_decref(args);
-        return put_refusal(c, 400, "the query or the body cannot be read");
+        return put_refusal(c, 400, "the query string or the body is malformed");
     }
     draw_nonce(c);
     struct admin_request *r = admin_request_new(c->server->admin);
@@ -610,7 +613,7 @@ static void begin_request(struct http_connection *c)
     else if (admin_login_decode(bytes_str(login), &r->arena, &role, &password))
         admin_login_begin(r, c->now, command_of(path), role, password, c->client);
     else
-        admin_refuse(r, 401, "a name and a password are expected");
+        admin_refuse(r, 401, "a username and a password are expected");
 }
 
 static const http_parser_settings settings = {
@@ -782,7 +785,7 @@ void http_tick(struct http_connection *c, struct now now)
         return;
     if (c->begun && is_reading(c)) {
         c->keep_alive = false;
-        put_refusal(c, 408, "the request did not come in time");
+        put_refusal(c, 408, "the request did not arrive in time");
         return;
     }
     c->out.n = c->out_sent = 0;

@@ -101,7 +101,7 @@ static bool check(struct admin_request *r, const struct message_password *m)
     enum permission needed =
         r->method == ADMIN_METHOD_POST ? PERMISSION_EXECUTE : PERMISSION_SELECT;
     if (m->head.err != OK)
-        return REFUSE(r, 503, "too many log in at once; %.*s has to retry later",
+        return REFUSE(r, 503, "too many concurrent logins; %.*s has to retry later",
                       BYTES_FMT(m->role));
     if (!m->accepted || role == NULL || !bytes_equal(role->hash, m->hash))
         return REFUSE(r, 401, "%s", arena_cstr(&r->arena, login_refusal(m, &r->arena)));

@@ -231,7 +231,8 @@ static void put_progress(const struct control *c, const struct shown_member *m, 
 {
     bool copies = metadata_current(c->metadata)->changes.step == CHANGE_COPY;
     struct control_progress p;
-    buf_put_str(out, copies ? "its ranges are copied" : "old and new replicas are made equal");
+    buf_put_str(out, copies ? "its ranges are being streamed"
+                            : "old and new replicas are being synchronized");
     if (progress_of(c, m, &p) && p.files)
         buf_printf(out, ": %u of %u tables, %.1f MiB so far", p.files_done, p.files,
                    (double)p.bytes / (1 << 20));
@@ -249,8 +250,8 @@ static bool put_waits(struct control *c, const struct change *x, struct buf *out
     buf_printf(out, "waits for %s, %s", address, moves_why(&m, action));
     const struct member *known = view_member(c->view, m.number);
     if (known && members_all_down(c->view, known->dc))
-        *action = "No node of its datacenter answers. Start them, or if they are lost for good: "
-                  "nodetool removedatacenter";
+        *action = "No node of its datacenter answers. Start those nodes or, if they are "
+                  "permanently lost, run nodetool removedatacenter";
     return true;
 }
 
@@ -261,9 +262,10 @@ bool places_progress(struct control *c, struct buf *out, const char **action)
     *action = NULL;
     if (x == NULL || put_waits(c, x, out, action))
         return x != NULL;
-    buf_put_str(out, !x->is_planned                   ? "waits until members have come and gone"
-                     : s->changes.step == CHANGE_COPY ? "ranges are copied"
-                                                      : "old and new replicas are made equal");
+    buf_put_str(out, !x->is_planned ? "waits for membership changes to finish"
+                     : s->changes.step == CHANGE_COPY
+                         ? "ranges are being streamed"
+                         : "old and new replicas are being synchronized");
     return true;
 }
 
@@ -278,16 +280,17 @@ void member_progress(struct control *c, const struct shown_member *m, struct buf
     *action = NULL;
     if (m->joins && !m->m.up) {
         buf_put_str(out, "it is down");
-        *action = "Start it: what it has copied stays. When it is away for ten minutes it joins no "
-                  "more, and begins anew with an empty directory";
+        *action = "Start the node; it keeps the data that it has streamed. If it stays down for "
+                  "ten minutes, its bootstrap is cancelled and it must start again with an empty "
+                  "data directory";
     } else if (m->missed && !m->m.up) {
-        buf_put_str(out, "it is down, and others change their ranges without it: what it gains it "
-                         "copies when it is back");
-        *action = "Start it, or remove it (nodetool removenode)";
+        buf_put_str(out, "it is down, and token ranges are being reassigned without it; it will "
+                         "stream its new ranges when it is back");
+        *action = "Start the node, or remove it (nodetool removenode)";
     } else if (x && put_waits(c, x, out, action)) {
         return;
     } else if (x == NULL || !x->is_planned) {
-        buf_put_str(out, "it waits until others have");
+        buf_put_str(out, "it waits for other membership changes to finish");
     } else {
         put_progress(c, m, out);
     }

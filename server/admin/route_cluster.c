@@ -257,7 +257,7 @@ static const struct placement *placement_of(struct admin_request *r, const char 
 {
     const struct view *v = r->admin->control->view;
     if (name == NULL) {
-        admin_refuse(r, 400, "keyspace: which one");
+        admin_refuse(r, 400, "keyspace is required");
         return NULL;
     }
     const struct keyspace *ks = schema_keyspace(v->schema, bytes_str(name));
@@ -267,7 +267,7 @@ static const struct placement *placement_of(struct admin_request *r, const char 
     }
     const struct view_keyspace *placed = view_keyspace(v, ks->name);
     if (placed == NULL || placed->placement == NULL)
-        admin_refuse(r, 400, "%s is not replicated: every node holds its own", name);
+        admin_refuse(r, 400, "%s is not replicated: every node has its own data in it", name);
     return placed ? placed->placement : NULL;
 }
 
@@ -311,7 +311,7 @@ static err_t key_of_text(struct admin_request *r, const struct table *t, const c
         const uint8_t *colon = i + 1 < t->pk_count ? memchr(rest.p, ':', rest.n) : NULL;
         size_t n = colon ? (size_t)(colon - rest.p) : rest.n;
         if (i + 1 < t->pk_count && colon == NULL)
-            return fail_set(fail, ERR_INVALID, "the key has %u parts, set apart by ':'",
+            return fail_set(fail, ERR_INVALID, "the key must have %u parts, separated by ':'",
                             t->pk_count);
         TRY(type_from_text(table_pk(t, i)->type, bytes_of(rest.p, n), &r->arena, &parts[i], fail));
         if (parts[i].n > UINT16_MAX)
@@ -336,7 +336,8 @@ void route_getendpoints(struct admin_request *r)
         return;
     const struct table *t = name ? schema_table(v->schema, bytes_str(ks), bytes_str(name)) : NULL;
     if (t == NULL || key == NULL) {
-        admin_refuse(r, t ? 400 : 404, t ? "key: which one" : "Unknown table '%s' in keyspace '%s'",
+        admin_refuse(r, t ? 400 : 404,
+                     t ? "key is required" : "Unknown table '%s' in keyspace '%s'",
                      name ? name : "", ks);
         return;
     }

@@ -54,8 +54,8 @@ static bool check_nodes(struct removal *x)
             continue;
         address_format(gossip_address(x->c->gossip, &m->host_id), address);
         admin_refuse(x->r, 409,
-                     "%s of datacenter %.*s is up. To remove a datacenter that runs, take it out "
-                     "of each keyspace and decommission its nodes",
+                     "%s of datacenter %.*s is up. To remove a running datacenter, remove it from "
+                     "the replication of each keyspace and decommission its nodes",
                      address, BYTES_FMT(x->dc));
         return false;
     }
@@ -97,7 +97,7 @@ static bool check_rows(struct removal *x)
             continue;
         admin_refuse(x->r, 409,
                      "keyspace %.*s has rows with no replica outside datacenter %.*s: use --force "
-                     "to give them up",
+                     "to accept their loss",
                      BYTES_FMT(ks->name), BYTES_FMT(x->dc));
         return false;
     }
@@ -196,7 +196,7 @@ void route_removedatacenter(struct admin_request *r)
     struct control *c = r->admin->control;
     const char *dc = admin_text(r, "dc");
     if (dc == NULL) {
-        admin_refuse(r, 400, "dc: the name of the datacenter");
+        admin_refuse(r, 400, "dc (the name of the datacenter) is required");
         return;
     }
     if (!c->ready || c->left) {

@@ -125,7 +125,7 @@ void route_truncatehints(struct admin_request *r)
         json_t *host = host_of(r->admin->control->view, endpoints[i]);
         if (host == NULL) {
             json_decref(hosts);
-            admin_refuse(r, 404, "%s is no node of this cluster", endpoints[i]);
+            admin_refuse(r, 404, "%s is not a node of this cluster", endpoints[i]);
             return;
         }
         json_array_append_new(hosts, host);

@@ -55,7 +55,7 @@ void route_metadata_recover(struct admin_request *r)
 {
     struct control *c = r->admin->control;
     if (metadata_is_recovering(c->metadata)) {
-        admin_refuse(r, 409, "a recovery of the metadata log is under way on this node");
+        admin_refuse(r, 409, "a recovery of the metadata log is in progress on this node");
         return;
     }
     uint32_t before = c->recoveries;

@@ -295,7 +295,7 @@ void route_assassinate(struct admin_request *r)
     const struct control *c = r->admin->control;
     const struct metadata_member *m = text ? find(c, s, text) : NULL;
     if (m == NULL)
-        admin_refuse(r, 404, "%s is no member of this cluster", text ? text : "");
+        admin_refuse(r, 404, "%s is not a member of this cluster", text ? text : "");
     else if (m->number == metadata_self(c->metadata))
         admin_refuse(r, 409, "Cannot remove self");
     else if (is_alive(c, m))

@@ -38,7 +38,7 @@ void route_cleanup(struct admin_request *r)
     if (!request_check_tables(r))
         return;
     if (admin_list(r, "tables", &tables))
-        admin_refuse(r, 400, "a keyspace is cleaned up as a whole: leave out its tables");
+        admin_refuse(r, 400, "cleanup works on whole keyspaces: do not specify tables");
     else
         admin_ask_shards(r, ADMIN_CLEANUP,
                          keyspace ? json_pack("{s:s}", "keyspace", keyspace) : NULL, cleaned);

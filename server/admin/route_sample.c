@@ -47,7 +47,7 @@ void route_toppartitions(struct admin_request *r)
         return;
     size_t count = admin_list(r, "tables", &tables);
     if (count > 1) {
-        admin_refuse(r, 400, "tables: one, or none for all");
+        admin_refuse(r, 400, "tables: specify one table, or none to sample all tables");
         return;
     }
     keep(r, json_integer(top));

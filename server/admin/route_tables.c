@@ -337,7 +337,7 @@ void route_datapaths(struct admin_request *r)
     if (names == NULL) {
         json_decref(keyspaces);
         if (!r->answered)
-            admin_refuse(r, 501, "this node has no directory");
+            admin_refuse(r, 501, "this node has no data directory");
         return;
     }
     for (size_t i = 0; i < json_array_size(names); i++) {

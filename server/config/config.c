@@ -229,18 +229,19 @@ static err_t address_of(struct config_values *v, const char *option, const char 
     if (err != OK)
         return config_wrong(
             v, option,
-            (const char *)arena_printf(v->a, "\"%s\" is not an address and not the name of a host",
-                                       name->text)
+            (const char *)arena_printf(
+                v->a, "\"%s\" is neither an IP address nor a known host name", name->text)
                 .p);
     if (interface == NULL || config_text(v, interface) == NULL)
         return OK;
     if (name->text)
-        return config_wrong(
-            v, interface,
-            (const char *)arena_printf(v->a, "%s is given too: only one may be", option).p);
+        return config_wrong(v, interface,
+                            (const char *)arena_printf(
+                                v->a, "%s is also set: only one of the two is allowed", option)
+                                .p);
     if (address_of_interface(config_text(v, interface), config_number(v, prefer_ipv6) != 0, v->a,
                              out) != OK)
-        return config_wrong(v, interface, "no interface of that name with an address");
+        return config_wrong(v, interface, "there is no interface of that name that has an address");
     return OK;
 }
 
@@ -256,7 +257,7 @@ static err_t check_open(struct config_values *v, const char *name, const char *i
         v, given,
         (const char *)arena_printf(v->a,
                                    "%s is not a loopback address, and there is no %s: add "
-                                   "--allow-open-access to let everybody in who reaches it",
+                                   "--allow-open-access to give access to anyone who can reach it",
                                    address, what)
             .p);
 }
@@ -285,16 +286,16 @@ static err_t set_addresses(struct config_values *v, struct config *c)
         TRY(check_open(v, "rpc_address", "rpc_interface", c->rpc_address,
                        "authenticator that asks clients for a password"));
     if (wild && c->broadcast_rpc_address == NULL && c->listen_address == NULL)
-        return config_wrong(
-            v, "rpc_address",
-            "with a wildcard, broadcast_rpc_address must say what clients are to be told");
+        return config_wrong(v, "rpc_address",
+                            "with a wildcard address, broadcast_rpc_address must be set to the "
+                            "address that clients should use");
     if (c->broadcast_rpc_address == NULL)
         c->broadcast_rpc_address = wild ? c->listen_address : c->rpc_address;
     if (c->listen_address == NULL)
         c->listen_address = c->broadcast_rpc_address;
     if (c->internode_optional)
         TRY(check_open(v, "listen_address", "listen_interface", c->listen_address,
-                       "TLS asked of other nodes (server_encryption_options.optional)"));
+                       "TLS requirement for other nodes (server_encryption_options.optional)"));
     if (c->broadcast_address == NULL)
         c->broadcast_address = c->listen_address;
     config_show(v, "listen_address", c->listen_address);

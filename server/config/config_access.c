@@ -19,9 +19,10 @@ static err_t choose(struct config_values *v, const char *option, const char *fal
     *second = strcmp(class, other) == 0;
     if (*second || strcmp(class, first) == 0)
         return OK;
-    return config_wrong(v, option,
-                        arena_cstr(v->a, arena_printf(v->a, "\"%s\" is not built; allowed: %s, %s",
-                                                      class, first, other)));
+    return config_wrong(
+        v, option,
+        arena_cstr(v->a, arena_printf(v->a, "\"%s\" is not supported; allowed: %s, %s", class,
+                                      first, other)));
 }
 
 static err_t set_mode(struct config_values *v, struct execute_access *a)
@@ -32,7 +33,7 @@ static err_t set_mode(struct config_values *v, struct execute_access *a)
     a->only_counts = mode && strcmp(mode, "MONITOR") == 0;
     if (mode == NULL || a->only_counts || strcmp(mode, "ENFORCE") == 0)
         return OK;
-    return config_wrong(v, "authorizer.parameters", "mode: ENFORCE and MONITOR are known");
+    return config_wrong(v, "authorizer.parameters", "mode must be ENFORCE or MONITOR");
 }
 
 err_t config_set_access(struct config_values *v, struct config *c)
@@ -48,10 +49,9 @@ err_t config_set_access(struct config_values *v, struct config *c)
     TRY(choose(v, "network_authorizer.class_name", "AllowAllNetworkAuthorizer",
                "AllowAllNetworkAuthorizer", "CassandraNetworkAuthorizer", &by_datacenter));
     if (a->authorizes && !a->authenticates)
-        return config_wrong(
-            v, "authorizer.class_name",
-            "CassandraAuthorizer needs PasswordAuthenticator: without a login there "
-            "is nobody to be permitted anything");
+        return config_wrong(v, "authorizer.class_name",
+                            "CassandraAuthorizer needs PasswordAuthenticator: permissions apply "
+                            "only to clients that have logged in");
     TRY(set_mode(v, a));
     a->passwords_count =
         (uint16_t)(a->authenticates ? config_number(v, "native_transport_max_auth_threads") : 1);
@@ -68,6 +68,6 @@ err_t config_set_access(struct config_values *v, struct config *c)
     if (c->superuser_hash && *c->superuser_hash &&
         !access_hash_is_sound(bytes_str(c->superuser_hash)))
         return config_wrong(v, "auth_superuser_salted_password",
-                            "a hash of bcrypt is expected, as \"$2a$10$…\"");
+                            "a bcrypt hash is expected, such as \"$2a$10$…\"");
     return OK;
 }

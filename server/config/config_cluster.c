@@ -67,7 +67,7 @@ static err_t take_seeds(struct config_values *v, struct config *c, const char *o
         if (err != OK)
             log_warn("config", "%s: \"%s\" %s: passed over", option, seed,
                      err == ERR_UNAVAILABLE ? "gets no answer from a name server"
-                                            : "is not an address and not the name of a host");
+                                            : "is neither an IP address nor a known host name");
         else if (c->control.seeds_count == SEEDS_MAX)
             return wrong_printf(v, option, arena_printf(v->a, "at most %d are allowed", SEEDS_MAX));
         else
@@ -77,7 +77,7 @@ static err_t take_seeds(struct config_values *v, struct config *c, const char *o
         return config_unanswered(v, option);
     if (c->control.seeds_count == 0)
         return wrong_printf(
-            v, option, arena_printf(v->a, "\"%s\": no address of a node is among these", text));
+            v, option, arena_printf(v->a, "\"%s\": the list contains no address of a node", text));
     c->control.seeds = seeds;
     return OK;
 }
@@ -97,7 +97,7 @@ static err_t seeds_of_provider(struct config_values *v, const char **out)
     if (class && *class && strcmp(name ? name + 1 : class, "SimpleSeedProvider") != 0)
         return wrong_printf(
             v, "seed_provider.class_name",
-            arena_printf(v->a, "\"%s\" is not built; allowed: SimpleSeedProvider", class));
+            arena_printf(v->a, "\"%s\" is not supported; allowed: SimpleSeedProvider", class));
     const struct option_value *map = config_value(v, parameters);
     if (map->text == NULL)
         return OK;
@@ -108,7 +108,7 @@ static err_t seeds_of_provider(struct config_values *v, const char **out)
                             arena_printf(v->a, "\"%s\" is not known; allowed: seeds", other));
     const char *all = config_yaml_field(map, each, NULL, v->a, NULL);
     if (all && strcmp(all, "false") != 0)
-        return wrong_printf(v, parameters, arena_printf(v->a, "%s is not built yet", each));
+        return wrong_printf(v, parameters, arena_printf(v->a, "%s is not implemented yet", each));
     return OK;
 }
 
@@ -119,7 +119,8 @@ static err_t set_seeds(struct config_values *v, struct config *c)
     const struct option_value *own = config_value(v, option),
                               *map = config_value(v, "seed_provider.parameters");
     if (text && provided && is_of_command_line(own) == is_of_command_line(map))
-        return config_wrong(v, option, "seed_provider gives seeds too: only one may");
+        return config_wrong(v, option,
+                            "seed_provider also sets seeds: only one of the two is allowed");
     if (provided && (text == NULL || is_of_command_line(map))) {
         option = "seed_provider.parameters";
         text = provided;
@@ -173,7 +174,7 @@ static err_t set_initial_tokens(struct config_values *v, struct config *c, const
             return wrong_printf(v, name,
                                 arena_printf(v->a,
                                              "\"%.*s\" is not a token; allowed: whole numbers from "
-                                             "-2^63 to 2^63-1, set apart by commas",
+                                             "-2^63 to 2^63-1, separated by commas",
                                              BYTES_FMT(part)));
     if (!is_given(v, "num_tokens")) {
         if (count != 1)

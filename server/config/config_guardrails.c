@@ -34,7 +34,7 @@ static err_t set_bound(struct config_values *v, int i, struct guardrail_threshol
     int64_t warn = threshold(v, bounds[i].warn), fail = threshold(v, bounds[i].fail);
     if (warn == 0 || fail == 0)
         return config_wrong(v, warn == 0 ? bounds[i].warn : bounds[i].fail,
-                            "0 is not allowed; -1 switches it off");
+                            "0 is not allowed; -1 disables the guardrail");
     if (fail > 0 && warn > 0 && (bounds[i].is_least ? warn < fail : warn > fail))
         return config_wrong(v, bounds[i].warn,
                             bounds[i].is_least ? "it must not be below the fail threshold"

@@ -149,7 +149,9 @@ static err_t take_value(const char *file, unsigned line, const char *name, const
     else if (!strcmp(name, "prefer_local"))
         out->prefer_local = bytes_equal_nocase(bytes_str(value), bytes_str("true"));
     else
-        log_warn("config", "%s:%u: a property without effect; known are dc, rack and prefer_local",
+        log_warn("config",
+                 "%s:%u: this property has no effect; the known properties are dc, rack and "
+                 "prefer_local",
                  file, line);
     return OK;
 }
@@ -219,6 +221,6 @@ err_t rackdc_read(const char *path, const struct address *node, struct arena *a,
                         path, strerror(errno));
     if (err != OK || text.n > FILE_BYTES_MAX)
         return fail_set(fail, ERR_CONFIG, "cannot read %s: %s", path,
-                        err != OK ? "an error of input" : "it is too large");
+                        err != OK ? "an I/O error" : "it is too large");
     return rackdc_parse(path, buf_bytes(&text), node, a, out, fail);
 }

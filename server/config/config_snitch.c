@@ -47,15 +47,15 @@ static err_t place_of_file(struct config_values *v, const struct config *c, cons
         return OK;
     if (err == ERR_NOT_FOUND)
         return wrong(v, arena_printf(v->a,
-                                     "%s reads %s beside the file of --config: that, or "
-                                     "data_center and rack must be given%s%.*s",
+                                     "%s reads %s from the directory of the --config file: provide "
+                                     "that file, or set data_center and rack%s%.*s",
                                      c->snitch, name, v->file ? "; " : "",
                                      BYTES_FMT(v->file ? v->fail->message : bytes_str(""))));
     TRY(err);
     if (place.prefer_local)
         log_warn("config",
-                 "%s: prefer_local is accepted without effect: a node is spoken to at its "
-                 "broadcast_address",
+                 "%s: prefer_local is accepted without effect: nodes always connect to each "
+                 "other's broadcast_address",
                  path);
     take_place(v, place.dc, place.rack, path);
     return OK;
@@ -86,11 +86,13 @@ static err_t by_options(struct config_values *v, const struct config *c)
 {
     if (is_placed(v))
         return OK;
-    return wrong(v, arena_printf(v->a,
-                                 "%s does not ask the cloud here: give data_center and rack, with "
-                                 "the names that the keyspaces use and that nodetool status shows "
-                                 "of Cassandra's nodes; between regions also broadcast_address",
-                                 c->snitch));
+    return wrong(
+        v,
+        arena_printf(v->a,
+                     "%s does not query the cloud's metadata service in Helenus: set data_center "
+                     "and rack to the names that the keyspaces use and that Cassandra's nodetool "
+                     "status shows; across regions, also set broadcast_address",
+                     c->snitch));
 }
 
 static const struct {

@@ -35,7 +35,7 @@ static err_t take_version(struct config_values *v, const char *name, struct byte
     if (bytes_equal_nocase(version, bytes_str("TLS")))
         return OK;
     if (number == 0)
-        return config_wrong(v, option(v, name), "TLSv1.2 and TLSv1.3 are spoken");
+        return config_wrong(v, option(v, name), "only TLSv1.2 and TLSv1.3 are supported");
     if (o->version_least == 0 || number < o->version_least)
         o->version_least = number;
     if (number > o->version_most)
@@ -72,8 +72,9 @@ static err_t set_parameters(struct config_values *v, struct tls_options *o)
     if (last == NULL || strcmp(last, "DefaultSslContextFactory") == 0)
         return OK;
     if (strcmp(last, "PEMBasedSslContextFactory") != 0)
-        return config_wrong(v, option(v, name),
-                            "DefaultSslContextFactory and PEMBasedSslContextFactory are known");
+        return config_wrong(
+            v, option(v, name),
+            "only DefaultSslContextFactory and PEMBasedSslContextFactory are supported");
     if (given->text == NULL)
         return OK;
     o->private_key = config_yaml_field(given, "private_key", NULL, v->a, NULL);
@@ -111,9 +112,9 @@ err_t config_set_tls(struct config_values *v, struct config *c)
                                             &o->cipher_suites_count);
     const struct option_value *port = config_value(v, "native_transport_port_ssl");
     if (port->where && port->number != c->native_transport_port)
-        return config_wrong(v, "native_transport_port_ssl",
-                            "there is no port of its own for TLS; native_transport_port takes "
-                            "clients with and without it when client_encryption_options.optional "
-                            "is true");
+        return config_wrong(
+            v, "native_transport_port_ssl",
+            "there is no separate port for TLS; native_transport_port accepts clients with and "
+            "without TLS when client_encryption_options.optional is true");
     return OK;
 }

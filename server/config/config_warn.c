@@ -60,20 +60,19 @@ static void warn_open(const struct config *c)
 {
     if (c->internode_optional && !address_is_loopback(c->listen_address))
         log_warn("config",
-                 "listen_address %s: nodes are taken without TLS, too "
-                 "(server_encryption_options.optional); whoever reaches port %u is trusted as a "
-                 "node of the cluster",
+                 "listen_address %s: internode connections without TLS are accepted "
+                 "(server_encryption_options.optional); anyone who can reach port %u is trusted as "
+                 "a node of the cluster",
                  c->listen_address, c->storage_port);
     if (!c->access.authenticates && !address_is_loopback(c->rpc_address))
-        log_warn(
-            "config",
-            "rpc_address %s: clients are not asked for a password; whoever reaches port %u may do "
-            "everything",
-            c->rpc_address, c->native_transport_port);
+        log_warn("config",
+                 "rpc_address %s: clients are not asked for a password; anyone who can reach port "
+                 "%u has full access",
+                 c->rpc_address, c->native_transport_port);
     if (c->admin_port && !address_is_loopback(c->admin_address))
         log_warn("config",
-                 "admin_address %s: whoever reaches port %u may read the state of the cluster; "
-                 "changes need the token",
+                 "admin_address %s: anyone who can reach port %u can read the state of the "
+                 "cluster; changes need the admin token",
                  c->admin_address, c->admin_port);
 }
 

@@ -115,7 +115,7 @@ static err_t render(struct walk *w, yaml_node_t *n, unsigned depth, struct rende
     bool single = n->type == YAML_SCALAR_NODE;
     if (depth > DEPTH_MAX || r->yaml.n > RENDERED_BYTES_MAX ||
         (single && scalar(n).n > RENDERED_BYTES_MAX))
-        return fail_set(w->v->fail, ERR_CONFIG, "%s: the value is too long or too deep",
+        return fail_set(w->v->fail, ERR_CONFIG, "%s: the value is too long or too deeply nested",
                         where(w, n));
     if (n->type == YAML_SEQUENCE_NODE)
         return render_list(w, n, depth, r);
@@ -259,7 +259,7 @@ static err_t take_group(struct walk *w, const char *prefix, yaml_node_t *n, unsi
 {
     struct fail *fail = w->v->fail;
     if (depth > DEPTH_MAX)
-        return fail_set(fail, ERR_CONFIG, "%s: the value is too deep", where(w, n));
+        return fail_set(fail, ERR_CONFIG, "%s: the value is too deeply nested", where(w, n));
     for (yaml_node_pair_t *p = n->data.mapping.pairs.start; p < n->data.mapping.pairs.top; p++) {
         err_t err = take_pair(w, prefix, p, depth);
         if (err == OK)
@@ -270,7 +270,7 @@ static err_t take_group(struct walk *w, const char *prefix, yaml_node_t *n, unsi
             buf_u8(&w->complaints, '\n');
         buf_put_bytes(&w->complaints, fail->message);
         if (w->complaints_count == COMPLAINTS_MAX) {
-            buf_printf(&w->complaints, "\n%s: what follows was not looked at", w->file);
+            buf_printf(&w->complaints, "\n%s: the rest of the file was not checked", w->file);
             return err;
         }
     }
@@ -312,7 +312,7 @@ static err_t bad_yaml(struct config_values *v, const char *file, struct bytes te
         return fail_set(v->fail, ERR_CONFIG, "%s: not YAML: %s at byte %zu", file, problem,
                         p->problem_offset);
     if (is_indented_by_tab(text, p->problem_mark.line))
-        problem = "a tab cannot indent a line, only blanks can";
+        problem = "lines must be indented with spaces, not tabs";
     return fail_set(v->fail, ERR_CONFIG, "%s:%zu: not YAML: %s", file, p->problem_mark.line + 1,
                     problem);
 }
@@ -349,8 +349,8 @@ static err_t take_document(struct config_values *v, const char *file, struct byt
 err_t config_yaml(struct config_values *v, const char *file, struct bytes text)
 {
     if (text.n > FILE_BYTES_MAX)
-        return fail_set(v->fail, ERR_CONFIG, "%s: a configuration may have %d bytes", file,
-                        FILE_BYTES_MAX);
+        return fail_set(v->fail, ERR_CONFIG, "%s: a configuration file may have at most %d bytes",
+                        file, FILE_BYTES_MAX);
     if (too_many_brackets(text))
         return fail_set(v->fail, ERR_CONFIG, "%s: too many open brackets", file);
     yaml_parser_t p;

@@ -38,7 +38,7 @@ static err_t draw(const char *path, struct arena *a, struct bytes *out, struct f
     uint8_t random[LETTERS];
     char text[LETTERS + 2];
     if (getrandom(random, sizeof random, 0) != sizeof random)
-        return fail_set(fail, ERR_IO, "the system gives no random bytes");
+        return fail_set(fail, ERR_IO, "cannot get random bytes from the operating system");
     for (int i = 0; i < LETTERS; i++)
         text[i] = letters[random[i] % (sizeof letters - 1)];
     text[LETTERS] = '\n';

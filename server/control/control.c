@@ -144,13 +144,13 @@ static err_t check_place(const struct control *c, struct fail *fail)
         metadata_state_member_by_id(metadata_current(c->metadata), &n->host_id);
     if (!bytes_equal(m->dc, n->data_center))
         return fail_set(fail, ERR_CONFIG,
-                        "the data center of this node, \"%.*s\", is not the one that it joined "
-                        "with, \"%.*s\": set data_center to that",
+                        "the datacenter of this node, \"%.*s\", is not the one that it joined "
+                        "with, \"%.*s\": set data_center to the original value",
                         BYTES_FMT(n->data_center), BYTES_FMT(m->dc));
     if (!bytes_equal(m->rack, n->rack))
         return fail_set(fail, ERR_CONFIG,
                         "the rack of this node, \"%.*s\", is not the one that it joined with, "
-                        "\"%.*s\": set rack to that",
+                        "\"%.*s\": set rack to the original value",
                         BYTES_FMT(n->rack), BYTES_FMT(m->rack));
     return OK;
 }
@@ -346,8 +346,8 @@ static void maybe_give_up(struct control *c)
     bool wait;
     if (c->failed.n || c->pending || !moves_is_removed(c) || !has_caught_up(c, &wait) || wait)
         return;
-    buf_put_str(&c->failed, "this node is being removed from the cluster, as it was taken for "
-                            "dead: give it an empty directory to let it join again");
+    buf_put_str(&c->failed, "this node is being removed from the cluster because it was considered "
+                            "dead: start it with an empty directory to join again");
 }
 
 /* --- What the machines say -------------------------------------------------------------------- */

@@ -106,8 +106,8 @@ static err_t place_later(struct control *c, struct schema *base, struct schema_c
         after = replication_factor_total(&is->replication);
     if (before + after > REPLICAS_MAX && s->members_count > REPLICAS_MAX)
         return fail_set(fail, ERR_INVALID,
-                        "Keyspace %.*s cannot go from %d replicas to %d: both count for a while, "
-                        "and a range has at most %d",
+                        "Keyspace %.*s cannot go from %d replicas to %d: old and new replicas both "
+                        "count during the change, and a range can have at most %d",
                         BYTES_FMT(name), before, after, REPLICAS_MAX);
     TRY(metadata_check_room_placed(c->metadata, was, &is->replication, bytes, fail));
     struct schema *next = schema_ask_replication(base, change->schema, name);
@@ -222,7 +222,8 @@ static err_t make_by_role(void *tag, const struct metadata_state *base, struct n
     *schema = NULL;
     *access = NULL;
     if (m->author != ROLE_OWNER && access_role(base->access, m->author) == NULL)
-        return fail_set(&m->fail, ERR_UNAUTHORIZED, "The role that you logged in with is gone");
+        return fail_set(&m->fail, ERR_UNAUTHORIZED,
+                        "The role that you logged in with no longer exists");
     struct statement *s;
     TRY(statement_compile(m->text, base->schema, m->keyspace, NULL, &s, &m->fail));
     err_t err = needs_check(s, &who, &m->fail);
@@ -255,8 +256,8 @@ static err_t check_trust(struct control *c, struct message_change *m)
     if (known)
         address_format(known->internode, address);
     return fail_set(&m->fail, ERR_INVALID,
-                    "Roles need all nodes to take each other by TLS only, and %s does not: see "
-                    "nodetool health",
+                    "Roles require all nodes to accept only TLS for internode connections, and %s "
+                    "does not: see nodetool health",
                     address);
 }
 
@@ -307,8 +308,8 @@ static void warn_of_absent(struct control *c, struct message_change *m)
     if (names.n)
         value_put(&m->warnings,
                   arena_printf(m->arena,
-                               "%.*s cannot be reached: if it runs, it goes by the roles of before "
-                               "until it is back",
+                               "%.*s cannot be reached: if it is running, it uses the previous "
+                               "roles and permissions until it reconnects",
                                BYTES_FMT(buf_bytes(&names))));
 }
 

@@ -94,12 +94,11 @@ static void maybe_give_way(struct control *c, const struct metadata_state *s, st
         c->now.mono.us - c->elsewhere.seed_since.us < GIVES_WAY_US)
         return;
     address_format(peer, address);
-    buf_printf(
-        &c->failed,
-        "the seed %s is of another cluster of the same name, while this node has founded one "
-        "of its own, which holds no tables: give it an empty directory to let it join that "
-        "one",
-        address);
+    buf_printf(&c->failed,
+               "the seed %s belongs to another cluster of the same name, and this node has founded "
+               "its own cluster, which has no tables: start this node with an empty directory to "
+               "join the seed's cluster",
+               address);
 }
 
 void control_elsewhere(struct control *c, struct now now, const struct elsewhere *e)

@@ -157,9 +157,9 @@ static void tell_silence(struct control *c)
         return;
     c->silence_told = c->now.mono;
     if (is_founder(c) && c->options.seeds_count < 2) {
-        buf_put_str(&c->notes, "this node waits to join the cluster: it is its only seed, and no "
-                               "member has connected to it yet. Start one, or name nodes that run "
-                               "as seeds\n");
+        buf_put_str(&c->notes,
+                    "this node waits to join the cluster: it is its only seed, and no member has "
+                    "connected to it yet. Start a member, or list running nodes as seeds\n");
         return;
     }
     buf_put_str(&c->notes, "this node waits to join the cluster: none of its seeds answers (");
@@ -169,7 +169,7 @@ static void tell_silence(struct control *c)
         if (!address_equal(c->options.seeds[i], c->node->internode))
             buf_printf(&c->notes, "%s%s", told++ ? ", " : "", address);
     }
-    buf_put_str(&c->notes, "). Start one, or name nodes that run as seeds\n");
+    buf_put_str(&c->notes, "). Start a seed, or list running nodes as seeds\n");
 }
 
 static void ask_members(struct control *c)
@@ -193,8 +193,9 @@ void found_settle(struct control *c)
     }
     bool all = have_answered(c, &cluster);
     if (cluster) {
-        buf_put_str(&c->notes, "another seed has founded the cluster, or is about to: this node "
-                               "joins it\n");
+        buf_put_str(
+            &c->notes,
+            "another seed has founded the cluster, or is about to: this node will join it\n");
         join(c);
         return;
     }

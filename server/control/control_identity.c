@@ -93,7 +93,7 @@ static err_t load_identity(struct control *c, struct arena *a, struct fail *fail
     address_format(c->identity.stored, text);
     if (copy.n)
         return fail_set(fail, ERR_CONFIG,
-                        "this data directory is a copy of the one of the node at %s, which was "
+                        "this data directory is a copy of that of the node at %s, which was "
                         "running when the copy was first started. %s",
                         text, copy_advice);
     const struct metadata_state *s = metadata_current(c->metadata);
@@ -125,8 +125,7 @@ void identity_dialled(struct control *c, struct address peer)
     c->identity.is_checking = false;
     control_go_online(c, c->now);
     address_format(peer, text);
-    buf_printf(&c->remarks, "this node has a new address, and does not answer at %s any more\n",
-               text);
+    buf_printf(&c->remarks, "this node has a new address; it is no longer at %s\n", text);
 }
 
 bool identity_is_settled(struct control *c)
@@ -137,8 +136,8 @@ bool identity_is_settled(struct control *c)
         c->identity.told_rival = true;
         address_format(rival, text);
         buf_printf(&c->notes,
-                   "other nodes know this node's host id at %s: it waits until they find that "
-                   "process down\n",
+                   "other nodes know this node's host id at %s: waiting until they mark that "
+                   "process as down\n",
                    text);
     }
     return !c->identity.is_checking && address_is_none(rival) && c->failed.n == 0;

@@ -136,16 +136,16 @@ static void note_passed(struct control *c, const struct view *v)
         if (m == NULL || change_passes_over(&c->moves_passed, m->number))
             continue;
         address_format(gossip_address(c->gossip, &m->host_id), address);
-        buf_printf(
-            &c->notes,
-            "ranges change their replicas without %s, which is down: what it gains it copies "
-            "when it is back\n",
-            address);
+        buf_printf(&c->notes,
+                   "token ranges are being reassigned without %s, which is down: it will stream "
+                   "its new ranges when it is back\n",
+                   address);
         if (moves_view(v) && moves_gives_up(moves_view(v), m->number))
-            buf_printf(&c->notes,
-                       "%s gives up ranges while it is down: writes to them that reached no other "
-                       "node are lost. When it is back, nodetool cleanup there frees their space\n",
-                       address);
+            buf_printf(
+                &c->notes,
+                "%s loses ranges while it is down: writes to them that reached no other node are "
+                "lost. When it is back, run nodetool cleanup on it to free their space\n",
+                address);
     }
     c->moves_passed = s ? s->changes.passed : (struct change_passed){0};
 }
@@ -156,12 +156,11 @@ void moves_note(struct control *c, const struct view *was, const struct view *is
     uint8_t before = was ? was->changes.step : CHANGE_WAITING, now = is->changes.step;
     if (before == now)
         return;
-    buf_put_str(&c->notes, now == CHANGE_COPY
-                               ? "ranges change their replicas: those that gain some copy them\n"
-                           : now == CHANGE_BOTH
-                               ? "ranges change their replicas: old and new ones are made "
-                                 "equal, and both count\n"
-                               : "no ranges change their replicas any more\n");
+    buf_put_str(&c->notes,
+                now == CHANGE_COPY   ? "pending ranges: the new replicas are streaming their data\n"
+                : now == CHANGE_BOTH ? "pending ranges: old and new replicas are being "
+                                       "synchronized, and both count for consistency levels\n"
+                                     : "there are no pending ranges any more\n");
 }
 
 /* --- Steps ------------------------------------------------------------------------------------ */
@@ -264,8 +263,7 @@ static bool can_sync(struct control *c)
         char address[ADDRESS_TEXT_MAX];
         const char *action, *why = moves_why(absent, &action);
         address_format(absent->internode, address);
-        buf_printf(&c->notes, "ranges that change their replicas wait for %s, %s. %s\n", address,
-                   why, action);
+        buf_printf(&c->notes, "the pending ranges wait for %s, %s. %s\n", address, why, action);
         c->moves_waited = both->changes.step_epoch;
     }
     return false;
@@ -558,9 +556,8 @@ bool moves_statement_reply(struct control *c, const struct message *m)
 
 #define KEY "control/left"
 
-static const char left_text[] =
-    "This node was decommissioned and will not rejoin the ring: give it an empty directory to let "
-    "it join again";
+static const char left_text[] = "This node was decommissioned and will not rejoin the ring: start "
+                                "it with an empty directory to join again";
 
 void moves_left(struct control *c)
 {

@@ -65,9 +65,9 @@ void superuser_reply(struct control *c, struct message *m)
     /* Others may have made one, or a majority is missing: it shows in the state. What can never be
      * ends the node, as nobody could log in. */
     if (m->verb == VERB_CHANGE && m->err == ERR_INVALID && is_to_be_made(c))
-        buf_printf(&c->failed,
-                   "clients are to log in, but there is no role yet and none can be "
-                   "made: %.*s",
-                   BYTES_FMT(f->change.fail.message));
+        buf_printf(
+            &c->failed,
+            "authentication is enabled, but there is no role yet and none can be created: %.*s",
+            BYTES_FMT(f->change.fail.message));
     change_free_own(c, &c->superuser);
 }

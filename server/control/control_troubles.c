@@ -33,7 +33,8 @@ static void tell_clock(const struct common_time *t, struct troubles *out)
 {
     double s = (double)llabs(t->system_us - t->offset_us) / 1e6;
     if (s > 0)
-        troubles_add(out, TROUBLE_CLOCK, "its clock is %.1f %s %s, and it does not go by it",
+        troubles_add(out, TROUBLE_CLOCK,
+                     "its clock is %.1f %s %s, so it uses the cluster's time instead",
                      s < 7200     ? s
                      : s < 172800 ? s / 3600
                                   : s / 86400,
@@ -103,10 +104,10 @@ void unreached_review(struct control *c)
             continue;
         address_format(m->internode, address);
         if (is)
-            buf_printf(&c->notes, "%s is not reached: it lives, but connections to it fail\n",
-                       address);
+            buf_printf(&c->notes,
+                       "%s is not reachable: it is running, but connections to it fail\n", address);
         else
-            buf_printf(&c->remarks, "%s is no longer a node that lives and is not reached\n",
+            buf_printf(&c->remarks, "%s is no longer in the state \"running but not reachable\"\n",
                        address);
     }
     if (value.n || said.n)

@@ -99,7 +99,7 @@ static err_t get_outcome(struct bytes body, uint16_t cl, struct fail *f)
     f->consistency = cl;
     f->write_type = "COUNTER";
     if (!cur_ok(&c) || kind >= OUTCOMES)
-        return fail_set(f, ERR_SERVER, "The leader of a counter answered with nonsense");
+        return fail_set(f, ERR_SERVER, "The leader of a counter update sent a malformed response");
     get_failures(&c, f);
     return fail_set(f, outcomes[kind], "%.*s", BYTES_FMT(text));
 }
@@ -190,7 +190,7 @@ static err_t check(const struct counting *n, const struct member **leaders, stru
     }
     if (o->env->view->features < FEATURE_COUNTERS)
         return fail_set(fail, ERR_INVALID,
-                        "Counters need all nodes to know them: upgrade those that run an older "
+                        "Counters need support on all nodes: upgrade those that run an older "
                         "version of Helenus, then make any change to the schema");
     for (size_t i = 0; i < o->count; i++)
         TRY(choose_leader(o, &n->parts[i], &leaders[i], fail));

@@ -195,20 +195,22 @@ static const struct member *first_absent(const struct keyspace *ks, const struct
 const char *moves_why(const struct member *m, const char **action)
 {
     if (m->is_dead) {
-        *action = "Start it, or give these rows up: nodetool removenode force";
-        return "which is removed, and may have had the only copy of some rows";
+        *action =
+            "Start that node, or accept the loss of these rows with nodetool removenode force";
+        return "which is being removed and may have the only copy of some rows";
     }
     if (!m->up) {
         *action = "Start that node, or remove it (nodetool removenode)";
-        return "which is down and has ranges that move";
+        return "which is down and is a replica of pending ranges";
     }
     if (m->lacks == LACKS_ONLY_COPIES) {
-        *action = "Restore a snapshot there, or go on without what was lost: nodetool acceptloss";
+        *action = "Restore a snapshot on that node, or run nodetool acceptloss there to continue "
+                  "without the lost rows";
         return "which has lost rows that no other node had";
     }
-    *action = "It goes on by itself while all replicas are up: nodetool health on that node says "
-              "what it waits for";
-    return "which gets back what a damaged or outdated file held";
+    *action = "The rebuild proceeds automatically while all replicas are up; nodetool health on "
+              "that node shows what it is waiting for";
+    return "which is rebuilding the data of a damaged or outdated file";
 }
 
 bool moves_may_all_sync(const struct view *both, const struct member **waits_for)

@@ -176,13 +176,13 @@ err_t outcome_silence(uint16_t cl, const char *write_type, struct fail *fail)
 err_t outcome_table_is_gone(bool is_write, struct fail *fail)
 {
     return fail_set(fail, ERR_INVALID, "The table was dropped or truncated while %s",
-                    is_write ? "the write was on its way" : "it was read");
+                    is_write ? "the write was in progress" : "it was being read");
 }
 
 err_t outcome_placement_changed(struct fail *fail)
 {
     return fail_set(fail, ERR_SERVER,
-                    "The placement of the keyspace changed while it was read; try again");
+                    "The replicas of the keyspace changed during the read; try again");
 }
 
 err_t outcome_of_shard(const struct coord_env *e, uint16_t cl, const char *write_type,
@@ -194,7 +194,7 @@ err_t outcome_of_shard(const struct coord_env *e, uint16_t cl, const char *write
     if (is_told || err == OK || err == ERR_SERVER)
         return err;
     if (err == ERR_OVERLOADED)
-        return fail_set(fail, err, "The memtable is full until a flush ends; retry later");
+        return fail_set(fail, err, "The memtable is full until a flush finishes; retry later");
     if (err == ERR_NOT_FOUND && table && table_is_made(table))
         return fail_set(fail, ERR_INVALID, "The virtual table %.*s.%.*s is not implemented yet",
                         BYTES_FMT(table->keyspace), BYTES_FMT(table->name));
@@ -202,8 +202,8 @@ err_t outcome_of_shard(const struct coord_env *e, uint16_t cl, const char *write
         return outcome_table_is_gone(write_type != NULL, fail);
     if (err == ERR_INVALID && write_type && !(table && table->is_counter))
         return fail_set(fail, err,
-                        "The write is too large: a partition takes at once as much as "
-                        "native_transport_max_frame_size says, and at most 60 MiB");
+                        "The write is too large: one write to a partition is limited by "
+                        "native_transport_max_frame_size, and to at most 60 MiB");
     if (err_protocol_code(err) != 0)
         return err;
     add_failing(&o, self ? self->internode : (struct address){0}, err);

@@ -176,7 +176,7 @@ static err_t ask_for_hash(struct request *r, struct bytes name, struct bytes key
     if (!generates && memchr(password.p, 0, password.n))
         return fail_set(&r->fail, ERR_INVALID, "A password cannot contain NUL");
     if (h->access == NULL || h->access->passwords_count == 0)
-        return fail_set(&r->fail, ERR_SERVER, "This node hashes no passwords");
+        return fail_set(&r->fail, ERR_SERVER, "This node cannot hash passwords");
     r->kind = REQUEST_CHANGE;
     r->deadline.us = r->started.us + h->limits->truncate_timeout_us;
     r->password = arena_new(&r->arena, struct message_password);

@@ -145,8 +145,8 @@ static err_t tell_no_rounds(struct request *r)
 {
     struct bytes why = r->fail.message;
     return fail_set(&r->fail, ERR_OVERLOADED,
-                    "Nothing was done, as the keyspace's table of votes could not be made; retry "
-                    "later: %.*s",
+                    "Nothing was done, because the keyspace's Paxos table could not be created; "
+                    "retry later: %.*s",
                     BYTES_FMT(why));
 }
 

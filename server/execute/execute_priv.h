@@ -248,9 +248,9 @@ static inline bool checks_watch_writes(const struct request *r)
 
 /* authorize.c */
 /* What refusals tell those who try Cassandra's ways back in. */
-#define LOST_PASSWORD                                                                \
-    "If a password is lost, the owner of a node's data directory needs none: cqlsh " \
-    "DIRECTORY/cql.sock -e \"ALTER ROLE NAME WITH PASSWORD = '...'\""
+#define LOST_PASSWORD                                                                           \
+    "If a password is lost, the owner of a node's data directory can reset it without logging " \
+    "in: cqlsh DIRECTORY/cql.sock -e \"ALTER ROLE NAME WITH PASSWORD = '...'\""
 /* Returns OK if r's client may have s executed. keyspace is for names without one. */
 err_t authorize_slow(struct request *r, const struct statement *s, struct bytes keyspace) MUST_USE;
 static inline MUST_USE err_t authorize(struct request *r, const struct statement *s,

@@ -58,9 +58,9 @@ static err_t spare_memory(struct request *r)
         return fail_set(&r->fail, ERR_INVALID, "The result is larger than %zu MiB: use paging",
                         l->memory_bytes_max / 2 >> 20);
     r->host->counters.overloaded++;
-    return fail_set(&r->fail, ERR_OVERLOADED,
-                    "Too many large results without paging are under way; use paging or retry "
-                    "later");
+    return fail_set(
+        &r->fail, ERR_OVERLOADED,
+        "Too many large results without paging are in progress; use paging or retry later");
 }
 
 static err_t sink_consume(void *ctx, struct bytes result, bool more, bool *want_more)
@@ -81,7 +81,7 @@ static err_t sink_consume(void *ctx, struct bytes result, bool more, bool *want_
     if (__builtin_expect(r->is_whole && *want_more, 0)) {
         if (!select_end_here(r->run))
             return fail_set(&r->fail, ERR_INVALID,
-                            "A SERIAL read looks at %zu MiB of a partition at most: use paging, or "
+                            "A SERIAL read can read at most %zu MiB of a partition: use paging, or "
                             "another consistency level",
                             COORD_WHOLE_BYTES_MAX >> 20);
         *want_more = false;

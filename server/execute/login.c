@@ -52,7 +52,8 @@ struct bytes login_refusal(const struct message_password *m, struct arena *a)
     struct buf text = buf_in(a);
     buf_printf(&text, "Provided username %.*s and/or password are incorrect", BYTES_FMT(m->role));
     if (m->pause_s)
-        buf_printf(&text, " too often from this address: this one was not checked, retry in %u s",
+        buf_printf(&text,
+                   " too often from this address: this attempt was not checked, retry in %u s",
                    m->pause_s);
     return buf_bytes(&text);
 }
@@ -69,7 +70,7 @@ static err_t take_role(struct request *r, const struct message_password *m)
                         BYTES_FMT(m->role));
     if (!rates_join(r->caller, role->id, role->connections_max))
         return fail_set(&r->fail, ERR_OVERLOADED,
-                        "Role %.*s has %u connections to this node, the most that it may have",
+                        "Role %.*s has reached its limit of %u connections to this node",
                         BYTES_FMT(m->role), role->connections_max);
     caller_set_role(r->caller, role->id, role->name);
     return OK;
@@ -83,7 +84,7 @@ void login_reply(struct request *r, struct message *m)
     if (r->caller) {
         err_t err = m->err == OK ? take_role(r, p) : m->err;
         if (m->err == ERR_OVERLOADED)
-            err = fail_set(&r->fail, err, "Too many clients log in at once; retry later");
+            err = fail_set(&r->fail, err, "Too many clients are logging in at once; retry later");
         r->caller->calls->checked(r->caller, err == OK);
         if (err == OK)
             request_answer(r, &(struct request_result){.kind = ANSWER_LOGGED_IN});

@@ -213,7 +213,7 @@ static void put_member(const struct view *v, uint64_t number, struct buf *out)
     char text[ADDRESS_TEXT_MAX];
     const struct member *m = number < UINT16_MAX ? view_member(v, (member_number)number) : NULL;
     if (m == NULL) {
-        buf_put_str(out, "a node that is no member");
+        buf_put_str(out, "a node that is not a member");
         return;
     }
     address_format(m->internode, text);

@@ -567,7 +567,7 @@ static bool has_room_for_input(struct lane *l, struct peer *p)
     if (l->input_bytes <= l->o.received_bytes_max)
         return true;
     l->stats.overloaded++;
-    link_close(p->link, "peers send too much at once");
+    link_close(p->link, "peers are sending too much data at once");
     return false;
 }
 
@@ -585,7 +585,7 @@ bool lane_receive(struct lane *l, struct now now, struct link *link, struct byte
         struct bytes message;
         while (link_next_message(link, &message)) {
             if (!take_message(l, now, p, message, out)) {
-                link_close(link, "a message that cannot be understood");
+                link_close(link, "a malformed message");
                 return false;
             }
         }
@@ -851,7 +851,7 @@ static void review_peer(struct lane *l, struct now now, struct peer *p, const st
         (state == LINK_OPEN || state == LINK_HELLO || state == LINK_DIAL))
         close_link(l, now, p, "the node is down", out);
     else if (!l->o.is_control && state == LINK_OPEN && is_another(p))
-        close_link(l, now, p, "another node lives at this address now", out);
+        close_link(l, now, p, "a different node now has this address", out);
 }
 
 /* Of two members at one address, as when one replaces the other, the one that is up. */
@@ -917,6 +917,6 @@ void lane_shut(struct lane *l, struct now now, struct message_queue *out)
             give_back(l, m, ERR_LOST, out);
         p->probe = false;
         if (p->taken)
-            close_link(l, now, p, "this node stops", out);
+            close_link(l, now, p, "this node is stopping", out);
     }
 }

@@ -277,7 +277,7 @@ void link_tick(struct link *l, struct now now)
     if (l->state == LINK_WAIT) {
         l->state = LINK_IDLE;
     } else if (l->state == LINK_HELLO || l->state == LINK_DIAL) {
-        link_close(l, "no handshake in time");
+        link_close(l, "the handshake timed out");
     }
 }
 
@@ -329,10 +329,10 @@ static err_t receive_step(struct link *l, struct bytes *in, size_t head, bool *w
     if (!gather(l, in, head))
         return OK;
     if (load_be32(l->in.p) != HELLO_MAGIC)
-        return fail_with(l, ERR_PROTOCOL, "what came is no handshake");
+        return fail_with(l, ERR_PROTOCOL, "the data received is not a handshake");
     size_t n = load_be16(l->in.p + head - 2);
     if (n > BODY_MAX)
-        return fail_with(l, ERR_CORRUPT, "a handshake that is too long");
+        return fail_with(l, ERR_CORRUPT, "the handshake is too long");
     if (!gather(l, in, head + n + 4))
         return OK;
     if (crc32c(0, l->in.p, head + n) != load_be32(l->in.p + head + n))
@@ -399,25 +399,25 @@ static void refuse(struct link *l, enum link_refused status, const struct link_i
         break;
     case LINK_REFUSED_CLUSTER_NAME:
         snprintf(text, sizeof text,
-                 "this node is of the cluster \"%.*s\", not of the cluster \"%.*s\"",
+                 "this node belongs to the cluster \"%.*s\", not to the cluster \"%.*s\"",
                  self->cluster_name.n > 100 ? 100 : (int)self->cluster_name.n,
                  (const char *)self->cluster_name.p,
                  peer->cluster_name.n > 100 ? 100 : (int)peer->cluster_name.n,
                  (const char *)peer->cluster_name.p);
         break;
     case LINK_REFUSED_CLUSTER_ID:
-        snprintf(text, sizeof text, "this node is of another cluster of the same name");
+        snprintf(text, sizeof text, "this node belongs to another cluster of the same name");
         break;
-    case LINK_REFUSED_SELF: snprintf(text, sizeof text, "this is the very node that dials"); break;
+    case LINK_REFUSED_SELF: snprintf(text, sizeof text, "the node has connected to itself"); break;
     case LINK_REFUSED_TWIN:
         snprintf(text, sizeof text,
-                 "this node has the host id of the node that dials: one of the two data "
+                 "this node has the same host id as the connecting node: one of the two data "
                  "directories is a copy");
         break;
     case LINK_REFUSED_CLEAR:
         snprintf(text, sizeof text,
-                 "this node takes others by TLS only: copy its internode.key to the data directory "
-                 "of the node that dials");
+                 "this node accepts only TLS connections: copy its internode.key to the data "
+                 "directory of the connecting node");
         break;
     case LINK_REFUSED_FULL:
     case LINK_WELCOME: snprintf(text, sizeof text, "too many connections"); break;
@@ -442,7 +442,8 @@ static err_t receive_hello(struct link *l, struct bytes *in)
     if (read_hello(l, &peer) != OK)
         return fail_with(l, ERR_CORRUPT, "a malformed handshake");
     if (l->expects_lane && load_be16(l->in.p + 6) != l->expected_lane)
-        return fail_with(l, ERR_PROTOCOL, "a handshake that was for another lane in clear");
+        return fail_with(l, ERR_PROTOCOL,
+                         "the handshake names a different lane than its unencrypted part did");
     enum link_refused status = judge(l, &peer);
     if (status == LINK_REFUSED_CLUSTER_ID)
         l->elsewhere = (struct elsewhere){.address = peer.address,
@@ -483,7 +484,7 @@ static err_t receive_answer(struct link *l, struct bytes *in)
         return ERR_PROTOCOL;
     }
     if (l->in.p[4] != LINK_VERSION)
-        return fail_with(l, ERR_PROTOCOL, "the peer speaks another version");
+        return fail_with(l, ERR_PROTOCOL, "the peer uses a different protocol version");
     memcpy(&l->peer_id, host.p, 16);
     if (l->expects && !uuid_equal(&l->peer_id, &l->expected_id))
         return fail_with(l, ERR_PROTOCOL, "another node answers at this address");

@@ -161,7 +161,7 @@ static err_t replay_all(struct replay *r, struct commitlog *log, bool *is_damage
         return begin_log(r, log, fail);
     return err != OK ? err
                      : fail_set(fail, ERR_CORRUPT,
-                                "the commit log does not continue where the shards' files end: "
+                                "the commit log does not continue where the data files end: "
                                 "segments are missing, or a file is an older copy");
 }
 

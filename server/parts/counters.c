@@ -434,8 +434,8 @@ static void warn_of_entries(struct counters *c, const struct table *t, size_t en
     struct buf text = {0};
     c->warned = now.mono;
     buf_printf(&text,
-               "A counter of %.*s.%.*s has %zu entries: it was counted by so many shards, each "
-               "start in periodic mode and each change of the cluster making new ones",
+               "A counter of %.*s.%.*s has %zu entries, one for each shard that has updated it; "
+               "each start in periodic mode and each topology change adds new ones",
                BYTES_FMT(t->keyspace), BYTES_FMT(t->name), entries);
     shard_say(c->shard, false, &text);
 }

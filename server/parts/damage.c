@@ -94,8 +94,8 @@ static void say_dropped(struct shard *s, const struct table *t, uint64_t count)
 {
     struct buf b = {0};
     buf_printf(&b,
-               "shard %u: %llu damaged entries of system.%.*s were dropped. Nothing has to be "
-               "done: repair and the other replicas cover them",
+               "shard %u: %llu damaged entries of system.%.*s were dropped. No action is needed: "
+               "repair and the other replicas cover them",
                s->id, (unsigned long long)count, BYTES_FMT(t->name));
     shard_say(s, true, &b);
 }

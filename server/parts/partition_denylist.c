@@ -54,7 +54,7 @@ static void tell_too_many(struct partition_denylist *d, const struct bytes *name
     if (d->has_too_many)
         return;
     d->has_too_many = true;
-    buf_printf(&text, "%.*s.%.*s has more keys than %s allows (%u): the others are not refused",
+    buf_printf(&text, "%.*s.%.*s has more keys than %s allows (%u): the excess keys are not denied",
                BYTES_FMT(names[0]), BYTES_FMT(names[1]),
                of_all ? "denylist_max_keys_total" : "denylist_max_keys_per_table",
                of_all ? d->o.keys_max : d->o.table_keys_max);
@@ -138,7 +138,7 @@ static void read_failed(struct partition_denylist *d, err_t err, struct fail *fa
     struct buf text = {0};
     d->say_again.us = now.mono.us + SAY_AGAIN_US;
     buf_printf(&text, "it could not be read, %s: %.*s",
-               d->was_read ? "the one of before holds on" : "nothing is refused yet",
+               d->was_read ? "the previous list stays in effect" : "no partition is denied yet",
                BYTES_FMT(why));
     say(d, &text);
 }
@@ -262,10 +262,10 @@ static void drain(struct part *p)
 {
     struct partition_denylist *d = of_part(p);
     d->is_drained = true;
-    answer(d, ERR_CANCELLED, bytes_str("the node stops"));
+    answer(d, ERR_CANCELLED, bytes_str("the node is stopping"));
     d->waiting = d->asked;
     d->asked = (struct message_queue){0};
-    answer(d, ERR_CANCELLED, bytes_str("the node stops"));
+    answer(d, ERR_CANCELLED, bytes_str("the node is stopping"));
     if (d->read == NULL)
         return;
     coord_read_cancel(d->read);

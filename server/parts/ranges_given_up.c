@@ -145,8 +145,8 @@ static void load(struct ranges_given_up *g)
     if (err != ERR_NOT_FOUND && (err != OK || !read_noted(g, noted))) {
         struct buf text = {0};
         buf_printf(&text,
-                   "shard %u cannot read which ranges this node gave up: run nodetool cleanup "
-                   "before it gets some back",
+                   "shard %u cannot read the list of ranges that this node no longer owns: run "
+                   "nodetool cleanup before the node regains any of them",
                    (unsigned)g->shard->id);
         shard_say(g->shard, true, &text);
     }
@@ -553,8 +553,9 @@ static void admin_cleanup(struct ranges_given_up *g, struct message_admin *m)
     const char *only = json_string_value(json_object_get(m->args, "keyspace"));
     const struct keyspace *ks;
     if (g->drained || view_self(v) == NULL) {
-        message_reply(&s->out, &m->head,
-                      fail_set(&m->fail, ERR_UNAVAILABLE, "This node is no member of the cluster"));
+        message_reply(
+            &s->out, &m->head,
+            fail_set(&m->fail, ERR_UNAVAILABLE, "This node is not a member of the cluster"));
         return;
     }
     for (size_t i = 0; (ks = schema_next_keyspace(v->schema, &i));) {
@@ -571,7 +572,7 @@ static void admin_cleanup(struct ranges_given_up *g, struct message_admin *m)
     }
     if (!save(g)) {
         message_reply(&s->out, &m->head,
-                      fail_set(&m->fail, ERR_SERVER, "The disk does not take the node's state"));
+                      fail_set(&m->fail, ERR_SERVER, "The node's state cannot be written to disk"));
         return;
     }
     message_push(&g->asks, &m->head);

@@ -22,17 +22,17 @@ static void say_begin(struct shard *s, const struct store_room *r)
     else
         buf_put_str(&line, "writes are refused: the disk is full");
     if (r->free_bytes < r->needed_bytes)
-        buf_printf(&line, "; %.1f MiB are free, %.1f are needed", (double)r->free_bytes / (1 << 20),
-                   (double)r->needed_bytes / (1 << 20));
+        buf_printf(&line, "; %.1f MiB are free, %.1f MiB are needed",
+                   (double)r->free_bytes / (1 << 20), (double)r->needed_bytes / (1 << 20));
     shard_say(s, true, &line);
 }
 
 static void say_end(struct shard *s, const struct room_refusals *r)
 {
     struct buf line = {0};
-    buf_printf(&line, "writes are taken again, after %lld s without room; %llu were refused",
-               (long long)((s->host.now.mono.us - r->since.us) / 1000000),
-               (unsigned long long)r->count);
+    buf_printf(
+        &line, "writes are accepted again after %lld s without free space; %llu were refused",
+        (long long)((s->host.now.mono.us - r->since.us) / 1000000), (unsigned long long)r->count);
     shard_say(s, false, &line);
 }
 

@@ -51,10 +51,13 @@ static void unasked_ended(struct upkeep *u, err_t err, const struct copy_result 
         return;
     u->sparse_since.us = 0;
     if (err == OK)
-        buf_printf(&line, "the file of shard %u was mostly free, and is compacted: %zu to %zu MiB",
+        buf_printf(&line,
+                   "the data file of shard %u was mostly free space and has been compacted from "
+                   "%zu to %zu MiB",
                    (unsigned)s->id, result->bytes_before >> 20, result->bytes_after >> 20);
     else
-        buf_printf(&line, "the file of shard %u is mostly free, and was not compacted: %.*s",
+        buf_printf(&line,
+                   "the data file of shard %u is mostly free space, but was not compacted: %.*s",
                    (unsigned)s->id, BYTES_FMT(u->fail.message));
     shard_say(s, err != OK, &line);
 }

@@ -102,8 +102,8 @@ static err_t judge_one(struct batch *b, struct operation *o, struct bytes rows)
         TRY(cas_judge(c->run, &m, arena_dup(&c->answer, rows), &c->verdict));
     if (c->verdict.applied && c->verdict.mutation.bytes.n > UPDATE_BYTES_MAX)
         return fail_set(&c->fail, ERR_INVALID,
-                        "A conditional update of data with several replicas may have at most %d "
-                        "bytes, as may what a transaction writes in a partition",
+                        "A conditional update of replicated data may have at most %d bytes; the "
+                        "same limit applies to what a transaction writes in one partition",
                         UPDATE_BYTES_MAX);
     return OK;
 }

@@ -73,8 +73,8 @@ static err_t judge(struct operations *o, struct message_cas *c, uint64_t *seq)
     err_t err = read_rows(o, cas_command(c->run), UINT32_MAX, seq);
     if (err == ERR_OVERLOADED)
         return fail_set(&c->fail, ERR_INVALID,
-                        "The rows of a conditional update are too large: it, or a transaction, may "
-                        "read at most %d bytes",
+                        "The rows of a conditional update are too large: a conditional update or "
+                        "transaction may read at most %d bytes",
                         READ_BYTES_MAX);
     TRY(err);
     if (!view_is_alone(h->coord.view) &&

@@ -439,8 +439,8 @@ static bool take_fewer(struct batch *b)
     if (b->count == 1) {
         struct operation *o = container_of(b->operations.next, struct operation, turn);
         err_t err = fail_set(&o->cas->fail, ERR_INVALID,
-                             "The rows of a conditional update are too large: it, or a "
-                             "transaction, may read at most %d bytes",
+                             "The rows of a conditional update are too large: a conditional update "
+                             "or transaction may read at most %d bytes",
                              ASK_ROWS_BYTES_MAX);
         leave(b, o);
         proposer_answer(p, o, err, CAS_NOTHING_DONE);
@@ -662,8 +662,8 @@ void proposer_take(struct proposer *p, struct message_cas *c)
     if (partition->waiting_count == WAITING_MAX) {
         message_reply(&p->shard->out, &c->head,
                       fail_set(&c->fail, ERR_OVERLOADED,
-                               "%d conditional updates and SERIAL reads wait for this partition "
-                               "already; retry later",
+                               "%d conditional updates and SERIAL reads are already waiting for "
+                               "this partition; retry later",
                                WAITING_MAX));
         return;
     }

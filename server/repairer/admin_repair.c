@@ -30,12 +30,12 @@ static err_t value_text(const json_t *v, struct buf *out, struct fail *fail)
             if (i)
                 buf_u8(out, ',');
             if (!json_is_string(json_array_get(v, i)))
-                return fail_set(fail, ERR_INVALID, "A list of an option must be of texts");
+                return fail_set(fail, ERR_INVALID, "A list in an option must contain only strings");
             TRY(value_text(json_array_get(v, i), out, fail));
         }
     else
         return fail_set(fail, ERR_INVALID,
-                        "The value of an option must be a text, a number, a truth or a list");
+                        "The value of an option must be a string, a number, a boolean or a list");
     return OK;
 }
 
@@ -314,7 +314,7 @@ static void cancel(struct repairer *r, struct message_admin *m)
         if ((all || i.number == number) && i.state == REPAIR_COMMAND_RUNNING)
             cancelled += repairer_cancel(r, i.number) == OK;
     if (cancelled == 0 && !all) {
-        refuse(r, m, fail_set(&m->fail, ERR_NOT_FOUND, "No such repair runs on this node"));
+        refuse(r, m, fail_set(&m->fail, ERR_NOT_FOUND, "No such repair is running on this node"));
         return;
     }
     reply(r, m, json_pack("{s:i}", "cancelled", cancelled));

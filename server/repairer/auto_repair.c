@@ -219,7 +219,9 @@ err_t auto_repair_change(struct auto_repair *a, struct bytes name, struct bytes 
     err_t err = a->changed.n > STATE_BYTES_MAX ? ERR_FULL : keep_state(a);
     return err == OK
                ? OK
-               : fail_set(fail, err, "changed, but not kept for the next start: %s", err_name(err));
+               : fail_set(fail, err,
+                          "the setting was changed, but could not be saved for the next start: %s",
+                          err_name(err));
 }
 
 /* While nodes join, the ranges that they get are for them: a table can have one repair at a
@@ -407,7 +409,7 @@ static void start(struct auto_repair *a, uint64_t key, bool forced)
     struct arena arena;
     int64_t before = u ? repaired_s(a, u) : INT64_MIN;
     if (u == NULL) {
-        ended(a, key, ERR_NOT_FOUND, "the table is gone");
+        ended(a, key, ERR_NOT_FOUND, "the table no longer exists");
         return;
     }
     if (!forced && schedule_is_news(a->schedule, key, before)) {

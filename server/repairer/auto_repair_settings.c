@@ -133,14 +133,14 @@ static err_t fail_unknown(struct bytes name, struct fail *fail)
     for (size_t i = 0; i < sizeof without_use / sizeof *without_use; i++)
         if (bytes_equal_str(name, without_use[i]))
             return fail_set(fail, ERR_INVALID,
-                            "%s has no meaning here: every table's ranges are repaired by "
-                            "themselves, when they are due",
+                            "%s does not apply to Helenus: the ranges of every table are repaired "
+                            "independently when they are due",
                             without_use[i]);
     struct bytes splitter = bytes_str("token_range_splitter");
     if (name.n >= splitter.n && memcmp(name.p, splitter.p, splitter.n) == 0)
         return fail_set(fail, ERR_INVALID,
-                        "token_range_splitter has no meaning here: ranges with the same replicas "
-                        "are repaired together");
+                        "token_range_splitter does not apply to Helenus: ranges with the same "
+                        "replicas are repaired together");
     return fail_set(fail, ERR_INVALID, "\"%.*s\" is not a setting of automatic repair",
                     BYTES_FMT(name));
 }
@@ -161,7 +161,7 @@ err_t auto_repair_setting_set(struct auto_repair_settings *s, struct bytes name,
         least *= 10, most *= 10;
     if (!read_number(k->kind, value, &n) || n < least || n > most)
         return fail_set(fail, ERR_INVALID, "%s: %s is expected%s, not \"%.*s\"", name_of(k),
-                        expected[k->kind], n < least || n > most ? " within its bounds" : "",
+                        expected[k->kind], n < least || n > most ? " within the allowed range" : "",
                         BYTES_FMT(value));
     *number_of(s, k) = n;
     return OK;

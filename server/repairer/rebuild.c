@@ -60,7 +60,7 @@ static void say_rebuilt(struct shard *s, const struct table *const *lost, size_t
 {
     struct buf b = {0};
     buf_printf(&b,
-               "shard %u: what its damaged file held was brought back from other replicas; it "
+               "shard %u: the data of its damaged file has been rebuilt from other replicas; it "
                "answers reads again",
                s->id);
     shard_say(s, false, &b);
@@ -70,10 +70,9 @@ static void say_rebuilt(struct shard *s, const struct table *const *lost, size_t
     for (size_t i = 0; i < count; i++)
         buf_printf(&b, "%s %.*s.%.*s", i ? "," : "", BYTES_FMT(lost[i]->keyspace),
                    BYTES_FMT(lost[i]->name));
-    buf_put_str(&b,
-                ": what the damaged file held of it cannot be brought back. Reads of it fail in "
-                "this shard until a snapshot is restored, or the loss is accepted (nodetool "
-                "acceptloss)");
+    buf_put_str(
+        &b, ": the rows that the damaged file held cannot be rebuilt. Reads of them fail in this "
+            "shard until a snapshot is restored or the loss is accepted (nodetool acceptloss)");
     shard_say(s, true, &b);
 }
 
@@ -105,8 +104,7 @@ static err_t close_holes(struct shard *s, const struct message_rebuild *m)
             continue;
         struct buf b = {0};
         TRY(counters_close_holes(s, t));
-        buf_printf(&b,
-                   "shard %u: the damaged rows of %.*s.%.*s were brought back from other replicas",
+        buf_printf(&b, "shard %u: the damaged rows of %.*s.%.*s were restored from other replicas",
                    s->id, BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
         shard_say(s, false, &b);
     }
@@ -145,8 +143,8 @@ static void say_holes(struct shard *s, const struct table *t)
     struct store_holes h = store_holes(s->store, t);
     buf_printf(&b,
                "shard %u: %llu or more entries of %.*s.%.*s between the tokens %lld and %lld are "
-               "damaged, and reads of them fail. Other replicas bring them back; where there are "
-               "none, 'nodetool scrub -s' gives them up",
+               "damaged, and reads of them fail. They will be restored from other replicas; if "
+               "there are none, 'nodetool scrub -s' drops them",
                s->id, (unsigned long long)h.lost, BYTES_FMT(t->keyspace), BYTES_FMT(t->name),
                (long long)h.from.value, (long long)h.to.value);
     shard_say(s, true, &b);

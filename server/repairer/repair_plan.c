@@ -323,11 +323,14 @@ static err_t check_hosts(const struct planner *p)
 static err_t check_built(const struct planner *p)
 {
     if (p->o->pull)
-        return fail_set(p->fail, ERR_INVALID, "Pull repair is not built yet: rows move both ways");
+        return fail_set(
+            p->fail, ERR_INVALID,
+            "Pull repair is not implemented yet: rows are transferred in both directions");
     if (p->o->trace)
-        return fail_set(p->fail, ERR_INVALID, "Tracing of repairs is not built yet");
+        return fail_set(p->fail, ERR_INVALID, "Tracing of repairs is not implemented yet");
     if (p->o->paxos_only)
-        return fail_set(p->fail, ERR_INVALID, "Repair of the Paxos state alone is not built yet");
+        return fail_set(p->fail, ERR_INVALID,
+                        "Repair of the Paxos state alone is not implemented yet");
     return OK;
 }
 

@@ -300,7 +300,8 @@ static bool is_out_of_date(const struct command *c, size_t group, size_t table, 
     const struct view *v = repairer_env(c->repairer)->view;
     const struct table *t = c->plan.tables[table];
     if (is_gone(c, table)) {
-        snprintf(why, why_bytes, "Table %.*s.%.*s was dropped or truncated while it was repaired",
+        snprintf(why, why_bytes,
+                 "Table %.*s.%.*s was dropped or truncated while it was being repaired",
                  BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
         return true;
     }
@@ -518,8 +519,9 @@ void command_session_over(struct command *c, struct repair_run *x,
         !move_plan_counts(c->view, c->plan.ks, &c->plan.groups[x->group], outcome->lacking,
                           outcome->full)) {
         err = ERR_UNAVAILABLE;
-        why = outcome->full ? "A replica that needs rows has no space left on its disk"
-                            : "A replica has lost rows that only absent ones may have besides";
+        why = outcome->full
+                  ? "A replica that needs rows has no space left on its disk"
+                  : "A replica has lost rows whose only other copies may be on absent replicas";
     }
     progress_add(&c->done, &outcome->progress);
     c->groups[x->group].bytes_moved += outcome->progress.bytes_moved;
@@ -679,7 +681,7 @@ err_t repairer_start(struct repairer *r, const struct repairer_command *q, uint3
     if (r->drained)
         return fail_set(fail, ERR_UNAVAILABLE, "The node is shutting down");
     if (r->active_count >= REPAIR_COMMANDS_ACTIVE_MAX)
-        return fail_set(fail, ERR_OVERLOADED, "%u repair commands are under way already",
+        return fail_set(fail, ERR_OVERLOADED, "%u repair commands are already running",
                         r->active_count);
     struct command *c = command_new(r, q);
     err_t err = q->move == MOVE_NONE
@@ -814,14 +816,14 @@ void commands_view_changed(struct repairer *r)
         struct command *c = container_of(it, struct command, item);
         if (c->state == REPAIR_COMMAND_RUNNING && has_moved(c, v))
             stop(c, ERR_STALE_EPOCH,
-                 "The keyspace was dropped or its replicas changed while it was repaired: "
+                 "The keyspace was dropped or its replicas changed while it was being repaired: "
                  "repair it again");
     }
     list_for_each(it, &r->sessions)
     {
         struct repair_run *x = container_of(it, struct repair_run, item);
         if (x->why == NULL && is_gone(x->command, x->table))
-            repair_run_cancel(x, "The table was dropped or truncated while it was repaired");
+            repair_run_cancel(x, "The table was dropped or truncated while it was being repaired");
     }
 }
 

@@ -23,7 +23,8 @@ static void serve_clients(void *ctx, bool on, bool force)
     struct message_queue q = {0};
     /* Clients are told before they are let go. */
     turn_route(turn, &s->machines.control.out);
-    log_info("admin", on ? "taking clients again" : "letting the clients go, and taking no more");
+    log_info("admin", on ? "accepting client connections again"
+                         : "closing client connections and accepting no new ones");
     for (uint32_t i = 0; i < s->machines.loops_count; i++) {
         struct message_serve *m = xcalloc(1, sizeof *m);
         m->head = (struct message){.from = ENDPOINT_CONTROL,
@@ -55,7 +56,7 @@ static void say(void *ctx, bool is_error, const char *text)
 static void stop(void *ctx)
 {
     (void)ctx;
-    log_info("admin", "asked to end");
+    log_info("admin", "shutdown requested");
     kill(getpid(), SIGTERM);
 }
 

@@ -88,7 +88,7 @@ static err_t draw_token(struct admin_http *h, const char *directory, struct aren
 {
     uint8_t random[TOKEN_BYTES];
     if (getrandom(random, sizeof random, 0) != sizeof random)
-        return fail_set(fail, ERR_IO, "the system gives no random bytes");
+        return fail_set(fail, ERR_IO, "cannot get random bytes from the operating system");
     for (size_t i = 0; i < TOKEN_BYTES; i++)
         snprintf(h->token + 2 * i, 3, "%02x", random[i]);
     h->token_path = arena_cstr(a, arena_printf(a, "%s/admin.token", directory));
@@ -97,8 +97,10 @@ static err_t draw_token(struct admin_http *h, const char *directory, struct aren
         return err;
     unlink(h->token_path); /* it is of no use, and has a block */
     if (write_token(h, fail) != OK)
-        log_warn("admin", "%.*s; until there is room commands that need the token are refused",
-                 BYTES_FMT(fail->message));
+        log_warn(
+            "admin",
+            "%.*s; commands that need the admin token are refused until there is free disk space",
+            BYTES_FMT(fail->message));
     return OK;
 }
 
@@ -336,7 +338,7 @@ static err_t listen_at(struct admin_http *h, const struct config *c, struct fail
         return OK;
     return fail_set(fail, ERR_IO,
                     "cannot listen on %s:%u (for nodetool and metrics): %s; --admin-port sets "
-                    "another port, 0 none",
+                    "another port, and 0 disables it",
                     c->admin_address, c->admin_port, strerror(errno));
 }
 

@@ -94,17 +94,18 @@ static void archive_file(struct archive *a, struct file *f)
     int status = run(a->command, path_of(a, f, path, sizeof path));
     int code = WIFEXITED(status) ? WEXITSTATUS(status) : status;
     if (status == 0) {
-        log_debug("audit", "archive_command has taken %s", path);
+        log_debug("audit", "archive_command has archived %s", path);
         f->tries = 0;
         f->is_done = true;
     } else if (f->tries++ < a->options.archive_retries_max) {
-        log_warn("audit", "archive_command failed for %s: status %d; it is tried again in %d min",
-                 path, code, AGAIN_S / 60);
+        log_warn("audit", "archive_command failed for %s: status %d; retrying in %d min", path,
+                 code, AGAIN_S / 60);
         f->due_us = thread_clocks().mono.us + AGAIN_S * 1000000ll;
     } else {
-        log_error("audit",
-                  "archive_command failed for %s: status %d; it stays until the next start", path,
-                  code);
+        log_error(
+            "audit",
+            "archive_command failed for %s: status %d; it will not be retried until the next start",
+            path, code);
         f->is_done = true;
     }
 }
@@ -197,5 +198,5 @@ void audit_archive_start(const struct audit_options *o, const char *data_directo
     if (rc == 0)
         pthread_detach(id);
     else
-        log_error("audit", "the system gives no thread for archive_command: %s", strerror(rc));
+        log_error("audit", "cannot create a thread for archive_command: %s", strerror(rc));
 }

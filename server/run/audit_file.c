@@ -174,8 +174,9 @@ static void tell(struct thread *t, const struct execute_host *h)
     t->audit.told_us = t->turn.now.mono.us;
     log_error("audit", "the audit log cannot be written: %s; %s (%llu lines lost so far)",
               strerror(errno),
-              t->server->config->audit.session.block ? "clients are let go until it can"
-                                                     : "lines are lost",
+              t->server->config->audit.session.block
+                  ? "clients are disconnected until it can be written again"
+                  : "audit records are being lost",
               (unsigned long long)h->unaudited);
 }
 

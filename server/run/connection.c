@@ -543,7 +543,7 @@ static err_t listen_on(struct server *s, struct client_port *l, const char *addr
         return OK;
     err_t err =
         l->listener.fd < 0
-            ? fail_set(fail, ERR_IO, "cannot make a socket: %s", strerror(errno))
+            ? fail_set(fail, ERR_IO, "cannot create a socket: %s", strerror(errno))
             : fail_set(fail, ERR_IO, "cannot listen on %s:%u: %s", address, port, strerror(errno));
     listener_close(&l->listener);
     return err;
@@ -556,7 +556,7 @@ err_t listeners_open(struct server *s, struct fail *fail)
     s->listeners[0].peers_sweep_at = PEERS_SWEEP_MIN;
     uint64_t *seed = &s->listeners[0].peers.seed; /* addresses come from outside */
     if (getrandom(seed, sizeof *seed, 0) != sizeof *seed)
-        return fail_set(fail, ERR_IO, "the system gives no random bytes");
+        return fail_set(fail, ERR_IO, "cannot get random bytes from the operating system");
     TRY(listen_on(s, &s->listeners[0], c->rpc_address, c->native_transport_port, fail));
     s->listeners_count = 1;
     if (c->native_shard_aware_transport_port == 0)
@@ -572,7 +572,7 @@ void listeners_start(struct server *s)
     for (size_t i = 0; i < s->listeners_count; i++) {
         /* Another process may have bound it too, while neither listened. */
         if (listen(s->listeners[i].listener.fd, LISTEN_BACKLOG) != 0)
-            server_die("start", "cannot listen for clients: the port was taken meanwhile");
+            server_die("start", "cannot listen for clients: another process has taken the port");
         listener_start(&s->listeners[i].listener, s->threads[0].ev);
     }
 }

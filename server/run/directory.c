@@ -190,15 +190,15 @@ static err_t load_format(struct directory *d, struct fail *fail)
     const char *what = f.state == FORMAT_MISSING ? "missing" : "damaged";
     if (is_lost && copy.state != FORMAT_CHECKED)
         return fail_set(fail, ERR_CONFIG,
-                        "%s is %s, or this is not a directory of Helenus: restore that file from a "
-                        "copy of this directory, or empty the directory and replace the node "
+                        "%s is %s, or this is not a Helenus data directory: restore that file from "
+                        "a copy of this directory, or empty the directory and replace the node "
                         "(replace_address_first_boot)",
                         path, what);
     d->is_complete = copy.state != FORMAT_MISSING;
     d->format_is_current = f.state == FORMAT_CHECKED && copy.state == FORMAT_CHECKED && agrees &&
                            f.version == copy.version;
     if (is_lost) {
-        log_warn("start", "%s is %s: it is restored from %s", path, what, copy_name);
+        log_warn("start", "%s is %s: restoring it from %s", path, what, copy_name);
         f = copy;
     }
     d->has_checksum = f.state == FORMAT_CHECKED;

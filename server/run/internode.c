@@ -171,8 +171,8 @@ static void close_failed(struct connection *c)
     if (c->stream && !stream_is_agreed(c->stream) && link_state(c->link) != LINK_CLOSED) {
         const char *why = stream_why(c->stream);
         char text[200];
-        snprintf(text, sizeof text, "no TLS: %s (have both nodes the same internode.key?)",
-                 why ? why : "the peer has ended the connection");
+        snprintf(text, sizeof text, "TLS failed: %s (do both nodes have the same internode.key?)",
+                 why ? why : "the peer closed the connection");
         link_close(c->link, text);
     }
     connection_close(c, false);
@@ -425,7 +425,7 @@ static void bind_to(int fd, struct address from, struct address to)
     int one = 1;
     setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &one, sizeof one);
     if (bind(fd, (struct sockaddr *)&a, size) != 0)
-        log_debug("internode", "cannot dial from the listen address: %s", strerror(errno));
+        log_debug("internode", "cannot connect from the listen address: %s", strerror(errno));
 }
 
 static int new_socket(const struct internode *n, const struct link *link)

@@ -143,8 +143,8 @@ static err_t read_file(struct internode_keys *k, struct buf *out, struct fail *f
         return fail_set(fail, ERR_CONFIG, "cannot read %s: %s", k->path, strerror(errno));
     if (s.st_mode & S_IROTH)
         log_warn("internode",
-                 "%s can be read by everybody on this machine, and who has read it can be a node "
-                 "of the cluster: chmod 600",
+                 "%s is readable by every user of this machine, and anyone who has it can act as a "
+                 "node of the cluster: run chmod 600 on it",
                  k->path);
     k->changed = s.st_mtim;
     k->inode = s.st_ino;
@@ -159,8 +159,8 @@ err_t internode_keys_reload(struct internode_keys *k, struct fail *fail)
     buf_free(&text);
     if (err == OK && m == NULL)
         err = fail_set(fail, ERR_CONFIG,
-                       "%s is not a key of nodes: it must hold a private key without a password, "
-                       "and its certificate, as PEM, and no certificate that is damaged",
+                       "%s is not a valid internode key: it must contain an unencrypted private "
+                       "key and its certificate in PEM format, and no damaged certificate",
                        k->path);
     if (err != OK)
         return err;
@@ -198,9 +198,9 @@ static err_t draw(const char *path, struct fail *fail)
 static err_t no_key(const struct internode_keys_options *o, struct fail *fail)
 {
     return fail_set(fail, ERR_CONFIG,
-                    "%s is missing, by which nodes know each other: copy it from a node of the "
-                    "cluster (mode 600). Where nodes are to go without TLS, "
-                    "server_encryption_options.optional must be true on all of them",
+                    "%s is missing; nodes use it to authenticate each other. Copy it from a node "
+                    "of the cluster (mode 600). To run without internode TLS, set "
+                    "server_encryption_options.optional to true on all nodes",
                     o->path);
 }
 
@@ -215,9 +215,8 @@ static err_t draw_or_read(struct internode_keys *k)
             return err;
         k->exists = err == OK;
         if (!k->exists) /* as on a host whose policy leaves OpenSSL nothing that it could use */
-            log_error(
-                "internode",
-                "OpenSSL draws no key for nodes: this node stays alone, and no other is let in");
+            log_error("internode", "OpenSSL cannot generate the internode key: this node runs "
+                                   "alone and accepts no other nodes");
     }
     return k->exists ? internode_keys_reload(k, &k->fail) : OK;
 }
@@ -267,9 +266,9 @@ err_t internode_keys_open(struct internode_keys *k, bool is_old, struct fail *fa
                            : INTERNODE_OPEN;
     if (k->trust == INTERNODE_OPEN)
         log_warn("internode",
-                 "without %s whoever reaches this node's port for nodes, and knows the cluster's "
-                 "name, can read and change everything: copy it from another node (the first of "
-                 "the seeds has one)",
+                 "without %s, anyone who can reach this node's storage_port and knows the "
+                 "cluster's name can read and change all data: copy the file from another node "
+                 "(the first seed has one)",
                  o->path);
     return OK;
 }
@@ -305,12 +304,12 @@ static void on_minute(struct ev_loop *ev, ev_timer *w, int events)
     bool had = internode_keys_context(k) != NULL;
     if (internode_keys_reload(k, &fail) != OK)
         log_error("internode",
-                  "the key for nodes was changed, but the old one stays in force: %.*s",
+                  "the internode key was changed, but the old one stays in effect: %.*s",
                   BYTES_FMT(fail.message));
     else if (had)
-        log_info("internode", "links to other nodes have the key that was changed");
+        log_info("internode", "internode connections now use the changed key");
     else
-        log_warn("internode", "there is a key for nodes now: it counts from the next start on");
+        log_warn("internode", "an internode key has been added: it takes effect at the next start");
     arena_free(&a);
 }
 

@@ -20,9 +20,9 @@
 static err_t refuse_missing(const struct directory *d, const char *name, struct fail *fail)
 {
     return fail_set(fail, ERR_CORRUPT,
-                    "%s/%s is missing or empty, although this node has used it. If it is a volume "
-                    "of its own, mount it. If it is lost, start once with recover_lost_files: true "
-                    "to rebuild it from the other replicas",
+                    "%s/%s is missing or empty, although this node has used it. If it is a "
+                    "separate volume, mount it. If it is lost, start once with recover_lost_files: "
+                    "true to rebuild it from the other replicas",
                     d->path, name);
 }
 
@@ -34,11 +34,11 @@ static err_t check_shard(const struct directory *d, uint32_t shard, struct now n
         return OK;
     const char *path = arena_cstr(a, arena_printf(a, "%s/shards/%03u", d->path, shard));
     if (mkdir(path, 0700) != 0 && errno != EEXIST)
-        return fail_set(fail, ERR_IO, "cannot make directory %s: %s", path, strerror(errno));
+        return fail_set(fail, ERR_IO, "cannot create directory %s: %s", path, strerror(errno));
     TRY(kv_set_aside(path, wall_s(now.wall), fail));
     log_error("start",
-              "shard %u: %s/data.mdb is missing or empty. The shard takes writes, and fails reads "
-              "until it has been rebuilt from the other replicas",
+              "shard %u: %s/data.mdb is missing or empty. The shard accepts writes, but fails "
+              "reads until it has been rebuilt from the other replicas",
               shard, path);
     return whole_file_sync_directory(arena_cstr(a, arena_printf(a, "%s/shards", d->path)), fail);
 }
@@ -55,17 +55,17 @@ err_t lost_files_check(const struct directory *d, bool recover, struct now now, 
          lacks_shards = had_shards && !c.has_shards;
     if (had_node && !c.has_node)
         return fail_set(fail, ERR_CORRUPT,
-                        "%s/node is missing or empty: it holds what this node is (host id, tokens, "
-                        "metadata log). If it is a volume of its own, mount it. If it is lost, "
-                        "empty %s and start with replace_address_first_boot set to this node's "
-                        "address to rebuild it from the other replicas",
+                        "%s/node is missing or empty: it holds this node's identity (host id, "
+                        "tokens, metadata log). If it is a separate volume, mount it. If it is "
+                        "lost, empty %s and start with replace_address_first_boot set to this "
+                        "node's address to rebuild it from the other replicas",
                         d->path, d->path);
     if ((lacks_log || lacks_shards) && !recover)
         return refuse_missing(d, lacks_shards ? "shards" : "commitlog", fail);
     if (!c.has_shards) {
         const char *path = arena_cstr(fail->arena, arena_printf(fail->arena, "%s/shards", d->path));
         if (mkdir(path, 0750) != 0 && errno != EEXIST)
-            return fail_set(fail, ERR_IO, "cannot make directory %s: %s", path, strerror(errno));
+            return fail_set(fail, ERR_IO, "cannot create directory %s: %s", path, strerror(errno));
         TRY(whole_file_sync_directory(d->path, fail));
     }
     for (uint32_t i = 0; had_shards && i < d->shards; i++)
@@ -102,7 +102,7 @@ static err_t mark_shard(const struct lost_log *x, uint32_t shard, bool file_is_o
         err = file_is_older && can_discard(x->view) ? store_discard(s, wall_s(x->now.wall))
                                                     : store_begin_rebuild(s, wall_s(x->now.wall));
     return err == OK ? OK
-                     : fail_set(fail, err, "shard %u: its loss cannot be noted: %s", shard,
+                     : fail_set(fail, err, "shard %u: its data loss cannot be recorded: %s", shard,
                                 err_name(err));
 }
 
@@ -156,9 +156,9 @@ static void tell(const struct lost_log *x, struct bytes cause, struct bytes loss
                  BYTES_FMT(cause));
     else
         log_error("commitlog", "%.*s. %.*s. %s", BYTES_FMT(cause), BYTES_FMT(loss),
-                  has_peers(x) ? "These shards take writes, and fail reads until they have been "
+                  has_peers(x) ? "These shards accept writes, but fail reads until they have been "
                                  "rebuilt from the other replicas"
-                               : "The node goes on without them (recover_lost_files)");
+                               : "The node continues without them (recover_lost_files)");
 }
 
 /* Moves all that could be read into the shards' files, and begins the log anew. */
@@ -215,7 +215,7 @@ err_t lost_log_settle(const struct lost_log *x, struct commitlog *log,
     if (loss.n && !has_peers(x) && !x->recover)
         return fail_set(fail, ERR_CORRUPT,
                         "%.*s. %.*s, and there is no other node to rebuild from. Start once with "
-                        "recover_lost_files: true to go on without them",
+                        "recover_lost_files: true to continue without them",
                         BYTES_FMT(cause), BYTES_FMT(loss));
     tell(x, cause, loss);
     return restart_log(x, log, losses, fail);

@@ -40,8 +40,8 @@ static err_t load(int argc, char **argv, struct config *out, bool *exit_now, str
         err_t err = config_load(argc, argv, fail->arena, out, exit_now, fail);
         if (err != ERR_UNAVAILABLE || *exit_now || time(NULL) - began >= NAMES_WAIT_S)
             return err;
-        log_warn("config", "%.*s; it is asked again", BYTES_FMT(fail->message));
-        notify_status("waits for a name server");
+        log_warn("config", "%.*s; retrying", BYTES_FMT(fail->message));
+        notify_status("waiting for a name server");
         arena_reset(fail->arena);
         sleep(pause_s);
     }

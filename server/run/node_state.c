@@ -23,11 +23,11 @@ static err_t has_identity(struct store *s, bool *out)
 
 static err_t lost(const char *path, const char *where, struct fail *fail)
 {
-    return fail_set(fail, ERR_CORRUPT,
-                    "%s/%s is damaged or missing: it holds what this node is (host id, tokens, "
-                    "metadata log), without which its data cannot be served. Replace the node by a "
-                    "new one",
-                    path, where);
+    return fail_set(
+        fail, ERR_CORRUPT,
+        "%s/%s is damaged or missing: it holds this node's identity (host id, tokens, metadata "
+        "log), without which its data cannot be served. Replace the node with a new one",
+        path, where);
 }
 
 /* Before there is an identity in `state`: one that shard 0 has, or none in a directory that is

@@ -44,7 +44,7 @@ void notify_ready(void)
 
 void notify_joining(void)
 {
-    notify("READY=1\nSTATUS=joins the cluster, and takes no clients yet: see nodetool netstats");
+    notify("READY=1\nSTATUS=joining the cluster, not accepting clients yet: see nodetool netstats");
 }
 
 void notify_stopping(void)

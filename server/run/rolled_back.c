@@ -54,12 +54,12 @@ static uint64_t read_note(const char *directory, struct arena *a)
 
 static err_t refuse(struct fail *fail)
 {
-    return fail_set(fail, ERR_CONFIG,
-                    "the data directory was put back from an older copy: other nodes know this "
-                    "one later than it does. It lacks writes that were acknowledged, and may hold "
-                    "what was deleted since. Set rolled_back_start: rebuild to drop its rows and "
-                    "bring them back from the other replicas, or rolled_back_start: allow to go on "
-                    "as it is");
+    return fail_set(
+        fail, ERR_CONFIG,
+        "the data directory was restored from an older copy: other nodes have seen a newer state "
+        "of this node. It is missing acknowledged writes, and may hold data that has since been "
+        "deleted. Set rolled_back_start: rebuild to drop its rows and rebuild them from the other "
+        "replicas, or rolled_back_start: allow to start with the data as it is");
 }
 
 err_t rolled_back_check(const char *directory, enum rolled_back_start what, struct store *state,
@@ -88,8 +88,8 @@ static err_t rebuild(struct store *const *stores, uint32_t count, struct now now
         TRY(boot_flush(stores[i], now, fail));
     }
     log_error("start",
-              "this node was rolled back: its rows were dropped, and are brought back from the "
-              "other replicas; until then it takes writes and fails reads (rolled_back_start)");
+              "this node was rolled back: its rows were dropped and are being rebuilt from the "
+              "other replicas; until then it accepts writes but fails reads (rolled_back_start)");
     return OK;
 }
 
@@ -101,15 +101,15 @@ err_t rolled_back_settle(const char *directory, enum rolled_back_start what,
     for (uint32_t i = 0; i < count; i++) {
         err_t err = counters_forget(stores[i]);
         if (err != OK)
-            return fail_set(fail, err,
-                            "shard %u: what its counters go on with cannot be removed: %s", i,
+            return fail_set(fail, err, "shard %u: its counter ids cannot be reset: %s", i,
                             err_name(err));
     }
     if (what == ROLLED_BACK_REBUILD)
         TRY(rebuild(stores, count, now, fail));
     else
-        log_error("start", "this node was rolled back and goes on as it is: acknowledged writes "
-                           "may be missing, and deleted rows come back (rolled_back_start)");
+        log_error("start",
+                  "this node was rolled back and continues with its old data: acknowledged writes "
+                  "may be missing, and deleted rows may reappear (rolled_back_start)");
     if (!path_of(path, directory, "rolled-back") || (unlink(path) != 0 && errno != ENOENT))
         return fail_set(fail, ERR_IO, "%s/rolled-back cannot be removed", directory);
     return OK;

@@ -67,7 +67,7 @@ static uint64_t random_u64(void)
 {
     uint64_t x;
     if (getrandom(&x, sizeof x, 0) != sizeof x)
-        server_die("start", "the system gives no random bytes");
+        server_die("start", "cannot get random bytes from the operating system");
     return x;
 }
 
@@ -180,8 +180,8 @@ static err_t check_new_key(struct server *s, const char *path, struct fail *fail
         return OK;
     (void)unlink(path);
     return fail_set(fail, ERR_CONFIG,
-                    "%s is missing, by which nodes know each other: copy it from another node of "
-                    "the cluster (mode 600)",
+                    "%s is missing; nodes use it to authenticate each other. Copy it from another "
+                    "node of the cluster (mode 600)",
                     path);
 }
 
@@ -209,7 +209,7 @@ static err_t check_access(struct server *s, struct fail *fail)
     if (state && state->access && c->internode_optional)
         return fail_set(fail, ERR_CONFIG,
                         "server_encryption_options.optional must be false in a cluster that has "
-                        "roles: whoever is taken for a node could make himself a superuser");
+                        "roles: anyone who is accepted as a node could become a superuser");
     bool is_drawn =
         !address_is_loopback(c->rpc_address) && !c->superuser_hash && !c->superuser_password_file;
     /* A node that joins finds roles there, but for a cluster that was open. The first seed may
@@ -555,19 +555,16 @@ static err_t check_alive(struct server *s, struct fail *fail)
     alive_read(path, &alive_s);
     const struct table *t = alive_stale_table(s->machines.control.view->schema, alive_s, now_s);
     if (t && !s->config->allow_stale_start)
-        return fail_set(
-            fail, ERR_CONFIG,
-            "the node was last alive %lld s ago, too long for gc_grace_seconds (%d) of %.*s.%.*s, "
-            "whose "
-            "tombstone_gc is timeout: it could bring back what was deleted meanwhile. Set "
-            "allow_stale_start: true to start it regardless",
-            (long long)(now_s - alive_s), t->options.gc_grace_seconds, BYTES_FMT(t->keyspace),
-            BYTES_FMT(t->name));
+        return fail_set(fail, ERR_CONFIG,
+                        "the node was last alive %lld s ago, too long for gc_grace_seconds (%d) of "
+                        "%.*s.%.*s, whose tombstone_gc is timeout: rows that were deleted since "
+                        "then could reappear. Set allow_stale_start: true to start it anyway",
+                        (long long)(now_s - alive_s), t->options.gc_grace_seconds,
+                        BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
     if (t)
         log_error("startup",
                   "the node was last alive %lld s ago, too long for gc_grace_seconds (%d) of "
-                  "%.*s.%.*s: what was "
-                  "deleted meanwhile may come back (allow_stale_start)",
+                  "%.*s.%.*s: rows that were deleted since then may reappear (allow_stale_start)",
                   (long long)(now_s - alive_s), t->options.gc_grace_seconds, BYTES_FMT(t->keyspace),
                   BYTES_FMT(t->name));
     s->node.stale = t != NULL;
@@ -691,7 +688,8 @@ err_t server_start(struct server *s, const struct config *c, struct fail *fail)
     TRY(listeners_open(s, fail));
     /* Some file systems, as those of shared folders, have no sockets. */
     if (owner_socket_open(s, &s->owner_socket, fail) != OK)
-        log_warn("transport", "%.*s: the owner has to log in as others do",
+        log_warn("transport",
+                 "%.*s: the owner of the data directory has to log in like any other client",
                  BYTES_FMT(fail->message));
     TRY(internode_listen(listen_address(s), INTERNODE_NEWCOMERS_MAX, adopt, s,
                          &s->internode_listener, fail));
@@ -815,9 +813,9 @@ void server_stop(struct server *s)
     if (!stop_lanes(s, STOP_WAIT_US) || !quiet || !drained || !wait_for_aside(STOP_WAIT_US)) {
         /* Nothing acknowledged is in danger: the log holds what is not flushed. */
         log_warn("stop", "%s; the commit log will be replayed at the next start",
-                 aside_count() ? "the files of a backup did not answer in time"
-                 : quiet       ? "a flush did not end in time"
-                               : "requests in flight did not end in time");
+                 aside_count() ? "file operations of a backup did not finish in time"
+                 : quiet       ? "a flush did not finish in time"
+                               : "requests in flight did not finish in time");
         _exit(0);
     }
     stop_threads(s, 0, s->threads_count);

@@ -81,7 +81,7 @@ static void say(const char *text)
 static void blame(const char *directory, const char *how)
 {
     kv_fault_note_in(directory, true);
-    say("helenusd: the node stops, as it ");
+    say("helenusd: the node is stopping because it ");
     say(how);
     say(" the data file in ");
     say(directory);
@@ -103,9 +103,9 @@ static void give_up_sums(const char *directory)
 {
     int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     (void)unlinkat(fd, KV_SUMS_LOG_FILE, 0);
-    say("helenusd: the node stops, as it cannot read the checksums in ");
+    say("helenusd: the node is stopping because it cannot read the checksums in ");
     say(directory);
-    say(". The next start makes them again\n");
+    say(". The next start recomputes them\n");
 }
 
 /* Notes the file that the address lies in; all: every level's, as suspects. Returns whether there
@@ -230,17 +230,16 @@ static bool is_whole(const struct store_options *o)
 static err_t set_aside(const struct store_options *o, struct fail *fail)
 {
     if (o->shard == SHARD_OF_STATE)
-        return fail_set(fail, ERR_CORRUPT,
-                        "%s/data.mdb is damaged. It holds what this node is (host id, tokens, "
-                        "metadata log), so the node cannot start without it: replace the node by a "
-                        "new one",
-                        o->directory);
+        return fail_set(
+            fail, ERR_CORRUPT,
+            "%s/data.mdb is damaged. It holds this node's identity (host id, tokens, metadata "
+            "log), so the node cannot start without it: replace the node with a new one",
+            o->directory);
     TRY(kv_set_aside(o->directory, (int64_t)time(NULL), fail));
     log_error("start",
               "shard %u: its data file is damaged and was set aside (%s/data.mdb.damaged-*). The "
-              "shard takes "
-              "writes and fails reads until repairs have brought back what it held, which need no "
-              "operator",
+              "shard accepts writes, but fails reads until repair has rebuilt its data, which "
+              "happens automatically",
               o->shard, o->directory);
     return OK;
 }

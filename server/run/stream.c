@@ -212,7 +212,7 @@ static ssize_t fail_with(struct stream *s, int error)
     if (error == EPROTO && !s->failed) {
         const char *why = ERR_reason_error_string(ERR_peek_last_error());
         if (s->why == NULL)
-            s->why = why ? why : "the other end went away";
+            s->why = why ? why : "the peer closed the connection";
         log_debug("tls", "%s: %s", s->from, s->why);
         s->failed = true;
         ERR_clear_error();
@@ -243,7 +243,7 @@ ssize_t stream_receive(struct stream *s, uint8_t *p, size_t n)
     if (!flush(s) && errno != EAGAIN)
         return -1;
     if (s->out.n - s->out_sent > UNSENT_BYTES_MAX) {
-        s->why = "the other end does not read";
+        s->why = "the peer is not reading";
         return fail_with(s, EPROTO);
     }
     if (got)

@@ -55,7 +55,7 @@ static void material_free(struct material *m)
 static const char *reason(void)
 {
     const char *text = ERR_reason_error_string(ERR_peek_last_error());
-    return text ? text : "it has another form";
+    return text ? text : "unrecognized format";
 }
 
 /* --- Reading ---------------------------------------------------------------------------------- */
@@ -73,7 +73,7 @@ static int give_password(char *out, int size, int writes, void *password)
 
 static err_t locked(const char *name, const char *more, struct fail *fail)
 {
-    return fail_set(fail, ERR_CONFIG, "cannot use %s: %s (is the password right?)%s", name,
+    return fail_set(fail, ERR_CONFIG, "cannot use %s: %s (is the password correct?)%s", name,
                     reason(), more);
 }
 
@@ -108,7 +108,7 @@ static err_t take_pkcs12(const char *name, struct bytes b, const char *password,
             OSSL_PROVIDER_unload(then);
         else
             more = "; OpenSSL's legacy provider (legacy.so), which reads the keystores of older "
-                   "Javas, is missing";
+                   "Java versions, is missing";
         if (now)
             OSSL_PROVIDER_unload(now);
     }
@@ -139,11 +139,12 @@ static err_t read_material(const char *path, const char *text, const char *passw
         ;
     else if (is_java)
         err = fail_set(fail, ERR_CONFIG,
-                       "%s is a keystore in Java's own form; PKCS#12 and PEM are read: keytool "
-                       "-importkeystore -srckeystore %s -destkeystore %s.p12 -deststoretype PKCS12",
+                       "%s is a keystore in Java's own format; only PKCS#12 and PEM are supported. "
+                       "Convert it with: keytool -importkeystore -srckeystore %s -destkeystore "
+                       "%s.p12 -deststoretype PKCS12",
                        path, path, path);
     else if (text || memmem(b.p, b.n, "-----BEGIN", 10))
-        err = take_pem(text ? "the key of the parameters" : path, b, password, m, fail);
+        err = take_pem(text ? "the key given in the parameters" : path, b, password, m, fail);
     else
         err = take_pkcs12(path, b, password, m, fail);
     ERR_clear_error();
@@ -223,7 +224,8 @@ static err_t use_ciphers(SSL_CTX *c, const struct tls_options *o, struct fail *f
     buf_free(&lists[1]);
     return ok ? OK
               : fail_set(fail, ERR_CONFIG,
-                         "cipher_suites: none of these is spoken here with forward secrecy");
+                         "cipher_suites: none of these is a supported cipher suite with forward "
+                         "secrecy");
 }
 
 static int64_t end_of(const X509 *x)
@@ -318,9 +320,9 @@ void tls_files_look(struct tls_files *t)
     arena_init(&a, 0);
     struct fail fail = {.arena = &a};
     if (tls_files_reload(t, &fail) == OK)
-        log_info("tls", "new connections have the key and certificates that were changed");
+        log_info("tls", "new connections use the changed key and certificates");
     else if (!is_same) /* else it has been said */
-        log_error("tls", "the files were changed, but the old ones stay in force: %.*s",
+        log_error("tls", "the TLS files were changed, but the old ones stay in effect: %.*s",
                   BYTES_FMT(fail.message));
     arena_free(&a);
 }

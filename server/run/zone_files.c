@@ -34,7 +34,8 @@ static const struct zone *read_zone(const char *path, struct arena *a)
     err_t err = whole_file_read(path, ZONE_BYTES_MAX, &file);
     int error = errno;
     if (err == OK && zone_of_file(buf_bytes(&file), a, &z, &fail) != OK) {
-        log_warn("start", "%s is no time zone for timestamps: %.*s", path, BYTES_FMT(fail.message));
+        log_warn("start", "%s cannot be used as the time zone for timestamps: %.*s", path,
+                 BYTES_FMT(fail.message));
         error = 0;
         z = NULL;
     }
@@ -85,11 +86,11 @@ static void use_variable(struct zone_files *f, const char *tz)
     if (f->zones.local == NULL && !zone_of_rule(bytes_str(tz), &f->arena, &f->zones.local)) {
         f->zones.local = NULL;
         log_warn("start",
-                 "TZ=%s names no zone in %s: timestamps without a zone are taken as UTC (is the "
-                 "package tzdata installed?)",
+                 "TZ=%s is not a time zone in %s: timestamps without a zone are interpreted as UTC "
+                 "(is the package tzdata installed?)",
                  tz, f->directory);
     } else {
-        log_info("start", "timestamps without a zone are taken as local time: TZ=%s", tz);
+        log_info("start", "timestamps without a zone are interpreted as local time: TZ=%s", tz);
     }
 }
 
@@ -100,15 +101,16 @@ static void use_file(struct zone_files *f, const char *path)
     f->zones.local = read_zone(path, &f->arena);
     if (f->zones.local == NULL) {
         if (errno != ENOENT && errno != 0)
-            log_warn("start", "cannot read %s: %s: timestamps without a zone are taken as UTC",
-                     path, strerror(errno));
+            log_warn("start",
+                     "cannot read %s: %s: timestamps without a zone are interpreted as UTC", path,
+                     strerror(errno));
         return;
     }
     ssize_t n = readlink(path, target, sizeof target);
     struct bytes name = n > 0 ? bytes_of(target, (size_t)n) : bytes_str(path);
     bool utc = name.n >= 4 && bytes_equal_str(bytes_skip(name, name.n - 4), "/UTC");
     if (!utc)
-        log_info("start", "timestamps without a zone are taken as local time: %.*s",
+        log_info("start", "timestamps without a zone are interpreted as local time: %.*s",
                  BYTES_FMT(name));
 }
 

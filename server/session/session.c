@@ -351,7 +351,7 @@ static void refuse(struct session *s, const struct envelope *e)
     } else {
         s->caller.host->counters.overloaded++;
         err = fail_set(&f, ERR_OVERLOADED,
-                       "Requests in flight take all the memory that they may "
+                       "Requests in flight have reached their memory limit "
                        "(native_transport_max_request_data_in_flight); retry later");
     }
     (void)err;

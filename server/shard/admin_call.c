@@ -22,9 +22,9 @@ void shard_admin(struct shard *s, struct message_admin *m)
         if (p->calls->admin(p, m))
             return;
     }
-    message_reply(
-        &s->out, &m->head,
-        fail_set(&m->fail, ERR_INVALID, "Shard %u has no part that answers this", (unsigned)s->id));
+    message_reply(&s->out, &m->head,
+                  fail_set(&m->fail, ERR_INVALID, "Shard %u has no handler for this request",
+                           (unsigned)s->id));
 }
 
 void admin_store(struct shard *s, struct message_admin *m)

@@ -100,7 +100,8 @@ void admin_pack(struct shard *s, struct message_admin *m)
                           (json_int_t)left, "without_blocks", !has_blocks);
     err_t err = left ? shard_walk_failure(s) : OK;
     if (err != OK)
-        fail_set(&m->fail, err, "shard %u cannot go on: %s; it tries again, and its log says more",
+        fail_set(&m->fail, err,
+                 "shard %u cannot continue: %s; it will retry, and the server log has details",
                  (unsigned)s->id, err_name(err));
     message_reply(&s->out, &m->head, err);
 }

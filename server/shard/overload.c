@@ -70,11 +70,12 @@ void overload_tell(const struct shard *s, struct troubles *out)
         }
     }
     struct buf text = {0};
-    buf_printf(&text, "shard %u is behind with its reads, and has refused %llu", s->id,
+    buf_printf(&text, "shard %u cannot keep up with its reads and has refused %llu", s->id,
                (unsigned long long)s->gate.refused);
     if (busiest)
-        buf_printf(&text, "; %u %% of its work is %.*s.%.*s", (unsigned)(100 * most_us / all_us),
-                   BYTES_FMT(busiest->keyspace), BYTES_FMT(busiest->name));
+        buf_printf(&text, "; %u %% of its work is for %.*s.%.*s",
+                   (unsigned)(100 * most_us / all_us), BYTES_FMT(busiest->keyspace),
+                   BYTES_FMT(busiest->name));
     troubles_add(out, TROUBLE_OVER, "%.*s", BYTES_FMT(buf_bytes(&text)));
     buf_free(&text);
 }

@@ -153,7 +153,7 @@ static bool admin(struct part *p, struct message_admin *m)
     if (x->asked || x->shard->draining) {
         message_reply(&x->shard->out, &m->head,
                       fail_set(&m->fail, ERR_BUSY,
-                               x->asked ? "partitions are being sampled already"
+                               x->asked ? "partitions are already being sampled"
                                         : "the node is shutting down"));
         return true;
     }

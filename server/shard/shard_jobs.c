@@ -142,7 +142,7 @@ bool shard_cannot_go_on(struct shard *s)
     if (!s->damage_is_said) {
         buf_printf(&b,
                    "shard %u: its data file is damaged, and some reads fail. No other node has its "
-                   "rows: export what can be read now, as the next start sets the file aside",
+                   "rows: export the readable data now, because the next start sets the file aside",
                    s->id);
         shard_say(s, true, &b);
     }

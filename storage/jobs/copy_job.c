@@ -46,7 +46,7 @@ struct copy_job *store_table_copy_begin(struct store *s, const struct table *t,
 {
     const struct level_table *stored = catalogue_record(&s->tables, t);
     if (!stored) {
-        (void)fail_set(fail, ERR_NOT_FOUND, "nothing of the table is stored in shard %u",
+        (void)fail_set(fail, ERR_NOT_FOUND, "shard %u stores no data of the table",
                        s->options.shard);
         return NULL;
     }
@@ -85,7 +85,7 @@ err_t copy_job_step(struct copy_job *j, size_t bytes_max, bool *done, struct fai
     bool copied = false;
     if (j->room && !j->done && room_spare_bytes(j->room) == 0)
         return fail_set(fail, ERR_DISK_FULL,
-                        "copying shard %u: no space is left on the disk but what writes need",
+                        "copying shard %u: the remaining disk space is reserved for writes",
                         j->store->options.shard);
     err_t err = kv_copy_step(j->copy, bytes_max, &copied);
     if (err == OK && copied && !j->done && !j->swaps)

@@ -33,7 +33,7 @@ static err_t map_column(struct restore_map *m, const struct column *was, const s
     if (is_key && (!is || is->kind != was->kind || is->position != was->position ||
                    is->desc != was->desc || !type_equal(is->type, was->type)))
         return fail_set(fail, ERR_INVALID,
-                        "%.*s.%.*s has another primary key than the snapshot's table",
+                        "%.*s.%.*s has a different primary key than the snapshot's table",
                         BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
     if (!is) {
         m->same_columns = false;
@@ -41,7 +41,7 @@ static err_t map_column(struct restore_map *m, const struct column *was, const s
     }
     if (is->kind != kind || !type_equal(is->type, was->type))
         return fail_set(fail, ERR_INVALID,
-                        "column %.*s of %.*s.%.*s is of another type than in the snapshot",
+                        "column %.*s of %.*s.%.*s has a different type than in the snapshot",
                         BYTES_FMT(was->name), BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
     m->columns[was->id] = is->id;
     m->same_columns &= is->id == was->id;
@@ -59,7 +59,7 @@ err_t restore_map_init(struct restore_map *m, const struct table *was, const str
     if (was->pk_count != t->pk_count || (was->ck_count != t->ck_count && !m->rows_to_static) ||
         was->is_counter != t->is_counter)
         return fail_set(fail, ERR_INVALID,
-                        "%.*s.%.*s has another primary key than the snapshot's table",
+                        "%.*s.%.*s has a different primary key than the snapshot's table",
                         BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
     for (uint16_t i = 0; i < was->columns_count; i++)
         TRY(map_column(m, &was->columns[i], t, fail));

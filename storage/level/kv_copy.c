@@ -71,7 +71,7 @@ err_t kv_copy_begin(struct kv_env *e, const char *to, struct kv_copy **out, stru
     kv_path_of(data, c->directory, "data.mdb");
     struct stat st;
     if (strlen(c->directory) >= KV_PATH_BYTES || stat(data, &st) == 0) {
-        err_t err = fail_set(fail, ERR_ALREADY_EXISTS, "%s is there already", data);
+        err_t err = fail_set(fail, ERR_ALREADY_EXISTS, "%s already exists", data);
         free(c);
         return err;
     }

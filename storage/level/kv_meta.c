@@ -98,8 +98,8 @@ static err_t check_file(int fd, const char *path, const struct kv_metas *known, 
     if (rc != 0)
         return fail_set(fail, ERR_IO, "%s: %s", path, strerror(rc));
     if (!belong_together(&m))
-        return fail_set(fail, ERR_CORRUPT, "%s: its meta pages are damaged, or it is no LMDB file",
-                        path);
+        return fail_set(fail, ERR_CORRUPT,
+                        "%s: its meta pages are damaged, or it is not an LMDB file", path);
     /* The last pages may never have been written, if one transaction took and freed them. So only
      * a clear lack is reported here, and any other when a tree leads to a missing page. */
     uint64_t pages = (uint64_t)st.st_size / page_bytes_of(m.page[0]);

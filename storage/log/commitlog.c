@@ -142,13 +142,13 @@ static err_t read_header(struct commitlog *l, struct segment *s, struct fail *fa
     if (err != OK)
         return commitlog_io_error(l, path, fail);
     if (log_header_load(bytes_of(header, got), &s->header, &s->bad_header) == ERR_CONFIG)
-        return fail_set(fail, ERR_CONFIG, "%s has another format version", path);
+        return fail_set(fail, ERR_CONFIG, "%s has a different format version", path);
     if (!s->bad_header && !uuid_equal(&s->header.directory_id, &l->options.directory_id))
         return fail_set(fail, ERR_CORRUPT,
                         "%s belongs to another data directory: mount this node's own commit log",
                         path);
     if (!s->bad_header && s->header.number != s->number)
-        s->bad_header = "its header has another number than its name";
+        s->bad_header = "the number in its header differs from its file name";
     if (s->bad_header)
         s->header = (struct log_segment_header){.directory_id = l->options.directory_id,
                                                 .number = s->number};

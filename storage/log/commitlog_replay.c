@@ -78,7 +78,7 @@ static err_t replay_record(void *ctx, uint32_t shard, uint64_t seq, struct bytes
     struct replay *r = ctx;
     struct commitlog *l = r->log;
     if (shard >= l->options.shards)
-        r->why = "a record is of a shard that this node does not have";
+        r->why = "a record belongs to a shard that this node does not have";
     else if (seq <= r->last_seq[shard])
         r->why = "records of a shard are out of order";
     if (r->why)

@@ -148,7 +148,7 @@ err_t log_scan(struct bytes segment, const struct log_segment_header *h, struct 
     uint64_t at = bounds.from, limit = bounds.limit;
     *out = (struct log_extent){at, at, at};
     if (limit != 0 && limit < at) {
-        *why = "the segment after it says that it ends within its header";
+        *why = "according to the next segment, it ends within its header";
         return ERR_CORRUPT;
     }
     while (limit == 0 || at < limit) {

@@ -107,7 +107,7 @@ class Cluster:
                 return self.run(*arguments, '--base', self.base)
             except RuntimeError as e:
                 helenus.release(self.base)
-                if attempt == 19 or ('taken' not in str(e) and 'just making' not in str(e)):
+                if attempt == 19 or not ('in use' in str(e) or 'currently creating' in str(e)):
                     raise
 
     def run(self, command, *arguments, check=True, env=None):

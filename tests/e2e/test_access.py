@@ -27,7 +27,7 @@ OURS = {
     "60 INSERT INTO system_auth.roles (role) VALUES ('access_planted') | superuser":
         'code=2100 [Unauthorized] message="system_auth.roles shows the cluster\'s roles and cannot '
         'be written: use CREATE ROLE, ALTER ROLE, DROP ROLE, GRANT and REVOKE. If a password is '
-        "lost, the owner of a node's data directory needs none: cqlsh DIRECTORY/cql.sock -e "
+        "lost, the owner of a node's data directory can reset it without logging in: cqlsh DIRECTORY/cql.sock -e "
         '"ALTER ROLE NAME WITH PASSWORD = \'...\'""',
     # Cassandra 6 has it.
     '62 root: LIST SUPERUSERS': {'rows': [['cassandra']], 'warnings': []},

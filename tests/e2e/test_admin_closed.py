@@ -187,7 +187,7 @@ def test_nodetool(node, tmp_path):
     ) == (0, "")
     (tmp_path / ".cassandra").mkdir()
     for arguments, wanted in (
-        ((*login, "status"), "a password goes there with --ssl only"),
+        ((*login, "status"), "a password is sent to it only with --ssl"),
         (("--ssl", "status"), "must log in"),
         (("-u", "operator", "--ssl", "status"), "needs a password"),
         (("-u", "operator", "-pw", "x", "--ssl", "status"), "are incorrect"),

@@ -148,7 +148,7 @@ def test_a_file_that_is_not_taken(make_node, tmp_path):
     commands = admin.Admin(node.host, node.directory, node.admin_port)
     clusters.eventually(lambda: 'has failed: 1 (' in str(commands.get('health')), 30,
                         'the node telling of the other one')
-    assert 'status 3; it is tried again in 5 min' in node.log_text()
+    assert 'status 3; retrying in 5 min' in node.log_text()
 
 
 @pytest.mark.parametrize('block', ['true', 'false'])

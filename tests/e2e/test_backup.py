@@ -99,7 +99,7 @@ def test_into_a_cluster_of_another_size(make_cluster, tmp_path):
     assert now[1:] == expected[1:]
     assert session.execute('SELECT v FROM ks.t WHERE k = 7 AND c = 7').one()[0] == 'newer'
 
-    assert '1 pieces' in nodetool(three.nodes[0], 'clearbackup', '-t', 'third', directory)
+    assert '1 files' in nodetool(three.nodes[0], 'clearbackup', '-t', 'third', directory)
     assert pieces(directory) == first
 
 
@@ -204,13 +204,13 @@ def test_throughput_is_limited(make_cluster, tmp_path):
     # The second piece would wait for days: its backup is still at work, and can be interrupted.
     backup = begin_backup(1)
     assert len(pieces(directory)) == 1
-    assert 'being made' in nodetool(node, 'clearbackup', '-t', 'slow', directory, status=1)
+    assert 'is running' in nodetool(node, 'clearbackup', '-t', 'slow', directory, status=1)
     backup.kill()
     backup.wait()
     clear = [str(helenus.binary().parent / 'nodetool'), '-h', node, 'clearbackup', '-t', 'slow',
              directory]
     clusters.eventually(
-        lambda: 'being made' not in subprocess.run(clear, capture_output=True, text=True).stderr)
+        lambda: 'is running' not in subprocess.run(clear, capture_output=True, text=True).stderr)
     # A new limit holds for a backup that waits.
     backup = begin_backup(1)
     nodetool(node, 'setbackupthroughput', '0')
@@ -221,7 +221,7 @@ def test_throughput_is_limited(make_cluster, tmp_path):
         began = time.monotonic()
         nodetool(node, command, '-cl', 'ONE', directory)
         assert time.monotonic() - began >= 1  # the third piece follows 1 MiB
-    assert 'being made' not in nodetool(node, 'clearbackup', '-t', 'slow', directory)
+    assert 'is running' not in nodetool(node, 'clearbackup', '-t', 'slow', directory)
 
 
 def test_what_is_refused(make_cluster, tmp_path):
@@ -235,22 +235,22 @@ def test_what_is_refused(make_cluster, tmp_path):
     assert 'absolute path' in nodetool(node, 'backup', 'relative', status=1)
     assert 'Keyspace nosuch does not exist' in nodetool(node, 'backup', str(directory), 'nosuch',
                                                         status=1)
-    assert "is the cluster's own" in nodetool(node, 'backup', str(directory), 'system_auth',
+    assert "is a system keyspace" in nodetool(node, 'backup', str(directory), 'system_auth',
                                               status=1)
-    assert 'is no consistency level' in nodetool(node, 'backup', '-cl', 'SOME', str(directory),
+    assert 'is not a consistency level' in nodetool(node, 'backup', '-cl', 'SOME', str(directory),
                                                  status=1)
     assert 'there is no backup in' in nodetool(node, 'restorebackup', str(directory), status=1)
     nodetool(node, 'backup', '-t', 'a', str(directory))
     assert 'there is no keyspace typo in' in nodetool(node, 'restorebackup', str(directory), 'typo',
                                                       status=1)
-    assert 'is there already' in nodetool(node, 'backup', '-t', 'a', str(directory), status=1)
+    assert 'already exists' in nodetool(node, 'backup', '-t', 'a', str(directory), status=1)
     (piece,) = directory.glob('pieces/*/*')
     whole = piece.read_bytes()
     piece.write_bytes(whole[:-1] + b'\7')
     assert 'is damaged' in nodetool(node, 'restorebackup', str(directory), status=1)
     # The next backup finds it by its size at least.
     piece.write_bytes(whole[:-1])
-    assert '1 of 1 pieces' in nodetool(node, 'backup', '-t', 'b', str(directory))
+    assert '1 of 1 files' in nodetool(node, 'backup', '-t', 'b', str(directory))
     assert 'Restored 1 tables' in nodetool(node, 'restorebackup', str(directory))
     manifest = directory / 'b' / 'manifest.json'
     manifest.write_text(manifest.read_text().replace('ks.t', '../../etc'))
@@ -276,7 +276,7 @@ def test_files_that_hang_hold_up_nobody(make_cluster, tmp_path):
             time.sleep(0.2)
         assert waits.poll() is None
         said = nodetool(one, 'clearbackup', '-t', 'whole', str(tmp_path), status=1)
-        assert 'being made or restored' in said
+        assert 'backup or restore is running' in said
         with open(tmp_path / 'hangs/manifest.json', 'w'):
             pass
         assert waits.wait(60) == 0

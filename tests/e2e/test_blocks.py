@@ -76,4 +76,4 @@ def test_kills_while_a_table_is_packed_anew_lose_no_row(make_node):
             c = node.start().connect()
     nodetool(node, 'recompress_sstables')
     assert sorted(c.query('SELECT k, v FROM ks.t').rows) == rows
-    assert 'all is well' in nodetool(node, 'verify', '-f')
+    assert 'no errors found' in nodetool(node, 'verify', '-f')

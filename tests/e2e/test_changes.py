@@ -333,7 +333,7 @@ def test_follow_in_the_shell(server, cql, keyspace):
                                 stderr=subprocess.STDOUT)
 
     cql.execute('CREATE TABLE t (p int PRIMARY KEY, v text, s set<int>)')
-    assert 'There is no log' in shell('-e', f'FOLLOW {keyspace}.t').communicate(timeout=60)[0]
+    assert 'has no change log' in shell('-e', f'FOLLOW {keyspace}.t').communicate(timeout=60)[0]
     cql.execute(f'ALTER TABLE t WITH {ON}')
     lines = shell('-e', f'FOLLOW {keyspace}.t LIMIT 3')
     objects = shell('-k', keyspace, '--output', 'json', '-e', 'FOLLOW t LIMIT 1')

@@ -110,7 +110,7 @@ def test_copies_of_a_running_cluster_stop(make_cluster, copy_of):
     # A service manager starts the copy again, at a moment when the original is down.
     cluster.kill(cluster.nodes[2])
     copies[2].start(cluster.nodes[0])
-    assert f'is a copy of the one of the node at {cluster.nodes[2]}:' in copies[2].refusal()
+    assert f'is a copy of that of the node at {cluster.nodes[2]}:' in copies[2].refusal()
 
     # The refusal names clone_as, which works on such a copy.
     copies[2].start(copies[2].address, '--clone-as', 'staging')

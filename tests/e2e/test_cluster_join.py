@@ -152,7 +152,7 @@ def test_cleanup(three_of_five):
     """It drops at once what ALTER KEYSPACE has taken from the node, which goes by itself else."""
     cluster, session = three_of_five
     members = cluster.nodes[:3]
-    assert 'as a whole' in nodetool(members[0], 'cleanup', 'ks', 't', status=1)
+    assert 'whole keyspaces' in nodetool(members[0], 'cleanup', 'ks', 't', status=1)
     assert nodetool(members[0], 'cleanup') == 'Dropped 0 partitions that belong to other nodes\n'
     replicate(session, 1)
     cluster.moved(members)
@@ -171,7 +171,7 @@ def test_what_a_join_waits_for(three_of_five):
 
     def words():
         return nodetool(first, 'health', status=1)
-    clusters.eventually(lambda: f'{late}:7000 joins: waits for {down}:7000' in words(), 60,
+    clusters.eventually(lambda: f'{late}:7000 is joining: waits for {down}:7000' in words(), 60,
                         'the join waiting', pause_s=0.5)
     assert 'start that node, or remove it' in words().lower()
     assert re.search(rf'UJ  {late} .* \?  ', nodetool(first, 'status'))

@@ -124,7 +124,7 @@ def test_decommission_waits(make_cluster):
     clusters.eventually(lambda: re.search(rf'^DN +{dead} ', nodetool(first, 'status'), re.M))
     asking = threading.Thread(target=nodetool_again, args=(leaving,))
     asking.start()
-    waits = f'waits for {dead}:7000, which is down and has ranges that move'
+    waits = f'waits for {dead}:7000, which is down and is a replica of pending ranges'
     clusters.eventually(lambda: f'/{leaving} {waits}\n    Start that node, or remove it'
                         in nodetool(third, 'netstats'), 20)
     program = str(helenus.binary().parent / 'nodetool')
@@ -146,9 +146,9 @@ def test_passed_over(make_cluster):
     load.start()
     cluster.kill(down)
     assert nodetool(leaving, 'decommission') == ''
-    words = f'/{down} has missed ranges: it is down, and others change their ranges without it'
+    words = f'/{down} has missed ranges: it is down, and token ranges are being reassigned without it'
     assert f'Note: {words}' in nodetool(first, 'status')
-    assert f'/{down} it is down, and others' in nodetool(first, 'netstats')
+    assert f'/{down} it is down, and token ranges' in nodetool(first, 'netstats')
     assert f'{down}:7000 has missed ranges' in nodetool(second, 'health', status=1)
     for k in range(1, ROWS, 10):
         session.execute(clusters.statement(f'DELETE FROM ks.t WHERE k = {k}', 'QUORUM'))
@@ -184,7 +184,7 @@ def test_killed_half_way(make_cluster):
     for victim in leaving, staying[1], staying[2]:
         asking.append(threading.Thread(target=nodetool_again, args=(leaving,)))
         asking[-1].start()
-        clusters.eventually(lambda: 'change their replicas' in cluster.log_text(victim), 20)
+        clusters.eventually(lambda: 'pending ranges' in cluster.log_text(victim), 20)
         cluster.kill(victim)
         cluster.start(victim)
         clusters.eventually(lambda: not re.search('^D[NL] |missed ranges',

@@ -162,7 +162,7 @@ class Victim:
                 self.start()
                 continue
             said = self.log()[logged:]
-            if 'helenusd: ' in said and 'the node stops' not in said:
+            if 'helenusd: ' in said and 'the node is stopping' not in said:
                 return False
         return True
 
@@ -312,7 +312,7 @@ def test_verify_finds_a_damaged_tree(make_node, kind, has_checksums):
     node.start()
     verified = subprocess.run([*node.tool, 'verify', '-f'], capture_output=True, text=True)
     assert verified.returncode and 'shard 0: a page of its data file is damaged' in verified.stderr
-    eventually(lambda: 'export what can be read now' in node.log())
+    eventually(lambda: 'export the readable data now' in node.log())
     assert node.nodetool('health') != 0
     if has_checksums:
         assert rows.count_errors(node.connect(), 'ONE') > 0

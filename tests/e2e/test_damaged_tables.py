@@ -114,7 +114,7 @@ def test_a_replica_that_lost_votes_does_not_vote(make_cluster, loss):
         admin.Admin(loser, data).post('scrub', keyspace='ks', drop_damaged=True)
         has_no_vote()
     cluster.start(witness)
-    eventually(lambda: re.search('it answers reads again|helenus_rounds were brought back',
+    eventually(lambda: re.search('it answers reads again|helenus_rounds were restored',
                                  cluster.log_text(loser)), 120)
     assert eventually(lambda: [insert_once(cluster.wire(third), b'other')], 60) == [False]
 

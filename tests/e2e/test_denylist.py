@@ -20,7 +20,7 @@ def load(node):
         [nodetool, "-h", node, "loadpartitiondenylist"], capture_output=True, text=True
     )
     assert done.returncode == 0, done.stdout + done.stderr
-    return int(re.fullmatch(r"Partitions that this node refuses: (\d+)\n", done.stdout)[1])
+    return int(re.fullmatch(r"Denylisted partitions on this node: (\d+)\n", done.stdout)[1])
 
 
 def refusal(session, statement):

@@ -170,7 +170,7 @@ def test_a_link_of_one_direction(make_cluster):
     for node in first, second:
         eventually(lambda n=node: f'2 nodes hear from {hidden}:7000' in health(n, 'not_reached'))
     assert [e for e, n in events if n == hidden] in ([], ['DOWN'], ['UP', 'DOWN'])
-    assert f'{hidden}:7000 is not reached' in cluster.log_text(first)
+    assert f'{hidden}:7000 is not reachable' in cluster.log_text(first)
     cluster.stop(hidden)
     path.write_text(was)
     cluster.start(hidden)

@@ -44,7 +44,7 @@ def test_who_lacks_the_key_stays_out(make_cluster, tmp_path):
                            'server_encryption_options.require_client_auth=false')
     assert len({key_of(cluster, n).read_bytes() for n in cluster.nodes}) == 1
     process = stranger(cluster, tmp_path / 'a')
-    assert process.wait(30) != 0 and 'copy it from a node of the cluster' in process.stdout.read()
+    assert process.wait(30) != 0 and 'Copy it from a node of the cluster' in process.stdout.read()
     # One with a key of his own (that of a cluster which he founded), and one who wants no TLS.
     founder = subprocess.Popen([str(helenus.binary()), '--directory', str(tmp_path / 'b'),
                                 '--listen-address', '127.0.0.1', '--storage-port',
@@ -175,5 +175,5 @@ def test_a_damaged_key_is_refused(make_node):
     at -= text[at] == ord('\n')
     text[at] = ord('A' if text[at] != ord('A') else 'B')
     path.write_bytes(text)
-    with pytest.raises(RuntimeError, match='no certificate that is damaged'):
+    with pytest.raises(RuntimeError, match='no damaged certificate'):
         node.start()

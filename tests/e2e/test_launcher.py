@@ -156,7 +156,7 @@ def test_life_of_a_cluster(launcher):
     launcher.run('start')
     _, second = launcher.node('default')
     assert second != pid and launcher.state('default') == 'up'
-    assert 'runs already' in launcher.run('start', 'dc1')
+    assert 'is already running' in launcher.run('start', 'dc1')
     assert '1 node killed' in launcher.run('kill', 'dc1')
     assert not alive(second)
     launcher.run('restart')
@@ -197,7 +197,7 @@ def test_a_decommission_that_was_interrupted(launcher, tmp_path):
     first = launcher.start('decommission', '1.2')
     clusters.eventually(leaves, 30, 'the decommission')
     first.send_signal(signal.SIGINT)
-    assert 'the same command waits for it' in first.communicate(timeout=60)[1]
+    assert 'run the same command again to wait' in first.communicate(timeout=60)[1]
     assert first.returncode == 1 and leaves()
     again = launcher.start('decommission', '1.2')
     assert again.stdout.readline() == 'This node is still decommissioning.\n'
@@ -220,7 +220,7 @@ def test_what_was_not_replaced_is_kept(launcher):
         s.bind((dead, 9042))
         s.listen()
         for _ in range(2):
-            assert 'what the dead node had is in' in launcher.run('replace', dead, status=1)
+            assert 'files are in' in launcher.run('replace', dead, status=1)
     aside = data.with_name('data.replaced')
     assert (aside / '1' / 'format').read_bytes() == key
     assert '1 node ready' in launcher.run('replace', dead)
@@ -292,15 +292,15 @@ def test_settings_and_yaml(launcher):
 def test_names_and_words_refused(launcher):
     launcher.create('--name', 'apple', '--dc', 'us-east:1')
     address, _ = launcher.node('apple')
-    assert 'is it apple that is meant' in launcher.run('status', '--name', 'aple', status=1)
-    assert 'is it us-east that is meant' in launcher.run('kill', 'us-eats', status=1)
+    assert 'did you mean apple?' in launcher.run('status', '--name', 'aple', status=1)
+    assert 'did you mean us-east?' in launcher.run('kill', 'us-eats', status=1)
     assert address in launcher.run('kill', 'nobody', status=1)
-    assert 'is it restart that is meant' in launcher.run('resart', status=2)
+    assert 'did you mean restart?' in launcher.run('resart', status=2)
     assert 'exists already' in launcher.create('--name', 'apple', '--dc', 'x', status=1)
     assert 'no cluster.json' in launcher.run('status', '--directory', '/tmp', status=1)
     assert 'ReleaseVersion: 5.0.0' in launcher.run('nodetool', address, 'version')
     assert 'NAME:NODES' in launcher.create(status=2)
-    assert 'every node is given one of its own' in launcher.create('--name', 'x', '--dc', 'x',
+    assert 'separately for each node' in launcher.create('--name', 'x', '--dc', 'x',
                                                                    '--set', 'rpc_address=1',
                                                                    status=2)
     assert launcher.state('apple') == 'up'
@@ -319,14 +319,14 @@ def test_port_taken(launcher):
         s.bind((f'{base}.1.1', 9042))
         s.listen()
         err = launcher.create('--dc', 'dc1', '--base', base, status=1)
-        assert f'port 9042 of {base}.1.1 is taken by process' in err and f'{os.getpid()} ' in err
+        assert f'port 9042 of {base}.1.1 is in use by process' in err and f'{os.getpid()} ' in err
     launcher.create('--dc', 'dc1', '--base', base)
     launcher.run('stop')
     with socket.socket() as s:
         s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         s.bind((f'{base}.1.1', 7000))
         s.listen()
-        assert f'port 7000 of {base}.1.1 is taken' in launcher.run('start', status=1)
+        assert f'port 7000 of {base}.1.1 is in use' in launcher.run('start', status=1)
     launcher.run('start')
 
 
@@ -335,7 +335,7 @@ def test_node_that_does_not_start(launcher, tmp_path):
     err = launcher.run('create', '--dc', 'dc1', '--helenusd', program, status=1)
     assert 'line 100' in err and 'line 81\n' in err and 'line 80\n' not in err and '127.' in err
     assert 'did not start' in err
-    assert 'stays in' in err  # not all of the log was shown
+    assert 'remain in' in err  # not all of the log was shown
     assert launcher.state('default') == 'down'
 
 
@@ -414,7 +414,7 @@ def test_program_on_the_path(launcher, tmp_path):
     program = alone / 'helenus-cluster'
     shutil.copy(launcher.program, program)
     err = launcher.run('create', '--dc', 'dc1', program=program, status=1, PATH='/nowhere')
-    assert 'there is no helenusd' in err
+    assert 'helenusd was not found' in err
     launcher.run('create', '--dc', 'dc1', program=program,
                  PATH=f'/nowhere:{helenus.binary().parent}')
     assert launcher.state('default') == 'up'

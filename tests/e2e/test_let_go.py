@@ -61,5 +61,5 @@ def test_answers_under_way_are_whole(make_node):
     node.process.send_signal(signal.SIGTERM)
     assert read_on(c)[0] == result
     assert node.terminate() == 0  # who reads nothing is not waited for
-    assert 'did not end in time' not in node.log_text()
+    assert 'did not finish in time' not in node.log_text()
     silent.close()

@@ -145,7 +145,7 @@ def test_the_first_seed_draws_no_second_key(make_node):
     key = first.directory / 'internode.key'
     good = key.read_bytes()
     key.unlink()
-    assert 'copy it from another node' in refusal(first) and not key.exists()
+    assert 'Copy it from another node' in refusal(first) and not key.exists()
     key.write_bytes(good)
     first.start()
 

@@ -40,7 +40,7 @@ def test_recover(make_cluster):
     with pytest.raises(Unavailable):
         session.execute('CREATE TABLE ks.lost (k int PRIMARY KEY)')
 
-    assert '3 of the 5 voters of the metadata log are down' in health(survivor)
+    assert '3 of the 5 metadata voters are down' in health(survivor)
     told = nodetool(survivor, 'metadata', 'recover')
     assert 'generation 1 of the metadata log begins with 2 of 5 members, 1 of them voters' in told
     assert f'Generation: 1, begun by {survivor}' in told
@@ -116,11 +116,11 @@ def test_rolled_back(make_cluster, tmp_path):
     """Others know it: it ends, and does not start again before somebody has decided."""
     cluster = make_cluster({'dc1': 3})
     node = put_back(cluster, tmp_path / 'copy')
-    assert 'this node was rolled back: other nodes know it later' in restart_fails(cluster, node)
+    assert 'this node was rolled back: its data directory was restored' in restart_fails(cluster, node)
     assert 'Set rolled_back_start: rebuild' in restart_fails(cluster, node)
     set_option(cluster, node, 'rolled_back_start: allow')
     cluster.start(node)
-    assert 'was rolled back and goes on as it is' in cluster.log_text(node)
+    assert 'was rolled back and continues with its old data' in cluster.log_text(node)
     assert 'rolled_back' in nodetool(node, 'health', status=1)
     assert rows(node, cluster, 'ALL') == {*range(25, 50), 100}
     cluster.stop(node)

@@ -184,7 +184,7 @@ def test_verify_names_each_difference(pair, sessions, ks):
     assert sorted(done.stdout.splitlines()) == [
         f"{ks}.t k = '1': only at TO",
         f"{ks}.t k = '2': v is older, w is only at TO",
-        f"{ks}.t k = '3': v has another value of the same time",
+        f"{ks}.t k = '3': v has a different value with the same timestamp",
         f"{ks}.t k = 'new': missing at TO"]
     assert '3 missing or older at TO, 2 only at TO' in done.stderr
 
@@ -219,7 +219,7 @@ def test_killed_and_started_again(pair, sessions, ks):
     pair.target.start()
     _, said = running.communicate(timeout=200)
     assert running.returncode == 0, said
-    assert 'it goes on where it was' in said
+    assert 'did not finish: resuming it' in said
     # A write that the node took before it died, and that was sent again, is mended by a later run.
     pair.run('--mirror', ks)
     pair.run('--verify', ks)
@@ -239,13 +239,13 @@ def test_interrupted(pair, sessions, ks):
         assert running.poll() is None
     running.send_signal(signal.SIGTERM)
     _, said = running.communicate(timeout=60)
-    assert running.returncode == 1 and 'goes on where this one ended' in said
+    assert running.returncode == 1 and 'again to resume it' in said
     # What that run has copied was not mirrored: another one begins anew.
     copied = {row.k for row in target.execute(f'SELECT DISTINCT k FROM {ks}.t')}
     assert copied
     for k in copied:
         source.execute(f'DELETE FROM t WHERE k = {k}')
-    assert 'it goes on where it was' not in pair.run('--mirror', ks).stderr
+    assert 'did not finish: resuming it' not in pair.run('--mirror', ks).stderr
     assert not copied & {row.k for row in target.execute(f'SELECT DISTINCT k FROM {ks}.t')}
 
 
@@ -300,10 +300,10 @@ def test_refusals(pair):
 
     source, target = (f'{s.host}:{s.port}' for s in (pair.source, pair.target))
     assert 'FROM and TO are missing' in refused(source)
-    assert '"0" is no whole number' in refused('--threads', '0', source, target)
-    assert 'FROM and TO are one cluster' in refused(source, source, status=1)
+    assert '"0" is not a whole number' in refused('--threads', '0', source, target)
+    assert 'FROM and TO are the same cluster' in refused(source, source, status=1)
     assert 'FROM has no keyspace nope' in refused(source, target, 'nope', status=1)
-    assert "system_auth is the server's own" in refused(source, target, 'system_auth', status=1)
+    assert "system_auth is a system keyspace" in refused(source, target, 'system_auth', status=1)
     assert 'TO: ' in refused(source, f'127.0.0.1:{helenus.free_port()}', status=1)
 
 
@@ -314,7 +314,7 @@ def test_too_few_nodes_for_the_replicas(pair, ks):
     source.query(f'CREATE TABLE {ks}.t (k int PRIMARY KEY)')
     source.query(f'INSERT INTO {ks}.t (k) VALUES (1)')
     said = pair.run(ks, status=1).stderr
-    assert f'keyspace {ks} wants 3 replicas, and TO has 1 node,' in said
+    assert f'keyspace {ks} needs 3 replicas, and TO has 1 node,' in said
     assert not target.query(f"SELECT * FROM system_schema.keyspaces WHERE keyspace_name = '{ks}'").rows
     pair.run('--replication', "{'class':'NetworkTopologyStrategy','datacenter1':2}", ks, status=1)
     advised = said.split('--replication "')[1].split('"')[0]

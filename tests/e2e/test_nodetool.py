@@ -188,7 +188,7 @@ def test_truncatehints(three):
     assert second in left and third not in left
     nodetool(first, 'truncatehints')
     assert 'any pending' in nodetool(first, 'listpendinghints')
-    assert 'no node of this cluster' in nodetool(first, 'truncatehints', '192.0.2.1', status=1)
+    assert 'not a node of this cluster' in nodetool(first, 'truncatehints', '192.0.2.1', status=1)
 
 
 def test_settings_act(three):
@@ -235,7 +235,7 @@ def test_settings_act(three):
 
 def test_the_log_tells_what_it_is_told_to(three):
     first = three.nodes[0]
-    line = 'letting the clients go'
+    line = 'closing client connections'
     nodetool(first, 'setlogginglevel', 'admin', 'WARN')
     nodetool(first, 'disablebinary')
     nodetool(first, 'enablebinary')
@@ -351,7 +351,7 @@ def test_the_token_is_not_sent(tmp_path):
     try:
         nodetool('127.0.1.1', *here, 'settraceprobability', '0.5')
         said = nodetool('127.0.0.1', *there, 'settraceprobability', '1', status=1)
-        assert 'the proof does not fit' in said
+        assert 'the proof of the admin token is invalid' in said
         assert b'POST /api/v1/settraceprobability' in relay.heard
         assert token.encode() not in relay.heard
         assert '0.5' in nodetool('127.0.0.1', *there, 'gettraceprobability')
@@ -373,7 +373,7 @@ def test_output_that_is_lost_is_an_error(name, words):
     with open('/dev/full', 'w') as full:
         done = subprocess.run([pathlib.Path(program()).with_name(name), *words], stdout=full,
                               stderr=subprocess.PIPE, text=True, timeout=60)
-    assert done.returncode and 'the output is not whole' in done.stderr, done
+    assert done.returncode and 'the output is incomplete' in done.stderr, done
 
 
 @pytest.mark.long

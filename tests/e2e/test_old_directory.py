@@ -83,7 +83,7 @@ def test_every_row_is_there_in_blocks(make_node, recorded):
     assert not differences(node.connect(), answers)
     node.kill()
     assert not differences(node.start().connect(), answers)
-    assert 'all is well' in nodetool(node, 'verify', '-f')
+    assert 'no errors found' in nodetool(node, 'verify', '-f')
     if has_keyspace(answers, 'more'):
         work_goes_on(node.connect(), 'ONE')
     if has_keyspace(answers, 'packed'):

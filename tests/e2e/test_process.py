@@ -107,7 +107,7 @@ def test_bad_configuration_is_one_clear_line(program, tmp_path, name):
                                                   ('/proc/nosuch',)),
     (('--directory', '/etc/passwd'), ('/etc/passwd',)),
     (('--directory', 'DIR', '--rpc-address', '0.0.0.0'), ('allow-open-access',)),
-    (('--directory', 'DIR', '--rpc-address', 'not an address'), ('not an address',))])
+    (('--directory', 'DIR', '--rpc-address', 'not an address'), ('neither an IP address',))])
 def test_bad_command_lines_are_one_clear_line(program, tmp_path, arguments, words):
     done = run(program, *[str(tmp_path / 'd') if a == 'DIR' else a for a in arguments])
     assert done.returncode in (1, 2), done

@@ -38,7 +38,7 @@ def test_a_role(make_node):
     # A change counts for who is there already.
     root.execute("ALTER ROLE bob WITH OPTIONS = {'max_connections': '2'}")
     clusters.eventually(lambda: seconds_of(bob, 160) < 1.4, 60, 'requests without a limit')
-    with pytest.raises(NoHostAvailable, match='the most that it may have'):
+    with pytest.raises(NoHostAvailable, match='has reached its limit of'):
         access_cells.connect(node.host, node.port, 'bob', 'bob')
     bob.cluster.shutdown()
     deadline = time.monotonic() + 20

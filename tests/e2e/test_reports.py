@@ -66,7 +66,7 @@ def test_reports_of_a_cluster(make_cluster):
     tool = str(helenus.binary().parent / 'nodetool')
     health = subprocess.run([tool, '-h', first, 'health'], capture_output=True, text=True,
                             timeout=60).stdout
-    assert 'one more failure takes' in health, health
+    assert 'if one more node fails' in health, health
 
     shell = str(helenus.binary().parent / 'cqlsh')
     text = subprocess.run([shell, first, str(cluster.port), '-e',

@@ -130,7 +130,8 @@ def test_cqlshrc(shell, server, keyspace, tmp_path):
     assert 'protocol v4' in out and '1.23\033' in out and '1.234' not in out and '2020\033' in out
     rc.write_text(f'[connection]\nhostname = 127.0.0.1\nport = {helenus.free_port()}\n')
     shell('-e', 'SHOW HOST')  # the command line wins
-    for text, says in [('[ui]\ncolor = perhaps\n', 'not a boolean'), ('x = 1\n', 'in no section'),
+    for text, says in [('[ui]\ncolor = perhaps\n', 'not a boolean'),
+                       ('x = 1\n', 'outside any section'),
                        ('[connection]\ntimeout = x\n', 'not a whole number'),
                        ('[ui]\ncompletekey = x\n', 'completekey'),
                        ('[auth_provider]\nmodule = m\nclassname = C\n', 'PlainTextAuthProvider')]:

@@ -321,7 +321,7 @@ def test_damage_is_found(make_node):
     fill(c, tables=('t', 'u'))
     before = content(c)
     nodetool(node, 'snapshot', '-t', 'good', 'ks')
-    assert re.search(r'Checked 2 tables, 4000 entries, .* all is well',
+    assert re.search(r'Checked 2 tables, 4000 entries, .* no errors found',
                      nodetool(node, 'verify', '-f', 'ks'))
     assert 'verify is disabled unless' in nodetool(node, 'verify', 'ks', status=1)
     node.terminate()
@@ -332,20 +332,20 @@ def test_damage_is_found(make_node):
     assert 1 <= lost <= 30  # a piece
     assert f'ks.u: {lost} of 2000 entries cannot be read\n' in text
     # It only looked: its tree still says what was there.
-    assert 'in the hash tree are wrong' in text
+    assert 'in the Merkle tree are wrong' in text
     assert nodetool(node, 'verify', '-f', 'ks', status=2) == text
     scrubbed = nodetool(node, 'scrub', 'ks', status=2)
-    assert 'were wrong, and were put right' in scrubbed
+    assert 'were wrong, and have been corrected' in scrubbed
     assert f'{lost} of 2000 entries cannot be read' in scrubbed
     again = nodetool(node, 'verify', '-f', 'ks', status=2)
-    assert f'{lost} of 2000 entries cannot be read' in again and 'hash tree' not in again
+    assert f'{lost} of 2000 entries cannot be read' in again and 'Merkle tree' not in again
 
     # No other replica has it: dropped, the others can be read again, and a snapshot brings it back.
     c = node.connect()
     with pytest.raises(Exception, match='(?i)fail'):
         content(c)
     assert f'ks.t: {lost} damaged entries dropped\n' in nodetool(node, 'scrub', '-s', 'ks', 't')
-    assert 'all is well' in nodetool(node, 'verify', '-f', 'ks', 't')
+    assert 'no errors found' in nodetool(node, 'verify', '-f', 'ks', 't')
     gone = set(before) - set(content(c))
     assert len(content(c)) == ROWS - lost == ROWS - len(gone)
     assert b'value-000123!' in {row[2] for row in gone}
@@ -390,6 +390,6 @@ def test_a_copy_older_than_tombstones_warns(make_node, tmp_path):
         assert done.startswith('Restored')
         assert sorted(warnings) == [
             'Warning: ks.at_once keeps no tombstones (tombstone_gc is immediate), so rows that '
-            f'were deleted since the {what} was made may be back',
+            f'were deleted since the {what} was made may have reappeared',
             f'Warning: the {what} is older than gc_grace_seconds of ks.old (0), so rows that were '
-            'deleted since it was made may be back']
+            'deleted since it was made may have reappeared']

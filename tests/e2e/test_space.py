@@ -125,7 +125,7 @@ def test_a_disk_that_the_node_has_filled(mount, make_node):
     clusters.eventually(names_what_is_kept, 60, 'what is kept')
     nodetool(node, 'clearsnapshot', '--all')
     write_all(c, 'small', range(100), 1000)
-    clusters.eventually(lambda: 'writes are taken again' in node.log_text(), 60, 'the end')
+    clusters.eventually(lambda: 'writes are accepted again' in node.log_text(), 60, 'the end')
     assert 'writes are refused: the disk is full' in node.log_text()
     node.kill()
     assert keys_of(node.start().connect(), 'small') == set(range(100))
@@ -220,7 +220,7 @@ def test_a_member_that_is_down_gives_up_ranges(make_cluster):
         session.execute(clusters.statement(f'INSERT INTO ks.t (k) VALUES ({k})', 'ALL'))
     cluster.kill(down)
     session.execute((KEYSPACE % 2).replace('CREATE', 'ALTER'))
-    clusters.eventually(lambda: 'gives up ranges while' in cluster.log_text(cluster.nodes[0]), 420,
+    clusters.eventually(lambda: 'loses ranges while' in cluster.log_text(cluster.nodes[0]), 420,
                         'a plan without it', pause_s=1)
     cluster.moved()
     cluster.start(down)
@@ -253,7 +253,7 @@ def test_a_file_gives_space_back(make_node):
     node.terminate()
     node.options[-1] = '1s'
     c = node.start().connect()
-    clusters.eventually(lambda: 'is compacted' in node.log_text(), 60, 'a compaction')
+    clusters.eventually(lambda: 'has been compacted' in node.log_text(), 60, 'a compaction')
     assert file_mib(node) < 10 and keys_of(c, 'small') == set(range(100))
 
 

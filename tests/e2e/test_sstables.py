@@ -46,7 +46,7 @@ def snapshot(files, version, table):
 
 
 def test_snapshots_of_three_nodes(node, files):
-    assert 'do not tell its replication' in migrate(node, files, status=1)
+    assert 'do not record its replication' in migrate(node, files, status=1)
     said = migrate(node, files, '--replication', ONE)
     # The three nodes were clusters of their own.
     assert re.fullmatch(r'warning: the files of counted.n come from tables with different ids .*\n'
@@ -102,10 +102,10 @@ def test_nodetool_import_and_refresh(node, files):
     assert numbers(c, 'SELECT a FROM counted.n WHERE k = 0 AND c = 2') == [before + 5]
 
     for words, text in ((('da', 'none', dropped), 'Unknown keyspace/cf pair (da.none)'),
-                        (('da', 'dropped', 'here'), 'here is no absolute path'),
+                        (('da', 'dropped', 'here'), 'here is not an absolute path'),
                         (('da', 'dropped', dropped / 'none'), 'No such file or directory'),
-                        (('system', 'local', dropped), "is the cluster's own table"),
-                        (('-ri', 'da', 'dropped', dropped), 'indexes are not read')):
+                        (('system', 'local', dropped), "is a system table"),
+                        (('-ri', 'da', 'dropped', dropped), 'index files are not read')):
         assert text in nodetool(node, 'import', *words, status=1)
 
 
@@ -174,7 +174,7 @@ def test_backups_of_medusa(node, files, tmp_path):
     unfinished.mkdir(parents=True)
     shutil.copy(files / 'driver.cql', unfinished / 'schema.cql')
     assert 'choose with --tag: monday, tuesday' in migrate(node, root, status=1)
-    assert 'nothing of the tag sunday' in migrate(node, root, '--tag', 'monday,sunday', status=1)
+    assert 'no files with the tag sunday' in migrate(node, root, '--tag', 'monday,sunday', status=1)
     assert 'the backup is not complete' in migrate(node, root, '--tag', 'tuesday', status=1)
     said = migrate(node, root, '--tag', 'monday', 'nb', 'counted')
     assert 'left out, as the table lacks it: gone' in said
@@ -273,7 +273,7 @@ def test_goes_on_where_it_was(node, tmp_path):
         finally:
             slow.send_signal(signal.SIGKILL)
     with subprocess.Popen([*command, '--rate=20000'], stderr=subprocess.PIPE, text=True) as again:
-        assert 'it goes on where it was' in again.stderr.readline()
+        assert 'did not finish: resuming it' in again.stderr.readline()
         node.kill()
         node.start()
         said = again.stderr.read()
@@ -301,7 +301,7 @@ def test_only_superusers_import(make_node, tmp_path):
     clusters.eventually(lambda: any('|ks:ks|scope:t|operation:IMPORT ks.t\n' in path.read_text()
                                     for path in node.directory.glob('audit/*')))
     # Requests that helenus-migrate would not send are refused, and the connection goes on.
-    for keyspace, table, piece, text in (('system', 'local', b'', "cluster's own table"),
+    for keyspace, table, piece, text in (('system', 'local', b'', "is a system table"),
                                          ('k' * 60000, 't' * 60000, b'', 'table kkk'),
                                          ('ks', 't', b'\x09', 'does not know'),
                                          ('ks', 't', b'\1\0\1\0\0', 'list of columns is damaged')):

@@ -166,7 +166,7 @@ def test_what_cassandra_ignores_in_a_directory(node, tmp_path):
         assert f'{place}/nb-5-big-Data.db: it is missing' in said
     assert take_keys(c) == [0]
     said = nodetool(node, 'import', 'ks', 't', place / 'snapshots/one')
-    assert "nb-9-big-Data.db: the snapshot's manifest names it" in said
+    assert "nb-9-big-Data.db is listed in the snapshot's manifest" in said
 
 
 def test_dropped_and_recreated_tables(node, tmp_path):
@@ -202,7 +202,7 @@ def test_dropped_and_recreated_tables(node, tmp_path):
 def test_automatic_snapshots_must_be_asked_for(node, tmp_path):
     c, tag = plain_table(node), 'truncated-1700000000000-t'
     data = sstable(tmp_path / 'data/ks' / NEW / 'snapshots' / tag, 1)
-    assert f'give --tag {tag}' in migrate(node, tmp_path / 'data', status=1)
+    assert f'specify --tag {tag}' in migrate(node, tmp_path / 'data', status=1)
     for words in (tmp_path / 'data', '--tag', tag), (data.parent,):
         migrate(node, *words)
         assert take_keys(c) == [1]
@@ -253,7 +253,7 @@ def test_incomplete_backups(node, recorded, words, first, second, meta):
     assert 'not a list of tables' in without(root / meta / 'manifest.json', '{}')
     tokenmap = root / meta / 'tokenmap.json'
     assert 'does not list the nodes' in without(tokenmap, '{"a": {"tokens": ["x"]}}')
-    assert 'not backups of one ring' in without(tokenmap, tokenmap.read_text().replace(
+    assert 'not backups of the same ring' in without(tokenmap, tokenmap.read_text().replace(
         '{"127', '{"c": {"tokens": [1], "dc": "datacenter1", "rack": "r"}, "127'))
 
 
@@ -317,6 +317,6 @@ def test_what_a_backup_does_not_tell(node, tmp_path):
     said = migrate(node, download(tmp_path / 'a', 'n0', tokenmap, elsewhere, one_row(1)), status=1)
     assert 'keyspace ks has its replicas in other datacenters' in said and take_keys(c) == []
     said = migrate(node, download(tmp_path / 'b', 'alias', tokenmap, ONE, one_row(1)))
-    assert 'does not name its node' in said and take_keys(c) == [1]
+    assert 'does not list its node' in said and take_keys(c) == [1]
     (tmp_path / 'a/tokenmap.json').unlink()
     assert 'tokenmap.json is missing' in migrate(node, tmp_path / 'a') and take_keys(c) == [1]

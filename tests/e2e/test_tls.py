@@ -223,12 +223,12 @@ def test_changed_files_under_load(make_node, tmp_path):
 
 @pytest.mark.parametrize('given, words', [
     ({'keystore': FILES / 'server.jks', 'keystore_password': 'secret'}, 'keytool -importkeystore'),
-    ({'keystore': FILES / 'server.p12', 'keystore_password': 'wrong'}, 'is the password right?'),
-    ({'keystore': FILES / 'locked.pem'}, 'is the password right?'),
+    ({'keystore': FILES / 'server.p12', 'keystore_password': 'wrong'}, 'is the password correct?'),
+    ({'keystore': FILES / 'locked.pem'}, 'is the password correct?'),
     ({'keystore': FILES / 'ca.pem'}, 'holds no private key'),
     ({'keystore': '/no/such/file'}, 'cannot read /no/such/file: No such file'),
-    ({'accepted_protocols': 'TLSv1.1'}, 'TLSv1.2 and TLSv1.3 are spoken'),
-    ({'cipher_suites': 'TLS_RSA_WITH_AES_128_CBC_SHA'}, 'none of these is spoken'),
+    ({'accepted_protocols': 'TLSv1.1'}, 'TLSv1.2 and TLSv1.3 are supported'),
+    ({'cipher_suites': 'TLS_RSA_WITH_AES_128_CBC_SHA'}, 'none of these is a supported'),
 ])
 def test_wrong_options(tmp_path, given, words):
     node = helenus.Node(tmp_path / 'node', options(**{'keystore': 'server.pem', **given}))

@@ -141,4 +141,4 @@ def test_stale_start(make_node):
     node.options += ['--allow-stale-start', 'true']
     node.start()
     assert len(node.connect().query('SELECT * FROM system.local').rows) == 1
-    assert 'may come back' in node.log_text()
+    assert 'may reappear' in node.log_text()

@@ -276,7 +276,7 @@ def test_large_keys(cql):
 @pytest.mark.parametrize('zone, hour, said', [
     ({'TZ': 'America/New_York'}, 16, 'local time: TZ=America/New_York'),
     ({'TZ': '', 'TZDIR': '/nonexistent'}, 12, 'no time zones in /nonexistent'),
-    ({'TZ': 'Mars/Base'}, 12, 'TZ=Mars/Base names no zone'),
+    ({'TZ': 'Mars/Base'}, 12, 'TZ=Mars/Base is not a time zone'),
 ])
 def test_timestamps_without_a_zone_are_the_servers(make_node, zone, hour, said):
     node = make_node()

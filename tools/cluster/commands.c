@@ -41,15 +41,14 @@ static err_t wait_gone(struct commands *c, const struct home *h, const bool *cho
         struct process_id id;
         while (chosen[i] && runs(c, h, i, &id)) {
             if (*c->cancelled)
-                return fail_set(c->fail, ERR_CANCELLED, "interrupted; %s is still ending",
+                return fail_set(c->fail, ERR_CANCELLED, "interrupted; %s is still shutting down",
                                 h->plan.nodes[i].address);
             if (probe_clock_us() > until_us)
-                return fail_set(
-                    c->fail, ERR_CLIENT_TIMEOUT,
-                    "%s (process %d) has not ended within %u s; its log is %s, and kill "
-                    "ends it at once",
-                    h->plan.nodes[i].address, (int)id.pid, timeout_s,
-                    home_path(h, i, "helenusd.log", c->a));
+                return fail_set(c->fail, ERR_CLIENT_TIMEOUT,
+                                "%s (process %d) has not exited within %u s; its log is %s, and "
+                                "the kill command stops it immediately",
+                                h->plan.nodes[i].address, (int)id.pid, timeout_s,
+                                home_path(h, i, "helenusd.log", c->a));
             usleep(POLL_US);
         }
     }
@@ -146,7 +145,8 @@ static err_t choose_base(struct commands *c, struct plan *p)
     if (c->o->base_given) {
         if (!reserve(p->base))
             return fail_set(c->fail, ERR_ALREADY_EXISTS,
-                            "another helenus-cluster is just making a cluster on 127.%u", p->base);
+                            "another helenus-cluster is currently creating a cluster on 127.%u",
+                            p->base);
         return commands_check_ports(c, p, NULL);
     }
     if (!c->o->directory)
@@ -159,8 +159,7 @@ static err_t choose_base(struct commands *c, struct plan *p)
             return OK;
     }
     return fail_set(c->fail, ERR_ALREADY_EXISTS,
-                    "every base from 127.0 to 127.255 is taken; of the "
-                    "last: %.*s",
+                    "every base address from 127.0 to 127.255 is in use; the last error was: %.*s",
                     BYTES_FMT(c->fail->message));
 }
 
@@ -219,7 +218,8 @@ static err_t command_create(struct commands *c)
         else if (err == OK)
             printf("connect: helenus-cluster cqlsh --directory %s\n", h.directory);
         else if (!c->told_all || home_remove(&h, c->a, c->fail) != OK)
-            fprintf(stderr, "helenus-cluster: what was made stays in %s\n", h.directory);
+            fprintf(stderr, "helenus-cluster: the files created so far remain in %s\n",
+                    h.directory);
     }
     home_close(&h);
     return err;

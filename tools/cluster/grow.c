@@ -34,7 +34,7 @@ static err_t run_nodetool(struct commands *c, const char *address, const char *c
     int status = 0;
     if (access(program, X_OK) != 0) /* one on PATH would be Cassandra's */
         return fail_set(c->fail, ERR_NOT_FOUND,
-                        "there is no nodetool beside this program (%s would be it)", program);
+                        "nodetool was not found next to this program (expected at %s)", program);
     fflush(stdout);
     pid_t pid = fork();
     if (pid == 0) {
@@ -48,10 +48,12 @@ static err_t run_nodetool(struct commands *c, const char *address, const char *c
         kill(pid, SIGTERM);
     if (*c->cancelled)
         return fail_set(c->fail, ERR_CANCELLED,
-                        "interrupted; %s goes on by itself, and the same command waits for it",
+                        "interrupted; %s continues in the background; run the same command again "
+                        "to wait for it",
                         address);
     if (ended < 0 || !WIFEXITED(status) || WEXITSTATUS(status) != 0)
-        return fail_set(c->fail, ERR_SERVER, "%s stays: nodetool %s failed", address, command);
+        return fail_set(c->fail, ERR_SERVER, "%s stays in the cluster: nodetool %s failed", address,
+                        command);
     return OK;
 }
 
@@ -91,15 +93,15 @@ err_t command_replace(struct commands *c, struct home *h)
     home_process(h, node, c->a, &id);
     process_look(&id, &s);
     if (s.state != PROCESS_GONE)
-        return fail_set(c->fail, ERR_ALREADY_EXISTS,
-                        "%s runs: only a dead node can be replaced, and this one can be "
-                        "decommissioned",
-                        h->plan.nodes[node].address);
+        return fail_set(
+            c->fail, ERR_ALREADY_EXISTS,
+            "%s is running: only a dead node can be replaced; a running node can be decommissioned",
+            h->plan.nodes[node].address);
     TRY(home_renew(h, node, c->a, &aside, c->fail));
     chosen[node] = true;
     err_t err = commands_start(c, h, chosen);
     if (err != OK) {
-        fprintf(stderr, "helenus-cluster: what the dead node had is in %s\n", aside);
+        fprintf(stderr, "helenus-cluster: the dead node's files are in %s\n", aside);
         return err;
     }
     return home_delete(aside, c->fail);

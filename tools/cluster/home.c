@@ -97,7 +97,7 @@ static err_t names_root(struct arena *a, const char **out, struct fail *fail)
     else if (user && user[0] == '/')
         *out = arena_cstr(a, arena_printf(a, "%s/.local/state/helenus/clusters", user));
     else
-        return fail_set(fail, ERR_CONFIG, "HOME is not set: give --directory");
+        return fail_set(fail, ERR_CONFIG, "HOME is not set: specify --directory");
     return OK;
 }
 
@@ -148,13 +148,13 @@ static err_t no_such_name(const char *name, const char **names, size_t count, st
     const char *nearest = plan_nearest(name, names, count);
     if (!count)
         return fail_set(fail, ERR_NOT_FOUND,
-                        "there is no cluster %s: helenus-cluster create --name "
-                        "%s --dc NAME:NODES makes one",
+                        "there is no cluster %s: create it with helenus-cluster create --name %s "
+                        "--dc NAME:NODES",
                         name, name);
     if (nearest)
-        return fail_set(fail, ERR_NOT_FOUND, "there is no cluster %s; is it %s that is meant?",
-                        name, nearest);
-    return fail_set(fail, ERR_NOT_FOUND, "there is no cluster %s; there is %s", name,
+        return fail_set(fail, ERR_NOT_FOUND, "there is no cluster %s; did you mean %s?", name,
+                        nearest);
+    return fail_set(fail, ERR_NOT_FOUND, "there is no cluster %s; existing clusters: %s", name,
                     arena_cstr(a, joined(names, count, a)));
 }
 
@@ -164,11 +164,12 @@ static err_t find_name(const char *name, struct arena *a, struct home *out, stru
     size_t count;
     TRY(home_names(a, &names, &count, fail));
     if (!name && !count)
-        return fail_set(fail, ERR_NOT_FOUND,
-                        "there is no cluster yet: helenus-cluster create --dc "
-                        "NAME:NODES makes one");
+        return fail_set(
+            fail, ERR_NOT_FOUND,
+            "there is no cluster yet: create one with helenus-cluster create --dc NAME:NODES");
     if (!name && count > 1)
-        return fail_set(fail, ERR_NOT_FOUND, "which cluster? Give --name, one of %s",
+        return fail_set(fail, ERR_NOT_FOUND,
+                        "there are several clusters: specify --name with one of %s",
                         arena_cstr(a, joined(names, count, a)));
     if (!name)
         name = names[0];
@@ -277,14 +278,14 @@ err_t home_make(struct home *h, const struct plan_wish *w, struct arena *a, stru
     if (access(json, F_OK) == 0)
         return fail_set(
             fail, ERR_ALREADY_EXISTS,
-            "cluster %s exists already (%s): start it, remove it, or take another --name",
+            "cluster %s exists already (%s): start it, remove it, or choose another --name",
             h->plan.name, h->directory);
     if (!is_empty(h->directory))
         return fail_set(fail, ERR_ALREADY_EXISTS, "%s is not empty", h->directory);
     TRY(make_directories(h->directory, a, fail));
     TRY(home_lock(h, a, fail));
     if (access(json, F_OK) == 0)
-        return fail_set(fail, ERR_ALREADY_EXISTS, "another helenus-cluster has just made %s",
+        return fail_set(fail, ERR_ALREADY_EXISTS, "another helenus-cluster has just created %s",
                         h->directory);
     long processors = sysconf(_SC_NPROCESSORS_ONLN);
     struct buf text = {0};
@@ -355,7 +356,7 @@ static err_t find_key(const struct home *h, struct arena *a, struct bytes *out, 
     }
     struct buf text = buf_in(a);
     if (node_key_draw(&text) != OK)
-        return fail_set(fail, ERR_SERVER, "OpenSSL draws no key for the nodes");
+        return fail_set(fail, ERR_SERVER, "OpenSSL cannot generate the internode key");
     *out = buf_bytes(&text);
     return OK;
 }

@@ -118,7 +118,7 @@ err_t command_list(struct commands *c)
     }
     buf_free(&directories);
     if (!printed)
-        puts("there is no cluster; helenus-cluster create --dc NAME:NODES makes one");
+        puts("there is no cluster; create one with helenus-cluster create --dc NAME:NODES");
     return OK;
 }
 
@@ -168,7 +168,7 @@ static err_t first_running(struct commands *c, const struct home *h, uint32_t *n
         if (s.state == PROCESS_RUNS)
             return OK;
     }
-    return fail_set(c->fail, ERR_NOT_FOUND, "no node of cluster %s runs: start it first",
+    return fail_set(c->fail, ERR_NOT_FOUND, "no node of cluster %s is running: start it first",
                     h->plan.name);
 }
 
@@ -198,7 +198,7 @@ err_t command_cqlsh(struct commands *c, struct home *h)
     }
     const char *program = commands_program(c, "cqlsh");
     if (!program)
-        return fail_set(c->fail, ERR_NOT_FOUND, "there is no cqlsh, neither in %s nor on PATH",
+        return fail_set(c->fail, ERR_NOT_FOUND, "cqlsh was not found in %s or on PATH",
                         c->own_directory);
     const char **args = arena_array(c->a, const char *, o->words_count + 4);
     uint32_t n = 0;
@@ -208,7 +208,8 @@ err_t command_cqlsh(struct commands *c, struct home *h)
     const char *owner = home_path(h, node, "data/cql.sock", c->a);
     bool is_ours = strncmp(program, c->own_directory, strlen(c->own_directory)) == 0;
     if (is_ours && needs_owner(c, h, node, owner)) {
-        fprintf(stderr, "clients must log in or speak TLS here: going in as the owner\n");
+        fprintf(stderr, "this cluster requires a login or TLS: connecting as the owner of the data "
+                        "directory\n");
         args[n++] = owner;
         return become(c, program, args);
     }
@@ -224,7 +225,7 @@ err_t command_nodetool(struct commands *c, struct home *h)
     const char *program = arena_cstr(c->a, arena_printf(c->a, "%s/nodetool", c->own_directory));
     if (access(program, X_OK) != 0) /* one on PATH would be Cassandra's */
         return fail_set(c->fail, ERR_NOT_FOUND,
-                        "there is no nodetool beside this program (%s would be it)", program);
+                        "nodetool was not found next to this program (expected at %s)", program);
     const char **args = arena_array(c->a, const char *, c->o->words_count + 4);
     uint32_t n = 0;
     args[n++] = program;

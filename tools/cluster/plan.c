@@ -29,11 +29,10 @@ err_t plan_check_name(const char *what, const char *name, struct fail *fail)
     size_t n = strlen(name);
     if (n == 0 || n > PLAN_NAME_BYTES_MAX || strspn(name, NAME_LETTERS) != n ||
         strchr("-_.", name[0]))
-        return fail_set(
-            fail, ERR_CONFIG,
-            "\"%s\" cannot be the name of a %s: letters, digits, '-', '_' and '.' make a "
-            "name, %d at most, and the first is a letter or a digit",
-            name, what, PLAN_NAME_BYTES_MAX);
+        return fail_set(fail, ERR_CONFIG,
+                        "\"%s\" cannot be the name of a %s: a name has at most %d letters, digits, "
+                        "'-', '_' and '.', and begins with a letter or a digit",
+                        name, what, PLAN_NAME_BYTES_MAX);
     return OK;
 }
 
@@ -47,8 +46,8 @@ err_t plan_parse_dc(const char *text, struct arena *a, struct plan_dc *out, stru
         return OK;
     const char *end = take_number(colon + 1, PLAN_NODES_MAX, &out->nodes);
     if (!end || *end || !out->nodes)
-        return fail_set(fail, ERR_CONFIG, "--dc %s: NAME:NODES is wanted, with 1 to %d nodes", text,
-                        PLAN_NODES_MAX);
+        return fail_set(fail, ERR_CONFIG, "--dc %s: NAME:NODES is expected, with 1 to %d nodes",
+                        text, PLAN_NODES_MAX);
     return OK;
 }
 
@@ -58,8 +57,8 @@ err_t plan_parse_base(const char *text, uint32_t *out, struct fail *fail)
         strncmp(text, "127.", 4) == 0 ? take_number(text + 4, PLAN_BASES - 1, out) : NULL;
     if (!end || (*end && strcmp(end, ".") != 0 && strcmp(end, ".x") != 0))
         return fail_set(fail, ERR_CONFIG,
-                        "--base %s: one from 127.0 to 127.255 is wanted; the nodes become "
-                        "127.7.1.1, 127.7.1.2, …",
+                        "--base %s: a value from 127.0 to 127.255 is expected; with 127.7 the "
+                        "nodes are 127.7.1.1, 127.7.1.2, …",
                         text);
     return OK;
 }
@@ -92,15 +91,18 @@ static err_t check_setting(const char *setting, struct fail *fail)
 {
     size_t n = strspn(setting, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.");
     if (n == 0 || setting[n] != '=')
-        return fail_set(fail, ERR_CONFIG, "--set %s: OPTION=VALUE is wanted, as in helenus.yaml",
+        return fail_set(fail, ERR_CONFIG,
+                        "--set %s: OPTION=VALUE is expected, with an option of helenus.yaml",
                         setting);
     for (const char *p = setting + n; *p; p++)
         if ((unsigned char)*p < ' ' || *p == 0x7f)
-            return fail_set(fail, ERR_CONFIG, "--set %.*s: a value is one line of plain text",
-                            (int)n, setting);
+            return fail_set(fail, ERR_CONFIG,
+                            "--set %.*s: the value must be one line of plain text", (int)n,
+                            setting);
     for (size_t i = 0; i < sizeof own_options / sizeof *own_options; i++)
         if (setting_is(setting, own_options[i]))
-            return fail_set(fail, ERR_CONFIG, "--set %.*s: every node is given one of its own",
+            return fail_set(fail, ERR_CONFIG,
+                            "--set %.*s: helenus-cluster sets this option separately for each node",
                             (int)n, setting);
     return OK;
 }
@@ -112,7 +114,7 @@ static err_t port_setting(const struct plan_wish *w, const char *option, uint16_
     uint32_t v = *port;
     const char *end = value ? take_number(value, UINT16_MAX, &v) : "";
     if (!end || *end || v == 0)
-        return fail_set(fail, ERR_CONFIG, "--set %s=%s: a port is wanted, 1 to 65535", option,
+        return fail_set(fail, ERR_CONFIG, "--set %s=%s: a port from 1 to 65535 is expected", option,
                         value);
     *port = (uint16_t)v;
     return OK;
@@ -128,8 +130,7 @@ static err_t add_nodes(const struct plan_wish *w, uint32_t dc, struct arena *a, 
         if (strcmp(w->dcs[i].name, d->name) == 0)
             return fail_set(fail, ERR_CONFIG, "--dc %s is given twice", d->name);
     if (d->nodes > PLAN_NODES_MAX - out->nodes_count)
-        return fail_set(fail, ERR_CONFIG, "a cluster of more than %d nodes is too large",
-                        PLAN_NODES_MAX);
+        return fail_set(fail, ERR_CONFIG, "a cluster can have at most %d nodes", PLAN_NODES_MAX);
     for (uint32_t i = 0; i < d->nodes; i++)
         out->nodes[out->nodes_count++] = (struct plan_node){
             .address = arena_cstr(a, arena_printf(a, "127.%u.%u.%u", w->base, dc + 1, i + 1)),
@@ -145,8 +146,8 @@ err_t plan_make(const struct plan_wish *w, struct arena *a, struct plan *out, st
     TRY(plan_check_name("cluster", w->name, fail));
     if (!w->dcs_count)
         return fail_set(fail, ERR_CONFIG,
-                        "no nodes are asked for: give --dc NAME:NODES, once for "
-                        "each datacenter (--dc us-east:3 --dc eu-west:3)");
+                        "no nodes were specified: use --dc NAME:NODES once for each datacenter "
+                        "(--dc us-east:3 --dc eu-west:3)");
     for (uint32_t i = 0; i < w->settings_count; i++)
         TRY(check_setting(w->settings[i], fail));
     TRY(port_setting(w, "native_transport_port", &out->native_port, fail));
@@ -207,8 +208,7 @@ err_t plan_add(struct plan *p, const struct plan_dc *d, struct arena *a, bool *a
 {
     uint32_t dc = 0, last_dc = 0, last = 0, at = p->nodes_count;
     if (d->nodes > PLAN_NODES_MAX - p->nodes_count)
-        return fail_set(fail, ERR_CONFIG, "a cluster of more than %d nodes is too large",
-                        PLAN_NODES_MAX);
+        return fail_set(fail, ERR_CONFIG, "a cluster can have at most %d nodes", PLAN_NODES_MAX);
     for (uint32_t i = 0; i < p->nodes_count; i++) {
         uint32_t of_dc, number;
         place_of(&p->nodes[i], &of_dc, &number);
@@ -278,8 +278,8 @@ void plan_put_yaml(const struct plan *p, const struct plan_wish *w, uint32_t nod
                    const char *directory, uint32_t processors, struct buf *out)
 {
     const struct plan_node *n = &p->nodes[node];
-    buf_put_str(out, "# Written once, by helenus-cluster create; yours to change: a restart of the "
-                     "node takes it up.\n");
+    buf_put_str(out, "# Written once by helenus-cluster create. You may edit it; restart the node "
+                     "to apply changes.\n");
     put_quoted(out, "directory", directory);
     if (!setting_of(w, "cluster_name"))
         put_quoted(out, "cluster_name", p->name);
@@ -319,8 +319,7 @@ void plan_put_yaml_like(struct bytes other, const struct plan_node *n, const cha
                {"rpc_address", n->address},
                /* Of the other's own past: this node replaces nobody. */
                {"replace_address_first_boot", NULL}};
-    buf_put_str(out, "# Written once, by helenus-cluster add, as that of another node; yours to "
-                     "change.\n");
+    buf_put_str(out, "# Copied from another node by helenus-cluster add. You may edit it.\n");
     for (size_t i = 0; i < sizeof own / sizeof *own; i++)
         if (own[i].value)
             put_quoted(out, own[i].option, own[i].value);
@@ -408,9 +407,8 @@ static err_t unknown_node(const struct plan *p, const char *word, struct fail *f
     }
     const char *nearest = plan_nearest(word, names, count);
     if (nearest)
-        return fail_set(fail, ERR_NOT_FOUND,
-                        "cluster %s has no node \"%s\"; is it %s that is meant?", p->name, word,
-                        nearest);
+        return fail_set(fail, ERR_NOT_FOUND, "cluster %s has no node \"%s\"; did you mean %s?",
+                        p->name, word, nearest);
     struct buf list = {0};
     for (uint32_t i = 0; i < p->nodes_count && i < 12; i++)
         buf_printf(&list, "%s%s", i ? ", " : "", p->nodes[i].address);
@@ -442,7 +440,7 @@ err_t plan_choose_one(const struct plan *p, const char *word, uint32_t *out, str
             count++;
         }
     if (count > 1)
-        return fail_set(fail, ERR_CONFIG, "%s has %u nodes: name one, as %s", word, count,
+        return fail_set(fail, ERR_CONFIG, "%s has %u nodes: specify one, such as %s", word, count,
                         p->nodes[*out].address);
     return OK;
 }

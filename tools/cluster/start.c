@@ -42,10 +42,9 @@ err_t commands_find_server(struct commands *c, const struct plan *p, const char 
 {
     *out = p->helenusd ? p->helenusd : commands_program(c, "helenusd");
     if (!*out)
-        return fail_set(
-            c->fail, ERR_NOT_FOUND,
-            "there is no helenusd, neither in %s nor on PATH: create takes --helenusd FILE",
-            c->own_directory);
+        return fail_set(c->fail, ERR_NOT_FOUND,
+                        "helenusd was not found in %s or on PATH: pass --helenusd FILE to create",
+                        c->own_directory);
     if (!is_program(*out))
         return fail_set(c->fail, ERR_NOT_FOUND, "%s is not a program", *out);
     return OK;
@@ -58,7 +57,8 @@ static err_t check_port(struct commands *c, const char *address, uint16_t port)
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons(port)};
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), one = 1;
     if (fd < 0 || inet_pton(AF_INET, address, &at.sin_addr) != 1)
-        return fail_set(c->fail, ERR_IO, "no socket for %s: %s", address, strerror(errno));
+        return fail_set(c->fail, ERR_IO, "cannot create a socket for %s: %s", address,
+                        strerror(errno));
     (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
     bool bound = bind(fd, (const struct sockaddr *)&at, sizeof at) == 0 && listen(fd, 1) == 0;
     int error = errno;
@@ -68,7 +68,7 @@ static err_t check_port(struct commands *c, const char *address, uint16_t port)
     struct buf who = buf_in(c->a);
     process_put_listener(address, port, &who);
     if (error == EADDRINUSE)
-        return fail_set(c->fail, ERR_ALREADY_EXISTS, "port %u of %s is taken%s%.*s", port, address,
+        return fail_set(c->fail, ERR_ALREADY_EXISTS, "port %u of %s is in use%s%.*s", port, address,
                         who.n ? " by " : "", (int)who.n, (const char *)buf_bytes(&who).p);
     return fail_set(c->fail, ERR_IO, "%s:%u cannot be listened on: %s", address, port,
                     strerror(error));
@@ -136,7 +136,8 @@ static err_t failed(struct starting *s)
         return fail_set(c->fail, ERR_SERVER, "%s did not start", address);
     }
     if (*c->cancelled)
-        return fail_set(c->fail, ERR_CANCELLED, "interrupted; status shows how far the nodes are");
+        return fail_set(c->fail, ERR_CANCELLED,
+                        "interrupted; the status command shows the state of the nodes");
     for (uint32_t i = 0; i < s->count; i++) {
         const struct probe *b = &s->probes[i];
         if (b->ready)
@@ -144,12 +145,13 @@ static err_t failed(struct starting *s)
         print_log(c, s->h, s->nodes[i], s->log_bytes[i]);
         if (b->answers && b->peers >= b->peers_wanted)
             return fail_set(c->fail, ERR_CLIENT_TIMEOUT,
-                            "%s serves, but does not reach all other nodes after %u s",
+                            "%s is serving, but cannot reach all other nodes after %u s",
                             p->nodes[s->nodes[i]].address, c->o->timeout_s);
         if (b->answers)
-            return fail_set(
-                c->fail, ERR_CLIENT_TIMEOUT, "%s serves, but knows %u of %u other nodes after %u s",
-                p->nodes[s->nodes[i]].address, b->peers, b->peers_wanted, c->o->timeout_s);
+            return fail_set(c->fail, ERR_CLIENT_TIMEOUT,
+                            "%s is serving, but knows only %u of %u other nodes after %u s",
+                            p->nodes[s->nodes[i]].address, b->peers, b->peers_wanted,
+                            c->o->timeout_s);
         return fail_set(c->fail, ERR_CLIENT_TIMEOUT, "%s does not answer after %u s",
                         p->nodes[s->nodes[i]].address, c->o->timeout_s);
     }
@@ -201,7 +203,7 @@ static err_t find_work(struct starting *s, const bool *chosen)
         idle[i] = chosen[i] && sample.state == PROCESS_GONE;
         s->all_run = s->all_run && (idle[i] || sample.state != PROCESS_GONE);
         if (chosen[i] && sample.state != PROCESS_GONE && c->o->words_count)
-            printf("%s runs already, process %d\n", p->nodes[i].address, (int)id.pid);
+            printf("%s is already running, process %d\n", p->nodes[i].address, (int)id.pid);
         if (!idle[i])
             continue;
         struct stat st;
@@ -271,7 +273,7 @@ err_t commands_start(struct commands *c, struct home *h, const bool *chosen)
     TRY(commands_find_server(c, &h->plan, &helenusd));
     TRY(find_work(&s, chosen));
     if (!s.count) {
-        puts("nothing to start: the nodes run");
+        puts("nothing to start: the nodes are already running");
         return OK;
     }
     TRY(home_share_key(h, c->a, c->fail));

@@ -54,7 +54,7 @@ static err_t decode_nodes(json_t *nodes, struct arena *a, struct plan *out, stru
                         "rack", &rack) != 0)
             return fail_set(fail, ERR_CORRUPT, "a node without address, dc and rack");
         if (!is_address(address, &base))
-            return fail_set(fail, ERR_CORRUPT, "\"%s\" is no address of a node", address);
+            return fail_set(fail, ERR_CORRUPT, "\"%s\" is not a node address", address);
         TRY(plan_check_name("datacenter", dc, fail));
         TRY(plan_check_name("rack", rack, fail));
         out->nodes[i] =
@@ -78,7 +78,8 @@ static err_t decode(json_t *root, struct arena *a, struct plan *out, struct fail
                        &helenusd, "nodes", &nodes) != 0)
         return fail_set(fail, ERR_CORRUPT, "%s", error.text);
     if (format != FORMAT)
-        return fail_set(fail, ERR_CORRUPT, "format %d; this program knows %d", format, FORMAT);
+        return fail_set(fail, ERR_CORRUPT, "format %d; this program supports format %d", format,
+                        FORMAT);
     if (native < 1 || native > UINT16_MAX || storage < 1 || storage > UINT16_MAX)
         return fail_set(fail, ERR_CORRUPT, "ports %d and %d", native, storage);
     TRY(plan_check_name("cluster", name, fail));

@@ -79,8 +79,8 @@ struct bytes *diff_add(struct diff *d, enum statement s, uint16_t column, uint32
 void diff_note(struct diff *d, const struct column *c, unsigned found)
 {
     static const char *const words[] = {" is missing", " is older",
-                                        " has another value of the same time", " is only at TO",
-                                        " is newer"};
+                                        " has a different value with the same timestamp",
+                                        " is only at TO", " is newer"};
     d->found |= found;
     for (unsigned i = 0; d->text && i < sizeof words / sizeof *words; i++)
         if (found & 1u << i) {

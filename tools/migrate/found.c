@@ -53,7 +53,8 @@ static void walk(struct search *s, const char *path, unsigned depth)
         return;
     }
     if (depth == DEPTH_MAX || sstable_files_list(path, s->arena, &names, &count, &why) != OK) {
-        search_problem(s, path, depth == DEPTH_MAX ? "it lies too deep" : "it cannot be listed");
+        search_problem(s, path,
+                       depth == DEPTH_MAX ? "it is nested too deeply" : "it cannot be listed");
         return;
     }
     /* The schema of a table without files is made too. */
@@ -101,19 +102,21 @@ static err_t check_tags(struct search *s, struct fail *fail)
     const char *chosen = s->options->tag;
     err_t err = OK;
     if (known.count > 1 && chosen == NULL)
-        err = fail_set(fail, ERR_CONFIG, "%s has files of several times; choose with --tag: %.*s",
+        err = fail_set(fail, ERR_CONFIG,
+                       "%s has files from several points in time; choose with --tag: %.*s",
                        s->directory, BYTES_FMT(buf_bytes(&tags)));
     else if (known.count && chosen == NULL && is_automatic(places->tag) &&
              strcmp(places->path, s->directory) != 0)
-        err = fail_set(fail, ERR_CONFIG,
-                       "%s has only rows that were dropped or truncated; to import them, give "
-                       "--tag %.*s",
-                       s->directory, BYTES_FMT(places->tag));
+        err = fail_set(
+            fail, ERR_CONFIG,
+            "%s has only rows that were dropped or truncated; to import them, specify --tag %.*s",
+            s->directory, BYTES_FMT(places->tag));
     for (size_t n; known.count && chosen && err == OK; chosen = chosen[n] ? chosen + n + 1 : NULL) {
         n = strcspn(chosen, ",");
         if (map_get(&known, bytes_of(chosen, n)) == NULL)
-            err = fail_set(fail, ERR_CONFIG, "%s has nothing of the tag %.*s, but of: %.*s",
-                           s->directory, (int)n, chosen, BYTES_FMT(buf_bytes(&tags)));
+            err = fail_set(fail, ERR_CONFIG,
+                           "%s has no files with the tag %.*s; available tags: %.*s", s->directory,
+                           (int)n, chosen, BYTES_FMT(buf_bytes(&tags)));
     }
     map_free(&known);
     return err;
@@ -147,12 +150,12 @@ static err_t search(struct search *s, struct fail *fail)
         for (size_t i = 0; i < s->tables.n / sizeof *tables; i++)
             is_there |= bytes_equal_str(tables[i]->keyspace, o->keyspaces[k]);
         if (!is_there)
-            return fail_set(fail, ERR_NOT_FOUND, "%s has nothing of a user's keyspace %s",
-                            directory, o->keyspaces[k]);
+            return fail_set(fail, ERR_NOT_FOUND, "%s has no files of a user keyspace %s", directory,
+                            o->keyspaces[k]);
     }
     return s->files.n
                ? OK
-               : fail_set(fail, ERR_NOT_FOUND, "%s has no SSTables of users' tables", directory);
+               : fail_set(fail, ERR_NOT_FOUND, "%s has no SSTables of user tables", directory);
 }
 
 err_t found_below(const char *directory, const struct migrate_options *o, struct arena *a,

@@ -60,7 +60,8 @@ static err_t check_table(struct search *s, const struct place *p, bool *is_dropp
     if (*is_dropped)
         say("%s: skipped: its table was dropped", p->path);
     else if (p->kind == PLACE_INCREMENTAL && live_has_snapshot(path, "truncated-"))
-        say("warning: %s: the table was truncated, and backups from before that bring rows back",
+        say("warning: %s: the table was truncated, and older backups will restore the truncated "
+            "rows",
             p->path);
     return OK;
 }

@@ -121,8 +121,8 @@ static void count_node(struct backup *b, struct datacenter *dc)
     const char *path = b->place->path;
     if (!b->is_in_map) {
         dc->strangers++;
-        say("warning: %s: tokenmap.json does not name its node, so rows of ranges that the node "
-            "had given up are imported too",
+        say("warning: %s: tokenmap.json does not list its node, so rows of ranges that the node no "
+            "longer owned are imported too",
             path);
         return;
     }
@@ -130,8 +130,8 @@ static void count_node(struct backup *b, struct datacenter *dc)
     uint32_t node = tokenmap_find(&dc->map, bytes_str(name));
     if (node == dc->map.nodes_count || b->map.nodes_count != dc->map.nodes_count)
         search_problem(b->search, path,
-                       "its tokenmap.json has other nodes than that of another backup of its "
-                       "datacenter: they are not backups of one ring");
+                       "its tokenmap.json lists different nodes than that of another backup of its "
+                       "datacenter: they are not backups of the same ring");
     else if (dc->backups[node])
         say("warning: %s and %s are both backups of the node %s; both are imported",
             dc->backups[node], path, name);
@@ -145,8 +145,8 @@ static void read_tokenmap(struct backup *b)
     const char *path = search_join(s, b->meta, "tokenmap.json");
     json_t *json = search_read_json(s, path);
     if (!path_exists(path)) {
-        say("warning: %s is missing, so neither missing nodes nor ranges that this node had given "
-            "up are detected",
+        say("warning: %s is missing, so neither missing nodes nor ranges that this node no longer "
+            "owned are detected",
             path);
     } else if (json && !tokenmap_read(json, &b->arena, &b->map)) {
         search_problem(s, path, "it does not list the nodes of one datacenter with their tokens");
@@ -218,7 +218,8 @@ static void read_schema(struct backup *b)
     struct bytes text;
     struct made *all;
     if (!path_exists(path))
-        say("warning: %s is missing, so ranges that this node had given up are not detected", path);
+        say("warning: %s is missing, so ranges that this node no longer owned are not detected",
+            path);
     if (!search_read_file(s, path, SCHEMA_BYTES_MAX, &b->arena, &text))
         return;
     size_t count = schema_file_read(text, b->all->has_schema ? &b->arena : s->arena, &all);

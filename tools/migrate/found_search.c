@@ -83,7 +83,7 @@ json_t *search_read_json(struct search *s, const char *path)
     arena_init(&a, 0);
     if (search_read_file(s, path, JSON_BYTES_MAX, &a, &text) &&
         (json = json_loadb((const char *)text.p, text.n, 0, NULL)) == NULL)
-        search_problem(s, path, "it is no JSON");
+        search_problem(s, path, "it is not valid JSON");
     arena_free(&a);
     return json;
 }

@@ -64,7 +64,7 @@ static err_t check_map(struct schema *s, const struct nodes *nodes, struct bytes
             s->options->consistency == NULL && (is_everywhere || bytes_equal(dc, nodes->dcs[0]));
         if (factor > 0 && there < (!is_chosen ? factor : is_asked ? factor / 2 + 1 : 0))
             return fail_set(fail, ERR_INVALID,
-                            "keyspace %.*s wants %ld replicas%s%.*s, and TO has %ld node%s%s, so "
+                            "keyspace %.*s needs %ld replicas%s%.*s, and TO has %ld node%s%s, so "
                             "no row is copied: %s",
                             BYTES_FMT(keyspace), factor, dc.n ? " in " : "",
                             BYTES_FMT(dc.n ? dc : bytes_str("")), there, there == 1 ? "" : "s",
@@ -82,8 +82,9 @@ err_t replicas_check(struct schema *s, struct fail *fail)
         s->arena, "--replication \"{'class': 'NetworkTopologyStrategy', '%.*s': %ld}\"",
         BYTES_FMT(nodes.dcs[0]), local < 3 ? local : 3);
     const char *advice = arena_cstr(
-        s->arena, arena_printf(s->arena, "add nodes, or give another replication, as in %.*s",
-                               BYTES_FMT(example)));
+        s->arena,
+        arena_printf(s->arena, "add nodes, or specify a different replication, as in %.*s",
+                     BYTES_FMT(example)));
     for (uint32_t i = 0; i < s->keyspaces_count; i++) {
         const char *there, *map = s->options->replication;
         TRY(replication_at(s, TO, s->keyspaces[i], &there, fail));
@@ -92,13 +93,13 @@ err_t replicas_check(struct schema *s, struct fail *fail)
             TRY(replication_at(s, FROM, s->keyspaces[i], &map, fail));
         else if (!is_chosen && (map = s->replications[i]) == NULL)
             return fail_set(fail, ERR_INVALID,
-                            "TO has no keyspace %.*s, and the files do not tell its replication: "
-                            "make it, or give one, as in %.*s",
+                            "TO has no keyspace %.*s, and the files do not record its replication: "
+                            "create the keyspace, or specify a replication, as in %.*s",
                             BYTES_FMT(s->keyspaces[i]), BYTES_FMT(example));
         if (there || map)
             TRY(check_map(s, &nodes, s->keyspaces[i], there ? there : map, is_chosen,
-                          there ? "add nodes, or ALTER KEYSPACE at TO; --replication is for "
-                                  "keyspaces that are not there yet"
+                          there ? "add nodes, or run ALTER KEYSPACE at TO; --replication applies "
+                                  "only to keyspaces that do not exist yet"
                                 : advice,
                           fail));
     }

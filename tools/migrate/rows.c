@@ -106,7 +106,7 @@ err_t rows_next(struct rows *r, struct fail *fail)
     }
     r->answer.rows_count--;
     if (!row_next(&r->answer.rows, r->table->selected, r->row))
-        return fail_set(fail, ERR_PROTOCOL, "%s: a page ends early", r->server->label);
+        return fail_set(fail, ERR_PROTOCOL, "%s: a result page is truncated", r->server->label);
     read_key(r);
     return OK;
 }

@@ -121,7 +121,7 @@ bool run_try_again(struct run *r, uint32_t *tries, err_t err, struct bytes why)
         return false;
     }
     if (*tries == 3) /* what passes at once is nobody's concern */
-        run_say(r, stderr, "%.*s; it is tried again", BYTES_FMT(why));
+        run_say(r, stderr, "%.*s; retrying", BYTES_FMT(why));
     for (int64_t us = backoff_after_us(backoff, *tries); us > 0 && !r->stop; us -= 100000)
         nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
     return true;
@@ -202,12 +202,13 @@ err_t run_lock_state(const char *path, struct arena *a, struct fail *fail)
 {
     const char *name = (const char *)arena_printf(a, "%s.lock", path).p;
     if (!directory_make_for(path, a))
-        return fail_set(fail, ERR_IO, "%s: cannot make its directory", path);
+        return fail_set(fail, ERR_IO, "%s: cannot create its directory", path);
     FILE *f = fopen(name, "we");
     if (!f)
         return fail_set(fail, ERR_IO, "%s cannot be written", name);
     if (flock(fileno(f), LOCK_EX | LOCK_NB) != 0)
-        return fail_set(fail, ERR_BUSY, "another helenus-migrate copies between these two");
+        return fail_set(fail, ERR_BUSY,
+                        "another helenus-migrate is already copying between these two servers");
     return OK;
 }
 
@@ -223,7 +224,8 @@ static err_t load_state(const char *path, bool mirrors, struct arena *a, struct 
     if (!file_read(path, a, &text))
         return fail_set(fail, ERR_IO, "%s cannot be read", path);
     if (state_parse(text, out, &why) != OK)
-        return fail_set(fail, ERR_CORRUPT, "%s: %.*s; without it the copy begins anew", path,
+        return fail_set(fail, ERR_CORRUPT,
+                        "%s: %.*s; delete this file to start the copy from the beginning", path,
                         BYTES_FMT(why.message));
     if (mirrors && !out->mirrors)
         out->count = 0;
@@ -284,7 +286,7 @@ static err_t plan(struct run *r, struct schema *s, struct state *state, struct f
         r->jobs[i].state = &state->tables[entries[i]];
     }
     if (r->resumed)
-        run_say(r, stderr, "the last run did not end: it goes on where it was");
+        run_say(r, stderr, "the last run did not finish: resuming it");
     return OK;
 }
 
@@ -356,10 +358,10 @@ static int finish(struct run *r, const struct state *state, const char *path)
         r->jobs[i].state->name = BYTES_NULL;
     save_state(r, state, path);
     if (r->stop)
-        fprintf(stderr, "not all is copied: the same command goes on where this one ended\n");
+        fprintf(stderr, "the copy is incomplete: run the same command again to resume it\n");
     else if (r->resumed)
-        fprintf(stderr, "what was written since to rows that an earlier run had copied comes with "
-                        "the next run\n");
+        fprintf(stderr, "later writes to rows that an earlier run had already copied will be "
+                        "copied by the next run\n");
     return r->stop;
 }
 

@@ -31,8 +31,9 @@ void schema_refuse(struct schema *s, const char *what, struct bytes keyspace, st
 err_t schema_check_refused(const struct schema *s, struct fail *fail)
 {
     if (s->refused && !s->options->leave_out && !s->options->verify)
-        return fail_set(fail, ERR_INVALID,
-                        "TO cannot take this, so no row is copied; --leave-out copies the rest");
+        return fail_set(
+            fail, ERR_INVALID,
+            "TO does not support this, so no row is copied; --leave-out copies the rest");
     return OK;
 }
 
@@ -51,7 +52,7 @@ err_t schema_check_servers(struct schema *s, struct fail *fail)
         const uint8_t *dot = memrchr(row[0].p, '.', row[0].n);
         struct bytes name = dot ? bytes_skip(row[0], (size_t)(dot + 1 - row[0].p)) : row[0];
         if (!bytes_equal_str(name, "Murmur3Partitioner"))
-            return fail_set(fail, ERR_CONFIG, "%s has %.*s: only Murmur3Partitioner is known here",
+            return fail_set(fail, ERR_CONFIG, "%s has %.*s: only Murmur3Partitioner is supported",
                             s->servers[side]->label, BYTES_FMT(name));
         if (side == FROM)
             host = row[1];
@@ -60,7 +61,7 @@ err_t schema_check_servers(struct schema *s, struct fail *fail)
     TRY(schema_ask(s, TO, &r, fail, "SELECT host_id FROM system.peers"));
     while (server_row(&r, row))
         same = same || bytes_equal(host, row[0]);
-    return same ? fail_set(fail, ERR_CONFIG, "FROM and TO are one cluster") : OK;
+    return same ? fail_set(fail, ERR_CONFIG, "FROM and TO are the same cluster") : OK;
 }
 
 bool schema_is_of_the_server(struct bytes keyspace)
@@ -88,7 +89,7 @@ err_t schema_find_keyspaces(struct schema *s, struct fail *fail)
         if (!seen[i])
             return fail_set(fail, ERR_NOT_FOUND, "FROM has no keyspace %s", o->keyspaces[i]);
         if (schema_is_of_the_server(bytes_str(o->keyspaces[i])))
-            return fail_set(fail, ERR_CONFIG, "%s is the server's own", o->keyspaces[i]);
+            return fail_set(fail, ERR_CONFIG, "%s is a system keyspace", o->keyspaces[i]);
     }
     return OK;
 }
@@ -143,7 +144,8 @@ static err_t match_columns(struct schema *s, const struct table *from, const str
         if (other && (other->kind != c->kind || !bytes_equal(other->type_text, c->type_text) ||
                       other->position != c->position || other->descending != c->descending))
             err = fail_set(
-                &why, ERR_INVALID, "%.*s is %.*s at FROM and %.*s at TO, or stands elsewhere",
+                &why, ERR_INVALID,
+                "%.*s is %.*s at FROM and %.*s at TO, or its kind, position or order differs",
                 BYTES_FMT(c->name), BYTES_FMT(c->type_text), BYTES_FMT(other->type_text));
         else if (!other && s->options->verify)
             err = fail_set(&why, ERR_INVALID, "TO has no column %.*s", BYTES_FMT(c->name));
@@ -187,7 +189,7 @@ static err_t prepare(struct schema *s, enum side side, const struct table *t,
                         BYTES_FMT(out->error.message));
     if (statement == STATEMENT_SELECT &&
         (out->result_metadata.columns_count != t->selected || !out->result_metadata.columns))
-        return fail_set(fail, ERR_PROTOCOL, "%s: another number of columns", server->label);
+        return fail_set(fail, ERR_PROTOCOL, "%s: unexpected number of columns", server->label);
     return OK;
 }
 
@@ -213,8 +215,8 @@ static err_t learn_types(struct schema *s, struct table *t, struct fail *fail)
         err = prepare(s, FROM, t, STATEMENT_SELECT, 0, &r, fail);
         if (err == OK)
             fprintf(stderr,
-                    "%.*s.%.*s: FROM does not tell the write times and TTLs of elements: they get "
-                    "the time of this run, and no TTL\n",
+                    "%.*s.%.*s: FROM does not report the write times and TTLs of elements: they "
+                    "get the time of this run, and no TTL\n",
                     BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
     }
     TRY(err);

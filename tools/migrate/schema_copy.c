@@ -8,7 +8,7 @@ err_t schema_create(struct schema *s, const char *what, struct bytes keyspace, s
 {
     struct buf text = buf_in(s->arena);
     if (!create_if_not_exists(statement, &text)) {
-        schema_refuse(s, what, keyspace, name, bytes_str("FROM has no statement that makes it"));
+        schema_refuse(s, what, keyspace, name, bytes_str("FROM has no statement that creates it"));
         return OK;
     }
     for (struct bytes now = buf_bytes(&text);;) {
@@ -36,8 +36,8 @@ static struct bytes without_log(struct schema *s, struct bytes keyspace, struct 
     if (end == NULL)
         return statement;
     fprintf(stderr,
-            "table %.*s.%.*s: its log of changes is not copied. After the last run, at TO: ALTER "
-            "TABLE ... WITH %.*s\n",
+            "table %.*s.%.*s: its change log is not copied. After the last run, run this at TO: "
+            "ALTER TABLE ... WITH %.*s\n",
             BYTES_FMT(keyspace), BYTES_FMT(name), (int)(end - at - 3), (const char *)at + 4);
     create_without_property(statement, bytes_str("cdc"), s->arena, &statement);
     return statement;
@@ -56,8 +56,9 @@ err_t schema_copy(struct schema *s, struct fail *fail)
         if (err == ERR_LOST || err == ERR_CLIENT_TIMEOUT)
             return fail_set(fail, err, "%.*s", BYTES_FMT(why.message));
         if (err != OK || r.metadata.columns_count != 4) {
-            schema_refuse(s, "keyspace", s->keyspaces[i], BYTES_NULL,
-                          bytes_str("FROM knows no DESCRIBE: make its tables at TO by hand"));
+            schema_refuse(
+                s, "keyspace", s->keyspaces[i], BYTES_NULL,
+                bytes_str("FROM does not support DESCRIBE: create its tables at TO manually"));
             continue;
         }
         while (server_row(&r, row)) {

@@ -36,7 +36,7 @@ static err_t make_all(struct schema *s, const struct found *f, struct fail *fail
             bool has_other_map = kind == MADE_KEYSPACE && map;
             if ((int)m->kind == kind && kind == MADE_UNKNOWN)
                 schema_refuse(s, m->what, m->name, BYTES_NULL,
-                              bytes_str("it stands in a schema.cql, and is not understood"));
+                              bytes_str("this statement in a schema.cql is not understood"));
             else if ((int)m->kind == kind)
                 TRY(schema_create(s, m->what, m->keyspace, m->name,
                                   has_other_map

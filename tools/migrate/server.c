@@ -25,7 +25,8 @@ static err_t parse_host(struct bytes text, struct net_options *out, struct arena
         name =
             name.n > 2 && name.p[name.n - 1] == ']' ? bytes_of(name.p + 1, name.n - 2) : BYTES_NULL;
     if (name.n == 0)
-        return fail_set(fail, ERR_CONFIG, "\"%.*s\" is no HOST[:PORT]", BYTES_FMT(text));
+        return fail_set(fail, ERR_CONFIG, "\"%.*s\" is not of the form HOST[:PORT]",
+                        BYTES_FMT(text));
     out->host = arena_cstr(a, name);
     out->port = (uint16_t)port;
     return OK;
@@ -85,7 +86,8 @@ err_t server_load(const struct migrate_options *o, enum side side, struct arena 
     out->timeout_s = settings->request_timeout_s;
     enum consistency level = CL_LOCAL_QUORUM;
     if (o->consistency && !consistency_parse(bytes_str(o->consistency), &level))
-        return fail_set(fail, ERR_CONFIG, "--consistency: \"%s\" is no level", o->consistency);
+        return fail_set(fail, ERR_CONFIG, "--consistency: \"%s\" is not a consistency level",
+                        o->consistency);
     out->consistency = (uint16_t)level;
     for (bool more = true; more;) {
         size_t n = strcspn((const char *)rest.p, ",");
@@ -110,7 +112,8 @@ err_t server_connect(const struct server *s, struct net *n, uint32_t turn,
     if (connection_version(net_machine(*out)) < 4) {
         net_close(*out);
         *out = NULL;
-        return fail_set(fail, ERR_CONFIG, "%s speaks no version 4 of the protocol", s->label);
+        return fail_set(fail, ERR_CONFIG, "%s does not support version 4 of the protocol",
+                        s->label);
     }
     return OK;
 }

@@ -58,10 +58,11 @@ static err_t load_state(struct sending *all, const char *path, struct arena *a, 
     if (!file_read(path, a, &text))
         return fail_set(fail, ERR_IO, "%s cannot be read", path);
     if (!bytes_starts_with(text, bytes_str(HEADING)))
-        return fail_set(fail, ERR_CORRUPT, "%s is no state of helenus-migrate --sstables", path);
+        return fail_set(fail, ERR_CORRUPT, "%s is not a state file of helenus-migrate --sstables",
+                        path);
     take_positions(all, arena_cstr(a, bytes_skip(text, strlen(HEADING))), a);
     if (all->run->resumed)
-        run_say(all->run, stderr, "the last run did not end: it goes on where it was");
+        run_say(all->run, stderr, "the last run did not finish: resuming it");
     return OK;
 }
 
@@ -173,12 +174,12 @@ static int finish(struct sending *all, const struct found *f, const char *path)
     run_say(r, stderr, "%llu rows in %.1f s; %zu of %zu SSTables are at TO", t.rows, t.seconds,
             t.done, all->count);
     if (t.failed + f->problems)
-        run_say(r, stderr, "%zu could not be read or taken: each is named above",
+        run_say(r, stderr, "%zu could not be read or imported: each is listed above",
                 t.failed + f->problems);
     if (r->failure[0])
         run_say(r, stderr, "helenus-migrate: %s", r->failure);
     if (!has_ended)
-        run_say(r, stderr, "not all is copied: the same command goes on where this one ended");
+        run_say(r, stderr, "the copy is incomplete: run the same command again to resume it");
     return t.done < all->count || f->problems || r->failure[0];
 }
 
@@ -187,8 +188,9 @@ static err_t connect_to(struct schema *s, struct fail *fail)
     TRY(server_connect(s->servers[TO], s->net, 0, (struct connection_owner){0}, &s->connections[TO],
                        fail));
     if (bytes_is_null(connection_supported(net_machine(s->connections[TO]), "HELENUS_IMPORT")))
-        return fail_set(fail, ERR_CONFIG,
-                        "TO takes no SSTables: it is no Helenus, or an older one");
+        return fail_set(
+            fail, ERR_CONFIG,
+            "TO does not accept SSTables: it is not Helenus, or it is an older version");
     return OK;
 }
 

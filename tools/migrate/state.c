@@ -81,13 +81,13 @@ err_t state_parse(struct bytes text, struct state *out, struct fail *fail)
 {
     out->mirrors = bytes_starts_with(text, bytes_str(headings[1]));
     if (!bytes_starts_with(text, bytes_str(headings[out->mirrors])))
-        return fail_set(fail, ERR_CORRUPT, "it is no state of helenus-migrate");
+        return fail_set(fail, ERR_CORRUPT, "it is not a state file of helenus-migrate");
     text = bytes_skip(text, strlen(headings[out->mirrors]));
     while (text.n) {
         const uint8_t *end = memchr(text.p, '\n', text.n);
         struct bytes line = bytes_of(text.p, end ? (size_t)(end - text.p) : text.n);
         if (!end || !parse_line(line, add(out)))
-            return fail_set(fail, ERR_CORRUPT, "\"%.*s\" is no line of it",
+            return fail_set(fail, ERR_CORRUPT, "\"%.*s\" is not a valid line",
                             line.n < 80 ? (int)line.n : 80, (const char *)line.p);
         text = bytes_skip(text, line.n + 1);
     }

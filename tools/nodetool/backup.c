@@ -25,8 +25,8 @@ int command_backup(struct nodetool *n)
     if (a == NULL)
         return n->status;
     buf_printf(n->out,
-               "Backup %s/%s: %lld tables, %lld rows, %lld bytes; %lld of %lld pieces "
-               "were not there yet (%lld bytes)\n",
+               "Backup %s/%s: %lld tables, %lld rows, %lld bytes; %lld of %lld files are new (%lld "
+               "bytes)\n",
                json_text(a, "directory"), json_text(a, "tag"), (long long)json_int(a, "tables"),
                (long long)json_int(a, "rows"), (long long)json_int(a, "bytes"),
                (long long)json_int(a, "written"), (long long)json_int(a, "pieces"),
@@ -55,7 +55,7 @@ int command_clearbackup(struct nodetool *n)
     json_t *a = nodetool_ask(n, NODETOOL_POST, "clearbackup", arguments(n));
     if (a == NULL)
         return n->status;
-    buf_printf(n->out, "Removed the backup, and %lld pieces that no other one has\n",
+    buf_printf(n->out, "Removed the backup and %lld files that no other backup uses\n",
                (long long)json_int(a, "pieces"));
     json_decref(a);
     return n->status;

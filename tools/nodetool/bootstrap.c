@@ -7,7 +7,7 @@ int command_bootstrap(struct nodetool *n)
 {
     const char *word = nodetool_word(n, 0);
     if (word == NULL || strcmp(word, "resume") != 0)
-        return nodetool_refuse(n, "bootstrap: \"resume\" is all that it can do");
+        return nodetool_refuse(n, "bootstrap: the only subcommand is \"resume\"");
     for (struct nodetool_wait wait = {0};; nodetool_wait(n, &wait)) {
         bool waits = wait.waited_ms > 0;
         json_t *a = nodetool_ask(n, NODETOOL_GET, "info", NULL);

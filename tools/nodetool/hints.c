@@ -27,7 +27,7 @@ static void put_hints(struct nodetool *n, const json_t *list, bool partial)
     table_print(&t, " ", n->out);
     buf_u8(n->out, '\n');
     if (more)
-        buf_put_str(n->out, "+: there are more than were counted\n");
+        buf_put_str(n->out, "+: there are more hints than were counted\n");
     if (partial)
         buf_put_str(n->out, "There may be hints for other nodes, too\n");
 }

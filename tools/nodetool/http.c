@@ -222,7 +222,8 @@ static err_t receive(const struct http_connection *c, struct buf *in, struct fai
 {
     while (!is_whole(buf_bytes(in))) {
         if (in->n > HTTP_BODY_MAX + HEADERS_MAX)
-            return fail_set(fail, ERR_PROTOCOL, "%s:%u answers without end", c->host, c->port);
+            return fail_set(fail, ERR_PROTOCOL, "%s:%u sent a response that is too long", c->host,
+                            c->port);
         buf_reserve(in, READ_BYTES);
         ssize_t n = c->tls ? tls_receive(c->tls, in->p + in->n, READ_BYTES)
                            : recv(c->fd, in->p + in->n, READ_BYTES, 0);
@@ -248,16 +249,16 @@ err_t http_parse(struct bytes in, struct http_answer *out, struct fail *fail)
 {
     size_t at = body_at(in);
     if (at == 0 || in.n < 12 || memcmp(in.p, "HTTP/1.", 7) != 0)
-        return fail_set(fail, ERR_PROTOCOL, "what answers is no admin interface of Helenus");
+        return fail_set(fail, ERR_PROTOCOL, "the server is not a Helenus admin interface");
     uint32_t status = 0;
     for (size_t i = 9; i < 12; i++) {
         if (in.p[i] < '0' || in.p[i] > '9')
-            return fail_set(fail, ERR_PROTOCOL, "the answer has no status");
+            return fail_set(fail, ERR_PROTOCOL, "the response has no status");
         status = 10 * status + (uint32_t)(in.p[i] - '0');
     }
     size_t n = body_length(bytes_of(in.p, at));
     if (n != SIZE_MAX && in.n - at < n)
-        return fail_set(fail, ERR_PROTOCOL, "the answer broke off");
+        return fail_set(fail, ERR_PROTOCOL, "the response is truncated");
     out->status = status;
     out->body = bytes_of(in.p + at, n == SIZE_MAX ? in.n - at : n);
     return OK;

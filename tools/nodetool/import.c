@@ -113,8 +113,9 @@ static int import_all(struct import *x)
 int command_import(struct nodetool *n)
 {
     bool is_quick = nodetool_has(n, "-q");
-    if (nodetool_without(n, "-ri",
-                         "Cassandra's indexes are not read: rows are indexed as they come"))
+    if (nodetool_without(
+            n, "-ri",
+            "Cassandra's index files are not read: rows are indexed as they are imported"))
         return n->status;
     return import_all(&(struct import){.n = n,
                                        .verifies = !is_quick && !nodetool_has(n, "-v"),

@@ -98,17 +98,17 @@ static err_t prove(struct nodetool *n, struct http_connection *c, const struct h
     if (!c->is_local || length < sizeof name || path[0] != '/' ||
         strcmp(path + length - (sizeof name - 1), name) != 0)
         return fail_set(fail, ERR_UNAUTHORIZED,
-                        "%s:%u is on another machine: log in with -u and --ssl, or give its admin "
+                        "%s:%u is on another machine: log in with -u and --ssl, or pass its admin "
                         "token with -pw or -pwf",
                         c->host, c->port);
     if (!login_is_token(nonce))
         return fail_set(fail, ERR_UNAUTHORIZED,
-                        "%s:%u takes no proof of its token. If that is a node of an older version, "
-                        "-pwf %s sends it the token itself",
+                        "%s:%u does not accept a proof of its token. If the node runs an older "
+                        "version, -pwf %s sends it the token itself",
                         c->host, c->port, path);
     TRY(login_read_file(path, "the admin token in", n->arena, &token, fail));
     if (!login_is_token(token))
-        return fail_set(fail, ERR_UNAUTHORIZED, "%s holds no admin token", path);
+        return fail_set(fail, ERR_UNAUTHORIZED, "%s does not contain an admin token", path);
     struct buf message = buf_in(n->arena), proof = buf_in(n->arena);
     uint8_t digest[SHA256_BYTES];
     buf_printf(&message, "%.*s\n%s\n%s\n%.*s\n", BYTES_FMT(nonce), c->dialled, q->method,
@@ -163,7 +163,7 @@ static err_t put_arguments(struct nodetool *n, const json_t *args, struct http_r
     } else {
         buf_put_str(&body, args ? "" : "{}");
         if (args && json_dump_callback(args, put_json, &body, JSON_COMPACT) != 0)
-            return fail_set(fail, ERR_INVALID, "the words are not valid UTF-8");
+            return fail_set(fail, ERR_INVALID, "the arguments are not valid UTF-8");
         q->body = buf_bytes(&body);
     }
     q->target = buf_bytes(&target);
@@ -196,8 +196,9 @@ static err_t ask_node(struct nodetool *n, enum nodetool_method method, const cha
     if (n->options->wants_tls && !c.is_local) /* on one machine nobody listens in between */
         err = http_secure(&c, &trust, fail);
     else if (is_password && !c.is_local)
-        err = fail_set(fail, ERR_UNAUTHORIZED,
-                       "%s is on another machine: a password goes there with --ssl only", c.host);
+        err =
+            fail_set(fail, ERR_UNAUTHORIZED,
+                     "%s is on another machine: a password is sent to it only with --ssl", c.host);
     if (err == OK && method == NODETOOL_POST && bytes_is_null(q.allowed))
         err = prove(n, &c, &q, &q.allowed, fail);
     if (method == NODETOOL_POST) { /* answered when all of it is done, which may take hours */
@@ -226,7 +227,8 @@ static err_t ask_admin(struct nodetool *n, enum nodetool_method method, const ch
         return OK;
     }
     if (answer.status == 200)
-        return fail_set(fail, ERR_PROTOCOL, "the node's answer is no JSON: %s", error.text);
+        return fail_set(fail, ERR_PROTOCOL, "the node's response is not valid JSON: %s",
+                        error.text);
     const char *words = json_text(v, "error");
     err = *words ? fail_set(fail, ERR_INVALID, "%s", words)
                  : fail_set(fail, ERR_INVALID, "the node answers with status %u", answer.status);
@@ -257,7 +259,7 @@ int main(int argc, char **argv)
         status = nodetool_run(&n);
     flush(&n);
     if (output_error)
-        status = nodetool_error(&n, "the output is not whole: %s", strerror(output_error));
+        status = nodetool_error(&n, "the output is incomplete: %s", strerror(output_error));
     flush(&n);
     buf_free(&out);
     buf_free(&errors);

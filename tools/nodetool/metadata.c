@@ -67,9 +67,10 @@ int command_metadata(struct nodetool *n)
 {
     const char *word = nodetool_word(n, 0);
     if (word && strcmp(word, "recover") != 0)
-        return nodetool_refuse(n, "metadata knows \"recover\", not \"%s\"", word);
+        return nodetool_refuse(n, "the only subcommand of metadata is \"recover\", not \"%s\"",
+                               word);
     if (word == NULL && nodetool_has(n, "--force"))
-        return nodetool_refuse(n, "--force goes with \"recover\"");
+        return nodetool_refuse(n, "--force can be used only with \"recover\"");
     int status = word ? nodetool_recover(n, nodetool_has(n, "--force")) : EXIT_FINE;
     return status == EXIT_FINE ? show(n) : status;
 }

@@ -79,8 +79,8 @@ int command_setdefaultrf(struct nodetool *n)
 {
     return strcmp(nodetool_word(n, 0), "1") == 0
                ? EXIT_FINE
-               : nodetool_refuse(
-                     n, "setdefaultrf: it is always 1: give each keyspace its replication");
+               : nodetool_refuse(n, "setdefaultrf: the default is always 1; specify the "
+                                    "replication of each keyspace");
 }
 
 int command_gcstats(struct nodetool *n)
@@ -252,7 +252,7 @@ static int want_audit(struct nodetool *n, bool on)
     if (is_so)
         return EXIT_FINE;
     nodetool_note(
-        n, "the audit log is set in helenus.yaml (audit_logging_options), for the next start");
+        n, "configure the audit log in helenus.yaml (audit_logging_options) and restart the node");
     return EXIT_REFUSED;
 }
 

@@ -41,7 +41,8 @@ static int follow_packing(struct nodetool *n, bool anew)
         if (has_begun && waited_ms && waited_ms % TELL_MS == 0)
             put_progress(n, a);
         if (!has_begun && waited_ms == TELL_MS)
-            nodetool_note(n, "waits for the voters to allow packed rows: see nodetool metadata");
+            nodetool_note(
+                n, "waits for the metadata voters to enable packed rows: see nodetool metadata");
         if (n->flush)
             n->flush(n);
         n->pause(n, POLL_MS);

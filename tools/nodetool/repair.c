@@ -50,7 +50,7 @@ static json_t *repair_options(struct nodetool *n)
     if (local && dcs == NULL)
         return NULL;
     if (nodetool_has(n, "-seq") && nodetool_has(n, "-dcpar")) {
-        nodetool_refuse(n, "-seq and -dcpar exclude each other");
+        nodetool_refuse(n, "-seq and -dcpar cannot be used together");
         return NULL;
     }
     json_t *o = json_object();
@@ -97,7 +97,7 @@ static int follow(struct nodetool *n, int64_t command, bool *again)
             return n->status;
         if (*again && json_flag(a, "moved")) {
             print_event(n, n->now_ms ? n->now_ms(n) : 0,
-                        "The replicas have changed: the repair begins again");
+                        "The replicas have changed: restarting the repair");
             json_decref(a);
             return n->status;
         }
@@ -247,7 +247,7 @@ int command_repair_admin(struct nodetool *n)
 {
     const char *what = nodetool_word(n, 0);
     if (what == NULL || strcmp(what, "list") == 0) {
-        static const char all[] = "what is listed is listed as a whole";
+        static const char all[] = "the list cannot be filtered by token range";
         if (nodetool_without(n, "-st", all) || nodetool_without(n, "-et", all))
             return n->status;
         return repair_list(n);
@@ -259,7 +259,8 @@ int command_repair_admin(struct nodetool *n)
         return nodetool_post(n, "repair_cancel", json_pack("{s:s}", "id", session));
     }
     if (strcmp(what, "cleanup") == 0) {
-        buf_put_str(n->out, "repair_admin cleanup: a session keeps nothing when it ends\n");
+        buf_put_str(n->out, "repair_admin cleanup: nothing to do, because a finished session "
+                            "leaves no state behind\n");
         return EXIT_FINE;
     }
     if (strncmp(what, "summarize-", 10) == 0)
@@ -367,7 +368,7 @@ int command_autorepairstatus(struct nodetool *n)
                !json_flag(a, "enabled")          ? "disabled"
                : json_flag(a, "paused")          ? "paused"
                : !json_flag(a, "in_window")      ? "outside its windows"
-               : json_flag(a, "held_by_latency") ? "slowed down, as clients wait long"
+               : json_flag(a, "held_by_latency") ? "throttled because client latency is high"
                                                  : "running");
     for (size_t i = 0; i < sizeof counts / sizeof *counts; i++)
         buf_printf(n->out, "%s: %lld\n", counts[i][1], (long long)json_int(a, counts[i][0]));

@@ -43,7 +43,7 @@ static json_t *ask(struct nodetool *n, enum nodetool_method method, const char *
         memcmp(fail.message.p, unknown, sizeof unknown - 1) == 0) {
         if (may_be_unknown)
             return NULL;
-        buf_printf(n->err, "nodetool: %s: this node cannot do that (yet)\n",
+        buf_printf(n->err, "nodetool: %s: this node does not support this command\n",
                    n->options->command->name);
         n->status = EXIT_REFUSED;
     } else if (err == ERR_INVALID) {

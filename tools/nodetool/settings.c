@@ -87,7 +87,7 @@ int command_loadpartitiondenylist(struct nodetool *n)
 {
     json_t *a = nodetool_ask(n, NODETOOL_POST, "loadpartitiondenylist", NULL);
     if (a)
-        buf_printf(n->out, "Partitions that this node refuses: %lld\n",
+        buf_printf(n->out, "Denylisted partitions on this node: %lld\n",
                    (long long)json_int(a, "keys"));
     json_decref(a);
     return n->status;
@@ -186,7 +186,8 @@ int command_settimeout(struct nodetool *n)
     if (!number(n, 1, "timeout_in_ms", 0, INT32_MAX, &ms))
         return n->status;
     if (fixed_timeout(nodetool_word(n, 0))) {
-        nodetool_note(n, "nothing is changed: connections between nodes go by the configuration");
+        nodetool_note(n,
+                      "nothing was changed: internode timeouts are set only in the configuration");
         return EXIT_FINE;
     }
     return nodetool_post(n, "settimeout",
@@ -251,7 +252,7 @@ int command_setlogginglevel(struct nodetool *n)
 
 static int show_throughput(struct nodetool *n, const char *what, const char *setting)
 {
-    if (nodetool_without(n, "-e", "there are no whole files to send"))
+    if (nodetool_without(n, "-e", "Helenus does not stream entire SSTables"))
         return n->status;
     json_t *a = settings(n);
     if (a == NULL)
@@ -283,7 +284,7 @@ int command_getinterdcstreamthroughput(struct nodetool *n)
 static int set_throughput(struct nodetool *n)
 {
     int64_t v;
-    if (nodetool_without(n, "-e", "there are no whole files to send") ||
+    if (nodetool_without(n, "-e", "Helenus does not stream entire SSTables") ||
         !number(n, 0, "value_in_mb", 0, INT32_MAX, &v))
         return n->status;
     int64_t bytes = nodetool_has(n, "-m") ? v * 1024 * 1024 : v * 1000 * 1000 / 8;

@@ -294,7 +294,7 @@ static void put_active(struct nodetool *n, const json_t *active)
  * those that were asked for. */
 int command_compactionstats(struct nodetool *n)
 {
-    if (nodetool_without(n, "-V", "jobs are not shown one by one"))
+    if (nodetool_without(n, "-V", "individual jobs are not listed"))
         return n->status;
     json_t *a = nodetool_ask(n, NODETOOL_GET, "compactionstats", NULL);
     if (a == NULL)
@@ -403,7 +403,7 @@ static void put_protocols(struct nodetool *n, const json_t *list)
  * "requests", "driver_name", "driver_version"}]} */
 int command_clientstats(struct nodetool *n)
 {
-    if (nodetool_without(n, "--clear-history", "clients that are gone are not remembered"))
+    if (nodetool_without(n, "--clear-history", "disconnected clients are not recorded"))
         return n->status;
     json_t *a = nodetool_ask(n, NODETOOL_GET, "clientstats", NULL);
     if (a == NULL)

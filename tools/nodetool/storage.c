@@ -84,7 +84,7 @@ bool nodetool_refuse_jobs(struct nodetool *n)
 /* POST compact {"keyspace", "tables"} → {"bytes_before", "bytes_after"} of all files */
 int command_compact(struct nodetool *n)
 {
-    static const char whole[] = "a file is rewritten as a whole";
+    static const char whole[] = "a data file is always rewritten as a whole";
     if (nodetool_without(n, "-st", whole) || nodetool_without(n, "-et", whole) ||
         nodetool_without(n, "--partition", whole) || nodetool_without(n, "-s", whole) ||
         nodetool_without(n, "--user-defined", "there are no SSTables"))
@@ -147,9 +147,9 @@ static int64_t put_checked(struct nodetool *n, const json_t *t, bool healed)
         buf_printf(n->out, "%s: %lld damaged entries dropped\n", json_text(t, "name"),
                    (long long)dropped);
     if (wrong)
-        buf_printf(n->out, "%s: %lld of %lld sums in the hash tree %s wrong%s\n",
+        buf_printf(n->out, "%s: %lld of %lld hashes in the Merkle tree %s wrong%s\n",
                    json_text(t, "name"), (long long)wrong, (long long)json_int(t, "leaves"),
-                   healed ? "were" : "are", healed ? ", and were put right" : "");
+                   healed ? "were" : "are", healed ? ", and have been corrected" : "");
     return damaged - dropped;
 }
 
@@ -174,14 +174,14 @@ static int check_tables(struct nodetool *n, const char *command, bool heal, json
     buf_printf(n->out, "Checked %zu table%s, %lld entries, ", count, count == 1 ? "" : "s",
                (long long)entries);
     print_size(n->out, bytes);
-    buf_put_str(n->out, damaged || (wrong && !heal) ? "\n" : ": all is well\n");
+    buf_put_str(n->out, damaged || (wrong && !heal) ? "\n" : ": no errors found\n");
     json_decref(a);
     if (damaged)
-        return nodetool_error(
-            n, "damaged entries: 'nodetool repair --full' brings them back from other replicas; "
-               "where there are none, 'nodetool scrub -s' drops them");
+        return nodetool_error(n,
+                              "damaged entries: 'nodetool repair --full' restores them from other "
+                              "replicas; if there are none, 'nodetool scrub -s' drops them");
     if (wrong && !heal)
-        return nodetool_error(n, "a hash tree is wrong: 'nodetool scrub' puts it right");
+        return nodetool_error(n, "a Merkle tree is wrong: 'nodetool scrub' corrects it");
     return n->status;
 }
 
@@ -199,15 +199,15 @@ int command_scrub(struct nodetool *n)
 
 int command_verify(struct nodetool *n)
 {
-    static const char all[] = "everything stored is checked against its checksum";
+    static const char all[] = "all stored data is always checked against its checksum";
     if (!nodetool_has(n, "-f")) {
         buf_put_str(n->out, "verify is disabled unless a [-f|--force] override flag is provided. "
                             "See CASSANDRA-9947 and CASSANDRA-17017 for details.\n");
         return EXIT_REFUSED;
     }
     if (nodetool_without(n, "-c", all) ||
-        nodetool_without(n, "-d", "damaged values stay where they are") ||
-        nodetool_without(n, "-q", all) || nodetool_without(n, "-r", "scrub does that") ||
+        nodetool_without(n, "-d", "damaged values are left in place") ||
+        nodetool_without(n, "-q", all) || nodetool_without(n, "-r", "use nodetool scrub instead") ||
         nodetool_without(n, "-t", all))
         return n->status;
     return check_tables(n, "verify", false, nodetool_tables(n));

@@ -310,11 +310,12 @@ int command_tablestats(struct nodetool *n)
 {
     const char *sort = nodetool_option(n->options, "-s"), *top = nodetool_option(n->options, "-t");
     const struct line *key = NULL;
-    if (nodetool_without(n, "-l", "there is one directory: nothing can be in a wrong one"))
+    if (nodetool_without(n, "-l",
+                         "there is only one data directory, so no file can be in the wrong one"))
         return n->status;
     if (sort && !sort_key(sort, &key))
         return nodetool_refuse(
-            n, "argument for sort must be one of the names of the JSON form, not %s", sort);
+            n, "argument for sort must be one of the field names of the JSON output, not %s", sort);
     if (top && !sort)
         return nodetool_refuse(n, "cannot filter top K tables without specifying a sort key.");
     char *end = NULL;

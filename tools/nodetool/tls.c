@@ -87,7 +87,7 @@ static err_t set_up(struct tls *t, int fd, const char *host, const struct tls_tr
     ssl.SSL_CTX_set_verify(t->context, trust->any ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
     if (!trust->any && (trust->file ? ssl.SSL_CTX_load_verify_file(t->context, trust->file)
                                     : ssl.SSL_CTX_set_default_verify_paths(t->context)) != 1)
-        return failed(t, trust->file ? trust->file : "the certificates of the system", fail);
+        return failed(t, trust->file ? trust->file : "the system's CA certificates", fail);
     t->ssl = ssl.SSL_new(t->context);
     if (t->ssl == NULL || ssl.SSL_set_fd(t->ssl, fd) != 1)
         return failed(t, host, fail);

@@ -36,7 +36,8 @@ static json_t *outcome(struct nodetool *n, int64_t asked)
         }
         json_decref(moves);
         if (waited_ms == UNDECIDED_MS)
-            nodetool_note(n, "waits for the voters to decide the change: see nodetool metadata");
+            nodetool_note(
+                n, "waits for the metadata voters to commit the change: see nodetool metadata");
         if (n->flush)
             n->flush(n);
         if (n->pause)
@@ -240,8 +241,8 @@ static int await_data(struct nodetool *n, const char *keyspace, bool all_of_it)
             return n->status;
         if (wait.waited_ms == 0)
             print_event(n, n->now_ms ? n->now_ms(n) : 0,
-                        "Waits until the data is with its new replicas: see nodetool netstats and "
-                        "nodetool health");
+                        "Waiting until the data has been streamed to its new replicas: see "
+                        "nodetool netstats and nodetool health");
     }
 }
 
@@ -274,8 +275,8 @@ int command_rebuild(struct nodetool *n)
     if (!check_names(n, nodetool_word(n, 0), keyspace))
         return n->status;
     if (await_data(n, keyspace, true) == EXIT_FINE)
-        nodetool_note(n, "this node has all its ranges, which it copies by itself from replicas of "
-                         "its own choice; repair -full compares them");
+        nodetool_note(n, "this node already has all its ranges, which it streams automatically "
+                         "from replicas that it chooses; repair -full compares them");
     return n->status;
 }
 
@@ -286,7 +287,7 @@ static int abort_change(struct nodetool *n, const char *command)
     const char *node = nodetool_option(n->options, "--node"),
                *ip = nodetool_option(n->options, "--ip");
     if (node && ip)
-        return nodetool_refuse(n, "--node and --ip exclude each other");
+        return nodetool_refuse(n, "--node and --ip cannot be used together");
     json_t *args = node || ip ? json_pack("{s:s}", "node", node ? node : ip) : NULL;
     return change(n, command, args, NULL, false);
 }

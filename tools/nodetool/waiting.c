@@ -28,7 +28,8 @@ static void put_step(struct nodetool *n, const json_t *moves, struct buf *out)
         return;
     }
     if (json_array_size(nodes) == 0) {
-        buf_put_str(out, "waits for the voters to decide the next step: see nodetool metadata");
+        buf_put_str(out,
+                    "waits for the metadata voters to commit the next step: see nodetool metadata");
         return;
     }
     buf_put_str(out, "waits for ");
@@ -59,7 +60,7 @@ static void tell(struct nodetool *n, struct nodetool_wait *w)
         put_step(n, moves, &why);
     json_decref(moves);
     if (why.n == 0)
-        buf_put_str(&why, "waits for this node to join the cluster: its log says why");
+        buf_put_str(&why, "waits for this node to join the cluster: its server log shows why");
     if (!bytes_equal(buf_bytes(&why), w->told)) {
         w->told = arena_dup(n->arena, buf_bytes(&why));
         nodetool_note(n, arena_cstr(n->arena, w->told));

@@ -127,7 +127,7 @@ static void keeping_done(void *ctx, struct admin_request *r)
     struct admin *a = ctx;
     struct schema *was = a->keeping;
     if (r->status != 200)
-        note(a, "what was dropped is not kept", buf_bytes(&r->body));
+        note(a, "the automatic snapshot of the dropped data failed", buf_bytes(&r->body));
     a->keeping = NULL;
     admin_request_free(r);
     schema_unref(was);
@@ -138,7 +138,8 @@ static void keeping_done(void *ctx, struct admin_request *r)
 void admin_keep_no_longer(struct admin *a)
 {
     a->keeping_until = MONO_NEVER;
-    note(a, "what was dropped is not kept", bytes_str("the flush did not end in time"));
+    note(a, "the automatic snapshot of the dropped data failed",
+         bytes_str("the flush did not finish in time"));
     if (a->control->held)
         control_go_on(a->control, a->now);
 }

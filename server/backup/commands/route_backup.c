@@ -107,7 +107,7 @@ static bool begin_work(struct admin_request *r)
 {
     bool removing = is_at_work(r->admin, true);
     if (removing)
-        admin_refuse(r, 409, "a backup is being removed: try again when that has ended");
+        admin_refuse(r, 409, "a backup is being removed: try again when that has finished");
     return !removing;
 }
 
@@ -140,11 +140,9 @@ static bool take_arguments(struct admin_request *r, struct asked *out)
         admin_refuse(r, 400, "the directory must be an absolute path on the node's machine");
     else if (out->tag && (*out->tag == 0 || *out->tag == '.' || strchr(out->tag, '/') ||
                           strcmp(out->tag, "pieces") == 0 || strlen(out->tag) > TAG_BYTES_MAX))
-        admin_refuse(r, 400,
-                     "a tag is a name without /, does not begin with a dot, and is not "
-                     "\"pieces\"");
+        admin_refuse(r, 400, "a tag must not contain /, begin with a dot, or be \"pieces\"");
     else if (cl && !consistency_parse(bytes_str(cl), &out->cl))
-        admin_refuse(r, 400, "%s is no consistency level", cl);
+        admin_refuse(r, 400, "%s is not a consistency level", cl);
     return !r->answered;
 }
 
@@ -450,7 +448,7 @@ void route_backup(struct admin_request *r)
             schema_keyspace(r->admin->control->view->schema, bytes_str(names[i]));
         if (ks == NULL || ks->is_system || ks->is_virtual) {
             admin_refuse(r, ks ? 400 : 404,
-                         ks ? "Keyspace %s is the cluster's own: backups are of users' tables"
+                         ks ? "Keyspace %s is a system keyspace: only user tables can be backed up"
                             : "Keyspace %s does not exist",
                          names[i]);
             return;
@@ -544,7 +542,7 @@ static void read_piece(struct admin_request *r)
     x->write.was = schema_table(x->was, keyspace_of(name), bytes_str(strchr(name, '.') + 1));
     if (x->write.was == NULL || !is_users(x->write.was)) {
         stop(r, ERR_CORRUPT,
-             arena_printf(&r->arena, "the backup's schema lacks the table %s", name));
+             arena_printf(&r->arena, "the backup's schema does not contain the table %s", name));
         return;
     }
     x->rows.n = 0;
@@ -689,7 +687,7 @@ static bool choose_backup(struct admin_request *r, const json_t *all)
     if (manifest == NULL)
         return false;
     if (!sift(r, manifest)) {
-        admin_refuse(r, 409, "%s/%s/manifest.json is not one that this version can read",
+        admin_refuse(r, 409, "%s/%s/manifest.json cannot be read by this version of Helenus",
                      x->asked.directory, x->asked.tag);
         return false;
     }
@@ -751,8 +749,8 @@ void route_clearbackup(struct admin_request *r)
     /* The pieces of a backup that is being made are in no manifest yet. */
     if (is_at_work(r->admin, false)) {
         admin_refuse(r, 409,
-                     "a backup is being made or restored, and needs its pieces: try again "
-                     "when it has ended");
+                     "a backup or restore is running and needs the backup's files: try again when "
+                     "it has finished");
         return;
     }
     w->directory = asked.directory;

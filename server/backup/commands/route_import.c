@@ -26,7 +26,7 @@ static const struct table *take_table(struct admin_request *r)
     else if (t == NULL)
         admin_refuse(r, 404, "Unknown keyspace/cf pair (%s.%s)", keyspace, name);
     else if (t->is_system || t->is_virtual || t->is_hidden)
-        admin_refuse(r, 400, "%s.%s is the cluster's own table", keyspace, name);
+        admin_refuse(r, 400, "%s.%s is a system table", keyspace, name);
     else if (d == NULL || d->sstables == NULL)
         admin_refuse(r, 501, "this node cannot read SSTables");
     return r->answered ? NULL : t;
@@ -35,7 +35,8 @@ static const struct table *take_table(struct admin_request *r)
 static bool is_absolute(struct admin_request *r, const char *path)
 {
     if (path == NULL || *path != '/')
-        admin_refuse(r, 400, "%s is no absolute path on the node's machine", path ? path : "that");
+        admin_refuse(r, 400, "%s is not an absolute path on the node's machine",
+                     path ? path : "that");
     return !r->answered;
 }
 

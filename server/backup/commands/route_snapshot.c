@@ -503,7 +503,8 @@ void route_clearsnapshot(struct admin_request *r)
         return;
     }
     if (before && !timestamp_parse(bytes_str(before), NULL, &limit_ms)) {
-        admin_refuse(r, 400, "older_than_timestamp: a time as in 2022-12-03T10:15:30Z is expected");
+        admin_refuse(r, 400,
+                     "older_than_timestamp: a time such as 2022-12-03T10:15:30Z is expected");
         return;
     }
     if (!tag && !older && !before && !admin_flag(r, "all")) {
@@ -601,12 +602,12 @@ void snapshot_warn_of_age(const struct admin *a, const char *what, int64_t creat
     if (t->options.tombstone_gc.mode == TOMBSTONE_GC_IMMEDIATE)
         json_array_append_new(
             warnings, json_sprintf("%s keeps no tombstones (tombstone_gc is immediate), so rows "
-                                   "that were deleted since the %s was made may be back",
+                                   "that were deleted since the %s was made may have reappeared",
                                    table, what));
     else if (created_ms <= now_ms(a) - grace_s * 1000)
         json_array_append_new(
             warnings, json_sprintf("the %s is older than gc_grace_seconds of %s (%lld), so rows "
-                                   "that were deleted since it was made may be back",
+                                   "that were deleted since it was made may have reappeared",
                                    what, table, grace_s));
 }
 
@@ -629,8 +630,8 @@ static bool note_missing(struct admin_request *r, const json_t *m, const char *n
     const struct table *t =
         schema_table(*was, bytes_of(name, (size_t)(dot - name)), bytes_str(dot + 1));
     if (t == NULL || t->is_system || t->is_hidden) {
-        admin_refuse(r, 404, "table %s does not exist, and %s does not tell how it is made", name,
-                     text(m, "directory"));
+        admin_refuse(r, 404, "table %s does not exist, and %s does not contain its definition",
+                     name, text(m, "directory"));
         return false;
     }
     backup_add_statements(*was, t, &r->arena, json_object_get(r->kept, "statements"));
@@ -649,7 +650,8 @@ static json_t *tables_to_restore(struct admin_request *r, const json_t *m)
     if (number(m, "version") != MANIFEST_VERSION || number(m, "shards") != now->shards ||
         number(m, "ignore_msb") != now->ignore_msb) {
         admin_refuse(r, 409,
-                     "%s was made by a node with other shards: this one has %u, ignoring %u bits",
+                     "%s was made by a node with a different shard layout: this node has %u shards "
+                     "and ignores %u token bits",
                      text(m, "directory"), now->shards, now->ignore_msb);
         json_decref(list);
         return NULL;

@@ -91,13 +91,13 @@ err_t backups_get(const char *directory, const char *name, struct buf *out, stru
 {
     char found[BACKUP_PIECE_NAME + 1];
     if (!is_piece(name))
-        return fail_set(fail, ERR_CORRUPT, "the manifest names a piece that cannot be");
+        return fail_set(fail, ERR_CORRUPT, "the manifest contains an invalid file name");
     const char *path = path_of(fail->arena, directory, name);
     TRY(read_file(path, out, fail));
     name_of(buf_bytes(out), found);
     return strcmp(name, found) == 0
                ? OK
-               : fail_set(fail, ERR_CORRUPT, "%s is damaged: copy it from elsewhere", path);
+               : fail_set(fail, ERR_CORRUPT, "%s is damaged: restore it from another copy", path);
 }
 
 /* --- Backups ---------------------------------------------------------------------------------- */
@@ -146,7 +146,7 @@ err_t backups_end(const char *directory, const char *tag, const json_t *manifest
     char *fresh = arena_cstr(a, arena_printf(a, "%s/" BEING_MADE "%s.XXXXXX", directory, tag));
     TRY(whole_file_make_directory(directory, fail));
     if (access(path, F_OK) == 0)
-        return fail_set(fail, ERR_ALREADY_EXISTS, "%s is there already", path);
+        return fail_set(fail, ERR_ALREADY_EXISTS, "%s already exists", path);
     TRY(sync_pieces(directory, fail));
     if (mkdtemp(fresh) == NULL)
         return whole_file_fail(fail, "make directory", fresh);
@@ -154,7 +154,7 @@ err_t backups_end(const char *directory, const char *tag, const json_t *manifest
     err_t err = complete(fresh, manifest, cql, schema, fail);
     if (err == OK && rename(fresh, path) != 0)
         err = errno == ENOTEMPTY || errno == EEXIST
-                  ? fail_set(fail, ERR_ALREADY_EXISTS, "%s is there already", path)
+                  ? fail_set(fail, ERR_ALREADY_EXISTS, "%s already exists", path)
                   : whole_file_fail(fail, "rename", fresh);
     if (err != OK) {
         remove_backup(a, fresh);
@@ -278,7 +278,8 @@ err_t backups_remove(const char *directory, const char *tag, uint64_t *removed, 
     err_t err = OK;
     if (unclear)
         err = fail_set(fail, ERR_CORRUPT,
-                       "%s cannot be read: it may need pieces that would be removed", unclear);
+                       "%s cannot be read: that backup may need files that would be removed",
+                       unclear);
     else if (unlink(manifest) != 0) /* without it, it is no backup any more */
         err = whole_file_fail(fail, "remove", manifest);
     if (err == OK)

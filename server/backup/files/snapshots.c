@@ -224,7 +224,8 @@ static err_t make_places(const char *data_directory, const char *directory, cons
     if (err == ERR_DISK_FULL)
         return err;
     log_error("snapshot",
-              "%.*s: the snapshot is only in %s/snapshots, where scripts for Cassandra do not look",
+              "%.*s: the snapshot is only in %s/snapshots, where scripts written for Cassandra "
+              "will not find it",
               BYTES_FMT(fail->message), data_directory);
     return OK;
 }
@@ -243,7 +244,7 @@ void snapshots_sweep(const char *data_directory)
             strncmp(e->d_name, BEING_REMOVED, strlen(BEING_REMOVED)) != 0)
             continue;
         if (remove_tree(join(&a, top, e->d_name), &fail) == OK)
-            log_info("snapshot", "removed %s, which was not whole", e->d_name);
+            log_info("snapshot", "removed %s, which was incomplete", e->d_name);
         else
             log_warn("snapshot", "%.*s", BYTES_FMT(fail.message));
     }
@@ -264,7 +265,7 @@ static err_t free_name(const char *top, const char *tag, const char **out, struc
         *out = fresh;
         return OK;
     }
-    return fail_set(fail, ERR_FULL, "there are too many snapshots of the name %s", tag);
+    return fail_set(fail, ERR_FULL, "there are too many snapshots named %s", tag);
 }
 
 static err_t make_tables(const char *directory, const json_t *tables, struct fail *fail)

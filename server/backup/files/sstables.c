@@ -40,9 +40,10 @@ static void note_missing(struct sstable_search *x, const char *directory)
     {
         const char *name = json_string_value(file);
         if (name && !strchr(name, '/') && access(join(&x->arena, directory, name), F_OK) != 0)
-            add_note(x, arena_printf(&x->arena,
-                                     "%s/%s: the snapshot's manifest names it, but it is not there",
-                                     directory, name));
+            add_note(x,
+                     arena_printf(&x->arena,
+                                  "%s/%s is listed in the snapshot's manifest, but does not exist",
+                                  directory, name));
     }
     json_decref(manifest);
     buf_free(&text);

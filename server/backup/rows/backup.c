@@ -293,8 +293,9 @@ static err_t make_batch(struct task *t, struct coord_write_options *o)
     if (t->source->was == NULL)
         return convert_piece(t, o);
     err_t err = map_partitions(t, &o->mutations, &o->count);
-    return err == OK ? OK
-                     : fail_set(&t->ask->fail, err, "A piece of %s is damaged", t->source->table);
+    return err == OK
+               ? OK
+               : fail_set(&t->ask->fail, err, "A backup file of %s is damaged", t->source->table);
 }
 
 static void end_write(struct task *t, err_t err)

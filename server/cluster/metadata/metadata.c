@@ -373,10 +373,10 @@ err_t metadata_found(struct metadata *m, struct now now, struct bytes dc, struct
     if (!metadata_name_is_sound(dc) || !metadata_name_is_sound(rack) ||
         !metadata_name_is_sound(m->o.cluster_name))
         return fail_set(fail, ERR_INVALID,
-                        "names of clusters, datacenters and racks have 1 to %d bytes",
+                        "cluster, datacenter and rack names must be 1 to %d bytes long",
                         METADATA_NAME_MAX);
     if (!metadata_tokens_are_sound(tokens, tokens_count))
-        return fail_set(fail, ERR_INVALID, "a node has 1 to %d tokens, each once",
+        return fail_set(fail, ERR_INVALID, "a node must have 1 to %d distinct tokens",
                         METADATA_TOKENS_MAX);
     struct metadata_member self = {.host_id = m->o.host_id,
                                    .dc = dc,
@@ -411,7 +411,7 @@ void metadata_propose(struct metadata *m, struct now now, struct metadata_propos
     }
     if (m->queue_count >= METADATA_PROPOSALS_MAX) {
         fail_proposal(m, proposal.tag, ERR_OVERLOADED,
-                      "metadata change not possible: too many wait already");
+                      "metadata change not possible: too many changes are already queued");
         return;
     }
     struct proposal *p = metadata_proposal_new(m, METADATA_SCHEMA);

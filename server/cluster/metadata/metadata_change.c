@@ -279,10 +279,11 @@ static err_t make_change(struct metadata *m, struct proposal *p, bool *done, str
     forget_leaving(&q, &p->change, s->epoch + 1);
     if (changes_add(&q, &p->change, s->epoch + 1) != OK)
         return fail_set(fail, ERR_INVALID,
-                        "Another change of this node is under way, or too many changes of "
-                        "membership wait");
+                        "Another membership change of this node is in progress, or too many "
+                        "membership changes are queued");
     if (!is_anybody_left(s, &q))
-        return fail_set(fail, ERR_INVALID, "All other nodes go or come, too: none would be left");
+        return fail_set(fail, ERR_INVALID,
+                        "All other nodes are also leaving or joining: no node would be left");
     metadata_entry_change(&p->value, &p->change, NULL);
     return OK;
 }

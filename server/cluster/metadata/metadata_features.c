@@ -1,8 +1,8 @@
 /* The gate for what only newer programs can read: see features.h. */
 #include "server/cluster/metadata/metadata_priv.h"
 
-static const char too_old[] = "what this cluster uses needs a newer version of Helenus than this "
-                              "node runs: upgrade the node";
+static const char too_old[] = "this cluster uses features that need a newer version of Helenus "
+                              "than this node runs: upgrade the node";
 
 /* --- What a change needs ---------------------------------------------------------------------- */
 
@@ -90,8 +90,8 @@ static err_t check_members(struct metadata *m, uint32_t needed, struct fail *fai
         char address[ADDRESS_TEXT_MAX];
         address_format(h->address, address);
         return fail_set(fail, ERR_INVALID,
-                        "this needs all nodes to know it, and %s runs an older version of Helenus: "
-                        "upgrade it first",
+                        "this feature needs support on all nodes, and %s runs an older version of "
+                        "Helenus: upgrade it first",
                         address);
     }
     return OK;

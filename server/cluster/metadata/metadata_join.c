@@ -39,9 +39,9 @@ static err_t check_known(const struct metadata_member *known, const struct metad
     if (bytes_equal(known->dc, r->dc) && bytes_equal(known->rack, r->rack))
         return OK;
     return fail_set(fail, ERR_INVALID,
-                    "this node is a member already, in datacenter %.*s, rack %.*s: it cannot come "
-                    "back in datacenter %.*s, rack %.*s; set the datacenter and rack it had, or "
-                    "give it an empty directory",
+                    "this node is already a member in datacenter %.*s, rack %.*s, and cannot "
+                    "rejoin in datacenter %.*s, rack %.*s; restore its datacenter and rack "
+                    "settings, or start it with an empty directory",
                     BYTES_FMT(known->dc), BYTES_FMT(known->rack), BYTES_FMT(r->dc),
                     BYTES_FMT(r->rack));
 }
@@ -54,13 +54,13 @@ static err_t check_request(const struct metadata *m, const struct metadata_reque
                         BYTES_FMT(m->state->cluster_name), BYTES_FMT(r->cluster_name));
     if (r->features < m->state->features)
         return fail_set(fail, ERR_INVALID,
-                        "this cluster uses what only newer versions of Helenus know: upgrade this "
-                        "node");
+                        "this cluster uses features that only newer versions of Helenus support: "
+                        "upgrade this node");
     if (!metadata_name_is_sound(r->dc) || !metadata_name_is_sound(r->rack))
-        return fail_set(fail, ERR_INVALID, "names of datacenters and racks have 1 to %d bytes",
+        return fail_set(fail, ERR_INVALID, "datacenter and rack names must be 1 to %d bytes long",
                         METADATA_NAME_MAX);
     if (r->has_initial && !metadata_tokens_are_sound(r->initial, r->num_tokens))
-        return fail_set(fail, ERR_INVALID, "initial_token names a token twice, or no token");
+        return fail_set(fail, ERR_INVALID, "initial_token is empty or contains a token twice");
     const struct metadata_member *known = metadata_state_member_by_id(m->state, &r->host_id);
     return known ? check_known(known, r, fail) : OK;
 }
@@ -91,13 +91,11 @@ static err_t check_address(struct metadata *m, const struct metadata_request *r,
     struct buf id = buf_in(fail->arena);
     uuid_print(before->host_id.b, &id);
     address_format(r->address, address);
-    return fail_set(
-        fail, ERR_BUSY,
-        "a member with the address %s exists already, and had data that this node lacks. "
-        "Start this node with replace_address_first_boot: %s to take its place; or it joins as a "
-        "new "
-        "one after nodetool removenode %.*s",
-        address, address, BYTES_FMT(buf_bytes(&id)));
+    return fail_set(fail, ERR_BUSY,
+                    "a member with the address %s exists already, and had data that this node does "
+                    "not have. To replace it, start this node with replace_address_first_boot: %s. "
+                    "To join as a new node, first run nodetool removenode %.*s",
+                    address, address, BYTES_FMT(buf_bytes(&id)));
 }
 
 static void copy_request(struct proposal *p, const struct metadata_request *r)
@@ -139,7 +137,7 @@ void metadata_join_request(struct metadata *m, const struct metadata_request *r,
                            uint64_t *later)
 {
     if (m->state == NULL) {
-        answer(reply, ANS_LATER, bytes_str("the node that was asked is no member itself yet"));
+        answer(reply, ANS_LATER, bytes_str("the contacted node has not joined a cluster yet"));
         return;
     }
     struct arena arena;
@@ -155,7 +153,7 @@ void metadata_join_request(struct metadata *m, const struct metadata_request *r,
     } else if ((room = metadata_check_room(m, r, &fail)) != OK) {
         answer(reply, room == ERR_BUSY ? ANS_LATER : ANS_REFUSED, fail.message);
     } else if (m->queue_count >= METADATA_PROPOSALS_MAX) {
-        answer(reply, ANS_LATER, bytes_str("too many metadata changes wait"));
+        answer(reply, ANS_LATER, bytes_str("too many metadata changes are queued"));
     } else {
         drop_earlier(m, &r->host_id);
         struct proposal *p = metadata_proposal_new(m, METADATA_JOIN);
@@ -193,7 +191,7 @@ static err_t choose_tokens(struct metadata *m, const struct metadata_request *r,
     }
     for (uint32_t i = 0; i < r->num_tokens; i++) {
         if (metadata_state_has_token(s, r->initial[i]))
-            return fail_set(fail, ERR_INVALID, "token %lld of initial_token is taken",
+            return fail_set(fail, ERR_INVALID, "token %lld of initial_token is already in use",
                             (long long)r->initial[i].value);
         tokens[i] = r->initial[i];
     }
@@ -215,7 +213,7 @@ static err_t find_replaced(struct metadata *m, const struct metadata_request *r,
             continue;
         /* Who has its address shows that it is dead, which gossip is about to find, too. */
         if (h->up && address_equal(r->address, r->replaces))
-            return fail_set(fail, ERR_BUSY, "the member that was at %s is not known as down yet",
+            return fail_set(fail, ERR_BUSY, "the member that was at %s is not marked as down yet",
                             text);
         if (h->up || member->number == metadata_self(m))
             return fail_set(fail, ERR_INVALID, "Cannot replace a live node: %s is up", text);
@@ -253,7 +251,7 @@ err_t metadata_join_make(struct metadata *m, struct proposal *p, bool *done, str
     if (*done)
         return OK;
     if (m->state->changes.count == CHANGES_MAX)
-        return fail_set(fail, ERR_OVERLOADED, "%d nodes join already", CHANGES_MAX);
+        return fail_set(fail, ERR_OVERLOADED, "%d nodes are already joining", CHANGES_MAX);
     if (m->state->members_count >= MEMBERS_MAX || m->state->next_number == UINT16_MAX)
         return fail_set(fail, ERR_INVALID, "a cluster has at most %d members", MEMBERS_MAX);
     if (!address_is_none(r->replaces))
@@ -348,7 +346,7 @@ void metadata_join(struct metadata *m, struct now now, const struct metadata_joi
                                            .local_factor = j->local_factor,
                                            .has_initial = j->initial_tokens != NULL};
     if (j->num_tokens == 0 || j->num_tokens > METADATA_TOKENS_MAX) {
-        refused(m, bytes_str("a node has 1 to 1536 tokens"));
+        refused(m, bytes_str("a node must have 1 to 1536 tokens"));
         return;
     }
     if (j->initial_tokens) {
@@ -358,8 +356,8 @@ void metadata_join(struct metadata *m, struct now now, const struct metadata_joi
         g->request.initial = t;
     }
     if (m->state == NULL && m->found_schema && metadata_schema_holds_data(m->found_schema)) {
-        refused(m, bytes_str("this directory holds user data of its own, which joining another "
-                             "cluster would lose; give the node an empty directory"));
+        refused(m, bytes_str("this directory holds user data, which would be lost by joining "
+                             "another cluster; start the node with an empty directory"));
         return;
     }
     metadata_join_tick(m);

@@ -109,10 +109,10 @@ static err_t write_entry(struct metadata *m, uint64_t epoch, struct bytes value)
 static err_t check_self(struct metadata *m, const struct metadata_state *next, struct fail *fail)
 {
     static const char given_up[] =
-        "the cluster has given up letting this node join, as it was away for too long or an "
-        "operator said so: give the node an empty directory and let it join again",
-                      removed[] = "this node was removed from the cluster: give it an empty "
-                                  "directory to let it join again";
+        "the cluster has cancelled this node's bootstrap, because the node was down for too long "
+        "or an operator aborted it: start the node with an empty directory to join again",
+                      removed[] = "this node was removed from the cluster: start it with an empty "
+                                  "directory to join again";
     if (metadata_state_member_by_id(next, &m->o.host_id))
         return OK;
     const struct change *c =
@@ -257,7 +257,7 @@ static err_t load_entries(struct metadata *m, load_fn *load, void *ctx, struct a
         if (value.p == NULL)
             return OK;
         if (value.n < 8)
-            return corrupt(fail, "an entry is cut off");
+            return corrupt(fail, "an entry is truncated");
         if (load_be64(value.p) != m->snapshot_epoch + 1 + i)
             return OK;
         struct metadata_state *next;
@@ -286,7 +286,7 @@ static err_t load_state(struct metadata *m, load_fn *load, void *ctx, struct are
     TRY(metadata_state_decode(value, &m->state, fail));
     TRY(metadata_features_fit(m, m->state, fail));
     if (metadata_self(m) == MEMBER_NONE)
-        return corrupt(fail, "it belongs to a node of another host id");
+        return corrupt(fail, "it belongs to a node with a different host id");
     if (!m->o.may_rename && !bytes_equal(m->state->cluster_name, m->o.cluster_name))
         return fail_set(fail, ERR_CONFIG,
                         "The cluster is named \"%.*s\" on disk and \"%.*s\" in the configuration. "

@@ -162,8 +162,8 @@ static void tell_rolled_back(struct metadata *m, uint64_t known)
     if (m->marks.loaded && known <= (uint64_t)wall_s(m->now.wall)) /* else marks are no times */
         snprintf(by, sizeof by, " by %llu s", (unsigned long long)(known - m->marks.loaded));
     metadata_event_text(e,
-                        "this node was rolled back: other nodes know it later%s than its data "
-                        "directory does, which was put back from an older copy",
+                        "this node was rolled back: its data directory was restored from an older "
+                        "copy, and other nodes have seen a state of it that is newer%s",
                         by);
 }
 

@@ -135,7 +135,7 @@ static void end_unmade(struct metadata *m, struct proposal *p)
         if (p->overtaken)
             buf_printf(&b, "%u changes of other nodes came first", p->overtaken);
         else
-            buf_put_str(&b, "the voters answer too slowly, or other changes wait before it");
+            buf_put_str(&b, "the voters answer too slowly, or other changes are queued before it");
     } else {
         buf_put_str(&b, p->offered ? "metadata change not known to be made"
                                    : "metadata change not possible");
@@ -145,7 +145,7 @@ static void end_unmade(struct metadata *m, struct proposal *p)
         buf_put_str(&b, " answered");
     }
     if (p->offered)
-        buf_put_str(&b, "; its outcome is unknown: it may have been made, or still be");
+        buf_put_str(&b, "; its outcome is unknown: it may have been made, or may still be made");
     end(m, p, p->offered ? ERR_WRITE_TIMEOUT : ERR_UNAVAILABLE, false, buf_bytes(&b));
     buf_free(&b);
 }

@@ -72,8 +72,8 @@ static void survey(struct metadata *m)
     const struct metadata_state *s = m->state;
     if (r->rounds++ == ROUNDS_MAX) {
         finish(m, ERR_UNAVAILABLE,
-               "the metadata log changes, or members that have more of it do not hand it out: no "
-               "new generation was begun; try again");
+               "the metadata log is still changing, or members with newer entries did not send "
+               "them: no new generation was started; try again");
         return;
     }
     r->number++;
@@ -222,7 +222,8 @@ static void begin_generation(struct metadata *m)
     metadata_state_unref(from);
     uint32_t living = m->recovery.living_count, lost = s->avoided_count;
     if (metadata_log_install(m, s) != OK) {
-        finish(m, ERR_SERVER, "the disk refused the new generation of the metadata log");
+        finish(m, ERR_SERVER,
+               "the new generation of the metadata log could not be written to disk");
         return;
     }
     for (uint32_t i = 0; i < m->state->members_count; i++) {
@@ -254,7 +255,7 @@ static void decide(struct metadata *m)
     struct recovery *r = &m->recovery;
     if (r->best_epoch > m->state->epoch) {
         if (ask_member(m, REQ_FETCH, FOR_SURVEY_NEWS, r->best_from) == NULL)
-            finish(m, ERR_OVERLOADED, "too many requests about the metadata log are under way");
+            finish(m, ERR_OVERLOADED, "too many metadata log requests are in progress");
         return;
     }
     if (r->epoch != m->state->epoch) { /* it moved on meanwhile: by whose votes? */
@@ -267,7 +268,7 @@ static void decide(struct metadata *m)
     if (voters > m->state->voters_count / 2u && !r->force)
         refuse_needless(m, voters);
     else if (epoch_generation(m->state->epoch) >= METADATA_GENERATION_MAX)
-        finish(m, ERR_INVALID, "the metadata log has had as many generations as there can be");
+        finish(m, ERR_INVALID, "the metadata log has reached the maximum number of generations");
     else
         begin_generation(m);
 }
@@ -300,9 +301,9 @@ void metadata_recover_note(struct metadata *m, const struct metadata_state *next
         struct event *e = metadata_event_add(m, METADATA_FAILED);
         e->e.err = ERR_INVALID;
         metadata_event_text(e,
-                            "the cluster's metadata log was recovered without the change that let "
-                            "this node in (generation %u, begun by member %u): give the node an "
-                            "empty directory and let it join again",
+                            "the cluster's metadata log was recovered without the change that "
+                            "added this node (generation %u, begun by member %u): start the node "
+                            "with an empty directory to join again",
                             generation, by);
         return;
     }
@@ -311,10 +312,10 @@ void metadata_recover_note(struct metadata *m, const struct metadata_state *next
         metadata_event_text(e, "following generation %u of the metadata log, begun by member %u",
                             generation, by);
     else
-        metadata_event_text(
-            e,
-            "following generation %u of the metadata log, begun by member %u without the newest "
-            "changes that this node had (up to entry %u of generation %u): what they did to "
-            "schema and members is lost",
-            generation, by, (unsigned)epoch_entry(epoch), (unsigned)epoch_generation(epoch));
+        metadata_event_text(e,
+                            "following generation %u of the metadata log, begun by member %u "
+                            "without this node's newest changes (up to entry %u of generation %u): "
+                            "those schema and membership changes are lost",
+                            generation, by, (unsigned)epoch_entry(epoch),
+                            (unsigned)epoch_generation(epoch));
 }

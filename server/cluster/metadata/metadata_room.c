@@ -57,11 +57,11 @@ err_t metadata_check_room(struct metadata *m, const struct metadata_request *r, 
         return OK;
     /* What it told before it was started again counts no more. */
     if (h == NULL || !h->up || (h->free_bytes == 0 && m->now.mono.us - h->up_since.us < WAIT_US))
-        return fail_set(fail, ERR_BUSY, "it is not known yet how much is free on its disk");
+        return fail_set(fail, ERR_BUSY, "the free space on its disk is not known yet");
     if (h->free_bytes == 0 || h->free_bytes >= bytes)
         return OK;
     return fail_set(fail, ERR_INVALID,
-                    "the disk of this node is too small: about %.1f GiB would come to it, and %.1f "
+                    "the disk of this node is too small: it would receive about %.1f GiB, and %.1f "
                     "GiB are free",
                     gib(bytes), gib(h->free_bytes));
 }
@@ -103,7 +103,7 @@ err_t metadata_check_room_without(struct metadata *m, const struct metadata_memb
             if (told && h->free_bytes && stored >= BYTES_LEAST && h->free_bytes < stored / nodes &&
                 !have_all(s, gone->dc, nodes))
                 return fail_set(fail, ERR_INVALID,
-                                "The disk of %s is too small: about %.1f GiB would come to it, and "
+                                "The disk of %s is too small: it would receive about %.1f GiB, and "
                                 "%.1f GiB are free.",
                                 address, gib(stored / nodes), gib(h->free_bytes));
         }
@@ -129,10 +129,10 @@ err_t metadata_check_room_placed(struct metadata *m, const struct keyspace *ks,
             continue;
         char address[ADDRESS_TEXT_MAX];
         address_format(h->address, address);
-        err = fail_set(fail, ERR_INVALID,
-                       "The disk of %s is too small: about %.1f GiB would come to it, and %.1f GiB "
-                       "are free.",
-                       address, gib((uint64_t)more), gib(h->free_bytes));
+        err = fail_set(
+            fail, ERR_INVALID,
+            "The disk of %s is too small: it would receive about %.1f GiB, and %.1f GiB are free.",
+            address, gib((uint64_t)more), gib(h->free_bytes));
     }
     free(had);
     return err;

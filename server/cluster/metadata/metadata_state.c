@@ -262,7 +262,7 @@ void metadata_state_encode(const struct metadata_state *s, struct buf *out)
 
 static err_t corrupt(struct fail *fail, const char *what)
 {
-    return fail_set(fail, ERR_CORRUPT, "The metadata does not decode: %s", what);
+    return fail_set(fail, ERR_CORRUPT, "The metadata cannot be decoded: %s", what);
 }
 
 static err_t newer(struct fail *fail)

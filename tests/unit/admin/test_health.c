@@ -110,7 +110,7 @@ static void test_each_cause(void **state)
     check("not_ready", "error", "not serving clients");
     p.control.ready = true;
     p.control.serves = false;
-    check("no_clients", "warn", "takes no clients");
+    check("no_clients", "warn", "is not accepting client connections");
     p.control.serves = true;
 
     p.process.audit_failed = 3;
@@ -131,8 +131,8 @@ static void test_each_cause(void **state)
     check(NULL, NULL, NULL);
     p.metrics.straggler = (struct straggler){.member = 2, .us = 210000, .others_us = 400};
     check("straggler", "warn",
-          "127.0.0.2:7000 took 210 ms to answer a read in the last minutes, "
-          "other nodes 0.4 ms");
+          "127.0.0.2:7000 recently took 210 ms to answer a read, while other "
+          "nodes took 0.4 ms");
     p.metrics.straggler = (struct straggler){0};
 
     p.metrics.store.disk_full = true;
@@ -142,7 +142,7 @@ static void test_each_cause(void **state)
                                                .needed_bytes = 180 << 20,
                                                .kept_bytes = 1 << 30};
     check("disk_full", "error",
-          "60.0 MiB are free, 180.0 are needed; dropped and truncated tables hold 1024.0 MiB");
+          "60.0 MiB are free, 180.0 MiB are needed; dropped and truncated tables hold 1024.0 MiB");
     p.metrics.store.room = (struct store_room){.lack = ROOM_LEVEL_FULL, .shard = 2};
     check("level_full", "error", "shard 2 has reached level_map_size");
     p.metrics.store.room = (struct store_room){0};
@@ -164,9 +164,9 @@ static void test_each_cause(void **state)
     p.metrics.coord.hints_failed = 0;
 
     p.tls_end_s = p.now.wall.us / 1000000 + 20 * 86400;
-    check("certificate_ends", "warn", "ends in 20 days");
+    check("certificate_ends", "warn", "expires in 20 days");
     p.tls_end_s -= 21 * 86400;
-    check("certificate_ends", "error", "has ended");
+    check("certificate_ends", "error", "has expired");
     p.tls_end_s += 32 * 86400;
     check(NULL, NULL, NULL);
     pretended_end(&p);
@@ -201,8 +201,8 @@ static void test_a_lost_datacenter(void **state)
     p.control.view = v;
     const char *text = get("health");
     assert_non_null(strstr(text, "a node (far, r) has not answered for 60 s"));
-    assert_non_null(strstr(text, "No node of its data center answers"));
-    assert_null(strstr(text, "Start it"));
+    assert_non_null(strstr(text, "No node of its datacenter answers"));
+    assert_null(strstr(text, "Start the node"));
     pretended_end(&p);
 }
 
@@ -216,7 +216,7 @@ static void test_hints_and_repair(void **state)
     p.answers[ADMIN_PENDING_HINTS] =
         "[{\"host_id\": \"0909\", \"count\": 20000, \"more\": false, \"oldest_us\": "
         "1699999990000000}]";
-    check("hints_pending", "warn", "80000 hints wait for 0909");
+    check("hints_pending", "warn", "80000 hints are pending for 0909");
 
     p.answers[ADMIN_PENDING_HINTS] = "[]";
     p.answers[ADMIN_REPAIR_AGES] = "[{\"keyspace\": \"k\", \"table\": \"t\", \"gc_grace_s\": 1000, "
@@ -224,10 +224,10 @@ static void test_hints_and_repair(void **state)
     check(NULL, NULL, NULL);
     p.answers[ADMIN_REPAIR_AGES] = "[{\"keyspace\": \"k\", \"table\": \"t\", \"gc_grace_s\": 1000, "
                                    "\"born_s\": 1600000000, \"oldest_s\": 1699998500}]";
-    check("repair_overdue", "error", "k.t was not repaired for 25 min");
+    check("repair_overdue", "error", "k.t has not been repaired for 25 min");
     p.answers[ADMIN_REPAIR_AGES] = "[{\"keyspace\": \"k\", \"table\": \"t\", \"gc_grace_s\": 1000, "
                                    "\"born_s\": 1600000000, \"oldest_s\": 1699999200}]";
-    check("repair_late", "warn", "for 13 min; it is overdue in 3 min");
+    check("repair_late", "warn", "for 13 min; it will be overdue in 3 min");
     /* Never: since it was made. */
     p.answers[ADMIN_REPAIR_AGES] = "[{\"keyspace\": \"k\", \"table\": \"t\", \"gc_grace_s\": 1000, "
                                    "\"born_s\": 1699999900, \"oldest_s\": null}]";
@@ -285,7 +285,8 @@ static void test_ratios_of_recent_requests(void **state)
     p.now.wall.us += 10000000;
     admin_tick(&p.admin, p.now);
     pretended_pump(&p);
-    check("lost_writes", "warn", "412 writes of the last five minutes lost to newer ones");
+    check("lost_writes", "warn",
+          "412 writes in the last five minutes lost a conflict with a newer write");
     m->late_writes = 400;
     p.now.mono.us += 10000000;
     p.now.wall.us += 10000000;

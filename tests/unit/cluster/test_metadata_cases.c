@@ -172,11 +172,11 @@ static void test_refused_to_join(void **state)
         taken[i].value = i;
     taken[1] = state_of(0)->members[0].tokens[2];
     w.machines[2].initial_tokens = taken;
-    check_refused(&w.machines[2], "of initial_token is taken");
+    check_refused(&w.machines[2], "of initial_token is already in use");
     taken[1] = taken[2];
     machine_kill(&w.machines[2]);
     w.machines[2].was_refused = false;
-    check_refused(&w.machines[2], "names a token twice");
+    check_refused(&w.machines[2], "contains a token twice");
     taken[1].value = -5;
     machine_kill(&w.machines[2]);
     machine_start(&w.machines[2]);
@@ -193,7 +193,7 @@ static void test_refused_to_join(void **state)
     machine_join(&w.machines[2]);
     cluster_run(&w, 5 * SECOND, NULL);
     assert_true(w.machines[2].was_refused);
-    assert_non_null(strstr(w.machines[2].refused_text, "this node is a member already, in "
+    assert_non_null(strstr(w.machines[2].refused_text, "this node is already a member in "
                                                        "datacenter dc1, rack r3"));
     end();
 }
@@ -229,7 +229,7 @@ static void test_an_older_directory(void **state)
     machine_start(&w.machines[0]);
     machine_found(&w.machines[0]);
     w.machines[1].schema = s;
-    check_refused(&w.machines[1], "this directory holds user data of its own");
+    check_refused(&w.machines[1], "this directory holds user data, which would be lost");
     end();
     schema_unref(s);
 }
@@ -361,7 +361,8 @@ static void test_unknown_outcome(void **state)
     cluster_run(&w, 11 * SECOND, cluster_has_no_open_wish);
     assert_int_equal(a->outcome, WISH_UNKNOWN);
     assert_int_equal(a->err, ERR_WRITE_TIMEOUT);
-    assert_non_null(strstr(a->text, "its outcome is unknown: it may have been made, or still be"));
+    assert_non_null(
+        strstr(a->text, "its outcome is unknown: it may have been made, or may still be made"));
     /* Those who accepted finish it by themselves. */
     cluster_run(&w, 10 * SECOND, NULL);
     assert_non_null(schema_keyspace(state_of(0)->schema, bytes_str("a")));
@@ -626,7 +627,7 @@ static void test_replacing_at_once(void **state)
     machine_join(x);
     cluster_run(&w, 10 * SECOND, NULL);
     assert_false(x->was_refused || x->joined);
-    assert_non_null(strstr(x->told_text, "is not known as down yet"));
+    assert_non_null(strstr(x->told_text, "is not marked as down yet"));
     for (int i = 0; i < 2; i++)
         metadata_set_address(w.machines[i].m, &dead->id, x->address, false);
     cluster_run(&w, 10 * SECOND, NULL);
@@ -645,7 +646,7 @@ static void test_joining_with_a_small_disk(void **state)
         w.machines[i].stored_bytes = 40 * gib;
     w.machines[3].free_bytes = 19 * gib;
     cluster_run(&w, SECOND, NULL);
-    check_refused(&w.machines[3], "about 20.0 GiB would come to it, and 19.0 GiB are free");
+    check_refused(&w.machines[3], "it would receive about 20.0 GiB, and 19.0 GiB are free");
     assert_int_equal(state_of(0)->members_count, 3);
     machine_kill(&w.machines[3]);
     cluster_run(&w, SECOND, NULL);
@@ -677,7 +678,7 @@ static void test_leaving_others_with_small_disks(void **state)
     cluster_run(&w, SECOND, NULL);
     assert_int_equal(metadata_check_room_without(w.machines[0].m, first, &fail), ERR_INVALID);
     assert_non_null(strstr(arena_cstr(&a, fail.message),
-                           "about 40.0 GiB would come to it, and 39.0 GiB are free"));
+                           "it would receive about 40.0 GiB, and 39.0 GiB are free"));
     /* Of three replicas it has one already. */
     assert_int_equal(wish(0, "data")->outcome, WISH_OK);
     first = &state_of(0)->members[0];
@@ -732,7 +733,7 @@ static void test_joining_is_given_up(void **state)
     assert_int_equal(state_of(0)->members_count, 3);
     assert_int_equal(state_of(0)->changes.count, 0);
     assert_true(w.machines[3].was_refused);
-    assert_non_null(strstr(w.machines[3].refused_text, "has given up letting this node join"));
+    assert_non_null(strstr(w.machines[3].refused_text, "has cancelled this node's bootstrap"));
     /* It hears the same when it starts again. */
     machine_kill(&w.machines[3]);
     w.machines[3].was_refused = false;
@@ -838,7 +839,8 @@ static void test_an_upgrade(void **state)
     cluster_run(&w, 2 * SECOND, NULL);
     assert_int_equal(state_of(2)->epoch, 4);
     assert_non_null(strstr(w.machines[2].told_text, "upgrade the node"));
-    check_refused(&w.machines[3], "this cluster uses what only newer versions of Helenus know");
+    check_refused(&w.machines[3],
+                  "this cluster uses features that only newer versions of Helenus support");
 
     machine_kill(&w.machines[2]);
     w.machines[2].features = FEATURES_KNOWN;
@@ -853,7 +855,7 @@ static void test_an_upgrade(void **state)
     w.machines[2].features = FEATURE_NONE;
     machine_start(&w.machines[2]);
     assert_null(w.machines[2].m);
-    assert_non_null(strstr(w.violation, "needs a newer version of Helenus"));
+    assert_non_null(strstr(w.violation, "need a newer version of Helenus"));
     cluster_free(&w);
 }
 
@@ -1088,7 +1090,7 @@ static void test_recover_on_both_sides(void **state)
         assert_int_equal(schema_keyspace(s, bytes_str("left")) != NULL, left_wins);
         assert_int_equal(schema_keyspace(s, bytes_str("right")) != NULL, !left_wins);
         for (int i = 0; i < 5; i++)
-            assert_int_equal(strstr(w.machines[i].told_text, "is lost") != NULL,
+            assert_int_equal(strstr(w.machines[i].told_text, "are lost") != NULL,
                              side[i] != left_wins);
         assert_int_equal(wish(3, "both")->outcome, WISH_OK);
         end();

@@ -553,7 +553,8 @@ static void test_answers_to_nothing(void **state)
     send_query(w, 1, "q");
     put_answer(w, OPCODE_RESULT, 12345, bytes_str("r"));
     assert_int_equal(give(w, SIZE_MAX), ERR_PROTOCOL);
-    assert_failed(w, ERR_PROTOCOL, "The server answered on stream 12345, where nothing was asked");
+    assert_failed(w, ERR_PROTOCOL,
+                  "The server answered on stream 12345, which has no pending request");
     assert_int_equal(w->answers_count, 1);
     assert_true(w->lost[0]);
     world_free(w);

@@ -1120,7 +1120,7 @@ static void test_a_founder_gives_way(void **state)
     step(&c, 10000000);
     control_elsewhere(&c.nodes[0].control, c.now, &(struct elsewhere){.address = address_of(1)});
     assert_non_null(memmem(c.nodes[0].control.failed.p, c.nodes[0].control.failed.n,
-                           "127.0.0.2:7000 is of another cluster", 36));
+                           "127.0.0.2:7000 belongs to another cluster", 36));
     end(&c);
 }
 

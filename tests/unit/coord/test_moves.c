@@ -43,7 +43,7 @@ static void test_lacking(void **state)
     assert_int_equal(waits_for(&c, 015), 1);
     c.members[1].lacks = LACKS_ROWS;
     assert_int_equal(waits_for(&c, 017), 1);
-    assert_non_null(strstr(moves_why(&c.env.view->members[1], &action), "gets back"));
+    assert_non_null(strstr(moves_why(&c.env.view->members[1], &action), "is rebuilding"));
     /* What only one node had is of no matter where there were three. */
     c.members[1].lacks = LACKS_ONLY_COPIES;
     assert_int_equal(waits_for(&c, 017), -1);

@@ -194,9 +194,9 @@ static void test_refusals(void **state)
     refused(identity("c", 0, 1), identity("c", 1, 2), false, NULL); /* has not joined yet */
     refused(identity("c", 1, 1), identity("c", 0, 2), false, NULL);
     refused(identity("c", 1, 1), identity("d", 1, 2), false,
-            "of the cluster \"d\", not of the cluster \"c\"");
+            "to the cluster \"d\", not to the cluster \"c\"");
     refused(identity("c", 1, 1), identity("c", 2, 2), false, "another cluster of the same name");
-    refused(identity("c", 1, 1), identity("c", 1, 1), false, "the very node");
+    refused(identity("c", 1, 1), identity("c", 1, 1), false, "connected to itself");
     struct link_identity copy = identity("c", 1, 1);
     copy.address.port++;
     refused(copy, identity("c", 1, 1), false, "data directories is a copy");

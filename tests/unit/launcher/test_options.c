@@ -115,10 +115,10 @@ static void test_refused(void **state)
 {
     (void)state;
     refused("", "a command is missing");
-    refused("craete", "is it create that is meant");
-    refused("frobnicate", "is no command");
-    refused("create --dcs a", "is it --dc that is meant");
-    refused("create -x", "is no option");
+    refused("craete", "did you mean create?");
+    refused("frobnicate", "is not a command");
+    refused("create --dcs a", "did you mean --dc?");
+    refused("create -x", "is not an option");
     refused("create --dc", "a value is missing");
     refused("create --dc a:0", "1 to 254 nodes");
     refused("create a", "takes no \"a\"");
@@ -126,11 +126,11 @@ static void test_refused(void **state)
     refused("create --racks 2x --dc a", "a number from 1");
     refused("stop --follow", "is for log, not for stop");
     refused("status --dc a", "is for create, not for status");
-    refused("log", "of one node");
-    refused("log a b", "of one node");
-    refused("nodetool", "of one node");
+    refused("log", "needs exactly one node");
+    refused("log a b", "needs exactly one node");
+    refused("nodetool", "needs a node");
     refused("log a --follow=yes", "takes no value");
-    refused("status -n a -d b", "one of the two");
+    refused("status -n a -d b", "cannot be used together");
     refused("status -n ../a", "cannot be the name");
 }
 

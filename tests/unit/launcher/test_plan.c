@@ -246,7 +246,7 @@ static void test_names_of_nodes(void **state)
     assert_int_equal(plan_choose_one(&p, "3", &one, &fail), ERR_NOT_FOUND);
     assert_int_equal(plan_choose_one(&p, "7.0.1.3", &one, &fail), ERR_NOT_FOUND);
     assert_int_equal(plan_choose_one(&p, "eu-wset", &one, &fail), ERR_NOT_FOUND);
-    assert_true(fail_says("eu-west that is meant"));
+    assert_true(fail_says("did you mean eu-west?"));
     assert_int_equal(plan_choose_one(&p, "somewhere-else", &one, &fail), ERR_NOT_FOUND);
     assert_true(fail_says("127.0.1.1, 127.0.1.2, 127.0.1.3, 127.0.2.1, 127.0.2.2"));
 }

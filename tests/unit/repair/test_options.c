@@ -97,8 +97,8 @@ static void what_makes_no_sense_is_refused(void **state)
     expect_refused("jobThreads", "0", "Invalid number of job threads: 0");
     expect_refused("parallelism", "fast", "Unknown repair parallelism fast");
     expect_refused("previewKind", "SOME", "Unknown kind of preview SOME");
-    expect_refused("trace", "yes", "trace is true or false, not yes");
-    expect_refused("colour", "red", "Unknown option of repair: colour");
+    expect_refused("trace", "yes", "trace must be true or false, not yes");
+    expect_refused("colour", "red", "Unknown repair option: colour");
 }
 
 static void expect_conflict(const char *const *pairs, const char *text)

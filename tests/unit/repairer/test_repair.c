@@ -877,7 +877,8 @@ static void test_waits_in_vain(void **state)
     assert_true(lasted_s >= 600);
     assert_int_equal(e.info.state, REPAIR_COMMAND_FAILED);
     assert_int_equal(e.info.sessions_failed, 1); /* the other table was free */
-    assert_non_null(strstr(e.text, "127.0.0.2:7000 has another repair of some of these ranges"));
+    assert_non_null(
+        strstr(e.text, "127.0.0.2:7000 is already running another repair of some of these ranges"));
     buf_free(&reply);
     repair_world_stop(&r);
 }

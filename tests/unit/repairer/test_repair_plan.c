@@ -241,7 +241,7 @@ static void test_refused(void **state)
          "INVALID: Cannot combine -dc and -hosts options.", -1, 0},
         {"simple", "primaryRange=true hosts=127.0.1.1",
          "INVALID: You need to run primary range repair on all nodes in the cluster.", -1, 0},
-        {"simple", "trace=true", "INVALID: Tracing of repairs is not built yet", -1, 0},
+        {"simple", "trace=true", "INVALID: Tracing of repairs is not implemented yet", -1, 0},
         {"simple", "ranges=1000:2000",
          "INVALID: Nothing to repair for (1000,2000] in simple - aborting", -1, 0},
     };

@@ -107,7 +107,7 @@ static void test_the_file(void **state)
     struct internode_keys *k = NULL;
     struct stat s;
     assert_int_equal(open_keys("missing", false, false, &k, &fail), ERR_CONFIG);
-    assert_non_null(memmem(fail.message.p, fail.message.n, "copy it from a node", 19));
+    assert_non_null(memmem(fail.message.p, fail.message.n, "Copy it from a node", 19));
     internode_keys_free(keys("drawn", false));
     assert_int_equal(stat(path_of("drawn"), &s), 0);
     assert_int_equal(s.st_mode & 0777, 0600);

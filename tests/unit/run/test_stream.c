@@ -52,7 +52,7 @@ static void test_who_asks_for_keys_and_reads_nothing(void **state)
     assert_int_equal(got, -1);
     assert_int_equal(errno, EPROTO);
     assert_true(asked > 1000);
-    assert_string_equal(stream_why(s), "the other end does not read");
+    assert_string_equal(stream_why(s), "the peer is not reading");
     stream_free(s);
     SSL_free(client);
     SSL_CTX_free(context);

@@ -287,8 +287,8 @@ static void test_other_key(void **state)
     assert_int_equal(store_restore_begin(n.store, to, n.schema, node_find(&n, "t"),
                                          node_find(&n, "plain"), &r, &f),
                      ERR_INVALID);
-    assert_true(
-        bytes_equal_str(f.message, "ks.plain has another primary key than the snapshot's table"));
+    assert_true(bytes_equal_str(f.message,
+                                "ks.plain has a different primary key than the snapshot's table"));
     node_free(&n);
     remove_directory(to);
 }
