@@ -65,7 +65,7 @@ def test_what_is_told(make_cluster, nodes):
         error = keep_up_until(reads, is_refusal, 'a refusal').error
         assert error.code == READ_TIMEOUT and error.message.endswith(f'/{replica}:7000')
         assert (error.fields['received'], error.fields['required']) == (0, 1)
-        keep_up_until(reads, lambda _: any('% of its work is ks.t' in text
+        keep_up_until(reads, lambda _: any('% of its work is for ks.t' in text
                                            for text in overloads(cluster, asked)),
                       'health', every=1000)
         keep_up_until(reads, lambda _: total(metrics(asked, 7199), 'helenus_refused_total',

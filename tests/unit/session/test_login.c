@@ -361,7 +361,7 @@ static void test_a_rate(void **state)
     respond(second, "\0bob\0pw", 7);
     decide(asked(), true);
     assert_int_equal(heard(second, &text), OPCODE_ERROR);
-    assert_non_null(strstr(text, "Role bob has 1 connections to this node"));
+    assert_non_null(strstr(text, "Role bob has reached its limit of 1 connections to this node"));
     uint32_t answers = 0;
     for (int i = 0; i < 30; i++)
         query(s, "USE system");
