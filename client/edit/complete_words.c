@@ -637,7 +637,7 @@ static void offer_map_value(struct request *r, const struct bound *b)
 /* --- Commands of the shell -------------------------------------------------------------------- */
 
 static const char help_topics[] =
-#define X(name, usage, text) #name " "
+#define X(name, ...) #name " "
 #include "client/shell/help.def"
 #include "client/shell/help_cql.def"
 #undef X

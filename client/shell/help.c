@@ -4,15 +4,15 @@
 enum { HELP_WIDTH = 79, USAGE_INDENT = 2, INDENT = 4 };
 
 static const struct topic {
-    const char *name, *usage, *text;
+    const char *name, *usage, *text, *example;
 } commands[] =
     {
-#define X(name, usage, text) {#name, usage, text},
+#define X(name, usage, text) {#name, usage, text, NULL},
 #include "client/shell/help.def"
 #undef X
 },
   statements[] = {
-#define X(name, usage, text) {#name, usage, text},
+#define X(name, usage, text, example) {#name, usage, text, example},
 #include "client/shell/help_cql.def"
 #undef X
 };
@@ -35,15 +35,20 @@ static void list(void)
     buf_free(&out);
 }
 
+static void put_lines(struct buf *out, int indent, const char *lines)
+{
+    for (const char *p = lines; *p != 0;) {
+        int n = (int)strcspn(p, "\n");
+        buf_printf(out, "%*s%.*s\n", n ? indent : 0, "", n, p);
+        p += n + (p[n] == '\n');
+    }
+}
+
 static void explain(const struct topic *t)
 {
     struct buf out = {0};
     buf_u8(&out, '\n');
-    for (const char *p = t->usage; *p != 0;) {
-        int n = (int)strcspn(p, "\n");
-        buf_printf(&out, "%*s%.*s\n", n ? USAGE_INDENT : 0, "", n, p);
-        p += n + (p[n] == '\n');
-    }
+    put_lines(&out, USAGE_INDENT, t->usage);
     size_t column = HELP_WIDTH;
     for (const char *p = t->text; *p != 0;) {
         size_t n = strcspn(p, " ");
@@ -59,6 +64,11 @@ static void explain(const struct topic *t)
         p += n + (p[n] == ' ');
     }
     buf_put_str(&out, "\n\n");
+    if (t->example) {
+        put_lines(&out, USAGE_INDENT, "Example:");
+        put_lines(&out, INDENT, t->example);
+        buf_u8(&out, '\n');
+    }
     shell_print_bytes(buf_bytes(&out));
     buf_free(&out);
 }
