@@ -4,12 +4,10 @@ log in as roles, under TLS. On the node's own machine nothing changes."""
 import base64
 import json
 import os
-import re
 import shutil
 import socket
 import ssl
 import subprocess
-import textwrap
 import urllib.error
 import urllib.request
 
@@ -17,6 +15,7 @@ import pytest
 
 import clusters
 import helenus
+from pages import MANUAL, block
 
 pytestmark = pytest.mark.timeout(120)
 ROLES = (
@@ -208,8 +207,7 @@ def test_nodetool(node, tmp_path):
 @pytest.mark.slow
 def test_prometheus(node, tmp_path):
     """It scrapes with the lines of the manual."""
-    manual = (helenus.ROOT / "tools/manual/security.md").read_text()
-    config = textwrap.dedent(re.search(r"^    scrape_configs:.*?\n\n", manual, re.S | re.M)[0])
+    config = block((MANUAL / "authentication.md").read_text(), "scrape_configs:")
     password, file = tmp_path / "password", tmp_path / "prometheus.yml"
     password.write_text("p")
     for example, own in (

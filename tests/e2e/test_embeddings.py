@@ -1,13 +1,14 @@
 """Texts found by their meaning: embeddings of a real model in a vector column, and ORDER BY … ANN
 OF. Needs onnxruntime, tokenizers (0.x) and huggingface_hub, which fetches the model by its name."""
 
-import pathlib
 import re
 import struct
 import subprocess
 import sys
 
 import pytest
+
+from pages import MANUAL, block
 
 MODEL = 'Xenova/all-MiniLM-L6-v2'
 TEXTS = ('A cat sleeps on the warm windowsill.', 'The kitten chased a ball of wool.',
@@ -71,14 +72,10 @@ def test_program_to_copy(node):
     """The page's program, with another port."""
     for module in ('cassandra', 'huggingface_hub', 'numpy', 'onnxruntime', 'tokenizers'):
         pytest.importorskip(module)
-    root = pathlib.Path(__file__).resolve().parent.parent.parent
-    page = (root / 'tools/manual/vector-search.md').read_text()
-    program = '\n'.join(line[4:] for line in page.splitlines()
-                        if not line or line.startswith('    '))
+    program = block((MANUAL / 'vector-search.md').read_text(), '# pip install')
     node.start()
     program = program.replace("['127.0.0.1']", f"['127.0.0.1'], port={node.port}")
-    done = subprocess.run([sys.executable, '-c', program], cwd=root, capture_output=True,
-                          text=True)
+    done = subprocess.run([sys.executable, '-c', program], capture_output=True, text=True)
     print(done.stdout)
     assert done.returncode == 0, done.stderr
     first = re.findall(r'^\n.*\n[\d.]+  (.*)', done.stdout, re.M)

@@ -10,20 +10,20 @@ import pathlib
 import re
 import shutil
 import subprocess
-import textwrap
+import sys
 import uuid
 
 import pytest
 
 import helenus
 import rooms
+from pages import MANUAL, block, blocks, follow_cqlsh
 from test_install import build, packages  # noqa: F401
-
-MANUAL = helenus.ROOT / 'tools/manual'
 
 
 def section(page, title):
-    return re.search(rf'^## {re.escape(title)}\n(.*?)(?=^## |\Z)', (MANUAL / page).read_text(),
+    """The text below a heading, up to the next heading of any level."""
+    return re.search(rf'^##+ {re.escape(title)}\n(.*?)(?=^##+ |\Z)', (MANUAL / page).read_text(),
                      re.M | re.S)[1]
 
 
@@ -52,16 +52,36 @@ GENERAL = {'%s is not implemented yet', 'The virtual table %.*s.%.*s is not impl
            "Provider functionality not implemented. Provider '%.*s' will not be loaded or invoked."}
 
 
-def test_what_cql_refuses_is_what_it_lists(make_node):
+@pytest.fixture
+def cqlsh(make_node):
+    """Runs statements as a superuser on a node with all of CQL enabled. Returns the errors."""
     node = make_node('--user-defined-functions-enabled', '--materialized-views-enabled',
                      '--sasi-indexes-enabled', '--dynamic-data-masking-enabled',
-                     '--authenticator', 'PasswordAuthenticator')
+                     '--authenticator', 'PasswordAuthenticator', '--auto-snapshot', 'false')
     node.start()
+    return lambda statements: subprocess.run(
+        [program('cqlsh'), node.directory / 'cql.sock', '-e', statements.strip()],
+        capture_output=True, text=True, timeout=60,
+        env={**os.environ, 'HOME': str(node.directory)}).stderr
 
-    def cqlsh(statements):
-        return subprocess.run([program('cqlsh'), node.directory / 'cql.sock', '-e', statements],
-                              capture_output=True, text=True, timeout=60,
-                              env={**os.environ, 'HOME': str(node.directory)}).stderr
+
+def test_the_examples_of_the_cql_reference(cqlsh):
+    page = (MANUAL / 'cql-reference.md').read_text()
+    schema, *examples = re.findall(r'^```cql\n(.*?)^```', page, re.M | re.S)
+    assert len(examples) > 40
+    reset = 'DROP KEYSPACE IF EXISTS shop; DROP ROLE IF EXISTS reports; DROP ROLE IF EXISTS app;'
+    for example in examples:
+        assert cqlsh(f'{reset}\n{schema}{example}') == '', example
+
+
+def test_the_examples_of_cassandra_6(cqlsh):
+    examples = re.findall(r'^```cql\n(.*?)^```', (MANUAL / 'cql6.md').read_text(), re.M | re.S)
+    assert len(examples) > 2
+    assert cqlsh("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+                 "'replication_factor': 1}; USE k;" + ''.join(examples)) == ''
+
+
+def test_what_cql_refuses_is_what_it_lists(cqlsh):
     assert cqlsh("""
         CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1};
         USE k; CREATE TABLE t (id int PRIMARY KEY, n int, name text, l list<int>);
@@ -76,7 +96,7 @@ def test_what_cql_refuses_is_what_it_lists(make_node):
         CREATE FUNCTION clock (n int) CALLED ON NULL INPUT RETURNS int LANGUAGE java
             AS 'return (int) System.nanoTime();'""") == ''
     errors = []
-    for _, statement, says in table(section('differences-from-cassandra.md', 'CQL')):
+    for _, statement, says in table(section('differences-from-cassandra.md', 'Unsupported CQL')):
         errors.append(cqlsh('USE k; ' + statement.strip('`').replace(
             '<id>', str(uuid.uuid1()))))
         assert says.strip('`') in errors[-1], statement
@@ -109,12 +129,35 @@ def test_what_nodetool_refuses_is_what_it_lists(server):
 
 def test_the_log_says_what_troubleshooting_quotes():
     said = '\n'.join(texts('server', 'storage'))
-    rows = table(section('troubleshooting.md', 'It does not start, or does not join'))
+    rows = table(section('troubleshooting.md', 'The node does not start or does not join'))
     quotes = [quote for row in rows for quote in re.findall('`(.*?)`', row[0])]
     assert len(quotes) > 10 and [quote for quote in quotes if quote not in said] == []
 
 
 # --- Its commands --------------------------------------------------------------------------------
+
+def test_the_tutorial(make_cluster, tmp_path):
+    cluster = make_cluster({'us-east': 3, 'eu-west': 3})
+    page = (MANUAL / 'tutorial.md').read_text()
+    page = re.sub(r'127\.0(?=\.[12]\.\d)', cluster.base, page)
+    typed = ''
+    for text in blocks(page, ('cqlsh> ', '$ ')):
+        if text.startswith('cqlsh> '):
+            typed += follow_cqlsh(text, cluster, tmp_path)
+            continue
+        for command in re.findall(r'^\$ build/release/bin/(.*)', text, re.M):
+            name, *words = command.replace(' --name try', '').split()
+            if name == 'nodetool':
+                subprocess.run([program(name), *words], check=True, capture_output=True, timeout=60)
+            else:
+                getattr(cluster, words[0])(*words[1:])
+                if cluster.nodes[0] not in cluster.expected_dead:
+                    cluster.sees(cluster.nodes[0], 'geo.cities')
+    assert typed.count('SELECT') == 3
+    done = subprocess.run([sys.executable, '-c', block(page, 'from cassandra')], text=True,
+                          capture_output=True, timeout=60)
+    assert done.stdout == 'Athens\n', done.stderr
+
 
 NAMES = [f'db{n}' for n in range(1, 6)]
 SYSTEMCTL = (helenus.HERE / 'systemctl.py').read_text()
@@ -164,11 +207,11 @@ class Site:
 
     def follow(self, page, title, on=None):
         """Runs the commands of a section. Returns what the last ones said."""
-        blocks = re.findall(r'^    # on (.*)\n((?:    .*\n)+)', section(page, title), re.M)
-        assert blocks
-        for names, commands in blocks:
-            for name in on or names.split(', '):
-                said = self.run(name, textwrap.dedent(commands))
+        found = blocks(section(page, title), '# on ')
+        assert found
+        for commands in found:
+            for name in on or re.match('# on (.*)', commands)[1].split(', '):
+                said = self.run(name, commands)
         return said
 
     def states(self, name):
@@ -189,7 +232,7 @@ def site(packages, tmp_path):  # noqa: F811
             print(name, site.run(name, 'tail -n 20 /var/log/helenus 2>&1 || true'))
 
 
-THREE = 'cluster-setup.md'
+SETUP = 'cluster-setup.md'
 ORDERS = 'id,item\n1,a lamp\n'
 
 
@@ -198,14 +241,16 @@ def up(*numbers):
 
 
 def prepare(site):
-    site.follow(THREE, '1. Make the keys')
-    site.follow(THREE, "2. Write each machine's configuration")
+    site.follow(SETUP, '1. Create the keys')
+    site.follow(SETUP, "2. Write each machine's configuration")
 
 
 def use(site):
     assert site.states('db3') == up(1, 2, 3)
-    site.follow(THREE, '4. Make a keyspace and a login')
-    assert 'a lamp' in site.follow(THREE, '5. Connect')
+    site.follow(SETUP, '4. Create a keyspace and a role')
+    assert 'a lamp' in site.follow(SETUP, '5. Connect')
+    driver = block(section(SETUP, '5. Connect'), 'import ssl')
+    assert site.run('db3', f"{sys.executable} - <<'END'\n{driver}END") == 'a lamp\n'
 
 
 @pytest.mark.long
@@ -213,7 +258,7 @@ def use(site):
 @pytest.mark.unsanitized('installs the release build')
 def test_who_copies_its_commands(site):
     prepare(site)
-    site.follow(THREE, '3. Install and start')
+    site.follow(SETUP, '3. Install and start')
     use(site)
     site.run('db1', 'SSL_CERTFILE=/etc/helenus/ca.pem cqlsh db2 --ssl -u cassandra '
                     '-p $(cat /var/lib/helenus/superuser.password) -e "LIST ROLES"')
@@ -221,27 +266,30 @@ def test_who_copies_its_commands(site):
         site.run('db2', f'! SSL_CERTFILE=/etc/helenus/ca.pem {refused} -e "DESC KEYSPACES"')
 
     before = site.run('db2', 'cat /run/helenus.pid')
-    site.follow('upgrade-and-rollback.md', 'Upgrade')
+    site.follow('upgrade-and-rollback.md', 'Rolling upgrade')
     assert site.run('db2', 'cat /run/helenus.pid') != before
     assert '0.0.9' not in site.run('db3', 'dpkg-query --show helenus')
     assert site.orders('db3', 'ALL') == ORDERS
-    site.follow('backup-and-restore.md', 'Keep a backup on another machine')
+    before = site.run('db2', 'cat /run/helenus.pid')
+    site.follow('upgrade-and-rollback.md', 'Rolling restart')
+    assert site.run('db2', 'cat /run/helenus.pid') != before
+    site.follow('backup-and-restore.md', 'Copy a backup to another machine')
 
-    site.follow('adding-and-removing-nodes.md', 'Add a datacenter: its nodes')
-    site.follow(THREE, '3. Install and start', on=['db4'])
-    site.follow('adding-and-removing-nodes.md', 'Add a datacenter: its replicas')
+    site.follow('replication.md', 'Add the nodes')
+    site.follow(SETUP, '3. Install and start', on=['db4'])
+    site.follow('replication.md', 'Add replicas in the new datacenter')
     assert site.states('db1') == up(1, 2, 3, 4) and site.orders('db4', 'LOCAL_QUORUM') == ORDERS
 
     site.run('db3', 'kill -9 $(cat /run/helenus.pid)')
     site.follow('adding-and-removing-nodes.md', 'Replace a dead node')
-    site.follow(THREE, '3. Install and start', on=['db5'])
+    site.follow(SETUP, '3. Install and start', on=['db5'])
     assert site.states('db5') == up(1, 2, 4, 5) and site.orders('db5', 'ALL') == ORDERS
 
-    site.follow('adding-and-removing-nodes.md', 'Remove a node')
+    site.follow('replication.md', 'Remove a datacenter')
     assert site.states('db1') == up(1, 2, 5)
 
     site.run('db1', 'cqlsh /var/lib/helenus/cql.sock -e "DROP KEYSPACE shop"')
-    site.follow('backup-and-restore.md', 'Bring it back')
+    site.follow('backup-and-restore.md', 'Restore a cluster backup')
     assert site.orders('db5', 'ALL') == ORDERS
 
 
@@ -253,8 +301,7 @@ def test_who_copies_its_playbook(site, packages, tmp_path):  # noqa: F811
     prepare(site)
     here = shutil.copytree(site.path('db1', '/root/cluster'), tmp_path / 'cluster')
     shutil.copy(packages[1], here / 'helenus.deb')
-    playbook, command = map(textwrap.dedent, re.findall(
-        r'(?:^    .*\n)+', (MANUAL / 'ansible.md').read_text(), re.M))
+    playbook, command = blocks((MANUAL / 'ansible.md').read_text(), '')
     (here / 'helenus.yml').write_text(playbook)
     # In place of ssh, which is given the machine and the command last.
     cases = ''.join(f'{name}) first={room.first};; ' for name, room in site.machines.items())

@@ -13,9 +13,9 @@ from cassandra import InvalidRequest, Unauthorized, Unavailable
 from cassandra.protocol import ConfigurationException
 from cassandra.query import BatchStatement, BatchType
 
-import helenus
 import test_audit
 from clusters import eventually, statement
+from pages import MANUAL, block, blocks, follow_cqlsh
 from test_access import closed, connect
 
 from cqlwire import CqlError  # isort: skip (helenus puts it on the path)
@@ -23,7 +23,6 @@ from cqlwire import CqlError  # isort: skip (helenus puts it on the path)
 pytestmark = pytest.mark.sanitized
 
 FULL = "WITH transactional_mode = 'full'"
-PAGE = helenus.ROOT / 'tools/manual/transactions.md'
 
 
 def txn(body):
@@ -240,26 +239,15 @@ def test_they_can_be_turned_off(make_node):
     c.close()
 
 
-def blocks(start):
-    """The indented blocks of the manual's page that begin so."""
-    found = re.findall(r'(?m)^    \S.*\n(?:(?:    .*)?\n)*', PAGE.read_text())
-    return [re.sub(r'(?m)^    ', '', b).rstrip('\n') for b in found if b.startswith('    ' + start)]
-
-
 def follow_the_page(cluster, tmp_path):
     """cqlsh shows what the page does, and its program moves money."""
-    for block in blocks('cqlsh> '):
-        lines = block.split('\n')
-        typed = [line[7:] for line in lines if line.startswith(('cqlsh> ', '   ... '))]
-        shown = [line for line in lines if not line.startswith(('cqlsh> ', '   ... '))]
-        done = subprocess.run([helenus.binary().with_name('cqlsh'), cluster.nodes[0],
-                               str(cluster.port)], input='\n'.join(typed) + '\n', text=True,
-                              capture_output=True, timeout=60, env={'HOME': str(tmp_path)})
-        assert done.stderr == '' and done.stdout.split() == ' '.join(shown).split()
-    program = blocks('from cassandra')[0].replace("'127.0.2.1'", repr(cluster.of('eu-west')[0]))
+    page = (MANUAL / 'transactions.md').read_text()
+    for session in blocks(page, 'cqlsh> '):
+        follow_cqlsh(session, cluster, tmp_path)
+    program = block(page, 'from cassandra').replace("'127.0.2.1'", repr(cluster.of('eu-west')[0]))
     done = subprocess.run([sys.executable, '-c', program], capture_output=True, text=True,
                           timeout=60)
-    assert done.stdout.strip() == blocks('moved')[0], done.stderr
+    assert done.stdout == block(page, 'moved'), done.stderr
 
 
 def test_two_datacenters(make_cluster, tmp_path):

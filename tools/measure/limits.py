@@ -6,7 +6,7 @@ connections, 100,000 statements prepared as fast as they are answered.
     tools/measure/limits.py --part 100 --only tables        a hundredth: 200 tables
 
 Each is answered rightly, or refused with the name of its limit; else this program fails.
-tools/manual/how-large.md has the figures."""
+figures.md has the figures."""
 
 import contextlib
 import pathlib
