@@ -1,6 +1,7 @@
-/* One repair session: brings the replicas of some token ranges of one table level. A machine at the
- * node that repairs: it says which request goes to which participant, takes the answers, and ends
- * with a result. No clock, no I/O; the driver is server/repairer/repairer.h.
+/* One anti-entropy repair session: compares the Merkle trees of some token ranges of one table, and
+ * makes the replicas equal. This state machine runs on the node that coordinates the repair. It
+ * says which request goes to which participant, consumes the responses, and ends with a result. It
+ * uses no clock and no I/O; the driver is server/repairer/repairer.h.
  *
  *   PREPARE ──all──▶ SUMS ──equal──────────────────────────────▶ END ──all──▶ ended
  *   (exclusion,       │ differ: the same for their parts, down to leaves
@@ -16,19 +17,20 @@
  *                   ROWS of those from the participants that have them ──▶ merged ──▶ WRITE to those that have something else
  *                                                                                 ──▶ HEAL those that were damaged
  *
- * What one of two participants has and this node has nothing of is copied in bulk (LEAVES) before
- * the second flush.
+ * Data that one of two participants has, and of which this node has nothing, is streamed in bulk
+ * (LEAVES) before the second flush.
  *
- * A session may also compare *other* tables, by one sum each (TABLES, before its own SUMS). Those
- * that agree are repaired with it; nothing is moved of the rest, which need sessions of their own.
- * That takes no cut-off and no exclusion: equal sums are equal atoms, and what a participant leaves
- * out behind its own horizon was compared before.
+ * A session may also compare *other* tables, using one sum for each (TABLES, before its own SUMS).
+ * Tables whose sums agree count as repaired by this session. No data is moved for the rest, which
+ * need their own sessions. This comparison needs no cut-off and no exclusion: equal sums mean equal
+ * atoms, and whatever a participant omits as older than its own horizon was compared before.
  *
- * The cut-off (what both sides take for purged) is the highest horizon of all participants, said in
- * PREPARE's second round; all hold their purge at it until END. Memory is bounded by options; bytes
- * moved are throttled. A participant that fails, or is lost, ends the session as failed, with its
- * name; what was moved stays moved. A driver that stops asking leaves leases at the participants,
- * which end by themselves (replica.h). */
+ * The cut-off (up to which all sides treat tombstones as purged) is the highest horizon of all
+ * participants, and is announced in the second round of PREPARE. All participants hold their purge
+ * at the cut-off until END. Options limit the memory, and the transfer is throttled. If a
+ * participant fails or is lost, the session fails and names it; rows that were already moved
+ * remain. If the driver stops sending requests, the leases at the participants expire
+ * (replica.h). */
 #ifndef REPAIR_SESSION_H
 #define REPAIR_SESSION_H
 

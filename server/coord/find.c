@@ -1,10 +1,11 @@
-/* A search in an index where several replicas are asked.
+/* A secondary index query that asks several replicas.
  *
- * What one replica found may be out of date, and what another one has in its place was not found
- * there. So a chunk takes two rounds. First each replica names the rows that it finds; together
- * these are all that can match, as the newest value of a cell is one of theirs. Then these rows are
- * read as any others are: with tombstones, merged, and mended. A row that is gone, or has another
- * value by now, falls out when the whole WHERE is checked. */
+ * A row that one replica found may be out of date, while the newer version on another replica does
+ * not match and was not found there. A chunk therefore takes two rounds. First, each replica lists
+ * the rows that it finds. Together these are all rows that can match, because one of the replicas
+ * has the newest value of each cell. These rows are then read normally: with tombstones, merging
+ * and read repair. A row that was deleted, or now has another value, is dropped when the whole
+ * WHERE clause is checked. */
 #include "server/coord/read_priv.h"
 
 #include "cql/base/order.h"

@@ -1,4 +1,5 @@
-/* How fast each node answered lately. What other folders use of it is in replicas.h. */
+/* The dynamic snitch: tracks how fast each node has answered recently. It also provides the
+ * percentiles for speculative retry. The interface for other folders is in replicas.h. */
 #ifndef SERVER_COORD_LATENCY_H
 #define SERVER_COORD_LATENCY_H
 

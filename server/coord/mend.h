@@ -1,9 +1,9 @@
-/* Writes that give a replica what other replicas have: the repairs of a read, and of an operation
- * that is judged in rounds.
+/* Read repair writes (*mends*), which give a replica the data that other replicas have. Reads use
+ * them, and so do operations that run Paxos rounds.
  *
- * A change is never to be stored without the rows that log it (cql/data/attached.h). So where the
- * table has a log, those rows are first read from the replicas that have the change, and go with it
- * in one mutation. */
+ * A write must never be stored without its change log rows (cql/data/attached.h). If the table has
+ * a change log, those rows are therefore first read from the replicas that have the write, and are
+ * sent with it in one mutation. */
 #ifndef SERVER_COORD_MEND_H
 #define SERVER_COORD_MEND_H
 

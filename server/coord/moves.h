@@ -1,5 +1,5 @@
-/* Ranges that change their replicas (server/cluster/metadata/change.h): what their mover and the
- * driver of a change ask about them. Pure functions of a view. */
+/* Pending ranges, which are ranges whose replicas are changing (server/cluster/metadata/change.h).
+ * These pure functions of a view serve the mover and the driver of a membership change. */
 #ifndef SERVER_COORD_MOVES_H
 #define SERVER_COORD_MOVES_H
 

@@ -1,11 +1,11 @@
-/* One key, or piece of the ring, of a read in a cluster: which replicas are asked, what their
- * answers mean together, who is mended.
+/* Reads one key, or one section of the ring, in a cluster: chooses the replicas, compares their
+ * digests, and performs read repair and speculative retry.
  *
- * All replicas get the same command, position and budget for a chunk, so where nothing differs
- * their digests agree, the end of the chunk included. Where something does, answers in full are
- * merged up to the least of their ends (cql/data/resolve.h). A replica that fails is replaced by
- * another while there is one; one that is slow (speculative_retry of the table) is helped by
- * another. Sources: Cassandra's AbstractReadExecutor, DigestResolver, DataResolver,
+ * All replicas get the same command, position and budget for a chunk. If their data is equal, their
+ * digests therefore agree, including the end of the chunk. Otherwise the full responses are merged
+ * up to the earliest of their end positions (cql/data/resolve.h). A replica that fails is replaced
+ * as long as another is available. If a replica is slow (by the table's speculative_retry), another
+ * is asked as well. Sources: Cassandra's AbstractReadExecutor, DigestResolver, DataResolver,
  * BlockingReadRepair. */
 #include "server/coord/read_priv.h"
 

@@ -1,14 +1,16 @@
-/* Bounds the work that a coordinator lets an overloaded shard owe it. To refuse a read costs the
- * replica nearly as much as to serve a small one, and wastes what other replicas do for the same
- * request: so reads are refused here, before anything is sent.
+/* Backpressure and load shedding on the coordinator: limits the work that is outstanding at an
+ * overloaded shard. Refusing a read costs the replica nearly as much as serving a small one, and
+ * wastes the work of other replicas on the same request. Reads are therefore refused here, before
+ * anything is sent.
  *
- * There is no window until an answer has a mark (shard/gate.h), and none once it has neither seen a
- * mark nor refused a read for 0.4 s. Its limit is of work, not of reads: each counts for what
- * reads of its table have cost lately. A limit's worth of marked answers shrinks it by a fifth, as
- * many without a mark widen it by a fifth, and what the shard refuses comes off in full. Reads of
- * ranges ask all shards of a node, and have one window for the node.
+ * A window is created when a response has a mark (shard/gate.h). It is removed once it has neither
+ * seen a mark nor refused a read for 0.4 s. It limits work, not the number of reads: each read
+ * counts with the recent cost of reads of its table. Marked responses that add up to the limit
+ * shrink the limit by a fifth, and the same amount of unmarked responses widens it by a fifth. Work
+ * that the shard refuses is subtracted in full. Range reads ask all shards of a node, and have one
+ * window for the whole node.
  *
- * Each shard has its own, in its coord_env. Pure. */
+ * Each shard has its own windows, in its coord_env. Pure. */
 #ifndef SERVER_COORD_WINDOW_H
 #define SERVER_COORD_WINDOW_H
 

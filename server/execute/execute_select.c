@@ -1,4 +1,4 @@
-/* SELECT, from compiled statement to answer: its checks, its read, and the memory of its result. */
+/* Runs a compiled SELECT: its checks, its read, paging, and the memory of its result. */
 #include "server/coord/outcome.h"
 #include "server/execute/checks.h"
 #include "server/execute/report.h"

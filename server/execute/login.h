@@ -1,5 +1,5 @@
-/* How a node checks its clients: passwords and permissions. A node that asks nobody for a password
- * takes its clients for ROLE_NOBODY. */
+/* Authentication and authorization: how a node checks the passwords and permissions of its clients.
+ * A node that does not require passwords treats its clients as ROLE_NOBODY. */
 #ifndef SERVER_EXECUTE_LOGIN_H
 #define SERVER_EXECUTE_LOGIN_H
 

@@ -1,4 +1,5 @@
-/* The part of a shard that serves conditional updates (VERB_CAS) of the partitions that it owns. */
+/* Lightweight transactions (LWT): the part of a shard that serves conditional updates (VERB_CAS) of
+ * the partitions that the shard owns. It uses Paxos if a partition has several replicas. */
 #ifndef SERVER_PAXOS_OPERATIONS_H
 #define SERVER_PAXOS_OPERATIONS_H
 

@@ -1,5 +1,6 @@
-/* One operation on a partition with several replicas, as the machine that leads it through rounds.
- * Pure: it is told what voters answer, and says what to ask of them.
+/* The Paxos state machine that leads one operation, such as a lightweight transaction (LWT), on a
+ * partition with several replicas. Pure: it receives the responses of the voters, and says what to
+ * ask them next.
  *
  *   look ──────────────┐ nothing is open
  *     │ something is   ├──────────────────────────────→ done
@@ -8,15 +9,16 @@
  *     ▲  │         │
  *     └──┴─────────┘ refused, or too few answered: again, a little later, with a higher ballot
  *
- * An operation is judged on the rows of a majority that has promised to accept nothing older. Where
- * a proposal is unfinished there it is taken along, as if it had been decided just before. Where
- * one may be unfinished elsewhere, which an open promise says, a majority must accept something
- * newer before anybody is answered: so what was not there once does not come later. That is not
- * needed where all voters answer, none has accepted anything, and all refuse by now whatever was
- * promised. Nothing is written then: a partition that never had an update leaves no votes.
+ * An operation is evaluated on the rows of a majority that has promised to accept nothing older. If
+ * that majority has an unfinished proposal, the new proposal includes it, as if it had been decided
+ * just before. An open promise indicates that another voter may have an unfinished proposal. A
+ * majority must then accept something newer before any client is answered, so that an update that
+ * was reported absent cannot appear later. This is unnecessary if all voters answer, none has
+ * accepted anything, and all now refuse the ballots that were promised. Nothing is written in that
+ * case, so a partition that never had an update stores no votes.
  *
- * The intent of a transaction is neither taken along nor decided here: it ends the attempt, and
- * whoever calls has it finished (joint.h). */
+ * The intent of a transaction is neither included nor decided here. It ends the attempt, and the
+ * caller has that transaction finished (joint.h). */
 #ifndef SERVER_PAXOS_ROUND_H
 #define SERVER_PAXOS_ROUND_H
 

@@ -1,11 +1,13 @@
-/* The part of a node in a change of membership (server/cluster/metadata/change.h), on its shard 0:
- * it copies the ranges that this node gains, makes them equal among old and new replicas once both
- * count, and tells control how far it is, which says so to all (GOSSIP_MOVES).
+/* Streaming for bootstrap, decommission and other membership changes
+ * (server/cluster/metadata/change.h). This part runs on shard 0. It copies the ranges that this
+ * node gains, and repairs them among the old and new replicas once both sets count. It reports its
+ * progress to control, which announces it to all nodes (GOSSIP_MOVES).
  *
  *   COPY ─▶ passes over all keyspaces, until one is short ─▶ done ┐
  *   BOTH ─▶ each keyspace once ─▶ done                            ├─▶ idle until the next step
  *
- * What it does are repairs of its own (repairer.h), so a restart copies only what is missing. */
+ * The mover does all this by starting repairs (repairer.h), so after a restart it copies only what
+ * is missing. */
 #ifndef SERVER_REPAIRER_MOVER_H
 #define SERVER_REPAIRER_MOVER_H
 

@@ -1,13 +1,14 @@
-/* What a session may begin, and when: memory of its shard and its node, answers that it does not
- * read, requests under way.
+/* Backpressure on clients: decides when a session may start a request. This depends on the memory
+ * of its shard and node, on responses that the client has not read, and on its requests in flight.
  *
- * What may not begin yet waits in the session's input, whose socket is read a little further only:
- * so clients are slowed down, as by Cassandra, and not refused. Sessions that wait for memory stand
- * in line, one request at a time. What has waited for request_timeout is refused with OVERLOADED;
- * who asked for it in STARTUP (THROW_ON_OVERLOAD) is told at once.
+ * A request that may not start yet waits in the session's input, and only a little more is read
+ * from the socket. Clients are therefore slowed down, as in Cassandra, instead of being refused.
+ * Sessions that wait for memory form a queue, and start one request at a time. A request that has
+ * waited for request_timeout is refused with OVERLOADED. A client that sent THROW_ON_OVERLOAD in
+ * STARTUP gets that error immediately.
  *
- * A message that comes in parts gets its memory when its header is seen: so no number of half
- * messages can take what each of them needs to become whole. */
+ * A message that arrives in parts is given its memory when its header is seen. Incomplete messages
+ * can therefore never use up the memory that each of them needs to become complete. */
 #include "server/execute/rates.h"
 #include "server/session/session_priv.h"
 

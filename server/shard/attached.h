@@ -1,9 +1,11 @@
-/* What a replica does with the rows of a log that come attached to a change (cql/data/attached.h).
+/* Change data capture on a replica: handles the change log rows that are attached to a write
+ * (cql/data/attached.h).
  *
- * Nearly always their stream has the replicas and the shard of the change, and the store applies
- * both as one. Where it has not, as the ring has changed since its generation began, the replica
- * keeps them as a logged batch, in the same record of the commit log: so whoever has the change has
- * its rows in the log, or owes them to their replicas until these have them. */
+ * Their stream nearly always has the same replicas and shard as the write, and the store then
+ * applies both atomically. This may not hold if the ring has changed since the stream's generation
+ * began. In that case the replica keeps the rows as a logged batch, in the same commit log record.
+ * A node that has the write therefore either has its rows in the change log, or keeps them until
+ * their replicas have them. */
 #ifndef SERVER_SHARD_ATTACHED_H
 #define SERVER_SHARD_ATTACHED_H
 

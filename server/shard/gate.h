@@ -1,15 +1,17 @@
-/* The reads of a shard that is behind: in which order they are served, and which are not.
+/* Load shedding on a replica: decides in which order a shard that cannot keep up serves its reads,
+ * and which reads it refuses.
  *
- * A shard that keeps up serves each read as it comes, and the gate costs it a comparison. Otherwise
- * reads stand in line here, so that writes, answers and the other shards of the thread go past
- * them, and each is judged when its turn comes. The gate bounds how long reads wait, not how many.
+ * A shard that keeps up serves each read on arrival, and the gate costs it one comparison.
+ * Otherwise reads are queued here, so that writes, replies and the thread's other shards can
+ * overtake them. Each read is examined when it reaches the head of the queue. The gate limits how
+ * long reads wait, not how many wait.
  *
- * The target is a fifth of the time that reads have, or four times their mean work if that is more.
- * The shard is *over* once even the shortest wait of an interval was longer than that (CoDel:
- * Nichols and Jacobson, 2012). Then a read that has waited beyond the target is marked, so that its
- * coordinator sends fewer (coord/window.h), and one that has waited half as long again is refused.
- * A read with a longer time limit of its own has a longer target. What goes on with a request that
- * has begun is never refused, and goes first: else the work so far would be lost.
+ * The target is a fifth of the read timeout, or four times the mean work of a read if that is more.
+ * The shard is *over* once even the shortest wait in an interval exceeds the target (CoDel: Nichols
+ * and Jacobson, 2012). A read that has waited longer than the target is then marked, so that its
+ * coordinator sends fewer (coord/window.h). A read that has waited one and a half times the target
+ * is refused. A read with a longer timeout of its own has a longer target. A read that continues a
+ * request in progress goes first and is never refused, so that the earlier work is not wasted.
  *
  * Pure. Thread: the shard's. */
 #ifndef SERVER_SHARD_GATE_H

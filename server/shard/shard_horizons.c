@@ -1,4 +1,4 @@
-/* What a shard may purge: the records of repairs, and the horizons that follow from them. */
+/* Decides which tombstones a shard may purge, by deriving horizons from the records of repairs. */
 #include "cql/schema/rounds.h"
 #include "repair/record.h"
 #include "server/cluster/features.h"

@@ -1,5 +1,5 @@
-/* The jobs that write a shard's file in turn: flushes and purge walks. A drain ends with a
- * flush. */
+/* Schedules the jobs that take turns writing a shard's data file: memtable flushes and background
+ * purges. A drain ends with a flush. */
 #include "server/shard/shard_priv.h"
 
 #include <stdlib.h>

@@ -1,6 +1,7 @@
-/* Tables that are not stored but made: system.*, system_schema.*, system_virtual_schema.*,
- * system_views.*. Their rows are put in a memtable when first read after a change, and read from it
- * like any table's, so WHERE, slices, paging and functions all work. */
+/* Virtual tables (*made tables*), whose rows are computed instead of stored: system.*,
+ * system_schema.*, system_virtual_schema.*, system_views.*. The rows are put into a memtable on the
+ * first read after a change, and are read from it like those of any other table. WHERE, slices,
+ * paging and functions therefore all work. */
 #ifndef SERVER_VIEWS_VTABLES_H
 #define SERVER_VIEWS_VTABLES_H
 

@@ -1,15 +1,15 @@
-/* Whether a node is alive, judged by when its heartbeats arrive: the phi-accrual detector
- * (Hayashibara et al. 2004) as Cassandra has it, with the exponential distribution. phi = log10(e)
- * × silence ÷ mean of the last 1,000 intervals; 8 says that such a silence comes about by chance
- * once in 10^8. Intervals above a maximum are outages, not arrivals, and are not recorded, else
- * each outage would make the next one be noticed later.
+/* The failure detector: decides from the arrival times of a node's heartbeats whether it is alive.
+ * This is the phi-accrual detector (Hayashibara et al. 2004) as in Cassandra, with the exponential
+ * distribution. phi = log10(e) × silence ÷ mean of the last 1,000 intervals. A phi of 8 means that
+ * such a silence occurs by chance once in 10^8. Intervals above a maximum count as outages and are
+ * not recorded, because each outage would otherwise delay the detection of the next one.
  *
- * Two things are added. No mean is shorter than the interval at which heartbeats are made, as a
- * burst of delayed ones would else make a detector that convicts everybody. And a silence of a
- * given length convicts whatever phi says, so that there is an upper bound.
+ * Helenus adds two rules. The mean is never shorter than the interval at which heartbeats are
+ * generated, because a burst of delayed heartbeats would otherwise make the detector convict every
+ * node. Also, a silence of a given length convicts regardless of phi, which sets an upper bound.
  *
- * When this process was itself stopped (no look for much longer than the interval) nobody is
- * convicted for a while: all were silent only here. */
+ * If this process was itself paused (no check for much longer than the interval), no node is
+ * convicted for a while, because the silence was only local. */
 #ifndef SERVER_CLUSTER_GOSSIP_FAILURE_DETECTOR_H
 #define SERVER_CLUSTER_GOSSIP_FAILURE_DETECTOR_H
 

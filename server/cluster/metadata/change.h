@@ -1,24 +1,25 @@
-/* Changes of membership while the cluster holds data: nodes that join, leave, are removed as they
- * are dead, or take the place of a dead one; and keyspaces that get another replication. They wait
- * in a queue that is part of the metadata log's state, and all that can begin are carried out
- * together, as one *plan*:
+/* Membership changes while the cluster holds data: bootstrap, decommission, and the removal or
+ * replacement of a dead node. Changes to the replication of a keyspace are handled in the same way.
+ * Changes wait in a queue that is part of the metadata log's state. All changes that can start are
+ * carried out together, as one *plan*:
  *
  *     waiting ──COPY──▶ copying ──BOTH──▶ both sets count ──DONE──▶ members
  *                          ▲─────COPY──────────┘
  *
- * COPY   The replicas that gain ranges fetch what they lack. Clients' requests do not know them.
- * BOTH   Each read and write satisfies its level among the replicas before the plan and among those
- *        after it. Meanwhile all of them are made equal once.
- * COPY   again: a node that this needs is down. What was copied stays.
- * DONE   The replicas after the plan are the replicas.
+ * COPY   Streaming: replicas that gain ranges fetch what they lack. Clients do not use them yet.
+ * BOTH   Pending ranges: each read and write satisfies its consistency level among the old replicas
+ *        and among the new ones. Meanwhile one repair makes all of them equal.
+ * COPY   again, if a node that this repair needs is down. Data that was copied is kept.
+ * DONE   The new replicas replace the old ones.
  *
- * A member that has been down for long, and is to gain ranges, is *passed over*: the plan goes on
- * without it, and it is no replica of those ranges yet (owed.h). A change of its own, CATCH_UP,
- * waits until it is back and has it gain them as anybody does. One that is to give up ranges is
- * passed over after a longer time; it gives them up unasked.
+ * A member that is to gain ranges, but has been down for a long time, is skipped (*passed over*).
+ * The plan continues without it, and it is not yet a replica of those ranges (owed.h). A separate
+ * change, CATCH_UP, waits until the member is back and then gives it the ranges in the usual way. A
+ * member that is to give up ranges is skipped after a longer time, and loses them without taking
+ * part.
  *
- * Pure functions of the queue: what an entry of the log makes of it, and who owns tokens. What a
- * step waits for is decided in server/control/control_moves.c. */
+ * These are pure functions of the queue: how an entry of the metadata log changes it, and which
+ * nodes own tokens. server/control/control_moves.c decides what each step waits for. */
 #ifndef SERVER_CLUSTER_METADATA_CHANGE_H
 #define SERVER_CLUSTER_METADATA_CHANGE_H
 

@@ -1,10 +1,10 @@
-/* The token ring: which nodes there are, which tokens each owns, and which nodes replicate a token
- * under a keyspace's strategy.
+/* The token ring: the nodes, the tokens (vnodes) that each node owns, and the nodes that replicate
+ * a token under a keyspace's replication strategy.
  *
- * Both structs are immutable once made, so any thread may read them; who publishes them counts
- * references. Placement is Cassandra's, token by token: SimpleStrategy and NetworkTopologyStrategy
- * of org.apache.cassandra.locator (5.0), whose replicas for the same rings are recorded in
- * tests/unit/cluster. */
+ * Both structs are immutable once built, so any thread may read them. The code that publishes them
+ * counts references. Placement matches Cassandra's for every token: SimpleStrategy and
+ * NetworkTopologyStrategy of org.apache.cassandra.locator (5.0). Cassandra's replicas for the same
+ * rings are recorded in tests/unit/cluster. */
 #ifndef SERVER_CLUSTER_RING_RING_H
 #define SERVER_CLUSTER_RING_RING_H
 
