@@ -1,6 +1,6 @@
-/* Masked columns: MASKED WITH compiled, and applied where a column is shown to somebody who may not
- * see its values. What a WHERE, an ORDER BY, a GROUP BY, WRITETIME or TTL goes by stays the value
- * itself. */
+/* Dynamic data masking: compiles MASKED WITH, and applies the mask when a column is returned to a
+ * user who may not see its values. WHERE, ORDER BY, GROUP BY, WRITETIME and TTL use the unmasked
+ * value. */
 #ifndef CQL_PLAN_MASK_H
 #define CQL_PLAN_MASK_H
 

@@ -1,5 +1,6 @@
-/* A compiled statement: what PREPARE keeps and EXECUTE binds. AST + schema → statement (once);
- * statement + values → read commands, mutations or a schema change (each execution).
+/* A compiled statement. A prepared statement is one that PREPARE keeps and EXECUTE binds.
+ * AST + schema → statement (once); statement + values → read commands, mutations or a schema change
+ * (each execution).
  *
  * Life of one request: cql_parse() → statement_compile() → by kind:
  *   SELECT    select_begin() → read command → (server reads chunks) → select_consume() until it
@@ -9,7 +10,7 @@
  *   TRANSACTION, and those of them that need rounds   cas_begin() → transaction_judge()
  *   DDL, TRUNCATE   ddl.h → new schema + event;  DESCRIBE: describe.h → rows;  USE: the keyspace
  *   about roles     access_change.h → new roles, or rows
- * What its user must be permitted says needs.h.
+ * needs.h determines which permissions a statement requires.
  * Compiled statements are immutable, own their memory and hold a reference to the schema they were
  * compiled against; a session compiles again when that schema is no longer current. Threads: any
  * may hold and use one (the count is atomic). */

@@ -1,9 +1,9 @@
-/* Tables WITH cdc = {'enabled': true}, and their logs, in ScyllaDB's layout: each write to such a
- * *base* table adds rows to the table <name>_scylla_cdc_log, which is an ordinary one but for its
- * partition key (cql/data/streams.h).
+/* Change data capture (CDC): tables WITH cdc = {'enabled': true}, and their change logs, in
+ * ScyllaDB's layout. Each write to such a *base* table adds rows to <name>_scylla_cdc_log, which is
+ * an ordinary table except for its partition key (cql/data/streams.h).
  *
- * Who writes a log needs none of its columns: its id follows from the base table's, and so do the
- * ids of its columns. */
+ * Code that writes a change log does not need its schema: the ids of the table and of its columns
+ * are derived from those of the base table. */
 #ifndef CQL_SCHEMA_CDC_H
 #define CQL_SCHEMA_CDC_H
 

@@ -1,4 +1,4 @@
-/* The compressors, LZ4 and Zstd, and their dictionaries: bytes in, bytes out. Pure. */
+/* LZ4 and Zstd compression, with or without a compression dictionary. The functions are pure. */
 #ifndef STORAGE_BLOCKS_PACKING_H
 #define STORAGE_BLOCKS_PACKING_H
 

@@ -1,5 +1,5 @@
-/* What a shard keeps of its indexes: entries (cql/data/terms.h), the rows of a hidden table for
- * each index.
+/* How a shard stores its secondary indexes (including SAI and SASI) and materialized views: as
+ * entries (cql/data/terms.h), which are the rows of one hidden table for each index.
  *
  * In the level the entries are exactly what the stored rows have: whoever changes a row there
  * changes its entries in the same transaction. A memtable has an entry for each value that was

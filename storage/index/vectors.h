@@ -1,4 +1,5 @@
-/* The vectors of an index as a search goes over them (near.c): short codes, side by side in memory.
+/* Vector search (near.c) scans the vectors of an index in the form defined here: as short quantized
+ * codes, stored contiguously in memory.
  *
  * The rows of a table stand in the order of their keys (entry_put_rest()). A stretch of them is
  * *known* when a search has read it: then the codes of all its vectors are here, and those of all

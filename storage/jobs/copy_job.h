@@ -1,5 +1,5 @@
-/* Jobs that read a shard's whole level once: one rewrites its file without free pages (nodetool
- * compact), the other copies a table out of it for a snapshot.
+/* Two jobs that read a shard's whole level once. Compaction (nodetool compact) rewrites the data
+ * file without its free pages. The other job copies a table out of the file for a snapshot.
  *
  * Both begin and end on the shard's thread and are stepped on any one thread. Flushes and
  * other jobs go on meanwhile, and the copy follows what they write: it is of the moment at which it

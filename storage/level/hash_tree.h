@@ -1,6 +1,6 @@
-/* The stored hash trees of a shard, and the writer by which flush and purge keep them current in
- * their own transactions. For each table and leaf of the token space there is one record with the
- * sums of its atoms' hashes (cql/data/atom_hash.h). FORMAT.md specifies the bytes.
+/* The stored Merkle trees (hash trees) of a shard, and the writer with which flush and purge keep
+ * them current in their own transactions. For each table and leaf of the token space there is one
+ * record with the sums of its atoms' hashes (cql/data/atom_hash.h). FORMAT.md specifies the bytes.
  *
  * The table's record (struct level_table) says with which width of buckets its tree was made, and
  * how many leaves, from the first one on, are there: all, or fewer while it is being built. A leaf

@@ -1,4 +1,5 @@
-/* The node's one commit log: segments of records of all shards, written by one thread.
+/* The commit log, which is the node's only write-ahead log. Its segments hold the records of all
+ * shards, and one thread writes them.
  *
  * A record is a shard's mutation with its sequence number and a checksum; FORMAT.md specifies the
  * bytes. Segments are allocated before they are written, so that a sync writes no metadata. A

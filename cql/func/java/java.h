@@ -1,6 +1,6 @@
-/* The Java of function bodies, without a JVM: compiled to a typed tree, which is walked. A body
- * reaches nothing but its arguments, and ends within the limits below whatever it is. Pure.
- * Threads: any; a program is immutable. */
+/* Runs user-defined functions (UDFs) written in Java, without a JVM: a body is compiled to a typed
+ * tree, which is interpreted. A body can access only its arguments, and always terminates within
+ * the limits below. The code is pure. A program is immutable, and any thread may run it. */
 #ifndef CQL_FUNC_JAVA_JAVA_H
 #define CQL_FUNC_JAVA_JAVA_H
 

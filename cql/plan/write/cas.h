@@ -1,7 +1,8 @@
-/* Executes what is judged in rounds, such as INSERT, UPDATE, DELETE and BATCH that have an IF: says
- * what must be read, judges the conditions on that, and gives the mutation, or the rows by which
- * they failed. Here is all that it takes where there is one partition; transaction.h has the rest.
- * Pure: whoever reads and writes sees to it that nothing comes between. */
+/* Executes statements that need Paxos rounds, such as a lightweight transaction (LWT): an INSERT,
+ * UPDATE, DELETE or BATCH with IF. It says what must be read, evaluates the conditions on the
+ * result, and returns the mutation, or the rows that made the conditions fail. This header suffices
+ * for one partition; transaction.h has the rest. The code is pure: the caller must ensure that no
+ * other write comes between its read and its write. */
 #ifndef CQL_PLAN_WRITE_CAS_H
 #define CQL_PLAN_WRITE_CAS_H
 
