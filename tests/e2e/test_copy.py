@@ -251,8 +251,8 @@ PLAIN = 'a,b,c\n1,Ada,"She said ""yes"""\n2,Zoë,C:\\temp\n3,Grace,"two\nlines"\
     ('plain', PLAIN.encode(), ''),
     ('mark', b'\xef\xbb\xbf' + PLAIN.encode(), ''),
     ('crlf', PLAIN.replace('\n', '\r\n').replace('two\r\n', 'two\n').encode(), ''),
-    ('utf16', PLAIN.encode('utf-16'), "'x.csv' is in UTF-16"),
-    ('utf16be', b'\xfe\xff' + PLAIN.encode('utf-16-be'), "'x.csv' is in UTF-16"),
+    ('utf16', PLAIN.encode('utf-16'), "'x.csv' is encoded in UTF-16"),
+    ('utf16be', b'\xfe\xff' + PLAIN.encode('utf-16-be'), "'x.csv' is encoded in UTF-16"),
     ('blank lines', ('\n' + PLAIN.replace('2,Zoë', '\n   \n,,\n2,Zoë') + '\n\n').encode(), ''),
     ('trailing delimiters', re.sub(r'([cp"])\n|(?<=Ann,)\n', r'\1,\n', PLAIN).encode(), ''),
     ('every field in quotes', b'"a","b","c"\n"1","Ada","She said '

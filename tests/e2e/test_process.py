@@ -73,7 +73,7 @@ BAD_YAML = {
     'not YAML': ('cluster_name: x\n  bad: [indent\n', None, ()),
     'twice': ('cluster_name: a\ncluster_name: b\n', 2, ('cluster_name',)),
     'encryption': ('transparent_data_encryption_options:\n  enabled: true\n', 2,
-                   ('transparent_data_encryption_options.enabled', 'not encrypted')),
+                   ('transparent_data_encryption_options.enabled', 'at rest is not supported')),
     'audit': ('audit_logging_options:\n  enabled: perhaps\n', 2,
               ('audit_logging_options.enabled', 'perhaps')),
 }

@@ -301,7 +301,7 @@ def test_only_superusers_import(make_node, tmp_path):
     clusters.eventually(lambda: any('|ks:ks|scope:t|operation:IMPORT ks.t\n' in path.read_text()
                                     for path in node.directory.glob('audit/*')))
     # Requests that helenus-migrate would not send are refused, and the connection goes on.
-    for keyspace, table, piece, text in (('system', 'local', b'', "is a system table"),
+    for keyspace, table, piece, text in (('system', 'local', b'', "cluster's own table"),
                                          ('k' * 60000, 't' * 60000, b'', 'table kkk'),
                                          ('ks', 't', b'\x09', 'does not know'),
                                          ('ks', 't', b'\1\0\1\0\0', 'list of columns is damaged')):
