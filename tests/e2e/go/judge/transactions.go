@@ -41,21 +41,37 @@ type answer4 struct {
 	read    lists
 }
 
-var listsModel = porcupine.Model{
-	Init: func() interface{} { return lists{} },
-	Step: func(s, in, out interface{}) (bool, interface{}) {
-		now, i, o := s.(lists), in.(step4), out.(answer4)
-		for k := range now {
-			if i.reads>>k&1 == 1 && !o.unknown && o.read[k] != now[k] {
-				return false, now
-			}
-			if i.appends>>k&1 == 1 {
-				now[k] = appended(now[k], i.number)
-			}
+// The model of a group whose lists were read as `last` after all other operations. Lists only grow,
+// so every earlier state is a prefix of that. Porcupine would find this out by itself, but only
+// after it has tried every order of the appends with an unknown outcome, which can take hours.
+func listsModel(last [listsOfGroup][]int) porcupine.Model {
+	var isPrefix [listsOfGroup]map[uint64]bool
+	for k, list := range last {
+		isPrefix[k] = map[uint64]bool{}
+		hash := uint64(0)
+		for _, number := range list {
+			hash = appended(hash, number)
+			isPrefix[k][hash] = true
 		}
-		return true, now
-	},
-	DescribeOperation: func(in, out interface{}) string { return fmt.Sprintf("%+v → %x", in, out) },
+	}
+	return porcupine.Model{
+		Init: func() interface{} { return lists{} },
+		Step: func(s, in, out interface{}) (bool, interface{}) {
+			now, i, o := s.(lists), in.(step4), out.(answer4)
+			for k := range now {
+				if i.reads>>k&1 == 1 && !o.unknown && o.read[k] != now[k] {
+					return false, now
+				}
+				if i.appends>>k&1 == 1 {
+					if now[k] = appended(now[k], i.number); !isPrefix[k][now[k]] {
+						return false, now
+					}
+				}
+			}
+			return true, now
+		},
+		DescribeOperation: func(in, out interface{}) string { return fmt.Sprintf("%+v → %x", in, out) },
+	}
 }
 
 // The texts of a step, and their values.
@@ -164,24 +180,25 @@ func (c *client) take(s *gocql.Session, i step4, isTorn bool) (read [listsOfGrou
 }
 
 // Reads a group for the last time. What is unknown, and is not there, may have its place behind all
-// others, and is left out.
-func (c *client) closeGroup(group int, history []porcupine.Operation, until time.Time) []porcupine.Operation {
-	there := map[int]bool{}
+// others, and is left out. Returns the model and the history to check.
+func (c *client) closeGroup(group int, history []porcupine.Operation, until time.Time) (porcupine.Model, []porcupine.Operation) {
+	var last [listsOfGroup][]int
 	for c.history = nil; len(c.history) == 0; {
 		if time.Now().After(until) {
 			fmt.Println("in the end nobody reads group", group)
 			os.Exit(1)
 		}
 		if s := c.session(); s != nil {
-			read, _ := c.take(s, step4{group: group, reads: 1<<listsOfGroup - 1, isTransaction: true}, false)
-			for _, list := range read {
-				for _, number := range list {
-					there[number] = true
-				}
-			}
+			last, _ = c.take(s, step4{group: group, reads: 1<<listsOfGroup - 1, isTransaction: true}, false)
 		}
 		if len(c.history) == 0 {
 			time.Sleep(10 * time.Millisecond)
+		}
+	}
+	there := map[int]bool{}
+	for _, list := range last {
+		for _, number := range list {
+			there[number] = true
 		}
 	}
 	for _, o := range history {
@@ -189,7 +206,7 @@ func (c *client) closeGroup(group int, history []porcupine.Operation, until time
 			c.history = append(c.history, o)
 		}
 	}
-	return c.history
+	return listsModel(last), c.history
 }
 
 func judgeTransactions(clients []*client, limit time.Duration, isTorn bool) {
@@ -229,11 +246,11 @@ func judgeTransactions(clients []*client, limit time.Duration, isTorn bool) {
 			if group%len(clients) != c.number {
 				continue
 			}
-			history = c.closeGroup(group, history, until)
-			if verdict := porcupine.CheckOperationsTimeout(listsModel, history, timeOfKey); verdict != porcupine.Ok &&
+			model, history := c.closeGroup(group, history, until)
+			if verdict := porcupine.CheckOperationsTimeout(model, history, timeOfKey); verdict != porcupine.Ok &&
 				atomic.AddInt64(&wrong, 1) == 1 {
 				fmt.Printf("group %d: no order fits all answers: %v\n", group, verdict)
-				show(listsModel, fmt.Sprint("group-", group), history)
+				show(model, fmt.Sprint("group-", group), history)
 			}
 		}
 	})
