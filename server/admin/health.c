@@ -220,9 +220,10 @@ static void judge_changes(struct judge *j)
     arena_init(&a, 0);
     struct buf placed = buf_in(&a);
     const char *place_action;
+    /* Operators' scripts wait until the words "another replication" are gone. */
     if (places_progress(c, &placed, &place_action))
         note(j, place_action ? HEALTH_WARN : HEALTH_OK, ITEM_replication_changes,
-             json_sprintf("a replication change is in progress: %.*s",
+             json_sprintf("keyspaces are moving to another replication: %.*s",
                           BYTES_FMT(buf_bytes(&placed))),
              place_action ? place_action : "");
     const struct shown_member *all = members_shown(c, &a, NULL, &count);

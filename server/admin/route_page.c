@@ -66,20 +66,28 @@ static json_t *told_json(const struct control *c, const struct member *m)
                      troubles_json(c, &m->host_id));
 }
 
-/* Appends the effective ownership of each member in ks, in the order of members_json(). */
-static void add_ownership(struct admin_request *r, const struct keyspace *ks, json_t *list)
+/* Returns the effective ownership of each member in ks, in percent and in the order of
+ * members_shown(). Returns NULL if ks is NULL or has no placement. */
+static json_t *owns_json(struct admin_request *r, const struct keyspace *ks)
 {
     const struct control *c = r->admin->control;
     const struct view_keyspace *placed = ks ? view_keyspace(c->view, ks->name) : NULL;
     if (placed == NULL || placed->placement == NULL)
-        return;
+        return NULL;
     uint32_t count;
     const struct shown_member *all = members_shown(c, &r->arena, placed->placement, &count);
     json_t *owns = json_array();
     for (uint32_t i = 0; i < count; i++)
         json_array_append_new(owns, all[i].owns < 0 ? json_null() : json_real(100 * all[i].owns));
-    json_array_append_new(list,
-                          json_pack("{s:o,s:o}", "keyspace", json_of(ks->name), "owns", owns));
+    return owns;
+}
+
+static void add_ownership(struct admin_request *r, const struct keyspace *ks, json_t *list)
+{
+    json_t *owns = owns_json(r, ks);
+    if (owns)
+        json_array_append_new(list,
+                              json_pack("{s:o,s:o}", "keyspace", json_of(ks->name), "owns", owns));
 }
 
 /* One entry for each distinct replication among the user keyspaces. Without any, the entry is that
@@ -109,14 +117,17 @@ static json_t *ownership_json(struct admin_request *r)
 static json_t *members_json(struct admin_request *r)
 {
     const struct control *c = r->admin->control;
-    json_t *list = json_array();
+    const char *note;
+    json_t *list = json_array(), *owns = owns_json(r, common_keyspace(c->view->schema, &note));
     uint32_t count;
     const struct shown_member *all = members_shown(c, &r->arena, NULL, &count);
     for (uint32_t i = 0; i < count; i++) {
         json_t *o = member_json(r->admin, &all[i]);
         json_object_update_new(o, told_json(c, &all[i].m));
+        json_object_set(o, "owns", owns ? json_array_get(owns, i) : json_null());
         json_array_append_new(list, o);
     }
+    json_decref(owns);
     return list;
 }
 
@@ -175,7 +186,7 @@ static void overview_answer(struct admin_request *r)
 }
 
 /* What the page shows: "members": [{"host_id", "address", "dc", "rack", "up", "self", "down_s",
- * "share": percent of the tokens,
+ * "share": percent of the tokens, "owns": percent as in `nodetool status`, or null,
  * "clock_behind_s", "tokens", "schema_agrees", "troubles": {name: cause}, "state": "NORMAL",
  * "JOINING" or "LEAVING", "progress": how far that is, "load_bytes", "free_bytes", "vitals": see
  * hour.h; each null where there is none}], "hints": [{"host_id", "count", "more", "oldest_s"}],

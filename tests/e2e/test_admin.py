@@ -313,6 +313,8 @@ def test_ownership_is_given_for_each_replication(make_cluster):
                         f"'replication_factor': {factor}}}")
     ownership = api(address, 'overview')['ownership']
     assert sorted(round(sum(k['owns'])) for k in ownership) == [100, 200]
+    session.execute('DROP KEYSPACE one')
+    assert [m['owns'] for m in api(address, 'overview')['members']] == pytest.approx([100, 100])
 
 
 def test_slow_queries_and_clients_are_told_without_values(make_node, driver):

@@ -17,6 +17,7 @@ import pytest
 
 import helenus
 import rooms
+from clusters import eventually
 from pages import MANUAL, block, blocks, follow_cqlsh
 from test_install import build, packages  # noqa: F401
 
@@ -49,6 +50,9 @@ def texts(*folders):
 
 # Texts with "not implemented" that no statement of its own leads to, and a warning.
 GENERAL = {'%s is not implemented yet', 'The virtual table %.*s.%.*s is not implemented yet',
+           'Pull repair is not implemented yet: rows are transferred in both directions',
+           'Tracing of repairs is not implemented yet',
+           'Repair of the Paxos state alone is not implemented yet',
            "Provider functionality not implemented. Provider '%.*s' will not be loaded or invoked."}
 
 
@@ -157,6 +161,27 @@ def test_the_tutorial(make_cluster, tmp_path):
     done = subprocess.run([sys.executable, '-c', block(page, 'from cassandra')], text=True,
                           capture_output=True, timeout=60)
     assert done.stdout == 'Athens\n', done.stderr
+
+
+def test_scripts_can_wait_for_a_new_replication(make_cluster):
+    """They grep the output of nodetool health, for today's word or for that of older manuals."""
+    cluster = make_cluster({'east': 2})
+    first, second = cluster.nodes
+    session = cluster.session(first)
+    cluster.keyspace(session, 'shop', east=1)
+    session.execute('CREATE TABLE shop.orders (id int PRIMARY KEY)')
+    [word] = re.findall(r'grep -q (\w+)', section('replication.md', 'Remove a datacenter'))
+
+    def matches():
+        said = cluster.run('nodetool', first, 'health', check=False)
+        assert said.startswith('Health: ')
+        return [word in said, 'another replication' in said]
+    cluster.kill(second)
+    cluster.wire(first).query("ALTER KEYSPACE shop WITH replication = "
+                              "{'class': 'NetworkTopologyStrategy', 'east': 2}")
+    assert all(matches())
+    cluster.start(second)
+    eventually(lambda: not any(matches()), 60, 'the new replication', 0.2)
 
 
 NAMES = [f'db{n}' for n in range(1, 6)]
