@@ -309,8 +309,7 @@ err_t access_finish(struct access *a, struct fail *fail)
     bool fits = size.n <= ACCESS_BYTES_MAX;
     buf_free(&size);
     if (!fits)
-        return fail_set(fail, ERR_INVALID,
-                        "Roles and their permissions take more than the %d MiB that they may",
+        return fail_set(fail, ERR_INVALID, "Roles and their permissions exceed the limit of %d MiB",
                         ACCESS_BYTES_MAX >> 20);
     map_free(&a->by_name);
     a->by_name = (struct map){0};

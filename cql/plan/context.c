@@ -39,14 +39,14 @@ static err_t check_argument(struct compile *c, const struct ast_term *call,
 {
     struct bytes name = call->call.function.name.text;
     if (arg->kind != AST_TERM_COLUMN)
-        return fail_set(c->fail, ERR_INVALID, "%.*s() takes a column that keeps siblings, not %s",
+        return fail_set(c->fail, ERR_INVALID, "%.*s() requires a column with siblings, not %s",
                         BYTES_FMT(name), arena_cstr(c->arena, compile_text(c, arg)));
     const struct column *column = table_column(c->table, arg->column.text);
     if (column == NULL)
         return table_fail_undefined(c->table, arg->column.text, c->fail);
     if (!column->keeps_siblings)
         return fail_set(c->fail, ERR_INVALID,
-                        "%.*s() takes a column that keeps siblings, and %.*s does not: see the "
+                        "%.*s() requires a column with siblings, and %.*s has none: see the "
                         "option 'siblings' of table %.*s.%.*s",
                         BYTES_FMT(name), BYTES_FMT(column->name), BYTES_FMT(c->table->keyspace),
                         BYTES_FMT(c->table->name));
@@ -363,8 +363,7 @@ static err_t bury_named(struct modify_cells *l, const struct column *column)
     }
     return found ? OK
                  : fail_set(l->env->fail, ERR_INVALID,
-                            "The context does not say what was read of column %.*s: it takes "
-                            "context(%.*s)",
+                            "The context does not cover column %.*s: read it with context(%.*s)",
                             BYTES_FMT(column->name), BYTES_FMT(column->name));
 }
 

@@ -89,7 +89,7 @@ static err_t find_compressor(struct chunks *c, struct bytes name, struct fail *f
         return fail_set(fail, ERR_INVALID,
                         memmem(name.p, name.n, "ncrypt", 6)
                             ? "it is encrypted (%.*s), and encrypted SSTables are not read"
-                            : "its compressor %.*s is none that Cassandra ships",
+                            : "its compressor %.*s is not one of Cassandra's built-in compressors",
                         BYTES_FMT(name));
     }
     if (c->compressor->unpack == unpack_snappy && snappy_library() == NULL)
@@ -102,7 +102,7 @@ static err_t find_compressor(struct chunks *c, struct bytes name, struct fail *f
 static err_t check_chunk_bytes(const struct chunks *c, enum component which, struct fail *fail)
 {
     if (c->chunk_bytes == 0 || c->chunk_bytes > CHUNK_BYTES_MAX)
-        return fail_set(fail, ERR_CORRUPT, "%s tells of chunks of %u bytes; %d MiB is the most",
+        return fail_set(fail, ERR_CORRUPT, "%s declares chunks of %u bytes; the limit is %d MiB",
                         component_names[which], c->chunk_bytes, CHUNK_BYTES_MAX >> 20);
     return OK;
 }

@@ -226,21 +226,23 @@ static err_t convert(struct walk *w, struct bytes piece)
     struct cur c = cur_of(piece);
     struct piece_head head;
     if (t->is_system || t->is_virtual || t->is_hidden)
-        return fail_set(x->fail, ERR_INVALID, "%.*s.%.*s is the cluster's own table",
-                        BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+        return fail_set(x->fail, ERR_INVALID, "%.*s.%.*s is a system table", BYTES_FMT(t->keyspace),
+                        BYTES_FMT(t->name));
     if (!read_head(&c, &head))
         return fail_set(x->fail, ERR_INVALID,
-                        "its pieces are of a kind that this node does not know");
+                        "its data was sent in a format that this node does not support");
     TRY(layout_read(head.header, head.has_unsigned_times, x->arena, &x->layout, x->fail));
     TRY(conversion_match(x, &head));
     err_t err = take_data(w, &c);
     if (err == ERR_CORRUPT)
         return fail_set(x->fail, err,
-                        "its data is damaged, in or behind the partition of token %lld",
+                        "its data is damaged, in or after the partition of token %lld",
                         (long long)w->token.value);
     if (w->has_bad_ranges)
-        buf_printf(&x->warning, "%sranges of deleted rows do not pair: each ends at the next one",
-                   x->warning.n ? "; " : "");
+        buf_printf(
+            &x->warning,
+            "%srange tombstone markers do not pair up: each range ends where the next one starts",
+            x->warning.n ? "; " : "");
     w->out->warning = buf_bytes(&x->warning);
     return err;
 }

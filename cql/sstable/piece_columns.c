@@ -100,11 +100,13 @@ static err_t leave_out(struct conversion *x, struct bytes name, bool may)
 {
     const struct table *t = x->to->table;
     if (!may)
-        return fail_set(x->fail, ERR_INVALID,
-                        "it has the column %.*s, which %.*s.%.*s lacks: add that first",
-                        BYTES_FMT(name), BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
+        return fail_set(
+            x->fail, ERR_INVALID,
+            "it has the column %.*s, which %.*s.%.*s does not have: add the column first",
+            BYTES_FMT(name), BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
     if (x->warning.n < 1000)
-        buf_printf(&x->warning, "%s%.*s", x->warning.n ? ", " : "left out, as the table lacks it: ",
+        buf_printf(&x->warning, "%s%.*s",
+                   x->warning.n ? ", " : "skipped, because the table has no such column: ",
                    (int)(name.n < 100 ? name.n : 100), (const char *)name.p);
     return OK;
 }

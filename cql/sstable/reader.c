@@ -233,7 +233,8 @@ static err_t widen(struct sstable *s, struct fail *fail)
 {
     size_t left = s->window.n - s->at;
     if (s->window_end == s->chunks.data_bytes)
-        return fail_set(fail, ERR_CORRUPT, "its data ends within what begins at byte %llu",
+        return fail_set(fail, ERR_CORRUPT,
+                        "its data is truncated in the item that starts at byte %llu",
                         (unsigned long long)offset_of(s));
     if (left >= LAYOUT_ROW_BYTES_MAX)
         return fail_set(fail, ERR_CORRUPT, "the row at byte %llu of its data has more than %d MiB",

@@ -65,7 +65,7 @@ def test_the_option_is_described_and_stays(cql, keyspace, make_node):
     assert "\n    AND siblings = 'items'\n" in text
     cql.execute(f"ALTER TABLE {keyspace}.carts WITH siblings = 'note, items'")
     cql.execute(f"ALTER TABLE {keyspace}.carts WITH comment = 'x'")
-    with pytest.raises(Exception, match='Column note keeps siblings, and that cannot be ended'):
+    with pytest.raises(Exception, match='Column note keeps siblings, and that cannot be undone'):
         cql.execute(f"ALTER TABLE {keyspace}.carts WITH siblings = 'items'")
     for wrong in 'id', 'nosuch', 'items,,note':
         with pytest.raises(Exception, match="cannot keep siblings|has no such column"):

@@ -124,7 +124,7 @@ def test_files_that_do_not_fit_the_table(node, tmp_path):
         said = nodetool(node, 'import', 'ks', f't{i}', path.parent, status=1)
         assert f'{path}: ' in said and text in said and path.exists()
     path.parent.rename(tmp_path / 'ks/t5')
-    assert 'left out, as the table lacks it: v' in migrate(node, tmp_path / 'ks', '--leave-out')
+    assert 'the table has no such column: v' in migrate(node, tmp_path / 'ks', '--leave-out')
     assert numbers(c, 'SELECT k FROM ks.t5') == [1]
 
 
@@ -177,7 +177,7 @@ def test_backups_of_medusa(node, files, tmp_path):
     assert 'no files with the tag sunday' in migrate(node, root, '--tag', 'monday,sunday', status=1)
     assert 'the backup is not complete' in migrate(node, root, '--tag', 'tuesday', status=1)
     said = migrate(node, root, '--tag', 'monday', 'nb', 'counted')
-    assert 'left out, as the table lacks it: gone' in said
+    assert 'the table has no such column: gone' in said
     # Medusa's schema does not tell that a column was dropped before it was added again.
     compare(node.connect(), files, r'nb\.(?!dropped).*|counted\.n')
 
@@ -211,10 +211,10 @@ def test_damaged_and_foreign_files_are_named(node, files, tmp_path):
     add('its partitioner is org.apache.cassandra.dht.RandomPartitioner',
         partitioner='RandomPartitioner')
     add('it is encrypted (EncryptingLZ4Compressor)', compressor='EncryptingLZ4Compressor')
-    add('compressor BrotliCompressor is none', compressor='BrotliCompressor')
-    add('its data ends within', write.partition(1) + write.row(0, b'v'))
+    add('compressor BrotliCompressor is not one', compressor='BrotliCompressor')
+    add('its data is truncated in', write.partition(1) + write.row(0, b'v'))
     add('its data is damaged at byte 18', write.partition(1) + b'\x03')
-    add('its data is damaged, in or behind',
+    add('its data is damaged, in or after',
         write.partition(1) + b'\x24\0\0\0\0\0\2\0\0' + write.END)
     add('has more than 64 MiB', write.partition(1) + b'\x24\0\0\0\0\0' + write.vint(1 << 40)
         + bytes(70 << 20), chunk=1 << 20)
@@ -253,7 +253,7 @@ def test_a_partition_of_many_pieces(node, tmp_path):
     assert numbers(c, 'SELECT c FROM ks.t') == [*range(1, 2000, 2), *range(2002, 3000, 2), 5000]
     # A range that does not end does so with its partition.
     write.write(tmp_path / 'open', 1, write.partition(1) + write.marker(1, 2, 10) + write.END)
-    assert 'rows do not pair' in nodetool(node, 'import', 'ks', 't', tmp_path / 'open')
+    assert 'markers do not pair up' in nodetool(node, 'import', 'ks', 't', tmp_path / 'open')
     assert numbers(c, 'SELECT c FROM ks.t') == [1]
 
 
@@ -301,9 +301,9 @@ def test_only_superusers_import(make_node, tmp_path):
     clusters.eventually(lambda: any('|ks:ks|scope:t|operation:IMPORT ks.t\n' in path.read_text()
                                     for path in node.directory.glob('audit/*')))
     # Requests that helenus-migrate would not send are refused, and the connection goes on.
-    for keyspace, table, piece, text in (('system', 'local', b'', "cluster's own table"),
+    for keyspace, table, piece, text in (('system', 'local', b'', "is a system table"),
                                          ('k' * 60000, 't' * 60000, b'', 'table kkk'),
-                                         ('ks', 't', b'\x09', 'does not know'),
+                                         ('ks', 't', b'\x09', 'does not support'),
                                          ('ks', 't', b'\1\0\1\0\0', 'list of columns is damaged')):
         with pytest.raises(cqlwire.CqlError, match=text):
             c.call(IMPORT, b'\0\1' + cqlwire.string(keyspace) + cqlwire.string(table) + piece)

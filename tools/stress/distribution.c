@@ -20,7 +20,7 @@ err_t distribution_parse(struct bytes text, struct distribution *out, struct fai
             kind = i;
     if (kind < 0 || (colon && kind != DISTRIBUTION_ZIPFIAN))
         return fail_set(fail, ERR_CONFIG,
-                        "\"%.*s\" is none of uniform, zipfian[:THETA], sequential, gaussian",
+                        "\"%.*s\" is not one of uniform, zipfian[:THETA], sequential, gaussian",
                         BYTES_FMT(text));
     out->kind = (enum distribution_kind)kind;
     out->theta = 0.99;

@@ -145,7 +145,7 @@ static err_t parse_choice(const struct option_row *o, struct bytes text, int *ou
         }
         rest = next;
     }
-    return fail_set(fail, ERR_CONFIG, "\"%.*s\" is none of %s", BYTES_FMT(text), o->value);
+    return fail_set(fail, ERR_CONFIG, "\"%.*s\" is not one of %s", BYTES_FMT(text), o->value);
 }
 
 static err_t parse_pids(struct bytes text, struct stress_pids *out, struct fail *fail)
@@ -175,8 +175,8 @@ static err_t parse_value(struct options_parser *p, void *field)
     case COUNT: {
         uint64_t v;
         if (!parse_count(text, &v) || v < o->least || v > o->most)
-            return fail_set(fail, ERR_CONFIG, "\"%s\" is no whole number from %llu to %llu", given,
-                            (unsigned long long)o->least, (unsigned long long)o->most);
+            return fail_set(fail, ERR_CONFIG, "\"%s\" is not a whole number from %llu to %llu",
+                            given, (unsigned long long)o->least, (unsigned long long)o->most);
         *(uint64_t *)field = v;
         return OK;
     }
@@ -297,7 +297,7 @@ static err_t check(struct stress_options *o, bool distribution_given, struct are
                         STRESS_IN_FLIGHT_MAX);
     if (o->command == STRESS_SLICE && o->slice_rows > o->rows)
         return fail_set(fail, ERR_CONFIG,
-                        "a slice of %llu rows needs partitions of as many: give --rows",
+                        "a slice of %llu rows needs partitions with that many rows: set --rows",
                         (unsigned long long)o->slice_rows);
     if (o->command == STRESS_SLICE && o->rows < 2)
         return fail_set(fail, ERR_CONFIG, "a slice needs partitions of several --rows");
@@ -309,7 +309,9 @@ static err_t check(struct stress_options *o, bool distribution_given, struct are
     if (!walks && o->partition != UINT64_MAX)
         return fail_set(fail, ERR_CONFIG, "--partition is for scan and count");
     if (o->compression == COMPRESSION_SNAPPY && o->protocol_version == 5)
-        return fail_set(fail, ERR_CONFIG, "protocol version 5 has no snappy: take lz4, or 4");
+        return fail_set(
+            fail, ERR_CONFIG,
+            "protocol version 5 does not support snappy: use lz4, or protocol version 4");
     if (o->password && !o->username)
         return fail_set(fail, ERR_CONFIG, "a --password without --username");
     if (o->ssl_ca && !o->ssl)
@@ -350,7 +352,7 @@ static err_t parse_command(const char *arg, struct stress_options *out, bool *gi
             *given = true;
             return OK;
         }
-    return fail_set(fail, ERR_CONFIG, "\"%s\" is no command; --help lists them", arg);
+    return fail_set(fail, ERR_CONFIG, "\"%s\" is not a command; --help lists them", arg);
 }
 
 err_t stress_options_parse(int args_count, char *const *args, struct arena *a,

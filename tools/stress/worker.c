@@ -233,7 +233,8 @@ static bool put(struct worker *w, uint32_t i, struct link *l)
 
 static void lose_operation(struct worker *w, uint32_t i)
 {
-    count_error(w, tally_of(w, &w->places[i]), ERR_LOST, bytes_str("no connection takes requests"));
+    count_error(w, tally_of(w, &w->places[i]), ERR_LOST,
+                bytes_str("no connection accepts requests"));
     w->places[i].after = w->free;
     w->free = i;
 }
@@ -551,7 +552,7 @@ static void on_ready(void *context, struct net_connection *c, err_t err, const s
         struct connection *m = net_machine(c);
         struct buf *out = connection_begin(m, OPCODE_PREPARE, 0, TAG_PREPARE + (uint64_t)s);
         if (!out) {
-            prepare_failed(w, l, bytes_str("the connection takes no requests"));
+            prepare_failed(w, l, bytes_str("the connection accepts no requests"));
             return;
         }
         w->scratch.n = 0;

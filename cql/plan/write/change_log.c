@@ -589,8 +589,8 @@ static void hash_rows_before(struct logging *l)
 static err_t refuse_time(const struct logging *l, const char *why)
 {
     return fail_set(l->env->fail, ERR_INVALID,
-                    "cdc: a write to %.*s.%.*s has the timestamp %lld, which is %s: those who "
-                    "follow its log would miss the change. Is the client's clock right?",
+                    "cdc: a write to %.*s.%.*s has the timestamp %lld, which is %s: readers of its "
+                    "change log would miss the change. Is the client's clock right?",
                     BYTES_FMT(l->table->keyspace), BYTES_FMT(l->table->name), (long long)l->time,
                     why);
 }
@@ -598,8 +598,9 @@ static err_t refuse_time(const struct logging *l, const char *why)
 static void warn_of_age(const struct logging *l)
 {
     struct buf *all = l->env->warnings;
-    struct bytes text = bytes_str("cdc: the timestamp is more than 30 s old. The change is logged "
-                                  "at that time, which those who follow the log have passed");
+    struct bytes text =
+        bytes_str("cdc: the timestamp is more than 30 s old. The change is logged "
+                  "at that time, which readers of the change log may have moved past");
     if (all && (all->n < text.n || !bytes_equal(bytes_skip(buf_bytes(all), all->n - text.n), text)))
         value_put(all, text);
 }

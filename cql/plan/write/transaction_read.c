@@ -106,7 +106,7 @@ static err_t look_at(struct judging *j, struct bytes body, bool *is_live)
     j->looked_bytes += body.n;
     if (j->looked_bytes > LOOKED_BYTES_MAX)
         return fail_set(j->run->env.fail, ERR_INVALID,
-                        "The SELECTs of a transaction may look at %d MiB of rows at most",
+                        "The SELECTs of a transaction may read at most %d MiB of rows",
                         LOOKED_BYTES_MAX >> 20);
     TRY(row_is_live(body, j->run->env.now_s, is_live));
     j->live_bytes += *is_live ? body.n : 0;

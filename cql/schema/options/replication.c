@@ -248,7 +248,8 @@ err_t replication_set_votes(struct arena *a, const struct option_map *votes, str
         if (dc == NULL)
             return fail_set(fail, ERR_CONFIG,
                             "Option 'quorum' gives votes to %.*s, where the keyspace has no "
-                            "replicas: it needs NetworkTopologyStrategy, and names its datacenters",
+                            "replicas: the option requires NetworkTopologyStrategy, and may name "
+                            "only datacenters that have replicas",
                             BYTES_FMT(o->key));
         if (!option_int(o->value, &n) || n < 1 || n > VOTES_MAX)
             return fail_set(fail, ERR_CONFIG,
@@ -298,7 +299,7 @@ void replication_warn(struct arena *a, const struct replication *r, struct bytes
             warn(env,
                  arena_printf(a,
                               "Datacenter %.*s of keyspace %.*s is a quorum by itself: if it is "
-                              "lost, writes are that only its nodes have acknowledged",
+                              "lost, so are the writes that only its nodes have acknowledged",
                               BYTES_FMT(r->dcs[i].dc), BYTES_FMT(keyspace)));
     if (r->class != REPLICATION_NETWORK_TOPOLOGY || !env->datacenters_nodes)
         return;

@@ -93,7 +93,7 @@ err_t siblings_apply(struct arena *a, const struct schema_properties *p, struct 
         const struct column *c = &t->columns[i];
         if (has_id(before, c->id) && !has_id(ids, c->id))
             return fail_set(fail, ERR_CONFIG,
-                            "Column %.*s keeps siblings, and that cannot be ended: name it in "
+                            "Column %.*s keeps siblings, and that cannot be undone: name it in "
                             "option 'siblings', or drop it",
                             BYTES_FMT(c->name));
     }

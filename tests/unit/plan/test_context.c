@@ -205,7 +205,7 @@ static void contexts_of_others_are_refused(void **state)
     REFUSED(cql, "The context is of another row");
     (void)snprintf(cql, sizeof cql, "UPDATE carts USING CONTEXT %s SET best = 1 WHERE id = 1",
                    context);
-    REFUSED(cql, "The context does not say what was read of column best: it takes context(best)");
+    REFUSED(cql, "The context does not cover column best: read it with context(best)");
     static const char *const bad[] = {"0x",
                                       "0x01",
                                       "0x02cc9a9f19cea3a59c0200",
@@ -246,12 +246,12 @@ static void the_select_clause_is_checked(void **state)
         "INVALID: context(items) is of no use without siblings(items) beside it: a write replaces "
         "all that its context names");
     READS("SELECT siblings(note) FROM carts",
-          "INVALID: siblings() takes a column that keeps siblings, and note does not: see the "
+          "INVALID: siblings() requires a column with siblings, and note has none: see the "
           "option 'siblings' of table ks.carts");
     READS("SELECT siblings(nosuch) FROM carts",
           "INVALID: Undefined column name nosuch in table ks.carts");
     READS("SELECT siblings(1) FROM carts",
-          "INVALID: siblings() takes a column that keeps siblings, not 1");
+          "INVALID: siblings() requires a column with siblings, not 1");
     READS("SELECT siblings() FROM carts", "INVALID: siblings() takes one column");
     assert_string_equal(query_columns(&d, "SELECT siblings(items), context(items) FROM carts"),
                         "siblings(items) list<frozen<set<text>>>, context(items) blob");

@@ -236,8 +236,9 @@ static void test_our_own_answers(void **state)
         {"CREATE TABLE o.hits (k int PRIMARY KEY, n counter) WITH sloppy_quorum = true",
          "ERR 2200 Cannot set sloppy_quorum on a table with counters"},
         {"ALTER KEYSPACE o WITH quorum = {'us-east': 4}",
-         "ERR 2300 Option 'quorum' gives votes to us-east, where the keyspace has no replicas: it "
-         "needs NetworkTopologyStrategy, and names its datacenters"},
+         "ERR 2300 Option 'quorum' gives votes to us-east, where the keyspace has no replicas: the "
+         "option requires NetworkTopologyStrategy, and may name only datacenters that have "
+         "replicas"},
         {"CREATE KEYSPACE votes WITH replication = {'class': 'NetworkTopologyStrategy', "
          "'datacenter1': 1} AND quorum = {'datacenter1': 4}",
          "CHANGE CREATED KEYSPACE votes"},
