@@ -98,7 +98,8 @@ def options_page() -> str:
 
 This page lists every option of `helenusd`. The [basic options](#basic-options) are the ones to
 consider when you set up a new cluster. [Configuration](configuration.md) explains how to set an
-option in `helenus.yaml` or on the command line.
+option in `helenus.yaml` or on the command line. For how much memory and disk a node needs, see
+[Sizing and limits](sizing-and-limits.md).
 
 A dot in a name stands for one level of nesting in `helenus.yaml`. Write durations as `500ms`, `10s`
 or `3h`, sizes as `64KiB` or `2GiB`, and rates as `24MiB/s`. If the Default column is empty, the
