@@ -119,7 +119,7 @@ def test_files_that_do_not_fit_the_table(node, tmp_path):
              'another order'),
             ('k int, c int, v text, PRIMARY KEY (k, c))', 'column v is blob, and that of the'),
             ('k int, c int, v blob static, PRIMARY KEY (k, c))', 'column v is a regular one'),
-            ('k int, c int, PRIMARY KEY (k, c))', 'has the column v, which ks.t5 lacks'))):
+            ('k int, c int, PRIMARY KEY (k, c))', 'has the column v, which ks.t5 does not have'))):
         c.query(f'CREATE TABLE ks.t{i} ({columns}')
         said = nodetool(node, 'import', 'ks', f't{i}', path.parent, status=1)
         assert f'{path}: ' in said and text in said and path.exists()
