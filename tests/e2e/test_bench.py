@@ -102,7 +102,7 @@ def test_tables(tmp_path):
     metrics = found['metrics', 'Helenus']
     assert metrics['rows'] == 5000 and metrics['bytes_per_row'] < 30
     assert 'written_bytes_per_row' in metrics and found['random', 'Helenus']['bytes_per_row'] > 100
-    assert 'Bytes a row' in done.stdout and 'metrics: an hour' in done.stdout
+    assert 'Bytes per row' in done.stdout and 'metrics: an hour' in done.stdout
     assert list((tmp_path / 'data').iterdir()) == [] and processes_of(tmp_path) == []
 
 

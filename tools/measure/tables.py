@@ -283,8 +283,8 @@ class Tables:
             label = f"{table}, {number(columns[0][table]['rows'])} rows"
             return self.line(label, [column[table][field] for column in columns])
 
-        lines = [head("Bytes a row"), *(line(table, "bytes_per_row") for table in columns[0])]
-        lines += [head("Written to disk for a row"), line(SERIES, "written_bytes_per_row")]
+        lines = [head("Bytes per row"), *(line(table, "bytes_per_row") for table in columns[0])]
+        lines += [head("Bytes written per row"), line(SERIES, "written_bytes_per_row")]
         lines.append(head("Server's CPU for a request, us"))
         for table, result in columns[0].items():
             for name in result["cpu_us"]:
