@@ -100,7 +100,7 @@ def test_limits(tables):
     cql.execute(cql.prepare('INSERT INTO a (k, m) VALUES (1, ?)'), [{'x' * 60000 + str(i): i
                                                                    for i in range(5)}])
     refused(cql, 'at most 64 MiB', lets(250, '* FROM a WHERE k = 1'))
-    refused(cql, 'look at 256 MiB', lets(1000, 'k FROM a WHERE k = 1'))
+    refused(cql, 'read at most 256 MiB', lets(1000, 'k FROM a WHERE k = 1'))
 
 
 def test_time(tables):
