@@ -69,6 +69,7 @@ def cqlsh(make_node):
         env={**os.environ, 'HOME': str(node.directory)}).stderr
 
 
+@pytest.mark.slow
 def test_the_examples_of_the_cql_reference(cqlsh):
     page = (MANUAL / 'cql-reference.md').read_text()
     schema, *examples = re.findall(r'^```cql\n(.*?)^```', page, re.M | re.S)
@@ -140,6 +141,7 @@ def test_the_log_says_what_troubleshooting_quotes():
 
 # --- Its commands --------------------------------------------------------------------------------
 
+@pytest.mark.slow
 def test_the_tutorial(make_cluster, tmp_path):
     cluster = make_cluster({'us-east': 3, 'eu-west': 3})
     page = (MANUAL / 'tutorial.md').read_text()
