@@ -35,7 +35,8 @@ static bool has_more_replicas(const struct shard *s, struct bytes change)
 }
 
 /* A coordinator that was cut off may not have heard of the generation that has begun, and nobody
- * reads the streams that it knows any more. True if key is that of the right one then. */
+ * reads the streams that it knows any more. Returns true in that case, and sets key to the right
+ * stream. The rows also stay in the old stream, where replicas that were cut off store them. */
 static bool is_misdirected(const struct shard *s, struct bytes change, const struct mutation *rows,
                            uint8_t *key)
 {
@@ -53,25 +54,29 @@ static bool is_misdirected(const struct shard *s, struct bytes change, const str
     return g && !bytes_equal(rows->pk, bytes_of(key, STREAM_ID_BYTES));
 }
 
-/* Returns what the store is to apply for one that is attached to a change: that itself, or another
- * one in a. is_owed: has_more_replicas() of the change. */
-static struct bytes place(struct shard *s, struct bytes change, struct bytes bytes,
-                          struct mutation rows, bool is_owed, struct arena *a)
+/* Appends to the list a logged batch that delivers the rows to all replicas of their stream. */
+static void put_batch(struct shard *s, struct bytes rows, struct buf *list, struct arena *a)
 {
     struct coord_env *e = &s->host.coord;
-    struct buf moved = buf_in(a), batch = buf_in(a);
-    uint8_t key[STREAM_ID_BYTES], id[16];
-    if (is_misdirected(s, change, &rows, key)) {
-        const struct table log = {.id = rows.table_id, .incarnation = rows.incarnation};
-        rows.token = mutation_begin(&moved, &log, rows.created, bytes_of(key, sizeof key));
-        buf_put_bytes(&moved, rows.ops);
-        bytes = buf_bytes(&moved);
-    }
-    if (is_own(s, &rows) && !is_owed)
-        return bytes;
+    struct buf batch = buf_in(a);
+    uint8_t id[16];
     coord_timeuuid(e, id);
-    batch_put(&batch, local_batches_table(e->view->schema), id, &bytes, 1, e->now.wall, a);
-    return buf_bytes(&batch);
+    batch_put(&batch, local_batches_table(e->view->schema), id, &rows, 1, e->now.wall, a);
+    buf_lstr(list, buf_bytes(&batch));
+}
+
+/* Appends to the list a copy of the rows for the stream with that key. Other replicas of the change
+ * may not know that stream either, so the copy is also kept as a batch. */
+static void put_redirected(struct shard *s, struct mutation rows, const uint8_t *key,
+                           struct buf *list, struct arena *a)
+{
+    const struct table log = {.id = rows.table_id, .incarnation = rows.incarnation};
+    struct buf copy = buf_in(a);
+    rows.token = mutation_begin(&copy, &log, rows.created, bytes_of(key, STREAM_ID_BYTES));
+    buf_put_bytes(&copy, rows.ops);
+    if (is_own(s, &rows))
+        buf_lstr(list, buf_bytes(&copy));
+    put_batch(s, buf_bytes(&copy), list, a);
 }
 
 struct bytes shard_place_attached(struct shard *s, struct bytes mutation)
@@ -79,18 +84,22 @@ struct bytes shard_place_attached(struct shard *s, struct bytes mutation)
     struct bytes had = attached_list(mutation), bytes;
     struct mutation rows;
     struct arena a;
+    uint8_t key[STREAM_ID_BYTES];
     arena_init(&a, 0);
     struct buf list = buf_in(&a);
     const uint8_t *taken = had.p; /* what is before this is in the list */
     struct cur c = cur_of(had);
     bool is_owed = has_more_replicas(s, mutation);
     for (const uint8_t *at = c.p; attached_next(&c, &bytes, &rows); at = c.p) {
-        struct bytes placed = place(s, mutation, bytes, rows, is_owed, &a);
-        if (placed.p == bytes.p)
+        bool is_stored = is_own(s, &rows), is_copied = is_misdirected(s, mutation, &rows, key);
+        if (is_stored && !is_owed && !is_copied)
             continue;
-        buf_put(&list, taken, (size_t)(at - taken));
-        buf_lstr(&list, placed);
+        buf_put(&list, taken, (size_t)((is_stored ? c.p : at) - taken));
         taken = c.p;
+        if (!is_stored || is_owed)
+            put_batch(s, bytes, &list, &a);
+        if (is_copied)
+            put_redirected(s, rows, key, &list, &a);
     }
     if (list.n == 0)
         return mutation;

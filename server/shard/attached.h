@@ -5,7 +5,8 @@
  * applies both atomically. This may not hold if the ring has changed since the stream's generation
  * began. In that case the replica keeps the rows as a logged batch, in the same commit log record.
  * A node that has the write therefore either has its rows in the change log, or keeps them until
- * their replicas have them. */
+ * their replicas have them. A replica of the stream always stores the rows, even if it also keeps
+ * them for others, because its acknowledgement may count for the change log too. */
 #ifndef SERVER_SHARD_ATTACHED_H
 #define SERVER_SHARD_ATTACHED_H
 
