@@ -54,6 +54,7 @@ struct message_cas {
     size_t statements_count;
     /* Of a read: 0, or the second that is to be recorded for the partition at least. */
     int64_t wanted_s;
+    uint64_t taken_epoch; /* of the view in which the shard that judges it has taken it */
     /* Reply. */
     struct cas_verdict verdict;
     /* Of a read: what was decided last. Unknown, and without a time, if another node has looked. */

@@ -107,7 +107,9 @@ bool missed_await_logs(struct missed *m, struct message_cas *c, uint64_t seq)
         if (t == NULL)
             continue;
         replicas_of(&h->coord, t->ks, one->token, &all);
-        if (replicas_lack_attached(&all, one->token, one->bytes))
+        /* If the replicas have changed meanwhile, those that wrote it may have been others. */
+        if (view_refuses(all.view, c->taken_epoch, &t->id) ||
+            replicas_lack_attached(&all, one->token, one->bytes))
             x = add(m, x, (struct coord_mutation){t, one->token, one->bytes});
     }
     if (x == NULL)

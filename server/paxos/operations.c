@@ -145,6 +145,7 @@ static bool try_operation(struct operations *o, struct message_cas *c)
         message_reply(&s->out, &c->head, ERR_TIMED_OUT);
         return true;
     }
+    c->taken_epoch = e->view->epoch;
     if (cas_is_joint(c)) {
         proposer_take(o->proposer, c);
         return true;
