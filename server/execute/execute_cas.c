@@ -433,9 +433,15 @@ void execute_cas_reply(struct request *r, struct message *m)
         return;
     }
     r->refs--;
-    if (m->err == ERR_STALE_EPOCH && !r->answered && without_rounds(r)) {
+    bool is_stale = m->err == ERR_STALE_EPOCH && !r->answered && r->cas->stage == CAS_NOTHING_DONE;
+    if (is_stale && without_rounds(r)) {
         /* The range gets more replicas, be it that others know it first. */
         make_rounds_table(r, without_rounds(r)->keyspace);
+        return;
+    }
+    /* The table of rounds has been created since the operation was sent. */
+    if (is_stale && m->epoch < r->host->coord.view->epoch) {
+        send(r);
         return;
     }
     if (m->err == OK) {

@@ -254,12 +254,42 @@ static void the_first_answer_to_a_read_counts(void **state)
     }
 }
 
+/* The shard that leads it has no table of rounds, but the session has one when it is told so. */
+static void an_update_from_before_the_table_of_rounds_is_sent_again(void **state)
+{
+    (void)state;
+    struct world w;
+    struct client c, other;
+    begin(&w, &c);
+    update(&w, &c);
+    uint16_t leader = asked->from;
+    assert_int_not_equal(leader, 1); /* the session's shard */
+    struct view *old = view_ref((struct view *)w.shards[leader].host.coord.view);
+    show(&w, 1);
+    client_open(&other, &w, 0, 4);
+    client_query(&other, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    client_close(&other);
+    show(&w, 2);
+    world_show_to(&w, leader, old);
+    view_unref(old);
+    message_reply(&w.queue, asked, ERR_OVERLOADED); /* so this node leads it */
+    assert_false(client_receive(&c).arrived);
+    show(&w, 2);
+    world_pump(&w);
+    assert_non_null(vote);
+    message_reply(&w.queue, vote, ERR_LOST);
+    vote = NULL;
+    world_advance(&w, 10 * S);
+    end(&w, &c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_was_held_up_is_not_judged),
         cmocka_unit_test(nobody_gives_up_what_may_be_judged),
         cmocka_unit_test(the_first_answer_to_a_read_counts),
+        cmocka_unit_test(an_update_from_before_the_table_of_rounds_is_sent_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
