@@ -6,6 +6,7 @@
 #include "storage/level/kv.h"
 
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -172,9 +173,10 @@ static void crash(void)
     abort();
 }
 
+/* The flag is atomic because ThreadSanitizer delivers signals only at operations that it sees. */
 static void loop(void)
 {
-    for (volatile bool goes_on = true; goes_on;)
+    for (atomic_bool goes_on = true; atomic_load(&goes_on);)
         ;
 }
 
