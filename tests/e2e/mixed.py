@@ -16,6 +16,7 @@ import clusters
 
 TRANSIENT = (ConnectionException, CoordinationFailure, IsBootstrappingErrorMessage, NoHostAvailable,
              OperationTimedOut, OverloadedErrorMessage, Timeout, Unavailable)
+CAS_WRITE_UNKNOWN = 0x1700  # protocol 5's form of a CAS timeout; the driver has no class for it
 PAUSE_S = 0.01  # between two steps of a workload: it limits the load
 
 
@@ -218,11 +219,11 @@ class Mixed:
                 if workload.steps % 10 == 0:
                     workload.check()
                 workload.steps += 1
-            except TRANSIENT as e:
-                workload.failures[type(e).__name__] += 1
             except Exception as e:
-                self.wrong.append(f'{type(workload).__name__}: {e!r}')
-                return
+                if not isinstance(e, TRANSIENT) and getattr(e, 'code', None) != CAS_WRITE_UNKNOWN:
+                    self.wrong.append(f'{type(workload).__name__}: {e!r}')
+                    return
+                workload.failures[type(e).__name__] += 1
 
     def progress(self):
         """Waits until each workload has written ten more times, and so has read too."""
