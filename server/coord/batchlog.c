@@ -5,8 +5,8 @@
  * of one node that node itself.
  *
  * No batch depends on one particular keeper. When one of the two is late or fails a spare is asked,
- * and any two suffice. Nodes that lag or are full come last, behind this node itself: with it and
- * one other a batch is as safe as where only one other is up.
+ * and any two suffice. The spare may be in this node's rack. Nodes that lag or are full come last,
+ * behind this node itself: with it and one other a batch is as safe as where only one other is up.
  *
  * The level does not say when a batch may go: at ONE a mutation can be on its coordinator alone, as
  * a row and as hints, and be lost with it while the others stay. It goes when each mutation is
@@ -73,20 +73,24 @@ static struct keepers live_others(struct spread *s, size_t *all)
     return k;
 }
 
-/* Leaves this node's rack out when the others have two nodes. */
-static void avoid_own_rack(struct spread *s, struct keepers *k)
+/* If other racks have two nodes, moves the nodes of this rack to the end and returns them. */
+static struct keepers split_off_own_rack(const struct spread *s, struct keepers *k)
 {
     struct bytes own = rack_of(s, (uint16_t)s->view->self);
-    size_t others = 0;
-    for (size_t i = 0; i < k->count; i++)
+    size_t others = 0, kept = 0, all = k->count;
+    for (size_t i = 0; i < all; i++)
         others += !bytes_equal(rack_of(s, k->nodes[i]), own);
     if (others < 2)
-        return;
-    size_t kept = 0;
-    for (size_t i = 0; i < k->count; i++)
-        if (!bytes_equal(rack_of(s, k->nodes[i]), own))
-            k->nodes[kept++] = k->nodes[i];
+        return (struct keepers){0};
+    for (size_t i = 0; i < all; i++) {
+        uint16_t node = k->nodes[i];
+        if (bytes_equal(rack_of(s, node), own))
+            continue;
+        k->nodes[i] = k->nodes[kept];
+        k->nodes[kept++] = node;
+    }
     k->count = kept;
+    return (struct keepers){k->nodes + kept, all - kept};
 }
 
 static bool is_fit(const struct spread *s, uint16_t node)
@@ -144,11 +148,11 @@ err_t batchlog_choose(struct spread *s, struct fail *fail)
     }
     s->batch.count = 2;
     struct keepers unfit = split_off_unfit(s, &k);
-    if (k.count > 2)
-        avoid_own_rack(s, &k);
+    struct keepers own_rack = split_off_own_rack(s, &k);
     shuffle(s, &k);
     spread_over_racks(s, &k);
     add_keepers(s, k);
+    add_keepers(s, own_rack);
     const struct member *here = view_self(s->view);
     struct keepers own = {&self, here && !here->is_joining && !here->is_leaving};
     bool is_own_fit = own.count && is_fit(s, self);

@@ -943,6 +943,30 @@ static void test_there_is_always_a_spare(void **state)
     end_batch(&b);
 }
 
+/* A leaving coordinator cannot be the spare itself, so the spare has to come from its rack. */
+static void test_spare_from_own_rack(void **state)
+{
+    (void)state;
+    struct batch b;
+    assert_int_equal(start_batch(&b, "dc1/r1 dc1/r1 dc1/r2 dc1/r3", CL_ONE, 017), OK);
+    b.c.members[0].is_leaving = true;
+    cluster_set_up(&b.c, 017);
+    start_next_batch(&b, CL_ONE);
+    struct message_write *silent = next_message(&b, true), *prompt = next_message(&b, true);
+    assert_int_equal(1u << node_of(&silent->head) | 1u << node_of(&prompt->head), 014);
+    assert_int_equal(batch_answer(&b, prompt, OK), COORD_WAIT);
+    assert_true(b.w.due.us != 0);
+    b.c.env.now.mono = b.w.due;
+    coord_write_tick(&b.w, &b.out);
+    struct message_write *spare = next_message(&b, true);
+    assert_int_equal(node_of(&spare->head), 1);
+    assert_int_equal(batch_answer(&b, spare, OK), COORD_WAIT);
+    assert_int_equal(batch_answer(&b, silent, ERR_TIMED_OUT), COORD_WAIT);
+    assert_int_equal(run_batch(&b, 0, OK, OK), 3);
+    assert_int_equal(coord_write_err(&b.w, &b.fail), OK);
+    end_batch(&b);
+}
+
 /* Which nodes keep a batch: bits of those that may, how many do. */
 static void test_keepers(void **state)
 {
@@ -1045,6 +1069,7 @@ int main(void)
         cmocka_unit_test(test_keepers),
         cmocka_unit_test(test_spare_keeper),
         cmocka_unit_test(test_there_is_always_a_spare),
+        cmocka_unit_test(test_spare_from_own_rack),
         cmocka_unit_test(test_troubled_nodes_keep_nothing),
         cmocka_unit_test(test_second_forwarder),
         cmocka_unit_test(test_silent_forwarder_and_newer_view),
