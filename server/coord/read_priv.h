@@ -115,7 +115,7 @@ struct unit {
     struct repair_batch *batch; /* while repairs of this round are out */
     int64_t trip_us;            /* that the last answer has taken */
     uint32_t unmended; /* have held up a repair: not to be asked any more, while others will do */
-    /* Have been silent since another one was asked: likewise, but they are the lesser evil. */
+    /* Were so slow that another one was asked: likewise, but they are the lesser evil. */
     uint32_t overtaken;
     /* Of a sloppy read (sloppy.c): those that must all answer; 0: the level says who. And those
      * whose answers do not count. */

@@ -1121,16 +1121,36 @@ static void speculate(struct unit *u, struct message_queue *out)
         plan_long_wait(u);
 }
 
+/* Returns the overtaken replicas that have still not answered. A late answer does not clear
+ * u->overtaken: it belongs to an earlier round, or to a unit that u has replaced. */
+static uint32_t still_silent(const struct unit *u)
+{
+    struct coord_env *e = u->r->o.env;
+    uint32_t silent = u->overtaken;
+    for (uint16_t i = 0; e->latency && i < u->all.count; i++)
+        if ((silent & bit(i)) && !latency_is_silent(e->latency, number_of(u, i), e->now.mono))
+            silent &= ~bit(i);
+    return silent;
+}
+
+/* A slow repair is still better than a read of a silent replica. That replica may answer later, so
+ * the decision is repeated. */
+static void speculate_on_repair(struct unit *u, struct message_queue *out)
+{
+    uint32_t awaited = awaited_by_repairs(u), silent = still_silent(u);
+    if (can_do_without(u, awaited | u->unmended | silent) && read_without(u, awaited, out))
+        count_speculation(u->r);
+    else if (silent)
+        plan_long_wait(u);
+}
+
 void unit_tick(struct unit *u, struct message_queue *out)
 {
     if (u->speculate_at.us > u->r->o.env->now.mono.us)
         return;
     u->speculate_at = MONO_NEVER;
-    /* A slow repair is still better than a read of a replica that has been silent. */
-    if (u->phase == UNIT_REPAIR &&
-        can_do_without(u, awaited_by_repairs(u) | u->unmended | u->overtaken) &&
-        read_without(u, awaited_by_repairs(u), out))
-        count_speculation(u->r);
+    if (u->phase == UNIT_REPAIR)
+        speculate_on_repair(u, out);
     else if (u->phase == UNIT_READ || u->phase == UNIT_FULL || u->phase == UNIT_FIND)
         speculate(u, out);
 }

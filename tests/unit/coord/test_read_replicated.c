@@ -619,14 +619,20 @@ static void three(struct world *w, struct read_command *c)
     w->wanted = UINT32_MAX;
 }
 
+static struct message *hold_oldest(struct world *w)
+{
+    assert_true(w->flying_count > 0);
+    struct message *m = w->flying[0];
+    memmove(w->flying, w->flying + 1, --w->flying_count * sizeof *w->flying);
+    return m;
+}
+
 /* Answers the oldest message, with err, after meeting so many tombstones. */
 static enum coord_progress answer_with(struct world *w, struct coord_read *r, err_t err,
                                        uint64_t tombstones)
 {
     fly(w);
-    assert_true(w->flying_count > 0);
-    struct message *m = w->flying[0];
-    memmove(w->flying, w->flying + 1, --w->flying_count * sizeof *w->flying);
+    struct message *m = hold_oldest(w);
     if (err == OK)
         err = world_serve(w, m);
     if (m->verb == VERB_READ)
@@ -875,6 +881,53 @@ static void probes_who_is_silent(void **state)
     assert_false(latency_wants_probe(w.env.latency, 1, w.env.now.mono));
     latency_answered(w.env.latency, &unanswered, OK, w.env.now.mono);
     three_free(&w, made);
+}
+
+/* Advances the clock to the read's next timer, which must exist. */
+static void tick(struct world *w, struct coord_read *r)
+{
+    w->env.now.mono = coord_read_deadline(r);
+    assert_true(w->env.now.mono.us != MONO_NEVER.us);
+    assert_int_equal(coord_read_tick(r, &w->out), COORD_WAIT);
+    fly(w);
+}
+
+/* One replica is slow, and the repair of the one that was asked in its place hangs. The read waits
+ * for the repair while the slow replica is silent, and uses that replica once it has answered. */
+static void returns_to_a_slow_replica_when_a_repair_hangs(void **state)
+{
+    (void)state;
+    for (uint32_t silent_ticks = 0; silent_ticks < 3; silent_ticks++) {
+        struct world w;
+        struct read_command c;
+        struct read_position from = {0};
+        three(&w, &c);
+        uint32_t made = nodes_made(&w);
+        w.table.options.speculative = (struct retry_policy){.kind = RETRY_FIXED, .fixed_ms = 50};
+        decide(&w, 0, 0, 100);
+        struct coord_read *r = start(&w, CL_QUORUM, &c, &from);
+        assert_int_equal(answer(&w, r, OK), COORD_WAIT);
+        struct message *slow = hold_oldest(&w);
+        tick(&w, r);
+        while (w.flying[0]->verb != VERB_WRITE)
+            assert_int_equal(answer(&w, r, OK), COORD_WAIT);
+        struct message *repair = hold_oldest(&w);
+        assert_int_not_equal(repair->node, slow->node);
+        for (uint32_t i = 0; i < silent_ticks; i++)
+            tick(&w, r);
+        assert_int_equal(w.flying_count, 0);
+        w.flying[w.flying_count++] = slow;
+        assert_int_equal(answer(&w, r, OK), COORD_WAIT);
+        tick(&w, r);
+        for (enum coord_progress p = COORD_WAIT; p == COORD_WAIT; p = answer(&w, r, OK))
+            assert_true(w.flying_count > 0 && w.flying[0]->node != repair->node);
+        w.flying[w.flying_count++] = repair;
+        while (w.flying_count)
+            answer(&w, r, ERR_TIMED_OUT);
+        assert_int_equal(coord_read_err(r, NULL), OK);
+        coord_read_end(r);
+        three_free(&w, made);
+    }
 }
 
 /* A replica with too many tombstones is replaced while there is another; with none left the client
@@ -1196,6 +1249,7 @@ int main(void)
         cmocka_unit_test(tells_how_it_failed),
         cmocka_unit_test(says_that_only_the_data_is_missing),
         cmocka_unit_test(probes_who_is_silent),
+        cmocka_unit_test(returns_to_a_slow_replica_when_a_repair_hangs),
         cmocka_unit_test(gives_up_on_tombstones),
         cmocka_unit_test(asks_again_under_a_newer_view),
         cmocka_unit_test(names_its_sources),
