@@ -152,6 +152,9 @@ struct replicated {
     uint64_t tombstones; /* the most that any replica of any unit met */
     uint64_t rows_bytes; /* the most that came from one */
     uint64_t returned;   /* rows taken by the sink, as it counts */
+    /* The value of `returned` when the previous unit finished. */
+    uint64_t returned_before;
+    uint32_t sparse; /* consecutive units that returned less than half of the mean number of rows */
     /* Of the unit with the most tombstones. */
     struct token tombstones_token;
     uint32_t out;

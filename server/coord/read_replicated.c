@@ -373,13 +373,20 @@ static void feed(struct replicated *r, struct bytes chunk, bool more)
         replicated_stop(r, err);
 }
 
+/* Called when a unit has finished. The mean is misleading where rows are unevenly distributed: a
+ * page that lacks one row would read empty ranges one by one. So at least as many units are read as
+ * there have been consecutive sparse ones, which doubles their number with each round trip. */
 static void guess_concurrency(struct replicated *r)
 {
     if (!r->o.command->is_range || r->concurrency == r->window)
         return;
-    uint64_t left = wanted(r);
+    uint64_t left = wanted(r), rows = r->returned - r->returned_before;
+    r->returned_before = r->returned;
+    r->sparse = 2 * rows * r->finished < r->returned ? r->sparse + 1 : 0;
     uint64_t units =
         r->returned == 0 ? r->window : (left * r->finished + r->returned / 2) / r->returned;
+    if (units < r->sparse)
+        units = r->sparse;
     r->concurrency = units < 1 ? 1 : units > r->window ? r->window : (uint32_t)units;
 }
 

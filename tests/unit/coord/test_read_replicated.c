@@ -1151,6 +1151,26 @@ static void distance_is_paid_once(void **state)
     world_free(&w);
 }
 
+/* The first range nearly fills the page and all others are empty. They are not read one by one. */
+static void empty_ranges_are_read_concurrently(void **state)
+{
+    (void)state;
+    struct world w;
+    uint64_t seed = 0;
+    for (world_init(&w, seed); w.nodes_count < 6 || w.ks.replication.factor != 2;
+         world_init(&w, ++seed))
+        world_free(&w);
+    w.moves = w.uncut = true; /* two sets of tokens split the ring into more ranges */
+    world_set_view(&w, 6);
+    for (uint32_t i = 0; i < w.nodes_count * CKS; i++)
+        decide(&w, i / CKS, i % CKS, 1);
+    struct read_command c = read_command_of_table(&w.table, NOW_S);
+    c.start.value = token_of_key(w.pks[0]).value - 1;
+    assert_in_range(round_trips(&w, CL_QUORUM, &c, CKS + 1), 2, 8);
+    assert_true(w.scans > 50);
+    world_free(&w);
+}
+
 /* Far ranges are asked for small chunks, many at once. If the first one went on in such chunks, a
  * page of large rows would cost a round trip for each row. */
 static void the_first_range_goes_on_in_large_chunks(void **state)
@@ -1255,6 +1275,7 @@ int main(void)
         cmocka_unit_test(names_its_sources),
         cmocka_unit_test(reads_ranges_in_turn),
         cmocka_unit_test(distance_is_paid_once),
+        cmocka_unit_test(empty_ranges_are_read_concurrently),
         cmocka_unit_test(the_first_range_goes_on_in_large_chunks),
         cmocka_unit_test(speculates_at_each_quorum),
     };
