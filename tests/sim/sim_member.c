@@ -36,7 +36,7 @@ bool sim_is_forgotten(const struct sim *s, const struct sim_node *n)
 {
     if (s->options.late_nodes || n->replaces) /* who is no member is about to be one */
         return false;
-    if (n->has_left)
+    if (n->has_left || n->returned) /* known even while no other node is up and ready */
         return true;
     for (uint32_t i = 0; i < s->options.nodes_count; i++) {
         const struct sim_node *o = &s->nodes[i];
