@@ -520,7 +520,8 @@ struct sim {
     uint32_t operations_left;
     int64_t aged_us; /* by which all wall clocks have leapt: see sim_fault_clock.c */
     int64_t run_began_us, healed_us, gone_us;
-    int64_t lost_us;         /* when a node died for good, or with a file of its own */
+    int64_t lacked_us; /* when a node was last seen to lack the data of a damaged or lost file */
+    int64_t lost_us;   /* when a node died for good, or with a file of its own */
     int64_t lost_before_us;  /* likewise, the time before */
     struct sim_node *died;   /* at lost_us; NULL: it was a file */
     struct sim_node *doomed; /* sim_member.c: who dies with its next batch, and since when */

@@ -49,6 +49,8 @@ static void look(struct sim *s, void *ctx, uint64_t ignored)
     n->wrecked &= !n->is_gone && (n->is_damaged || lacks_data(n));
     if (!n->wrecked)
         return;
+    if (lacks_data(n))
+        s->lacked_us = s->now_us;
     sim_trouble(n, LOOK_US);
     sim_in(s, LOOK_US, look, n, 0);
 }

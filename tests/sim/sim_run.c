@@ -18,6 +18,9 @@ enum {
     /* After a node has gone the hints for it wait for 30 s, and become a batch that is due in 4 s
      * and looked for every 10 s. */
     GONE_US = 50000000,
+    /* A shard does not vote until it is rebuilt, so transactions may be unfinished until then. An
+     * attempt to finish one takes up to 5 s, and the next begins within 8 s. */
+    REBUILT_US = 15000000,
     LIMIT_US = 2000000000
 };
 
@@ -150,7 +153,8 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
     (void)n;
     bool changed = s->options.late_nodes || s->options.going || s->counts.gone ||
                    s->counts.placed || s->counts.wrecks || s->replication_is_altered;
-    bool settles = s->options.going || s->now_us - s->gone_us < GONE_US;
+    bool settles = s->options.going || s->now_us - s->gone_us < GONE_US ||
+                   s->now_us - s->lacked_us < REBUILT_US;
     bool is_busy = s->operations_left || !sim_clients_are_idle(s);
     if ((is_busy || (changed && (!sim_cluster_is_whole(s) || sim_is_changing(s) || settles))) &&
         s->now_us - s->healed_us < JOINED_US_MAX) {
