@@ -16,6 +16,7 @@ foreach(library base types func schema data access lang wire plan storage repair
                 options shell stress migrate launcher)
     helenus_tests(tests/unit/${library} test_${library} unit ${library})
 endforeach()
+target_link_options(test_storage_store PRIVATE -Wl,--wrap=kv_write_commit)
 # Whole nodes in one thread.
 add_library(test_world STATIC unit/node/world.c)
 target_link_libraries(test_world PRIVATE node cmocka)

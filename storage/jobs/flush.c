@@ -500,7 +500,9 @@ err_t flush_job_step(struct flush_job *j, int64_t budget_us, bool *done, struct 
         if (err != OK)
             large_cut(&j->large, large);
         again = true;
-        if (err == ERR_FULL && work_max > WORK_MIN)
+        /* The reserve lends one portion per transaction, which a full step can exceed. */
+        bool exceeds_loan = err == ERR_DISK_FULL && j->reserve && p.phase != FLUSH_TABLES;
+        if ((err == ERR_FULL || exceeds_loan) && work_max > WORK_MIN)
             j->work_scale *= 2;
         else if (err == ERR_DISK_FULL && p.phase == FLUSH_TABLES && !j->in_pieces)
             j->in_pieces = true;

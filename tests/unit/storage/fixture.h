@@ -56,6 +56,7 @@ struct node {
     struct schema *schema;
     struct store *store;
     size_t memtable_bytes_max, map_bytes, vectors_bytes_max;
+    struct reserve *reserve;
     struct logged *log; /* what is durable in the log */
     size_t log_count;
     struct now now;
@@ -112,6 +113,7 @@ UNUSED static void node_open(struct node *n)
                               .map_bytes = n->map_bytes ? n->map_bytes : (size_t)1 << 30,
                               .memtable_bytes_max = n->memtable_bytes_max,
                               .copied_bytes = 1000,
+                              .reserve = n->reserve,
                               .vectors_bytes_max = n->vectors_bytes_max,
                               .piece_bytes = n->form.piece_bytes,
                               .hash_seed = 42};

@@ -3,6 +3,7 @@
 #include "tests/unit/storage/fixture.h"
 
 #include "storage/level/level.h"
+#include "storage/reserve.h"
 
 static struct read_command whole(const struct table *t, const struct node *n)
 {
@@ -196,6 +197,59 @@ static void test_truncate_ends_full_map(void **state)
         assert_true(!stats.disk_full && stats.level_bytes < 4 * n.map_bytes);
     }
     node_free(&n);
+}
+
+/* A transaction that changes more pages than this finds the disk full. */
+static uint64_t commit_pages_max = UINT64_MAX;
+
+err_t __real_kv_write_commit(struct kv_txn *t);
+err_t __wrap_kv_write_commit(struct kv_txn *t);
+err_t __wrap_kv_write_commit(struct kv_txn *t)
+{
+    if (kv_write_pages(t) <= commit_pages_max)
+        return __real_kv_write_commit(t);
+    kv_write_abort(t);
+    return ERR_DISK_FULL;
+}
+
+/* The reserve lends less per transaction than a full step needs. The commit log keeps the rows of
+ * the truncated table until this flush succeeds. */
+static void test_flush_with_reserve_takes_smaller_steps(void **state)
+{
+    (void)state;
+    enum { ROWS = 2000 };
+    static const uint8_t value[250];
+    struct node n;
+    struct fail f = {.arena = &n.arena};
+    struct schema *truncated;
+    struct disk_sim *disk = disk_sim_new();
+    node_init_as(&n, 64 << 20, FORM_PLAIN);
+    node_close(&n);
+    n.reserve = reserve_open(&(struct reserve_options){
+        .disk = disk_sim_disk(disk), .directory = "reserve", .name = "levels"});
+    node_open(&n);
+    node_table(&n, "big", NULL, NULL);
+    const struct table *t = node_table(&n, "t", NULL, NULL);
+    for (uint32_t i = 0; i < ROWS; i++)
+        put_simple(&n, t, bytes_str("p"), number(i), 1, bytes_of(value, sizeof value));
+    put_numbers(&n, node_find(&n, "big"), bytes_str("p"), 0, 10, 1);
+    check_ok(schema_truncate_table(n.schema, &node_find(&n, "big")->id, &truncated, &f), &f,
+             "truncate");
+    node_use_schema(&n, truncated);
+    node_sync(&n);
+    struct flush_job *j = store_flush_begin(n.store, n.now);
+    err_t err = OK;
+    commit_pages_max = 32;
+    for (bool done = false; !done && err == OK;)
+        err = flush_job_step(j, 32000, &done, &f);
+    commit_pages_max = UINT64_MAX;
+    store_flush_end(n.store, j, err);
+    assert_int_equal(err, OK);
+    assert_int_equal(store_flushed_seq(n.store), ROWS + 10);
+    assert_int_equal(rows_of(&n, node_find(&n, "t")), ROWS);
+    node_free(&n);
+    reserve_close(n.reserve);
+    disk_sim_free(disk);
 }
 
 static void test_truncate_and_drop(void **state)
@@ -1287,6 +1341,7 @@ int main(void)
         cmocka_unit_test(test_limits),
         cmocka_unit_test(test_map_full),
         cmocka_unit_test(test_truncate_ends_full_map),
+        cmocka_unit_test(test_flush_with_reserve_takes_smaller_steps),
         cmocka_unit_test(test_truncate_and_drop),
         cmocka_unit_test(test_truncate_is_lost),
         cmocka_unit_test(test_purge_waits_for_memtable),
