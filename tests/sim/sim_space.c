@@ -9,7 +9,7 @@
 #include <signal.h>
 #include <sys/resource.h>
 
-enum { STEP_BYTES = 96 << 10, RESERVE_BYTES = 4 * STEP_BYTES };
+enum { STEP_BYTES = 96 << 10 };
 static const uint64_t unbounded = UINT64_MAX / 8;
 
 /* Of the write transaction that was begun last. */
@@ -37,6 +37,18 @@ void sim_space_limit(struct sim_node *n, uint64_t bytes)
         disk_sim_set_capacity(n->disk, n->disk_bytes);
 }
 
+/* Half of the reserve must hold the unflushed rows of the other workloads, or the commit log cannot
+ * discard those of the large table. The reserve is scaled down here, but pages are not, and each
+ * table needs some in each shard. */
+static uint64_t reserve_bytes(const struct sim_node *n)
+{
+    uint64_t steps = 4;
+    mix_set others = n->sim->options.mix & mix_of_kind(KIND_WORKLOAD) & ~MIX(SPACE);
+    for (; others; others &= others - 1)
+        steps += n->node.topology.shards;
+    return steps * STEP_BYTES;
+}
+
 void sim_space_boot(struct sim_node *n)
 {
     if (n->disk_bytes)
@@ -48,12 +60,12 @@ void sim_space_boot(struct sim_node *n)
                                                     .shards = n->node.topology.shards,
                                                     .step_bytes = STEP_BYTES,
                                                     .segment_bytes = n->sim->options.segment_bytes,
-                                                    .reserve_bytes = RESERVE_BYTES});
+                                                    .reserve_bytes = reserve_bytes(n)});
 }
 
 bool sim_space_has_reserve(const struct sim_node *n)
 {
-    return reserve_lacks(room_share(n->node.room, SHARE_LEVELS)) <= RESERVE_BYTES / 4 * 3;
+    return reserve_lacks(room_share(n->node.room, SHARE_LEVELS)) <= reserve_bytes(n) / 4 * 3;
 }
 
 err_t __real_kv_write_begin(struct kv_env *e, struct kv_txn **out);
