@@ -563,7 +563,8 @@ void sim_node_kill(struct sim_node *n, bool power)
     ensure(n->up);
     sim_trace(s, "node %u: %s", n->index, power ? "loses power" : "killed");
     disk_sim_fail_at(n->disk, UINT64_MAX, OK, false);
-    disk_sim_set_capacity(n->disk, UINT64_MAX);
+    if (!n->disk_bytes) /* or the ghost would refill its reserve beyond the size of the disk */
+        disk_sim_set_capacity(n->disk, UINT64_MAX);
     n->level_full_until = 0;
     n->level_fails = false;
     alive_write(n->directory, wall_s(sim_node_now(n).wall));
