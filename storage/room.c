@@ -80,6 +80,13 @@ void room_close(struct room *r)
     free(r);
 }
 
+size_t room_map_bytes(uint32_t shards, uint64_t disk_bytes)
+{
+    const uint64_t gib = (uint64_t)1 << 30, each_min = 64 * gib, all_max = 32768 * gib;
+    uint64_t bytes = least(disk_bytes, all_max / 4) * 4 / shards / gib * gib;
+    return bytes > each_min ? bytes : each_min;
+}
+
 uint64_t room_reserve_bytes(uint32_t shards, uint64_t disk_bytes)
 {
     uint64_t bytes =

@@ -61,7 +61,7 @@ struct config {
     size_t memtable_bytes;
     size_t vector_index_bytes;
     /* The address space of each shard's LMDB. */
-    size_t level_map_bytes;
+    size_t level_map_bytes; /* 0: by the size of the disk */
     /* Negative: it goes by shards and disk. */
     int64_t reserve_bytes;
     /* 0: files are compacted only when asked. */

@@ -106,6 +106,10 @@ static size_t mutation_bytes_max(const struct config *c)
 static err_t open_stores(struct server *s, struct store **stores, const char *path, uint32_t count,
                          struct fail *fail)
 {
+    struct admin_process process;
+    admin_http_process(path, &process);
+    size_t map_bytes = s->config->level_map_bytes ? s->config->level_map_bytes
+                                                  : room_map_bytes(count, process.disk_bytes);
     shard_fault_watch();
     /* Memtables and requests take about a quarter. */
     kv_ahead_share_memory((size_t)(machine_of_process().memory_bytes / 4 * 3 / count));
@@ -114,7 +118,7 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
         struct store_options o = {
             .shard = i,
             .directory = arena_cstr(&s->arena, arena_printf(&s->arena, "%s/shards/%03u", path, i)),
-            .map_bytes = s->config->level_map_bytes,
+            .map_bytes = map_bytes,
             .mutation_bytes_max = mutation_bytes_max(s->config),
             .pool = s->memtables,
             .room = s->room,

@@ -94,6 +94,9 @@ static void test_reserve_of_a_start(void **state)
     assert_int_equal(free_bytes(), LEVELS - STEP);
     open_room(RESERVE, 0);
     assert_int_equal(free_bytes(), RESERVE);
+    assert_int_equal(room_map_bytes(16, 100ull << 30), 64ull << 30);
+    assert_int_equal(room_map_bytes(16, 4ull << 40), 1ull << 40);
+    assert_int_equal(room_map_bytes(16, UINT64_MAX), 2ull << 40); /* a network file system */
     assert_int_equal(room_reserve_bytes(32, 1ull << 40), 64 << 20);
     assert_int_equal(room_reserve_bytes(2, 1ull << 40), 8 << 20);
     assert_int_equal(room_reserve_bytes(16, 400 << 20), 8 << 20);
