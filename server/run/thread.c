@@ -15,7 +15,9 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/timerfd.h>
 #include <time.h>
+#include <unistd.h>
 
 enum { FIRST_READINGS = 16, READINGS = 3 };
 
@@ -183,20 +185,6 @@ static void take_own_message(struct turn *turn, struct message *m)
 }
 
 /* --- Turns ------------------------------------------------------------------------------------ */
-
-/* A timer that fires too early does no harm, so it is set anew only when it would fire too late:
- * not in every turn. */
-static void arm_timer(struct thread *t)
-{
-    struct mono_us due = t->turn.due;
-    if (due.us >= t->timer_at.us)
-        return;
-    t->timer_at = due;
-    ev_timer_stop(t->ev, &t->timer);
-    int64_t left = due.us - t->turn.now.mono.us;
-    ev_timer_set(&t->timer, left > 0 ? (double)left / 1e6 : 0.0, 0.0);
-    ev_timer_start(t->ev, &t->timer);
-}
 
 /* A shard that is to stop says so once its requests have ended. */
 static void end_stops(struct thread *t)
@@ -392,6 +380,55 @@ _Noreturn static void failed(struct thread *t)
                 "flush", "writing a data file failed: the node is stopping");
 }
 
+static void tick(struct thread *t)
+{
+    t->timer_at = MONO_NEVER;
+    turn_tick(&t->turn);
+    for (uint32_t i = 0; i < t->turn.awake_count; i++)
+        stop_if_damaged(t->turn.awake[i]);
+}
+
+static void on_short_timer(struct ev_loop *ev, ev_io *w, int events)
+{
+    (void)ev;
+    (void)events;
+    uint64_t count;
+    if (read(w->fd, &count, sizeof count) > 0)
+        tick(w->data);
+}
+
+/* libev rounds its waits up to a millisecond, which is ten reads of a fast disk. A timerfd serves
+ * for shorter ones. Returns false if there is none. */
+static bool arm_short_timer(struct thread *t, int64_t us)
+{
+    if (!ev_is_active(&t->short_timer)) {
+        int fd = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
+        if (fd < 0)
+            return false;
+        ev_io_init(&t->short_timer, on_short_timer, fd, EV_READ);
+        t->short_timer.data = t;
+        ev_io_start(t->ev, &t->short_timer);
+    }
+    struct itimerspec when = {.it_value.tv_nsec = us * 1000};
+    return timerfd_settime(t->short_timer.fd, 0, &when, NULL) == 0;
+}
+
+/* A timer that fires too early does no harm, so it is set anew only when it would fire too late:
+ * not in every turn. */
+static void arm_timer(struct thread *t)
+{
+    struct mono_us due = t->turn.due;
+    if (due.us >= t->timer_at.us)
+        return;
+    t->timer_at = due;
+    ev_timer_stop(t->ev, &t->timer);
+    int64_t left = due.us - t->turn.now.mono.us;
+    if (t->turn.kind == TURN_LOOP && left > 0 && left < 1000 && arm_short_timer(t, left))
+        return;
+    ev_timer_set(&t->timer, left > 0 ? (double)left / 1e6 : 0.0, 0.0);
+    ev_timer_start(t->ev, &t->timer);
+}
+
 static void on_prepare(struct ev_loop *ev, ev_prepare *w, int events)
 {
     (void)events;
@@ -433,11 +470,7 @@ static void on_timer(struct ev_loop *ev, ev_timer *w, int events)
 {
     (void)ev;
     (void)events;
-    struct thread *t = w->data;
-    t->timer_at = MONO_NEVER;
-    turn_tick(&t->turn);
-    for (uint32_t i = 0; i < t->turn.awake_count; i++)
-        stop_if_damaged(t->turn.awake[i]);
+    tick(w->data);
 }
 
 static void on_wake(struct ev_loop *ev, ev_async *w, int events)
@@ -532,5 +565,7 @@ void thread_free(struct thread *t)
     free(t->read_buffer);
     pthread_mutex_destroy(&t->sockets_lock);
     audit_file_close(&t->audit);
+    if (ev_is_active(&t->short_timer))
+        close(t->short_timer.fd);
     ev_loop_destroy(t->ev);
 }

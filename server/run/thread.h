@@ -34,6 +34,7 @@ struct thread {
     ev_prepare prepare;
     ev_check check;
     ev_timer timer;
+    ev_io short_timer;       /* for waits below a millisecond; it is started at its first use */
     struct mono_us timer_at; /* when the timer fires; MONO_NEVER: it does not run */
     ev_idle idle;            /* active while a turn left work behind */
     struct mailbox mailbox;
