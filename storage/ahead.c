@@ -27,8 +27,11 @@ static struct bytes block_of(struct store *s, const struct table *t, struct toke
     if (store_level_view(s, t, &view, &has_level) != OK || !has_level)
         return BYTES_NULL;
     token_store(token, start);
+    kv_reader_leave_cold(s->reader, true);
     err_t err = entry_map_find_ahead(&view.map, start, &block);
-    if (err != OK && err != ERR_NOT_FOUND) /* LMDB refuses the rest of the transaction */
+    kv_reader_leave_cold(s->reader, false);
+    /* After an error LMDB refuses the rest of the transaction. */
+    if (err != OK && err != ERR_NOT_FOUND && err != ERR_WOULD_BLOCK)
         store_reader_reset(s);
     return err == OK ? block : BYTES_NULL;
 }

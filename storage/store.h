@@ -201,10 +201,17 @@ uint64_t store_flushed_seq(const struct store *s);
 /* Appends to out a chunk of the answer to cmd, as cql/data/read.h has it, and moves *pos on, whose
  * bytes are copied into a. *pos is zeroed for the first chunk. *more: there may be more. *seq_used:
  * the highest log sequence number whose data was used. Returns ERR_CORRUPT when a stored value
- * fails its checksum (never "no row"), or ERR_IO. */
+ * fails its checksum (never "no row"), or ERR_IO.
+ *
+ * With budget->leaves_cold it returns ERR_WOULD_BLOCK if it needs a page that is not in memory.
+ * out, *pos and the marks are then as they were. Searches of an index always wait. */
 err_t store_read(struct store *s, const struct read_command *cmd, struct read_position *pos,
                  const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
                  uint64_t *seq_used) MUST_USE;
+/* Right after ERR_WOULD_BLOCK: has the disk read what is missing, and returns a number for
+ * store_has_fetched(), which may be called at any later time. */
+uint64_t store_fetch(struct store *s);
+bool store_has_fetched(struct store *s, uint64_t fetch);
 
 /* Reads a memtable alone in the same way: the rows of a made table. */
 struct memtable;

@@ -66,6 +66,36 @@ err_t store_level_view(struct store *s, const struct table *t, struct level_view
     return OK;
 }
 
+/* A chunk is never cut short at a cold page, because replicas must end theirs at the same place. */
+static err_t read_unless_cold(struct store *s, struct read_sources *sources,
+                              const struct read_command *cmd, struct read_position *pos,
+                              const struct read_budget *budget, struct arena *a, struct buf *out,
+                              bool *more, uint64_t *seq_used)
+{
+    struct read_position from = *pos;
+    size_t out_n = out->n, marks_n = budget->marks ? budget->marks->n : 0;
+    kv_reader_leave_cold(s->reader, true);
+    err_t err = read_sources(sources, cmd, pos, budget, a, out, more, seq_used);
+    kv_reader_leave_cold(s->reader, false);
+    if (__builtin_expect(err != ERR_WOULD_BLOCK, 1))
+        return err;
+    *pos = from;
+    out->n = out_n;
+    if (budget->marks)
+        budget->marks->n = marks_n;
+    return err;
+}
+
+uint64_t store_fetch(struct store *s)
+{
+    return kv_reader_fetch(s->reader);
+}
+
+bool store_has_fetched(struct store *s, uint64_t fetch)
+{
+    return s->reader == NULL || kv_reader_has_fetched(s->reader, fetch);
+}
+
 err_t store_read(struct store *s, const struct read_command *cmd, struct read_position *pos,
                  const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
                  uint64_t *seq_used)
@@ -92,11 +122,17 @@ err_t store_read(struct store *s, const struct read_command *cmd, struct read_po
     err_t err = store_level_view(s, cmd->table, &view, &has_level);
     if (err == OK) {
         sources.level = has_level ? &view : NULL;
-        err = read_sources(&sources, cmd, pos, budget, a, out, more, seq_used);
+        err = has_level && budget->leaves_cold
+                  ? read_unless_cold(s, &sources, cmd, pos, budget, a, out, more, seq_used)
+                  : read_sources(&sources, cmd, pos, budget, a, out, more, seq_used);
     }
     /* Nobody writes: the snapshot stays the newest, and holds no page back. */
     if (s->writers > 0 || err != OK) /* after an error LMDB refuses the rest of the transaction */
         store_reader_reset(s);
+    if (__builtin_expect(err == ERR_WOULD_BLOCK, 0)) {
+        s->reads--; /* it is counted when it is served */
+        return err;
+    }
     store_count_read(s, cmd->table, &sources);
     if (__builtin_expect(cmd->table->base != NULL, 0) && cmd->find && err == OK)
         err = store_keep_true(s, cmd, out, begin);

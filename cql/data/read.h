@@ -250,6 +250,9 @@ struct read_budget {
     struct buf *marks;
     /* What may be purged by this horizon is unsure. It stays on this node. */
     int64_t horizon_s;
+    /* The store may return ERR_WOULD_BLOCK instead of waiting for the disk. It stays on this
+     * node. */
+    bool leaves_cold;
 };
 enum { READ_UNSURE_TIMES = 8, READ_DEAD_TIMES = 16, READ_DEAD_BYTES_MAX = 4 * 1024 * 1024 };
 

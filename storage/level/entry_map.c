@@ -289,6 +289,7 @@ err_t map_step(const struct entry_map *m, struct cursor *c, int step)
     TRY(err);
     if (step < 0 && bytes_compare(key, MAP_FIRST_KEY) < 0)
         return ERR_NOT_FOUND;
+    TRY(kv_cursor_may_touch(m->kv, value));
     m->memory->kv_at = c;
     map_parse(m, key, value, &c->block);
     return enter_piece(m, c, step > 0 ? 0 : c->block.count - 1);
@@ -351,6 +352,7 @@ static err_t find_piece(const struct entry_map *m, struct cursor *c, struct byte
         TRY(err);
         m->memory->kv_at = c;
     }
+    TRY(kv_cursor_may_touch(m->kv, value));
     map_parse(m, block_key, value, &c->block);
     return enter_piece(m, c, block_find(&c->block, key));
 }

@@ -100,7 +100,13 @@ err_t kv_reader_renew(struct kv_txn *t)
     t->renewals++;
     t->names = kv_sealed_names(t->env);
     t->paths_made = 0;
+    kv_cold_age(&t->cold);
     return OK;
+}
+
+void kv_reader_leave_cold(struct kv_txn *t, bool is_on)
+{
+    t->leaves_cold = is_on && (t->cold.pages || kv_cold_begin(&t->cold, t->env)) ? &t->cold : NULL;
 }
 
 void kv_reader_reset(struct kv_txn *t)
@@ -116,6 +122,7 @@ void kv_reader_free(struct kv_txn *t)
     if (!t)
         return;
     mdb_txn_abort(t->txn);
+    kv_cold_end(&t->cold);
     free(t);
 }
 

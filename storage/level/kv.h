@@ -152,6 +152,15 @@ err_t kv_reader_renew(struct kv_txn *t) MUST_USE;
 void kv_reader_reset(struct kv_txn *t);
 void kv_reader_free(struct kv_txn *t);
 
+/* While this is on, the reader's cursors return ERR_WOULD_BLOCK instead of waiting for a page that
+ * is not in memory (kv_cold.h). A cursor then stands nowhere. */
+void kv_reader_leave_cold(struct kv_txn *t, bool is_on);
+/* After ERR_WOULD_BLOCK: has the system read the missing pages, without waiting for them. Returns
+ * the number of the page to wait for. The reader may have been reset since. */
+uint64_t kv_reader_fetch(struct kv_txn *t);
+/* True if that page has arrived. It may be any number. */
+bool kv_reader_has_fetched(struct kv_txn *t, uint64_t page);
+
 /* Begins to write. Waits for another writer to end. */
 err_t kv_write_begin(struct kv_env *e, struct kv_txn **out) MUST_USE;
 /* Makes what was written durable, and ends the transaction in any case. Returns ERR_DISK_FULL, also
@@ -201,6 +210,9 @@ err_t kv_cursor_new(struct kv_txn *t, uint32_t slot, struct kv_cursor **out) MUS
 void kv_cursor_free(struct kv_cursor *c);
 /* Does what kv_checked() does, in the cursor's transaction and slot. */
 struct bytes kv_cursor_checked(struct kv_cursor *c, struct bytes key, struct bytes value);
+/* Returns ERR_WOULD_BLOCK if the reader leaves cold pages alone, and a value that the cursor has
+ * returned begins in one. */
+err_t kv_cursor_may_touch(struct kv_cursor *c, struct bytes value) MUST_USE;
 /* Says that a writer's cursor goes over entries in order, by steps or by seeking one after the
  * other: pages to come are read before it is there, as they are for readers that step forward. */
 void kv_cursor_walks(struct kv_cursor *c);

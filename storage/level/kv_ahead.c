@@ -56,6 +56,11 @@ void kv_ahead_share_memory(size_t bytes)
     memory_of_file = bytes;
 }
 
+size_t kv_ahead_memory(void)
+{
+    return memory_of_file;
+}
+
 void kv_ahead_look_at_size(struct kv_env *e)
 {
     MDB_envinfo info;
@@ -108,18 +113,22 @@ static uint64_t find_page(const struct kv_ahead *a, struct bytes key)
 }
 
 /* Where it fails, the pages are read when they are touched. */
-static void ask_for_pages(const struct kv_ahead *a, uint64_t number, uint64_t count)
+void kv_pages_ask(const struct kv_file *f, uint64_t number, uint64_t count)
 {
     if (count)
-        (void)!madvise((void *)(uintptr_t)page_at(a, number), count * a->file->page_bytes,
+        (void)!madvise((void *)(uintptr_t)(f->map + number * f->page_bytes), count * f->page_bytes,
                        MADV_WILLNEED);
+}
+
+bool kv_page_is_in_memory(const struct kv_file *f, uint64_t number)
+{
+    unsigned char in = 0;
+    return mincore((void *)(uintptr_t)(f->map + number * f->page_bytes), 1, &in) != 0 || (in & 1);
 }
 
 static bool is_in_memory(const struct kv_ahead *a, uint64_t number)
 {
-    unsigned char in = 0;
-    const uint8_t *page = page_at(a, number);
-    return page && mincore((void *)(uintptr_t)page, a->file->page_bytes, &in) == 0 && (in & 1);
+    return page_at(a, number) && kv_page_is_in_memory(a->file, number);
 }
 
 uint32_t kv_ahead_scan(struct kv_txn *t, uint32_t slot, struct bytes key)
@@ -144,13 +153,13 @@ uint32_t kv_ahead_scan(struct kv_txn *t, uint32_t slot, struct bytes key)
         if (page_at(&a, number) == NULL)
             continue;
         if (number != begin + count) {
-            ask_for_pages(&a, begin, count);
+            kv_pages_ask(a.file, begin, count);
             begin = number;
             count = 0;
         }
         count++;
     }
-    ask_for_pages(&a, begin, count);
+    kv_pages_ask(a.file, begin, count);
     return (uint32_t)(end - next);
 }
 
@@ -166,7 +175,7 @@ void kv_ahead_value(struct kv_ahead *a, struct bytes value)
 {
     uint64_t page = a->file ? page_of_value(a, value) : 0;
     if (page && page != a->last)
-        ask_for_pages(a, a->last = page, 1);
+        kv_pages_ask(a->file, a->last = page, 1);
 }
 
 uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key)
@@ -184,13 +193,13 @@ uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key)
     for (size_t i = 0; err == OK && i < SCAN_PAGES && kv_next_quietly(c, &key, &value) == OK; i++) {
         uint64_t number = page_of_value(&a, value);
         if (number && number != begin + count) {
-            ask_for_pages(&a, begin, count);
+            kv_pages_ask(a.file, begin, count);
             begin = number;
             count = 0;
         }
         count += number != 0;
     }
-    ask_for_pages(&a, begin, count);
+    kv_pages_ask(a.file, begin, count);
     kv_cursor_free(c);
     return SCAN_PAGES;
 }
@@ -206,5 +215,5 @@ void kv_ahead_ask(struct kv_ahead *a, struct bytes key)
     if (page == 0 || page == a->last)
         return;
     a->last = page;
-    ask_for_pages(a, page, 1);
+    kv_pages_ask(a->file, page, 1);
 }

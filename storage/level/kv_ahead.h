@@ -14,10 +14,16 @@
 /* Says how much memory each file of the process may count on, before any is opened. Without this
  * call it is as much as it likes. */
 void kv_ahead_share_memory(size_t bytes);
+size_t kv_ahead_memory(void);
 /* Looks whether the file is larger than that. For who has opened it, or has committed. */
 void kv_ahead_look_at_size(struct kv_env *e);
 
 struct kv_file;
+
+/* Has the system read pages of the file, without waiting for them. */
+void kv_pages_ask(const struct kv_file *f, uint64_t number, uint64_t count);
+/* True if a page of the file is in the page cache, or if the system does not tell. */
+bool kv_page_is_in_memory(const struct kv_file *f, uint64_t number);
 
 /* How a slot's tree was at the last commit before the transaction began. Valid until that ends. */
 struct kv_ahead {

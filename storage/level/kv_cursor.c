@@ -54,6 +54,19 @@ struct bytes kv_cursor_checked(struct kv_cursor *c, struct bytes key, struct byt
     return kv_checked(c->txn, c->slot, key, value);
 }
 
+err_t kv_cursor_may_touch(struct kv_cursor *c, struct bytes value)
+{
+    struct kv_cold *cold = c->txn->leaves_cold;
+    const struct kv_file *f = &c->txn->env->file;
+    if (cold == NULL)
+        return OK;
+    /* A value in a leaf has no pages of its own, and the leaf has been checked. */
+    int shift = __builtin_ctzl(f->page_bytes);
+    uint64_t first = (uint64_t)(value.p - f->map) >> shift;
+    uint64_t count = (KV_PAGE_HEAD + value.n + f->page_bytes - 1) >> shift;
+    return value.n == 0 || kv_cold_is_ready(cold, first, count) ? OK : ERR_WOULD_BLOCK;
+}
+
 void kv_cursor_walks(struct kv_cursor *c)
 {
     c->walks = c->txn->is_writer;
@@ -99,6 +112,7 @@ static inline err_t move(struct kv_cursor *c, MDB_cursor_op op, struct bytes key
         return move_writer(c, op, key, key_out, value_out);
     if (c->renewals != c->txn->renewals)
         TRY(begin_path(c));
+    p->cold = c->txn->leaves_cold;
     TRY(kv_of_tree(c->txn->env, op == MDB_SET_RANGE ? kv_path_seek(p, key)
                                 : op == MDB_LAST    ? kv_path_edge(p, -1)
                                                     : kv_path_step(p, op == MDB_NEXT ? 1 : -1)));

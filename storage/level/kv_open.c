@@ -147,6 +147,7 @@ static int open_last_commit(struct kv_env *e)
 static int map_bitmaps(struct kv_env *e, uint64_t pages)
 {
     size_t words = pages / 64 + 1;
+    e->pages_max = pages;
     uint64_t *bits = mmap(NULL, 2 * words * sizeof *bits, PROT_READ | PROT_WRITE,
                           MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     if (bits == MAP_FAILED)

@@ -41,6 +41,10 @@ struct kv_env {
     /* For kv_seal(): a bit for each page, all clear between its calls. */
     uint64_t *changed;
     size_t bitmaps_bytes;
+    /* How many pages the map has room for. */
+    uint64_t pages_max;
+    /* How many pages all commits have written; a value counts as one. Atomic. */
+    uint64_t written_pages;
     /* The second at which the checks of pages were last forgotten. */
     int64_t forgotten_s;
     /* Of the writer (kv_ahead.c): what its thread had waited for when it began, what was read for
@@ -69,6 +73,9 @@ struct kv_txn {
     MDB_txn *txn;
     bool is_writer, is_reset;
     uint64_t renewals;
+    /* Of a reader: &cold while it leaves cold pages alone, else NULL. */
+    struct kv_cold *leaves_cold;
+    struct kv_cold cold;
     /* The tree of names of the commit that it sees, or began with. */
     struct kv_tree names;
     /* Places in that commit's trees, of the slots that were used last. */

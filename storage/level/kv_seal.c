@@ -188,6 +188,7 @@ static err_t sum_commit(struct kv_env *e, const struct kv_metas *metas, uint64_t
             err = walk_commit(&sums.walk, new);
         mark_changes(e, &old_lists.out, &new_lists.out, kv_meta_pages(old), false);
     }
+    __atomic_fetch_add(&e->written_pages, sums.out.n / sizeof(uint64_t), __ATOMIC_RELAXED);
     if (err == OK)
         kv_sums_commit(&f->sums, metas, kv_file_pages(f), &sums.out);
     buf_free(&old_lists.out);

@@ -52,6 +52,8 @@ static inline err_t enter(struct kv_path *p, uint32_t level)
     struct kv_place *place = &p->places[level];
     uint64_t number =
         level ? kv_node_child(kv_page_node(place[-1].page, place[-1].at)) : p->tree.root;
+    if (p->cold && !kv_cold_is_ready(p->cold, number, 1))
+        return ERR_WOULD_BLOCK;
     place->page = kv_page_checked(p->file, number, level + 1 < p->tree.depth ? KV_BRANCH : KV_LEAF,
                                   p->tree.kind);
     if (place->page == NULL)

@@ -3,6 +3,7 @@
 #ifndef STORAGE_LEVEL_KV_TREE_H
 #define STORAGE_LEVEL_KV_TREE_H
 
+#include "storage/level/kv_cold.h"
 #include "storage/level/kv_page.h"
 
 struct kv_tree {
@@ -31,6 +32,8 @@ err_t kv_tree_find_slot(struct kv_file *f, struct kv_tree names, uint32_t slot,
 struct kv_path {
     struct kv_file *file;
     struct kv_tree tree;
+    /* If this is not NULL, a page that is not in memory gives ERR_WOULD_BLOCK. */
+    struct kv_cold *cold;
     /* False: it stands nowhere. */
     bool stands;
     struct kv_place {
@@ -43,6 +46,7 @@ static inline void kv_path_begin(struct kv_path *p, struct kv_file *f, struct kv
 {
     p->file = f;
     p->tree = tree;
+    p->cold = NULL;
     p->stands = false;
 }
 

@@ -1,0 +1,42 @@
+/* Non-blocking reads: tells a reader that a page is not in the page cache before it touches the
+ * page. A page fault would stop the reader's thread until the disk has answered.
+ *
+ * Asking the system (mincore) costs as much as half of a read from memory, so a reader remembers
+ * the pages that it has found there, in a bitmap. If the file is larger than its share of memory,
+ * the bitmap has two generations, and the older one is dropped whenever half of that share has been
+ * read or written. A stale bit costs one page fault.
+ *
+ * Thread: the reader's. */
+#ifndef STORAGE_LEVEL_KV_COLD_H
+#define STORAGE_LEVEL_KV_COLD_H
+
+#include "storage/level/kv.h"
+
+/* It belongs to one reader, and is zeroed at first. */
+struct kv_cold {
+    struct kv_env *env;
+    /* A bit for each of so many pages. 0: the bitmaps are not mapped. */
+    uint64_t pages;
+    uint64_t *recent, *older;
+    /* Pages that it has fetched in this generation, and kv_env.written_pages when that began. */
+    uint64_t fetched, written_before;
+    /* What the last failed check has missed. */
+    uint64_t missed, missed_count;
+};
+
+/* Returns false if there is no address space for the bitmaps. */
+bool kv_cold_begin(struct kv_cold *c, struct kv_env *e);
+void kv_cold_end(struct kv_cold *c);
+/* Begins a new generation if that is due. */
+void kv_cold_age(struct kv_cold *c);
+
+bool kv_cold_check(struct kv_cold *c, uint64_t number, uint64_t count);
+/* True if that page can be touched without waiting. It is the first of `count` pages that are read
+ * together. */
+static inline bool kv_cold_is_ready(struct kv_cold *c, uint64_t number, uint64_t count)
+{
+    return (number < c->pages && c->recent[number / 64] >> number % 64 & 1) ||
+           kv_cold_check(c, number, count);
+}
+
+#endif
