@@ -94,6 +94,7 @@ static void put_overload(struct prometheus *p, const struct snapshot *s)
     prometheus_family(p, METRIC_helenus_late_total);
     prometheus_put(p, (double)late, "where", "lane", NULL);
     prometheus_put(p, (double)m->late, "where", "shard", NULL);
+    put_one(p, METRIC_helenus_parked_reads_total, (double)m->parked_reads);
     prometheus_family(p, METRIC_helenus_wait_seconds);
     prometheus_put_histogram(p, &m->waits, NULL, NULL);
 }

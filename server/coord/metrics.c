@@ -109,6 +109,7 @@ void metrics_add(struct coord_metrics *into, const struct coord_metrics *from)
     into->refused_by_gate += from->refused_by_gate;
     into->refused_by_limit += from->refused_by_limit;
     into->late += from->late;
+    into->parked_reads += from->parked_reads;
     into->replacements += from->replacements;
     into->probes += from->probes;
     into->extra_denied += from->extra_denied;

@@ -87,6 +87,7 @@ struct coord_metrics {
     /* Replicas that were asked in place of one that failed, or as a probe; and speculation that was
      * put off, or a replacement not made, so as not to add to an overload. */
     uint64_t replacements, probes, extra_denied;
+    uint64_t parked_reads;  /* how often a read has been parked until the disk had its pages */
     struct histogram waits; /* of reads that stood in line */
     /* Notes that are not settled yet, and the newest of each kind. */
     uint32_t notes_count;

@@ -22,27 +22,30 @@ static void tell_load(const struct shard *s, struct message_read *r, bool is_mar
                                  .ignore_msb = s->node->topology.ignore_msb};
 }
 
-struct message_read *overload_serve(struct shard *s, struct mono_us now)
+bool overload_admits(struct shard *s, struct message_read *r, struct mono_us now)
 {
     struct gate *g = &s->gate;
     struct coord_metrics *metrics = &s->host.coord.metrics;
+    bool was_over = g->is_over;
+    enum gate_verdict verdict = gate_judge(g, r, now, s->host.limits->read_timeout_us);
+    histogram_record(&metrics->waits, now.us - r->head.came.us, 1);
+    if (g->is_over && !was_over)
+        forget_work(s);
+    tell_load(s, r, verdict == GATE_MARK || verdict == GATE_REFUSE);
+    if (verdict != GATE_LATE && verdict != GATE_REFUSE)
+        return true;
+    metrics->late += verdict == GATE_LATE;
+    metrics->refused_by_gate += verdict == GATE_REFUSE;
+    message_reply(&s->out, &r->head, verdict == GATE_LATE ? ERR_TIMED_OUT : ERR_BUSY);
+    return false;
+}
+
+struct message_read *overload_serve(struct shard *s, struct mono_us now)
+{
     int64_t limit_us = s->host.limits->read_timeout_us;
-    for (struct message_read *r; (r = gate_next(g, limit_us)) != NULL;) {
-        bool was_over = g->is_over;
-        int64_t waited_us = now.us - r->head.came.us;
-        enum gate_verdict verdict = gate_judge(g, r, now, limit_us);
-        histogram_record(&metrics->waits, waited_us, 1);
-        if (g->is_over && !was_over)
-            forget_work(s);
-        tell_load(s, r, verdict == GATE_MARK || verdict == GATE_REFUSE);
-        if (verdict == GATE_LATE || verdict == GATE_REFUSE) {
-            metrics->late += verdict == GATE_LATE;
-            metrics->refused_by_gate += verdict == GATE_REFUSE;
-            message_reply(&s->out, &r->head, verdict == GATE_LATE ? ERR_TIMED_OUT : ERR_BUSY);
-        } else if (shard_read(s, r)) {
+    for (struct message_read *r; (r = gate_next(&s->gate, limit_us)) != NULL;)
+        if (overload_admits(s, r, now) && shard_read(s, r, 0))
             return r;
-        }
-    }
     return NULL;
 }
 

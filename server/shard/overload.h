@@ -5,6 +5,9 @@
 
 #include "server/shard/shard.h"
 
+/* Judges a read that has waited. Returns false if it was late or is refused, and has been answered
+ * so. */
+bool overload_admits(struct shard *s, struct message_read *r, struct mono_us now);
 /* Answers the reads at the head of the line that are late or refused, and serves the next one. It
  * returns that one, or NULL: the caller reads the clock, and calls overload_worked() before it
  * takes anything out of s->out. */

@@ -69,6 +69,7 @@ void shard_free(struct shard *s)
 {
     ensure(!s->log_out && !s->flush_out);
     shard_free_parts(s);
+    cold_reads_free(&s->cold);
     scans_free(&s->scans);
     execute_host_free(&s->host);
     shard_settings_free(s);
@@ -182,6 +183,8 @@ void shard_end_turn(struct shard *s)
 {
     shard_begin_flush(s);
     shard_unpark(s);
+    if (__builtin_expect(s->cold.count, 0))
+        cold_reads_poll(s);
     if (!waits_for_sync(s))
         shard_ask_sync(s);
     shard_send_flush(s);
@@ -226,6 +229,8 @@ struct mono_us shard_deadline(const struct shard *s)
         d = s->sessions.look_due;
     if (s->parked.head && s->host.now.mono.us + PARKED_US < d.us)
         d.us = s->host.now.mono.us + PARKED_US;
+    if (s->cold.count && s->cold.due.us < d.us)
+        d = s->cold.due;
     parts_each(p, s->turn_parts, deadline)
     {
         struct mono_us own = p->calls->deadline(p);

@@ -10,6 +10,7 @@
 #define SERVER_SHARD_SHARD_H
 
 #include "server/coord/scan.h"
+#include "server/shard/cold_reads.h"
 #include "server/shard/gate.h"
 #include "server/shard/node.h"
 #include "server/shard/part.h"
@@ -52,6 +53,8 @@ struct shard {
     struct message_queue early;
     /* Reads that wait, as the shard is behind: see overload.h. */
     struct gate gate;
+    /* Reads that wait for the disk. */
+    struct cold_reads cold;
     struct message_flush flush;
     /* A flush has begun (flush_out), and waits for the log to be synced up to its freeze
      * (flush_held). */
@@ -201,8 +204,9 @@ void shard_count_write(struct shard *s, const struct table *t, uint64_t seq);
  * refused has no seq then. False if there is no room until a flush has gone on: then nothing is
  * done. */
 bool shard_write(struct shard *s, struct message *m) MUST_USE;
-/* Serves a VERB_READ now. False if it was answered for its epoch, or waits for a later one. */
-bool shard_read(struct shard *s, struct message_read *r);
+/* Serves a VERB_READ now, or parks it until its pages are in memory. tries: how often it has been
+ * parked. False if it was answered for its epoch or its deadline, or waits for a later epoch. */
+bool shard_read(struct shard *s, struct message_read *r, uint32_t tries);
 /* Tells the commit log what it may forget. */
 void shard_trim_log(struct shard *s);
 /* Says a line in the node's log, and frees the text. */

@@ -227,5 +227,6 @@ void shard_drain(struct shard *s, struct message *m)
     s->flush_retry = s->host.now.mono;
     answer_purges(s, &s->purge_asks, ERR_CANCELLED);
     answer_purges(s, &s->purge_asked, ERR_CANCELLED);
+    cold_reads_drain(s);
     shard_drain_parts(s);
 }

@@ -285,7 +285,8 @@ static __attribute__((noinline)) void catch_up_with_clock(struct shard *s, struc
     r->command = c;
 }
 
-static inline void read_stored(struct shard *s, struct message_read *r)
+/* tries: how often the read has been parked. */
+static inline void read_stored(struct shard *s, struct message_read *r, uint32_t tries)
 {
     struct message *m = &r->head;
     uint64_t seq = 0, tombstones = store_tombstones_read(s->store);
@@ -296,7 +297,14 @@ static inline void read_stored(struct shard *s, struct message_read *r)
         own_s = horizon_of_read(s, r);
         r->budget.horizon_s = own_s > r->horizon_s ? own_s : r->horizon_s;
     }
+    r->budget.leaves_cold =
+        tries < COLD_TRIES_MAX && s->cold.paused_until.us <= s->host.now.mono.us;
     err_t err = m->trace ? traced_read(s, r, &seq) : read_store(s, r, &seq);
+    r->budget.leaves_cold = false;
+    if (__builtin_expect(err == ERR_WOULD_BLOCK, 0)) {
+        cold_reads_park(s, r, tries);
+        return;
+    }
     r->tombstones = store_tombstones_read(s->store) - tombstones;
     r->horizon_s = own_s;
     if (__builtin_expect(s->sampler != NULL, 0))
@@ -322,14 +330,14 @@ void shard_take_read(struct shard *s, struct message *m)
     } else if (__builtin_expect(gate_holds(&s->gate, m, s->host.now.mono), 0)) {
         gate_put(&s->gate, r, s->host.now.mono);
     } else {
-        read_stored(s, r);
+        read_stored(s, r, 0);
     }
 }
 
-bool shard_read(struct shard *s, struct message_read *r)
+bool shard_read(struct shard *s, struct message_read *r, uint32_t tries)
 {
-    if (!passes_fence(s, &r->head))
+    if (!passes_fence(s, &r->head) || (tries && drops_late(s, &r->head)))
         return false;
-    read_stored(s, r);
+    read_stored(s, r, tries);
     return true;
 }

@@ -232,6 +232,31 @@ void world_advance(struct world *w, int64_t us)
 
 /* --- A neighbour ------------------------------------------------------------------------------ */
 
+void world_show_owner(struct world *w, bool ours, uint64_t epoch)
+{
+    static const struct token low[] = {{0}}, high[] = {{1}};
+    const struct view *now = w->machines.control.view;
+    struct member members[] = {now->members[0],
+                               {.number = 2,
+                                .host_id = {{9, 9}},
+                                .dc = now->members[0].dc,
+                                .rack = bytes_str("rack2"),
+                                .internode = {.ip = {127, 0, 0, 2}, .ip_bytes = 4, .port = 7000},
+                                .up = true}};
+    const struct token *tokens[] = {ours ? low : high, ours ? high : low};
+    uint32_t counts[] = {1, 1};
+    struct view_input in = {.epoch = epoch,
+                            .schema = now->schema,
+                            .self = members[0].host_id,
+                            .members = members,
+                            .tokens = tokens,
+                            .tokens_count = counts,
+                            .members_count = 2};
+    struct view *v;
+    assert_int_equal(view_new(&in, &v, NULL), OK);
+    world_show(w, v);
+}
+
 struct view *world_neighbour(struct world *w, bool up, struct schema *schema, uint64_t epoch)
 {
     static const struct token theirs[] = {{0}};

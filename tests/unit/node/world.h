@@ -51,6 +51,8 @@ void world_advance(struct world *w, int64_t us);
 void world_show_neighbour(struct world *w, bool up);
 /* Returns such a view. */
 struct view *world_neighbour(struct world *w, bool up, struct schema *schema, uint64_t epoch);
+/* A view with that neighbour in which all ranges but a tiny one are this node's, or the other's. */
+void world_show_owner(struct world *w, bool ours, uint64_t epoch);
 /* Any view, whose reference is taken over. */
 void world_show(struct world *w, struct view *v);
 /* One shard has it before the others. The reference stays the caller's. */

@@ -19,32 +19,6 @@ static void remote(struct world *w, struct message *m)
     message_reply(&w->queue, m, m->verb == VERB_WRITE ? OK : ERR_TIMED_OUT);
 }
 
-/* All ranges but a tiny one are this node's, or the other's. */
-static void show(struct world *w, bool ours, uint64_t epoch)
-{
-    static const struct token low[] = {{0}}, high[] = {{1}};
-    const struct view *now = w->machines.control.view;
-    struct member members[] = {now->members[0],
-                               {.number = 2,
-                                .host_id = {{9, 9}},
-                                .dc = now->members[0].dc,
-                                .rack = bytes_str("rack2"),
-                                .internode = {.ip = {127, 0, 0, 2}, .ip_bytes = 4, .port = 7000},
-                                .up = true}};
-    const struct token *tokens[] = {ours ? low : high, ours ? high : low};
-    uint32_t counts[] = {1, 1};
-    struct view_input in = {.epoch = epoch,
-                            .schema = now->schema,
-                            .self = members[0].host_id,
-                            .members = members,
-                            .tokens = tokens,
-                            .tokens_count = counts,
-                            .members_count = 2};
-    struct view *v;
-    assert_int_equal(view_new(&in, &v, NULL), OK);
-    world_show(w, v);
-}
-
 static void begin(struct world *w, struct client *c)
 {
     client_open(c, w, 0, 4);
@@ -79,10 +53,10 @@ static void test_a_write_that_waits_for_memory(void **state)
     w.remote = remote;
     w.remote_ctx = &writes;
     begin(&w, &c);
-    show(&w, true, 100);
+    world_show_owner(&w, true, 100);
     fill(&w, &c);
     assert_int_equal(writes, 0);
-    show(&w, false, 101);
+    world_show_owner(&w, false, 101);
     w.jobs_stuck = false;
     struct answer a = client_receive(&c);
     assert_true(a.arrived);

@@ -1,0 +1,106 @@
+/* See cold_reads.h. */
+#include "server/shard/cold_reads.h"
+
+#include "server/shard/overload.h"
+
+#include <stdlib.h>
+
+enum { POLL_US_MIN = 100, PAUSE_US = 60 * 1000 * 1000 };
+
+struct cold_read {
+    struct message_read *read;
+    uint64_t page;
+    struct mono_us asked;
+    uint32_t tries;
+};
+
+static uint32_t places_of(const struct shard *s)
+{
+    uint32_t share = COLD_FETCHES / s->node->topology.shards;
+    return share > COLD_FETCHES_MIN ? share : COLD_FETCHES_MIN;
+}
+
+static bool is_ended(const struct cold_reads *c)
+{
+    return c->paused_until.us == MONO_NEVER.us;
+}
+
+void cold_reads_park(struct shard *s, struct message_read *r, uint32_t tries)
+{
+    struct cold_reads *c = &s->cold;
+    uint32_t places = places_of(s);
+    if (r->head.came.us == 0)
+        r->head.came = s->host.now.mono;
+    if (c->count == places) {
+        message_push(&c->queued, &r->head);
+        return;
+    }
+    if (c->fetching == NULL)
+        c->fetching = xcalloc(places, sizeof *c->fetching);
+    if (c->count == 0)
+        c->due.us = s->host.now.mono.us + POLL_US_MIN;
+    c->fetching[(c->first + c->count++) % places] =
+        (struct cold_read){r, store_fetch(s->store), s->host.now.mono, tries + 1};
+    s->host.coord.metrics.parked_reads++;
+}
+
+/* Serves the oldest read, or returns false and sets the time at which to look again. */
+static bool serve_oldest(struct shard *s)
+{
+    struct cold_reads *c = &s->cold;
+    struct cold_read oldest = c->fetching[c->first];
+    struct mono_us now = s->host.now.mono;
+    int64_t age_us = now.us - oldest.asked.us;
+    bool has_arrived = store_has_fetched(s->store, oldest.page);
+    if (!has_arrived && age_us < COLD_PATIENCE_US && !is_ended(c)) {
+        c->due.us = now.us + (age_us / 4 > POLL_US_MIN ? age_us / 4 : POLL_US_MIN);
+        return false;
+    }
+    if (has_arrived)
+        c->fetch_us = age_us > 0 ? age_us : 1;
+    else if (c->fetch_us == 0 && !is_ended(c) && oldest.tries == COLD_TRIES_MAX)
+        c->paused_until.us = now.us + PAUSE_US;
+    c->first = (c->first + 1) % places_of(s);
+    c->count--;
+    shard_read(s, oldest.read, oldest.tries);
+    return true;
+}
+
+/* The gate judges how long they have waited, so a disk that cannot keep up sheds load as a
+ * processor does. A read's work is the time for which it occupies the shard's share of the disk. */
+static void serve_queued(struct shard *s)
+{
+    struct cold_reads *c = &s->cold;
+    while (c->queued.head && c->count < places_of(s)) {
+        struct message_read *r = container_of(message_pop(&c->queued), struct message_read, head);
+        if (!overload_admits(s, r, s->host.now.mono))
+            continue;
+        overload_worked(s, r, c->fetch_us / places_of(s));
+        shard_read(s, r, 0);
+    }
+}
+
+void cold_reads_poll(struct shard *s)
+{
+    struct cold_reads *c = &s->cold;
+    if (s->host.now.mono.us < c->due.us)
+        return;
+    /* Reads that are parked again meanwhile wait for the next poll. */
+    c->due.us = s->host.now.mono.us + POLL_US_MIN;
+    for (uint32_t left = c->count; left > 0 && serve_oldest(s); left--)
+        ;
+    serve_queued(s);
+}
+
+void cold_reads_drain(struct shard *s)
+{
+    s->cold.paused_until = MONO_NEVER;
+    s->cold.due = s->host.now.mono;
+    cold_reads_poll(s);
+}
+
+void cold_reads_free(struct cold_reads *c)
+{
+    ensure(c->count == 0 && c->queued.head == NULL);
+    free(c->fetching);
+}

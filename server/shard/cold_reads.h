@@ -1,0 +1,53 @@
+/* Parked reads: a read whose pages are not in memory waits here while the disk fetches them, so
+ * that the shard's thread goes on with other requests, and many disk reads are in flight at once.
+ *
+ * Nothing announces that a page has arrived, so the shard polls the oldest one. The read is then
+ * served again from its position, like a new one. A parked read holds nothing of the store.
+ *
+ * Thread: the shard's. */
+#ifndef SERVER_SHARD_COLD_READS_H
+#define SERVER_SHARD_COLD_READS_H
+
+#include "server/message/message.h"
+
+struct shard;
+
+enum {
+    /* The disk reads of a node that are in flight at once. Each shard has an equal share, but at
+     * least COLD_FETCHES_MIN. */
+    COLD_FETCHES = 128,
+    COLD_FETCHES_MIN = 8,
+    /* A read that has been parked so often blocks the thread instead, and so meets any I/O
+     * error. */
+    COLD_TRIES_MAX = 8,
+    /* A page that has not arrived by then is requested again, which counts as a try. */
+    COLD_PATIENCE_US = 100 * 1000,
+};
+
+/* A zeroed one is empty. */
+struct cold_reads {
+    /* A ring of the reads whose pages were requested, oldest first. */
+    struct cold_read *fetching;
+    uint32_t first, count;
+    /* Reads that wait for a place in the ring. */
+    struct message_queue queued;
+    /* The time of the next poll, if the ring is not empty. */
+    struct mono_us due;
+    /* How long the last page took to arrive. 0: none has yet. */
+    int64_t fetch_us;
+    /* Until then reads block, because the file system seems to ignore requests for pages. It is
+     * MONO_NEVER once the shard drains. */
+    struct mono_us paused_until;
+};
+
+/* Parks a read for which store_read() has just returned ERR_WOULD_BLOCK. tries: how often it was
+ * parked before. */
+void cold_reads_park(struct shard *s, struct message_read *r, uint32_t tries);
+/* Serves the reads whose pages have arrived. */
+void cold_reads_poll(struct shard *s);
+/* The node stops: serves all parked reads, and parks no more. */
+void cold_reads_drain(struct shard *s);
+/* Frees the ring, which must be empty. */
+void cold_reads_free(struct cold_reads *c);
+
+#endif

@@ -1,0 +1,213 @@
+/* Reads whose pages are not in memory. The test decides what mincore() says. */
+#include "server/node/boot.h"
+#include "tests/unit/node/world.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <sys/mman.h>
+
+#include <cmocka.h>
+
+enum { ROWS = 600, VALUE = 300, POLL_US = 30 * 1000, READ_TIMEOUT = 0x1200 };
+
+static struct world w;
+static struct client c, other;
+/* So many more questions are answered with "in memory". */
+static int64_t answers_in_memory;
+static uint32_t remote_reads;
+
+int mincore(void *address, size_t bytes, unsigned char *in_memory)
+{
+    (void)address;
+    (void)bytes;
+    *in_memory = answers_in_memory > 0;
+    answers_in_memory -= *in_memory;
+    return 0;
+}
+
+static void remote(struct world *world, struct message *m)
+{
+    remote_reads += m->verb == VERB_READ;
+    message_reply(&world->queue, m, OK);
+}
+
+static int begin(void **state)
+{
+    (void)state;
+    char text[VALUE + 100];
+    struct prng random;
+    prng_init(&random, 1);
+    answers_in_memory = INT64_MAX;
+    remote_reads = 0;
+    world_start(&w);
+    w.remote = remote;
+    client_open(&c, &w, 0, 4);
+    client_open(&other, &w, 1, 4);
+    client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+                     "'replication_factor': 1}");
+    client_query(&c, "CREATE TABLE k.t (a int, b int, v text, PRIMARY KEY (a, b))");
+    for (int i = 0; i < ROWS; i++) {
+        int n =
+            snprintf(text, sizeof text, "INSERT INTO k.t (a, b, v) VALUES (%d, %d, '", i % 3, i);
+        for (int k = 0; k < VALUE; k++)
+            text[n++] = (char)('a' + prng_below(&random, 26));
+        memcpy(text + n, "')", 3);
+        client_query(&c, text);
+    }
+    for (int i = 0; i < WORLD_SHARDS; i++)
+        assert_int_equal(boot_flush(w.shards[i].store, w.now, &(struct fail){.arena = &w.arena}),
+                         OK);
+    answers_in_memory = 0;
+    return 0;
+}
+
+static int end(void **state)
+{
+    (void)state;
+    client_close(&c);
+    client_close(&other);
+    world_stop(&w);
+    return 0;
+}
+
+static uint32_t parked(void)
+{
+    uint32_t count = 0;
+    for (int i = 0; i < WORLD_SHARDS; i++)
+        count += w.shards[i].cold.count;
+    return count;
+}
+
+static void send_cold(const char *query)
+{
+    client_query_send(&c, query);
+    assert_false(client_receive(&c).arrived);
+    assert_true(parked() > 0);
+}
+
+static struct answer let_pages_arrive(void)
+{
+    answers_in_memory = INT64_MAX;
+    world_advance(&w, POLL_US);
+    struct answer a = client_receive(&c);
+    assert_true(a.arrived);
+    return a;
+}
+
+static void assert_rows(struct answer a, uint32_t rows)
+{
+    assert_int_equal(a.e.opcode, OPCODE_RESULT);
+    assert_int_equal(answer_rows(&a), rows);
+}
+
+static void others_are_served_meanwhile(void **state)
+{
+    (void)state;
+    answers_in_memory = INT64_MAX;
+    assert_rows(client_query(&other, "SELECT v FROM k.t WHERE a = 0 AND b = 0"), 1);
+    answers_in_memory = 0;
+    send_cold("SELECT v FROM k.t WHERE a = 0 AND b = 300");
+    assert_rows(client_query(&other, "SELECT v FROM k.t WHERE a = 0 AND b = 0"), 1);
+    client_query(&other, "INSERT INTO k.t (a, b) VALUES (0, -1)");
+    assert_rows(let_pages_arrive(), 1);
+}
+
+/* What was read before the cold page is neither lost nor returned twice. */
+static void a_read_that_is_parked_midway_returns_each_row_once(void **state)
+{
+    (void)state;
+    answers_in_memory = 6;
+    send_cold("SELECT v FROM k.t WHERE a = 1");
+    assert_rows(let_pages_arrive(), ROWS / 3);
+}
+
+static void a_scan_that_is_parked_midway_returns_each_row_once(void **state)
+{
+    (void)state;
+    answers_in_memory = 25;
+    send_cold("SELECT v FROM k.t");
+    assert_rows(let_pages_arrive(), ROWS);
+}
+
+/* As on a file system that ignores requests for pages. Later reads do not wait in vain. */
+static void a_read_blocks_if_its_page_never_arrives(void **state)
+{
+    (void)state;
+    send_cold("SELECT v FROM k.t WHERE a = 0 AND b = 0");
+    for (int i = 0; i < COLD_TRIES_MAX; i++) {
+        assert_int_equal(parked(), 1);
+        world_advance(&w, COLD_PATIENCE_US);
+    }
+    assert_rows(client_receive(&c), 1);
+    assert_rows(client_query(&c, "SELECT v FROM k.t WHERE a = 0 AND b = 300"), 1);
+}
+
+static void disk_reads_are_bounded(void **state)
+{
+    (void)state;
+    enum { READS = 100 };
+    for (int i = 0; i < READS; i++)
+        send_cold("SELECT v FROM k.t WHERE a = 0 AND b = 0");
+    assert_int_equal(parked(), COLD_FETCHES / WORLD_SHARDS);
+    assert_rows(let_pages_arrive(), 1);
+    for (int i = 1; i < READS; i++)
+        assert_rows(client_receive(&c), 1);
+}
+
+static void a_read_is_dropped_after_its_deadline(void **state)
+{
+    (void)state;
+    send_cold("SELECT v FROM k.t WHERE a = 0");
+    world_advance(&w, 60 * 1000 * 1000);
+    assert_int_equal(parked(), 0);
+    assert_int_equal(load_be32(client_receive(&c).body.p), READ_TIMEOUT);
+}
+
+static void a_table_is_truncated_meanwhile(void **state)
+{
+    (void)state;
+    send_cold("SELECT v FROM k.t WHERE a = 0");
+    client_query(&other, "TRUNCATE k.t");
+    assert_rows(let_pages_arrive(), 0);
+}
+
+static void a_range_moves_meanwhile(void **state)
+{
+    (void)state;
+    world_show_owner(&w, true, 100);
+    send_cold("SELECT v FROM k.t WHERE a = 0");
+    world_show_owner(&w, false, 101);
+    assert_rows(let_pages_arrive(), 0);
+    assert_int_equal(remote_reads, 1);
+}
+
+static void a_draining_shard_serves_its_parked_reads(void **state)
+{
+    (void)state;
+    send_cold("SELECT v FROM k.t WHERE a = 0");
+    for (int i = 0; i < WORLD_SHARDS; i++)
+        cold_reads_drain(&w.shards[i]);
+    world_advance(&w, 1);
+    assert_rows(client_receive(&c), ROWS / 3);
+    assert_rows(client_query(&c, "SELECT v FROM k.t WHERE a = 1"), ROWS / 3);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(others_are_served_meanwhile),
+        TEST(a_read_that_is_parked_midway_returns_each_row_once),
+        TEST(a_scan_that_is_parked_midway_returns_each_row_once),
+        TEST(a_read_blocks_if_its_page_never_arrives),
+        TEST(disk_reads_are_bounded),
+        TEST(a_read_is_dropped_after_its_deadline),
+        TEST(a_table_is_truncated_meanwhile),
+        TEST(a_range_moves_meanwhile),
+        TEST(a_draining_shard_serves_its_parked_reads),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
