@@ -157,6 +157,10 @@ err_t __wrap_store_read(struct store *s, const struct read_command *cmd, struct 
     struct read_budget b = *budget;
     if (plant_is(PLANT_DEAD_ROWS_COUNT) && cmd->with_tombstones && b.rows_max < b.scanned_max)
         b.scanned_max = b.rows_max + 1; /* the partition is one */
+    if (plant_is(PLANT_COLD_PAGE_ENDS_READ) && !cmd->table->ks->is_system) {
+        err_t err = __real_store_read(s, cmd, pos, &b, a, out, more, seq_used);
+        return err == ERR_WOULD_BLOCK ? OK : err;
+    }
     struct sim_node *n = sim_level_writer();
     if (n == NULL || n->sim->options.entry_us == 0 || cmd->table->ks->is_system)
         return __real_store_read(s, cmd, pos, &b, a, out, more, seq_used);

@@ -293,7 +293,9 @@ bool sim_is_forgotten(const struct sim *s, const struct sim_node *n);
 void sim_see_to_clients(struct sim_thread *t);
 void sim_let_go(struct sim_thread *t);
 
-/* sim_level.c: from now on this node's threads write to levels; NULL: nobody's. */
+/* sim_level.c: chooses how much of the data files is in memory in this run. */
+void sim_level_begin(const struct sim *s);
+/* From now on this node's threads write to levels; NULL: nobody's. */
 void sim_level_turn(struct sim_node *n);
 struct sim_node *sim_level_writer(void);
 

@@ -400,6 +400,8 @@ static void ghost_parked(struct sim_node *n)
 {
     for (uint16_t i = 0; i < n->node.topology.shards; i++) {
         struct message_queue out = {0};
+        cold_reads_drain(&n->machines.shards[i]);
+        sim_node_route(sim_thread_of(n, i), &n->machines.shards[i].out);
         for (struct message *m; (m = message_pop(&n->machines.shards[i].parked));)
             message_reply(&out, m, ERR_OVERLOADED);
         /* The view that one shard has from sim_oracle.c no longer comes to the others. */
@@ -505,6 +507,7 @@ static void note_situations(struct sim_node *n)
             [SITUATION_REPLICA_REPLACED] = m.coord.replacements,
             [SITUATION_SLOPPY_QUORUM] = m.coord.sloppy,
             [SITUATION_READ_SHED] = m.coord.refused_by_gate + m.coord.refused_by_limit,
+            [SITUATION_READ_PARKED] = m.coord.parked_reads,
         };
         for (int k = 0; k < SITUATION_COUNT; k++)
             if (counts[k])

@@ -1,12 +1,34 @@
 /* The disk under a node's level, which is a real LMDB file and cannot break by itself: for a while
  * or once nothing can be committed to it. What a failed commit leaves is what was there before. Nor
- * does a process that is gone write its state any more. The linker puts this in front of the real
- * functions, as it does with planted bugs (plant.c). */
-#include "storage/level/kv.h"
+ * does a process that is gone write its state any more. The seed also decides which pages are in
+ * memory. The linker puts this in front of the real functions, as it does with planted bugs
+ * (plant.c). */
+#include "storage/level/kv_ahead.h"
 #include "storage/store.h"
 #include "tests/sim/sim.h"
 
 static struct sim_node *writer; /* whose thread has its turn */
+
+/* With `cold-pages` the files are larger than memory. Each time that a reader asks for a page, the
+ * page is in memory by this chance. */
+static uint32_t in_memory_percent;
+static struct prng residence;
+
+void sim_level_begin(const struct sim *s)
+{
+    bool is_cold = sim_has(s, MIX(COLD_PAGES));
+    prng_init(&residence, s->seed ^ 0xc01d);
+    in_memory_percent = is_cold ? (uint32_t)sim_between(&residence, 25, 90) : 100;
+    kv_ahead_share_memory(is_cold ? (size_t)1 << sim_between(&residence, 13, 17) : SIZE_MAX);
+}
+
+bool __wrap_kv_page_is_in_memory(const struct kv_file *f, uint64_t number);
+bool __wrap_kv_page_is_in_memory(const struct kv_file *f, uint64_t number)
+{
+    (void)f;
+    (void)number;
+    return sim_chance(&residence, in_memory_percent);
+}
 
 void sim_level_turn(struct sim_node *n)
 {

@@ -276,6 +276,7 @@ uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s)
     prng_init(&s->work, seed ^ 0x3023);
     sim_options_draw(s, &how->wish);
     sim_workloads_draw(s);
+    sim_level_begin(s);
     coverage_begin();
     if (s->trace)
         describe_options(s);
