@@ -277,9 +277,10 @@ static bool is_settled(const struct spread *s, const struct part *p)
 bool coord_write_is_settled(struct coord_write *w)
 {
     struct spread *s = w->spread;
-    while (s->batch.settled_count < s->o.count && is_settled(s, &s->parts[s->batch.settled_count]))
+    while (s->batch.settled_count < s->parts_count &&
+           is_settled(s, &s->parts[s->batch.settled_count]))
         s->batch.settled_count++;
-    return s->batch.settled_count == s->o.count;
+    return s->batch.settled_count == s->parts_count;
 }
 
 void batchlog_remove(struct coord_write *w, struct message_queue *out)

@@ -254,7 +254,7 @@ err_t spread_err(const struct spread *s, struct fail *fail)
     if (s->batch.count && !s->batch.stored)
         return batchlog_err(s, fail);
     const struct part *p = s->short_of;
-    for (size_t i = 0; p == NULL && i < s->o.count; i++)
+    for (size_t i = 0; p == NULL && i < s->parts_count; i++)
         if (!s->parts[i].reached)
             p = &s->parts[i];
     return p ? part_err(s, p, fail) : OK;

@@ -51,11 +51,13 @@ struct part {
 };
 
 struct spread {
-    struct coord_write_options o;
+    struct coord_write_options o; /* never changed, as the write may be restarted from them */
     /* The view by which the write is judged, and whose members its replicas are: the one that it
      * began with, until a replica refuses that. */
     struct view *view;
+    /* One for each of o.mutations, and then those for change log rows that are written separately. */
     struct part *parts;
+    size_t parts_count;
     size_t parts_left;       /* those that have not reached the level */
     struct mono_us asked_at; /* the keepers, and then the far datacenters */
     bool decided, timed_out;

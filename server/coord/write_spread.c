@@ -376,10 +376,10 @@ static void send_part(struct coord_write *w, struct part *p, struct message_queu
 static void send_parts(struct coord_write *w, struct message_queue *out)
 {
     struct spread *s = w->spread;
-    for (size_t i = 0; i < s->o.count; i++)
+    for (size_t i = 0; i < s->parts_count; i++)
         send_part(w, &s->parts[i], out);
     /* Of ANY there may be nobody to write to. */
-    for (size_t i = 0; i < s->o.count; i++)
+    for (size_t i = 0; i < s->parts_count; i++)
         judge(w, &s->parts[i], out);
 }
 
@@ -408,7 +408,7 @@ static void follow(struct coord_write *w, struct part *p, struct message_queue *
         if (log == NULL || log->incarnation != m.incarnation)
             continue;
         struct coord_mutation *rows = arena_new(s->o.arena, struct coord_mutation);
-        struct part *added = &s->parts[s->o.count++];
+        struct part *added = &s->parts[s->parts_count++];
         *rows = (struct coord_mutation){log, m.token, bytes};
         begin_part(s, added, rows);
         s->parts_left++;
@@ -437,7 +437,7 @@ void coord_write_tick(struct coord_write *w, struct message_queue *out)
     struct spread *s = w->spread;
     if (!s->decided && s->batch.count && !s->batch.stored)
         batchlog_ask_spare(w, out);
-    for (size_t i = 0; !s->decided && i < s->o.count; i++)
+    for (size_t i = 0; !s->decided && i < s->parts_count; i++)
         if (!s->parts[i].reached)
             pass_again(w, &s->parts[i], out);
     w->due.us = 0;
@@ -464,7 +464,7 @@ static struct spread *spread_new(const struct coord_write_options *o)
     s->o = *o;
     s->view = o->env->view;
     s->parts = arena_array(o->arena, struct part, parts_at_most(o));
-    s->parts_left = o->count;
+    s->parts_count = s->parts_left = o->count;
     for (size_t i = 0; i < o->count; i++)
         begin_part(s, &s->parts[i], &o->mutations[i]);
     return s;
@@ -489,7 +489,7 @@ static err_t check(struct spread *s, struct fail *fail)
 static void note_own(struct spread *s)
 {
     const struct member *self = view_self(s->view);
-    for (size_t i = 0; self && i < s->o.count; i++) {
+    for (size_t i = 0; self && i < s->parts_count; i++) {
         uint16_t replica = replica_of(&s->parts[i], self->number);
         if (replica != UINT16_MAX)
             s->parts[i].acked |= bit(replica);
@@ -565,7 +565,7 @@ static void give_up_if_outdated(struct coord_write *w, struct part *p)
 /* Asks those who have not taken it, by the view that judges now. */
 static void send_again(struct coord_write *w, struct message_queue *out)
 {
-    for (size_t i = 0; i < w->spread->o.count; i++)
+    for (size_t i = 0; i < w->spread->parts_count; i++)
         give_up_if_outdated(w, &w->spread->parts[i]);
     send_parts(w, out);
 }
@@ -578,7 +578,7 @@ static void renew(struct coord_write *w, struct message_queue *out)
     s->view = view_ref(s->o.env->view);
     s->is_renewed = true;
     s->parts_left = 0;
-    for (size_t i = 0; i < s->o.count; i++) {
+    for (size_t i = 0; i < s->parts_count; i++) {
         struct part *p = &s->parts[i], was = *p;
         begin_part(s, p, p->mutation);
         move_sets(p, &was);
@@ -689,7 +689,7 @@ static void replica_reply(struct coord_write *w, struct spread_write *x, err_t e
 /* True if there is a replica that is neither asked nor has answered for good. */
 static bool somebody_refuses(const struct spread *s)
 {
-    for (size_t i = 0; i < s->o.count; i++) {
+    for (size_t i = 0; i < s->parts_count; i++) {
         const struct part *p = &s->parts[i];
         if (replicas_all(&p->all) & ~(p->out | p->acked | p->failed))
             return true;
@@ -708,12 +708,12 @@ static void view_reply(struct coord_write *w, err_t err, struct message_queue *o
             renew(w, out);
         else if (somebody_refuses(s))
             await_view(w, s->view->epoch + 1, out);
-        for (size_t i = 0; i < s->o.count; i++)
+        for (size_t i = 0; i < s->parts_count; i++)
             judge(w, &s->parts[i], out);
         return;
     }
     s->is_last_view = true;
-    for (size_t i = 0; i < s->o.count; i++) {
+    for (size_t i = 0; i < s->parts_count; i++) {
         struct part *p = &s->parts[i];
         for (uint16_t k = 0; k < p->all.count; k++)
             if (!((p->out | p->acked | p->failed) >> k & 1))

@@ -145,6 +145,73 @@ static void rows_for_an_ended_generation_reach_all_replicas_of_the_new_one(void 
     assert_placed(1, 1, 1);
 }
 
+static struct message_queue held;
+
+static void hold(struct world *world, struct message *m)
+{
+    (void)world;
+    message_push(&held, m);
+}
+
+/* Takes the held write to that table. */
+static struct message *take_write(const char *table)
+{
+    const struct table *t = schema_table(w.shards[0].host.schema, bytes_str("k"), bytes_str(table));
+    struct message_queue others = {0};
+    struct message *found = NULL;
+    struct mutation x;
+    world_pump(&w);
+    for (struct message *m; (m = message_pop(&held));) {
+        struct bytes bytes = container_of(m, struct message_write, head)->mutation;
+        assert_int_equal(mutation_decode(bytes, &x), OK);
+        if (found == NULL && uuid_equal(&x.table_id, &t->id))
+            found = m;
+        else
+            message_push(&others, m);
+    }
+    for (struct message *m; (m = message_pop(&others));)
+        message_push(&held, m);
+    assert_non_null(found);
+    return found;
+}
+
+static void answer_write(const char *table, err_t err)
+{
+    message_reply(&w.queue, take_write(table), err);
+    world_pump(&w);
+}
+
+/* Under a newer view the rows for t are written separately. Then u gets a change log too, and the
+ * batch is restarted: with its own two mutations, and nothing else. */
+static void a_restarted_write_leaves_out_rows_that_were_written_separately(void **state)
+{
+    (void)state;
+    const struct token *const tokens[] = {few, most};
+    struct client other;
+    client_open(&other, &w, 1, 4);
+    client_query(&other, "CREATE TABLE k.u (a int PRIMARY KEY)");
+    show(tokens, NULL, w.machines.control.view->streams);
+    w.remote = hold;
+    client_query_send(&c, "BEGIN UNLOGGED BATCH INSERT INTO k.t (a) VALUES (1); "
+                          "INSERT INTO k.u (a) VALUES (1); APPLY BATCH");
+    answer_write("t", ERR_STALE_EPOCH);
+    answer_write("u", ERR_STALE_EPOCH);
+    show(tokens, NULL, w.machines.control.view->streams);
+    answer_write("t", OK);
+    answer_write("t_scylla_cdc_log", OK);
+    client_query(&other, "ALTER TABLE k.u WITH cdc = {'enabled': true}");
+    for (int i = 0; i < 2; i++) /* control has not counted the epochs of the two views above */
+        show(tokens, NULL, w.machines.control.view->streams);
+    answer_write("u", ERR_STALE_EPOCH);
+    answer_write("t", OK);
+    answer_write("u", OK);
+    assert_null(held.head);
+    struct answer a = client_receive(&c);
+    assert_true(a.arrived);
+    assert_int_equal(a.e.opcode, OPCODE_RESULT);
+    client_close(&other);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -154,6 +221,7 @@ int main(void)
         TEST(another_node_keeps_them_as_a_batch),
         TEST(a_replica_also_stores_rows_that_a_joining_node_needs),
         TEST(rows_for_an_ended_generation_reach_all_replicas_of_the_new_one),
+        TEST(a_restarted_write_leaves_out_rows_that_were_written_separately),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
