@@ -108,6 +108,8 @@ void coord_write_tick(struct coord_write *w, struct message_queue *out);
 void coord_write_timeout(struct coord_write *w);
 /* Returns OK, or how a write has failed that is decided. All that the client is told is in fail. */
 err_t coord_write_err(const struct coord_write *w, struct fail *fail) MUST_USE;
+/* Returns the epoch of the view by which a write in a cluster is judged; 0 for any other write. */
+uint64_t coord_write_epoch(const struct coord_write *w);
 /* Returns the options of a write that was given up as outdated. They live in its arena. */
 const struct coord_write_options *coord_write_outdated(const struct coord_write *w);
 /* True if a logged batch, or its replay, has come so far that the batchlog may let it go: see

@@ -152,6 +152,11 @@ err_t coord_write_err(const struct coord_write *w, struct fail *fail)
     return outcome_of_shard(o->env, o->cl, o->type, NULL, w->err, fail);
 }
 
+uint64_t coord_write_epoch(const struct coord_write *w)
+{
+    return w->spread ? w->spread->view->epoch : 0;
+}
+
 const struct coord_write_options *coord_write_outdated(const struct coord_write *w)
 {
     ensure(w->is_outdated);

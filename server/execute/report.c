@@ -16,6 +16,7 @@ struct report_part {
     struct uuid target;            /* GAVE_HINT and GAVE_KEEP: who it is for */
     uint8_t gave;                  /* enum gave */
     err_t err;
+    uint64_t epoch; /* of the view under which it was sent */
     int64_t sent_us, took_us;
 };
 
@@ -89,7 +90,7 @@ static void note(struct request *r, const struct message *m)
 {
     struct report *x = r->report;
     struct report_part p = {
-        .message = m, .member = m->node, .sent_us = read_clock(r->host).mono.us};
+        .message = m, .member = m->node, .epoch = m->epoch, .sent_us = read_clock(r->host).mono.us};
     if (m->verb == VERB_WRITE) {
         const struct message_write *w =
             container_of((struct message *)m, struct message_write, head);
@@ -193,12 +194,43 @@ static void put_answers(const struct request *r, struct buf *out)
     }
 }
 
+static bool is_pending(const struct report_part *p)
+{
+    return p->message && p->gave <= GAVE_ACK;
+}
+
+static bool is_kept(const struct report_part *p)
+{
+    return (p->gave == GAVE_HINT || p->gave == GAVE_KEEP) && p->err == OK;
+}
+
+/* Stand-ins are chosen again under each view, and only the last ones count for the level. An
+ * earlier one may now stand in for another replica, or be a replica itself. */
+static bool is_stand_in(const struct request *r, const struct report_part *p)
+{
+    return p->gave == GAVE_KEEP && p->message == NULL && p->err == OK &&
+           p->epoch == coord_write_epoch(&r->write);
+}
+
+/* True if p is the first answer of its stand-in for its replica. A batch may have several. */
+static bool names_stand_in(const struct request *r, const struct report_part *p)
+{
+    bool first = is_stand_in(r, p);
+    for (const struct report_part *q = r->report->parts; first && q < p; q++)
+        first =
+            !(is_stand_in(r, q) && q->member == p->member && uuid_equal(&q->target, &p->target));
+    return first;
+}
+
 static void put_pending(const struct request *r, struct buf *out)
 {
     const char *separator = "";
     for (uint32_t i = 0; i < r->report->count; i++) {
         const struct report_part *p = &r->report->parts[i];
-        if (p->message == NULL || p->gave > GAVE_ACK)
+        bool first = is_pending(p);
+        for (const struct report_part *q = r->report->parts; first && q < p; q++)
+            first = !(is_pending(q) && q->member == p->member);
+        if (!first)
             continue;
         buf_put_str(out, separator);
         put_address(member_of(r, p->member), out);
@@ -211,7 +243,10 @@ static void put_kept(const struct request *r, struct buf *out)
     const char *separator = "";
     for (uint32_t i = 0; i < r->report->count; i++) {
         const struct report_part *p = &r->report->parts[i];
-        if ((p->gave != GAVE_HINT && p->gave != GAVE_KEEP) || p->err != OK)
+        bool first = is_kept(p);
+        for (const struct report_part *q = r->report->parts; first && q < p; q++)
+            first = !(is_kept(q) && uuid_equal(&q->target, &p->target));
+        if (!first)
             continue;
         buf_put_str(out, separator);
         put_address(view_member_by_id(r->host->coord.view, &p->target), out);
@@ -225,7 +260,7 @@ static void put_stand_ins(const struct request *r, struct buf *out)
     buf_put_str(out, "], \"stand_ins\": [");
     for (uint32_t i = 0; i < r->report->count; i++) {
         const struct report_part *p = &r->report->parts[i];
-        if (p->gave != GAVE_KEEP || p->message || p->err != OK)
+        if (!names_stand_in(r, p))
             continue;
         buf_printf(out, "%s{\"node\": ", separator);
         put_address(member_of(r, p->member), out);
@@ -364,7 +399,7 @@ static void warn_of_kept(struct request *r)
     for (uint32_t i = 0; i < r->report->count; i++) {
         const struct report_part *p = &r->report->parts[i];
         struct buf text = buf_in(&r->arena);
-        if (p->gave != GAVE_KEEP || p->message || p->err != OK)
+        if (!names_stand_in(r, p))
             continue;
         put_name(member_of(r, p->member), &text);
         buf_put_str(&text, " keeps this write for ");
