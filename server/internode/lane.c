@@ -404,10 +404,10 @@ void lane_send(struct lane *l, struct now now, struct message *m, struct message
 void lane_tell_behind(struct lane *l, struct now now, struct peer *p, uint64_t epoch,
                       struct message_queue *out)
 {
-    if (epoch <= l->behind_epoch && now.mono.us < l->behind_until.us)
+    if (epoch <= p->behind_epoch && now.mono.us < p->behind_until.us)
         return;
-    l->behind_epoch = epoch;
-    l->behind_until.us = now.mono.us + BEHIND_AGAIN_US;
+    p->behind_epoch = epoch;
+    p->behind_until.us = now.mono.us + BEHIND_AGAIN_US;
     struct message_behind *m = xcalloc(1, sizeof *m);
     m->head = (struct message){.from = l->o.endpoint, .to = ENDPOINT_CONTROL, .verb = VERB_BEHIND};
     m->peer = link_peer(p->link);

@@ -26,6 +26,10 @@ struct peer {
     member_number dialler; /* who has dialled, as it was found last */
     /* See lane_retire(). A dialled one is not in lane.by_address any more. */
     bool is_retired;
+    /* Control was told that the peer has this epoch, and is not told so again before behind_until.
+     * It hears of each peer, as the first one may not answer. */
+    uint64_t behind_epoch;
+    struct mono_us behind_until;
     /* The driver was told to dial it, or brought it. */
     bool taken;
     /* What lane_next_dialled() is to tell of it. */
@@ -110,9 +114,6 @@ struct lane {
     size_t spares_bytes, serving_count;
     /* Of all peers, also of those that are gone. */
     size_t serving_bytes, input_bytes;
-    /* Control was told of this epoch, and is not told of it again before behind_until. */
-    uint64_t behind_epoch;
-    struct mono_us behind_until;
     struct prng random;
     struct lane_stats stats;
 };

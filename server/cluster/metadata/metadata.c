@@ -212,24 +212,13 @@ static void told(struct metadata *m, const struct pending *p, const struct metad
         m->attempt.said[p->voter] = SAID_NO;
 }
 
-static void fetched(struct metadata *m, const struct metadata_answer *w)
-{
-    m->is_fetching = false;
-    if (w && w->status == ANS_NEWS) {
-        /* A failure shows in that the node stays behind: gossip says so, and it is fetched
-         * again. */
-        err_t err = metadata_log_learn(m, &w->news);
-        (void)err;
-    }
-}
-
 static void answered(struct metadata *m, struct pending *p, const struct metadata_answer *w)
 {
     switch (p->purpose) {
     case FOR_VOTE: voted(m, p, w); break;
     case FOR_LENDING: metadata_lend_reply(m, p, w); break;
     case FOR_TELLING: told(m, p, w); break;
-    case FOR_FETCH: fetched(m, w); break;
+    case FOR_FETCH: metadata_fetch_reply(m, p, w); break;
     case FOR_JOIN: metadata_join_reply(m, w); break;
     case FOR_MARK: metadata_marks_reply(m, p, w); break;
     case FOR_SURVEY:
@@ -420,20 +409,6 @@ void metadata_propose(struct metadata *m, struct now now, struct metadata_propos
     metadata_drive(m);
 }
 
-void metadata_catch_up(struct metadata *m, struct now now, struct address peer, uint64_t epoch)
-{
-    m->now = now;
-    if (m->state == NULL || epoch <= m->state->epoch || m->is_fetching)
-        return;
-    struct metadata_request r = {.kind = REQ_FETCH,
-                                 .cluster_id = m->state->cluster_id,
-                                 .from = metadata_self(m),
-                                 .epoch = m->state->epoch};
-    struct buf b = {0};
-    metadata_wire_put_request(&r, &b);
-    m->is_fetching = metadata_send_request(m, FOR_FETCH, peer, &b, m->o.attempt_us * 4) != NULL;
-}
-
 void metadata_tick(struct metadata *m, struct now now)
 {
     m->now = now;
@@ -444,6 +419,7 @@ void metadata_tick(struct metadata *m, struct now now)
     metadata_voters_tick(m);
     metadata_streams_tick(m);
     metadata_marks_tick(m);
+    metadata_fetch_tick(m);
     metadata_drive(m);
 }
 
@@ -459,6 +435,7 @@ struct mono_us metadata_deadline(const struct metadata *m)
     if (m->state)
         earlier(metadata_proposals_deadline(m), &least);
     earlier(metadata_marks_deadline(m), &least);
+    earlier(metadata_fetch_deadline(m), &least);
     if (m->joining.is_active && !m->joining.is_asked && m->joining.seeds_count)
         earlier(m->joining.again, &least);
     list_for_each(it, &m->unsent) earlier(container_of(it, struct pending, link)->deadline, &least);

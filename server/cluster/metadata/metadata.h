@@ -240,7 +240,8 @@ void metadata_propose_cancel(struct metadata *m, struct now now, uint64_t id);
  * NULL. */
 void metadata_propose_asked(struct metadata *m, struct now now, enum metadata_kind kind,
                             const struct change *c);
-/* A peer serves a higher epoch: fetch from it what is missing. Idempotent while under way. */
+/* Notes that a peer serves that epoch. If it is higher, what is missing is fetched from the peer:
+ * at once, or when a fetch from another peer has failed or is slow. */
 void metadata_catch_up(struct metadata *m, struct now now, struct address peer, uint64_t epoch);
 /* Begins a new generation of the log from the newest state that any reachable member has, with
  * voters chosen among those that answer. The outcome is METADATA_RECOVERED. Refused while a

@@ -260,6 +260,20 @@ struct pending {
     enum phase for_what; /* FOR_VOTE: of which phase */
 };
 
+enum { FETCHES_MAX = 4, OFFERS_MAX = 8 };
+
+/* How this node gets the entries that it lacks. */
+struct fetching {
+    /* Peers that are known to have a higher epoch and have not been asked for it, oldest first. */
+    struct offer {
+        struct address peer;
+        uint64_t epoch;
+    } offers[OFFERS_MAX];
+    struct address asked[FETCHES_MAX]; /* peers that have not answered yet */
+    uint8_t offers_count, asked_count;
+    struct mono_us next; /* no further peer is asked before then */
+};
+
 struct kept_entry {
     uint64_t epoch;
     struct buf value;
@@ -354,7 +368,7 @@ struct metadata {
     struct list events;
     struct event *event_taken;
     struct map hosts; /* host id → struct host */
-    bool is_fetching;
+    struct fetching fetching;
     struct joining joining;
     struct recovery recovery;
     struct marks marks;
@@ -363,6 +377,13 @@ struct metadata {
     bool told_too_old; /* the operator, once */
     bool told_out;     /* likewise: this node is no member any more */
 };
+
+/* metadata_fetch.c */
+/* w: NULL if there is no answer. */
+void metadata_fetch_reply(struct metadata *m, const struct pending *p,
+                          const struct metadata_answer *w);
+void metadata_fetch_tick(struct metadata *m);
+struct mono_us metadata_fetch_deadline(const struct metadata *m);
 
 /* metadata.c */
 struct event *metadata_event_add(struct metadata *m, enum metadata_event_kind kind);

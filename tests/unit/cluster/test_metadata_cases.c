@@ -273,6 +273,52 @@ static void test_followers_hear_at_once(void **state)
     end();
 }
 
+/* Takes the next request of a machine, which must go to that one. */
+static struct metadata_send assert_asks(struct metadata *m, int peer)
+{
+    struct metadata_send s;
+    assert_true(metadata_next_send(m, &s));
+    assert_true(address_equal(s.to, w.machines[peer].address));
+    return s;
+}
+
+/* A node that lags hears of three peers that are ahead, each of them once. The first is silent and
+ * the second fails. */
+static void test_catching_up_depends_on_no_single_peer(void **state)
+{
+    (void)state;
+    struct metadata_send s;
+    struct buf reply = {0};
+    uint64_t later;
+    make_cluster(9, 4);
+    w.with_gossip = false;
+    cluster_cut(&w, (const bool[MACHINES_MAX]){[3] = true});
+    assert_int_equal(wish(0, "a")->outcome, WISH_OK);
+    cluster_run(&w, 5 * SECOND, NULL);
+    struct metadata *m = w.machines[3].m;
+    uint64_t epoch = state_of(0)->epoch;
+    int64_t begun_us = w.now.mono.us;
+    assert_true(state_of(3)->epoch < epoch);
+    metadata_catch_up(m, w.now, w.machines[2].address, epoch);
+    assert_asks(m, 2);
+    metadata_catch_up(m, w.now, w.machines[0].address, epoch);
+    metadata_catch_up(m, w.now, w.machines[1].address, epoch);
+    metadata_catch_up(m, w.now, w.machines[2].address, epoch);
+    assert_false(metadata_next_send(m, &s));
+    while (metadata_deadline(m).us <= begun_us + SECOND / 4) {
+        w.now.mono = metadata_deadline(m);
+        metadata_tick(m, w.now);
+    }
+    metadata_reply(m, w.now, assert_asks(m, 1).id, ERR_LOST, BYTES_NULL);
+    s = assert_asks(m, 0);
+    assert_int_equal(metadata_request(w.machines[0].m, w.now, s.request, &reply, &later), OK);
+    metadata_reply(m, w.now, s.id, OK, buf_bytes(&reply));
+    assert_int_equal(state_of(3)->epoch, epoch);
+    assert_false(metadata_next_send(m, &s));
+    buf_free(&reply);
+    end();
+}
+
 static void test_an_only_voter_writes_once(void **state)
 {
     (void)state;
@@ -1314,6 +1360,7 @@ int main(void)
         cmocka_unit_test(test_an_older_directory),
         cmocka_unit_test(test_two_clusters_of_one_name),
         cmocka_unit_test(test_followers_hear_at_once),
+        cmocka_unit_test(test_catching_up_depends_on_no_single_peer),
         cmocka_unit_test(test_an_only_voter_writes_once),
         cmocka_unit_test(test_one_name_two_nodes),
         cmocka_unit_test(test_minority),

@@ -776,6 +776,27 @@ static void test_stale_epoch(void **state)
     world_end(&w);
 }
 
+/* The first peer that is ahead may hang before it has given the entries. */
+static void test_each_peer_that_is_ahead_is_told(void **state)
+{
+    (void)state;
+    struct world w;
+    world_init(&w, 10, 3, NULL);
+    world_set_views(&w, 5, 7, ALL);
+    world_set_view(&w, 1, 6, 7, ALL);
+    world_set_view(&w, 2, 6, 7, ALL);
+    for (uint32_t i = 0; i < 4; i++) {
+        struct ask a;
+        ask_write(&w, &a, 1 + i % 2, i, 10, SECOND);
+        world_send(&w, 0, &a);
+        world_run(&w, 3000);
+        assert_int_equal(a.back, 1);
+        assert_int_equal(w.nodes[0].behind, i ? 2 : 1);
+        ask_free(&a);
+    }
+    world_end(&w);
+}
+
 /* Who is no member of the cluster, or is declared dead, gets no data and changes none. */
 static void test_stranger(void **state)
 {
@@ -950,6 +971,7 @@ int main(void)
         cmocka_unit_test(test_held),
         cmocka_unit_test(test_held_out_of_time),
         cmocka_unit_test(test_stale_epoch),
+        cmocka_unit_test(test_each_peer_that_is_ahead_is_told),
         cmocka_unit_test(test_stranger),
         cmocka_unit_test(test_schema_changes_under_a_read),
         cmocka_unit_test(test_node_down),
