@@ -205,6 +205,26 @@ static struct leftover leftover_of(const struct vote *x, struct ballot id)
     return (struct leftover){x->rounds->id, x->ask.key, x->ck, id};
 }
 
+/* True if the transaction is old and its witness has been deleted here. The tombstone may be due
+ * for a purge, which does not look at the memtables. A witness that was written now would then stay
+ * hidden from the leftovers, and appear once they have dropped its note. */
+static bool is_long_forgotten(struct vote *x, struct ballot id)
+{
+    struct arena *a = &x->voter->arena;
+    struct bytes answer;
+    struct row row;
+    if (id.us > x->voter->shard->host.now.wall.us - (int64_t)ROUNDS_AGAIN_S * 1000000)
+        return false;
+    struct read_command command =
+        cells_command(x->rounds, &x->ask.key, cells_witness_ck(x->rounds, id, a), a);
+    command.with_tombstones = true;
+    if (read_rows(x, command, ASK_ROWS_BYTES_MAX, &answer) != OK)
+        return false;
+    struct result_ops it = result_ops(answer);
+    return result_next_row(&it) && row_decode(it.op.body, &row) == OK &&
+           row.deletion.timestamp >= id.us;
+}
+
 /* Writes the members of the state that are others than before, and the witness. */
 static err_t write_state(struct vote *x, const struct round_state *before)
 {
@@ -225,6 +245,8 @@ static err_t write_state(struct vote *x, const struct round_state *before)
     if (ballot_compare(s->committed.ballot, before->committed.ballot) != 0)
         cells[count++] = cell_of(x->rounds, "committed", s->committed.ballot.us,
                                  bytes_of_proposal(&s->committed, a));
+    if (x->witnessed && is_long_forgotten(x, intent_id(x->witnessed)))
+        x->witnessed = NULL;
     if (count == 0 && x->witnessed == NULL)
         return OK;
     qsort(cells, count, sizeof *cells, compare_cells);

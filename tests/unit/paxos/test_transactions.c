@@ -318,6 +318,37 @@ static void a_late_commit_brings_no_witness_back(void **state)
     assert_rows(8, 7);
 }
 
+// The tombstone is in the data file, and due for a purge, when the witness comes again.
+static void a_purge_uncovers_no_witness(void **state)
+{
+    (void)state;
+    struct shard *s = &w.shards[topology_shard(&w.node.topology, token_of_key(names[P].key))];
+    struct fail fail = {.arena = &w.arena};
+    tell(ROUND_COMMIT, P);
+    tell(ROUND_COMMIT, Q);
+    tell(ROUND_FORGET, P);
+    tell(ROUND_FORGET, Q);
+    assert_int_equal(last_of("UPDATE k.t SET v = 8 WHERE a = 1 IF v = 7"), 1);
+    assert_int_equal(boot_flush(s->store, w.now, &fail), OK);
+    w.now.wall.us += INT64_C(24) * 3600 * SECOND_US;
+    assert_int_equal(last_of("UPDATE k.t SET v = 8 WHERE a = 1 IF v = 8"), 1);
+    assert_int_equal(boot_flush(s->store, w.now, &fail), OK);
+    tell(ROUND_COMMIT, P);
+    pass(10 * SECOND_US); // the leftovers have looked
+    assert_false(peek(P).is_witnessed);
+    s->purge_due = w.now.mono;
+    pass(10 * SECOND_US);
+    assert_false(peek(P).is_witnessed);
+}
+
+static void an_old_transaction_that_is_not_forgotten_gets_its_witness(void **state)
+{
+    (void)state;
+    w.now.wall.us += INT64_C(24) * 3600 * SECOND_US;
+    tell(ROUND_COMMIT, P);
+    assert_true(peek(P).is_witnessed);
+}
+
 // The witness comes with the decision on which the next proposal builds.
 static void a_witness_is_synced_before_it_counts(void **state)
 {
@@ -485,6 +516,8 @@ int main(void)
         TEST(what_is_left_is_found_after_a_start),
         TEST(witnesses_of_a_dead_leader_go),
         TEST(a_late_commit_brings_no_witness_back),
+        TEST(a_purge_uncovers_no_witness),
+        TEST(an_old_transaction_that_is_not_forgotten_gets_its_witness),
         TEST(a_witness_is_synced_before_it_counts),
         TEST(a_truncated_table_gets_nothing),
         TEST(a_dropped_table_still_votes),
