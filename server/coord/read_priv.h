@@ -54,6 +54,7 @@ struct contact {
     struct unit *unit;
     uint32_t round;  /* of the unit. What comes of an older one is no longer wanted */
     uint8_t replica; /* index into unit->all */
+    member_number member;
     bool out, digest;
     struct mono_us asked;
     struct latency_question question;
@@ -67,6 +68,8 @@ struct repair_batch {
     struct arena arena;
     struct repair_write *writes;
     uint32_t out;
+    /* For each replica, the writes that it held up and that have not succeeded since. */
+    uint32_t held[REPLICAS_MAX];
 };
 struct repair_write {
     struct unit *unit;
@@ -77,6 +80,10 @@ struct repair_write {
     /* Whom it waits for, or has failed at: rows of a log are read from others first. */
     uint8_t asked;
     bool is_back;
+    /* Who held it up when the read went on without it: as a replica, and as a member. The member is
+     * MEMBER_NONE until then. */
+    uint8_t holder;
+    member_number holder_member;
     struct message_write message;
 };
 
@@ -117,6 +124,8 @@ struct unit {
     uint32_t unmended; /* have held up a repair: not to be asked any more, while others will do */
     /* Were so slow that another one was asked: likewise, but they are the lesser evil. */
     uint32_t overtaken;
+    uint32_t unanswered; /* of `overtaken`: have not answered the request since */
+    uint32_t recovered;  /* of `unmended`: the repair that they held up has succeeded since */
     /* Of a sloppy read (sloppy.c): those that must all answer; 0: the level says who. And those
      * whose answers do not count. */
     uint32_t wanted, uncounted;

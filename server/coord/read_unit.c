@@ -45,6 +45,15 @@ static member_number number_of(const struct unit *u, uint16_t replica)
     return u->view->members[u->all.nodes[replica]].number;
 }
 
+/* Returns the member's bit in the sets of u; 0 if it is no replica. */
+static uint32_t bit_of_member(const struct unit *u, member_number member)
+{
+    for (uint16_t i = 0; i < u->all.count; i++)
+        if (number_of(u, i) == member)
+            return bit(i);
+    return 0;
+}
+
 uint32_t unit_features(const struct unit *u)
 {
     uint32_t least = FEATURES_KNOWN;
@@ -160,6 +169,7 @@ static struct contact *send_read(struct unit *u, uint16_t replica, bool digest, 
     c->unit = u;
     c->round = u->round - is_probe;
     c->replica = (uint8_t)replica;
+    c->member = number_of(u, replica);
     c->digest = digest;
     c->out = true;
     c->asked = r->o.env->now.mono;
@@ -431,8 +441,13 @@ static void plan_speculation(struct unit *u, struct message_queue *out)
 {
     struct replicated *r = u->r;
     const struct retry_policy *p = &r->o.command->table->options.speculative;
-    if (u->spare == UINT16_MAX || !read_may_speculate(&r->o))
+    if (!read_may_speculate(&r->o))
         return;
+    if (u->spare == UINT16_MAX) {
+        if ((u->overtaken | u->unmended) & ~u->asked) /* they were avoided, but may have to do */
+            plan_long_wait(u);
+        return;
+    }
     if (r->o.command->is_range || r->o.cl == CL_EACH_QUORUM) { /* slow by nature */
         plan_long_wait(u);
         return;
@@ -699,6 +714,7 @@ static bool read_without(struct unit *u, uint32_t replicas, struct message_queue
     if ((replicas & ~u->unmended) == 0 || !can_do_without(u, u->unmended | replicas))
         return false;
     u->unmended |= replicas;
+    u->recovered &= ~replicas;
     u->position = u->start;
     begin_round(u, u->phase);
     replicated_plan_anew(u->r, u, out);
@@ -713,6 +729,31 @@ static uint32_t awaited_by_repairs(const struct unit *u)
     return replicas;
 }
 
+/* Notes who holds up each repair that is out, before the read goes on without them. */
+static void note_holders(struct unit *u)
+{
+    if (u->batch == NULL)
+        return;
+    memset(u->batch->held, 0, sizeof u->batch->held);
+    for (struct repair_write *w = u->batch->writes; w; w = w->next) {
+        if (w->is_back)
+            continue;
+        w->holder = w->asked;
+        w->holder_member = number_of(u, w->asked);
+        u->batch->held[w->holder]++;
+    }
+}
+
+/* A repair that was held up has succeeded. Its unit may have been replaced by others. */
+static void note_late_repair(struct replicated *r, const struct repair_write *w)
+{
+    if (--w->batch->held[w->holder])
+        return;
+    for (struct unit *u = r->units; u; u = u->next)
+        if (u->unmended)
+            u->recovered |= u->unmended & bit_of_member(u, w->holder_member);
+}
+
 void unit_repair_reply(struct unit *u, struct repair_write *w, struct message_queue *out)
 {
     uint16_t replica = w->replica, asked = w->asked;
@@ -720,6 +761,8 @@ void unit_repair_reply(struct unit *u, struct repair_write *w, struct message_qu
     err_t err = w->message.head.err;
     u->out--;
     w->is_back = true;
+    if (err == OK && w->holder_member != MEMBER_NONE && !u->r->stopped)
+        note_late_repair(u->r, w);
     if (--w->batch->out == 0) {
         struct repair_batch *batch = w->batch;
         u->batch = u->batch == batch ? NULL : u->batch;
@@ -1055,6 +1098,15 @@ static void take_load(struct replicated *r, struct contact *c)
     window_answered(r->o.env, to, m);
 }
 
+/* An answer of an earlier round shows that its replica does not hang. Its unit may have been
+ * replaced by others. */
+static void note_late_answer(struct replicated *r, const struct contact *c)
+{
+    for (struct unit *u = r->units; u; u = u->next)
+        if (u->unanswered)
+            u->unanswered &= ~bit_of_member(u, c->member);
+}
+
 void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
 {
     struct replicated *r = u->r;
@@ -1068,11 +1120,15 @@ void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
     if (window_is_concerned(&c->message))
         take_load(r, c);
     if (c->round != u->round) {
+        if (!is_view && !r->stopped)
+            note_late_answer(r, c);
         contact_free(r, c);
         return;
     }
     if (r->stopped)
         return;
+    if (!is_view)
+        u->unanswered &= ~bit(c->replica);
     if (is_view) {
         view_has_come(u, err, out);
     } else if (err == ERR_STALE_EPOCH) {
@@ -1100,13 +1156,18 @@ void unit_reply(struct unit *u, struct contact *c, struct message_queue *out)
 
 static void speculate(struct unit *u, struct message_queue *out)
 {
-    uint32_t without = u->unmended; /* their answers would need a repair again */
+    uint32_t without = 0;
     for (uint16_t i = 0; u->r->o.cl == CL_EACH_QUORUM && i < u->all.count; i++)
         if (!(u->asked & bit(i)) && !level_lacks(CL_EACH_QUORUM, &u->all, u->acked, i))
             without |= bit(i); /* its datacenter has answered */
-    uint16_t next = another_without(u, without);
+    /* The answers of unmended replicas may need a repair again, so they come last. */
+    uint16_t next = another_without(u, without | u->unmended);
+    if (next == UINT16_MAX && u->recovered)
+        next = another_without(u, without | (u->unmended & ~u->recovered));
     if (next == UINT16_MAX) {
-        reads_several_without(u, u->failed | outstanding(u), out);
+        bool may_recover = u->unmended & ~u->recovered & ~u->asked;
+        if (!reads_several_without(u, u->failed | outstanding(u), out) && may_recover)
+            plan_long_wait(u);
         return;
     }
     if (!may_ask_more(u, next)) {
@@ -1116,29 +1177,33 @@ static void speculate(struct unit *u, struct message_queue *out)
     }
     count_speculation(u->r);
     u->overtaken |= outstanding(u);
+    u->unanswered |= outstanding(u);
+    u->unmended &= ~bit(next); /* if it holds up another repair, the read may leave it again */
+    u->recovered &= ~bit(next);
     ask_another(u, next, true, out);
     if (another(u) != UINT16_MAX || u->all.before != u->all.after) /* it may be silent, too */
         plan_long_wait(u);
 }
 
-/* Returns the overtaken replicas that have still not answered. A late answer does not clear
- * u->overtaken: it belongs to an earlier round, or to a unit that u has replaced. */
-static uint32_t still_silent(const struct unit *u)
+/* Returns the replicas that the newest view has as down. The view of u may be older. */
+static uint32_t down_by_now(const struct unit *u)
 {
-    struct coord_env *e = u->r->o.env;
-    uint32_t silent = u->overtaken;
-    for (uint16_t i = 0; e->latency && i < u->all.count; i++)
-        if ((silent & bit(i)) && !latency_is_silent(e->latency, number_of(u, i), e->now.mono))
-            silent &= ~bit(i);
-    return silent;
+    uint32_t down = 0;
+    for (uint16_t i = 0; i < u->all.count; i++) {
+        const struct member *m = view_member(u->r->o.env->view, number_of(u, i));
+        down |= m && m->up ? 0 : bit(i);
+    }
+    return down;
 }
 
 /* A slow repair is still better than a read of a silent replica. That replica may answer later, so
  * the decision is repeated. */
 static void speculate_on_repair(struct unit *u, struct message_queue *out)
 {
-    uint32_t awaited = awaited_by_repairs(u), silent = still_silent(u);
-    if (can_do_without(u, awaited | u->unmended | silent) && read_without(u, awaited, out))
+    uint32_t awaited = awaited_by_repairs(u), silent = u->unanswered;
+    note_holders(u);
+    if (can_do_without(u, awaited | u->unmended | silent | down_by_now(u)) &&
+        read_without(u, awaited, out))
         count_speculation(u->r);
     else if (silent)
         plan_long_wait(u);

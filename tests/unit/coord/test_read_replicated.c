@@ -930,6 +930,108 @@ static void returns_to_a_slow_replica_when_a_repair_hangs(void **state)
     }
 }
 
+/* Starts a read at QUORUM of a key for which only this node has the newest row. */
+static struct coord_read *start_differing(struct world *w, const struct read_command *c)
+{
+    static const struct read_position from;
+    w->table.options.speculative = (struct retry_policy){.kind = RETRY_FIXED, .fixed_ms = 50};
+    decide(w, 0, 0, 100);
+    return start(w, CL_QUORUM, c, &from);
+}
+
+/* Answers reads until a repair is sent, and holds that back. */
+static struct message *hold_repair(struct world *w, struct coord_read *r)
+{
+    for (fly(w); w->flying[0]->verb != VERB_WRITE;)
+        assert_int_equal(answer(w, r, OK), COORD_WAIT);
+    return hold_oldest(w);
+}
+
+/* The read must succeed without the message that hangs. */
+static void finish_without(struct world *w, struct coord_read *r, struct message *hanging)
+{
+    for (enum coord_progress p = COORD_WAIT; p == COORD_WAIT; p = answer(w, r, OK))
+        assert_true(w->flying_count > 0 && w->flying[0]->node != hanging->node);
+    w->flying[w->flying_count++] = hanging;
+    while (w->flying_count)
+        answer(w, r, ERR_TIMED_OUT);
+    assert_int_equal(coord_read_err(r, NULL), OK);
+    coord_read_end(r);
+}
+
+/* Other reads have been so slow that the dynamic snitch finds nothing wrong with a replica that
+ * hangs. The read knows better, and stays with its slow repair. */
+static void does_not_return_to_a_replica_that_has_not_answered(void **state)
+{
+    (void)state;
+    struct world w;
+    struct read_command c;
+    three(&w, &c);
+    uint32_t made = nodes_made(&w);
+    for (uint32_t i = 0; i < 3000; i++)
+        latency_sample(w.env.latency, 99, 20 * 1000 * 1000);
+    struct coord_read *r = start_differing(&w, &c);
+    assert_int_equal(answer(&w, r, OK), COORD_WAIT);
+    struct message *hanging = hold_oldest(&w);
+    tick(&w, r);
+    struct message *repair = hold_repair(&w, r);
+    for (int i = 0; i < 3; i++) {
+        tick(&w, r);
+        assert_int_equal(w.flying_count, 0);
+    }
+    w.flying[w.flying_count++] = repair;
+    finish_without(&w, r, hanging);
+    three_free(&w, made);
+}
+
+/* A repeated read would be planned with the newest view, in which the third replica is down. */
+static void does_not_leave_a_repair_for_a_replica_that_has_gone_down(void **state)
+{
+    (void)state;
+    struct world w;
+    struct read_command c;
+    three(&w, &c);
+    uint32_t made = nodes_made(&w);
+    struct coord_read *r = start_differing(&w, &c);
+    struct message *repair = hold_repair(&w, r);
+    w.members[w.members[1].number == repair->node ? 2 : 1].up = false;
+    world_set_view(&w, 6);
+    tick(&w, r);
+    assert_int_equal(w.flying_count, 0);
+    w.flying[w.flying_count++] = repair;
+    assert_int_equal(answer(&w, r, OK), COORD_ENDED);
+    assert_int_equal(coord_read_err(r, NULL), OK);
+    coord_read_end(r);
+    three_free(&w, made);
+}
+
+/* A repair is slow, and the replica that is read instead hangs. The read returns to the first
+ * replica once its repair has succeeded, and not before. */
+static void returns_to_a_replica_whose_slow_repair_has_succeeded(void **state)
+{
+    (void)state;
+    for (uint32_t slow_ticks = 0; slow_ticks < 3; slow_ticks++) {
+        struct world w;
+        struct read_command c;
+        three(&w, &c);
+        uint32_t made = nodes_made(&w);
+        struct coord_read *r = start_differing(&w, &c);
+        struct message *repair = hold_repair(&w, r);
+        tick(&w, r);
+        assert_int_equal(answer(&w, r, OK), COORD_WAIT);
+        struct message *hanging = hold_oldest(&w);
+        assert_int_not_equal(hanging->node, repair->node);
+        for (uint32_t i = 0; i < slow_ticks; i++)
+            tick(&w, r);
+        assert_int_equal(w.flying_count, 0);
+        w.flying[w.flying_count++] = repair;
+        assert_int_equal(answer(&w, r, OK), COORD_WAIT);
+        tick(&w, r);
+        finish_without(&w, r, hanging);
+        three_free(&w, made);
+    }
+}
+
 /* A replica with too many tombstones is replaced while there is another; with none left the client
  * hears why. */
 static void gives_up_on_tombstones(void **state)
@@ -1270,6 +1372,9 @@ int main(void)
         cmocka_unit_test(says_that_only_the_data_is_missing),
         cmocka_unit_test(probes_who_is_silent),
         cmocka_unit_test(returns_to_a_slow_replica_when_a_repair_hangs),
+        cmocka_unit_test(does_not_return_to_a_replica_that_has_not_answered),
+        cmocka_unit_test(does_not_leave_a_repair_for_a_replica_that_has_gone_down),
+        cmocka_unit_test(returns_to_a_replica_whose_slow_repair_has_succeeded),
         cmocka_unit_test(gives_up_on_tombstones),
         cmocka_unit_test(asks_again_under_a_newer_view),
         cmocka_unit_test(names_its_sources),
