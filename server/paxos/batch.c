@@ -51,8 +51,10 @@ static void ask(struct round *r, enum round_ask what, uint32_t voters)
         b->asker.asked = b->proposer->shard->host.now.mono;
     /* An update lays claim only once it was refused: one that is not applied would not give it
      * up. */
-    if (b->asker.who && what != ROUND_COMMIT)
-        a.claim = asker_claim(&b->asker, what == ROUND_PREPARE && r->contentions);
+    b->lays_claim = b->asker.who && what == ROUND_PREPARE && r->contentions;
+    bool keeps_claim = what == ROUND_LOOK && r->has_claim;
+    if (b->asker.who && what != ROUND_COMMIT && !keeps_claim)
+        a.claim = asker_claim(&b->asker, b->lays_claim);
     electorate_ask(&b->electorate, voters, &a);
 }
 

@@ -502,6 +502,16 @@ static struct mono_us when_again(struct proposer *p, const struct message_cas *c
     return (struct mono_us){now_of(p).us + (us < AGAIN_US_MAX ? us : AGAIN_US_MAX)};
 }
 
+/* The same for who has laid a claim. Younger ones wait for it, and the claim ends after a few trips.
+ * If it was refused for its ballot alone, it is its turn now. */
+static struct mono_us when_claiming_again(struct proposer *p, const struct batch *b)
+{
+    int64_t us = AGAIN_US_MIN + (b->asker.trip_us < AGAIN_US_MAX ? b->asker.trip_us : AGAIN_US_MAX);
+    int64_t drawn = (int64_t)prng_below(&p->shard->host.random, (uint64_t)us / 4);
+    bool waits = b->round.is_claimed && !round_looks_again(&b->round); /* a look takes a trip */
+    return (struct mono_us){now_of(p).us + drawn + (waits ? us / 2 : 0)};
+}
+
 /* The others give their operations to the first replica only once they were refused. One that is
  * close to the voters never is, if the first one's ballots are old by the time that they arrive. */
 static void outbid(struct batch *b)
@@ -560,10 +570,13 @@ static void wait_for_others(struct batch *b)
     }
     first = container_of(b->operations.next, struct operation, turn)->cas;
     r->yields = !r->is_read && leader_of(p, first);
+    r->has_claim = b->lays_claim && r->is_opposed && !r->meets_intent && !r->yields;
     if (r->meets_intent)
         b->again_at = finisher_meet(p, &b->meeting, &r->open, b->asker.trip_us);
     else if (!r->is_opposed)
         b->again_at = proposer_when_unopposed(p, r->contentions);
+    else if (r->has_claim)
+        b->again_at = when_claiming_again(p, b);
     else if (!r->is_read && round_looks_again(r)) /* which disturbs nobody */
         b->again_at = now_of(p);
     else

@@ -98,6 +98,7 @@ struct batch {
     struct mono_us again_at; /* the next attempt */
     struct ballot refused;   /* the newest LOOK asked voters to refuse that */
     struct meeting meeting;
+    bool lays_claim; /* its newest question does */
     bool is_over;
     /* In this attempt a voter could not read the rows of all operations, as they are too large; and
      * it has said so for certain, which older programs cannot. */

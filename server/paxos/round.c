@@ -1,6 +1,9 @@
 /* See round.h. What it ensures is of its own steps: no answer of a voter can break that. */
 #include "server/paxos/round.h"
 
+/* Twice the trips that another proposer needs for a decision. */
+enum { LOOKS_MAX = 6 };
+
 static void begin_attempt(struct round *r, int step)
 {
     ensure(r->outcome == ROUND_GOES_ON);
@@ -9,7 +12,7 @@ static void begin_attempt(struct round *r, int step)
     r->yes = r->no = 0;
     r->promised = (struct ballot){0};
     r->bound = (struct ballot){INT64_MAX, UINT64_MAX};
-    r->waits = r->is_late = r->is_opposed = r->meets_intent = false;
+    r->waits = r->is_late = r->is_opposed = r->is_claimed = r->meets_intent = false;
     r->base = r->open = (struct proposal){0};
 }
 
@@ -22,7 +25,8 @@ static void ask_first(struct round *r, enum round_ask what, uint32_t voters)
 static void prepare(struct round *r)
 {
     begin_attempt(r, AT_PREPARE);
-    r->is_own = r->is_judged = r->carries = false;
+    r->is_own = r->is_judged = r->carries = r->has_claim = false;
+    r->looks = 0;
     r->ballot = r->calls->next_ballot(r, r->highest);
     ensure(!ballot_is_none(r->ballot) && (r->first & ~r->voters) == 0);
     ask_first(r, ROUND_PREPARE, r->first ? r->first : r->voters);
@@ -53,6 +57,8 @@ static void ask_others(struct round *r)
 
 bool round_looks_again(const struct round *r)
 {
+    if (r->has_claim && !r->is_claimed)
+        return false;
     return r->is_opposed && (r->is_read || (r->yields && r->mine_count && !r->is_decided));
 }
 
@@ -304,13 +310,16 @@ static void prepared(struct round *r)
 }
 
 /* True if somebody else has got on since the last look. To prepare would throw that one back, whose
- * decision tells as much as a round of its own. */
+ * decision tells as much as a round of its own. But new promises need not lead to a decision, so a
+ * read does not wait for them for ever. */
 static bool sees_progress(struct round *r)
 {
     bool is_same = ballot_compare(r->seen_promised, r->promised) == 0 &&
                    ballot_compare(r->seen_open, r->open.ballot) == 0;
     r->seen_promised = r->promised;
     r->seen_open = r->open.ballot;
+    if (r->has_claim || (r->is_read && r->looks++ >= LOOKS_MAX))
+        return false;
     return !is_same && r->contentions > 0 && ballot_compare(r->promised, r->ballot) > 0;
 }
 
@@ -412,6 +421,7 @@ void round_answer(struct round *r, uint32_t attempt, uint32_t voter, const struc
         r->highest = ballot_max(r->highest, a->bound);
     if (a == NULL || a->refused) {
         r->is_opposed |= a != NULL;
+        r->is_claimed |= a && a->is_claimed;
         r->no |= bit;
     } else {
         r->yes |= bit;

@@ -102,6 +102,10 @@ struct round {
      * proposal was refused looks what has become of that: if nothing, it is at AT_AGAIN with a
      * mine_count of 0, and may be judged anew anywhere. */
     bool yields;
+    /* Its refused PREPARE has laid a claim (claims.h), which lasts only a few trips. The caller sets
+     * it at AT_AGAIN. A read then prepares again in time: at once, or after one look if a voter has
+     * refused it for another one's claim. */
+    bool has_claim;
     /* The second that its proposals record at least; and whether that must be decided even where
      * nothing is written. The caller sets them for a read. */
     int64_t time_s;
@@ -119,6 +123,7 @@ struct round {
     /* A majority has answered, and the others may show that nothing is open; they took too long. */
     bool waits, is_late;
     bool is_opposed;                         /* another proposer was in the way of this attempt */
+    bool is_claimed;                         /* by a claim, and not only by its ballot */
     bool meets_intent;                       /* that is r->open */
     struct ballot commits[ROUND_VOTERS_MAX]; /* the newest that each voter has */
     /* The proposal is of this operation; and a majority has accepted that. */
@@ -130,6 +135,7 @@ struct round {
     struct ballot awaited;
     bool has_passed;
     struct ballot seen_promised, seen_open; /* by its last look */
+    uint32_t looks;                         /* of a read, since its last PREPARE */
     /* Ballots under which it was proposed. */
     struct ballot mine[ROUND_ATTEMPTS_MAX];
     uint32_t mine_count;

@@ -504,6 +504,87 @@ static void a_short_grace_period_has_a_majority_write(void **state)
     assert_true(is_answered_early("gc_grace_seconds = 60"));
 }
 
+/* A voter one trip away, which other proposers reach sooner than this node does. Their operations
+ * are younger, so only a claim of this node keeps them from outbidding it. */
+enum { TRIP_US = 80 * 1000 };
+static struct contested {
+    struct claims claims;
+    struct ballot promised;
+    bool is_reserved; /* for an older operation, until it has refused one claim */
+    struct message_queue replies;
+} contested;
+
+static void answer_contested(struct world *w, struct message *m)
+{
+    struct message_bytes *b = container_of(m, struct message_bytes, head);
+    struct contested *v = &contested;
+    struct claim rival = {.who = 2, .since_us = INT64_MAX};
+    struct ask a;
+    if (m->verb != VERB_PAXOS) {
+        remote(w, m);
+        return;
+    }
+    assert_int_equal(ask_get(buf_bytes(&b->request), &a), OK);
+    if (a.what != ROUND_PREPARE)
+        claims_release(&v->claims, 0, &a.claim);
+    bool is_after_promise = a.what == ROUND_ACCEPT || a.what == ROUND_COMMIT;
+    if (!is_after_promise && claims_admit(&v->claims, 0, &rival, w->now.mono))
+        v->promised = (struct ballot){w->now.wall.us + 1000, 2};
+    struct round_reply r = {.promised = v->promised};
+    if (a.what == ROUND_PREPARE) {
+        r.is_claimed = !claims_admit(&v->claims, 0, &a.claim, w->now.mono) || v->is_reserved;
+        r.refused = r.is_claimed || ballot_compare(a.ballot, v->promised) <= 0;
+        v->promised = r.refused ? v->promised : a.ballot;
+        v->is_reserved &= a.claim.holds_us == 0;
+    }
+    r.bound = v->promised;
+    ask_put_reply(&b->reply, &r, bytes_str(""));
+    message_push(&v->replies, m);
+}
+
+/* Returns how many trips a SERIAL read takes at that voter. */
+static int trips_of_contested_read(bool is_reserved)
+{
+    struct world w;
+    struct neighbour n = {.has_rows = true};
+    struct client c;
+    struct answer a;
+    int trips = 0;
+    contested = (struct contested){.is_reserved = is_reserved};
+    world_start(&w);
+    w.remote = answer_contested;
+    w.remote_ctx = &n;
+    client_open(&c, &w, 1, 4);
+    client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+                     "'replication_factor': 2}");
+    client_query(&c, "CREATE TABLE k.t (a int PRIMARY KEY) WITH transactional_mode = 'full'");
+    client_query(&c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    world_show_neighbour(&w, true);
+    client_query_send(&c, "SELECT a FROM k.t WHERE a = 1 USING CONSISTENCY SERIAL");
+    for (; !(a = client_receive(&c)).arrived || contested.replies.head; trips++) {
+        struct message_queue due = {0};
+        for (struct message *m; (m = message_pop(&contested.replies));)
+            message_push(&due, m);
+        world_advance(&w, TRIP_US);
+        for (struct message *m; (m = message_pop(&due));)
+            message_reply(&w.queue, m, OK);
+        if (a.arrived)
+            break;
+    }
+    assert_int_equal(a.e.opcode, OPCODE_RESULT);
+    client_close(&c);
+    world_stop(&w);
+    claims_free(&contested.claims);
+    return trips;
+}
+
+static void a_refused_read_uses_its_claim(void **state)
+{
+    (void)state;
+    assert_in_range(trips_of_contested_read(false), 1, 20);
+    assert_in_range(trips_of_contested_read(true), 1, 20);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -514,6 +595,7 @@ int main(void)
         cmocka_unit_test(a_read_from_before_the_votes),
         cmocka_unit_test(a_replica_that_hangs_costs_little),
         cmocka_unit_test(who_leaves_leads_nothing),
+        cmocka_unit_test(a_refused_read_uses_its_claim),
         cmocka_unit_test(a_short_grace_period_has_a_majority_write),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
