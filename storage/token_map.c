@@ -84,6 +84,27 @@ struct token_set token_set_combine(enum token_set_op op, const struct token_set 
     return out;
 }
 
+struct token_set token_set_of(struct token after, struct token to)
+{
+    struct token_set s = {0};
+    token_set_add(&s, after, to);
+    return s;
+}
+
+void token_set_change(enum token_set_op op, struct token_set *a, const struct token_set *b)
+{
+    struct token_set changed = token_set_combine(op, a, b);
+    token_set_free(a);
+    *a = changed;
+}
+
+void token_set_include(struct token_set *s, struct token after, struct token to)
+{
+    struct token_set span = token_set_of(after, to);
+    token_set_change(TOKENS_OF_EITHER, s, &span);
+    token_set_free(&span);
+}
+
 /* --- One for each keyspace -------------------------------------------------------------------- */
 
 void token_map_free(struct token_map *m)
@@ -153,34 +174,36 @@ struct token_map token_map_copy(const struct token_map *m)
 
 /* --- Bytes ------------------------------------------------------------------------------------ */
 
+void token_set_put(struct buf *out, const struct token_set *s)
+{
+    buf_varint(out, s->count);
+    for (size_t k = 0; k < s->count; k++) {
+        buf_be64(out, (uint64_t)s->spans[k].after.value);
+        buf_be64(out, (uint64_t)s->spans[k].to.value);
+    }
+}
+
+void token_set_read(struct cur *c, struct token_set *s)
+{
+    uint64_t count = cur_varint(c);
+    if (cur_left(c) / SPAN_BYTES < count)
+        c->bad = true;
+    for (uint64_t i = 0; i < count && cur_ok(c); i++) {
+        struct token after = {(int64_t)cur_be64(c)}, to = {(int64_t)cur_be64(c)};
+        if (after.value >= to.value || (i && after.value <= s->spans[s->count - 1].to.value))
+            c->bad = true;
+        else
+            token_set_add(s, after, to);
+    }
+}
+
 void token_map_put(struct buf *out, const struct token_map *m)
 {
     buf_varint(out, m->count);
     for (size_t i = 0; i < m->count; i++) {
-        const struct token_set *s = &m->entries[i].tokens;
         buf_lstr(out, m->entries[i].keyspace);
-        buf_varint(out, s->count);
-        for (size_t k = 0; k < s->count; k++) {
-            buf_be64(out, (uint64_t)s->spans[k].after.value);
-            buf_be64(out, (uint64_t)s->spans[k].to.value);
-        }
+        token_set_put(out, &m->entries[i].tokens);
     }
-}
-
-static struct token_set read_set(struct cur *c)
-{
-    struct token_set s = {0};
-    uint64_t count = cur_varint(c);
-    if (count == 0 || cur_left(c) / SPAN_BYTES < count)
-        c->bad = true;
-    for (uint64_t i = 0; i < count && cur_ok(c); i++) {
-        struct token after = {(int64_t)cur_be64(c)}, to = {(int64_t)cur_be64(c)};
-        if (after.value >= to.value || (i && after.value <= s.spans[s.count - 1].to.value))
-            c->bad = true;
-        else
-            token_set_add(&s, after, to);
-    }
-    return s;
 }
 
 void token_map_read(struct cur *c, struct token_map *m)
@@ -189,8 +212,9 @@ void token_map_read(struct cur *c, struct token_map *m)
     uint64_t count = cur_varint(c);
     for (uint64_t i = 0; i < count && cur_ok(c); i++) {
         struct bytes keyspace = cur_lstr(c);
-        struct token_set s = read_set(c);
-        if (find(m, keyspace))
+        struct token_set s = {0};
+        token_set_read(c, &s);
+        if (s.count == 0 || find(m, keyspace))
             c->bad = true;
         append(m, keyspace, s);
     }

@@ -23,10 +23,25 @@ void token_set_add(struct token_set *s, struct token after, struct token to);
 bool token_set_next(const struct token_set *s, struct token from, struct token_span *out);
 bool token_set_has(const struct token_set *s, struct token t);
 
+/* Returns a set of one span. The caller frees it. */
+struct token_set token_set_of(struct token after, struct token to);
+
 enum token_set_op { TOKENS_OF_EITHER, TOKENS_OF_BOTH, TOKENS_OF_FIRST_ALONE };
 /* Makes a new set of two, which may be NULL for empty ones. The caller frees it. */
 struct token_set token_set_combine(enum token_set_op op, const struct token_set *a,
                                    const struct token_set *b);
+
+/* Replaces *a by such a set. */
+void token_set_change(enum token_set_op op, struct token_set *a, const struct token_set *b);
+/* Adds a span, wherever it lies. */
+void token_set_include(struct token_set *s, struct token after, struct token to);
+static inline struct token_set token_set_copy(const struct token_set *s)
+{
+    return token_set_combine(TOKENS_OF_EITHER, s, NULL);
+}
+/* As bytes. Reading what is no set sets c->bad. *s is empty before, and the caller frees it. */
+void token_set_put(struct buf *out, const struct token_set *s);
+void token_set_read(struct cur *c, struct token_set *s);
 
 struct token_map {
     struct token_map_entry {

@@ -167,15 +167,18 @@ static void note_damage(const struct entry_map *m, struct bytes key)
     memcpy(m->memory->damage.key, key.p, key.n);
 }
 
-/* So many entries were lost between keys that begin with these numbers. */
-static void count_lost(struct map_memory *y, uint64_t from, uint64_t to, uint32_t lost)
+void map_state_count_loss(struct map_state *s, uint64_t from, uint64_t to, uint32_t lost)
 {
-    struct map_state *s = y->state;
-    y->holes_from = y->made_holes && y->holes_from < from ? y->holes_from : from;
-    y->made_holes = true;
     s->holes_from = s->lost && s->holes_from < from ? s->holes_from : from;
     s->holes_to = s->lost && s->holes_to > to ? s->holes_to : to;
     s->lost += lost;
+}
+
+static void count_lost(struct map_memory *y, uint64_t from, uint64_t to, uint32_t lost)
+{
+    y->holes_from = y->made_holes && y->holes_from < from ? y->holes_from : from;
+    y->made_holes = true;
+    map_state_count_loss(y->state, from, to, lost);
 }
 
 /* A damaged piece becomes an empty hole, which a writer stores. */
@@ -289,7 +292,7 @@ err_t map_step(const struct entry_map *m, struct cursor *c, int step)
     TRY(err);
     if (step < 0 && bytes_compare(key, MAP_FIRST_KEY) < 0)
         return ERR_NOT_FOUND;
-    TRY(kv_cursor_may_touch(m->kv, value));
+    TRY(kv_reader_may_touch(m->txn, value));
     m->memory->kv_at = c;
     map_parse(m, key, value, &c->block);
     return enter_piece(m, c, step > 0 ? 0 : c->block.count - 1);
@@ -352,7 +355,7 @@ static err_t find_piece(const struct entry_map *m, struct cursor *c, struct byte
         TRY(err);
         m->memory->kv_at = c;
     }
-    TRY(kv_cursor_may_touch(m->kv, value));
+    TRY(kv_reader_may_touch(m->txn, value));
     map_parse(m, block_key, value, &c->block);
     return enter_piece(m, c, block_find(&c->block, key));
 }
@@ -607,8 +610,10 @@ void map_open(const struct entry_map *m, struct cursor *c)
     /* Values of one entry that follow each other lie in one page. */
     uintptr_t distance = (uintptr_t)p->block_key.p - (uintptr_t)y->last_block + BLOCK_BYTES;
     bool is_value = c->block.pieces[0].kind >= PIECE_VALUE;
-    if (is_value ? distance > 2 * BLOCK_BYTES : p->block_key.p != y->last_block)
+    if (is_value ? distance > 2 * BLOCK_BYTES : p->block_key.p != y->last_block) {
         kv_write_expect(m->txn, 1);
+        y->changed_blocks++;
+    }
     y->last_block = p->block_key.p;
     map_count_bytes(m, sizeof *p + p->unpacked.made.n / 4);
 }
@@ -672,4 +677,14 @@ bool entry_map_made_holes(const struct entry_map *m, uint64_t *from)
 {
     *from = m->memory->holes_from;
     return m->memory->made_holes;
+}
+
+uint64_t entry_map_changed_blocks(const struct entry_map *m)
+{
+    return m->memory->changed_blocks;
+}
+
+void entry_map_keep_together(const struct entry_map *m)
+{
+    m->memory->keeps_together = true;
 }

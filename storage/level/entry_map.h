@@ -41,6 +41,9 @@ struct map_state {
     uint64_t lost, holes_from, holes_to;
 };
 
+/* Counts so many entries as lost between keys that begin with these numbers. */
+void map_state_count_loss(struct map_state *s, uint64_t from, uint64_t to, uint32_t lost);
+
 /* The pieces in hand and the dictionaries of one reader, for all its tables, or of one writer. */
 struct map_memory;
 /* Frees it; m may be NULL. */
@@ -135,6 +138,11 @@ void entry_map_count_loss(const struct entry_map *m, struct bytes key);
 /* Returns the first eight bytes, as a number, of a key that is not above the holes that this writer
  * has made. False: it made none. */
 bool entry_map_made_holes(const struct entry_map *m, uint64_t *from);
+/* Returns how many stored blocks this writer has changed so far. */
+uint64_t entry_map_changed_blocks(const struct entry_map *m);
+/* Has a writer also rewrite the few unchanged blocks between changed ones. LMDB then frees whole
+ * stretches of pages, and writes whole stretches when it uses them again. */
+void entry_map_keep_together(const struct entry_map *m);
 /* Stores the changes. The map is not read or changed after that. */
 err_t entry_map_finish(const struct entry_map *m) MUST_USE;
 void entry_map_end(struct entry_map *m);

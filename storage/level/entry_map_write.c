@@ -14,6 +14,8 @@
 
 enum {
     NEIGHBOURS_MAX = 3,
+    /* See entry_map_keep_together(). */
+    GAP_BLOCKS_MAX = 4,
     /* A run of so many blocks can afford one that is not full. */
     LONG_RUN = 12,
     /* Less room than this is not worth a piece of its own, or cutting one that did not change. */
@@ -324,6 +326,23 @@ static bool wants(struct writing *w, struct bytes value, size_t neighbours, size
                                neighbours < NEIGHBOURS_MAX && left > BLOCK_BYTES / 8);
 }
 
+/* Finds out whether the next changed block follows closely. The cursor stands on `key`, and does so
+ * again afterwards. */
+static err_t is_in_gap(struct writing *w, struct bytes key, struct bytes value, bool *out)
+{
+    const struct piece *open = next_open(w);
+    struct bytes next;
+    err_t err = OK;
+    *out = false;
+    if (!w->map->memory->keeps_together || open == NULL || open->address == NULL)
+        return OK;
+    for (size_t i = 0; err == OK && !*out && i < GAP_BLOCKS_MAX && value.n <= BLOCK_BYTES; i++) {
+        err = kv_next(w->map->kv, &next, &value);
+        *out = err == OK && next.p == open->block_key.p;
+    }
+    return err == OK || err == ERR_NOT_FOUND ? kv_seek(w->map->kv, key, &next, &value) : err;
+}
+
 /* Takes blocks from this one on. *at_end: there is none behind them. */
 static err_t take_run(struct writing *w, err_t err, struct bytes key, struct bytes value,
                       bool *at_end)
@@ -333,7 +352,10 @@ static err_t take_run(struct writing *w, err_t err, struct bytes key, struct byt
     for (; err == OK; err = kv_next(w->map->kv, &key, &value)) {
         const struct piece *open = next_open(w);
         bool is_changed = open && open->block_key.p == key.p;
-        if (!is_changed && w->taken.n && !wants(w, value, neighbours, &values_bytes))
+        bool in_gap = false;
+        if (!is_changed && w->taken.n)
+            TRY(is_in_gap(w, key, value, &in_gap));
+        if (!is_changed && w->taken.n && !in_gap && !wants(w, value, neighbours, &values_bytes))
             return OK;
         map_parse(w->map, key, value, &b);
         /* A damaged head stays for who reads it. Behind it there is no run but the tail. */

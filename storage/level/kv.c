@@ -76,6 +76,11 @@ size_t kv_bytes(const struct kv_env *e)
     return (info.me_last_pgno + 1) * st.ms_psize;
 }
 
+uint64_t kv_written_bytes(const struct kv_env *e)
+{
+    return __atomic_load_n(&e->written_pages, __ATOMIC_RELAXED) * e->file.page_bytes;
+}
+
 size_t kv_map_bytes(const struct kv_env *e)
 {
     return e->map_bytes;
@@ -83,8 +88,9 @@ size_t kv_map_bytes(const struct kv_env *e)
 
 err_t kv_reader_new(struct kv_env *e, struct kv_txn **out)
 {
-    MDB_txn *txn;
-    TRY(kv_translate(e, mdb_txn_begin(e->env, NULL, MDB_RDONLY, &txn)));
+    MDB_txn *txn = NULL; /* nobody reuses the pages of an immutable file */
+    if (e->env)
+        TRY(kv_translate(e, mdb_txn_begin(e->env, NULL, MDB_RDONLY, &txn)));
     mdb_txn_reset(txn);
     struct kv_txn *t = xcalloc(1, sizeof *t);
     *t = (struct kv_txn){.env = e, .txn = txn, .is_reset = true};
@@ -95,7 +101,8 @@ err_t kv_reader_new(struct kv_env *e, struct kv_txn **out)
 err_t kv_reader_renew(struct kv_txn *t)
 {
     ensure(!t->is_writer && t->is_reset);
-    TRY(kv_translate(t->env, mdb_txn_renew(t->txn)));
+    if (t->txn)
+        TRY(kv_translate(t->env, mdb_txn_renew(t->txn)));
     t->is_reset = false;
     t->renewals++;
     t->names = kv_sealed_names(t->env);
@@ -107,6 +114,8 @@ err_t kv_reader_renew(struct kv_txn *t)
 void kv_reader_leave_cold(struct kv_txn *t, bool is_on)
 {
     t->leaves_cold = is_on && (t->cold.pages || kv_cold_begin(&t->cold, t->env)) ? &t->cold : NULL;
+    if (is_on)
+        t->cold.missed_count = 0;
 }
 
 void kv_reader_reset(struct kv_txn *t)
@@ -192,7 +201,7 @@ err_t kv_write_commit(struct kv_txn *t)
     if (err == OK && __atomic_load_n(&e->sealed, __ATOMIC_ACQUIRE) < commit &&
         kv_last_commit(e) >= commit && (err = begin_sealed(e, &t->txn)) == OK)
         mdb_txn_abort(t->txn);
-    if (err == OK)
+    if (err == OK && !e->is_draft)
         kv_ahead_look_at_size(e);
     for (size_t i = 0; i < t->created_count && err == OK; i++)
         __atomic_store_n(&e->dbi[t->created[i].slot], t->created[i].dbi, __ATOMIC_RELEASE);

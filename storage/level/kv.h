@@ -48,6 +48,8 @@ void kv_close(struct kv_env *e);
 const char *kv_error_text(const struct kv_env *e);
 /* Returns the bytes of the file's used part. */
 size_t kv_bytes(const struct kv_env *e);
+/* Returns about how many bytes all commits since the open have written. */
+uint64_t kv_written_bytes(const struct kv_env *e);
 /* Returns the most that the pages of all slots may take. */
 size_t kv_map_bytes(const struct kv_env *e);
 /* Returns a number that each commit raises. */
@@ -122,8 +124,10 @@ void kv_work_end(void);
 /* Opens the environment, checks every page and reads every byte. Where the file is damaged it
  * returns ERR_CORRUPT, or faults. */
 err_t kv_examine(const struct kv_options *o, struct fail *fail) MUST_USE;
-/* Moves data.mdb to data.mdb.damaged-<n> and marks the environment as rebuilding, durably: it lacks
- * what others have. now_s, the wall clock, is kept as the mark's time of modification. */
+/* The subdirectory with the immutable files that belong to an environment. */
+#define KV_RUNS_DIRECTORY "runs"
+/* Moves data.mdb to data.mdb.damaged-<n>, and that subdirectory likewise, and marks the environment
+ * as rebuilding, durably: it lacks what others have. now_s, the wall clock, is kept as the mark's time of modification. */
 err_t kv_set_aside(const char *directory, int64_t now_s, struct fail *fail) MUST_USE;
 /* Makes the same mark for an environment whose file stays. */
 err_t kv_set_rebuilding(const struct kv_env *e, int64_t now_s) MUST_USE;
@@ -155,9 +159,14 @@ void kv_reader_free(struct kv_txn *t);
 /* While this is on, the reader's cursors return ERR_WOULD_BLOCK instead of waiting for a page that
  * is not in memory (kv_cold.h). A cursor then stands nowhere. */
 void kv_reader_leave_cold(struct kv_txn *t, bool is_on);
+/* Returns ERR_WOULD_BLOCK if the reader leaves cold pages alone, and these bytes of its file begin
+ * in one. */
+err_t kv_reader_may_touch(struct kv_txn *t, struct bytes bytes) MUST_USE;
 /* After ERR_WOULD_BLOCK: has the system read the missing pages, without waiting for them. Returns
  * the number of the page to wait for. The reader may have been reset since. */
 uint64_t kv_reader_fetch(struct kv_txn *t);
+/* True if the reader has met a cold page since it was last told to leave them. */
+bool kv_reader_has_missed(const struct kv_txn *t);
 /* True if that page has arrived. It may be any number. */
 bool kv_reader_has_fetched(struct kv_txn *t, uint64_t page);
 
@@ -210,10 +219,7 @@ err_t kv_cursor_new(struct kv_txn *t, uint32_t slot, struct kv_cursor **out) MUS
 void kv_cursor_free(struct kv_cursor *c);
 /* Does what kv_checked() does, in the cursor's transaction and slot. */
 struct bytes kv_cursor_checked(struct kv_cursor *c, struct bytes key, struct bytes value);
-/* Returns ERR_WOULD_BLOCK if the reader leaves cold pages alone, and a value that the cursor has
- * returned begins in one. */
-err_t kv_cursor_may_touch(struct kv_cursor *c, struct bytes value) MUST_USE;
-/* Says that a writer's cursor goes over entries in order, by steps or by seeking one after the
+/* Says that a cursor goes over entries in order, by steps or by seeking one after the
  * other: pages to come are read before it is there, as they are for readers that step forward. */
 void kv_cursor_walks(struct kv_cursor *c);
 /* Moves to the first entry >= key. */

@@ -11,6 +11,7 @@ enum {
     VALUE_BYTES_MAX = 256 << 10,
     /* A file that fits in memory is fetched in aligned stretches, as page faults would do it. */
     STRETCH_BYTES = 128 << 10,
+    IMMUTABLE_GENERATION_S = 4,
 };
 
 static size_t bitmap_bytes(uint64_t pages)
@@ -43,12 +44,20 @@ static bool is_large(const struct kv_cold *c)
     return __atomic_load_n(&c->env->is_large, __ATOMIC_RELAXED);
 }
 
+static bool generation_is_over(const struct kv_cold *c, uint64_t written)
+{
+    const struct kv_env *e = c->env;
+    if (e->immutable_bytes)
+        return (uint64_t)(e->forgotten_s - c->begun_s) >= IMMUTABLE_GENERATION_S;
+    return c->fetched + written - c->written_before > kv_ahead_memory() / 2 / e->file.page_bytes;
+}
+
 void kv_cold_age(struct kv_cold *c)
 {
     if (c->pages == 0 || !is_large(c))
         return;
     uint64_t written = __atomic_load_n(&c->env->written_pages, __ATOMIC_RELAXED);
-    if (c->fetched + written - c->written_before <= kv_ahead_memory() / 2 / c->env->file.page_bytes)
+    if (!generation_is_over(c, written))
         return;
     uint64_t *emptied = c->older;
     (void)madvise(emptied, bitmap_bytes(c->pages), MADV_DONTNEED);
@@ -56,6 +65,7 @@ void kv_cold_age(struct kv_cold *c)
     c->recent = emptied;
     c->fetched = 0;
     c->written_before = written;
+    c->begun_s = c->env->forgotten_s;
 }
 
 /* A page outside the file counts as ready: whoever reads it reports the damage. */
@@ -95,6 +105,11 @@ uint64_t kv_reader_fetch(struct kv_txn *t)
     c->fetched += end - first;
     kv_cold_age(c);
     return last;
+}
+
+bool kv_reader_has_missed(const struct kv_txn *t)
+{
+    return t->cold.missed_count != 0;
 }
 
 bool kv_reader_has_fetched(struct kv_txn *t, uint64_t page)

@@ -4,7 +4,8 @@
  * Asking the system (mincore) costs as much as half of a read from memory, so a reader remembers
  * the pages that it has found there, in a bitmap. If the file is larger than its share of memory,
  * the bitmap has two generations, and the older one is dropped whenever half of that share has been
- * read or written. A stale bit costs one page fault.
+ * read or written. An immutable file shares that memory with an unknown number of others, so its
+ * generations last a few seconds instead. A stale bit costs one page fault.
  *
  * Thread: the reader's. */
 #ifndef STORAGE_LEVEL_KV_COLD_H
@@ -20,6 +21,8 @@ struct kv_cold {
     uint64_t *recent, *older;
     /* Pages that it has fetched in this generation, and kv_env.written_pages when that began. */
     uint64_t fetched, written_before;
+    /* Of an immutable file: the second at which the generation began. */
+    int64_t begun_s;
     /* What the last failed check has missed. */
     uint64_t missed, missed_count;
 };

@@ -10,7 +10,7 @@ struct kv_cursor {
     /* Of one that goes forward: how many pages of entries to come are in memory, or were asked for;
      * and how many values that have pages of their own. */
     uint32_t ahead, values_ahead;
-    /* Of a writer, see kv_cursor_walks(); and the page in memory of the last entry, by number. */
+    /* See kv_cursor_walks(); and the page in memory of the last entry, by number. */
     bool walks;
     uintptr_t page;
     /* Of a writer. */
@@ -54,10 +54,10 @@ struct bytes kv_cursor_checked(struct kv_cursor *c, struct bytes key, struct byt
     return kv_checked(c->txn, c->slot, key, value);
 }
 
-err_t kv_cursor_may_touch(struct kv_cursor *c, struct bytes value)
+err_t kv_reader_may_touch(struct kv_txn *t, struct bytes value)
 {
-    struct kv_cold *cold = c->txn->leaves_cold;
-    const struct kv_file *f = &c->txn->env->file;
+    struct kv_cold *cold = t->leaves_cold;
+    const struct kv_file *f = &t->env->file;
     if (cold == NULL)
         return OK;
     /* A value in a leaf has no pages of its own, and the leaf has been checked. */
@@ -69,7 +69,7 @@ err_t kv_cursor_may_touch(struct kv_cursor *c, struct bytes value)
 
 void kv_cursor_walks(struct kv_cursor *c)
 {
-    c->walks = c->txn->is_writer;
+    c->walks = true;
 }
 
 /* A walk has come to this entry. Pages that the transaction has written lie elsewhere, each in one

@@ -6,7 +6,8 @@
  *                         is empty if that process could not tell which file was the cause
  *   faulted-before        the process before the last one did, for certain
  *   rebuilding            the file was set aside: what it held has to come from other nodes
- *   data.mdb.damaged-<n>  the file that was set aside */
+ *   data.mdb.damaged-<n>  the file that was set aside
+ *   runs.damaged-<n>      the runs that it had listed */
 #include "storage/level/kv_priv.h"
 
 #include <errno.h>
@@ -132,7 +133,7 @@ void kv_work_end(void)
 
 void kv_set_damaged(struct kv_env *e)
 {
-    if (!__atomic_exchange_n(&e->noted, true, __ATOMIC_RELAXED))
+    if (!__atomic_exchange_n(&e->noted, true, __ATOMIC_RELAXED) && !e->immutable_bytes)
         kv_fault_note_in(e->directory, true);
 }
 
@@ -162,20 +163,27 @@ err_t kv_rebuilt(const struct kv_env *e)
     return take_away(e->directory, "rebuilding") == 0 ? OK : ERR_IO;
 }
 
-err_t kv_set_aside(const char *directory, int64_t now_s, struct fail *fail)
+static int move_aside(const char *directory, const char *name)
 {
     char from[KV_FILE_PATH_BYTES], to[KV_PATH_BYTES + 96];
-    /* The mark comes first: an empty file without it would say that there is nothing. */
-    TRY(told(mark_put(directory, "rebuilding", now_s), directory, fail));
-    kv_path_of(from, directory, "data.mdb");
+    kv_path_of(from, directory, name);
     struct stat st;
     for (int i = 1; stat(from, &st) == 0; i++) {
         snprintf(to, sizeof to, "%s.damaged-%d", from, i);
         if (i < ASIDE_MAX && stat(to, &st) == 0)
             continue;
         if (rename(from, to) != 0)
-            return told(errno, directory, fail);
+            return errno;
     }
+    return 0;
+}
+
+err_t kv_set_aside(const char *directory, int64_t now_s, struct fail *fail)
+{
+    /* The mark comes first: an empty file without it would say that there is nothing. */
+    TRY(told(mark_put(directory, "rebuilding", now_s), directory, fail));
+    TRY(told(move_aside(directory, "data.mdb"), directory, fail));
+    TRY(told(move_aside(directory, KV_RUNS_DIRECTORY), directory, fail));
     TRY(told(take_away(directory, "lock.mdb"), directory, fail));
     TRY(told(take_away(directory, KV_SUMS_LOG_FILE), directory, fail));
     TRY(told(take_away(directory, FAULTED_BEFORE), directory, fail));

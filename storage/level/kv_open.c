@@ -1,6 +1,7 @@
 /* Opening and closing an environment. See kv.h. Slot n is the named database "s<n>"; its handle is
  * opened once and kept. */
 #include "storage/level/kv_ahead.h"
+#include "storage/level/kv_immutable.h"
 #include "storage/level/kv_meta.h"
 #include "storage/level/kv_priv.h"
 
@@ -34,6 +35,8 @@ static err_t lock_directory(struct kv_env *e, struct fail *fail)
 void kv_note_commit(struct kv_env *e, uint64_t content)
 {
     uint8_t note[8];
+    if (e->is_draft)
+        return;
     store_be64(note, content);
     /* Where it fails, the next open does more than it needs to. */
     (void)!pwrite(e->lock_fd, note, sizeof note, 0);
@@ -180,6 +183,21 @@ static int begin_checks(struct kv_env *e, const struct kv_metas *known)
     return map_bitmaps(e, info.me_mapsize / st.ms_psize);
 }
 
+static int open_lmdb(struct kv_env *e, const char *path, unsigned flags)
+{
+    size_t bytes = e->map_bytes + KV_RESERVE_BYTES + (e->map_bytes >> 20 << 12);
+    int rc = mdb_env_create(&e->env);
+    if (rc == 0)
+        rc = mdb_env_set_mapsize(e->env, bytes);
+    if (rc == 0)
+        rc = mdb_env_set_maxdbs(e->env, e->open_max);
+    if (rc == 0)
+        rc = mdb_env_set_maxreaders(e->env, READERS_MAX);
+    if (rc == 0)
+        rc = mdb_env_open(e->env, path, MDB_NOTLS | flags, 0600);
+    return rc == 0 ? keep_from_children(e) : rc;
+}
+
 static err_t open_env(struct kv_env *e, const struct kv_options *o, struct fail *fail)
 {
     if (mkdir(e->directory, 0700) != 0 && errno != EEXIST)
@@ -200,17 +218,7 @@ static err_t open_env(struct kv_env *e, const struct kv_options *o, struct fail 
     kv_path_of(path, e->directory, "data.mdb");
     bool is_known = kv_sums_open(&e->file.sums, e->directory, &known);
     TRY(kv_metas_check(path, is_known ? &known : NULL, &is_known, fail));
-    int rc = mdb_env_create(&e->env);
-    if (rc == 0)
-        rc = mdb_env_set_mapsize(e->env, map_bytes + KV_RESERVE_BYTES + (map_bytes >> 20 << 12));
-    if (rc == 0)
-        rc = mdb_env_set_maxdbs(e->env, e->open_max);
-    if (rc == 0)
-        rc = mdb_env_set_maxreaders(e->env, READERS_MAX);
-    if (rc == 0)
-        rc = mdb_env_open(e->env, e->directory, MDB_NOTLS, 0600);
-    if (rc == 0)
-        rc = keep_from_children(e);
+    int rc = open_lmdb(e, e->directory, 0);
     if (rc == 0) {
         /* Slots of readers that a killed process left behind would pin old pages. */
         int dead;
@@ -230,17 +238,26 @@ static err_t open_env(struct kv_env *e, const struct kv_options *o, struct fail 
     return fail_set(fail, err, "%s: %s", path, mdb_strerror(rc));
 }
 
+/* Returns NULL if the path is too long. */
+static struct kv_env *env_new(const char *directory, uint32_t slots_max, uint32_t open_max)
+{
+    size_t n = strlen(directory);
+    if (n >= KV_PATH_BYTES)
+        return NULL;
+    struct kv_env *e = xcalloc(1, sizeof *e);
+    memcpy(e->directory, directory, n + 1);
+    e->lock_fd = e->file.sums.fd = e->file.sums.log_fd = -1;
+    e->slots_max = slots_max;
+    e->open_max = open_max ? open_max : slots_max;
+    e->dbi = xcalloc(slots_max, sizeof *e->dbi); /* all KV_DBI_NONE */
+    return e;
+}
+
 err_t kv_open(const struct kv_options *o, struct kv_env **out, struct fail *fail)
 {
-    size_t n = strlen(o->directory);
-    if (n >= KV_PATH_BYTES)
+    struct kv_env *e = env_new(o->directory, o->slots_max, o->open_max);
+    if (e == NULL)
         return fail_set(fail, ERR_IO, "%s: the path is too long", o->directory);
-    struct kv_env *e = xcalloc(1, sizeof *e);
-    memcpy(e->directory, o->directory, n + 1);
-    e->lock_fd = e->file.sums.fd = e->file.sums.log_fd = -1;
-    e->slots_max = o->slots_max;
-    e->open_max = o->open_max ? o->open_max : o->slots_max;
-    e->dbi = xcalloc(o->slots_max, sizeof *e->dbi); /* all KV_DBI_NONE */
     err_t err = open_env(e, o, fail);
     if (err != OK) {
         kv_close(e);
@@ -251,10 +268,55 @@ err_t kv_open(const struct kv_options *o, struct kv_env **out, struct fail *fail
     return OK;
 }
 
+/* Makes the directory durably, unless it is there. */
+static int make_directory(const char *directory)
+{
+    char parent[KV_FILE_PATH_BYTES];
+    if (mkdir(directory, 0700) != 0)
+        return errno == EEXIST ? 0 : errno;
+    kv_path_of(parent, directory, "..");
+    int rc = kv_sync_directory(parent);
+    if (rc != 0)
+        (void)rmdir(directory);
+    return rc;
+}
+
+err_t kv_draft_open(const char *directory, const char *name, size_t map_bytes, uint32_t slots_max,
+                    struct kv_env **out)
+{
+    char path[KV_FILE_PATH_BYTES];
+    struct kv_env *e = env_new(directory, slots_max, 0);
+    if (e == NULL)
+        return ERR_IO;
+    e->is_draft = true;
+    e->map_bytes = (map_bytes + 4095) & ~(size_t)4095;
+    kv_path_of(path, directory, name);
+    kv_immutable_remove(directory, name);
+    int rc = make_directory(directory);
+    if (rc == 0)
+        rc = kv_sums_open_in_memory(&e->file.sums);
+    if (rc == 0)
+        rc = open_lmdb(e, path, MDB_NOSUBDIR | MDB_NOLOCK | MDB_NOSYNC);
+    if (rc == 0)
+        rc = begin_checks(e, NULL);
+    if (rc == 0) {
+        *out = e;
+        return OK;
+    }
+    err_t err = kv_translate(e, rc) == ERR_DISK_FULL ? ERR_DISK_FULL : ERR_IO;
+    kv_close(e);
+    kv_immutable_remove(directory, name);
+    return err;
+}
+
 void kv_close(struct kv_env *e)
 {
     if (!e)
         return;
+    if (e->immutable_bytes) {
+        kv_immutable_close(e);
+        return;
+    }
     if (e->env)
         mdb_env_close(e->env);
     kv_sums_close(&e->file.sums);

@@ -28,7 +28,12 @@ int kv_sync_directory(const char *directory);
 #define KV_RESERVE_BYTES (16u << 20)
 
 struct kv_env {
+    /* NULL if the file is immutable (kv_immutable.h); then immutable_bytes is its size. */
     MDB_env *env;
+    size_t immutable_bytes;
+    /* True for a draft; and written_pages when that was last synced. */
+    bool is_draft;
+    uint64_t synced_pages;
     /* By slot: the handle, or KV_DBI_NONE. Written with release, read with acquire. */
     uint32_t *dbi;
     uint32_t slots_max, open_max;
@@ -43,7 +48,7 @@ struct kv_env {
     size_t bitmaps_bytes;
     /* How many pages the map has room for. */
     uint64_t pages_max;
-    /* How many pages all commits have written; a value counts as one. Atomic. */
+    /* How many pages all commits have written. Atomic. */
     uint64_t written_pages;
     /* The second at which the checks of pages were last forgotten. */
     int64_t forgotten_s;
@@ -117,6 +122,9 @@ static inline err_t kv_of_tree(struct kv_env *e, err_t err)
 bool kv_slot_dbi(const struct kv_txn *t, uint32_t slot, MDB_dbi *out);
 /* Writes `in-use`; see kv_open.c. */
 void kv_note_commit(struct kv_env *e, uint64_t content);
+
+/* What kv_close() does with an immutable environment. */
+void kv_immutable_close(struct kv_env *e);
 
 /* --- kv_seal.c; these return 0, or an error of LMDB or the system --- */
 

@@ -51,6 +51,8 @@ struct gathering {
     struct buf out;
     /* True if the pages may have no checksums yet. */
     bool is_new;
+    /* Of the values that were summed: their pages behind the first. */
+    uint64_t further_pages;
 };
 
 /* Gathers the addresses of the leaves' nodes. */
@@ -154,6 +156,7 @@ static const uint8_t *sum_page(struct kv_walk *w, uint64_t number, enum kv_page_
 static bool sum_value(struct kv_walk *w, uint64_t number, struct bytes value,
                       enum kv_tree_kind kind)
 {
+    ((struct gathering *)w)->further_pages += kv_value_pages(w->file, value.n) - 1;
     kv_page_forget(w->file, number);
     kv_sums_add(&((struct gathering *)w)->out, number, kv_value_sum(value, kind));
     return true;
@@ -188,7 +191,8 @@ static err_t sum_commit(struct kv_env *e, const struct kv_metas *metas, uint64_t
             err = walk_commit(&sums.walk, new);
         mark_changes(e, &old_lists.out, &new_lists.out, kv_meta_pages(old), false);
     }
-    __atomic_fetch_add(&e->written_pages, sums.out.n / sizeof(uint64_t), __ATOMIC_RELAXED);
+    __atomic_fetch_add(&e->written_pages, sums.out.n / sizeof(uint64_t) + sums.further_pages,
+                       __ATOMIC_RELAXED);
     if (err == OK)
         kv_sums_commit(&f->sums, metas, kv_file_pages(f), &sums.out);
     buf_free(&old_lists.out);

@@ -5,6 +5,7 @@
 #include "cql/base/hash.h"
 #include "storage/level/kv_priv.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -151,6 +152,13 @@ bool kv_sums_open(struct kv_sums *s, const char *directory, struct kv_metas *las
         n && pread(s->log_fd, log, n, 0) == (ssize_t)n && replay(s, bytes_of(log, n), last);
     free(log);
     return is_known;
+}
+
+int kv_sums_open_in_memory(struct kv_sums *s)
+{
+    *s = (struct kv_sums){.fd = memfd_create(KV_SUMS_FILE, MFD_CLOEXEC),
+                          .log_fd = memfd_create(KV_SUMS_LOG_FILE, MFD_CLOEXEC)};
+    return s->fd < 0 || s->log_fd < 0 ? errno : 0;
 }
 
 void kv_sums_map(struct kv_sums *s, uint64_t pages_max)

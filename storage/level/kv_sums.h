@@ -40,6 +40,9 @@ struct kv_sums {
 /* Opens or creates both files, and replays the log. Returns true, with the meta pages of the last
  * commit that they cover; or false if they cover none. In both cases kv_sums_map() follows. */
 bool kv_sums_open(struct kv_sums *s, const char *directory, struct kv_metas *last);
+/* Does the same for a draft (kv_immutable.h), whose two files are in memory. Returns 0 or an
+ * errno. */
+int kv_sums_open_in_memory(struct kv_sums *s);
 /* Makes the entries of so many pages readable. */
 void kv_sums_map(struct kv_sums *s, uint64_t pages_max);
 /* Forgets all checksums, and starts again at the commit of these meta pages. No other thread may

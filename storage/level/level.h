@@ -266,8 +266,11 @@ err_t level_meta_put(struct kv_txn *t, struct bytes key, struct bytes payload) M
 /* Returns the payload, or ERR_NOT_FOUND. */
 err_t level_meta_get(struct kv_txn *t, struct bytes key, struct bytes *payload) MUST_USE;
 
-/* The key of the file's format, and its versions: without blocks, and with them. */
+/* The key of the file's format, and its versions: without blocks, with them, and with runs too. */
 #define LEVEL_KEY_FORMAT "format"
-enum { LEVEL_FORMAT_VALUES = 1, LEVEL_FORMAT_BLOCKS = 2 };
+enum { LEVEL_FORMAT_VALUES = 1, LEVEL_FORMAT_BLOCKS = 2, LEVEL_FORMAT_RUNS = 3 };
+/* Raises the version if it is below least, and lowers it if it is above most. Programs refuse a
+ * file whose version they do not know. */
+err_t level_format_bound(struct kv_txn *t, uint32_t least, uint32_t most) MUST_USE;
 
 #endif

@@ -188,17 +188,17 @@ static void take_blocks(struct cur *c, struct map_state *s)
     c->bad |= s->packing.way == PACK_NONE || s->packing.way > PACK_ZSTD;
 }
 
-/* Programs that know no blocks are to refuse the file. */
-static err_t raise_format(struct kv_txn *t)
+err_t level_format_bound(struct kv_txn *t, uint32_t least, uint32_t most)
 {
     struct bytes found;
     uint8_t format[16];
     TRY(level_meta_get(t, bytes_str(LEVEL_KEY_FORMAT), &found));
     if (found.n != sizeof format)
         return ERR_CORRUPT;
-    if (load_be32(found.p) == LEVEL_FORMAT_BLOCKS)
+    uint32_t version = load_be32(found.p);
+    if (version >= least && version <= most)
         return OK;
-    store_be32(memcpy(format, found.p, sizeof format), LEVEL_FORMAT_BLOCKS);
+    store_be32(memcpy(format, found.p, sizeof format), version < least ? least : most);
     return level_meta_put(t, bytes_str(LEVEL_KEY_FORMAT), bytes_of(format, sizeof format));
 }
 
@@ -207,7 +207,7 @@ static err_t put_record(struct kv_txn *t, struct bytes key, const struct level_t
     struct buf b = {0};
     bool has_blocks = table->blocks.packing.way != PACK_NONE;
     if (has_blocks)
-        TRY(raise_format(t));
+        TRY(level_format_bound(t, LEVEL_FORMAT_BLOCKS, LEVEL_FORMAT_RUNS));
     buf_u8(&b, has_blocks ? RECORD_WITH_BLOCKS : RECORD_WITH_TREE);
     buf_be32(&b, table->kv_slot);
     buf_put(&b, table->id.b, 16);
