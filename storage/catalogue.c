@@ -57,6 +57,7 @@ void catalogue_free(struct catalogue *c)
         free(c->by_slot[i]);
     free(c->by_slot);
     free(c->kept);
+    run_lists_free(&c->runs);
     *c = (struct catalogue){0};
 }
 
@@ -102,17 +103,23 @@ void catalogue_copy(struct catalogue *to, const struct catalogue *from)
             catalogue_set(to, from->by_slot[i]);
     for (uint32_t i = 0; i < from->kept_count; i++)
         catalogue_keep(to, &from->kept[i]);
+    to->runs = run_lists_copy(&from->runs);
     memcpy(to->kv_used, from->kv_used, sizeof to->kv_used);
 }
 
-/* Reads the records whose keys begin with kind, which is 't' or 'k'. */
+/* Reads the records whose keys begin with kind, which is 't', 'k' or 'r'. */
 static err_t load_kind(struct catalogue *c, struct kv_cursor *cursor, char kind)
 {
     struct bytes key, value;
     struct level_table t;
     err_t err = kv_seek(cursor, bytes_of(&kind, 1), &key, &value);
     for (; err == OK && key.p[0] == kind; err = kv_next(cursor, &key, &value)) {
-        TRY(level_table_decode(key, kv_cursor_checked(cursor, key, value), &t));
+        value = kv_cursor_checked(cursor, key, value);
+        if (kind == 'r') {
+            TRY(run_lists_decode(&c->runs, key, value));
+            continue;
+        }
+        TRY(level_table_decode(key, value, &t));
         if (kind == 'k')
             catalogue_keep(c, &t);
         else if (t.slot >= TABLE_SLOTS_MAX || catalogue_is_taken(c, t.kv_slot))
@@ -133,6 +140,8 @@ err_t catalogue_load(struct catalogue *c, struct kv_txn *reader)
     err = load_kind(c, cursor, 'k');
     if (err == OK)
         err = load_kind(c, cursor, 't');
+    if (err == OK)
+        err = load_kind(c, cursor, 'r');
     kv_cursor_free(cursor);
     return err;
 }

@@ -8,6 +8,7 @@
 #define STORAGE_CATALOGUE_H
 
 #include "storage/level/level.h"
+#include "storage/runs/run_list.h"
 #include "storage/store.h"
 
 /* The schema's slots are below this. */
@@ -20,6 +21,8 @@ struct catalogue {
     uint32_t cap;
     struct level_table *kept;
     uint32_t kept_count;
+    /* Of live and kept tables. */
+    struct run_lists runs;
     /* The databases that are taken, a bit each. */
     uint64_t kv_used[LEVEL_SLOTS_MAX / 64];
 };

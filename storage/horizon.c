@@ -344,6 +344,14 @@ void horizons_hold(struct horizons *h, const struct uuid *session, const struct 
     h->holds[h->holds_count++] = (struct hold){*session, *table_id, after, to, horizon_s};
 }
 
+bool horizons_are_held(const struct horizons *h, const struct uuid *table_id)
+{
+    for (size_t i = 0; i < h->holds_count; i++)
+        if (uuid_equal(&h->holds[i].table_id, table_id))
+            return true;
+    return false;
+}
+
 void horizons_release(struct horizons *h, const struct uuid *session)
 {
     size_t kept = 0;

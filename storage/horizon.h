@@ -52,6 +52,8 @@ void horizons_stand(struct horizons *h, int64_t since_s);
 /* Holds a range for a session that compares what is above horizon_s, until horizons_release(). */
 void horizons_hold(struct horizons *h, const struct uuid *session, const struct uuid *table_id,
                    struct token after, struct token to, int64_t horizon_s);
+/* True if a session holds a range of the table. */
+bool horizons_are_held(const struct horizons *h, const struct uuid *table_id);
 /* Releases all that the session holds. */
 void horizons_release(struct horizons *h, const struct uuid *session);
 /* Forgets the repairs of tables that the schema does not have, or has emptied since it was first

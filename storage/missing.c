@@ -128,7 +128,10 @@ static err_t empty_level(struct store *s, struct level_table *t, const struct ta
 {
     struct kv_txn *txn;
     TRY(store_write_begin(s, &txn));
-    err_t err = store_table_empty(txn, t, table);
+    err_t err = run_lists_drop(&s->tables.runs, txn, t->kv_slot);
+    store_runs_look(s);
+    if (err == OK)
+        err = store_table_empty(txn, t, table);
     if (err != OK) {
         kv_write_abort(txn);
         return err;

@@ -1,9 +1,9 @@
-/* Reading: the merge of memtables and level (source.h) into the stream of cql/data/read.h.
+/* Reading: the merge of memtables, runs and level (source.h) into the stream of cql/data/read.h.
  *
  * The sources give their rows in step, by clustering key. Of a row only what some source has is
  * looked at, so a partition of any size is read in the memory of one row. Tombstones of every
- * source act on the rows of all. What the level stores is canonical: its own tombstones need not be
- * asked about its own rows, and are only looked up where a memtable has a part of the partition
+ * source act on the rows of all. What the level or a run stores is canonical: its own tombstones need not be
+ * asked about its own rows, and are only looked up where another source has a part of the partition
  * too, or where the caller wants the tombstones themselves. */
 #include "cql/data/bucket.h"
 #include "cql/data/plain.h"
@@ -34,7 +34,6 @@ struct reader {
     size_t live_bytes;
     uint64_t unsure;
     uint8_t bucket_shift;
-    struct source sources[SOURCES_MAX];
     size_t sources_count;
     struct row_reader row;
     struct plain_shape shape;
@@ -49,7 +48,7 @@ struct reader {
     size_t ops_at;
     /* The only source that has a part of it; NULL: several have. */
     struct source *lone;
-    /* True if only the level has a part of it. */
+    /* True if only the level, or only one run, has a part of it. */
     bool canonical;
     struct deletion deletion;
     /* The last row or place looked at; null: none. */
@@ -58,6 +57,8 @@ struct reader {
     /* Its range tombstones, where they are wanted, and the bytes of those that were passed. */
     struct read_ranges ranges;
     size_t ranges_bytes;
+    /* Last, as most reads use only the first few. */
+    struct source sources[SOURCES_MAX];
 };
 
 static uint32_t left_of(uint32_t used, uint32_t most)
@@ -779,6 +780,8 @@ err_t read_sources(struct read_sources *sources, const struct read_command *cmd,
         if (sources->memtables[i] &&
             source_of_memtable(&r.sources[r.sources_count], sources->memtables[i], cmd))
             r.sources_count++;
+    for (size_t i = 0; i < sources->runs_count; i++)
+        source_of_run(&r.sources[r.sources_count++], sources->runs[i], cmd);
     if (sources->level)
         source_of_level(&r.sources[r.sources_count++], sources->level, cmd);
     for (size_t i = 0; i < r.sources_count; i++)

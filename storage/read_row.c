@@ -49,10 +49,11 @@ err_t read_row_merge(struct row_reader *r, const struct bytes *bodies, size_t co
         TRY(row_merge(body, count > 1 ? bodies[1] : BYTES_NULL, covering, &s->merged, &empty));
         body = buf_bytes(&s->merged);
     }
-    if (count > 2) {
-        s->other.n = 0;
-        TRY(row_merge(bodies[2], body, covering, &s->other, &empty));
-        body = buf_bytes(&s->other);
+    for (size_t i = 2; i < count; i++) {
+        struct buf *to = i % 2 ? &s->merged : &s->other;
+        to->n = 0;
+        TRY(row_merge(bodies[i], body, covering, to, &empty));
+        body = buf_bytes(to);
     }
     if (!empty && (has_dropped || !cmd->with_tombstones) && !read_row_passes(cmd, &body)) {
         struct row_filter f = {.now_s = cmd->now_s,
@@ -80,7 +81,8 @@ struct row_place {
 static err_t read_picked(struct row_reader *r, const struct row_place *at,
                          const struct row_pick *pick, struct bytes *out)
 {
-    struct bytes bodies[SOURCES_MAX] = {0};
+    struct bytes bodies[SOURCES_MAX];
+    bodies[0] = BYTES_NULL;
     for (size_t i = 0; i < at->count; i++)
         TRY(source_body(at->having[i], pick, &bodies[i]));
     return read_row_merge(r, bodies, at->count, at->covering, out);

@@ -8,7 +8,7 @@
 
 #include "storage/source.h"
 
-enum { SOURCES_MAX = 3 };
+enum { SOURCES_MAX = 2 + RUNS_MAX + 1 };
 
 /* Buffers that reads reuse. Zeroed at first. */
 struct read_scratch {
@@ -41,7 +41,7 @@ static inline bool read_row_passes(const struct read_command *cmd, struct bytes 
     return row_is_plain(*body, cmd->now_s);
 }
 
-/* Merges one to three bodies under a covering deletion, and drops what the reader is not to see.
+/* Merges one or more bodies under a covering deletion, and drops what the reader is not to see.
  * *out is one of them, or in the scratch, or BYTES_NULL when nothing is left. Returns
  * ERR_CORRUPT. */
 err_t read_row_merge(struct row_reader *r, const struct bytes *bodies, size_t count,

@@ -120,7 +120,8 @@ struct room_verdict room_judge(struct room *r, uint32_t shard, const struct room
     const struct room_options *o = &r->options;
     uint64_t disk = look_at_disk(r), pages = beyond(use->file_bytes, use->used_bytes);
     /* Pages are not full; and those that a transaction changes are free only after the next. */
-    uint64_t rows = use->memtable_bytes + use->memtable_bytes / 2,
+    uint64_t rows = use->memtable_bytes + use->memtable_bytes / 2 + use->run_bytes +
+                    use->run_bytes / 4,
              flush = rows + least(least(use->used_bytes, 2 * o->step_bytes),
                                   use->memtable_entries * ENTRY_BYTES);
     uint64_t claimed = beyond(flush, pages);

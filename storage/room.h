@@ -47,6 +47,8 @@ struct reserve *room_share(const struct room *r, enum room_share share);
 
 struct room_use {
     size_t memtable_bytes, memtable_entries;
+    /* What runs hold that has still to go into the level. */
+    size_t run_bytes;
     /* Of the level: its pages in use, all of them, and the most that may be in use. */
     size_t used_bytes, file_bytes, map_bytes;
     /* True if the shard refuses writes: then it needs a quarter more, so that this lasts. */

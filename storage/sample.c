@@ -222,7 +222,21 @@ uint64_t store_table_bytes(struct store *s, const struct table *t)
     uint64_t bytes = kv_slot_bytes(view.map.txn, view.table->kv_slot);
     if (s->writers > 0)
         store_reader_reset(s);
-    return bytes;
+    return bytes + store_run_stats(s, t).bytes;
+}
+
+/* The level's partitions stand for those of the runs too. These are taken as new, unless the
+ * table has wide partitions, to which runs mostly add. */
+static void add_runs(const struct store *s, const struct table *t, struct table_sample *out)
+{
+    const struct run_list *l = catalogue_runs(&s->tables, t);
+    uint64_t rows = l ? catalogue_record(&s->tables, t)->rows : 0;
+    bool is_wide = rows > 2 * out->partitions;
+    for (size_t i = 0; l && i < l->count; i++) {
+        const struct run *r = &l->runs[i];
+        out->disk_bytes += r->identity.bytes;
+        out->partitions += is_wide ? 0 : run_live_part(r, r->partitions);
+    }
 }
 
 err_t store_sample(struct store *s, const struct table *t, const struct sample_options *o,
@@ -239,6 +253,7 @@ err_t store_sample(struct store *s, const struct table *t, const struct sample_o
     if (s->writers > 0 || err != OK)
         store_reader_reset(s);
     TRY(err);
+    add_runs(s, t, out);
     sample_memtable(&x, s->active);
     sample_memtable(&x, s->frozen);
     return OK;

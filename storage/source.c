@@ -24,7 +24,14 @@ void source_of_level(struct source *s, const struct level_view *v, const struct 
 {
     source_begin(s, cmd);
     s->level = v;
+    s->run = NULL;
     s->iter = (struct level_iter){.leaves_large = true};
+}
+
+void source_of_run(struct source *s, const struct run_reader *r, const struct read_command *cmd)
+{
+    source_of_level(s, &r->view, cmd);
+    s->run = r;
 }
 
 void source_end(struct source *s)
@@ -35,8 +42,32 @@ void source_end(struct source *s)
 
 /* --- Partitions ----------------------------------------------------------------------------- */
 
+/* True if the source is a run that is void at the token. Then *end is the last token of that
+ * span. */
+static bool is_void_at(const struct source *s, struct token token, struct token *end)
+{
+    struct token_span span;
+    token.value -= token.value > INT64_MIN;
+    if (!token_set_next(&s->run->run->void_tokens, token, &span) || span.after.value != token.value)
+        return false;
+    *end = span.to;
+    return true;
+}
+
+static __attribute__((noinline)) err_t leave_void(struct source *s, struct token at)
+{
+    for (struct token end; is_void_at(s, at, &end); at = s->stored.token) {
+        if (end.value >= s->cmd->end.value)
+            return ERR_NOT_FOUND;
+        TRY(level_partition_seek(s->level, (struct token){end.value + 1}, &s->stored));
+    }
+    return OK;
+}
+
 static err_t arrived(struct source *s, err_t err)
 {
+    if (__builtin_expect(s->run != NULL, 0) && err == OK)
+        err = leave_void(s, s->stored.token);
     s->has_partition = err == OK;
     return err == ERR_NOT_FOUND ? OK : err;
 }
@@ -46,6 +77,11 @@ err_t source_find(struct source *s, struct token token, struct bytes pk)
     if (s->memtable) {
         s->in = memtable_find(s->memtable, s->cmd->table->slot, token, pk, &s->mem);
         return OK;
+    }
+    if (__builtin_expect(s->run != NULL, 0)) {
+        TRY(run_reader_may_have(s->run, token, &s->in));
+        if (!s->in)
+            return OK;
     }
     s->stored.first_kind = LEVEL_HEADER;
     s->stored.at_cursor = false;
@@ -60,6 +96,9 @@ err_t source_seek(struct source *s, struct token token, struct bytes pk, bool af
         s->has_partition = memtable_next(&s->cursor, &s->mem);
         return OK;
     }
+    struct token end;
+    if (s->run && is_void_at(s, token, &end)) /* what lies there may be damaged */
+        return arrived(s, leave_void(s, token));
     if (after)
         return arrived(s, level_partition_after(s->level, token, pk, p));
     err_t err = level_partition_seek(s->level, token, p);

@@ -1,11 +1,11 @@
-/* One place that a read merges: a memtable, or the level. The read (read.c) need not know which.
+/* One place that a read merges: a memtable, a run, or the level. The read (read.c) need not know which.
  *
  * A source is led to a partition, by its key or in the order of partition_compare(), and then gives
  * what it has of it: deletion, static row, range tombstones, and the rows of a slice one by one.
  * A partition's key is valid until the source is led to another one, a row until it has given two
  * more or begins another slice, and all else until the next call.
  *
- * The level applied its own tombstones to its rows when these were stored; a memtable did not. So
+ * The level, like a run, applied its own tombstones to its rows when these were stored; a memtable did not. So
  * whoever reads from a memtable applies the tombstones of all sources to the rows of all sources.
  *
  * Included by the files of a read only. The thread is the store's. */
@@ -15,12 +15,15 @@
 #include "cql/data/read.h"
 #include "storage/level/level.h"
 #include "storage/memory/memtable.h"
+#include "storage/runs/run_file.h"
 
 struct source {
     const struct read_command *cmd;
     /* Exactly one of the two is set. */
     const struct memtable *memtable;
     const struct level_view *level;
+    /* NULL, or the run that `level` is the view of. */
+    const struct run_reader *run;
     /* Its own, for large rows; set by who has made the source. */
     struct body_scratch *scratch;
 
@@ -43,6 +46,8 @@ struct source {
 /* Returns false if the memtable has nothing of the command's table; then s is not to be used. */
 bool source_of_memtable(struct source *s, const struct memtable *m, const struct read_command *cmd);
 void source_of_level(struct source *s, const struct level_view *v, const struct read_command *cmd);
+/* The source passes over the tokens at which the run is void. */
+void source_of_run(struct source *s, const struct run_reader *r, const struct read_command *cmd);
 /* Frees what the source holds, not the source. */
 void source_end(struct source *s);
 

@@ -21,6 +21,7 @@ err_t store_tables_load(struct store *s)
         s->tables = loaded;
     else if (err == ERR_CORRUPT)
         kv_set_damaged(s->env);
+    store_runs_look(s);
     store_upkeep_look(s);
     return err;
 }
@@ -62,11 +63,12 @@ static err_t read_format(struct store *s, struct fail *fail)
         s->hash_seed = s->options.hash_seed;
         return OK;
     }
-    s->has_blocks = err == OK && v.n >= 4 && load_be32(v.p) == LEVEL_FORMAT_BLOCKS;
+    s->has_blocks = err == OK && v.n >= 4 &&
+                    (load_be32(v.p) == LEVEL_FORMAT_BLOCKS || load_be32(v.p) == LEVEL_FORMAT_RUNS);
     if (err == OK && v.n >= 4 && load_be32(v.p) != LEVEL_FORMAT_VALUES && !s->has_blocks)
-        err = fail_set(fail, ERR_CONFIG, "%s has format version %u, this program reads %d and %d",
-                       s->options.directory, load_be32(v.p), LEVEL_FORMAT_VALUES,
-                       LEVEL_FORMAT_BLOCKS);
+        err =
+            fail_set(fail, ERR_CONFIG, "%s has format version %u, this program reads %d to %d",
+                     s->options.directory, load_be32(v.p), LEVEL_FORMAT_VALUES, LEVEL_FORMAT_RUNS);
     else if (err == OK && v.n == 16 && load_be32(v.p + 4) != s->options.shard)
         err = fail_set(fail, ERR_CONFIG, "%s holds shard %u, not shard %u", s->options.directory,
                        load_be32(v.p + 4), s->options.shard);
@@ -116,6 +118,7 @@ err_t store_open(const struct store_options *o, struct store **out, struct fail 
     s->rebuilding = kv_is_rebuilding(o->directory, &s->damaged_s);
     err_t err = kv_open(&kv, &s->env, fail);
     if (err == OK) {
+        store_runs_open(s, o->directory);
         err = kv_reader_new(s->env, &s->reader);
         if (err != OK)
             fail_set(fail, err, "%s: %s", o->directory, kv_error_text(s->env));
@@ -135,6 +138,7 @@ err_t store_open(const struct store_options *o, struct store **out, struct fail 
         store_close(s);
         return err;
     }
+    store_runs_find_strays(s);
     s->options.directory = NULL; /* the caller's memory */
     s->seq = s->taken_seq = s->synced_seq = s->flushed_seq;
     *out = s;
@@ -146,6 +150,7 @@ void store_close(struct store *s)
     if (!s)
         return;
     ensure(!s->job);
+    store_runs_close(s);
     store_reader_close(s);
     if (!s->borrows)
         kv_close(s->env);
@@ -255,7 +260,7 @@ void store_holds(const struct store *s, const struct table *t, bool *memory, boo
     const struct level_table *x = catalogue_record(&s->tables, t);
     *memory = store_memtable_holds(s->active, t) || store_memtable_holds(s->frozen, t) ||
               store_copied_has(s, t, NULL);
-    *level = x && x->rows + x->statics + x->deletions + x->ranges > 0;
+    *level = x && x->rows + x->statics + x->deletions + x->ranges + store_has_runs(s, t) > 0;
 }
 
 /* Its record: among those that are kept, or still in its place when no flush came since. */
@@ -288,6 +293,14 @@ err_t store_open_kept(struct store *s, const struct table *t, struct store **out
         return fail_set(fail, err, "shard %u: %s", s->options.shard, kv_error_text(s->env));
     }
     catalogue_set(&k->tables, record);
+    const struct run_list *runs = run_lists_find(&s->tables.runs, record->kv_slot);
+    if (runs) {
+        /* It maps the files anew, so that it does not depend on when s removes them. */
+        *run_lists_get(&k->tables.runs, record->kv_slot) = run_list_copy(runs);
+        size_t n = strlen(s->runs.directory) + 1;
+        k->runs.directory = memcpy(xmalloc(n), s->runs.directory, n);
+        store_runs_look(k);
+    }
     *out = k;
     return OK;
 }
@@ -301,6 +314,8 @@ void store_tell_time(struct store *s, struct now now)
 {
     int64_t now_s = wall_s(now.wall);
     kv_tell_time(s->env, now.mono.us / 1000000);
+    if (__builtin_expect(s->runs.listed.count, 0))
+        store_runs_tell_time(s, now);
     /* Jobs purge as of these times. If the clock was set back, nobody knows what they should be. */
     if (s->merged_s > now_s)
         s->merged_s = 0;

@@ -1,5 +1,5 @@
 /* One shard's storage: a memtable over a frozen memtable over one level (LMDB), fed through the
- * node's commit log.
+ * node's commit log. Large tables also have runs between the memtables and the level (runs/runs.h).
  *
  * A write, step by step: store_write() checks limits, appends a log record to the shard's outgoing
  * batch, applies the mutation to the memtable and returns the record's sequence number. The shard's
@@ -24,6 +24,7 @@ struct store;
 struct kv_env;
 struct horizons;
 struct memtable_pool;
+struct run_policy;
 
 struct store_options {
     uint32_t shard;
@@ -44,6 +45,8 @@ struct store_options {
     struct room *room;
     /* The share that emptying, purging and the state may use; it may be NULL. */
     struct reserve *reserve;
+    /* When flushes write runs (runs/runs.h). NULL: never. */
+    struct run_policy *runs;
     /* Random; the one of the first open is kept. */
     uint64_t hash_seed;
     /* A bigger mutation is refused (ERR_INVALID); 0: 16 MiB. */
@@ -125,7 +128,7 @@ struct kept_table {
  * is emptied by the next flush. Keeping costs nothing, whatever the table's size, but leaves out
  * what is only in the memtable. tables is copied. */
 void store_keep(struct store *s, const struct kept_table *tables, size_t count);
-/* Tells whether something of the table is in memory, and in the level. */
+/* Tells whether something of the table is in memory, and in the level or its runs. */
 void store_holds(const struct store *s, const struct table *t, bool *memory, bool *level);
 /* Opens a store that reads one kept table alone, with the schema of then. The caller closes *out
  * before s, and before s is compacted. Returns ERR_NOT_FOUND if nothing of the table is stored. */
@@ -142,7 +145,8 @@ void store_set_horizons(struct store *s, const struct horizons *h);
  * its log sequence number in this shard (1, 2, …). With log false (keyspaces without
  * durable_writes) it is only put in the memtable, and *seq is 0: there is nothing to wait for.
  * Errors, all of which leave things as they were:
- *   ERR_OVERLOADED  the memtables are full, or room lacks, until a flush has gone on
+ *   ERR_OVERLOADED  the memtables are full, or room lacks, until a flush has gone on; or runs are
+ *                   made faster than they are merged
  *   ERR_DISK_FULL   room lacks all the same, or a flush or the log found no space
  *   ERR_NOT_FOUND   there is no such table, or only a newer incarnation of it
  *   ERR_INVALID     it is bigger than mutation_bytes_max */
@@ -313,8 +317,8 @@ struct purge_progress {
 };
 enum { PURGE_PARTS = 256 };
 struct purge_progress store_purge_progress(const struct store *s);
-/* True if an index lacks rows that the level stores. The walk's next steps go over these first, and
- * searches in the index read all rows until then. */
+/* True if an index lacks rows that the level or a run stores. The walk and sweeps take these first,
+ * and searches in the index read all rows until then. */
 bool store_builds_indexes(const struct store *s);
 /* Has the walk's next steps drop what the level has of an index, or of a view's entries, and make
  * it anew. Searches read all rows until then. */
@@ -411,6 +415,8 @@ struct store_stats {
 };
 void store_stats(const struct store *s, struct store_stats *out);
 
+/* Returns how many reads and writes there have been so far. */
+uint64_t store_requests(const struct store *s);
 /* Returns how many tombstones and expired atoms reads have met so far. */
 uint64_t store_tombstones_read(const struct store *s);
 

@@ -11,6 +11,7 @@
 #include "storage/memory/memtable.h"
 #include "storage/memory/memtable_pool.h"
 #include "storage/read_row.h"
+#include "storage/runs/runs_priv.h"
 #include "storage/store.h"
 #include "storage/token_map.h"
 
@@ -20,6 +21,8 @@ struct table_counters {
     struct table_counter {
         uint64_t reads, writes, rows_read, rows_written, tombstones_read, atoms_purged, conflicts;
         uint64_t damaged_reads;
+        /* How many stored blocks its last sweep or direct flush has changed. */
+        uint64_t changed_blocks;
         struct store_spread rows, tombstones;
         /* This period and the last one: what the counters were when it began, and the most of one
          * answer in it. */
@@ -37,6 +40,7 @@ struct store {
     uint64_t hash_seed;
     struct catalogue tables;
     struct kept_list keep;
+    struct store_runs runs;
     /* True if the environment is another store's: store_open_kept(). */
     bool borrows;
     struct schema *schema;
@@ -134,7 +138,7 @@ struct store {
     struct large_list large;
     /* True if the purge waits for a flush, as it can drop little before. */
     bool purge_waits;
-    /* True while a check, or the emptying of ranges, has its turn. */
+    /* True while a check, the emptying of ranges or a run job has its turn. */
     bool checking;
     /* True while the file is copied, which goes on beside other jobs. */
     bool is_copied;
@@ -195,6 +199,8 @@ static inline struct table_counter *table_counters_of(struct table_counters *c, 
     return __builtin_expect(t != NULL, 1) ? t : table_counter_new(c, slot);
 }
 void table_counters_free(struct table_counters *c);
+/* Returns table_counter.changed_blocks of the table. */
+uint64_t store_changed_blocks(const struct store *s, const struct table *t);
 
 /* Returns the table that mutations with this id are of, or NULL. It is store_table_written() from
  * then on. */
@@ -275,9 +281,11 @@ void store_indexes_look(struct store *s);
 
 void purge_job_free(struct purge_job *j);
 
-/* What a read merges: memtables, newest first, over a level. Each may be NULL. */
+/* What a read merges: memtables, newest first, and runs, over a level. Each may be NULL. */
 struct read_sources {
     const struct memtable *memtables[2];
+    const struct run_reader *const *runs;
+    size_t runs_count;
     const struct level_view *level;
     struct read_scratch *scratch;
     /* Raised by what the read meets. Rows that the deletion of a partition or a range covers are no

@@ -86,13 +86,45 @@ static err_t read_unless_cold(struct store *s, struct read_sources *sources,
     return err;
 }
 
+/* Reads a table that has runs, and so a level. */
+static __attribute__((noinline)) err_t
+read_with_runs(struct store *s, const struct run_list *l, struct read_sources *sources,
+               const struct read_command *cmd, struct read_position *pos,
+               const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
+               uint64_t *seq_used)
+{
+    const struct run_reader *runs[RUNS_MAX];
+    struct bytes from = pos->set ? pos->pk : BYTES_NULL;
+    err_t err =
+        store_runs_for_read(s, l, cmd, pos, budget->leaves_cold, runs, &sources->runs_count);
+    sources->runs = runs;
+    if (err == OK)
+        err = budget->leaves_cold
+                  ? read_unless_cold(s, sources, cmd, pos, budget, a, out, more, seq_used)
+                  : read_sources(sources, cmd, pos, budget, a, out, more, seq_used);
+    if (err == ERR_WOULD_BLOCK)
+        store_runs_note_miss(s, runs, sources->runs_count);
+    sources->runs = NULL;
+    if (err != OK || sources->covered_read == 0)
+        return err;
+    /* A flush would only put the deletion into another run. */
+    struct token last = *more           ? token_of_key(pos->pk)
+                        : cmd->is_range ? cmd->end
+                                        : token_of_key(cmd->keys[cmd->keys_count - 1]);
+    struct token first = !cmd->is_range ? last : from.p ? token_of_key(from) : cmd->start;
+    store_runs_note_covered(s, cmd->table, first, last, sources->covered_read);
+    return OK;
+}
+
 uint64_t store_fetch(struct store *s)
 {
-    return kv_reader_fetch(s->reader);
+    return s->runs.missed ? store_runs_fetch(s) : kv_reader_fetch(s->reader);
 }
 
 bool store_has_fetched(struct store *s, uint64_t fetch)
 {
+    if (fetch >> RUN_FETCH_SHIFT)
+        return store_runs_have_fetched(s, fetch);
     return s->reader == NULL || kv_reader_has_fetched(s->reader, fetch);
 }
 
@@ -122,7 +154,13 @@ err_t store_read(struct store *s, const struct read_command *cmd, struct read_po
     err_t err = store_level_view(s, cmd->table, &view, &has_level);
     if (err == OK) {
         sources.level = has_level ? &view : NULL;
-        err = has_level && budget->leaves_cold
+        const struct run_list *runs = NULL;
+        if (__builtin_expect(s->tables.runs.count, 0) && has_level) {
+            runs = run_lists_find(&s->tables.runs, view.table->kv_slot);
+            s->runs.missed = NULL;
+        }
+        err = runs ? read_with_runs(s, runs, &sources, cmd, pos, budget, a, out, more, seq_used)
+              : has_level && budget->leaves_cold
                   ? read_unless_cold(s, &sources, cmd, pos, budget, a, out, more, seq_used)
                   : read_sources(&sources, cmd, pos, budget, a, out, more, seq_used);
     }

@@ -31,12 +31,25 @@ static size_t rows_bytes(const struct memtable *m)
     return m && !memtable_is_empty(m) ? memtable_bytes(m) : 0;
 }
 
+/* The runs of a dropped table go into no level. */
+static size_t run_bytes(const struct store *s)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < s->tables.runs.count; i++) {
+        const struct run_list *l = &s->tables.runs.items[i];
+        for (size_t k = 0; k < l->count && store_table_of_runs(s, l); k++)
+            bytes += run_live_part(&l->runs[k], l->runs[k].content.blocks.block_bytes);
+    }
+    return bytes;
+}
+
 static void judge(struct store *s)
 {
     struct room_use use = {.memtable_bytes = rows_bytes(s->active) + rows_bytes(s->frozen) +
                                              s->copied.n + s->copying.n,
                            .memtable_entries = memtable_entries(s->active) +
                                                (s->frozen ? memtable_entries(s->frozen) : 0),
+                           .run_bytes = run_bytes(s),
                            .used_bytes = s->room.used_bytes,
                            .file_bytes = s->room.file_bytes,
                            .map_bytes = kv_map_bytes(s->env),

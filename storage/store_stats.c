@@ -26,6 +26,17 @@ void table_counters_free(struct table_counters *c)
     *c = (struct table_counters){0};
 }
 
+uint64_t store_requests(const struct store *s)
+{
+    return s->reads + s->writes;
+}
+
+uint64_t store_changed_blocks(const struct store *s, const struct table *t)
+{
+    const struct table_counter *c = t->slot < s->counters.cap ? s->counters.by_slot[t->slot] : NULL;
+    return c ? c->changed_blocks : 0;
+}
+
 static void spread_count(struct store_spread *x, uint64_t n)
 {
     uint32_t top = n ? 63 - (uint32_t)__builtin_clzll(n) : 0;

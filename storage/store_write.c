@@ -103,6 +103,16 @@ static inline err_t take_room(struct store *s, struct bytes mutation)
                : OK;
 }
 
+/* While runs are made faster than they are merged: see run_backlog.c. */
+static __attribute__((noinline)) bool take_credit(struct store *s, struct bytes mutation)
+{
+    struct run_throttle *t = &s->runs.throttle;
+    if (t->credit_bytes <= 0 && !s->is_continued)
+        return false;
+    t->credit_bytes -= (int64_t)mutation.n;
+    return true;
+}
+
 static err_t write_one(struct store *s, struct bytes mutation, bool log, uint64_t *seq,
                        struct row_loss *loss)
 {
@@ -111,6 +121,8 @@ static err_t write_one(struct store *s, struct bytes mutation, bool log, uint64_
     if (mutation.n > s->options.mutation_bytes_max)
         return ERR_INVALID;
     if (memtable_pool_is_full(s->pool, s->member) && !s->is_continued)
+        return ERR_OVERLOADED;
+    if (__builtin_expect(s->runs.throttle.is_on, 0) && !take_credit(s, mutation))
         return ERR_OVERLOADED;
     TRY(apply_mutation(s, mutation, log ? s->seq + 1 : 0, loss));
     if (attached_any(mutation))

@@ -84,6 +84,11 @@ void store_indexes_look(struct store *s)
 
 bool store_builds_indexes(const struct store *s)
 {
+    for (size_t i = 0; i < s->tables.runs.count; i++) {
+        const struct table *t = store_table_of_runs(s, &s->tables.runs.items[i]);
+        if (t && t->lists_count && store_has_runs(s, t))
+            return true;
+    }
     return s->unbuilt || s->rebuilds_count;
 }
 
@@ -116,7 +121,7 @@ static bool is_ready(const struct store *s, const struct index *x)
 const struct index *find_index(const struct store *s, const struct table *t, uint32_t slot)
 {
     const struct index *x = index_of_slot(t, slot);
-    return x && is_ready(s, x) ? x : NULL;
+    return x && is_ready(s, x) && !store_has_runs(s, t) ? x : NULL;
 }
 
 /* --- A list of entries ------------------------------------------------------------------------ */

@@ -104,8 +104,11 @@ static uint64_t root(uint64_t n)
 uint64_t store_count_rows(const struct store *s, const struct table *t)
 {
     const struct level_table *stored = catalogue_find(&s->tables, t->slot);
-    return (stored ? stored->rows : 0) + memtable_entries(s->active) +
-           (s->frozen ? memtable_entries(s->frozen) : 0);
+    const struct run_list *l = catalogue_runs(&s->tables, t);
+    uint64_t rows = stored ? stored->rows : 0;
+    for (size_t i = 0; l && i < l->count; i++)
+        rows += run_live_part(&l->runs[i], l->runs[i].content.rows);
+    return rows + memtable_entries(s->active) + (s->frozen ? memtable_entries(s->frozen) : 0);
 }
 
 /* How many may match, for a search to cost less than a scan. */

@@ -452,8 +452,8 @@ static const struct index *index_of(const struct store *s, const struct read_com
     const struct table *t = s->schema ? schema_table_by_id(s->schema, &cmd->table->id) : NULL;
     const struct probe *p = &near->probe;
     /* What cannot be computed with is compared with each row. */
-    if (t == NULL || t->incarnation != cmd->table->incarnation || !(p->squares < 1e30f) ||
-        (p->similarity == SIMILARITY_COSINE && p->squares < 1e-30f))
+    if (t == NULL || t->incarnation != cmd->table->incarnation || store_has_runs(s, t) ||
+        !(p->squares < 1e30f) || (p->similarity == SIMILARITY_COSINE && p->squares < 1e-30f))
         return NULL;
     for (size_t i = 0; i < t->indexes_count; i++) {
         const struct index *x = &t->indexes[i];

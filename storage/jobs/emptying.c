@@ -2,9 +2,8 @@
  * table's counts stay what the entries give. */
 #include "storage/jobs/emptying.h"
 
-#include "cql/data/bucket.h"
 #include "storage/jobs/flush_priv.h"
-#include "storage/level/hash_tree.h"
+#include "storage/jobs/table_merge.h"
 
 #include <stdlib.h>
 
@@ -121,20 +120,41 @@ static bool memtable_has(const struct memtable *m, const struct table *t,
     return false;
 }
 
+static bool view_has(const struct level_view *v, const struct token_set *tokens)
+{
+    struct level_partition p;
+    err_t err = level_partition_seek(v, TOKEN_MIN, &p);
+    return (err == OK ? first_of(v, tokens, &p) : err) != ERR_NOT_FOUND;
+}
+
 static bool level_has(struct store *s, const struct table *t, const struct token_set *tokens)
 {
     struct level_view v;
-    struct level_partition p;
     bool has;
-    err_t err = store_level_view(s, t, &v, &has);
-    if (err == OK && !has)
-        return false;
+    if (store_level_view(s, t, &v, &has) != OK)
+        return true;
     v.map.passes_holes = true;
-    if (err == OK)
-        err = level_partition_seek(&v, TOKEN_MIN, &p);
-    if (err == OK)
-        err = first_of(&v, tokens, &p);
-    return err != ERR_NOT_FOUND;
+    return has && view_has(&v, tokens);
+}
+
+static bool run_has(struct store *s, const struct run *r, const struct token_set *tokens)
+{
+    struct run_reader reader = {0};
+    struct token_set live = token_set_combine(TOKENS_OF_FIRST_ALONE, tokens, &r->void_tokens);
+    bool has = live.count &&
+               (run_reader_begin(&reader, r, s->hash_seed) != OK || view_has(&reader.view, &live));
+    run_reader_end(&reader);
+    token_set_free(&live);
+    return has;
+}
+
+static bool runs_have(struct store *s, const struct table *t, const struct token_set *tokens)
+{
+    const struct run_list *l = catalogue_runs(&s->tables, t);
+    for (size_t i = 0; l && i < l->count; i++)
+        if (run_has(s, &l->runs[i], tokens))
+            return true;
+    return false;
 }
 
 bool store_has_tokens(struct store *s, const struct token_map *tokens, bool *in_memory)
@@ -149,7 +169,7 @@ bool store_has_tokens(struct store *s, const struct token_map *tokens, bool *in_
         for (size_t k = 0; ks && (t = schema_next_table(s->schema, ks, &k));) {
             *in_memory |= memtable_has(s->active, t, of) || memtable_has(s->frozen, t, of) ||
                           store_copied_has(s, t, of);
-            stored = stored || level_has(s, t, of);
+            stored = stored || level_has(s, t, of) || runs_have(s, t, of);
         }
     }
     store_reader_reset(s);
@@ -227,32 +247,23 @@ static err_t empty_in(struct emptying *e, struct kv_txn *txn, struct level_table
                       const struct table *table, const struct token_set *tokens, uint64_t work_max,
                       uint64_t *work, bool *table_done, bool *changed)
 {
-    struct merge_rules rules = {.table = table,
-                                .horizon_s = INT64_MAX,
-                                .bucket_shift =
-                                    bucket_shift_of_gc_grace(table->options.gc_grace_seconds),
-                                .purged = &e->purged,
-                                .drops_all = true};
-    struct level_writer w = {0};
-    struct hash_tree_writer tree;
-    struct entries_writer entries;
-    struct level_setup setup = store_setup(e->store, table);
-    TRY(kv_slot_create(txn, t->kv_slot));
-    if (table->lists_count) {
-        TRY(entries_open(&entries, txn, &e->tables, table, &setup, NULL));
-        rules.entries = &entries;
+    struct table_merge m = {.rules = {.table = table,
+                                      .horizon_s = INT64_MAX,
+                                      .bucket_shift = flush_tree_shift(table),
+                                      .purged = &e->purged,
+                                      .drops_all = true}};
+    /* First, so that no sweep fills the level again. */
+    struct run_list *runs = catalogue_runs(&e->tables, table);
+    if (runs && run_list_void(runs, UINT64_MAX, tokens)) {
+        *changed = true;
+        TRY(run_lists_store(&e->tables.runs, txn, runs));
     }
-    err_t err = hash_tree_begin(&tree, txn, t, rules.bucket_shift);
+    err_t err = table_merge_begin(&m, e->store, txn, &e->tables, t, NULL);
     if (err == OK)
-        err = level_writer_begin(&w, txn, t, &setup);
-    w.tree = &tree;
-    if (err == OK)
-        err = empty_some(e, &w, &rules, tokens, work_max, work, table_done, changed);
-    err = level_writer_end(&w, hash_tree_end(&tree, err));
-    *changed |= w.puts > 0;
-    if (rules.entries)
-        err = entries_close(&entries, err);
-    return err == OK ? level_table_put(txn, t) : err;
+        err = empty_some(e, &m.w, &m.rules, tokens, work_max, work, table_done, changed);
+    err = table_merge_end(&m, txn, err);
+    *changed |= m.w.puts > 0;
+    return err;
 }
 
 /* Goes on with the table in hand, and with those behind it while the transaction has room. */

@@ -1,4 +1,5 @@
-/* Emptying ranges of tokens: all that the level stores in them goes, whatever it is. So a node
+/* Emptying ranges of tokens: all that the level stores in them goes, whatever it is, and runs become
+ * void there. So a node
  * forgets what it is no replica of any more, as rows of which it missed the deletion would come
  * back with it.
  *

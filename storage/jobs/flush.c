@@ -1,8 +1,10 @@
 /* Flushes: jobs that write into the level, one LMDB transaction a step (store.h has the contract,
  * merge.h the merge itself). A flush of a frozen memtable:
  *
- *   TABLES ──▶ COPIED ──▶ MERGE (each table, each partition, in order) ──▶ DONE
- *   drops and truncations       the last step also records the freeze position
+ *   TABLES ──▶ (runs) ──▶ COPIED ──▶ MERGE (each table, each partition, in order) ──▶ DONE
+ *   drops and truncations                  the last step records the freeze position and the runs
+ *
+ * The tables that get a run (runs/run_flush.c) are left out of MERGE.
  *
  * What was copied from other replicas goes into the level as it came. It is first, as tombstones of
  * the memtable, which may be purged at once, must find it there. When there is much of it a job
@@ -15,8 +17,7 @@
 #include "storage/jobs/flush_priv.h"
 
 #include "cql/data/bucket.h"
-#include "storage/jobs/large.h"
-#include "storage/level/hash_tree.h"
+#include "storage/jobs/table_merge.h"
 
 #include <stdlib.h>
 
@@ -27,6 +28,9 @@ enum { AT_ONCE_BYTES = 64 << 20, PIECE_BYTES = 4 << 20, SMALL_PIECE_BYTES = 512 
 /* Small tables share a transaction, each for its bytes and so many more. */
 enum { TABLE_BYTES = 16 << 10 };
 
+/* An entry costs so much less in a run than in the level. */
+enum { RUN_WORK_TIMES = 2 };
+
 enum flush_phase { FLUSH_TABLES, FLUSH_COPIED, FLUSH_MERGE, FLUSH_DONE };
 
 struct progress {
@@ -35,10 +39,7 @@ struct progress {
     size_t tables_at; /* iteration of the memtable's tables: the next */
     bool in_table;
     struct memtable_table table;
-    struct memtable_cursor cursor; /* the next partition of the table */
-    bool in_partition;
-    struct memtable_partition partition;
-    struct merge_position position;
+    struct memtable_walk walk;
     struct catalogue tables; /* records of the level as this job has changed them */
 };
 
@@ -54,6 +55,8 @@ struct flush_job {
     uint64_t freeze_seq;
     int64_t now_s;
     struct progress progress;
+    struct run_flush runs;
+    uint64_t written_before; /* kv_written_bytes() */
     struct large_list large;
     struct mortal mortal;
     uint64_t corrupt_values,
@@ -68,11 +71,11 @@ struct flush_job {
 
 static void progress_copy(struct progress *to, const struct progress *from)
 {
-    struct merge_position position = to->position;
+    struct merge_position position = to->walk.position;
     struct catalogue tables = to->tables;
     *to = *from;
-    to->position = position;
-    merge_position_copy(&to->position, &from->position);
+    to->walk.position = position;
+    merge_position_copy(&to->walk.position, &from->walk.position);
     to->tables = tables;
     catalogue_copy(&to->tables, &from->tables);
 }
@@ -80,7 +83,7 @@ static void progress_copy(struct progress *to, const struct progress *from)
 static void progress_free(struct progress *p)
 {
     catalogue_free(&p->tables);
-    buf_free(&p->position.ck);
+    buf_free(&p->walk.position.ck);
 }
 
 const struct table *flush_live_table(const struct schema *schema, const struct level_table *t)
@@ -149,9 +152,10 @@ static err_t keep_one(struct progress *p, struct kv_txn *txn, uint32_t slot)
 /* To free a table's pages at once LMDB needs room for their list, in one place. Where that lacks
  * the table goes piece by piece first; *is_small once the rest may go at once. *freed grows by what
  * goes in this transaction. */
-static err_t cut_one(struct flush_job *j, struct kv_txn *txn, const struct level_table *t,
-                     size_t *freed, bool *is_small)
+static err_t cut_one(struct flush_job *j, struct progress *p, struct kv_txn *txn,
+                     const struct level_table *t, size_t *freed, bool *is_small)
 {
+    TRY(run_lists_drop(&p->tables.runs, txn, t->kv_slot));
     size_t piece = j->in_pieces ? SMALL_PIECE_BYTES : PIECE_BYTES;
     size_t bytes = kv_slot_bytes(txn, t->kv_slot);
     *is_small = bytes <= (j->in_pieces ? piece : AT_ONCE_BYTES);
@@ -174,7 +178,7 @@ static err_t release_kept(struct flush_job *j, struct progress *p, struct kv_txn
             j->leaves_some = true;
             continue;
         }
-        TRY(cut_one(j, txn, &t, freed, &is_small));
+        TRY(cut_one(j, p, txn, &t, freed, &is_small));
         if (!is_small)
             break;
         p->tables.kept[i] = p->tables.kept[--p->tables.kept_count];
@@ -210,7 +214,7 @@ static err_t empty_tables(struct flush_job *j, struct progress *p, struct kv_txn
             TRY(keep_one(p, txn, t->slot));
             continue;
         }
-        TRY(cut_one(j, txn, t, &freed, &is_small));
+        TRY(cut_one(j, p, txn, t, &freed, &is_small));
         if (is_small)
             TRY(table ? store_table_empty(txn, t, table) : drop_one(p, txn, t));
     }
@@ -220,7 +224,7 @@ static err_t empty_tables(struct flush_job *j, struct progress *p, struct kv_txn
     return OK;
 }
 
-static err_t table_for_write(struct progress *p, struct kv_txn *txn, const struct table *table,
+static err_t table_for_write(struct progress *p, const struct table *table,
                              struct level_table **out)
 {
     struct level_table *t = catalogue_find(&p->tables, table->slot);
@@ -236,15 +240,18 @@ static err_t table_for_write(struct progress *p, struct kv_txn *txn, const struc
         t = catalogue_find(&p->tables, table->slot);
     }
     *out = t;
-    return kv_slot_create(txn, t->kv_slot);
+    return OK;
 }
 
 void flush_counters_take(struct store *s, struct table_counters *c)
 {
-    for (size_t i = 0; i < c->cap; i++)
-        if (c->by_slot[i] && c->by_slot[i]->atoms_purged)
-            table_counters_of(&s->counters, (uint32_t)i)->atoms_purged +=
-                c->by_slot[i]->atoms_purged;
+    for (uint32_t i = 0; i < c->cap; i++) {
+        const struct table_counter *own = c->by_slot[i];
+        if (own && own->atoms_purged)
+            table_counters_of(&s->counters, i)->atoms_purged += own->atoms_purged;
+        if (own && own->changed_blocks)
+            table_counters_of(&s->counters, i)->changed_blocks = own->changed_blocks;
+    }
     table_counters_free(c);
 }
 
@@ -268,60 +275,6 @@ struct merge_rules flush_rules(const struct table *t, int64_t now_s,
                                 .horizon_s = INT64_MIN,
                                 .purged = &table_counters_of(counters, t->slot)->atoms_purged,
                                 .bucket_shift = flush_tree_shift(t)};
-}
-
-/* The partitions whose pages the system is reading already. */
-struct ahead {
-    struct kv_ahead pages;
-    struct memtable_cursor cursor;
-    const struct level_view *view;
-    size_t count;
-};
-
-/* Of a table larger than memory nearly each partition's page must be read first: a disk reads many
- * at once in little more time than one. */
-enum { AHEAD_MAX = 256 };
-
-static void ask_ahead(struct ahead *a)
-{
-    struct memtable_partition p;
-    if (a->pages.file == NULL || a->count > AHEAD_MAX / 2)
-        return;
-    while (a->count < AHEAD_MAX && memtable_next(&a->cursor, &p)) {
-        level_ask(a->view, &a->pages, p.token, p.pk);
-        a->count++;
-    }
-}
-
-static err_t merge_partitions(struct flush_job *j, struct progress *p, struct level_writer *w,
-                              struct merge_rules *rules, uint64_t work_max, uint64_t *work)
-{
-    err_t err = OK;
-    struct ahead ahead = {.cursor = p->cursor, .view = &w->view};
-    kv_ahead_begin(w->view.map.txn, w->table->kv_slot, &ahead.pages);
-    while (err == OK && merge_has_room(w, *work, work_max)) {
-        ask_ahead(&ahead);
-        if (!p->in_partition) {
-            if (!memtable_next(&p->cursor, &p->partition)) {
-                p->in_table = false;
-                break;
-            }
-            p->in_partition = true;
-            p->position.phase = MERGE_BEGIN;
-            ahead.count -= ahead.count > 0;
-        }
-        bool done;
-        rules->horizon_s =
-            horizon_for_purge(j->horizons, rules->table, p->partition.token, j->now_s);
-        err = merge_partition(w, rules, &p->partition, &p->position, work_max, work,
-                              &j->corrupt_values, &done);
-        if (err == OK && done) {
-            p->in_partition = false;
-            large_note(&j->large, rules->table, p->partition.pk, &p->position.extent);
-        }
-    }
-    kv_ahead_end(w->view.map.txn);
-    return err;
 }
 
 /* Reads the next mutation that was copied; false at their end. *after: behind it. */
@@ -351,36 +304,38 @@ static err_t merge_mutations(struct flush_job *j, struct progress *p, struct lev
     return OK;
 }
 
+static err_t merge_memtable(struct flush_job *j, struct progress *p, struct table_merge *m,
+                            bool purges, uint64_t work_max, uint64_t *work)
+{
+    struct merge_watch watch = {.horizons = purges ? j->horizons : NULL,
+                                .large = &j->large,
+                                .corrupt = &j->corrupt_values,
+                                .asks_ahead = true};
+    bool done;
+    TRY(merge_partitions(&m->w, &m->rules, &p->walk, &watch, work_max, work, &done));
+    p->in_table = !done;
+    /* One more, so that the table counts as flushed. */
+    table_counters_of(&j->counters, m->w.table->slot)->changed_blocks +=
+        entry_map_changed_blocks(&m->w.view.map) + done;
+    return OK;
+}
+
 /* Goes on with the table in hand: partitions of the memtable, or what was copied. */
 static err_t merge_table(struct flush_job *j, struct progress *p, struct kv_txn *txn,
                          const struct table *table, uint64_t work_max, uint64_t *work)
 {
     struct level_table *stored;
-    struct entries_writer entries;
-    bool is_fresh = catalogue_find(&p->tables, table->slot) == NULL;
-    TRY(table_for_write(p, txn, table, &stored));
+    bool is_fresh = catalogue_find(&p->tables, table->slot) == NULL, has_runs;
+    TRY(table_for_write(p, table, &stored));
     ensure(stored->incarnation == table->incarnation); /* others were emptied first */
-    struct level_writer w = {0};
-    struct hash_tree_writer tree;
-    struct merge_rules rules = flush_rules(table, j->now_s, &j->counters);
-    struct level_setup setup = store_setup(j->store, table);
-    if (table->lists_count) {
-        TRY(entries_open(&entries, txn, &p->tables, table, &setup, &is_fresh));
-        rules.entries = &entries;
-    }
-    rules.measures = large_is_watched(&j->large);
-    rules.mortal = &j->mortal;
-    err_t err = hash_tree_begin(&tree, txn, stored, rules.bucket_shift);
+    TRY(runs_are_overtaken(&p->tables, txn, table, &has_runs));
+    struct table_merge m = {.rules = flush_rules(table, j->now_s, &j->counters)};
+    m.rules.mortal = &j->mortal;
+    err_t err = table_merge_begin(&m, j->store, txn, &p->tables, stored, &is_fresh);
     if (err == OK)
-        err = level_writer_begin(&w, txn, stored, &setup);
-    w.tree = &tree;
-    if (err == OK)
-        err = p->phase == FLUSH_COPIED ? merge_mutations(j, p, &w, &rules, work_max, work)
-                                       : merge_partitions(j, p, &w, &rules, work_max, work);
-    err = level_writer_end(&w, hash_tree_end(&tree, err));
-    if (rules.entries)
-        err = entries_close(&entries, err);
-    return err == OK ? level_table_put(txn, stored) : err;
+        err = p->phase == FLUSH_COPIED ? merge_mutations(j, p, &m.w, &m.rules, work_max, work)
+                                       : merge_memtable(j, p, &m, !has_runs, work_max, work);
+    return table_merge_end(&m, txn, err);
 }
 
 static err_t merge_some(struct flush_job *j, struct progress *p, struct kv_txn *txn,
@@ -394,13 +349,13 @@ static err_t merge_some(struct flush_job *j, struct progress *p, struct kv_txn *
                 return OK;
             }
             p->in_table = true;
-            memtable_seek(j->memtable, p->table.slot, TOKEN_MIN, &p->cursor);
+            memtable_walk_begin(&p->walk, j->memtable, p->table.slot);
         }
         const struct table *table = schema_table_by_id(j->schema, &p->table.table_id);
         if (!table || table->slot != p->table.slot || table->incarnation != p->table.incarnation ||
-            table->base) {
-            p->in_table =
-                false; /* dropped or truncated since; or entries, which follow from rows */
+            table->base || run_flush_has(&j->runs, table->slot)) {
+            /* Dropped or truncated since; or entries, which follow from rows; or in a run. */
+            p->in_table = false;
             continue;
         }
         TRY(merge_table(j, p, txn, table, work_max, &work));
@@ -476,6 +431,8 @@ static err_t flush_some(struct flush_job *j, struct progress *p, uint64_t work_m
         err = merge_some(j, p, txn, work_max);
     if (err == OK && p->phase == FLUSH_DONE && j->memtable)
         err = put_flushed(txn, j->freeze_seq);
+    if (err == OK && p->phase == FLUSH_DONE)
+        err = run_flush_list(&j->runs, txn, &p->tables);
     if (err != OK) {
         kv_write_abort(txn);
         return err;
@@ -483,16 +440,35 @@ static err_t flush_some(struct flush_job *j, struct progress *p, uint64_t work_m
     return kv_write_commit(txn);
 }
 
+static uint64_t work_of_step(const struct flush_job *j, int64_t budget_us)
+{
+    uint64_t work = (uint64_t)(budget_us > 0 ? budget_us : 0) / ENTRY_US / j->work_scale;
+    return work > WORK_MIN ? work : WORK_MIN;
+}
+
+static void tell_pool(const struct flush_job *j)
+{
+    if (j->memtable)
+        memtable_pool_written(j->store->pool, j->store->member,
+                              j->progress.walk.position.entries + j->runs.walk.position.entries,
+                              memtable_entries(j->memtable));
+}
+
 err_t flush_job_step(struct flush_job *j, int64_t budget_us, bool *done, struct fail *fail)
 {
+    if (j->progress.phase != FLUSH_TABLES && j->runs.at < j->runs.count) {
+        run_flush_step(&j->runs, j->store, j->schema, j->memtable, &j->large,
+                       RUN_WORK_TIMES * work_of_step(j, budget_us));
+        tell_pool(j);
+        *done = false;
+        return OK;
+    }
     struct progress p = {0};
     size_t large = j->large.count;
     err_t err;
     bool again;
     do {
-        uint64_t work_max = (uint64_t)(budget_us > 0 ? budget_us : 0) / ENTRY_US / j->work_scale;
-        if (work_max < WORK_MIN)
-            work_max = WORK_MIN;
+        uint64_t work_max = work_of_step(j, budget_us);
         progress_copy(&p, &j->progress);
         reserve_lend(j->reserve, RESERVE_HALF);
         err = flush_some(j, &p, work_max);
@@ -512,12 +488,10 @@ err_t flush_job_step(struct flush_job *j, int64_t budget_us, bool *done, struct 
     if (err == ERR_FULL)
         err = ERR_IO;
     if (err == OK) {
-        if (j->memtable)
-            memtable_pool_written(j->store->pool, j->store->member, p.position.entries,
-                                  memtable_entries(j->memtable));
         struct progress old = j->progress;
         j->progress = p;
         p = old;
+        tell_pool(j);
         *done = j->progress.phase == FLUSH_DONE;
     }
     progress_free(&p);
@@ -553,6 +527,7 @@ static struct flush_job *job_begin(struct store *s, int64_t now_s)
     j->keep = kept_list_copy(&s->keep);
     j->now_s = now_s;
     j->work_scale = 1;
+    j->written_before = kv_written_bytes(s->env);
     j->large.bounds = s->large.bounds;
     j->copied = s->copied;
     s->copying = buf_bytes(&j->copied);
@@ -606,6 +581,7 @@ struct flush_job *store_flush_begin(struct store *s, struct now now)
         reserve_is_enough(s->options.reserve, memtable_bytes(s->frozen)))
         j->reserve = s->options.reserve;
     j->release_bytes += 2 * (int64_t)memtable_bytes(s->frozen);
+    run_flush_plan(&j->runs, s, now);
     memtable_pool_flush(s->pool, s->member);
     return j;
 }
@@ -658,6 +634,9 @@ void store_flush_end(struct store *s, struct flush_job *j, err_t err)
     s->tables = j->progress.tables;
     j->progress.tables = (struct catalogue){0};
     catalogue_count_slots(&s->tables);
+    store_runs_look(s);
+    run_flush_end(&j->runs, s, err);
+    s->runs.totals.flush_written_bytes += kv_written_bytes(s->env) - j->written_before;
     s->to_empty = store_tables_to_empty(s);
     s->is_releasing = s->to_empty && j->leaves_some;
     store_indexes_look(s);
@@ -670,6 +649,9 @@ void store_flush_end(struct store *s, struct flush_job *j, err_t err)
     if (j->memtable)
         memtable_pool_flushed(s->pool, s->member, done);
     if (done && j->memtable) {
+        struct memtable_table t;
+        for (size_t i = 0; memtable_table_next(s->frozen, &i, &t);)
+            s->runs.totals.flushed_bytes += t.applied_bytes;
         memtable_free(s->frozen);
         s->frozen = NULL;
         s->flushed_seq = j->freeze_seq;

@@ -43,7 +43,14 @@ err_t store_close_holes(struct store *s, const struct table *table)
     t.blocks.lost = 0;
     store_reader_reset(s);
     TRY(store_write_begin(s, &txn));
+    struct run_lists runs = run_lists_copy(&s->tables.runs);
+    struct run_list *l = run_lists_find(&runs, t.kv_slot);
     err_t err = level_table_put(txn, &t);
+    if (err == OK && l) {
+        token_set_free(&l->lost);
+        err = run_lists_store(&runs, txn, l);
+    }
+    run_lists_free(&runs);
     if (err != OK) {
         kv_write_abort(txn);
         return err;

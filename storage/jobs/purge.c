@@ -117,7 +117,7 @@ static bool much_has_expired(const struct store *s, int64_t now_s)
 
 bool store_wants_walk(struct store *s, struct now now)
 {
-    if (chores_are_wanted(s) || store_builds_indexes(s) || s->walks_for_mortal)
+    if (chores_are_wanted(s) || s->unbuilt || s->rebuilds_count || s->walks_for_mortal)
         return true;
     if (s->mortal.count == 0 || !much_has_expired(s, wall_s(now.wall)))
         return false;
@@ -289,7 +289,10 @@ static err_t purge_table(struct purge_job *j, struct level_writer *w, const stru
                          struct entries_writer *entries, uint64_t work_max, uint64_t *work,
                          bool *table_done)
 {
-    struct merge_rules rules = flush_rules(table, j->now_s, &j->counters);
+    /* Runs count as memtables do: see purge_time_s(). */
+    int64_t since_s = run_list_since_s(catalogue_runs(&j->tables, table));
+    struct merge_rules rules =
+        flush_rules(table, since_s < j->now_s ? since_s : j->now_s, &j->counters);
     rules.entries = entries;
     rules.measures = large_is_watched(&j->large);
     kv_cursor_walks(w->view.map.kv);
@@ -310,7 +313,8 @@ static err_t purge_table(struct purge_job *j, struct level_writer *w, const stru
         }
         p.pk = buf_bytes(&j->pk);
         bool done;
-        rules.horizon_s = horizon_for_purge(j->horizons, table, p.token, j->now_s);
+        if (since_s != RUN_BARS_PURGE)
+            rules.horizon_s = horizon_for_purge(j->horizons, table, p.token, rules.now_s);
         rules.checks_entries = tree_leaf(p.token) % WALKS_OF_CHECK == j->walk % WALKS_OF_CHECK;
         TRY(purge_partition(w, &rules, &p, &j->position, work_max, work, &done));
         if (done) {

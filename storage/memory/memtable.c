@@ -35,6 +35,7 @@ struct table_content {
     struct uuid id;
     uint64_t incarnation;
     struct tree partitions;
+    size_t applied_bytes;
 };
 
 struct memtable {
@@ -151,7 +152,8 @@ void memtable_drop_table(struct memtable *m, uint32_t slot)
 
 static struct memtable_table table_view(const struct table_content *c)
 {
-    return (struct memtable_table){c->slot, c->id, c->incarnation, c->partitions.count};
+    return (struct memtable_table){c->slot, c->id, c->incarnation, c->partitions.count,
+                                   c->applied_bytes};
 }
 
 bool memtable_table_next(const struct memtable *m, size_t *i, struct memtable_table *out)
@@ -314,6 +316,7 @@ err_t memtable_apply_counted(struct memtable *m, const struct table *t,
     m->applied = true;
     if (c == NULL)
         return OK;
+    c->applied_bytes += mutation->pk.n + mutation->ops.n;
     struct memtable_entry *e = NULL;
     struct cur cur = cur_of(mutation->ops);
     struct op op;

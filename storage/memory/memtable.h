@@ -63,6 +63,8 @@ struct memtable_table {
     struct uuid table_id;
     uint64_t incarnation;
     size_t partitions_count;
+    /* Of the keys and ops that were applied, including those that were overwritten since. */
+    size_t applied_bytes;
 };
 /* Returns the tables that have content, by ascending slot, one a call; *i is 0 at first. False at
  * the end. */

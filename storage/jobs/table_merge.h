@@ -1,0 +1,53 @@
+/* What the jobs that merge rows into a table share: the writers of its level, hash tree and
+ * indexes in one transaction, and the loop over the partitions of a memtable. */
+#ifndef STORAGE_JOBS_TABLE_MERGE_H
+#define STORAGE_JOBS_TABLE_MERGE_H
+
+#include "storage/horizon.h"
+#include "storage/jobs/large.h"
+#include "storage/jobs/merge.h"
+#include "storage/level/hash_tree.h"
+
+struct table_merge {
+    struct level_writer w;
+    struct hash_tree_writer tree;
+    struct entries_writer entries;
+    /* Set by the caller, but for `entries`. */
+    struct merge_rules rules;
+};
+/* Begins to change the table whose record is `stored`, one of `tables`. is_fresh: as for
+ * entries_open(). table_merge_end() follows in any case. */
+err_t table_merge_begin(struct table_merge *m, const struct store *s, struct kv_txn *txn,
+                        struct catalogue *tables, struct level_table *stored,
+                        const bool *is_fresh) MUST_USE;
+/* Stores the changes and the record if err is OK, and returns the first error. */
+err_t table_merge_end(struct table_merge *m, struct kv_txn *txn, err_t err) MUST_USE;
+
+/* How far the partitions of one table of a memtable are merged. The owner frees position.ck. */
+struct memtable_walk {
+    struct memtable_cursor cursor; /* before the next partition */
+    bool in_partition;
+    struct memtable_partition partition;
+    struct merge_position position;
+};
+void memtable_walk_begin(struct memtable_walk *w, const struct memtable *m, uint32_t slot);
+
+struct merge_watch {
+    /* NULL: nothing is purged. */
+    const struct horizons *horizons;
+    /* NULL, or where partitions are noted that are too large. */
+    struct large_list *large;
+    /* Raised by each damaged entry. */
+    uint64_t *corrupt;
+    /* True if the level's pages are to be asked for ahead, partition by partition. */
+    bool asks_ahead;
+    /* NULL, or called before each partition. */
+    void (*begins)(void *ctx, const struct memtable_partition *p);
+    void *ctx;
+};
+/* Merges partitions while the transaction has room. *done: there is none left. */
+err_t merge_partitions(struct level_writer *w, struct merge_rules *rules,
+                       struct memtable_walk *walk, const struct merge_watch *watch,
+                       uint64_t work_max, uint64_t *work, bool *done) MUST_USE;
+
+#endif

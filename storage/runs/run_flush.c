@@ -1,0 +1,162 @@
+/* The part of a flush that writes runs: which tables get one, the files, and their listing. */
+#include "cql/schema/rounds.h"
+#include "storage/store_priv.h"
+
+#include <stdlib.h>
+
+/* Each run takes a memory map or two, of which a process may have some 65,000. Beyond this number a
+ * table that has no runs gets none. */
+enum { RUNS_OF_SHARD_MAX = 256 };
+/* A run needs room for itself, and later for its rows in the level. */
+enum { ROOM_TIMES = 4 };
+
+bool table_may_have_runs(const struct store *s, const struct table *t)
+{
+    const struct run_policy *p = s->options.runs;
+    const struct level_table *record = catalogue_record(&s->tables, t);
+    return p && record && record->blocks.block_bytes > p->table_bytes_min && !table_is_local(t) &&
+           !table_is_rounds(t) && t->lists_count == 0 && t->base == NULL &&
+           kv_bytes(s->env) > p->shard_bytes_min;
+}
+
+/* Each partition changes a block at least. If the last merge has changed more, so will this one. */
+bool rows_are_dense(const struct store *s, const struct table *t, uint64_t bytes,
+                    uint64_t partitions)
+{
+    const struct run_policy *p = s->options.runs;
+    uint64_t level_bytes = catalogue_record(&s->tables, t)->blocks.entry_bytes;
+    uint64_t blocks = store_changed_blocks(s, t);
+    blocks = blocks > partitions ? blocks : partitions;
+    return bytes * 1000 >= level_bytes * p->dense_permille ||
+           bytes >= blocks * p->dense_block_bytes;
+}
+
+/* A table that has runs goes on with them, since rows that overtake a run keep it from being
+ * purged. */
+static bool wants_run(const struct store *s, const struct table *t, uint64_t bytes,
+                      uint64_t partitions, size_t planned)
+{
+    const struct run_list *l = catalogue_runs(&s->tables, t);
+    if (partitions == 0 || !table_may_have_runs(s, t))
+        return false;
+    if (l && l->count)
+        return l->count < RUNS_MAX;
+    return s->runs.listed.count + planned < RUNS_OF_SHARD_MAX &&
+           !rows_are_dense(s, t, bytes, partitions);
+}
+
+static bool has_room(struct store *s)
+{
+    uint64_t needed = ROOM_TIMES * memtable_bytes(s->frozen) + store_run_stats(s, NULL).bytes;
+    return !s->disk_full && !s->room.verdict.lack &&
+           (s->options.room == NULL || room_spare_bytes(s->options.room) > needed);
+}
+
+void run_flush_plan(struct run_flush *f, struct store *s, struct now now)
+{
+    struct memtable_table m;
+    if (!s->runs.is_allowed || !s->has_blocks)
+        return;
+    for (size_t i = 0; memtable_table_next(s->frozen, &i, &m);) {
+        const struct table *t = schema_table_by_id(s->schema, &m.table_id);
+        uint64_t bytes = memtable_bytes(s->frozen);
+        bytes = m.applied_bytes < bytes ? m.applied_bytes : bytes;
+        if (t == NULL || t->slot != m.slot || t->incarnation != m.incarnation ||
+            !wants_run(s, t, bytes, m.partitions_count, f->count))
+            continue;
+        if (f->count == 0 && (s->runs.lacks_room = !has_room(s)))
+            return;
+        uint64_t number = s->runs.next_number++;
+        f->runs = xrealloc(f->runs, (f->count + 1) * sizeof *f->runs);
+        f->runs[f->count++] =
+            (struct planned_run){.slot = m.slot,
+                                 .bytes = memtable_bytes(s->frozen),
+                                 .run = {.first = number,
+                                         .last = number,
+                                         .since_s = s->merged_s > 0 ? s->merged_s : 0,
+                                         .made_s = wall_s(now.wall)}};
+    }
+}
+
+static err_t write_some(struct run_flush *f, const struct store *s, const struct schema *schema,
+                        const struct memtable *m, struct large_list *large, uint64_t work_max,
+                        bool *done)
+{
+    const struct planned_run *p = &f->runs[f->at];
+    struct run_writer *w = &f->writer;
+    struct memtable_table content;
+    ensure(memtable_table_find(m, p->slot, &content));
+    if (w->draft == NULL) {
+        *w = (struct run_writer){.run = p->run};
+        memtable_walk_begin(&f->walk, m, p->slot);
+        TRY(run_writer_open(w, s, p->bytes, content.partitions_count));
+    }
+    err_t err = run_writer_begin(w, s, schema_table_by_id(schema, &content.table_id));
+    if (err == OK)
+        err = run_writer_add(w, &f->walk, large, work_max, done);
+    TRY(run_writer_commit(w, err));
+    return *done ? run_writer_finish(w) : OK;
+}
+
+void run_flush_step(struct run_flush *f, const struct store *s, const struct schema *schema,
+                    const struct memtable *m, struct large_list *large, uint64_t work_max)
+{
+    bool done = false;
+    struct planned_run *p = &f->runs[f->at];
+    err_t err = write_some(f, s, schema, m, large, work_max, &done);
+    if (err != OK)
+        run_file_free(run_writer_abandon(&f->writer), s->runs.directory);
+    p->is_written = err == OK && done;
+    if (p->is_written)
+        p->run = f->writer.run;
+    f->at += err != OK || done;
+}
+
+bool run_flush_has(const struct run_flush *f, uint32_t slot)
+{
+    for (size_t i = 0; i < f->count; i++)
+        if (f->runs[i].slot == slot)
+            return f->runs[i].is_written;
+    return false;
+}
+
+err_t run_flush_list(struct run_flush *f, struct kv_txn *txn, struct catalogue *tables)
+{
+    for (const struct planned_run *p = f->runs; p < f->runs + f->count; p++) {
+        if (!p->is_written)
+            continue;
+        struct run_list *l = run_lists_get(&tables->runs, catalogue_find(tables, p->slot)->kv_slot);
+        f->was_listed = true;
+        run_list_add(l, &p->run);
+        TRY(run_lists_store(&tables->runs, txn, l));
+    }
+    return OK;
+}
+
+void run_flush_end(struct run_flush *f, struct store *s, err_t err)
+{
+    /* A commit that has failed otherwise may be on the disk all the same. The next start knows. */
+    bool is_unsure = f->was_listed && err != OK && err != ERR_DISK_FULL;
+    if (f->writer.draft)
+        store_runs_retire(s, run_writer_abandon(&f->writer));
+    for (const struct planned_run *p = f->runs; p < f->runs + f->count; p++) {
+        s->runs.totals.flush_written_bytes += p->run.identity.bytes;
+        if (p->is_written && !is_unsure)
+            store_runs_retire(s, run_file_new(p->run.first, p->run.last));
+    }
+    free(f->runs);
+    buf_free(&f->walk.position.ck);
+}
+
+/* The rows may have tombstones of any age, and the runs the rows that these cover. */
+err_t runs_are_overtaken(struct catalogue *tables, struct kv_txn *txn, const struct table *t,
+                         bool *has_runs)
+{
+    struct run_list *l = catalogue_runs(tables, t);
+    *has_runs = l && l->count;
+    if (!*has_runs)
+        return OK;
+    for (size_t i = 0; i < l->count; i++)
+        l->runs[i].since_s = RUN_BARS_PURGE;
+    return run_lists_store(&tables->runs, txn, l);
+}

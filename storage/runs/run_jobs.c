@@ -1,0 +1,425 @@
+/* The shard's side of compactions and sweeps: which of them exist, whose turn it is, and what
+ * follows from a job that has ended. run_steps.c has the steps. */
+#include "storage/store_priv.h"
+
+#include <stdlib.h>
+
+/* Passing so many covered rows costs about as much as a small sweep. */
+enum { COVERED_ROWS_MIN = 100000 };
+
+static const struct table *find_table(const struct store *s, const struct uuid *id,
+                                      uint64_t incarnation, struct run_list **list)
+{
+    const struct table *t = schema_table_by_id(s->schema, id);
+    *list = t && t->incarnation == incarnation ? catalogue_runs(&s->tables, t) : NULL;
+    return *list ? t : NULL;
+}
+
+/* --- Sweeps ----------------------------------------------------------------------------------- */
+
+static bool counts_as_sweeping(const struct sweep *w)
+{
+    return w->ticket == 0 && w->is_whole;
+}
+
+/* tokens NULL: all. False if there is nothing to sweep. */
+static bool add_sweep(struct store *s, const struct table *t, const struct token_set *tokens,
+                      uint64_t ticket)
+{
+    const struct run_list *l = catalogue_runs(&s->tables, t);
+    if (l == NULL || l->count == 0 || (tokens && !run_list_is_live_in(l, UINT64_MAX, tokens)))
+        return false;
+    struct sweep *w = xmalloc(sizeof *w);
+    *w = (struct sweep){.table_id = t->id,
+                        .incarnation = t->incarnation,
+                        .last = l->runs[l->count - 1].last,
+                        .tokens =
+                            tokens ? token_set_copy(tokens) : token_set_of(TOKEN_MIN, TOKEN_MAX),
+                        .ticket = ticket,
+                        .is_whole = tokens == NULL,
+                        .place.done = TOKEN_MIN};
+    s->runs.sweeps = xrealloc(s->runs.sweeps, (s->runs.sweeps_count + 1) * sizeof w);
+    s->runs.sweeps[s->runs.sweeps_count++] = w;
+    if (counts_as_sweeping(w) && s->options.runs)
+        __atomic_fetch_add(&s->options.runs->sweeping, 1, __ATOMIC_RELAXED);
+    return true;
+}
+
+static void remove_sweep(struct store *s, size_t at)
+{
+    struct sweep *w = s->runs.sweeps[at];
+    if (counts_as_sweeping(w) && s->options.runs)
+        __atomic_fetch_sub(&s->options.runs->sweeping, 1, __ATOMIC_RELAXED);
+    memmove(s->runs.sweeps + at, s->runs.sweeps + at + 1, (--s->runs.sweeps_count - at) * sizeof w);
+    token_set_free(&w->tokens);
+    run_place_free(&w->place);
+    free(w);
+}
+
+uint64_t store_sweep_ask(struct store *s, const struct table *t, const struct token_set *tokens)
+{
+    uint64_t ticket = ++s->runs.last_ticket;
+    bool any = false;
+    for (size_t i = 0; i < s->tables.runs.count; i++) {
+        const struct table *own = store_table_of_runs(s, &s->tables.runs.items[i]);
+        if (own && (t == NULL || uuid_equal(&own->id, &t->id)))
+            any |= add_sweep(s, own, tokens, ticket);
+    }
+    return any ? ticket : 0;
+}
+
+bool store_sweep_is_pending(const struct store *s, uint64_t ticket)
+{
+    for (size_t i = 0; i < s->runs.sweeps_count; i++)
+        if (s->runs.sweeps[i]->ticket == ticket)
+            return true;
+    return s->runs.retired.count || (s->runs.job && s->runs.job->kind == RUN_REMOVE);
+}
+
+void store_sweep_cancel(struct store *s, uint64_t ticket)
+{
+    for (size_t i = 0; i < s->runs.sweeps_count; i++)
+        s->runs.sweeps[i]->is_cancelled |= s->runs.sweeps[i]->ticket == ticket;
+}
+
+void store_runs_stop(struct store *s)
+{
+    store_sweep_cancel(s, 0);
+    if (s->runs.compaction)
+        s->runs.compaction->is_cancelled = true;
+}
+
+void store_runs_note_covered(struct store *s, const struct table *t, struct token from,
+                             struct token to, uint64_t rows)
+{
+    if ((s->runs.covered_read += rows) < COVERED_ROWS_MIN)
+        return;
+    s->runs.covered_read = 0;
+    for (size_t i = 0; i < s->runs.sweeps_count; i++)
+        if (s->runs.sweeps[i]->ticket == 0 && !s->runs.sweeps[i]->is_whole)
+            return;
+    struct token_set tokens =
+        token_set_of((struct token){from.value - (from.value > INT64_MIN)}, to);
+    (void)add_sweep(s, t, &tokens, 0);
+    token_set_free(&tokens);
+}
+
+/* --- The compaction --------------------------------------------------------------------------- */
+
+static void add_compaction(struct store *s, const struct table *t, const struct run_list *l)
+{
+    size_t first, count = runs_to_compact(s, t, l, &first);
+    uint64_t file_bytes = 0;
+    struct run_compaction c = {.table_id = t->id,
+                               .incarnation = t->incarnation,
+                               .reported = TOKEN_MIN,
+                               .place.done = TOKEN_MIN};
+    for (size_t i = 0; i < count; i++) {
+        const struct run *r = &l->runs[first + i];
+        if (run_file_is_damaged(r->file))
+            return;
+        c.bytes += r->content.blocks.entry_bytes;
+        c.partitions += r->partitions;
+        file_bytes += r->identity.bytes;
+    }
+    if (count == 0 || (s->options.room && room_spare_bytes(s->options.room) < 2 * file_bytes))
+        return;
+    c.first = c.writer.run.first = l->runs[first].first;
+    c.last = c.writer.run.last = l->runs[first + count - 1].last;
+    s->runs.compaction = xmalloc(sizeof c);
+    *s->runs.compaction = c;
+}
+
+static void remove_compaction(struct store *s)
+{
+    struct run_compaction *c = s->runs.compaction;
+    s->runs.compaction = NULL;
+    store_runs_retire(s, run_writer_abandon(&c->writer));
+    run_place_free(&c->place);
+    free(c);
+}
+
+static bool has_inputs(const struct run_list *l, const struct run *output)
+{
+    for (const struct run *r = l->runs; r < l->runs + l->count; r++)
+        if (r->first >= output->first && r->last <= output->last)
+            return r->first != output->first || r->last != output->last;
+    return false;
+}
+
+void store_run_jobs_close(struct store *s)
+{
+    ensure(s->runs.job == NULL);
+    while (s->runs.sweeps_count)
+        remove_sweep(s, 0);
+    free(s->runs.sweeps);
+    if (s->runs.compaction)
+        remove_compaction(s);
+}
+
+/* --- What there is to do ---------------------------------------------------------------------- */
+
+static void remove_finished(struct store *s)
+{
+    struct run_list *l;
+    const struct run_compaction *c = s->runs.compaction;
+    if (c && (c->is_cancelled || !find_table(s, &c->table_id, c->incarnation, &l) ||
+              !has_inputs(l, &c->writer.run)))
+        remove_compaction(s);
+    for (size_t i = s->runs.sweeps_count; i-- > 0;) {
+        const struct sweep *w = s->runs.sweeps[i];
+        if (w->is_cancelled || !find_table(s, &w->table_id, w->incarnation, &l) ||
+            !run_list_is_live_in(l, w->last, &w->tokens))
+            remove_sweep(s, i);
+    }
+}
+
+/* One shard after another is swept, which evens the load and lets whole files go. A sweep would
+ * make a copy of the file begin anew, and the replicas of a repair differ. */
+static bool may_sweep_now(const struct store *s, const struct table *t)
+{
+    const struct run_compaction *c = s->runs.compaction;
+    return __atomic_load_n(&s->options.runs->sweeping, __ATOMIC_RELAXED) == 0 && !s->is_copied &&
+           !(c && uuid_equal(&c->table_id, &t->id)) &&
+           !(s->horizons && horizons_are_held(s->horizons, &t->id));
+}
+
+static void add_due(struct store *s)
+{
+    for (size_t i = 0; i < s->tables.runs.count; i++) {
+        const struct run_list *l = &s->tables.runs.items[i];
+        const struct table *t = store_table_of_runs(s, l);
+        if (t == NULL || store_runs_are_paused(s, t))
+            continue;
+        enum sweep_need need = runs_sweep_need(s, t, l, s->runs.wall_s);
+        if (need == SWEEP_PRESSING || (need == SWEEP_DUE && may_sweep_now(s, t)))
+            (void)add_sweep(s, t, NULL, 0);
+        if (s->runs.compaction == NULL)
+            add_compaction(s, t, l);
+    }
+}
+
+/* --- Jobs ------------------------------------------------------------------------------------- */
+
+static struct run_job *job_new(struct store *s, enum run_job_kind kind)
+{
+    struct run_job *j = s->runs.job = xcalloc(1, sizeof *j);
+    j->store = s;
+    j->kind = kind;
+    j->is_urgent = kind == RUN_REMOVE || runs_are_behind(s);
+    arena_init(&j->slices.arena, 0);
+    return j;
+}
+
+static void take_table(struct run_job *j, const struct table *t, uint64_t first, uint64_t last)
+{
+    struct store *s = j->store;
+    j->schema = schema_ref(s->schema);
+    j->table = j->slices.table = t;
+    j->slices.first = first;
+    j->slices.last = last;
+    j->slices.hash_seed = s->hash_seed;
+    j->slices.rows_max = (s->options.runs ? *s->options.runs : run_policy_default(0)).slice_rows;
+    if (!run_job_writes_level(j)) {
+        j->list = run_list_copy(catalogue_runs(&s->tables, t));
+        return;
+    }
+    catalogue_copy(&j->tables, &s->tables);
+    s->checking = true;
+    s->writers++;
+    store_reader_reset(s);
+}
+
+static bool is_scattered(const struct store *s, const struct table *t, const struct run_list *l)
+{
+    uint64_t blocks = catalogue_record(&s->tables, t)->blocks.block_bytes / BLOCK_BYTES;
+    uint64_t rows = 0, spread = store_changed_blocks(s, t);
+    for (const struct run *r = l->runs; r < l->runs + l->count; r++) {
+        rows += r->content.rows;
+        spread = r->partitions > spread ? r->partitions : spread;
+    }
+    return (rows < spread ? rows : spread) >= blocks / 4;
+}
+
+/* False if a file could not be opened, and perhaps can later. */
+static bool files_are_known(const struct run_list *l)
+{
+    for (size_t i = 0; i < l->count; i++)
+        if (l->runs[i].file->err == ERR_IO)
+            return false;
+    return true;
+}
+
+static struct run_job *begin_sweep(struct store *s, struct sweep *w, bool may_write, bool *waits)
+{
+    struct run_list *l;
+    const struct table *t = find_table(s, &w->table_id, w->incarnation, &l);
+    if (!files_are_known(l) || (w->ticket == 0 && store_runs_are_paused(s, t)))
+        return NULL;
+    *waits |= !may_write;
+    if (!may_write)
+        return NULL;
+    struct run_job *j = job_new(s, RUN_SWEEP);
+    take_table(j, t, 0, w->last);
+    j->sweep = w;
+    j->is_urgent |= w->ticket != 0 || t->lists_count;
+    j->is_scattered = is_scattered(s, t, l);
+    run_place_copy(&j->place, &w->place);
+    return j;
+}
+
+static struct run_job *begin_compaction(struct store *s, bool may_write, bool *waits)
+{
+    struct run_list *l;
+    const struct run_compaction *c = s->runs.compaction;
+    const struct table *t = c ? find_table(s, &c->table_id, c->incarnation, &l) : NULL;
+    if (t == NULL || !files_are_known(l) || store_runs_are_paused(s, t))
+        return NULL;
+    *waits |= c->is_written && !may_write;
+    if (c->is_written && !may_write)
+        return NULL;
+    struct run_job *j = job_new(s, c->is_written ? RUN_REPLACE : RUN_COMPACT);
+    take_table(j, t, c->first, c->last);
+    return j;
+}
+
+bool store_has_run_work(const struct store *s)
+{
+    const struct store_runs *r = &s->runs;
+    return r->listed.count || r->retired.count || r->sweeps_count || r->compaction;
+}
+
+struct run_job *store_run_job_begin(struct store *s, struct now now, bool may_write, bool *waits)
+{
+    struct run_job *j = NULL;
+    *waits = false;
+    if (s->runs.job || s->schema == NULL)
+        return NULL;
+    s->runs.wall_s = wall_s(now.wall);
+    remove_finished(s);
+    /* This comes first, as a compaction may use the name of a retired file again. */
+    if (s->runs.retired.count) {
+        j = job_new(s, RUN_REMOVE);
+        j->files = s->runs.retired;
+        s->runs.retired = (struct run_files){0};
+        return j;
+    }
+    add_due(s);
+    runs_judge_backlog(s, now.mono, 0);
+    may_write = may_write && !store_is_busy(s);
+    size_t count = s->runs.sweeps_count + 1, before = s->runs.turn;
+    for (size_t i = 1; i <= count && j == NULL; i++) {
+        size_t at = (before + i) % count;
+        j = at ? begin_sweep(s, s->runs.sweeps[at - 1], may_write, waits)
+               : begin_compaction(s, may_write, waits);
+        s->runs.turn = j ? at : before;
+    }
+    s->runs.throttle.is_on &= j || *waits;
+    return j;
+}
+
+bool run_job_writes_level(const struct run_job *j)
+{
+    return j->kind == RUN_REPLACE || j->kind == RUN_SWEEP;
+}
+
+bool run_job_is_urgent(const struct run_job *j)
+{
+    return j->is_urgent;
+}
+
+uint64_t run_job_read_bytes(const struct run_job *j)
+{
+    return j->slices.bytes;
+}
+
+static void end_sweep(struct store *s, struct run_job *j, err_t err)
+{
+    struct sweep *w = j->sweep;
+    const struct run_list *l = catalogue_runs(&s->tables, j->table);
+    s->runs.totals.sweep_written_bytes += j->written_bytes;
+    s->corrupt_values += j->corrupt_values;
+    mortal_add_all(&s->mortal, &j->mortal);
+    if (err != OK)
+        return;
+    run_place_copy(&w->place, &j->place);
+    w->changed_blocks += j->changed_blocks;
+    if (l && run_list_is_live_in(l, w->last, &w->tokens))
+        return;
+    s->runs.totals.sweeps++;
+    if (w->is_whole)
+        table_counters_of(&s->counters, j->table->slot)->changed_blocks = w->changed_blocks;
+}
+
+/* A damaged input gets a sweep, which passes over the damage. */
+static void end_compaction(struct store *s, struct run_job *j, err_t err)
+{
+    s->runs.totals.compaction_written_bytes += j->written_bytes;
+    s->runs.compaction->reported = s->runs.compaction->place.done;
+    s->runs.compaction->is_cancelled |= err != OK;
+    if (err == ERR_CORRUPT)
+        j->list.runs[j->list.count - 1].file->is_damaged = true;
+}
+
+void store_run_job_end(struct store *s, struct run_job *j, err_t err, struct now now)
+{
+    ensure(s->runs.job == j);
+    s->runs.job = NULL;
+    if (run_job_writes_level(j)) {
+        s->checking = false;
+        s->writers--;
+        err_t load_err = store_tables_load(s);
+        err = err == OK ? load_err : err;
+        store_indexes_look(s);
+    }
+    if (j->kind == RUN_SWEEP)
+        end_sweep(s, j, err);
+    if (j->kind == RUN_COMPACT)
+        end_compaction(s, j, err);
+    s->runs.totals.compactions += j->kind == RUN_REPLACE && err == OK;
+    for (size_t i = 0; i < j->files.count; i++)
+        store_runs_retire(s, j->files.items[i]);
+    s->runs.throttle.has_failed = err != OK;
+    remove_finished(s);
+    runs_judge_backlog(s, now.mono, j->slices.bytes);
+    free(j->files.items);
+    run_slices_free(&j->slices);
+    run_list_free(&j->list);
+    catalogue_free(&j->tables);
+    run_place_free(&j->place);
+    if (j->schema)
+        schema_unref(j->schema);
+    free(j);
+}
+
+/* --- For operators ---------------------------------------------------------------------------- */
+
+static struct run_task task_of(const struct table *t, const struct run_list *l, uint64_t first,
+                               uint64_t last, struct token done)
+{
+    struct run_task task = {.table = t, .is_sweep = first == 0};
+    for (const struct run *r = l->runs; r < l->runs + l->count; r++)
+        task.total_bytes += r->first >= first && r->last <= last ? r->identity.bytes : 0;
+    uint64_t passed = (uint64_t)done.value - (uint64_t)INT64_MIN;
+    task.done_bytes = (uint64_t)((unsigned __int128)task.total_bytes * passed >> 64);
+    return task;
+}
+
+bool store_next_run_task(const struct store *s, size_t *i, struct run_task *out)
+{
+    const struct run_compaction *c = s->runs.compaction;
+    const struct table *t;
+    struct run_list *l;
+    if (*i == 0 && ++*i && c && (t = find_table(s, &c->table_id, c->incarnation, &l))) {
+        *out = task_of(t, l, c->first, c->last, c->reported);
+        return true;
+    }
+    while (*i <= s->runs.sweeps_count) {
+        const struct sweep *w = s->runs.sweeps[(*i)++ - 1];
+        if ((t = find_table(s, &w->table_id, w->incarnation, &l))) {
+            *out = task_of(t, l, 0, w->last, w->place.done);
+            return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,246 @@
+/* See run_list.h. */
+#include "storage/runs/run_list.h"
+
+#include <stdlib.h>
+
+enum { KEY_BYTES = 5 };
+
+/* --- In memory -------------------------------------------------------------------------------- */
+
+struct run_list *run_lists_get(struct run_lists *all, uint32_t kv_slot)
+{
+    struct run_list *l = run_lists_find(all, kv_slot);
+    if (l)
+        return l;
+    all->items = xrealloc(all->items, (all->count + 1) * sizeof *all->items);
+    all->items[all->count] = (struct run_list){.kv_slot = kv_slot};
+    return &all->items[all->count++];
+}
+
+void run_list_add(struct run_list *l, const struct run *r)
+{
+    l->runs = xrealloc(l->runs, (l->count + 1) * sizeof *l->runs);
+    l->runs[l->count] = *r;
+    l->runs[l->count++].void_tokens = token_set_copy(&r->void_tokens);
+}
+
+struct run_list run_list_copy(const struct run_list *l)
+{
+    struct run_list copy = {
+        .kv_slot = l->kv_slot, .slot = l->slot, .lost = token_set_copy(&l->lost)};
+    for (size_t i = 0; i < l->count; i++)
+        run_list_add(&copy, &l->runs[i]);
+    return copy;
+}
+
+struct run_lists run_lists_copy(const struct run_lists *all)
+{
+    struct run_lists copy = {0};
+    if (all->count)
+        copy.items = xmalloc(all->count * sizeof *copy.items);
+    for (; copy.count < all->count; copy.count++)
+        copy.items[copy.count] = run_list_copy(&all->items[copy.count]);
+    return copy;
+}
+
+void run_list_free(struct run_list *l)
+{
+    for (size_t i = 0; i < l->count; i++)
+        token_set_free(&l->runs[i].void_tokens);
+    free(l->runs);
+    token_set_free(&l->lost);
+    *l = (struct run_list){.kv_slot = l->kv_slot};
+}
+
+void run_lists_free(struct run_lists *all)
+{
+    for (size_t i = 0; i < all->count; i++)
+        run_list_free(&all->items[i]);
+    free(all->items);
+    *all = (struct run_lists){0};
+}
+
+static void remove_run(struct run_list *l, size_t at)
+{
+    token_set_free(&l->runs[at].void_tokens);
+    memmove(l->runs + at, l->runs + at + 1, (--l->count - at) * sizeof *l->runs);
+}
+
+/* What became void in all inputs while they were compacted is void in the output. What is void in
+ * only some was so before, and was left out. */
+void run_list_replace(struct run_list *l, const struct run *output)
+{
+    size_t at = 0;
+    while (at < l->count && l->runs[at].first < output->first)
+        at++;
+    if (at == l->count || l->runs[at].last > output->last)
+        return;
+    struct run *r = &l->runs[at];
+    struct run merged = *output;
+    merged.void_tokens = r->void_tokens;
+    merged.since_s = r->since_s;
+    merged.made_s = r->made_s;
+    for (; at + 1 < l->count && r[1].last <= output->last; remove_run(l, at + 1)) {
+        token_set_change(TOKENS_OF_BOTH, &merged.void_tokens, &r[1].void_tokens);
+        merged.since_s = r[1].since_s < merged.since_s ? r[1].since_s : merged.since_s;
+    }
+    *r = merged;
+}
+
+static bool is_live_in(const struct run *r, const struct token_set *tokens)
+{
+    struct token_set live = token_set_combine(TOKENS_OF_FIRST_ALONE, tokens, &r->void_tokens);
+    bool is_live = live.count > 0;
+    token_set_free(&live);
+    return is_live;
+}
+
+bool run_list_is_live_in(const struct run_list *l, uint64_t last, const struct token_set *tokens)
+{
+    for (size_t i = 0; i < l->count && l->runs[i].last <= last; i++)
+        if (is_live_in(&l->runs[i], tokens))
+            return true;
+    return false;
+}
+
+bool run_list_void(struct run_list *l, uint64_t last, const struct token_set *tokens)
+{
+    if (!run_list_is_live_in(l, last, tokens))
+        return false;
+    for (size_t i = 0; i < l->count && l->runs[i].last <= last; i++)
+        token_set_change(TOKENS_OF_EITHER, &l->runs[i].void_tokens, tokens);
+    return true;
+}
+
+int64_t run_list_since_s(const struct run_list *l)
+{
+    int64_t since_s = INT64_MAX;
+    for (size_t i = 0; l && i < l->count; i++)
+        since_s = l->runs[i].since_s < since_s ? l->runs[i].since_s : since_s;
+    return since_s;
+}
+
+static uint64_t void_width(const struct run *r)
+{
+    uint64_t width = 0;
+    for (size_t i = 0; i < r->void_tokens.count; i++) {
+        const struct token_span *s = &r->void_tokens.spans[i];
+        width += (uint64_t)s->to.value - (uint64_t)s->after.value;
+    }
+    return width;
+}
+
+uint64_t run_live_part(const struct run *r, uint64_t bytes)
+{
+    return bytes - (uint64_t)((unsigned __int128)bytes * void_width(r) >> 64);
+}
+
+/* --- In the meta slot ------------------------------------------------------------------------- */
+
+static struct bytes key_of(uint8_t key[KEY_BYTES], uint32_t kv_slot)
+{
+    key[0] = 'r';
+    store_be32(key + 1, kv_slot);
+    return bytes_of(key, KEY_BYTES);
+}
+
+enum { NUMBERS = 11 };
+struct numbers {
+    uint64_t *of[NUMBERS];
+};
+/* The fields that are stored as varints, in their order. */
+static struct numbers numbers_of(struct run *r)
+{
+    struct level_table *t = &r->content;
+    return (struct numbers){{&r->first, &r->last, &r->identity.bytes, &r->partitions, &t->rows,
+                             &t->statics, &t->deletions, &t->ranges, &t->long_pks,
+                             &t->blocks.block_bytes, &t->blocks.entry_bytes}};
+}
+
+static void put_run(struct buf *b, struct run *r)
+{
+    struct numbers numbers = numbers_of(r);
+    for (size_t i = 0; i < NUMBERS; i++)
+        buf_varint(b, *numbers.of[i]);
+    buf_be32(b, r->identity.stamp);
+    buf_zigzag(b, r->since_s);
+    buf_zigzag(b, r->made_s);
+    buf_lstr(b, run_bound_bytes(&r->least_ck));
+    buf_lstr(b, run_bound_bytes(&r->greatest_ck));
+    token_set_put(b, &r->void_tokens);
+}
+
+static void take_bound(struct cur *c, struct run_bound *out)
+{
+    struct bytes b = cur_lstr(c);
+    c->bad |= b.n > RUN_BOUND_BYTES;
+    if (cur_ok(c) && b.n)
+        memcpy(out->b, b.p, out->n = (uint8_t)b.n);
+}
+
+static void take_run(struct cur *c, struct run *r)
+{
+    struct numbers numbers = numbers_of(r);
+    r->content.kv_slot = RUN_KV_SLOT;
+    for (size_t i = 0; i < NUMBERS; i++)
+        *numbers.of[i] = cur_varint(c);
+    r->identity.stamp = cur_be32(c);
+    r->since_s = cur_zigzag(c);
+    r->made_s = cur_zigzag(c);
+    take_bound(c, &r->least_ck);
+    take_bound(c, &r->greatest_ck);
+    token_set_read(c, &r->void_tokens);
+}
+
+err_t run_lists_decode(struct run_lists *all, struct bytes key, struct bytes value)
+{
+    struct bytes payload;
+    if (key.n != KEY_BYTES)
+        return ERR_CORRUPT;
+    TRY(value_decode(key, value, &payload));
+    struct cur c = cur_of(payload);
+    struct run_list *l = run_lists_get(all, load_be32(key.p + 1));
+    token_set_read(&c, &l->lost);
+    for (uint64_t before = 0; cur_ok(&c) && !cur_at_end(&c);) {
+        struct run r = {0};
+        take_run(&c, &r);
+        c.bad |= r.first <= before || r.last < r.first || l->count == RUNS_MAX;
+        before = r.last;
+        if (cur_ok(&c))
+            run_list_add(l, &r);
+        token_set_free(&r.void_tokens);
+    }
+    return cur_ok(&c) ? OK : ERR_CORRUPT;
+}
+
+err_t run_lists_drop(struct run_lists *all, struct kv_txn *txn, uint32_t kv_slot)
+{
+    uint8_t key[KEY_BYTES];
+    struct run_list *l = run_lists_find(all, kv_slot);
+    if (l == NULL)
+        return OK;
+    run_list_free(l);
+    *l = all->items[--all->count];
+    err_t err = kv_del(txn, LEVEL_META_SLOT, key_of(key, kv_slot));
+    if (err != OK && err != ERR_NOT_FOUND)
+        return err;
+    return all->count ? OK : level_format_bound(txn, LEVEL_FORMAT_VALUES, LEVEL_FORMAT_BLOCKS);
+}
+
+err_t run_lists_store(struct run_lists *all, struct kv_txn *txn, struct run_list *l)
+{
+    uint8_t key[KEY_BYTES];
+    struct buf b = {0};
+    for (size_t i = l->count; i-- > 0;)
+        if (void_width(&l->runs[i]) == UINT64_MAX)
+            remove_run(l, i);
+    if (l->count == 0 && l->lost.count == 0)
+        return run_lists_drop(all, txn, l->kv_slot);
+    TRY(level_format_bound(txn, LEVEL_FORMAT_RUNS, LEVEL_FORMAT_RUNS));
+    token_set_put(&b, &l->lost);
+    for (size_t i = 0; i < l->count; i++)
+        put_run(&b, &l->runs[i]);
+    err_t err = level_meta_put(txn, key_of(key, l->kv_slot), buf_bytes(&b));
+    buf_free(&b);
+    return err;
+}

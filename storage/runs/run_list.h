@@ -1,0 +1,101 @@
+/* The runs of one table, as the level's meta slot lists them (storage/FORMAT.md). The lists are
+ * part of the catalogue, so they change together with the tables' records and the reader's snapshot.
+ */
+#ifndef STORAGE_RUNS_RUN_LIST_H
+#define STORAGE_RUNS_RUN_LIST_H
+
+#include "storage/level/kv_immutable.h"
+#include "storage/level/level.h"
+#include "storage/token_map.h"
+
+enum {
+    /* The most runs of a table in a shard. Further flushes go directly into the level. */
+    RUNS_MAX = 48,
+    /* So many first bytes are kept of a run's least and greatest clustering key. */
+    RUN_BOUND_BYTES = 32,
+    /* The database of a run's file that has its entries. */
+    RUN_KV_SLOT = 1,
+};
+/* As run.since_s: nothing may be purged in the table while the run exists. */
+#define RUN_BARS_PURGE INT64_MIN
+
+struct run_bound {
+    uint8_t n, b[RUN_BOUND_BYTES];
+};
+static inline struct bytes run_bound_bytes(const struct run_bound *b)
+{
+    return bytes_of(b->b, b->n);
+}
+
+struct run {
+    /* The numbers of the flushes whose rows it has. They name its file. */
+    uint64_t first, last;
+    struct kv_identity identity;
+    /* Wall seconds: none of its writes arrived before since_s, and its first flush was at made_s. */
+    int64_t since_s, made_s;
+    uint64_t partitions;
+    /* Only the counts and the sizes of its blocks are used. */
+    struct level_table content;
+    struct run_bound least_ck, greatest_ck;
+    /* Where the run is *void*: its rows there are in the level, or were emptied. Nobody reads it at
+     * these tokens. */
+    struct token_set void_tokens;
+    /* The store's open file (run_file.h); NULL in a list that the store has not taken yet. */
+    struct run_file *file;
+};
+
+struct run_list {
+    /* Of the table's record, which may be live or kept. */
+    uint32_t kv_slot;
+    /* Set by the store: the slot of a live record, or UINT32_MAX. */
+    uint32_t slot;
+    /* The oldest is first. */
+    struct run *runs;
+    size_t count;
+    /* Where a sweep has passed over a damaged run. Reads fail there as they do in a hole, until the
+     * table's holes are closed. */
+    struct token_set lost;
+};
+
+struct run_lists {
+    struct run_list *items;
+    size_t count;
+};
+
+/* Returns the list, or NULL. It is valid until a list is added or stored. */
+static inline struct run_list *run_lists_find(const struct run_lists *all, uint32_t kv_slot)
+{
+    for (size_t i = 0; i < all->count; i++)
+        if (all->items[i].kv_slot == kv_slot)
+            return &all->items[i];
+    return NULL;
+}
+/* Returns the list, which is added if there is none. */
+struct run_list *run_lists_get(struct run_lists *all, uint32_t kv_slot);
+/* Drops the runs that are void everywhere, and writes the list. An empty one is deleted, also from
+ * `all`. The file's format follows. */
+err_t run_lists_store(struct run_lists *all, struct kv_txn *txn, struct run_list *l) MUST_USE;
+/* Deletes the table's list, if it has one. */
+err_t run_lists_drop(struct run_lists *all, struct kv_txn *txn, uint32_t kv_slot) MUST_USE;
+/* Adds the list that a record of the meta slot holds. Returns ERR_CORRUPT. */
+err_t run_lists_decode(struct run_lists *all, struct bytes key, struct bytes value) MUST_USE;
+/* The caller frees the copies. */
+struct run_lists run_lists_copy(const struct run_lists *all);
+struct run_list run_list_copy(const struct run_list *l);
+void run_lists_free(struct run_lists *all);
+void run_list_free(struct run_list *l);
+
+/* Adds a run that is newer than all others. */
+void run_list_add(struct run_list *l, const struct run *r);
+/* Puts the result of a compaction in the place of its inputs, if any of them is left. */
+void run_list_replace(struct run_list *l, const struct run *output);
+/* Makes the runs up to flush `last` void at these tokens. True if that changed anything. */
+bool run_list_void(struct run_list *l, uint64_t last, const struct token_set *tokens);
+/* True if one of the runs up to flush `last` is not void at all of these tokens. */
+bool run_list_is_live_in(const struct run_list *l, uint64_t last, const struct token_set *tokens);
+/* Returns the purge clock: the least since_s, or INT64_MAX. l may be NULL. */
+int64_t run_list_since_s(const struct run_list *l);
+/* Returns about how many of so many bytes of the run are not void. */
+uint64_t run_live_part(const struct run *r, uint64_t bytes);
+
+#endif

@@ -1,0 +1,203 @@
+/* The steps of run jobs, on the job's thread: each is one transaction, of a run that is being
+ * written or of the level. A job is done when it holds no slice that is written only in part. */
+#include "storage/jobs/flush_priv.h"
+
+/* A transaction takes no further slice unless it can expect to finish it, and may then do so much
+ * more work than its budget. */
+enum { WORK_TIMES = 4 };
+
+static bool has_room_for_slice(const struct level_writer *w, uint64_t work, uint64_t work_max,
+                               uint64_t pages_before)
+{
+    uint64_t pages = kv_write_pages(w->view.map.txn);
+    return merge_has_room(w, work, work_max) && pages + 2 * (pages - pages_before) < TXN_PAGES_MAX;
+}
+
+static err_t commit_if_ok(struct kv_txn *txn, err_t err)
+{
+    if (err == OK)
+        return kv_write_commit(txn);
+    kv_write_abort(txn);
+    return err;
+}
+
+/* --- Compaction ------------------------------------------------------------------------------- */
+
+static bool is_at_end(const struct run_place *p)
+{
+    return p->done.value == INT64_MAX;
+}
+
+static err_t compact_slices(struct run_job *j, struct run_compaction *c, uint64_t work_max)
+{
+    struct run_writer *w = &c->writer;
+    bool goes_on = j->slices.memtable == NULL, is_written;
+    uint64_t pages;
+    do {
+        pages = kv_write_pages(w->txn);
+        if (j->slices.memtable == NULL)
+            TRY(run_slices_next(&j->slices, &c->place, TOKEN_MAX));
+        TRY(run_writer_add(w, &j->slices.walk, NULL, WORK_TIMES * work_max, &is_written));
+        if (is_written)
+            run_slices_drop(&j->slices);
+    } while (goes_on && is_written && !is_at_end(&c->place) &&
+             has_room_for_slice(&w->level, w->work, work_max, pages));
+    return OK;
+}
+
+static err_t compact(struct run_job *j, uint64_t work_max)
+{
+    struct run_compaction *c = j->store->runs.compaction;
+    struct run_writer *w = &c->writer;
+    j->slices.list = &j->list;
+    if (w->draft == NULL)
+        TRY(run_writer_open(w, j->store, c->bytes, c->partitions));
+    err_t err = run_writer_begin(w, j->store, j->table);
+    if (err == OK)
+        err = compact_slices(j, c, work_max);
+    TRY(run_writer_commit(w, err));
+    if (j->slices.memtable || !is_at_end(&c->place))
+        return OK;
+    TRY(run_writer_finish(w));
+    j->written_bytes = w->run.identity.bytes;
+    c->is_written = true;
+    return OK;
+}
+
+static err_t replace(struct run_job *j)
+{
+    struct kv_txn *txn;
+    struct run_list *l = catalogue_runs(&j->tables, j->table);
+    run_list_replace(l, &j->store->runs.compaction->writer.run);
+    TRY(store_write_begin(j->store, &txn));
+    return commit_if_ok(txn, run_lists_store(&j->tables.runs, txn, l));
+}
+
+/* --- Sweep ------------------------------------------------------------------------------------ */
+
+/* The lost tokens become a hole of the table, which repair closes. */
+static void pass_damage(struct run_job *j, struct level_table *t, struct token to)
+{
+    struct token_span lost = run_slices_pass_damage(&j->slices, &j->place, to);
+    uint64_t from = (uint64_t)lost.after.value ^ (uint64_t)1 << 63;
+    uint64_t end = (uint64_t)lost.to.value ^ (uint64_t)1 << 63;
+    token_set_include(&j->slices.list->lost, lost.after, lost.to);
+    map_state_count_loss(&t->blocks, from, end, 1);
+    t->blocks.damages++;
+    j->corrupt_values++;
+}
+
+/* *has_slice is false at the end of the sweep's tokens. */
+static err_t read_slice(struct run_job *j, struct level_table *t, bool *has_slice)
+{
+    struct token_span span;
+    while ((*has_slice = token_set_next(&j->sweep->tokens, j->place.done, &span))) {
+        j->place.done = span.after;
+        err_t err = run_slices_next(&j->slices, &j->place, span.to);
+        if (err != ERR_CORRUPT)
+            return err;
+        pass_damage(j, t, span.to);
+    }
+    return OK;
+}
+
+/* *swept: all tokens up to this one are in the level. */
+static err_t sweep_slices(struct run_job *j, struct table_merge *m, uint64_t work_max,
+                          struct token *swept)
+{
+    struct merge_watch watch = {.corrupt = &j->corrupt_values, .asks_ahead = !j->is_scattered};
+    bool goes_on = j->slices.memtable == NULL, has_slice = true, is_written;
+    uint64_t work = 0, pages;
+    entry_map_keep_together(&m->w.view.map);
+    if (j->is_scattered)
+        kv_cursor_walks(m->w.view.map.kv);
+    do {
+        pages = kv_write_pages(m->w.view.map.txn);
+        if (j->slices.memtable == NULL)
+            TRY(read_slice(j, m->w.table, &has_slice));
+        if (!has_slice) {
+            /* If the store does not learn that all is void now, the sweep begins anew. */
+            j->place.done = TOKEN_MIN;
+            return OK;
+        }
+        TRY(merge_partitions(&m->w, &m->rules, &j->slices.walk, &watch, WORK_TIMES * work_max,
+                             &work, &is_written));
+        if (!is_written)
+            return OK;
+        run_slices_drop(&j->slices);
+        *swept = j->place.done;
+        work++;
+    } while (goes_on && has_room_for_slice(&m->w, work, work_max, pages));
+    return OK;
+}
+
+static err_t void_swept(struct run_job *j, struct kv_txn *txn, struct token swept)
+{
+    struct token_set tokens = token_set_of(TOKEN_MIN, swept);
+    token_set_change(TOKENS_OF_BOTH, &tokens, &j->sweep->tokens);
+    (void)run_list_void(j->slices.list, j->sweep->last, &tokens);
+    token_set_free(&tokens);
+    return run_lists_store(&j->tables.runs, txn, j->slices.list);
+}
+
+/* A sweep purges nothing: the runs still have the rows that a tombstone covers until they are void,
+ * and newer runs may have more. It tells the walk what there is to purge. */
+static err_t sweep(struct run_job *j, uint64_t work_max)
+{
+    struct kv_txn *txn;
+    struct token swept = TOKEN_MIN;
+    uint64_t purged = 0, written = kv_written_bytes(j->store->env);
+    const bool is_fresh = false;
+    struct table_merge m = {.rules = {.table = j->table,
+                                      .horizon_s = INT64_MIN,
+                                      .bucket_shift = flush_tree_shift(j->table),
+                                      .purged = &purged,
+                                      .mortal = &j->mortal}};
+    j->slices.list = catalogue_runs(&j->tables, j->table);
+    if (j->slices.list == NULL) { /* the last step has made all void */
+        run_slices_drop(&j->slices);
+        return OK;
+    }
+    TRY(store_write_begin(j->store, &txn));
+    err_t err = table_merge_begin(&m, j->store, txn, &j->tables,
+                                  catalogue_record(&j->tables, j->table), &is_fresh);
+    if (err == OK)
+        err = sweep_slices(j, &m, work_max, &swept);
+    if (err == OK)
+        j->changed_blocks += entry_map_changed_blocks(&m.w.view.map);
+    err = table_merge_end(&m, txn, err);
+    TRY(commit_if_ok(txn, err == OK ? void_swept(j, txn, swept) : err));
+    j->written_bytes += kv_written_bytes(j->store->env) - written;
+    return OK;
+}
+
+/* --- All -------------------------------------------------------------------------------------- */
+
+err_t run_job_step(struct run_job *j, int64_t budget_us, bool *done, struct fail *fail)
+{
+    const struct store *s = j->store;
+    uint64_t work_max = (uint64_t)(budget_us > 0 ? budget_us : 0) / ENTRY_US;
+    work_max = work_max > WORK_MIN ? work_max : WORK_MIN;
+    if (j->kind == RUN_REMOVE) {
+        run_file_free(j->files.items[--j->files.count], s->runs.directory);
+        *done = j->files.count == 0;
+        return OK;
+    }
+    /* What writes the level here lets files go. */
+    struct reserve *reserve = run_job_writes_level(j) ? s->options.reserve : NULL;
+    reserve_lend(reserve, RESERVE_HALF);
+    err_t err = j->kind == RUN_COMPACT ? compact(j, work_max)
+                : j->kind == RUN_SWEEP ? sweep(j, work_max)
+                                       : replace(j);
+    reserve_take_back(reserve);
+    *done = err == OK && j->slices.memtable == NULL;
+    if (err == OK)
+        return OK;
+    /* A new run that cannot be written does no harm to what is stored. */
+    bool is_of_draft = j->kind == RUN_COMPACT;
+    return fail_set(fail, is_of_draft && err == ERR_IO ? ERR_UNAVAILABLE : err,
+                    "%s the runs of %.*s.%.*s in shard %u: %s: %s",
+                    j->kind == RUN_SWEEP ? "sweeping" : "compacting", BYTES_FMT(j->table->keyspace),
+                    BYTES_FMT(j->table->name), s->options.shard, err_name(err),
+                    is_of_draft ? err_text(err) : kv_error_text(s->env));
+}

@@ -1,0 +1,103 @@
+/* Runs: immutable sorted files between the memtable and the level, like Cassandra's SSTables. This
+ * header is what the rest of a node needs of them. README.md explains the design.
+ *
+ * A flush writes the rows of a large table into a run if they are too sparse to be worth rewriting
+ * the level's blocks. Reads merge runs with the other sources. A *compaction* merges neighboring
+ * runs into one, and a *sweep* merges runs into the level.
+ *
+ * Everything here is for the shard's thread, except run_job_step(). */
+#ifndef STORAGE_RUNS_RUNS_H
+#define STORAGE_RUNS_RUNS_H
+
+#include "storage/store.h"
+#include "storage/token_map.h"
+
+/* The thresholds for runs. The stores of a node share one of these, which outlives them. */
+struct run_policy {
+    /* A table uses runs only if its shard's file, and its own part of that, are larger. */
+    size_t shard_bytes_min, table_bytes_min;
+    /* New rows are *dense* when they are so many thousandths of the table's level, or so many bytes
+     * for each block of the level that they would change. */
+    uint32_t dense_permille, dense_block_bytes;
+    /* So many runs of similar size are compacted into one. */
+    uint32_t fan_in;
+    /* Jobs read runs in slices of at most so many rows. */
+    uint32_t slice_rows;
+    /* A table is swept when its oldest run has this age. */
+    int64_t age_max_s;
+    /* How many stores are sweeping a table on their own account. Atomic. */
+    uint32_t sweeping;
+};
+/* Returns the thresholds of a server whose shards each have so much memory. */
+struct run_policy run_policy_default(size_t shard_bytes_min);
+
+/* Lets flushes write runs from now on. Older programs refuse a shard while it has any. */
+void store_allow_runs(struct store *s);
+
+/* --- Sweeps that somebody waits for --- */
+
+/* Asks that the rows which are in runs now be merged into the level. t NULL: of all tables. tokens
+ * NULL: of all tokens. Returns a ticket, or 0 if there are no such rows. */
+uint64_t store_sweep_ask(struct store *s, const struct table *t, const struct token_set *tokens);
+/* True while the sweeps of that ticket have not ended, or files that they have freed are left. */
+bool store_sweep_is_pending(const struct store *s, uint64_t ticket);
+/* Gives up the sweeps of that ticket. What they have done stays. */
+void store_sweep_cancel(struct store *s, uint64_t ticket);
+/* True if rows of the table are in runs. */
+bool store_has_runs(const struct store *s, const struct table *t);
+
+/* --- Jobs: begin, steps, end --- */
+
+/* A piece of a compaction or a sweep, or the removal of a file. A store has one at a time. */
+struct run_job;
+/* False if there is certainly no job. */
+bool store_has_run_work(const struct store *s);
+/* Returns the next job, or NULL. may_write: it may be one that takes the turn to write the level.
+ * *waits is set if there is work that waits for that turn. */
+struct run_job *store_run_job_begin(struct store *s, struct now now, bool may_write, bool *waits);
+/* True if the job has that turn: store_is_busy(). */
+bool run_job_writes_level(const struct run_job *j);
+/* True if somebody waits for the job, or runs are made faster than they are merged. */
+bool run_job_is_urgent(const struct run_job *j);
+/* Returns how many bytes of rows it has read from runs. */
+uint64_t run_job_read_bytes(const struct run_job *j);
+/* Runs at most one LMDB transaction, of about budget_us; on any thread. *done: the job is to be
+ * ended. ERR_IO means that the level cannot be written any more. */
+err_t run_job_step(struct run_job *j, int64_t budget_us, bool *done, struct fail *fail) MUST_USE;
+/* err: what the last step returned. After an error the same work is tried again. */
+void store_run_job_end(struct store *s, struct run_job *j, err_t err, struct now now);
+
+/* --- For operators --- */
+
+/* While a table is paused, only sweeps that somebody waits for run for it. t NULL: all tables. */
+void store_runs_pause(struct store *s, const struct table *t, bool is_paused);
+bool store_runs_are_paused(const struct store *s, const struct table *t);
+/* Gives up the compaction, and the sweeps that nobody waits for. They begin again when they are
+ * due, unless their tables are paused. */
+void store_runs_stop(struct store *s);
+
+struct run_stats {
+    uint64_t runs, bytes, filter_bytes;
+    /* Compactions and sweeps that are due or under way. */
+    uint64_t pending;
+    /* 1 if so much waits to be merged that writes will soon be slowed down; and 1 if they are. */
+    uint64_t is_behind, is_throttled;
+    /* Of the whole store only, since the start. flushed_bytes is what memtables held; the others
+     * were written to files. */
+    uint64_t flushed_bytes, flush_written_bytes, compaction_written_bytes, sweep_written_bytes;
+    uint64_t compactions, sweeps;
+};
+/* t NULL: of all tables. */
+struct run_stats store_run_stats(const struct store *s, const struct table *t);
+
+/* A compaction or sweep that is under way. */
+struct run_task {
+    const struct table *table;
+    bool is_sweep;
+    /* Of the runs that it reads, about. */
+    uint64_t done_bytes, total_bytes;
+};
+/* Returns one a call; *i is 0 at first. False at the end. */
+bool store_next_run_task(const struct store *s, size_t *i, struct run_task *out);
+
+#endif

@@ -1,0 +1,204 @@
+/* What a store keeps about its runs, and what the files of this folder and of the store share. */
+#ifndef STORAGE_RUNS_RUNS_PRIV_H
+#define STORAGE_RUNS_RUNS_PRIV_H
+
+#include "storage/catalogue.h"
+#include "storage/runs/run_slice.h"
+#include "storage/runs/run_writer.h"
+#include "storage/runs/runs.h"
+
+/* Merges the runs of a table up to flush `last` into the level, at these tokens. */
+struct sweep {
+    struct uuid table_id;
+    uint64_t incarnation, last;
+    struct token_set tokens;
+    /* 0: the store has begun it on its own account. */
+    uint64_t ticket;
+    /* True if `tokens` are all tokens. */
+    bool is_whole;
+    bool is_cancelled;
+    struct run_place place;
+    /* Of the level, so far. */
+    uint64_t changed_blocks;
+};
+
+/* Merges the runs of a table from flush `first` to flush `last` into one. While a job compacts,
+ * writer, place and is_written are that job's. */
+struct run_compaction {
+    struct uuid table_id;
+    uint64_t incarnation;
+    /* Of its inputs. */
+    uint64_t first, last, bytes, partitions;
+    /* place.done, when the last job ended. */
+    struct token reported;
+    struct run_writer writer;
+    struct run_place place;
+    /* True once the new file is durable, and only has to be listed. */
+    bool is_written;
+    bool is_cancelled;
+};
+
+struct run_files {
+    struct run_file **items;
+    size_t count;
+};
+
+struct store_runs {
+    /* Where the files are; malloc'ed. */
+    char *directory;
+    bool is_allowed;
+    /* Of the next flush into a run. */
+    uint64_t next_number;
+    struct run_files listed, retired;
+    /* NULL, or the file of which the last read has missed a page. */
+    struct run_file *missed;
+    /* The monotonic second of the last upkeep of readers, and the wall second of the last look for
+     * work. */
+    int64_t told_s, wall_s;
+    /* True if the last flush found no room for a run. */
+    bool lacks_room;
+    /* Rows that reads have passed because a deletion in another source covers them. */
+    uint64_t covered_read;
+
+    struct sweep **sweeps;
+    size_t sweeps_count;
+    struct run_compaction *compaction;
+    struct run_job *job;
+    /* The compaction and the sweeps take turns. */
+    size_t turn;
+    uint64_t last_ticket;
+    /* Tables are paused if they are in the list, or, with all_paused, if they are not. */
+    bool all_paused;
+    struct buf paused_ids;
+
+    /* See run_backlog.c. */
+    struct run_throttle {
+        /* In thousandths of the backlog from which on writes are slowed down. */
+        uint64_t backlog;
+        bool is_on, has_failed;
+        int64_t credit_bytes;
+        /* How fast jobs have read runs lately. */
+        uint64_t bytes_per_s;
+        struct mono_us measured, credited;
+    } throttle;
+    /* Only the counters since the start are used. */
+    struct run_stats totals;
+};
+
+/* --- run_store.c --- */
+
+/* directory: the store's. */
+void store_runs_open(struct store *s, const char *directory);
+void store_runs_close(struct store *s);
+/* To be called whenever the store has a new catalogue. */
+void store_runs_look(struct store *s);
+/* Retires the files in the directory that the catalogue does not list. Only at the start. */
+void store_runs_find_strays(struct store *s);
+/* Takes a file that is to be removed, unless it is listed. */
+void store_runs_retire(struct store *s, struct run_file *f);
+void store_runs_tell_time(struct store *s, struct now now);
+/* Returns the list of the table, or NULL. */
+struct run_list *catalogue_runs(const struct catalogue *c, const struct table *t);
+/* Returns the table of the store's schema that has this list of the store's catalogue, or NULL. */
+const struct table *store_table_of_runs(const struct store *s, const struct run_list *l);
+/* Sets *count readers, of the runs that a read needs. Returns ERR_CORRUPT, ERR_IO or
+ * ERR_WOULD_BLOCK. */
+err_t store_runs_for_read(struct store *s, const struct run_list *l, const struct read_command *cmd,
+                          const struct read_position *pos, bool leaves_cold,
+                          const struct run_reader *readers[RUNS_MAX], size_t *count) MUST_USE;
+/* After a read of these runs has returned ERR_WOULD_BLOCK. */
+void store_runs_note_miss(struct store *s, const struct run_reader *const *readers, size_t count);
+/* store_fetch() and store_has_fetched() of a run. The numbers are above all those of pages. */
+enum { RUN_FETCH_SHIFT = 40 };
+uint64_t store_runs_fetch(struct store *s);
+bool store_runs_have_fetched(struct store *s, uint64_t fetch);
+
+/* --- run_flush.c: the runs of one flush --- */
+
+struct run_flush {
+    struct planned_run {
+        uint32_t slot;
+        uint64_t bytes;
+        struct run run;
+        /* False after a failure: the table's rows then go directly into the level. */
+        bool is_written;
+    } * runs;
+    size_t count;
+    /* The next one to be written. */
+    size_t at;
+    struct run_writer writer;
+    struct memtable_walk walk;
+    bool was_listed;
+};
+/* True if the table's rows may be in runs, as far as its own properties and size go. */
+bool table_may_have_runs(const struct store *s, const struct table *t);
+/* True if so many bytes of entries, in at least so many partitions, are dense for the table. */
+bool rows_are_dense(const struct store *s, const struct table *t, uint64_t bytes,
+                    uint64_t partitions);
+/* Decides which tables of the frozen memtable go into runs. *f is zeroed. */
+void run_flush_plan(struct run_flush *f, struct store *s, struct now now);
+/* Writes some of the next run, on the flush's thread. There is one: f->at < f->count. */
+void run_flush_step(struct run_flush *f, const struct store *s, const struct schema *schema,
+                    const struct memtable *m, struct large_list *large, uint64_t work_max);
+/* True if the rows of that slot are in a run. */
+bool run_flush_has(const struct run_flush *f, uint32_t slot);
+/* Lists the runs, in the transaction that records the flush. */
+err_t run_flush_list(struct run_flush *f, struct kv_txn *txn, struct catalogue *tables) MUST_USE;
+/* Frees it, when the store has taken the flush's catalogue. */
+void run_flush_end(struct run_flush *f, struct store *s, err_t err);
+/* For a transaction that writes rows of the table directly into the level, past its runs. *has_runs:
+ * it has some, and so must not purge. */
+err_t runs_are_overtaken(struct catalogue *tables, struct kv_txn *txn, const struct table *t,
+                         bool *has_runs) MUST_USE;
+
+/* --- run_backlog.c: what is due, and how far behind the jobs are --- */
+
+/* Returns the last flush that a sweep of all tokens of the table is merging, or 0. */
+uint64_t runs_being_swept(const struct store *s, const struct table *t);
+enum sweep_need { SWEEP_NOT_DUE, SWEEP_DUE, SWEEP_PRESSING };
+enum sweep_need runs_sweep_need(const struct store *s, const struct table *t,
+                                const struct run_list *l, int64_t now_s);
+/* Returns how many runs from *first on are to be compacted, or 0. */
+size_t runs_to_compact(const struct store *s, const struct table *t, const struct run_list *l,
+                       size_t *first);
+/* Judges anew whether writes are slowed down. merged_bytes: what the last job has read. */
+void runs_judge_backlog(struct store *s, struct mono_us now, uint64_t merged_bytes);
+/* While the throttle is on: adds the credit for the time that has passed. */
+void runs_give_credit(struct store *s, struct mono_us now);
+/* True if writes will soon be slowed down, or are. */
+bool runs_are_behind(const struct store *s);
+
+/* --- run_jobs.c, run_steps.c --- */
+
+enum run_job_kind { RUN_REMOVE, RUN_COMPACT, RUN_REPLACE, RUN_SWEEP };
+struct run_job {
+    struct store *store;
+    enum run_job_kind kind;
+    bool is_urgent;
+    /* REMOVE. */
+    struct run_files files;
+    /* The others. */
+    struct schema *schema;
+    const struct table *table;
+    struct run_slices slices;
+    uint64_t written_bytes;
+    /* COMPACT has a copy of the table's list, and works on the store's compaction. */
+    struct run_list list;
+    /* REPLACE and SWEEP have a copy of the catalogue. */
+    struct catalogue tables;
+    /* SWEEP. It changes a copy of the sweep's place. */
+    struct sweep *sweep;
+    struct run_place place;
+    /* True if the rows are spread over nearly all blocks of the level. */
+    bool is_scattered;
+    struct mortal mortal;
+    uint64_t changed_blocks, corrupt_values;
+};
+/* Counts rows that a read has passed because they are covered. Many of them get a sweep of the
+ * tokens that it has read, which are `from`, `to` and those between. */
+void store_runs_note_covered(struct store *s, const struct table *t, struct token from,
+                             struct token to, uint64_t rows);
+/* Frees the sweeps and the compaction. */
+void store_run_jobs_close(struct store *s);
+
+#endif
