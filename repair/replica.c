@@ -133,7 +133,7 @@ static void ask_begin(const struct member *m, enum repair_ask_kind kind, struct 
                                .frozen_s = m->frozen_s,
                                .all_replicas = m->all_replicas,
                                .with_others = m->with_others};
-    if (kind == ASK_FLUSH || kind == ASK_TAKE) {
+    if (kind == ASK_TAKE) {
         ask->ranges = NULL;
         ask->ranges_count = 0;
     }

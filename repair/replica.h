@@ -24,7 +24,7 @@ void repair_replica_free(struct repair_replica *r);
 /* What shards are to do; every shard does it for its part, but for ROWS and HEAL, which go to the
  * shard of the token. */
 enum repair_ask_kind {
-    ASK_FLUSH,    /* freeze now; done when all that was frozen is in the level */
+    ASK_FLUSH,    /* freeze now; done when all that the ranges had is in the level */
     ASK_CHECK,    /* recompute the leaves of the ranges (store_check_begin) */
     ASK_HOLD,     /* horizons_hold() of the ranges */
     ASK_SUMS,     /* store_tree_sums() */
@@ -41,7 +41,7 @@ struct repair_ask {
     enum repair_ask_kind kind;
     struct uuid session, table_id;
     uint64_t incarnation;
-    const struct repair_range *ranges; /* FLUSH, TAKE: none; SUMS: bounds instead */
+    const struct repair_range *ranges; /* TAKE: none; SUMS: bounds instead */
     size_t ranges_count;
     const struct token *bounds;
     size_t bounds_count; /* of ranges: count + 1 */

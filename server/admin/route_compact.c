@@ -1,6 +1,6 @@
 /* nodetool compact. It leaves nothing of what may be purged in the shards' files or the commit log:
  *
- *   flush     tombstones in memory remove the stored rows that they cover
+ *   sweep     tombstones in memory and in runs remove the stored rows that they cover
  *   purge     tombstones and expired data go; dictionaries and blocks are made anew, as they hold
  *             bits of rows and keys
  *   rewrite   each shard's file is copied, without its free pages and the unused bytes in others
@@ -86,5 +86,5 @@ void route_compact(struct admin_request *r)
         return;
     r->state = arena_new(&r->arena, struct compacting);
     r->goes_on = true;
-    admin_ask_shards(r, ADMIN_FLUSH, NULL, flushed);
+    admin_ask_shards(r, ADMIN_SWEEP, NULL, flushed);
 }

@@ -382,8 +382,9 @@ static void put_troubles(struct prometheus *p, const struct control *c)
         uint32_t left = c->pulses.count - i;
         snprintf(loop, sizeof loop, "loop%u", i);
         prometheus_put(p, (double)pulses_wait_us(&c->pulses, i) / 1e6, "thread",
-                       left == 1   ? "jobs"
-                       : left == 2 ? "log"
+                       left == 1   ? "merges"
+                       : left == 2 ? "jobs"
+                       : left == 3 ? "log"
                                    : loop,
                        NULL);
     }

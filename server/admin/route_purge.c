@@ -21,7 +21,8 @@ static void purge_flushed(struct admin_request *r)
 void route_garbagecollect(struct admin_request *r)
 {
     if (request_check_tables(r))
-        admin_ask_shards(r, ADMIN_FLUSH, NULL, purge_flushed);
+        admin_ask_shards(r, ADMIN_SWEEP, json_pack("{s:o}", "tables", request_tables(r)),
+                         purge_flushed);
 }
 
 static void cleaned(struct admin_request *r)

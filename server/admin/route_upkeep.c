@@ -61,7 +61,7 @@ static void check(struct admin_request *r, bool heal)
     c->drop_damaged = heal && admin_flag(r, "drop_damaged");
     r->state = c;
     r->kept = json_pack("{s:o,s:[]}", "names", request_tables(r), "tables");
-    admin_ask_shards(r, ADMIN_FLUSH, NULL, begin_checks);
+    admin_ask_shards(r, ADMIN_SWEEP, json_pack("{s:o}", "tables", request_tables(r)), begin_checks);
 }
 
 /* {"tables": [{"name": "keyspace.table", "entries", "damaged": of them, which cannot be read,

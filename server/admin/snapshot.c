@@ -145,7 +145,7 @@ void snapshot_take(struct admin_request *r, unsigned what, admin_route *then)
 {
     const struct admin_options *o = &r->admin->options;
     struct taking *t = arena_new(&r->arena, struct taking);
-    uint32_t threads = o->lanes + 2u;
+    uint32_t threads = o->lanes + 3u;
     uint16_t *endpoints = arena_array(&r->arena, uint16_t, threads);
     t->what = what;
     t->then = then;
@@ -159,6 +159,7 @@ void snapshot_take(struct admin_request *r, unsigned what, admin_route *then)
         endpoints[i] = (uint16_t)(ENDPOINT_LANE + i);
     endpoints[o->lanes] = ENDPOINT_LOG;
     endpoints[o->lanes + 1] = ENDPOINT_JOBS;
+    endpoints[o->lanes + 2] = ENDPOINT_MERGES;
     admin_ask(r, endpoints, threads, ADMIN_METRICS, NULL, take_counters);
 }
 
@@ -177,7 +178,7 @@ void snapshot_take_if_able(struct admin_request *r, unsigned what, admin_route *
 
 const char *snapshot_thread(const struct snapshot *s, uint32_t i, char text[16])
 {
-    static const char *const others[] = {"control", "log", "jobs"};
+    static const char *const others[] = {"control", "log", "jobs", "merges"};
     if (i >= s->loops_count)
         return others[i - s->loops_count];
     snprintf(text, 16, "loop%u", i);

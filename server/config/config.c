@@ -359,6 +359,8 @@ static err_t set_storage(struct config_values *v, struct config *c)
         return config_wrong(v, "memtable_heap_space",
                             "together with memtable_offheap_space at least 1MiB is needed");
     c->memtable_bytes = (size_t)sum;
+    c->runs_from_bytes =
+        config_text(v, "sorted_runs_from_size") ? config_number(v, "sorted_runs_from_size") : -1;
     c->reserve_bytes = config_text(v, "disk_reserve") ? config_number(v, "disk_reserve") : -1;
     if (c->log.total_bytes_max < 2 * c->log.segment_bytes)
         return config_wrong(

@@ -51,6 +51,8 @@ struct config {
     struct denylist_options denylist;
     /* 0: there is no bound. */
     int64_t stream_bytes_per_s, inter_dc_bytes_per_s, hints_bytes_per_s;
+    /* How fast compactions and sweeps may read runs; 0: there is no limit. */
+    int64_t compaction_bytes_per_s;
     size_t request_memory_bytes;
 
     /* The number of event loops. */
@@ -64,6 +66,9 @@ struct config {
     size_t level_map_bytes; /* 0: by the size of the disk */
     /* Negative: it goes by shards and disk. */
     int64_t reserve_bytes;
+    /* Negative: a shard's share of the memory. */
+    int64_t runs_from_bytes;
+    bool compacts_from_start;
     /* 0: files are compacted only when asked. */
     int64_t auto_compact_us;
     enum sync_mode commitlog_sync;

@@ -16,9 +16,16 @@ enum {
     NAME_MAX_BYTES = 32,
 };
 
+/* The threads behind the loops. */
+static const struct service {
+    uint16_t endpoint;
+    const char *name;
+} services[] = {{ENDPOINT_LOG, "commitlog"}, {ENDPOINT_JOBS, "jobs"}, {ENDPOINT_MERGES, "merges"}};
+enum { SERVICES = sizeof services / sizeof *services };
+
 void pulses_init(struct pulses *p, uint32_t loops_count, struct mono_us now)
 {
-    *p = (struct pulses){.count = loops_count + 2, .due = {now.us + PULSE_BEAT_US}};
+    *p = (struct pulses){.count = loops_count + SERVICES, .due = {now.us + PULSE_BEAT_US}};
     p->threads = xcalloc(p->count, sizeof *p->threads);
 }
 
@@ -27,24 +34,29 @@ void pulses_free(struct pulses *p)
     free(p->threads);
 }
 
+/* Returns NULL for a loop. */
+static const struct service *service_of(const struct pulses *p, const struct pulse *x)
+{
+    size_t left = (size_t)(p->threads + p->count - x);
+    return left <= SERVICES ? &services[SERVICES - left] : NULL;
+}
+
 static uint16_t endpoint_of(const struct pulses *p, const struct pulse *x)
 {
-    uint32_t i = (uint32_t)(x - p->threads);
-    return i + 1 == p->count   ? ENDPOINT_JOBS
-           : i + 2 == p->count ? ENDPOINT_LOG
-                               : (uint16_t)(ENDPOINT_LANE + i);
+    return service_of(p, x) ? service_of(p, x)->endpoint
+                            : (uint16_t)(ENDPOINT_LANE + (x - p->threads));
 }
 
 static bool is_jobs(const struct pulses *p, const struct pulse *x)
 {
-    return endpoint_of(p, x) == ENDPOINT_JOBS;
+    return endpoint_of(p, x) >= ENDPOINT_JOBS;
 }
 
 /* As top -H shows it. */
 static const char *name_of(const struct pulses *p, const struct pulse *x, char *text)
 {
-    if (endpoint_of(p, x) >= ENDPOINT_LOG)
-        return is_jobs(p, x) ? "jobs" : "commitlog";
+    if (service_of(p, x))
+        return service_of(p, x)->name;
     snprintf(text, NAME_MAX_BYTES, "loop-%u", (unsigned)(x - p->threads));
     return text;
 }

@@ -28,7 +28,7 @@ struct pulse {
 
 /* A zeroed one watches nothing. */
 struct pulses {
-    struct pulse *threads; /* the loops, the log, the jobs */
+    struct pulse *threads; /* the loops, the log, the jobs, the merges */
     uint32_t count;
     struct mono_us due;
     /* The node is slow until then, for that reason; and it is no good for clients until then. */

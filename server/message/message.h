@@ -29,6 +29,7 @@ enum {
     ENDPOINT_JOBS = 0xFFF2,
     /* The shard that owns the request's token, whichever it is. Only other nodes are asked so. */
     ENDPOINT_TOKEN = 0xFFF3,
+    ENDPOINT_MERGES = 0xFFF4,
     /* Those that hash passwords follow from here on. */
     ENDPOINT_PASSWORDS = 0xFFF8,
     ENDPOINTS_PASSWORDS_MAX = 8,

@@ -169,6 +169,8 @@ void boot_shards(struct machines *m, struct store **stores, struct view *view,
     const struct node *n = m->node;
     uint32_t shards = n->topology.shards;
     m->node->hints_pace = &m->hints_pace;
+    m->merges_rest_until_us = 0;
+    m->node->merges_rest_until_us = &m->merges_rest_until_us;
     m->shards = xcalloc(shards, sizeof *m->shards);
     uint64_t *flushed = xcalloc(shards, sizeof *flushed);
     for (uint32_t i = 0; i < shards; i++) {
@@ -179,6 +181,7 @@ void boot_shards(struct machines *m, struct store **stores, struct view *view,
     }
     log_writer_init(&m->log_writer, n, m->log, flushed);
     jobs_init(&m->jobs);
+    jobs_init(&m->merges);
     m->passwords = xcalloc(m->passwords_count + 1, sizeof *m->passwords);
     for (uint32_t i = 0; i < m->passwords_count; i++)
         passwords_init(&m->passwords[i], m->random(m->ctx), n->access.credentials_validity_us);
@@ -198,6 +201,7 @@ void machines_free(struct machines *m)
     free(m->shards);
     log_writer_free(&m->log_writer);
     jobs_free(&m->jobs);
+    jobs_free(&m->merges);
     for (uint32_t i = 0; m->passwords && i < m->passwords_count; i++)
         passwords_free(&m->passwords[i]);
     free(m->passwords);

@@ -42,7 +42,8 @@ struct machines {
     struct commitlog *log;
     struct shard *shards;
     struct log_writer log_writer;
-    struct jobs jobs;
+    struct jobs jobs, merges;
+    int64_t merges_rest_until_us;
     struct passwords *passwords;
     struct hints_pace hints_pace;
     /* What peers are told of this node. */

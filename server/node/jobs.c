@@ -4,6 +4,7 @@
 #include "server/shard/node.h"
 #include "storage/jobs/copy_job.h"
 #include "storage/jobs/emptying.h"
+#include "storage/runs/runs.h"
 
 enum {
     FLUSH_BUDGET_US = 32 * 1000,
@@ -33,12 +34,14 @@ void jobs_message(struct jobs *j, struct message *m)
         return;
     }
     ensure(m->verb == VERB_FLUSH || m->verb == VERB_PURGE || m->verb == VERB_CHECK ||
-           m->verb == VERB_COPY);
+           m->verb == VERB_COPY || m->verb == VERB_MERGE);
     message_push(m->verb == VERB_FLUSH ? &j->flushes : &j->others, m);
 }
 
 static bool is_urgent(const struct message *m)
 {
+    if (m->verb == VERB_MERGE) /* shards rest between their slices, without the level's turn */
+        return true;
     if (m->verb != VERB_FLUSH)
         return m->verb == VERB_PURGE && container_of(m, const struct message_purge, head)->urgent;
     const struct message_flush *f = container_of(m, const struct message_flush, head);
@@ -101,6 +104,11 @@ static err_t step(struct jobs *j, struct message *m, int64_t budget_us, bool *do
         return check_job_step(container_of(m, struct message_check, head)->job, budget_us, done,
                               &j->fail);
     case VERB_COPY: return copy_some(container_of(m, struct message_copy, head), done);
+    case VERB_MERGE: {
+        struct message_merge *x = container_of(m, struct message_merge, head);
+        x->began = x->began.us == MONO_NEVER.us ? j->began : x->began;
+        return run_job_step(x->job, budget_us, done, &j->fail);
+    }
     default: {
         struct message_purge *p = container_of(m, struct message_purge, head);
         return p->emptying ? emptying_step(p->emptying, budget_us, done, &j->fail)
@@ -156,6 +164,8 @@ bool jobs_step(struct jobs *j, struct now now)
         message_reply(&j->out, m, err);
     } else if (m->verb == VERB_FLUSH) {
         message_push_first(&j->flushes, m);
+    } else if (m->verb == VERB_MERGE) { /* it may keep a flush waiting */
+        message_push_first(&j->others, m);
     } else {
         message_push(&j->others, m);
     }

@@ -1,7 +1,10 @@
 /* The background jobs' endpoint (ENDPOINT_JOBS): flushes, purges, checks, copies, one step at a
  * time, in turn. On a thread of its own.
  *
- * It also syncs the commit log where nobody waits for that (SYNC_PERIODIC), so that the log's
+ * A second one of these (ENDPOINT_MERGES) runs the compactions and sweeps of runs, so that flushes
+ * do not queue behind their reads.
+ *
+ * The first one also syncs the commit log where nobody waits for that (SYNC_PERIODIC), so that the log's
  * thread can go on writing.
  *
  * Flushes go one after the other, as each frees memory when it is done
@@ -37,7 +40,7 @@ struct jobs {
 
 void jobs_init(struct jobs *j);
 void jobs_free(struct jobs *j);
-/* Takes a VERB_FLUSH, PURGE, CHECK, COPY or LOG_SYNC. */
+/* Takes a VERB_FLUSH, PURGE, CHECK, COPY, MERGE or LOG_SYNC. */
 void jobs_message(struct jobs *j, struct message *m);
 /* Runs one step of the next job, if one is due. True if it did something. */
 bool jobs_step(struct jobs *j, struct now now);

@@ -194,7 +194,7 @@ static void deliver_to_service(struct turn *t, struct message *m)
     } else if (m->to >= ENDPOINT_PASSWORDS) {
         passwords_message(&t->machines->passwords[m->to - ENDPOINT_PASSWORDS], t->now, m);
     } else {
-        jobs_message(&t->machines->jobs, m);
+        jobs_message(turn_jobs(t), m);
     }
 }
 
@@ -356,7 +356,7 @@ static bool work_log(struct turn *t)
 
 static bool work_jobs(struct turn *t)
 {
-    struct jobs *j = &t->machines->jobs;
+    struct jobs *j = turn_jobs(t);
     turn_deliver(t);
     jobs_step(j, t->now);
     if (j->failed != OK)
@@ -389,7 +389,8 @@ bool turn_work(struct turn *t)
     case TURN_LOOP: work_loop(t); return true;
     case TURN_CONTROL: return work_control(t);
     case TURN_LOG: return work_log(t);
-    case TURN_JOBS: return work_jobs(t);
+    case TURN_JOBS:
+    case TURN_MERGES: return work_jobs(t);
     case TURN_PASSWORDS: work_passwords(t); return true;
     }
     return false;

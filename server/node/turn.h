@@ -1,6 +1,6 @@
 /* The turns of a node's threads. Each thread drives some of the node's machines (boot.h): a loop
- * has every so-manieth shard, control, the commit log and the jobs have a thread each. Loops and
- * control have a lane to other nodes besides. Threads are numbered in this order.
+ * has every so-manieth shard, control, the commit log, the jobs and the merges of runs have a
+ * thread each. Loops and control have a lane to other nodes besides. Threads are numbered in this order.
  *
  * The driver (server/run with threads, clocks and sockets; the simulator with events) does this
  * again and again:
@@ -22,9 +22,9 @@
 #include "server/internode/lane.h"
 #include "server/node/boot.h"
 
-enum turn_kind { TURN_LOOP, TURN_CONTROL, TURN_LOG, TURN_JOBS, TURN_PASSWORDS };
-/* The threads behind the loops: one for each kind up to JOBS, then machines.passwords_count. */
-enum { TURN_SERVICES = 3 };
+enum turn_kind { TURN_LOOP, TURN_CONTROL, TURN_LOG, TURN_JOBS, TURN_MERGES, TURN_PASSWORDS };
+/* The threads behind the loops: one for each kind up to MERGES, then machines.passwords_count. */
+enum { TURN_SERVICES = 4 };
 
 /* What a thread counts that drives a lane, the log or the jobs. The answer to ADMIN_METRICS is
  * one of these. */
@@ -81,7 +81,17 @@ static inline uint32_t turn_thread_of(const struct machines *m, uint16_t endpoin
         return endpoint - ENDPOINT_LANE;
     if (endpoint >= ENDPOINT_PASSWORDS)
         return m->loops_count + TURN_SERVICES + endpoint - ENDPOINT_PASSWORDS;
+    if (endpoint == ENDPOINT_MERGES)
+        return m->loops_count + TURN_MERGES - TURN_CONTROL;
     return m->loops_count + endpoint - ENDPOINT_CONTROL;
+}
+
+/* Returns the jobs that the thread drives, or NULL. */
+static inline struct jobs *turn_jobs(const struct turn *t)
+{
+    return t->kind == TURN_JOBS     ? &t->machines->jobs
+           : t->kind == TURN_MERGES ? &t->machines->merges
+                                    : NULL;
 }
 
 /* Makes the turn of that thread of a node that has booted. All shards of a loop are awake in its

@@ -48,6 +48,8 @@ struct ranges_given_up {
     struct message_purge step;
     struct message flush;
     bool step_out, flush_out, drained;
+    /* True if the next step could not begin, as another job had the store's turn. */
+    bool waits_for_turn;
     /* Cleanups that wait for the next walk, and for this one. */
     struct message_queue asks, asked;
     struct mono_us due;
@@ -431,7 +433,8 @@ static void begin_walk(struct ranges_given_up *g)
 static void begin_step(struct ranges_given_up *g, const struct token_map *tokens)
 {
     struct shard *s = g->shard;
-    if (shard_has_job(s) || !emptying_begin(g->walk, tokens)) {
+    g->waits_for_turn = shard_has_job(s) || !emptying_begin(g->walk, tokens);
+    if (g->waits_for_turn) {
         if (s->flush_out && is_awaited(g))
             __atomic_store_n(&s->flush.urgent, true, __ATOMIC_RELAXED);
         g->due = after_us(g, BUSY_US);
@@ -503,6 +506,16 @@ static void tick(struct part *p)
     if (g->walk == NULL)
         begin_walk(g);
     begin_step(g, tokens);
+}
+
+/* A sweep takes the store's turn again and again, so it is not enough to look now and then. */
+static void job_ended(struct part *p)
+{
+    struct ranges_given_up *g = ranges_given_up_of(p);
+    if (g->walk && g->waits_for_turn && !store_is_filling(g->shard->store)) {
+        g->due = g->shard->host.now.mono;
+        tick(p);
+    }
 }
 
 static struct mono_us deadline(const struct part *p)
@@ -591,6 +604,7 @@ static const struct part_calls calls = {.admin = admin,
                                         .fence = fence,
                                         .view_changed = view_changed,
                                         .tick = tick,
+                                        .flushed = job_ended,
                                         .deadline = deadline,
                                         .drain = drain,
                                         .is_idle = is_idle,

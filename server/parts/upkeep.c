@@ -60,9 +60,7 @@ void upkeep_answer(struct upkeep *u, err_t err, uint64_t seq)
 /* "keyspace.table" of the schema; NULL with fail when it is not there. */
 const struct table *upkeep_find_table(const struct schema *s, const char *name, struct fail *fail)
 {
-    const char *dot = name ? strchr(name, '.') : NULL;
-    const struct table *t =
-        dot ? schema_table(s, bytes_of(name, (size_t)(dot - name)), bytes_str(dot + 1)) : NULL;
+    const struct table *t = admin_find_table(s, name);
     if (t == NULL)
         fail_set(fail, ERR_NOT_FOUND, "table %s does not exist", name ? name : "?");
     return t;

@@ -171,12 +171,14 @@ static err_t sums_chunk(struct repair_shard *r, const struct table *t, struct me
     return OK;
 }
 
+/* The sum of a table with runs would lack their rows. It gets a session of its own, which sweeps. */
 static bool is_small(const struct repair_shard *r, const struct table *t)
 {
     struct store_table_stats x;
     store_table_stats(r->shard->store, t, &x);
     uint64_t deletions = x.level_partition_deletions + x.level_range_tombstones;
-    return x.level_rows + x.level_static_rows + deletions <= SMALL_ENTRIES_MAX;
+    return x.level_rows + x.level_static_rows + deletions <= SMALL_ENTRIES_MAX &&
+           !store_has_runs(r->shard->store, t);
 }
 
 /* Adds the next range of a table to its sum, or a part of it. */
@@ -549,7 +551,18 @@ static bool is_flushed(const struct repair_shard *r, const struct repair_ask *a)
     bool in_memory = true, in_level;
     if (t)
         store_holds(s->store, t, &in_memory, &in_level);
-    return !a->with_others && !in_memory && !shard_has_job(s);
+    return !a->with_others && !in_memory && !shard_has_job(s) && !store_has_runs(s->store, t);
+}
+
+static void flush_ranges(struct repair_shard *r, struct message_repair *m)
+{
+    const struct repair_ask *a = m->ask;
+    struct token_set tokens = {0};
+    for (size_t i = 0; i < a->ranges_count; i++)
+        token_set_include(&tokens, a->ranges[i].after, a->ranges[i].to);
+    shard_sweep(r->shard, &m->head,
+                &(struct sweep_ask){.tables = &a->table_id, .tables_count = 1, .tokens = &tokens});
+    token_set_free(&tokens);
 }
 
 static void take_ask(struct repair_shard *r, struct message *m)
@@ -565,7 +578,7 @@ static void take_ask(struct repair_shard *r, struct message *m)
         if (is_flushed(r, a))
             answer(r, x, OK);
         else
-            shard_flush(r->shard, m);
+            flush_ranges(r, x);
         return;
     case ASK_CHECK: ask_check(r, x); return;
     case ASK_TAKE: message_push(&r->takes, m); return;

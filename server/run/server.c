@@ -112,7 +112,10 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
                                                   : room_map_bytes(count, process.disk_bytes);
     shard_fault_watch();
     /* Memtables and requests take about a quarter. */
-    kv_ahead_share_memory((size_t)(machine_of_process().memory_bytes / 4 * 3 / count));
+    size_t share_bytes = (size_t)(machine_of_process().memory_bytes / 4 * 3 / count);
+    kv_ahead_share_memory(share_bytes);
+    s->run_policy = run_policy_default(
+        s->config->runs_from_bytes < 0 ? share_bytes : (size_t)s->config->runs_from_bytes);
     s->memtables = memtable_pool_new(s->config->memtable_bytes, count);
     for (uint32_t i = 0; i < count; i++) {
         struct store_options o = {
@@ -123,11 +126,13 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
             .pool = s->memtables,
             .room = s->room,
             .reserve = room_share(s->room, SHARE_LEVELS),
+            .runs = &s->run_policy,
             .vectors_bytes_max = s->config->vector_index_bytes / count,
             .hash_seed = (uint32_t)random_u64(),
             .take_huge = huge_page_take,
         };
         TRY(shard_fault_open(&o, &stores[i], fail));
+        store_runs_pause(stores[i], NULL, !s->config->compacts_from_start);
     }
     return OK;
 }
@@ -370,6 +375,7 @@ static void fill_node(struct server *s, const struct directory *d)
         .stream_bytes_per_s = c->stream_bytes_per_s,
         .inter_dc_bytes_per_s = c->inter_dc_bytes_per_s,
         .hints_bytes_per_s = c->hints_bytes_per_s,
+        .compaction_bytes_per_s = c->compaction_bytes_per_s,
         .cluster_name = bytes_str(c->cluster_name),
         .data_center = bytes_str(c->data_center),
         .rack = bytes_str(c->rack),

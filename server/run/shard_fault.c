@@ -98,6 +98,18 @@ static char *directory_of(char *line, const char *name)
     return path;
 }
 
+/* If the line maps a run, returns its directory likewise. */
+static char *directory_of_run(char *line)
+{
+    static const char runs[] = "/" KV_RUNS_DIRECTORY;
+    char *path = strchr(line, '/'), *last = strrchr(line, '/');
+    if (path == NULL || (size_t)(last - path) < strlen(runs) || strstr(last, ".mdb") == NULL ||
+        memcmp(last - strlen(runs), runs, strlen(runs)) != 0)
+        return NULL;
+    *last = 0;
+    return path;
+}
+
 /* The next start then begins the checksums anew. */
 static void give_up_sums(const char *directory)
 {
@@ -124,6 +136,8 @@ static bool note_faulted(uintptr_t address, bool all, bool *in_lmdb)
             kv_fault_note_in(directory, false);
         else if (here && (directory = directory_of(m.line, KV_SUMS_FILE)))
             give_up_sums(directory);
+        else if (here && (directory = directory_of_run(m.line)))
+            blame(directory, "cannot read");
         found |= directory != NULL;
     }
     if (m.fd >= 0)

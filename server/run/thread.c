@@ -343,9 +343,10 @@ static void end_turn_control(struct thread *t)
 
 static void end_turn_jobs(struct thread *t)
 {
-    const struct jobs *j = &t->server->machines.jobs;
+    const struct jobs *j = turn_jobs(&t->turn);
     if (j->fail.err != OK)
-        log_error("flush", "%.*s", BYTES_FMT(j->fail.message));
+        log_error(t->turn.kind == TURN_JOBS ? "flush" : "compaction", "%.*s",
+                  BYTES_FMT(j->fail.message));
 }
 
 _Noreturn static void control_failed(struct server *s)
@@ -372,12 +373,14 @@ _Noreturn static void failed(struct thread *t)
                     "the commit log failed: the node is stopping because it can no longer make "
                     "writes durable");
     case TURN_PASSWORDS: break;
-    case TURN_JOBS: end_turn_jobs(t); break;
+    case TURN_JOBS:
+    case TURN_MERGES: end_turn_jobs(t); break;
     }
     /* After a failed write or sync LMDB itself answers nothing but errors; nothing acknowledged is
      * lost, the log holds it. */
-    server_exit(s->machines.jobs.fail.err == ERR_CORRUPT ? EXIT_SHARD_DAMAGED : EXIT_CANNOT_GO_ON,
-                "flush", "writing a data file failed: the node is stopping");
+    const struct jobs *j = turn_jobs(&t->turn);
+    server_exit(j && j->fail.err == ERR_CORRUPT ? EXIT_SHARD_DAMAGED : EXIT_CANNOT_GO_ON, "flush",
+                "writing a data file failed: the node is stopping");
 }
 
 static void tick(struct thread *t)
@@ -440,7 +443,8 @@ static void on_prepare(struct ev_loop *ev, ev_prepare *w, int events)
     case TURN_LOOP: end_turn_loop(t); break;
     case TURN_CONTROL: end_turn_control(t); break;
     case TURN_LOG: break;
-    case TURN_JOBS: end_turn_jobs(t); break;
+    case TURN_JOBS:
+    case TURN_MERGES: end_turn_jobs(t); break;
     case TURN_PASSWORDS: break;
     }
     bool done = turn_end(&t->turn);
@@ -518,6 +522,7 @@ static void name_thread(const struct thread *t)
     static const char *const names[] = {[TURN_CONTROL] = "control",
                                         [TURN_LOG] = "commitlog",
                                         [TURN_JOBS] = "jobs",
+                                        [TURN_MERGES] = "merges",
                                         [TURN_PASSWORDS] = "passwords"};
     char name[16];
     if (t->turn.kind == TURN_LOOP)
@@ -535,7 +540,7 @@ static void *thread_main(void *arg)
     sigset_t all;
     sigfillset(&all);
     pthread_sigmask(SIG_BLOCK, &all, NULL);
-    shard_fault_watch_thread(t->turn.kind == TURN_JOBS ? SHARD_FAULT_LOOP_MS : 0);
+    shard_fault_watch_thread(turn_jobs(&t->turn) ? SHARD_FAULT_LOOP_MS : 0);
     ev_run(t->ev, 0);
     return NULL;
 }

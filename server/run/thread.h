@@ -82,6 +82,7 @@ struct server {
     struct sender admin_sender;    /* gets the answers to what it asks */
     struct admin_http *admin_http; /* NULL: off */
     struct memtable_pool *memtables;
+    struct run_policy run_policy;
     struct uuid directory_id; /* drawn with the directory: a foreign log segment is refused */
     /* Of the log, and of the room. */
     struct disk disk, room_disk;

@@ -44,6 +44,13 @@ static inline json_t *json_of_address(struct address a)
     return json_string(text);
 }
 
+/* Returns the table "keyspace.table", or NULL. name may be NULL. */
+static inline const struct table *admin_find_table(const struct schema *s, const char *name)
+{
+    const char *dot = name ? strchr(name, '.') : NULL;
+    return dot ? schema_table(s, bytes_of(name, (size_t)(dot - name)), bytes_str(dot + 1)) : NULL;
+}
+
 enum admin_call_kind {
 #define X(name, text, function) ADMIN_##name,
 #define PART(name, text)        ADMIN_##name,

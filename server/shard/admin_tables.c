@@ -51,12 +51,8 @@ void admin_table_stats(struct shard *s, struct message_admin *m)
     struct table_figures *all = arena_zalloc(&m->arena, count + 1, sizeof *all);
     err_t err = OK;
     for (size_t i = 0; err == OK && i < count; i++) {
-        const char *name = json_string_value(json_array_get(names, i));
-        const char *dot = name ? strchr(name, '.') : NULL;
         const struct table *t =
-            dot ? schema_table(s->host.schema, bytes_of(name, (size_t)(dot - name)),
-                               bytes_str(dot + 1))
-                : NULL;
+            admin_find_table(s->host.schema, json_string_value(json_array_get(names, i)));
         if (t)
             err = take_figures(s, t, histograms, &m->arena, &all[i]);
     }
@@ -85,9 +81,7 @@ void admin_pack(struct shard *s, struct message_admin *m)
     json_t *v;
     json_array_foreach(json_object_get(m->args, "tables"), i, v)
     {
-        const char *name = json_string_value(v), *dot = strchr(name, '.');
-        const struct table *t =
-            schema_table(s->host.schema, bytes_of(name, (size_t)(dot - name)), bytes_str(dot + 1));
+        const struct table *t = admin_find_table(s->host.schema, json_string_value(v));
         for (size_t k = 0; t && has_blocks && k <= t->lists_count; k++) {
             const struct table *part = k ? t->indexes[k - 1].entries : t;
             if (json_is_true(json_object_get(m->args, "anew")))

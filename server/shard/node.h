@@ -26,8 +26,13 @@ struct node {
     /* The rows that repair moves, and the hints that a node may get of all others together. Both
      * are bounds to begin with; 0 stands for none. */
     int64_t stream_bytes_per_s, inter_dc_bytes_per_s, hints_bytes_per_s;
+    /* How fast compactions and sweeps may read runs; 0: there is no limit. */
+    int64_t compaction_bytes_per_s;
     /* Is shared by the hints of all shards. boot_shards() sets it. */
     struct hints_pace *hints_pace;
+    /* Until then no shard begins a compaction or sweep that nobody waits for. Atomic.
+     * boot_shards() sets it. */
+    int64_t *merges_rest_until_us;
     struct uuid host_id;
     struct bytes cluster_name, data_center, rack, release_version, product_version, snitch;
     /* 4 or 16 bytes each, as inet values are serialised. */
@@ -120,6 +125,15 @@ struct message_purge {
     bool urgent;
     /* Reply: the walk is at its end. Else it goes on when the shard has begun it again. */
     bool done;
+};
+
+/* VERB_MERGE, shard → merges: a slice of a compaction or a sweep. */
+struct run_job;
+struct message_merge {
+    struct message head;
+    struct run_job *job;
+    /* Reply: when its first step began. The shard sets it to MONO_NEVER. */
+    struct mono_us began;
 };
 
 /* VERB_COPY, shard → jobs: a copy of the shard's file or tables, answered when it has all that

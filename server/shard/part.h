@@ -35,7 +35,7 @@ struct part_calls {
     /* The shard has other settings or guardrails. shown: as many as the node has, for
      * system_views.settings; they live until others come. */
     void (*settings_changed)(struct part *p, const struct setting *shown);
-    /* A flush, or a step of a purge, has ended. */
+    /* A flush, or a step of a purge or a sweep, has ended. */
     void (*flushed)(struct part *p);
     /* Is called a few times a second, and when the part's deadline has come. */
     void (*tick)(struct part *p);

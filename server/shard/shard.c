@@ -62,12 +62,14 @@ void shard_init(struct shard *s, const struct node *node, uint16_t id, struct st
     s->stream_bytes_per_s = node->stream_bytes_per_s;
     s->inter_dc_bytes_per_s = node->inter_dc_bytes_per_s;
     s->hints_bytes_per_s = node->hints_bytes_per_s;
+    s->compaction_bytes_per_s = node->compaction_bytes_per_s;
+    shard_runs_init(s);
     arena_init(&s->shown, 0);
 }
 
 void shard_free(struct shard *s)
 {
-    ensure(!s->log_out && !s->flush_out);
+    ensure(!s->log_out && !s->flush_out && shard_runs_are_idle(s));
     shard_free_parts(s);
     cold_reads_free(&s->cold);
     scans_free(&s->scans);
@@ -189,6 +191,9 @@ void shard_end_turn(struct shard *s)
         shard_ask_sync(s);
     shard_send_flush(s);
     parts_each(p, s->turn_parts, end_turn) p->calls->end_turn(p);
+    if (__builtin_expect(s->host.now.mono.us >= s->runs.due.us, 0) ||
+        (s->runs.waits_for_turn && !shard_has_job(s)))
+        shard_runs_go_on(s);
     shard_begin_purge(s);
     shard_end_drain(s);
 }
@@ -231,6 +236,8 @@ struct mono_us shard_deadline(const struct shard *s)
         d.us = s->host.now.mono.us + PARKED_US;
     if (s->cold.count && s->cold.due.us < d.us)
         d = s->cold.due;
+    if (s->runs.due.us < d.us && store_has_run_work(s->store))
+        d = s->runs.due;
     parts_each(p, s->turn_parts, deadline)
     {
         struct mono_us own = p->calls->deadline(p);

@@ -14,6 +14,7 @@
 #include "server/shard/gate.h"
 #include "server/shard/node.h"
 #include "server/shard/part.h"
+#include "server/shard/shard_runs.h"
 
 struct horizons;
 struct repair_records;
@@ -75,6 +76,8 @@ struct shard {
     err_t purge_err;
     /* Messages that wait for the next walk, and for this one. */
     struct message_queue purge_asks, purge_asked;
+    /* Compactions and sweeps. */
+    struct shard_runs runs;
     /* The VERB_DRAIN, which is answered when nothing is left to flush. */
     struct message *draining;
     /* Say what may be purged; the store reads them. They come from the records, which are
@@ -87,10 +90,12 @@ struct shard {
      * Both end with a NULL. */
     struct part *parts[SHARD_PARTS_MAX + 1], *turn_parts[SHARD_PARTS_MAX + 1];
     /* The number of jobs of its parts that have the shard's file for themselves, or are about to:
-     * checks, steps that empty ranges, the end of a copy. No other job begins meanwhile. */
+     * checks, steps that empty ranges, the end of a copy. Sweeps count, too. No other job begins
+     * meanwhile. */
     uint32_t file_jobs;
     /* The node's, until they are changed: see settings.def. */
     int64_t stream_bytes_per_s, inter_dc_bytes_per_s, hints_bytes_per_s;
+    int64_t compaction_bytes_per_s;
     /* Is told of reads and writes while somebody wants to know (sampler.h); else NULL. */
     struct sampler *sampler;
     /* Serve VERB_SCAN. */
@@ -221,8 +226,8 @@ err_t shard_walk_failure(struct shard *s);
 bool shard_cannot_go_on(struct shard *s);
 /* Answers a lent message when the log is synced up to seq, whatever the sync mode. */
 void shard_answer_synced(struct shard *s, struct message *m, uint64_t seq);
-/* Answers a lent message when all that was written before is in the level, or a flush has failed.
- * Set flush_now for one that does not spare clients. */
+/* Answers a lent message when all that was written before is in the level or in runs, or a flush
+ * has failed. Set flush_now for one that does not spare clients. */
 void shard_flush(struct shard *s, struct message *m);
 
 #endif

@@ -77,6 +77,7 @@ void shard_flush_reply(struct sender *sender, struct message *m)
     s->flush.job = NULL;
     s->flush_out = false;
     s->flush_met_damage = m->err == ERR_CORRUPT;
+    s->runs.waits_for_turn = s->runs.due.us != MONO_NEVER.us; /* it may have written a run */
     shard_each_part(p, s, flushed) p->calls->flushed(p);
     if (!s->flush_of_copied || m->err != OK)
         answer_flushes(s, m->err);
@@ -200,7 +201,7 @@ void shard_purge_reply(struct sender *sender, struct message *m)
 void shard_end_drain(struct shard *s)
 {
     if (s->draining == NULL || s->flush_out || s->log_out || shard_wants_log(s) || s->purge_out ||
-        !shard_parts_are_idle(s))
+        !shard_runs_are_idle(s) || !shard_parts_are_idle(s))
         return;
     struct store_stats stats;
     store_stats(s->store, &stats);
@@ -228,5 +229,6 @@ void shard_drain(struct shard *s, struct message *m)
     answer_purges(s, &s->purge_asks, ERR_CANCELLED);
     answer_purges(s, &s->purge_asked, ERR_CANCELLED);
     cold_reads_drain(s);
+    shard_runs_drain(s);
     shard_drain_parts(s);
 }

@@ -326,7 +326,7 @@ static void begin_copies(struct admin_request *r)
 {
     struct taking *t = r->state;
     struct fail fail = {.arena = &r->arena};
-    if (r->answers_count && taking_failed(r))
+    if (taking_failed(r))
         return;
     err_t err =
         files(r)->begin(ctx_of(r), t->tag, json_object_get(r->kept, "names"), &t->directory, &fail);
@@ -384,10 +384,10 @@ void route_snapshot(struct admin_request *r)
                         .schema = buf_bytes(&schema)};
     r->state = t;
     r->goes_on = true;
-    if (admin_flag(r, "skip_flush"))
-        begin_copies(r);
-    else
-        admin_ask_shards(r, ADMIN_FLUSH, NULL, begin_copies);
+    admin_ask_shards(
+        r, ADMIN_SWEEP,
+        json_pack("{s:O,s:b}", "tables", names, "skip_flush", (int)admin_flag(r, "skip_flush")),
+        begin_copies);
 }
 
 /* --- listsnapshots ---------------------------------------------------------------------------- */

@@ -1,0 +1,48 @@
+/* Schedules a shard's compactions and sweeps (storage/runs/runs.h), and keeps the requests that wait
+ * for a sweep. The jobs run on the merge thread, one slice at a time. */
+#ifndef SERVER_SHARD_SHARD_RUNS_H
+#define SERVER_SHARD_SHARD_RUNS_H
+
+#include "server/shard/node.h"
+#include "storage/runs/runs.h"
+
+struct shard;
+
+struct shard_runs {
+    struct sender sender;
+    struct message_merge step;
+    /* When to look for the next job. */
+    struct mono_us due;
+    /* True if the next job is due as soon as no other one writes the level. */
+    bool waits_for_turn;
+    /* store_requests() when the last job ended. */
+    uint64_t requests;
+    /* Of struct sweep_wait. */
+    struct list waits;
+};
+
+struct sweep_ask {
+    /* The ids of the tables; NULL: all tables. */
+    const struct uuid *tables;
+    size_t tables_count;
+    /* NULL: all tokens. */
+    const struct token_set *tokens;
+    /* Leaves out what is only in memory. */
+    bool skips_flush;
+};
+/* Answers a lent message when all that was written to these tables and tokens before is in the
+ * level, or when a flush or a sweep has failed. The ask is copied. Set flush_now for a flush that
+ * does not spare clients. */
+void shard_sweep(struct shard *s, struct message *m, const struct sweep_ask *ask);
+
+/* --- For the shard --- */
+
+void shard_runs_init(struct shard *s);
+/* Begins the next job, if there is one. To be called once runs.due has come. */
+void shard_runs_go_on(struct shard *s);
+/* Cancels the requests that wait. No job begins afterwards. */
+void shard_runs_drain(struct shard *s);
+/* True if nothing is lent out, and no request waits. */
+bool shard_runs_are_idle(const struct shard *s);
+
+#endif
