@@ -1,7 +1,7 @@
 /* The store against a naive model that keeps every mutation and works out each answer from scratch.
  *
  * Random writes of every kind, flushes that stop anywhere, reopens, crashes that lose what was not
- * synced, purges; then reads of every shape in chunks of random size. Keys are short, long, longer
+ * synced, purges, and in half of the seeds compactions and sweeps of runs; then reads of every shape in chunks of random size. Keys are short, long, longer
  * than LMDB takes, and with equal tokens. Partitions with thousands of range tombstones have a
  * model of their own, and the steps of jobs over them are counted. */
 #include "tests/model/random_rows.h"
@@ -269,13 +269,19 @@ struct world {
     struct node node;
     struct model model;
     struct prng random;
-    struct flush_job *job; /* under way */
+    struct flush_job *job;   /* under way */
+    struct run_job *run_job; /* likewise */
     uint64_t checks;
 };
 
 /* Deleted rows keep no trace in "purged" beyond now: there timestamps only grow, as a late old
  * write would show the difference. */
 static const char *const names[] = {"kept", "purged"};
+
+static bool has_runs(const struct world *w)
+{
+    return w->node.runs.fan_in > 0;
+}
 
 static void flush_some(struct world *w, bool to_end);
 static void crash(struct world *w);
@@ -289,6 +295,9 @@ static void write_one(struct world *w)
     int64_t now_s = wall_s(w->node.now.wall);
     int64_t ts = strcmp(name, "purged") == 0 ? w->node.now.wall.us
                                              : 1000 + (int64_t)prng_below(&w->random, 40);
+    /* A write that is late by less than gc_grace_seconds may wait in a run for longer. */
+    if (has_runs(w) && strcmp(name, "purged") == 0)
+        ts -= (int64_t)prng_below(&w->random, 8000000);
     struct bytes pk =
         pks[prng_below(&w->random, 3) ? prng_below(&w->random, 4) : prng_below(&w->random, PKS)];
     random_ops(&w->random, t, ts, now_s, &ops);
@@ -309,10 +318,62 @@ static void write_one(struct world *w)
     w->node.now.wall.us += 500000 + (int64_t)prng_below(&w->random, 2000000);
 }
 
+/* One step of a compaction or a sweep. */
+static void run_job_some(struct world *w)
+{
+    struct fail f = {.arena = &w->node.arena};
+    bool waits, done;
+    if (!w->run_job)
+        w->run_job = store_run_job_begin(w->node.store, w->node.now, !w->job, &waits);
+    if (!w->run_job)
+        return;
+    check_ok(run_job_step(w->run_job, 0, &done, &f), &f, "run job");
+    if (!done)
+        return;
+    store_run_job_end(w->node.store, w->run_job, OK, w->node.now);
+    w->run_job = NULL;
+}
+
+static void wait_for_level(struct world *w)
+{
+    while (w->run_job && run_job_writes_level(w->run_job))
+        run_job_some(w);
+}
+
+static void ask_for_sweep(struct world *w)
+{
+    struct prng *r = &w->random;
+    struct token a = token_of_key(pks[prng_below(r, PKS)]),
+                 b = token_of_key(pks[prng_below(r, PKS)]);
+    struct token_set tokens = token_set_of(a.value < b.value ? a : TOKEN_MIN, b);
+    (void)store_sweep_ask(w->node.store, node_find(&w->node, names[prng_below(r, 2)]),
+                          prng_below(r, 4) ? &tokens : NULL);
+    token_set_free(&tokens);
+}
+
+static void work_on_runs(struct world *w)
+{
+    uint64_t what = prng_below(&w->random, 100);
+    if (what < 4) {
+        ask_for_sweep(w);
+    } else if (what < 5) {
+        store_runs_stop(w->node.store);
+    } else if (what < 25) {
+        flush_some(w, true);
+    } else if (what < 35 && !w->job) {
+        wait_for_level(w);
+        node_purge(&w->node);
+    } else {
+        for (uint64_t steps = prng_below(&w->random, 4); steps > 0; steps--)
+            run_job_some(w);
+    }
+}
+
 static void flush_some(struct world *w, bool to_end)
 {
     struct fail f = {.arena = &w->node.arena};
     bool done = false;
+    wait_for_level(w);
     node_sync(&w->node);
     for (size_t i = 0; i < w->model.count; i++)
         w->model.items[i].synced = true;
@@ -329,12 +390,26 @@ static void flush_some(struct world *w, bool to_end)
     }
 }
 
+/* Of all seeds. */
+static uint64_t compactions, sweeps;
+
+static void count_run_work(struct world *w)
+{
+    struct run_stats x = store_run_stats(w->node.store, NULL);
+    compactions += x.compactions;
+    sweeps += x.sweeps;
+}
+
 /* What was not synced is lost. */
 static void crash(struct world *w)
 {
     if (w->job)
         store_flush_end(w->node.store, w->job, ERR_IO);
+    if (w->run_job)
+        store_run_job_end(w->node.store, w->run_job, ERR_IO, w->node.now);
     w->job = NULL;
+    w->run_job = NULL;
+    count_run_work(w);
     node_close(&w->node);
     while (w->model.count && !w->model.items[w->model.count - 1].synced)
         buf_free(&w->model.items[--w->model.count].ops);
@@ -493,6 +568,15 @@ static void check_tombstones(struct world *w)
     arena_free(&a);
 }
 
+static struct run_policy draw_policy(struct prng *r)
+{
+    return (struct run_policy){.dense_permille = 250u << prng_below(r, 8),
+                               .dense_block_bytes = UINT32_MAX,
+                               .fan_in = 2 + (uint32_t)prng_below(r, 3),
+                               .slice_rows = 1u << prng_below(r, 7),
+                               .age_max_s = 20 << prng_below(r, 5)};
+}
+
 static void run(uint64_t seed)
 {
     struct world w = {0};
@@ -500,7 +584,11 @@ static void run(uint64_t seed)
     node_init_as(&w.node, seed % 3 == 0 ? 64 << 10 : 8 << 20, form_of_seed(seed));
     node_table(&w.node, "kept", NULL, NULL);
     node_table(&w.node, "purged", "gc_grace_seconds", "20");
+    if (seed % 4 >= 2)
+        node_allow_runs(&w.node, draw_policy(&w.random));
     for (int i = 0; i < OPS; i++) {
+        if (has_runs(&w))
+            work_on_runs(&w);
         uint64_t what = prng_below(&w.random, 100);
         if (what < 55)
             write_one(&w);
@@ -508,7 +596,7 @@ static void run(uint64_t seed)
             flush_some(&w, what & 1);
         else if (what < 66)
             crash(&w);
-        else if (what < 67 && !w.job)
+        else if (what < 67 && !w.job && !w.run_job)
             node_purge(&w.node);
         else if (what < 92)
             check_read(&w);
@@ -519,6 +607,13 @@ static void run(uint64_t seed)
     flush_some(&w, true);
     for (int i = 0; i < 20; i++)
         check_read(&w);
+    while (w.run_job)
+        run_job_some(&w);
+    node_sweep(&w.node);
+    assert_int_equal(store_run_stats(w.node.store, NULL).runs, 0);
+    for (int i = 0; has_runs(&w) && i < 20; i++)
+        check_read(&w);
+    count_run_work(&w);
     assert_true(w.checks > 10);
     model_free(&w.model);
     node_free(&w.node);
@@ -528,7 +623,7 @@ static void test_random(void **state)
 {
     (void)state;
     const char *one = getenv("SEED");
-    uint64_t seeds = getenv("SEEDS") ? strtoull(getenv("SEEDS"), NULL, 10) : 30;
+    uint64_t seeds = getenv("SEEDS") ? strtoull(getenv("SEEDS"), NULL, 10) : 44;
     make_keys();
     if (one) {
         setenv("FAILING_SEED", one, 1);
@@ -540,6 +635,7 @@ static void test_random(void **state)
             setenv("FAILING_SEED", text, 1); /* fail_msg() does not return: the message names it */
             run(seed);
         }
+        assert_true(seeds < 30 || (compactions > 30 && sweeps > 30));
     }
     arena_free(&keys_arena);
 }

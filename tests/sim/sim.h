@@ -71,6 +71,7 @@ struct sim_options {
     uint32_t num_tokens;
     enum sync_mode sync_mode;
     size_t memtable_bytes_max, segment_bytes, log_bytes_max;
+    struct run_policy runs;
     uint32_t clients_count, operations;
     int64_t think_us;
     bool prepared;
@@ -227,6 +228,7 @@ struct sim_node {
     uint64_t disk_bytes;      /* for log and reserve, see sim_space.c; 0: any */
     struct machines machines; /* while it is up */
     struct memtable_pool *memtables;
+    struct run_policy run_policy;
     struct sim_thread threads[SIM_THREADS_MAX];
     uint32_t threads_count;
     struct sim_session *sessions;

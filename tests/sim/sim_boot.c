@@ -162,6 +162,7 @@ static void open_stores(struct sim_node *n, struct store **stores, struct fail *
 {
     uint32_t count = n->node.topology.shards;
     n->memtables = memtable_pool_new(2 * count * n->sim->options.memtable_bytes_max, count);
+    n->run_policy = n->sim->options.runs;
     for (uint32_t i = 0; i < count; i++) {
         char directory[128];
         snprintf(directory, sizeof directory, "%s/%u", n->directory, i);
@@ -173,6 +174,7 @@ static void open_stores(struct sim_node *n, struct store **stores, struct fail *
             .pool = n->memtables,
             .room = n->node.room,
             .reserve = room_share(n->node.room, SHARE_LEVELS),
+            .runs = sim_has(n->sim, MIX(RUNS)) ? &n->run_policy : NULL,
             .copied_bytes = n->sim->options.memtable_bytes_max / 4,
             .piece_bytes = n->sim->seed % 2 ? 64 : 0,
             .hash_seed = (uint32_t)n->sim->seed,
@@ -381,16 +383,16 @@ static void ghost_log(struct sim_node *n, struct sim_thread *t)
     sim_node_route(t, &out);
 }
 
-static void ghost_jobs(struct sim_node *n, struct sim_thread *t)
+static void ghost_jobs(struct sim_thread *t)
 {
     struct message_queue out = {0};
-    for (struct message *m; (m = message_pop(&n->machines.jobs.flushes)) ||
-                            (m = message_pop(&n->machines.jobs.others));)
+    struct jobs *j = turn_jobs(&t->turn);
+    for (struct message *m; (m = message_pop(&j->flushes)) || (m = message_pop(&j->others));)
         message_push(&t->inbox, m);
     for (struct message *m; (m = message_pop(&t->inbox));)
         message_reply(&out, m, ERR_OVERLOADED);
     t->inbox_count = 0;
-    sim_node_route(t, &n->machines.jobs.out);
+    sim_node_route(t, &j->out);
     sim_node_route(t, &out);
 }
 
@@ -420,7 +422,7 @@ static bool is_quiet(const struct sim_node *n)
     for (uint16_t i = 0; i < n->node.topology.shards; i++) {
         const struct shard *s = &n->machines.shards[i];
         if (s->host.requests_count || s->log_out || s->flush_out || s->purge_out || s->out.head ||
-            !shard_parts_are_idle(s))
+            !shard_runs_are_idle(s) || !shard_parts_are_idle(s))
             return false;
     }
     return n->sim->options.oracle ||
@@ -441,10 +443,10 @@ static void describe_lent(const struct sim_node *n)
     }
     for (uint16_t i = 0; i < n->node.topology.shards; i++) {
         const struct shard *s = &n->machines.shards[i];
-        printf("    shard %u: %u requests,%s%s%s%s%s\n", i, s->host.requests_count,
+        printf("    shard %u: %u requests,%s%s%s%s%s%s\n", i, s->host.requests_count,
                s->log_out ? " log out" : "", s->flush_out ? " flush out" : "",
                s->purge_out ? " purge out" : "", s->out.head ? " messages" : "",
-               shard_parts_are_idle(s) ? "" : " parts");
+               shard_runs_are_idle(s) ? "" : " runs", shard_parts_are_idle(s) ? "" : " parts");
     }
     if (!n->sim->options.oracle)
         printf("    control:%s, view out to %u\n",
@@ -459,7 +461,8 @@ static void ghost_step(struct sim_node *n)
         struct sim_thread *t = &n->threads[i];
         switch (t->turn.kind) {
         case TURN_LOG: ghost_log(n, t); break;
-        case TURN_JOBS: ghost_jobs(n, t); break;
+        case TURN_JOBS:
+        case TURN_MERGES: ghost_jobs(t); break;
         default: sim_thread_turn(t);
         }
     }
@@ -471,8 +474,10 @@ static void lay_ghost(struct sim_node *n, bool power)
     sim_level_turn(n);
     for (uint32_t i = 0; i < n->threads_count; i++)
         sim_lane_kill(&n->threads[i], power);
-    for (uint16_t i = 0; i < n->node.topology.shards; i++)
+    for (uint16_t i = 0; i < n->node.topology.shards; i++) {
+        shard_runs_drain(&n->machines.shards[i]);
         shard_drain_parts(&n->machines.shards[i]);
+    }
     for (int i = 0; !is_quiet(n); i++) {
         if (i > GHOST_STEPS_MAX)
             describe_lent(n);

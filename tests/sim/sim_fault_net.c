@@ -152,9 +152,9 @@ static void look_at_well(struct sim *s, void *ctx, uint64_t faults)
 /* A loop, the log or the jobs wait for a disk, while control gossips on. */
 static void stop_thread(struct sim *s, struct sim_node *n, int64_t us)
 {
-    uint32_t loops = n->machines.loops_count, i = (uint32_t)prng_below(&s->faults, loops + 2);
+    uint32_t loops = n->machines.loops_count, i = (uint32_t)prng_below(&s->faults, loops + 3);
     struct sim_thread *t = &n->threads[i < loops ? i : i + 1];
-    int64_t known_us = t->turn.kind == TURN_JOBS ? 12000000 : 4000000;
+    int64_t known_us = turn_jobs(&t->turn) ? 12000000 : 4000000;
     t->stuck_until = s->now_us + us;
     sim_trace(s, "node %u: thread %u is stuck for %lld ms", n->index, t->turn.thread,
               (long long)us / 1000);

@@ -217,9 +217,9 @@ static void failed(struct sim_thread *t)
     if (t->turn.kind == TURN_CONTROL)
         sim_fail(n->sim, "node %u cannot be a member: %.*s", n->index,
                  BYTES_FMT(buf_bytes(&m->control.failed)));
-    sim_trace(
-        n->sim, "node %u: its disk failed: %.*s", n->index,
-        BYTES_FMT(t->turn.kind == TURN_LOG ? m->log_writer.fail.message : m->jobs.fail.message));
+    const struct jobs *j = turn_jobs(&t->turn);
+    sim_trace(n->sim, "node %u: its disk failed: %.*s", n->index,
+              BYTES_FMT(j ? j->fail.message : m->log_writer.fail.message));
     sim_node_kill(n, false);
 }
 
@@ -288,7 +288,7 @@ static void set_next_turn(struct sim_thread *t, bool done)
     if (t->turn.due.us != MONO_NEVER.us)
         at = t->turn.due.us - n->mono_offset_us;
     if (!done)
-        at = t->turn.kind == TURN_JOBS ? n->sim->now_us + disk_us(n) : soon;
+        at = turn_jobs(&t->turn) ? n->sim->now_us + disk_us(n) : soon;
     if (t->inbox.head || at < soon)
         at = soon;
     sim_thread_wake(t, at);

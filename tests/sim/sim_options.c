@@ -242,6 +242,19 @@ static void draw_nodes(struct sim *s, struct prng *r)
         o->dc_latency_us += 11 * (o->dc_latency_us - 30000);
 }
 
+/* Tiny thresholds, so that nearly every flush of a table that has a level writes a run. */
+static void draw_runs(struct sim *s, struct prng *r)
+{
+    struct sim_options *o = &s->options;
+    if (!sim_has(s, MIX(SPACE)))
+        o->memtable_bytes_max = (size_t)1 << sim_between(r, 13, 14);
+    o->runs = (struct run_policy){.dense_permille = 1000u << sim_between(r, 0, 6),
+                                  .dense_block_bytes = 1u << sim_between(r, 12, 20),
+                                  .fan_in = (uint32_t)sim_between(r, 2, 4),
+                                  .slice_rows = 1u << sim_between(r, 1, 7),
+                                  .age_max_s = sim_between(r, 2, 40)};
+}
+
 static void draw_clocks(struct sim *s, struct prng *r)
 {
     struct sim_options *o = &s->options;
@@ -366,6 +379,8 @@ void sim_options_draw(struct sim *s, const struct mix_wish *wish)
     *o = (struct sim_options){.mix = sim_large ? mix_of_large(s->seed) : mix_draw(wish, &r)};
     o->oracle = sim_has(s, MIX(ORACLE));
     draw_nodes(s, &r);
+    if (sim_has(s, MIX(RUNS)))
+        draw_runs(s, &r);
     draw_clocks(s, &r);
     draw_load(s, &r);
     draw_rates(s, &r);

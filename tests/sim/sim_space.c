@@ -8,6 +8,7 @@
 
 #include <signal.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 
 enum { STEP_BYTES = 96 << 10 };
 static const uint64_t unbounded = UINT64_MAX / 8;
@@ -115,6 +116,20 @@ err_t __wrap_store_copy_end(struct store *s, struct copy_job *j, bool wanted,
     if (n->disk_bytes && before.level_bytes + copied > out->bytes_after)
         sim_space_limit(n, free_bytes(n) + before.level_bytes + copied - out->bytes_after);
     return err;
+}
+
+/* Commits have counted a run's pages, and not the few bytes behind them. */
+void __real_kv_immutable_remove(const char *directory, const char *name);
+void __wrap_kv_immutable_remove(const char *directory, const char *name);
+void __wrap_kv_immutable_remove(const char *directory, const char *name)
+{
+    struct sim_node *n = sim_level_writer();
+    char path[256];
+    struct stat st;
+    snprintf(path, sizeof path, "%s/%s", directory, name);
+    if (n && n->disk_bytes && stat(path, &st) == 0)
+        sim_space_limit(n, free_bytes(n) + (uint64_t)st.st_size / 4096 * 4096);
+    __real_kv_immutable_remove(directory, name);
 }
 
 /* --- Planted bugs ----------------------------------------------------------------------------- */

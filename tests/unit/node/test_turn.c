@@ -42,7 +42,8 @@ static void test_whose_a_message_is(void **state)
                  {ENDPOINT_LANE + 3, 3}, /* control's */
                  {ENDPOINT_CONTROL, 3},
                  {ENDPOINT_LOG, 4},
-                 {ENDPOINT_JOBS, 5}};
+                 {ENDPOINT_JOBS, 5},
+                 {ENDPOINT_MERGES, 6}};
     struct turn t;
     (void)state;
     turn_init(&t, &machines, 4, (struct now){0}, read_clock, take);

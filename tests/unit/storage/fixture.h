@@ -7,6 +7,7 @@
 #include "cql/schema/change.h"
 #include "storage/level/level.h"
 #include "storage/log/log_record.h"
+#include "storage/runs/runs.h"
 #include "storage/store.h"
 
 #include <dirent.h>
@@ -57,6 +58,8 @@ struct node {
     struct store *store;
     size_t memtable_bytes_max, map_bytes, vectors_bytes_max;
     struct reserve *reserve;
+    /* See node_allow_runs(). */
+    struct run_policy runs;
     struct logged *log; /* what is durable in the log */
     size_t log_count;
     struct now now;
@@ -88,7 +91,9 @@ UNUSED static void remove_directory(const char *path)
     for (struct dirent *e; (e = readdir(d));) {
         char file[1024];
         snprintf(file, sizeof file, "%s/%s", path, e->d_name);
-        if (e->d_name[0] != '.')
+        if (e->d_name[0] != '.' && e->d_type == DT_DIR)
+            remove_directory(file);
+        else if (e->d_name[0] != '.')
             unlink(file);
     }
     closedir(d);
@@ -114,6 +119,7 @@ UNUSED static void node_open(struct node *n)
                               .memtable_bytes_max = n->memtable_bytes_max,
                               .copied_bytes = 1000,
                               .reserve = n->reserve,
+                              .runs = n->runs.fan_in ? &n->runs : NULL,
                               .vectors_bytes_max = n->vectors_bytes_max,
                               .piece_bytes = n->form.piece_bytes,
                               .hash_seed = 42};
@@ -121,6 +127,7 @@ UNUSED static void node_open(struct node *n)
     store_set_schema(n->store, n->schema);
     if (++n->opened >= n->form.blocks_from)
         store_allow_blocks(n->store);
+    store_allow_runs(n->store);
     for (size_t i = 0; i < n->log_count; i++)
         check_ok(store_replay(n->store, n->log[i].seq, buf_bytes(&n->log[i].mutation)), NULL,
                  "replay");
@@ -162,6 +169,23 @@ UNUSED static void node_close(struct node *n)
 {
     store_close(n->store);
     n->store = NULL;
+}
+
+/* Thresholds at which every flush of a table that has a level writes a run, and no job is due for
+ * so few runs as a test makes. */
+#define RUNS_ALWAYS                                       \
+    ((struct run_policy){.dense_permille = 1u << 30,      \
+                         .dense_block_bytes = UINT32_MAX, \
+                         .fan_in = 100,                   \
+                         .slice_rows = 16,                \
+                         .age_max_s = INT32_MAX})
+
+/* Opens the store anew, with this policy. */
+UNUSED static void node_allow_runs(struct node *n, struct run_policy policy)
+{
+    node_close(n);
+    n->runs = policy;
+    node_open(n);
 }
 
 UNUSED static void node_free(struct node *n)
@@ -285,6 +309,28 @@ UNUSED static void node_flush(struct node *n)
         check_ok(flush_job_step(j, 100000, &done, &f), &f, "flush");
     if (j)
         store_flush_end(n->store, j, OK);
+}
+
+/* Runs the next job of a compaction or a sweep, in the smallest steps. False if there is none. */
+UNUSED static bool node_run_job(struct node *n)
+{
+    struct fail f = {.arena = &n->arena};
+    bool waits, done = false;
+    struct run_job *j = store_run_job_begin(n->store, n->now, true, &waits);
+    while (j && !done)
+        check_ok(run_job_step(j, 0, &done, &f), &f, "run job");
+    if (j)
+        store_run_job_end(n->store, j, OK, n->now);
+    return j != NULL;
+}
+
+/* Merges all runs into the level. */
+UNUSED static void node_sweep(struct node *n)
+{
+    uint64_t ticket = store_sweep_ask(n->store, NULL, NULL);
+    while (node_run_job(n))
+        ;
+    assert_false(ticket && store_sweep_is_pending(n->store, ticket));
 }
 
 /* One whole walk, in turns as a shard gives them. Returns the number of its steps. */
