@@ -383,16 +383,21 @@ static bool goes_by_time(const struct table *t)
     return table_purges_by_time(t) || table_is_rounds(t);
 }
 
-/* Of a table that acts by time. */
-static int64_t horizon_by_time(const struct horizons *h, const struct table *t, int64_t now_s)
+int64_t horizon_by_clock(const struct table *t, int64_t now_s)
 {
-    if (now_s > h->since_s && !table_is_local(t))
-        now_s = h->since_s;
+    if (!goes_by_time(t))
+        return INT64_MIN;
     switch (table_is_rounds(t) ? TOMBSTONE_GC_IMMEDIATE : t->options.tombstone_gc.mode) {
     case TOMBSTONE_GC_DISABLED: return INT64_MIN;
     case TOMBSTONE_GC_IMMEDIATE: return now_s;
     default: return less(now_s, t->options.gc_grace_seconds);
     }
+}
+
+/* Of a table that acts by time. */
+static int64_t horizon_by_time(const struct horizons *h, const struct table *t, int64_t now_s)
+{
+    return horizon_by_clock(t, now_s > h->since_s && !table_is_local(t) ? h->since_s : now_s);
 }
 
 static int64_t horizon_by_repair(const struct table *t, int64_t frozen_s)

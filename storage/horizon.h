@@ -64,6 +64,9 @@ void horizons_forget(struct horizons *h, const struct schema *schema);
  * present, as cql/schema/rounds.h says. */
 void horizons_set_votes(struct horizons *h, struct bytes keyspace, bool votes);
 
+/* Returns the greatest horizon that any replica may have by its clock alone; INT64_MIN if the table
+ * goes by repair. */
+int64_t horizon_by_clock(const struct table *t, int64_t now_s);
 /* Returns the horizon that this replica vouches for, without holds: what reads and repairs are
  * told. */
 int64_t horizon_at(const struct horizons *h, const struct table *t, struct token token,

@@ -404,6 +404,19 @@ err_t store_state_copy(struct store *from, struct store *to) MUST_USE;
 
 /* --- Statistics --- */
 
+/* Of sorted runs (runs/runs.h). */
+struct run_stats {
+    uint64_t count, bytes, bytes_max, filter_bytes;
+    /* Compactions and sweeps that are due or under way. */
+    uint64_t pending;
+    /* 1 if so much waits to be merged that writes will soon be slowed down; and 1 if they are. */
+    uint64_t is_behind, is_throttled;
+    /* Of the whole store only, since the start. flushed_bytes is what memtables held; the others
+     * were written to files. */
+    uint64_t flushed_bytes, flush_written_bytes, compaction_written_bytes, sweep_written_bytes;
+    uint64_t compactions, sweeps;
+};
+
 /* Memory and counters since the start, for admission, metrics and tests. */
 struct store_stats {
     size_t memtable_bytes, frozen_bytes, level_bytes, vectors_bytes;
@@ -412,7 +425,13 @@ struct store_stats {
     uint64_t damaged_files;
     bool disk_full;
     struct store_room room;
+    struct run_stats runs;
 };
+/* Returns the bytes of the level and the runs. */
+static inline uint64_t store_stats_load(const struct store_stats *x)
+{
+    return x->level_bytes + x->runs.bytes;
+}
 void store_stats(const struct store *s, struct store_stats *out);
 
 /* Returns how many reads and writes there have been so far. */
@@ -449,10 +468,11 @@ struct store_table_stats {
     uint64_t block_bytes, entry_bytes;
     /* Of each answer. */
     struct store_spread rows, tombstones;
+    struct run_stats runs;
 };
 /* Begins another period, for what is told as recent. */
 void store_begin_period(struct store *s);
-/* Returns zeros for a table that nothing was done with. O(1). */
+/* Returns zeros for a table that nothing was done with. It reads no page. */
 void store_table_stats(const struct store *s, const struct table *t, struct store_table_stats *out);
 
 #endif

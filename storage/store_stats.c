@@ -82,6 +82,7 @@ void store_stats(const struct store *s, struct store_stats *out)
         .flushes = s->flushes,
         .disk_full = store_room(s).lack != ROOM_ENOUGH,
         .room = store_room(s),
+        .runs = store_run_stats(s, NULL),
     };
 }
 
@@ -136,5 +137,6 @@ void store_table_stats(const struct store *s, const struct table *t, struct stor
         out->level_range_tombstones = l->ranges;
         out->block_bytes = l->blocks.block_bytes;
         out->entry_bytes = l->blocks.entry_bytes;
+        out->runs = store_run_stats(s, t);
     }
 }

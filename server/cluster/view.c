@@ -391,3 +391,16 @@ void address_format(struct address a, char *out)
                       load_be16(a.ip + i));
     snprintf(out + n, (size_t)(ADDRESS_TEXT_MAX - n), "]:%u", a.port);
 }
+
+bool view_is_only_replica(const struct view *v, const struct keyspace *ks)
+{
+    const struct view_keyspace *k = ks->is_virtual ? NULL : view_keyspace(v, ks->name);
+    const struct placement *p = k ? k->placement : NULL;
+    for (uint32_t i = 0; p && i < p->ring->tokens_count; i++) {
+        uint16_t count;
+        const uint16_t *nodes = placement_replicas(p, p->ring->tokens[i].token, &count);
+        if (count == 1 && nodes[0] == v->self)
+            return true;
+    }
+    return false;
+}

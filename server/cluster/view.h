@@ -260,6 +260,9 @@ static inline bool view_is_alone(const struct view *v)
     return v->members_count == 1;
 }
 
+/* True if this node is the only replica of some range of the keyspace. */
+bool view_is_only_replica(const struct view *v, const struct keyspace *ks);
+
 /* Writes "127.0.0.1:7000" or "[::1]:7000" and a NUL into out, which has ADDRESS_TEXT_MAX bytes. */
 enum { ADDRESS_TEXT_MAX = 56 };
 void address_format(struct address a, char *out);

@@ -266,19 +266,6 @@ static struct now now_of(const struct rebuilder *r)
     return r->shard->host.coord.now;
 }
 
-bool rebuild_is_only_replica(const struct view *v, const struct keyspace *ks)
-{
-    const struct view_keyspace *k = ks->is_virtual ? NULL : view_keyspace(v, ks->name);
-    const struct placement *p = k ? k->placement : NULL;
-    for (uint32_t i = 0; p && i < p->ring->tokens_count; i++) {
-        uint16_t count;
-        const uint16_t *nodes = placement_replicas(p, p->ring->tokens[i].token, &count);
-        if (count == 1 && nodes[0] == v->self)
-            return true;
-    }
-    return false;
-}
-
 static const struct table *const *tables_alone(struct rebuilder *r, size_t *count)
 {
     const struct schema *s = r->view->schema;
@@ -286,7 +273,7 @@ static const struct table *const *tables_alone(struct rebuilder *r, size_t *coun
     const struct keyspace *ks;
     const struct table *t;
     for (size_t i = 0; (ks = schema_next_keyspace(s, &i));) {
-        if (!rebuild_is_only_replica(r->view, ks))
+        if (!view_is_only_replica(r->view, ks))
             continue;
         for (size_t n = 0; (t = schema_next_table(s, ks, &n));)
             if (!t->is_virtual)

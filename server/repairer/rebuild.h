@@ -53,9 +53,6 @@ void rebuild_answer(struct shard *s, struct message_rebuild *m);
  * it there; and tells the log and shard 0 of new holes. */
 void rebuild_tell(struct shard *s, uint8_t *told);
 
-/* True if this node is the only replica of some range of the keyspace. */
-bool rebuild_is_only_replica(const struct view *v, const struct keyspace *ks);
-
 /* Makes what asks, and adds it to the parts of a node's shard 0, behind r. */
 void rebuilder_new(struct shard *s, struct repairer *r);
 

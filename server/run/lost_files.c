@@ -85,7 +85,7 @@ static bool can_discard(const struct view *v)
 {
     const struct keyspace *ks;
     for (size_t i = 0; (ks = schema_next_keyspace(v->schema, &i));)
-        if (replication_factor_total(&ks->replication) > 1 && rebuild_is_only_replica(v, ks))
+        if (replication_factor_total(&ks->replication) > 1 && view_is_only_replica(v, ks))
             return false;
     return true;
 }

@@ -1,12 +1,15 @@
 /* See shard_runs.h. */
 #include "server/shard/shard_priv.h"
 
+#include "storage/horizon.h"
+
 #include <stdlib.h>
 
 enum {
     /* Runs also become due by their age, and when another shard ends its sweep. */
-    LOOK_US = 300 * 1000,
+    LOOK_US = 100 * 1000,
     RETRY_US = 1000 * 1000,
+    REST_US_MAX = 60 * 1000 * 1000,
 };
 
 struct sweep_wait {
@@ -134,8 +137,7 @@ static void rest_after(struct shard *s, const struct run_job *j)
     s->runs.requests = requests;
     if (s->compaction_bytes_per_s > 0) {
         double limit_us = 1e6 * (double)run_job_read_bytes(j) / (double)s->compaction_bytes_per_s;
-        int64_t owed_us =
-            (limit_us < RETRY_US * 10.0 ? (int64_t)limit_us : RETRY_US * 10) - took_us;
+        int64_t owed_us = (limit_us < REST_US_MAX ? (int64_t)limit_us : REST_US_MAX) - took_us;
         rest_us = owed_us > rest_us ? owed_us : rest_us;
     }
     if (rest_us <= 0 || any_waits_for_sweep(s))
@@ -166,6 +168,15 @@ static void step_reply(struct sender *sender, struct message *m)
         shard_each_part(p, s, flushed) p->calls->flushed(p);
 }
 
+/* A horizon that goes by repair has not passed what is in a run, since repair sweeps first. */
+static void tell_horizon(struct shard *s, struct run_job *j)
+{
+    const struct table *t = run_job_swept_table(j);
+    int64_t horizon_s = t ? horizon_by_clock(t, wall_s(s->host.now.wall)) : INT64_MIN;
+    if (horizon_s != INT64_MIN && !view_is_only_replica(s->host.coord.view, t->ks))
+        run_job_set_others_horizon(j, horizon_s);
+}
+
 void shard_runs_go_on(struct shard *s)
 {
     struct shard_runs *r = &s->runs;
@@ -186,6 +197,7 @@ void shard_runs_go_on(struct shard *s)
     end_waits(s, r->step.job || waits ? OK : ERR_IO);
     if (r->step.job == NULL)
         return;
+    tell_horizon(s, r->step.job);
     s->file_jobs += run_job_writes_level(r->step.job);
     r->step.began = MONO_NEVER;
     r->step.head = (struct message){.sender = &r->sender,
@@ -194,6 +206,11 @@ void shard_runs_go_on(struct shard *s)
                                     .verb = VERB_MERGE,
                                     .needs_reply = true};
     message_push(&s->out, &r->step.head);
+}
+
+void shard_runs_limit_changed(struct shard *s)
+{
+    __atomic_store_n(s->node->merges_rest_until_us, 0, __ATOMIC_RELAXED);
 }
 
 void shard_runs_init(struct shard *s)

@@ -40,6 +40,8 @@ void shard_sweep(struct shard *s, struct message *m, const struct sweep_ask *ask
 void shard_runs_init(struct shard *s);
 /* Begins the next job, if there is one. To be called once runs.due has come. */
 void shard_runs_go_on(struct shard *s);
+/* Ends the rest that the former compaction_throughput has asked for. */
+void shard_runs_limit_changed(struct shard *s);
 /* Cancels the requests that wait. No job begins afterwards. */
 void shard_runs_drain(struct shard *s);
 /* True if nothing is lent out, and no request waits. */

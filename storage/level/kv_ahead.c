@@ -11,6 +11,8 @@
 enum { WAITS_MIN = 8, ASKING_TXNS = 32 };
 /* So many pages a scan asks for at once. */
 enum { SCAN_PAGES = 64 };
+/* A scan looks so many values ahead, and twice as far, to see whether it has to ask again. */
+enum { PROBE_VALUES = 8 };
 
 static size_t memory_of_file = SIZE_MAX;
 
@@ -178,6 +180,21 @@ void kv_ahead_value(struct kv_ahead *a, struct bytes value)
         kv_pages_ask(a->file, a->last = page, 1);
 }
 
+/* A merge that works in short slices would otherwise ask for a few new pages in each. */
+static bool next_values_are_in_memory(const struct kv_ahead *a, struct kv_cursor *c,
+                                      struct bytes key)
+{
+    struct bytes value;
+    err_t err = kv_seek(c, key, &key, &value);
+    for (size_t i = 1; err == OK && i <= 2 * PROBE_VALUES; i++) {
+        err = kv_next_quietly(c, &key, &value);
+        uint64_t number = err == OK ? page_of_value(a, value) : 0;
+        if (i % PROBE_VALUES == 0 && !is_in_memory(a, number))
+            return false;
+    }
+    return err == OK;
+}
+
 uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key)
 {
     struct kv_ahead a;
@@ -188,6 +205,10 @@ uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key)
     kv_ahead_open(t, slot, &a);
     if (a.file == NULL || kv_cursor_new(t, slot, &c) != OK)
         return SCAN_PAGES;
+    if (next_values_are_in_memory(&a, c, key)) {
+        kv_cursor_free(c);
+        return PROBE_VALUES;
+    }
     uint64_t begin = 0, count = 0;
     err_t err = kv_seek(c, key, &key, &value);
     for (size_t i = 0; err == OK && i < SCAN_PAGES && kv_next_quietly(c, &key, &value) == OK; i++) {
@@ -201,7 +222,7 @@ uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key)
     }
     kv_pages_ask(a.file, begin, count);
     kv_cursor_free(c);
-    return SCAN_PAGES;
+    return SCAN_PAGES - 2 * PROBE_VALUES;
 }
 
 const uint8_t *kv_ahead_page(const struct kv_ahead *a, struct bytes key)

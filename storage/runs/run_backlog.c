@@ -1,20 +1,24 @@
 /* Which sweeps and compactions are due, how far they are behind, and the throttle that slows writes
  * down to their speed.
  *
- * A table's *backlog* is the runs that no sweep of all tokens is merging. The throttle begins when
- * they hold twice the bytes that make a sweep due, or are four times as many as a compaction takes.
- * It admits writes at one and a half times the speed at which jobs read runs, and at less as the
- * backlog grows. It is off while jobs are paused or fail, since waiting would not help then. */
+ * A table's *backlog* is 1000 when its runs hold twice the bytes that make a sweep due, not counting
+ * those that are being swept, or when they are four times as many as a compaction takes. From there
+ * on the throttle limits writes to a little over the store's recent rate, divided by the square of
+ * the backlog's growth. It is off while jobs are paused or fail, since waiting would not help then.
+ *
+ * One store of a node sweeps at a time. That evens the load, lets whole files go, and keeps what is
+ * read ahead within memory. Stores that wait bid with their backlog, and the highest goes next. */
 #include "storage/store_priv.h"
 
 enum {
     /* In thousandths of the throttle's threshold. */
-    BACKLOG_BEHIND = 750,
+    BACKLOG_HURRY = 600,
+    BACKLOG_BEHIND = 800,
     BACKLOG_THROTTLED = 1000,
     /* A sweep joins the spans at which a run is void, if they have become so many. */
     VOID_SPANS_MAX = 4096,
-    /* The speed of jobs is averaged over this time. */
-    WINDOW_US = 2 * 1000 * 1000,
+    /* A bid that is not repeated expires after this time. */
+    BID_S = 2,
     BYTES_PER_S_MIN = 128 << 10,
     CREDIT_US_MAX = 100 * 1000,
 };
@@ -44,15 +48,23 @@ static uint64_t entry_bytes(const struct run *r)
 static uint64_t backlog_of(const struct store *s, const struct table *t, const struct run_list *l)
 {
     const struct run_policy *p = s->options.runs;
-    uint64_t swept = runs_being_swept(s, t), count = 0, bytes = 0;
+    uint64_t swept = runs_being_swept(s, t), bytes = 0;
     uint64_t level_bytes = catalogue_record(&s->tables, t)->blocks.entry_bytes;
-    for (const struct run *r = l->runs; r < l->runs + l->count; r++) {
-        count += r->last > swept;
+    for (const struct run *r = l->runs; r < l->runs + l->count; r++)
         *(r->last > swept ? &bytes : &level_bytes) += run_live_part(r, entry_bytes(r));
-    }
     uint64_t by_bytes = bytes * 1000 / (2 * level_bytes * p->dense_permille / 1000 + 1);
-    uint64_t by_count = count * 1000 / (4 * p->fan_in);
+    uint64_t by_count = l->count * 1000 / (4 * p->fan_in);
+    /* Writes have all but stopped before there are RUNS_MAX. */
+    if (by_count > BACKLOG_THROTTLED)
+        by_count += 7 * (by_count - BACKLOG_THROTTLED);
     return by_bytes > by_count ? by_bytes : by_count;
+}
+
+/* The clock may have been set back. */
+static bool is_old(const struct store *s, const struct run_list *l, int64_t now_s)
+{
+    int64_t made_s = l->runs[0].made_s, age_max_s = s->options.runs->age_max_s;
+    return made_s <= now_s - age_max_s || made_s >= now_s + age_max_s;
 }
 
 enum sweep_need runs_sweep_need(const struct store *s, const struct table *t,
@@ -68,14 +80,31 @@ enum sweep_need runs_sweep_need(const struct store *s, const struct table *t,
         is_damaged |= run_file_is_damaged(r->file);
         is_ragged |= r->void_tokens.count > VOID_SPANS_MAX;
     }
-    if (is_damaged || !table_may_have_runs(s, t) || s->runs.lacks_room || s->room.verdict.lack ||
-        backlog_of(s, t, l) >= BACKLOG_THROTTLED)
-        return SWEEP_PRESSING;
-    /* The clock may have been set back. */
-    int64_t made_s = l->runs[0].made_s, age_max_s = s->options.runs->age_max_s;
-    bool is_old = made_s <= now_s - age_max_s || made_s >= now_s + age_max_s;
-    return is_old || is_ragged || rows_are_dense(s, t, bytes, partitions) ? SWEEP_DUE
-                                                                          : SWEEP_NOT_DUE;
+    if (is_damaged || !table_may_have_runs(s, t))
+        return SWEEP_AT_ONCE;
+    if (s->runs.lacks_room || s->room.verdict.lack || backlog_of(s, t, l) >= BACKLOG_THROTTLED)
+        return SWEEP_OVERDUE;
+    return is_old(s, l, now_s) || is_ragged || rows_are_dense(s, t, bytes, partitions)
+               ? SWEEP_DUE
+               : SWEEP_NOT_DUE;
+}
+
+/* A bid is the monotonic second at which it was made, in the upper half, and a backlog. Where two
+ * stores race, two sweep at once, which does no harm. */
+bool runs_bid_for_sweep(struct store *s, const struct table *t, const struct run_list *l,
+                        struct now now)
+{
+    struct run_policy *p = s->options.runs;
+    uint64_t highest = __atomic_load_n(&p->bid, __ATOMIC_RELAXED);
+    uint32_t now_s = (uint32_t)(now.mono.us / 1000000);
+    uint64_t own = backlog_of(s, t, l) + (is_old(s, l, wall_s(now.wall)) ? BACKLOG_THROTTLED : 0);
+    /* A store whose jobs fail must not keep the others waiting. */
+    own = s->runs.throttle.has_failed ? 0 : own < UINT32_MAX ? own : UINT32_MAX;
+    if (now_s - (uint32_t)(highest >> 32) <= BID_S && own < (uint32_t)highest)
+        return false;
+    bool is_free = __atomic_load_n(&p->sweeping, __ATOMIC_RELAXED) == 0;
+    __atomic_store_n(&p->bid, is_free ? 0 : (uint64_t)now_s << 32 | own, __ATOMIC_RELAXED);
+    return is_free;
 }
 
 /* The output of a compaction is void only where all inputs are. If a sweep had only some of them,
@@ -117,15 +146,25 @@ size_t runs_to_compact(const struct store *s, const struct table *t, const struc
 
 /* --- The throttle ----------------------------------------------------------------------------- */
 
-void runs_judge_backlog(struct store *s, struct mono_us now, uint64_t merged_bytes)
+/* Measures the rate from one flush to the next. Pauses between bursts lower it only slowly. */
+static void measure_writes(struct run_throttle *x, uint64_t flushed_bytes, struct mono_us now)
+{
+    if (flushed_bytes == x->flushed_bytes || now.us <= x->measured.us)
+        return;
+    uint64_t rate = (flushed_bytes - x->flushed_bytes) * 1000 /
+                    ((uint64_t)(now.us - x->measured.us) / 1000 + 1);
+    uint64_t before = x->is_on ? x->bytes_per_s : x->bytes_per_s - x->bytes_per_s / 8;
+    x->bytes_per_s = x->measured.us && rate > before ? rate : before;
+    x->flushed_bytes = flushed_bytes;
+    x->measured = now;
+}
+
+void runs_judge_backlog(struct store *s, struct mono_us now)
 {
     struct run_throttle *x = &s->runs.throttle;
-    bool has_work = s->runs.sweeps_count || s->runs.compaction, was_on = x->is_on;
-    if (merged_bytes && x->measured.us)
-        x->bytes_per_s = (x->bytes_per_s * (WINDOW_US / 1000) + merged_bytes * 1000) /
-                         (uint64_t)((WINDOW_US + now.us - x->measured.us) / 1000);
-    if (merged_bytes || !has_work || x->measured.us == 0)
-        x->measured.us = has_work ? now.us : 0;
+    bool has_work = s->runs.sweeps_count || s->runs.compaction || x->waits_to_sweep;
+    bool was_on = x->is_on;
+    measure_writes(x, s->runs.totals.flushed_bytes, now);
     x->backlog = 0;
     for (size_t i = 0; s->options.runs && i < s->tables.runs.count; i++) {
         const struct run_list *l = &s->tables.runs.items[i];
@@ -143,8 +182,8 @@ void runs_judge_backlog(struct store *s, struct mono_us now, uint64_t merged_byt
 void runs_give_credit(struct store *s, struct mono_us now)
 {
     struct run_throttle *x = &s->runs.throttle;
-    double excess = (double)x->backlog / BACKLOG_THROTTLED, share = 1.5 / (excess * excess);
-    double bytes_per_s = (double)x->bytes_per_s * (share > 0.25 ? share : 0.25);
+    double growth = (double)x->backlog / BACKLOG_THROTTLED;
+    double bytes_per_s = 1.25 * (double)x->bytes_per_s / (growth * growth);
     double bytes_per_us = (bytes_per_s > BYTES_PER_S_MIN ? bytes_per_s : BYTES_PER_S_MIN) / 1e6;
     int64_t given = (int64_t)(bytes_per_us * (double)(now.us - x->credited.us));
     int64_t most = (int64_t)(bytes_per_us * CREDIT_US_MAX);
@@ -154,9 +193,10 @@ void runs_give_credit(struct store *s, struct mono_us now)
     x->credited = now;
 }
 
-bool runs_are_behind(const struct store *s)
+bool runs_must_hurry(const struct store *s)
 {
-    return s->runs.throttle.backlog >= BACKLOG_BEHIND;
+    uint64_t bid = s->options.runs ? __atomic_load_n(&s->options.runs->bid, __ATOMIC_RELAXED) : 0;
+    return s->runs.throttle.backlog >= BACKLOG_HURRY || (uint32_t)bid >= BACKLOG_HURRY;
 }
 
 /* --- For operators ---------------------------------------------------------------------------- */
@@ -196,7 +236,8 @@ static void add_stats(const struct store *s, const struct run_list *l, struct ru
     const struct run_compaction *c = s->runs.compaction;
     size_t first;
     for (const struct run *r = l->runs; r < l->runs + l->count; r++) {
-        out->runs++;
+        out->count++;
+        out->bytes_max = r->identity.bytes > out->bytes_max ? r->identity.bytes : out->bytes_max;
         out->bytes += r->identity.bytes;
         out->filter_bytes += r->file->filter.n;
     }

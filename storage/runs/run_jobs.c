@@ -169,32 +169,44 @@ static void remove_finished(struct store *s)
     for (size_t i = s->runs.sweeps_count; i-- > 0;) {
         const struct sweep *w = s->runs.sweeps[i];
         if (w->is_cancelled || !find_table(s, &w->table_id, w->incarnation, &l) ||
-            !run_list_is_live_in(l, w->last, &w->tokens))
+            !run_list_is_live_in(l, w->last, &w->tokens) ||
+            (w->ticket == 0 && store_runs_are_paused(s, store_table_of_runs(s, l))))
             remove_sweep(s, i);
     }
 }
 
-/* One shard after another is swept, which evens the load and lets whole files go. A sweep would
- * make a copy of the file begin anew, and the replicas of a repair differ. */
+/* A sweep would make a copy of the file begin anew, and the replicas of a repair differ. */
 static bool may_sweep_now(const struct store *s, const struct table *t)
 {
-    const struct run_compaction *c = s->runs.compaction;
-    return __atomic_load_n(&s->options.runs->sweeping, __ATOMIC_RELAXED) == 0 && !s->is_copied &&
-           !(c && uuid_equal(&c->table_id, &t->id)) &&
-           !(s->horizons && horizons_are_held(s->horizons, &t->id));
+    return !s->is_copied && !(s->horizons && horizons_are_held(s->horizons, &t->id));
 }
 
-static void add_due(struct store *s)
+static void add_due_sweep(struct store *s, const struct table *t, const struct run_list *l,
+                          struct now now)
 {
+    struct run_compaction *c = s->runs.compaction;
+    enum sweep_need need = runs_sweep_need(s, t, l, s->runs.wall_s);
+    if (need == SWEEP_NOT_DUE || (need == SWEEP_DUE && !may_sweep_now(s, t)))
+        return;
+    if (need != SWEEP_AT_ONCE && !runs_bid_for_sweep(s, t, l, now)) {
+        s->runs.throttle.waits_to_sweep = true;
+        return;
+    }
+    (void)add_sweep(s, t, NULL, 0);
+    if (c && uuid_equal(&c->table_id, &t->id)) /* the sweep takes its inputs */
+        remove_compaction(s);
+}
+
+static void add_due(struct store *s, struct now now)
+{
+    s->runs.throttle.waits_to_sweep = false;
     for (size_t i = 0; i < s->tables.runs.count; i++) {
         const struct run_list *l = &s->tables.runs.items[i];
         const struct table *t = store_table_of_runs(s, l);
         if (t == NULL || store_runs_are_paused(s, t))
             continue;
-        enum sweep_need need = runs_sweep_need(s, t, l, s->runs.wall_s);
-        if (need == SWEEP_PRESSING || (need == SWEEP_DUE && may_sweep_now(s, t)))
-            (void)add_sweep(s, t, NULL, 0);
-        if (s->runs.compaction == NULL)
+        add_due_sweep(s, t, l, now);
+        if (s->runs.compaction == NULL && s->runs.retired.count == 0)
             add_compaction(s, t, l);
     }
 }
@@ -206,7 +218,7 @@ static struct run_job *job_new(struct store *s, enum run_job_kind kind)
     struct run_job *j = s->runs.job = xcalloc(1, sizeof *j);
     j->store = s;
     j->kind = kind;
-    j->is_urgent = kind == RUN_REMOVE || runs_are_behind(s);
+    j->is_urgent = kind == RUN_REMOVE || runs_must_hurry(s);
     arena_init(&j->slices.arena, 0);
     return j;
 }
@@ -254,7 +266,7 @@ static struct run_job *begin_sweep(struct store *s, struct sweep *w, bool may_wr
 {
     struct run_list *l;
     const struct table *t = find_table(s, &w->table_id, w->incarnation, &l);
-    if (!files_are_known(l) || (w->ticket == 0 && store_runs_are_paused(s, t)))
+    if (!files_are_known(l))
         return NULL;
     *waits |= !may_write;
     if (!may_write)
@@ -262,6 +274,7 @@ static struct run_job *begin_sweep(struct store *s, struct sweep *w, bool may_wr
     struct run_job *j = job_new(s, RUN_SWEEP);
     take_table(j, t, 0, w->last);
     j->sweep = w;
+    j->others_horizon_s = INT64_MIN;
     j->is_urgent |= w->ticket != 0 || t->lists_count;
     j->is_scattered = is_scattered(s, t, l);
     run_place_copy(&j->place, &w->place);
@@ -304,8 +317,8 @@ struct run_job *store_run_job_begin(struct store *s, struct now now, bool may_wr
         s->runs.retired = (struct run_files){0};
         return j;
     }
-    add_due(s);
-    runs_judge_backlog(s, now.mono, 0);
+    add_due(s, now);
+    runs_judge_backlog(s, now.mono);
     may_write = may_write && !store_is_busy(s);
     size_t count = s->runs.sweeps_count + 1, before = s->runs.turn;
     for (size_t i = 1; i <= count && j == NULL; i++) {
@@ -314,13 +327,23 @@ struct run_job *store_run_job_begin(struct store *s, struct now now, bool may_wr
                : begin_compaction(s, may_write, waits);
         s->runs.turn = j ? at : before;
     }
-    s->runs.throttle.is_on &= j || *waits;
+    s->runs.throttle.is_on &= j || *waits || s->runs.throttle.waits_to_sweep;
     return j;
 }
 
 bool run_job_writes_level(const struct run_job *j)
 {
     return j->kind == RUN_REPLACE || j->kind == RUN_SWEEP;
+}
+
+const struct table *run_job_swept_table(const struct run_job *j)
+{
+    return j->kind == RUN_SWEEP ? j->table : NULL;
+}
+
+void run_job_set_others_horizon(struct run_job *j, int64_t horizon_s)
+{
+    j->others_horizon_s = horizon_s;
 }
 
 bool run_job_is_urgent(const struct run_job *j)
@@ -340,6 +363,8 @@ static void end_sweep(struct store *s, struct run_job *j, err_t err)
     s->runs.totals.sweep_written_bytes += j->written_bytes;
     s->corrupt_values += j->corrupt_values;
     mortal_add_all(&s->mortal, &j->mortal);
+    /* Other stores get the turn. It begins again later, behind what is void by now. */
+    w->is_cancelled |= err != OK && w->ticket == 0;
     if (err != OK)
         return;
     run_place_copy(&w->place, &j->place);
@@ -381,7 +406,7 @@ void store_run_job_end(struct store *s, struct run_job *j, err_t err, struct now
         store_runs_retire(s, j->files.items[i]);
     s->runs.throttle.has_failed = err != OK;
     remove_finished(s);
-    runs_judge_backlog(s, now.mono, j->slices.bytes);
+    runs_judge_backlog(s, now.mono);
     free(j->files.items);
     run_slices_free(&j->slices);
     run_list_free(&j->list);

@@ -184,19 +184,18 @@ static struct token end_of_damage(struct run_slices *s, const struct run *r, str
     return (struct token){(int64_t)((uint64_t)after.value + good)};
 }
 
-struct token_span run_slices_pass_damage(struct run_slices *s, const struct run_place *place,
+struct run_damage run_slices_find_damage(struct run_slices *s, const struct run_place *place,
                                          struct token to)
 {
-    struct token_span lost = {place->done, place->done};
+    struct run_damage d = {.lost = {place->done, place->done}};
     s->careful_rows = 0;
-    /* If each input can be read alone, what they have cannot be merged: all are passed over. */
-    for (int takes_all = 0; lost.to.value == lost.after.value; takes_all++)
-        for (struct run *r = s->list->runs; r < s->list->runs + s->list->count; r++) {
-            if (!is_input(s, r) || (!takes_all && is_readable(s, r, place, to)))
-                continue;
-            struct token end = end_of_damage(s, r, place->done, to);
-            token_set_include(&r->void_tokens, place->done, end);
-            lost.to = end.value > lost.to.value ? end : lost.to;
+    /* If each input can be read alone, what they have cannot be merged: all count as damaged. */
+    for (int takes_all = 0; d.lost.to.value == d.lost.after.value; takes_all++)
+        for (size_t i = 0; i < s->list->count; i++) {
+            const struct run *r = &s->list->runs[i];
+            bool is_damaged = is_input(s, r) && (takes_all || !is_readable(s, r, place, to));
+            d.ends[i] = is_damaged ? end_of_damage(s, r, place->done, to) : place->done;
+            d.lost.to = d.ends[i].value > d.lost.to.value ? d.ends[i] : d.lost.to;
         }
-    return lost;
+    return d;
 }

@@ -48,9 +48,17 @@ void run_slices_free(struct run_slices *s);
 err_t run_slices_next(struct run_slices *s, struct run_place *place, struct token to) MUST_USE;
 /* Frees the slice in hand. */
 void run_slices_drop(struct run_slices *s);
-/* After ERR_CORRUPT: makes each damaged input void from *place on, up to where it can be read again
- * or up to `to`. Returns all tokens at which rows may have been lost so. */
-struct token_span run_slices_pass_damage(struct run_slices *s, const struct run_place *place,
+
+/* What cannot be read from a place on. */
+struct run_damage {
+    /* All tokens at which rows may be lost. */
+    struct token_span lost;
+    /* For each run of the list, the token behind which it can be read again; lost.after if it is
+     * not damaged there. */
+    struct token ends[RUNS_MAX];
+};
+/* After ERR_CORRUPT: finds the damage from *place on, up to `to` at most. */
+struct run_damage run_slices_find_damage(struct run_slices *s, const struct run_place *place,
                                          struct token to);
 
 #endif

@@ -75,30 +75,83 @@ static err_t replace(struct run_job *j)
 
 /* --- Sweep ------------------------------------------------------------------------------------ */
 
-/* The lost tokens become a hole of the table, which repair closes. */
-static void pass_damage(struct run_job *j, struct level_table *t, struct token to)
+/* Removes the level's rows in a span, as far as the work allows. span->to is set to the last token
+ * up to which all are gone. */
+static err_t empty_span(struct table_merge *m, uint64_t work_max, struct token_span *span)
 {
-    struct token_span lost = run_slices_pass_damage(&j->slices, &j->place, to);
-    uint64_t from = (uint64_t)lost.after.value ^ (uint64_t)1 << 63;
-    uint64_t end = (uint64_t)lost.to.value ^ (uint64_t)1 << 63;
-    token_set_include(&j->slices.list->lost, lost.after, lost.to);
-    map_state_count_loss(&t->blocks, from, end, 1);
-    t->blocks.damages++;
-    j->corrupt_values++;
+    struct merge_rules rules = m->rules;
+    struct merge_position position = {0};
+    struct level_partition p;
+    struct buf pk = {0};
+    uint64_t work = 0;
+    bool is_gone = true;
+    rules.horizon_s = INT64_MAX;
+    rules.drops_all = true;
+    err_t err = level_partition_seek(&m->w.view, (struct token){span->after.value + 1}, &p);
+    while (err == OK && p.token.value <= span->to.value) {
+        pk.n = 0;
+        buf_put_bytes(&pk, p.pk);
+        p = (struct level_partition){.token = p.token, .pk = buf_bytes(&pk)};
+        position.phase = MERGE_BEGIN;
+        is_gone = merge_has_room(&m->w, work, work_max);
+        if (is_gone)
+            err = purge_partition(&m->w, &rules, &p, &position, work_max, &work, &is_gone);
+        if (!is_gone)
+            span->to.value = p.token.value - 1;
+        else if (err == OK)
+            err = level_partition_after(&m->w.view, p.token, buf_bytes(&pk), &p);
+    }
+    buf_free(&pk);
+    buf_free(&position.ck);
+    return err == ERR_NOT_FOUND ? OK : err;
 }
 
-/* *has_slice is false at the end of the sweep's tokens. */
-static err_t read_slice(struct run_job *j, struct level_table *t, bool *has_slice)
+/* The lost tokens become a hole of the table, which repair closes. If they may have had tombstones
+ * that the other replicas have purged, repair would spread the rows that these covered. Then the
+ * level and the older runs give these tokens up, too. */
+static err_t pass_damage(struct run_job *j, struct table_merge *m, uint64_t work_max,
+                         struct token to)
+{
+    struct run_list *l = j->slices.list;
+    struct run_damage d = run_slices_find_damage(&j->slices, &j->place, to);
+    struct token_span passed = d.lost;
+    size_t emptied = 0;
+    for (size_t i = 0; i < l->count; i++) {
+        const struct run *r = &l->runs[i];
+        int64_t since_s = r->since_s == RUN_BARS_PURGE ? r->made_s : r->since_s;
+        if (d.ends[i].value != d.lost.after.value && since_s <= j->others_horizon_s)
+            emptied = i + 1;
+    }
+    if (emptied)
+        TRY(empty_span(m, work_max, &passed));
+    for (size_t i = 0; i < l->count; i++) {
+        bool reaches_end = i < emptied || d.ends[i].value > passed.to.value;
+        token_set_include(&l->runs[i].void_tokens, passed.after,
+                          reaches_end ? passed.to : d.ends[i]);
+    }
+    token_set_include(&l->lost, d.lost.after, d.lost.to);
+    map_state_count_loss(&m->w.table->blocks, (uint64_t)d.lost.after.value ^ (uint64_t)1 << 63,
+                         (uint64_t)d.lost.to.value ^ (uint64_t)1 << 63, 1);
+    m->w.table->blocks.damages++;
+    j->corrupt_values += passed.to.value == d.lost.to.value;
+    return OK;
+}
+
+/* Reads the next slice, unless the sweep is at the end of its tokens or meets damage. Damage gets a
+ * transaction of its own. */
+static err_t read_slice(struct run_job *j, struct table_merge *m, uint64_t work, uint64_t work_max)
 {
     struct token_span span;
-    while ((*has_slice = token_set_next(&j->sweep->tokens, j->place.done, &span))) {
-        j->place.done = span.after;
-        err_t err = run_slices_next(&j->slices, &j->place, span.to);
-        if (err != ERR_CORRUPT)
-            return err;
-        pass_damage(j, t, span.to);
+    if (!token_set_next(&j->sweep->tokens, j->place.done, &span)) {
+        /* If the store does not learn that all is void now, the sweep begins anew. */
+        j->place.done = TOKEN_MIN;
+        return OK;
     }
-    return OK;
+    j->place.done = span.after;
+    err_t err = run_slices_next(&j->slices, &j->place, span.to);
+    if (err != ERR_CORRUPT)
+        return err;
+    return work ? OK : pass_damage(j, m, work_max, span.to);
 }
 
 /* *swept: all tokens up to this one are in the level. */
@@ -106,7 +159,7 @@ static err_t sweep_slices(struct run_job *j, struct table_merge *m, uint64_t wor
                           struct token *swept)
 {
     struct merge_watch watch = {.corrupt = &j->corrupt_values, .asks_ahead = !j->is_scattered};
-    bool goes_on = j->slices.memtable == NULL, has_slice = true, is_written;
+    bool goes_on = j->slices.memtable == NULL, is_written;
     uint64_t work = 0, pages;
     entry_map_keep_together(&m->w.view.map);
     if (j->is_scattered)
@@ -114,12 +167,9 @@ static err_t sweep_slices(struct run_job *j, struct table_merge *m, uint64_t wor
     do {
         pages = kv_write_pages(m->w.view.map.txn);
         if (j->slices.memtable == NULL)
-            TRY(read_slice(j, m->w.table, &has_slice));
-        if (!has_slice) {
-            /* If the store does not learn that all is void now, the sweep begins anew. */
-            j->place.done = TOKEN_MIN;
+            TRY(read_slice(j, m, work, work_max));
+        if (j->slices.memtable == NULL)
             return OK;
-        }
         TRY(merge_partitions(&m->w, &m->rules, &j->slices.walk, &watch, WORK_TIMES * work_max,
                              &work, &is_written));
         if (!is_written)

@@ -25,8 +25,9 @@ struct run_policy {
     uint32_t slice_rows;
     /* A table is swept when its oldest run has this age. */
     int64_t age_max_s;
-    /* How many stores are sweeping a table on their own account. Atomic. */
+    /* The stores take turns to sweep on their own account: see run_backlog.c. Both are atomic. */
     uint32_t sweeping;
+    uint64_t bid;
 };
 /* Returns the thresholds of a server whose shards each have so much memory. */
 struct run_policy run_policy_default(size_t shard_bytes_min);
@@ -57,6 +58,11 @@ bool store_has_run_work(const struct store *s);
 struct run_job *store_run_job_begin(struct store *s, struct now now, bool may_write, bool *waits);
 /* True if the job has that turn: store_is_busy(). */
 bool run_job_writes_level(const struct run_job *j);
+/* Returns the table if the job is a sweep, else NULL. */
+const struct table *run_job_swept_table(const struct run_job *j);
+/* Tells a sweep, before its first step, that all rows have other replicas, and that these may have
+ * purged tombstones of up to that second. It matters only if a run is damaged. */
+void run_job_set_others_horizon(struct run_job *j, int64_t horizon_s);
 /* True if somebody waits for the job, or runs are made faster than they are merged. */
 bool run_job_is_urgent(const struct run_job *j);
 /* Returns how many bytes of rows it has read from runs. */
@@ -76,17 +82,6 @@ bool store_runs_are_paused(const struct store *s, const struct table *t);
  * due, unless their tables are paused. */
 void store_runs_stop(struct store *s);
 
-struct run_stats {
-    uint64_t runs, bytes, filter_bytes;
-    /* Compactions and sweeps that are due or under way. */
-    uint64_t pending;
-    /* 1 if so much waits to be merged that writes will soon be slowed down; and 1 if they are. */
-    uint64_t is_behind, is_throttled;
-    /* Of the whole store only, since the start. flushed_bytes is what memtables held; the others
-     * were written to files. */
-    uint64_t flushed_bytes, flush_written_bytes, compaction_written_bytes, sweep_written_bytes;
-    uint64_t compactions, sweeps;
-};
 /* t NULL: of all tables. */
 struct run_stats store_run_stats(const struct store *s, const struct table *t);
 

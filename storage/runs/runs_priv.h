@@ -76,9 +76,13 @@ struct store_runs {
         /* In thousandths of the backlog from which on writes are slowed down. */
         uint64_t backlog;
         bool is_on, has_failed;
+        /* True if a sweep is due, and waits for its turn among the stores. */
+        bool waits_to_sweep;
         int64_t credit_bytes;
-        /* How fast jobs have read runs lately. */
+        /* How fast the store has been written lately, at most. */
         uint64_t bytes_per_s;
+        /* totals.flushed_bytes at the time `measured`. */
+        uint64_t flushed_bytes;
         struct mono_us measured, credited;
     } throttle;
     /* Only the counters since the start are used. */
@@ -155,18 +159,28 @@ err_t runs_are_overtaken(struct catalogue *tables, struct kv_txn *txn, const str
 
 /* Returns the last flush that a sweep of all tokens of the table is merging, or 0. */
 uint64_t runs_being_swept(const struct store *s, const struct table *t);
-enum sweep_need { SWEEP_NOT_DUE, SWEEP_DUE, SWEEP_PRESSING };
+enum sweep_need {
+    SWEEP_NOT_DUE,
+    SWEEP_DUE,
+    /* It does not wait for a repair or a copy of the file. */
+    SWEEP_OVERDUE,
+    /* Nor does it wait for other stores. */
+    SWEEP_AT_ONCE
+};
 enum sweep_need runs_sweep_need(const struct store *s, const struct table *t,
                                 const struct run_list *l, int64_t now_s);
+/* For a table whose sweep is due. True if it is this store's turn: it is to begin the sweep. */
+bool runs_bid_for_sweep(struct store *s, const struct table *t, const struct run_list *l,
+                        struct now now);
 /* Returns how many runs from *first on are to be compacted, or 0. */
 size_t runs_to_compact(const struct store *s, const struct table *t, const struct run_list *l,
                        size_t *first);
-/* Judges anew whether writes are slowed down. merged_bytes: what the last job has read. */
-void runs_judge_backlog(struct store *s, struct mono_us now, uint64_t merged_bytes);
+/* Judges anew whether writes are slowed down. */
+void runs_judge_backlog(struct store *s, struct mono_us now);
 /* While the throttle is on: adds the credit for the time that has passed. */
 void runs_give_credit(struct store *s, struct mono_us now);
-/* True if writes will soon be slowed down, or are. */
-bool runs_are_behind(const struct store *s);
+/* True if the backlog of this store, or of one that waits for its turn, has begun to grow. */
+bool runs_must_hurry(const struct store *s);
 
 /* --- run_jobs.c, run_steps.c --- */
 
@@ -191,6 +205,8 @@ struct run_job {
     struct run_place place;
     /* True if the rows are spread over nearly all blocks of the level. */
     bool is_scattered;
+    /* See run_job_set_others_horizon(). */
+    int64_t others_horizon_s;
     struct mortal mortal;
     uint64_t changed_blocks, corrupt_values;
 };

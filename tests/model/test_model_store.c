@@ -610,7 +610,7 @@ static void run(uint64_t seed)
     while (w.run_job)
         run_job_some(&w);
     node_sweep(&w.node);
-    assert_int_equal(store_run_stats(w.node.store, NULL).runs, 0);
+    assert_int_equal(store_run_stats(w.node.store, NULL).count, 0);
     for (int i = 0; has_runs(&w) && i < 20; i++)
         check_read(&w);
     count_run_work(&w);

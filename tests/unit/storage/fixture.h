@@ -58,8 +58,8 @@ struct node {
     struct store *store;
     size_t memtable_bytes_max, map_bytes, vectors_bytes_max;
     struct reserve *reserve;
-    /* See node_allow_runs(). */
-    struct run_policy runs;
+    /* See node_allow_runs(). shared_runs takes the place of its own, unless it is NULL. */
+    struct run_policy runs, *shared_runs;
     struct logged *log; /* what is durable in the log */
     size_t log_count;
     struct now now;
@@ -119,7 +119,9 @@ UNUSED static void node_open(struct node *n)
                               .memtable_bytes_max = n->memtable_bytes_max,
                               .copied_bytes = 1000,
                               .reserve = n->reserve,
-                              .runs = n->runs.fan_in ? &n->runs : NULL,
+                              .runs = n->shared_runs   ? n->shared_runs
+                                      : n->runs.fan_in ? &n->runs
+                                                       : NULL,
                               .vectors_bytes_max = n->vectors_bytes_max,
                               .piece_bytes = n->form.piece_bytes,
                               .hash_seed = 42};

@@ -1,0 +1,161 @@
+/* The order of compactions and sweeps, pausing them, and the throttle. */
+#include "tests/unit/storage/runs_fixture.h"
+
+#include "storage/runs/run_list.h"
+
+static struct run_policy usual(void)
+{
+    struct run_policy p = RUNS_ALWAYS;
+    p.fan_in = 8;
+    return p;
+}
+
+/* Eight small runs become one, and about eight of these a larger one. */
+static void test_tiers(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(usual());
+    for (size_t i = 0; i < 73; i++) {
+        put_run(b, 4 * i, 4 * i + 4, 2);
+        run_all_jobs(b);
+        assert_true(runs_of(b).count < 16);
+    }
+    assert_in_range(runs_of(b).compactions, 8 + 1, 9 + 1);
+    assert_rows(b, 0, 4 * 73, 2);
+    bench_free(b);
+}
+
+/* Returns how many writes are taken in a second. */
+static size_t writes_taken(struct bench *b)
+{
+    struct buf ops = {0};
+    uint8_t value[1000] = {0};
+    size_t taken = 0;
+    op_simple_row(&ops, table_of(b), bytes_str("c"), 1, bytes_of(value, sizeof value));
+    for (int ms = 0; ms < 1000; ms += 10) {
+        b->node.now.mono.us += 10000;
+        store_tell_time(b->node.store, b->node.now);
+        for (int i = 0; i < 20; i++)
+            taken += node_write(&b->node, table_of(b), bytes_str("p"), &ops) == OK;
+    }
+    buf_free(&ops);
+    return taken;
+}
+
+/* The jobs get no turn, as if they were slow. */
+static void look_for_jobs(struct bench *b)
+{
+    bool waits;
+    struct run_job *j = store_run_job_begin(b->node.store, b->node.now, false, &waits);
+    struct fail f = {.arena = &b->node.arena};
+    for (bool done = j == NULL; !done;)
+        check_ok(run_job_step(j, 0, &done, &f), &f, "job");
+    if (j)
+        store_run_job_end(b->node.store, j, OK, b->node.now);
+}
+
+static void test_writes_slow_down_after_the_warning(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(usual());
+    size_t warned_at = 0, before = 2000, steps = 0;
+    for (size_t count = 1; count < RUNS_MAX - 2; count++) {
+        size_t taken = writes_taken(b);
+        assert_true(taken > 100 && taken <= before + 1);
+        assert_true(taken == 2000 || (warned_at && runs_of(b).is_throttled));
+        steps += taken < before;
+        before = taken;
+        node_flush(&b->node);
+        look_for_jobs(b);
+        assert_int_equal(runs_of(b).count, count);
+        warned_at = warned_at == 0 && runs_of(b).is_behind ? count : warned_at;
+    }
+    assert_in_range(warned_at, 20, 30);
+    assert_true(before < 250 && steps >= 5);
+    run_all_jobs(b);
+    assert_int_equal(writes_taken(b), 2000);
+    bench_free(b);
+}
+
+/* Waiting would not help, so writes go on, at last into the level. */
+static void test_paused(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(usual());
+    store_runs_pause(b->node.store, table_of(b), true);
+    for (size_t i = 0; i < RUNS_MAX + 2; i++) {
+        put_run(b, i, i + 1, 2);
+        assert_false(node_run_job(&b->node));
+    }
+    assert_int_equal(runs_of(b).count, RUNS_MAX);
+    assert_true(runs_of(b).is_behind && runs_of(b).pending);
+    assert_int_equal(writes_taken(b), 2000);
+    assert_rows(b, 0, RUNS_MAX + 2, 2);
+    node_sweep(&b->node); /* which somebody waits for */
+    assert_int_equal(runs_of(b).count, 0);
+    bench_free(b);
+}
+
+static void test_stop(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(usual());
+    struct run_task task;
+    size_t at = 0;
+    for (int i = 0; i < 8; i++)
+        put_run(b, 0, KEYS, 2 + i);
+    assert_true(node_run_job(&b->node) && node_run_job(&b->node));
+    assert_true(store_next_run_task(b->node.store, &at, &task));
+    assert_true(!task.is_sweep && task.done_bytes > 0 && task.done_bytes < task.total_bytes);
+    assert_int_equal(run_files(b), 9);
+    store_runs_pause(b->node.store, NULL, true);
+    store_runs_stop(b->node.store);
+    run_all_jobs(b);
+    assert_int_equal(run_files(b), 8);
+    store_runs_pause(b->node.store, NULL, false);
+    run_all_jobs(b);
+    assert_int_equal(run_files(b), 1);
+    assert_rows(b, 0, KEYS, 9);
+    bench_free(b);
+}
+
+/* Three stores share a policy. The one with the greatest backlog is next, whoever asks first. */
+static void test_one_store_sweeps_at_a_time(void **state)
+{
+    (void)state;
+    struct run_policy p = RUNS_ALWAYS;
+    p.dense_permille = 300;
+    struct bench *b[3];
+    for (size_t i = 0; i < 3; i++) {
+        b[i] = bench_new(p);
+        b[i]->node.shared_runs = &p;
+        restart(b[i]);
+        put_run(b[i], 0, 10, 2);
+        put_run(b[i], 0, 100 + 20 * i, 3);
+    }
+    assert_true(node_run_job(&b[0]->node));
+    assert_false(node_run_job(&b[1]->node) || node_run_job(&b[2]->node));
+    run_all_jobs(b[0]);
+    assert_false(node_run_job(&b[1]->node));
+    pass_s(b[1], 3); /* the highest bidder has not come back */
+    assert_true(node_run_job(&b[1]->node));
+    assert_false(node_run_job(&b[2]->node));
+    store_runs_pause(b[1]->node.store, NULL, true);
+    assert_false(node_run_job(&b[1]->node));
+    assert_true(node_run_job(&b[2]->node));
+    for (size_t i = 0; i < 3; i++)
+        bench_free(b[i]);
+    assert_int_equal(p.sweeping, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_tiers),
+        cmocka_unit_test(test_writes_slow_down_after_the_warning),
+        cmocka_unit_test(test_paused),
+        cmocka_unit_test(test_stop),
+        cmocka_unit_test(test_one_store_sweeps_at_a_time),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,210 @@
+/* Damaged and missing runs. A read gives the right row or fails, and a sweep loses only what cannot
+ * be read, and leaves a hole there. */
+#include "tests/unit/storage/runs_fixture.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+enum { PAGE_BYTES = 4096 };
+
+static off_t size_of(const char *path)
+{
+    struct stat st;
+    assert_int_equal(stat(path, &st), 0);
+    return st.st_size;
+}
+
+static void flip(const char *path, off_t at, size_t bytes)
+{
+    int fd = open(path, O_RDWR);
+    uint8_t byte;
+    for (off_t end = at + (off_t)bytes; at < end && pread(fd, &byte, 1, at) == 1; at++) {
+        byte ^= 0x55;
+        assert_int_equal(pwrite(fd, &byte, 1, at), 1);
+    }
+    close(fd);
+}
+
+/* Returns how many keys cannot be read. All others have timestamp 2. */
+static size_t count_unreadable(struct bench *b)
+{
+    size_t count = 0;
+    for (size_t key = 0; key < KEYS; key++) {
+        int64_t ts = row_at(b, key);
+        if (ts != 2 && ts != UNREADABLE)
+            fail_msg("key %zu has %lld", key, (long long)ts);
+        count += ts == UNREADABLE;
+    }
+    return count;
+}
+
+/* Returns how many keys the sweep has lost. */
+static size_t sweep_damaged(struct bench *b)
+{
+    (void)count_unreadable(b);
+    node_sweep(&b->node);
+    restart(b);
+    size_t lost = count_unreadable(b);
+    assert_int_equal(run_files(b), 0);
+    assert_true(lost == 0 || store_has_holes(b->node.store, table_of(b)));
+    return lost;
+}
+
+static void test_each_part_of_a_file(void **state)
+{
+    (void)state;
+    size_t partly_lost = 0, harmless = 0, cases = 0;
+    struct prng r;
+    prng_init(&r, 1);
+    for (off_t at = 0, size = 1; at < size; cases++) {
+        struct bench *b = bench_new(RUNS_ALWAYS);
+        put_run(b, 0, KEYS, 2);
+        node_close(&b->node);
+        const char *path = run_path(b, "1-1.mdb");
+        size = size_of(path);
+        flip(path, at, cases % 2 ? 1 : 512);
+        node_open(&b->node);
+        size_t lost = sweep_damaged(b);
+        partly_lost += lost > 0 && lost < KEYS / 4;
+        harmless += lost == 0;
+        bench_free(b);
+        /* The checksums, the filter and the footer are behind the last whole page. */
+        at += 1 + (off_t)prng_below(&r, at < size / PAGE_BYTES * PAGE_BYTES ? PAGE_BYTES / 2 : 60);
+    }
+    assert_true(partly_lost > cases / 3 && harmless > 0);
+}
+
+static void test_missing_short_and_foreign_files(void **state)
+{
+    (void)state;
+    for (int how = 0; how < 3; how++) {
+        struct bench *b = bench_new(RUNS_ALWAYS);
+        char path[1024];
+        put_run(b, 0, KEYS, 1);
+        put_run(b, 0, KEYS, 2);
+        node_close(&b->node);
+        snprintf(path, sizeof path, "%s", run_path(b, "2-2.mdb"));
+        assert_int_equal(how == 1 ? truncate(path, size_of(path) / 2) : unlink(path), 0);
+        assert_true(how != 2 || link(run_path(b, "1-1.mdb"), path) == 0);
+        node_open(&b->node);
+        assert_int_equal(count_unreadable(b), KEYS);
+        run_all_jobs(b); /* nobody has to ask for the sweep */
+        assert_int_equal(runs_of(b).count, 0);
+        assert_int_equal(sweep_damaged(b), KEYS);
+
+        put_run(b, 0, KEYS, 2); /* as repair does */
+        check_ok(store_close_holes(b->node.store, table_of(b)), NULL, "close");
+        assert_int_equal(count_unreadable(b), 0);
+        bench_free(b);
+    }
+}
+
+/* A compaction that left the damaged rows out would let the level's older ones show. */
+static void test_a_compaction_meets_damage(void **state)
+{
+    (void)state;
+    struct run_policy p = RUNS_ALWAYS;
+    p.fan_in = 2;
+    struct bench *b = bench_new(p);
+    struct fail f = {.arena = &b->node.arena};
+    size_t failures = 0;
+    bool waits;
+    put_run(b, 0, KEYS, 2);
+    put_run(b, 0, KEYS, 1);
+    node_close(&b->node);
+    flip(run_path(b, "1-1.mdb"), size_of(run_path(b, "1-1.mdb")) / 2, PAGE_BYTES);
+    node_open(&b->node);
+    for (struct run_job *j; (j = store_run_job_begin(b->node.store, b->node.now, true, &waits));) {
+        err_t err = OK;
+        for (bool done = false; err == OK && !done;)
+            err = run_job_step(j, 0, &done, &f);
+        failures += err != OK;
+        assert_true(failures <= 1);
+        store_run_job_end(b->node.store, j, err, b->node.now);
+    }
+    assert_int_equal(runs_of(b).count + runs_of(b).compactions, 0);
+    assert_in_range(count_unreadable(b), 1, KEYS / 4);
+    bench_free(b);
+}
+
+/* The lost run had tombstones. If the other replicas may have purged them, this one must not keep
+ * the rows that they covered, in the level or in an older run. */
+static void test_lost_tombstones(void **state)
+{
+    (void)state;
+    for (int may_be_purged = 0; may_be_purged < 2; may_be_purged++) {
+        struct bench *b = bench_new(RUNS_ALWAYS);
+        struct fail f = {.arena = &b->node.arena};
+        int64_t horizon_s = wall_s(b->node.now.wall) - (may_be_purged ? 0 : GRACE_S);
+        bool waits;
+        for (uint8_t i = 0; i < 200; i++) /* more than one step removes */
+            put_simple(&b->node, table_of(b), bytes_str(b->keys[9]),
+                       bytes_of((uint8_t[]){'x', i}, 2), 1, bytes_str("v"));
+        node_flush(&b->node);
+        node_sweep(&b->node);
+        put_run(b, 0, 100, 2);
+        delete_rows(b, 0, 200, 3);
+        node_flush(&b->node);
+        put_run(b, 250, KEYS, 4);
+        node_close(&b->node);
+        assert_int_equal(unlink(run_path(b, "3-3.mdb")), 0);
+        node_open(&b->node);
+        for (struct run_job *j;
+             (j = store_run_job_begin(b->node.store, b->node.now, true, &waits));) {
+            if (run_job_swept_table(j))
+                run_job_set_others_horizon(j, horizon_s);
+            for (bool done = false; !done;)
+                check_ok(run_job_step(j, 0, &done, &f), &f, "job");
+            store_run_job_end(b->node.store, j, OK, b->node.now);
+            assert_rows(b, 0, KEYS, UNREADABLE);
+        }
+        check_ok(store_close_holes(b->node.store, table_of(b)), NULL, "close");
+        assert_rows(b, 0, 100, may_be_purged ? NO_ROW : 2);
+        assert_rows(b, 100, 250, may_be_purged ? NO_ROW : 1);
+        assert_rows(b, 250, KEYS, 4);
+        bench_free(b);
+    }
+}
+
+/* The runs may have rows that the level had deleted. */
+static void test_runs_are_set_aside_with_the_level(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(RUNS_ALWAYS);
+    struct fail f = {.arena = &b->node.arena};
+    char path[1024];
+    put_run(b, 0, KEYS, 2);
+    node_close(&b->node);
+    check_ok(kv_set_aside(b->node.directory, wall_s(b->node.now.wall), &f), &f, "set aside");
+    assert_int_equal(run_files(b), 0);
+    snprintf(path, sizeof path, "%s/runs.damaged-1/1-1.mdb", b->node.directory);
+    assert_int_equal(access(path, F_OK), 0);
+    bench_free(b);
+}
+
+/* A directory cannot be made where a file is. */
+static void test_a_run_that_cannot_be_written(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(RUNS_ALWAYS);
+    char path[1024];
+    snprintf(path, sizeof path, "%s/" KV_RUNS_DIRECTORY, b->node.directory);
+    close(open(path, O_CREAT | O_WRONLY, 0600));
+    put_run(b, 0, KEYS, 2);
+    assert_int_equal(runs_of(b).count, 0);
+    assert_rows(b, 0, KEYS, 2);
+    bench_free(b);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_each_part_of_a_file),
+        cmocka_unit_test(test_missing_short_and_foreign_files),
+        cmocka_unit_test(test_a_compaction_meets_damage),
+        cmocka_unit_test(test_lost_tombstones),
+        cmocka_unit_test(test_runs_are_set_aside_with_the_level),
+        cmocka_unit_test(test_a_run_that_cannot_be_written),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
