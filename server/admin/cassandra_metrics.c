@@ -130,7 +130,7 @@ static void put_node(const struct telling *t)
          "Stored values that failed their checksum.", x->store.corrupt_values},
         {"cassandra_storage_hints_total", "counter", "Hints written.", x->hints_stored},
         {"cassandra_storage_load_bytes", "gauge", "Space used in the data files.",
-         x->store.level_bytes},
+         store_stats_load(&x->store)},
         {"cassandra_client_native_connections", "gauge", "Client connections.", x->sessions},
         {"cassandra_client_authentication_failures_total", "counter", "Logins that were refused.",
          x->logins_refused},
@@ -140,7 +140,7 @@ static void put_node(const struct telling *t)
         PUT(t, rows[i].value, NULL);
     }
     prometheus_family_named(t->p, "cassandra_thread_pool_blocked_tasks", "gauge",
-                            "Writes that are waiting for a flush; compactions are never pending.");
+                            "Writes that are waiting for a flush. Compactions are never blocked.");
     PUT(t, x->writes_held, "pool", "MemtableFlushWriter");
     PUT(t, 0, "pool", "CompactionExecutor");
     prometheus_family_named(t->p, "cassandra_endpoint_active", "gauge", "1 if that node is up.");
@@ -174,7 +174,9 @@ static void put_requests(const struct telling *t)
 static void put_tables(const struct telling *t)
 {
     static const char *const families[][2] = {
-        {"cassandra_table_estimated_pending_compactions", "Compactions are never pending."},
+        {"cassandra_table_estimated_pending_compactions",
+         "Compactions and sweeps of sorted runs that are due."},
+        {"cassandra_table_live_sstables", "Sorted runs of the table."},
         {"cassandra_table_live_disk_space_bytes",
          "Space that the table's rows use in the data files."},
         {"cassandra_table_tombstones_scanned", "Tombstones scanned by a read."},
@@ -183,11 +185,12 @@ static void put_tables(const struct telling *t)
         prometheus_family_named(t->p, families[f][0], "untyped", families[f][1]);
         for (uint32_t i = 0; i < t->s->tables_count; i++) {
             const struct snapshot_table *x = &t->s->tables[i];
-            const double values[] = {0, (double)x->disk_bytes, tombstones_met(&x->store)};
+            const double values[] = {(double)x->store.runs.pending, (double)x->store.runs.count,
+                                     (double)x->disk_bytes, tombstones_met(&x->store)};
             char keyspace[256], table[256];
             snprintf(keyspace, sizeof keyspace, "%.*s", BYTES_FMT(x->keyspace));
             snprintf(table, sizeof table, "%.*s", BYTES_FMT(x->name));
-            PUT(t, values[f], "keyspace", keyspace, "table", table, f == 2 ? "quantile" : NULL,
+            PUT(t, values[f], "keyspace", keyspace, "table", table, f == 3 ? "quantile" : NULL,
                 "0.99");
         }
     }
@@ -234,15 +237,15 @@ static void put_stats(const struct telling *t)
         {"metrics:commitlog:pendingtasks:value", (double)x->writes_waiting},
         {"metrics:connection:totaltimeouts:count", unanswered(t->s)},
         {"metrics:storage:exceptions:count", (double)x->store.corrupt_values},
-        {"metrics:storage:load:count", (double)x->store.level_bytes},
+        {"metrics:storage:load:count", (double)store_stats_load(&x->store)},
         {"metrics:storage:totalhints:count", (double)x->hints_stored},
         {"metrics:table:tombstonescannedhistogram:99thpercentile", tombstones},
         {POOL "memtableflushwriter:currentlyblockedtasks:count", (double)x->writes_held},
         {POOL "antientropystage:pendingtasks:value", (double)x->schedule.overdue},
+        {"metrics:compaction:pendingtasks:value", (double)x->store.runs.pending},
         /* What there is not. Cassandra tells NaN of a cache that is off. */
         {POOL "antientropystage:currentlyblockedtasks:count", 0},
         {POOL "compactionexecutor:currentlyblockedtasks:count", 0},
-        {"metrics:compaction:pendingtasks:value", 0},
         {"metrics:clientrequest:viewwrite:viewwritelatency:99thpercentile", 0},
         {"metrics:cache:keycache:hitrate:value", (double)NAN},
     };

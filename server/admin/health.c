@@ -522,6 +522,19 @@ static void judge_audit(struct judge *j)
              "yourself. They are kept regardless of max_log_size");
 }
 
+static void judge_compaction(struct judge *j)
+{
+    const struct run_stats *x = &j->s->shards.store.runs;
+    if (x->is_behind)
+        note(j, HEALTH_WARN, ITEM_compaction_behind,
+             json_sprintf("compaction is behind in %llu shards, and %llu of them slow writes down; "
+                          "there are %llu sorted runs (%llu MiB)",
+                          (unsigned long long)x->is_behind, (unsigned long long)x->is_throttled,
+                          (unsigned long long)x->count, (unsigned long long)(x->bytes >> 20)),
+             "Check nodetool statusautocompaction and getcompactionthroughput. If compaction is "
+             "neither paused nor limited, reduce the writes, or add nodes or faster disks");
+}
+
 static void judge_damage(struct judge *j)
 {
     uint64_t n = j->s->shards.store.corrupt_values;
@@ -646,6 +659,7 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
     judge_certificates(&j);
     judge_logins(&j);
     judge_repair(&j);
+    judge_compaction(&j);
     judge_damage(&j);
     judge_rebuild(&j);
     judge_start(&j);

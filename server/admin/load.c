@@ -48,7 +48,7 @@ static void told(struct admin_request *r)
     struct admin_process process = {0};
     if (o->process)
         o->process(o->ctx, &process);
-    uint64_t stored = (uint64_t)admin_sum(r, "level_bytes"),
+    uint64_t stored = (uint64_t)(admin_sum(r, "level_bytes") + admin_sum(r, "runs_bytes")),
              in_memory = (uint64_t)(admin_sum(r, "memtable_bytes") + admin_sum(r, "frozen_bytes"));
     control_tell_room(r->admin->control, stored, process.disk_free_bytes);
     if (process.disk_bytes)

@@ -198,6 +198,22 @@ static void put_threads(struct prometheus *p, const struct snapshot *s)
     }
 }
 
+static void put_runs(struct prometheus *p, const struct run_stats *x)
+{
+    put_one(p, METRIC_helenus_runs, (double)x->count);
+    put_one(p, METRIC_helenus_runs_bytes, (double)x->bytes);
+    put_one(p, METRIC_helenus_pending_compactions, (double)x->pending);
+    prometheus_family(p, METRIC_helenus_compactions_total);
+    prometheus_put(p, (double)x->compactions, "kind", "compaction", NULL);
+    prometheus_put(p, (double)x->sweeps, "kind", "sweep", NULL);
+    put_one(p, METRIC_helenus_shards_throttled, (double)x->is_throttled);
+    put_one(p, METRIC_helenus_flushed_bytes_total, (double)x->flushed_bytes);
+    prometheus_family(p, METRIC_helenus_storage_written_bytes_total);
+    prometheus_put(p, (double)x->flush_written_bytes, "kind", "flush", NULL);
+    prometheus_put(p, (double)x->compaction_written_bytes, "kind", "compaction", NULL);
+    prometheus_put(p, (double)x->sweep_written_bytes, "kind", "sweep", NULL);
+}
+
 static void put_storage(struct prometheus *p, const struct snapshot *s)
 {
     const struct store_stats *x = &s->shards.store;
@@ -206,6 +222,7 @@ static void put_storage(struct prometheus *p, const struct snapshot *s)
     prometheus_put(p, (double)x->frozen_bytes, "state", "flushing", NULL);
     put_one(p, METRIC_helenus_vector_index_bytes, (double)x->vectors_bytes);
     put_one(p, METRIC_helenus_level_bytes, (double)x->level_bytes);
+    put_runs(p, &x->runs);
     put_one(p, METRIC_helenus_commitlog_bytes, (double)s->threads[s->loops_count + 1].log_bytes);
     put_one(p, METRIC_helenus_flushes_total, x->flushes);
     put_one(p, METRIC_helenus_writes_held, (double)s->shards.writes_held);

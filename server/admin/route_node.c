@@ -58,7 +58,7 @@ static void info_answer(struct admin_request *r)
     } numbers[] = {
         {"generation", (uint64_t)gossip_generation(a->control->gossip)},
         {"uptime_s", (uint64_t)(a->now.mono.us - a->started.us) / 1000000},
-        {"load_bytes", x->level_bytes},
+        {"load_bytes", store_stats_load(x)},
         {"memtable_bytes", x->memtable_bytes + x->frozen_bytes},
         {"rss_bytes", s->process.rss_bytes},
         {"memory_bytes", s->process.memory_bytes},

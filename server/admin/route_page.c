@@ -177,7 +177,7 @@ static void overview_answer(struct admin_request *r)
                   json_of(n->product_version), "now_s", (json_int_t)wall_s(a->now.wall), "uptime_s",
                   (json_int_t)((a->now.mono.us - a->started.us) / 1000000), "rss_bytes",
                   (json_int_t)s->process.rss_bytes, "level_bytes",
-                  (json_int_t)s->shards.store.level_bytes, "disk_free_bytes",
+                  (json_int_t)store_stats_load(&s->shards.store), "disk_free_bytes",
                   (json_int_t)s->process.disk_free_bytes, "connections",
                   (json_int_t)s->shards.sessions, "members", members_json(r), "hints",
                   hints_json(a, s), "repair", s->ages, "autorepair", autorepair_json(&s->shards),

@@ -52,7 +52,7 @@ void route_proxyhistograms(struct admin_request *r)
     snapshot_take(r, SNAPSHOT_COUNTERS, proxyhistograms_answer);
 }
 
-/* --- tpstats, compactionstats ----------------------------------------------------------------- */
+/* --- tpstats ---------------------------------------------------------------------------------- */
 
 static void put_pool(json_t *list, const char *name, uint64_t active, uint64_t pending,
                      uint64_t completed, uint64_t refused)
@@ -109,43 +109,4 @@ static void tpstats_answer(struct admin_request *r)
 void route_tpstats(struct admin_request *r)
 {
     snapshot_take(r, SNAPSHOT_COUNTERS, tpstats_answer);
-}
-
-static void compactionstats_answer(struct admin_request *r)
-{
-    if (admin_refuse_failed(r))
-        return;
-    json_t *o = kept(r), *active = json_array();
-    for (uint32_t i = 0; i < r->answers_count; i++) {
-        json_t *v = r->answers[i].result;
-        if (!json_is_object(v))
-            continue;
-        json_object_set_new(v, "shard", json_integer(i));
-        json_array_append(active, v);
-    }
-    json_object_set_new(o, "pending",
-                        json_integer(json_integer_value(json_object_get(o, "pending")) +
-                                     (json_int_t)json_array_size(active)));
-    json_object_set_new(o, "active", active);
-    admin_answer(r, json_incref(o));
-}
-
-static void compactionstats_counted(struct admin_request *r)
-{
-    if (admin_refuse_failed(r))
-        return;
-    const struct admin *a = r->admin;
-    keep(r, json_pack("{s:i,s:I,s:I,s:i,s:I}", "concurrent", 1, "pending",
-                      admin_sum(r, "flushes_active") + admin_sum(r, "purges_active"), "completed",
-                      admin_sum(r, "flushes"), "aborted", 0, "uptime_s",
-                      (json_int_t)((a->now.mono.us - a->started.us) / 1000000)));
-    admin_ask_shards(r, ADMIN_UPKEEP, NULL, compactionstats_answer);
-}
-
-/* {"concurrent": one job after another, "pending": jobs under way or waiting, "completed": flushes,
- * "aborted", "uptime_s", "active": [what was asked for and is under way: {"shard", "kind", "table",
- * "completed", "total", "unit"}, as admin_upkeep() tells]} */
-void route_compactionstats(struct admin_request *r)
-{
-    admin_ask_shards(r, ADMIN_COUNTERS, NULL, compactionstats_counted);
 }

@@ -163,6 +163,10 @@ static json_t *table_json(const struct admin_request *r, size_t table, const str
     put_number(o, "level_rows", f->store.level_rows);
     put_number(o, "packed_bytes", f->store.block_bytes);
     put_number(o, "unpacked_bytes", f->store.entry_bytes);
+    put_number(o, "runs", f->store.runs.count);
+    put_number(o, "run_bytes_max", f->store.runs.bytes_max);
+    put_number(o, "filter_bytes", f->store.runs.filter_bytes);
+    put_number(o, "pending_compactions", f->store.runs.pending);
     put_number(o, "purged", f->store.atoms_purged);
     put_number(o, "conflicts", f->store.conflicts);
     put_number(o, "flushes", f->flushes);
@@ -186,9 +190,8 @@ static json_t *table_json(const struct admin_request *r, size_t table, const str
 /* Table i of those that were asked for; NULL: it was dropped meanwhile. */
 static const struct table *table_asked(const struct admin_request *r, const json_t *names, size_t i)
 {
-    const char *name = json_string_value(json_array_get(names, i)), *dot = strchr(name, '.');
-    return schema_table(r->admin->control->view->schema, bytes_of(name, (size_t)(dot - name)),
-                        bytes_str(dot + 1));
+    return admin_find_table(r->admin->control->view->schema,
+                            json_string_value(json_array_get(names, i)));
 }
 
 static void tablestats_answer(struct admin_request *r)

@@ -23,7 +23,7 @@ struct snapshot_table {
 
 struct snapshot {
     struct shard_metrics shards;
-    struct thread_metrics *threads; /* loops, control, log, jobs */
+    struct thread_metrics *threads; /* loops, control, log, jobs, merges */
     uint32_t threads_count, loops_count;
     struct snapshot_table *tables; /* of users, by keyspace and name; NULL: not asked for */
     uint32_t tables_count;

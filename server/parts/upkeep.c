@@ -198,27 +198,44 @@ static json_t *progress_of_walk(const struct shard *s, struct arena *a)
                     "ranges");
 }
 
-/* What is under way: {"kind": "Purge", "Repack", "Compaction", "Snapshot", "Verify", "Scrub" or
- * "Restore", "table": "keyspace.table" or "", "completed", "total": 0 when unknown, "unit"};
- * nothing: null */
-static void admin_upkeep(const struct upkeep *u, struct message_admin *m)
+/* Returns NULL if nothing is under way. */
+static json_t *progress_of_own(const struct upkeep *u, struct arena *a)
 {
     const json_t *args = u->asks.head && !u->is_unasked ? ask_of(u)->args : NULL;
     const json_t *entry = json_array_get(json_object_get(args, "tables"), u->next);
     size_t bytes, total;
     if (u->copy.job) {
         copy_job_progress(u->copy.job, &bytes, &total);
-        m->result = progress(entry ? "Snapshot" : "Compaction", json_string_value(entry), bytes,
-                             total, "bytes");
-    } else if (u->check_out) {
+        return progress(entry ? "Snapshot" : "Compaction", json_string_value(entry), bytes, total,
+                        "bytes");
+    }
+    if (u->check_out) {
         uint64_t leaf = u->check.after.value == INT64_MIN ? 0 : tree_leaf(u->check.after) + 1;
-        m->result = progress(u->check.only_look ? "Verify" : "Scrub", text(args, "table"), leaf,
-                             TREE_LEAVES, "ranges");
-    } else if (u->restore) {
-        m->result =
-            progress("Restore", text(entry, "table"), store_restore_rows(u->restore), 0, "rows");
-    } else {
-        m->result = progress_of_walk(u->shard, &m->arena);
+        return progress(u->check.only_look ? "Verify" : "Scrub", text(args, "table"), leaf,
+                        TREE_LEAVES, "ranges");
+    }
+    if (u->restore)
+        return progress("Restore", text(entry, "table"), store_restore_rows(u->restore), 0, "rows");
+    return progress_of_walk(u->shard, a);
+}
+
+/* What is under way: [{"kind": "Purge", "Repack", "Compaction", "Sweep", "Snapshot", "Verify",
+ * "Scrub" or "Restore", "table": "keyspace.table" or "", "completed", "total": 0 when unknown,
+ * "unit", "of_runs": true if it merges runs}] */
+static void admin_upkeep(const struct upkeep *u, struct message_admin *m)
+{
+    json_t *one = progress_of_own(u, &m->arena);
+    struct run_task t;
+    m->result = json_array();
+    if (json_is_object(one))
+        json_array_append_new(m->result, one);
+    for (size_t i = 0; store_next_run_task(u->shard->store, &i, &t);) {
+        struct bytes name = arena_printf(&m->arena, "%.*s.%.*s", BYTES_FMT(t.table->keyspace),
+                                         BYTES_FMT(t.table->name));
+        one = progress(t.is_sweep ? "Sweep" : "Compaction", arena_cstr(&m->arena, name),
+                       t.done_bytes, t.total_bytes, "bytes");
+        json_object_set_new(one, "of_runs", json_true());
+        json_array_append_new(m->result, one);
     }
     message_reply(&u->shard->out, &m->head, OK);
 }

@@ -31,21 +31,12 @@ void admin_store(struct shard *s, struct message_admin *m)
 {
     struct store_stats t;
     store_stats(s->store, &t);
-    m->result = json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:I}", "memtable_bytes",
-                          (json_int_t)t.memtable_bytes, "frozen_bytes", (json_int_t)t.frozen_bytes,
-                          "level_bytes", (json_int_t)t.level_bytes, "writes", (json_int_t)t.writes,
-                          "reads", (json_int_t)t.reads, "flushes", (json_int_t)t.flushes,
-                          "corrupt_values", (json_int_t)t.corrupt_values);
-    message_reply(&s->out, &m->head, m->result ? OK : ERR_SERVER);
-}
-
-/* {"flushes": so many ended, "flushes_active", "purges_active"} */
-void admin_counters(struct shard *s, struct message_admin *m)
-{
-    struct store_stats store;
-    store_stats(s->store, &store);
-    m->result = json_pack("{s:I,s:i,s:i}", "flushes", (json_int_t)store.flushes, "flushes_active",
-                          (int)s->flush_out, "purges_active", (int)s->purge_out);
+    m->result =
+        json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:I}", "memtable_bytes",
+                  (json_int_t)t.memtable_bytes, "frozen_bytes", (json_int_t)t.frozen_bytes,
+                  "level_bytes", (json_int_t)t.level_bytes, "runs_bytes", (json_int_t)t.runs.bytes,
+                  "writes", (json_int_t)t.writes, "reads", (json_int_t)t.reads, "flushes",
+                  (json_int_t)t.flushes, "corrupt_values", (json_int_t)t.corrupt_values);
     message_reply(&s->out, &m->head, m->result ? OK : ERR_SERVER);
 }
 

@@ -88,6 +88,23 @@ static void add_room(struct store_room *into, const struct store_room *from)
     into->refused = was.refused + from->refused;
 }
 
+static void add_runs(struct run_stats *into, const struct run_stats *from)
+{
+    into->count += from->count;
+    into->bytes += from->bytes;
+    into->bytes_max = from->bytes_max > into->bytes_max ? from->bytes_max : into->bytes_max;
+    into->filter_bytes += from->filter_bytes;
+    into->pending += from->pending;
+    into->is_behind += from->is_behind;
+    into->is_throttled += from->is_throttled;
+    into->flushed_bytes += from->flushed_bytes;
+    into->flush_written_bytes += from->flush_written_bytes;
+    into->compaction_written_bytes += from->compaction_written_bytes;
+    into->sweep_written_bytes += from->sweep_written_bytes;
+    into->compactions += from->compactions;
+    into->sweeps += from->sweeps;
+}
+
 void shard_metrics_add(struct shard_metrics *into, const struct shard_metrics *from)
 {
     if (from->schedule.units || from->repair.commands) {
@@ -108,6 +125,7 @@ void shard_metrics_add(struct shard_metrics *into, const struct shard_metrics *f
     into->store.flushes += from->store.flushes;
     into->store.disk_full |= from->store.disk_full;
     add_room(&into->store.room, &from->store.room);
+    add_runs(&into->store.runs, &from->store.runs);
     into->hints.hints_delivered += from->hints.hints_delivered;
     into->hints.hints_dropped += from->hints.hints_dropped;
     into->hints.hints_failed += from->hints.hints_failed;
@@ -179,6 +197,7 @@ void table_stats_add(struct store_table_stats *into, const struct store_table_st
     into->level_static_rows += from->level_static_rows;
     into->level_partition_deletions += from->level_partition_deletions;
     into->level_range_tombstones += from->level_range_tombstones;
+    add_runs(&into->runs, &from->runs);
     if (from->rows_max > into->rows_max)
         into->rows_max = from->rows_max;
     if (from->tombstones_max > into->tombstones_max)

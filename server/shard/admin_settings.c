@@ -197,6 +197,8 @@ void admin_settings(struct shard *s, struct message_admin *m)
     take_list(json_object_get(m->args, #name), &s->field, &s->field##_count, s->node->field);
 #include "server/shard/settings.def"
     execute_host_trace(&s->host, s->limits.trace_share);
+    if (json_object_get(m->args, "compaction_throughput_bytes"))
+        shard_runs_limit_changed(s);
     shard_show_settings(s);
     message_reply(&s->out, &m->head, OK);
 }
@@ -208,24 +210,6 @@ void admin_flush(struct shard *s, struct message_admin *m)
 {
     s->flush_now = true;
     shard_flush(s, &m->head);
-}
-
-/* {"tables": ["keyspace.table"], or none for all; "skip_flush"}. Answered when all that was written
- * to them before is in the level. No result. */
-void admin_sweep(struct shard *s, struct message_admin *m)
-{
-    const json_t *names = json_object_get(m->args, "tables");
-    struct uuid *ids = arena_array(&m->arena, struct uuid, json_array_size(names) + 1);
-    struct sweep_ask ask = {.tables = names ? ids : NULL,
-                            .skips_flush = json_is_true(json_object_get(m->args, "skip_flush"))};
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const struct table *t =
-            admin_find_table(s->host.schema, json_string_value(json_array_get(names, i)));
-        if (t)
-            ids[ask.tables_count++] = t->id;
-    }
-    s->flush_now |= !ask.skips_flush;
-    shard_sweep(s, &m->head, &ask);
 }
 
 static void put_client(void *ctx, const struct session_info *i)

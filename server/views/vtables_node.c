@@ -211,34 +211,34 @@ static void make_lost_writes(struct maker *mk, const struct table *t, const stru
 
 /* --- sstable_tasks ---------------------------------------------------------------------------- */
 
-/* What shards do with their files: one thing at a time each, so its number makes the task's id. */
+static void put_task(struct maker *mk, const struct table *t, const json_t *one, size_t number)
+{
+    struct made_row r = row_new(t, &mk->arena);
+    const char *table = json_string_value(json_object_get(one, "table")), *dot = strchr(table, '.');
+    json_int_t done = json_integer_value(json_object_get(one, "completed")),
+               total = json_integer_value(json_object_get(one, "total"));
+    uint8_t *id = arena_alloc(r.a, 16);
+    uuid_of_ticks((int64_t)number, 0x8000010000000000, id);
+    set(&r, "keyspace_name", dot ? bytes_of(table, (size_t)(dot - table)) : bytes_str("*"));
+    set(&r, "table_name", bytes_str(dot ? dot + 1 : "*"));
+    set(&r, "task_id", bytes_of(id, 16));
+    set(&r, "completion_ratio", value_of_double(r.a, total ? (double)done / (double)total : 1));
+    set_str(&r, "kind", json_string_value(json_object_get(one, "kind")));
+    set(&r, "progress", value_of_i64(r.a, done));
+    set(&r, "total", value_of_i64(r.a, total));
+    set_str(&r, "unit", json_string_value(json_object_get(one, "unit")));
+    vtables_put_row(mk, t, r.values);
+}
+
+/* What shards do with their files. A task's id is made of its shard and its place there. */
 static void make_tasks(struct maker *mk, const struct table *t, const struct view *v,
                        const json_t *answers)
 {
-    json_t *one;
-    size_t i;
+    json_t *tasks, *one;
+    size_t shard, k;
     (void)v;
-    json_array_foreach((json_t *)answers, i, one)
-    {
-        if (!json_is_object(one))
-            continue;
-        struct made_row r = row_new(t, &mk->arena);
-        const char *table = json_string_value(json_object_get(one, "table")),
-                   *dot = strchr(table, '.');
-        json_int_t done = json_integer_value(json_object_get(one, "completed")),
-                   total = json_integer_value(json_object_get(one, "total"));
-        uint8_t *id = arena_alloc(r.a, 16);
-        uuid_of_ticks((int64_t)i, 0x8000010000000000, id);
-        set(&r, "keyspace_name", dot ? bytes_of(table, (size_t)(dot - table)) : bytes_str("*"));
-        set(&r, "table_name", bytes_str(dot ? dot + 1 : "*"));
-        set(&r, "task_id", bytes_of(id, 16));
-        set(&r, "completion_ratio", value_of_double(r.a, total ? (double)done / (double)total : 1));
-        set_str(&r, "kind", json_string_value(json_object_get(one, "kind")));
-        set(&r, "progress", value_of_i64(r.a, done));
-        set(&r, "total", value_of_i64(r.a, total));
-        set_str(&r, "unit", json_string_value(json_object_get(one, "unit")));
-        vtables_put_row(mk, t, r.values);
-    }
+    json_array_foreach((json_t *)answers, shard, tasks) json_array_foreach(tasks, k, one)
+        put_task(mk, t, one, k << 16 | shard);
 }
 
 /* --- snapshots -------------------------------------------------------------------------------- */

@@ -20,10 +20,11 @@ from clusters import eventually
 
 SEED = int(os.environ.get('HELENUS_SEED', 1))
 WAYS = ['bit'] * 4 + ['older page'] * 3 + ['sector'] * 2 + ['older file', 'truncation', 'removal']
-# Rows and bytes of a value: blocks under several leaves, large rows, a block within its leaf.
-TABLES = {'blocks': (1300, 1500), 'large': (8, 20000), 'small': (6, 20)}
+# Rows and bytes of a value: blocks under several leaves, and enough for sorted runs; large rows; a
+# block within its leaf.
+TABLES = {'blocks': (1900, 1500), 'large': (8, 20000), 'small': (6, 20)}
 SETTINGS = ('shards=2', 'disk_reserve=0MiB', 'commitlog_segment_size=1MiB', 'dynamic_snitch=false',
-            'commitlog_total_space=32MiB')
+            'commitlog_total_space=32MiB', 'sorted_runs_from_size=0MiB')
 STARTS_MAX = 3
 
 
@@ -82,9 +83,16 @@ def packed(keys):
     return struct.pack('>i', len(keys)) + b''.join(struct.pack('>ii', 4, k) for k in keys)
 
 
+def copy_unless_gone(source, target):
+    """A running node removes the runs that it has merged."""
+    with contextlib.suppress(FileNotFoundError):
+        shutil.copy2(source, target)
+
+
 def copy(source, target):
     shutil.rmtree(target, ignore_errors=True)
-    shutil.copytree(source, target, ignore=shutil.ignore_patterns('*.sock'))
+    shutil.copytree(source, target, ignore=shutil.ignore_patterns('*.sock'),
+                    copy_function=copy_unless_gone)
 
 
 def places_in(directory):
@@ -93,11 +101,13 @@ def places_in(directory):
     found = collections.defaultdict(list)
     for path in sorted(p for p in directory.rglob('*') if p.is_file()):
         top, data = path.relative_to(directory).parts[0], path.read_bytes()
-        if '.damaged' in path.name or path.name == 'internode.key' or not data:
+        if '.damaged' in str(path) or path.name == 'internode.key' or not data:
             continue
         if path.name == 'data.mdb':
             for kind, parts in shard_file.pages(data).items():
                 found[f'{top}: {kind}' if top == 'shards' else top] += [(path, *p) for p in parts]
+        elif path.parent.name == 'runs':
+            found['runs'].append((path, 0, len(data)))
         elif path.name.startswith('commitlog-0'):
             found['commit log'].append((path, 0, len(data.rstrip(b'\0'))))
         else:

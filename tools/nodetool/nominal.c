@@ -41,13 +41,6 @@ int command_getcolumnindexsize(struct nodetool *n)
         n, "Current value for column_index_size: ", "column_index_size_in_kb", "-1", " KiB\n");
 }
 
-int command_getcompactionthroughput(struct nodetool *n)
-{
-    return nodetool_show_option(
-        n, "Current compaction throughput: ", "compaction_throughput_mb_per_sec", "0",
-        nodetool_has(n, "-d") ? ".0 MiB/s\n" : " MB/s\n");
-}
-
 /* Unless it is given, Cassandra has two on a machine with one disk. */
 int command_getconcurrentcompactors(struct nodetool *n)
 {
@@ -156,43 +149,15 @@ int command_getauthcacheconfig(struct nodetool *n)
 /* --- Compaction of tables --------------------------------------------------------------------- */
 
 /* GET compactionoptions: {"keyspace.table": {name: text}} */
-static json_t *compaction_options(struct nodetool *n)
-{
-    return nodetool_ask(n, NODETOOL_GET, "compactionoptions", nodetool_tables(n));
-}
-
 int command_getcompactionthreshold(struct nodetool *n)
 {
-    json_t *a = compaction_options(n);
+    json_t *a = nodetool_ask(n, NODETOOL_GET, "compactionoptions", nodetool_tables(n));
     if (a == NULL)
         return n->status;
     const json_t *o = json_object_iter_value(json_object_iter(a));
     const char *least = json_text(o, "min_threshold"), *most = json_text(o, "max_threshold");
     buf_printf(n->out, "Current compaction thresholds for %s/%s: \n min = %s,  max = %s\n",
                nodetool_word(n, 0), nodetool_word(n, 1), *least ? least : "4", *most ? most : "32");
-    json_decref(a);
-    return EXIT_FINE;
-}
-
-int command_statusautocompaction(struct nodetool *n)
-{
-    json_t *a = compaction_options(n), *v;
-    const char *name;
-    struct table t = table_new(n->arena, 3);
-    if (a == NULL)
-        return n->status;
-    table_row(&t, "Keyspace", "Table", "Status", NULL);
-    json_object_foreach(a, name, v)
-    {
-        size_t dot = strcspn(name, ".");
-        table_cell(&t, "%.*s", (int)dot, name);
-        table_cell(&t, "%s", name + dot + (name[dot] != 0));
-        table_cell(&t, "running");
-    }
-    if (nodetool_has(n, "-a"))
-        table_print(&t, " ", n->out);
-    else
-        buf_put_str(n->out, "running\n");
     json_decref(a);
     return EXIT_FINE;
 }

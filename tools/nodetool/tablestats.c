@@ -1,6 +1,5 @@
-/* tablestats: what each table holds and how it is used, in Cassandra's lines. There are no
- * SSTables, bloom filters and their kin here: those lines are 0, as in Cassandra for a table that
- * has none. */
+/* tablestats: what each table holds and how it is used, in Cassandra's lines. Those about SSTables
+ * describe the table's sorted runs. Lines for which there is nothing here are 0. */
 #include "tools/nodetool/commands.h"
 
 #include <limits.h>
@@ -29,9 +28,9 @@ struct line {
     bool quoted;
 };
 static const struct line lines[] = {
-    {"SSTable count", "sstable_count", LINE_ZERO, NULL, false},
+    {"SSTable count", "sstable_count", LINE_COUNT, "runs", false},
     {"Old SSTable count", "old_sstable_count", LINE_ZERO, NULL, false},
-    {"Max SSTable size", "max_sstable_size", LINE_ZERO_BYTES_B, NULL, false},
+    {"Max SSTable size", "max_sstable_size", LINE_BYTES_B, "run_bytes_max", false},
     {"Space used (live)", "space_used_live", LINE_BYTES, "space_bytes", true},
     {"Space used (total)", "space_used_total", LINE_BYTES, "space_bytes", true},
     {"Space used by snapshots (total)", "space_used_by_snapshots_total", LINE_BYTES,
@@ -57,7 +56,7 @@ static const struct line lines[] = {
     {"Bytes pending repair", "bytes_pending_repair", LINE_ZERO_BYTES_B, NULL, false},
     {"Bloom filter false positives", "bloom_filter_false_positives", LINE_ZERO, NULL, false},
     {"Bloom filter false ratio", "bloom_filter_false_ratio", LINE_RATIO, NULL, true},
-    {"Bloom filter space used", "bloom_filter_space_used", LINE_ZERO, NULL, true},
+    {"Bloom filter space used", "bloom_filter_space_used", LINE_BYTES, "filter_bytes", true},
     {"Bloom filter off heap memory used", "bloom_filter_off_heap_memory_used", LINE_ZERO, NULL,
      true},
     {"Index summary off heap memory used", "index_summary_off_heap_memory_used", LINE_ZERO, NULL,

@@ -178,10 +178,8 @@ static void test_missing(void **state)
          "nodetool: disableoldprotocolversions: protocol versions 3 to 5 are always enabled\n", 1},
         {"invalidatekeycache", "",
          "nodetool: invalidatekeycache: there is no such cache: nothing to invalidate\n", 0},
-        {"setcompactionthroughput 64", "",
-         "nodetool: setcompactionthroughput: there is no SSTable compaction; auto_compact_after "
-         "controls the compaction of data files\n",
-         0},
+        {"setconcurrentcompactors 4", "",
+         "nodetool: setconcurrentcompactors: one thread runs all compactions\n", 0},
         {"getsnapshotthrottle", "Snapshot throttle is disabled\n",
          "nodetool: getsnapshotthrottle: snapshots have no rate limit\n", 0},
         {"compactionhistory", "Compaction History: \nThere is no compaction history\n", "", 0},

@@ -1,0 +1,271 @@
+"""Sorted runs on real nodes: what operators see and control, and the features that must find the
+rows in runs. A table gets runs here as soon as it has more than 1 MiB in a shard."""
+
+import random
+import re
+
+import pytest
+
+import cqlwire
+from clusters import eventually
+from test_admin import ask, metrics, total
+from test_erasure import files_with, wait_until_purgeable
+from test_nodetool import nodetool as at
+from test_snapshots import nodetool
+
+pytestmark = pytest.mark.timeout(300)
+KEYS, VALUE_BYTES, FEW = 2400, 1200, 8
+SETTINGS = ('shards=2', 'sorted_runs_from_size=0MiB', 'auto_repair.enabled=false')
+
+
+class Table:
+    """ks.t, and what it should contain."""
+
+    def __init__(self, wire, factor=1, options=''):
+        self.rng, self.rows = random.Random(1), {}
+        wire.query("CREATE KEYSPACE ks WITH replication = "
+                   f"{{'class': 'SimpleStrategy', 'replication_factor': {factor}}}")
+        wire.query(f'CREATE TABLE ks.t (k int PRIMARY KEY, n int, v blob) {options}')
+
+    def put(self, wire, keys, cl='ONE', mark=b''):
+        insert = wire.prepare('INSERT INTO ks.t (k, n, v) VALUES (?, ?, ?)')
+        rows = {k: mark + self.rng.randbytes(VALUE_BYTES) for k in keys}
+        statements = [(insert, [k.to_bytes(4), v[-4:], v]) for k, v in rows.items()]
+        for start in range(0, len(statements), 30):
+            wire.batch(statements[start:start + 30], kind=1, cl=cl)
+        self.rows.update(rows)
+        return list(rows)
+
+    def change(self, wire, cl='ONE'):
+        """Too few rows for a flush into the data file, but some in each shard."""
+        keys = self.rng.sample(sorted(self.rows), 3 * FEW)
+        for k in keys[:FEW]:
+            wire.query(f'DELETE FROM ks.t WHERE k = {k}', cl=cl)
+            del self.rows[k]
+        return self.put(wire, keys[FEW:], cl)
+
+    def check(self, wire):
+        got = {int.from_bytes(k): v for k, v in wire.query('SELECT k, v FROM ks.t').rows}
+        assert [k for k in {*got, *self.rows} if got.get(k) != self.rows.get(k)] == []
+
+
+def metric(node, name, **labels):
+    return total(metrics(node.host, node.admin_port), name, **labels)
+
+
+def filled(make_node, *more, options=''):
+    words = [w for s in (*SETTINGS, *more) for w in ('--' + s.replace('_', '-')).split('=')]
+    node = make_node(*words).start()
+    wire = node.connect()
+    table = Table(wire, options=options)
+    table.put(wire, range(KEYS))
+    nodetool(node, 'flush')
+    return node, wire, table
+
+
+def add_runs(node, wire, table, flushes):
+    for _ in range(flushes):
+        table.change(wire)
+        nodetool(node, 'flush')
+
+
+def run_files(node):
+    return list(node.directory.glob('shards/*/runs/*.mdb'))
+
+
+def test_a_node_whose_data_fits_in_memory_has_no_runs(make_node):
+    node = make_node('--shards', '2').start()
+    wire = node.connect()
+    table = Table(wire)
+    table.put(wire, range(KEYS))
+    add_runs(node, wire, table, 3)
+    assert not list(node.directory.glob('shards/*/runs'))
+
+
+def test_operators_see_and_control_compaction(make_node):
+    node, wire, table = filled(make_node, 'autocompaction_on_startup_enabled=false')
+    assert nodetool(node, 'statusautocompaction') == 'not running\n'
+    nodetool(node, 'enableautocompaction')
+    nodetool(node, 'disableautocompaction', 'ks', 't')
+    assert nodetool(node, 'statusautocompaction') == 'partially running\n'
+    assert re.search('ks +t +not running', nodetool(node, 'statusautocompaction', '-a', 'ks'))
+
+    add_runs(node, wire, table, 9)
+    assert metric(node, 'helenus_runs') == len(run_files(node)) == 18
+    assert metric(node, 'helenus_runs_bytes') == sum(f.stat().st_size for f in run_files(node))
+    assert metric(node, 'helenus_pending_compactions') == 2
+    stats = nodetool(node, 'tablestats', 'ks.t')
+    assert 'SSTable count: 18\n' in stats and re.search('Bloom filter space used: [1-9]', stats)
+    stats = nodetool(node, 'compactionstats')
+    assert re.search(r'pending tasks +2 .*sorted runs +18 .*write amplification +[1-9]', stats, re.S)
+
+    def findings():
+        return ask(node, '/health')[1].decode()
+
+    assert 'compaction is behind' not in findings()
+    add_runs(node, wire, table, 18)
+    eventually(lambda: 'compaction is behind in 2 shards, and 0 of them slow' in findings())
+    table.check(wire)
+
+    nodetool(node, 'enableautocompaction', 'ks')
+    eventually(lambda: metric(node, 'helenus_pending_compactions') == 0)
+    eventually(lambda: len(run_files(node)) < 16)
+    assert metric(node, 'helenus_compactions_total') > 0
+    eventually(lambda: 'compaction is behind' not in findings())
+    table.check(wire)
+
+
+def test_a_limited_compaction_is_listed_and_stopped(make_node):
+    node, wire, table = filled(make_node, 'compaction_throughput=1KiB/s')
+    nodetool(node, 'disableautocompaction')
+    add_runs(node, wire, table, 8)
+    nodetool(node, 'enableautocompaction')
+    listed = r'shard-\d +Compaction +ks +t +\d+ +\d+ +bytes'
+    eventually(lambda: re.search(listed, nodetool(node, 'compactionstats')))
+    assert wire.query("SELECT kind FROM system_views.sstable_tasks").rows[0][0] == b'Compaction'
+    nodetool(node, 'disableautocompaction')
+    nodetool(node, 'stop', 'COMPACTION')
+    nodetool(node, 'setcompactionthroughput', '0')
+    assert nodetool(node, 'getcompactionthroughput') == 'Current compaction throughput: 0 MB/s\n'
+    eventually(lambda: not re.search(listed, nodetool(node, 'compactionstats')))
+    eventually(lambda: len(run_files(node)) == 16)
+    nodetool(node, 'enableautocompaction')
+    eventually(lambda: len(run_files(node)) == 2)
+    table.check(wire)
+
+
+def test_kills_during_compactions_and_sweeps(make_node):
+    node, wire, table = filled(make_node)
+    for flushes in range(3, 9):
+        add_runs(node, wire, table, flushes)
+        table.change(wire)
+        node.kill()
+        wire = node.start().connect()
+        table.check(wire)
+    eventually(lambda: metric(node, 'helenus_runs') == len(run_files(node)))
+
+
+@pytest.mark.parametrize('how', ['snapshot', 'skip-flush', 'truncate', 'drop', 'backup'])
+def test_copies_have_the_rows_of_runs(make_node, tmp_path, how):
+    node, wire, table = filled(make_node)
+    add_runs(node, wire, table, 2)
+    assert metric(node, 'helenus_runs') == 4
+    if how == 'backup':
+        nodetool(node, 'backup', str(tmp_path / 'backup'), 'ks')
+    elif how in ('snapshot', 'skip-flush'):
+        nodetool(node, 'snapshot', *['--skip-flush'] * (how == 'skip-flush'), '-t', 'tag', 'ks')
+    wire.query('DROP TABLE ks.t' if how == 'drop' else 'TRUNCATE ks.t')
+    nodetool(node, 'flush')
+    node.terminate()
+    wire = node.start().connect()
+    if how == 'backup':
+        nodetool(node, 'restorebackup', str(tmp_path / 'backup'))
+    else:
+        kept = re.search(r'^(truncated|dropped)\S+', nodetool(node, 'listsnapshots'), re.M)[0]
+        nodetool(node, 'restoresnapshot', '-t', kept if how in ('truncate', 'drop') else 'tag', 'ks')
+    table.check(wire)
+    nodetool(node, 'clearsnapshot', '--all')
+    nodetool(node, 'garbagecollect')
+    eventually(lambda: not run_files(node))
+
+
+def test_a_new_index_finds_the_rows_of_runs(make_node):
+    node, wire, table = filled(make_node)
+    nodetool(node, 'disableautocompaction')
+    keys = table.change(wire)
+    nodetool(node, 'flush')
+    wire.query('CREATE INDEX ON ks.t (n)')
+    for _ in range(2):
+        for k in keys:
+            n = int.from_bytes(table.rows[k][-4:], signed=True)
+            assert wire.query(f'SELECT k FROM ks.t WHERE n = {n}').rows[0][0] == k.to_bytes(4)
+        nodetool(node, 'enableautocompaction')
+        eventually(lambda: not run_files(node))
+
+
+def test_compact_erases_what_runs_had(make_node):
+    node, wire, table = filled(make_node, options="WITH compression = {'enabled': false} AND "
+                                                  "gc_grace_seconds = 0")
+    keys = table.put(wire, range(FEW), mark=b'ERASED')
+    nodetool(node, 'flush')
+    assert any('runs' in path for path in files_with(node.directory, 'ERASED'))
+    for k in keys:
+        wire.query(f'DELETE FROM ks.t WHERE k = {k}')
+        del table.rows[k]
+    wait_until_purgeable()
+    nodetool(node, 'compact')
+    assert files_with(node.directory, 'ERASED') == []
+    table.check(wire)
+
+
+def test_a_lone_node_loses_a_run(make_node):
+    node, wire, table = filled(make_node)
+    add_runs(node, wire, table, 1)
+    node.terminate()
+    run_files(node)[0].unlink()
+    wire = node.start().connect()
+    with pytest.raises(cqlwire.CqlError):
+        table.check(wire)
+    eventually(lambda: 'damaged_values' in ask(node, '/health')[1].decode())
+    nodetool(node, 'scrub', '--skip-corrupted', 'ks')
+    assert KEYS - FEW <= len(wire.query('SELECT k FROM ks.t').rows) <= KEYS
+
+
+def two_nodes(make_cluster, options=''):
+    cluster = make_cluster({'dc1': 2}, *SETTINGS, 'hinted_handoff_enabled=false')
+    wire = cluster.wire(cluster.nodes[0])
+    table = Table(wire, 2, options)
+    cluster.agree()
+    table.put(wire, range(KEYS), 'ALL')
+    for node in cluster.nodes:
+        at(node, 'flush')
+    return cluster, table, *cluster.nodes
+
+
+def check_alone(cluster, table, node):
+    others = [n for n in cluster.nodes if n != node]
+    cluster.stop(*others)
+    eventually(lambda: table.check(cluster.wire(node)) is None)
+
+
+def test_repair_and_bootstrap_send_the_rows_of_runs(make_cluster):
+    cluster, table, a, b = two_nodes(make_cluster)
+    cluster.stop(b)
+    table.change(cluster.wire(a))
+    at(a, 'flush')
+    assert total(metrics(a, 7199), 'helenus_runs') == 2
+    cluster.start(b)
+    cluster.sees(a, 'ks.t')
+    at(b, 'repair', 'ks')
+    check_alone(cluster, table, b)
+
+    cluster.start(a)
+    cluster.sees(a, 'ks.t')
+    table.change(cluster.wire(a), 'ALL')
+    for node in a, b:
+        at(node, 'flush')
+        assert total(metrics(node, 7199), 'helenus_runs') > 0
+    cluster.add('dc1:1')
+    cluster.moved()
+    at(a, 'decommission', '--force')
+    cluster.expected_dead.add(a)
+    check_alone(cluster, table, cluster.nodes[-1])
+
+
+def test_a_lost_run_brings_no_deleted_row_back(make_cluster):
+    """The other replica has purged the tombstones that only the lost run had here."""
+    cluster, table, a, b = two_nodes(
+        make_cluster, "WITH gc_grace_seconds = 0 AND tombstone_gc = {'mode': 'immediate'}")
+    table.change(cluster.wire(a), 'ALL')
+    at(b, 'flush')
+    wait_until_purgeable()
+    at(a, 'garbagecollect')
+    cluster.stop(b)
+    lost = list(cluster.directory.glob(f'{b}/data/shards/*/runs/*.mdb'))
+    assert len(lost) == 2
+    for path in lost:
+        path.unlink()
+    cluster.start(b)
+    eventually(lambda: cluster.wire(a).query('SELECT count(*) FROM ks.t', cl='ALL'), 120)
+    table.check(cluster.wire(a))
+    check_alone(cluster, table, b)
