@@ -2,9 +2,9 @@
  *
  * The sources give their rows in step, by clustering key. Of a row only what some source has is
  * looked at, so a partition of any size is read in the memory of one row. Tombstones of every
- * source act on the rows of all. What the level or a run stores is canonical: its own tombstones need not be
- * asked about its own rows, and are only looked up where another source has a part of the partition
- * too, or where the caller wants the tombstones themselves. */
+ * source act on the rows of all. What the level or a run stores is canonical: its own tombstones
+ * need not be asked about its own rows, and are only looked up where another source has a part of
+ * the partition too, or where the caller wants the tombstones themselves. */
 #include "cql/data/bucket.h"
 #include "cql/data/plain.h"
 #include "storage/read_ranges.h"

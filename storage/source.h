@@ -1,12 +1,14 @@
-/* One place that a read merges: a memtable, a run, or the level. The read (read.c) need not know which.
+/* One place that a read merges: a memtable, a run, or the level. The read (read.c) need not know
+ * which.
  *
  * A source is led to a partition, by its key or in the order of partition_compare(), and then gives
  * what it has of it: deletion, static row, range tombstones, and the rows of a slice one by one.
  * A partition's key is valid until the source is led to another one, a row until it has given two
  * more or begins another slice, and all else until the next call.
  *
- * The level, like a run, applied its own tombstones to its rows when these were stored; a memtable did not. So
- * whoever reads from a memtable applies the tombstones of all sources to the rows of all sources.
+ * The level, like a run, applied its own tombstones to its rows when these were stored; a memtable
+ * did not. So whoever reads from a memtable applies the tombstones of all sources to the rows of
+ * all sources.
  *
  * Included by the files of a read only. The thread is the store's. */
 #ifndef STORAGE_SOURCE_H

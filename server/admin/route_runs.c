@@ -50,9 +50,9 @@ static void compactionstats_counted(struct admin_request *r)
     admin_ask_shards(r, ADMIN_UPKEEP, NULL, compactionstats_answer);
 }
 
-/* {"concurrent": 1, "pending": jobs that are due or under way, "completed": flushes, compactions and
- * sweeps, "aborted", "uptime_s", "runs", "runs_bytes", "flushed_bytes": of mutations that flushes
- * have stored, "written_bytes": to data files and runs for these, "parked_reads", "active":
+/* {"concurrent": 1, "pending": jobs that are due or under way, "completed": flushes, compactions
+ * and sweeps, "aborted", "uptime_s", "runs", "runs_bytes", "flushed_bytes": of mutations that
+ * flushes have stored, "written_bytes": to data files and runs for these, "parked_reads", "active":
  * [{"shard", "kind", "table", "completed", "total", "unit"}, as admin_upkeep() tells]} */
 void route_compactionstats(struct admin_request *r)
 {

@@ -55,7 +55,8 @@ struct spread {
     /* The view by which the write is judged, and whose members its replicas are: the one that it
      * began with, until a replica refuses that. */
     struct view *view;
-    /* One for each of o.mutations, and then those for change log rows that are written separately. */
+    /* One for each of o.mutations, and then those for change log rows that are written
+     * separately. */
     struct part *parts;
     size_t parts_count;
     size_t parts_left;       /* those that have not reached the level */

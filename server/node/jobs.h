@@ -4,8 +4,8 @@
  * A second one of these (ENDPOINT_MERGES) runs the compactions and sweeps of runs, so that flushes
  * do not queue behind their reads.
  *
- * The first one also syncs the commit log where nobody waits for that (SYNC_PERIODIC), so that the log's
- * thread can go on writing.
+ * The first one also syncs the commit log where nobody waits for that (SYNC_PERIODIC), so that the
+ * log's thread can go on writing.
  *
  * Flushes go one after the other, as each frees memory when it is done
  * (storage/memory/memtable_pool.h); what else there is takes turns, a step each, between theirs. A

@@ -1,6 +1,7 @@
 /* The turns of a node's threads. Each thread drives some of the node's machines (boot.h): a loop
  * has every so-manieth shard, control, the commit log, the jobs and the merges of runs have a
- * thread each. Loops and control have a lane to other nodes besides. Threads are numbered in this order.
+ * thread each. Loops and control have a lane to other nodes besides. Threads are numbered in this
+ * order.
  *
  * The driver (server/run with threads, clocks and sockets; the simulator with events) does this
  * again and again:

@@ -502,8 +502,8 @@ static struct mono_us when_again(struct proposer *p, const struct message_cas *c
     return (struct mono_us){now_of(p).us + (us < AGAIN_US_MAX ? us : AGAIN_US_MAX)};
 }
 
-/* The same for who has laid a claim. Younger ones wait for it, and the claim ends after a few trips.
- * If it was refused for its ballot alone, it is its turn now. */
+/* The same for who has laid a claim. Younger ones wait for it, and the claim ends after a few
+ * trips. If it was refused for its ballot alone, it is its turn now. */
 static struct mono_us when_claiming_again(struct proposer *p, const struct batch *b)
 {
     int64_t us = AGAIN_US_MIN + (b->asker.trip_us < AGAIN_US_MAX ? b->asker.trip_us : AGAIN_US_MAX);

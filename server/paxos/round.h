@@ -102,9 +102,9 @@ struct round {
      * proposal was refused looks what has become of that: if nothing, it is at AT_AGAIN with a
      * mine_count of 0, and may be judged anew anywhere. */
     bool yields;
-    /* Its refused PREPARE has laid a claim (claims.h), which lasts only a few trips. The caller sets
-     * it at AT_AGAIN. A read then prepares again in time: at once, or after one look if a voter has
-     * refused it for another one's claim. */
+    /* Its refused PREPARE has laid a claim (claims.h), which lasts only a few trips. The caller
+     * sets it at AT_AGAIN. A read then prepares again in time: at once, or after one look if a
+     * voter has refused it for another one's claim. */
     bool has_claim;
     /* The second that its proposals record at least; and whether that must be decided even where
      * nothing is written. The caller sets them for a read. */

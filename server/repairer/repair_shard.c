@@ -171,7 +171,8 @@ static err_t sums_chunk(struct repair_shard *r, const struct table *t, struct me
     return OK;
 }
 
-/* The sum of a table with runs would lack their rows. It gets a session of its own, which sweeps. */
+/* The sum of a table with runs would lack their rows. It gets a session of its own, which
+ * sweeps. */
 static bool is_small(const struct repair_shard *r, const struct table *t)
 {
     struct store_table_stats x;

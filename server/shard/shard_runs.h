@@ -1,5 +1,5 @@
-/* Schedules a shard's compactions and sweeps (storage/runs/runs.h), and keeps the requests that wait
- * for a sweep. The jobs run on the merge thread, one slice at a time. */
+/* Schedules a shard's compactions and sweeps (storage/runs/runs.h), and keeps the requests that
+ * wait for a sweep. The jobs run on the merge thread, one slice at a time. */
 #ifndef SERVER_SHARD_SHARD_RUNS_H
 #define SERVER_SHARD_SHARD_RUNS_H
 

@@ -1,7 +1,6 @@
-/* Emptying ranges of tokens: all that the level stores in them goes, whatever it is, and runs become
- * void there. So a node
- * forgets what it is no replica of any more, as rows of which it missed the deletion would come
- * back with it.
+/* Emptying ranges of tokens: all that the level stores in them goes, whatever it is, and runs
+ * become void there. So a node forgets what it is no replica of any more, as rows of which it
+ * missed the deletion would come back with it.
  *
  * It is a walk in steps, which takes turns with flushes and purges. What comes into the memtable
  * while a step runs stays: no flush begins before its end. */

@@ -127,7 +127,8 @@ err_t kv_examine(const struct kv_options *o, struct fail *fail) MUST_USE;
 /* The subdirectory with the immutable files that belong to an environment. */
 #define KV_RUNS_DIRECTORY "runs"
 /* Moves data.mdb to data.mdb.damaged-<n>, and that subdirectory likewise, and marks the environment
- * as rebuilding, durably: it lacks what others have. now_s, the wall clock, is kept as the mark's time of modification. */
+ * as rebuilding, durably: it lacks what others have. now_s, the wall clock, is kept as the mark's
+ * time of modification. */
 err_t kv_set_aside(const char *directory, int64_t now_s, struct fail *fail) MUST_USE;
 /* Makes the same mark for an environment whose file stays. */
 err_t kv_set_rebuilding(const struct kv_env *e, int64_t now_s) MUST_USE;

@@ -1,10 +1,11 @@
 /* Which sweeps and compactions are due, how far they are behind, and the throttle that slows writes
  * down to their speed.
  *
- * A table's *backlog* is 1000 when its runs hold twice the bytes that make a sweep due, not counting
- * those that are being swept, or when they are four times as many as a compaction takes. From there
- * on the throttle limits writes to a little over the store's recent rate, divided by the square of
- * the backlog's growth. It is off while jobs are paused or fail, since waiting would not help then.
+ * A table's *backlog* is 1000 when its runs hold twice the bytes that make a sweep due, not
+ * counting those that are being swept, or when they are four times as many as a compaction takes.
+ * From there on the throttle limits writes to a little over the store's recent rate, divided by the
+ * square of the backlog's growth. It is off while jobs are paused or fail, since waiting would not
+ * help then.
  *
  * One store of a node sweeps at a time. That evens the load, lets whole files go, and keeps what is
  * read ahead within memory. Stores that wait bid with their backlog, and the highest goes next. */

@@ -46,7 +46,8 @@ err_t run_reader_begin(struct run_reader *r, const struct run *run, uint64_t has
 void run_reader_renew(struct run_reader *r);
 void run_reader_end(struct run_reader *r);
 
-/* Sets *out to false if the run is sure to have nothing of the token. May return ERR_WOULD_BLOCK. */
+/* Sets *out to false if the run is sure to have nothing of the token. May return
+ * ERR_WOULD_BLOCK. */
 err_t run_reader_may_have(const struct run_reader *r, struct token token, bool *out) MUST_USE;
 /* False if the run is void in all that the command reads from pos on, or its clustering keys are
  * outside the command's slices. */

@@ -1,6 +1,6 @@
 /* The runs of one table, as the level's meta slot lists them (storage/FORMAT.md). The lists are
- * part of the catalogue, so they change together with the tables' records and the reader's snapshot.
- */
+ * part of the catalogue, so they change together with the tables' records and the reader's
+ * snapshot. */
 #ifndef STORAGE_RUNS_RUN_LIST_H
 #define STORAGE_RUNS_RUN_LIST_H
 
@@ -31,7 +31,8 @@ struct run {
     /* The numbers of the flushes whose rows it has. They name its file. */
     uint64_t first, last;
     struct kv_identity identity;
-    /* Wall seconds: none of its writes arrived before since_s, and its first flush was at made_s. */
+    /* Wall seconds: none of its writes arrived before since_s, and its first flush was at
+     * made_s. */
     int64_t since_s, made_s;
     uint64_t partitions;
     /* Only the counts and the sizes of its blocks are used. */

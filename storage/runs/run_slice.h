@@ -21,8 +21,8 @@ void run_place_copy(struct run_place *to, const struct run_place *from);
 void run_place_free(struct run_place *p);
 
 struct run_slices {
-    /* Set by the caller, who also initializes the arena; the rest is zero. The inputs are the runs of `list` from flush `first` to
-     * flush `last`. */
+    /* Set by the caller, who also initializes the arena; the rest is zero. The inputs are the runs
+     * of `list` from flush `first` to flush `last`. */
     const struct table *table;
     struct run_list *list;
     uint64_t first, last, hash_seed;

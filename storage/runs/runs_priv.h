@@ -150,8 +150,8 @@ bool run_flush_has(const struct run_flush *f, uint32_t slot);
 err_t run_flush_list(struct run_flush *f, struct kv_txn *txn, struct catalogue *tables) MUST_USE;
 /* Frees it, when the store has taken the flush's catalogue. */
 void run_flush_end(struct run_flush *f, struct store *s, err_t err);
-/* For a transaction that writes rows of the table directly into the level, past its runs. *has_runs:
- * it has some, and so must not purge. */
+/* For a transaction that writes rows of the table directly into the level, past its runs.
+ * *has_runs: it has some, and so must not purge. */
 err_t runs_are_overtaken(struct catalogue *tables, struct kv_txn *txn, const struct table *t,
                          bool *has_runs) MUST_USE;
 

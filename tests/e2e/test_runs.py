@@ -162,7 +162,8 @@ def test_copies_have_the_rows_of_runs(make_node, tmp_path, how):
         nodetool(node, 'restorebackup', str(tmp_path / 'backup'))
     else:
         kept = re.search(r'^(truncated|dropped)\S+', nodetool(node, 'listsnapshots'), re.M)[0]
-        nodetool(node, 'restoresnapshot', '-t', kept if how in ('truncate', 'drop') else 'tag', 'ks')
+        tag = kept if how in ('truncate', 'drop') else 'tag'
+        nodetool(node, 'restoresnapshot', '-t', tag, 'ks')
     table.check(wire)
     nodetool(node, 'clearsnapshot', '--all')
     nodetool(node, 'garbagecollect')

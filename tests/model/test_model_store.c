@@ -1,9 +1,10 @@
 /* The store against a naive model that keeps every mutation and works out each answer from scratch.
  *
  * Random writes of every kind, flushes that stop anywhere, reopens, crashes that lose what was not
- * synced, purges, and in half of the seeds compactions and sweeps of runs; then reads of every shape in chunks of random size. Keys are short, long, longer
- * than LMDB takes, and with equal tokens. Partitions with thousands of range tombstones have a
- * model of their own, and the steps of jobs over them are counted. */
+ * synced, purges, and in half of the seeds compactions and sweeps of runs; then reads of every
+ * shape in chunks of random size. Keys are short, long, longer than LMDB takes, and with equal
+ * tokens. Partitions with thousands of range tombstones have a model of their own, and the steps of
+ * jobs over them are counted. */
 #include "tests/model/random_rows.h"
 
 #include "cql/data/reconcile.h"

@@ -1,32 +1,36 @@
-/* With `runs`: notes what the seed has reached. */
-#include "storage/store_priv.h"
+/* With `runs`: notes which situations a seed has reached. The bugs that are planted in runs are
+ * here too. */
+#include "storage/runs/run_list.h"
+#include "storage/runs/runs.h"
 #include "tests/sim/sim.h"
 
 void __real_store_run_job_end(struct store *s, struct run_job *j, err_t err, struct now now);
 void __wrap_store_run_job_end(struct store *s, struct run_job *j, err_t err, struct now now);
 void __wrap_store_run_job_end(struct store *s, struct run_job *j, err_t err, struct now now)
 {
-    if (err == OK && j->kind == RUN_REPLACE)
-        coverage_reach(SITUATION_RUNS_COMPACTED);
-    if (err == OK && j->kind == RUN_SWEEP)
-        coverage_reach(j->sweep->ticket ? SITUATION_RUNS_AWAITED : SITUATION_RUNS_SWEPT);
+    if (err == OK && run_job_writes_level(j))
+        coverage_reach(run_job_swept_table(j) ? SITUATION_RUNS_SWEPT : SITUATION_RUNS_COMPACTED);
     __real_store_run_job_end(s, j, err, now);
 }
 
-err_t __real_store_runs_for_read(struct store *s, const struct run_list *l,
-                                 const struct read_command *cmd, const struct read_position *pos,
-                                 bool leaves_cold, const struct run_reader **readers,
-                                 size_t *count);
-err_t __wrap_store_runs_for_read(struct store *s, const struct run_list *l,
-                                 const struct read_command *cmd, const struct read_position *pos,
-                                 bool leaves_cold, const struct run_reader **readers,
-                                 size_t *count);
-err_t __wrap_store_runs_for_read(struct store *s, const struct run_list *l,
-                                 const struct read_command *cmd, const struct read_position *pos,
-                                 bool leaves_cold, const struct run_reader **readers, size_t *count)
+/* Planted: repair and streaming do not see the rows in runs. */
+uint64_t __real_store_sweep_ask(struct store *s, const struct table *t,
+                                const struct token_set *tokens);
+uint64_t __wrap_store_sweep_ask(struct store *s, const struct table *t,
+                                const struct token_set *tokens);
+uint64_t __wrap_store_sweep_ask(struct store *s, const struct table *t,
+                                const struct token_set *tokens)
 {
-    err_t err = __real_store_runs_for_read(s, l, cmd, pos, leaves_cold, readers, count);
-    if (err == OK && *count)
-        coverage_reach(SITUATION_RUN_READ);
-    return err;
+    uint64_t ticket = plant_is(PLANT_REPAIR_SKIPS_RUNS) ? 0 : __real_store_sweep_ask(s, t, tokens);
+    if (ticket)
+        coverage_reach(SITUATION_RUNS_AWAITED);
+    return ticket;
+}
+
+/* Planted: a sweep also makes the runs void that were written after it began. */
+bool __real_run_list_void(struct run_list *l, uint64_t last, const struct token_set *tokens);
+bool __wrap_run_list_void(struct run_list *l, uint64_t last, const struct token_set *tokens);
+bool __wrap_run_list_void(struct run_list *l, uint64_t last, const struct token_set *tokens)
+{
+    return __real_run_list_void(l, plant_is(PLANT_SWEEP_VOIDS_NEWER) ? UINT64_MAX : last, tokens);
 }

@@ -1,8 +1,8 @@
 /* Fetches the entries that this node lacks from peers that have them.
  *
  * Replicas refuse the requests of a node that lags, so it must not depend on one peer to catch up.
- * It remembers which peers are ahead and asks one of them. It asks the next one when that one fails,
- * brings too little, or is slow. */
+ * It remembers which peers are ahead and asks one of them. It asks the next one when that one
+ * fails, brings too little, or is slow. */
 #include "server/cluster/metadata/metadata_priv.h"
 
 /* A peer is slow after this part of attempt_us, which leaves a refused write time to succeed. */
