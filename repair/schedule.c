@@ -562,6 +562,20 @@ static void unit_rests(struct schedule *s, struct unit *u)
     unit_free(s, u);
 }
 
+void schedule_went_on(struct schedule *s, struct now now, uint64_t key)
+{
+    struct unit *u = unit_of(s, key);
+    ensure(u != NULL && u->running);
+    u->began_us = now.mono.us;
+}
+
+/* A unit is due after three quarters of its interval at the earliest, so its oldest part is never
+ * fresh then. */
+int64_t schedule_fresh_s(const struct schedule *s, struct now now, uint64_t key)
+{
+    return wall_s(now.wall) - interval_of(s, unit_of(s, key)) / 4;
+}
+
 static struct unit *not_begun(struct schedule *s, struct now now, uint64_t key)
 {
     struct unit *u = unit_of(s, key);

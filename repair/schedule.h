@@ -112,6 +112,10 @@ bool schedule_next(struct schedule *s, struct now now, struct schedule_action *o
  * went wrong, text: why (copied). repaired_s: of OK. */
 void schedule_ended(struct schedule *s, struct now now, uint64_t key, err_t err, int64_t repaired_s,
                     const char *text);
+/* A part of a large unit has been repaired: the time limit begins anew. */
+void schedule_went_on(struct schedule *s, struct now now, uint64_t key);
+/* Returns the second after which a part of the unit counts as just repaired. */
+int64_t schedule_fresh_s(const struct schedule *s, struct now now, uint64_t key);
 /* Instead of schedule_ended(): the session was not begun, as another node has repaired the unit
  * since. */
 void schedule_unneeded(struct schedule *s, struct now now, uint64_t key, int64_t repaired_s);

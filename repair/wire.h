@@ -70,6 +70,15 @@ struct repair_range {
     struct token after, to; /* (after, to], after < to */
 };
 
+/* Returns which part of the ring disjoint ranges are, from 0 to 1. */
+static inline double repair_ranges_share(const struct repair_range *ranges, size_t count)
+{
+    double tokens = 0;
+    for (size_t i = 0; i < count; i++)
+        tokens += (double)((uint64_t)ranges[i].to.value - (uint64_t)ranges[i].after.value);
+    return tokens / 18446744073709551616.0;
+}
+
 struct repair_table {
     struct uuid id;
     uint64_t incarnation;

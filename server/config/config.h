@@ -68,6 +68,7 @@ struct config {
     int64_t reserve_bytes;
     /* Negative: a shard's share of the memory. */
     int64_t runs_from_bytes;
+    size_t repair_session_bytes;
     bool compacts_from_start;
     /* 0: files are compacted only when asked. */
     int64_t auto_compact_us;

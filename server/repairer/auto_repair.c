@@ -394,6 +394,12 @@ static void command_over(void *ctx, const struct repair_command_info *info)
     run_free(x);
 }
 
+static void piece_repaired(void *ctx)
+{
+    const struct run *x = ctx;
+    schedule_went_on(x->a->schedule, now_of(x->a), x->key);
+}
+
 static void refused(struct run *x, err_t err, const struct fail *fail, struct bytes skipped)
 {
     char why[160];
@@ -437,6 +443,10 @@ static void start(struct auto_repair *a, uint64_t key, bool forced)
                                  .automatic = true,
                                  .is_whole = u->is_whole,
                                  .bytes_per_s = schedule_rate(a->schedule),
+                                 .has_own_pace = true,
+                                 .fresh_s =
+                                     forced ? 0 : schedule_fresh_s(a->schedule, now_of(a), key),
+                                 .goes_on = piece_repaired,
                                  .over = command_over,
                                  .ctx = x};
     struct fail fail = {.arena = &arena};
@@ -522,7 +532,7 @@ static bool message(struct part *p, struct message *m)
 /* Rows are moved by repairs of this node, or by a change of members. */
 static bool is_moving(const struct auto_repair *a)
 {
-    return a->runs || members_change(a);
+    return repairer_is_active(a->repairer) || members_change(a);
 }
 
 static void look_at_latency(struct auto_repair *a)

@@ -15,14 +15,6 @@ static struct move_peer *peer_of(struct move_progress *p, member_number number)
     return &p->peers[p->count++];
 }
 
-static double share_of(const struct repair_group *g)
-{
-    double share = 0;
-    for (size_t i = 0; i < g->ranges_count; i++)
-        share += (double)((uint64_t)g->ranges[i].to.value - (uint64_t)g->ranges[i].after.value);
-    return share / 18446744073709551616.0;
-}
-
 static void expect(struct move_progress *p, const struct repair_plan *plan)
 {
     for (size_t i = 0; i < plan->groups_count; i++) {
@@ -31,7 +23,7 @@ static void expect(struct move_progress *p, const struct repair_plan *plan)
             struct move_peer *peer = peer_of(p, g->participants[k]);
             peer->files += (uint32_t)plan->tables_count;
             if (!plan->ks->is_system)
-                peer->share += share_of(g);
+                peer->share += repair_ranges_share(g->ranges, g->ranges_count);
         }
     }
 }

@@ -3,6 +3,8 @@
  * ActiveRepairService.getNeighbors(). */
 #include "server/repairer/repair_plan.h"
 
+#include "storage/level/leaves.h"
+
 #include "cql/base/order.h"
 
 #include <stdlib.h>
@@ -70,6 +72,8 @@ static void local_ranges(struct planner *p, struct buf *out, size_t *shown)
             continue;
         uint16_t count;
         const uint16_t *nodes = placement_replicas(p->placement, to, &count);
+        if (replicates(p, nodes, count))
+            p->plan->own_share += repair_ranges_share(&(struct repair_range){after, to}, 1);
         if (p->o->primary_range ? !is_primary(p, nodes, count) : !replicates(p, nodes, count))
             continue;
         *shown += i < n || ring->tokens[0].token.value == INT64_MIN;
@@ -286,6 +290,48 @@ static err_t make_groups(struct planner *p, struct repair_range *ranges, size_t 
     }
     repair_plan_take_groups(&builds, p->a, p->plan);
     return OK;
+}
+
+/* --- Pieces ----------------------------------------------------------------------------------- */
+
+/* Each piece leaves a record, of which a table has REPAIR_FACTS_MAX. */
+enum { PIECES_MAX = 1024 };
+
+/* Returns the width of the grid's cells less one, which is a run of one bits. */
+static uint64_t cell_mask(const struct repair_plan *plan, const struct repair_group *g,
+                          uint64_t table_bytes, uint64_t session_bytes)
+{
+    if (session_bytes == 0 || table_bytes <= session_bytes || plan->own_share <= 0)
+        return UINT64_MAX;
+    double part = (double)session_bytes / (double)table_bytes, cell = 1;
+    double share = plan->own_share * (part > 2.0 / PIECES_MAX ? part : 2.0 / PIECES_MAX);
+    if (repair_ranges_share(g->ranges, g->ranges_count) <= share)
+        return UINT64_MAX;
+    int bits = 0;
+    for (; cell > share && bits < TREE_LEAF_BITS; cell /= 2)
+        bits++;
+    return UINT64_MAX >> bits;
+}
+
+struct repair_piece repair_plan_piece(const struct repair_plan *plan, size_t group,
+                                      struct token after, uint64_t table_bytes,
+                                      uint64_t session_bytes)
+{
+    const uint64_t sign = (uint64_t)1 << 63;
+    const struct repair_group *g = &plan->groups[group];
+    const struct repair_range *x = g->ranges, *last = &g->ranges[g->ranges_count - 1];
+    while (x->to.value <= after.value)
+        ensure(x++ < last);
+    int64_t from = x->after.value > after.value ? x->after.value : after.value;
+    uint64_t mask = cell_mask(plan, g, table_bytes, session_bytes);
+    struct repair_piece p = {.end = {(int64_t)((((uint64_t)(from + 1) ^ sign) | mask) ^ sign)}};
+    for (; x <= last && x->after.value < p.end.value; x++)
+        repair_plan_add_range(&p.ranges, x->after.value > from ? x->after : (struct token){from},
+                              x->to.value < p.end.value ? x->to : p.end);
+    if (p.end.value >= last->to.value)
+        p.end = TOKEN_MAX;
+    p.is_part = after.value != INT64_MIN || p.end.value != INT64_MAX;
+    return p;
 }
 
 /* --- The whole -------------------------------------------------------------------------------- */

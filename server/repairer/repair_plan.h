@@ -3,9 +3,10 @@
  * hand.
  *
  * Adjacent ranges with the same replicas are one range; ranges with the same replicas, adjacent or
- * not, are one group; a group and a table are one session. A range over the end of the ring is two.
- * If a replica is down the whole is refused, as in Cassandra, or with -force done without it; a
- * group that lacks a replica does not count as a repair for the purge of tombstones. */
+ * not, are one group; a group and a table are one session, or one for each *piece* if the table is
+ * large. A range over the end of the ring is two. If a replica is down the whole is refused, as in
+ * Cassandra, or with -force done without it; a group that lacks a replica does not count as a
+ * repair for the purge of tombstones. */
 #ifndef SERVER_REPAIRER_REPAIR_PLAN_H
 #define SERVER_REPAIRER_REPAIR_PLAN_H
 
@@ -34,6 +35,8 @@ struct repair_plan {
     /* The number of ranges as Cassandra counts them: those of the ring, or those that were asked
      * for. */
     size_t ranges_shown;
+    /* The part of the ring of which this node is a replica, from 0 to 1. 0 in plans of moves. */
+    double own_share;
     /* If there is nothing to do, which is no error, groups_count is 0 and this line says why. */
     struct bytes skipped;
 };
@@ -43,6 +46,22 @@ struct repair_plan {
  * down. ERR_BOOTSTRAPPING: this node is no member yet. *fail says it in Cassandra's words. */
 err_t repair_plan_make(const struct view *v, struct bytes keyspace, const struct repair_options *o,
                        struct repair_plan *out, struct fail *fail) MUST_USE;
+/* The tokens of a group that one session takes. */
+struct repair_piece {
+    /* Of struct repair_range; malloc'ed. */
+    struct buf ranges;
+    /* The next piece begins behind this token; TOKEN_MAX if there is none. */
+    struct token end;
+    /* True if it is less than the whole group. */
+    bool is_part;
+};
+/* Returns the piece that begins behind `after`: TOKEN_MIN, or the end of the piece before. A node
+ * has table_bytes of the table, and a piece is to have at most session_bytes of that; 0: any.
+ * Pieces lie on a grid, so that repairs record the same ranges each time. */
+struct repair_piece repair_plan_piece(const struct repair_plan *plan, size_t group,
+                                      struct token after, uint64_t table_bytes,
+                                      uint64_t session_bytes);
+
 /* Adds a range to the group of those participants, which is made if there is none yet. builds: in
  * the arena a, empty at first. */
 void repair_plan_add_to_group(struct buf *builds, struct arena *a, const struct repair_group *g,

@@ -269,21 +269,22 @@ static uint32_t leaf_entries(const struct shard *s, const struct table *t)
 }
 
 /* Of the sessions of a whole keyspace only the last is recorded, for all. An older program records
- * its table, and repairs the others by itself. */
-static void record_whole(const struct command *c, struct repair_session_options *o)
+ * its table, and repairs the others by itself. The pieces of a large table are recorded, too, so
+ * that they need not be repeated after a failure. */
+static void record_whole(const struct command *c, bool is_part, struct repair_session_options *o)
 {
     bool is_last;
     if (!command_is_whole(c, &is_last, &o->whole_frozen_s))
         return;
-    o->all_replicas &= is_last;
-    for (size_t i = 0; o->all_replicas && i < o->participants_count; i++)
+    o->all_replicas &= is_last || is_part;
+    for (size_t i = 0; is_last && o->all_replicas && i < o->participants_count; i++)
         if (i == 0 ||
             view_member(command_view(c), o->participants[i])->features >= FEATURE_WHOLE_REPAIRS)
             o->whole_for |= UINT64_C(1) << i;
 }
 
 struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_t group,
-                                    size_t table, size_t others)
+                                    size_t table, size_t others, const struct repair_piece *piece)
 {
     const struct repair_plan *plan = command_plan(c);
     const struct repair_options *o = command_options(c);
@@ -294,6 +295,7 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
     x->group = group;
     x->table = table;
     x->others = others;
+    x->end = piece->end;
     coord_timeuuid(repairer_env(r), x->id.b);
     list_init(&x->held);
     const struct member *other =
@@ -305,8 +307,8 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
         .table = plan->tables[table],
         .others = plan->tables + table + 1,
         .others_count = others,
-        .ranges = g->ranges,
-        .ranges_count = g->ranges_count,
+        .ranges = (const struct repair_range *)(void *)piece->ranges.p,
+        .ranges_count = piece->ranges.n / sizeof(struct repair_range),
         .participants = g->participants,
         .participants_count = g->participants_count,
         .all_replicas = g->all_replicas,
@@ -319,7 +321,7 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
         .memory_max = command_session_memory(c, group),
         .request_us = REQUEST_US,
     };
-    record_whole(c, &so);
+    record_whole(c, piece->is_part, &so);
     x->machine = repair_session_new(&so, now_of(r));
     x->due = true;
     list_push_back(&r->sessions, &x->item);

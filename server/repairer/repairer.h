@@ -80,6 +80,12 @@ struct repairer_command {
     /* Bounds the rows that the command moves, if that is less than the node may move. 0: no
      * bound. */
     int64_t bytes_per_s;
+    /* True if the caller adjusts that bound to the clients' latency. */
+    bool has_own_pace;
+    /* Pieces of large tables that were repaired after this second are left out. 0: none. */
+    int64_t fresh_s;
+    /* Is called when a piece has been repaired, and the next one begins. May be NULL. */
+    void (*goes_on)(void *ctx);
     /* Is called when the command is over, never before repairer_start() has returned, and not if
      * that refused it. May start another. */
     void (*over)(void *ctx, const struct repair_command_info *info);
@@ -127,6 +133,8 @@ err_t repairer_cancel(struct repairer *r, uint32_t number) MUST_USE;
  * that number runs. */
 void repairer_set_rate(struct repairer *r, uint32_t number, int64_t bytes_per_s);
 
+/* True while a command runs. */
+bool repairer_is_active(const struct repairer *r);
 /* Notes what clients' requests took lately; quiet: while nothing was moved. Copies for a change of
  * members, from this node and to it, go by that. */
 void repairer_note_latency(struct repairer *r, int64_t p99_us, uint64_t requests, bool quiet);

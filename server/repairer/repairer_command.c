@@ -3,6 +3,8 @@
 #include "server/repairer/repairer_priv.h"
 
 #include "server/cluster/features.h"
+#include "storage/horizon.h"
+#include "storage/sample.h"
 
 #include <stdlib.h>
 
@@ -45,6 +47,12 @@ struct group_state {
     char *why;                       /* malloc'ed; NULL: none of its sessions has failed */
 };
 
+/* A group and a table (a *unit*), from the piece behind that token on. */
+struct late_unit {
+    size_t unit;
+    struct token after;
+};
+
 struct command {
     struct list item;
     struct repairer *repairer;
@@ -59,11 +67,11 @@ struct command {
     size_t next, ended, failed; /* of groups × tables */
     /* Sessions whose ranges another repair had, and those of tables that were found to differ: they
      * are begun from `again` on. */
-    struct buf late; /* size_t each; malloc'ed */
+    struct buf late; /* of struct late_unit; malloc'ed */
     struct mono_us again;
     struct mono_us went_on; /* when a session that met no other repair ended last */
     uint32_t running;
-    bool automatic, cancelled;
+    bool automatic, has_own_pace, cancelled;
     enum move_kind move;
     bool moves;  /* it is part of a change of membership, of which no history is kept */
     bool is_far; /* some of those who take part are in other datacenters */
@@ -71,7 +79,7 @@ struct command {
      * freeze. */
     bool is_whole;
     int64_t frozen_s;
-    int64_t bytes_per_s;
+    int64_t bytes_per_s, fresh_s;
     enum repair_command_state state;
     err_t err;
     char error[ERROR_BYTES_MAX];
@@ -81,6 +89,7 @@ struct command {
     uint64_t lines_first, lines_count;
     size_t lines_room, lines_bytes;
     void (*over)(void *ctx, const struct repair_command_info *info);
+    void (*goes_on)(void *ctx);
     void *ctx;
 };
 
@@ -263,7 +272,7 @@ static void command_end(struct command *c)
                : c->err != OK ? REPAIR_COMMAND_FAILED
                               : REPAIR_COMMAND_COMPLETED;
     say_end(c);
-    r->late_count -= (uint32_t)(c->late.n / sizeof(size_t));
+    r->late_count -= (uint32_t)(c->late.n / sizeof(struct late_unit));
     c->late.n = 0;
     r->active_count--;
     r->stats.commands_failed += c->err != OK;
@@ -353,8 +362,10 @@ static uint32_t sessions_max(const struct command *c)
 
 int64_t command_session_rate(const struct command *c)
 {
-    int64_t of_node = c->repairer->shard->stream_bytes_per_s,
-            own = c->moves ? c->repairer->pace.rate : c->bytes_per_s;
+    int64_t of_node = c->repairer->shard->stream_bytes_per_s;
+    /* Without any limit, the clients' latency sets one. */
+    bool is_paced = c->moves || (of_node == 0 && !c->has_own_pace);
+    int64_t own = is_paced ? c->repairer->pace.rate : c->bytes_per_s;
     int64_t far = c->is_far ? c->repairer->shard->inter_dc_bytes_per_s : 0;
     if (far && (of_node == 0 || far < of_node))
         of_node = far;
@@ -378,8 +389,61 @@ static size_t others_to_compare(const struct command *c)
     return left < most ? left : most;
 }
 
-/* is_next: the units behind it are not begun yet. */
-static void begin_unit(struct command *c, size_t unit, bool is_next)
+/* True if an attempt that was interrupted has repaired the piece. The last table of a whole
+ * keyspace records its pieces for all tables, so it leaves none out. */
+static bool is_fresh(struct command *c, size_t unit, const struct repair_piece *p)
+{
+    const struct repair_range *x = (const struct repair_range *)(void *)p->ranges.p;
+    const struct table *t = c->plan.tables[unit % c->plan.tables_count];
+    int64_t least_s = INT64_MAX, frozen_s;
+    if (c->fresh_s == 0 || (c->is_whole && unit + 1 == units(c)))
+        return false;
+    for (size_t i = 0; i < p->ranges.n / sizeof *x; i++) {
+        (void)horizon_of_range(c->repairer->shard->horizons, t, x[i].after, x[i].to,
+                               wall_s(now_of(c).wall), &frozen_s);
+        least_s = frozen_s < least_s ? frozen_s : least_s;
+    }
+    if (least_s > c->fresh_s && least_s < c->frozen_s)
+        c->frozen_s = least_s;
+    return least_s > c->fresh_s;
+}
+
+/* Returns the next piece to repair. This shard's part of the table stands for all shards. */
+static struct repair_piece next_piece(struct command *c, size_t unit, struct token after)
+{
+    const struct shard *s = c->repairer->shard;
+    const struct table *t = c->plan.tables[unit % c->plan.tables_count];
+    struct store_table_stats x;
+    store_table_stats(s->store, t, &x);
+    uint64_t bytes = (x.entry_bytes + x.runs.bytes) * s->node->topology.shards;
+    for (;;) {
+        struct repair_piece p = repair_plan_piece(&c->plan, unit / c->plan.tables_count, after,
+                                                  bytes, s->node->repair_session_bytes);
+        if (p.end.value == INT64_MAX || !is_fresh(c, unit, &p))
+            return p;
+        after = p.end;
+        buf_free(&p.ranges);
+    }
+}
+
+/* is_next: the units behind it are not begun yet. A session takes these along only if it has all of
+ * the group. */
+static struct repair_run *begin_piece(struct command *c, size_t unit, struct token after,
+                                      bool is_next)
+{
+    struct repair_piece piece = next_piece(c, unit, after);
+    size_t others = is_next && !piece.is_part ? others_to_compare(c) : 0;
+    struct repair_run *x = repair_run_start(c->repairer, c, unit / c->plan.tables_count,
+                                            unit % c->plan.tables_count, others, &piece);
+    buf_free(&piece.ranges);
+    x->after = after;
+    x->first_id = x->id;
+    c->next += others;
+    c->running++;
+    return x;
+}
+
+static void begin_unit(struct command *c, size_t unit, struct token after, bool is_next)
 {
     struct repairer *r = c->repairer;
     size_t group = unit / c->plan.tables_count, table = unit % c->plan.tables_count;
@@ -391,28 +455,25 @@ static void begin_unit(struct command *c, size_t unit, bool is_next)
         unit_ended(c, group, needless ? OK : ERR_UNAVAILABLE, why);
         return;
     }
-    size_t others = is_next ? others_to_compare(c) : 0;
-    struct repair_run *x = repair_run_start(r, c, group, table, others);
-    c->next += others;
+    const struct repair_run *x = begin_piece(c, unit, after, is_next);
     if (table == 0)
         c->groups[group].id = x->id;
-    c->running++;
     if (!c->moves && !c->is_whole)
         history_session_began(r->history, c, group, table, &x->id);
 }
 
 static void begin_late_unit(struct command *c)
 {
-    size_t unit;
-    c->late.n -= sizeof unit;
+    struct late_unit late;
+    c->late.n -= sizeof late;
     c->repairer->late_count--;
-    memcpy(&unit, c->late.p + c->late.n, sizeof unit);
-    begin_unit(c, unit, false);
+    memcpy(&late, c->late.p + c->late.n, sizeof late);
+    begin_unit(c, late.unit, late.after, false);
 }
 
-static void add_late_unit(struct command *c, size_t unit)
+static void add_late_unit(struct command *c, size_t unit, struct token after)
 {
-    buf_put(&c->late, &unit, sizeof unit);
+    buf_put(&c->late, &(struct late_unit){unit, after}, sizeof(struct late_unit));
     c->repairer->late_count++;
 }
 
@@ -429,7 +490,7 @@ static void advance(struct command *c)
         return;
     bool stops = c->cancelled || c->repairer->drained;
     while (c->running < sessions_max(c) && has_next(c) && !stops)
-        begin_unit(c, c->next++, true);
+        begin_unit(c, c->next++, TOKEN_MIN, true);
     while (c->running < sessions_max(c) && c->late.n && c->again.us <= now_of(c).mono.us && !stops)
         begin_late_unit(c);
     if (c->running == 0 && ((c->next == units(c) && c->late.n == 0) || stops))
@@ -439,7 +500,8 @@ static void advance(struct command *c)
 /* An operator's repair waits until another one, mostly an automatic one, is not in its way any
  * more; so does that of a whole keyspace. The others are begun again by those who want them.
  * What moves while members change waits where others know already that its table is gone. */
-static bool comes_later(struct command *c, size_t unit, err_t err, const char *why)
+static bool comes_later(struct command *c, size_t unit, struct token after, err_t err,
+                        const char *why)
 {
     struct mono_us now = now_of(c).mono;
     bool waits = c->moves ? err == ERR_STALE || err == ERR_NOT_FOUND
@@ -454,7 +516,7 @@ static bool comes_later(struct command *c, size_t unit, err_t err, const char *w
         buf_printf(&b, "Waits, as %s", why);
         say(c, REPAIR_LINE_NOTIFICATION, &b);
     }
-    add_late_unit(c, unit);
+    add_late_unit(c, unit, after);
     c->again.us = now.us + (waited_us < 4 * AGAIN_US_MIN   ? AGAIN_US_MIN
                             : waited_us < 4 * AGAIN_US_MAX ? waited_us / 4
                                                            : AGAIN_US_MAX);
@@ -528,16 +590,23 @@ void command_session_over(struct command *c, struct repair_run *x,
     progress_add(&r->stats.moved, &outcome->progress);
     if (outcome->err == OK && outcome->frozen_s < c->frozen_s)
         c->frozen_s = outcome->frozen_s;
-    if (!c->moves && !c->is_whole)
-        history_session_ended(r->history, c, x->table, &x->id, err != OK ? why : NULL);
     c->running--;
     size_t unit = x->group * c->plan.tables_count + x->table;
+    if (err == OK && outcome->err == OK && x->end.value != INT64_MAX) {
+        c->went_on = now_of(c).mono;
+        begin_piece(c, unit, x->end, false)->first_id = x->first_id;
+        if (c->goes_on)
+            c->goes_on(c->ctx);
+        return;
+    }
+    if (!c->moves && !c->is_whole)
+        history_session_ended(r->history, c, x->table, &x->first_id, err != OK ? why : NULL);
     for (size_t i = 0; i < x->others; i++)
         if (outcome->err == OK && outcome->agrees[i])
             unit_ended(c, x->group, OK, NULL);
         else
-            add_late_unit(c, unit + 1 + i);
-    if (!comes_later(c, unit, err, why))
+            add_late_unit(c, unit + 1 + i, TOKEN_MIN);
+    if (!comes_later(c, unit, x->after, err, why))
         unit_ended(c, x->group, err, why);
     advance(c);
 }
@@ -621,7 +690,10 @@ static struct command *command_new(struct repairer *r, const struct repairer_com
     c->move = q->move;
     c->moves = q->move != MOVE_NONE;
     c->bytes_per_s = q->bytes_per_s;
+    c->has_own_pace = q->has_own_pace;
+    c->fresh_s = q->fresh_s;
     c->over = q->over;
+    c->goes_on = q->goes_on;
     c->ctx = q->ctx;
     c->began = repairer_env(r)->now;
     c->went_on = c->began.mono;

@@ -1,6 +1,7 @@
 /* While members change, other nodes copy from this one, and this one from others: at a pace that
  * its clients hardly notice (repair/pace.h). What is asked of it waits here for its turn, and what
- * it moves itself is bounded by the same rate.
+ * it moves itself is bounded by the same rate. So are an operator's repairs, unless
+ * stream_throughput_outbound is set.
  *
  * The floor is what costs a core a few hundredths of its time: to go slower would spare nobody. */
 #include "cql/base/rate.h"
@@ -28,6 +29,11 @@ void repairer_pace_view_changed(struct repairer *r)
     if (moves && !r->members_change && self && self->takes_clients)
         r->pace.rate = RATE_FIRST;
     r->members_change = moves;
+}
+
+bool repairer_is_active(const struct repairer *r)
+{
+    return r->active_count > 0;
 }
 
 void repairer_note_latency(struct repairer *r, int64_t p99_us, uint64_t requests, bool quiet)

@@ -51,6 +51,11 @@ struct repair_run {
     struct command *command;
     /* Indices into the command's plan, and how many tables behind that one it compares too. */
     size_t group, table, others;
+    /* Its piece of the group began behind `after`. */
+    struct token after, end;
+    /* Of the first of the sessions that have followed each other: the history has one row for
+     * all. */
+    struct uuid first_id;
     /* Requests that wait for others to be answered first: struct send. */
     struct list held;
     /* The number of requests on their way; asking: of them those that are not rows, by
@@ -88,7 +93,7 @@ void repairer_answer(struct repairer *r, struct message_bytes *to, err_t err, st
 void repairer_serve_waiting(struct repairer *r);
 /* Makes a session, which asks for the first time at the end of this turn or the next. */
 struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_t group,
-                                    size_t table, size_t others);
+                                    size_t table, size_t others, const struct repair_piece *piece);
 /* Cancels a session, which ends when all that it has sent has come back. why: see repair_run. */
 void repair_run_cancel(struct repair_run *x, const char *why);
 

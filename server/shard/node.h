@@ -52,6 +52,8 @@ struct node {
     /* Of SYNC_PERIODIC: the time between two syncs, and how long ago the last one may have begun
      * before writes wait for the next. */
     int64_t sync_period_us, sync_lag_us;
+    /* A repair session takes about so much of a table at most; 0: all. */
+    size_t repair_session_bytes;
     /* The time between two purge walks of a shard. */
     int64_t purge_period_us;
     /* How old may be what a walk of the purge leaves, so as not to ask for a flush. */
@@ -121,7 +123,7 @@ struct message_purge {
     struct purge_job *job;
     /* NULL: it is a purge. */
     struct emptying *emptying;
-    /* Requests wait for the walk's end: it is not to spare the clients. */
+    /* It is not to spare the clients: requests wait for the walk's end, or there are none. */
     bool urgent;
     /* Reply: the walk is at its end. Else it goes on when the shard has begun it again. */
     bool done;

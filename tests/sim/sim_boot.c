@@ -109,6 +109,7 @@ void sim_node_init(struct sim *s, uint32_t index)
         .storage_port = 7000,
         .native_port = 9042,
         .purge_period_us = 20000000,
+        .repair_session_bytes = sim_has(s, MIX(RUNS)) ? (size_t)4096 << s->seed % 4 : 0,
         .auto_repair = often(o, &n->arena),
         .sync_mode = o->sync_mode,
         .sync_period_us = 100000,

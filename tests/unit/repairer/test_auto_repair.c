@@ -538,6 +538,93 @@ static void test_new_rate_holds_at_once(void **state)
     repair_world_stop(&r);
 }
 
+static uint64_t sessions_of(struct repair_world *r)
+{
+    return repair_world_repairer(r, 0)->stats.sessions;
+}
+
+/* All nodes have 1.2 MB of k.t, and the first one as much again. A session takes 128 KiB. */
+static void start_with_large_table(struct repair_world *r)
+{
+    char value[801] = {0};
+    memset(value, 'x', sizeof value - 1);
+    repair_world_start(r, 3);
+    diverge_by(r, 0, 1500, value);
+    assert_int_equal(repair_world_repair(r, 0, "").info.state, REPAIR_COMMAND_COMPLETED);
+    repair_world_advance(r, 10 * second_us);
+    diverge_by(r, 2000, 1500, value);
+    r->nodes[0].node.repair_session_bytes = 128 * 1024;
+    r->nodes[0].shards[0].stream_bytes_per_s = 64 * 1024;
+}
+
+static int64_t least_freeze(struct repair_world *r, int node)
+{
+    const struct shard *s = &r->nodes[node].shards[1];
+    int64_t frozen_s;
+    (void)horizon_of_range(s->horizons,
+                           schema_table(s->host.schema, bytes_str("k"), bytes_str("t")), TOKEN_MIN,
+                           TOKEN_MAX, wall_s(s->host.now.wall), &frozen_s);
+    return frozen_s;
+}
+
+static void test_each_piece_has_its_own_time_limit(void **state)
+{
+    (void)state;
+    struct repair_world r;
+    size_t count;
+    start_with_large_table(&r);
+    uint64_t sessions = sessions_of(&r);
+    int64_t began_s = wall_s(r.nodes[0].now.wall);
+    change(&r, "initial_scheduler_delay", "0s");
+    change(&r, "repair_session_timeout", "6s");
+    assert_int_equal(auto_repair_force(at(&r, 0), bytes_str("k"), bytes_str("t"), &count, NULL),
+                     OK);
+    repair_world_advance(&r, 12 * second_us);
+    assert_false(repair_world_is_level(&r, "t"));
+    repair_world_advance(&r, 33 * second_us);
+    assert_true(repair_world_is_level(&r, "t"));
+    assert_in_range(sessions_of(&r) - sessions, 10, 40);
+    assert_int_equal(repair_world_repairer(&r, 0)->stats.sessions_failed, 0);
+    for (int node = 0; node < REPAIR_NODES; node++)
+        assert_true(least_freeze(&r, node) >= began_s);
+    repair_world_stop(&r);
+}
+
+static void test_an_interrupted_repair_resumes(void **state)
+{
+    (void)state;
+    struct repair_world r;
+    struct arena a;
+    struct repair_options o;
+    struct bytes table = bytes_str("t"), skipped;
+    struct uuid id;
+    uint32_t number;
+    uint64_t sessions[2];
+    start_with_large_table(&r);
+    arena_init(&a, 0);
+    repair_options_init(&o, &a);
+    o.incremental = true;
+    o.tables = (struct repair_names){.items = &table, .count = 1};
+    struct repairer_command c = {
+        .keyspace = bytes_str("k"), .options = &o, .fresh_s = wall_s(r.nodes[0].now.wall) - 1};
+    struct repairer *repairer = repair_world_repairer(&r, 0);
+    for (int attempt = 0; attempt < 2; attempt++) {
+        uint64_t before = sessions_of(&r);
+        assert_int_equal(repairer_start(repairer, &c, &number, &id, &skipped, NULL), OK);
+        repair_world_advance(&r, 13 * second_us);
+        sessions[attempt] = sessions_of(&r) - before;
+        assert_int_equal(repairer_cancel(repairer, number) == OK, attempt == 0);
+        repair_world_advance(&r, second_us);
+        assert_int_equal(least_freeze(&r, 1) > c.fresh_s, attempt == 1);
+    }
+    assert_true(repair_world_is_level(&r, "t"));
+    assert_true(sessions[0] > 3);
+    /* A sixteenth, whose flush doubles the table; 30 halves of that; the cancelled one again. */
+    assert_int_equal(sessions[0] + sessions[1], 1 + 30 + 1);
+    arena_free(&a);
+    repair_world_stop(&r);
+}
+
 /* What an operator changed holds after a restart. */
 static void test_kept(void **state)
 {
@@ -576,6 +663,8 @@ int main(void)
         cmocka_unit_test(test_many_tables_with_older_nodes),
         cmocka_unit_test(test_clients_are_spared),
         cmocka_unit_test(test_new_rate_holds_at_once),
+        cmocka_unit_test(test_each_piece_has_its_own_time_limit),
+        cmocka_unit_test(test_an_interrupted_repair_resumes),
         cmocka_unit_test(test_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

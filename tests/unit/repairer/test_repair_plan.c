@@ -2,6 +2,8 @@
  * Cassandra's words. */
 #include "cql/schema/change.h"
 #include "server/repairer/repair_plan.h"
+
+#include "cql/base/prng.h"
 #include "tests/unit/cluster/six_members.h"
 
 #include <setjmp.h>
@@ -258,13 +260,51 @@ static void test_refused(void **state)
     fixture_free(&f);
 }
 
+/* Whatever the ranges and sizes, the pieces are the group, each token once, and none is too
+ * large. */
+static void test_pieces(void **state)
+{
+    (void)state;
+    struct prng r;
+    prng_init(&r, 1);
+    for (int round = 0; round < 300; round++) {
+        struct repair_range ranges[8];
+        struct repair_group g = {.ranges = ranges, .ranges_count = 1 + prng_below(&r, 8)};
+        uint64_t step = UINT64_MAX / (2 * g.ranges_count - 1), at = (uint64_t)INT64_MIN;
+        for (size_t i = 0; i < g.ranges_count; i++, at += 2 * step) {
+            uint64_t gap = round % 2 ? prng_below(&r, step) : 0;
+            ranges[i] = (struct repair_range){{(int64_t)(at + gap)}, {(int64_t)(at + step)}};
+        }
+        double share = repair_ranges_share(ranges, g.ranges_count);
+        struct repair_plan p = {.groups = &g, .groups_count = 1, .own_share = (share + 1) / 2};
+        uint64_t times = (uint64_t)1 << prng_below(&r, 13), count = 0;
+        struct buf joined = {0};
+        for (struct token after = TOKEN_MIN; after.value != INT64_MAX; count++) {
+            struct repair_piece piece = repair_plan_piece(&p, 0, after, times * 1000, 1000);
+            const struct repair_range *x = (const void *)piece.ranges.p;
+            size_t n = piece.ranges.n / sizeof *x;
+            assert_true(n > 0 && piece.end.value > after.value);
+            assert_true(repair_ranges_share(x, n) <=
+                        p.own_share / (times < 512 ? (double)times : 512));
+            assert_true(times > 1 || !piece.is_part);
+            for (size_t i = 0; i < n; i++)
+                repair_plan_add_range(&joined, x[i].after, x[i].to);
+            after = piece.end;
+            buf_free(&piece.ranges);
+        }
+        assert_true(count <= 1024 + 2 * g.ranges_count);
+        assert_int_equal(joined.n, g.ranges_count * sizeof *ranges);
+        assert_memory_equal(joined.p, ranges, joined.n);
+        buf_free(&joined);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_ranges),
-        cmocka_unit_test(test_options),
-        cmocka_unit_test(test_who_is_down),
-        cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_ranges),      cmocka_unit_test(test_options),
+        cmocka_unit_test(test_who_is_down), cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_pieces),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
