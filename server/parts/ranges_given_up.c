@@ -16,7 +16,7 @@
 
 enum {
     BUSY_US = 5 * 1000,      /* between looks whether the file is free */
-    STEP_US = 50 * 1000,     /* between steps while nobody waits */
+    STEP_US = 50 * 1000,     /* between steps, while clients are served and nobody waits */
     FAILED_US = 1000 * 1000, /* before something that failed is tried again */
 };
 static const char state_key[] = "given";
@@ -50,6 +50,10 @@ struct ranges_given_up {
     bool step_out, flush_out, drained;
     /* True if the next step could not begin, as another job had the store's turn. */
     bool waits_for_turn;
+    /* store_requests() when the last step ended; and whether that had not changed since the
+     * step before. */
+    uint64_t requests;
+    bool is_shard_idle;
     /* Cleanups that wait for the next walk, and for this one. */
     struct message_queue asks, asked;
     struct mono_us due;
@@ -446,7 +450,7 @@ static void begin_step(struct ranges_given_up *g, const struct token_map *tokens
                                               .verb = VERB_PURGE,
                                               .needs_reply = true},
                                      .emptying = g->walk,
-                                     .urgent = g->is_back};
+                                     .urgent = g->is_back || g->is_shard_idle};
     g->step_out = true;
     s->file_jobs++;
     message_push(&s->out, &g->step.head);
@@ -456,13 +460,15 @@ static void step_ended(struct ranges_given_up *g, err_t err)
 {
     g->step_out = false;
     g->shard->file_jobs--;
+    g->is_shard_idle = g->requests == store_requests(g->shard->store);
+    g->requests = store_requests(g->shard->store);
     err_t end_err = emptying_end(g->walk);
     if (err != OK || end_err != OK) /* jobs has logged why */
         g->due = after_us(g, FAILED_US);
     else if (g->step.done && !g->is_stale)
         end_walk(g);
     else
-        g->due = after_us(g, is_awaited(g) ? 0 : STEP_US);
+        g->due = after_us(g, is_awaited(g) || g->is_shard_idle ? 0 : STEP_US);
 }
 
 static void reply(struct sender *sender, struct message *m)
