@@ -78,6 +78,20 @@ def test_large_in_small(tmp_path):
 
 
 @pytest.mark.long
+def test_scaled_down_in_small(tmp_path):
+    done = subprocess.run(command(tmp_path, '--large', '--scaled-down', '--rows', '50000',
+                                  '--seconds', '1', '--only', 'helenus-periodic'),
+                          capture_output=True, text=True, timeout=280)
+    if '--scaled-down needs root' in done.stderr:
+        pytest.skip(done.stderr)
+    assert done.returncode == 0, done.stdout + done.stderr
+    results = json.loads((tmp_path / 'result.json').read_text())['results']
+    assert [r['workload'] for r in results] == ['reads', 'overwrites', 'inserts', 'series']
+    assert [r['rows'] for r in results[1:]] == [150_000, 50_000, 50_000]
+    assert all(r['written_bytes_per_row'] > 50 and r['errors'] == 0 for r in results[1:])
+
+
+@pytest.mark.long
 def test_transactions(tmp_path):
     done = subprocess.run(command(tmp_path, '--transactions', '--quick'), capture_output=True,
                           text=True, timeout=280)
@@ -149,6 +163,7 @@ def test_interrupted(tmp_path):
 def test_refusals(tmp_path):
     for arguments, word in ((['--large', '--quick'], 'not both'), (['--rows', '5'], '--rows'),
                             (['--only', 'mysql'], 'mysql'), (['--short'], '--large'),
+                            (['--scaled-down'], '--large'), (['--workload', 'reads'], '--scaled'),
                             (['--tables', '--cluster'], '--tables'),
                             (['--only', 'cassandra-durable', '--large'], 'one node')):
         done = subprocess.run([BENCH, *arguments], capture_output=True, text=True, timeout=60)

@@ -99,13 +99,17 @@ class Group:
         return 0
 
     def remove(self) -> None:
-        """When its processes have ended; they may take a moment for that."""
-        for _ in range(100):
-            with contextlib.suppress(OSError):
-                self.path.rmdir()
-            if not self.path.exists():
-                return
-            time.sleep(0.05)
+        remove_group(self.path)
+
+
+def remove_group(path: pathlib.Path) -> None:
+    """When its processes have ended; they may take a moment for that."""
+    for _ in range(100):
+        with contextlib.suppress(OSError):
+            path.rmdir()
+        if not path.exists():
+            return
+        time.sleep(0.05)
 
 
 def entering(group: Group | None, also: Callable[[], None]) -> Callable[[], None]:

@@ -81,6 +81,10 @@ class Server:
         """Everything written so far goes to the files, so that reads find it there."""
         raise NotImplementedError
 
+    def restart(self, group: memory.Group | None, memtable_mib: int) -> None:
+        """Starts a stopped server on the data that it has, in that control group."""
+        raise NotImplementedError
+
     def stop(self, delete: bool = False) -> None:
         raise NotImplementedError
 
@@ -130,6 +134,7 @@ class Helenus(Server):
         self.title = f"Helenus, {'durable' if sync == 'group' else sync}"
         self.directory = bench.directory / self.name
         self.process: subprocess.Popen[bytes] | None = None
+        self.settings: list[str] = []
 
     def launch(self) -> float:
         """Starts the process; returns the seconds until it answered."""
@@ -144,6 +149,7 @@ class Helenus(Server):
             *("--native-shard-aware-transport-port", "0"),
             *("--storage-port", str(process.free_port())),
             *("--admin-port", str(self.admin_port)),
+            *self.settings,
         ]
         if self.bench.certificate:
             command += [
@@ -180,6 +186,10 @@ class Helenus(Server):
 
     def settle(self) -> None:
         self.stop()
+        self.launch()
+
+    def restart(self, group: memory.Group | None, memtable_mib: int) -> None:
+        self.group, self.settings = group, ["--memtable-heap-space", f"{memtable_mib}MiB"]
         self.launch()
 
     def stop(self, delete: bool = False) -> None:
@@ -288,7 +298,8 @@ class Cassandra(Server):
         extra = pathlib.Path(given).read_text() if given else ""
         if bench.certificate:
             extra += CASSANDRA_TLS.format(bench.certificate)
-        settings.write_text(self.settings + extra)
+        self.yaml = self.settings + extra
+        settings.write_text(self.yaml)
         self.environment = {
             **os.environ,
             "CASSANDRA_HOME": os.environ.get("CASSANDRA_HOME", str(ROOT / "build/cassandra")),
@@ -342,6 +353,14 @@ class Cassandra(Server):
 
     def settle(self) -> None:
         self.tool("nodetool", "flush", KEYSPACE)
+
+    def restart(self, group: memory.Group | None, memtable_mib: int) -> None:
+        """Compaction gets all that the disk can do, as in Helenus."""
+        self.group = group
+        pathlib.Path(self.environment["EXTRA_YAML"]).write_text(
+            f"{self.yaml}\nmemtable_heap_space: {memtable_mib}MiB\ncompaction_throughput: 0MiB/s\n"
+        )
+        self.up()
 
     def stop(self, delete: bool = False) -> None:
         self.signal(signal.SIGCONT)

@@ -8,28 +8,37 @@
 #include <math.h>
 #include <stdlib.h>
 
-static const char *const names[] = {"uniform", "zipfian", "sequential", "gaussian"};
+static const char *const names[] = {"uniform", "zipfian", "sequential", "gaussian", "series"};
 
 err_t distribution_parse(struct bytes text, struct distribution *out, struct fail *fail)
 {
     const uint8_t *colon = memchr(text.p, ':', text.n);
     struct bytes name = colon ? bytes_of(text.p, (size_t)(colon - text.p)) : text;
     int kind = -1;
-    for (int i = 0; i < 4; i++)
+    for (int i = 0; i <= DISTRIBUTION_SERIES; i++)
         if (bytes_equal_nocase(name, bytes_str(names[i])))
             kind = i;
-    if (kind < 0 || (colon && kind != DISTRIBUTION_ZIPFIAN))
+    if (kind < 0 || (colon && kind != DISTRIBUTION_ZIPFIAN && kind != DISTRIBUTION_SERIES))
         return fail_set(fail, ERR_CONFIG,
-                        "\"%.*s\" is not one of uniform, zipfian[:THETA], sequential, gaussian",
+                        "\"%.*s\" is not one of uniform, zipfian[:THETA], sequential, gaussian, "
+                        "series[:ROW]",
                         BYTES_FMT(text));
     out->kind = (enum distribution_kind)kind;
     out->theta = 0.99;
+    out->first_row = 0;
     if (!colon)
         return OK;
     char number[32] = "", *end;
     struct bytes rest = bytes_skip(text, name.n + 1);
     if (rest.n > 0 && rest.n < sizeof number)
         memcpy(number, rest.p, rest.n);
+    if (kind == DISTRIBUTION_SERIES) {
+        out->first_row = strtoull(number, &end, 10);
+        return end == number || *end || out->first_row > INT32_MAX
+                   ? fail_set(fail, ERR_CONFIG, "the first row of series is a number from 0 to %d",
+                              INT32_MAX)
+                   : OK;
+    }
     out->theta = strtod(number, &end);
     if (end == number || *end || !(out->theta >= 0.01 && out->theta <= 10))
         return fail_set(fail, ERR_CONFIG, "the theta of zipfian is a number from 0.01 to 10");
@@ -137,7 +146,7 @@ static uint64_t gaussian(const struct distribution *d, uint64_t x)
 
 uint64_t distribution_pick(const struct distribution *d, uint64_t index)
 {
-    if (d->kind == DISTRIBUTION_SEQUENTIAL)
+    if (d->kind == DISTRIBUTION_SEQUENTIAL || d->kind == DISTRIBUTION_SERIES)
         return index % d->items;
     uint64_t x = mix64(mix64(index) ^ d->seed);
     switch (d->kind) {

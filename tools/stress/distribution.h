@@ -13,6 +13,8 @@ enum distribution_kind {
     DISTRIBUTION_SEQUENTIAL, /* operation i takes item i, and again from the start */
     /* Around the middle of the range, which is three deviations to either side */
     DISTRIBUTION_GAUSSIAN,
+    /* Items as with SEQUENTIAL. Each round over them takes the next row, as time series do. */
+    DISTRIBUTION_SERIES,
 };
 
 struct distribution {
@@ -20,12 +22,14 @@ struct distribution {
     double theta;   /* ZIPFIAN: > 0 */
     uint64_t items; /* >= 1: distribution_pick() gives 0 … items - 1 */
     uint64_t seed;
+    uint64_t first_row; /* SERIES */
     /* ZIPFIAN, of distribution_init(). */
     double h_first, h_last, s;
     uint64_t factor;
 };
 
-/* "uniform", "zipfian", "zipfian:1.2", "sequential", "gaussian". Sets kind and theta. */
+/* "uniform", "zipfian", "zipfian:1.2", "sequential", "gaussian", "series", "series:100". Sets kind,
+ * theta and first_row. */
 err_t distribution_parse(struct bytes text, struct distribution *out, struct fail *fail) MUST_USE;
 const char *distribution_name(const struct distribution *d);
 /* kind and theta are set. */

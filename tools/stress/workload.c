@@ -206,7 +206,8 @@ struct operation workload_operation(const struct stress_options *o, uint64_t ind
         op.row = index % o->rows;
     } else {
         op.key = o->keys.first + distribution_pick(d, index);
-        op.row = scale64(dice, o->rows);
+        op.row = d->kind == DISTRIBUTION_SERIES ? d->first_row + index / d->items % o->rows
+                                                : scale64(dice, o->rows);
     }
     switch (o->command) {
     case STRESS_WRITE:

@@ -135,9 +135,10 @@ static void test_parse(void **state)
     (void)state;
     struct distribution d = make("zipfian:1.25", 10, 0);
     assert_true(d.theta == 1.25);
-    static const char *const wrong[] = {"",           "zipf",       "zipfian:",    "zipfian:x",
-                                        "zipfian:0",  "zipfian:11", "uniform:0.5", "zipfian:1x",
-                                        "zipfian:-1", "zipfian:nan"};
+    static const char *const wrong[] = {"",           "zipf",        "zipfian:",    "zipfian:x",
+                                        "zipfian:0",  "zipfian:11",  "uniform:0.5", "zipfian:1x",
+                                        "zipfian:-1", "zipfian:nan", "series:",     "series:-1",
+                                        "series:1.5"};
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
         assert_int_equal(distribution_parse(bytes_str(wrong[i]), &d, NULL), ERR_CONFIG);
 }

@@ -156,6 +156,17 @@ static void test_statements(void **state)
         assert_true(workload_operation(&o, i).row <= 5);
 }
 
+static void test_series(void **state)
+{
+    (void)state;
+    struct stress_options o = OPTIONS("write", "--keys", "10..12", "--rows", "2", "-d", "series:5");
+    for (uint64_t i = 0; i < 12; i++) {
+        struct operation op = workload_operation(&o, i);
+        assert_int_equal(op.key, 10 + i % 3);
+        assert_int_equal(op.row, 5 + i / 3 % 2);
+    }
+}
+
 static void test_mixed_has_its_ratio(void **state)
 {
     (void)state;
@@ -278,15 +289,11 @@ static void test_ring(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_write_and_read),
-        cmocka_unit_test(test_counters),
-        cmocka_unit_test(test_conditional_updates),
-        cmocka_unit_test(test_pages),
-        cmocka_unit_test(test_statements),
-        cmocka_unit_test(test_mixed_has_its_ratio),
-        cmocka_unit_test(test_checks),
-        cmocka_unit_test(test_text_is_ascii),
-        cmocka_unit_test(test_ring),
+        cmocka_unit_test(test_write_and_read),      cmocka_unit_test(test_counters),
+        cmocka_unit_test(test_conditional_updates), cmocka_unit_test(test_pages),
+        cmocka_unit_test(test_statements),          cmocka_unit_test(test_series),
+        cmocka_unit_test(test_mixed_has_its_ratio), cmocka_unit_test(test_checks),
+        cmocka_unit_test(test_text_is_ascii),       cmocka_unit_test(test_ring),
     };
     arena_init(&arena, 0);
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,177 @@
+"""What `tools/bench --large --scaled-down` measures: a node of terabytes in small. Its data is 250
+times its memtables and six times its memory, on a disk of 3,000 IOPS and 125 MB/s."""
+
+from __future__ import annotations
+
+import os
+import re
+import time
+from typing import TYPE_CHECKING, Any
+
+from measure import disk, large, memory
+from measure.said import Failure, number, say
+from measure.servers import Cassandra, Server
+
+if TYPE_CHECKING:
+    from measure.run import Bench
+
+IOPS, BYTES_PER_S = 3000, 125_000_000
+MEMORY_OF_ROW, ROWS_OF_MEMTABLE_MIB = 24, 1_750_000
+MEMORY_MIN = 128 << 20
+JVM_BYTES = 512 << 20  # beside the heap
+PARTITIONS_OF_SERIES = 40_000
+WORKLOADS = ("reads", "overwrites", "inserts", "series")
+STRATEGIES = {"STCS": "SizeTieredCompactionStrategy", "LCS": "LeveledCompactionStrategy"}
+PATIENT = ("--timeout", "120s", "--max-errors", 0)
+
+
+def evict(server: Server) -> None:
+    """Pages that stayed in the cache would not count against the server's memory."""
+    os.sync()
+    for path in server.directory.rglob("*"):
+        if path.is_file():
+            with path.open("rb") as f:
+                os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def wait_for_compactions(server: Server) -> None:
+    """Helenus slows writes down to the pace of its sweeps. Cassandra falls behind instead, so the
+    time that it needs to catch up counts."""
+    while isinstance(server, Cassandra):
+        if re.search(r"pending tasks:? +0\b", server.tool("nodetool", "compactionstats")):
+            return
+        time.sleep(5)
+
+
+class ScaledDown:
+    def __init__(self, bench: Bench) -> None:
+        self.bench, self.rows = bench, int(bench.options.rows)
+        self.wanted = bench.options.workloads or WORKLOADS
+        bench.client_cpus = bench.server_cpus = bench.all_cpus
+
+    def limit(self, server: Server) -> disk.Group:
+        memory_bytes = max(self.rows * MEMORY_OF_ROW, MEMORY_MIN)
+        if isinstance(server, Cassandra):
+            memory_bytes += memory.size(self.bench.options.heap) + JVM_BYTES
+        try:
+            return disk.Group(server.name, memory_bytes, self.bench.directory, IOPS, BYTES_PER_S)
+        except OSError as e:
+            raise Failure(
+                f"--scaled-down needs root, and control groups that limit memory and I/O: {e}"
+            ) from e
+
+    def prepare(self, server: Server, title: str, *load: object) -> disk.Group:
+        """Loads the rows without any limit, and starts the server again with them."""
+        say(f"{title}: loading {self.rows:,} rows.")
+        self.end(server)
+        self.limit(server).remove()  # to fail now, and not after the load
+        server.restart(None, 2048 if server.kind == "helenus" else 256)
+        self.bench.stress(server, "write", 128, "--operations", self.rows, *PATIENT, *load)
+        self.bench.stress(server, "write", 32, "--table", "hot", "--keys", 2000, *PATIENT)
+        server.settle()
+        wait_for_compactions(server)
+        server.stop()
+        evict(server)
+        group = self.limit(server)
+        server.restart(group, max(1, self.rows // ROWS_OF_MEMTABLE_MIB))
+        return group
+
+    def end(self, server: Server) -> None:
+        server.stop(delete=True)
+        if server.group:
+            server.group.remove()
+        server.group = None
+
+    def write(
+        self, server: Server, group: disk.Group, title: str, workload: str, *arguments: object
+    ) -> None:
+        say(f"{title}: {workload}.")
+        before, begun = group.counts(), time.monotonic()
+        found = self.bench.stress(
+            server, "write", 128, *PATIENT, *arguments, interval_s=large.INTERVAL_S
+        )
+        wait_for_compactions(server)
+        used, rows = group.counts() - before, found["operations"]
+        self.bench.results.append(
+            {
+                "server": title,
+                "workload": workload,
+                "rows": rows,
+                "errors": found["errors"],
+                "per_s": rows / (time.monotonic() - begun),
+                "p99_us": found["latency_us"]["p99"],
+                "written_bytes_per_row": used.written_bytes / rows,
+                "requests_per_row": used.requests / rows,
+                "over_time": large.over_time(found),
+            }
+        )
+
+    def read(self, server: Server, group: disk.Group, title: str) -> None:
+        """Cached rows, alone and beside 64 reads in flight that go to the disk."""
+        say(f"{title}: reads.")
+        for_s = max(self.bench.options.seconds, 1)
+        hot = ("--table", "hot", "--keys", 2000, *PATIENT)
+        paced = (*hot, "--rate", 500, "--warmup", f"{for_s / 2}s", "--duration", f"{2 * for_s}s")
+        self.bench.stress(server, "read", 32, *hot, "--operations", 6000)
+        alone = self.bench.stress(server, "read", 32, *paced)
+        before = group.counts()
+        cold = self.bench.begin(
+            server, "read", 64, "--keys", self.rows, "--duration", f"{3 * for_s}s", *PATIENT
+        )
+        beside = self.bench.stress(server, "read", 32, *paced)
+        self.bench.results.append(
+            {
+                "server": title,
+                "workload": "reads",
+                "per_s": self.bench.end(cold)["operations_per_s"],
+                "requests_per_s": (group.counts() - before).requests / (3 * for_s),
+                "alone_p99_us": alone["latency_us"]["p99"],
+                "beside_p99_us": beside["latency_us"]["p99"],
+            }
+        )
+
+    def measure(self, server: Server, title: str, *table: object) -> None:
+        """A sweep takes in an eighth of the data, so doubling it takes six."""
+        rows, wanted = self.rows, set(self.wanted)
+        if wanted - {"series"}:
+            group = self.prepare(server, title, "--keys", rows, *table)
+        if "reads" in wanted:
+            self.read(server, group, title)
+        if "overwrites" in wanted:
+            keys = ("--keys", rows, "--distribution", "uniform")
+            self.write(server, group, title, "overwrites", *keys, "--operations", 3 * rows)
+        if "inserts" in wanted:
+            self.write(server, group, title, "inserts", "--keys", f"{rows}..{2 * rows - 1}")
+        if "series" in wanted:
+            partitions = min(PARTITIONS_OF_SERIES, rows // 2)
+            points = -(-rows // partitions)
+            shape = ("--keys", partitions, "--rows", points, "--distribution")
+            group = self.prepare(server, title, *shape, "series", *table)
+            self.write(server, group, title, "series", *shape, f"series:{points}")
+        self.end(server)
+
+    def run(self) -> str:
+        for server in self.bench.servers:
+            if not isinstance(server, Cassandra):
+                self.measure(server, server.title)
+                continue
+            for name, strategy in STRATEGIES.items():
+                options = f"compaction = {{'class': '{strategy}'}}"
+                self.measure(server, f"Cassandra, {name}", "--with", options)
+        return "\n".join(line for r in self.bench.results for line in lines_of(r))
+
+
+def lines_of(r: dict[str, Any]) -> list[str]:
+    head = f"{r['workload']:11}{r['server']}: {number(r['per_s'])}"
+    if r["workload"] == "reads":
+        return [
+            f"{head} cold reads and {number(r['requests_per_s'])} I/Os a second; p99 of cached "
+            f"reads {r['alone_p99_us'] / 1000:.1f} ms alone, {r['beside_p99_us'] / 1000:.1f} ms "
+            "beside them"
+        ]
+    return [
+        f"{head} rows a second, p99 {r['p99_us'] / 1000:,.1f} ms, {r['errors']:,} errors; "
+        f"{number(r['written_bytes_per_row'])} bytes written and {r['requests_per_row']:.3f} I/Os "
+        "a row",
+        *large.worst(r),
+    ]
