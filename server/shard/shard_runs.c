@@ -8,6 +8,7 @@
 enum {
     /* Runs also become due by their age, and when another shard ends its sweep. */
     LOOK_US = 100 * 1000,
+    IDLE_US = 1000 * 1000, /* while there are no runs */
     RETRY_US = 1000 * 1000,
     REST_US_MAX = 60 * 1000 * 1000,
 };
@@ -182,9 +183,10 @@ void shard_runs_go_on(struct shard *s)
     struct shard_runs *r = &s->runs;
     struct now now = s->host.now;
     bool is_awaited = any_waits_for_sweep(s), waits;
-    r->due.us = now.mono.us + LOOK_US;
+    bool has_work = is_awaited || store_has_run_work(s->store);
+    r->due.us = now.mono.us + (has_work ? LOOK_US : IDLE_US);
     r->waits_for_turn = false;
-    if (r->step.job || (!is_awaited && !store_has_run_work(s->store)))
+    if (r->step.job || !has_work)
         return;
     int64_t until_us = __atomic_load_n(s->node->merges_rest_until_us, __ATOMIC_RELAXED);
     if (!is_awaited && now.mono.us < until_us) {

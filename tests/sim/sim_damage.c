@@ -6,6 +6,7 @@
 #include "storage/level/kv.h"
 #include "tests/sim/faults.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -130,6 +131,49 @@ static void damage_shard(struct sim_node *n)
     close(fd);
 }
 
+static int is_run(const struct dirent *e)
+{
+    return strstr(e->d_name, ".mdb") != NULL;
+}
+
+/* Damages a sector of a run, or removes the run. False if the node has none. */
+static bool damage_run(struct sim_node *n)
+{
+    struct sim *s = n->sim;
+    struct dirent **names = NULL;
+    char directory[128], path[400];
+    uint8_t sector[SECTOR_BYTES];
+    struct stat st;
+    int count = 0;
+    for (uint32_t i = 0; count <= 0 && i < n->node.topology.shards; i++) {
+        free(names);
+        names = NULL;
+        snprintf(directory, sizeof directory, "%s/%u/" KV_RUNS_DIRECTORY, n->directory, i);
+        count = scandir(directory, &names, is_run, alphasort);
+    }
+    if (count > 0)
+        snprintf(path, sizeof path, "%s/%s", directory,
+                 names[prng_below(&s->faults, (uint64_t)count)]->d_name);
+    for (int i = 0; i < count; i++)
+        free(names[i]);
+    free(names);
+    if (count <= 0)
+        return false;
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    ensure(fd >= 0 && fstat(fd, &st) == 0);
+    off_t at = (off_t)prng_below(&s->faults, (uint64_t)st.st_size / PAGE_BYTES + 1) * PAGE_BYTES;
+    if (pread(fd, sector, sizeof sector, at) == sizeof sector) {
+        damage_sector(s, sector);
+        ensure(pwrite(fd, sector, sizeof sector, at) == sizeof sector);
+    } else {
+        ensure(unlink(path) == 0);
+    }
+    close(fd);
+    sim_trace(s, "node %u: %s is damaged at %lld", n->index, path + strlen(n->directory) + 1,
+              (long long)at);
+    return true;
+}
+
 struct newest {
     char name[64];
 };
@@ -167,7 +211,8 @@ int64_t strike_damage(struct sim *s)
     if (!n->up || !sim_may_lose(s))
         return 0;
     sim_node_kill(n, false);
-    if (!sim_chance(&s->faults, 50) || !damage_log(n))
+    bool is_done = sim_has(s, MIX(RUNS)) && sim_chance(&s->faults, 60) && damage_run(n);
+    if (!is_done && (!sim_chance(&s->faults, 50) || !damage_log(n)))
         damage_shard(n);
     n->is_damaged = true;
     wreck(n, MIX(DAMAGE));

@@ -69,7 +69,8 @@ int command_compactionstats(struct nodetool *n)
     double up = json_number(a, "uptime_s");
     table_cell(&t, "mean rate");
     table_cell(&t, "%.2f/hour", up > 0 ? 3600 * json_number(a, "completed") / up : 0.0);
-    put_runs(&t, a);
+    if (json_object_get(a, "runs")) /* older nodes do not tell */
+        put_runs(&t, a);
     table_print(&t, " ", n->out);
     if (json_array_size(json_object_get(a, "active")))
         put_active(n, json_object_get(a, "active"));

@@ -1,4 +1,4 @@
-/* Pulses of two loops, the log and the jobs in virtual time, and troubles as bytes. */
+/* Pulses of two loops, the log, the jobs and the merges in virtual time, and troubles as bytes. */
 #include "server/control/pulse.h"
 
 #include <setjmp.h>
@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-enum { MS = 1000, LOOP = 1, LOG = 2, JOBS = 3, THREADS = 4, NEVER = INT32_MAX };
+enum { MS = 1000, LOOP = 1, LOG = 2, JOBS = 3, THREADS = 5, NEVER = INT32_MAX };
 enum { WELL = 0, SLOW = 1 << TROUBLE_SLOW, STUCK = 1 << TROUBLE_STUCK };
 
 static struct pulses p;
