@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+enum { AHEAD_RECORDS = 8, LINE_BYTES = 64 };
+
 /* Of one shard, in the log's order. */
 struct replay_list {
     struct replay_record {
@@ -37,9 +39,19 @@ static void skip_to(struct store *s, uint64_t seq, struct replay_loss *loss)
     store_skip_to(s, seq);
 }
 
+/* A shard's records lie among those of all others, and another thread has read them: neither the
+ * cache nor the processor's own prefetching has the next one. */
+static void prefetch(struct bytes mutation)
+{
+    for (size_t at = 0; at < mutation.n && at < 3 * LINE_BYTES; at += LINE_BYTES)
+        __builtin_prefetch(mutation.p + at);
+}
+
 static err_t apply_list(struct store *s, struct replay_list *l, struct replay_loss *loss)
 {
     for (size_t i = 0; i < l->count; i++) {
+        if (i + AHEAD_RECORDS < l->count)
+            prefetch(l->records[i + AHEAD_RECORDS].mutation);
         skip_to(s, l->records[i].seq - 1, loss);
         err_t err = store_replay(s, l->records[i].seq, l->records[i].mutation);
         /* Of a table that was dropped or truncated since nothing is wanted. */
