@@ -470,7 +470,7 @@ static err_t refuse_promises(struct config_values *v)
     return lines.n ? fail_set(v->fail, ERR_CONFIG, "%.*s", BYTES_FMT(buf_bytes(&lines))) : OK;
 }
 
-enum { MEMTABLES_MIB_MAX = 2048, LOG_MIB_MIN = 1024, LOG_MIB_MAX = 8192 };
+enum { MEMTABLES_MIB_MAX = 2048, LOG_MIB_MIN = 1024, LOG_MIB_MAX = 8192, REPLAY_MS = 7000 };
 
 static void set_default_mib(struct config_values *v, const char *name, uint64_t mib)
 {
@@ -503,6 +503,18 @@ static void fit_log(struct config_values *v)
     mib = mib < LOG_MIB_MAX ? mib : LOG_MIB_MAX;
     if (mib > mib_of(v, "commitlog_total_space"))
         set_default_mib(v, "commitlog_total_space", mib);
+}
+
+/* A start after a crash is to take at most 10 s. The rest of that time is for the error of the
+ * estimate, and for what is written while a flush is under way. An operator who has set the size of
+ * the log gets that size, and one who has asked for larger memtables can fill them. */
+static int64_t replay_us_max(const struct config_values *v)
+{
+    uint64_t mib = mib_of(v, "memtable_heap_space") + mib_of(v, "memtable_offheap_space");
+    if (config_value(v, "commitlog_total_space")->where)
+        return 0;
+    mib = mib > MEMTABLES_MIB_MAX ? mib : MEMTABLES_MIB_MAX;
+    return (int64_t)(REPLAY_MS * mib / MEMTABLES_MIB_MAX) * 1000;
 }
 
 /* A small disk would be full of log before that is trimmed. */
@@ -581,6 +593,7 @@ static err_t set_config(struct config_values *v, struct config *c)
     TRY(set_directory(v, c));
     config_fit_disk(v, machine_disk_bytes(c->directory));
     c->log.total_bytes_max = (size_t)config_number(v, "commitlog_total_space");
+    c->log.replay_us_max = replay_us_max(v);
     set_settings(v, c);
     return OK;
 }

@@ -126,7 +126,10 @@ err_t boot_log(struct machines *m, struct store **stores, struct schema *schema,
     for (uint32_t i = 0; i < shards; i++)
         store_set_schema(stores[i], schema);
     *out = (struct replay_result){0};
-    TRY(commitlog_open(disk, o, &m->log, fail));
+    struct commitlog_options all = *o;
+    all.replay_threads = m->loops_count;
+    all.schema = schema;
+    TRY(commitlog_open(disk, &all, &m->log, fail));
     return replay_log(m->log, stores, shards, m->loops_count, threads, out, fail);
 }
 

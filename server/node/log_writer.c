@@ -69,7 +69,8 @@ void log_writer_append(struct log_writer *w)
         if (l->batch.n == 0)
             continue;
         ensure(count < w->node->topology.shards);
-        w->batches[count++] = (struct commitlog_batch){m->from, buf_bytes(&l->batch), l->last_seq};
+        w->batches[count++] =
+            (struct commitlog_batch){m->from, buf_bytes(&l->batch), l->last_seq, l->cost};
     }
     err_t err = commitlog_append_all(w->log, w->batches, count, &appended, &w->fail);
     w->dirty |= appended > 0;

@@ -74,6 +74,7 @@ struct message_log {
     /* Is malloc'ed, and freed by the shard when the reply is back. */
     struct buf batch;
     uint64_t last_seq;
+    struct log_cost cost;
     bool sync;
     /* Reply. */
     bool synced;

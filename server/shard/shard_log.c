@@ -167,5 +167,6 @@ bool shard_wants_log(const struct shard *s)
 void shard_send_log(struct shard *s)
 {
     s->log.batch = store_log_take(s->store, &s->log.last_seq);
+    s->log.cost = log_cost_of_batch(s->host.coord.view->schema, buf_bytes(&s->log.batch));
     shard_log_send(s);
 }

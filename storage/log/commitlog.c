@@ -78,7 +78,14 @@ static struct segment *segment_add(struct commitlog *l, uint64_t number)
     struct segment *s = &p[l->segments_count++];
     *s = (struct segment){.number = number, .end = LOG_HEADER_BYTES};
     s->last_seq = xcalloc(l->options.shards, sizeof *s->last_seq);
+    s->apply_ns = xcalloc(l->options.shards, sizeof *s->apply_ns);
     return s;
+}
+
+static void segment_free(struct segment *s)
+{
+    free(s->last_seq);
+    free(s->apply_ns);
 }
 
 static void spare_add(struct commitlog *l, uint64_t number)
@@ -209,6 +216,8 @@ err_t commitlog_open(struct disk *disk, const struct commitlog_options *o, struc
         l->options.segment_bytes = SEGMENT_BYTES_DEFAULT;
     if (l->options.segment_bytes < 2 * LOG_HEADER_BYTES)
         l->options.segment_bytes = 2 * LOG_HEADER_BYTES;
+    if (l->options.replay_threads == 0)
+        l->options.replay_threads = 1;
     memcpy(l->directory, o->directory, n + 1);
     l->checkpoint.shards = xcalloc(o->shards, sizeof *l->checkpoint.shards);
     l->checkpoint.shards_count = o->shards;
@@ -233,7 +242,7 @@ void commitlog_close(struct commitlog *l)
     if (l->next.file)
         l->disk->ops->close(l->next.file);
     for (size_t i = 0; i < l->segments_count; i++)
-        free(l->segments[i].last_seq);
+        segment_free(&l->segments[i]);
     free(l->segments);
     free(l->spares);
     free(l->checkpoint.shards);
@@ -290,6 +299,7 @@ static err_t enter(struct commitlog *l, struct commitlog_next *x,
     s->header = *h;
     s->bytes = x->bytes;
     s->filled = x->filled;
+    commitlog_time_sum(l, NULL);
     l->checkpoint_is_due = true;
     return OK;
 }
@@ -440,9 +450,10 @@ static err_t write_batches(struct commitlog *l, const struct commitlog_batch *ba
     if (end > s->filled)
         s->filled = s->end + l->write.n;
     s->end = end;
-    for (size_t i = 0; i < count; i++)
-        s->last_seq[batches[i].shard] = l->checkpoint.shards[batches[i].shard].seq =
-            batches[i].last_seq;
+    for (const struct commitlog_batch *b = batches; b < batches + count; b++) {
+        s->last_seq[b->shard] = l->checkpoint.shards[b->shard].seq = b->last_seq;
+        commitlog_time_add(s, b->shard, b->cost);
+    }
     return OK;
 }
 
@@ -675,7 +686,7 @@ static err_t drop_oldest(struct commitlog *l, struct fail *fail)
         return final_error(l, fail, "removing a segment");
     if (keep)
         spare_add(l, s->number);
-    free(s->last_seq);
+    segment_free(s);
     l->segments_count--;
     memmove(s, s + 1, l->segments_count * sizeof *s);
     return OK;
@@ -691,6 +702,7 @@ err_t commitlog_trim(struct commitlog *l, const uint64_t *flushed_seq, struct fa
         if (l->segments[0].number == l->rotated && !l->next_lent && !l->next.file)
             keep_blocks(l); /* the rotation has left no file to go on in */
     }
+    commitlog_time_sum(l, flushed_seq);
     commitlog_checkpoint_note(l, flushed_seq);
     checkpoint_if_synced(l);
     return OK;
@@ -708,6 +720,7 @@ err_t commitlog_restart(struct commitlog *l, const uint64_t *flushed_seq, struct
     TRY(next_segment(l, 0, fail));
     if (l->segments_count > 1)
         TRY(drop_oldest(l, fail));
+    commitlog_time_sum(l, flushed_seq);
     l->damage = (struct commitlog_damage){0};
     l->replayed = true;
     return OK;
@@ -761,7 +774,8 @@ void commitlog_set_cramped(struct commitlog *l, bool is_cramped)
 
 static bool is_too_long(const struct commitlog *l)
 {
-    return l->is_cramped || commitlog_bytes(l) > l->options.total_bytes_max;
+    return l->is_cramped || commitlog_bytes(l) > l->options.total_bytes_max ||
+           (l->options.replay_us_max && commitlog_replay_us(l) > l->options.replay_us_max);
 }
 
 bool commitlog_wants_trim(const struct commitlog *l, const uint64_t *flushed_seq)

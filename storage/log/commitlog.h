@@ -13,6 +13,7 @@
 
 #include "cql/base/buf.h"
 #include "cql/schema/schema.h"
+#include "storage/log/log_cost.h"
 
 /* The log's directory has this file or a segment from commitlog_begin() on. */
 #define COMMITLOG_CHECKPOINT_NAME "checkpoint"
@@ -25,6 +26,13 @@ struct commitlog_options {
     size_t segment_bytes;
     /* Above this commitlog_pressure() names a shard that should flush. */
     size_t total_bytes_max;
+    /* It also does so when commitlog_replay_us() is above this, unless this is 0. */
+    int64_t replay_us_max;
+    /* For that estimate: the threads among which a replay deals the shards (0 stands for 1), and
+     * the schema of the records that commitlog_replay() finds. The schema may be NULL, and is not
+     * used after the replay. */
+    uint32_t replay_threads;
+    const struct schema *schema;
     /* Replay refuses records of shards from this number on. */
     uint32_t shards;
     /* Of the node's data directory: segments of another are refused. */
@@ -96,6 +104,7 @@ struct commitlog_batch {
     uint32_t shard;
     struct bytes bytes;
     uint64_t last_seq;
+    struct log_cost cost;
 };
 /* Writes batches to the log in their order, without a sync. *appended: how many of them are in the
  * log. After ERR_DISK_FULL and ERR_BUSY the others may be appended again; any other error is
@@ -139,10 +148,13 @@ err_t commitlog_trim(struct commitlog *l, const uint64_t *flushed_seq, struct fa
 err_t commitlog_rotate(struct commitlog *l, uint64_t *number, struct fail *fail) MUST_USE;
 /* True if the log has a segment with a lower number. */
 bool commitlog_has_before(const struct commitlog *l, uint64_t number);
-/* True if the log is above total_bytes_max, and commitlog_trim() would make it smaller: the oldest
+/* Returns an estimate of how long a replay would take, given the flushes that commitlog_trim() has
+ * been told of. Its cost grows with the number of shards. */
+int64_t commitlog_replay_us(const struct commitlog *l);
+/* True if the log is above one of its limits, and commitlog_trim() would make it smaller: the oldest
  * segment was the newest one when its last record was flushed, and had to stay. */
 bool commitlog_wants_trim(const struct commitlog *l, const uint64_t *flushed_seq);
-/* Returns the shard that holds back the oldest segment while the log is above total_bytes_max, and
+/* Returns the shard that holds back the oldest segment while the log is above one of its limits, and
  * should flush; -1: none. */
 int commitlog_pressure(const struct commitlog *l, const uint64_t *flushed_seq);
 /* Returns how much the log can take in the files that it has. */

@@ -98,6 +98,7 @@ err_t commitlog_begin(struct commitlog *l, const uint64_t *flushed_seq, struct f
 {
     const struct disk_ops *ops = l->disk->ops;
     ensure(l->replayed && !l->current);
+    commitlog_time_sum(l, flushed_seq);
     commitlog_checkpoint_note(l, flushed_seq);
     if (l->checkpoint_is_current && l->checkpoint.is_final)
         return OK;

@@ -12,6 +12,8 @@ struct segment {
     uint64_t filled; /* up to where the file's blocks have been written once, see FILL_BYTES */
     struct log_segment_header header;
     uint64_t *last_seq; /* one a shard; 0: no record of it here */
+    /* Of its records: see struct log_cost. apply_ns has one value a shard, 0 once it is flushed. */
+    uint64_t scan_ns, *apply_ns;
     /* NULL, or why its header is damaged: `header` then has only the directory and the number. */
     const char *bad_header;
 };
@@ -36,6 +38,7 @@ struct commitlog {
     size_t segments_count;
     uint64_t *spares; /* numbers in their names */
     size_t spares_count;
+    uint64_t older_ns; /* the time to replay all segments but the newest */
     bool has_tmp;
     struct disk_file *current; /* the newest segment, NULL until the first append */
     struct disk_file *closing; /* the one before, until it is closed; else NULL */
@@ -62,6 +65,11 @@ struct commitlog {
 void commitlog_segment_path(const struct commitlog *l, uint64_t number, char *out);
 /* Returns ERR_IO, with the path and the disk's last error as the message. */
 err_t commitlog_io_error(const struct commitlog *l, const char *path, struct fail *fail);
+
+/* Counts records of a shard that are in the segment. */
+void commitlog_time_add(struct segment *s, uint32_t shard, struct log_cost cost);
+/* Renews older_ns after a change of the segments, or of flushed_seq, which may be NULL. */
+void commitlog_time_sum(struct commitlog *l, const uint64_t *flushed_seq);
 
 /* Reads the checkpoint once the segments are listed. One that is damaged counts as none. */
 err_t commitlog_checkpoint_read(struct commitlog *l, struct fail *fail) MUST_USE;

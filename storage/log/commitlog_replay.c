@@ -89,6 +89,9 @@ static err_t replay_record(void *ctx, uint32_t shard, uint64_t seq, struct bytes
     if (seq > l->checkpoint.shards[shard].seq)
         l->checkpoint.shards[shard].seq = seq;
     l->may_have_more[shard] = false;
+    struct log_cost cost = {0};
+    log_cost_add(&cost, l->options.schema, mutation);
+    commitlog_time_add(r->segment, shard, cost);
     return r->apply(r->ctx, shard, seq, mutation);
 }
 

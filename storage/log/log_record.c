@@ -95,16 +95,26 @@ bool log_batch_seal(uint8_t *batch, size_t n, const struct log_segment_header *h
     return true;
 }
 
-struct record {
-    enum log_record_kind kind;
-    uint32_t shard;
-    uint64_t seq;
-    struct bytes content;
-    size_t bytes; /* padding included */
-};
+static struct log_record record_of(const uint8_t *p)
+{
+    size_t length = load_be32(p + AT_LENGTH);
+    return (struct log_record){.kind = (enum log_record_kind)p[AT_KIND],
+                               .shard = load_be16(p + AT_SHARD),
+                               .seq = load_be64(p + AT_SEQ),
+                               .content = bytes_of(p + LOG_RECORD_HEADER_BYTES, length),
+                               .bytes = padded(LOG_RECORD_HEADER_BYTES + length)};
+}
+
+struct log_record log_batch_next(struct bytes *batch)
+{
+    struct log_record r = record_of(batch->p);
+    ensure(r.bytes <= batch->n);
+    *batch = bytes_skip(*batch, r.bytes);
+    return r;
+}
 
 static bool record_at(struct bytes segment, const struct log_segment_header *h, uint64_t offset,
-                      struct record *out)
+                      struct log_record *out)
 {
     if (offset > segment.n || segment.n - offset < LOG_RECORD_HEADER_BYTES)
         return false;
@@ -120,11 +130,7 @@ static bool record_at(struct bytes segment, const struct log_segment_header *h, 
     uint32_t crc = crc32c(0, p + AT_LENGTH, LOG_RECORD_HEADER_BYTES - AT_LENGTH + length);
     if (load_be32(p) != crc_of_place(crc, h, offset))
         return false;
-    *out = (struct record){.kind = (enum log_record_kind)kind,
-                           .shard = load_be16(p + AT_SHARD),
-                           .seq = load_be64(p + AT_SEQ),
-                           .content = bytes_of(p + LOG_RECORD_HEADER_BYTES, length),
-                           .bytes = padded(LOG_RECORD_HEADER_BYTES + length)};
+    *out = record_of(p);
     return true;
 }
 
@@ -133,7 +139,7 @@ static bool was_synced(struct bytes segment, const struct log_segment_header *h,
 {
     for (uint64_t at = offset; at + LOG_MARK_BYTES <= segment.n; at += LOG_RECORD_ALIGN) {
         const uint8_t *p = segment.p + at;
-        struct record r;
+        struct log_record r;
         if (p[AT_KIND] == LOG_SYNC_MARK && load_be32(p + AT_LENGTH) == 0 &&
             record_at(segment, h, at, &r) && r.seq > offset)
             return true;
@@ -152,7 +158,7 @@ err_t log_scan(struct bytes segment, const struct log_segment_header *h, struct 
         return ERR_CORRUPT;
     }
     while (limit == 0 || at < limit) {
-        struct record r;
+        struct log_record r;
         if (!record_at(segment, h, at, &r) || (limit != 0 && r.bytes > limit - at)) {
             if (limit == 0 && at >= bounds.synced && !was_synced(segment, h, at))
                 break;
@@ -182,7 +188,7 @@ uint64_t log_find_record(struct bytes segment, const struct log_segment_header *
          at += LOG_RECORD_ALIGN) {
         const uint8_t *p = segment.p + at;
         uint64_t length = load_be32(p + AT_LENGTH);
-        struct record r;
+        struct log_record r;
         if (p[AT_RESERVED] != 0 || length > segment.n - at)
             continue;
         if (record_at(segment, h, at, &r))

@@ -25,6 +25,14 @@ struct log_segment_header {
     bool is_early;
 };
 
+struct log_record {
+    enum log_record_kind kind;
+    uint32_t shard;
+    uint64_t seq;
+    struct bytes content;
+    size_t bytes; /* with its header and padding */
+};
+
 /* Writes LOG_HEADER_BYTES bytes to out. */
 void log_header_store(uint8_t *out, const struct log_segment_header *h);
 /* Reads a header. Returns ERR_CORRUPT with the reason in *why, a static text, or ERR_CONFIG if it
@@ -36,6 +44,8 @@ err_t log_header_load(struct bytes b, struct log_segment_header *out, const char
 void log_record_put(struct buf *out, uint32_t shard, uint64_t seq, struct bytes mutation);
 /* Appends a mark: everything before offset `synced` of this segment was synced. */
 void log_mark_put(struct buf *out, uint64_t synced);
+/* Takes the first record off a batch that this process has made, and that is not empty. */
+struct log_record log_batch_next(struct bytes *batch);
 /* Makes the checksum of every record of a batch good for its place: from `offset` on, in segment h.
  * False if the batch does not consist of whole records. */
 bool log_batch_seal(uint8_t *batch, size_t n, const struct log_segment_header *h, uint64_t offset);

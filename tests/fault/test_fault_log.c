@@ -38,7 +38,7 @@ static err_t append_one(struct commitlog *l, uint32_t shard, struct bytes batch,
                         struct fail *fail)
 {
     size_t appended;
-    return commitlog_append_all(l, &(struct commitlog_batch){shard, batch, last_seq},
+    return commitlog_append_all(l, &(struct commitlog_batch){shard, batch, last_seq, {0}},
                                 batch.n ? 1 : 0, &appended, fail);
 }
 
@@ -211,7 +211,7 @@ static err_t append_shards(struct commitlog *l, struct prng *r, struct world *w,
             continue;
         append_some(r, &bytes[shard], shard, &w->issued[shard]);
         batches[count++] =
-            (struct commitlog_batch){shard, buf_bytes(&bytes[shard]), w->issued[shard]};
+            (struct commitlog_batch){shard, buf_bytes(&bytes[shard]), w->issued[shard], {0}};
     }
     err_t err = ERR_DISK_FULL;
     for (int tries = 0; tries < 3 && (err == ERR_DISK_FULL || err == ERR_BUSY); tries++) {

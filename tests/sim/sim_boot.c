@@ -204,6 +204,7 @@ static void replay(struct sim_node *n, struct store **stores, const struct view 
     struct commitlog_options lo = {.directory = "log",
                                    .segment_bytes = o->segment_bytes,
                                    .total_bytes_max = o->log_bytes_max,
+                                   .replay_us_max = o->replay_us_max,
                                    .shards = n->node.topology.shards,
                                    .directory_id = n->node.host_id};
     struct lost_log lost = {.directory = &(struct directory){.path = "", .shards = lo.shards},

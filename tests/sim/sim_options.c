@@ -358,6 +358,14 @@ static void draw_mishaps(struct sim *s, struct prng *r)
         o->sync_mode = SYNC_PERIODIC;
 }
 
+/* Small writes take about 5 ns a byte, so in half of the runs either limit may come first. */
+static void draw_log(struct sim *s, struct prng *r)
+{
+    struct sim_options *o = &s->options;
+    if (sim_chance(r, 50))
+        o->replay_us_max = (int64_t)o->log_bytes_max * sim_between(r, 2, 8) / 1000;
+}
+
 void sim_options_draw(struct sim *s, const struct mix_wish *wish)
 {
     struct sim_options *o = &s->options;
@@ -375,6 +383,7 @@ void sim_options_draw(struct sim *s, const struct mix_wish *wish)
         draw_cluster(s, &r);
     draw_purges(s, &r);
     draw_mishaps(s, &r);
+    draw_log(s, &r);
     plant_options(o);
     if (sim_has(s, MIX(PRESSURE)))
         pressure_options(s);
