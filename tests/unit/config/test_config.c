@@ -673,6 +673,21 @@ static void test_the_log_follows_the_disk(void **state)
     }
 }
 
+static void test_the_time_to_replay_is_limited_by_default(void **state)
+{
+    (void)state;
+    assert_int_equal(load("--directory /d"), OK);
+    int64_t us = config.log.replay_us_max;
+    assert_in_range(us, 1, 10 * 1000 * 1000);
+    assert_int_equal(load("--directory /d --memtable-heap-space 64MiB"), OK);
+    assert_int_equal(config.log.replay_us_max, us);
+    assert_int_equal(
+        load("--directory /d --memtable-heap-space 2GiB --memtable-offheap-space 4GiB"), OK);
+    assert_int_equal(config.log.replay_us_max, 3 * us);
+    assert_int_equal(load("--directory /d --commitlog-total-space 1024MiB"), OK);
+    assert_int_equal(config.log.replay_us_max, 0);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -698,6 +713,7 @@ int main(void)
         T(test_each_bound_of_writes_counts),
         T(test_memory_follows_the_machine),
         T(test_the_log_follows_the_disk),
+        T(test_the_time_to_replay_is_limited_by_default),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
