@@ -9,9 +9,9 @@ enum { AHEAD_RECORDS = 8, LINE_BYTES = 64 };
 struct replay_list {
     struct replay_record {
         uint64_t seq;
-        struct bytes mutation; /* in the segment */
+        struct bytes mutation; /* in the log's memory */
     } * records;
-    size_t count, cap;
+    size_t count, cap, bytes;
 };
 
 struct replay {
@@ -19,6 +19,7 @@ struct replay {
     /* One a shard: those that are collected, and those that are applied meanwhile. */
     struct replay_list *collected, *lists;
     bool is_applying;
+    bool ends_segment; /* what is being applied does */
     uint32_t shards, shares_count;
     struct replay_share *shares;
     const struct replay_threads *threads;
@@ -58,7 +59,7 @@ static err_t apply_list(struct store *s, struct replay_list *l, struct replay_lo
         if (err != OK && err != ERR_NOT_FOUND)
             return err;
     }
-    l->count = 0;
+    l->count = l->bytes = 0;
     return OK;
 }
 
@@ -87,6 +88,7 @@ static err_t collect(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutat
         l->records = xrealloc(l->records, l->cap * sizeof *l->records);
     }
     l->records[l->count++] = (struct replay_record){seq, mutation};
+    l->bytes += mutation.n;
     r->records++;
     return OK;
 }
@@ -97,7 +99,7 @@ static void begin_applying(struct replay *r)
     r->lists = r->collected;
     r->collected = applied;
     for (uint32_t i = 0; i < r->shards; i++)
-        r->shares[i % r->shares_count].count += r->lists[i].count;
+        r->shares[i % r->shares_count].bytes += r->lists[i].bytes;
     r->is_applying = true;
     if (r->threads)
         r->threads->begin(r->shares, r->shares_count);
@@ -107,7 +109,7 @@ static void begin_applying(struct replay *r)
 static err_t end_applying(struct replay *r)
 {
     err_t err = OK;
-    r->progress.done += r->is_applying;
+    r->progress.done += r->is_applying && r->ends_segment;
     if (r->is_applying && r->threads)
         r->threads->end(r->shares, r->shares_count);
     for (uint32_t i = 0; i < r->shares_count; i++) {
@@ -116,17 +118,19 @@ static err_t end_applying(struct replay *r)
             replay_apply(s);
         if (err == OK)
             err = s->err;
-        s->count = 0;
+        s->bytes = 0;
     }
     r->is_applying = false;
     return err;
 }
 
-static err_t apply_collected(void *ctx, bool wait)
+static err_t apply_collected(void *ctx, enum commitlog_part part)
 {
-    TRY(end_applying(ctx));
-    begin_applying(ctx);
-    return wait ? end_applying(ctx) : OK;
+    struct replay *r = ctx;
+    TRY(end_applying(r));
+    r->ends_segment = part != COMMITLOG_PART_WITHIN;
+    begin_applying(r);
+    return part == COMMITLOG_PART_WAIT ? end_applying(r) : OK;
 }
 
 /* Adds what the shards lack behind their last records. True if any of them lacks something. */

@@ -12,7 +12,7 @@
 struct replay_share {
     struct replay *replay;
     uint32_t first; /* of its shards */
-    size_t count;
+    size_t bytes;   /* of the mutations that it has to apply */
     err_t err;
     void *thread; /* for replay_threads */
 };

@@ -45,7 +45,7 @@ enum { HINTS_IN_PROGRESS_MAX = 128 };
 
 enum { HELD_MAX = 65536 };
 /* Of the log, at start: fewer are not worth a thread. */
-enum { RECORDS_PER_THREAD_MIN = 2000 };
+enum { REPLAY_THREAD_BYTES_MIN = 128 << 10 };
 /* The log tells so often how far a replay is. */
 enum { REPLAY_LINE_US = 2 * 1000 * 1000 };
 enum { STOP_WAIT_US = 5 * 1000 * 1000, DRAIN_WAIT_US = 60 * 1000 * 1000, POLL_US = 2000 };
@@ -266,7 +266,7 @@ static void tell_progress(struct replay_progress p)
     struct mono_us now = thread_clocks().mono;
     snprintf(text, sizeof text, "replayed %zu of %zu segments of the commit log", p.done, p.all);
     notify_status(text);
-    if (p.done == 1)
+    if (told.us == 0)
         told = now;
     if (told.us + REPLAY_LINE_US > now.us)
         return;
@@ -277,7 +277,7 @@ static void tell_progress(struct replay_progress p)
 static void begin_shares(struct replay_share *shares, uint32_t count)
 {
     for (struct replay_share *s = shares; s < shares + count; s++) {
-        s->thread = s->count >= RECORDS_PER_THREAD_MIN ? malloc(sizeof(pthread_t)) : NULL;
+        s->thread = s->bytes >= REPLAY_THREAD_BYTES_MIN ? malloc(sizeof(pthread_t)) : NULL;
         if (s->thread && pthread_create(s->thread, NULL, apply, s) != 0) {
             free(s->thread);
             s->thread = NULL;

@@ -1,10 +1,11 @@
 /* The commit log, which is the node's only write-ahead log. Its segments hold the records of all
  * shards, and one thread writes them.
  *
- * A record is a shard's mutation with its sequence number and a checksum; FORMAT.md specifies the
- * bytes. Segments are allocated before they are written, so that a sync writes no metadata. A
- * record that was cut short by a crash ends the replay of the last segment; damage before data that
- * was synced is ERR_CORRUPT, and commitlog_restart() is the way on.
+ * A record is a shard's mutation, or a compressed bundle of them, with a sequence number and a
+ * checksum; FORMAT.md specifies the bytes. Segments are allocated before they are written, so that
+ * a sync writes no metadata. A record that was cut short by a crash ends the replay of the last
+ * segment; damage before data that was synced is ERR_CORRUPT, and commitlog_restart() is the way
+ * on.
  *
  * After commitlog_open() and the replay everything is for one thread, the log's. There are no
  * locks. */
@@ -52,19 +53,29 @@ err_t commitlog_open(struct disk *disk, const struct commitlog_options *o, struc
                      struct fail *fail) MUST_USE;
 void commitlog_close(struct commitlog *l);
 
-/* Calls apply for every record that is found, those of a shard in their order. It is to be called
+/* Where a part of a replay ends. */
+enum commitlog_part {
+    /* Within a segment, whose bundles have filled the memory that they are decompressed to. */
+    COMMITLOG_PART_WITHIN,
+    /* After the last record of a segment. */
+    COMMITLOG_PART_SEGMENT,
+    /* The same, but all that apply was given must be done with when part_end returns. */
+    COMMITLOG_PART_WAIT,
+};
+
+/* Calls apply for every mutation that is found, those of a shard in their order. It is to be called
  * once, before the first append. An error of apply ends it and is returned. When it returns OK, all
  * that apply was given is on the disk, whatever became of the syncs of the process before; when the
- * disk refuses that, ERR_IO. segment_end, unless it is NULL, is called after the last record of
- * each segment. What apply was given stays valid until the next such call has returned, so it may
- * be worked on while the next segment is read; with `wait` only until this one has.
+ * disk refuses that, ERR_IO. part_end, unless it is NULL, is called after each part of the log.
+ * What apply was given in a part stays valid until the call for the next part has returned, so it
+ * may be worked on while that part is read. Memory: two segments, and 16 MiB for bundles.
  *
  * Damage does not end the replay: apply gets every valid record, and then ERR_CORRUPT is returned
  * with a message about the first damage. commitlog_damage() tells this from other errors. */
 err_t commitlog_replay(struct commitlog *l,
                        err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq,
                                       struct bytes mutation),
-                       err_t (*segment_end)(void *ctx, bool wait), void *ctx,
+                       err_t (*part_end)(void *ctx, enum commitlog_part part), void *ctx,
                        struct fail *fail) MUST_USE;
 
 /* Writes a checkpoint after a replay that returned OK, unless the last stop has left one.
@@ -99,7 +110,13 @@ err_t commitlog_restart(struct commitlog *l, const uint64_t *flushed_seq,
 
 /* --- Writing --- */
 
-/* One shard's records as made by store_log_take(). */
+/* Lets all segments that are begun from now on take bundles (log_bundle.h). Older programs refuse a
+ * log that has such a segment. */
+void commitlog_allow_bundles(struct commitlog *l);
+/* True if batches may have bundles from now on: the segment that is being written takes them. */
+bool commitlog_takes_bundles(const struct commitlog *l);
+
+/* One shard's records as made by store_log_take(), and perhaps by log_bundle_compress(). */
 struct commitlog_batch {
     uint32_t shard;
     struct bytes bytes;
@@ -151,11 +168,11 @@ bool commitlog_has_before(const struct commitlog *l, uint64_t number);
 /* Returns an estimate of how long a replay would take, given the flushes that commitlog_trim() has
  * been told of. Its cost grows with the number of shards. */
 int64_t commitlog_replay_us(const struct commitlog *l);
-/* True if the log is above one of its limits, and commitlog_trim() would make it smaller: the oldest
- * segment was the newest one when its last record was flushed, and had to stay. */
+/* True if the log is above one of its limits, and commitlog_trim() would make it smaller: the
+ * oldest segment was the newest one when its last record was flushed, and had to stay. */
 bool commitlog_wants_trim(const struct commitlog *l, const uint64_t *flushed_seq);
-/* Returns the shard that holds back the oldest segment while the log is above one of its limits, and
- * should flush; -1: none. */
+/* Returns the shard that holds back the oldest segment while the log is above one of its limits,
+ * and should flush; -1: none. */
 int commitlog_pressure(const struct commitlog *l, const uint64_t *flushed_seq);
 /* Returns how much the log can take in the files that it has. */
 uint64_t commitlog_room(const struct commitlog *l);

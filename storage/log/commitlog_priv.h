@@ -58,7 +58,7 @@ struct commitlog {
     bool *may_have_more; /* one a shard: see struct commitlog_shard */
     /* Segments before this number are deleted when they are trimmed, and never become spares. */
     uint64_t rotated;
-    bool replayed, failed, is_cramped;
+    bool replayed, failed, is_cramped, allows_bundles;
 };
 
 /* out has LOG_PATH_BYTES. */

@@ -5,6 +5,7 @@
  * so does a checkpoint behind it. A shard of which neither tells may have had any number there.
  * Once damage is found, nothing is written. */
 #include "storage/log/commitlog_priv.h"
+#include "storage/log/log_bundle.h"
 
 #include <stdlib.h>
 
@@ -13,6 +14,8 @@
 enum { REWRITE_ALIGN = 64 << 10 };
 /* The search for a valid record computes checksums of at most so many times the segment's size. */
 enum { SEARCH_TIMES = 16 };
+/* A segment may decompress to 255 times its size, so its bundles are replayed in parts of this. */
+enum { PART_BYTES = 8 * LOG_BUNDLE_BYTES_MAX };
 #define END_UNKNOWN UINT64_MAX
 
 struct replay {
@@ -20,7 +23,11 @@ struct replay {
     struct segment *segment;
     uint64_t *last_seq; /* one a shard, over all segments; 0: none yet */
     err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutation);
+    err_t (*part_end)(void *ctx, enum commitlog_part part);
     void *ctx;
+    /* The decompressed bundles of this part, and those of the part before. NULL until needed. */
+    uint8_t *laid, *laid_before;
+    size_t laid_bytes;
     const char *why; /* of a valid record that cannot be this log's */
 };
 
@@ -95,6 +102,27 @@ static err_t replay_record(void *ctx, uint32_t shard, uint64_t seq, struct bytes
     return r->apply(r->ctx, shard, seq, mutation);
 }
 
+static err_t end_part(struct replay *r, enum commitlog_part part)
+{
+    uint8_t *laid = r->laid;
+    r->laid = r->laid_before;
+    r->laid_before = laid;
+    r->laid_bytes = 0;
+    return r->part_end ? r->part_end(r->ctx, part) : OK;
+}
+
+static err_t room_for_bundle(void *ctx, size_t n, uint8_t **out)
+{
+    struct replay *r = ctx;
+    if (n > PART_BYTES - r->laid_bytes)
+        TRY(end_part(r, COMMITLOG_PART_WITHIN));
+    if (r->laid == NULL)
+        r->laid = xmalloc(PART_BYTES);
+    *out = r->laid + r->laid_bytes;
+    r->laid_bytes += n;
+    return OK;
+}
+
 /* Applies all valid records of r->segment. limit: as in struct log_bounds. */
 static err_t scan_segment(struct replay *r, struct bytes content, uint64_t limit,
                           struct log_extent *extent)
@@ -105,9 +133,10 @@ static err_t scan_segment(struct replay *r, struct bytes content, uint64_t limit
                            .limit = limit,
                            .synced = s->number == l->checkpoint.number ? l->checkpoint.end : 0};
     uint64_t budget = SEARCH_TIMES * (uint64_t)content.n;
+    struct log_reader reader = {replay_record, room_for_bundle, r};
     while (b.from) {
         const char *why = NULL;
-        err_t err = log_scan(content, &s->header, b, replay_record, r, extent, &why);
+        err_t err = log_scan(content, &s->header, b, &reader, extent, &why);
         s->end = extent->end;
         if (why == NULL)
             return err;
@@ -210,9 +239,7 @@ static void check_ends(struct commitlog *l, const struct segment *s, const struc
 }
 
 /* *is_end: what the following segment holds is not part of the log. */
-static err_t replay_segment(struct replay *r, struct buf *content,
-                            err_t (*segment_end)(void *ctx, bool wait), bool *is_end,
-                            struct fail *fail)
+static err_t replay_segment(struct replay *r, struct buf *content, bool *is_end, struct fail *fail)
 {
     struct commitlog *l = r->log;
     struct segment *s = r->segment, *next = s + 1 < l->segments + l->segments_count ? s + 1 : NULL;
@@ -225,8 +252,7 @@ static err_t replay_segment(struct replay *r, struct buf *content,
     TRY(scan_segment(r, buf_bytes(content), follows && !is_open ? next->header.previous_end : 0,
                      &extent));
     check_ends(l, s, next, buf_bytes(content));
-    if (segment_end)
-        TRY(segment_end(r->ctx, !next || is_open));
+    TRY(end_part(r, !next || is_open ? COMMITLOG_PART_WAIT : COMMITLOG_PART_SEGMENT));
     *is_end = is_open && extent.end != next->header.previous_end;
     if (l->damage.why)
         return OK;
@@ -245,22 +271,23 @@ static err_t corrupt(const struct commitlog *l, struct commitlog_damage d, struc
 err_t commitlog_replay(struct commitlog *l,
                        err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq,
                                       struct bytes mutation),
-                       err_t (*segment_end)(void *ctx, bool wait), void *ctx, struct fail *fail)
+                       err_t (*part_end)(void *ctx, enum commitlog_part part), void *ctx,
+                       struct fail *fail)
 {
     ensure(!l->replayed);
-    struct replay r = {.log = l, .apply = apply, .ctx = ctx};
+    struct replay r = {.log = l, .apply = apply, .part_end = part_end, .ctx = ctx};
     r.last_seq = xcalloc(l->options.shards, sizeof *r.last_seq);
     struct buf contents[2] = {{0}};
     err_t err = OK;
     bool is_end = false;
     for (size_t i = 0; i < l->segments_count && err == OK && !is_end; i++) {
         r.segment = &l->segments[i];
-        err = replay_segment(&r, &contents[i % 2], segment_end, &is_end, fail);
+        err = replay_segment(&r, &contents[i % 2], &is_end, fail);
     }
     if (l->checkpoint.number > (l->segments_count ? l->segments[l->segments_count - 1].number : 0))
         note_stretch(l, l->checkpoint.number, 0, END_UNKNOWN, "it is missing");
-    if (err != OK && segment_end)
-        (void)!segment_end(ctx, true);
+    if (err != OK)
+        (void)!end_part(&r, COMMITLOG_PART_WAIT);
     if (r.why)
         corrupt(l, (struct commitlog_damage){r.why, r.segment->number, r.segment->end}, fail);
     if (err != OK && fail && !fail->message.p)
@@ -271,6 +298,8 @@ err_t commitlog_replay(struct commitlog *l,
         err = corrupt(l, l->damage, fail);
     buf_free(&contents[0]);
     buf_free(&contents[1]);
+    free(r.laid);
+    free(r.laid_before);
     free(r.last_seq);
     l->replayed = err == OK;
     return err;

@@ -4,16 +4,18 @@
 #include "storage/log/log_record.h"
 
 #include "cql/base/hash.h"
+#include "storage/log/log_bundle.h"
 
 static const uint8_t header_magic[8] = "HelenLog";
 
+enum { VERSION_PLAIN = 1, VERSION_BUNDLES = 2 };
 enum { HEADER_USED = 48, AT_LENGTH = 4, AT_KIND = 8, AT_RESERVED = 9, AT_SHARD = 10, AT_SEQ = 12 };
 
 void log_header_store(uint8_t *out, const struct log_segment_header *h)
 {
     memset(out, 0, LOG_HEADER_BYTES);
     memcpy(out, header_magic, 8);
-    store_be32(out + 8, LOG_FORMAT_VERSION);
+    store_be32(out + 8, h->takes_bundles ? VERSION_BUNDLES : VERSION_PLAIN);
     store_be32(out + 12, h->is_early);
     store_be64(out + 16, h->number);
     memcpy(out + 24, h->directory_id.b, 16);
@@ -31,8 +33,10 @@ err_t log_header_load(struct bytes b, struct log_segment_header *out, const char
         *why = "its header fails its checksum";
         return ERR_CORRUPT;
     }
-    if (load_be32(b.p + 8) != LOG_FORMAT_VERSION)
+    uint32_t version = load_be32(b.p + 8);
+    if (version != VERSION_PLAIN && version != VERSION_BUNDLES)
         return ERR_CONFIG;
+    out->takes_bundles = version == VERSION_BUNDLES;
     out->is_early = load_be32(b.p + 12) & 1;
     out->number = load_be64(b.p + 16);
     memcpy(out->directory_id.b, b.p + 24, 16);
@@ -67,6 +71,11 @@ void log_record_put(struct buf *out, uint32_t shard, uint64_t seq, struct bytes 
     record_put(out, LOG_MUTATION, shard, seq, mutation);
 }
 
+void log_bundle_put(struct buf *out, uint32_t shard, uint64_t seq, struct bytes content)
+{
+    record_put(out, LOG_BUNDLE, shard, seq, content);
+}
+
 void log_mark_put(struct buf *out, uint64_t synced)
 {
     record_put(out, LOG_SYNC_MARK, 0, synced, bytes_of("", 0));
@@ -87,7 +96,7 @@ bool log_batch_seal(uint8_t *batch, size_t n, const struct log_segment_header *h
         if (n - at < LOG_RECORD_HEADER_BYTES)
             return false;
         size_t length = padded(LOG_RECORD_HEADER_BYTES + (size_t)load_be32(batch + at + AT_LENGTH));
-        if (length > n - at)
+        if (length > n - at || (batch[at + AT_KIND] == LOG_BUNDLE && !h->takes_bundles))
             return false;
         store_be32(batch + at, crc_of_place(load_be32(batch + at), h, offset + at));
         at += length;
@@ -113,6 +122,11 @@ struct log_record log_batch_next(struct bytes *batch)
     return r;
 }
 
+static bool holds_mutations(uint8_t kind)
+{
+    return kind == LOG_MUTATION || kind == LOG_BUNDLE;
+}
+
 static bool record_at(struct bytes segment, const struct log_segment_header *h, uint64_t offset,
                       struct log_record *out)
 {
@@ -121,7 +135,7 @@ static bool record_at(struct bytes segment, const struct log_segment_header *h, 
     const uint8_t *p = segment.p + offset;
     size_t length = load_be32(p + AT_LENGTH);
     uint8_t kind = p[AT_KIND];
-    if (kind != LOG_MUTATION && (kind != LOG_SYNC_MARK || length != 0))
+    if (!holds_mutations(kind) && (kind != LOG_SYNC_MARK || length != 0))
         return false;
     /* With its padding: appends are whole, so a record that ends the file before that was cut. */
     if (length > segment.n - offset - LOG_RECORD_HEADER_BYTES ||
@@ -147,9 +161,27 @@ static bool was_synced(struct bytes segment, const struct log_segment_header *h,
     return false;
 }
 
+/* A bundle with a valid checksum was written whole, so a malformed one is never a torn tail. */
+static err_t scan_bundle(const struct log_record *r, const struct log_reader *reader,
+                         const char **why)
+{
+    uint8_t *laid = NULL;
+    size_t n = log_bundle_bytes(r->content);
+    if (n)
+        TRY(reader->room(reader->ctx, n, &laid));
+    size_t count = n ? log_bundle_decompress(r->content, laid) : 0;
+    if (count == 0 || r->seq > UINT64_MAX - count) {
+        *why = "a compressed record is malformed";
+        return ERR_CORRUPT;
+    }
+    struct cur c = cur_of(bytes_of(laid, n));
+    for (size_t i = 0; i < count; i++)
+        TRY(reader->apply(reader->ctx, r->shard, r->seq + i, cur_lstr(&c)));
+    return OK;
+}
+
 err_t log_scan(struct bytes segment, const struct log_segment_header *h, struct log_bounds bounds,
-               err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutation),
-               void *ctx, struct log_extent *out, const char **why)
+               const struct log_reader *reader, struct log_extent *out, const char **why)
 {
     uint64_t at = bounds.from, limit = bounds.limit;
     *out = (struct log_extent){at, at, at};
@@ -168,12 +200,14 @@ err_t log_scan(struct bytes segment, const struct log_segment_header *h, struct 
             return ERR_CORRUPT;
         }
         if (r.kind == LOG_MUTATION)
-            TRY(apply(ctx, r.shard, r.seq, r.content));
+            TRY(reader->apply(reader->ctx, r.shard, r.seq, r.content));
+        else if (r.kind == LOG_BUNDLE)
+            TRY(scan_bundle(&r, reader, why));
         else if (r.seq > out->synced && r.seq <= at)
             out->synced = r.seq;
         at += r.bytes;
         out->end = at;
-        if (r.kind == LOG_MUTATION)
+        if (holds_mutations(r.kind))
             out->mutation_end = at;
     }
     return OK;
@@ -193,9 +227,9 @@ uint64_t log_find_record(struct bytes segment, const struct log_segment_header *
             continue;
         if (record_at(segment, h, at, &r))
             return at;
-        if (p[AT_KIND] == LOG_MUTATION && length > *budget)
+        if (holds_mutations(p[AT_KIND]) && length > *budget)
             return 0;
-        if (p[AT_KIND] == LOG_MUTATION)
+        if (holds_mutations(p[AT_KIND]))
             *budget -= length;
     }
     return 0;

@@ -12,9 +12,8 @@
 #define LOG_RECORD_HEADER_BYTES 20
 #define LOG_MARK_BYTES          24
 #define LOG_RECORD_ALIGN        8
-#define LOG_FORMAT_VERSION      1
 
-enum log_record_kind { LOG_MUTATION = 1, LOG_SYNC_MARK = 2 };
+enum log_record_kind { LOG_MUTATION = 1, LOG_SYNC_MARK = 2, LOG_BUNDLE = 3 };
 
 struct log_segment_header {
     struct uuid directory_id;
@@ -23,6 +22,8 @@ struct log_segment_header {
     uint64_t previous_end;
     /* This one was begun before the one before was synced up to there. */
     bool is_early;
+    /* It may hold bundles (log_bundle.h), and has a version that older programs refuse. */
+    bool takes_bundles;
 };
 
 struct log_record {
@@ -42,17 +43,19 @@ err_t log_header_load(struct bytes b, struct log_segment_header *out, const char
 /* Appends a record whose checksum covers all but its place. The mutation has less than 2^32 - 64
  * bytes, shard is below 65536. */
 void log_record_put(struct buf *out, uint32_t shard, uint64_t seq, struct bytes mutation);
+/* Appends a bundle, whose first mutation has that sequence number. */
+void log_bundle_put(struct buf *out, uint32_t shard, uint64_t seq, struct bytes content);
 /* Appends a mark: everything before offset `synced` of this segment was synced. */
 void log_mark_put(struct buf *out, uint64_t synced);
 /* Takes the first record off a batch that this process has made, and that is not empty. */
 struct log_record log_batch_next(struct bytes *batch);
 /* Makes the checksum of every record of a batch good for its place: from `offset` on, in segment h.
- * False if the batch does not consist of whole records. */
+ * False if the batch does not consist of whole records, or has a bundle that h does not take. */
 bool log_batch_seal(uint8_t *batch, size_t n, const struct log_segment_header *h, uint64_t offset);
 
 /* What a scan finds: offsets in the segment. */
 struct log_extent {
-    /* Behind the last valid record, and behind the last one that is a mutation. */
+    /* Behind the last valid record, and behind the last one that holds a mutation. */
     uint64_t end;
     uint64_t mutation_end;
     /* Up to here all was synced, as the last mark says. */
@@ -69,11 +72,19 @@ struct log_bounds {
     uint64_t synced;
 };
 
-/* Calls apply for the records of a segment (with its header), in order. Returns ERR_CORRUPT with
- * the reason in *why, a static text, and the place in out->end; or the error of apply. */
+/* Who gets the mutations of a scan. An error of either function ends the scan. */
+struct log_reader {
+    err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutation);
+    /* Provides n bytes, at most LOG_BUNDLE_BYTES_MAX, to decompress the next bundle into. */
+    err_t (*room)(void *ctx, size_t n, uint8_t **out);
+    void *ctx;
+};
+
+/* Calls apply for the mutations of a segment (with its header), in order: for all of a bundle, or
+ * for none. Returns ERR_CORRUPT with the reason in *why, a static text, and the place in out->end;
+ * or the error of the reader. */
 err_t log_scan(struct bytes segment, const struct log_segment_header *h, struct log_bounds bounds,
-               err_t (*apply)(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutation),
-               void *ctx, struct log_extent *out, const char **why) MUST_USE;
+               const struct log_reader *reader, struct log_extent *out, const char **why) MUST_USE;
 /* Returns the offset of the first valid record behind the offset `after`, within limit unless that
  * is 0. Returns 0 if there is none, or if that takes checksums of more than *budget bytes, from
  * which it subtracts those that it has computed in vain. */

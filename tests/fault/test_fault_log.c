@@ -4,6 +4,7 @@
 #include "cql/base/prng.h"
 #include "storage/log/commitlog.h"
 #include "storage/log/disk.h"
+#include "storage/log/log_bundle.h"
 #include "storage/log/log_record.h"
 
 #include <setjmp.h>
@@ -21,7 +22,8 @@ static const struct commitlog_options options = {.directory = "/log",
                                                  .total_bytes_max = 4 * SEGMENT,
                                                  .shards = SHARDS};
 
-/* The content of record seq of a shard is a function of both, so that nothing needs to be kept. */
+/* The content of record seq of a shard is a function of both, so that nothing needs to be kept. Of
+ * every twelve records, the last seven can be compressed. */
 static void content(uint32_t shard, uint64_t seq, struct buf *out)
 {
     struct prng r;
@@ -30,7 +32,7 @@ static void content(uint32_t shard, uint64_t seq, struct buf *out)
     out->n = 0;
     uint8_t *p = buf_extend(out, n + sizeof(uint64_t));
     for (uint64_t i = 0; i < n; i += sizeof(uint64_t))
-        store_be64(p + i, prng_u64(&r));
+        store_be64(p + i, seq % 12 < 5 || i < n / 3 ? prng_u64(&r) : seq);
     out->n = n;
 }
 
@@ -110,6 +112,17 @@ static void append_some(struct prng *r, struct buf *batch, uint32_t shard, uint6
         log_record_put(batch, shard, *issued, buf_bytes(&one));
     }
     buf_free(&one);
+}
+
+static unsigned compressed_count;
+
+/* As a shard does it, but every batch is tried. */
+static void compress(const struct commitlog *l, struct buf *batch)
+{
+    size_t before = batch->n;
+    if (commitlog_takes_bundles(l))
+        log_bundle_compress(&(struct log_compressor){0}, batch);
+    compressed_count += batch->n < before;
 }
 
 static void check_images(struct disk_sim *s, const struct world *w, struct prng *r, int count)
@@ -210,6 +223,7 @@ static err_t append_shards(struct commitlog *l, struct prng *r, struct world *w,
         if ((count > 0 || shard + 1 < SHARDS) && prng_below(r, 2))
             continue;
         append_some(r, &bytes[shard], shard, &w->issued[shard]);
+        compress(l, &bytes[shard]);
         batches[count++] =
             (struct commitlog_batch){shard, buf_bytes(&bytes[shard]), w->issued[shard], {0}};
     }
@@ -237,7 +251,7 @@ static err_t rotate(struct commitlog *l, struct fail *f)
 
 /* A node's life until the first final error. What it finds in the log it shows: from then on the
  * world counts on it. images: how many power losses are tried after each step. The seed also says
- * how the log is written and synced. */
+ * how the log is written and synced, and whether it comes to be compressed. */
 static void live(struct disk_sim *s, uint64_t seed, struct world *w, int images)
 {
     struct prng r;
@@ -263,6 +277,8 @@ static void live(struct disk_sim *s, uint64_t seed, struct world *w, int images)
     bool periodic = seed % 4 == 1;
     for (int step = 0; step < STEPS && err == OK; step++) {
         uint64_t what = prng_below(&r, 10);
+        if (step == 10 && seed % 5 != 0)
+            commitlog_allow_bundles(l);
         if (what < 6) {
             err = append_shards(l, &r, w, &b, &f);
         } else if (what < 9 && periodic) {
@@ -293,7 +309,9 @@ static void test_power_loss(void **state)
     for (uint64_t seed = 1; seed <= 7; seed++) {
         struct disk_sim *s = disk_sim_new();
         struct world w = {0};
+        compressed_count = 0;
         live(s, seed, &w, 3);
+        assert_true(seed % 5 == 0 ? compressed_count == 0 : compressed_count > 10);
         assert_true(w.acked[0] > 10);
         disk_sim_free(s);
     }
@@ -630,12 +648,16 @@ static err_t find(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutation
     return OK;
 }
 
-static void append_synced(struct commitlog *l, uint32_t shard, uint64_t seq)
+/* The records from first to seq. */
+static void append_synced(struct commitlog *l, uint32_t shard, uint64_t first, uint64_t seq)
 {
     struct fail f = {.arena = &fail_arena};
     struct buf batch = {0}, one = {0};
-    content(shard, seq, &one);
-    log_record_put(&batch, shard, seq, buf_bytes(&one));
+    for (uint64_t i = first; i <= seq; i++) {
+        content(shard, i, &one);
+        log_record_put(&batch, shard, i, buf_bytes(&one));
+    }
+    compress(l, &batch);
     check_error(append_one(l, shard, buf_bytes(&batch), seq, &f), &f);
     check_error(commitlog_sync(l, &f), &f);
     buf_free(&batch);
@@ -671,21 +693,26 @@ static void test_losses_are_known(void **state)
 {
     (void)state;
     unsigned damaged = 0, open = 0;
-    for (uint64_t seed = 0; seed < 600; seed++) {
+    for (uint64_t seed = 0; seed < 1200; seed++) {
         struct disk_sim *s = disk_sim_new();
         struct fail f = {.arena = &fail_arena};
         struct world w = {0};
         struct found found = {0};
         struct commitlog *l;
         struct prng r;
-        bool is_orderly = seed % 2;
+        bool is_orderly = seed % 2, has_bundles = seed >= 600;
         uint32_t last = 0;
         prng_init(&r, seed);
         check_error(commitlog_open(disk_sim_disk(s), &options, &l, &f), &f);
         check_error(commitlog_replay(l, find, NULL, &found, &f), &f);
-        for (uint64_t n = SALVAGE_RECORDS - prng_below(&r, 40); n > 0; n--) {
+        if (has_bundles)
+            commitlog_allow_bundles(l);
+        for (uint64_t n = SALVAGE_RECORDS - prng_below(&r, 40); n > 0;) {
+            uint64_t count = has_bundles ? 1 + prng_below(&r, n < 4 ? n : 4) : 1;
             last = (uint32_t)prng_below(&r, SHARDS);
-            append_synced(l, last, ++w.issued[last]);
+            append_synced(l, last, w.issued[last] + 1, w.issued[last] + count);
+            w.issued[last] += count;
+            n -= count;
         }
         if (is_orderly)
             check_error(commitlog_finish(l, &f), &f);
@@ -711,7 +738,7 @@ static void test_losses_are_known(void **state)
         /* The log begins anew, whatever was damaged. */
         check_error(commitlog_restart(l, w.issued, &f), &f);
         assert_int_equal(commitlog_segments(l), 1);
-        append_synced(l, 0, w.issued[0] + 1);
+        append_synced(l, 0, w.issued[0] + 1, w.issued[0] + 1);
         commitlog_close(l);
         found = (struct found){0};
         check_error(commitlog_open(disk_sim_disk(s), &options, &l, &f), &f);
@@ -721,7 +748,7 @@ static void test_losses_are_known(void **state)
         disk_sim_free(s);
         arena_reset(&fail_arena);
     }
-    assert_true(damaged > 300 && open > 30);
+    assert_true(damaged > 600 && open > 60);
 }
 
 /* Recycled files hold old records; none of them may come back. */
