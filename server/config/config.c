@@ -169,6 +169,12 @@ int64_t config_number(const struct config_values *v, const char *name)
     return config_value(v, name)->number;
 }
 
+const char *config_class(const struct config_values *v, const char *option, const char *fallback)
+{
+    const char *text = config_text(v, option), *dot = text ? strrchr(text, '.') : NULL;
+    return text == NULL || *text == 0 ? fallback : dot ? dot + 1 : text;
+}
+
 err_t config_wrong(struct config_values *v, const char *name, const char *what)
 {
     const char *at = config_value(v, name)->where;
@@ -347,6 +353,23 @@ static err_t set_admin(struct config_values *v, struct config *c)
     for (size_t i = 0; c->admin_port && i < sizeof others / sizeof *others; i++)
         if (c->admin_port == others[i])
             return config_wrong(v, "admin_port", "it is the same as another port of this node");
+    return OK;
+}
+
+/* Cassandra's classes are accepted, with or without their package. */
+static err_t set_log_compression(struct config_values *v, struct config *c)
+{
+    static const char option[] = "commitlog_compression.class_name";
+    const char *class = config_class(v, option, "LZ4Compressor");
+    c->compresses_log = strcmp(class, "NoopCompressor") != 0;
+    if (!c->compresses_log || !strcmp(class, "LZ4Compressor"))
+        return OK;
+    if (strcmp(class, "SnappyCompressor") && strcmp(class, "DeflateCompressor") &&
+        strcmp(class, "ZstdCompressor"))
+        return config_wrong(v, option,
+                            "the class is not supported; allowed: LZ4Compressor, SnappyCompressor, "
+                            "DeflateCompressor, ZstdCompressor, NoopCompressor");
+    log_warn("config", "commitlog_compression: LZ4 is used instead of %s", class);
     return OK;
 }
 
@@ -589,6 +612,7 @@ static err_t set_config(struct config_values *v, struct config *c)
     TRY(config_set_cluster(v, c));
     TRY(config_set_auto_repair(v, c));
     TRY(set_storage(v, c));
+    TRY(set_log_compression(v, c));
     set_clients(v, c);
     TRY(set_directory(v, c));
     config_fit_disk(v, machine_disk_bytes(c->directory));

@@ -68,6 +68,7 @@ struct config {
     int64_t auto_compact_us;
     enum sync_mode commitlog_sync;
     int64_t commitlog_sync_period_us, commitlog_lag_block_us;
+    bool compresses_log;
     /* Of clients. 0: there is no bound. */
     uint32_t connections_max, connections_per_ip_max;
     bool auto_snapshot;

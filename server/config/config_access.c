@@ -4,18 +4,11 @@
 
 #include <string.h>
 
-/* The class without its package; the name of what was left out. */
-static const char *class_of(struct config_values *v, const char *option, const char *fallback)
-{
-    const char *text = config_text(v, option), *dot = text ? strrchr(text, '.') : NULL;
-    return text == NULL || *text == 0 ? fallback : dot ? dot + 1 : text;
-}
-
 /* *second: the second of the two classes is asked for. */
 static err_t choose(struct config_values *v, const char *option, const char *fallback,
                     const char *first, const char *other, bool *second)
 {
-    const char *class = class_of(v, option, fallback);
+    const char *class = config_class(v, option, fallback);
     *second = strcmp(class, other) == 0;
     if (*second || strcmp(class, first) == 0)
         return OK;

@@ -42,6 +42,8 @@ const char *config_yaml_field(const struct option_value *v, const char *key, con
 const struct option_value *config_value(const struct config_values *v, const char *name);
 const char *config_text(const struct config_values *v, const char *name);
 int64_t config_number(const struct config_values *v, const char *name);
+/* Returns the class that an option names, without its package; fallback if it names none. */
+const char *config_class(const struct config_values *v, const char *option, const char *fallback);
 /* Returns ERR_CONFIG, with a message of where the option was given and what is wrong with it. */
 err_t config_wrong(struct config_values *v, const char *name, const char *what) MUST_USE;
 /* Returns ERR_UNAVAILABLE, with a message that no name server has answered for the option. */

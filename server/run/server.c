@@ -387,6 +387,7 @@ static void fill_node(struct server *s, const struct directory *d)
         .sync_mode = c->commitlog_sync,
         .sync_period_us = c->commitlog_sync_period_us,
         .sync_lag_us = c->commitlog_lag_block_us,
+        .compress_log_from_bytes = c->compresses_log ? LOG_BUNDLE_BATCH_BYTES_MIN : 0,
         .purge_period_us = 600ll * 1000000,
         .purge_lag_s = 6 * 3600,
         .room = s->room,

@@ -47,6 +47,8 @@ struct node {
     /* Of SYNC_PERIODIC: the time between two syncs, and how long ago the last one may have begun
      * before writes wait for the next. */
     int64_t sync_period_us, sync_lag_us;
+    /* Batches for the commit log are compressed from this size on; 0: none is. */
+    size_t compress_log_from_bytes;
     /* The time between two purge walks of a shard. */
     int64_t purge_period_us;
     /* How old may be what a walk of the purge leaves, so as not to ask for a flush. */
@@ -76,8 +78,10 @@ struct message_log {
     uint64_t last_seq;
     struct log_cost cost;
     bool sync;
-    /* Reply. */
-    bool synced;
+    /* The shard would compress its batches: see commitlog_allow_bundles(). */
+    bool wants_bundles;
+    /* Reply. takes_bundles is commitlog_takes_bundles(). */
+    bool synced, takes_bundles;
     /* The log's own: how many syncs had begun when it was appended, and when that was, or 0. */
     uint32_t syncs_begun;
     struct mono_us appended_at;

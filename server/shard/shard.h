@@ -14,6 +14,7 @@
 #include "server/shard/gate.h"
 #include "server/shard/node.h"
 #include "server/shard/part.h"
+#include "storage/log/log_bundle.h"
 
 struct horizons;
 struct repair_records;
@@ -32,6 +33,7 @@ struct shard {
     /* One batch is with the log at a time; what comes meanwhile is the next group. If there was no
      * space for it (log_failed) it is kept, and tried again at log_retry. */
     struct message_log log;
+    struct log_compressor log_compressor;
     /* Asks that what is written be synced (periodic mode), while batches go on. */
     struct message_log log_sync;
     /* Which of the two are out: see shard_priv.h. */

@@ -17,7 +17,10 @@ from test_format import nodetool
 pytestmark = pytest.mark.sanitized
 
 ROWS = 200
-OPTIONS = ('--shards', '2', '--disk-reserve', '0MiB', '--commitlog-segment-size', '1MiB')
+SMALL = ('--shards', '2', '--disk-reserve', '0MiB', '--commitlog-segment-size', '1MiB')
+# These tests find a record by its value. test_commit_log.py damages compressed records.
+OPTIONS = (*SMALL, '--commitlog-compression', 'NoopCompressor')
+UNCOMPRESSED = 'commitlog_compression=NoopCompressor'
 RECOVER = ['--recover-lost-files', 'true']
 
 
@@ -291,7 +294,7 @@ def test_rebuilt_from_peers(make_cluster):
     """One loss after the other, each of writes that the node had acknowledged."""
     cluster = make_cluster({'dc1': 2}, 'shards=2', 'disk_reserve=0MiB', 'dynamic_snitch=false',
                            'commitlog_segment_size=1MiB', 'hinted_handoff_enabled=false',
-                           'auto_repair.enabled=false')
+                           'auto_repair.enabled=false', UNCOMPRESSED)
     peer, node = cluster.nodes
     data = cluster.directory / node / 'data'
     create(cluster.wire(peer), 2)
@@ -330,7 +333,7 @@ def test_rebuilt_from_peers(make_cluster):
 
 def test_replicas_that_lose_their_logs_at_once_keep_their_rows(make_cluster):
     cluster = make_cluster({'dc1': 2}, 'shards=1', 'disk_reserve=0MiB',
-                           'commitlog_segment_size=1MiB')
+                           'commitlog_segment_size=1MiB', UNCOMPRESSED)
     create(cluster.wire(cluster.nodes[0]), 2)
     cluster.agree()
     write(cluster.wire(cluster.nodes[0]), range(ROWS), 'ALL')

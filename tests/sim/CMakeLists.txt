@@ -15,7 +15,7 @@ set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq
     kv_write_begin kv_slot_empty kv_copy_note store_copy_end reserve_lend reserve_is_enough
     shard_place_attached replicas_lack_attached mend_send change_log_attach uuid_of_ticks
     needs_check access_drop_role access_add_role change_outcome
-    mend_copy kv_set_aside lost_log_settle log_line control_twin gossip_announce metadata_open
+    mend_copy kv_set_aside lost_log_settle log_bundle_decompress log_line control_twin gossip_announce metadata_open
     retry_policy_delay_us metadata_features_tell kv_page_is_in_memory)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(helenus-sim ${sources})

@@ -70,7 +70,7 @@ struct sim_options {
     uint32_t factor[SIM_DCS_MAX]; /* of the keyspace, by datacenter */
     uint32_t num_tokens;
     enum sync_mode sync_mode;
-    size_t memtable_bytes_max, segment_bytes, log_bytes_max;
+    size_t memtable_bytes_max, segment_bytes, log_bytes_max, compress_log_from_bytes;
     int64_t replay_us_max;
     uint32_t clients_count, operations;
     int64_t think_us;

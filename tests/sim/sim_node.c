@@ -4,6 +4,8 @@
  * is stepped once more, by sim_boot.c, to hand back what it had borrowed. */
 #include "tests/sim/faults.h"
 
+#include "storage/log/log_record.h"
+
 #include <stdlib.h>
 
 enum { TURN_MESSAGES_MAX = 64 };
@@ -186,6 +188,29 @@ static int64_t disk_us(struct sim_node *n)
     return sim_between(&s->schedule, 30, s->options.sync_us_max);
 }
 
+/* Until the feature is in force, the node may go back to a program that refuses such a log. */
+static void check_bundles(struct sim_node *n, const struct log_writer *w)
+{
+    /* With the oracle there is no control. */
+    const struct view *view = n->machines.control.view ? n->machines.control.view : n->view;
+    if (commitlog_takes_bundles(w->log) && view->features < FEATURE_LOG_BUNDLES)
+        sim_fail(n->sim, "node %u: its log takes bundles before that feature is in force",
+                 n->index);
+    for (struct message *m = w->appended.head; m; m = m->next) {
+        struct bytes batch = buf_bytes(&container_of(m, struct message_log, head)->batch);
+        if (batch.n && log_batch_next(&batch).kind == LOG_BUNDLE)
+            coverage_reach(SITUATION_LOG_BUNDLE_WRITTEN);
+    }
+}
+
+size_t __real_log_bundle_decompress(struct bytes content, uint8_t *out);
+size_t __wrap_log_bundle_decompress(struct bytes content, uint8_t *out);
+size_t __wrap_log_bundle_decompress(struct bytes content, uint8_t *out)
+{
+    coverage_reach(SITUATION_LOG_BUNDLE_REPLAYED);
+    return __real_log_bundle_decompress(content, out);
+}
+
 /* The log's turn has two steps: what came is appended; then, when the disk is done, synced and
  * answered. A kill in between finds it unsynced. True after the first step. */
 static bool waits_for_sync(struct sim_thread *t)
@@ -195,6 +220,7 @@ static bool waits_for_sync(struct sim_thread *t)
     if (!t->syncing) {
         turn_deliver(&t->turn);
         log_writer_append(w);
+        check_bundles(n, w);
         t->syncing = w->failed == OK && w->appended.head;
         if (t->syncing)
             sim_thread_wake(t, n->sim->now_us + disk_us(n));

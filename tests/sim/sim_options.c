@@ -358,12 +358,15 @@ static void draw_mishaps(struct sim *s, struct prng *r)
         o->sync_mode = SYNC_PERIODIC;
 }
 
-/* Small writes take about 5 ns a byte, so in half of the runs either limit may come first. */
 static void draw_log(struct sim *s, struct prng *r)
 {
     struct sim_options *o = &s->options;
+    /* Small writes take about 5 ns a byte, so either limit may come first. */
     if (sim_chance(r, 50))
         o->replay_us_max = (int64_t)o->log_bytes_max * sim_between(r, 2, 8) / 1000;
+    /* Few clients make small batches. */
+    if (sim_chance(r, 85))
+        o->compress_log_from_bytes = sim_chance(r, 80) ? 1 : LOG_BUNDLE_BATCH_BYTES_MIN;
 }
 
 void sim_options_draw(struct sim *s, const struct mix_wish *wish)

@@ -688,6 +688,23 @@ static void test_the_time_to_replay_is_limited_by_default(void **state)
     assert_int_equal(config.log.replay_us_max, 0);
 }
 
+static void test_compression_of_the_log(void **state)
+{
+    (void)state;
+    assert_int_equal(load("--directory /d"), OK);
+    assert_true(config.compresses_log);
+    assert_int_equal(load("--directory /d --commitlog-compression NoopCompressor"), OK);
+    assert_false(config.compresses_log);
+    assert_int_equal(load("--directory /d --commitlog-compression Gzip"), ERR_CONFIG);
+    const char *path =
+        write_file("commitlog_compression:\n"
+                   "  - class_name: org.apache.cassandra.io.compress.ZstdCompressor\n"
+                   "    parameters:\n        -\n");
+    err_t err = load((const char *)arena_printf(&arena, "--directory /d --config %s", path).p);
+    unlink(path);
+    assert_true(err == OK && config.compresses_log);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -714,6 +731,7 @@ int main(void)
         T(test_memory_follows_the_machine),
         T(test_the_log_follows_the_disk),
         T(test_the_time_to_replay_is_limited_by_default),
+        T(test_compression_of_the_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
