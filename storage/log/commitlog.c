@@ -406,6 +406,16 @@ static err_t go_on(struct commitlog *l, struct fail *fail)
     return OK;
 }
 
+/* ERR_BUSY and ERR_DISK_FULL leave the current segment as it is. */
+static err_t switch_segment(struct commitlog *l, size_t content_bytes, struct fail *fail)
+{
+    if (next_is_busy(l))
+        return ERR_BUSY;
+    if (can_go_on(l, content_bytes))
+        return go_on(l, fail);
+    return l->sync.file ? ERR_BUSY : next_segment(l, content_bytes, fail);
+}
+
 /* How many of the batches go into the log with the next write: as many as the segment has room for,
  * up to WRITE_BYTES_MAX unless one is larger. 0: the first needs another segment. */
 static size_t count_of_write(const struct segment *s, const struct commitlog_batch *batches,
@@ -481,17 +491,13 @@ err_t commitlog_append_all(struct commitlog *l, const struct commitlog_batch *ba
         size_t n = 0;
         if (l->current)
             n = count_of_write(&l->segments[l->segments_count - 1], next, count - *appended);
-        if (n == 0) {
-            size_t bytes = LOG_MARK_BYTES + next->bytes.n;
-            if (next_is_busy(l))
-                return ERR_BUSY;
-            if (can_go_on(l, bytes))
-                TRY(go_on(l, fail));
-            else if (l->sync.file)
-                return ERR_BUSY;
-            else
-                TRY(next_segment(l, bytes, fail));
-            continue;
+        if (n == 0 || (!l->is_cramped && commitlog_time_ends_segment(l))) {
+            err_t err = switch_segment(l, LOG_MARK_BYTES + next->bytes.n, fail);
+            if (err == OK)
+                continue;
+            /* No write waits or fails while the present segment has room for it. */
+            if (n == 0 || (err != ERR_BUSY && err != ERR_DISK_FULL))
+                return err;
         }
         TRY(write_batches(l, next, n, fail));
         *appended += n;

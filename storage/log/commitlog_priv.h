@@ -70,6 +70,9 @@ err_t commitlog_io_error(const struct commitlog *l, const char *path, struct fai
 void commitlog_time_add(struct segment *s, uint32_t shard, struct log_cost cost);
 /* Renews older_ns after a change of the segments, or of flushed_seq, which may be NULL. */
 void commitlog_time_sum(struct commitlog *l, const uint64_t *flushed_seq);
+/* True if the newest segment takes so long to replay that it should end before it is full. Only
+ * whole segments are trimmed, and a compressed one can hold more than replay_us_max allows. */
+bool commitlog_time_ends_segment(const struct commitlog *l);
 
 /* Reads the checkpoint once the segments are listed. One that is damaged counts as none. */
 err_t commitlog_checkpoint_read(struct commitlog *l, struct fail *fail) MUST_USE;

@@ -39,6 +39,13 @@ void commitlog_time_sum(struct commitlog *l, const uint64_t *flushed_seq)
     }
 }
 
+bool commitlog_time_ends_segment(const struct commitlog *l)
+{
+    const struct segment *s = &l->segments[l->segments_count - 1];
+    return l->options.replay_us_max && s->end > LOG_HEADER_BYTES &&
+           ns_of_segment(l, s) / 1000 > (uint64_t)l->options.replay_us_max / 2;
+}
+
 int64_t commitlog_replay_us(const struct commitlog *l)
 {
     if (l->segments_count == 0)

@@ -139,8 +139,8 @@ static void test_flushes_are_asked_for_until_the_time_fits(void **state)
     (void)state;
     reopen(25 * MS);
     append(0, rows(1, 10), 1 * MS);
-    append(2, rows(1, 10), 19 * MS);
     append(3, rows(1, 10), 1 * MS);
+    append(2, rows(1, 10), 19 * MS);
     rotate();
     append(1, rows(1, 10), 5 * MS);
     assert_int_equal(commitlog_pressure(f.log, f.flushed), -1);
@@ -150,6 +150,22 @@ static void test_flushes_are_asked_for_until_the_time_fits(void **state)
     assert_int_equal(commitlog_pressure(f.log, f.flushed), 2);
     flush(2);
     assert_int_equal(commitlog_pressure(f.log, f.flushed), -1);
+    assert_int_equal(commitlog_segments(f.log), 2);
+}
+
+/* As with writes that compress very well: the first segment would never be full. */
+static void test_a_segment_ends_at_half_of_the_time(void **state)
+{
+    (void)state;
+    reopen(25 * MS);
+    for (size_t i = 0; i < 6; i++) {
+        assert_int_equal(commitlog_pressure(f.log, f.flushed), -1);
+        append(0, rows(1, 10), 5 * MS);
+        assert_int_equal(commitlog_segments(f.log), 1 + i / 3);
+    }
+    assert_int_equal(commitlog_pressure(f.log, f.flushed), 0);
+    commitlog_set_cramped(f.log, true);
+    append(0, rows(1, 10), 5 * MS);
     assert_int_equal(commitlog_segments(f.log), 2);
 }
 
@@ -189,6 +205,7 @@ int main(void)
         T(test_rows_cost_more_than_bytes),
         T(test_a_segment_takes_as_long_as_its_busiest_thread),
         T(test_flushes_are_asked_for_until_the_time_fits),
+        T(test_a_segment_ends_at_half_of_the_time),
         T(test_flushed_records_count_too),
         T(test_the_estimate_survives_a_restart),
     };
