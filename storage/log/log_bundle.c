@@ -3,7 +3,6 @@
 
 #include "storage/log/log_record.h"
 
-#include <lz4.h>
 #include <stdlib.h>
 
 enum { SKIPS_MAX = 63, LENGTH_BYTES = 4, STACK_BYTES = 64 << 10 };
@@ -20,7 +19,7 @@ static struct bytes first_records(struct bytes batch)
 
 /* Returns the content of a bundle for the records, or nothing if it saves too little. The content
  * is in memory, which has room for twice the records. */
-static struct bytes compress(struct bytes records, uint8_t *memory)
+static struct bytes compress(LZ4_stream_t *lz4, struct bytes records, uint8_t *memory)
 {
     int room = (int)(records.n / 3 * 2) - LOG_RECORD_HEADER_BYTES - LENGTH_BYTES;
     if (records.n > LOG_BUNDLE_BYTES_MAX || room < LOG_RECORD_ALIGN)
@@ -30,13 +29,14 @@ static struct bytes compress(struct bytes records, uint8_t *memory)
         buf_lstr(&laid, log_batch_next(&records).content);
     uint8_t *content = memory + laid.n;
     store_be32(content, (uint32_t)laid.n);
-    int n = LZ4_compress_default((const char *)memory, (char *)content + LENGTH_BYTES, (int)laid.n,
-                                 room);
+    LZ4_resetStream_fast(lz4); /* so the block refers to no earlier one */
+    int n = LZ4_compress_fast_continue(lz4, (const char *)memory, (char *)content + LENGTH_BYTES,
+                                       (int)laid.n, room, 1);
     return n > 0 ? bytes_of(content, LENGTH_BYTES + (size_t)n) : BYTES_NULL;
 }
 
 /* A bundle is shorter than its records, so the output never overtakes the input. */
-static void compress_batch(struct buf *batch)
+static void compress_batch(LZ4_stream_t *lz4, struct buf *batch)
 {
     uint8_t stack[STACK_BYTES];
     size_t needed = 2 * (batch->n < LOG_BUNDLE_BYTES_MAX ? batch->n : LOG_BUNDLE_BYTES_MAX);
@@ -44,7 +44,7 @@ static void compress_batch(struct buf *batch)
     struct bytes rest = buf_bytes(batch);
     batch->n = 0;
     while (rest.n) {
-        struct bytes records = first_records(rest), content = compress(records, memory);
+        struct bytes records = first_records(rest), content = compress(lz4, records, memory);
         rest = bytes_skip(rest, records.n);
         if (content.n) {
             struct log_record first = log_batch_next(&records);
@@ -66,7 +66,7 @@ void log_bundle_compress(struct log_compressor *c, struct buf *batch)
         return;
     }
     size_t before = batch->n;
-    compress_batch(batch);
+    compress_batch(&c->lz4, batch);
     if (batch->n < before)
         c->skips = 0;
     else if (c->skips < SKIPS_MAX)

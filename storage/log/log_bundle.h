@@ -6,6 +6,8 @@
 
 #include "cql/base/buf.h"
 
+#include <lz4.h>
+
 /* The most that a bundle decompresses to. A larger mutation remains a record of its own. */
 #define LOG_BUNDLE_BYTES_MAX (1 << 20)
 /* A smaller batch shares its disk block with others, and has little that repeats. */
@@ -15,6 +17,8 @@
 struct log_compressor {
     /* So many more batches are not tried; and so many were not after the last attempt. */
     uint8_t skips_left, skips;
+    /* Kept because a new one would have to be zeroed, which costs more than a small batch does. */
+    LZ4_stream_t lz4;
 };
 
 /* Replaces records of a batch by bundles, in place, wherever that saves a third of their bytes. The

@@ -188,6 +188,27 @@ static void test_random_data_is_seldom_tried(void **state)
     }
 }
 
+/* The compressor's hash table outlives each batch, also one that did not compress. */
+static void test_bundles_of_one_compressor_are_independent(void **state)
+{
+    (void)state;
+    struct log_compressor c = {0};
+    struct prng r;
+    prng_init(&r, 1);
+    commitlog_allow_bundles(f.log);
+    for (int i = 0; i < 300; i++) {
+        size_t n = 600 + prng_below(&r, i % 20 ? 1000 : 100000);
+        bool is_random = prng_below(&r, 3) == 0;
+        put(n, is_random ? n : n / 4);
+        put(20, 0);
+        c.skips_left = 0;
+        assert_string_equal(compress(&c), is_random ? "MM" : "B");
+        append();
+    }
+    assert_int_equal(reopen(), OK);
+    assert_all_is_found();
+}
+
 static uint32_t version_of(int number)
 {
     struct bytes path = arena_printf(&f.arena, "log/commitlog-%020d.log", number);
@@ -287,6 +308,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(test_what_is_compressed),
         T(test_random_data_is_seldom_tried),
+        T(test_bundles_of_one_compressor_are_independent),
         T(test_only_segments_of_version_2_take_bundles),
         T(test_a_replay_holds_little_of_what_expands),
         T(test_forged_bundles_are_damage),
