@@ -6,7 +6,7 @@
 #include "cql/data/attached.h"
 #include "storage/log/log_record.h"
 
-enum { MUTATION_NS = 400, ROW_NS = 400, INDEX_ENTRY_NS = 1000, APPLY_BYTE_NS = 2 };
+enum { MUTATION_NS = 400, ROW_NS = 400, INDEX_ENTRY_NS = 1500, APPLY_BYTE_NS = 2 };
 enum { SCAN_BYTES_PER_NS = 2 };
 /* 500 MB/s. Direct writes leave nothing of the log in the page cache. */
 enum { READ_BYTE_NS = 2 };
