@@ -169,6 +169,12 @@ int64_t config_number(const struct config_values *v, const char *name)
     return config_value(v, name)->number;
 }
 
+const char *config_class(const struct config_values *v, const char *option, const char *fallback)
+{
+    const char *text = config_text(v, option), *dot = text ? strrchr(text, '.') : NULL;
+    return text == NULL || *text == 0 ? fallback : dot ? dot + 1 : text;
+}
+
 err_t config_wrong(struct config_values *v, const char *name, const char *what)
 {
     const char *at = config_value(v, name)->where;
@@ -350,6 +356,23 @@ static err_t set_admin(struct config_values *v, struct config *c)
     return OK;
 }
 
+/* Cassandra's classes are accepted, with or without their package. */
+static err_t set_log_compression(struct config_values *v, struct config *c)
+{
+    static const char option[] = "commitlog_compression.class_name";
+    const char *class = config_class(v, option, "LZ4Compressor");
+    c->compresses_log = strcmp(class, "NoopCompressor") != 0;
+    if (!c->compresses_log || !strcmp(class, "LZ4Compressor"))
+        return OK;
+    if (strcmp(class, "SnappyCompressor") && strcmp(class, "DeflateCompressor") &&
+        strcmp(class, "ZstdCompressor"))
+        return config_wrong(v, option,
+                            "the class is not supported; allowed: LZ4Compressor, SnappyCompressor, "
+                            "DeflateCompressor, ZstdCompressor, NoopCompressor");
+    log_warn("config", "commitlog_compression: LZ4 is used instead of %s", class);
+    return OK;
+}
+
 static err_t set_storage(struct config_values *v, struct config *c)
 {
     static const enum sync_mode modes[] = {SYNC_GROUP, SYNC_PERIODIC, SYNC_BATCH};
@@ -472,7 +495,7 @@ static err_t refuse_promises(struct config_values *v)
     return lines.n ? fail_set(v->fail, ERR_CONFIG, "%.*s", BYTES_FMT(buf_bytes(&lines))) : OK;
 }
 
-enum { MEMTABLES_MIB_MAX = 2048, LOG_MIB_MIN = 1024, LOG_MIB_MAX = 8192 };
+enum { MEMTABLES_MIB_MAX = 2048, LOG_MIB_MIN = 1024, LOG_MIB_MAX = 8192, REPLAY_MS = 7000 };
 
 static void set_default_mib(struct config_values *v, const char *name, uint64_t mib)
 {
@@ -505,6 +528,18 @@ static void fit_log(struct config_values *v)
     mib = mib < LOG_MIB_MAX ? mib : LOG_MIB_MAX;
     if (mib > mib_of(v, "commitlog_total_space"))
         set_default_mib(v, "commitlog_total_space", mib);
+}
+
+/* A start after a crash is to take at most 10 s. The rest of that time is for the error of the
+ * estimate, and for what is written while a flush is under way. An operator who has set the size of
+ * the log gets that size, and one who has asked for larger memtables can fill them. */
+static int64_t replay_us_max(const struct config_values *v)
+{
+    uint64_t mib = mib_of(v, "memtable_heap_space") + mib_of(v, "memtable_offheap_space");
+    if (config_value(v, "commitlog_total_space")->where)
+        return 0;
+    mib = mib > MEMTABLES_MIB_MAX ? mib : MEMTABLES_MIB_MAX;
+    return (int64_t)(REPLAY_MS * mib / MEMTABLES_MIB_MAX) * 1000;
 }
 
 /* A small disk would be full of log before that is trimmed. */
@@ -579,10 +614,12 @@ static err_t set_config(struct config_values *v, struct config *c)
     TRY(config_set_cluster(v, c));
     TRY(config_set_auto_repair(v, c));
     TRY(set_storage(v, c));
+    TRY(set_log_compression(v, c));
     set_clients(v, c);
     TRY(set_directory(v, c));
     config_fit_disk(v, machine_disk_bytes(c->directory));
     c->log.total_bytes_max = (size_t)config_number(v, "commitlog_total_space");
+    c->log.replay_us_max = replay_us_max(v);
     set_settings(v, c);
     return OK;
 }

@@ -54,6 +54,8 @@ struct node {
     int64_t sync_period_us, sync_lag_us;
     /* A repair session takes about so much of a table at most; 0: all. */
     size_t repair_session_bytes;
+    /* Batches for the commit log are compressed from this size on; 0: none is. */
+    size_t compress_log_from_bytes;
     /* The time between two purge walks of a shard. */
     int64_t purge_period_us;
     /* How old may be what a walk of the purge leaves, so as not to ask for a flush. */
@@ -81,9 +83,12 @@ struct message_log {
     /* Is malloc'ed, and freed by the shard when the reply is back. */
     struct buf batch;
     uint64_t last_seq;
+    struct log_cost cost;
     bool sync;
-    /* Reply. */
-    bool synced;
+    /* The shard would compress its batches: see commitlog_allow_bundles(). */
+    bool wants_bundles;
+    /* Reply. takes_bundles is commitlog_takes_bundles(). */
+    bool synced, takes_bundles;
     /* The log's own: how many syncs had begun when it was appended, and when that was, or 0. */
     uint32_t syncs_begun;
     struct mono_us appended_at;

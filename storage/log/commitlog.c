@@ -78,7 +78,14 @@ static struct segment *segment_add(struct commitlog *l, uint64_t number)
     struct segment *s = &p[l->segments_count++];
     *s = (struct segment){.number = number, .end = LOG_HEADER_BYTES};
     s->last_seq = xcalloc(l->options.shards, sizeof *s->last_seq);
+    s->apply_ns = xcalloc(l->options.shards, sizeof *s->apply_ns);
     return s;
+}
+
+static void segment_free(struct segment *s)
+{
+    free(s->last_seq);
+    free(s->apply_ns);
 }
 
 static void spare_add(struct commitlog *l, uint64_t number)
@@ -209,6 +216,8 @@ err_t commitlog_open(struct disk *disk, const struct commitlog_options *o, struc
         l->options.segment_bytes = SEGMENT_BYTES_DEFAULT;
     if (l->options.segment_bytes < 2 * LOG_HEADER_BYTES)
         l->options.segment_bytes = 2 * LOG_HEADER_BYTES;
+    if (l->options.replay_threads == 0)
+        l->options.replay_threads = 1;
     memcpy(l->directory, o->directory, n + 1);
     l->checkpoint.shards = xcalloc(o->shards, sizeof *l->checkpoint.shards);
     l->checkpoint.shards_count = o->shards;
@@ -233,7 +242,7 @@ void commitlog_close(struct commitlog *l)
     if (l->next.file)
         l->disk->ops->close(l->next.file);
     for (size_t i = 0; i < l->segments_count; i++)
-        free(l->segments[i].last_seq);
+        segment_free(&l->segments[i]);
     free(l->segments);
     free(l->spares);
     free(l->checkpoint.shards);
@@ -290,6 +299,7 @@ static err_t enter(struct commitlog *l, struct commitlog_next *x,
     s->header = *h;
     s->bytes = x->bytes;
     s->filled = x->filled;
+    commitlog_time_sum(l, NULL);
     l->checkpoint_is_due = true;
     return OK;
 }
@@ -327,7 +337,8 @@ static err_t next_segment(struct commitlog *l, size_t content_bytes, struct fail
     const struct segment *last = l->segments_count ? &l->segments[l->segments_count - 1] : NULL;
     struct log_segment_header h = {.directory_id = l->options.directory_id,
                                    .number = next_number(l),
-                                   .previous_end = last ? last->end : 0};
+                                   .previous_end = last ? last->end : 0,
+                                   .takes_bundles = l->allows_bundles};
     struct commitlog_next x = {.disk = l->disk};
     struct segment made;
     err_t err = new_file(l, LOG_HEADER_BYTES + content_bytes, &x.file, &made, x.path);
@@ -380,7 +391,8 @@ static err_t go_on(struct commitlog *l, struct fail *fail)
     struct log_segment_header h = {.directory_id = l->options.directory_id,
                                    .number = l->segments[l->segments_count - 1].number + 1,
                                    .previous_end = l->segments[l->segments_count - 1].end,
-                                   .is_early = true};
+                                   .is_early = true,
+                                   .takes_bundles = l->allows_bundles};
     struct disk_file *before = l->current;
     uint8_t header[LOG_HEADER_BYTES];
     log_header_store(header, &h);
@@ -392,6 +404,16 @@ static err_t go_on(struct commitlog *l, struct fail *fail)
     TRY(enter(l, &l->next, &h, fail));
     l->closing = before;
     return OK;
+}
+
+/* ERR_BUSY and ERR_DISK_FULL leave the current segment as it is. */
+static err_t switch_segment(struct commitlog *l, size_t content_bytes, struct fail *fail)
+{
+    if (next_is_busy(l))
+        return ERR_BUSY;
+    if (can_go_on(l, content_bytes))
+        return go_on(l, fail);
+    return l->sync.file ? ERR_BUSY : next_segment(l, content_bytes, fail);
 }
 
 /* How many of the batches go into the log with the next write: as many as the segment has room for,
@@ -440,10 +462,21 @@ static err_t write_batches(struct commitlog *l, const struct commitlog_batch *ba
     if (end > s->filled)
         s->filled = s->end + l->write.n;
     s->end = end;
-    for (size_t i = 0; i < count; i++)
-        s->last_seq[batches[i].shard] = l->checkpoint.shards[batches[i].shard].seq =
-            batches[i].last_seq;
+    for (const struct commitlog_batch *b = batches; b < batches + count; b++) {
+        s->last_seq[b->shard] = l->checkpoint.shards[b->shard].seq = b->last_seq;
+        commitlog_time_add(s, b->shard, b->cost);
+    }
     return OK;
+}
+
+void commitlog_allow_bundles(struct commitlog *l)
+{
+    l->allows_bundles = true;
+}
+
+bool commitlog_takes_bundles(const struct commitlog *l)
+{
+    return l->current && l->segments[l->segments_count - 1].header.takes_bundles;
 }
 
 err_t commitlog_append_all(struct commitlog *l, const struct commitlog_batch *batches, size_t count,
@@ -458,17 +491,13 @@ err_t commitlog_append_all(struct commitlog *l, const struct commitlog_batch *ba
         size_t n = 0;
         if (l->current)
             n = count_of_write(&l->segments[l->segments_count - 1], next, count - *appended);
-        if (n == 0) {
-            size_t bytes = LOG_MARK_BYTES + next->bytes.n;
-            if (next_is_busy(l))
-                return ERR_BUSY;
-            if (can_go_on(l, bytes))
-                TRY(go_on(l, fail));
-            else if (l->sync.file)
-                return ERR_BUSY;
-            else
-                TRY(next_segment(l, bytes, fail));
-            continue;
+        if (n == 0 || (!l->is_cramped && commitlog_time_ends_segment(l))) {
+            err_t err = switch_segment(l, LOG_MARK_BYTES + next->bytes.n, fail);
+            if (err == OK)
+                continue;
+            /* No write waits or fails while the present segment has room for it. */
+            if (n == 0 || (err != ERR_BUSY && err != ERR_DISK_FULL))
+                return err;
         }
         TRY(write_batches(l, next, n, fail));
         *appended += n;
@@ -675,7 +704,7 @@ static err_t drop_oldest(struct commitlog *l, struct fail *fail)
         return final_error(l, fail, "removing a segment");
     if (keep)
         spare_add(l, s->number);
-    free(s->last_seq);
+    segment_free(s);
     l->segments_count--;
     memmove(s, s + 1, l->segments_count * sizeof *s);
     return OK;
@@ -691,6 +720,7 @@ err_t commitlog_trim(struct commitlog *l, const uint64_t *flushed_seq, struct fa
         if (l->segments[0].number == l->rotated && !l->next_lent && !l->next.file)
             keep_blocks(l); /* the rotation has left no file to go on in */
     }
+    commitlog_time_sum(l, flushed_seq);
     commitlog_checkpoint_note(l, flushed_seq);
     checkpoint_if_synced(l);
     return OK;
@@ -708,6 +738,7 @@ err_t commitlog_restart(struct commitlog *l, const uint64_t *flushed_seq, struct
     TRY(next_segment(l, 0, fail));
     if (l->segments_count > 1)
         TRY(drop_oldest(l, fail));
+    commitlog_time_sum(l, flushed_seq);
     l->damage = (struct commitlog_damage){0};
     l->replayed = true;
     return OK;
@@ -761,7 +792,8 @@ void commitlog_set_cramped(struct commitlog *l, bool is_cramped)
 
 static bool is_too_long(const struct commitlog *l)
 {
-    return l->is_cramped || commitlog_bytes(l) > l->options.total_bytes_max;
+    return l->is_cramped || commitlog_bytes(l) > l->options.total_bytes_max ||
+           (l->options.replay_us_max && commitlog_replay_us(l) > l->options.replay_us_max);
 }
 
 bool commitlog_wants_trim(const struct commitlog *l, const uint64_t *flushed_seq)

@@ -113,6 +113,7 @@ void sim_node_init(struct sim *s, uint32_t index)
         .auto_repair = often(o, &n->arena),
         .sync_mode = o->sync_mode,
         .sync_period_us = 100000,
+        .compress_log_from_bytes = o->compress_log_from_bytes,
         .own_tokens = draw_tokens(s, &n->arena, o->num_tokens),
         .own_tokens_count = o->num_tokens,
     };
@@ -207,6 +208,7 @@ static void replay(struct sim_node *n, struct store **stores, const struct view 
     struct commitlog_options lo = {.directory = "log",
                                    .segment_bytes = o->segment_bytes,
                                    .total_bytes_max = o->log_bytes_max,
+                                   .replay_us_max = o->replay_us_max,
                                    .shards = n->node.topology.shards,
                                    .directory_id = n->node.host_id};
     struct lost_log lost = {.directory = &(struct directory){.path = "", .shards = lo.shards},
