@@ -164,8 +164,8 @@ static json_t *table_json(const struct admin_request *r, size_t table, const str
     put_number(o, "packed_bytes", f->store.block_bytes);
     put_number(o, "unpacked_bytes", f->store.entry_bytes);
     put_number(o, "runs", f->store.runs.count);
-    put_number(o, "run_bytes_max", f->store.runs.bytes_max);
-    put_number(o, "filter_bytes", f->store.runs.filter_bytes);
+    put_number(o, "runs_bytes_max", f->store.runs.bytes_max);
+    put_number(o, "runs_filter_bytes", f->store.runs.filter_bytes);
     put_number(o, "pending_compactions", f->store.runs.pending);
     put_number(o, "purged", f->store.atoms_purged);
     put_number(o, "conflicts", f->store.conflicts);

@@ -30,7 +30,7 @@ struct line {
 static const struct line lines[] = {
     {"SSTable count", "sstable_count", LINE_COUNT, "runs", false},
     {"Old SSTable count", "old_sstable_count", LINE_ZERO, NULL, false},
-    {"Max SSTable size", "max_sstable_size", LINE_BYTES_B, "run_bytes_max", false},
+    {"Max SSTable size", "max_sstable_size", LINE_BYTES_B, "runs_bytes_max", false},
     {"Space used (live)", "space_used_live", LINE_BYTES, "space_bytes", true},
     {"Space used (total)", "space_used_total", LINE_BYTES, "space_bytes", true},
     {"Space used by snapshots (total)", "space_used_by_snapshots_total", LINE_BYTES,
@@ -56,7 +56,7 @@ static const struct line lines[] = {
     {"Bytes pending repair", "bytes_pending_repair", LINE_ZERO_BYTES_B, NULL, false},
     {"Bloom filter false positives", "bloom_filter_false_positives", LINE_ZERO, NULL, false},
     {"Bloom filter false ratio", "bloom_filter_false_ratio", LINE_RATIO, NULL, true},
-    {"Bloom filter space used", "bloom_filter_space_used", LINE_BYTES, "filter_bytes", true},
+    {"Bloom filter space used", "bloom_filter_space_used", LINE_BYTES, "runs_filter_bytes", true},
     {"Bloom filter off heap memory used", "bloom_filter_off_heap_memory_used", LINE_ZERO, NULL,
      true},
     {"Index summary off heap memory used", "index_summary_off_heap_memory_used", LINE_ZERO, NULL,
@@ -116,7 +116,10 @@ static double number_of(const json_t *t, const struct line *l)
     }
     default: {
         const json_t *v = l->key ? json_object_get(t, l->key) : NULL;
-        return l->key == NULL ? 0 : json_is_number(v) ? json_number_value(v) : NAN;
+        if (json_is_number(v))
+            return json_number_value(v);
+        /* A node that does not tell of runs has none. */
+        return l->key == NULL || strncmp(l->key, "runs", 4) == 0 ? 0 : NAN;
     }
     }
 }
