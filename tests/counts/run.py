@@ -16,6 +16,7 @@ library only; needs valgrind.
 import json
 import os
 import pathlib
+import random
 import re
 import shutil
 import socket
@@ -33,6 +34,10 @@ OPERATIONS = 1000
 WARM_UP = 300
 REQUESTS = 60
 SLICE_ROWS, PARTITION_ROWS, ELEMENTS, BATCH_ROWS = 100, 1000, 10000, 50
+# One shard with enough rows for sorted runs, which stay as they are written.
+STORED_ROWS, RUNS, RUN_ROWS = 12000, 10, 300
+WITH_RUNS = ["--shards", "1", "--sorted-runs-from-size", "0MiB",
+             "--autocompaction-on-startup-enabled", "false"]
 # So many changes of the schema are kept one by one before all of it is written.
 CHANGES = 32
 TRIES = 3
@@ -55,19 +60,20 @@ def free_port():
 
 
 class Node:
-    """helenusd under callgrind, counting all the time."""
+    """helenusd under callgrind, counting all the time; or by itself, to prepare data."""
 
-    def __init__(self, helenusd, folder):
+    def __init__(self, helenusd, folder, options=(), counts=True):
         self.folder = folder
         self.port = free_port()
         self.log = open(folder / "node.log", "wb")
+        # Each process counts its dumps from 1, and would write over those of another.
+        valgrind = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={folder}/cg-{self.port}",
+                    "--compress-strings=no", "--compress-pos=no"]
         self.process = subprocess.Popen(
-            # Each process counts its dumps from 1, and would write over those of another.
-            ["valgrind", "--tool=callgrind", f"--callgrind-out-file={folder}/cg-{self.port}",
-             "--compress-strings=no",
-             "--compress-pos=no", helenusd, "--directory", str(folder / "data"),
+            [*(valgrind if counts else []), helenusd, "--directory", str(folder / "data"),
              "--native-transport-port", str(self.port), "--storage-port", str(free_port()),
-             "--admin-port", "0", *SMALL_MAPS, *os.environ.get("HELENUSD_OPTIONS", "").split()],
+             "--admin-port", "0", *SMALL_MAPS, *options,
+             *os.environ.get("HELENUSD_OPTIONS", "").split()],
             stdout=self.log, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL)
         limit = time.monotonic() + START_LIMIT_S
         while True:
@@ -247,6 +253,47 @@ def measure_logged(node, connection):
                     lambda: run(connection, many, 32), OPERATIONS)[0]
 
 
+def store_rows(helenusd, folder, keys):
+    """Writes rows, and stops the node, which flushes them."""
+    node, rng = Node(helenusd, folder, WITH_RUNS, counts=False), random.Random(keys[0])
+    try:
+        connection = connect(node)
+        connection.query("CREATE KEYSPACE IF NOT EXISTS counts WITH replication = "
+                         "{'class': 'SimpleStrategy', 'replication_factor': 1}")
+        connection.query("CREATE TABLE IF NOT EXISTS counts.t (k int PRIMARY KEY, v blob)")
+        insert = connection.prepare("INSERT INTO counts.t (k, v) VALUES (?, ?)")
+        run(connection, [execute(connection, insert, [number(k), rng.randbytes(100)])
+                         for k in keys], 100)
+        connection.close()
+    finally:
+        node.stop()
+
+
+def measure_stored_read(helenusd, folder):
+    """A read of a row in the data file, with 32 in flight."""
+    node = Node(helenusd, folder, WITH_RUNS)
+    try:
+        connection = connect(node)
+        select = connection.prepare("SELECT v FROM counts.t WHERE k = ?")
+        many = [execute(connection, select, [number(i)]) for i in range(WARM_UP + OPERATIONS)]
+        run(connection, many, 32)
+        return measured(node, lambda: run(connection, many[:WARM_UP], 32),
+                        lambda: run(connection, many, 32), OPERATIONS)[0]
+    finally:
+        node.stop()
+
+
+def measure_runs(helenusd, folder):
+    folder.mkdir()
+    store_rows(helenusd, folder, range(STORED_ROWS))
+    counts = {"stored_read_instructions": measure_stored_read(helenusd, folder)}
+    for first in range(STORED_ROWS, STORED_ROWS + RUNS * RUN_ROWS, RUN_ROWS):
+        store_rows(helenusd, folder, range(first, first + RUN_ROWS))
+    if len(list(folder.glob("data/shards/*/runs/*.mdb"))) != RUNS:
+        sys.exit(f"the table does not have {RUNS} runs")
+    return counts | {"stored_read_10_runs_instructions": measure_stored_read(helenusd, folder)}
+
+
 def measure(node):
     connection = connect(node)
     connection.query("CREATE KEYSPACE counts WITH replication = "
@@ -316,7 +363,7 @@ def count(helenusd):
                 counts.update(measure_some(node))
             finally:
                 node.stop()
-        return counts
+        return counts | measure_runs(helenusd, folder / "runs")
     finally:
         shutil.rmtree(folder, ignore_errors=True)
 

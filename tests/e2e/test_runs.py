@@ -1,6 +1,7 @@
 """Sorted runs on real nodes: what operators see and control, and the features that must find the
 rows in runs. A table gets runs here as soon as it has more than 1 MiB in a shard."""
 
+import os
 import random
 import re
 
@@ -210,6 +211,23 @@ def test_a_lone_node_loses_a_run(make_node):
     eventually(lambda: 'damaged_values' in ask(node, '/health')[1].decode())
     nodetool(node, 'scrub', '--skip-corrupted', 'ks')
     assert KEYS - FEW <= len(wire.query('SELECT k FROM ks.t').rows) <= KEYS
+
+
+def test_a_run_becomes_unreadable_under_a_running_node(make_node):
+    """A mapped page that cannot be read raises SIGBUS, as behind the end of a file."""
+    node, wire, table = filled(make_node)
+    add_runs(node, wire, table, 1)
+    damaged = run_files(node)[0]
+    os.truncate(damaged, 0)
+    with pytest.raises((ConnectionError, EOFError)):
+        table.check(wire)
+    eventually(lambda: not node.alive())
+    assert node.kill() == 4 and str(damaged.parent) in node.log_text()
+    wire = node.start().connect()
+    eventually(lambda: not damaged.exists())
+    nodetool(node, 'scrub', '--skip-corrupted', 'ks')
+    assert KEYS - FEW <= len(wire.query('SELECT k FROM ks.t').rows) <= KEYS
+    assert not list(node.directory.glob('shards/*/*.damaged-*'))
 
 
 def two_nodes(make_cluster, options=''):
