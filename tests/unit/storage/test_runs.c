@@ -308,23 +308,22 @@ static void test_a_tombstone_outlasts_an_older_write_in_a_run(void **state)
     bench_free(b);
 }
 
-/* Streamed rows go directly into the level, and their tombstones may have any age. */
+/* Imported tombstones may have any age. This flush goes directly into the level. */
 static void test_an_old_tombstone_overtakes_a_run(void **state)
 {
     (void)state;
     struct bench *b = bench_new(RUNS_ALWAYS);
-    struct buf ops = {0};
     put_run(b, 0, 1, 2);
-    op_put_partition_deletion(&ops, (struct deletion){3, wall_s(b->node.now.wall) - 10 * GRACE_S});
-    check_ok(node_copy(&b->node, table_of(b), bytes_str(b->keys[0]), &ops), NULL, "copy");
+    b->node.runs.table_bytes_min = SIZE_MAX;
+    delete_rows_at(b, 0, 1, 3, wall_s(b->node.now.wall) - 10 * GRACE_S);
     node_flush(&b->node);
+    assert_int_equal(level_deletions(b), 1);
     purge_later(b);
     assert_rows(b, 0, 1, NO_ROW);
     node_sweep(&b->node);
     node_purge(&b->node);
     assert_int_equal(level_deletions(b), 0);
     assert_rows(b, 0, 1, NO_ROW);
-    buf_free(&ops);
     bench_free(b);
 }
 
