@@ -6,9 +6,10 @@
 #include "storage/level/kv.h"
 #include "tests/sim/sim.h"
 
+#include <fcntl.h>
 #include <signal.h>
 #include <sys/resource.h>
-#include <sys/stat.h>
+#include <unistd.h>
 
 enum { STEP_BYTES = 96 << 10 };
 static const uint64_t unbounded = UINT64_MAX / 8;
@@ -118,17 +119,30 @@ err_t __wrap_store_copy_end(struct store *s, struct copy_job *j, bool wanted,
     return err;
 }
 
-/* Commits have counted a run's pages, and not the few bytes behind them. */
+/* Returns what the commits of a run have taken from the disk: its pages up to the last one that
+ * either meta page names, but not these two. A commit that failed has taken nothing. */
+static uint64_t committed_bytes(const char *path)
+{
+    enum { PAGE_BYTES = 4096, LAST_PAGE_AT = 136 };
+    uint64_t last = 1, one;
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    for (off_t at = LAST_PAGE_AT; fd >= 0 && at < 2 * PAGE_BYTES; at += PAGE_BYTES)
+        if (pread(fd, &one, sizeof one, at) == sizeof one && one > last)
+            last = one;
+    if (fd >= 0)
+        close(fd);
+    return (last - 1) * PAGE_BYTES;
+}
+
 void __real_kv_immutable_remove(const char *directory, const char *name);
 void __wrap_kv_immutable_remove(const char *directory, const char *name);
 void __wrap_kv_immutable_remove(const char *directory, const char *name)
 {
     struct sim_node *n = sim_level_writer();
     char path[256];
-    struct stat st;
     snprintf(path, sizeof path, "%s/%s", directory, name);
-    if (n && n->disk_bytes && stat(path, &st) == 0)
-        sim_space_limit(n, free_bytes(n) + (uint64_t)st.st_size / 4096 * 4096);
+    if (n && n->disk_bytes)
+        sim_space_limit(n, free_bytes(n) + committed_bytes(path));
     __real_kv_immutable_remove(directory, name);
 }
 
