@@ -84,7 +84,7 @@ static void begin_sweeps(struct sweep_wait *w)
     }
     if (!is_pending(w))
         end_wait(w, OK);
-    else if (s->runs.due.us == MONO_NEVER.us)
+    else if (s->runs.is_drained)
         end_wait(w, ERR_CANCELLED);
     else
         s->runs.due = s->host.now.mono;
@@ -101,6 +101,10 @@ static void flush_reply(struct sender *sender, struct message *m)
 
 void shard_sweep(struct shard *s, struct message *m, const struct sweep_ask *ask)
 {
+    if (s->runs.is_drained) {
+        message_reply(&s->out, m, ERR_CANCELLED);
+        return;
+    }
     struct sweep_wait *w = xmalloc(sizeof *w);
     size_t count = ask->tables ? ask->tables_count : 1;
     *w = (struct sweep_wait){.shard = s,
@@ -163,7 +167,7 @@ static void step_reply(struct sender *sender, struct message *m)
     store_run_job_end(s->store, j, m->err, s->host.now);
     end_waits(s, m->err);
     /* Other jobs get the turn first: the next one begins in a later turn of the loop. */
-    if (s->runs.due.us != MONO_NEVER.us)
+    if (!s->runs.is_drained)
         s->runs.due.us = s->host.now.mono.us + (m->err == OK ? had_turn : RETRY_US);
     if (had_turn)
         shard_each_part(p, s, flushed) p->calls->flushed(p);
@@ -223,6 +227,7 @@ void shard_runs_init(struct shard *s)
 
 void shard_runs_drain(struct shard *s)
 {
+    s->runs.is_drained = true;
     s->runs.due = MONO_NEVER;
     s->runs.waits_for_turn = false;
     end_waits(s, ERR_CANCELLED);

@@ -15,6 +15,7 @@ struct shard_runs {
     struct mono_us due;
     /* True if the next job is due as soon as no other one writes the level. */
     bool waits_for_turn;
+    bool is_drained;
     /* store_requests() when the last job ended. */
     uint64_t requests;
     /* Of struct sweep_wait. */
