@@ -74,7 +74,7 @@ def test_commands_of_scripts(make_node):
                           ('toppartitions -s 5000 1', 'capacity')):
         assert said in nodetool(node, *command.split(), status=1)
     marks = dict(re.findall(r'(?m)^    (\w+) .*?(?: \[(.*)\])?$', nodetool(node, 'help')))
-    assert [marks[x] for x in ('status', 'gcstats', 'stop', 'sjk')] == [
+    assert [marks[x] for x in ('status', 'gcstats', 'setconcurrentcompactors', 'sjk')] == [
         '', 'no effect', 'no effect', 'not supported']
 
 

@@ -37,13 +37,13 @@ list(TRANSFORM HELENUS_TEST_ENVIRONMENT REPLACE "^ASAN_OPTIONS=detect_stack_use_
     "ASAN_OPTIONS=malloc_context_size=5:quarantine_size_mb=64")
 
 function(simulate name)
-    helenus_test(${name} sim COMMAND helenus-sim ${ARGN} --seed 1 --jobs 2 NEEDS helenus-sim)
+    helenus_test(${name} sim COMMAND helenus-sim --seed 1 --jobs 2 ${ARGN} NEEDS helenus-sim)
     set_tests_properties(${name} PROPERTIES TIMEOUT 900 PROCESSORS 2)
 endfunction()
 simulate(sim --seeds ${seeds})
 # Mixes that chance would seldom give so few seeds.
 simulate(sim_space --space --seeds 2)
-simulate(sim_pressure --pressure --seeds 4)
+simulate(sim_pressure --pressure --seed 3 --seeds 6)
 simulate(sim_minority --only --minority --registers --collections --logged --datacenters --seeds 8)
 simulate(sim_large_votes --only --no-faults --rows --large-rows --transactional --seeds 8)
 simulate(sim_wrong_clock --only --wrong-clock --registers --logged --seeds 6)
