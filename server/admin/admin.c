@@ -443,6 +443,12 @@ bool admin_refuse_failed(struct admin_request *r)
     return false;
 }
 
+void admin_answer_done(struct admin_request *r)
+{
+    if (!admin_refuse_failed(r))
+        admin_answer(r, json_object());
+}
+
 json_int_t admin_sum(const struct admin_request *r, const char *name)
 {
     json_int_t sum = 0;

@@ -267,6 +267,8 @@ void admin_do_aside(struct admin_request *r, void (*work)(void *arg), void *arg,
 /* True if an endpoint has answered the last question with an error. The first one is then the
  * answer to the request. */
 bool admin_refuse_failed(struct admin_request *r);
+/* The last step of a route that returns no result: answers {}, unless admin_refuse_failed(). */
+void admin_answer_done(struct admin_request *r);
 /* Returns the sum of a number over the results of all answers, which are objects; where it is
  * missing it counts as 0. */
 json_int_t admin_sum(const struct admin_request *r, const char *name);

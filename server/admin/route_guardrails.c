@@ -61,12 +61,6 @@ void admin_begin_guardrails(struct admin *a)
     take_guardrails(a, a->node->access.guardrails);
 }
 
-static void told(struct admin_request *r)
-{
-    if (!admin_refuse_failed(r))
-        admin_answer(r, json_object());
-}
-
 /* name=, values=[…]: as `nodetool setguardrailsconfig` has them */
 void route_setguardrails(struct admin_request *r)
 {
@@ -86,7 +80,7 @@ void route_setguardrails(struct admin_request *r)
     guardrails_settle(g);
     take_guardrails(r->admin, g);
     r->admin->load_due = r->admin->now.mono; /* disks are looked at by the new ones */
-    admin_ask_shards(r, ADMIN_GUARDRAILS, NULL, told);
+    admin_ask_shards(r, ADMIN_GUARDRAILS, NULL, admin_answer_done);
     for (uint32_t i = 0; i < r->answers_count; i++)
         r->answers[i].data = bytes_of(g, sizeof *g);
 }

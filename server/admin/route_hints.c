@@ -89,12 +89,6 @@ void route_listpendinghints(struct admin_request *r)
     admin_ask_shards(r, ADMIN_HINTS, NULL, hints_counted);
 }
 
-static void hints_dropped(struct admin_request *r)
-{
-    if (!admin_refuse_failed(r))
-        admin_answer(r, json_object());
-}
-
 /* The host id of an address, with or without a port, or of a host id itself; NULL when no member is
  * meant. */
 static json_t *host_of(const struct view *v, const char *endpoint)
@@ -134,5 +128,5 @@ void route_truncatehints(struct admin_request *r)
     if (count)
         json_object_set(args, "hosts", hosts);
     json_decref(hosts);
-    admin_ask_shards(r, ADMIN_TRUNCATE_HINTS, args, hints_dropped);
+    admin_ask_shards(r, ADMIN_TRUNCATE_HINTS, args, admin_answer_done);
 }

@@ -2,17 +2,11 @@
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
 
-static void garbagecollect_answer(struct admin_request *r)
-{
-    if (!admin_refuse_failed(r))
-        admin_answer(r, json_object());
-}
-
 /* A walk leaves what has expired since the last flush. Where this one has failed, as on a full
  * disk, it frees what it can all the same. */
 static void purge_flushed(struct admin_request *r)
 {
-    admin_ask_shards(r, ADMIN_PURGE, NULL, garbagecollect_answer);
+    admin_ask_shards(r, ADMIN_PURGE, NULL, admin_answer_done);
 }
 
 /* {} when tombstones and expired data that may go are gone from the level of every shard.

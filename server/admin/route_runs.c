@@ -96,12 +96,6 @@ void route_disableautocompaction(struct admin_request *r)
     ask_autocompaction(r, json_false());
 }
 
-static void stopped(struct admin_request *r)
-{
-    if (!admin_refuse_failed(r))
-        admin_answer(r, json_object());
-}
-
 /* shard=: only this one → {} */
 void route_stopcompaction(struct admin_request *r)
 {
@@ -109,7 +103,7 @@ void route_stopcompaction(struct admin_request *r)
     if (!admin_number(r, "shard", -1, 0, r->admin->node->topology.shards - 1, &shard))
         return;
     if (shard < 0)
-        admin_ask_shards(r, ADMIN_STOP_COMPACTION, NULL, stopped);
+        admin_ask_shards(r, ADMIN_STOP_COMPACTION, NULL, admin_answer_done);
     else
-        admin_ask_shard(r, (uint16_t)shard, ADMIN_STOP_COMPACTION, NULL, stopped);
+        admin_ask_shard(r, (uint16_t)shard, ADMIN_STOP_COMPACTION, NULL, admin_answer_done);
 }

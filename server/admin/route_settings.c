@@ -70,12 +70,6 @@ void route_compactionoptions(struct admin_request *r)
 
 /* --- What shards have ------------------------------------------------------------------------- */
 
-static void settings_told(struct admin_request *r)
-{
-    if (!admin_refuse_failed(r))
-        admin_answer(r, json_object());
-}
-
 /* change: a reference is taken over. */
 static void tell_shards(struct admin_request *r, json_t *change)
 {
@@ -89,7 +83,7 @@ static void tell_shards(struct admin_request *r, json_t *change)
         r->admin->backup_busy_until.us = 0;
         admin_wake_all(r->admin);
     }
-    admin_ask_shards(r, ADMIN_SETTINGS, change, settings_told);
+    admin_ask_shards(r, ADMIN_SETTINGS, change, admin_answer_done);
 }
 
 /* Sets a number to `times` the argument, which must be there. */
@@ -247,7 +241,7 @@ static void binary_told(struct admin_request *r)
     struct admin *a = r->admin;
     if (a->control->ready && !a->clients_off)
         control_serve(a->control, a->now, true);
-    settings_told(r);
+    admin_answer_done(r);
 }
 
 /* Answered when every loop has heard it: what was sent to a shard before is done before. Whoever is
@@ -322,16 +316,10 @@ void route_setlogginglevel(struct admin_request *r)
         admin_answer(r, json_object());
 }
 
-static void drained(struct admin_request *r)
-{
-    if (!admin_refuse_failed(r))
-        admin_answer(r, json_object());
-}
-
 static void drain_flush(struct admin_request *r)
 {
     if (!admin_refuse_failed(r))
-        admin_ask_shards(r, ADMIN_FLUSH, NULL, drained);
+        admin_ask_shards(r, ADMIN_FLUSH, NULL, admin_answer_done);
 }
 
 /* No clients, no gossip (so nobody sends writes), no hints delivered; then everything is flushed.

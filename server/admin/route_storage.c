@@ -36,18 +36,12 @@ json_t *request_tables(struct admin_request *r)
     return list;
 }
 
-static void flushed(struct admin_request *r)
-{
-    if (!admin_refuse_failed(r))
-        admin_answer(r, json_object());
-}
-
 /* keyspace=, tables=[…]: checked, but a shard has one memtable for all its tables: all of it is
  * written */
 void route_flush(struct admin_request *r)
 {
     if (request_check_tables(r))
-        admin_ask_shards(r, ADMIN_FLUSH, NULL, flushed);
+        admin_ask_shards(r, ADMIN_FLUSH, NULL, admin_answer_done);
 }
 
 static void clients_listed(struct admin_request *r)

@@ -123,12 +123,6 @@ void route_upgradesstables(struct admin_request *r)
 
 /* --- rebuild_index ---------------------------------------------------------------------------- */
 
-static void rebuilt(struct admin_request *r)
-{
-    if (!admin_refuse_failed(r))
-        admin_answer(r, json_object());
-}
-
 /* Arguments: keyspace, table, indexes: their names, or those of views → {} when this node has made
  * their entries anew. */
 void route_rebuild_index(struct admin_request *r)
@@ -154,7 +148,7 @@ void route_rebuild_index(struct admin_request *r)
         }
         json_array_append_new(slots, json_integer(x->slot));
     }
-    admin_ask_shards(r, ADMIN_REBUILD_INDEX, json_pack("{s:o}", "slots", slots), rebuilt);
+    admin_ask_shards(r, ADMIN_REBUILD_INDEX, json_pack("{s:o}", "slots", slots), admin_answer_done);
 }
 
 /* --- viewbuildstatus -------------------------------------------------------------------------- */

@@ -153,12 +153,6 @@ static bool is_late(struct admin_request *r)
     return true;
 }
 
-static void told(struct admin_request *r)
-{
-    if (!admin_refuse_failed(r))
-        admin_answer(r, json_object());
-}
-
 /* Names of those that have something, in `lost`'s order; removes the others. */
 static json_t *names_of_stored(json_t *lost)
 {
@@ -258,7 +252,7 @@ static void sized(struct admin_request *r)
     } else {
         let_oldest_go(r->admin);
         r->admin->snapshot_due = r->admin->now.mono;
-        admin_tell_kept(r, told);
+        admin_tell_kept(r, admin_answer_done);
     }
 }
 

@@ -480,12 +480,6 @@ static err_t clear(struct admin_request *r, json_t *m, struct fail *fail)
     return err;
 }
 
-static void cleared(struct admin_request *r)
-{
-    if (!admin_refuse_failed(r))
-        admin_answer(r, json_object());
-}
-
 /* POST {"tag" or "all", "keyspaces": […], "older_than": "1h", "older_than_timestamp":
  * "2022-12-03T10:15:30Z"}. What is not there is no error, as in Cassandra. */
 void route_clearsnapshot(struct admin_request *r)
@@ -524,7 +518,7 @@ void route_clearsnapshot(struct admin_request *r)
     if (err != OK)
         admin_refuse_err(r, err, fail.message);
     else
-        admin_tell_kept(r, cleared);
+        admin_tell_kept(r, admin_answer_done);
 }
 
 static void expired_done(void *ctx, struct admin_request *r)
@@ -538,7 +532,7 @@ static void tell_expired(struct admin *a)
     struct admin_request *r = admin_request_new(a);
     r->args = json_object();
     r->done = expired_done;
-    admin_tell_kept(r, cleared);
+    admin_tell_kept(r, admin_answer_done);
 }
 
 void admin_expire_snapshots(struct admin *a)
