@@ -53,10 +53,8 @@ void route_compactionoptions(struct admin_request *r)
     size_t i;
     json_array_foreach(names, i, v)
     {
-        const char *name = json_string_value(v), *dot = strchr(name, '.');
-        const struct table *t =
-            schema_table(r->admin->control->view->schema, bytes_of(name, (size_t)(dot - name)),
-                         bytes_str(dot + 1));
+        const char *name = json_string_value(v);
+        const struct table *t = admin_find_table(r->admin->control->view->schema, name);
         json_t *o = json_object();
         for (size_t k = 0; t && k < t->options.compaction.count; k++) {
             const struct option_pair *x = &t->options.compaction.items[k];
