@@ -60,8 +60,9 @@ static void check(struct admin_request *r, bool heal)
     c->heal = heal;
     c->drop_damaged = heal && admin_flag(r, "drop_damaged");
     r->state = c;
-    r->kept = json_pack("{s:o,s:[]}", "names", request_tables(r), "tables");
-    admin_ask_shards(r, ADMIN_SWEEP, json_pack("{s:o}", "tables", request_tables(r)), begin_checks);
+    json_t *names = request_tables(r);
+    r->kept = json_pack("{s:o,s:[]}", "names", names, "tables");
+    admin_ask_shards(r, ADMIN_SWEEP, json_pack("{s:O}", "tables", names), begin_checks);
 }
 
 /* {"tables": [{"name": "keyspace.table", "entries", "damaged": of them, which cannot be read,

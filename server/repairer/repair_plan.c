@@ -72,9 +72,10 @@ static void local_ranges(struct planner *p, struct buf *out, size_t *shown)
             continue;
         uint16_t count;
         const uint16_t *nodes = placement_replicas(p->placement, to, &count);
-        if (replicates(p, nodes, count))
+        bool is_replica = replicates(p, nodes, count);
+        if (is_replica)
             p->plan->own_share += repair_ranges_share(&(struct repair_range){after, to}, 1);
-        if (p->o->primary_range ? !is_primary(p, nodes, count) : !replicates(p, nodes, count))
+        if (p->o->primary_range ? !is_primary(p, nodes, count) : !is_replica)
             continue;
         *shown += i < n || ring->tokens[0].token.value == INT64_MIN;
         repair_plan_add_range(out, after, to);
