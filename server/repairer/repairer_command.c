@@ -4,7 +4,6 @@
 
 #include "server/cluster/features.h"
 #include "storage/horizon.h"
-#include "storage/sample.h"
 
 #include <stdlib.h>
 

@@ -66,9 +66,11 @@ static void end_waits(struct shard *s, err_t err)
 
 static bool any_waits_for_sweep(const struct shard *s)
 {
-    list_for_each(
-        at,
-        &s->runs.waits) if (!container_of(at, struct sweep_wait, item)->is_flushing) return true;
+    list_for_each(at, &s->runs.waits)
+    {
+        if (!container_of(at, struct sweep_wait, item)->is_flushing)
+            return true;
+    }
     return false;
 }
 
