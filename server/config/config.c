@@ -357,20 +357,13 @@ static err_t set_admin(struct config_values *v, struct config *c)
 }
 
 /* Cassandra's classes are accepted, with or without their package. */
-static err_t set_log_compression(struct config_values *v, struct config *c)
+/* Earlier releases ignored the option, so no class keeps a node from starting. */
+static void set_log_compression(struct config_values *v, struct config *c)
 {
-    static const char option[] = "commitlog_compression.class_name";
-    const char *class = config_class(v, option, "LZ4Compressor");
+    const char *class = config_class(v, "commitlog_compression.class_name", "LZ4Compressor");
     c->compresses_log = strcmp(class, "NoopCompressor") != 0;
-    if (!c->compresses_log || !strcmp(class, "LZ4Compressor"))
-        return OK;
-    if (strcmp(class, "SnappyCompressor") && strcmp(class, "DeflateCompressor") &&
-        strcmp(class, "ZstdCompressor"))
-        return config_wrong(v, option,
-                            "the class is not supported; allowed: LZ4Compressor, SnappyCompressor, "
-                            "DeflateCompressor, ZstdCompressor, NoopCompressor");
-    log_warn("config", "commitlog_compression: LZ4 is used instead of %s", class);
-    return OK;
+    if (c->compresses_log && strcmp(class, "LZ4Compressor") != 0)
+        log_warn("config", "commitlog_compression: LZ4 is used instead of %s", class);
 }
 
 static err_t set_storage(struct config_values *v, struct config *c)
@@ -614,7 +607,7 @@ static err_t set_config(struct config_values *v, struct config *c)
     TRY(config_set_cluster(v, c));
     TRY(config_set_auto_repair(v, c));
     TRY(set_storage(v, c));
-    TRY(set_log_compression(v, c));
+    set_log_compression(v, c);
     set_clients(v, c);
     TRY(set_directory(v, c));
     config_fit_disk(v, machine_disk_bytes(c->directory));

@@ -695,7 +695,8 @@ static void test_compression_of_the_log(void **state)
     assert_true(config.compresses_log);
     assert_int_equal(load("--directory /d --commitlog-compression NoopCompressor"), OK);
     assert_false(config.compresses_log);
-    assert_int_equal(load("--directory /d --commitlog-compression Gzip"), ERR_CONFIG);
+    assert_int_equal(load("--directory /d --commitlog-compression com.example.Gzip"), OK);
+    assert_true(config.compresses_log);
     const char *path =
         write_file("commitlog_compression:\n"
                    "  - class_name: org.apache.cassandra.io.compress.ZstdCompressor\n"
