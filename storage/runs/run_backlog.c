@@ -90,21 +90,32 @@ enum sweep_need runs_sweep_need(const struct store *s, const struct table *t,
                : SWEEP_NOT_DUE;
 }
 
-/* A bid is the monotonic second at which it was made, in the upper half, and a backlog. Where two
- * stores race, two sweep at once, which does no harm. */
+/* A bid is the monotonic second at which it was made, in the upper half, and a backlog. */
+static uint64_t bid_of(struct mono_us now, uint64_t backlog)
+{
+    return (uint64_t)(now.us / 1000000) << 32 | backlog;
+}
+
+/* Returns the backlog of the highest bid, or 0 if that has expired. Another thread's clock may be
+ * slightly ahead. */
+static uint32_t highest_bid(const struct run_policy *p, struct mono_us now)
+{
+    uint64_t bid = __atomic_load_n(&p->bid, __ATOMIC_RELAXED);
+    return now.us / 1000000 - (int64_t)(bid >> 32) <= BID_S ? (uint32_t)bid : 0;
+}
+
+/* Where two stores race, two sweep at once, which does no harm. */
 bool runs_bid_for_sweep(struct store *s, const struct table *t, const struct run_list *l,
                         struct now now)
 {
     struct run_policy *p = s->options.runs;
-    uint64_t highest = __atomic_load_n(&p->bid, __ATOMIC_RELAXED);
-    uint32_t now_s = (uint32_t)(now.mono.us / 1000000);
     uint64_t own = backlog_of(s, t, l) + (is_old(s, l, wall_s(now.wall)) ? BACKLOG_THROTTLED : 0);
     /* A store whose jobs fail must not keep the others waiting. */
     own = s->runs.throttle.has_failed ? 0 : own < UINT32_MAX ? own : UINT32_MAX;
-    if (now_s - (uint32_t)(highest >> 32) <= BID_S && own < (uint32_t)highest)
+    if (own < highest_bid(p, now.mono))
         return false;
     bool is_free = __atomic_load_n(&p->sweeping, __ATOMIC_RELAXED) == 0;
-    __atomic_store_n(&p->bid, is_free ? 0 : (uint64_t)now_s << 32 | own, __ATOMIC_RELAXED);
+    __atomic_store_n(&p->bid, is_free ? 0 : bid_of(now.mono, own), __ATOMIC_RELAXED);
     return is_free;
 }
 
@@ -173,6 +184,8 @@ void runs_judge_backlog(struct store *s, struct mono_us now)
         uint64_t backlog = t && !store_runs_are_paused(s, t) ? backlog_of(s, t, l) : 0;
         x->backlog = backlog > x->backlog ? backlog : x->backlog;
     }
+    x->must_hurry = x->backlog >= BACKLOG_HURRY ||
+                    (s->options.runs && highest_bid(s->options.runs, now) >= BACKLOG_HURRY);
     x->is_on = x->backlog >= BACKLOG_THROTTLED && has_work && !x->has_failed;
     if (x->is_on && !was_on) {
         x->credit_bytes = 1;
@@ -192,12 +205,6 @@ void runs_give_credit(struct store *s, struct mono_us now)
         return;
     x->credit_bytes = x->credit_bytes + given < most ? x->credit_bytes + given : most;
     x->credited = now;
-}
-
-bool runs_must_hurry(const struct store *s)
-{
-    uint64_t bid = s->options.runs ? __atomic_load_n(&s->options.runs->bid, __ATOMIC_RELAXED) : 0;
-    return s->runs.throttle.backlog >= BACKLOG_HURRY || (uint32_t)bid >= BACKLOG_HURRY;
 }
 
 /* --- For operators ---------------------------------------------------------------------------- */

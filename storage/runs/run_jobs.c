@@ -218,7 +218,7 @@ static struct run_job *job_new(struct store *s, enum run_job_kind kind)
     struct run_job *j = s->runs.job = xcalloc(1, sizeof *j);
     j->store = s;
     j->kind = kind;
-    j->is_urgent = kind == RUN_REMOVE || runs_must_hurry(s);
+    j->is_urgent = kind == RUN_REMOVE || s->runs.throttle.must_hurry;
     arena_init(&j->slices.arena, 0);
     return j;
 }

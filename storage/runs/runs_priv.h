@@ -78,6 +78,9 @@ struct store_runs {
         bool is_on, has_failed;
         /* True if a sweep is due, and waits for its turn among the stores. */
         bool waits_to_sweep;
+        /* True if the backlog of this store, or of one that waits for its turn, has begun to
+         * grow. */
+        bool must_hurry;
         int64_t credit_bytes;
         /* How fast the store has been written lately, at most. */
         uint64_t bytes_per_s;
@@ -175,12 +178,10 @@ bool runs_bid_for_sweep(struct store *s, const struct table *t, const struct run
 /* Returns how many runs from *first on are to be compacted, or 0. */
 size_t runs_to_compact(const struct store *s, const struct table *t, const struct run_list *l,
                        size_t *first);
-/* Judges anew whether writes are slowed down. */
+/* Judges anew whether jobs hurry and writes are slowed down. */
 void runs_judge_backlog(struct store *s, struct mono_us now);
 /* While the throttle is on: adds the credit for the time that has passed. */
 void runs_give_credit(struct store *s, struct mono_us now);
-/* True if the backlog of this store, or of one that waits for its turn, has begun to grow. */
-bool runs_must_hurry(const struct store *s);
 
 /* --- run_jobs.c, run_steps.c --- */
 

@@ -148,6 +148,32 @@ static void test_one_store_sweeps_at_a_time(void **state)
     assert_int_equal(p.sweeping, 0);
 }
 
+static bool next_job_is_urgent(struct bench *b)
+{
+    bool waits;
+    struct run_job *j = store_run_job_begin(b->node.store, b->node.now, false, &waits);
+    assert_non_null(j);
+    bool is_urgent = run_job_is_urgent(j);
+    store_run_job_end(b->node.store, j, OK, b->node.now);
+    return is_urgent;
+}
+
+static void test_jobs_hurry_for_a_bid_until_it_expires(void **state)
+{
+    (void)state;
+    struct run_policy p = usual();
+    struct bench *b = bench_new(p);
+    b->node.shared_runs = &p;
+    restart(b);
+    for (size_t i = 0; i < p.fan_in; i++)
+        put_run(b, i, i + 1, 2);
+    p.bid = (uint64_t)(b->node.now.mono.us / 1000000) << 32 | 900;
+    assert_true(next_job_is_urgent(b));
+    pass_s(b, 3);
+    assert_false(next_job_is_urgent(b));
+    bench_free(b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -156,6 +182,7 @@ int main(void)
         cmocka_unit_test(test_paused),
         cmocka_unit_test(test_stop),
         cmocka_unit_test(test_one_store_sweeps_at_a_time),
+        cmocka_unit_test(test_jobs_hurry_for_a_bid_until_it_expires),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
