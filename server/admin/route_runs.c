@@ -56,7 +56,7 @@ static void compactionstats_counted(struct admin_request *r)
  * [{"shard", "kind", "table", "completed", "total", "unit"}, as admin_upkeep() tells]} */
 void route_compactionstats(struct admin_request *r)
 {
-    snapshot_take(r, SNAPSHOT_COUNTERS, compactionstats_counted);
+    snapshot_take(r, SNAPSHOT_NO_WRITERS, compactionstats_counted);
 }
 
 /* All shards say the same. */
@@ -96,14 +96,16 @@ void route_disableautocompaction(struct admin_request *r)
     ask_autocompaction(r, json_false());
 }
 
-/* shard=: only this one → {} */
+/* shard=: only this one → {}. It is no error to stop what does not exist. */
 void route_stopcompaction(struct admin_request *r)
 {
     int64_t shard;
-    if (!admin_number(r, "shard", -1, 0, r->admin->node->topology.shards - 1, &shard))
+    if (!admin_number(r, "shard", -1, 0, INT32_MAX, &shard))
         return;
     if (shard < 0)
         admin_ask_shards(r, ADMIN_STOP_COMPACTION, NULL, admin_answer_done);
-    else
+    else if (shard < r->admin->node->topology.shards)
         admin_ask_shard(r, (uint16_t)shard, ADMIN_STOP_COMPACTION, NULL, admin_answer_done);
+    else
+        admin_answer(r, json_object());
 }

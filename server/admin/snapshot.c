@@ -149,7 +149,7 @@ void snapshot_take(struct admin_request *r, unsigned what, admin_route *then)
     uint16_t *endpoints = arena_array(&r->arena, uint16_t, threads);
     t->what = what;
     t->then = then;
-    t->snapshot.threads_count = threads;
+    t->snapshot.threads_count = what & SNAPSHOT_NO_WRITERS ? o->lanes : threads;
     t->snapshot.loops_count = o->lanes - 1u;
     t->snapshot.threads = arena_array(&r->arena, struct thread_metrics, threads);
     r->state = t;
@@ -160,7 +160,7 @@ void snapshot_take(struct admin_request *r, unsigned what, admin_route *then)
     endpoints[o->lanes] = ENDPOINT_LOG;
     endpoints[o->lanes + 1] = ENDPOINT_JOBS;
     endpoints[o->lanes + 2] = ENDPOINT_MERGES;
-    admin_ask(r, endpoints, threads, ADMIN_METRICS, NULL, take_counters);
+    admin_ask(r, endpoints, t->snapshot.threads_count, ADMIN_METRICS, NULL, take_counters);
 }
 
 void snapshot_take_if_able(struct admin_request *r, unsigned what, admin_route *then)

@@ -33,7 +33,14 @@ struct snapshot {
     struct admin_process process;
 };
 
-enum { SNAPSHOT_COUNTERS = 0, SNAPSHOT_TABLES = 1, SNAPSHOT_HINTS = 2, SNAPSHOT_REPAIR = 4 };
+enum {
+    SNAPSHOT_COUNTERS = 0,
+    SNAPSHOT_TABLES = 1,
+    SNAPSHOT_HINTS = 2,
+    SNAPSHOT_REPAIR = 4,
+    /* Leaves out the threads that write to the disk, which may be slow to answer. */
+    SNAPSHOT_NO_WRITERS = 8,
+};
 
 /* Takes a snapshot and calls then() with r->state pointing to it; it lives as long as r. what says
  * which SNAPSHOT_* are wanted besides the counters. */

@@ -94,6 +94,14 @@ def with_table(cluster, **factors):
     return session
 
 
+def test_compactionstats_does_not_wait_for_the_jobs(make_cluster, tmp_path):
+    cluster, faults = with_faults(make_cluster, tmp_path, 1)
+    node, = cluster.nodes
+    with faults.stuck(cluster.pid(node), 'jobs'):
+        for _ in range(2):  # the thread stops when it has answered the first
+            assert 'pending tasks' in nodetool(node, 'compactionstats')
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize('thread', ['loop-0', pytest.param('commitlog', marks=pytest.mark.long)])
 def test_a_thread_is_stuck(make_cluster, tmp_path, thread):

@@ -125,6 +125,8 @@ def test_a_limited_compaction_is_listed_and_stopped(make_node):
     eventually(lambda: re.search(listed, nodetool(node, 'compactionstats')))
     assert wire.query("SELECT kind FROM system_views.sstable_tasks").rows[0][0] == b'Compaction'
     nodetool(node, 'disableautocompaction')
+    nodetool(node, 'stop', '-id', 'shard-99')
+    assert re.search(listed, nodetool(node, 'compactionstats'))
     nodetool(node, 'stop', 'COMPACTION')
     nodetool(node, 'setcompactionthroughput', '0')
     assert nodetool(node, 'getcompactionthroughput') == 'Current compaction throughput: 0 MB/s\n'
