@@ -93,6 +93,12 @@ int command_getcompactionthroughput(struct nodetool *n)
     json_t *a = nodetool_ask(n, NODETOOL_GET, "settings", NULL);
     if (a == NULL)
         return n->status;
+    if (!json_object_get(a, "compaction_throughput_bytes")) { /* the node is of an older release */
+        json_decref(a);
+        return nodetool_show_option(
+            n, "Current compaction throughput: ", "compaction_throughput_mb_per_sec", "0",
+            nodetool_has(n, "-d") ? ".0 MiB/s\n" : " MB/s\n");
+    }
     double mib = json_number(a, "compaction_throughput_bytes") / (1024 * 1024);
     buf_put_str(n->out, "Current compaction throughput: ");
     if (!nodetool_has(n, "-d"))
@@ -103,23 +109,36 @@ int command_getcompactionthroughput(struct nodetool *n)
     return EXIT_FINE;
 }
 
+/* Nodes of older releases have no compaction, and took these commands without effect. */
+static int control_compaction(struct nodetool *n, const char *command, json_t *args)
+{
+    json_t *a = nodetool_ask_if_known(n, NODETOOL_POST, command, args);
+    if (a == NULL && n->status == EXIT_FINE)
+        nodetool_note(n, "this node's release has no compaction: nothing was changed");
+    json_decref(a);
+    return n->status;
+}
+
 int command_enableautocompaction(struct nodetool *n)
 {
-    return nodetool_post(n, "enableautocompaction", nodetool_tables(n));
+    return control_compaction(n, "enableautocompaction", nodetool_tables(n));
 }
 
 int command_disableautocompaction(struct nodetool *n)
 {
-    return nodetool_post(n, "disableautocompaction", nodetool_tables(n));
+    return control_compaction(n, "disableautocompaction", nodetool_tables(n));
 }
 
 /* GET statusautocompaction: {"keyspace.table": whether it runs} */
 int command_statusautocompaction(struct nodetool *n)
 {
-    json_t *a = nodetool_ask(n, NODETOOL_GET, "statusautocompaction", nodetool_tables(n)), *v;
+    json_t *a = nodetool_ask_if_known(n, NODETOOL_GET, "statusautocompaction", nodetool_tables(n));
+    json_t *v;
     const char *name;
     size_t running = 0;
     struct table t = table_new(n->arena, 3);
+    if (a == NULL && n->status == EXIT_FINE) /* an older node lists its tables this way */
+        a = nodetool_ask(n, NODETOOL_GET, "compactionoptions", nodetool_tables(n));
     if (a == NULL)
         return n->status;
     table_row(&t, "Keyspace", "Table", "Status", NULL);
@@ -128,8 +147,8 @@ int command_statusautocompaction(struct nodetool *n)
         size_t dot = strcspn(name, ".");
         table_cell(&t, "%.*s", (int)dot, name);
         table_cell(&t, "%s", name + dot + (name[dot] != 0));
-        table_cell(&t, json_is_true(v) ? "running" : "not running");
-        running += json_is_true(v);
+        table_cell(&t, json_is_false(v) ? "not running" : "running");
+        running += !json_is_false(v);
     }
     if (nodetool_has(n, "-a"))
         table_print(&t, " ", n->out);
@@ -147,9 +166,10 @@ int command_stop(struct nodetool *n)
     unsigned shard;
     char rest;
     if (id && sscanf(id, "shard-%9u%c", &shard, &rest) == 1)
-        return nodetool_post(n, "stopcompaction", json_pack("{s:I}", "shard", (json_int_t)shard));
+        return control_compaction(n, "stopcompaction",
+                                  json_pack("{s:I}", "shard", (json_int_t)shard));
     if (id == NULL && type && strcasecmp(type, "COMPACTION") == 0)
-        return nodetool_post(n, "stopcompaction", NULL);
+        return control_compaction(n, "stopcompaction", NULL);
     /* As in Cassandra, it is no error to stop what does not run. */
     nodetool_note(n, id ? "there is no compaction with that id: see nodetool compactionstats"
                         : "only jobs of type COMPACTION can be stopped");

@@ -61,9 +61,10 @@ json_t *nodetool_ask(struct nodetool *n, enum nodetool_method method, const char
     return ask(n, method, command, args, false);
 }
 
-json_t *nodetool_get_if_known(struct nodetool *n, const char *command)
+json_t *nodetool_ask_if_known(struct nodetool *n, enum nodetool_method method, const char *command,
+                              json_t *args)
 {
-    return ask(n, NODETOOL_GET, command, NULL, true);
+    return ask(n, method, command, args, true);
 }
 
 int nodetool_post(struct nodetool *n, const char *command, json_t *args)

@@ -233,7 +233,7 @@ static int await_data(struct nodetool *n, const char *keyspace, bool all_of_it)
     for (struct nodetool_wait wait = {0};; nodetool_wait(n, &wait)) {
         /* A node that lacks the command moves no ranges, nor does it copy those that it lacks. */
         json_t *moves = all_of_it ? nodetool_ask(n, NODETOOL_GET, "moves", NULL)
-                                  : nodetool_get_if_known(n, "moves");
+                                  : nodetool_ask_if_known(n, NODETOOL_GET, "moves", NULL);
         bool waits = all_of_it ? is_placing(moves, keyspace) || json_flag(moves, "lacks_ranges")
                                : is_placing(moves, keyspace) && !json_flag(moves, "has_down");
         json_decref(moves);

@@ -1,6 +1,6 @@
 /* Every layout: commands answered from recorded JSON print what Cassandra 5.0.9 printed for the
  * same state (cases/: the command line; what the node is asked and answers, in that order; a line
- * of =; the output). Where Cassandra tells of what is not here (caches, indexes) the case has our
+ * of =; the output, then the notes). Where Cassandra tells of what is not here (caches, indexes) the case has our
  * words. */
 #include "tools/nodetool/commands.h"
 
@@ -30,6 +30,8 @@ static err_t answer(struct nodetool *n, enum nodetool_method method, const char 
     char wanted[128];
     snprintf(wanted, sizeof wanted, "%s %s ", method == NODETOOL_POST ? "POST" : "GET", command);
     assert_int_equal(strncmp(line, wanted, strlen(wanted)), 0);
+    if (json == NULL) /* the node refuses, in these words */
+        return fail_set(fail, ERR_INVALID, "%s", line + strlen(wanted));
     *out = json_loads(json, 0, NULL);
     assert_non_null(*out);
     return OK;
@@ -79,12 +81,11 @@ static void run_case(const char *path)
     struct nodetool n = {
         .options = &o, .arena = &a, .out = &out, .err = &errors, .ask = answer, .ctx = &r};
     int status = nodetool_run(&n);
+    buf_put_bytes(&out, buf_bytes(&errors));
     buf_u8(&out, 0);
-    if (status != EXIT_FINE || errors.n || strcmp((const char *)out.p, rest) != 0)
-        print_message("%s\n--- wanted:\n%s--- printed:\n%s---\n%.*s", path, rest, out.p,
-                      (int)errors.n, errors.n ? (const char *)errors.p : "");
+    if (status != EXIT_FINE || strcmp((const char *)out.p, rest) != 0)
+        print_message("%s\n--- wanted:\n%s--- printed:\n%s---\n", path, rest, out.p);
     assert_int_equal(status, EXIT_FINE);
-    assert_int_equal(errors.n, 0);
     assert_string_equal(out.p, rest);
     assert_int_equal(r.used, r.count);
     buf_free(&out);
