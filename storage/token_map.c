@@ -100,6 +100,10 @@ void token_set_change(enum token_set_op op, struct token_set *a, const struct to
 
 void token_set_include(struct token_set *s, struct token after, struct token to)
 {
+    if (s->count == 0 || s->spans[s->count - 1].to.value <= after.value) {
+        token_set_add(s, after, to); /* so spans in ascending order take linear time */
+        return;
+    }
     struct token_set span = token_set_of(after, to);
     token_set_change(TOKENS_OF_EITHER, s, &span);
     token_set_free(&span);

@@ -257,9 +257,8 @@ void flush_counters_take(struct store *s, struct table_counters *c)
 
 uint64_t walk_work_max(const struct catalogue *tables, int64_t budget_us)
 {
-    uint64_t work = (uint64_t)(budget_us > 0 ? budget_us : 0) / ENTRY_US;
-    uint64_t count = catalogue_count(tables), least = count > WORK_MIN ? count : WORK_MIN;
-    return work > least ? work : least;
+    uint64_t work = step_work_max(budget_us), count = catalogue_count(tables);
+    return work > count ? work : count;
 }
 
 struct horizons *flush_horizons(const struct store *s)
@@ -442,8 +441,7 @@ static err_t flush_some(struct flush_job *j, struct progress *p, uint64_t work_m
 
 static uint64_t work_of_step(const struct flush_job *j, int64_t budget_us)
 {
-    uint64_t work = (uint64_t)(budget_us > 0 ? budget_us : 0) / ENTRY_US / j->work_scale;
-    return work > WORK_MIN ? work : WORK_MIN;
+    return step_work_max(budget_us / (int64_t)j->work_scale);
 }
 
 static void tell_pool(const struct flush_job *j)

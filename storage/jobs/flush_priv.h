@@ -12,6 +12,11 @@ enum { ENTRY_US = 4, WORK_MIN = 64 };
 /* A walk counts so many entries for a table that it comes to, whatever is in it. */
 enum { TABLE_WORK = 4 };
 
+/* Returns how many entries a step may look at. */
+static inline uint64_t step_work_max(int64_t budget_us)
+{
+    return budget_us > ENTRY_US * WORK_MIN ? (uint64_t)budget_us / ENTRY_US : WORK_MIN;
+}
 /* Returns how many entries a step of a walk may look at. Each turn copies the catalogue and reads
  * it anew, so it does at least as much work as there are tables: else a walk would cost their
  * square. */

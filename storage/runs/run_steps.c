@@ -226,8 +226,7 @@ static err_t sweep(struct run_job *j, uint64_t work_max)
 err_t run_job_step(struct run_job *j, int64_t budget_us, bool *done, struct fail *fail)
 {
     const struct store *s = j->store;
-    uint64_t work_max = (uint64_t)(budget_us > 0 ? budget_us : 0) / ENTRY_US;
-    work_max = work_max > WORK_MIN ? work_max : WORK_MIN;
+    uint64_t work_max = step_work_max(budget_us);
     if (j->kind == RUN_REMOVE) {
         run_file_free(j->files.items[--j->files.count], s->runs.directory);
         *done = j->files.count == 0;
