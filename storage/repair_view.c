@@ -197,8 +197,10 @@ static err_t sum_leaves(struct sum_task *s, uint32_t first, uint32_t end)
             tree_sum_add(&s->pos->sum, tree_salted(s->salt, tree_leaf_last(leaf), 2));
     }
     bucket_sums_free(&sums);
+    if (err != OK && err != ERR_NOT_FOUND)
+        return err;
     behind_token(s->pos, tree_leaf_last(end - 1));
-    return err == ERR_NOT_FOUND ? OK : err;
+    return OK;
 }
 
 /* Goes on with (after, to] by whole leaves and by pieces of leaves; *done: at its end. */
@@ -218,10 +220,15 @@ static err_t sum_range(struct sum_task *s, struct token after, struct token to, 
         uint32_t end = tree_leaf(to) + (tree_leaf_last(tree_leaf(to)).value == to.value);
         if (end > leaves)
             end = leaves;
-        if (between && leaf < end && tree_leaf_after(leaf).value == pos->token.value)
-            TRY(sum_leaves(s, leaf, end));
-        else
-            TRY(sum_entries(s, pos->token, leaves == 0 || last.value > to.value ? to : last));
+        struct tree_sum before = pos->sum;
+        err_t err =
+            between && leaf < end && tree_leaf_after(leaf).value == pos->token.value
+                ? sum_leaves(s, leaf, end)
+                : sum_entries(s, pos->token, leaves == 0 || last.value > to.value ? to : last);
+        if (err != OK) {
+            pos->sum = before; /* the position has not moved */
+            return err;
+        }
     }
     *done = true;
     return OK;

@@ -208,10 +208,14 @@ uint64_t store_flushed_seq(const struct store *s);
  * fails its checksum (never "no row"), or ERR_IO.
  *
  * With budget->leaves_cold it returns ERR_WOULD_BLOCK if it needs a page that is not in memory.
- * out, *pos and the marks are then as they were. Searches of an index always wait. */
+ * out, *pos and the marks are then as they were. Searches of vectors always wait. */
 err_t store_read(struct store *s, const struct read_command *cmd, struct read_position *pos,
                  const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
                  uint64_t *seq_used) MUST_USE;
+/* While this is on, what reads only the level returns ERR_WOULD_BLOCK too. Of the calls in
+ * repair_view.h, sums can then go on from their position. What the others have appended and counted
+ * is to be discarded. */
+void store_leave_cold(struct store *s, bool is_on);
 /* Right after ERR_WOULD_BLOCK: has the disk read what is missing, and returns a number for
  * store_has_fetched(), which may be called at any later time. */
 uint64_t store_fetch(struct store *s);

@@ -306,11 +306,11 @@ err_t store_keep_true(struct store *s, const struct read_command *cmd, struct bu
                       size_t begin) MUST_USE;
 /* True if a flush is to do away with entries that are not true any more. */
 bool store_has_dead_entries(const struct store *s);
-/* Does what store_read() does, for the rows that cmd->find names. False, with nothing done, where
- * an index cannot tell which these are: then all are to be read. */
-bool store_find(struct store *s, const struct read_command *cmd, struct read_position *pos,
-                const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
-                uint64_t *seq_used) MUST_USE;
+/* Does what store_read() does, for the rows that cmd->find names. Returns ERR_UNINDEXED, with
+ * nothing done, where an index cannot tell which these are: then all are to be read. */
+err_t store_find(struct store *s, const struct read_command *cmd, struct read_position *pos,
+                 const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
+                 uint64_t *seq_used) MUST_USE;
 
 /* --- Vectors: near.c --- */
 

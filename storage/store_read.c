@@ -116,6 +116,12 @@ read_with_runs(struct store *s, const struct run_list *l, struct read_sources *s
     return OK;
 }
 
+void store_leave_cold(struct store *s, bool is_on)
+{
+    kv_reader_leave_cold(s->reader, is_on);
+    s->runs.missed = NULL;
+}
+
 uint64_t store_fetch(struct store *s)
 {
     return s->runs.missed ? store_runs_fetch(s) : kv_reader_fetch(s->reader);
@@ -144,8 +150,11 @@ err_t store_read(struct store *s, const struct read_command *cmd, struct read_po
             return ERR_UNINDEXED;
     } else if (__builtin_expect(cmd->find != NULL, 0)) {
         const struct find *f = cmd->find;
-        if (find_near(f) == NULL && store_find(s, cmd, pos, budget, a, out, more, seq_used))
-            return OK;
+        err_t err =
+            find_near(f) ? ERR_UNINDEXED : store_find(s, cmd, pos, budget, a, out, more, seq_used);
+        s->reads -= err == ERR_WOULD_BLOCK;
+        if (err != ERR_UNINDEXED)
+            return err;
         if (f->near && store_near(s, cmd, f->near, pos, budget, a, out, more, seq_used))
             return OK;
         if (f->or_fail)

@@ -393,7 +393,12 @@ static err_t read_existing(struct update *u, const struct table *t, const struct
                                    .want_static = want_static,
                                    .with_tombstones = true};
     struct read_budget budget = {
-        .rows_max = UINT32_MAX, .bytes_max = SIZE_MAX / 2, .scanned_max = UINT32_MAX};
+        .rows_max = UINT32_MAX,
+        .bytes_max = SIZE_MAX / 2,
+        .scanned_max = UINT32_MAX,
+        /* A deletion at large would have to look at its rows again. */
+        .leaves_cold = cold_reads_may_park(&c->shard->cold, c->shard->host.now.mono) &&
+                       !mutation_deletes_at_large(m)};
     cursor_rewind(&c->cursor);
     cursor_aim(&c->cursor, c->shard->store, command, budget, CURSOR_ALL);
     while (cursor_next_chunk(&c->cursor))
@@ -515,7 +520,11 @@ static bool lead(struct counters *c, const struct request *r, struct mono_us sin
     u->since = since;
     err_t err = make_entries(u, r->table, r->update, &r->mutation);
     if (err != OK) {
-        answer(u, err);
+        if (err == ERR_WOULD_BLOCK)
+            cold_reads_park(c->shard, &u->ask->head);
+        else
+            answer(u, err);
+        u->ask = NULL;
         update_free(u);
         return true;
     }

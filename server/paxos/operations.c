@@ -52,8 +52,11 @@ static struct operations *of_part(const struct part *p)
 static err_t read_rows(struct operations *o, const struct read_command *c, uint32_t rows_max,
                        uint64_t *seq)
 {
-    struct read_budget budget = {
-        .rows_max = rows_max, .bytes_max = READ_BYTES_MAX, .scanned_max = UINT32_MAX};
+    struct read_budget budget = {.rows_max = rows_max,
+                                 .bytes_max = READ_BYTES_MAX,
+                                 .scanned_max = UINT32_MAX,
+                                 .leaves_cold =
+                                     cold_reads_may_park(&o->shard->cold, o->shard->host.now.mono)};
     cursor_rewind(&o->rows);
     cursor_aim(&o->rows, o->shard->store, *c, budget, 1);
     if (!cursor_next_chunk(&o->rows))
@@ -109,6 +112,11 @@ static bool try_here(struct operations *o, struct message_cas *c)
         return false;
     if (err == OK && c->run)
         err = judge(o, c, &seq);
+    if (err == ERR_WOULD_BLOCK) {
+        arena_reset(&c->answer);
+        cold_reads_park(s, m);
+        return true;
+    }
     if (err == ERR_BUSY || (err == OK && c->wanted_s > c->decided.time_s)) {
         have_voted(o, c); /* by a majority of one */
         return true;

@@ -87,6 +87,8 @@ struct vote {
     struct bytes ck;    /* of its row among the rounds */
     struct round_state state;
     const struct proposal *witnessed; /* NULL, or the intent whose witness goes with the state */
+    /* True if the question may be parked for a cold page, and is then asked again. */
+    bool may_park;
     bool has_written;
     uint64_t seq; /* what is read and written is synced up to here before it is answered */
 };
@@ -99,12 +101,15 @@ static void note_seq(struct vote *x, uint64_t seq)
         x->seq = seq;
 }
 
-/* Reads all that a command gives. *out is valid until the next read. */
+/* Reads all that a command gives. *out is valid until the next read. A question that has written
+ * waits for the disk, because its answer must wait for the sync of that write. */
 static err_t read_rows(struct vote *x, struct read_command command, size_t bytes_max,
                        struct bytes *out)
 {
-    struct read_budget budget = {
-        .rows_max = UINT32_MAX, .bytes_max = bytes_max, .scanned_max = UINT32_MAX};
+    struct read_budget budget = {.rows_max = UINT32_MAX,
+                                 .bytes_max = bytes_max,
+                                 .scanned_max = UINT32_MAX,
+                                 .leaves_cold = x->may_park && !x->has_written};
     struct cursor *c = &x->voter->cursor;
     cursor_rewind(c);
     cursor_aim(c, x->voter->shard->store, command, budget, 1);
@@ -218,6 +223,7 @@ static bool is_long_forgotten(struct vote *x, struct ballot id)
     struct read_command command =
         cells_command(x->rounds, &x->ask.key, cells_witness_ck(x->rounds, id, a), a);
     command.with_tombstones = true;
+    x->may_park = false; /* an error is not passed on */
     if (read_rows(x, command, ASK_ROWS_BYTES_MAX, &answer) != OK)
         return false;
     struct result_ops it = result_ops(answer);
@@ -361,6 +367,7 @@ static bool is_stored(struct vote *x, struct bytes mutation)
     struct bytes stored;
     struct buf lacking = buf_in(a);
     struct combined with = {.arena = a, .key = x->ask.key};
+    x->may_park = false; /* an error is not passed on */
     if (combined_command_of(x->table, mutation, a, &command) != OK ||
         read_rows(x, command, ASK_ROWS_BYTES_MAX, &stored) != OK)
         return false;
@@ -579,7 +586,8 @@ err_t voter_close(struct voter *v, struct message_cas *c, uint64_t *seq)
         .voter = v,
         .ask = {.token = c->token, .table_id = t->id, .key = c->key, .is_for_read = c->run == NULL},
         .table = t,
-        .rounds = rounds_of(v->shard->host.schema, t->keyspace)};
+        .rounds = rounds_of(v->shard->host.schema, t->keyspace),
+        .may_park = cold_reads_may_park(&v->shard->cold, v->shard->host.now.mono)};
     find_state(&x);
     err_t err = read_and_complete(&x);
     const struct ballot stored = x.state.promised;
@@ -620,7 +628,8 @@ static err_t find_tables(struct vote *x, const struct message *m)
 bool voter_serve(struct voter *v, struct message *m)
 {
     struct message_bytes *b = container_of(m, struct message_bytes, head);
-    struct vote x = {.voter = v};
+    struct vote x = {.voter = v,
+                     .may_park = cold_reads_may_park(&v->shard->cold, v->shard->host.now.mono)};
     struct round_reply r = {0};
     err_t err = ask_get(buf_bytes(&b->request), &x.ask);
     if (err == OK)
@@ -632,6 +641,8 @@ bool voter_serve(struct voter *v, struct message *m)
         b->reply.n = 0;
         ask_put_reply(&b->reply, &r, v->rows);
         shard_answer_synced(v->shard, m, x.seq);
+    } else if (err == ERR_WOULD_BLOCK) {
+        cold_reads_park(v->shard, m);
     } else if (!waits) {
         message_reply(&v->shard->out, m, err);
     }

@@ -267,6 +267,8 @@ static err_t entries_chunk(struct repair_shard *r, const struct table *t, struct
 {
     const struct repair_ask *a = m->ask;
     size_t max = a->bytes_max < CHUNK_BYTES ? a->bytes_max : CHUNK_BYTES;
+    tree_position_free(&m->at); /* of an attempt that was parked */
+    m->bytes.n = m->done = 0;
     TRY(position_load(a, &m->at));
     for (size_t i = 0; i < a->ranges_count; i++) {
         const struct repair_range *x = &a->ranges[i];
@@ -303,13 +305,16 @@ static err_t rows_chunk(struct repair_shard *r, const struct table *t, struct me
     return OK;
 }
 
-/* One chunk of m, which took as long as so many bytes. True: it is answered. */
-static bool work_on(struct repair_shard *r, struct message_repair *m, size_t *bytes)
+/* Does one chunk of m, and then answers it, parks it or has it wait for its next turn. Returns as
+ * how many bytes the work counts. */
+static size_t work_on(struct repair_shard *r, struct message_repair *m)
 {
+    struct shard *s = r->shard;
     size_t before = m->bytes.n;
     const struct table *t = table_of(r, m->ask);
     bool more = false;
     err_t err;
+    store_leave_cold(s->store, cold_reads_may_park(&s->cold, s->host.now.mono));
     if (t == NULL)
         err = ERR_NOT_FOUND;
     else if (m->ask->kind == ASK_SUMS)
@@ -320,20 +325,25 @@ static bool work_on(struct repair_shard *r, struct message_repair *m, size_t *by
         err = entries_chunk(r, t, m);
     else
         err = rows_chunk(r, t, m, &more);
-    *bytes = m->sums ? TURN_BYTES : ANSWER_BYTES + m->bytes.n - before;
-    if (err == OK && more)
-        return false;
-    answer(r, m, err);
-    return true;
+    store_leave_cold(s->store, false);
+    size_t bytes = m->sums ? TURN_BYTES : ANSWER_BYTES + m->bytes.n - before;
+    if (err == ERR_WOULD_BLOCK) {
+        m->bytes.n = before;
+        cold_reads_park(s, &m->head);
+    } else if (err == OK && more) {
+        message_push(&r->work, &m->head); /* in turn, so that no long one holds up the short */
+    } else {
+        answer(r, m, err);
+    }
+    return bytes;
 }
 
 /* What clients ask comes between turns, so each has little of this. */
 static void work(struct repair_shard *r)
 {
     struct message *m;
-    for (size_t done = 0, bytes; done < TURN_BYTES && (m = message_pop(&r->work)); done += bytes)
-        if (!work_on(r, repair_of(m), &bytes))
-            message_push(&r->work, m); /* in turn, so that no long one holds up the short */
+    for (size_t done = 0; done < TURN_BYTES && (m = message_pop(&r->work));)
+        done += work_on(r, repair_of(m));
 }
 
 /* --- Rows that are taken ---------------------------------------------------------------------- */
@@ -602,6 +612,10 @@ static void take_ask(struct repair_shard *r, struct message *m)
 static bool message(struct part *p, struct message *m)
 {
     struct repair_shard *r = of_part(p);
+    if (m->verb == VERB_REPAIR_ASK && !r->drained && r->shard->cold.tries) {
+        work_on(r, repair_of(m)); /* it was parked in the middle of its work */
+        return true;
+    }
     if (m->verb == VERB_REPAIR_ASK && !r->drained && shard_keeps_early(r->shard, m))
         return true;
     if (m->verb == VERB_REPAIR_ASK)

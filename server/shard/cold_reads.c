@@ -8,7 +8,7 @@
 enum { POLL_US_MIN = 100, PAUSE_US = 60 * 1000 * 1000 };
 
 struct cold_read {
-    struct message_read *read;
+    struct message *message;
     uint64_t page;
     struct mono_us asked;
     uint32_t tries;
@@ -25,14 +25,14 @@ static bool is_ended(const struct cold_reads *c)
     return c->paused_until.us == MONO_NEVER.us;
 }
 
-void cold_reads_park(struct shard *s, struct message_read *r, uint32_t tries)
+void cold_reads_park(struct shard *s, struct message *m)
 {
     struct cold_reads *c = &s->cold;
     uint32_t places = places_of(s);
-    if (r->head.came.us == 0)
-        r->head.came = s->host.now.mono;
+    if (m->came.us == 0)
+        m->came = s->host.now.mono;
     if (c->count == places) {
-        message_push(&c->queued, &r->head);
+        message_push(&c->queued, m);
         return;
     }
     if (c->fetching == NULL)
@@ -40,8 +40,18 @@ void cold_reads_park(struct shard *s, struct message_read *r, uint32_t tries)
     if (c->count == 0)
         c->due.us = s->host.now.mono.us + POLL_US_MIN;
     c->fetching[(c->first + c->count++) % places] =
-        (struct cold_read){r, store_fetch(s->store), s->host.now.mono, tries + 1};
+        (struct cold_read){m, store_fetch(s->store), s->host.now.mono, c->tries + 1};
     s->host.coord.metrics.parked_reads++;
+}
+
+static void serve(struct shard *s, struct message *m, uint32_t tries)
+{
+    s->cold.tries = tries;
+    if (m->verb == VERB_READ)
+        shard_read(s, container_of(m, struct message_read, head));
+    else
+        shard_message(s, m);
+    s->cold.tries = 0;
 }
 
 /* Serves the oldest read, or returns false and sets the time at which to look again. */
@@ -62,7 +72,7 @@ static bool serve_oldest(struct shard *s)
         c->paused_until.us = now.us + PAUSE_US;
     c->first = (c->first + 1) % places_of(s);
     c->count--;
-    shard_read(s, oldest.read, oldest.tries);
+    serve(s, oldest.message, oldest.tries);
     return true;
 }
 
@@ -72,11 +82,14 @@ static void serve_queued(struct shard *s)
 {
     struct cold_reads *c = &s->cold;
     while (c->queued.head && c->count < places_of(s)) {
-        struct message_read *r = container_of(message_pop(&c->queued), struct message_read, head);
-        if (!overload_admits(s, r, s->host.now.mono))
-            continue;
-        overload_worked(s, r, c->fetch_us / places_of(s));
-        shard_read(s, r, 0);
+        struct message *m = message_pop(&c->queued);
+        if (m->verb == VERB_READ) {
+            struct message_read *r = container_of(m, struct message_read, head);
+            if (!overload_admits(s, r, s->host.now.mono))
+                continue;
+            overload_worked(s, r, c->fetch_us / places_of(s));
+        }
+        serve(s, m, 1);
     }
 }
 

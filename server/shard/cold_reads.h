@@ -4,6 +4,10 @@
  * Nothing announces that a page has arrived, so the shard polls the oldest one. The read is then
  * served again from its position, like a new one. A parked read holds nothing of the store.
  *
+ * Requests that read before they write (counter updates, votes, conditional updates) and the reads
+ * of repair are parked in the same way. The shard gets their messages a second time, so they must
+ * not have changed anything that a repeated message would not.
+ *
  * Thread: the shard's. */
 #ifndef SERVER_SHARD_COLD_READS_H
 #define SERVER_SHARD_COLD_READS_H
@@ -38,11 +42,17 @@ struct cold_reads {
     /* Until then reads block, because the file system seems to ignore requests for pages. It is
      * MONO_NEVER once the shard drains. */
     struct mono_us paused_until;
+    /* How often the message that is being served has been parked. */
+    uint32_t tries;
 };
 
-/* Parks a read for which store_read() has just returned ERR_WOULD_BLOCK. tries: how often it was
- * parked before. */
-void cold_reads_park(struct shard *s, struct message_read *r, uint32_t tries);
+/* True if the message that is being served may be parked: the value for read_budget.leaves_cold. */
+static inline bool cold_reads_may_park(const struct cold_reads *c, struct mono_us at)
+{
+    return c->tries < COLD_TRIES_MAX && c->paused_until.us <= at.us;
+}
+/* Parks the message that is being served. The store has just returned ERR_WOULD_BLOCK for it. */
+void cold_reads_park(struct shard *s, struct message *m);
 /* Serves the reads whose pages have arrived. */
 void cold_reads_poll(struct shard *s);
 /* The node stops: serves all parked reads, and parks no more. */

@@ -44,7 +44,7 @@ struct message_read *overload_serve(struct shard *s, struct mono_us now)
 {
     int64_t limit_us = s->host.limits->read_timeout_us;
     for (struct message_read *r; (r = gate_next(&s->gate, limit_us)) != NULL;)
-        if (overload_admits(s, r, now) && shard_read(s, r, 0))
+        if (overload_admits(s, r, now) && shard_read(s, r))
             return r;
     return NULL;
 }

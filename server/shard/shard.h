@@ -211,9 +211,9 @@ void shard_count_write(struct shard *s, const struct table *t, uint64_t seq);
  * refused has no seq then. False if there is no room until a flush has gone on: then nothing is
  * done. */
 bool shard_write(struct shard *s, struct message *m) MUST_USE;
-/* Serves a VERB_READ now, or parks it until its pages are in memory. tries: how often it has been
- * parked. False if it was answered for its epoch or its deadline, or waits for a later epoch. */
-bool shard_read(struct shard *s, struct message_read *r, uint32_t tries);
+/* Serves a VERB_READ now, or parks it until its pages are in memory. False if it was answered for
+ * its epoch or its deadline, or waits for a later epoch. */
+bool shard_read(struct shard *s, struct message_read *r);
 /* Tells the commit log what it may forget. */
 void shard_trim_log(struct shard *s);
 /* Says a line in the node's log, and frees the text. */

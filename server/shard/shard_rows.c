@@ -285,8 +285,7 @@ static __attribute__((noinline)) void catch_up_with_clock(struct shard *s, struc
     r->command = c;
 }
 
-/* tries: how often the read has been parked. */
-static inline void read_stored(struct shard *s, struct message_read *r, uint32_t tries)
+static inline void read_stored(struct shard *s, struct message_read *r)
 {
     struct message *m = &r->head;
     uint64_t seq = 0, tombstones = store_tombstones_read(s->store);
@@ -297,12 +296,11 @@ static inline void read_stored(struct shard *s, struct message_read *r, uint32_t
         own_s = horizon_of_read(s, r);
         r->budget.horizon_s = own_s > r->horizon_s ? own_s : r->horizon_s;
     }
-    r->budget.leaves_cold =
-        tries < COLD_TRIES_MAX && s->cold.paused_until.us <= s->host.now.mono.us;
+    r->budget.leaves_cold = cold_reads_may_park(&s->cold, s->host.now.mono);
     err_t err = m->trace ? traced_read(s, r, &seq) : read_store(s, r, &seq);
     r->budget.leaves_cold = false;
     if (__builtin_expect(err == ERR_WOULD_BLOCK, 0)) {
-        cold_reads_park(s, r, tries);
+        cold_reads_park(s, m);
         return;
     }
     r->tombstones = store_tombstones_read(s->store) - tombstones;
@@ -330,14 +328,14 @@ void shard_take_read(struct shard *s, struct message *m)
     } else if (__builtin_expect(gate_holds(&s->gate, m, s->host.now.mono), 0)) {
         gate_put(&s->gate, r, s->host.now.mono);
     } else {
-        read_stored(s, r, 0);
+        read_stored(s, r);
     }
 }
 
-bool shard_read(struct shard *s, struct message_read *r, uint32_t tries)
+bool shard_read(struct shard *s, struct message_read *r)
 {
-    if (!passes_fence(s, &r->head) || (tries && drops_late(s, &r->head)))
+    if (!passes_fence(s, &r->head) || (s->cold.tries && drops_late(s, &r->head)))
         return false;
-    read_stored(s, r, tries);
+    read_stored(s, r);
     return true;
 }

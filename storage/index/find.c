@@ -159,6 +159,9 @@ struct search {
     uint64_t hits;
     bool is_damaged; /* an entry is */
     bool by_term;    /* all entries of the partition in hand are of the term */
+    /* The key of the last partition that is done, if there is one. */
+    bool has_done;
+    struct buf done_pk;
     struct entries_list lists[2];
     /* Clustering keys of the partition in hand, and the slices to read. */
     struct bytes cks[HITS_MAX];
@@ -550,6 +553,12 @@ static err_t look_whether_dense(struct search *x, const struct read_position *fr
     return err != OK || more ? err : ERR_UNINDEXED;
 }
 
+static void stop_behind(struct search *x, struct bytes pk)
+{
+    *x->pos =
+        (struct read_position){.set = true, .pk = arena_dup(x->arena, pk), .partition_done = true};
+}
+
 static err_t search(struct search *x, bool *more)
 {
     struct read_position from = *x->pos;
@@ -563,14 +572,31 @@ static err_t search(struct search *x, bool *more)
         struct token token = h->token;
         struct bytes pk = arena_dup(&x->partition, h->pk);
         bool resumes = from.set && !from.partition_done && bytes_equal(from.pk, pk);
-        TRY(read_partition(x, token, pk, resumes ? from : (struct read_position){0}, &stopped));
+        size_t out_n = x->out->n;
+        struct buf *marks = x->budget->marks;
+        size_t marks_n = marks ? marks->n : 0;
+        err_t err =
+            read_partition(x, token, pk, resumes ? from : (struct read_position){0}, &stopped);
+        /* Each partition may be on another cold page, so the chunk ends with what it has. No digest
+         * is made of a search. */
+        if (err == ERR_WOULD_BLOCK && x->has_done) {
+            x->out->n = out_n;
+            if (marks)
+                marks->n = marks_n;
+            stop_behind(x, buf_bytes(&x->done_pk));
+            *more = true;
+            return OK;
+        }
+        TRY(err);
         from.set = false;
         *more = stopped || (used_up(x) && first_hit(x));
         if (*more && !stopped)
-            *x->pos = (struct read_position){
-                .set = true, .pk = arena_dup(x->arena, pk), .partition_done = true};
+            stop_behind(x, pk);
         if (*more)
             return OK;
+        x->has_done = true;
+        x->done_pk.n = 0;
+        buf_put_bytes(&x->done_pk, pk);
         arena_reset(&x->partition);
     }
     return OK;
@@ -581,14 +607,14 @@ static uint32_t many_first(uint32_t rows_max)
     return rows_max < MANY_MIN ? MANY_MIN : rows_max > MANY_FIRST_MAX ? MANY_FIRST_MAX : rows_max;
 }
 
-bool store_find(struct store *s, const struct read_command *cmd, struct read_position *pos,
-                const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
-                uint64_t *seq_used)
+err_t store_find(struct store *s, const struct read_command *cmd, struct read_position *pos,
+                 const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
+                 uint64_t *seq_used)
 {
     const struct index *index = find_index(s, cmd->table, cmd->find->slot);
     if (index == NULL || index->engine == INDEX_VIEW || !cmd->is_range || cmd->reversed ||
         cmd->with_tombstones || cmd->partition_limit > 1)
-        return false;
+        return ERR_UNINDEXED;
     struct search *x = xcalloc(1, sizeof *x);
     *x = (struct search){.store = s,
                          .cmd = cmd,
@@ -610,13 +636,15 @@ bool store_find(struct store *s, const struct read_command *cmd, struct read_pos
     }
     if (x->lists[0].of_many)
         x->lists[0].wanted = many_first(budget->rows_max);
+    store_leave_cold(s, budget->leaves_cold);
     err_t err = search(x, more);
+    store_leave_cold(s, false);
     *seq_used = x->seq_used;
     if (s->writers > 0 || err != OK)
         store_reader_reset(s);
     if (err == OK) {
         store_count_read(s, cmd->table, &x->rows);
-    } else { /* something is damaged, or too many match: whoever reads all rows sees what */
+    } else { /* a page is cold, too many match, or a read of all rows will find the damage */
         if (x->is_damaged)
             store_rebuild_index(s, index->slot);
         out->n = x->out_start;
@@ -630,6 +658,7 @@ bool store_find(struct store *s, const struct read_command *cmd, struct read_pos
         arena_free(&x->lists[i].arena);
     }
     arena_free(&x->partition);
+    buf_free(&x->done_pk);
     free(x);
-    return err == OK;
+    return err == OK || err == ERR_WOULD_BLOCK ? err : ERR_UNINDEXED;
 }

@@ -1,5 +1,6 @@
 /* Reads whose pages are not in memory. The test decides what mincore() says. */
 #include "server/node/boot.h"
+#include "server/paxos/operations.h"
 #include "tests/unit/node/world.h"
 
 #include <setjmp.h>
@@ -27,10 +28,24 @@ int mincore(void *address, size_t bytes, unsigned char *in_memory)
     return 0;
 }
 
+void world_add_parts(struct shard *s)
+{
+    operations_new(s);
+}
+
 static void remote(struct world *world, struct message *m)
 {
     remote_reads += m->verb == VERB_READ;
     message_reply(&world->queue, m, OK);
+}
+
+static void flush_and_evict(void)
+{
+    for (int i = 0; i < WORLD_SHARDS; i++) {
+        struct store *s = w.shards[i].store;
+        assert_int_equal(boot_flush(s, w.now, &(struct fail){.arena = &w.arena}), OK);
+    }
+    answers_in_memory = 0;
 }
 
 static int begin(void **state)
@@ -56,10 +71,7 @@ static int begin(void **state)
         memcpy(text + n, "')", 3);
         client_query(&c, text);
     }
-    for (int i = 0; i < WORLD_SHARDS; i++)
-        assert_int_equal(boot_flush(w.shards[i].store, w.now, &(struct fail){.arena = &w.arena}),
-                         OK);
-    answers_in_memory = 0;
+    flush_and_evict();
     return 0;
 }
 
@@ -194,6 +206,60 @@ static void a_draining_shard_serves_its_parked_reads(void **state)
     assert_rows(client_query(&c, "SELECT v FROM k.t WHERE a = 1"), ROWS / 3);
 }
 
+static void a_counter_update_that_is_parked_counts_once(void **state)
+{
+    (void)state;
+    client_query(&c, "CREATE TABLE k.n (a int PRIMARY KEY, n counter)");
+    client_query(&c, "UPDATE k.n SET n = n + 1 WHERE a = 0");
+    flush_and_evict();
+    send_cold("UPDATE k.n SET n = n + 10 WHERE a = 0");
+    client_query_send(&other, "UPDATE k.n SET n = n + 100 WHERE a = 0");
+    assert_int_equal(let_pages_arrive().e.opcode, OPCODE_RESULT);
+    assert_int_equal(client_receive(&other).e.opcode, OPCODE_RESULT);
+    assert_rows(client_query(&c, "SELECT a FROM k.n WHERE a = 0 AND n = 111 ALLOW FILTERING"), 1);
+}
+
+static void a_parked_condition_sees_what_was_written_meanwhile(void **state)
+{
+    (void)state;
+    send_cold("UPDATE k.t SET v = 'second' WHERE a = 0 AND b = 300 IF v = 'first'");
+    world_advance(&w, POLL_US); /* so that the next write is newer than the row */
+    client_query(&other, "UPDATE k.t SET v = 'first' WHERE a = 0 AND b = 300");
+    assert_rows(let_pages_arrive(), 1);
+    assert_rows(client_query(&c, "SELECT b FROM k.t WHERE a = 0 AND v = 'second' ALLOW FILTERING"),
+                1);
+}
+
+/* Each row is on another page. The search never blocks, although it misses more often than a read
+ * may be parked. */
+static void an_index_search_is_parked_for_each_row(void **state)
+{
+    (void)state;
+    enum { FOUND = 5 * COLD_TRIES_MAX * WORLD_SHARDS };
+    char text[5000];
+    answers_in_memory = INT64_MAX;
+    client_query(&c, "CREATE TABLE k.i (a int PRIMARY KEY, n int, v text) WITH compression = "
+                     "{'enabled': false}");
+    client_query(&c, "CREATE INDEX ON k.i (n)");
+    for (int i = 0; i < FOUND; i++) {
+        snprintf(text, sizeof text, "INSERT INTO k.i (a, n, v) VALUES (%d, 1, '%03900d')", i, i);
+        client_query(&c, text);
+    }
+    flush_and_evict();
+    send_cold("SELECT a FROM k.i WHERE n = 1");
+    struct answer a = {0};
+    for (int i = 0; i < 4 * FOUND && !a.arrived; i++) {
+        answers_in_memory = 1;
+        world_advance(&w, 200);
+        a = client_receive(&c);
+    }
+    assert_rows(a, FOUND);
+    uint64_t parks = 0;
+    for (int i = 0; i < WORLD_SHARDS; i++)
+        parks += w.shards[i].host.coord.metrics.parked_reads;
+    assert_true(parks >= FOUND / 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -208,6 +274,9 @@ int main(void)
         TEST(a_table_is_truncated_meanwhile),
         TEST(a_range_moves_meanwhile),
         TEST(a_draining_shard_serves_its_parked_reads),
+        TEST(a_counter_update_that_is_parked_counts_once),
+        TEST(a_parked_condition_sees_what_was_written_meanwhile),
+        TEST(an_index_search_is_parked_for_each_row),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
