@@ -34,9 +34,9 @@ struct room *room_open(const struct room_options *o);
 void room_close(struct room *r);
 /* Returns the reserve_bytes that suit so many shards on a disk of that size. */
 uint64_t room_reserve_bytes(uint32_t shards, uint64_t disk_bytes);
-/* Returns the largest size of one shard's data that suits them: four times an equal share of the
- * disk, so that shards may be uneven and the disk may grow, and at least 64 GiB. It costs address
- * space only, of which all shards together take at most 32 TiB beyond that minimum. */
+/* Returns the first size of a shard's map: four times an equal share of the disk, and at least
+ * 64 GiB. So it rarely has to grow, which stalls the shard while the old map is torn down. It costs
+ * address space only, of which all shards together take at most 32 TiB beyond that minimum. */
 size_t room_map_bytes(uint32_t shards, uint64_t disk_bytes);
 
 enum room_share { SHARE_STATE, SHARE_LEVELS, SHARES };

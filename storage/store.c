@@ -23,6 +23,7 @@ err_t store_tables_load(struct store *s)
         kv_set_damaged(s->env);
     store_runs_look(s);
     store_upkeep_look(s);
+    store_grow_map(s);
     return err;
 }
 

@@ -32,6 +32,9 @@ struct store_options {
     const char *directory;
     /* The most that the level may hold: see kv_options. */
     size_t map_bytes;
+    /* 0: that limit is fixed. Else it is doubled whenever it is less than so many times the shard's
+     * file and runs. */
+    uint32_t map_times;
     /* The most tables and indexes that the file can have, which costs memory for each transaction
      * of LMDB; 0: LEVEL_SLOTS_MAX. */
     uint32_t tables_max;

@@ -247,6 +247,10 @@ bool store_wants_upkeep(const struct store *s, const struct level_table *t,
 void store_upkeep_look(struct store *s);
 void store_table_may_need_upkeep(struct store *s, const struct table *t);
 
+/* To be called when a job has ended: see store_options.map_times. */
+void store_grow_map(struct store *s);
+/* Gives the store a reader again, after store_reader_close(). */
+void store_reader_open(struct store *s);
 /* Reads the catalogue anew. */
 err_t store_tables_load(struct store *s) MUST_USE;
 /* Returns ERR_CORRUPT if a value of store_state_put() is damaged. */

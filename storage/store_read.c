@@ -28,6 +28,11 @@ void store_reader_close(struct store *s)
     s->reader = NULL;
 }
 
+void store_reader_open(struct store *s)
+{
+    ensure(kv_reader_new(s->env, &s->reader) == OK); /* of 16 places, one was just freed */
+}
+
 static struct kv_cursor **cursor_of(struct store *s, uint32_t kv_slot)
 {
     if (kv_slot >= s->cursors_count) {

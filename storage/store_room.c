@@ -37,10 +37,25 @@ static size_t run_bytes(const struct store *s)
     size_t bytes = 0;
     for (size_t i = 0; i < s->tables.runs.count; i++) {
         const struct run_list *l = &s->tables.runs.items[i];
-        for (size_t k = 0; k < l->count && store_table_of_runs(s, l); k++)
+        for (size_t k = 0; k < l->count && (!s->schema || store_table_of_runs(s, l)); k++)
             bytes += run_live_part(&l->runs[k], l->runs[k].content.blocks.block_bytes);
     }
     return bytes;
+}
+
+void store_grow_map(struct store *s)
+{
+    if (s->options.map_times == 0 || store_is_busy(s) || s->is_copied)
+        return;
+    size_t needed = (kv_bytes(s->env) + run_bytes(s)) * s->options.map_times;
+    size_t bytes = kv_map_bytes(s->env);
+    if (bytes >= needed)
+        return;
+    while (bytes < needed)
+        bytes *= 2;
+    store_reader_close(s);
+    (void)kv_grow(s->env, bytes); /* else the store is full at the old limit */
+    store_reader_open(s);
 }
 
 static void judge(struct store *s)

@@ -104,9 +104,8 @@ static err_t swap(struct store *s, struct copy_job *j)
 {
     store_reader_close(s);
     err_t err = kv_copy_swap(j->copy, &s->env);
-    err_t reader_err = kv_reader_new(s->env, &s->reader);
-    ensure(reader_err == OK); /* one of 16 places, of which this one was just freed */
-    s->room.commit = 0;       /* the new file counts its own */
+    store_reader_open(s);
+    s->room.commit = 0; /* the new file counts its own */
     return err;
 }
 

@@ -662,4 +662,5 @@ void store_flush_end(struct store *s, struct flush_job *j, err_t err)
     free(j->keep.tables);
     progress_free(&j->progress);
     free(j);
+    store_grow_map(s);
 }

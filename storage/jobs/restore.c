@@ -80,7 +80,7 @@ err_t store_restore_begin(struct store *s, const char *directory, struct schema 
         .to = s, .was = from, .id = t->id, .incarnation = t->incarnation, .more = true};
     struct store_options o = {.shard = s->options.shard,
                               .directory = directory,
-                              .map_bytes = s->options.map_bytes,
+                              .map_bytes = kv_map_bytes(s->env),
                               .memtable_bytes_max = CHUNK_BYTES};
     err_t err = restore_map_init(&r->map, from, t, fail);
     if (err == OK)

@@ -2,7 +2,7 @@
  * writer, and readers on snapshots.
  *
  * Rules kept here: fully synced; no MDB_WRITEMAP, no MDB_NOSYNC; MDB_NOTLS, so that a reader
- * belongs to its object and not to a thread; the map is reserved once and never grown; slots are
+ * belongs to its object and not to a thread; the map grows only while nobody uses it; slots are
  * opened by the writer, numbered, reused and never closed; a full disk is told from a broken one;
  * an environment is opened once (the lock file holds whoever else tries).
  *
@@ -52,6 +52,10 @@ size_t kv_bytes(const struct kv_env *e);
 uint64_t kv_written_bytes(const struct kv_env *e);
 /* Returns the most that the pages of all slots may take. */
 size_t kv_map_bytes(const struct kv_env *e);
+/* Raises that limit. The file is mapped at a new address, so no transaction may be under way, all
+ * readers must be reset, and no other thread may use the environment. False, with nothing changed,
+ * if there is no address space for it or the file is empty or damaged. */
+bool kv_grow(struct kv_env *e, size_t map_bytes);
 /* Returns a number that each commit raises. */
 uint64_t kv_last_commit(const struct kv_env *e);
 

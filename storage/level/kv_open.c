@@ -183,12 +183,16 @@ static int begin_checks(struct kv_env *e, const struct kv_metas *known)
     return map_bitmaps(e, info.me_mapsize / st.ms_psize);
 }
 
+static size_t address_bytes(size_t map_bytes)
+{
+    return map_bytes + KV_RESERVE_BYTES + (map_bytes >> 20 << 12);
+}
+
 static int open_lmdb(struct kv_env *e, const char *path, unsigned flags)
 {
-    size_t bytes = e->map_bytes + KV_RESERVE_BYTES + (e->map_bytes >> 20 << 12);
     int rc = mdb_env_create(&e->env);
     if (rc == 0)
-        rc = mdb_env_set_mapsize(e->env, bytes);
+        rc = mdb_env_set_mapsize(e->env, address_bytes(e->map_bytes));
     if (rc == 0)
         rc = mdb_env_set_maxdbs(e->env, e->open_max);
     if (rc == 0)
@@ -266,6 +270,43 @@ err_t kv_open(const struct kv_options *o, struct kv_env **out, struct fail *fail
     kv_ahead_look_at_size(e);
     *out = e;
     return OK;
+}
+
+static bool has_address_space(size_t bytes)
+{
+    void *p = mmap(NULL, bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    return p != MAP_FAILED && munmap(p, bytes) == 0;
+}
+
+/* LMDB cannot go back to its old map if it gets no new one, so the address space is tried first.
+ * That includes room for the checksums and the bitmaps. */
+bool kv_grow(struct kv_env *e, size_t map_bytes)
+{
+    size_t bytes = address_bytes(map_bytes), pages = bytes / e->file.page_bytes;
+    ensure(e->copy == NULL && map_bytes > e->map_bytes);
+    if (e->file.map == NULL || !has_address_space(bytes + bytes / 256) ||
+        kv_of_tree(e, kv_walk(&(struct kv_walk){.file = &e->file}, kv_sealed_names(e))) != OK)
+        return false;
+    MDB_txn *txn;
+    const uint8_t *before = NULL, *after = NULL;
+    if (mdb_txn_begin(e->env, NULL, MDB_RDONLY, &txn) != 0)
+        return false;
+    int rc = kv_first_name(txn, &before);
+    mdb_txn_reset(txn);
+    if (rc == 0) {
+        size_t offset = (size_t)(before - e->file.map);
+        munmap(e->file.checked, e->bitmaps_bytes);
+        ensure(mdb_env_set_mapsize(e->env, bytes) == 0 && map_bitmaps(e, pages) == 0);
+        ensure(mdb_txn_renew(txn) == 0 && kv_first_name(txn, &after) == 0);
+        e->file.map = after - offset;
+        e->map_bytes = map_bytes;
+        if (e->file.sums.count_max) /* else they are out of date, and were given up */
+            kv_sums_map(&e->file.sums, pages);
+        if (e->is_large)
+            (void)madvise((void *)(uintptr_t)e->file.map, bytes, MADV_RANDOM);
+    }
+    mdb_txn_abort(txn);
+    return rc == 0;
 }
 
 /* Makes the directory durably, unless it is there. */

@@ -129,6 +129,8 @@ void kv_immutable_close(struct kv_env *e);
 /* --- kv_seal.c; these return 0, or an error of LMDB or the system --- */
 
 int kv_read_metas(const struct kv_env *e, struct kv_metas *out);
+/* Returns the address of the first slot's name in LMDB's map. Its pages must have been checked. */
+int kv_first_name(MDB_txn *txn, const uint8_t **out);
 /* Stores the checksums of the pages that the last commit wrote, unless they are stored, and lets
  * readers see that commit. txn began after it, has changed nothing, and keeps other writers out. */
 int kv_seal(struct kv_env *e, MDB_txn *txn, uint64_t commit);

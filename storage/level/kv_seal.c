@@ -77,6 +77,20 @@ static const uint8_t *node_at(const struct buf *nodes, size_t at)
     return node;
 }
 
+int kv_first_name(MDB_txn *txn, const uint8_t **out)
+{
+    MDB_dbi dbi;
+    MDB_cursor *cursor;
+    MDB_val key = {0}, value;
+    int rc = mdb_dbi_open(txn, NULL, 0, &dbi);
+    if (rc == 0 && (rc = mdb_cursor_open(txn, dbi, &cursor)) == 0) {
+        rc = mdb_cursor_get(cursor, &key, &value, MDB_FIRST);
+        mdb_cursor_close(cursor);
+    }
+    *out = key.mv_data;
+    return rc;
+}
+
 /* LMDB does not say where it has mapped the file. That follows from the address of the first name,
  * whose offset in the file is found through a second map, after the pages that lead to it have been
  * checked there. */
@@ -84,20 +98,14 @@ static int find_map(struct kv_env *e, MDB_txn *txn, int fd, struct kv_tree names
 {
     struct kv_file own = {.page_bytes = e->file.page_bytes, .pages = kv_file_pages(&e->file)};
     struct gathering g = {{.file = &own, .page = gather_nodes}, .is_new = true};
-    MDB_dbi dbi;
-    MDB_cursor *cursor;
-    MDB_val key, value;
+    const uint8_t *name;
     void *map = mmap(NULL, own.pages * own.page_bytes, PROT_READ, MAP_SHARED, fd, 0);
     if (map == MAP_FAILED)
         return errno;
     own.map = map;
-    int rc = kv_walk(&g.walk, names) == OK ? mdb_dbi_open(txn, NULL, 0, &dbi) : MDB_CORRUPTED;
-    if (rc == 0 && (rc = mdb_cursor_open(txn, dbi, &cursor)) == 0) {
-        if ((rc = mdb_cursor_get(cursor, &key, &value, MDB_FIRST)) == 0)
-            e->file.map =
-                (const uint8_t *)key.mv_data - (kv_node_key(node_at(&g.out, 0)).p - own.map);
-        mdb_cursor_close(cursor);
-    }
+    int rc = kv_walk(&g.walk, names) == OK ? kv_first_name(txn, &name) : MDB_CORRUPTED;
+    if (rc == 0)
+        e->file.map = name - (kv_node_key(node_at(&g.out, 0)).p - own.map);
     munmap(map, own.pages * own.page_bytes);
     buf_free(&g.out);
     return rc;

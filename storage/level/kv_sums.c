@@ -163,6 +163,8 @@ int kv_sums_open_in_memory(struct kv_sums *s)
 
 void kv_sums_map(struct kv_sums *s, uint64_t pages_max)
 {
+    if (s->entries)
+        munmap((void *)(uintptr_t)s->entries, s->mapped_bytes);
     s->count_max = (pages_max + GROUP_ENTRIES - 1) / GROUP_ENTRIES * GROUP_ENTRIES;
     s->count = s->count < s->count_max ? s->count : s->count_max;
     s->mapped_bytes = s->count_max * ENTRY_BYTES;

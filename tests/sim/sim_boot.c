@@ -172,6 +172,7 @@ static void open_stores(struct sim_node *n, struct store **stores, struct fail *
             .shard = i,
             .directory = directory,
             .map_bytes = MAP_BYTES,
+            .map_times = 512, /* so it grows from a file of 128 KiB on */
             .tables_max = TABLES_MAX,
             .pool = n->memtables,
             .room = n->node.room,

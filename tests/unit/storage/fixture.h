@@ -57,6 +57,7 @@ struct node {
     struct schema *schema;
     struct store *store;
     size_t memtable_bytes_max, map_bytes, vectors_bytes_max;
+    uint32_t map_times;
     struct reserve *reserve;
     /* See node_allow_runs(). shared_runs takes the place of its own, unless it is NULL. */
     struct run_policy runs, *shared_runs;
@@ -116,6 +117,7 @@ UNUSED static void node_open(struct node *n)
     struct store_options o = {.shard = 0,
                               .directory = n->directory,
                               .map_bytes = n->map_bytes ? n->map_bytes : (size_t)1 << 30,
+                              .map_times = n->map_times,
                               .memtable_bytes_max = n->memtable_bytes_max,
                               .copied_bytes = 1000,
                               .reserve = n->reserve,

@@ -163,6 +163,37 @@ static err_t try_flush(struct node *n)
     return err;
 }
 
+/* The file outgrows the first map and its reserve. Its pages keep their checksums. */
+static void test_map_grows(void **state)
+{
+    (void)state;
+    enum { ROWS = 400, VALUE_BYTES = 100 << 10 };
+    static const uint8_t value[VALUE_BYTES];
+    struct node n;
+    node_init_as(&n, 64 << 20, FORM_PLAIN);
+    node_close(&n);
+    n.map_bytes = 1 << 20;
+    n.map_times = 2;
+    node_open(&n);
+    const struct table *t = node_table(&n, "t", NULL, NULL);
+    for (uint32_t i = 0; i < ROWS; i++) {
+        uint8_t ck[4];
+        store_be32(ck, i);
+        put_simple(&n, t, bytes_str("p"), bytes_of(ck, sizeof ck), 1,
+                   bytes_of(value, sizeof value));
+        if (i % 4 == 3)
+            assert_int_equal(try_flush(&n), OK);
+        if (i % 20 == 3)
+            assert_int_equal(rows_of(&n, t), i + 1);
+    }
+    node_close(&n);
+    node_open(&n);
+    put_simple(&n, t, bytes_str("p"), bytes_str("last"), 1, bytes_of(value, sizeof value));
+    assert_int_equal(try_flush(&n), OK);
+    assert_int_equal(rows_of(&n, t), ROWS + 1);
+    node_free(&n);
+}
+
 /* Two tables take turns, of which one fits. LMDB lets no transaction use what the one before has
  * freed: the rows go into the reserve, which must not be used up by that. */
 static void test_truncate_ends_full_map(void **state)
@@ -1340,6 +1371,7 @@ int main(void)
         cmocka_unit_test(test_reopen),
         cmocka_unit_test(test_limits),
         cmocka_unit_test(test_map_full),
+        cmocka_unit_test(test_map_grows),
         cmocka_unit_test(test_truncate_ends_full_map),
         cmocka_unit_test(test_flush_with_reserve_takes_smaller_steps),
         cmocka_unit_test(test_truncate_and_drop),
