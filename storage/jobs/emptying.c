@@ -1,5 +1,8 @@
-/* See emptying.h. A partition goes by the merge that purges (merge.h), so the hash tree and the
- * table's counts stay what the entries give. */
+/* See emptying.h. A leaf of the hash tree that goes as a whole is cut out of the blocks without a
+ * look at its rows, and its record is deleted. While it is half gone it is untrusted.
+ *
+ * Everything else goes row by row, by the merge that purges (merge.h): the leaves at the ends of a
+ * range, and tables with indexes, long partition keys or damage. */
 #include "storage/jobs/emptying.h"
 
 #include "storage/jobs/flush_priv.h"
@@ -22,6 +25,11 @@ struct emptying {
     struct token token;
     struct buf pk;
     struct merge_position position;
+    /* Without a position the walk goes on from this token. */
+    struct token from;
+    struct level_cut cut;
+    /* One more than the leaf in which a cut has met damage; else 0. */
+    uint32_t damaged_leaf;
     uint64_t partitions, purged;
 };
 
@@ -29,6 +37,7 @@ struct emptying *emptying_new(struct store *s)
 {
     struct emptying *e = xcalloc(1, sizeof *e);
     e->store = s;
+    e->from = TOKEN_MIN;
     return e;
 }
 
@@ -70,7 +79,7 @@ err_t emptying_end(struct emptying *e)
 
 uint64_t emptying_partitions(const struct emptying *e)
 {
-    return e->partitions;
+    return e->partitions + e->cut.partitions;
 }
 
 /* --- What has to go --------------------------------------------------------------------------- */
@@ -95,7 +104,7 @@ static err_t next_partition(const struct emptying *e, const struct level_view *v
     if (e->has_position)
         TRY(level_partition_after(v, e->token, buf_bytes(&e->pk), p));
     else
-        TRY(level_partition_seek(v, TOKEN_MIN, p));
+        TRY(level_partition_seek(v, e->from, p));
     return first_of(v, tokens, p);
 }
 
@@ -181,6 +190,8 @@ bool store_has_tokens(struct store *s, const struct token_map *tokens, bool *in_
 static void forget_position(struct emptying *e)
 {
     e->has_position = e->in_partition = false;
+    e->from = TOKEN_MIN;
+    e->damaged_leaf = 0;
 }
 
 /* The table to go on with; NULL: there is none left. */
@@ -218,6 +229,34 @@ static err_t take_partition(struct emptying *e, const struct level_view *v,
     return OK;
 }
 
+static bool may_cut(const struct emptying *e, const struct level_writer *w,
+                    const struct merge_rules *rules, const struct token_set *tokens)
+{
+    const struct map_state *blocks = &w->table->blocks;
+    uint32_t leaf = tree_leaf(e->token);
+    struct token after = tree_leaf_after(leaf);
+    struct token_span span;
+    return rules->entries == NULL && w->table->long_pks == 0 && blocks->damages == blocks->healed &&
+           leaf + 1 != e->damaged_leaf && token_set_next(tokens, after, &span) &&
+           span.after.value == after.value && span.to.value >= tree_leaf_last(leaf).value;
+}
+
+/* Cuts out the leaf of the partition in hand, as far as the transaction has room. */
+static err_t cut_leaf(struct emptying *e, struct level_writer *w, uint64_t work_max, uint64_t *work)
+{
+    uint32_t leaf = tree_leaf(e->token);
+    TRY(hash_tree_partition(w->tree, e->token, buf_bytes(&e->pk)));
+    hash_tree_distrust(w->tree);
+    err_t err = level_cut_begin(w, tree_leaf_after(leaf), tree_leaf_last(leaf), &e->cut);
+    for (; err == OK && merge_has_room(w, *work, work_max); ++*work)
+        err = level_cut_next(w, &e->cut);
+    e->has_position = e->in_partition = false;
+    e->from = err == ERR_NOT_FOUND ? tree_leaf_last(leaf) : e->token;
+    if (err == ERR_CORRUPT)
+        e->damaged_leaf = leaf + 1;
+    return err == ERR_NOT_FOUND ? hash_tree_clear(w->tree) : err == ERR_CORRUPT ? OK : err;
+}
+
 /* *changed: something has gone. */
 static err_t empty_some(struct emptying *e, struct level_writer *w, const struct merge_rules *rules,
                         const struct token_set *tokens, uint64_t work_max, uint64_t *work,
@@ -236,6 +275,10 @@ static err_t empty_some(struct emptying *e, struct level_writer *w, const struct
         struct level_partition p = {.token = e->token, .pk = buf_bytes(&e->pk)};
         bool done;
         *changed = true;
+        if (may_cut(e, w, rules, tokens)) {
+            TRY(cut_leaf(e, w, work_max, work));
+            continue;
+        }
         TRY(purge_partition(w, rules, &p, &e->position, work_max, work, &done));
         e->in_partition = !done;
         e->partitions += done;

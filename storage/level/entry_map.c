@@ -659,6 +659,24 @@ err_t entry_map_put(const struct entry_map *m, struct bytes key, struct bytes pa
     return OK;
 }
 
+static void remove_entries(const struct entry_map *m, struct cursor *c, size_t count)
+{
+    map_open(m, c);
+    struct unpacked *u = &c->piece->unpacked;
+    u->count -= count;
+    memmove(u->entries + c->at, u->entries + c->at + count,
+            (u->count - c->at) * sizeof *u->entries);
+    m->memory->state->has_deleted = true;
+}
+
+err_t entry_map_del_run(const struct entry_map *m, enum map_cursor which, size_t count,
+                        struct bytes *out)
+{
+    struct cursor *c = &m->memory->cursors[which];
+    remove_entries(m, c, 1 + count);
+    return forward(m, c, out);
+}
+
 err_t entry_map_del(const struct entry_map *m, struct bytes key)
 {
     struct cursor *c = &m->memory->cursors[MAP_GETS];
@@ -666,10 +684,7 @@ err_t entry_map_del(const struct entry_map *m, struct bytes key)
     TRY(find_place(m, key, &is_there));
     if (!is_there)
         return ERR_NOT_FOUND;
-    map_open(m, c);
-    struct unpacked *u = &c->piece->unpacked;
-    memmove(u->entries + c->at, u->entries + c->at + 1, (--u->count - c->at) * sizeof *u->entries);
-    m->memory->state->has_deleted = true;
+    remove_entries(m, c, 1);
     return OK;
 }
 

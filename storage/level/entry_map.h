@@ -132,6 +132,10 @@ err_t entry_map_put(const struct entry_map *m, struct bytes key, struct bytes pa
                     bool is_marked) MUST_USE;
 /* Deletes an entry, or returns ERR_NOT_FOUND. */
 err_t entry_map_del(const struct entry_map *m, struct bytes key) MUST_USE;
+/* Deletes the entry that the cursor stands on, and the `count` that follow it in its piece
+ * (entry_map_run()). Returns the key of the next one, or ERR_NOT_FOUND. */
+err_t entry_map_del_run(const struct entry_map *m, enum map_cursor c, size_t count,
+                        struct bytes *out) MUST_USE;
 /* Counts a damaged entry, whose key is known, as the table's damage. The table is then repaired as
  * if it had a hole there. */
 void entry_map_count_loss(const struct entry_map *m, struct bytes key);

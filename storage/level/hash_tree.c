@@ -214,6 +214,16 @@ void hash_tree_distrust(struct hash_tree_writer *w)
         w->changed = w->untrusted = true;
 }
 
+err_t hash_tree_clear(struct hash_tree_writer *w)
+{
+    w->changed = w->untrusted = false;
+    bucket_sums_clear(&w->delta);
+    if (!w->active)
+        return OK;
+    w->puts++;
+    return hash_tree_put(w->txn, w->table->slot, w->leaf, &w->delta, true);
+}
+
 err_t hash_tree_end(struct hash_tree_writer *w, err_t err)
 {
     if (err == OK)

@@ -63,6 +63,8 @@ void hash_tree_deletion(struct hash_tree_writer *w, enum level_kind kind, struct
                         struct deletion d, struct bytes upper, bool subtract);
 /* Notes that something in the leaf in hand cannot be read. */
 void hash_tree_distrust(struct hash_tree_writer *w);
+/* Notes that the leaf in hand has no entries any more, whatever its record says. */
+err_t hash_tree_clear(struct hash_tree_writer *w) MUST_USE;
 /* Writes the leaf in hand and frees what the writer holds. If err is an error already, nothing is
  * written and err is returned. */
 err_t hash_tree_end(struct hash_tree_writer *w, err_t err) MUST_USE;

@@ -253,6 +253,24 @@ err_t level_get_damaged(const struct level_view *v, const struct level_prefix *p
 err_t level_partition_is_empty(const struct level_view *v, const struct level_prefix *p,
                                bool *out) MUST_USE;
 
+/* Deletes all entries of some tokens, a piece of a block at a time, without looking at their rows.
+ * The caller sees to the hash tree. The table must have no long partition keys, whose headers would
+ * go before their rows. */
+struct level_cut {
+    /* Greater than all keys that are to go. */
+    uint8_t limit[9];
+    /* The next key. */
+    struct bytes key;
+    /* How many partitions it has met, and the last one. They are kept by level_cut_begin(). */
+    uint64_t partitions;
+    struct level_prefix prefix;
+};
+/* Begins with the tokens (after, to]. Both return ERR_NOT_FOUND when no entry is left. */
+err_t level_cut_begin(struct level_writer *w, struct token after, struct token to,
+                      struct level_cut *cut) MUST_USE;
+/* ERR_CORRUPT: the next entry is damaged, and stays. */
+err_t level_cut_next(struct level_writer *w, struct level_cut *cut) MUST_USE;
+
 /* --- Records in the meta slot --- */
 
 err_t level_table_put(struct kv_txn *t, const struct level_table *table) MUST_USE;

@@ -1,6 +1,8 @@
-/* Writing the level: entries one by one, and the records of the meta slot. */
+/* Writing the level: entries one by one, whole spans of tokens, and the records of the meta slot. */
 #include "storage/level/leaves.h"
 #include "storage/level/level_priv.h"
+
+#include <stdlib.h>
 
 /* Versions of a table's record: each has more behind what the one before has. */
 enum { RECORD_FIRST = 1, RECORD_WITH_TREE, RECORD_WITH_BLOCKS };
@@ -113,6 +115,72 @@ err_t level_range_put(struct level_writer *w, const struct level_prefix *p,
     err_t err = level_put(w, p, LEVEL_RANGE, r->lower, buf_bytes(&payload), !damaged, damaged);
     buf_free(&payload);
     return err;
+}
+
+/* --- Cutting out tokens --------------------------------------------------------------------- */
+
+/* err is that of the move to cut->key. */
+static err_t cut_goes_on(const struct level_cut *cut, err_t err)
+{
+    TRY(err);
+    return bytes_compare(cut->key, bytes_of(cut->limit, sizeof cut->limit)) < 0 ? OK
+                                                                                : ERR_NOT_FOUND;
+}
+
+err_t level_cut_begin(struct level_writer *w, struct token after, struct token to,
+                      struct level_cut *cut)
+{
+    uint8_t first[8];
+    token_store((struct token){after.value + 1}, first);
+    token_store(to, cut->limit);
+    cut->limit[8] = 0xFF; /* the length of a short key begins with 0 */
+    return cut_goes_on(
+        cut, entry_map_seek(&w->view.map, MAP_ROWS, bytes_of(first, sizeof first), &cut->key));
+}
+
+/* Takes so many entries of a key out of the table's counts. False if the key makes no sense. */
+static bool uncount(struct level_table *t, struct level_cut *cut, struct bytes key, size_t entries)
+{
+    size_t n = key.n > LEVEL_PK_AT ? LEVEL_PK_AT + (size_t)load_be16(key.p + 8) : SIZE_MAX;
+    if (n >= key.n || n > LEVEL_PK_AT + LEVEL_PK_INLINE_MAX || key.p[n] < LEVEL_HEADER ||
+        key.p[n] > LEVEL_ROW)
+        return false;
+    if (n != cut->prefix.n || memcmp(key.p, cut->prefix.b, n) != 0) {
+        memcpy(cut->prefix.b, key.p, cut->prefix.n = (uint16_t)n);
+        cut->partitions++;
+    }
+    t->deletions -= key.p[n] == LEVEL_HEADER; /* a short key has a header for nothing else */
+    count(t, key.p[n], -(int64_t)entries);
+    return true;
+}
+
+static err_t count_in_chunk(const struct entry_map *m, size_t *out)
+{
+    struct bytes payload;
+    struct level_entry *entries = NULL;
+    size_t cap = 0;
+    *out = 0;
+    TRY(entry_map_payload(m, MAP_ROWS, &payload));
+    err_t err = level_chunk_parse(payload, &entries, out, &cap);
+    free(entries);
+    return err;
+}
+
+err_t level_cut_next(struct level_writer *w, struct level_cut *cut)
+{
+    const struct entry_map *m = &w->view.map;
+    const struct block_entry *e;
+    size_t entries = 1, taken = 0;
+    size_t following = entry_map_run(m, MAP_ROWS, bytes_of(cut->limit, sizeof cut->limit), &e);
+    if (cut->key.n == KV_KEY_MAX)
+        TRY(count_in_chunk(m, &entries));
+    if (e[-1].state == ENTRY_MARKED || !uncount(w->table, cut, cut->key, entries))
+        return ERR_CORRUPT;
+    while (taken < following && e[taken].state != ENTRY_MARKED && e[taken].key_n < KV_KEY_MAX &&
+           uncount(w->table, cut, entry_key(&e[taken]), 1))
+        taken++;
+    w->puts++;
+    return cut_goes_on(cut, entry_map_del_run(m, MAP_ROWS, taken, &cut->key));
 }
 
 /* --- The meta slot -------------------------------------------------------------------------- */

@@ -7,6 +7,7 @@
 #include "cql/schema/change.h"
 #include "storage/level/level.h"
 #include "storage/log/log_record.h"
+#include "storage/repair_view.h"
 #include "storage/runs/runs.h"
 #include "storage/store.h"
 
@@ -382,6 +383,18 @@ UNUSED static err_t node_copy(struct node *n, const struct table *t, struct byte
 }
 
 /* One row with v1 = value. */
+UNUSED static struct check_result node_check(struct node *n, const struct table *t)
+{
+    struct fail f = {.arena = &n->arena};
+    struct check_result result;
+    struct check_job *j = store_check_begin(n->store, t, TOKEN_MIN, TOKEN_MAX, n->now);
+    assert_non_null(j);
+    for (bool done = false; !done;)
+        check_ok(check_job_step(j, 100, &done, &f), &f, "check");
+    check_ok(store_check_end(n->store, j, &result), NULL, "check end");
+    return result;
+}
+
 UNUSED static void op_simple_row(struct buf *ops, const struct table *t, struct bytes ck,
                                  int64_t ts, struct bytes value)
 {

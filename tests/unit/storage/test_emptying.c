@@ -162,6 +162,68 @@ static void test_emptying(void **state)
     node_free(&n);
 }
 
+/* Short keys with all kinds of entries, and a partition that takes several transactions. The range
+ * ends inside two leaves, of which one loses a partition and the other keeps one. */
+static void test_whole_leaves_are_cut_out(void **state)
+{
+    (void)state;
+    enum { ROWS = 60000 };
+    struct node n;
+    struct store_table_stats stats;
+    struct fail f = {.arena = &n.arena};
+    node_init(&n, 64 << 20);
+    const struct table *t = node_table(&n, "t", NULL, NULL);
+    struct token large = token_of_key(bytes_str("large")), after = TOKEN_MIN, to = TOKEN_MAX;
+    for (int i = 0; i < KEYS; i++) {
+        struct token token = token_of_key(key_of(&n, i));
+        if (i % 7 == 3 || i % 5 == 0)
+            continue;
+        write_key(&n, t, i);
+        if (after.value == INT64_MIN && token.value < large.value)
+            after = token;
+        if (to.value == INT64_MAX && token.value > large.value)
+            to = token;
+    }
+    for (uint32_t i = 0; i < ROWS; i++) {
+        uint8_t ck[4];
+        store_be32(ck, i);
+        put_simple(&n, t, bytes_str("large"), bytes_of(ck, sizeof ck), 1, bytes_str("value"));
+    }
+    node_flush(&n);
+    struct tree_sum below = sum_of(&n, t, TOKEN_MIN, after), above = sum_of(&n, t, to, TOKEN_MAX);
+    struct token_map tokens = {0};
+    token_map_set(&tokens, bytes_str("ks"), token_set_of(after, to));
+
+    /* A walk that is given up leaves sums that match no other replica's. */
+    struct tree_sum whole = sum_of(&n, t, after, to);
+    struct emptying *e = emptying_new(n.store);
+    size_t steps = 0;
+    for (bool done = false; !done && steps < 10; steps++) {
+        assert_true(emptying_begin(e, &tokens));
+        check_ok(emptying_step(e, 1, &done, &f), &f, "step");
+        check_ok(emptying_end(e), NULL, "end");
+    }
+    emptying_free(e);
+    store_table_stats(n.store, t, &stats);
+    assert_in_range(stats.level_rows, ROWS / 10, ROWS - 10 * 64 * 4); /* 64 a step, row by row */
+    assert_false(tree_sum_equal(sum_of(&n, t, after, to), whole));
+
+    assert_true(empty(&n, &tokens) > 1);
+    bool in_memory;
+    assert_false(store_has_tokens(n.store, &tokens, &in_memory));
+    assert_true(tree_sum_is_zero(sum_of(&n, t, after, to)));
+    assert_true(tree_sum_equal(sum_of(&n, t, TOKEN_MIN, after), below));
+    assert_true(tree_sum_equal(sum_of(&n, t, to, TOKEN_MAX), above));
+    assert_int_equal(node_check(&n, t).leaves_wrong, 0);
+    token_map_set(&tokens, bytes_str("ks"), token_set_of(TOKEN_MIN, TOKEN_MAX));
+    empty(&n, &tokens);
+    store_table_stats(n.store, t, &stats);
+    assert_int_equal(
+        stats.level_rows | stats.level_partition_deletions | stats.level_range_tombstones, 0);
+    token_map_free(&tokens);
+    node_free(&n);
+}
+
 /* A flush does not wait until all of a large table is gone, nor does the rest want another one. */
 static void test_large_table_goes_in_pieces(void **state)
 {
@@ -218,6 +280,7 @@ int main(void)
         cmocka_unit_test(test_sets),
         cmocka_unit_test(test_bytes),
         cmocka_unit_test(test_emptying),
+        cmocka_unit_test(test_whole_leaves_are_cut_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

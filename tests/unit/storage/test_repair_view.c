@@ -250,18 +250,6 @@ static void test_mutations(void **state)
 
 /* --- Damage ----------------------------------------------------------------------------------- */
 
-static struct check_result check(struct node *n, const struct table *t)
-{
-    struct fail f = {.arena = &n->arena};
-    struct check_result result;
-    struct check_job *j = store_check_begin(n->store, t, TOKEN_MIN, TOKEN_MAX, n->now);
-    assert_non_null(j);
-    for (bool done = false; !done;)
-        check_ok(check_job_step(j, 100, &done, &f), &f, "check");
-    check_ok(store_check_end(n->store, j, &result), NULL, "check end");
-    return result;
-}
-
 /* What a session does: rows that differ are written from the good node, then marks of damage are
  * taken off. */
 static void repair(struct node *n, struct node *good, const struct table *t, const struct table *u)
@@ -357,21 +345,21 @@ static void run_damage(struct form form, bool checks, bool writes)
             write_more(&m, u);
         }
         if (checks && flipped) {
-            struct check_result r = check(&n, t);
+            struct check_result r = node_check(&n, t);
             assert_true(r.damaged > 0);
             assert_true(has_blocks || r.leaves_wrong <= 1);
             /* All that a hole had may have been written again. */
             assert_true((has_blocks && writes) ||
                         !tree_sum_equal(sum_all(&n, t, INT64_MIN), sum_all(&m, u, INT64_MIN)));
-            assert_int_equal(check(&n, t).leaves_wrong, 0);
+            assert_int_equal(node_check(&n, t).leaves_wrong, 0);
         }
         for (int round = 0; round < 2 + has_blocks; round++)
             repair(&n, &m, t, u);
         if (store_has_holes(n.store, t)) {
-            assert_true(store_holes(n.store, t).lost > 0 && check(&n, t).damaged > 0);
+            assert_true(store_holes(n.store, t).lost > 0 && node_check(&n, t).damaged > 0);
             check_ok(store_close_holes(n.store, t), NULL, "close");
         }
-        struct check_result r = check(&n, t);
+        struct check_result r = node_check(&n, t);
         if (r.damaged || r.leaves_wrong)
             fail_msg("value %zu: %d damaged, %d leaves wrong", at, (int)r.damaged,
                      (int)r.leaves_wrong);
