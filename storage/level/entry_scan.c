@@ -38,6 +38,8 @@ void entry_scan_resume(struct entry_scan *s, const struct level_view *v, struct 
 
 void entry_scan_end(struct entry_scan *s)
 {
+    if (s->view)
+        kv_cursor_end_walk(s->view->map.kv);
     buf_free(&s->pk);
     buf_free(&s->skip_ck);
     buf_free(&s->last);

@@ -227,6 +227,8 @@ struct bytes kv_cursor_checked(struct kv_cursor *c, struct bytes key, struct byt
 /* Says that a cursor goes over entries in order, by steps or by seeking one after the
  * other: pages to come are read before it is there, as they are for readers that step forward. */
 void kv_cursor_walks(struct kv_cursor *c);
+/* Ends that for a reader's cursor, which other reads use next. A writer's goes on. */
+void kv_cursor_end_walk(struct kv_cursor *c);
 /* Moves to the first entry >= key. */
 err_t kv_seek(struct kv_cursor *c, struct bytes key, struct bytes *key_out,
               struct bytes *value_out) MUST_USE;

@@ -72,6 +72,11 @@ void kv_cursor_walks(struct kv_cursor *c)
     c->walks = true;
 }
 
+void kv_cursor_end_walk(struct kv_cursor *c)
+{
+    c->walks &= c->txn->is_writer;
+}
+
 /* A walk has come to this entry. Pages that the transaction has written lie elsewhere, each in one
  * or two of memory: there it may ask too early. */
 static void ask_ahead(struct kv_cursor *c, struct bytes key, struct bytes value)
