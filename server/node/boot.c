@@ -172,8 +172,8 @@ void boot_shards(struct machines *m, struct store **stores, struct view *view,
     const struct node *n = m->node;
     uint32_t shards = n->topology.shards;
     m->node->hints_pace = &m->hints_pace;
-    m->merges_rest_until_us = 0;
-    m->node->merges_rest_until_us = &m->merges_rest_until_us;
+    m->job_pace = (struct job_pace){.share = JOB_SHARE_HALF};
+    m->node->job_pace = &m->job_pace;
     m->shards = xcalloc(shards, sizeof *m->shards);
     uint64_t *flushed = xcalloc(shards, sizeof *flushed);
     for (uint32_t i = 0; i < shards; i++) {

@@ -43,7 +43,7 @@ struct machines {
     struct shard *shards;
     struct log_writer log_writer;
     struct jobs jobs, merges;
-    int64_t merges_rest_until_us;
+    struct job_pace job_pace;
     struct passwords *passwords;
     struct hints_pace hints_pace;
     /* What peers are told of this node. */

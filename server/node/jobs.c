@@ -72,13 +72,20 @@ static struct message *take_next(struct jobs *j)
     return message_pop(j->flushed ? &j->flushes : &j->others);
 }
 
-/* The step that began is over: rests as long as it took. */
+static uint32_t share_of(const struct message *m)
+{
+    const struct message_purge *p =
+        m->verb == VERB_PURGE ? container_of(m, const struct message_purge, head) : NULL;
+    return p && p->emptying ? p->share : JOB_SHARE_HALF;
+}
+
+/* The step that began is over. */
 static void rest_after_step(struct jobs *j, struct mono_us now)
 {
     if (j->began.us == MONO_NEVER.us)
         return;
-    int64_t took_us = now.us - j->began.us;
-    j->rest.us = now.us + (took_us < REST_MAX_US ? took_us : REST_MAX_US);
+    int64_t rest_us = job_rest_us(now.us - j->began.us, j->share);
+    j->rest.us = now.us + (rest_us < REST_MAX_US ? rest_us : REST_MAX_US);
     j->began = MONO_NEVER;
 }
 
@@ -153,6 +160,7 @@ bool jobs_step(struct jobs *j, struct now now)
         return false;
     j->began = now.mono;
     struct message *m = take_next(j);
+    j->share = share_of(m);
     int64_t budget_us = urgent || m->verb == VERB_FLUSH ? FLUSH_BUDGET_US : STEP_BUDGET_US;
     bool done = false;
     err_t err = step(j, m, budget_us, &done);

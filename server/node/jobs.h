@@ -14,7 +14,7 @@
  *
  * A step is one LMDB transaction. While no job is urgent the thread rests after each as long as
  * it took, so that the loops on the same processors, and the log on the same disk, have half of the
- * time for themselves. Smaller steps would not spare them: what holds up the log is each sync of a
+ * time for themselves. The share of a cleanup follows the clients' latency. Smaller steps would not spare them: what holds up the log is each sync of a
  * level, less so what it writes. */
 #ifndef SERVER_NODE_JOBS_H
 #define SERVER_NODE_JOBS_H
@@ -29,6 +29,8 @@ struct jobs {
     bool flushed;
     /* When the last step began; MONO_NEVER once its rest was taken. */
     struct mono_us began;
+    /* The share of the time that is for such steps: see job_pace.h. */
+    uint32_t share;
     /* No step is taken before this time unless one is urgent. */
     struct mono_us rest;
     /* Not OK (ERR_IO) if the level cannot be trusted any more: the driver stops the node. */

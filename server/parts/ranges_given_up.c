@@ -16,7 +16,6 @@
 
 enum {
     BUSY_US = 5 * 1000,      /* between looks whether the file is free */
-    STEP_US = 50 * 1000,     /* between steps, while clients are served and nobody waits */
     FAILED_US = 1000 * 1000, /* before something that failed is tried again */
 };
 static const char state_key[] = "given";
@@ -50,10 +49,8 @@ struct ranges_given_up {
     bool step_out, flush_out, drained;
     /* True if the next step could not begin, as another job had the store's turn. */
     bool waits_for_turn;
-    /* store_requests() when the last step ended; and whether that had not changed since the
-     * step before. */
+    /* For job_pace_share(). */
     uint64_t requests;
-    bool is_shard_idle;
     /* Cleanups that wait for the next walk, and for this one. */
     struct message_queue asks, asked;
     struct mono_us due;
@@ -444,13 +441,15 @@ static void begin_step(struct ranges_given_up *g, const struct token_map *tokens
         g->due = after_us(g, BUSY_US);
         return;
     }
+    uint32_t share = job_pace_share(s->node->job_pace, store_requests(s->store), &g->requests);
     g->step = (struct message_purge){.head = {.sender = &g->sender,
                                               .from = s->id,
                                               .to = ENDPOINT_JOBS,
                                               .verb = VERB_PURGE,
                                               .needs_reply = true},
                                      .emptying = g->walk,
-                                     .urgent = g->is_back || g->is_shard_idle};
+                                     .urgent = g->is_back || share == JOB_SHARE_ALL,
+                                     .share = share};
     g->step_out = true;
     s->file_jobs++;
     message_push(&s->out, &g->step.head);
@@ -460,15 +459,13 @@ static void step_ended(struct ranges_given_up *g, err_t err)
 {
     g->step_out = false;
     g->shard->file_jobs--;
-    g->is_shard_idle = g->requests == store_requests(g->shard->store);
-    g->requests = store_requests(g->shard->store);
     err_t end_err = emptying_end(g->walk);
     if (err != OK || end_err != OK) /* jobs has logged why */
         g->due = after_us(g, FAILED_US);
     else if (g->step.done && !g->is_stale)
         end_walk(g);
-    else
-        g->due = after_us(g, is_awaited(g) || g->is_shard_idle ? 0 : STEP_US);
+    else /* in a later turn of the loop, so that a flush can come first */
+        g->due = after_us(g, 1);
 }
 
 static void reply(struct sender *sender, struct message *m)

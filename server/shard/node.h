@@ -5,6 +5,7 @@
 
 #include "server/execute/login.h"
 #include "server/session/session.h"
+#include "server/shard/job_pace.h"
 #include "storage/log/commitlog.h"
 #include "storage/repair_view.h"
 #include "storage/store.h"
@@ -30,9 +31,8 @@ struct node {
     int64_t compaction_bytes_per_s;
     /* Is shared by the hints of all shards. boot_shards() sets it. */
     struct hints_pace *hints_pace;
-    /* Until then no shard begins a compaction or sweep that nobody waits for. Atomic.
-     * boot_shards() sets it. */
-    int64_t *merges_rest_until_us;
+    /* Is shared by the jobs of all shards. boot_shards() sets it. */
+    struct job_pace *job_pace;
     struct uuid host_id;
     struct bytes cluster_name, data_center, rack, release_version, product_version, snitch;
     /* 4 or 16 bytes each, as inet values are serialised. */
@@ -128,8 +128,10 @@ struct message_purge {
     struct purge_job *job;
     /* NULL: it is a purge. */
     struct emptying *emptying;
-    /* It is not to spare the clients: requests wait for the walk's end, or there are none. */
+    /* It is not to spare the clients: requests wait for the walk's end, or they do not suffer. */
     bool urgent;
+    /* Else, of an emptying: see job_pace.h. */
+    uint32_t share;
     /* Reply: the walk is at its end. Else it goes on when the shard has begun it again. */
     bool done;
 };

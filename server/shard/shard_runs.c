@@ -134,14 +134,13 @@ void shard_sweep(struct shard *s, struct message *m, const struct sweep_ask *ask
 
 /* --- Jobs ------------------------------------------------------------------------------------- */
 
-/* Delays the next job of every shard of the node. While clients are served, a job that is not
- * urgent is followed by a rest of its own length. compaction_throughput may ask for more. */
+/* Delays the next job of every shard of the node. A job that is not urgent is followed by the rest
+ * that the node's pace asks for. compaction_throughput may ask for more. */
 static void rest_after(struct shard *s, const struct run_job *j)
 {
     int64_t now_us = s->host.now.mono.us, took_us = now_us - s->runs.step.began.us;
-    uint64_t requests = store_requests(s->store);
-    int64_t rest_us = requests != s->runs.requests && !run_job_is_urgent(j) ? took_us : 0;
-    s->runs.requests = requests;
+    uint32_t share = job_pace_share(s->node->job_pace, store_requests(s->store), &s->runs.requests);
+    int64_t rest_us = run_job_is_urgent(j) ? 0 : job_rest_us(took_us, share);
     if (s->compaction_bytes_per_s > 0) {
         double limit_us = 1e6 * (double)run_job_read_bytes(j) / (double)s->compaction_bytes_per_s;
         int64_t owed_us = (limit_us < REST_US_MAX ? (int64_t)limit_us : REST_US_MAX) - took_us;
@@ -149,7 +148,7 @@ static void rest_after(struct shard *s, const struct run_job *j)
     }
     if (rest_us <= 0 || any_waits_for_sweep(s))
         return;
-    int64_t *until_us = s->node->merges_rest_until_us;
+    int64_t *until_us = &s->node->job_pace->merges_rest_until_us;
     int64_t was_us = __atomic_load_n(until_us, __ATOMIC_RELAXED);
     while (!__atomic_compare_exchange_n(until_us, &was_us,
                                         (was_us > now_us ? was_us : now_us) + rest_us, true,
@@ -194,7 +193,7 @@ void shard_runs_go_on(struct shard *s)
     r->waits_for_turn = false;
     if (r->step.job || !has_work)
         return;
-    int64_t until_us = __atomic_load_n(s->node->merges_rest_until_us, __ATOMIC_RELAXED);
+    int64_t until_us = __atomic_load_n(&s->node->job_pace->merges_rest_until_us, __ATOMIC_RELAXED);
     if (!is_awaited && now.mono.us < until_us) {
         r->due.us = until_us < r->due.us ? until_us : r->due.us;
         return;
@@ -218,7 +217,7 @@ void shard_runs_go_on(struct shard *s)
 
 void shard_runs_limit_changed(struct shard *s)
 {
-    __atomic_store_n(s->node->merges_rest_until_us, 0, __ATOMIC_RELAXED);
+    __atomic_store_n(&s->node->job_pace->merges_rest_until_us, 0, __ATOMIC_RELAXED);
 }
 
 void shard_runs_init(struct shard *s)

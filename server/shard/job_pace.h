@@ -1,0 +1,39 @@
+/* How much of their time a node's compactions, sweeps and cleanups may work. They rest for the
+ * remainder, so that clients have the processors and the disk. The repairer of shard 0 sets the share
+ * by the clients' latency (server/repairer/repairer_pace.c).
+ *
+ * All shards share one of these. Its fields are atomic. */
+#ifndef SERVER_SHARD_JOB_PACE_H
+#define SERVER_SHARD_JOB_PACE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Shares of time, in thousandths. */
+enum { JOB_SHARE_LEAST = 250, JOB_SHARE_HALF = 500, JOB_SHARE_ALL = 1000 };
+
+struct job_pace {
+    uint32_t share;
+    /* True if a job has worked since the clients' latency was last looked at. */
+    bool has_worked;
+    /* Until then no shard begins a compaction or sweep that nobody waits for. */
+    int64_t merges_rest_until_us;
+};
+
+/* Notes that a job of a shard has worked, and returns its share. requests: store_requests() now.
+ * *seen is what that was the last time: a shard without requests has nobody to spare. */
+static inline uint32_t job_pace_share(struct job_pace *p, uint64_t requests, uint64_t *seen)
+{
+    bool is_idle = requests == *seen;
+    *seen = requests;
+    __atomic_store_n(&p->has_worked, true, __ATOMIC_RELAXED);
+    return is_idle ? JOB_SHARE_ALL : __atomic_load_n(&p->share, __ATOMIC_RELAXED);
+}
+
+/* Returns the rest that follows so much work. */
+static inline int64_t job_rest_us(int64_t worked_us, uint32_t share)
+{
+    return worked_us * (JOB_SHARE_ALL - share) / share;
+}
+
+#endif
