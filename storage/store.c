@@ -64,12 +64,12 @@ static err_t read_format(struct store *s, struct fail *fail)
         s->hash_seed = s->options.hash_seed;
         return OK;
     }
-    s->has_blocks = err == OK && v.n >= 4 &&
-                    (load_be32(v.p) == LEVEL_FORMAT_BLOCKS || load_be32(v.p) == LEVEL_FORMAT_RUNS);
-    if (err == OK && v.n >= 4 && load_be32(v.p) != LEVEL_FORMAT_VALUES && !s->has_blocks)
-        err =
-            fail_set(fail, ERR_CONFIG, "%s has format version %u, this program reads %d to %d",
-                     s->options.directory, load_be32(v.p), LEVEL_FORMAT_VALUES, LEVEL_FORMAT_RUNS);
+    uint32_t version = err == OK && v.n >= 4 ? load_be32(v.p) : LEVEL_FORMAT_VALUES;
+    s->has_blocks = version >= LEVEL_FORMAT_BLOCKS;
+    s->has_extents = version >= LEVEL_FORMAT_EXTENTS;
+    if (version < LEVEL_FORMAT_VALUES || version > LEVEL_FORMAT_EXTENTS)
+        err = fail_set(fail, ERR_CONFIG, "%s has format version %u, this program reads %d to %d",
+                       s->options.directory, version, LEVEL_FORMAT_VALUES, LEVEL_FORMAT_EXTENTS);
     else if (err == OK && v.n == 16 && load_be32(v.p + 4) != s->options.shard)
         err = fail_set(fail, ERR_CONFIG, "%s holds shard %u, not shard %u", s->options.directory,
                        load_be32(v.p + 4), s->options.shard);

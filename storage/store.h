@@ -344,6 +344,8 @@ uint64_t store_count_rows(const struct store *s, const struct table *t);
 /* Lets the store pack rows into blocks from now on, as each table's `compression` says; programs
  * that know none refuse its file then. A file that has blocks needs no call. */
 void store_allow_blocks(struct store *s);
+/* Likewise lets it store the large values of cells apart from their rows. */
+void store_allow_extents(struct store *s);
 /* True if a walk is to begin now, and not to pause: an index is to be built, rows are to be packed
  * in another way, damage was met, or a third of what is stored can be purged. Where only the
  * memtable keeps that from being purged, it makes store_flush_wanted() true instead. */

@@ -109,8 +109,8 @@ struct store {
     struct mono_us scrub_due;
     uint64_t pages_rewritten;
 
-    /* Atomic: true if blocks are written, and so may be met. */
-    bool has_blocks;
+    /* Atomic: true if blocks are written, and so may be met; and the same for extents. */
+    bool has_blocks, has_extents;
     /* For the walk: true if a table's blocks need upkeep; what else it is to do for them; true
      * while it has asks to pack tables anew; and what the next one is to renew. */
     bool needs_upkeep;

@@ -20,6 +20,7 @@ enum {
     HAS_DICTIONARY = 8,
     HAS_STRIDE = 16,
     IN_SECTIONS = 32,
+    HAS_EXTENTS = 64,
     PIECE_HEAD_BYTES = 5,
     FEW_PLANE_ROWS = 32,
     /* After so many pieces that did not shrink, only each of so many is tried. */
@@ -32,6 +33,13 @@ enum {
     SECTION_PIECES = 4,
     /* Of a section's end and checksum. */
     PLACE_BYTES = 8,
+    /* A cell's value with the bytes of so many pieces is an extent. */
+    EXTENT_PIECES = 32,
+    /* Of what a piece says of an extent: its section, its id, its length and its checksum. */
+    EXTENT_BYTES = 20,
+    EXTENT_ID_AT = 4,
+    EXTENT_LENGTH_AT = 12,
+    EXTENT_SUM_AT = 16,
 };
 
 /* --- Values ----------------------------------------------------------------------------------- */
@@ -218,6 +226,7 @@ void piece_maker_free(struct piece_maker *m)
     buf_free(&m->laid);
     buf_free(&m->shuffled);
     buf_free(&m->other);
+    buf_free(&m->extents);
 }
 
 bool piece_is_large(const struct piece_maker *m, const struct block_entry *e)
@@ -304,6 +313,53 @@ static void put_section(struct piece_maker *m, struct bytes laid, struct buf *ou
     note_result(m, is_packed, laid.n);
 }
 
+/* Makes an extent of the value with which a section ends, if that is large. Only the value's bytes
+ * stay the same when other cells change: timestamps are relative to the row's. scratch is left as
+ * it was. */
+static void put_extent(struct piece_maker *m, struct bytes section, size_t index,
+                       struct bytes bound, struct buf *scratch)
+{
+    struct cell_iter cells = {cur_of(section), 0};
+    struct cell cell = {0};
+    size_t at = scratch->n, least = EXTENT_PIECES * m->bytes;
+    if (m->put_extent == NULL || index == 0 || section.n < least)
+        return;
+    while (!cur_at_end(&cells.cur) && cell_next(&cells, &cell))
+        ;
+    if (cell.value.n < least)
+        return;
+    uint64_t id =
+        (uint64_t)cell.column_id << 32 | (cell.path.n ? crc32c(0, cell.path.p, cell.path.n) : 0);
+    uint32_t misses = m->misses;
+    m->misses = 0; /* the same value must give the same bytes */
+    put_section(m, cell.value, scratch);
+    m->misses = misses;
+    struct bytes packed = bytes_skip(buf_bytes(scratch), at);
+    scratch->n = at;
+    if (!m->put_extent(m->ctx, bound, id, packed))
+        return;
+    buf_be32(&m->extents, (uint32_t)index);
+    buf_be64(&m->extents, id);
+    buf_be32(&m->extents, (uint32_t)cell.value.n);
+    buf_be32(&m->extents, crc32c(0, packed.p, packed.n));
+}
+
+/* Returns by how many bytes an extent shortens a section, and what the piece says of it. */
+static size_t find_extent(struct bytes extents, size_t index, const uint8_t **out)
+{
+    for (size_t low = 0, high = extents.n / EXTENT_BYTES; low < high;) {
+        size_t middle = (low + high) / 2;
+        *out = extents.p + middle * EXTENT_BYTES;
+        if (load_be32(*out) == index)
+            return load_be32(*out + EXTENT_LENGTH_AT);
+        if (load_be32(*out) < index)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return 0;
+}
+
 /* Appends a piece of a very large row. False, with nothing appended, if it is something else. */
 static bool put_in_sections(struct piece_maker *m, struct bytes payload, struct bytes bound,
                             struct buf *out)
@@ -314,17 +370,25 @@ static bool put_in_sections(struct piece_maker *m, struct bytes payload, struct 
         return false;
     struct bytes outline = buf_bytes(&m->laid);
     size_t at = out->n, count = outline_count(outline, payload.n);
+    m->extents.n = 0;
+    for (size_t i = 0, begin = 0; i < count; begin = outline_end(outline, i++))
+        put_extent(m, bytes_of(payload.p + begin, outline_end(outline, i) - begin), i, bound, out);
     buf_be32(out, 0);
-    buf_u8(out, IN_SECTIONS | PACK_PLAIN | (m->dictionary_id ? HAS_DICTIONARY : 0));
+    buf_u8(out, IN_SECTIONS | PACK_PLAIN | (m->dictionary_id ? HAS_DICTIONARY : 0) |
+                    (m->extents.n ? HAS_EXTENTS : 0));
     if (m->dictionary_id)
         buf_be32(out, m->dictionary_id);
     buf_varint(out, payload.n);
     buf_lstr(out, outline);
+    if (m->extents.n)
+        buf_lstr(out, buf_bytes(&m->extents));
     size_t places_at = out->n, content_at = places_at + count * PLACE_BYTES;
     buf_extend(out, count * PLACE_BYTES);
     for (size_t i = 0, begin = 0; i < count; begin = outline_end(outline, i++)) {
         size_t section_at = out->n;
-        put_section(m, bytes_of(payload.p + begin, outline_end(outline, i) - begin), out);
+        const uint8_t *extent;
+        size_t end = outline_end(outline, i) - find_extent(buf_bytes(&m->extents), i, &extent);
+        put_section(m, bytes_of(payload.p + begin, end - begin), out);
         uint8_t *place = out->p + places_at + i * PLACE_BYTES;
         store_be32(place, (uint32_t)(out->n - content_at));
         store_be32(place + 4, crc32c(0, out->p + section_at, out->n - section_at));
@@ -382,11 +446,14 @@ static bool peek(struct bytes bytes, struct packed *out)
     out->laid_bytes = is_as_laid ? cur_left(&c) : cur_varint(&c);
     if (flags & IN_SECTIONS) {
         out->outline = cur_lstr(&c);
+        if (flags & HAS_EXTENTS)
+            out->extents = cur_lstr(&c);
         out->places = cur_take(&c, outline_count(out->outline, out->laid_bytes) * PLACE_BYTES);
         c.bad |= out->places.n == 0;
     }
     out->content = cur_take(&c, cur_left(&c));
-    return cur_ok(&c) && out->way != PACK_NONE && flags < 2 * IN_SECTIONS;
+    return cur_ok(&c) && out->way != PACK_NONE &&
+           flags < 2 * (flags & IN_SECTIONS ? HAS_EXTENTS : IN_SECTIONS);
 }
 
 bool piece_peek(struct bytes stored, struct packed *out)
@@ -445,25 +512,52 @@ struct section_reader {
     struct unpacked *in;
 };
 
-/* Returns a section: where it lies, or appended to r->in->plain if it was packed. */
-static err_t read_section(const struct section_reader *r, size_t index, size_t bytes,
-                          struct bytes *out)
+/* Returns the bytes that put_section() got: where they lie, or appended to r->in->plain. */
+static err_t read_part(const struct section_reader *r, struct bytes stored, uint32_t sum,
+                       size_t bytes, struct bytes *out)
 {
-    const uint8_t *place = r->piece->places.p + index * PLACE_BYTES;
-    size_t from = index ? load_be32(place - PLACE_BYTES) : 0, to = load_be32(place);
     struct packed section;
-    if (from > to || to > r->piece->content.n)
+    *out = stored;
+    if (crc32c(0, stored.p, stored.n) != sum)
         return ERR_CORRUPT;
-    *out = bytes_of(r->piece->content.p + from, to - from);
-    if (crc32c(0, out->p, out->n) != load_be32(place + 4))
-        return ERR_CORRUPT;
-    if (out->n == bytes)
+    if (stored.n == bytes)
         return OK;
-    if (out->n > bytes || !peek(*out, &section) || section.way == PACK_PLAIN || section.outline.n ||
-        section.laid_bytes != bytes ||
+    if (stored.n > bytes || !peek(stored, &section) || section.way == PACK_PLAIN ||
+        section.outline.n || section.laid_bytes != bytes ||
         !unpack_to(&section, r->with, r->dictionary, r->in, &r->in->plain))
         return ERR_CORRUPT;
     *out = r->in->laid;
+    return OK;
+}
+
+static err_t append_part(const struct section_reader *r, struct bytes stored, uint32_t sum,
+                         size_t bytes)
+{
+    struct bytes part;
+    TRY(read_part(r, stored, sum, bytes, &part));
+    if (stored.n == bytes)
+        buf_put_bytes(&r->in->plain, part);
+    return OK;
+}
+
+/* Returns a section: where it lies, or appended to r->in->plain. */
+static err_t read_section(const struct section_reader *r, size_t index, size_t bytes,
+                          struct bytes *out)
+{
+    const struct packed *p = r->piece;
+    const uint8_t *place = p->places.p + index * PLACE_BYTES, *extent = NULL;
+    size_t from = index ? load_be32(place - PLACE_BYTES) : 0, to = load_be32(place);
+    size_t at = r->in->plain.n, value_bytes = find_extent(p->extents, index, &extent);
+    if (from > to || to > p->content.n || value_bytes > bytes)
+        return ERR_CORRUPT;
+    struct bytes stored = bytes_of(p->content.p + from, to - from);
+    if (value_bytes == 0)
+        return read_part(r, stored, load_be32(place + 4), bytes, out);
+    TRY(append_part(r, stored, load_be32(place + 4), bytes - value_bytes));
+    if (p->get_extent == NULL || !p->get_extent(p->ctx, load_be64(extent + EXTENT_ID_AT), &stored))
+        return ERR_CORRUPT;
+    TRY(append_part(r, stored, load_be32(extent + EXTENT_SUM_AT), value_bytes));
+    *out = bytes_skip(buf_bytes(&r->in->plain), at);
     return OK;
 }
 
@@ -480,7 +574,7 @@ static bool unpack_sections(const struct section_reader *r)
 {
     const struct packed *p = r->piece;
     struct buf *all = &r->in->plain;
-    bool is_as_laid = p->content.n == p->laid_bytes;
+    bool is_as_laid = p->content.n == p->laid_bytes && p->extents.n == 0;
     for (size_t i = 0, begin = 0, end; i < p->places.n / PLACE_BYTES; i++, begin = end) {
         struct bytes section;
         end = outline_end(p->outline, i);

@@ -77,15 +77,19 @@ void block_put(const struct block_piece *pieces, size_t count, struct buf *out);
 
 /* --- Pieces --- */
 
-/* What makes pieces. Zeroed but for the first three fields. */
+/* What makes pieces. Zeroed but for the fields before `misses`. */
 struct piece_maker {
     struct packer packer;
     uint32_t dictionary_id;
     /* About so much is laid out in a piece. */
     size_t bytes;
+    /* NULL, or stores the packed value of a large cell as an *extent*, apart from the piece. The
+     * id is the same in each version of the row. False: the value is to stay in the piece. */
+    bool (*put_extent)(void *ctx, struct bytes bound, uint64_t id, struct bytes packed);
+    void *ctx;
     /* How many pieces in a row did not shrink. */
     uint32_t misses;
-    struct buf laid, shuffled, other;
+    struct buf laid, shuffled, other, extents;
 };
 void piece_maker_free(struct piece_maker *m);
 /* True if the entry is to be a piece by itself. */
@@ -107,6 +111,10 @@ struct packed {
     size_t laid_bytes;
     /* Empty, or it is a row in sections: their outline, and the end and checksum of each. */
     struct bytes outline, places;
+    /* Empty, or the list of its extents. Who unpacks such a piece says how to get them. */
+    struct bytes extents;
+    bool (*get_extent)(void *ctx, uint64_t id, struct bytes *packed);
+    void *ctx;
     struct bytes content;
 };
 /* Reads what a piece says of itself, without a look at its checksum. False: that makes no sense. */

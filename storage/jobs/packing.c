@@ -10,6 +10,7 @@ struct level_setup store_setup(const struct store *s, const struct table *t)
         [COMPRESSED_NOT] = PACK_PLAIN, [COMPRESSED_LZ4] = PACK_LZ4, [COMPRESSED_ZSTD] = PACK_ZSTD};
     struct level_setup setup = {.hash_seed = s->hash_seed,
                                 .has_blocks = __atomic_load_n(&s->has_blocks, __ATOMIC_RELAXED),
+                                .has_extents = __atomic_load_n(&s->has_extents, __ATOMIC_RELAXED),
                                 .piece_bytes = s->options.piece_bytes};
     struct table_compression c = compression_of(t);
     if (setup.has_blocks)
@@ -62,6 +63,11 @@ void store_allow_blocks(struct store *s)
     __atomic_store_n(&s->has_blocks, true, __ATOMIC_RELAXED);
     store_reader_reset(s);
     store_upkeep_look(s);
+}
+
+void store_allow_extents(struct store *s)
+{
+    __atomic_store_n(&s->has_extents, true, __ATOMIC_RELAXED);
 }
 
 void store_renew(struct store *s, enum store_renewal renewal)

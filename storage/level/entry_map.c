@@ -84,22 +84,27 @@ void map_parse(const struct entry_map *m, struct bytes key, struct bytes value, 
                              .count = 1};
 }
 
-/* Checks a piece, and finds its dictionary. */
-static err_t open_piece(const struct entry_map *m, struct bytes stored, struct bytes bound,
-                        struct packed *packed, struct dictionary **d)
+/* Checks a piece, and finds its dictionary. The owner of r is its bound. */
+static err_t open_piece(struct extent_reader *r, struct bytes stored, struct packed *packed,
+                        struct dictionary **d)
 {
     *d = NULL;
-    if (!piece_check(stored, bound, packed))
+    if (!piece_check(stored, r->owner, packed))
         return ERR_CORRUPT;
-    return packed->dictionary_id ? map_dictionary(m, packed->dictionary_id, d) : OK;
+    packed->get_extent = extent_get;
+    packed->ctx = r;
+    return packed->dictionary_id ? map_dictionary(r->map, packed->dictionary_id, d) : OK;
 }
 
 static err_t unpack(const struct entry_map *m, struct bytes stored, struct bytes bound,
                     struct packed *packed, struct unpacked *out)
 {
     struct dictionary *d;
-    TRY(open_piece(m, stored, bound, packed, &d));
-    return piece_unpack(packed, &m->memory->unpacker, d, out) ? OK : ERR_CORRUPT;
+    struct extent_reader r = {m, bound, OK};
+    TRY(open_piece(&r, stored, packed, &d));
+    return piece_unpack(packed, &m->memory->unpacker, d, out) ? OK
+           : r.err != OK                                      ? r.err
+                                                              : ERR_CORRUPT;
 }
 
 err_t map_unpack_large(const struct entry_map *m, const struct block_entry *e, struct unpacked *out)
@@ -521,11 +526,12 @@ err_t entry_map_pick(const struct entry_map *m, enum map_cursor which, const str
     const struct block_entry *e = entry_at(m, which);
     struct packed packed;
     struct dictionary *d;
-    TRY(of_payload(m, e, open_piece(m, entry_payload(e), entry_key(e), &packed, &d)));
+    struct extent_reader r = {m, entry_key(e), OK};
+    TRY(of_payload(m, e, open_piece(&r, entry_payload(e), &packed, &d)));
     c->large_turn ^= 1;
     c->large_of[c->large_turn] = NULL;
-    return of_payload(
-        m, e, piece_pick(&packed, &m->memory->unpacker, d, pick, &c->large[c->large_turn], out));
+    err_t err = piece_pick(&packed, &m->memory->unpacker, d, pick, &c->large[c->large_turn], out);
+    return of_payload(m, e, r.err != OK ? r.err : err);
 }
 
 err_t entry_map_get(const struct entry_map *m, struct bytes key, struct bytes *out)

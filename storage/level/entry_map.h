@@ -19,8 +19,10 @@
 struct map_state {
     /* How new pieces are packed. */
     struct packing packing;
-    /* Of all blocks, and of the keys and payloads in them. */
+    /* Of all blocks and extents, and of the keys and payloads in them. */
     uint64_t block_bytes, entry_bytes;
+    /* True once it has had an extent (entry_map_extents.c). */
+    bool has_extents;
     /* Ids of the dictionary for new pieces, and of the one before while pieces have it; 0: none. */
     uint32_t dictionary, old_dictionary;
     /* True while some entries may be packed in another way; and how many of 255 parts are done. */
@@ -73,6 +75,8 @@ struct entry_map {
     bool has_blocks;
     /* False: who comes to a hole gets ERR_CORRUPT. True: it has what was written there since. */
     bool passes_holes;
+    /* True if a writer stores large values of cells as extents. */
+    bool makes_extents;
 };
 
 /* Each of the three stands where it was led last, in whatever table of the memory. A walk begins

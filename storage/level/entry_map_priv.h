@@ -108,4 +108,44 @@ void map_count_bytes(const struct entry_map *m, size_t bytes);
 /* Returns the dictionary of that id, until the next call. ERR_CORRUPT: both copies are damaged. */
 err_t map_dictionary(const struct entry_map *m, uint32_t id, struct dictionary **out) MUST_USE;
 
+static inline uint64_t map_less(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+/* What is to be done to LMDB; value is null for a delete. */
+struct change {
+    struct bytes key, value;
+};
+static inline void map_note_change(struct buf *changes, struct bytes key, struct bytes value)
+{
+    buf_put(changes, &(struct change){key, value}, sizeof(struct change));
+}
+
+/* --- entry_map_extents.c --- */
+
+struct extent_reader {
+    const struct entry_map *map;
+    /* The key of the entry. */
+    struct bytes owner;
+    /* Why the last one could not be read. */
+    err_t err;
+};
+/* The get_extent of struct packed. It moves LMDB's cursor. */
+bool extent_get(void *reader, uint64_t id, struct bytes *out);
+
+struct extent_writer {
+    const struct entry_map *map;
+    /* Gets what is to be done to LMDB. */
+    struct buf *changes;
+    /* The keys of the extents that the new pieces have. The owner frees it. */
+    struct map kept;
+};
+/* The put_extent of struct piece_maker. */
+bool extent_put(void *writer, struct bytes owner, uint64_t id, struct bytes packed);
+/* Deletes the extents of the entries from `first` to `last`, except those that were put. has_first:
+ * `first` is included. It moves LMDB's cursor. */
+err_t extents_collect(struct extent_writer *w, struct bytes first, struct bytes last,
+                      bool has_first) MUST_USE;
+
 #endif

@@ -107,7 +107,10 @@ static void sample_block(const struct entry_map *m, const struct block *b, struc
         const struct block_piece *p = &b->pieces[i];
         struct bytes bound = block_bound(b, i, space);
         struct block_entry e = {bound.p, p->stored.p, (uint32_t)p->stored.n, (uint16_t)bound.n, 0};
-        if (p->bytes > SAMPLES_BYTES / 16 || map_unpack_large(m, &e, &u) != OK)
+        struct packed packed;
+        /* To read an extent would move the cursor. */
+        if (p->bytes > SAMPLES_BYTES / 16 || !piece_peek(p->stored, &packed) || packed.extents.n ||
+            map_unpack_large(m, &e, &u) != OK)
             continue;
         size_t n = u.sample.n < SAMPLE_BYTES_MAX ? u.sample.n : SAMPLE_BYTES_MAX;
         bool is_tried = ++s->count % TRIED_EACH == 0;

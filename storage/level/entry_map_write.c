@@ -25,11 +25,6 @@ enum {
     HEAD_BYTES = 12,
 };
 
-/* What is to be done to LMDB; value is null for a delete. */
-struct change {
-    struct bytes key, value;
-};
-
 struct writing {
     const struct entry_map *map;
     struct map_state *state;
@@ -41,6 +36,10 @@ struct writing {
     struct piece **open;
     size_t open_count, open_at;
     struct buf changes, scratch;
+    struct extent_writer extents;
+    /* The keys of the large entries that were changed or deleted, and the bounds of the blocks
+     * whose heads were damaged (struct bytes). */
+    struct buf owners, lost_bounds;
 
     /* The run: its old keys and values (struct change), how many of them are blocks, its new pieces
      * with whole bounds (struct block_piece), and at which of these each new block begins. */
@@ -287,9 +286,14 @@ static const struct piece *next_open(const struct writing *w)
     return w->open_at < w->open_count ? w->open[w->open_at] : NULL;
 }
 
-static uint64_t less(uint64_t a, uint64_t b)
+/* The piece may be damaged, so it is not asked whether it has extents. */
+static void note_owner(struct writing *w, const struct block_piece *p, const struct unpacked *now)
 {
-    return a > b ? a - b : 0;
+    if (p->kind == PIECE_ENTRIES && p->stored.n == 0)
+        buf_put(&w->lost_bounds, &p->own, sizeof p->own);
+    if (p->kind == PIECE_LARGE &&
+        (now->count == 0 || now->entries[now->count - 1].payload != p->stored.p))
+        buf_put(&w->owners, &p->own, sizeof p->own);
 }
 
 static void take_block(struct writing *w, const struct block *b, struct bytes value)
@@ -298,18 +302,20 @@ static void take_block(struct writing *w, const struct block *b, struct bytes va
     struct change old = {arena_dup(w->arena, b->key), value};
     buf_put(&w->taken, &old, sizeof old);
     if (b->pieces[0].kind < PIECE_VALUE && b->pieces[0].stored.n) {
-        w->state->block_bytes = less(w->state->block_bytes, value.n);
+        w->state->block_bytes = map_less(w->state->block_bytes, value.n);
         w->taken_blocks++;
     }
     for (size_t i = 0; i < b->count; i++) {
         struct block_piece p = b->pieces[i];
         const struct piece *open = next_open(w);
         p.own = arena_dup(w->arena, block_bound(b, i, space));
-        w->state->entry_bytes = less(w->state->entry_bytes, p.bytes);
-        if (open && open->address == p.stored.p)
+        w->state->entry_bytes = map_less(w->state->entry_bytes, p.bytes);
+        if (open && open->address == p.stored.p) {
+            note_owner(w, &p, &open->unpacked);
             take_open(w, open, p.own);
-        else
+        } else {
             take_stored(w, &p);
+        }
     }
 }
 
@@ -402,13 +408,8 @@ static void even_out(struct writing *w)
             begins[i]--;
             bytes = more;
         }
-        total = less(total, bytes);
+        total = map_less(total, bytes);
     }
-}
-
-static void note_change(struct writing *w, struct bytes key, struct bytes value)
-{
-    buf_put(&w->changes, &(struct change){key, value}, sizeof(struct change));
 }
 
 static void end_run(struct writing *w)
@@ -422,7 +423,7 @@ static void end_run(struct writing *w)
         const struct block_piece *p = ITEMS(w->pieces, struct block_piece) + begin;
         struct bytes key = p[count - 1].own, was = BYTES_NULL;
         while (old_at < old_count && bytes_compare(old[old_at].key, key) < 0)
-            note_change(w, old[old_at++].key, BYTES_NULL);
+            map_note_change(&w->changes, old[old_at++].key, BYTES_NULL);
         if (old_at < old_count && bytes_equal(old[old_at].key, key))
             was = old[old_at++].value;
         size_t bytes = block_bytes(p, count);
@@ -433,10 +434,10 @@ static void end_run(struct writing *w)
             continue; /* it stays as it is */
         struct buf value = {.p = arena_alloc(w->arena, bytes + 16), .cap = bytes + 16};
         block_put(p, count, &value);
-        note_change(w, key, buf_bytes(&value));
+        map_note_change(&w->changes, key, buf_bytes(&value));
     }
     while (old_at < old_count)
-        note_change(w, old[old_at++].key, BYTES_NULL);
+        map_note_change(&w->changes, old[old_at++].key, BYTES_NULL);
     w->taken.n = w->pieces.n = w->begins.n = w->taken_blocks = 0;
 }
 
@@ -468,14 +469,14 @@ static void write_values(struct writing *w, const struct piece *p)
     const struct unpacked *u = &p->unpacked;
     if (p->address &&
         (!u->count || !bytes_equal(entry_key(&u->entries[u->count - 1]), piece_bound(p))))
-        note_change(w, piece_bound(p), BYTES_NULL);
+        map_note_change(&w->changes, piece_bound(p), BYTES_NULL);
     for (const struct block_entry *e = u->entries; e < u->entries + u->count; e++) {
         if (e->payload == p->address)
             continue;
         size_t bytes = VALUE_HEAD_BYTES + e->payload_n;
         struct buf value = {.p = arena_alloc(w->arena, bytes), .cap = bytes};
         value_encode(&value, entry_key(e), entry_payload(e), e->state == ENTRY_MARKED);
-        note_change(w, entry_key(e), buf_bytes(&value));
+        map_note_change(&w->changes, entry_key(e), buf_bytes(&value));
     }
     w->open_at++;
 }
@@ -512,6 +513,21 @@ static err_t find_dictionary(struct writing *w)
     return err == ERR_CORRUPT ? OK : err;
 }
 
+static err_t collect_extents(struct writing *w)
+{
+    const struct bytes *owners = ITEMS(w->owners, struct bytes),
+                       *lost = ITEMS(w->lost_bounds, struct bytes);
+    for (size_t i = 0; i < COUNT(w->owners, struct bytes); i++)
+        TRY(extents_collect(&w->extents, owners[i], owners[i], true));
+    for (size_t i = 0; i < COUNT(w->lost_bounds, struct bytes); i++) {
+        struct bytes before, value;
+        err_t err = kv_seek_before(w->map->kv, lost[i], &before, &value);
+        if (err != ERR_NOT_FOUND) /* else there is no extent, as these come first */
+            TRY(err == OK ? extents_collect(&w->extents, before, lost[i], false) : err);
+    }
+    return OK;
+}
+
 static err_t write_all(struct writing *w)
 {
     const struct entry_map *m = w->map;
@@ -522,6 +538,9 @@ static err_t write_all(struct writing *w)
             write_values(w, next_open(w));
         else
             TRY(write_run(w));
+    if (s->has_extents)
+        TRY(collect_extents(w));
+    s->has_extents |= w->extents.kept.count > 0;
     const struct change *c = ITEMS(w->changes, struct change);
     for (size_t i = 0; i < COUNT(w->changes, struct change); i++)
         TRY(bytes_is_null(c[i].value) ? kv_del(m->txn, m->slot, c[i].key)
@@ -544,13 +563,17 @@ err_t entry_map_finish(const struct entry_map *m)
     if (y->is_finished)
         return OK;
     y->is_finished = true;
+    w.extents = (struct extent_writer){.map = m, .changes = &w.changes};
+    w.maker.put_extent = m->makes_extents ? extent_put : NULL;
+    w.maker.ctx = &w.extents;
     sort_open(&w, y);
     err_t err = w.open_count ? write_all(&w) : OK;
     for (size_t i = 0; i < COUNT(w.spent, struct unpacked); i++)
         unpacked_free(&ITEMS(w.spent, struct unpacked)[i]);
     piece_maker_free(&w.maker);
-    struct buf *all[] = {&w.changes, &w.scratch, &w.taken, &w.pieces,
-                         &w.begins,  &w.loose,   &w.spent};
+    map_free(&w.extents.kept);
+    struct buf *all[] = {&w.changes, &w.scratch, &w.taken,  &w.pieces,     &w.begins,
+                         &w.loose,   &w.spent,   &w.owners, &w.lost_bounds};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
         buf_free(all[i]);
     return err;

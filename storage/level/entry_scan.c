@@ -229,8 +229,8 @@ static void last_for_damaged(struct entry_scan *s, struct bytes rest)
 }
 
 /* The entry that the cursor stands on. False: it is passed over (of a chunk: its entries come
- * next). */
-static bool scan_take(struct entry_scan *s, struct bytes key, struct scan_entry *out)
+ * next), or *err is set because it cannot be read now. */
+static bool scan_take(struct entry_scan *s, struct bytes key, struct scan_entry *out, err_t *err)
 {
     enum level_kind kind;
     struct bytes rest, payload = BYTES_NULL;
@@ -239,8 +239,16 @@ static bool scan_take(struct entry_scan *s, struct bytes key, struct scan_entry 
         tell(s, SCAN_NAMELESS, LEVEL_HEADER, BYTES_NULL, BYTES_NULL, out);
         return true;
     }
-    bool good = entry_map_payload(&s->view->map, MAP_ROWS, &payload) == OK;
-    if (level_rest_is_chunk(&s->prefix, rest)) {
+    bool is_chunk = level_rest_is_chunk(&s->prefix, rest);
+    if (!is_chunk && is_skipped(s, kind, rest))
+        return false;
+    err_t read = entry_map_payload(&s->view->map, MAP_ROWS, &payload);
+    bool good = read == OK;
+    if (!good && read != ERR_CORRUPT) {
+        *err = read;
+        return false;
+    }
+    if (is_chunk) {
         s->chunk_count = s->chunk_at = 0;
         s->chunk_kind = kind;
         if (good && level_chunk_parse(payload, &s->chunk, &s->chunk_count, &s->chunk_cap) == OK)
@@ -252,8 +260,6 @@ static bool scan_take(struct entry_scan *s, struct bytes key, struct scan_entry 
         tell(s, SCAN_DAMAGED, kind, buf_bytes(&s->last), BYTES_NULL, out);
         return true;
     }
-    if (is_skipped(s, kind, rest))
-        return false;
     if (good) {
         tell(s, SCAN_GOOD, kind, rest, payload, out);
         return true;
@@ -287,8 +293,9 @@ err_t entry_scan_next(struct entry_scan *s, struct scan_entry *out)
         err_t err = advance(s, &key, out, &told);
         s->done = err == ERR_NOT_FOUND;
         TRY(err);
-        if (told || scan_take(s, key, out))
+        if (told || scan_take(s, key, out, &err))
             return OK;
+        TRY(err);
     }
     return ERR_NOT_FOUND;
 }

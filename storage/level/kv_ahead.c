@@ -180,6 +180,16 @@ void kv_ahead_value(struct kv_ahead *a, struct bytes value)
         kv_pages_ask(a->file, a->last = page, 1);
 }
 
+void kv_ahead_whole_value(struct kv_txn *t, struct bytes value)
+{
+    const struct kv_file *f = &t->env->file;
+    uintptr_t offset = (uintptr_t)value.p - (uintptr_t)f->map;
+    uint64_t first = offset / f->page_bytes, last = (offset + value.n - 1) / f->page_bytes;
+    if (__atomic_load_n(&t->env->is_large, __ATOMIC_RELAXED) && first < last &&
+        last < kv_file_pages(f) && !kv_page_is_in_memory(f, last))
+        kv_pages_ask(f, first, last - first + 1);
+}
+
 /* A merge that works in short slices would otherwise ask for a few new pages in each. */
 static bool next_values_are_in_memory(const struct kv_ahead *a, struct kv_cursor *c,
                                       struct bytes key)

@@ -51,6 +51,10 @@ uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key);
 /* Has the system read such a value, which a cursor has returned. */
 void kv_ahead_value(struct kv_ahead *a, struct bytes value);
 
+/* Has the system read all pages of a value that is about to be read, if it would read them one at a
+ * time otherwise. */
+void kv_ahead_whole_value(struct kv_txn *t, struct bytes value);
+
 /* For tests: does what kv_ahead_begin() does, whatever is in memory. */
 void kv_ahead_open(struct kv_txn *t, uint32_t slot, struct kv_ahead *out);
 /* Returns that page, or NULL if it cannot be told. */

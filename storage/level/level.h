@@ -213,8 +213,8 @@ struct level_writer {
 /* How a shard writes a table. */
 struct level_setup {
     uint64_t hash_seed;
-    /* True if the file may have blocks. */
-    bool has_blocks;
+    /* True if the file may have blocks; and extents. */
+    bool has_blocks, has_extents;
     /* PACK_NONE: as the table was written so far. */
     struct packing packing;
     size_t piece_bytes;
@@ -284,11 +284,15 @@ err_t level_meta_put(struct kv_txn *t, struct bytes key, struct bytes payload) M
 /* Returns the payload, or ERR_NOT_FOUND. */
 err_t level_meta_get(struct kv_txn *t, struct bytes key, struct bytes *payload) MUST_USE;
 
-/* The key of the file's format, and its versions: without blocks, with them, and with runs too. */
+/* The key of the file's format, and its versions. Each may have what those before it have. Programs
+ * refuse a file whose version they do not know. */
 #define LEVEL_KEY_FORMAT "format"
-enum { LEVEL_FORMAT_VALUES = 1, LEVEL_FORMAT_BLOCKS = 2, LEVEL_FORMAT_RUNS = 3 };
-/* Raises the version if it is below least, and lowers it if it is above most. Programs refuse a
- * file whose version they do not know. */
-err_t level_format_bound(struct kv_txn *t, uint32_t least, uint32_t most) MUST_USE;
+enum { LEVEL_FORMAT_VALUES = 1, LEVEL_FORMAT_BLOCKS, LEVEL_FORMAT_RUNS, LEVEL_FORMAT_EXTENTS };
+/* Sets the version to `to`, if it is between least and most. */
+err_t level_format_change(struct kv_txn *t, uint32_t least, uint32_t most, uint32_t to) MUST_USE;
+MUST_USE static inline err_t level_format_raise(struct kv_txn *t, uint32_t to)
+{
+    return level_format_change(t, 0, to - 1, to);
+}
 
 #endif

@@ -1,4 +1,5 @@
-/* Writing the level: entries one by one, whole spans of tokens, and the records of the meta slot. */
+/* Writing the level: entries one by one, whole spans of tokens, and the records of the meta
+ * slot. */
 #include "storage/level/leaves.h"
 #include "storage/level/level_priv.h"
 
@@ -6,17 +7,19 @@
 
 /* Versions of a table's record: each has more behind what the one before has. */
 enum { RECORD_FIRST = 1, RECORD_WITH_TREE, RECORD_WITH_BLOCKS };
-enum { BLOCKS_REPACK = 1, BLOCKS_DELETED = 2, BLOCKS_RENEW = 4 };
+enum { BLOCKS_REPACK = 1, BLOCKS_DELETED = 2, BLOCKS_RENEW = 4, BLOCKS_EXTENTS = 8 };
 
 err_t level_writer_begin(struct level_writer *w, struct kv_txn *txn, struct level_table *t,
                          const struct level_setup *setup)
 {
     w->table = t;
     w->packing = t->blocks.packing;
-    w->view = (struct level_view){
-        .table = t,
-        .map = {.txn = txn, .slot = t->kv_slot, .has_blocks = setup->has_blocks},
-        .hash_seed = setup->hash_seed};
+    w->view = (struct level_view){.table = t,
+                                  .map = {.txn = txn,
+                                          .slot = t->kv_slot,
+                                          .has_blocks = setup->has_blocks,
+                                          .makes_extents = setup->has_extents},
+                                  .hash_seed = setup->hash_seed};
     return entry_map_begin(&w->view.map, &t->blocks, setup->packing, setup->piece_bytes);
 }
 
@@ -222,7 +225,7 @@ static void put_blocks(const struct map_state *s, struct buf *b)
     buf_u8(b, s->packing.way);
     buf_u8(b, (uint8_t)s->packing.level);
     buf_u8(b, (s->repacks ? BLOCKS_REPACK : 0) | (s->has_deleted ? BLOCKS_DELETED : 0) |
-                  (s->renews ? BLOCKS_RENEW : 0));
+                  (s->renews ? BLOCKS_RENEW : 0) | (s->has_extents ? BLOCKS_EXTENTS : 0));
     buf_u8(b, s->repacked);
     const uint64_t numbers[] = {
         s->block_bytes,   s->entry_bytes, s->dictionary, s->old_dictionary, (uint64_t)s->trained_s,
@@ -240,6 +243,7 @@ static void take_blocks(struct cur *c, struct map_state *s)
     s->repacks = flags & BLOCKS_REPACK;
     s->has_deleted = flags & BLOCKS_DELETED;
     s->renews = flags & BLOCKS_RENEW;
+    s->has_extents = flags & BLOCKS_EXTENTS;
     s->repacked = cur_u8(c);
     s->block_bytes = cur_varint(c);
     s->entry_bytes = cur_varint(c);
@@ -256,7 +260,7 @@ static void take_blocks(struct cur *c, struct map_state *s)
     c->bad |= s->packing.way == PACK_NONE || s->packing.way > PACK_ZSTD;
 }
 
-err_t level_format_bound(struct kv_txn *t, uint32_t least, uint32_t most)
+err_t level_format_change(struct kv_txn *t, uint32_t least, uint32_t most, uint32_t to)
 {
     struct bytes found;
     uint8_t format[16];
@@ -264,9 +268,9 @@ err_t level_format_bound(struct kv_txn *t, uint32_t least, uint32_t most)
     if (found.n != sizeof format)
         return ERR_CORRUPT;
     uint32_t version = load_be32(found.p);
-    if (version >= least && version <= most)
+    if (version < least || version > most)
         return OK;
-    store_be32(memcpy(format, found.p, sizeof format), version < least ? least : most);
+    store_be32(memcpy(format, found.p, sizeof format), to);
     return level_meta_put(t, bytes_str(LEVEL_KEY_FORMAT), bytes_of(format, sizeof format));
 }
 
@@ -275,7 +279,8 @@ static err_t put_record(struct kv_txn *t, struct bytes key, const struct level_t
     struct buf b = {0};
     bool has_blocks = table->blocks.packing.way != PACK_NONE;
     if (has_blocks)
-        TRY(level_format_bound(t, LEVEL_FORMAT_BLOCKS, LEVEL_FORMAT_RUNS));
+        TRY(level_format_raise(t, table->blocks.has_extents ? LEVEL_FORMAT_EXTENTS
+                                                            : LEVEL_FORMAT_BLOCKS));
     buf_u8(&b, has_blocks ? RECORD_WITH_BLOCKS : RECORD_WITH_TREE);
     buf_be32(&b, table->kv_slot);
     buf_put(&b, table->id.b, 16);

@@ -224,7 +224,9 @@ err_t run_lists_drop(struct run_lists *all, struct kv_txn *txn, uint32_t kv_slot
     err_t err = kv_del(txn, LEVEL_META_SLOT, key_of(key, kv_slot));
     if (err != OK && err != ERR_NOT_FOUND)
         return err;
-    return all->count ? OK : level_format_bound(txn, LEVEL_FORMAT_VALUES, LEVEL_FORMAT_BLOCKS);
+    return all->count ? OK
+                      : level_format_change(txn, LEVEL_FORMAT_RUNS, LEVEL_FORMAT_RUNS,
+                                            LEVEL_FORMAT_BLOCKS);
 }
 
 err_t run_lists_store(struct run_lists *all, struct kv_txn *txn, struct run_list *l)
@@ -236,7 +238,7 @@ err_t run_lists_store(struct run_lists *all, struct kv_txn *txn, struct run_list
             remove_run(l, i);
     if (l->count == 0 && l->lost.count == 0)
         return run_lists_drop(all, txn, l->kv_slot);
-    TRY(level_format_bound(txn, LEVEL_FORMAT_RUNS, LEVEL_FORMAT_RUNS));
+    TRY(level_format_raise(txn, LEVEL_FORMAT_RUNS));
     token_set_put(&b, &l->lost);
     for (size_t i = 0; i < l->count; i++)
         put_run(&b, &l->runs[i]);

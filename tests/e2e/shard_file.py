@@ -18,7 +18,7 @@ META, TREES = 0, 4095
 BLOCK, PAGE_BYTES, PIECES_MAX = 2, 4080, 48
 OWN = bytes(11)
 WAYS = {1: 'plain', 2: 'lz4', 3: 'zstd'}
-PLANES, DICTIONARY, STRIDE, SECTIONS = 4, 8, 16, 32
+PLANES, DICTIONARY, STRIDE, SECTIONS, EXTENTS = 4, 8, 16, 32, 64
 HEADER, STATIC_ROW, RANGE_TOMBSTONE, ROW = 1, 2, 3, 4
 KEY_BYTES_MAX = 511
 
@@ -134,6 +134,7 @@ class Table:
     def __init__(self, values):
         self.entries, self.forms, self.dictionaries = [], set(), {}
         self.block_bytes = self.entry_bytes = 0
+        self.extents = {}
         for key, value in values:
             if value[4] == BLOCK:
                 self.block(key, value)
@@ -144,6 +145,10 @@ class Table:
                 dictionary = payload_of(key, value)
                 assert int.from_bytes(key[12:16]) == crc32c(dictionary) | 1
                 self.dictionaries[int.from_bytes(key[12:16]), key[16]] = dictionary
+            elif key[11:12] == b'x':
+                self.extents[key[12:]] = payload_of(key, value)
+                self.block_bytes += len(value)
+        assert not self.extents, 'an extent belongs to no row'
         assert all((name, 1 - copy) in self.dictionaries for name, copy in self.dictionaries)
         assert all(a[0] < b[0] for a, b in itertools.pairwise(self.entries))
 
@@ -182,18 +187,27 @@ class Table:
             laid = without_stride(laid, stride)
         return flags, laid
 
+    def part(self, stored, length, crc):
+        assert crc32c(stored) == crc
+        return stored if len(stored) == length else self.unpacked(stored)[1]
+
     def of_sections(self, bound, piece):
         self.forms.add('sections')
         c = Cursor(piece)
         c.take(9 if piece[4] & DICTIONARY else 5)
         size, outline, payload, end = c.varint(), Cursor(c.lstr()), b'', 0
+        listed = c.lstr() if piece[4] & EXTENTS else b''
+        extents = {index: rest for index, *rest in struct.iter_unpack('>I8sII', listed)}
         places = [(c.number(4), c.number(4)) for _ in range(outline.number(4))]
         checked(bound, piece[:c.at])
-        for section_end, crc in places:
+        for index, (section_end, crc) in enumerate(places):
             section, end = c.take(section_end - end), section_end
             length = int.from_bytes(outline.take(13)[:4]) - len(payload)
-            assert crc32c(section) == crc
-            payload += section if len(section) == length else self.unpacked(section)[1]
+            name, value_length, value_crc = extents.get(index, (b'', 0, 0))
+            payload += self.part(section, length - value_length, crc)
+            if name:
+                self.forms.add('extents')
+                payload += self.part(self.extents.pop(bound + name), value_length, value_crc)
         assert len(payload) == size and not c.left()
         return payload
 

@@ -39,6 +39,8 @@ def tables():
         'doubles': (LZ4, doubles, {'stride'}),
         'large': (LZ4, texts(3, 1000), {'large'}),
         'sections': (LZ4, texts(3, 3000), {'sections', 'lz4'}),
+        'extents': (LZ4, [(b'%d' % i, b'', [b'small', text, r.randbytes(70000)])
+                          for i, (_, _, [text]) in enumerate(texts(2, 10000))], {'extents'}),
         'lz4_texts': (LZ4, texts(1100, 100), {'lz4 with a dictionary'}),
         'zstd_texts': (ZSTD, texts(1500, 100), {'zstd with a dictionary'}),
         'long_keys': (LZ4, long_keys, set()),
@@ -98,7 +100,7 @@ def test_a_file_is_read_by_its_description(make_node):
     [path] = node.directory.glob('shards/*/data.mdb')
     assert not shard_file.without_checksum(path.parent)
     with shard_file.ShardFile(path.parent) as f:
-        assert struct.unpack('>IIQ', f.payloads(shard_file.META)[b'format'])[:2] == (2, 0)
+        assert struct.unpack('>IIQ', f.payloads(shard_file.META)[b'format'])[:2] == (4, 0)
         leaves, records = f.payloads(shard_file.TREES), f.records()
         assert all(len(key) == 6 and len(leaf) % 24 == 17 for key, leaf in leaves.items())
         slots = {record.id: slot for slot, record in records.items()}

@@ -94,6 +94,30 @@ static void pack_and_read(struct cur *c, struct dictionary *d)
     buf_free(&value);
 }
 
+/* The extents of the row in hand. */
+static struct buf extents;
+
+static bool put_extent(void *ctx, struct bytes bound, uint64_t id, struct bytes packed)
+{
+    (void)ctx;
+    (void)bound;
+    buf_be64(&extents, id);
+    buf_lstr(&extents, packed);
+    return true;
+}
+
+static bool get_extent(void *ctx, uint64_t id, struct bytes *packed)
+{
+    (void)ctx;
+    for (struct cur c = cur_of(buf_bytes(&extents)); !cur_at_end(&c);) {
+        uint64_t found = cur_be64(&c);
+        *packed = cur_lstr(&c);
+        if (found == id)
+            return true;
+    }
+    return false;
+}
+
 /* Returns what is picked of a piece, in out. False: it is refused. */
 static bool pick_from(struct bytes stored, const struct row_pick *pick, struct buf *out)
 {
@@ -101,6 +125,7 @@ static bool pick_from(struct bytes stored, const struct row_pick *pick, struct b
     struct unpacked u = {0};
     struct packed p;
     bool is_read = piece_peek(stored, &p) && p.laid_bytes <= LAID_BYTES_MAX;
+    p.get_extent = get_extent;
     if (is_read && p.outline.n)
         outline_bytes_of(p.outline, pick);
     is_read = is_read && piece_pick(&p, &with, NULL, pick, &u, out) == OK &&
@@ -115,7 +140,9 @@ static void pick_sections(struct cur *c)
 {
     uint8_t how = cur_u8(c), change = cur_u8(c), from = cur_u8(c), to = cur_u8(c);
     size_t at = cur_be16(c);
-    struct piece_maker m = {.packer.packing.way = (uint8_t)(PACK_PLAIN + how % 3), .bytes = 8};
+    struct piece_maker m = {.packer.packing.way = (uint8_t)(PACK_PLAIN + how % 3),
+                            .bytes = how & 8 ? 1 : 8,
+                            .put_extent = put_extent};
     struct cell_span span = span_of_elements(1, bytes_of(&from, 1), bytes_of(&to, 1));
     struct row_pick pick = {&span, 1, how & 4 ? 3 : 0};
     struct buf row = {0}, stored = {0}, got = {0}, expected = {0};
@@ -136,6 +163,7 @@ static void pick_sections(struct cur *c)
     buf_free(&stored);
     buf_free(&got);
     buf_free(&expected);
+    buf_free(&extents);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -30,6 +30,14 @@ bool __wrap_kv_page_is_in_memory(const struct kv_file *f, uint64_t number)
     return sim_chance(&residence, in_memory_percent);
 }
 
+bool __real_extent_get(void *reader, uint64_t id, struct bytes *out);
+bool __wrap_extent_get(void *reader, uint64_t id, struct bytes *out);
+bool __wrap_extent_get(void *reader, uint64_t id, struct bytes *out)
+{
+    coverage_reach(SITUATION_EXTENT_READ);
+    return __real_extent_get(reader, id, out);
+}
+
 void sim_level_turn(struct sim_node *n)
 {
     writer = n;

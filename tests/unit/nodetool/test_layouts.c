@@ -1,7 +1,7 @@
 /* Every layout: commands answered from recorded JSON print what Cassandra 5.0.9 printed for the
  * same state (cases/: the command line; what the node is asked and answers, in that order; a line
- * of =; the output, then the notes). Where Cassandra tells of what is not here (caches, indexes) the case has our
- * words. */
+ * of =; the output, then the notes). Where Cassandra tells of what is not here (caches, indexes)
+ * the case has our words. */
 #include "tools/nodetool/commands.h"
 
 #include <dirent.h>

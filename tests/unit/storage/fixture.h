@@ -133,6 +133,7 @@ UNUSED static void node_open(struct node *n)
     if (++n->opened >= n->form.blocks_from)
         store_allow_blocks(n->store);
     store_allow_runs(n->store);
+    store_allow_extents(n->store);
     for (size_t i = 0; i < n->log_count; i++)
         check_ok(store_replay(n->store, n->log[i].seq, buf_bytes(&n->log[i].mutation)), NULL,
                  "replay");
@@ -382,7 +383,6 @@ UNUSED static err_t node_copy(struct node *n, const struct table *t, struct byte
     return node_put(n, t, pk, ops, true);
 }
 
-/* One row with v1 = value. */
 UNUSED static struct check_result node_check(struct node *n, const struct table *t)
 {
     struct fail f = {.arena = &n->arena};
@@ -395,6 +395,7 @@ UNUSED static struct check_result node_check(struct node *n, const struct table 
     return result;
 }
 
+/* One row with v1 = value. */
 UNUSED static void op_simple_row(struct buf *ops, const struct table *t, struct bytes ck,
                                  int64_t ts, struct bytes value)
 {
