@@ -107,6 +107,12 @@ uint64_t kv_reader_fetch(struct kv_txn *t)
     return last;
 }
 
+bool kv_reader_knows_warm(const struct kv_txn *t, const uint8_t *at)
+{
+    const struct kv_file *f = &t->env->file;
+    return kv_cold_is_recent(&t->cold, (uint64_t)(at - f->map) >> __builtin_ctzl(f->page_bytes));
+}
+
 bool kv_reader_has_missed(const struct kv_txn *t)
 {
     return t->cold.missed_count != 0;

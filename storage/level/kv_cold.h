@@ -33,13 +33,16 @@ void kv_cold_end(struct kv_cold *c);
 /* Begins a new generation if that is due. */
 void kv_cold_age(struct kv_cold *c);
 
+static inline bool kv_cold_is_recent(const struct kv_cold *c, uint64_t number)
+{
+    return number < c->pages && c->recent[number / 64] >> number % 64 & 1;
+}
 bool kv_cold_check(struct kv_cold *c, uint64_t number, uint64_t count);
 /* True if that page can be touched without waiting. It is the first of `count` pages that are read
  * together. */
 static inline bool kv_cold_is_ready(struct kv_cold *c, uint64_t number, uint64_t count)
 {
-    return (number < c->pages && c->recent[number / 64] >> number % 64 & 1) ||
-           kv_cold_check(c, number, count);
+    return kv_cold_is_recent(c, number) || kv_cold_check(c, number, count);
 }
 
 #endif

@@ -115,7 +115,7 @@ static err_t map_file(struct kv_env *e, int fd, struct kv_identity identity, str
         return ERR_IO;
     (void)madvise(map, identity.bytes, MADV_RANDOM);
     /* The pages of the appendix count too, so that a reader can leave them cold. */
-    e->pages_max = identity.bytes / page_bytes;
+    e->pages_max = (identity.bytes + page_bytes - 1) / page_bytes;
     e->immutable_bytes = identity.bytes;
     e->sealed_names = load_be64(footer + 20);
     e->file = (struct kv_file){

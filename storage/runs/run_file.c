@@ -93,6 +93,15 @@ err_t run_reader_may_have(const struct run_reader *r, struct token token, bool *
 
 /* --- Which runs a read needs ------------------------------------------------------------------ */
 
+bool run_excludes(const struct run *r, struct token token, bool leaves_cold)
+{
+    const struct run_file *f = r->file;
+    const struct kv_txn *txn = f->reader.view.map.txn;
+    return txn &&
+           (!leaves_cold || kv_reader_knows_warm(txn, run_filter_line(f->filter, token).p)) &&
+           !run_filter_may_have(f->filter, r->first, token);
+}
+
 /* Returns the tokens that a range read has left. They may be none. */
 static struct token_span span_left(const struct read_command *cmd, const struct read_position *pos)
 {

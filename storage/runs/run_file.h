@@ -49,6 +49,9 @@ void run_reader_end(struct run_reader *r);
 /* Sets *out to false if the run is sure to have nothing of the token. May return
  * ERR_WOULD_BLOCK. */
 err_t run_reader_may_have(const struct run_reader *r, struct token token, bool *out) MUST_USE;
+/* A quick test for the shard's thread, which needs no reader: true if the run's filter excludes the
+ * token. With leaves_cold it is false unless that part of the filter is known to be in memory. */
+bool run_excludes(const struct run *r, struct token token, bool leaves_cold);
 /* False if the run is void in all that the command reads from pos on, or its clustering keys are
  * outside the command's slices. */
 bool run_concerns(const struct run *r, const struct read_command *cmd,

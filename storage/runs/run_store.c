@@ -187,15 +187,11 @@ err_t store_runs_for_read(struct store *s, const struct run_list *l, const struc
         return ERR_CORRUPT;
     for (const struct run *r = l->runs; r < l->runs + l->count; r++) {
         struct run_reader *reader = &r->file->reader;
-        bool may_have = true;
-        if (!run_concerns(r, cmd, pos))
+        if ((has_one_key && run_excludes(r, token, leaves_cold)) || !run_concerns(r, cmd, pos))
             continue;
         TRY(run_reader_begin(reader, r, s->hash_seed));
         kv_reader_leave_cold(reader->view.map.txn, leaves_cold);
         readers[(*count)++] = reader;
-        if (has_one_key)
-            TRY(run_reader_may_have(reader, token, &may_have));
-        *count -= !may_have;
     }
     return OK;
 }

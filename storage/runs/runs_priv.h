@@ -108,8 +108,7 @@ void store_runs_tell_time(struct store *s, struct now now);
 struct run_list *catalogue_runs(const struct catalogue *c, const struct table *t);
 /* Returns the table of the store's schema that has this list of the store's catalogue, or NULL. */
 const struct table *store_table_of_runs(const struct store *s, const struct run_list *l);
-/* Sets *count readers, of the runs that a read needs. Returns ERR_CORRUPT, ERR_IO or
- * ERR_WOULD_BLOCK. */
+/* Sets *count readers, of the runs that a read needs. Returns ERR_CORRUPT or ERR_IO. */
 err_t store_runs_for_read(struct store *s, const struct run_list *l, const struct read_command *cmd,
                           const struct read_position *pos, bool leaves_cold,
                           const struct run_reader *readers[RUNS_MAX], size_t *count) MUST_USE;
