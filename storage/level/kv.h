@@ -167,7 +167,8 @@ void kv_reader_leave_cold(struct kv_txn *t, bool is_on);
 /* Returns ERR_WOULD_BLOCK if the reader leaves cold pages alone, and these bytes of its file begin
  * in one. */
 err_t kv_reader_may_touch(struct kv_txn *t, struct bytes bytes) MUST_USE;
-/* True if the reader has lately found the page of this byte in memory. It does not ask the system. */
+/* True if the reader has lately found the page of this byte in memory. It does not ask the
+ * system. */
 bool kv_reader_knows_warm(const struct kv_txn *t, const uint8_t *at);
 /* After ERR_WOULD_BLOCK: has the system read the missing pages, without waiting for them. Returns
  * the number of the page to wait for. The reader may have been reset since. */
