@@ -239,7 +239,7 @@ static void settle_latencies(struct turn *t)
         if (now.us == MONO_NEVER.us)
             now = t->clock(t);
         metrics_settle(m, now);
-        t->awake[i]->gate.is_wary = now.us - t->now.mono.us > GATE_BEHIND_US;
+        gate_turn_ended(&t->awake[i]->gate, t->now.mono, now);
     }
 }
 

@@ -12,6 +12,8 @@ enum {
     INTERVAL_READS = 8,
     /* While coordinators hold reads back marks are seconds apart. */
     OVER_US = 10 * 1000 * 1000,
+    WARY_US = 1000 * 1000,
+    CALM_US = 1000 * 1000,
 };
 
 static int64_t target_us(const struct gate *g, int64_t limit_us)
@@ -63,6 +65,8 @@ enum gate_verdict gate_judge(struct gate *g, const struct message_read *r, struc
                              int64_t limit_us)
 {
     const struct message *m = &r->head;
+    g->marks_at_once &= m->came.us - g->last_judged.us < CALM_US;
+    g->last_judged = now;
     if (m->deadline.us && m->deadline.us <= now.us)
         return GATE_LATE;
     if (!r->may_be_refused)
@@ -73,17 +77,25 @@ enum gate_verdict gate_judge(struct gate *g, const struct message_read *r, struc
         return GATE_SERVE;
     }
     int64_t target = target_us(g, own_limit_us > limit_us ? own_limit_us : limit_us);
-    if ((!stands(g, m, now) && !g->is_over) || waited_us <= target)
+    if ((!stands(g, m, now) && !g->marks_at_once) || waited_us <= target)
         return GATE_SERVE;
     if (!g->is_over) {
         g->is_over = true;
         g->refused = 0;
     }
+    g->marks_at_once = true;
     g->over_until.us = now.us + OVER_US;
+    g->wary_until.us = now.us + WARY_US;
     if (waited_us <= longest_us(target))
         return GATE_MARK;
     g->refused++;
     return GATE_REFUSE;
+}
+
+void gate_turn_ended(struct gate *g, struct mono_us began, struct mono_us now)
+{
+    if (now.us - began.us > GATE_BEHIND_US)
+        g->wary_until.us = now.us + WARY_US;
 }
 
 void gate_worked(struct gate *g, int64_t us)
@@ -94,4 +106,5 @@ void gate_worked(struct gate *g, int64_t us)
 void gate_tick(struct gate *g, struct mono_us now)
 {
     g->is_over &= now.us < g->over_until.us;
+    g->marks_at_once &= g->is_over;
 }

@@ -12,6 +12,7 @@
  * coordinator sends fewer (coord/window.h). A read that has waited one and a half times the target
  * is refused. A read with a longer timeout of its own has a longer target. A read that continues a
  * request in progress goes first and is never refused, so that the earlier work is not wasted.
+ * After a second without a line, it takes a whole interval again before a read is marked.
  *
  * Pure. Thread: the shard's. */
 #ifndef SERVER_SHARD_GATE_H
@@ -26,9 +27,13 @@ enum { GATE_BEHIND_US = 50 * 1000 };
 struct gate {
     /* So many reads are in the two lines. */
     uint32_t count;
-    /* The last turn was long: reads are served one by one, with a look at the clock after each. */
-    bool is_wary;
+    /* A turn was long lately, or a read was marked. Until then reads are served one by one, with a
+     * look at the clock after each: a burst that is served on arrival makes the next long turn. */
+    struct mono_us wary_until;
     bool is_over;
+    /* True from when it is over until no read has stood in line for a while. */
+    bool marks_at_once;
+    struct mono_us last_judged;
     /* Reads that may be refused, and the others. */
     struct message_queue fresh, begun;
     int64_t mean_work_us;
@@ -44,7 +49,8 @@ struct gate {
 /* True if a read that comes now is to stand in line. */
 static inline bool gate_holds(const struct gate *g, const struct message *m, struct mono_us at)
 {
-    return g->count || g->is_wary || (at.us - m->came.us > GATE_BEHIND_US && m->came.us);
+    return g->count || at.us < g->wary_until.us ||
+           (at.us - m->came.us > GATE_BEHIND_US && m->came.us);
 }
 void gate_put(struct gate *g, struct message_read *r, struct mono_us now);
 /* Takes out the read whose turn it is, or returns NULL. limit_us: read_request_timeout. */
@@ -59,6 +65,8 @@ enum gate_verdict {
 /* Judges the read that was taken out. The shard may be over afterwards. */
 enum gate_verdict gate_judge(struct gate *g, const struct message_read *r, struct mono_us now,
                              int64_t limit_us);
+/* Notes how long a turn of the shard's thread has taken. */
+void gate_turn_ended(struct gate *g, struct mono_us began, struct mono_us now);
 /* Notes how long a read has taken. */
 void gate_worked(struct gate *g, int64_t us);
 /* Notes that the shard is over no more, once no read has been marked for ten seconds. */

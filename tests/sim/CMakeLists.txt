@@ -43,7 +43,7 @@ endfunction()
 simulate(sim --seeds ${seeds})
 # Mixes that chance would seldom give so few seeds.
 simulate(sim_space --space --seeds 2)
-simulate(sim_pressure --pressure --seed 3 --seeds 6)
+simulate(sim_pressure --pressure --seeds 6)
 simulate(sim_minority --only --minority --registers --collections --logged --datacenters --seeds 8)
 simulate(sim_large_votes --only --no-faults --rows --large-rows --transactional --seeds 8)
 simulate(sim_wrong_clock --only --wrong-clock --registers --logged --seeds 6)

@@ -45,6 +45,28 @@ static void verdicts(void **state)
     assert_false(g.is_over);
 }
 
+static void one_slow_read_after_an_overload_is_served(void **state)
+{
+    (void)state;
+    struct gate g = {0};
+    make_over(&g);
+    assert_int_equal(judge(&g, 2500, 10, 5000, true), GATE_SERVE);
+    assert_int_equal(judge(&g, 4000, 1400, 5000, true), GATE_SERVE);
+    assert_true(g.is_over);
+}
+
+static void a_long_turn_is_remembered(void **state)
+{
+    (void)state;
+    struct gate g = {0};
+    struct mono_us began = {BEGIN}, end = {BEGIN + 60 * MS}, soon = {BEGIN + 500 * MS};
+    struct mono_us later = {BEGIN + 2000 * MS};
+    gate_turn_ended(&g, began, end);
+    gate_turn_ended(&g, end, end);
+    assert_true(gate_holds(&g, &(struct message){.came = soon}, soon));
+    assert_false(gate_holds(&g, &(struct message){.came = later}, later));
+}
+
 /* A machine that is busy with other things, or a client that asks for much at once. */
 static void a_well_shard_refuses_nothing(void **state)
 {
@@ -89,6 +111,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(verdicts),
+        cmocka_unit_test(one_slow_read_after_an_overload_is_served),
+        cmocka_unit_test(a_long_turn_is_remembered),
         cmocka_unit_test(a_well_shard_refuses_nothing),
         cmocka_unit_test(what_has_begun_goes_first_under_overload),
     };
