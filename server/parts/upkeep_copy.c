@@ -49,16 +49,16 @@ static void unasked_ended(struct upkeep *u, err_t err, const struct copy_result 
     room_end_compaction(s->node->room);
     if (err == ERR_CANCELLED)
         return;
+    const char *state = u->sparse_since.us ? "mostly free space" : "fragmented";
     u->sparse_since.us = 0;
+    store_forget_fragmentation(s->store);
     if (err == OK)
         buf_printf(&line,
-                   "the data file of shard %u was mostly free space and has been compacted from "
-                   "%zu to %zu MiB",
-                   (unsigned)s->id, result->bytes_before >> 20, result->bytes_after >> 20);
+                   "the data file of shard %u was %s and has been compacted from %zu to %zu MiB",
+                   (unsigned)s->id, state, result->bytes_before >> 20, result->bytes_after >> 20);
     else
-        buf_printf(&line,
-                   "the data file of shard %u is mostly free space, but was not compacted: %.*s",
-                   (unsigned)s->id, BYTES_FMT(u->fail.message));
+        buf_printf(&line, "the data file of shard %u is %s, but was not compacted: %.*s",
+                   (unsigned)s->id, state, BYTES_FMT(u->fail.message));
     shard_say(s, err != OK, &line);
 }
 
@@ -67,15 +67,16 @@ void upkeep_compact_unasked(struct upkeep *u)
     struct shard *s = u->shard;
     const struct node *n = s->node;
     struct store_room r = store_room(s->store);
-    if (n->room == NULL || n->auto_compact_us == 0 || r.unused_bytes < n->auto_compact_bytes ||
-        r.unused_bytes <= r.used_bytes) {
-        u->sparse_since.us = 0;
+    if (n->room == NULL || n->auto_compact_us == 0 || is_copying(u))
         return;
-    }
-    if (u->sparse_since.us == 0)
+    if (r.unused_bytes < n->auto_compact_bytes || r.unused_bytes <= r.used_bytes)
+        u->sparse_since.us = 0;
+    else if (u->sparse_since.us == 0)
         u->sparse_since = s->host.now.mono;
-    if (s->host.now.mono.us - u->sparse_since.us < n->auto_compact_us || u->asks.head ||
-        is_copying(u) || u->drained || store_is_releasing(s->store) ||
+    bool is_sparse =
+        u->sparse_since.us && s->host.now.mono.us - u->sparse_since.us >= n->auto_compact_us;
+    if (!(is_sparse || store_is_fragmented(s->store)) || u->asks.head || u->drained ||
+        store_is_releasing(s->store) ||
         room_spare_bytes(n->room) <= r.used_bytes + r.used_bytes / 4 ||
         !room_begin_compaction(n->room))
         return;
@@ -114,6 +115,7 @@ static void copy_ended(struct upkeep *u)
     } else if (err != OK || u->drained) {
         upkeep_answer(u, u->drained ? ERR_CANCELLED : err, 0);
     } else if (m->call == ADMIN_COMPACT) {
+        store_forget_fragmentation(u->shard->store);
         m->result = json_pack("{s:I}", "bytes_after", (json_int_t)result.bytes_after);
         upkeep_answer(u, OK, 0);
     } else {

@@ -81,6 +81,11 @@ uint64_t kv_written_bytes(const struct kv_env *e)
     return __atomic_load_n(&e->written_pages, __ATOMIC_RELAXED) * e->file.page_bytes;
 }
 
+uint64_t kv_written_stretches(const struct kv_env *e)
+{
+    return __atomic_load_n(&e->written_stretches, __ATOMIC_RELAXED);
+}
+
 size_t kv_map_bytes(const struct kv_env *e)
 {
     return e->map_bytes;

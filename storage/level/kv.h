@@ -50,6 +50,8 @@ const char *kv_error_text(const struct kv_env *e);
 size_t kv_bytes(const struct kv_env *e);
 /* Returns about how many bytes all commits since the open have written. */
 uint64_t kv_written_bytes(const struct kv_env *e);
+/* Returns in how many stretches of adjacent pages they have done so. */
+uint64_t kv_written_stretches(const struct kv_env *e);
 /* Returns the most that the pages of all slots may take. */
 size_t kv_map_bytes(const struct kv_env *e);
 /* Raises that limit. The file is mapped at a new address, so no transaction may be under way, all

@@ -48,8 +48,8 @@ struct kv_env {
     size_t bitmaps_bytes;
     /* How many pages the map has room for. */
     uint64_t pages_max;
-    /* How many pages all commits have written. Atomic. */
-    uint64_t written_pages;
+    /* How many pages all commits have written, and in how many stretches. Atomic. */
+    uint64_t written_pages, written_stretches;
     /* The second at which the checks of pages were last forgotten. */
     int64_t forgotten_s;
     /* Of the writer (kv_ahead.c): what its thread had waited for when it began, what was read for

@@ -8,6 +8,7 @@
 #include "storage/level/kv_priv.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -51,8 +52,12 @@ struct gathering {
     struct buf out;
     /* True if the pages may have no checksums yet. */
     bool is_new;
-    /* Of the values that were summed: their pages behind the first. */
-    uint64_t further_pages;
+    /* The pages and values that were summed (struct span). */
+    struct buf spans;
+};
+
+struct span {
+    uint64_t first, count;
 };
 
 /* Gathers the addresses of the leaves' nodes. */
@@ -157,6 +162,7 @@ static const uint8_t *sum_page(struct kv_walk *w, uint64_t number, enum kv_page_
     if (page == NULL)
         return NULL;
     kv_page_forget(w->file, number);
+    buf_put(&((struct gathering *)w)->spans, &(struct span){number, 1}, sizeof(struct span));
     kv_sums_add(&((struct gathering *)w)->out, number, kv_page_sum(w->file, page, kind));
     return page;
 }
@@ -164,10 +170,32 @@ static const uint8_t *sum_page(struct kv_walk *w, uint64_t number, enum kv_page_
 static bool sum_value(struct kv_walk *w, uint64_t number, struct bytes value,
                       enum kv_tree_kind kind)
 {
-    ((struct gathering *)w)->further_pages += kv_value_pages(w->file, value.n) - 1;
+    struct span span = {number, kv_value_pages(w->file, value.n)};
+    buf_put(&((struct gathering *)w)->spans, &span, sizeof span);
     kv_page_forget(w->file, number);
     kv_sums_add(&((struct gathering *)w)->out, number, kv_value_sum(value, kind));
     return true;
+}
+
+static int compare_spans(const void *a, const void *b)
+{
+    const struct span *x = a, *y = b;
+    return (x->first > y->first) - (x->first < y->first);
+}
+
+static void count_written(struct kv_env *e, struct buf *written)
+{
+    struct span *spans = (void *)written->p;
+    size_t count = written->n / sizeof *spans;
+    uint64_t pages = 0, stretches = 0;
+    if (count)
+        qsort(spans, count, sizeof *spans, compare_spans);
+    for (size_t i = 0; i < count; i++) {
+        pages += spans[i].count;
+        stretches += i == 0 || spans[i].first != spans[i - 1].first + spans[i - 1].count;
+    }
+    __atomic_fetch_add(&e->written_pages, pages, __ATOMIC_RELAXED);
+    __atomic_fetch_add(&e->written_stretches, stretches, __ATOMIC_RELAXED);
 }
 
 static err_t walk_commit(struct kv_walk *w, const uint8_t *meta)
@@ -199,13 +227,13 @@ static err_t sum_commit(struct kv_env *e, const struct kv_metas *metas, uint64_t
             err = walk_commit(&sums.walk, new);
         mark_changes(e, &old_lists.out, &new_lists.out, kv_meta_pages(old), false);
     }
-    __atomic_fetch_add(&e->written_pages, sums.out.n / sizeof(uint64_t) + sums.further_pages,
-                       __ATOMIC_RELAXED);
+    count_written(e, &sums.spans);
     if (err == OK)
         kv_sums_commit(&f->sums, metas, kv_file_pages(f), &sums.out);
     buf_free(&old_lists.out);
     buf_free(&new_lists.out);
     buf_free(&sums.out);
+    buf_free(&sums.spans);
     return err;
 }
 

@@ -1,5 +1,5 @@
 /* Which sweeps and compactions are due, how far they are behind, and the throttle that slows writes
- * down to their speed.
+ * down to their speed. Also, when the level is so fragmented that its file should be copied.
  *
  * A table's *backlog* is 1000 when its runs hold twice the bytes that make a sweep due, not
  * counting those that are being swept, or when they are four times as many as a compaction takes.
@@ -22,6 +22,11 @@ enum {
     BID_S = 2,
     BYTES_PER_S_MIN = 128 << 10,
     CREDIT_US_MAX = 100 * 1000,
+    /* A level is fragmented if sweeps write less than this at once, on average. */
+    STRETCH_BYTES_MIN = 64 << 10,
+    /* A copy of the file costs as much as one sweep of all of it. Where it does not help, it still
+     * follows only after so many. */
+    SWEEPS_BETWEEN_COPIES = 6,
 };
 
 static bool is_of(const struct sweep *w, const struct table *t)
@@ -154,6 +159,42 @@ size_t runs_to_compact(const struct store *s, const struct table *t, const struc
         }
     }
     return least == UINT64_MAX ? 0 : fan_in;
+}
+
+/* --- Fragmentation ---------------------------------------------------------------------------- */
+
+static uint64_t level_block_bytes(const struct store *s)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < s->tables.cap; i++)
+        bytes += s->tables.by_slot[i] ? s->tables.by_slot[i]->blocks.block_bytes : 0;
+    return bytes;
+}
+
+/* LMDB reuses free pages wherever they lie, so the stretches that sweeps write become shorter and
+ * shorter. They are judged whenever sweeps have written as much as the file holds. */
+void runs_note_swept(struct store *s, uint64_t bytes, uint64_t stretches)
+{
+    struct run_layout *x = &s->runs.layout;
+    x->bytes += bytes;
+    x->stretches += stretches;
+    if (x->bytes <= level_block_bytes(s))
+        return;
+    if (x->skipped)
+        x->skipped--;
+    else
+        x->is_fragmented = x->bytes < STRETCH_BYTES_MIN * x->stretches;
+    x->bytes = x->stretches = 0;
+}
+
+bool store_is_fragmented(const struct store *s)
+{
+    return s->runs.layout.is_fragmented;
+}
+
+void store_forget_fragmentation(struct store *s)
+{
+    s->runs.layout = (struct run_layout){.skipped = SWEEPS_BETWEEN_COPIES - 1};
 }
 
 /* --- The throttle ----------------------------------------------------------------------------- */

@@ -361,6 +361,8 @@ static void end_sweep(struct store *s, struct run_job *j, err_t err)
     struct sweep *w = j->sweep;
     const struct run_list *l = catalogue_runs(&s->tables, j->table);
     s->runs.totals.sweep_written_bytes += j->written_bytes;
+    if (j->is_scattered)
+        runs_note_swept(s, j->written_bytes, j->written_stretches);
     s->corrupt_values += j->corrupt_values;
     mortal_add_all(&s->mortal, &j->mortal);
     /* Other stores get the turn. It begins again later, behind what is void by now. */

@@ -197,6 +197,7 @@ static err_t sweep(struct run_job *j, uint64_t work_max)
     struct kv_txn *txn;
     struct token swept = TOKEN_MIN;
     uint64_t purged = 0, written = kv_written_bytes(j->store->env);
+    uint64_t stretches = kv_written_stretches(j->store->env);
     const bool is_fresh = false;
     struct table_merge m = {.rules = {.table = j->table,
                                       .horizon_s = INT64_MIN,
@@ -218,6 +219,7 @@ static err_t sweep(struct run_job *j, uint64_t work_max)
     err = table_merge_end(&m, txn, err);
     TRY(commit_if_ok(txn, err == OK ? void_swept(j, txn, swept) : err));
     j->written_bytes += kv_written_bytes(j->store->env) - written;
+    j->written_stretches += kv_written_stretches(j->store->env) - stretches;
     return OK;
 }
 

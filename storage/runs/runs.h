@@ -73,6 +73,12 @@ err_t run_job_step(struct run_job *j, int64_t budget_us, bool *done, struct fail
 /* err: what the last step returned. After an error the same work is tried again. */
 void store_run_job_end(struct store *s, struct run_job *j, err_t err, struct now now);
 
+/* True if sweeps write the level in such small pieces that its file should be compacted
+ * (storage/jobs/copy_job.h). */
+bool store_is_fragmented(const struct store *s);
+/* Makes that false for several sweeps: the file was compacted, or could not be. */
+void store_forget_fragmentation(struct store *s);
+
 /* --- For operators --- */
 
 /* While a table is paused, only sweeps that somebody waits for run for it. t NULL: all tables. */

@@ -88,6 +88,14 @@ struct store_runs {
         uint64_t flushed_bytes;
         struct mono_us measured, credited;
     } throttle;
+    /* See runs_note_swept(). */
+    struct run_layout {
+        /* What scattered sweeps have written since the last judgment. */
+        uint64_t bytes, stretches;
+        /* So many more judgments are left out. */
+        uint32_t skipped;
+        bool is_fragmented;
+    } layout;
     /* Only the counters since the start are used. */
     struct run_stats totals;
 };
@@ -177,6 +185,8 @@ bool runs_bid_for_sweep(struct store *s, const struct table *t, const struct run
 /* Returns how many runs from *first on are to be compacted, or 0. */
 size_t runs_to_compact(const struct store *s, const struct table *t, const struct run_list *l,
                        size_t *first);
+/* Notes what a job of a scattered sweep has written to the level. */
+void runs_note_swept(struct store *s, uint64_t bytes, uint64_t stretches);
 /* Judges anew whether jobs hurry and writes are slowed down. */
 void runs_judge_backlog(struct store *s, struct mono_us now);
 /* While the throttle is on: adds the credit for the time that has passed. */
@@ -208,7 +218,7 @@ struct run_job {
     /* See run_job_set_others_horizon(). */
     int64_t others_horizon_s;
     struct mortal mortal;
-    uint64_t changed_blocks, corrupt_values;
+    uint64_t changed_blocks, corrupt_values, written_stretches;
 };
 /* Counts rows that a read has passed because they are covered. Many of them get a sweep of the
  * tokens that it has read, which are `from`, `to` and those between. */

@@ -1,7 +1,7 @@
 /* The order of compactions and sweeps, pausing them, and the throttle. */
 #include "tests/unit/storage/runs_fixture.h"
 
-#include "storage/runs/run_list.h"
+#include "storage/store_priv.h"
 
 static struct run_policy usual(void)
 {
@@ -174,6 +174,27 @@ static void test_jobs_hurry_for_a_bid_until_it_expires(void **state)
     bench_free(b);
 }
 
+/* A table of a few pages, each of whose small transactions also writes its parents. */
+static void test_sweeps_report_fragmentation(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(RUNS_ALWAYS);
+    struct store *s = b->node.store;
+    assert_false(store_is_fragmented(s));
+    put_run(b, 0, KEYS, 2);
+    node_sweep(&b->node);
+    assert_true(store_is_fragmented(s));
+    store_forget_fragmentation(s);
+    for (int sweeps = 0; sweeps < 6; sweeps++) {
+        assert_false(store_is_fragmented(s));
+        runs_note_swept(s, 1 << 20, 17);
+    }
+    assert_true(store_is_fragmented(s));
+    runs_note_swept(s, 1 << 20, 16);
+    assert_false(store_is_fragmented(s));
+    bench_free(b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -183,6 +204,7 @@ int main(void)
         cmocka_unit_test(test_stop),
         cmocka_unit_test(test_one_store_sweeps_at_a_time),
         cmocka_unit_test(test_jobs_hurry_for_a_bid_until_it_expires),
+        cmocka_unit_test(test_sweeps_report_fragmentation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
