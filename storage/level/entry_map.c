@@ -622,6 +622,9 @@ void map_open(const struct entry_map *m, struct cursor *c)
     }
     y->last_block = p->block_key.p;
     map_count_bytes(m, sizeof *p + p->unpacked.made.n / 4);
+    /* The extents of a large entry may be freed, which takes time and room in the free list. */
+    if (c->block.pieces[c->piece_at].kind == PIECE_LARGE)
+        map_count_bytes(m, c->block.pieces[c->piece_at].bytes / 16);
 }
 
 /* Leads MAP_GETS to the key's place. *is_there: an entry has the key. */
