@@ -5,10 +5,9 @@
     tools/measure/commit_log.py --only start
 
 For a start, a node is written to until it begins to flush, which is when it has the most to replay.
-It is then killed and started again. figures.md has the figures."""
+It is then killed, and started again with nothing in the page cache. figures.md has the figures."""
 
 import contextlib
-import os
 import pathlib
 import re
 import sys
@@ -18,7 +17,7 @@ from random import Random
 from typing import Any
 
 sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
-from measure import course, table_data  # noqa: E402
+from measure import course, memory, table_data  # noqa: E402
 from measure.course import Course, Node  # noqa: E402
 from measure.pipeline import Pipeline, encoded  # noqa: E402
 
@@ -97,7 +96,7 @@ def crash(c: Course, name: str, node: Node, write: Callable[[], object]) -> None
             write()
     held = node.metric("commitlog_bytes")
     node.crash()
-    os.sync()
+    memory.evict(node.directory)
     with c.step(name, 1) as step:
         node.start()
         step.work = sum(map(int, re.findall(r"replayed (\d+) records", node.log.read_text())))

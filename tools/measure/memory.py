@@ -121,3 +121,12 @@ def entering(group: Group | None, also: Callable[[], None]) -> Callable[[], None
             group.enter()
 
     return prepare
+
+
+def evict(directory: pathlib.Path) -> None:
+    """Writes the files under the directory to the disk, and drops them from the page cache."""
+    os.sync()
+    for path in directory.rglob("*"):
+        if path.is_file():
+            with path.open("rb") as f:
+                os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)

@@ -3,7 +3,6 @@ times its memtables and six times its memory, on a disk of 3,000 IOPS and 125 MB
 
 from __future__ import annotations
 
-import os
 import re
 import time
 from typing import TYPE_CHECKING, Any
@@ -23,15 +22,6 @@ PARTITIONS_OF_SERIES = 40_000
 WORKLOADS = ("reads", "overwrites", "inserts", "series")
 STRATEGIES = {"STCS": "SizeTieredCompactionStrategy", "LCS": "LeveledCompactionStrategy"}
 PATIENT = ("--timeout", "120s", "--max-errors", 0)
-
-
-def evict(server: Server) -> None:
-    """Pages that stayed in the cache would not count against the server's memory."""
-    os.sync()
-    for path in server.directory.rglob("*"):
-        if path.is_file():
-            with path.open("rb") as f:
-                os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 def wait_for_compactions(server: Server) -> None:
@@ -71,7 +61,7 @@ class ScaledDown:
         server.settle()
         wait_for_compactions(server)
         server.stop()
-        evict(server)
+        memory.evict(server.directory)  # cached pages would not count against its memory
         group = self.limit(server)
         server.restart(group, max(1, self.rows // ROWS_OF_MEMTABLE_MIB))
         return group
