@@ -1,6 +1,6 @@
 /* Every layout: commands answered from recorded JSON print what Cassandra 5.0.9 printed for the
  * same state (cases/: the command line; what the node is asked and answers, in that order; a line
- * of =; the output, then the notes). Where Cassandra tells of what is not here (caches, indexes)
+ * of =; the output). Where Cassandra tells of what is not here (caches, indexes)
  * the case has our words. */
 #include "tools/nodetool/commands.h"
 
@@ -13,6 +13,8 @@
 #include <cmocka.h>
 
 enum { WORDS_MAX = 32, ASKS_MAX = 8 };
+/* In a case, what follows this line is expected on standard error. Without it nothing is. */
+#define NOTES "==== stderr\n"
 
 struct recorded {
     char *asks[ASKS_MAX]; /* "GET ring {…}" */
@@ -72,6 +74,10 @@ static void run_case(const char *path)
         assert_true(r.count < ASKS_MAX);
         r.asks[r.count++] = line;
     }
+    char *mark = strstr(rest, NOTES);
+    const char *notes = mark ? mark + strlen(NOTES) : "";
+    if (mark)
+        *mark = 0;
     struct arena a;
     arena_init(&a, 0);
     struct fail fail = {.arena = &a};
@@ -81,11 +87,13 @@ static void run_case(const char *path)
     struct nodetool n = {
         .options = &o, .arena = &a, .out = &out, .err = &errors, .ask = answer, .ctx = &r};
     int status = nodetool_run(&n);
-    buf_put_bytes(&out, buf_bytes(&errors));
     buf_u8(&out, 0);
-    if (status != EXIT_FINE || strcmp((const char *)out.p, rest) != 0)
-        print_message("%s\n--- wanted:\n%s--- printed:\n%s---\n", path, rest, out.p);
+    buf_u8(&errors, 0);
+    if (status != EXIT_FINE || strcmp((const char *)out.p, rest) != 0 ||
+        strcmp((const char *)errors.p, notes) != 0)
+        print_message("%s\n--- wanted:\n%s--- printed:\n%s---\n%s", path, rest, out.p, errors.p);
     assert_int_equal(status, EXIT_FINE);
+    assert_string_equal(errors.p, notes);
     assert_string_equal(out.p, rest);
     assert_int_equal(r.used, r.count);
     buf_free(&out);
