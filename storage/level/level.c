@@ -27,8 +27,7 @@ static void prefix_make(struct level_prefix *out, uint64_t hash_seed, struct tok
     }
 }
 
-/* The partition that an LMDB key belongs to. */
-static bool prefix_of_key(struct bytes key, struct level_prefix *out)
+bool level_prefix_of_key(struct bytes key, struct level_prefix *out)
 {
     if (key.n < AT_PK)
         return false;
@@ -166,7 +165,7 @@ static err_t search_group(const struct level_view *v, struct level_prefix group,
     err_t err = entry_map_seek(&v->map, MAP_ROWS, bytes_of(group.b, common), &key);
     while (err == OK && key.n > common && memcmp(key.p, group.b, common) == 0) {
         struct level_header h;
-        if (!prefix_of_key(key, &at))
+        if (!level_prefix_of_key(key, &at))
             return ERR_CORRUPT;
         err = level_header_get(v, &at, &h);
         /* Who reads it is told; its key is known */
@@ -206,7 +205,7 @@ static err_t group_least(const struct level_view *v, struct level_prefix group, 
 err_t level_partition_here(const struct level_view *v, struct bytes key,
                            struct level_partition *out)
 {
-    if (!prefix_of_key(key, &out->prefix))
+    if (!level_prefix_of_key(key, &out->prefix))
         return ERR_CORRUPT;
     if (out->prefix.is_long)
         return group_least(v, out->prefix, BYTES_NULL, out);

@@ -144,16 +144,18 @@ err_t level_cut_begin(struct level_writer *w, struct token after, struct token t
 /* Takes so many entries of a key out of the table's counts. False if the key makes no sense. */
 static bool uncount(struct level_table *t, struct level_cut *cut, struct bytes key, size_t entries)
 {
-    size_t n = key.n > LEVEL_PK_AT ? LEVEL_PK_AT + (size_t)load_be16(key.p + 8) : SIZE_MAX;
-    if (n >= key.n || n > LEVEL_PK_AT + LEVEL_PK_INLINE_MAX || key.p[n] < LEVEL_HEADER ||
-        key.p[n] > LEVEL_ROW)
+    struct level_prefix p;
+    if (!level_prefix_of_key(key, &p) || p.is_long)
         return false;
-    if (n != cut->prefix.n || memcmp(key.p, cut->prefix.b, n) != 0) {
-        memcpy(cut->prefix.b, key.p, cut->prefix.n = (uint16_t)n);
+    enum level_kind kind = key.p[p.n];
+    if (kind < LEVEL_HEADER || kind > LEVEL_ROW)
+        return false;
+    if (!bytes_equal(bytes_of(p.b, p.n), bytes_of(cut->prefix.b, cut->prefix.n))) {
+        cut->prefix = p;
         cut->partitions++;
     }
-    t->deletions -= key.p[n] == LEVEL_HEADER; /* a short key has a header for nothing else */
-    count(t, key.p[n], -(int64_t)entries);
+    t->deletions -= kind == LEVEL_HEADER; /* a short key has a header for nothing else */
+    count(t, kind, -(int64_t)entries);
     return true;
 }
 
