@@ -392,13 +392,12 @@ static err_t read_existing(struct update *u, const struct table *t, const struct
                                    .slices_count = slices_count ? slices_count : 1,
                                    .want_static = want_static,
                                    .with_tombstones = true};
-    struct read_budget budget = {
-        .rows_max = UINT32_MAX,
-        .bytes_max = SIZE_MAX / 2,
-        .scanned_max = UINT32_MAX,
-        /* A deletion at large would have to look at its rows again. */
-        .leaves_cold = cold_reads_may_park(&c->shard->cold, c->shard->host.now.mono) &&
-                       !mutation_deletes_at_large(m)};
+    struct read_budget budget = {.rows_max = UINT32_MAX,
+                                 .bytes_max = SIZE_MAX / 2,
+                                 .scanned_max = UINT32_MAX,
+                                 /* A deletion at large would have to look at its rows again. */
+                                 .leaves_cold =
+                                     shard_may_park(c->shard) && !mutation_deletes_at_large(m)};
     cursor_rewind(&c->cursor);
     cursor_aim(&c->cursor, c->shard->store, command, budget, CURSOR_ALL);
     while (cursor_next_chunk(&c->cursor))

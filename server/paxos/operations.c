@@ -55,8 +55,7 @@ static err_t read_rows(struct operations *o, const struct read_command *c, uint3
     struct read_budget budget = {.rows_max = rows_max,
                                  .bytes_max = READ_BYTES_MAX,
                                  .scanned_max = UINT32_MAX,
-                                 .leaves_cold =
-                                     cold_reads_may_park(&o->shard->cold, o->shard->host.now.mono)};
+                                 .leaves_cold = shard_may_park(o->shard)};
     cursor_rewind(&o->rows);
     cursor_aim(&o->rows, o->shard->store, *c, budget, 1);
     if (!cursor_next_chunk(&o->rows))

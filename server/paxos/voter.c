@@ -587,7 +587,7 @@ err_t voter_close(struct voter *v, struct message_cas *c, uint64_t *seq)
         .ask = {.token = c->token, .table_id = t->id, .key = c->key, .is_for_read = c->run == NULL},
         .table = t,
         .rounds = rounds_of(v->shard->host.schema, t->keyspace),
-        .may_park = cold_reads_may_park(&v->shard->cold, v->shard->host.now.mono)};
+        .may_park = shard_may_park(v->shard)};
     find_state(&x);
     err_t err = read_and_complete(&x);
     const struct ballot stored = x.state.promised;
@@ -628,8 +628,7 @@ static err_t find_tables(struct vote *x, const struct message *m)
 bool voter_serve(struct voter *v, struct message *m)
 {
     struct message_bytes *b = container_of(m, struct message_bytes, head);
-    struct vote x = {.voter = v,
-                     .may_park = cold_reads_may_park(&v->shard->cold, v->shard->host.now.mono)};
+    struct vote x = {.voter = v, .may_park = shard_may_park(v->shard)};
     struct round_reply r = {0};
     err_t err = ask_get(buf_bytes(&b->request), &x.ask);
     if (err == OK)

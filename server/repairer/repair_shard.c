@@ -314,7 +314,7 @@ static size_t work_on(struct repair_shard *r, struct message_repair *m)
     const struct table *t = table_of(r, m->ask);
     bool more = false;
     err_t err;
-    store_leave_cold(s->store, cold_reads_may_park(&s->cold, s->host.now.mono));
+    store_leave_cold(s->store, shard_may_park(s));
     if (t == NULL)
         err = ERR_NOT_FOUND;
     else if (m->ask->kind == ASK_SUMS)

@@ -46,11 +46,6 @@ struct cold_reads {
     uint32_t tries;
 };
 
-/* True if the message that is being served may be parked: the value for read_budget.leaves_cold. */
-static inline bool cold_reads_may_park(const struct cold_reads *c, struct mono_us at)
-{
-    return c->tries < COLD_TRIES_MAX && c->paused_until.us <= at.us;
-}
 /* Parks the message that is being served. The store has just returned ERR_WOULD_BLOCK for it. */
 void cold_reads_park(struct shard *s, struct message *m);
 /* Serves the reads whose pages have arrived. */

@@ -214,6 +214,12 @@ bool shard_write(struct shard *s, struct message *m) MUST_USE;
 /* Serves a VERB_READ now, or parks it until its pages are in memory. False if it was answered for
  * its epoch or its deadline, or waits for a later epoch. */
 bool shard_read(struct shard *s, struct message_read *r);
+/* True if the message that is being served may be parked (cold_reads.h): the value for
+ * read_budget.leaves_cold. */
+static inline bool shard_may_park(const struct shard *s)
+{
+    return s->cold.tries < COLD_TRIES_MAX && s->cold.paused_until.us <= s->host.now.mono.us;
+}
 /* Tells the commit log what it may forget. */
 void shard_trim_log(struct shard *s);
 /* Says a line in the node's log, and frees the text. */

@@ -296,7 +296,7 @@ static inline void read_stored(struct shard *s, struct message_read *r)
         own_s = horizon_of_read(s, r);
         r->budget.horizon_s = own_s > r->horizon_s ? own_s : r->horizon_s;
     }
-    r->budget.leaves_cold = cold_reads_may_park(&s->cold, s->host.now.mono);
+    r->budget.leaves_cold = shard_may_park(s);
     err_t err = m->trace ? traced_read(s, r, &seq) : read_store(s, r, &seq);
     r->budget.leaves_cold = false;
     if (__builtin_expect(err == ERR_WOULD_BLOCK, 0)) {
