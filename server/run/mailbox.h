@@ -9,6 +9,11 @@ struct mailbox {
     _Alignas(64) struct message *head; /* atomic; newest first */
 };
 
+static inline bool mailbox_is_empty(const struct mailbox *b)
+{
+    return __atomic_load_n(&b->head, __ATOMIC_RELAXED) == NULL;
+}
+
 /* Pushes all messages of a queue, and empties it. True if the mailbox was empty: then the taker
  * must be woken. */
 static inline bool mailbox_push(struct mailbox *b, struct message_queue *q)

@@ -801,14 +801,28 @@ static bool wait_for_aside(long limit_us)
     return aside_count() == 0;
 }
 
-static void stop_threads(struct server *s, uint32_t first, uint32_t count)
+static struct thread *thread_with_mail(struct server *s)
 {
-    for (uint32_t i = first; i < first + count; i++) {
+    for (uint32_t i = 0; i < s->threads_count; i++)
+        if (!mailbox_is_empty(&s->threads[i].mailbox))
+            return &s->threads[i];
+    return NULL;
+}
+
+/* Each thread ends as soon as it has no work, so another one may still send it a message. It then
+ * runs once more, until no message is left anywhere. */
+static void stop_threads(struct server *s)
+{
+    for (uint32_t i = 0; i < s->threads_count; i++) {
         __atomic_store_n(&s->threads[i].stopping, true, __ATOMIC_RELEASE);
         thread_wake(&s->threads[i]);
     }
-    for (uint32_t i = first; i < first + count; i++)
+    for (uint32_t i = 0; i < s->threads_count; i++)
         thread_join(&s->threads[i]);
+    for (struct thread *t; (t = thread_with_mail(s));) {
+        thread_start(t);
+        thread_join(t);
+    }
 }
 
 void server_stop(struct server *s)
@@ -831,7 +845,7 @@ void server_stop(struct server *s)
                                : "requests in flight did not finish in time");
         _exit(0);
     }
-    stop_threads(s, 0, s->threads_count);
+    stop_threads(s);
     listeners_close(s);
     owner_socket_free(s->owner_socket);
     internode_listener_free(s->internode_listener);

@@ -566,6 +566,7 @@ void thread_join(struct thread *t)
 
 void thread_free(struct thread *t)
 {
+    ensure(mailbox_is_empty(&t->mailbox));
     turn_free(&t->turn);
     free(t->read_buffer);
     pthread_mutex_destroy(&t->sockets_lock);

@@ -18,16 +18,17 @@ struct faults {
     _Atomic int64_t clock_ahead_s; /* of the wall clock; negative: it is behind */
     _Atomic int64_t stuck_thread;  /* the id of one that does not come back from its poll */
     _Atomic int64_t disk_has_no_size;
+    _Atomic int64_t thread_has_stopped; /* set by the stuck thread, for the test to read */
 };
 
-static const struct faults none;
-static const struct faults *faults = &none;
+static struct faults none;
+static struct faults *faults = &none;
 
 __attribute__((constructor)) static void map_faults(void)
 {
     const char *path = getenv("HELENUS_FAULTS");
-    int fd = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-    faults = mmap(NULL, sizeof *faults, PROT_READ, MAP_SHARED, fd, 0);
+    int fd = path ? open(path, O_RDWR | O_CLOEXEC) : -1;
+    faults = mmap(NULL, sizeof *faults, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (fd < 0 || faults == MAP_FAILED) /* the test would pass without its fault */
         abort();
     close(fd);
@@ -45,8 +46,10 @@ int clock_gettime(clockid_t clock, struct timespec *t)
 int epoll_wait(int fd, struct epoll_event *events, int count, int timeout_ms)
 {
     int result = (int)syscall(SYS_epoll_pwait, fd, events, count, timeout_ms, NULL, 0);
-    while (faults->stuck_thread && faults->stuck_thread == syscall(SYS_gettid))
+    while (faults->stuck_thread && faults->stuck_thread == syscall(SYS_gettid)) {
+        faults->thread_has_stopped = 1;
         usleep(1000);
+    }
     return result;
 }
 

@@ -15,7 +15,7 @@ import subprocess
 import helenus
 
 # The members of struct faults, 64 bits each.
-NAMES = ['clock_ahead_s', 'stuck_thread', 'disk_has_no_size']
+NAMES = ['clock_ahead_s', 'stuck_thread', 'disk_has_no_size', 'thread_has_stopped']
 
 
 class Faults:
@@ -35,6 +35,9 @@ class Faults:
         for name, value in faults.items():
             self.values[NAMES.index(name)] = value
 
+    def get(self, name):
+        return self.values[NAMES.index(name)]
+
     @contextlib.contextmanager
     def stuck(self, pid, name):
         """That thread of the process stops meanwhile, and the others go on."""
@@ -43,4 +46,4 @@ class Faults:
         try:
             yield
         finally:
-            self.set(stuck_thread=0)
+            self.set(stuck_thread=0, thread_has_stopped=0)

@@ -14,6 +14,8 @@ import pytest
 import cqlwire
 import helenus
 import shard_file
+from clusters import eventually
+from faults import Faults
 
 HERE = pathlib.Path(__file__).resolve().parent
 
@@ -292,6 +294,25 @@ def test_drain(make_node, sig):
     node.start()
     rows = {int.from_bytes(r[0], 'big') for r in node.connect().query('SELECT k FROM ks.t').rows}
     assert acknowledged <= rows and len(rows) <= len(acknowledged) + 1
+
+
+def thread_names(pid):
+    return {(t / 'comm').read_text().strip() for t in pathlib.Path(f'/proc/{pid}/task').iterdir()}
+
+
+@pytest.mark.sanitized
+def test_a_stop_delivers_the_messages_of_the_last_thread(make_node, tmp_path):
+    """Only control's heartbeat wakes the merge thread, which answers after control has ended."""
+    node, faults = make_node(), Faults(tmp_path)
+    node.start(env=faults.environment)
+    pid = node.process.pid
+    eventually(lambda: {'control', 'merges'} <= thread_names(pid))
+    with faults.stuck(pid, 'merges'):
+        eventually(lambda: faults.get('thread_has_stopped'))
+        node.wanted_dead = True
+        node.process.send_signal(signal.SIGTERM)
+        eventually(lambda: 'control' not in thread_names(pid))
+    assert node.process.wait(30) == 0
 
 
 def test_ignored_and_repeated_signals(make_node):
