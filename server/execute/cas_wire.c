@@ -280,7 +280,9 @@ static bool take_warnings(struct cur *in, struct buf *out)
 bool cas_put_outcome(struct buf *out, const struct message_cas *c, err_t err)
 {
     const struct cas_verdict *v = &c->verdict;
-    if (err == ERR_TIMED_OUT) {
+    /* Only this outcome carries the stage. After a bare error the client's node would run the
+     * operation again. */
+    if (err == ERR_TIMED_OUT || (err != OK && c->stage != CAS_NOTHING_DONE)) {
         buf_u8(out, OUTCOME_LATE);
         buf_u8(out, (uint8_t)c->stage);
         if (c->contentions)

@@ -217,7 +217,8 @@ static bool take_outcome(struct sent *x, struct message *m)
     struct forwards *f = x->forwards;
     struct message_cas *c = x->cas;
     bool is_lost = m->err == ERR_LOST || m->err == ERR_TIMED_OUT;
-    bool is_unknown = is_lost && !m->is_unsent;
+    /* ERR_INVALID also takes the place of an answer that is too long for a message. */
+    bool is_unknown = (is_lost || m->err == ERR_INVALID) && !m->is_unsent;
     if (is_lost)
         avoid(f, x->member);
     struct bytes outcome = m->err == OK ? open_reply(x) : BYTES_NULL;

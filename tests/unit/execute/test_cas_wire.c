@@ -148,6 +148,12 @@ static void it_means_the_same_elsewhere(void **state)
     assert_int_equal(back.contentions, 300);
     assert_int_equal(cas_take_outcome(bytes_of(outcome.p, 2), &back), ERR_TIMED_OUT); /* of old */
     assert_int_equal(back.contentions, 0);
+    outcome.n = 0;
+    there.stage = CAS_UNKNOWN; /* as when disks fill up after it was proposed */
+    assert_true(cas_put_outcome(&outcome, &there, ERR_WRITE_FAILURE));
+    assert_int_equal(cas_take_outcome(buf_bytes(&outcome), &back), ERR_TIMED_OUT);
+    assert_int_equal(back.stage, CAS_UNKNOWN);
+    there.stage = CAS_NOTHING_DONE;
     assert_false(cas_put_outcome(&outcome, &there, ERR_STALE_EPOCH));
     arena_free(&back.answer);
     cas_forget(&there);

@@ -171,15 +171,14 @@ static void what_was_held_up_is_not_judged(void **state)
     check_what_comes(30 * S, false);
 }
 
-static void nobody_gives_up_what_may_be_judged(void **state)
+static void check_unknown_after(err_t err)
 {
-    (void)state;
     struct world w;
     struct client c;
     begin(&w, &c);
     update(&w, &c);
     int64_t left_us = asked->deadline.us - w.now.mono.us;
-    message_reply(&w.queue, asked, ERR_LOST);
+    message_reply(&w.queue, asked, err);
     world_advance(&w, left_us - 1000);
     assert_false(client_receive(&c).arrived);
     world_advance(&w, 2000);
@@ -188,6 +187,13 @@ static void nobody_gives_up_what_may_be_judged(void **state)
     assert_int_equal(a.e.opcode, OPCODE_ERROR);
     assert_int_equal(load_be32(a.body.p), CAS_WRITE_UNKNOWN_IN_V4);
     end(&w, &c);
+}
+
+static void nobody_gives_up_what_may_be_judged(void **state)
+{
+    (void)state;
+    check_unknown_after(ERR_LOST);
+    check_unknown_after(ERR_INVALID); /* the lane's word for an answer that was too long */
 }
 
 /* Sends a SERIAL read to the neighbour, who is slow: it is led here, too. */
