@@ -387,6 +387,7 @@ static void begin_part(const struct spread *s, struct part *p, const struct coor
 {
     p->mutation = m;
     replicas_in(s->view, m->table->ks, m->token, &p->all);
+    p->all.local_dc = s->o.local_dc;
     level_note(s->o.cl, &p->all);
 }
 

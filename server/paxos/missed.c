@@ -69,6 +69,7 @@ static void start(struct missed_one *x, uint16_t cl, struct mono_us deadline)
     struct coord_write_options o = {
         .env = &s->host.coord,
         .cl = cl,
+        .local_dc = x->cas ? arena_dup(&x->arena, x->cas->dc) : BYTES_NULL,
         .type = "SIMPLE",
         .mutations = (const void *)x->mutations.p,
         .count = x->mutations.n / sizeof *o.mutations,
@@ -94,6 +95,19 @@ void missed_write(struct missed *m, const struct uuid *table_id, struct token to
     if (t)
         start(add(m, NULL, (struct coord_mutation){t, token, mutation}), CL_ANY,
               (struct mono_us){h->now.mono.us + h->limits->write_timeout_us});
+}
+
+void missed_await_level(struct missed *m, struct message_cas *c)
+{
+    const struct built_mutation *own = &c->verdict.mutation;
+    const struct table *t = schema_table_by_id(m->shard->host.schema, &own->table->id);
+    if (t == NULL || t->incarnation != own->table->incarnation) { /* dropped or truncated since */
+        message_reply(&m->shard->out, &c->head, OK);
+        return;
+    }
+    struct missed_one *x = add(m, NULL, (struct coord_mutation){t, c->token, own->bytes});
+    x->cas = c;
+    start(x, c->commit, c->head.deadline);
 }
 
 bool missed_await_logs(struct missed *m, struct message_cas *c, uint64_t seq)

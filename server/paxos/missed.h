@@ -1,6 +1,7 @@
 /* Decisions that are written once more, as ordinary writes, which changes nothing where they are:
- * so replicas that were down, or did not answer, are left hints; and the rows that log a change
- * reach their level where their stream has other replicas (server/coord/write_spread.c). */
+ * so replicas that were down, or did not answer, are left hints; an update reaches its level after
+ * later decisions have taken its place; and the rows that log a change reach their level where
+ * their stream has other replicas (server/coord/write_spread.c). */
 #ifndef SERVER_PAXOS_MISSED_H
 #define SERVER_PAXOS_MISSED_H
 
@@ -15,6 +16,9 @@ struct missed {
 /* Writes a decided mutation for the hints. */
 void missed_write(struct missed *m, const struct uuid *table_id, struct token token,
                   struct bytes mutation);
+/* Takes an operation on one partition that was applied, and answers it when its mutation has
+ * reached its level. */
+void missed_await_level(struct missed *m, struct message_cas *c);
 /* Takes an operation that was applied and has reached its level, if the rows that log it have not
  * done so with it. It is answered when they have, and the shard has synced up to seq. False: there
  * is nothing to wait for. */

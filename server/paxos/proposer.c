@@ -203,10 +203,14 @@ static void answer_decided(struct batch *b, struct operation *o, bool is_late)
 {
     bool wrote = o->err == OK && o->cas->verdict.applied;
     leave(b, o);
-    if (is_late && wrote)
+    if (is_late && wrote) {
         proposer_answer(b->proposer, o, ERR_TIMED_OUT, CAS_COMMIT_LATE);
-    else
+    } else if (wrote && b->round.is_superseded && o->cas->verdict.mutation.bytes.n) {
+        missed_await_level(&b->proposer->missed, o->cas);
+        free(o);
+    } else {
         proposer_answer(b->proposer, o, o->err, CAS_NOTHING_DONE);
+    }
 }
 
 /* Time is up for one, or for all. */

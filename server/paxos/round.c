@@ -219,6 +219,8 @@ static void commit_mine(struct round *r)
 {
     ensure(!r->is_read && r->settled < r->mine_count);
     r->is_own = true;
+    r->is_superseded = r->base.mutation.n == 0 ||
+                       ballot_compare(proposal_last(&r->base), r->mine[r->settled]) != 0;
     r->proposal = r->base;
     commit(r, 0);
 }
@@ -240,7 +242,8 @@ static bool was_settled(struct round *r)
     for (uint32_t i = 0; i < r->mine_count; i++) /* what is open may have carried many */
         may_forget |=
             proposal_may_forget(&r->base, r->mine[i]) || proposal_may_forget(&r->open, r->mine[i]);
-    if (r->is_decided) /* others have been decided behind it since */
+    r->is_superseded = r->is_decided; /* others have been decided behind it since */
+    if (r->is_decided)
         r->outcome = ROUND_APPLIED;
     else if (may_forget)
         r->outcome = ROUND_UNKNOWN;

@@ -54,7 +54,7 @@ enum round_outcome {
     ROUND_GOES_ON,
     /* It was judged, and writes nothing, or has failed with r->err; or a read may go ahead. */
     ROUND_JUDGED,
-    /* It was decided, and enough replicas have it. */
+    /* It was decided, and enough replicas have it, unless r->is_superseded. */
     ROUND_APPLIED,
     /* It was decided, but too few replicas have said that they wrote it. */
     ROUND_COMMIT_LATE,
@@ -128,6 +128,9 @@ struct round {
     struct ballot commits[ROUND_VOTERS_MAX]; /* the newest that each voter has */
     /* The proposal is of this operation; and a majority has accepted that. */
     bool is_own, is_decided;
+    /* Later decisions were committed in its place, so only a majority is known to have its
+     * mutation. The caller writes that to as many replicas as the level needs. */
+    bool is_superseded;
     /* The operation was judged in this attempt; and r->open was in front of it. */
     bool is_judged, carries;
     /* Of a read: the highest ballot that was open when it began; and that is decided, while newer

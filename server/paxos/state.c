@@ -90,7 +90,7 @@ bool proposal_is_unfinished(const struct proposal *open, const struct proposal *
 {
     if (open->mutation.n == 0 && !proposal_is_intent(open))
         return false;
-    return open->chosen_count == 0 || !proposal_has(base, open->chosen[open->chosen_count - 1]);
+    return open->chosen_count == 0 || !proposal_has(base, proposal_last(open));
 }
 
 /* --- Bytes ------------------------------------------------------------------------------------ */

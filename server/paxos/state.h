@@ -68,10 +68,15 @@ static inline bool proposal_is_intent(const struct proposal *p)
 {
     return p->parts.n > 0;
 }
-/* Returns the id of an intent's transaction: the ballot under which that was first proposed. */
-static inline struct ballot intent_id(const struct proposal *p)
+/* Returns the ballot under which the newest operation of p was first proposed. It must have one. */
+static inline struct ballot proposal_last(const struct proposal *p)
 {
     return p->chosen[p->chosen_count - 1];
+}
+/* Returns the id of an intent's transaction. */
+static inline struct ballot intent_id(const struct proposal *p)
+{
+    return proposal_last(p);
 }
 
 struct round_state {

@@ -504,6 +504,68 @@ static void a_short_grace_period_has_a_majority_write(void **state)
     assert_true(is_answered_early("gc_grace_seconds = 60"));
 }
 
+/* The neighbour refuses a proposal, and then shows it among the operations that a later decision
+ * builds on. It has missed the update itself. */
+static struct superseding {
+    struct proposal later;
+    err_t write_err;
+    int writes;
+} superseding;
+
+static void answer_superseding(struct world *w, struct message *m)
+{
+    struct message_bytes *b = container_of(m, struct message_bytes, head);
+    struct proposal *later = &superseding.later;
+    struct ask a;
+    if (m->verb == VERB_WRITE) {
+        superseding.writes++;
+        message_reply(&w->queue, m, superseding.write_err);
+        return;
+    }
+    assert_int_equal(m->verb, VERB_PAXOS);
+    assert_int_equal(ask_get(buf_bytes(&b->request), &a), OK);
+    if (a.what == ROUND_ACCEPT) {
+        *later = proposal_behind(&a.proposal);
+        later->ballot = (struct ballot){a.proposal.ballot.us + 1, 2};
+    }
+    struct round_reply r = {.refused = a.what == ROUND_ACCEPT,
+                            .bound = ballot_max(a.ballot, later->ballot),
+                            .committed = *later};
+    ask_put_reply(&b->reply, &r, bytes_str(""));
+    message_reply(&w->queue, m, OK);
+}
+
+static uint8_t opcode_of_superseded_update(err_t write_err)
+{
+    struct world w;
+    struct client c;
+    superseding = (struct superseding){.write_err = write_err};
+    world_start(&w);
+    w.remote = answer_superseding;
+    client_open(&c, &w, 1, 4);
+    client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+                     "'replication_factor': 2}");
+    client_query(&c, "CREATE TABLE k.t (a int PRIMARY KEY)");
+    client_query(&c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    world_show_neighbour(&w, true);
+    client_query_send(&c, "INSERT INTO k.t (a) VALUES (1) IF NOT EXISTS USING CONSISTENCY ALL");
+    for (int i = 0; i < 20; i++)
+        world_advance(&w, 5000);
+    struct answer a = client_receive(&c);
+    assert_true(a.arrived);
+    assert_int_equal(superseding.writes, 1);
+    client_close(&c);
+    world_stop(&w);
+    return a.e.opcode;
+}
+
+static void a_superseded_update_is_written_at_its_level(void **state)
+{
+    (void)state;
+    assert_int_equal(opcode_of_superseded_update(OK), OPCODE_RESULT);
+    assert_int_equal(opcode_of_superseded_update(ERR_OVERLOADED), OPCODE_ERROR);
+}
+
 /* A voter one trip away, which other proposers reach sooner than this node does. Their operations
  * are younger, so only a claim of this node keeps them from outbidding it. */
 enum { TRIP_US = 80 * 1000 };
@@ -594,6 +656,7 @@ int main(void)
         cmocka_unit_test(a_truncated_table_takes_nothing_along),
         cmocka_unit_test(a_read_from_before_the_votes),
         cmocka_unit_test(a_replica_that_hangs_costs_little),
+        cmocka_unit_test(a_superseded_update_is_written_at_its_level),
         cmocka_unit_test(who_leaves_leads_nothing),
         cmocka_unit_test(a_refused_read_uses_its_claim),
         cmocka_unit_test(a_short_grace_period_has_a_majority_write),
