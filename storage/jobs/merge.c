@@ -307,7 +307,7 @@ static err_t stored_body(struct merge *m, enum level_kind kind, struct bytes ck,
         return err;
     met_damage(m);
     *body = BYTES_NULL;
-    if (ck.n > KV_KEY_MAX - m->prefix.n - 1u - 8u) {
+    if (level_ck_is_long(&m->prefix, ck)) {
         /* A damaged chunk stays as it is; the new row goes beside it. */
         *is_new = true;
         return OK;
@@ -377,8 +377,10 @@ struct walked {
     bool goes_on;
     /* True if ck is of a row that is still to be done. */
     bool has_row;
-    /* True if the row is to be cleaned: body is what is stored. Else it is only passed. */
+    /* True if the row is to be cleaned. Else it is only passed. */
     bool is_wanted;
+    /* True if body is what is stored. That of a damaged row is still to be looked up. */
+    bool has_body;
     struct buf ck, body;
 };
 
@@ -388,8 +390,17 @@ static bool walks_all(const struct merge *m)
     return !m->mem || m->walk_all;
 }
 
-/* Goes to the first stored row from lower on that is behind the position. One that is damaged, or
- * that no new tombstone covers, is not wanted, but the position moves to it all the same.
+/* A damaged row holds the writes that have arrived since the damage, and keeps them when it is
+ * healed. Deletions must therefore reach it like any other row. */
+static bool is_wanted(const struct merge *m, struct bytes ck, bool is_damaged)
+{
+    if (m->mem == NULL)
+        return !is_damaged || m->rules->drops_all;
+    return m->walk_all || !deletion_is_none(mem_range_at(m, ck));
+}
+
+/* Goes to the first stored row from lower on that is behind the position. The position moves to it
+ * even if it is not wanted.
  * ERR_CORRUPT: a damaged chunk keeps the search from finding its place. */
 static err_t seek_walked(struct merge *m, const struct merge_position *pos, struct bytes lower,
                          struct walked *w)
@@ -406,14 +417,15 @@ static err_t seek_walked(struct merge *m, const struct merge_position *pos, stru
         m->work++;
         w->goes_on = !bytes_is_null(e.ck) && !(pos->has_ck && bytes_equal(e.ck, after));
         if (err == ERR_CORRUPT && (w->goes_on || bytes_is_null(e.ck)))
-            met_damage(m); /* it stays as it is */
+            met_damage(m);
     } while (!w->goes_on && (err == OK || (err == ERR_CORRUPT && !it.done)));
     if (w->goes_on) {
         w->has_row = true;
-        w->is_wanted = err == OK && (walks_all(m) || !deletion_is_none(mem_range_at(m, e.ck)));
+        w->is_wanted = is_wanted(m, e.ck, err != OK);
+        w->has_body = w->is_wanted && err == OK;
         w->ck.n = w->body.n = 0;
         buf_put_bytes(&w->ck, e.ck);
-        if (w->is_wanted)
+        if (w->has_body)
             buf_put_bytes(&w->body, e.payload);
     }
     level_iter_end(&it);
@@ -471,11 +483,10 @@ static err_t merge_rows(struct merge *m, struct merge_position *pos, uint64_t wo
             break;
         int order = !has_row ? 1 : !w.has_row ? -1 : bytes_compare(row.ck, buf_bytes(&w.ck));
         struct bytes ck = order <= 0 ? row.ck : buf_bytes(&w.ck);
-        bool is_wanted = order >= 0 && w.is_wanted;
         if (order <= 0)
             err = memtable_row_whole(&row, &m->layers);
-        if (err == OK && (order <= 0 || is_wanted))
-            err = merge_row(m, ck, is_wanted ? buf_bytes(&w.body) : BYTES_NULL,
+        if (err == OK && (order <= 0 || w.is_wanted))
+            err = merge_row(m, ck, order >= 0 && w.has_body ? buf_bytes(&w.body) : BYTES_NULL,
                             order <= 0 ? row.body : BYTES_NULL);
         if (err != OK)
             break;
@@ -546,6 +557,9 @@ struct taken {
     struct bytes *lowers; /* their keys */
     size_t count, cap;
     bool damaged; /* there are some that cannot be read */
+    /* The keys of those, as far as they are known: ascending, each behind its length. No run may
+     * reach across one, because a lookup only sees the last run that begins before its key. */
+    struct buf cuts;
 };
 
 static void take_range(struct merge *m, struct taken *t, const struct range_tombstone *r)
@@ -557,6 +571,34 @@ static void take_range(struct merge *m, struct taken *t, const struct range_tomb
     }
     t->lowers[t->count++] = arena_dup(&t->arena, r->lower);
     range_list_add(&t->runs, &t->arena, *r);
+}
+
+/* key: null if it is not known. */
+static void note_damaged_range(struct merge *m, struct taken *t, struct bytes key)
+{
+    t->damaged = true;
+    hash_tree_distrust(m->w->tree);
+    if (!bytes_is_null(key) && !level_ck_is_long(&m->prefix, key))
+        buf_lstr(&t->cuts, key);
+}
+
+/* Takes the tombstones that the damaged entries up to `end` have collected. The marks stay. */
+static err_t take_collected(struct merge *m, struct taken *t, struct bytes end)
+{
+    for (struct cur c = cur_of(buf_bytes(&t->cuts)); !cur_at_end(&c);) {
+        struct bytes key = cur_lstr(&c), payload;
+        struct range_tombstone r;
+        if (bytes_compare(key, end) > 0)
+            break;
+        err_t err = level_get_damaged(&m->w->view, &m->prefix, LEVEL_RANGE, key, &payload);
+        if (err != OK && err != ERR_NOT_FOUND)
+            return err;
+        if (err != OK || level_range_decode(key, payload, &r) != OK)
+            continue;
+        range_list_add(&t->runs, &t->arena, r);
+        TRY(level_put(m->w, &m->prefix, LEVEL_RANGE, key, BOTTOM, false, true));
+    }
+    return OK;
 }
 
 /* Collects stored runs that touch [lower, *end], at most RANGES_AT_ONCE; *end is lowered to where
@@ -571,24 +613,24 @@ static err_t take_ranges(struct merge *m, struct taken *t, struct bytes lower, s
     /* The one before may reach to lower or over it. */
     level_iter_begin(&it, &m->w->view, MAP_ROWS, &m->prefix, LEVEL_RANGE, BOTTOM, lower, true,
                      NULL);
+    e.ck = BYTES_NULL;
     err_t err = level_iter_next(&it, &e);
     if (err == OK)
         err = level_range_decode(e.ck, e.payload, &r);
     if (err == OK && bytes_compare(r.upper, lower) >= 0)
         take_range(m, t, &r);
-    t->damaged = err == ERR_CORRUPT;
-    if (t->damaged)
-        hash_tree_distrust(m->w->tree);
+    if (err == ERR_CORRUPT)
+        note_damaged_range(m, t, e.ck);
     if (err != OK && err != ERR_NOT_FOUND && err != ERR_CORRUPT)
         goto out;
     level_iter_begin(&it, &m->w->view, MAP_ROWS, &m->prefix, LEVEL_RANGE, lower, TOP, false, NULL);
     for (;;) {
+        e.ck = BYTES_NULL;
         err = level_iter_next(&it, &e);
         if (err == OK)
             err = level_range_decode(e.ck, e.payload, &r);
         if (err == ERR_CORRUPT && !it.done) {
-            t->damaged = true;
-            hash_tree_distrust(m->w->tree);
+            note_damaged_range(m, t, e.ck);
             continue;
         }
         if (err != OK || bytes_compare(r.lower, *end) > 0)
@@ -602,11 +644,11 @@ static err_t take_ranges(struct merge *m, struct taken *t, struct bytes lower, s
     }
 out:
     level_iter_end(&it);
-    if (err == ERR_CORRUPT) {
-        t->damaged = true;
-        hash_tree_distrust(m->w->tree);
-    }
-    return err == ERR_NOT_FOUND || err == ERR_CORRUPT ? OK : err;
+    if (err == ERR_CORRUPT)
+        note_damaged_range(m, t, BYTES_NULL);
+    if (err != OK && err != ERR_NOT_FOUND && err != ERR_CORRUPT)
+        return err;
+    return take_collected(m, t, *end);
 }
 
 static err_t put_range(struct merge *m, const struct range_tombstone *r, bool look)
@@ -620,6 +662,19 @@ static err_t put_range(struct merge *m, const struct range_tombstone *r, bool lo
         hash_tree_deletion(m->w->tree, LEVEL_RANGE, r->lower, r->deletion, r->upper, false);
     note_mortal_deletion(m, r->deletion, r->lower.n + r->upper.n);
     return level_range_put(m->w, &m->prefix, r, damaged);
+}
+
+/* Puts a run, in several parts if damaged entries lie within it. */
+static err_t put_run(struct merge *m, const struct taken *t, struct range_tombstone run)
+{
+    for (struct cur c = cur_of(buf_bytes(&t->cuts)); !cur_at_end(&c);) {
+        struct bytes cut = cur_lstr(&c);
+        if (bytes_compare(cut, run.lower) <= 0 || bytes_compare(cut, run.upper) >= 0)
+            continue;
+        TRY(put_range(m, &(struct range_tombstone){run.lower, cut, run.deletion}, true));
+        run.lower = cut;
+    }
+    return put_range(m, &run, t->damaged);
 }
 
 /* Merges one new range tombstone, from pos->ck on, with the stored runs around it: all of it, or as
@@ -644,13 +699,14 @@ static err_t merge_range(struct merge *m, const struct range_tombstone *r,
         if (is_purged(m, run->deletion))
             ++*m->rules->purged;
         else
-            err = put_range(m, run, t.damaged);
+            err = put_run(m, &t, *run);
     }
     measure_deletions(m, 2);
     m->work++;
     pos->entries += bytes_equal(end, r->upper);
     position_set_ck(pos, end);
     free(t.lowers);
+    buf_free(&t.cuts);
     arena_free(&t.arena);
     return err;
 }

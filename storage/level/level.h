@@ -50,6 +50,20 @@ struct level_prefix {
     uint8_t b[8 + 2 + LEVEL_PK_INLINE_MAX + 1];
 };
 
+enum { LEVEL_ORDINAL_BYTES = 8 };
+
+/* Returns the length of the longest clustering key that is stored in the LMDB key itself, for this
+ * partition. */
+static inline size_t level_ck_inline_max(const struct level_prefix *p)
+{
+    return KV_KEY_MAX - p->n - 1 - LEVEL_ORDINAL_BYTES;
+}
+
+static inline bool level_ck_is_long(const struct level_prefix *p, struct bytes ck)
+{
+    return ck.n > level_ck_inline_max(p);
+}
+
 /* What the level knows of one table: its record in the meta slot. The counts let a read skip what
  * cannot be there. */
 struct level_table {

@@ -4,8 +4,6 @@
 
 #include "storage/level/level.h"
 
-enum { LEVEL_ORDINAL_BYTES = 8 };
-
 struct level_key {
     size_t n;
     uint8_t b[KV_KEY_MAX];
@@ -14,18 +12,6 @@ struct level_key {
 static inline struct bytes level_key_bytes(const struct level_key *k)
 {
     return bytes_of(k->b, k->n);
-}
-
-/* Returns the length of the longest clustering key that is stored in the LMDB key itself, for this
- * partition. */
-static inline size_t level_ck_inline_max(const struct level_prefix *p)
-{
-    return KV_KEY_MAX - p->n - 1 - LEVEL_ORDINAL_BYTES;
-}
-
-static inline bool level_ck_is_long(const struct level_prefix *p, struct bytes ck)
-{
-    return ck.n > level_ck_inline_max(p);
 }
 
 /* Makes the key of an entry: prefix, kind, and as much of ck as an LMDB key takes. */

@@ -325,8 +325,35 @@ static void write_more(struct node *n, const struct table *t)
     buf_free(&ops);
 }
 
-static void run_damage(struct form form, bool checks, bool writes)
+/* Deletes all that write_more() wrote, without naming any row. Then a write arrives late, which
+ * these deletions cover too. */
+static void delete_more(struct node *n, const struct table *t)
 {
+    struct deletion d = {30, wall_s(n->now.wall)};
+    struct buf ops = {0};
+    uint8_t long_key[400];
+    memset(long_key, 'z', sizeof long_key);
+    op_put_range_tombstone(&ops, key_of(n, 0), bytes_str("\xff"), d);
+    check_ok(node_write(n, t, bytes_str("p"), &ops), NULL, "write");
+    ops.n = 0;
+    op_put_partition_deletion(&ops, d);
+    check_ok(node_write(n, t, bytes_of(long_key, sizeof long_key), &ops), NULL, "write");
+    node_flush(n);
+    ops.n = 0;
+    op_simple_row(&ops, t, key_of(n, 7), 25, bytes_str("late"));
+    check_ok(node_write(n, t, bytes_str("p"), &ops), NULL, "write");
+    node_flush(n);
+    buf_free(&ops);
+}
+
+#define FORM_SMALL_BLOCKS ((struct form){"NoopCompressor", 64, 0})
+
+/* What happens between the damage and its repair. */
+enum { CHECKS = 1, WRITES = 2, DELETES = 4 };
+
+static void run_damage(struct form form, unsigned steps)
+{
+    bool checks = steps & CHECKS, writes = steps & WRITES;
     for (size_t at = 0;; at++) {
         struct node n, m;
         bool has_blocks = form.blocks_from == 0;
@@ -352,6 +379,10 @@ static void run_damage(struct form form, bool checks, bool writes)
             assert_true((has_blocks && writes) ||
                         !tree_sum_equal(sum_all(&n, t, INT64_MIN), sum_all(&m, u, INT64_MIN)));
             assert_int_equal(node_check(&n, t).leaves_wrong, 0);
+        }
+        if (steps & DELETES) {
+            delete_more(&n, t);
+            delete_more(&m, u);
         }
         for (int round = 0; round < 2 + has_blocks; round++)
             repair(&n, &m, t, u);
@@ -413,20 +444,32 @@ static void test_mutations_of_damage(void **state)
 static void test_damage(void **state)
 {
     (void)state;
-    run_damage(FORM_VALUES, true, false);
-    run_damage(FORM_VALUES, true, true);
-    run_damage(FORM_VALUES, false, true);
-    for (int writes = 0; writes < 2; writes++)
-        run_damage((struct form){"NoopCompressor", 64, 0}, true, writes);
+    run_damage(FORM_VALUES, CHECKS);
+    run_damage(FORM_VALUES, CHECKS | WRITES);
+    run_damage(FORM_VALUES, WRITES);
+    run_damage(FORM_SMALL_BLOCKS, CHECKS);
+    run_damage(FORM_SMALL_BLOCKS, CHECKS | WRITES);
+}
+
+/* Damaged entries and holes collect writes, which must not come back if they are deleted. */
+static void test_deletions_reach_what_damage_has_collected(void **state)
+{
+    (void)state;
+    run_damage(FORM_VALUES, WRITES | DELETES);
+    run_damage(FORM_VALUES, CHECKS | DELETES);
+    run_damage(FORM_SMALL_BLOCKS, WRITES | DELETES);
+    run_damage(FORM_SMALL_BLOCKS, CHECKS | DELETES);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_pieces),
-                                       cmocka_unit_test(test_entries),
-                                       cmocka_unit_test(test_rows),
-                                       cmocka_unit_test(test_mutations),
-                                       cmocka_unit_test(test_mutations_of_damage),
-                                       cmocka_unit_test(test_damage)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_pieces),
+        cmocka_unit_test(test_entries),
+        cmocka_unit_test(test_rows),
+        cmocka_unit_test(test_mutations),
+        cmocka_unit_test(test_mutations_of_damage),
+        cmocka_unit_test(test_damage),
+        cmocka_unit_test(test_deletions_reach_what_damage_has_collected)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
