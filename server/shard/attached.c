@@ -34,6 +34,23 @@ static bool has_more_replicas(const struct shard *s, struct bytes change)
     return t && replicas_lack_attached(&all, m.token, change);
 }
 
+/* True if this node is a replica of the partition only before or only after the change of replicas
+ * that is under way, so that it may lose its copy. */
+static bool is_passing(const struct shard *s, const struct mutation *m)
+{
+    const struct coord_env *e = &s->host.coord;
+    const struct table *t =
+        e->view->ring_after ? schema_table_by_id(e->view->schema, &m->table_id) : NULL;
+    struct replicas all;
+    if (t == NULL)
+        return false;
+    replicas_of(e, t->ks, m->token, &all);
+    for (uint16_t i = 0; i < all.count; i++)
+        if (all.nodes[i] == e->view->self)
+            return (all.before ^ all.after) >> i & 1;
+    return false;
+}
+
 /* A coordinator that was cut off may not have heard of the generation that has begun, and nobody
  * reads the streams that it knows any more. Returns true in that case, and sets key to the right
  * stream. The rows also stay in the old stream, where replicas that were cut off store them. */
@@ -54,7 +71,7 @@ static bool is_misdirected(const struct shard *s, struct bytes change, const str
     return g && !bytes_equal(rows->pk, bytes_of(key, STREAM_ID_BYTES));
 }
 
-/* Appends to the list a logged batch that delivers the rows to all replicas of their stream. */
+/* Appends to the list a logged batch that delivers the rows to all their replicas. */
 static void put_batch(struct shard *s, struct bytes rows, struct buf *list, struct arena *a)
 {
     struct coord_env *e = &s->host.coord;
@@ -79,18 +96,29 @@ static void put_redirected(struct shard *s, struct mutation rows, const uint8_t 
     put_batch(s, buf_bytes(&copy), list, a);
 }
 
+/* Does the same for the change itself, without its rows in the log. */
+static void put_change(struct shard *s, struct bytes mutation, struct buf *list, struct arena *a)
+{
+    struct buf alone = buf_in(a);
+    attached_put(&alone, mutation, bytes_str(""));
+    put_batch(s, buf_bytes(&alone), list, a);
+}
+
 struct bytes shard_place_attached(struct shard *s, struct bytes mutation)
 {
     struct bytes had = attached_list(mutation), bytes;
-    struct mutation rows;
+    struct mutation change, rows;
     struct arena a;
     uint8_t key[STREAM_ID_BYTES];
     arena_init(&a, 0);
     struct buf list = buf_in(&a);
     const uint8_t *taken = had.p; /* what is before this is in the list */
     struct cur c = cur_of(had);
-    bool is_owed = has_more_replicas(s, mutation);
+    bool may_lose_change = s->host.coord.view->ring_after &&
+                           mutation_decode(mutation, &change) == OK && is_passing(s, &change);
+    bool is_all_owed = may_lose_change || has_more_replicas(s, mutation);
     for (const uint8_t *at = c.p; attached_next(&c, &bytes, &rows); at = c.p) {
+        bool is_owed = is_all_owed || is_passing(s, &rows);
         bool is_stored = is_own(s, &rows), is_copied = is_misdirected(s, mutation, &rows, key);
         if (is_stored && !is_owed && !is_copied)
             continue;
@@ -104,6 +132,8 @@ struct bytes shard_place_attached(struct shard *s, struct bytes mutation)
     if (list.n == 0)
         return mutation;
     buf_put(&list, taken, (size_t)(had.p + had.n - taken));
+    if (may_lose_change)
+        put_change(s, mutation, &list, &a);
     buf_free(&s->placed);
     attached_put(&s->placed, mutation, buf_bytes(&list));
     arena_free(&a);

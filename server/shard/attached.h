@@ -6,7 +6,11 @@
  * began. In that case the replica keeps the rows as a logged batch, in the same commit log record.
  * A node that has the write therefore either has its rows in the change log, or keeps them until
  * their replicas have them. A replica of the stream always stores the rows, even if it also keeps
- * them for others, because its acknowledgement may count for the change log too. */
+ * them for others, because its acknowledgement may count for the change log too.
+ *
+ * A write that fails may have reached only a replica that is leaving its range, or one whose join
+ * is then cancelled. Such a replica therefore keeps both the write and its rows as logged batches,
+ * so that neither outlives the other. */
 #ifndef SERVER_SHARD_ATTACHED_H
 #define SERVER_SHARD_ATTACHED_H
 

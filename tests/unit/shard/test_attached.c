@@ -129,6 +129,15 @@ static void a_replica_also_stores_rows_that_a_joining_node_needs(void **state)
     assert_placed(1, 0, 1);
 }
 
+/* The write may fail after it has reached this node only. Its rows must not outlive it. */
+static void a_leaving_replica_keeps_the_write_as_a_batch_too(void **state)
+{
+    (void)state;
+    show((const struct token *[]){most, few}, (const struct token *[]){few, most},
+         w.machines.control.view->streams);
+    assert_placed(1, 0, 2);
+}
+
 /* Other replicas of the write may know the new generation as little as its coordinator does. */
 static void rows_for_an_ended_generation_reach_all_replicas_of_the_new_one(void **state)
 {
@@ -220,6 +229,7 @@ int main(void)
         TEST(a_replica_of_the_stream_stores_the_rows),
         TEST(another_node_keeps_them_as_a_batch),
         TEST(a_replica_also_stores_rows_that_a_joining_node_needs),
+        TEST(a_leaving_replica_keeps_the_write_as_a_batch_too),
         TEST(rows_for_an_ended_generation_reach_all_replicas_of_the_new_one),
         TEST(a_restarted_write_leaves_out_rows_that_were_written_separately),
     };
