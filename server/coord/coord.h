@@ -35,7 +35,7 @@ struct coord_write_options {
     struct coord_env *env;
     uint16_t cl;
     struct bytes local_dc; /* the datacenter that a LOCAL level means; null: this node's */
-    const char *type; /* "SIMPLE", "BATCH" (logged), "UNLOGGED_BATCH" … */
+    const char *type;      /* "SIMPLE", "BATCH" (logged), "UNLOGGED_BATCH" … */
     const struct coord_mutation *mutations;
     size_t count;
     struct mono_us deadline; /* of messages to other nodes */

@@ -144,11 +144,14 @@ err_t coord_write_err(const struct coord_write *w, struct fail *fail)
 {
     if (__builtin_expect(w->counting != NULL, 0))
         return counting_err(w, fail);
-    if (w->spread && (w->err == OK || !view_is_alone(w->spread->view)))
-        return spread_err(w->spread, fail);
+    /* A node that is alone tells what its shard has said. But the error may also be that of the
+     * last other replica, which has left since. */
+    const struct spread *s = w->spread;
+    if (s && (w->err == OK || !view_is_alone(s->view) || s->parts_left == 0))
+        return spread_err(s, fail);
     if (w->err == OK)
         return OK;
-    const struct coord_write_options *o = w->spread ? &w->spread->o : &w->alone->o;
+    const struct coord_write_options *o = s ? &s->o : &w->alone->o;
     return outcome_of_shard(o->env, o->cl, o->type, NULL, w->err, fail);
 }
 

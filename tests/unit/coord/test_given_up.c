@@ -184,6 +184,30 @@ static void the_newer_view_judges(void **state)
         }
 }
 
+/* The errors of nodes that have gone do not count, even if this node is now alone. */
+static void the_last_node_judges_alone(void **state)
+{
+    (void)state;
+    struct run r;
+    start_write(&r);
+    for (uint32_t node = 0; node < 2; node++)
+        assert_int_equal(answer(&r, find(&r, false, node), OK), COORD_WAIT);
+    assert_int_equal(answer(&r, find(&r, false, COMER), ERR_LOST), COORD_WAIT);
+    struct cluster alone;
+    cluster_init(&alone, "dc1/r1", "SimpleStrategy replication_factor 1");
+    struct schema *before = r.c.schema;
+    r.c.schema = alone.schema;
+    r.c.next_tokens = NULL;
+    r.c.members_count = 1;
+    cluster_set_up(&r.c, 1);
+    r.c.schema = before;
+    (void)answer(&r, find(&r, true, 0), OK);
+    answer_all(&r);
+    assert_int_equal(outcome(&r), OK);
+    end(&r);
+    cluster_free(&alone);
+}
+
 /* Any entry of the log makes a newer view: while both sets count by that one, too, it is no
  * answer. */
 static void a_view_that_says_the_same_is_not_enough(void **state)
@@ -246,6 +270,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_newer_view_judges),
+        cmocka_unit_test(the_last_node_judges_alone),
         cmocka_unit_test(a_view_that_says_the_same_is_not_enough),
         cmocka_unit_test(no_newer_view_comes),
         cmocka_unit_test(a_refusal_is_no_silence),
