@@ -264,6 +264,7 @@ void replicated_plan_anew(struct replicated *r, struct unit *u, struct message_q
     first->overtaken = same_replicas(&u->all, u->overtaken, &first->all);
     first->unanswered = same_replicas(&u->all, u->unanswered, &first->all);
     first->recovered = same_replicas(&u->all, u->recovered, &first->all);
+    first->unmendable = same_replicas(&u->all, u->unmendable, &first->all);
     first->position = u->position;
     if (u->position.set) {
         buf_put_bytes(&first->pk, u->position.pk);

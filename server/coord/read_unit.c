@@ -721,6 +721,18 @@ static bool read_without(struct unit *u, uint32_t replicas, struct message_queue
     return true;
 }
 
+/* Does the same after a repair has failed at one replica. If need be, the read returns to replicas
+ * that it has left only because they were slow. */
+static bool read_without_failed(struct unit *u, uint32_t replica, struct message_queue *out)
+{
+    if (!(u->unmendable & replica) && !can_do_without(u, u->unmended | replica)) {
+        u->unmended &= u->unmendable;
+        u->recovered &= u->unmended;
+    }
+    u->unmendable |= replica;
+    return read_without(u, replica, out);
+}
+
 static uint32_t awaited_by_repairs(const struct unit *u)
 {
     uint32_t replicas = 0;
@@ -776,7 +788,7 @@ void unit_repair_reply(struct unit *u, struct repair_write *w, struct message_qu
         view_refused(u, out);
         return;
     }
-    if (err != OK && read_without(u, bit(asked), out))
+    if (err != OK && read_without_failed(u, bit(asked), out))
         return;
     if (err != OK) {
         u->failed |= bit(replica);

@@ -1032,6 +1032,30 @@ static void returns_to_a_replica_whose_slow_repair_has_succeeded(void **state)
     }
 }
 
+/* A repair is slow, and the repair of the replica that is read instead fails. The read returns to
+ * the slow replica. */
+static void returns_to_a_slow_replica_when_a_repair_fails(void **state)
+{
+    (void)state;
+    struct world w;
+    struct read_command c;
+    three(&w, &c);
+    uint32_t made = nodes_made(&w);
+    struct coord_read *r = start_differing(&w, &c);
+    struct message *slow = hold_repair(&w, r);
+    tick(&w, r);
+    struct message *failing = hold_repair(&w, r);
+    assert_int_not_equal(failing->node, slow->node);
+    w.flying[w.flying_count++] = failing;
+    assert_int_equal(answer(&w, r, ERR_DISK_FULL), COORD_WAIT);
+    w.flying[w.flying_count++] = slow;
+    while (w.flying_count)
+        answer(&w, r, OK);
+    assert_int_equal(coord_read_err(r, NULL), OK);
+    coord_read_end(r);
+    three_free(&w, made);
+}
+
 /* A replica with too many tombstones is replaced while there is another; with none left the client
  * hears why. */
 static void gives_up_on_tombstones(void **state)
@@ -1375,6 +1399,7 @@ int main(void)
         cmocka_unit_test(does_not_return_to_a_replica_that_has_not_answered),
         cmocka_unit_test(does_not_leave_a_repair_for_a_replica_that_has_gone_down),
         cmocka_unit_test(returns_to_a_replica_whose_slow_repair_has_succeeded),
+        cmocka_unit_test(returns_to_a_slow_replica_when_a_repair_fails),
         cmocka_unit_test(gives_up_on_tombstones),
         cmocka_unit_test(asks_again_under_a_newer_view),
         cmocka_unit_test(names_its_sources),
