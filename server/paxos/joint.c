@@ -237,8 +237,10 @@ static bool look_will_do(struct joint *j, const struct joint_part *p)
         return false;
     if (!has_open_promise(p))
         return true;
-    return p->voters == p->everybody &&
-           (is_above(p->bound, p->promised) || j->calls->can_refuse(j, p->promised));
+    /* The bounds of those that have promised say nothing of voters that were not asked to. */
+    bool is_bound_known = p->what != ROUND_PREPARE || p->asked == p->voters;
+    return p->voters == p->everybody && ((is_bound_known && is_above(p->bound, p->promised)) ||
+                                         j->calls->can_refuse(j, p->promised));
 }
 
 static void confirm(struct joint *j)

@@ -214,9 +214,15 @@ static void leave_queue(struct lead *l, bool with_all)
     proposer_go_on(l->proposer, partition);
 }
 
-/* Nothing was done: all that are left begin anew. */
+/* Nothing was done: all that are left begin anew. Their next lead must not repeat the shortcuts
+ * that have failed this one, or they might never get past them. */
 static void regroup(struct lead *l)
 {
+    list_for_each(it, &l->operations)
+    {
+        operation_of(it)->contentions = l->joint.contentions;
+        operation_of(it)->insists = l->joint.insists;
+    }
     lead_end(l);
     leave_queue(l, true);
 }
@@ -504,6 +510,9 @@ static void take_along(struct lead *l, const struct gathering *g, struct operati
         o->parts[i] = (uint8_t)find_part(g, &all[i]);
     if (o->since_us < l->asker.since_us)
         l->asker.since_us = o->since_us;
+    if (o->contentions > l->joint.contentions)
+        l->joint.contentions = o->contentions;
+    l->joint.insists |= o->insists;
     list_remove(&o->turn);
     list_push_back(&l->operations, &o->turn);
 }

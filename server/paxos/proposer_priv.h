@@ -61,6 +61,9 @@ struct operation {
     /* Of a transaction over several partitions, while it is led: which parts of its lead they
      * are. */
     uint8_t *parts;
+    /* What earlier leads of such a transaction have learned: see struct joint. */
+    uint32_t contentions;
+    bool insists;
     /* How it was judged last, and as which proposal of its batch: cas->verdict, or an error. */
     err_t err;
     uint32_t judged_as;

@@ -258,6 +258,27 @@ static void who_is_back_late_brings_nothing_back(void **state)
     both_ways(aborted_one_stays_away, JOINT_PLANT_NONE);
 }
 
+// Another leader has left a promise on A and B. Only these two are asked to promise again, so C
+// would not refuse the old ballot, and a look at all three could never confirm the read.
+static bool read_behind_a_promise_ends(void)
+{
+    hear_in_all(leader(P, 2, 10, 1), ROUND_PREPARE, A | B);
+    struct actor *r = new_actor(P, 2, 20);
+    r->joint.leads = true;
+    r->parts[P].first = r->parts[Q].first = A | B;
+    joint_attempt(&r->joint);
+    hear_in_all(r, ROUND_PREPARE, A | B);
+    hear_in_all(r, ROUND_LOOK, ALL);
+    hear_in_all(r, ROUND_ACCEPT, A | B);
+    return r->joint.outcome == ROUND_JUDGED;
+}
+
+static void no_look_is_tried_that_cannot_succeed(void **state)
+{
+    (void)state;
+    both_ways(read_behind_a_promise_ends, JOINT_PLANT_NONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -265,6 +286,7 @@ int main(void)
         cmocka_unit_test(no_replica_goes_on_without_a_witness),
         cmocka_unit_test(who_comes_after_the_witnesses_aborts_nothing),
         cmocka_unit_test(who_is_back_late_brings_nothing_back),
+        cmocka_unit_test(no_look_is_tried_that_cannot_succeed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
