@@ -86,6 +86,16 @@ static bool is_hint(const struct request *r, const struct message_write *w, stru
     return t && bytes_equal_str(t->name, "hints");
 }
 
+/* Change log rows that are written separately have other replicas than the write itself. */
+static bool is_for_change_log(const struct request *r, const struct message_write *w)
+{
+    struct mutation m;
+    if (mutation_decode(w->mutation, &m) != OK)
+        return false;
+    const struct table *t = schema_table_by_id(r->host->schema, &m.table_id);
+    return t && t->is_log;
+}
+
 static void note(struct request *r, const struct message *m)
 {
     struct report *x = r->report;
@@ -95,6 +105,8 @@ static void note(struct request *r, const struct message *m)
         const struct message_write *w =
             container_of((struct message *)m, struct message_write, head);
         p.gave = w->kind == WRITE_REPAIR ? GAVE_REPAIR : GAVE_ACK;
+        if (w->kind != WRITE_REPAIR && w->kind != WRITE_LOCAL && is_for_change_log(r, w))
+            return;
         if (w->kind == WRITE_LOCAL) {
             if (!is_hint(r, w, &p.target))
                 return;

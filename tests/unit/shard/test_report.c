@@ -1,5 +1,6 @@
 /* Reports of sloppy writes. Node 2 is a replica that is down, node 3 is the other replica, and this
  * node is the stand-in. */
+#include "cql/data/consistency.h"
 #include "tests/unit/node/world.h"
 
 #include <setjmp.h>
@@ -43,6 +44,7 @@ static void show(bool has_fourth)
     members[0].is_leaving = has_fourth;
     struct view_input in = {.epoch = w.shards[0].host.coord.view->epoch + 1,
                             .schema = first->schema,
+                            .streams = first->streams,
                             .self = members[0].host_id,
                             .members = members,
                             .tokens = (const struct token *[]){ring, ring + 1, ring + 2, ring + 3},
@@ -129,6 +131,34 @@ static void a_stand_in_of_a_batch_is_named_once(void **state)
     assert_told(KEPT_ONCE);
 }
 
+/* Under a new view the change log rows are written separately, possibly to other replicas. */
+static void answers_for_the_change_log_are_not_listed(void **state)
+{
+    (void)state;
+    struct buf body = {0};
+    client_query(&c, "ALTER TABLE k.t WITH cdc = {'enabled': true}");
+    world_advance(&w, 1000 * 1000);
+    show(false);
+    buf_be16(&body, 1);
+    wire_put_cstring(&body, "report");
+    buf_be32(&body, 0);
+    wire_put_long_string(&body, bytes_str("INSERT INTO k.t (a) VALUES (1)"));
+    buf_be16(&body, CL_ONE);
+    buf_u8(&body, 0);
+    replica_says = ERR_STALE_EPOCH;
+    c.flags = ENVELOPE_PAYLOAD;
+    client_send(&c, OPCODE_QUERY, buf_bytes(&body));
+    assert_false(client_receive(&c).arrived);
+    replica_says = OK;
+    show(false);
+    struct answer a = client_receive(&c);
+    assert_true(a.arrived);
+    assert_int_equal(a.e.opcode, OPCODE_RESULT);
+    assert_int_equal(occurrences(a.body, "\"gave\": \"ack\""), 1);
+    assert_int_equal(occurrences(a.body, "\"count\""), 0);
+    buf_free(&body);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -137,6 +167,7 @@ int main(void)
         TEST(a_stand_in_that_was_asked_under_two_views_is_named_once),
         TEST(a_stand_in_that_was_replaced_is_not_named),
         TEST(a_stand_in_of_a_batch_is_named_once),
+        TEST(answers_for_the_change_log_are_not_listed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
