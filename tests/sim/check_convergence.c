@@ -142,6 +142,19 @@ static size_t of_replicas(struct sim *s, const struct table *t, const struct vie
     return kept;
 }
 
+/* Skips the rows and tombstones at the start of both partitions that are the same. */
+static void skip_equal_ops(struct bytes *a, struct bytes *b)
+{
+    struct op op;
+    for (struct cur c = cur_of(*a); op_next(&c, &op) == OK && op.kind != OP_END; c = cur_of(*a)) {
+        size_t n = a->n - cur_left(&c);
+        if (n > b->n || memcmp(a->p, b->p, n) != 0)
+            return;
+        *a = bytes_skip(*a, n);
+        *b = bytes_skip(*b, n);
+    }
+}
+
 static void check_key(struct sim *s, const struct table *t, const struct view *v,
                       const struct view_keyspace *ks, struct held *all, size_t count)
 {
@@ -157,7 +170,10 @@ static void check_key(struct sim *s, const struct table *t, const struct view *v
     for (size_t i = 0; i < count; i++) {
         if (memcmp(all[i].digest, all[0].digest, DIGEST_BYTES) == 0)
             continue;
-        hex(all[i].ops, other, sizeof other);
+        struct bytes a = all[0].ops, b = all[i].ops;
+        skip_equal_ops(&a, &b);
+        hex(a, first, sizeof first);
+        hex(b, other, sizeof other);
         sim_fail(s, "replicas differ after quiet: key %s of %.*s\n    node %u: %s\n    node %u: %s",
                  key, BYTES_FMT(t->name), all[0].node, first, all[i].node, other);
     }

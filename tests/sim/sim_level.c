@@ -10,13 +10,21 @@
 static struct sim_node *writer; /* whose thread has its turn */
 
 /* With `cold-pages` the files are larger than memory. Each time that a reader asks for a page, the
- * page is in memory by this chance. */
+ * page is in memory by this chance. A page that was missed is there for sure after FETCH_US. */
+enum { FETCH_US = 5000, FETCHES_MAX = 1024 };
 static uint32_t in_memory_percent;
 static struct prng residence;
+static const int64_t *now_us;
+static struct fetch {
+    uint64_t page;
+    int64_t arrives_us; /* 0: none is under way */
+} fetches[SIM_NODES_FEW][FETCHES_MAX];
 
 void sim_level_begin(const struct sim *s)
 {
     bool is_cold = sim_has(s, MIX(COLD_PAGES));
+    now_us = &s->now_us;
+    memset(fetches, 0, sizeof fetches);
     prng_init(&residence, s->seed ^ 0xc01d);
     in_memory_percent = is_cold ? (uint32_t)sim_between(&residence, 25, 90) : 100;
     kv_ahead_share_memory(is_cold ? (size_t)1 << sim_between(&residence, 13, 17) : SIZE_MAX);
@@ -26,8 +34,13 @@ bool __wrap_kv_page_is_in_memory(const struct kv_file *f, uint64_t number);
 bool __wrap_kv_page_is_in_memory(const struct kv_file *f, uint64_t number)
 {
     (void)f;
-    (void)number;
-    return sim_chance(&residence, in_memory_percent);
+    struct fetch *x = &fetches[writer ? writer->index % SIM_NODES_FEW : 0][number % FETCHES_MAX];
+    if (x->page != number || x->arrives_us == 0)
+        *x = (struct fetch){number, *now_us + FETCH_US};
+    bool is_there = sim_chance(&residence, in_memory_percent) || x->arrives_us <= *now_us;
+    if (is_there)
+        x->arrives_us = 0;
+    return is_there;
 }
 
 bool __real_extent_get(void *reader, uint64_t id, struct bytes *out);

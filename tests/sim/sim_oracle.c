@@ -66,6 +66,8 @@ static struct view *view_of(struct sim_node *n, struct schema *schema)
                             .next_tokens = n->ring.next[0] ? n->ring.next : NULL,
                             .next_tokens_count = counts,
                             .members_count = s->options.nodes_count,
+                            /* Each move is a change of its own, so nodes empty what they regain. */
+                            .changes.since_epoch = n->ring.next[0] ? n->ring.epoch : 0,
                             .before = n->view};
     struct view *v;
     if (view_new(&in, &v, &fail) != OK)
