@@ -7,7 +7,10 @@
  * Each exception below is one that the manual lists (troubleshooting.md). */
 #include "tests/sim/tables.h"
 
-enum { CAS_TIMEOUT_US = 1800 * 1000 /* cas_contention_timeout */ };
+enum {
+    CAS_TIMEOUT_US = 1800 * 1000,  /* cas_contention_timeout */
+    WRITE_TIMEOUT_US = 2000 * 1000 /* write_request_timeout */
+};
 
 void sim_trouble(struct sim_node *n, int64_t us)
 {
@@ -116,7 +119,8 @@ bool sim_must_succeed(const struct sim *s, const struct sim_op *op)
         bool is_known_down = is_down(n) && n->killed_us + SIM_CALM_US <= op->start_us;
         if (!is_well(n, op) && !is_known_down && depends_on_one(s, op))
             return false;
-        lacking[o->node_dc[i]] += !is_well(n, op);
+        /* A node that a change has left out counts only when it has streamed its new ranges. */
+        lacking[o->node_dc[i]] += !is_well(n, op) || (n == s->left_out && sim_is_changing(s));
     }
     return sim_level_is_met(o, op->level, local_dc, lacking) &&
            (!takes_rounds(s, op) || sim_level_is_met(o, CL_SERIAL, local_dc, lacking));
@@ -139,6 +143,20 @@ static bool is_far(const struct sim *s, const struct sim_op *op, uint16_t code)
     if (code == CODE_READ_TIMEOUT) /* replicas that stay different are read again and again */
         return (moves || !o->read_repair) && us > CAS_TIMEOUT_US;
     return moves || us > CAS_TIMEOUT_US;
+}
+
+/* True if distance alone explains that a write with images has timed out. It reads its partitions
+ * one after the other, and each read may have to repair replicas along with their change logs. */
+static bool reads_far(const struct sim *s, const struct sim_op *op)
+{
+    enum { READ_TRIPS = 8 };
+    struct sim_table *t;
+    int64_t trips = 1;
+    if (s->options.dcs_count == 1 || !s->options.read_repair || strncmp(op->text, "SELECT", 6) == 0)
+        return false;
+    for (uint32_t i = 0; (t = sim_table_of(s, op, &i));)
+        trips += t->ever & MIX(IMAGES) ? READ_TRIPS : 0;
+    return trips * 2 * s->options.dc_latency_us > WRITE_TIMEOUT_US;
 }
 
 /* A write that is under way when its table gets or loses its mode or its log may time out. */
@@ -188,7 +206,8 @@ void check_liveness(struct sim *s, const struct sim_op *op, const struct sim_ans
         return;
     if (!is_of_fault)
         sim_fail(s, "an error that nothing explains: %04x %s for: %s", a->code, a->error, op->text);
-    if (sim_must_succeed(s, op) && !(is_late && (is_far(s, op, a->code) || meets_alter(s, op))))
+    if (sim_must_succeed(s, op) &&
+        !(is_late && (is_far(s, op, a->code) || reads_far(s, op) || meets_alter(s, op))))
         sim_fail(s, "%s at %s through node %u fails though %s well: %04x %s", op->text,
                  consistency_name(op->level), op->node,
                  sim_is_calm(s, op) ? "all nodes are" : "enough replicas are", a->code, a->error);

@@ -391,15 +391,26 @@ static void removed_range(struct sim *s, struct sim_op *op, const struct sim_ans
             items_removed(s, &m->all[i], op, a);
 }
 
+static bool is_cut_from_any(const struct sim *s, uint32_t node)
+{
+    for (uint32_t i = 0; i < s->options.nodes_count; i++)
+        if (sim_is_cut(s, (int)node, (int)i) || sim_is_cut(s, (int)i, (int)node))
+            return true;
+    return false;
+}
+
 static void batch_done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
 {
     struct model *m = model(s);
     for (int64_t i = 0; i < op->b; i++)
         items_added(s, &m->all[op->a + i], a);
     m->batch_acked[m->all[op->a].batch] = sim_answer_is_ok(a);
-    /* A coordinator that was cut off from the keepers may be the only one that has it. */
-    bool is_sole_keeper = a->failed && a->code == CODE_WRITE_TIMEOUT &&
-                          s->nodes[op->node].troubled_until > op->start_us;
+    /* A coordinator that was cut off from the keepers may be the only one that has it. If it has
+     * crashed meanwhile, it replays the batch when it is back. */
+    const struct sim_node *n = &s->nodes[op->node];
+    bool is_sole_keeper =
+        a->lost ? !n->dead && is_cut_from_any(s, op->node)
+                : a->failed && a->code == CODE_WRITE_TIMEOUT && n->troubled_until > op->start_us;
     m->batch_node[m->all[op->a].batch] = is_sole_keeper ? UINT32_MAX : op->node;
     if (sim_answer_is_ok(a))
         sim_batch_acknowledged(s, op->node);
