@@ -342,6 +342,7 @@ static void delete_more(struct node *n, const struct table *t)
     ops.n = 0;
     op_simple_row(&ops, t, key_of(n, 7), 25, bytes_str("late"));
     check_ok(node_write(n, t, bytes_str("p"), &ops), NULL, "write");
+    check_ok(node_write(n, t, bytes_of(long_key, sizeof long_key), &ops), NULL, "write");
     node_flush(n);
     buf_free(&ops);
 }
