@@ -68,6 +68,19 @@ static __attribute__((noinline)) void apply_attached(struct store *s, struct byt
     s->last_table = written;
 }
 
+/* A logged batch that the replica has attached itself does not count for the size limit. */
+static __attribute__((noinline)) bool is_too_large(struct store *s, struct bytes mutation)
+{
+    size_t counted = mutation.n;
+    struct bytes bytes;
+    struct mutation m;
+    for (struct cur c = cur_of(attached_list(mutation)); attached_next(&c, &bytes, &m);) {
+        const struct table *t = store_table_of(s, &m.table_id);
+        counted -= t && table_is_local(t) ? bytes.n : 0;
+    }
+    return counted > s->options.mutation_bytes_max;
+}
+
 /* Hints and batches that are done with are taken out also where room lacks. */
 static bool frees_room(struct store *s, struct bytes mutation)
 {
@@ -118,7 +131,7 @@ static err_t write_one(struct store *s, struct bytes mutation, bool log, uint64_
 {
     *seq = 0;
     TRY(take_room(s, mutation));
-    if (mutation.n > s->options.mutation_bytes_max)
+    if (mutation.n > s->options.mutation_bytes_max && is_too_large(s, mutation))
         return ERR_INVALID;
     if (memtable_pool_is_full(s->pool, s->member) && !s->is_continued)
         return ERR_OVERLOADED;

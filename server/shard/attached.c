@@ -71,47 +71,52 @@ static bool is_misdirected(const struct shard *s, struct bytes change, const str
     return g && !bytes_equal(rows->pk, bytes_of(key, STREAM_ID_BYTES));
 }
 
-/* Appends to the list a logged batch that delivers the rows to all their replicas. */
-static void put_batch(struct shard *s, struct bytes rows, struct buf *list, struct arena *a)
+/* What a replica stores in place of the attached rows. Both are in the arena. */
+struct placing {
+    struct arena arena;
+    struct buf list; /* as attached_list() returns it */
+    struct buf owed; /* struct bytes: the mutations that it keeps for their other replicas */
+};
+
+static void owe(struct placing *p, struct bytes mutation)
 {
-    struct coord_env *e = &s->host.coord;
-    struct buf batch = buf_in(a);
-    uint8_t id[16];
-    coord_timeuuid(e, id);
-    batch_put(&batch, local_batches_table(e->view->schema), id, &rows, 1, e->now.wall, a);
-    buf_lstr(list, buf_bytes(&batch));
+    buf_put(&p->owed, &mutation, sizeof mutation);
 }
 
-/* Appends to the list a copy of the rows for the stream with that key. Other replicas of the change
- * may not know that stream either, so the copy is also kept as a batch. */
+/* Adds a copy of the rows for the stream with that key. Other replicas of the change may not know
+ * that stream either, so the copy is also owed. */
 static void put_redirected(struct shard *s, struct mutation rows, const uint8_t *key,
-                           struct buf *list, struct arena *a)
+                           struct placing *p)
 {
     const struct table log = {.id = rows.table_id, .incarnation = rows.incarnation};
-    struct buf copy = buf_in(a);
+    struct buf copy = buf_in(&p->arena);
     rows.token = mutation_begin(&copy, &log, rows.created, bytes_of(key, STREAM_ID_BYTES));
     buf_put_bytes(&copy, rows.ops);
     if (is_own(s, &rows))
-        buf_lstr(list, buf_bytes(&copy));
-    put_batch(s, buf_bytes(&copy), list, a);
+        buf_lstr(&p->list, buf_bytes(&copy));
+    owe(p, buf_bytes(&copy));
 }
 
-/* Does the same for the change itself, without its rows in the log. */
-static void put_change(struct shard *s, struct bytes mutation, struct buf *list, struct arena *a)
+/* Adds the logged batch that delivers what is owed. */
+static void put_batch(struct shard *s, struct placing *p)
 {
-    struct buf alone = buf_in(a);
-    attached_put(&alone, mutation, bytes_str(""));
-    put_batch(s, buf_bytes(&alone), list, a);
+    struct coord_env *e = &s->host.coord;
+    struct buf batch = buf_in(&p->arena);
+    uint8_t id[16];
+    coord_timeuuid(e, id);
+    batch_put(&batch, local_batches_table(e->view->schema), id, (const void *)p->owed.p,
+              p->owed.n / sizeof(struct bytes), e->now.wall, &p->arena);
+    buf_lstr(&p->list, buf_bytes(&batch));
 }
 
 struct bytes shard_place_attached(struct shard *s, struct bytes mutation)
 {
     struct bytes had = attached_list(mutation), bytes;
     struct mutation change, rows;
-    struct arena a;
+    struct placing p;
     uint8_t key[STREAM_ID_BYTES];
-    arena_init(&a, 0);
-    struct buf list = buf_in(&a);
+    arena_init(&p.arena, 0);
+    p.list = p.owed = buf_in(&p.arena);
     const uint8_t *taken = had.p; /* what is before this is in the list */
     struct cur c = cur_of(had);
     bool may_lose_change = s->host.coord.view->ring_after &&
@@ -122,20 +127,24 @@ struct bytes shard_place_attached(struct shard *s, struct bytes mutation)
         bool is_stored = is_own(s, &rows), is_copied = is_misdirected(s, mutation, &rows, key);
         if (is_stored && !is_owed && !is_copied)
             continue;
-        buf_put(&list, taken, (size_t)((is_stored ? c.p : at) - taken));
+        buf_put(&p.list, taken, (size_t)((is_stored ? c.p : at) - taken));
         taken = c.p;
         if (!is_stored || is_owed)
-            put_batch(s, bytes, &list, &a);
+            owe(&p, bytes);
         if (is_copied)
-            put_redirected(s, rows, key, &list, &a);
+            put_redirected(s, rows, key, &p);
     }
-    if (list.n == 0)
+    if (p.owed.n == 0)
         return mutation;
-    buf_put(&list, taken, (size_t)(had.p + had.n - taken));
-    if (may_lose_change)
-        put_change(s, mutation, &list, &a);
+    buf_put(&p.list, taken, (size_t)(had.p + had.n - taken));
+    if (may_lose_change) {
+        struct buf alone = buf_in(&p.arena);
+        attached_put(&alone, mutation, bytes_str(""));
+        owe(&p, buf_bytes(&alone));
+    }
+    put_batch(s, &p);
     buf_free(&s->placed);
-    attached_put(&s->placed, mutation, buf_bytes(&list));
-    arena_free(&a);
+    attached_put(&s->placed, mutation, buf_bytes(&p.list));
+    arena_free(&p.arena);
     return buf_bytes(&s->placed);
 }

@@ -9,7 +9,7 @@
  * them for others, because its acknowledgement may count for the change log too.
  *
  * A write that fails may have reached only a replica that is leaving its range, or one whose join
- * is then cancelled. Such a replica therefore keeps both the write and its rows as logged batches,
+ * is then cancelled. Such a replica therefore keeps both the write and its rows as a logged batch,
  * so that neither outlives the other. */
 #ifndef SERVER_SHARD_ATTACHED_H
 #define SERVER_SHARD_ATTACHED_H

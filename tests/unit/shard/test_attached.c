@@ -135,7 +135,40 @@ static void a_leaving_replica_keeps_the_write_as_a_batch_too(void **state)
     (void)state;
     show((const struct token *[]){most, few}, (const struct token *[]){few, most},
          w.machines.control.view->streams);
-    assert_placed(1, 0, 2);
+    assert_placed(1, 0, 1);
+    struct shard *s = &w.shards[topology_shard(&w.node.topology, change.token)];
+    struct bytes list = attached_list(buf_bytes(&s->placed));
+    assert_non_null(memmem(list.p, list.n, change.ops.p, change.ops.n));
+}
+
+/* Stores the write, with a value of so many MiB in place of its own. */
+static err_t store_large(size_t mib)
+{
+    struct shard *s = &w.shards[topology_shard(&w.node.topology, change.token)];
+    const struct table *t = schema_table_by_id(s->host.schema, &change.table_id);
+    struct buf body = buf_in(&w.arena), alone = buf_in(&w.arena), whole = buf_in(&w.arena);
+    struct row_builder b;
+    uint64_t seq;
+    row_begin(&b, &body, w.now.wall.us, LIVENESS_NONE, DELETION_NONE);
+    row_put_cell(
+        &b, &(struct cell){.column_id = table_column(t, bytes_str("b"))->id,
+                           .timestamp = w.now.wall.us,
+                           .local_deletion_s = LOCAL_DELETION_NEVER,
+                           .value = bytes_of(arena_array(&w.arena, char, mib << 20), mib << 20)});
+    mutation_begin(&alone, t, w.now.wall, change.pk);
+    op_put_row(&alone, bytes_str(""), buf_bytes(&body));
+    attached_put(&whole, buf_bytes(&alone), attached_list(buf_bytes(&insert)));
+    return store_write(s->store, shard_mutation(s, buf_bytes(&whole)), false, &seq);
+}
+
+/* The limit is 16 MiB, and the batch has the write once more. */
+static void the_batch_does_not_count_for_the_size_limit(void **state)
+{
+    (void)state;
+    show((const struct token *[]){most, few}, (const struct token *[]){few, most},
+         w.machines.control.view->streams);
+    assert_int_equal(store_large(16), ERR_INVALID);
+    assert_int_equal(store_large(9), OK);
 }
 
 /* Other replicas of the write may know the new generation as little as its coordinator does. */
@@ -230,6 +263,7 @@ int main(void)
         TEST(another_node_keeps_them_as_a_batch),
         TEST(a_replica_also_stores_rows_that_a_joining_node_needs),
         TEST(a_leaving_replica_keeps_the_write_as_a_batch_too),
+        TEST(the_batch_does_not_count_for_the_size_limit),
         TEST(rows_for_an_ended_generation_reach_all_replicas_of_the_new_one),
         TEST(a_restarted_write_leaves_out_rows_that_were_written_separately),
     };
