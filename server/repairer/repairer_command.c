@@ -516,9 +516,12 @@ static bool comes_later(struct command *c, size_t unit, struct token after, err_
         say(c, REPAIR_LINE_NOTIFICATION, &b);
     }
     add_late_unit(c, unit, after);
-    c->again.us = now.us + (waited_us < 4 * AGAIN_US_MIN   ? AGAIN_US_MIN
-                            : waited_us < 4 * AGAIN_US_MAX ? waited_us / 4
-                                                           : AGAIN_US_MAX);
+    int64_t us = waited_us < 4 * AGAIN_US_MIN   ? AGAIN_US_MIN
+                 : waited_us < 4 * AGAIN_US_MAX ? waited_us / 4
+                                                : AGAIN_US_MAX;
+    /* Without jitter, two repairs that have refused each other would do so again for ever. */
+    us -= (int64_t)prng_below(&c->repairer->shard->host.random, (uint64_t)us / 2);
+    c->again.us = now.us + us;
     return true;
 }
 

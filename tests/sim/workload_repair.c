@@ -238,6 +238,12 @@ static void describe_sessions(const struct sim *s)
     }
 }
 
+static void never_ends(struct sim *s, const struct sim_final *f)
+{
+    describe_sessions(s);
+    sim_fail(s, "node %u: a repair does not end", f->node);
+}
+
 static void node_over(struct sim *s, struct sim_final *f)
 {
     const struct sim_repair *r = f->under_way;
@@ -271,7 +277,7 @@ static void go_on(struct sim *s, void *ctx, uint64_t n)
     else if (f->under_way->over)
         node_over(s, f);
     else if (s->now_us - f->began_us > PASS_US_MAX)
-        sim_fail(s, "node %u: a repair does not end", f->node);
+        never_ends(s, f);
     else
         sim_in(s, POLL_US, go_on, f, 0);
 }

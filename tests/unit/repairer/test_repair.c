@@ -482,6 +482,31 @@ static void test_two_at_a_time(void **state)
     repair_world_stop(&r);
 }
 
+/* Two repairs that are refused at the same moment must not try again in step. Where messages take
+ * time, they would refuse each other for ever. */
+static void test_waiting_repairs_drift_apart(void **state)
+{
+    (void)state;
+    struct repair_world r;
+    repair_world_start(&r, 3);
+    diverge(&r);
+    r.mute_repair[2] = true;
+    begin(&r, 0, "columnFamilies=t");
+    repair_world_advance(&r, 100000);
+    memset(r.mute_repair, 0, sizeof r.mute_repair);
+    uint32_t first = begin(&r, 1, "columnFamilies=t"), second = begin(&r, 2, "columnFamilies=t");
+    repair_world_advance(&r, 100000);
+    assert_true(says(&r, 1, first, "Waits, as ") && says(&r, 2, second, "Waits, as "));
+    int64_t in_us[2];
+    for (int i = 0; i < 2; i++)
+        in_us[i] =
+            commands_deadline(repair_world_repairer(&r, 1 + i)).us - r.nodes[1 + i].now.mono.us;
+    assert_int_not_equal(in_us[0], in_us[1]);
+    answer_muted(&r, 0);
+    repair_world_advance(&r, 120 * 1000000ll);
+    repair_world_stop(&r);
+}
+
 static void check_that_it_ends(void (*change)(struct repair_world *r, uint32_t number),
                                enum repair_command_state state, const char *why)
 {
@@ -1008,6 +1033,7 @@ int main(void)
         cmocka_unit_test(test_a_coordinator_seems_down),
         cmocka_unit_test(test_a_coordinator_starts_again),
         cmocka_unit_test(test_two_at_a_time),
+        cmocka_unit_test(test_waiting_repairs_drift_apart),
         cmocka_unit_test(test_waits_in_vain),
         cmocka_unit_test(test_refused_once_is_refused_again),
         cmocka_unit_test(test_a_late_shard_lets_go),
