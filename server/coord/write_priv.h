@@ -45,6 +45,10 @@ struct part {
     uint32_t kept, keeping;
     /* Were sent it by way of another replica; and were sent it once more, by a second one. */
     uint32_t passed, twice;
+    /* May have emptied the range since they took the mutation, so their answers count only for
+     * messages from that epoch on. */
+    uint32_t doubted;
+    uint64_t doubted_epoch;
     bool reached;
     bool is_followed; /* what is attached to the mutation has parts of its own */
     err_t errs[REPLICAS_MAX];

@@ -522,7 +522,7 @@ static void move_sets(struct part *p, const struct part *was)
 {
     uint32_t absent = was->kept | was->keeping;
     p->kept = p->keeping = p->passed = p->twice = 0;
-    p->out = p->acked = p->failed = p->answered = p->refused = p->hinted = 0;
+    p->out = p->acked = p->failed = p->answered = p->refused = p->hinted = p->doubted = 0;
     memset(p->errs, 0, sizeof p->errs);
     for (uint16_t i = 0; i < was->all.count; i++) {
         uint16_t to = replica_of(p, member_of(was, i)->number);
@@ -536,7 +536,25 @@ static void move_sets(struct part *p, const struct part *was)
         p->hinted |= (was->hinted >> i & 1) << to;
         p->passed |= (was->passed >> i & 1) << to;
         p->twice |= (was->twice >> i & 1) << to;
+        p->doubted |= (was->doubted >> i & 1) << to;
         p->errs[to] = was->errs[i];
+    }
+}
+
+/* A node that loses a range empties it, and may have it again by the newer view. What it has
+ * acknowledged before is then gone. That can be so for a replica that the older view did not have,
+ * and, if views were skipped, for one that was joining or leaving. */
+static void doubt_answers(struct part *p, const struct part *was)
+{
+    uint64_t epoch = p->all.view->epoch;
+    uint32_t passing = epoch > was->all.view->epoch + 1 ? was->all.before ^ was->all.after : 0;
+    for (uint16_t i = 0; i < p->all.count; i++) {
+        uint16_t from = replica_of(was, member_of(p, i)->number);
+        if (from != UINT16_MAX && !(passing & bit(from)))
+            continue;
+        p->acked &= ~bit(i);
+        p->doubted |= bit(i);
+        p->doubted_epoch = epoch;
     }
 }
 
@@ -583,6 +601,7 @@ static void renew(struct coord_write *w, struct message_queue *out)
         struct part *p = &s->parts[i], was = *p;
         begin_part(s, p, p->mutation);
         move_sets(p, &was);
+        doubt_answers(p, &was);
         p->reached = p->reached && s->decided;
         s->parts_left += !p->reached;
     }
@@ -658,6 +677,8 @@ static void replica_reply(struct coord_write *w, struct spread_write *x, err_t e
     uint16_t replica = replica_of(p, x->member);
     if (replica == UINT16_MAX)
         return;
+    if (err == OK && (p->doubted & bit(replica)) && x->message.head.epoch < p->doubted_epoch)
+        err = ERR_STALE_EPOCH; /* it is sent again */
     if (__builtin_expect(p->passed | p->twice, 0)) {
         if (err == OK && x->message.forward_count && !p->twice)
             spread_note_trip(w->spread, &w->spread->o.env->forwarder_us);

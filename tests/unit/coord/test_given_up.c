@@ -208,6 +208,31 @@ static void the_last_node_judges_alone(void **state)
     cluster_free(&alone);
 }
 
+/* Node 1 takes the write as it leaves. The write's next view is some changes later, when node 1 has
+ * the range again, and has emptied it. Its answer may arrive before or after that view. */
+static void an_answer_from_before_a_range_was_emptied_does_not_count(void **state)
+{
+    (void)state;
+    for (int is_late = 0; is_late < 2; is_late++) {
+        struct run r;
+        start_write(&r);
+        assert_int_equal(answer(&r, find(&r, false, 0), OK), COORD_WAIT);
+        if (!is_late)
+            assert_int_equal(answer(&r, find(&r, false, 1), OK), COORD_WAIT);
+        r.c.next_tokens = NULL;
+        r.c.epoch += 2;
+        cluster_set_up(&r.c, 7);
+        assert_int_equal(answer(&r, find(&r, false, COMER), ERR_STALE_EPOCH), COORD_WAIT);
+        if (is_late)
+            assert_int_equal(answer(&r, find(&r, false, 1), OK), COORD_WAIT);
+        assert_int_equal(r.lent_count, 1);
+        assert_int_equal(r.lent[0]->epoch, r.c.epoch);
+        (void)answer(&r, find(&r, false, 1), OK);
+        assert_int_equal(outcome(&r), OK);
+        end(&r);
+    }
+}
+
 /* Any entry of the log makes a newer view: while both sets count by that one, too, it is no
  * answer. */
 static void a_view_that_says_the_same_is_not_enough(void **state)
@@ -271,6 +296,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_newer_view_judges),
         cmocka_unit_test(the_last_node_judges_alone),
+        cmocka_unit_test(an_answer_from_before_a_range_was_emptied_does_not_count),
         cmocka_unit_test(a_view_that_says_the_same_is_not_enough),
         cmocka_unit_test(no_newer_view_comes),
         cmocka_unit_test(a_refusal_is_no_silence),
