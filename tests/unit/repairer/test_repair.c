@@ -484,7 +484,7 @@ static void test_two_at_a_time(void **state)
 
 /* Two repairs that are refused at the same moment must not try again in step. Where messages take
  * time, they would refuse each other for ever. */
-static void test_waiting_repairs_drift_apart(void **state)
+static void test_the_pauses_of_a_waiting_repair_vary(void **state)
 {
     (void)state;
     struct repair_world r;
@@ -494,14 +494,19 @@ static void test_waiting_repairs_drift_apart(void **state)
     begin(&r, 0, "columnFamilies=t");
     repair_world_advance(&r, 100000);
     memset(r.mute_repair, 0, sizeof r.mute_repair);
-    uint32_t first = begin(&r, 1, "columnFamilies=t"), second = begin(&r, 2, "columnFamilies=t");
-    repair_world_advance(&r, 100000);
-    assert_true(says(&r, 1, first, "Waits, as ") && says(&r, 2, second, "Waits, as "));
-    int64_t in_us[2];
-    for (int i = 0; i < 2; i++)
-        in_us[i] =
-            commands_deadline(repair_world_repairer(&r, 1 + i)).us - r.nodes[1 + i].now.mono.us;
-    assert_int_not_equal(in_us[0], in_us[1]);
+    begin(&r, 1, "columnFamilies=t");
+    int64_t due_us = 0, shortest_us = INT64_MAX, longest_us = 0;
+    for (int64_t us = 0; us < 7 * 1000000ll; us += 10000) { /* the pause does not grow so soon */
+        repair_world_advance(&r, 10000);
+        int64_t next_us = commands_deadline(repair_world_repairer(&r, 1)).us;
+        if (next_us == MONO_NEVER.us || next_us == due_us)
+            continue;
+        int64_t pause_us = next_us - r.nodes[1].now.mono.us;
+        shortest_us = pause_us < shortest_us ? pause_us : shortest_us;
+        longest_us = pause_us > longest_us ? pause_us : longest_us;
+        due_us = next_us;
+    }
+    assert_true(longest_us - 100000 > shortest_us);
     answer_muted(&r, 0);
     repair_world_advance(&r, 120 * 1000000ll);
     repair_world_stop(&r);
@@ -1033,7 +1038,7 @@ int main(void)
         cmocka_unit_test(test_a_coordinator_seems_down),
         cmocka_unit_test(test_a_coordinator_starts_again),
         cmocka_unit_test(test_two_at_a_time),
-        cmocka_unit_test(test_waiting_repairs_drift_apart),
+        cmocka_unit_test(test_the_pauses_of_a_waiting_repair_vary),
         cmocka_unit_test(test_waits_in_vain),
         cmocka_unit_test(test_refused_once_is_refused_again),
         cmocka_unit_test(test_a_late_shard_lets_go),
