@@ -143,6 +143,7 @@ struct sim_conn {
     struct sim_end end[2];
     struct sim_pipe pipe[2]; /* pipe[i]: from end i to the other */
     bool closed[2];          /* end i wants to hear nothing more, or has been told */
+    bool vanished[2];        /* the machine at end i has lost power */
     bool broken;
 };
 struct sim_conn *sim_connect(struct sim *s, int from, int to, struct sim_end a, struct sim_end b);
@@ -151,7 +152,8 @@ void sim_send(struct sim_conn *c, int side, struct bytes data);
 size_t sim_room(struct sim_conn *c, int side);
 /* This end goes; the other one is told after what was sent before. */
 void sim_close(struct sim_conn *c, int side);
-/* This end is gone without a word: a machine without power. */
+/* This end is gone without a word: a machine without power. What it has sent still arrives, unless
+ * a cut or a clog holds it up. */
 void sim_vanish(struct sim_conn *c, int side);
 /* It has power again, and answers what comes over connections of before with a reset. */
 void sim_reboot(struct sim *s, int node);

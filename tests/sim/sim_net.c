@@ -59,6 +59,10 @@ static void arrive(struct sim *s, void *ctx, uint64_t n)
     if (c->broken || c->closed[1 - side])
         return;
     int64_t until = held_until(c, side);
+    if (until && c->vanished[side]) { /* nobody is left to retransmit these bytes */
+        pipe_drop(p);
+        return;
+    }
     if (until) {
         if (p->arrives_us < until)
             p->arrives_us = until;
@@ -150,7 +154,7 @@ void sim_close(struct sim_conn *c, int side)
 
 void sim_vanish(struct sim_conn *c, int side)
 {
-    c->closed[side] = true;
+    c->closed[side] = c->vanished[side] = true;
     pipe_drop(&c->pipe[1 - side]);
 }
 
