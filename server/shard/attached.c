@@ -5,50 +5,33 @@
 #include "repair/local.h"
 #include "server/shard/shard.h"
 
-/* True if this shard is one that stores the partition of m, or the store passes over m anyway. */
-static bool is_own(const struct shard *s, const struct mutation *m)
-{
-    const struct coord_env *e = &s->host.coord;
-    struct replicas all;
-    if (topology_shard(e->topology, m->token) != s->id)
-        return false;
-    const struct table *t =
-        view_is_alone(e->view) ? NULL : schema_table_by_id(e->view->schema, &m->table_id);
-    if (t)
-        replicas_of(e, t->ks, m->token, &all);
-    return t == NULL || replicas_have(&all, e->view->self);
-}
+/* How this shard stands to the partition of a mutation. */
+struct standing {
+    /* It stores the partition, or the store passes over the mutation anyway. */
+    bool is_own;
+    /* This node is a replica only before or only after the change of replicas that is under way,
+     * so it may lose its copy. */
+    bool is_passing;
+    struct replicas all; /* none if this node is alone, or the table is unknown */
+};
 
-/* While ranges move, the rows of a log may have all the replicas of their change and further ones.
- * These get them from nobody if the coordinator fails, unless the others owe them too. */
-static bool has_more_replicas(const struct shard *s, struct bytes change)
-{
-    const struct coord_env *e = &s->host.coord;
-    struct mutation m;
-    struct replicas all;
-    if (e->view->ring_after == NULL || mutation_decode(change, &m) != OK)
-        return false;
-    const struct table *t = schema_table_by_id(e->view->schema, &m.table_id);
-    if (t)
-        replicas_of(e, t->ks, m.token, &all);
-    return t && replicas_lack_attached(&all, m.token, change);
-}
-
-/* True if this node is a replica of the partition only before or only after the change of replicas
- * that is under way, so that it may lose its copy. */
-static bool is_passing(const struct shard *s, const struct mutation *m)
+static void find_standing(const struct shard *s, const struct mutation *m, struct standing *x)
 {
     const struct coord_env *e = &s->host.coord;
     const struct table *t =
-        e->view->ring_after ? schema_table_by_id(e->view->schema, &m->table_id) : NULL;
-    struct replicas all;
-    if (t == NULL)
-        return false;
-    replicas_of(e, t->ks, m->token, &all);
-    for (uint16_t i = 0; i < all.count; i++)
-        if (all.nodes[i] == e->view->self)
-            return (all.before ^ all.after) >> i & 1;
-    return false;
+        view_is_alone(e->view) ? NULL : schema_table_by_id(e->view->schema, &m->table_id);
+    bool is_replica = t == NULL;
+    x->is_passing = false;
+    x->all.count = 0;
+    if (t)
+        replicas_of(e, t->ks, m->token, &x->all);
+    for (uint16_t i = 0; i < x->all.count; i++) {
+        if (x->all.nodes[i] != e->view->self)
+            continue;
+        is_replica = true;
+        x->is_passing = e->view->ring_after && ((x->all.before ^ x->all.after) >> i & 1);
+    }
+    x->is_own = is_replica && topology_shard(e->topology, m->token) == s->id;
 }
 
 /* A coordinator that was cut off may not have heard of the generation that has begun, and nobody
@@ -92,7 +75,9 @@ static void put_redirected(struct shard *s, struct mutation rows, const uint8_t 
     struct buf copy = buf_in(&p->arena);
     rows.token = mutation_begin(&copy, &log, rows.created, bytes_of(key, STREAM_ID_BYTES));
     buf_put_bytes(&copy, rows.ops);
-    if (is_own(s, &rows))
+    struct standing x;
+    find_standing(s, &rows, &x);
+    if (x.is_own)
         buf_lstr(&p->list, buf_bytes(&copy));
     owe(p, buf_bytes(&copy));
 }
@@ -119,12 +104,20 @@ struct bytes shard_place_attached(struct shard *s, struct bytes mutation)
     p.list = p.owed = buf_in(&p.arena);
     const uint8_t *taken = had.p; /* what is before this is in the list */
     struct cur c = cur_of(had);
-    bool may_lose_change = s->host.coord.view->ring_after &&
-                           mutation_decode(mutation, &change) == OK && is_passing(s, &change);
-    bool is_all_owed = may_lose_change || has_more_replicas(s, mutation);
+    struct standing x;
+    bool may_lose_change = false, is_all_owed = false;
+    if (s->host.coord.view->ring_after && mutation_decode(mutation, &change) == OK) {
+        find_standing(s, &change, &x);
+        may_lose_change = x.is_passing;
+        /* While ranges move, the rows may have all the replicas of their change and further ones.
+         * These get them from nobody if the coordinator fails, unless the others owe them too. */
+        is_all_owed = may_lose_change ||
+                      (x.all.count && replicas_lack_attached(&x.all, change.token, mutation));
+    }
     for (const uint8_t *at = c.p; attached_next(&c, &bytes, &rows); at = c.p) {
-        bool is_owed = is_all_owed || is_passing(s, &rows);
-        bool is_stored = is_own(s, &rows), is_copied = is_misdirected(s, mutation, &rows, key);
+        find_standing(s, &rows, &x);
+        bool is_owed = is_all_owed || x.is_passing;
+        bool is_stored = x.is_own, is_copied = is_misdirected(s, mutation, &rows, key);
         if (is_stored && !is_owed && !is_copied)
             continue;
         buf_put(&p.list, taken, (size_t)((is_stored ? c.p : at) - taken));
