@@ -75,25 +75,13 @@ static struct report_part *part_of(const struct report *x, const struct message 
     return NULL;
 }
 
-/* Writes of local tables are hints, or the batchlog's. */
-static bool is_hint(const struct request *r, const struct message_write *w, struct uuid *target)
+/* Returns the table that w writes, and sets m to its mutation; NULL if there is no such table. */
+static const struct table *table_of(const struct request *r, const struct message_write *w,
+                                    struct mutation *m)
 {
-    struct mutation m;
-    if (mutation_decode(w->mutation, &m) != OK || m.pk.n != sizeof target->b)
-        return false;
-    const struct table *t = schema_table_by_id(r->host->schema, &m.table_id);
-    memcpy(target->b, m.pk.p, sizeof target->b);
-    return t && bytes_equal_str(t->name, "hints");
-}
-
-/* Change log rows that are written separately have other replicas than the write itself. */
-static bool is_for_change_log(const struct request *r, const struct message_write *w)
-{
-    struct mutation m;
-    if (mutation_decode(w->mutation, &m) != OK)
-        return false;
-    const struct table *t = schema_table_by_id(r->host->schema, &m.table_id);
-    return t && t->is_log;
+    if (mutation_decode(w->mutation, m) != OK)
+        return NULL;
+    return schema_table_by_id(r->host->schema, &m->table_id);
 }
 
 static void note(struct request *r, const struct message *m)
@@ -105,11 +93,15 @@ static void note(struct request *r, const struct message *m)
         const struct message_write *w =
             container_of((struct message *)m, struct message_write, head);
         p.gave = w->kind == WRITE_REPAIR ? GAVE_REPAIR : GAVE_ACK;
-        if (w->kind != WRITE_REPAIR && w->kind != WRITE_LOCAL && is_for_change_log(r, w))
+        struct mutation written;
+        const struct table *t = table_of(r, w, &written);
+        /* Change log rows that are written separately have other replicas than the write itself. */
+        if (w->kind != WRITE_REPAIR && t && t->is_log)
             return;
-        if (w->kind == WRITE_LOCAL) {
-            if (!is_hint(r, w, &p.target))
+        if (w->kind == WRITE_LOCAL) { /* a hint, or a write to the batchlog */
+            if (!t || !bytes_equal_str(t->name, "hints") || written.pk.n != sizeof p.target.b)
                 return;
+            memcpy(p.target.b, written.pk.p, sizeof p.target.b);
             p.gave = GAVE_HINT;
         } else if (w->kind == WRITE_KEEP) {
             const struct member *to = view_member(r->host->coord.view, w->keeps_for);
