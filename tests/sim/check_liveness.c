@@ -120,7 +120,8 @@ bool sim_must_succeed(const struct sim *s, const struct sim_op *op)
         if (!is_well(n, op) && !is_known_down && depends_on_one(s, op))
             return false;
         /* A node that a change has left out counts only when it has streamed its new ranges. */
-        lacking[o->node_dc[i]] += !is_well(n, op) || (n == s->left_out && sim_is_changing(s));
+        lacking[o->node_dc[i]] +=
+            !is_well(n, op) || (n == s->left_out && sim_has_missed_ranges(s, n));
     }
     return sim_level_is_met(o, op->level, local_dc, lacking) &&
            (!takes_rounds(s, op) || sim_level_is_met(o, CL_SERIAL, local_dc, lacking));
@@ -145,6 +146,14 @@ static bool is_far(const struct sim *s, const struct sim_op *op, uint16_t code)
     return moves || us > CAS_TIMEOUT_US;
 }
 
+uint64_t sim_mismatches(const struct sim_node *n)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; n->up && i < n->node.topology.shards; i++)
+        count += n->machines.shards[i].host.coord.metrics.digest_mismatches;
+    return count;
+}
+
 /* True if distance alone explains that a write with images has timed out. It reads its partitions
  * one after the other, and each read may have to repair replicas along with their change logs. */
 static bool reads_far(const struct sim *s, const struct sim_op *op)
@@ -152,7 +161,9 @@ static bool reads_far(const struct sim *s, const struct sim_op *op)
     enum { READ_TRIPS = 8 };
     struct sim_table *t;
     int64_t trips = 1;
-    if (s->options.dcs_count == 1 || !s->options.read_repair || strncmp(op->text, "SELECT", 6) == 0)
+    if (s->options.dcs_count == 1 || level_is_local(op->level) || !s->options.read_repair ||
+        strncmp(op->text, "SELECT", 6) == 0 ||
+        sim_mismatches(&s->nodes[op->node]) == op->mismatches)
         return false;
     for (uint32_t i = 0; (t = sim_table_of(s, op, &i));)
         trips += t->ever & MIX(IMAGES) ? READ_TRIPS : 0;

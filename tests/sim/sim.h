@@ -291,6 +291,8 @@ void sim_batch_acknowledged(struct sim *s, uint32_t node);
 bool sim_member_failed(struct sim_node *n);
 /* Members come or go, or replicas move, or a node has not got back what it lost. */
 bool sim_is_changing(const struct sim *s);
+/* True if a change of members goes or went on without n, and n has not yet streamed its ranges. */
+bool sim_has_missed_ranges(const struct sim *s, const struct sim_node *n);
 /* True if some other node does not have it as a member any more. */
 bool sim_is_forgotten(const struct sim *s, const struct sim_node *n);
 /* As the driver does when control says that clients are to be let go: for control's thread, and for
@@ -373,6 +375,7 @@ struct sim_op {
     int64_t start_us;       /* of the page */
     int64_t first_start_us; /* of its first page */
     uint32_t node;          /* that coordinates it */
+    uint64_t mismatches;    /* sim_mismatches() of that node at start_us */
     int kind;               /* the workload's own from here on */
     int64_t a, b;
     void *ctx;
@@ -654,6 +657,8 @@ void sim_trouble_all(struct sim *s, int64_t us);
 /* True if all nodes are well for the operation, which has just ended. */
 bool sim_is_calm(const struct sim *s, const struct sim_op *op);
 bool sim_must_succeed(const struct sim *s, const struct sim_op *op);
+/* Returns how many reads that n has coordinated since its start found replicas out of sync. */
+uint64_t sim_mismatches(const struct sim_node *n);
 /* True if a level is reached while so many replicas of each datacenter are lacking. */
 bool sim_level_is_met(const struct sim_options *o, uint16_t level, uint32_t local_dc,
                       const uint32_t *lacking);

@@ -248,6 +248,7 @@ static void send_op(struct sim_client *c)
     if (op->paging.n == 0 && op->tries == 0)
         op->first_start_us = op->start_us;
     op->node = c->node;
+    op->mismatches = sim_mismatches(&c->sim->nodes[c->node]);
     c->busy = true;
     if (!c->in_cql)
         flush(c);

@@ -323,6 +323,19 @@ bool sim_is_changing(const struct sim *s)
     return sim_is_wrecked(s);
 }
 
+bool sim_has_missed_ranges(const struct sim *s, const struct sim_node *n)
+{
+    for (uint32_t i = 0; i < s->options.nodes_count && !s->options.oracle; i++) {
+        const struct metadata_state *m = s->nodes[i].up ? state_of(&s->nodes[i]) : NULL;
+        const struct metadata_member *member =
+            m ? metadata_state_member_by_id(m, &n->node.host_id) : NULL;
+        if (member && (owed_has(&m->missed, &n->node.host_id) ||
+                       change_passes_over(&m->changes.passed, member->number)))
+            return true;
+    }
+    return false;
+}
+
 /* A node is about to leave, or stays after all: its clients are let go, or taken again. */
 void sim_see_to_clients(struct sim_thread *t)
 {
