@@ -265,8 +265,10 @@ static void tick_spares(struct execute_host *h)
     list_for_each_safe(it, tmp, &h->requests)
     {
         struct request *r = container_of(it, struct request, link);
-        if (r->kind == REQUEST_WRITE && r->write.due.us && !r->answered)
+        if (r->kind == REQUEST_WRITE && !r->answered) {
             execute_write_tick(r);
+            continue;
+        }
         if (r->read == NULL || r->answered)
             continue;
         if (r->is_paused) {
@@ -276,10 +278,8 @@ static void tick_spares(struct execute_host *h)
         enum coord_progress progress = coord_read_tick(r->read, h->out);
         if (r->kind == REQUEST_SELECT)
             execute_select_progress(r, progress);
-        else if (r->kind == REQUEST_VIEW)
-            execute_view_read(r, r->read, progress);
         else
-            execute_write_read(r, r->read, progress);
+            execute_view_read(r, r->read, progress);
     }
 }
 

@@ -156,12 +156,10 @@ void execute_change_reply(struct request *r, struct message *m);
 
 /* execute_write.c */
 void execute_modify(struct request *r, const struct query_params *p);
-/* Goes on with an update when a read that it needs first has moved on. */
-void execute_write_read(struct request *r, struct coord_read *read, enum coord_progress progress);
 void execute_write_reply(struct request *r, struct message *m);
 /* Answers a write that is out of time. */
 void execute_write_timeout(struct request *r);
-/* Looks at a write that has a time at which it asks another node. */
+/* Lets an unanswered write, or its reads, ask further nodes if it is time. It may end r. */
 void execute_write_tick(struct request *r);
 
 /* execute_import.c */
@@ -177,8 +175,8 @@ static inline bool execute_select_is_out(const struct request *r, enum coord_pro
 {
     return progress != COORD_ENDED || r->is_looking;
 }
-/* Notes when r's read wants to be looked at, which may be sooner than the next tick. */
-void execute_read_due(struct request *r);
+/* Notes when a read of r wants to be looked at, which may be sooner than the next tick. */
+void execute_read_due(struct request *r, const struct coord_read *read);
 /* Answers with what a read that failed tells its client. */
 void execute_read_failure(struct request *r, err_t err);
 /* SELECTs from tables and views share these. */

@@ -224,12 +224,11 @@ static void select_answer(struct request *r)
     execute_finish(r);
 }
 
-/* r's read may want to be looked at sooner than the next tick. */
-void execute_read_due(struct request *r)
+void execute_read_due(struct request *r, const struct coord_read *read)
 {
     if (view_is_alone(r->host->coord.view))
         return;
-    execute_wake_at(r->host, coord_read_deadline(r->read));
+    execute_wake_at(r->host, coord_read_deadline(read));
 }
 
 /* The read wants to know what was decided. Nothing is while the keyspace still has no votes. */
@@ -248,7 +247,7 @@ void execute_select_progress(struct request *r, enum coord_progress progress)
     if (__builtin_expect(r->is_whole, 0) && !r->is_looking && !r->answered &&
         coord_read_asks(r->read))
         look_at_decided(r, &progress);
-    execute_read_due(r);
+    execute_read_due(r, r->read);
     if (r->is_watched)
         request_sent(r);
     if (progress != COORD_WAIT)

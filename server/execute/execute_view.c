@@ -52,7 +52,7 @@ void execute_view_read(struct request *r, struct coord_read *read, enum coord_pr
             return;
         }
         if (progress == COORD_WAIT) {
-            execute_read_due(r);
+            execute_read_due(r, read);
             if (r->is_watched)
                 request_sent(r);
             return;

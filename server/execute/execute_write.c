@@ -1,79 +1,20 @@
-/* INSERT, UPDATE, DELETE and BATCH, from compiled statement to response: the reads that an update
- * needs before it can be built, one after another; its mutations; the coordinator's verdict on
- * them. */
+/* INSERT, UPDATE, DELETE and BATCH, from compiled statement to response: runs the reads that an
+ * update needs (prior_reads.h), builds its mutations, and reports the coordinator's verdict. */
 #include "cql/data/consistency.h"
 #include "cql/plan/write/change_log.h"
 #include "cql/schema/cdc.h"
 #include "cql/schema/outdated.h"
 #include "server/coord/outcome.h"
 #include "server/execute/checks.h"
+#include "server/execute/prior_reads.h"
 #include "server/execute/report.h"
 #include "server/execute/trace.h"
-
-/* The reads that an update needs before it can be built: of one partition each, kept whole. */
-static err_t modify_sink_consume(void *ctx, struct bytes result, bool more, bool *want_more)
-{
-    (void)more;
-    (void)want_more;
-    struct request *r = ctx;
-    if (r->modify_result.n + result.n > r->host->limits->frame_bytes_max)
-        return fail_set(&r->fail, ERR_INVALID, "The collection read before the write is too large");
-    buf_put_bytes(&r->modify_result, result);
-    return OK;
-}
-
-static uint32_t modify_sink_rows_wanted(void *ctx)
-{
-    (void)ctx;
-    return 1000;
-}
-
-static err_t send_read(struct request *r, const struct read_command *command)
-{
-    static const struct read_position start;
-    struct execute_host *h = r->host;
-    if (r->consistency == CL_ANY && !cdc_has_images(command->table))
-        return fail_set(&r->fail, ERR_INVALID,
-                        "Write operation require a read but consistency ANY is not supported on "
-                        "reads");
-    struct coord_read_options o = {
-        .env = &h->coord,
-        .cl = r->consistency == CL_ANY ? CL_ONE : r->consistency,
-        .command = command,
-        .position = &start,
-        .may_be_sloppy = r->statement == NULL || !r->statement->is_strict,
-        .sink = {.ctx = r, .consume = modify_sink_consume, .rows_wanted = modify_sink_rows_wanted},
-        .deadline = r->deadline,
-        .arena = &r->arena,
-        .sender = &r->sender,
-        .spares = &h->spares};
-    r->modify_result.n = 0;
-    r->read = coord_read_start(&o, h->out);
-    execute_read_due(r);
-    if (r->is_watched)
-        request_sent(r);
-    /* Of one partition: it is over at once only when too few replicas are alive, and then nothing
-     * is out. */
-    if (coord_read_progress(r->read) == COORD_ENDED)
-        return coord_read_err(r->read, &r->fail);
-    r->reads_out++;
-    r->refs = r->reads_out;
-    return OK;
-}
 
 /* The write may want to be looked at sooner than the next tick. */
 static void note_due(struct request *r)
 {
     if (__builtin_expect(r->write.due.us != 0, 0))
         execute_wake_at(r->host, r->write.due);
-}
-
-void execute_write_tick(struct request *r)
-{
-    if (r->write.due.us <= r->host->now.mono.us)
-        coord_write_tick(&r->write, r->host->out);
-    r->refs = r->write.pending + r->reads_out;
-    note_due(r);
 }
 
 /* Makes mutations fit the tables of the newest schema. Rows of a log can be added to the same
@@ -118,14 +59,20 @@ static err_t start_late_write(struct request *r, struct coord_write_options o)
     return OK;
 }
 
-/* Sends the next read the statement needs before it can be built, or builds and writes. */
+/* Sends the reads that the statement still needs before it can be built, or builds and writes. */
 static err_t modify_advance(struct request *r)
 {
     struct execute_host *h = r->host;
     const struct read_command *reads;
     size_t reads_count = modify_reads(r->modify, &reads);
-    if (r->modify_read < reads_count)
-        return send_read(r, &reads[r->modify_read]);
+    if (reads_count && !prior_reads_are_answered(r)) {
+        err_t err = prior_reads_send(r);
+        r->refs = r->reads_out;
+        if (r->is_watched)
+            request_sent(r);
+        if (err != OK || !prior_reads_are_answered(r))
+            return err;
+    }
     struct built_mutation *built;
     size_t count;
     TRY(modify_build(r->modify, &built, &count));
@@ -211,8 +158,8 @@ static void answer_write(struct request *r)
 
 void execute_write_timeout(struct request *r)
 {
-    if (r->read)
-        coord_read_cancel(r->read);
+    prior_reads_cancel(r);
+    r->refs = r->write.pending + r->reads_out;
     coord_write_timeout(&r->write);
     err_t err = r->write.spread || r->write.counting ? coord_write_err(&r->write, &r->fail) : OK;
     if (err == OK)
@@ -220,15 +167,28 @@ void execute_write_timeout(struct request *r)
     request_fail(r, err);
 }
 
+/* Follows the error of a request whose write has not begun. Some of its reads may be running. */
+static void end_unwritten(struct request *r)
+{
+    r->answered = true;
+    prior_reads_cancel(r);
+    r->refs = r->reads_out;
+    if (r->refs)
+        request_leave_caller(r);
+    execute_finish(r);
+}
+
 static void modify_step(struct request *r)
 {
     err_t err = modify_advance(r);
-    if (err != OK)
-        execute_fail(r, err);
-    else if (r->write.spread && coord_write_progress(&r->write) != COORD_WAIT)
+    if (err != OK) {
+        request_fail(r, err);
+        end_unwritten(r);
+    } else if (r->write.spread && coord_write_progress(&r->write) != COORD_WAIT) {
         answer_write(r);
-    else
+    } else {
         execute_finish(r);
+    }
 }
 
 static void modify_execute(struct request *r, const struct modify_part *parts, size_t count,
@@ -251,50 +211,53 @@ static void modify_execute(struct request *r, const struct modify_part *parts, s
     modify_step(r);
 }
 
-void execute_write_read(struct request *r, struct coord_read *read, enum coord_progress progress)
+static bool waits_for_reads(const struct request *r)
 {
-    if (progress == COORD_ENDED)
-        r->reads_out--;
-    r->refs = r->write.pending + r->reads_out;
-    if (read != r->read) { /* decided before */
-        execute_finish(r);
-        return;
-    }
-    if (progress == COORD_WAIT) {
-        execute_read_due(r);
-        if (r->is_watched)
-            request_sent(r);
-        return;
-    }
-    err_t err = coord_read_err(read, &r->fail);
-    if (progress == COORD_ENDED)
-        coord_read_end(read);
-    else
-        request_keep_read(r, read);
-    r->read = NULL;
-    if (r->answered) {
-        execute_finish(r);
-        return;
-    }
-    if (err == OK)
-        err = modify_read_answer(r->modify, r->modify_read++,
-                                 arena_dup(&r->arena, buf_bytes(&r->modify_result)));
+    return r->prior_reads && !r->answered && !prior_reads_are_answered(r);
+}
+
+/* Goes on after the reads that the write waits for have made progress, or one has failed. */
+static void follow_reads(struct request *r, err_t err)
+{
+    r->refs = r->reads_out;
     if (err == OK) {
         modify_step(r);
         return;
     }
     execute_read_failure(r, err);
-    r->answered = true;
-    if (r->refs)
-        request_leave_caller(r);
+    end_unwritten(r);
+}
+
+void execute_write_tick(struct request *r)
+{
+    if (waits_for_reads(r)) {
+        follow_reads(r, prior_reads_tick(r));
+        return;
+    }
+    if (r->write.due.us == 0)
+        return;
+    if (r->write.due.us <= r->host->now.mono.us)
+        coord_write_tick(&r->write, r->host->out);
+    r->refs = r->write.pending + r->reads_out;
+    note_due(r);
+}
+
+static void take_read_reply(struct request *r, struct message *m)
+{
+    bool waits = waits_for_reads(r);
+    err_t err = prior_reads_reply(r, m);
+    if (waits) {
+        follow_reads(r, err);
+        return;
+    }
+    r->refs = r->write.pending + r->reads_out;
     execute_finish(r);
 }
 
 void execute_write_reply(struct request *r, struct message *m)
 {
-    struct coord_read *read = coord_read_of(m);
-    if (read) {
-        execute_write_read(r, read, coord_read_reply(read, m, r->host->out));
+    if (coord_read_of(m)) {
+        take_read_reply(r, m);
         return;
     }
     struct write_loss *loss = coord_write_loss(m);

@@ -131,7 +131,6 @@ void request_done(struct request *r)
     for (struct kept_statement *k = r->kept; k; k = k->next)
         statement_unref(k->statement);
     give_rows_back(r);
-    buf_free(&r->modify_result);
     list_remove(&r->link);
     h->requests_count--;
     h->requests_bytes -= r->bytes_charged;

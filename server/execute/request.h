@@ -62,8 +62,7 @@ struct request {
     /* writes */
     struct modify_run *modify;
     struct coord_write write;
-    size_t modify_read; /* index of the read being answered */
-    struct buf modify_result;
+    struct prior_reads *prior_reads; /* NULL: it has begun none */
     const char *write_type;
     struct message_cas *cas; /* of what goes through rounds; NULL else */
     uint8_t cas_kind;        /* enum cas_kind */

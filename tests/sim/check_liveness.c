@@ -154,8 +154,8 @@ uint64_t sim_mismatches(const struct sim_node *n)
     return count;
 }
 
-/* True if distance alone explains that a write with images has timed out. It reads its partitions
- * one after the other, and each read may have to repair replicas along with their change logs. */
+/* True if distance alone explains that a write with images has timed out. The reads of its
+ * partitions may have to repair replicas along with their change logs. */
 static bool reads_far(const struct sim *s, const struct sim_op *op)
 {
     enum { READ_TRIPS = 8 };
@@ -166,7 +166,7 @@ static bool reads_far(const struct sim *s, const struct sim_op *op)
         sim_mismatches(&s->nodes[op->node]) == op->mismatches)
         return false;
     for (uint32_t i = 0; (t = sim_table_of(s, op, &i));)
-        trips += t->ever & MIX(IMAGES) ? READ_TRIPS : 0;
+        trips = t->ever & MIX(IMAGES) ? 1 + READ_TRIPS : trips;
     return trips * 2 * s->options.dc_latency_us > WRITE_TIMEOUT_US;
 }
 
