@@ -2,6 +2,7 @@
  * of it. Read from each shard's store directly: no coordinator stands between. */
 #include "cql/data/bucket.h"
 #include "cql/data/digest.h"
+#include "cql/data/result_diff.h"
 #include "cql/schema/cdc.h"
 #include "cql/schema/rounds.h"
 #include "storage/horizon.h"
@@ -106,21 +107,55 @@ static int64_t horizon_of(const struct sim *s, const struct table *t, struct tok
     return highest;
 }
 
+/* A node that was away for too long, and was started all the same, brings back deleted rows. Repair
+ * does not compare tombstones that may be purged. A replica that still has such a tombstone
+ * therefore drops the row, and gets it only from a repair after its purge. Between repairs, what
+ * was written before that absence may differ. Returns the newest such timestamp, or 0. */
+static int64_t resurrected_until_us(const struct sim *s)
+{
+    int64_t since_us = 0;
+    for (uint32_t i = 0; i < s->options.nodes_count && s->phase == SIM_HEAL; i++)
+        since_us = s->nodes[i].long_absence_us > since_us ? s->nodes[i].long_absence_us : since_us;
+    int64_t ago_us = s->now_us - since_us;
+    return since_us ? sim_true_wall_us(s) - ago_us + s->options.skew_us_max : 0;
+}
+
+/* Returns the partition, in `merged`, without what was written until then. That is covered by a
+ * deletion, which is too old to count for a digest. */
+static struct bytes newer_than(const struct table *t, const struct held *x, int64_t until_us,
+                               struct buf *merged)
+{
+    struct buf cover = {0};
+    result_begin_partition(&cover, x->pk);
+    op_put_partition_deletion(&cover, (struct deletion){.timestamp = until_us});
+    op_put_end(&cover);
+    struct bytes both[] = {x->whole, buf_bytes(&cover)};
+    merged->n = 0;
+    ensure(result_merge(both, 2, &(struct read_command){.table = t, .is_range = true}, merged) ==
+           OK);
+    buf_free(&cover);
+    return buf_bytes(merged);
+}
+
 /* Those of which nothing is left but what may be purged are as good as absent. */
 static size_t digest_all(struct sim *s, const struct table *t, struct held *all, size_t count)
 {
     uint8_t none[DIGEST_BYTES];
     int64_t horizon_s = horizon_of(s, t, all->token);
     uint8_t shift = bucket_shift_of_gc_grace(t->options.gc_grace_seconds);
+    int64_t until_us = horizon_s > 0 ? resurrected_until_us(s) : 0;
+    struct buf newer = {0};
     size_t kept = 0;
     if (sim_true_digest(bytes_of("", 0), horizon_s, shift, none) != OK)
         sim_fail(s, "no digest");
     for (size_t i = 0; i < count; i++) {
-        if (sim_true_digest(all[i].whole, horizon_s, shift, all[i].digest) != OK)
+        struct bytes whole = until_us ? newer_than(t, &all[i], until_us, &newer) : all[i].whole;
+        if (sim_true_digest(whole, horizon_s, shift, all[i].digest) != OK)
             sim_fail(s, "node %u: no digest", all[i].node);
         if (memcmp(all[i].digest, none, sizeof none) != 0)
             all[kept++] = all[i];
     }
+    buf_free(&newer);
     return kept;
 }
 
@@ -177,10 +212,7 @@ static void check_key(struct sim *s, const struct table *t, const struct view *v
         sim_fail(s, "replicas differ after quiet: key %s of %.*s\n    node %u: %s\n    node %u: %s",
                  key, BYTES_FMT(t->name), all[0].node, first, all[i].node, other);
     }
-    /* What a node that was away for too long has brought back is dropped where a tombstone still
-     * stands, which may be purged right behind it: between repairs one may lack it, at the end all
-     * have it. */
-    if (count != replicas && !(sim_was_warned(s) && s->phase == SIM_HEAL))
+    if (count != replicas)
         sim_fail(s, "only %zu of %u replicas hold key %s of %.*s after quiet\n    node %u: %s",
                  count, replicas, key, BYTES_FMT(t->name), all[0].node, first);
 }

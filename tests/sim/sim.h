@@ -237,9 +237,10 @@ struct sim_node {
     struct sim_session *sessions;
     struct arena arena;
     uint32_t kills;
-    int64_t killed_us;    /* the last time */
-    int64_t booted_us;    /* likewise */
-    bool came_back_late;  /* after longer than deletions are remembered, and an operator was told */
+    int64_t killed_us; /* the last time */
+    int64_t booted_us; /* likewise */
+    /* When its last absence began that was longer than deletions are remembered; 0: never. */
+    int64_t long_absence_us;
     struct view *view;    /* with the oracle: the newest */
     struct sim_ring ring; /* … what the node has heard of, and when it hears the next */
     int64_t hears_at, shards_hear_at;

@@ -262,9 +262,9 @@ static void check_absence(struct sim_node *n, const struct schema *schema)
     alive_read(n->directory, &alive_s);
     const struct table *t = alive_stale_table(schema, alive_s, wall_s(sim_node_now(n).wall));
     n->node.stale = t != NULL;
-    n->came_back_late |= t != NULL;
     if (t == NULL)
         return;
+    n->long_absence_us = n->killed_us ? n->killed_us : n->sim->now_us;
     sim_trace(n->sim, "node %u: was away for too long", n->index);
     coverage_reach(SITUATION_BACK_TOO_LATE);
 }
@@ -272,7 +272,7 @@ static void check_absence(struct sim_node *n, const struct schema *schema)
 bool sim_was_warned(const struct sim *s)
 {
     for (uint32_t i = 0; i < s->options.nodes_count; i++)
-        if (s->nodes[i].came_back_late)
+        if (s->nodes[i].long_absence_us)
             return true;
     return false;
 }
