@@ -13,21 +13,30 @@ enum {
     REPLAY_US = 10 * 1000 * 1000, /* between two walks over the batchlog, as in Cassandra */
     STEP_US = 50 * 1000,          /* between two steps of a walk */
     BATCHES_A_STEP = 64,
+    BATCH_ID_BYTES = 16,
     SCANNED_MAX = 2000,
     READ_BYTES_MAX = 128 * 1024,
 };
 
 struct batch_replay {
     struct part part;
-    struct sender sender;
     struct shard *shard;
     struct mono_us due;
-    bool replayed_once, walking, writing, drained;
+    bool replayed_once, walking, drained;
     struct cursor cursor;
-    struct coord_write write; /* of the batch being replayed */
-    struct arena write_arena;
-    uint8_t batch_id[16];
+    uint32_t in_flight; /* the number of struct replay */
+    size_t in_flight_bytes;
     uint64_t replayed;
+};
+
+/* A batch whose mutations are being written. */
+struct replay {
+    struct sender sender;
+    struct batch_replay *owner;
+    uint8_t id[BATCH_ID_BYTES];
+    size_t bytes; /* of its row in the batchlog */
+    struct arena arena;
+    struct coord_write write;
 };
 
 static struct batch_replay *of_part(const struct part *p)
@@ -35,11 +44,16 @@ static struct batch_replay *of_part(const struct part *p)
     return container_of(p, struct batch_replay, part);
 }
 
-static void batch_done(struct batch_replay *b)
+static bool has_room(const struct batch_replay *b)
+{
+    return b->in_flight < BATCH_REPLAYS_MAX && b->in_flight_bytes < BATCH_REPLAY_BYTES_MAX;
+}
+
+static void remove_batch(struct batch_replay *b, const uint8_t *id)
 {
     struct coord_env *e = &b->shard->host.coord;
     struct buf removal = {0};
-    batch_put_removal(&removal, local_batches_table(e->view->schema), b->batch_id, e->now.wall);
+    batch_put_removal(&removal, local_batches_table(e->view->schema), id, e->now.wall);
     uint64_t seq;
     err_t err = store_write(b->shard->store, buf_bytes(&removal), true, &seq);
     (void)err; /* without room it is found, and replayed, again */
@@ -47,21 +61,38 @@ static void batch_done(struct batch_replay *b)
     b->replayed++;
 }
 
-/* False: the batch stays, for the next walk. */
-static bool end_replay(struct batch_replay *b)
+/* Frees x. A batch that is not done stays in the batchlog for the next walk. */
+static void end_replay(struct replay *x, bool is_done)
 {
-    bool is_settled = coord_write_is_settled(&b->write);
-    b->writing = false;
-    if (is_settled)
-        batch_done(b);
-    coord_write_end(&b->write);
-    return is_settled;
+    struct batch_replay *b = x->owner;
+    if (is_done)
+        remove_batch(b, x->id);
+    b->in_flight--;
+    b->in_flight_bytes -= x->bytes;
+    coord_write_end(&x->write);
+    arena_free(&x->arena);
+    free(x);
+}
+
+static void walk_on(struct batch_replay *b);
+
+static void reply(struct sender *sender, struct message *m)
+{
+    struct replay *x = container_of(sender, struct replay, sender);
+    struct batch_replay *b = x->owner;
+    if (coord_write_reply(&x->write, m, &b->shard->out) != COORD_ENDED)
+        return;
+    bool is_settled = coord_write_is_settled(&x->write);
+    end_replay(x, is_settled);
+    /* Batches may be left as fast as clients write, so the walk does not wait for the next tick. */
+    if (is_settled && b->walking && !b->drained)
+        walk_on(b);
 }
 
 /* Its mutations that are still of use, as the coordinator takes them. */
-static size_t useful(struct batch_replay *b, const struct buf *list, struct coord_mutation *out)
+static size_t useful(struct replay *x, const struct buf *list, struct coord_mutation *out)
 {
-    struct coord_env *e = &b->shard->host.coord;
+    struct coord_env *e = &x->owner->shard->host.coord;
     const struct bytes *all = (const struct bytes *)(const void *)list->p;
     size_t count = 0;
     for (size_t i = 0; i < list->n / sizeof *all; i++) {
@@ -72,25 +103,31 @@ static size_t useful(struct batch_replay *b, const struct buf *list, struct coor
         out[count++] =
             (struct coord_mutation){.table = schema_table_by_id(e->view->schema, &m.table_id),
                                     .token = m.token,
-                                    .bytes = arena_dup(&b->write_arena, all[i])};
+                                    .bytes = arena_dup(&x->arena, all[i])};
     }
     return count;
 }
 
-static void replay(struct batch_replay *b, struct bytes id, struct bytes body)
+static void begin_replay(struct batch_replay *b, struct bytes id, struct bytes body)
 {
     struct coord_env *e = &b->shard->host.coord;
-    memcpy(b->batch_id, id.p, sizeof b->batch_id);
-    arena_reset(&b->write_arena);
-    struct buf list = buf_in(&b->write_arena);
+    struct replay *x = xcalloc(1, sizeof *x);
+    x->sender.reply = reply;
+    x->owner = b;
+    x->bytes = body.n;
+    memcpy(x->id, id.p, sizeof x->id);
+    arena_init(&x->arena, 0);
+    b->in_flight++;
+    b->in_flight_bytes += x->bytes;
+    struct buf list = buf_in(&x->arena);
     /* What does not decode is of no use to anybody, now or later. */
     if (batch_of_row(local_batches_table(e->view->schema), body, &list) != OK)
         list.n = 0;
     struct coord_mutation *mutations =
-        arena_alloc(&b->write_arena, sizeof *mutations * (list.n / sizeof(struct bytes) + 1));
-    size_t count = useful(b, &list, mutations);
+        arena_alloc(&x->arena, sizeof *mutations * (list.n / sizeof(struct bytes) + 1));
+    size_t count = useful(x, &list, mutations);
     if (count == 0) {
-        batch_done(b);
+        end_replay(x, true);
         return;
     }
     struct coord_write_options o = {
@@ -99,16 +136,15 @@ static void replay(struct batch_replay *b, struct bytes id, struct bytes body)
         .mutations = mutations,
         .count = count,
         .deadline = {e->now.mono.us + b->shard->host.limits->write_timeout_us},
-        .arena = &b->write_arena,
-        .sender = &b->sender,
+        .arena = &x->arena,
+        .sender = &x->sender,
         .replay = true,
     };
-    err_t err = coord_write_start(&b->write, &o, &b->shard->out, NULL);
+    err_t err = coord_write_start(&x->write, &o, &b->shard->out, NULL);
     ensure(err == OK);
-    coord_write_keep_schema(&b->write, e->view->schema);
-    b->writing = true;
-    if (b->write.pending == 0)
-        end_replay(b);
+    coord_write_keep_schema(&x->write, e->view->schema);
+    if (x->write.pending == 0)
+        end_replay(x, coord_write_is_settled(&x->write));
 }
 
 /* Left by a coordinator that could not settle it, or died: of a node that is alone the one that was
@@ -124,8 +160,7 @@ static bool is_due(struct batch_replay *b, struct bytes id)
     return age_us >= least_us || age_us <= -least_us;
 }
 
-/* One batch further. False: the walk has to wait, as one is written or there were only dead ones,
- * or is over. */
+/* One batch further. False: the walk is over, or has to pause because it met only dead rows. */
 static bool walk_batches(struct batch_replay *b)
 {
     struct coord_env *e = &b->shard->host.coord;
@@ -137,11 +172,11 @@ static bool walk_batches(struct batch_replay *b)
     command.partition_limit = 1;
     cursor_aim(c, b->shard->store, command, budget, 1);
     bool found = cursor_next(c);
-    if (found && c->row.pk.n == sizeof b->batch_id && is_due(b, c->row.pk))
-        replay(b, c->row.pk, c->row.op.body);
+    if (found && c->row.pk.n == BATCH_ID_BYTES && is_due(b, c->row.pk))
+        begin_replay(b, c->row.pk, c->row.op.body);
     b->walking = c->err == OK && c->more;
     if (b->walking)
-        return found && !b->writing;
+        return found;
     cursor_close(c);
     b->replayed_once = true;
     b->due.us = e->now.mono.us + REPLAY_US;
@@ -150,18 +185,8 @@ static bool walk_batches(struct batch_replay *b)
 
 static void walk_on(struct batch_replay *b)
 {
-    for (int i = 0; i < BATCHES_A_STEP && walk_batches(b); i++) {
+    for (int i = 0; i < BATCHES_A_STEP && has_room(b) && walk_batches(b); i++) {
     }
-}
-
-static void reply(struct sender *sender, struct message *m)
-{
-    struct batch_replay *b = container_of(sender, struct batch_replay, sender);
-    if (coord_write_reply(&b->write, m, &b->shard->out) != COORD_ENDED)
-        return;
-    /* While replicas are down coordinators leave batches as fast as clients send them. */
-    if (end_replay(b) && b->walking && !b->drained)
-        walk_on(b);
 }
 
 /* --- The part --------------------------------------------------------------------------------- */
@@ -170,7 +195,10 @@ static void tick(struct part *p)
 {
     struct batch_replay *b = of_part(p);
     const struct coord_env *e = &b->shard->host.coord;
-    if (view_self(e->view) == NULL || b->drained || b->writing || e->now.mono.us < b->due.us)
+    if (view_self(e->view) == NULL || b->drained || e->now.mono.us < b->due.us)
+        return;
+    /* A new walk would find the batches that are still in flight. */
+    if (!b->walking && b->in_flight)
         return;
     b->due.us = e->now.mono.us + STEP_US;
     walk_on(b);
@@ -184,7 +212,7 @@ static void drain(struct part *p)
 /* Some writes of a batch may wait for a later view. */
 static bool is_idle(const struct part *p)
 {
-    return !of_part(p)->writing;
+    return of_part(p)->in_flight == 0;
 }
 
 static void metrics(const struct part *p, struct shard_metrics *out)
@@ -195,9 +223,8 @@ static void metrics(const struct part *p, struct shard_metrics *out)
 static void free_part(struct part *p)
 {
     struct batch_replay *b = of_part(p);
-    ensure(!b->writing);
+    ensure(b->in_flight == 0);
     cursor_close(&b->cursor);
-    arena_free(&b->write_arena);
     free(b);
 }
 
@@ -211,8 +238,6 @@ void batch_replay_new(struct shard *s)
                                             .free = free_part};
     struct batch_replay *b = xcalloc(1, sizeof *b);
     b->part.calls = &calls;
-    b->sender.reply = reply;
     b->shard = s;
-    arena_init(&b->write_arena, 0);
     shard_add_part(s, &b->part);
 }

@@ -7,6 +7,10 @@
 
 struct shard;
 
+/* A shard replays many batches concurrently, because each takes a round trip to its most distant
+ * replica. It begins no further one while it has reached either limit. */
+enum { BATCH_REPLAYS_MAX = 256, BATCH_REPLAY_BYTES_MAX = 4 * 1024 * 1024 };
+
 /* Adds the part to a shard. */
 void batch_replay_new(struct shard *s);
 

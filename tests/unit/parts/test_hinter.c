@@ -5,6 +5,7 @@
 #include "repair/hints.h"
 #include "repair/local.h"
 #include "server/cluster/metadata/change.h"
+#include "server/parts/batch_replay.h"
 #include "server/parts/hinter.h"
 #include "server/shard/admin_metrics.h"
 #include "tests/unit/node/world.h"
@@ -23,7 +24,7 @@ struct neighbour {
     err_t answer;
     uint32_t fail_next; /* so many are lost first */
     int64_t ahead_us;   /* its clock, if not 0: it refuses what is too old by that */
-    struct message *held[64];
+    struct message *held[SEEN_MAX];
     uint32_t held_count;
     bool hold;
     uint32_t seen_count, kinds[8];
@@ -520,8 +521,9 @@ static void begin_id(const struct world *w, int i, uint8_t *id)
     uuid_of_ticks(w->now.wall.us * 10 + 0x01B21DD213814000 + i, 0x8000010000000000, id);
 }
 
-/* Puts a batch of two rows of k.t into the batchlog, as another node's coordinator would. */
-static void leave_batch(struct world *w, const char *table)
+/* Puts a batch of two rows into the batchlog, as another node's coordinator would. Column b of each
+ * row has that value, unless it is null. */
+static void leave_batch_with(struct world *w, const char *table, struct bytes value)
 {
     const struct schema *s = w->machines.control.view->schema;
     const struct table *t = schema_table(s, bytes_str("k"), bytes_str(table));
@@ -533,6 +535,12 @@ static void leave_batch(struct world *w, const char *table)
         struct row_builder row;
         row_begin(&row, &body, w->now.wall.us,
                   (struct liveness){w->now.wall.us, 0, LOCAL_DELETION_NEVER, NULL}, DELETION_NONE);
+        struct cell cell = {.column_id = table_column(t, bytes_str("b"))->id,
+                            .timestamp = w->now.wall.us,
+                            .local_deletion_s = LOCAL_DELETION_NEVER,
+                            .value = value};
+        if (!bytes_is_null(value))
+            row_put_cell(&row, &cell);
         op_put_row(&b, bytes_str(""), buf_bytes(&body));
         mutations[i] = buf_bytes(&b);
     }
@@ -544,6 +552,11 @@ static void leave_batch(struct world *w, const char *table)
     uint64_t seq;
     assert_int_equal(store_write(w->shards[shard].store, buf_bytes(&b), true, &seq), OK);
     world_pump(w);
+}
+
+static void leave_batch(struct world *w, const char *table)
+{
+    leave_batch_with(w, table, BYTES_NULL);
 }
 
 static uint32_t rows(struct client *c, const char *query)
@@ -712,6 +725,44 @@ static void test_many_left(void **state)
     world_stop(&w);
 }
 
+/* Returns how many batches the node replays at once while its neighbour does not answer. */
+static uint32_t replayed_at_once(uint32_t batches, struct bytes value)
+{
+    struct world w;
+    struct client c;
+    struct neighbour n;
+    begin(&w, &c, &n);
+    world_show_neighbour(&w, true);
+    advance(&w, 11 * SECOND); /* past the first walk */
+    for (uint32_t i = 0; i < batches; i++, w.now.wall.us++)
+        leave_batch_with(&w, "t", value);
+    n.hold = true;
+    advance(&w, 25 * SECOND); /* a second walk is due meanwhile */
+    uint32_t at_once = n.held_count / 2;
+    let_go(&w, &n);
+    advance(&w, SECOND);
+    assert_int_equal(stats_of(&w).batches_replayed, batches);
+    assert_int_equal(n.kinds[WRITE_BATCH], 2 * batches);
+    client_close(&c);
+    world_stop(&w);
+    return at_once;
+}
+
+/* One batch for each round trip to another datacenter would never catch up with the clients. */
+static void test_replays_are_concurrent_and_bounded(void **state)
+{
+    (void)state;
+    enum { LARGE_A_SHARD = 8 };
+    static uint8_t large[BATCH_REPLAY_BYTES_MAX / LARGE_A_SHARD / 2];
+    memset(large, 'x', sizeof large);
+    assert_int_equal(replayed_at_once(100, BYTES_NULL), 100);
+    assert_int_equal(replayed_at_once(3 * WORLD_SHARDS * BATCH_REPLAYS_MAX / 2, BYTES_NULL),
+                     WORLD_SHARDS * BATCH_REPLAYS_MAX);
+    assert_int_equal(
+        replayed_at_once(2 * WORLD_SHARDS * LARGE_A_SHARD, bytes_of(large, sizeof large)),
+        WORLD_SHARDS * LARGE_A_SHARD);
+}
+
 /* Returns how many looks a shard needs to replay a batch behind so many that have ended. */
 static int looks_among(int ended)
 {
@@ -849,6 +900,7 @@ int main(void)
         cmocka_unit_test(test_removed),
         cmocka_unit_test(test_many_ended),
         cmocka_unit_test(test_many_left),
+        cmocka_unit_test(test_replays_are_concurrent_and_bounded),
         cmocka_unit_test(test_clock_of_the_target_is_ahead),
         cmocka_unit_test(test_clock_of_the_target_stays_ahead),
         cmocka_unit_test(test_immediate_purge),
