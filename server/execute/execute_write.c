@@ -10,6 +10,20 @@
 #include "server/execute/report.h"
 #include "server/execute/trace.h"
 
+/* The request lives as long as its write or one of its reads has messages out. */
+static void count_refs(struct request *r)
+{
+    r->refs = r->write.pending + r->reads_out;
+}
+
+/* Follows the answer to the client, who does not wait for the remaining replies. */
+static void finish_answered(struct request *r)
+{
+    if (r->refs)
+        request_leave_caller(r);
+    execute_finish(r);
+}
+
 /* The write may want to be looked at sooner than the next tick. */
 static void note_due(struct request *r)
 {
@@ -42,7 +56,7 @@ static err_t catch_up_with_tables(struct request *r, struct coord_write_options 
 static err_t start_write(struct request *r, const struct coord_write_options *o)
 {
     TRY(coord_write_start(&r->write, o, r->host->out, &r->fail));
-    r->refs = r->write.pending + r->reads_out;
+    count_refs(r);
     note_due(r);
     if (r->is_watched)
         request_sent(r);
@@ -67,7 +81,7 @@ static err_t modify_advance(struct request *r)
     size_t reads_count = modify_reads(r->modify, &reads);
     if (reads_count && !prior_reads_are_answered(r)) {
         err_t err = prior_reads_send(r);
-        r->refs = r->reads_out;
+        count_refs(r);
         if (r->is_watched)
             request_sent(r);
         if (err != OK || !prior_reads_are_answered(r))
@@ -151,15 +165,13 @@ static void answer_write(struct request *r)
         else
             execute_respond_void(r);
     }
-    if (r->refs)
-        request_leave_caller(r);
-    execute_finish(r);
+    finish_answered(r);
 }
 
 void execute_write_timeout(struct request *r)
 {
     prior_reads_cancel(r);
-    r->refs = r->write.pending + r->reads_out;
+    count_refs(r);
     coord_write_timeout(&r->write);
     err_t err = r->write.spread || r->write.counting ? coord_write_err(&r->write, &r->fail) : OK;
     if (err == OK)
@@ -172,10 +184,8 @@ static void end_unwritten(struct request *r)
 {
     r->answered = true;
     prior_reads_cancel(r);
-    r->refs = r->reads_out;
-    if (r->refs)
-        request_leave_caller(r);
-    execute_finish(r);
+    count_refs(r);
+    finish_answered(r);
 }
 
 static void modify_step(struct request *r)
@@ -219,7 +229,7 @@ static bool waits_for_reads(const struct request *r)
 /* Goes on after the reads that the write waits for have made progress, or one has failed. */
 static void follow_reads(struct request *r, err_t err)
 {
-    r->refs = r->reads_out;
+    count_refs(r);
     if (err == OK) {
         modify_step(r);
         return;
@@ -238,7 +248,7 @@ void execute_write_tick(struct request *r)
         return;
     if (r->write.due.us <= r->host->now.mono.us)
         coord_write_tick(&r->write, r->host->out);
-    r->refs = r->write.pending + r->reads_out;
+    count_refs(r);
     note_due(r);
 }
 
@@ -250,7 +260,7 @@ static void take_read_reply(struct request *r, struct message *m)
         follow_reads(r, err);
         return;
     }
-    r->refs = r->write.pending + r->reads_out;
+    count_refs(r);
     execute_finish(r);
 }
 
@@ -264,7 +274,7 @@ void execute_write_reply(struct request *r, struct message *m)
     if (__builtin_expect(loss != NULL, 0))
         loss_take(r, loss);
     enum coord_progress progress = coord_write_reply(&r->write, m, r->host->out);
-    r->refs = r->write.pending + r->reads_out;
+    count_refs(r);
     if (r->is_watched)
         request_sent(r);
     if (progress != COORD_WAIT)
