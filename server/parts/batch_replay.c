@@ -24,8 +24,7 @@ struct batch_replay {
     struct mono_us due;
     bool replayed_once, walking, drained;
     struct cursor cursor;
-    uint32_t in_flight; /* the number of struct replay */
-    size_t in_flight_bytes;
+    size_t mutations_in_flight, bytes_in_flight; /* the sums over its replays */
     uint64_t replayed;
 };
 
@@ -34,6 +33,7 @@ struct replay {
     struct sender sender;
     struct batch_replay *owner;
     uint8_t id[BATCH_ID_BYTES];
+    size_t mutations;
     size_t bytes; /* of its row in the batchlog */
     struct arena arena;
     struct coord_write write;
@@ -46,7 +46,8 @@ static struct batch_replay *of_part(const struct part *p)
 
 static bool has_room(const struct batch_replay *b)
 {
-    return b->in_flight < BATCH_REPLAYS_MAX && b->in_flight_bytes < BATCH_REPLAY_BYTES_MAX;
+    return b->mutations_in_flight < BATCH_REPLAY_MUTATIONS_MAX &&
+           b->bytes_in_flight < BATCH_REPLAY_BYTES_MAX;
 }
 
 static void remove_batch(struct batch_replay *b, const uint8_t *id)
@@ -67,8 +68,8 @@ static void end_replay(struct replay *x, bool is_done)
     struct batch_replay *b = x->owner;
     if (is_done)
         remove_batch(b, x->id);
-    b->in_flight--;
-    b->in_flight_bytes -= x->bytes;
+    b->mutations_in_flight -= x->mutations;
+    b->bytes_in_flight -= x->bytes;
     coord_write_end(&x->write);
     arena_free(&x->arena);
     free(x);
@@ -117,16 +118,16 @@ static void begin_replay(struct batch_replay *b, struct bytes id, struct bytes b
     x->bytes = body.n;
     memcpy(x->id, id.p, sizeof x->id);
     arena_init(&x->arena, 0);
-    b->in_flight++;
-    b->in_flight_bytes += x->bytes;
     struct buf list = buf_in(&x->arena);
     /* What does not decode is of no use to anybody, now or later. */
     if (batch_of_row(local_batches_table(e->view->schema), body, &list) != OK)
         list.n = 0;
     struct coord_mutation *mutations =
         arena_alloc(&x->arena, sizeof *mutations * (list.n / sizeof(struct bytes) + 1));
-    size_t count = useful(x, &list, mutations);
-    if (count == 0) {
+    x->mutations = useful(x, &list, mutations);
+    b->mutations_in_flight += x->mutations;
+    b->bytes_in_flight += x->bytes;
+    if (x->mutations == 0) {
         end_replay(x, true);
         return;
     }
@@ -134,7 +135,7 @@ static void begin_replay(struct batch_replay *b, struct bytes id, struct bytes b
         .env = e,
         .type = "BATCH",
         .mutations = mutations,
-        .count = count,
+        .count = x->mutations,
         .deadline = {e->now.mono.us + b->shard->host.limits->write_timeout_us},
         .arena = &x->arena,
         .sender = &x->sender,
@@ -198,7 +199,7 @@ static void tick(struct part *p)
     if (view_self(e->view) == NULL || b->drained || e->now.mono.us < b->due.us)
         return;
     /* A new walk would find the batches that are still in flight. */
-    if (!b->walking && b->in_flight)
+    if (!b->walking && b->mutations_in_flight)
         return;
     b->due.us = e->now.mono.us + STEP_US;
     walk_on(b);
@@ -212,7 +213,7 @@ static void drain(struct part *p)
 /* Some writes of a batch may wait for a later view. */
 static bool is_idle(const struct part *p)
 {
-    return of_part(p)->in_flight == 0;
+    return of_part(p)->mutations_in_flight == 0;
 }
 
 static void metrics(const struct part *p, struct shard_metrics *out)
@@ -223,7 +224,7 @@ static void metrics(const struct part *p, struct shard_metrics *out)
 static void free_part(struct part *p)
 {
     struct batch_replay *b = of_part(p);
-    ensure(b->in_flight == 0);
+    ensure(b->mutations_in_flight == 0);
     cursor_close(&b->cursor);
     free(b);
 }

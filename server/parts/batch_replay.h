@@ -8,8 +8,8 @@
 struct shard;
 
 /* A shard replays many batches concurrently, because each takes a round trip to its most distant
- * replica. It begins no further one while it has reached either limit. */
-enum { BATCH_REPLAYS_MAX = 256, BATCH_REPLAY_BYTES_MAX = 4 * 1024 * 1024 };
+ * replica. It begins no further one while those in flight have reached either limit together. */
+enum { BATCH_REPLAY_MUTATIONS_MAX = 512, BATCH_REPLAY_BYTES_MAX = 4 * 1024 * 1024 };
 
 /* Adds the part to a shard. */
 void batch_replay_new(struct shard *s);

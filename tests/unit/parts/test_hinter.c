@@ -752,12 +752,12 @@ static uint32_t replayed_at_once(uint32_t batches, struct bytes value)
 static void test_replays_are_concurrent_and_bounded(void **state)
 {
     (void)state;
-    enum { LARGE_A_SHARD = 8 };
+    enum { SMALL_A_SHARD = BATCH_REPLAY_MUTATIONS_MAX / 2, LARGE_A_SHARD = 8 };
     static uint8_t large[BATCH_REPLAY_BYTES_MAX / LARGE_A_SHARD / 2];
     memset(large, 'x', sizeof large);
     assert_int_equal(replayed_at_once(100, BYTES_NULL), 100);
-    assert_int_equal(replayed_at_once(3 * WORLD_SHARDS * BATCH_REPLAYS_MAX / 2, BYTES_NULL),
-                     WORLD_SHARDS * BATCH_REPLAYS_MAX);
+    assert_int_equal(replayed_at_once(3 * WORLD_SHARDS * SMALL_A_SHARD / 2, BYTES_NULL),
+                     WORLD_SHARDS * SMALL_A_SHARD);
     assert_int_equal(
         replayed_at_once(2 * WORLD_SHARDS * LARGE_A_SHARD, bytes_of(large, sizeof large)),
         WORLD_SHARDS * LARGE_A_SHARD);
