@@ -104,7 +104,8 @@ struct store {
     /* Where the walk was when its last turn ended. */
     struct purge_place purge_at;
     bool purge_place_known;
-    bool is_continued; /* see store_set_continued() */
+    bool is_continued;      /* see store_set_continued() */
+    size_t overdrawn_bytes; /* that the active memtable has taken in spite of overload */
     /* From when on a walk ends with a scrub; see store_take_rewritten(). */
     struct mono_us scrub_due;
     uint64_t pages_rewritten;

@@ -90,7 +90,7 @@ static bool frees_room(struct store *s, struct bytes mutation)
     return t && table_is_local(t) && mutation_deletes_at_large(&m);
 }
 
-enum { RESERVED_BYTES_MAX = 1024 * 1024 };
+enum { RESERVED_BYTES_MAX = 1024 * 1024, OVERDRAWN_BYTES_MAX = 1024 * 1024 };
 
 static __attribute__((noinline)) err_t ask_for_room(struct store *s, struct bytes mutation)
 {
@@ -126,6 +126,16 @@ static __attribute__((noinline)) bool take_credit(struct store *s, struct bytes 
     return true;
 }
 
+/* An overloaded store still takes the deletions of delivered hints and batches, up to a limit for
+ * each memtable. Otherwise they would be delivered again, and keep the replicas overloaded. */
+static __attribute__((noinline)) bool may_overdraw(struct store *s, struct bytes mutation)
+{
+    if (s->overdrawn_bytes + mutation.n > OVERDRAWN_BYTES_MAX || !frees_room(s, mutation))
+        return false;
+    s->overdrawn_bytes += mutation.n;
+    return true;
+}
+
 static err_t write_one(struct store *s, struct bytes mutation, bool log, uint64_t *seq,
                        struct row_loss *loss)
 {
@@ -133,9 +143,9 @@ static err_t write_one(struct store *s, struct bytes mutation, bool log, uint64_
     TRY(take_room(s, mutation));
     if (mutation.n > s->options.mutation_bytes_max && is_too_large(s, mutation))
         return ERR_INVALID;
-    if (memtable_pool_is_full(s->pool, s->member) && !s->is_continued)
-        return ERR_OVERLOADED;
-    if (__builtin_expect(s->runs.throttle.is_on, 0) && !take_credit(s, mutation))
+    bool is_overloaded = (memtable_pool_is_full(s->pool, s->member) && !s->is_continued) ||
+                         (__builtin_expect(s->runs.throttle.is_on, 0) && !take_credit(s, mutation));
+    if (is_overloaded && !may_overdraw(s, mutation))
         return ERR_OVERLOADED;
     TRY(apply_mutation(s, mutation, log ? s->seq + 1 : 0, loss));
     if (attached_any(mutation))

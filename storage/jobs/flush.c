@@ -567,6 +567,7 @@ struct flush_job *store_flush_begin(struct store *s, struct now now)
         s->covered_read = 0;
         s->active = memtable_new();
         memtable_take_huge(s->active, s->options.take_huge);
+        s->overdrawn_bytes = 0;
         s->active_seen = false;
         s->period_ms = 0;
         store_indexes_frozen(s);

@@ -763,6 +763,46 @@ static void test_replays_are_concurrent_and_bounded(void **state)
         WORLD_SHARDS * LARGE_A_SHARD);
 }
 
+/* Writes batches, or their removals, to the first shard until it is overloaded. Returns the bytes
+ * that it has taken. */
+static size_t write_until_overloaded(struct world *w, bool removes)
+{
+    const struct table *t = local_batches_table(w->machines.control.view->schema);
+    struct buf b = {0};
+    size_t taken = 0;
+    err_t err = OK;
+    for (int i = 0; err == OK && taken < 64 << 20; i++) {
+        uint8_t id[16];
+        uint64_t seq;
+        begin_id(w, i, id);
+        b.n = 0;
+        if (removes)
+            batch_put_removal(&b, t, id, w->now.wall);
+        else
+            batch_put(&b, t, id, NULL, 0, w->now.wall, &w->arena);
+        err = store_write(w->shards[0].store, buf_bytes(&b), true, &seq);
+        taken += err == OK ? b.n : 0;
+    }
+    buf_free(&b);
+    assert_int_equal(err, ERR_OVERLOADED);
+    return taken;
+}
+
+/* A batch whose removal is refused is replayed again, which adds to the overload. */
+static void test_overloaded_store_takes_removals(void **state)
+{
+    (void)state;
+    struct world w;
+    world_start(&w);
+    for (int flush = 0; flush < 2; flush++) {
+        assert_true(write_until_overloaded(&w, false) > 0);
+        assert_in_range(write_until_overloaded(&w, true), (1 << 20) - 100, 1 << 20);
+        assert_int_equal(write_until_overloaded(&w, false), 0);
+        advance(&w, SECOND);
+    }
+    world_stop(&w);
+}
+
 /* Returns how many looks a shard needs to replay a batch behind so many that have ended. */
 static int looks_among(int ended)
 {
@@ -900,6 +940,7 @@ int main(void)
         cmocka_unit_test(test_removed),
         cmocka_unit_test(test_many_ended),
         cmocka_unit_test(test_many_left),
+        cmocka_unit_test(test_overloaded_store_takes_removals),
         cmocka_unit_test(test_replays_are_concurrent_and_bounded),
         cmocka_unit_test(test_clock_of_the_target_is_ahead),
         cmocka_unit_test(test_clock_of_the_target_stays_ahead),
