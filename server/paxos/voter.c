@@ -523,12 +523,8 @@ static err_t answer_forget(struct vote *x)
     return OK;
 }
 
-static err_t answer(struct vote *x, struct round_reply *r)
+static err_t vote(struct vote *x, struct round_reply *r)
 {
-    x->voter->rows = BYTES_NULL;
-    find_state(x);
-    if (x->ask.what != ROUND_PREPARE)
-        claims_release(&x->voter->claims, x->partition, &x->ask.claim);
     if (x->ask.what == ROUND_FORGET)
         return answer_forget(x);
     if (x->ask.what == ROUND_ACCEPT)
@@ -541,6 +537,18 @@ static err_t answer(struct vote *x, struct round_reply *r)
     TRY(look_at_vote(x, r));
     r->bound = round_state_bound(&x->state);
     return ballot_compare(before.promised, x->state.promised) == 0 ? OK : keep_promise(x, &before);
+}
+
+/* A question that has to wait for a flush or a cold page keeps its claim until it is answered.
+ * Otherwise the next PREPARE would overtake it. */
+static err_t answer(struct vote *x, struct round_reply *r)
+{
+    x->voter->rows = BYTES_NULL;
+    find_state(x);
+    err_t err = vote(x, r);
+    if (x->ask.what != ROUND_PREPARE && err != ERR_OVERLOADED && err != ERR_WOULD_BLOCK)
+        claims_release(&x->voter->claims, x->partition, &x->ask.claim);
+    return err;
 }
 
 /* What is only promised, and not in the file, needs nothing to be written: no proposer has the

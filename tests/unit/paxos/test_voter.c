@@ -24,30 +24,42 @@ static void answered(struct world *w, struct message *m)
     reply = m;
 }
 
-static bool is_answered(struct world *w, enum round_ask what, struct bytes k, struct ballot ballot)
+// Sends the question in m. Its table and token are filled in here.
+static bool is_answered_in(struct world *w, struct message_bytes *m, struct ask a)
 {
     const struct view *v = w->machines.control.view;
     const struct table *t = schema_table(v->schema, bytes_str("k"), bytes_str("t"));
-    struct ask a = {.what = (uint8_t)what,
-                    .token = token_of_key(k),
-                    .table_id = t->id,
-                    .incarnation = t->incarnation,
-                    .key = k,
-                    .ballot = ballot,
-                    .proposal.ballot = ballot};
-    buf_free(&question.request);
-    buf_free(&question.reply);
-    question.head = (struct message){.from = ENDPOINT_LANE,
-                                     .to = topology_shard(&w->node.topology, a.token),
-                                     .verb = VERB_PAXOS,
-                                     .needs_reply = true,
-                                     .deadline = MONO_NEVER,
-                                     .epoch = v->epoch};
-    ask_put(&question.request, &a);
+    a.token = token_of_key(a.key);
+    a.table_id = t->id;
+    a.incarnation = t->incarnation;
+    a.proposal.ballot = a.ballot;
+    buf_free(&m->request);
+    buf_free(&m->reply);
+    m->head = (struct message){.from = ENDPOINT_LANE,
+                               .to = topology_shard(&w->node.topology, a.token),
+                               .verb = VERB_PAXOS,
+                               .needs_reply = true,
+                               .deadline = MONO_NEVER,
+                               .epoch = v->epoch};
+    ask_put(&m->request, &a);
     reply = NULL;
-    message_push(&w->queue, &question.head);
+    message_push(&w->queue, &m->head);
     world_pump(w);
     return reply != NULL;
+}
+
+static bool is_answered(struct world *w, enum round_ask what, struct bytes k, struct ballot ballot)
+{
+    return is_answered_in(w, &question,
+                          (struct ask){.what = (uint8_t)what, .key = k, .ballot = ballot});
+}
+
+static struct round_reply reply_in(const struct message_bytes *m)
+{
+    struct round_reply r = {0};
+    struct bytes rows;
+    assert_int_equal(ask_get_reply(buf_bytes(&m->reply), &r, &rows), OK);
+    return r;
 }
 
 static err_t send(struct world *w, enum round_ask what, struct bytes k, struct ballot ballot)
@@ -60,11 +72,8 @@ static err_t send(struct world *w, enum round_ask what, struct bytes k, struct b
 static struct round_reply ask(struct world *w, enum round_ask what, struct bytes k,
                               struct ballot ballot)
 {
-    struct round_reply r = {0};
-    struct bytes rows;
     assert_int_equal(send(w, what, k, ballot), OK);
-    assert_int_equal(ask_get_reply(buf_bytes(&question.reply), &r, &rows), OK);
-    return r;
+    return reply_in(&question);
 }
 
 static void begin(struct world *w)
@@ -386,6 +395,61 @@ static void promises_outlast_a_full_disk(void **state)
     end(&w);
 }
 
+// Stops flushes, and writes until the shard of that key takes no more.
+static void fill_memtables(struct world *w, struct bytes k)
+{
+    const struct table *t =
+        schema_table(w->machines.control.view->schema, bytes_str("k"), bytes_str("t"));
+    struct store *s = w->shards[topology_shard(&w->node.topology, token_of_key(k))].store;
+    struct buf b = {0};
+    err_t err = OK;
+    w->jobs_stuck = true;
+    for (uint32_t i = 1000; err == OK; i++) {
+        uint8_t other[4];
+        uint64_t seq;
+        store_be32(other, i);
+        b.n = 0;
+        mutation_begin(&b, t, w->now.wall, bytes_of(other, 4));
+        op_put_partition_deletion(&b, (struct deletion){w->now.wall.us, wall_s(w->now.wall)});
+        err = store_write(s, buf_bytes(&b), true, &seq);
+    }
+    assert_int_equal(err, ERR_OVERLOADED);
+    buf_free(&b);
+}
+
+// A PREPARE writes nothing, so it can overtake an ACCEPT that waits for a flush.
+static void a_waiting_accept_keeps_its_claim(void **state)
+{
+    (void)state;
+    struct world w;
+    struct message_bytes waiting = {0};
+    begin(&w);
+    struct ask older = {.what = ROUND_PREPARE,
+                        .key = bytes_of(key, 4),
+                        .ballot = in(&w, 500),
+                        .claim = {.who = 1, .since_us = 100, .holds_us = CLAIM_US_MAX}};
+    struct ask younger = older;
+    younger.ballot = in(&w, 1000);
+    younger.claim.who = 2;
+    younger.claim.since_us = 200;
+    assert_true(is_answered_in(&w, &question, older));
+    fill_memtables(&w, older.key);
+    older.what = ROUND_ACCEPT;
+    older.claim.holds_us = 0;
+    assert_false(is_answered_in(&w, &waiting, older));
+    assert_true(is_answered_in(&w, &question, younger));
+    assert_true(reply_in(&question).is_claimed);
+    w.jobs_stuck = false;
+    world_advance(&w, second_us / 10);
+    assert_ptr_equal(reply, &waiting.head);
+    assert_false(reply_in(&waiting).refused);
+    assert_true(is_answered_in(&w, &question, younger)); // the vote has ended the claim
+    assert_false(reply_in(&question).refused);
+    buf_free(&waiting.request);
+    buf_free(&waiting.reply);
+    end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -400,6 +464,7 @@ int main(void)
         cmocka_unit_test(promises_by_a_wrong_clock),
         cmocka_unit_test(promises_by_a_clock_put_right),
         cmocka_unit_test(promises_outlast_a_full_disk),
+        cmocka_unit_test(a_waiting_accept_keeps_its_claim),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
