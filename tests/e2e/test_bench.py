@@ -25,8 +25,8 @@ pytestmark = [pytest.mark.skipif(not STRESS.exists(), reason=f'{STRESS} is not b
               pytest.mark.unsanitized('measures times')]
 
 
-def command(tmp_path, *arguments):
-    return [BENCH, '--only', 'helenus', '--directory', tmp_path / 'data', '--json',
+def command(tmp_path, *arguments, only='helenus'):
+    return [BENCH, '--only', only, '--directory', tmp_path / 'data', '--json',
             tmp_path / 'result.json',
             '--helenusd', helenus.binary(), '--stress', STRESS, *arguments]
 
@@ -68,7 +68,7 @@ def test_quick(tmp_path):
 @pytest.mark.long
 def test_large_in_small(tmp_path):
     done = subprocess.run(command(tmp_path, '--large', '--rows', '20000', '--minutes', '0',
-                                  '--seconds', '1', '--only', 'helenus-durable'),
+                                  '--seconds', '1', only='helenus-durable'),
                           capture_output=True, text=True, timeout=300)
     assert done.returncode == 0, done.stdout + done.stderr
     write = next(r for r in json.loads((tmp_path / 'result.json').read_text())['results']
@@ -80,7 +80,7 @@ def test_large_in_small(tmp_path):
 @pytest.mark.long
 def test_scaled_down_in_small(tmp_path):
     done = subprocess.run(command(tmp_path, '--large', '--scaled-down', '--rows', '50000',
-                                  '--seconds', '1', '--only', 'helenus-periodic'),
+                                  '--seconds', '1', only='helenus-periodic'),
                           capture_output=True, text=True, timeout=280)
     if '--scaled-down needs root' in done.stderr:
         pytest.skip(done.stderr)
