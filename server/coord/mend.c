@@ -1,7 +1,9 @@
-/* See mend.h. One message is out at a time:
+/* See mend.h.
  *
- *   [read a chunk of rows] ──▶ [read rows of the log, from each source] ──▶ write ──▶ next chunk
- */
+ *   [read a chunk of rows] ──▶ [read rows of the log, from all sources] ──▶ write ──▶ next chunk
+ *
+ * The sources are read concurrently. A client's read gives up a repair after three round trips
+ * (read_long_wait()), so one trip for each source would be too slow. */
 #include "server/coord/mend.h"
 
 #include "cql/base/list.h"
@@ -36,27 +38,40 @@ struct mending {
     struct message_read copy;
     /* The mutation at hand and its timestamps, ascending. */
     struct buf mutation, times;
-    /* The rows of the log for times [first, end) are being read; `left` are the sources to go. */
+    /* The rows of the log for times [first, end) are being read from the sources in `left`. */
     const struct table *log;
     size_t first, end;
     uint32_t left;
     uint8_t stream[STREAM_ID_BYTES];
     struct bytes key;
     struct read_command command;
-    struct message_read read;
     struct arena arena; /* of that command */
+    /* The first failure of those reads, and its source. It is reported when all are back. */
+    err_t err;
+    uint16_t failed;
     struct buf attached, whole;
     struct message_write write;
+    struct message_read reads[]; /* one for each replica */
 };
 
 /* --- Messages --------------------------------------------------------------------------------- */
+
+static void note_awaited(const struct mend *m, uint16_t replica)
+{
+    if (m->asked)
+        *m->asked = (uint8_t)replica;
+}
+
+static uint16_t first_of(uint32_t replicas)
+{
+    return (uint16_t)__builtin_ctz(replicas);
+}
 
 static void address(const struct mend *m, uint16_t replica, enum verb verb, struct token token,
                     struct message *head)
 {
     uint16_t node = m->all->nodes[replica];
-    if (m->asked)
-        *m->asked = (uint8_t)replica;
+    note_awaited(m, replica);
     *head = (struct message){.sender = head->sender,
                              .part = head->part,
                              .from = m->env->self,
@@ -83,8 +98,8 @@ static void send_write(const struct mend *m, struct message_write *w, struct mes
     message_push(out, &w->head);
 }
 
-/* Asks the first of the sources for the chunk at r->position. */
-static void send_read(struct mending *x, struct message_read *r, uint32_t sources,
+/* Asks a source for the chunk at r->position. */
+static void send_read(struct mending *x, struct message_read *r, uint16_t source,
                       const struct read_command *c)
 {
     r->head.sender = &x->sender;
@@ -95,7 +110,7 @@ static void send_read(struct mending *x, struct message_read *r, uint32_t source
     r->horizon_s = INT64_MIN;
     r->result.n = 0;
     r->more = false;
-    address(&x->m, (uint16_t)__builtin_ctz(sources), VERB_READ, r->token, &r->head);
+    address(&x->m, source, VERB_READ, r->token, &r->head);
     message_push(x->out, &r->head);
 }
 
@@ -112,7 +127,8 @@ static void finish(struct mending *x, err_t err)
     head->verb = VERB_WRITE;
     message_reply(x->out, head, err);
     free_read(&x->copy);
-    free_read(&x->read);
+    for (uint16_t i = 0; i < x->all.count; i++)
+        free_read(&x->reads[i]);
     buf_free(&x->mutation);
     buf_free(&x->times);
     buf_free(&x->attached);
@@ -242,10 +258,10 @@ static bool tells_of(const struct table *t, const struct bytes *key, struct byte
 }
 
 /* Attaches those rows of a chunk of the log that are about the mutation's partition. */
-static err_t attach_chunk(struct mending *x)
+static err_t attach_chunk(struct mending *x, struct bytes chunk)
 {
     const struct table *t = x->m.table;
-    struct result_iter it = result_iter(buf_bytes(&x->read.result));
+    struct result_iter it = result_iter(chunk);
     struct bytes stream, *key = arena_array(&x->arena, struct bytes, t->pk_count);
     struct mutation change;
     struct cur ops;
@@ -270,15 +286,23 @@ static err_t attach_chunk(struct mending *x)
     return OK;
 }
 
+static bool has_room(const struct mending *x)
+{
+    return x->attached.n < ATTACHED_BYTES_MAX;
+}
+
 /* Reads the next rows of the log, or writes the mutation if all are there. */
 static void read_or_write(struct mending *x)
 {
-    while (x->left == 0 && x->end < times_count(x))
+    while (x->left == 0 && x->end < times_count(x) && has_room(x))
         take_next_times(x);
-    if (x->left && x->attached.n < ATTACHED_BYTES_MAX) {
-        send_read(x, &x->read, x->left, &x->command);
-        return;
+    for (uint32_t left = x->left; left; left &= left - 1) {
+        struct message_read *r = &x->reads[first_of(left)];
+        r->position = (struct read_position){0};
+        send_read(x, r, first_of(left), &x->command);
     }
+    if (x->left)
+        return;
     x->whole.n = 0;
     attached_put(&x->whole, buf_bytes(&x->mutation), buf_bytes(&x->attached));
     x->write.head.sender = &x->sender;
@@ -286,18 +310,29 @@ static void read_or_write(struct mending *x)
     send_write(&x->m, &x->write, x->out);
 }
 
-static err_t take_log_chunk(struct mending *x, err_t err)
+/* Returns an error only when no read is out any more. */
+static err_t take_log_chunk(struct mending *x, struct message_read *r, err_t err)
 {
-    if (err == ERR_NOT_FOUND || err == ERR_STALE) /* the log was dropped or truncated */
-        x->read.more = false;
-    else
-        TRY(err == OK ? attach_chunk(x) : err);
-    if (!x->read.more) {
-        x->left &= x->left - 1;
-        x->read.position = (struct read_position){0};
+    uint16_t source = (uint16_t)(r - x->reads);
+    bool is_gone = err == ERR_NOT_FOUND || err == ERR_STALE; /* the log was dropped or truncated */
+    if (x->err == OK && !is_gone) {
+        x->err = err == OK ? attach_chunk(x, buf_bytes(&r->result)) : err;
+        x->failed = source;
     }
-    read_or_write(x);
-    return OK;
+    if (x->err == OK && !is_gone && r->more && has_room(x)) {
+        send_read(x, r, source, &x->command);
+        return OK;
+    }
+    x->left &= ~(UINT32_C(1) << source);
+    if (x->left) {
+        note_awaited(&x->m, first_of(x->left));
+        return OK;
+    }
+    if (x->err == OK)
+        read_or_write(x);
+    else
+        note_awaited(&x->m, x->failed);
+    return x->err;
 }
 
 /* --- Mutations -------------------------------------------------------------------------------- */
@@ -305,7 +340,6 @@ static err_t take_log_chunk(struct mending *x, err_t err)
 static err_t begin_mutation(struct mending *x)
 {
     x->times.n = x->attached.n = x->first = x->end = x->left = 0;
-    x->read.position = (struct read_position){0};
     if (x->log)
         TRY(find_times(x));
     read_or_write(x);
@@ -315,7 +349,7 @@ static err_t begin_mutation(struct mending *x)
 static void end_mutation(struct mending *x)
 {
     if (x->copy.more)
-        send_read(x, &x->copy, x->m.sources, x->copied);
+        send_read(x, &x->copy, first_of(x->m.sources), x->copied);
     else
         finish(x, OK);
 }
@@ -341,8 +375,8 @@ static void take_reply(struct sender *sender, struct message *m)
     if (err == OK && m->verb == VERB_READ && x->m.deadline.us &&
         x->m.deadline.us <= x->m.env->now.mono.us)
         err = ERR_TIMED_OUT;
-    if (m == &x->read.head)
-        err = take_log_chunk(x, err);
+    if (m != &x->copy.head && m != &x->write.head)
+        err = take_log_chunk(x, container_of(m, struct message_read, head), err);
     else if (err == OK && m == &x->copy.head)
         err = take_copied_chunk(x);
     else if (err == OK)
@@ -355,7 +389,7 @@ static void take_reply(struct sender *sender, struct message *m)
 static struct mending *mending_new(const struct mend *m, struct message_write *w,
                                    struct message_queue *out)
 {
-    struct mending *x = xcalloc(1, sizeof *x);
+    struct mending *x = xcalloc(1, sizeof *x + m->all->count * sizeof *x->reads);
     x->sender.reply = take_reply;
     x->m = *m;
     x->all = *m->all;
@@ -366,7 +400,8 @@ static struct mending *mending_new(const struct mend *m, struct message_write *w
     x->asked = w;
     arena_init(&x->arena, 0);
     arena_init(&x->copy.arena, 0);
-    arena_init(&x->read.arena, 0);
+    for (uint16_t i = 0; i < x->all.count; i++)
+        arena_init(&x->reads[i].arena, 0);
     if (x->m.table == NULL) {
         finish(x, ERR_NOT_FOUND);
         return NULL;
@@ -398,5 +433,5 @@ void mend_copy(const struct mend *m, const struct read_command *rows, struct mes
     if (x == NULL)
         return;
     x->copied = rows;
-    send_read(x, &x->copy, m->sources, rows);
+    send_read(x, &x->copy, first_of(m->sources), rows);
 }

@@ -20,8 +20,8 @@ struct mend {
     uint16_t target;
     uint32_t sources;
     struct mono_us deadline;
-    /* NULL, or where the replica is noted that was asked last: a source, or the target. It must
-     * live as long as the write. */
+    /* NULL, or where a replica is noted that the repair waits for, or that has made it fail: a
+     * source, or the target. It must live as long as the write. */
     uint8_t *asked;
 };
 

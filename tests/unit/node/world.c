@@ -277,6 +277,7 @@ struct view *world_neighbour(struct world *w, bool up, struct schema *schema, ui
                             .tokens = tokens,
                             .tokens_count = counts,
                             .members_count = 2,
+                            .streams = now->streams,
                             .before = w->before};
     struct view *v;
     assert_int_equal(view_new(&in, &v, NULL), OK);
