@@ -706,25 +706,6 @@ static void test_replay_to_a_clock_ahead(void **state)
     world_stop(&w);
 }
 
-/* Batches are replayed one right after the other, not one a look. */
-static void test_many_left(void **state)
-{
-    (void)state;
-    enum { BATCHES = 400 };
-    struct world w;
-    struct client c;
-    struct neighbour n;
-    begin(&w, &c, &n);
-    world_show_neighbour(&w, true);
-    advance(&w, 11 * SECOND); /* past the first walk */
-    for (int i = 0; i < BATCHES; i++, w.now.wall.us++)
-        leave_batch(&w, "t");
-    advance(&w, 11 * SECOND);
-    assert_int_equal(stats_of(&w).batches_replayed, BATCHES);
-    client_close(&c);
-    world_stop(&w);
-}
-
 /* Returns how many batches the node replays at once while its neighbour does not answer. */
 static uint32_t replayed_at_once(uint32_t batches, struct bytes value)
 {
@@ -739,8 +720,7 @@ static uint32_t replayed_at_once(uint32_t batches, struct bytes value)
     n.hold = true;
     advance(&w, 25 * SECOND); /* a second walk is due meanwhile */
     uint32_t at_once = n.held_count / 2;
-    let_go(&w, &n);
-    advance(&w, SECOND);
+    let_go(&w, &n); /* the others follow without waiting for a tick */
     assert_int_equal(stats_of(&w).batches_replayed, batches);
     assert_int_equal(n.kinds[WRITE_BATCH], 2 * batches);
     client_close(&c);
@@ -939,7 +919,6 @@ int main(void)
         cmocka_unit_test(test_clock_set_back),
         cmocka_unit_test(test_removed),
         cmocka_unit_test(test_many_ended),
-        cmocka_unit_test(test_many_left),
         cmocka_unit_test(test_overloaded_store_takes_removals),
         cmocka_unit_test(test_replays_are_concurrent_and_bounded),
         cmocka_unit_test(test_clock_of_the_target_is_ahead),
