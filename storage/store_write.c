@@ -81,7 +81,8 @@ static __attribute__((noinline)) bool is_too_large(struct store *s, struct bytes
     return counted > s->options.mutation_bytes_max;
 }
 
-/* Hints and batches that are done with are taken out also where room lacks. */
+/* True of a partition or range deletion in one of the node's own stored tables: system.hints,
+ * system.batches and system.repaired_ranges. Such a deletion is taken also where room lacks. */
 static bool frees_room(struct store *s, struct bytes mutation)
 {
     struct mutation m;
@@ -126,8 +127,8 @@ static __attribute__((noinline)) bool take_credit(struct store *s, struct bytes 
     return true;
 }
 
-/* An overloaded store still takes the deletions of delivered hints and batches, up to a limit for
- * each memtable. Otherwise they would be delivered again, and keep the replicas overloaded. */
+/* An overloaded store still takes what frees room, up to a limit for each memtable. Otherwise
+ * delivered hints and batches would be delivered again, and keep the replicas overloaded. */
 static __attribute__((noinline)) bool may_overdraw(struct store *s, struct bytes mutation)
 {
     if (s->overdrawn_bytes + mutation.n > OVERDRAWN_BYTES_MAX || !frees_room(s, mutation))
