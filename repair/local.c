@@ -40,7 +40,7 @@ void hint_put(struct buf *out, const struct table *hints, const struct hint *h, 
     struct buf key = buf_in(a), body = buf_in(a);
     buf_reserve(&body, h->mutation.n + 64);
     store_be32(version, MESSAGE_VERSION);
-    type_key_encode(table_ck(hints, 0)->type, bytes_of(h->id, 16), false, &key);
+    type_key_encode(table_ck(hints, 0)->type, bytes_of(h->id, LOCAL_ID_BYTES), false, &key);
     type_key_encode(table_ck(hints, 1)->type, bytes_of(version, 4), false, &key);
     struct row_builder b;
     row_begin(&b, &body, h->created.us, LIVENESS_NONE, DELETION_NONE);
@@ -79,7 +79,7 @@ err_t hint_id_of_row(const struct table *hints, struct bytes ck, uint8_t *id)
     struct bytes value = BYTES_NULL;
     arena_init(&a, 0);
     err_t err = type_key_decode(table_ck(hints, 0)->type, false, &c, &a, &value);
-    if (err == OK && value.n != 16)
+    if (err == OK && value.n != LOCAL_ID_BYTES)
         err = ERR_CORRUPT;
     if (err == OK)
         memcpy(id, value.p, value.n);
@@ -151,14 +151,14 @@ void batch_put(struct buf *out, const struct table *batches, const uint8_t *id,
     put_mutations(&b, list, mutations, count, timestamp, a);
     if (version > list)
         row_put_cell(&b, &cell);
-    mutation_begin(out, batches, now, bytes_of(id, 16));
+    mutation_begin(out, batches, now, bytes_of(id, LOCAL_ID_BYTES));
     op_put_row(out, bytes_str(""), buf_bytes(&body));
 }
 
 void batch_put_removal(struct buf *out, const struct table *batches, const uint8_t *id,
                        struct wall_us now)
 {
-    mutation_begin(out, batches, now, bytes_of(id, 16));
+    mutation_begin(out, batches, now, bytes_of(id, LOCAL_ID_BYTES));
     op_put_partition_deletion(
         out, (struct deletion){.timestamp = batch_timestamp(id), .local_deletion_s = wall_s(now)});
 }

@@ -7,6 +7,9 @@
 
 #include "cql/data/read.h"
 
+/* The id of a hint or a batch is a version 1 UUID. */
+enum { LOCAL_ID_BYTES = 16 };
+
 /* The tables, or NULL in a schema without them. */
 const struct table *local_hints_table(const struct schema *s);
 const struct table *local_batches_table(const struct schema *s);
@@ -15,7 +18,7 @@ const struct table *local_batches_table(const struct schema *s);
  * their time UUIDs. */
 struct hint {
     struct uuid target;     /* the replica's host id */
-    const uint8_t *id;      /* 16 bytes: a version 1 UUID */
+    const uint8_t *id;      /* LOCAL_ID_BYTES long */
     struct bytes mutation;  /* as the replica would have got it */
     struct wall_us created; /* of the row, not of the mutation */
     int32_t ttl_s;          /* gc_grace of the mutation's table: nobody would apply it later. > 0 */
@@ -25,8 +28,7 @@ void hint_put(struct buf *out, const struct table *hints, const struct hint *h, 
  * when it is no hint. */
 err_t hint_of_row(const struct table *hints, struct bytes body, struct bytes *mutation,
                   int64_t *timestamp) MUST_USE;
-/* Writes the id of the hint with that encoded clustering key into id, 16 bytes. ERR_CORRUPT when it
- * is none. */
+/* Writes the id of the hint with that encoded clustering key into id. ERR_CORRUPT when it is none. */
 err_t hint_id_of_row(const struct table *hints, struct bytes ck, uint8_t *id) MUST_USE;
 /* The mutation that takes out the hints from row first to row last (encoded clustering keys),
  * written at timestamp at the latest. */
@@ -37,7 +39,7 @@ void hint_put_removal(struct buf *out, const struct table *hints, const struct u
 void hint_put_removal_all(struct buf *out, const struct table *hints, const struct uuid *target,
                           int64_t timestamp, struct wall_us now);
 
-/* A logged batch: its mutations, until all of them are written. id: a version 1 UUID, 16 bytes. */
+/* A logged batch: its mutations, until all of them are written. */
 void batch_put(struct buf *out, const struct table *batches, const uint8_t *id,
                const struct bytes *mutations, size_t count, struct wall_us now, struct arena *a);
 void batch_put_removal(struct buf *out, const struct table *batches, const uint8_t *id,

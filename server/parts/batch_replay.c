@@ -13,7 +13,6 @@ enum {
     REPLAY_US = 10 * 1000 * 1000, /* between two walks over the batchlog, as in Cassandra */
     STEP_US = 50 * 1000,          /* between two steps of a walk */
     BATCHES_A_STEP = 64,
-    BATCH_ID_BYTES = 16,
     SCANNED_MAX = 2000,
     READ_BYTES_MAX = 128 * 1024,
 };
@@ -32,7 +31,7 @@ struct batch_replay {
 struct replay {
     struct sender sender;
     struct batch_replay *owner;
-    uint8_t id[BATCH_ID_BYTES];
+    uint8_t id[LOCAL_ID_BYTES];
     size_t mutations;
     size_t bytes; /* of its row in the batchlog */
     struct arena arena;
@@ -173,7 +172,7 @@ static bool walk_batches(struct batch_replay *b)
     command.partition_limit = 1;
     cursor_aim(c, b->shard->store, command, budget, 1);
     bool found = cursor_next(c);
-    if (found && c->row.pk.n == BATCH_ID_BYTES && is_due(b, c->row.pk))
+    if (found && c->row.pk.n == LOCAL_ID_BYTES && is_due(b, c->row.pk))
         begin_replay(b, c->row.pk, c->row.op.body);
     b->walking = c->err == OK && c->more;
     if (b->walking)

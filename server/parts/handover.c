@@ -83,7 +83,7 @@ static err_t take_batches(struct handover *h, const struct table *t, struct buf 
 {
     while (cursor_next(&h->cursor)) {
         struct buf removal = buf_in(&h->chunk);
-        if (h->cursor.row.pk.n != 16)
+        if (h->cursor.row.pk.n != LOCAL_ID_BYTES)
             return ERR_CORRUPT;
         err_t err = batch_of_row(t, h->cursor.row.op.body, mutations);
         (void)err; /* nobody can read it, now or later */
@@ -118,7 +118,7 @@ static void send(struct handover *h, const struct member *to, const struct buf *
 {
     struct shard *s = h->shard;
     struct coord_env *e = &s->host.coord;
-    uint8_t id[16];
+    uint8_t id[LOCAL_ID_BYTES];
     struct buf b = buf_in(&h->chunk);
     coord_timeuuid(e, id);
     batch_put(&b, local_batches_table(e->view->schema), id,

@@ -253,7 +253,7 @@ static void spread(struct hinter *h, struct batch *b, const struct spread_hints 
 {
     struct coord_env *e = env_of(h);
     struct buf row = buf_in(&b->arena);
-    uint8_t id[16];
+    uint8_t id[LOCAL_ID_BYTES];
     uint64_t seq;
     if (s->count == 0)
         return;
@@ -271,7 +271,7 @@ static void spread(struct hinter *h, struct batch *b, const struct spread_hints 
 static void read_up_to(struct hinter *h, struct target *t, const struct table *hints,
                        struct bytes ck)
 {
-    uint8_t id[16];
+    uint8_t id[LOCAL_ID_BYTES];
     keep(&t->after, ck);
     if (hint_id_of_row(hints, ck, id) == OK)
         coord_hint_read(env_of(h), id);

@@ -87,7 +87,7 @@ static void put_batch(struct shard *s, struct placing *p)
 {
     struct coord_env *e = &s->host.coord;
     struct buf batch = buf_in(&p->arena);
-    uint8_t id[16];
+    uint8_t id[LOCAL_ID_BYTES];
     coord_timeuuid(e, id);
     batch_put(&batch, local_batches_table(e->view->schema), id, (const void *)p->owed.p,
               p->owed.n / sizeof(struct bytes), e->now.wall, &p->arena);
