@@ -539,18 +539,6 @@ static err_t vote(struct vote *x, struct round_reply *r)
     return ballot_compare(before.promised, x->state.promised) == 0 ? OK : keep_promise(x, &before);
 }
 
-/* A question that has to wait for a flush or a cold page keeps its claim until it is answered.
- * Otherwise the next PREPARE would overtake it. */
-static err_t answer(struct vote *x, struct round_reply *r)
-{
-    x->voter->rows = BYTES_NULL;
-    find_state(x);
-    err_t err = vote(x, r);
-    if (x->ask.what != ROUND_PREPARE && err != ERR_OVERLOADED && err != ERR_WOULD_BLOCK)
-        claims_release(&x->voter->claims, x->partition, &x->ask.claim);
-    return err;
-}
-
 /* What is only promised, and not in the file, needs nothing to be written: no proposer has the
  * ballot that takes the promise's place. */
 static err_t close_promise(struct vote *x)
@@ -641,9 +629,17 @@ bool voter_serve(struct voter *v, struct message *m)
     err_t err = ask_get(buf_bytes(&b->request), &x.ask);
     if (err == OK)
         err = find_tables(&x, m);
-    if (err == OK)
-        err = answer(&x, &r);
+    bool has_vote = err == OK;
+    if (has_vote) {
+        v->rows = BYTES_NULL;
+        find_state(&x);
+        err = vote(&x, &r);
+    }
     bool waits = err == ERR_OVERLOADED && m->deadline.us > v->shard->host.now.mono.us;
+    /* A question that waits for a flush or a cold page keeps its claim until it is answered.
+     * Otherwise the next PREPARE would overtake it. */
+    if (has_vote && x.ask.what != ROUND_PREPARE && !waits && err != ERR_WOULD_BLOCK)
+        claims_release(&v->claims, x.partition, &x.ask.claim);
     if (err == OK) {
         b->reply.n = 0;
         ask_put_reply(&b->reply, &r, v->rows);

@@ -417,37 +417,64 @@ static void fill_memtables(struct world *w, struct bytes k)
     buf_free(&b);
 }
 
-// A PREPARE writes nothing, so it can overtake an ACCEPT that waits for a flush.
+// An older transaction is promised, and its ACCEPT, in `waiting`, waits for a flush. Returns the
+// PREPARE of a younger one, which writes nothing and so could overtake that ACCEPT.
+static struct ask begin_waiting_accept(struct world *w, struct message_bytes *waiting)
+{
+    begin(w);
+    struct ask older = {.what = ROUND_PREPARE,
+                        .key = bytes_of(key, 4),
+                        .ballot = in(w, 500),
+                        .claim = {.who = 1, .since_us = 100, .holds_us = CLAIM_US_MAX}};
+    struct ask younger = older;
+    younger.ballot = in(w, 1000);
+    younger.claim.who = 2;
+    younger.claim.since_us = 200;
+    assert_true(is_answered_in(w, &question, older));
+    fill_memtables(w, older.key);
+    older.what = ROUND_ACCEPT;
+    older.claim.holds_us = 0;
+    assert_false(is_answered_in(w, waiting, older));
+    assert_true(is_answered_in(w, &question, younger));
+    assert_true(reply_in(&question).is_claimed);
+    return younger;
+}
+
+static void end_with_claim_released(struct world *w, struct message_bytes *waiting,
+                                    struct ask younger)
+{
+    assert_true(is_answered_in(w, &question, younger));
+    assert_false(reply_in(&question).refused);
+    buf_free(&waiting->request);
+    buf_free(&waiting->reply);
+    w->jobs_stuck = false;
+    end(w);
+}
+
 static void a_waiting_accept_keeps_its_claim(void **state)
 {
     (void)state;
     struct world w;
     struct message_bytes waiting = {0};
-    begin(&w);
-    struct ask older = {.what = ROUND_PREPARE,
-                        .key = bytes_of(key, 4),
-                        .ballot = in(&w, 500),
-                        .claim = {.who = 1, .since_us = 100, .holds_us = CLAIM_US_MAX}};
-    struct ask younger = older;
-    younger.ballot = in(&w, 1000);
-    younger.claim.who = 2;
-    younger.claim.since_us = 200;
-    assert_true(is_answered_in(&w, &question, older));
-    fill_memtables(&w, older.key);
-    older.what = ROUND_ACCEPT;
-    older.claim.holds_us = 0;
-    assert_false(is_answered_in(&w, &waiting, older));
-    assert_true(is_answered_in(&w, &question, younger));
-    assert_true(reply_in(&question).is_claimed);
+    struct ask younger = begin_waiting_accept(&w, &waiting);
     w.jobs_stuck = false;
     world_advance(&w, second_us / 10);
     assert_ptr_equal(reply, &waiting.head);
     assert_false(reply_in(&waiting).refused);
-    assert_true(is_answered_in(&w, &question, younger)); // the vote has ended the claim
-    assert_false(reply_in(&question).refused);
-    buf_free(&waiting.request);
-    buf_free(&waiting.reply);
-    end(&w);
+    end_with_claim_released(&w, &waiting, younger);
+}
+
+static void an_accept_that_stops_waiting_releases_its_claim(void **state)
+{
+    (void)state;
+    struct world w;
+    struct message_bytes waiting = {0};
+    struct ask younger = begin_waiting_accept(&w, &waiting);
+    waiting.head.deadline = w.now.mono;
+    world_advance(&w, second_us / 10);
+    assert_ptr_equal(reply, &waiting.head);
+    assert_int_not_equal(waiting.head.err, OK);
+    end_with_claim_released(&w, &waiting, younger);
 }
 
 int main(void)
@@ -465,6 +492,7 @@ int main(void)
         cmocka_unit_test(promises_by_a_clock_put_right),
         cmocka_unit_test(promises_outlast_a_full_disk),
         cmocka_unit_test(a_waiting_accept_keeps_its_claim),
+        cmocka_unit_test(an_accept_that_stops_waiting_releases_its_claim),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
