@@ -257,6 +257,15 @@ static bool tells_of(const struct table *t, const struct bytes *key, struct byte
     return equal == t->pk_count;
 }
 
+/* Sources mostly have the same rows, and send them in the same chunks. */
+static bool is_attached(const struct mending *x, struct bytes rows)
+{
+    for (struct cur c = cur_of(buf_bytes(&x->attached)); !cur_at_end(&c);)
+        if (bytes_equal(cur_lstr(&c), rows))
+            return true;
+    return false;
+}
+
 /* Attaches those rows of a chunk of the log that are about the mutation's partition. */
 static err_t attach_chunk(struct mending *x, struct bytes chunk)
 {
@@ -279,7 +288,7 @@ static err_t attach_chunk(struct mending *x, struct bytes chunk)
         if (op.kind == OP_ROW && tells_of(t, key, op.body))
             op_put_row(rows, op.ck, op.body);
     }
-    if (rows->n == empty)
+    if (rows->n == empty || is_attached(x, buf_bytes(rows)))
         return OK;
     TRY(mutation_validate(buf_bytes(rows)));
     buf_lstr(&x->attached, buf_bytes(rows));

@@ -1,5 +1,6 @@
 /* A read repair of a table with a change log. The test answers for both replicas. */
-#include "cql/data/mutation.h"
+#include "cql/data/attached.h"
+#include "cql/schema/cdc.h"
 #include "server/coord/mend.h"
 #include "tests/unit/node/world.h"
 
@@ -15,10 +16,11 @@ static struct message_write repair;
 static struct message_queue out;
 static struct message *reads[2];
 static uint8_t awaited;
+static const struct table *table;
+static const uint8_t key[] = {0, 0, 0, 1};
 
 static struct bytes deletion_in(const struct table *t, struct token *token)
 {
-    static const uint8_t key[] = {0, 0, 0, 1};
     struct buf b = buf_in(&w.arena);
     *token = mutation_begin(&b, t, w.now.wall, bytes_of(key, sizeof key));
     op_put_partition_deletion(&b, (struct deletion){w.now.wall.us, wall_s(w.now.wall)});
@@ -39,10 +41,11 @@ static int begin(void **state)
     client_close(&c);
     world_show_neighbour(&w, true);
     struct coord_env *env = &w.shards[0].host.coord;
+    table = schema_table(env->view->schema, bytes_str("k"), bytes_str("t"));
     struct mend m = {.env = env,
                      .view = env->view,
                      .all = &all,
-                     .table = schema_table(env->view->schema, bytes_str("k"), bytes_str("t")),
+                     .table = table,
                      .sources = 3,
                      .asked = &awaited};
     repair =
@@ -98,6 +101,51 @@ static void a_failure_names_its_source_when_all_reads_are_back(void **state)
     assert_int_equal(awaited, 1);
 }
 
+/* Answers a read with one log row about the repaired partition, written at that time. */
+static struct message *answer_with_row(struct message *m, int64_t us)
+{
+    struct message_read *r = container_of(m, struct message_read, head);
+    struct buf body = buf_in(&w.arena);
+    struct row_builder b;
+    row_begin(&b, &body, us, LIVENESS_NONE, DELETION_NONE);
+    row_put_cell(&b, &(struct cell){.column_id = cdc_column_id(table_pk(table, 0)->id, CDC_VALUE),
+                                    .timestamp = us,
+                                    .local_deletion_s = LOCAL_DELETION_NEVER,
+                                    .value = bytes_of(key, sizeof key)});
+    result_put_lone_row(&r->result, r->command->keys[0], bytes_str("row"), buf_bytes(&body));
+    return answer(m, OK);
+}
+
+/* Ends a repair whose sources have rows of these times. Returns how many were attached. */
+static int count_attached(int64_t first_us, int64_t second_us)
+{
+    assert_null(answer_with_row(reads[0], first_us));
+    struct message *write = answer_with_row(reads[1], second_us);
+    assert_non_null(write);
+    assert_int_equal(write->err, OK);
+    struct cur list =
+        cur_of(attached_list(container_of(write, struct message_write, head)->mutation));
+    struct bytes bytes;
+    struct mutation rows;
+    int count = 0;
+    while (attached_next(&list, &bytes, &rows))
+        count++;
+    assert_ptr_equal(answer(write, OK), &repair.head);
+    return count;
+}
+
+static void equal_log_rows_are_attached_once(void **state)
+{
+    (void)state;
+    assert_int_equal(count_attached(1, 1), 1);
+}
+
+static void different_log_rows_are_all_attached(void **state)
+{
+    (void)state;
+    assert_int_equal(count_attached(1, 2), 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -105,6 +153,8 @@ int main(void)
                                         end),
         cmocka_unit_test_setup_teardown(a_failure_names_its_source_when_all_reads_are_back, begin,
                                         end),
+        cmocka_unit_test_setup_teardown(equal_log_rows_are_attached_once, begin, end),
+        cmocka_unit_test_setup_teardown(different_log_rows_are_all_attached, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
