@@ -4,6 +4,9 @@
 
 #include <stdlib.h>
 
+/* An estimate of the round trip is stale if it exceeds so many measured trips, and so much more. */
+enum { STALE_TRIPS = 2, STALE_US_MORE = 10 * 1000 };
+
 static struct lead *of_joint(const struct joint *j)
 {
     return container_of((struct joint *)j, struct lead, joint);
@@ -183,6 +186,21 @@ static void note_distance(struct lead *l, const struct question *q)
         question_note_trip(q);
 }
 
+/* The last answer to a refused attempt shows how long a trip takes at most. After a stall the
+ * estimate may be far longer, and only steps that succeed would lower it. Meanwhile the lead would
+ * pause for that long between attempts, while younger ones wait for its claims. */
+static bool correct_stale_trip(struct lead *l, int64_t took_us)
+{
+    int64_t us = STALE_TRIPS * took_us + STALE_US_MORE;
+    if (l->proposer->trip_us > us)
+        l->proposer->trip_us = us;
+    if (l->asker.trip_us <= us)
+        return false;
+    l->asker.trip_us = us;
+    l->again_at = MONO_NEVER; /* the pause is chosen anew */
+    return true;
+}
+
 static void take_reply(struct sender *sender, struct message *m)
 {
     struct lead *l = container_of(sender, struct lead, asker.sender);
@@ -190,10 +208,14 @@ static void take_reply(struct sender *sender, struct message *m)
     const struct question *q = question_of(m);
     if (q && m->err == ERR_READ_FAILURE && q->attempt >= l->told_attempt)
         part_of(q->electorate)->is_too_large = true;
-    if (q && m->err == OK && q->what == ROUND_PREPARE && q->attempt != l->joint.attempt &&
-        l->joint.is_opposed)
+    bool answers_prepare = q && m->err == OK && q->what == ROUND_PREPARE;
+    int64_t took_us = q ? p->shard->host.now.mono.us - q->asked.us : 0;
+    if (answers_prepare && q->attempt != l->joint.attempt && l->joint.is_opposed)
         note_distance(l, q);
-    if (asker_take(&l->asker, m))
+    bool has_changed = asker_take(&l->asker, m);
+    if (answers_prepare && l->asker.out == 0 && l->joint.step == JOINT_AGAIN && l->joint.is_opposed)
+        has_changed |= correct_stale_trip(l, took_us);
+    if (has_changed)
         see_progress(l);
     free_if_over(l);
     proposer_free_those_over(p);

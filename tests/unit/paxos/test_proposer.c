@@ -647,6 +647,76 @@ static void a_refused_read_uses_its_claim(void **state)
     assert_in_range(trips_of_contested_read(true), 1, 20);
 }
 
+static struct {
+    int refusals; /* so many more PREPAREs find an older claim */
+    struct message_queue replies;
+} claimed;
+
+static void answer_claimed(struct world *w, struct message *m)
+{
+    struct message_bytes *b = container_of(m, struct message_bytes, head);
+    struct ask a;
+    if (m->verb != VERB_PAXOS) {
+        remote(w, m);
+        return;
+    }
+    assert_int_equal(ask_get(buf_bytes(&b->request), &a), OK);
+    struct round_reply r = {0};
+    r.refused = r.is_claimed = a.what == ROUND_PREPARE && claimed.refusals > 0;
+    claimed.refusals -= r.refused;
+    ask_put_reply(&b->reply, &r, bytes_str(""));
+    message_push(&claimed.replies, m);
+}
+
+/* Returns how many trips of that length a transaction on two partitions takes. */
+static int trips_of_transaction(struct world *w, struct client *c, int64_t trip_us)
+{
+    struct answer a = {0};
+    int trips = 0;
+    client_query_send(c, "BEGIN TRANSACTION UPDATE k.t SET v = 1 WHERE a = 1; "
+                         "UPDATE k.t SET v = 1 WHERE a = 2; COMMIT TRANSACTION");
+    for (; !a.arrived || claimed.replies.head; trips++) {
+        struct message_queue due = {0};
+        for (struct message *m; (m = message_pop(&claimed.replies));)
+            message_push(&due, m);
+        world_advance(w, trip_us);
+        for (struct message *m; (m = message_pop(&due));)
+            message_reply(&w->queue, m, OK);
+        world_pump(w);
+        if (!a.arrived)
+            a = client_receive(c);
+    }
+    assert_int_equal(a.e.opcode, OPCODE_RESULT);
+    return trips;
+}
+
+/* Younger transactions wait while a refused one pauses, so its pauses must fit today's trips. */
+static void an_earlier_stall_does_not_lengthen_pauses(void **state)
+{
+    (void)state;
+    enum { STALL_US = 400 * 1000, QUICK_US = 10 * 1000, ATTEMPTS = 5 };
+    struct world w;
+    struct neighbour n = {.has_rows = true};
+    struct client c;
+    world_start(&w);
+    w.remote = answer_claimed;
+    w.remote_ctx = &n;
+    client_open(&c, &w, 1, 4);
+    client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+                     "'replication_factor': 2}");
+    client_query(&c,
+                 "CREATE TABLE k.t (a int PRIMARY KEY, v int) WITH transactional_mode = 'full'");
+    client_query(&c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    world_show_neighbour(&w, true);
+    for (int i = 0; i < 10; i++)
+        trips_of_transaction(&w, &c, STALL_US);
+    claimed.refusals = 2 * ATTEMPTS;
+    assert_in_range(trips_of_transaction(&w, &c, QUICK_US), ATTEMPTS, 5 * ATTEMPTS + 4);
+    assert_int_equal(claimed.refusals, 0);
+    client_close(&c);
+    world_stop(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -659,6 +729,7 @@ int main(void)
         cmocka_unit_test(a_superseded_update_is_written_at_its_level),
         cmocka_unit_test(who_leaves_leads_nothing),
         cmocka_unit_test(a_refused_read_uses_its_claim),
+        cmocka_unit_test(an_earlier_stall_does_not_lengthen_pauses),
         cmocka_unit_test(a_short_grace_period_has_a_majority_write),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
