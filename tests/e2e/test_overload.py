@@ -146,7 +146,8 @@ def test_writes_go_on_while_everything_is_flushed(make_node):
     meanwhile, none waits for the end."""
     node = make_node('--memtable-heap-space', '128MiB')
     node.start()
-    keys = ('--keys', 5_000_000, '-f', 128)
+    # A sanitizer makes both the loading and the flushes about ten times as slow.
+    keys = ('--keys', 5_000_000 if plain(node) else 500_000, '-f', 128)
     stress(node, 'write', *keys)
     flushes = []
 
