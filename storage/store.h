@@ -149,8 +149,8 @@ void store_set_horizons(struct store *s, const struct horizons *h);
  * durable_writes) it is only put in the memtable, and *seq is 0: there is nothing to wait for.
  * Errors, all of which leave things as they were:
  *   ERR_OVERLOADED  the memtables are full, or room lacks, until a flush has gone on; or runs are
- *                   made faster than they are merged. Partition and range deletions in the node's own
- *                   tables (such as hints) are still taken then, up to 1 MiB for each memtable
+ *                   made faster than they are merged. Partition and range deletions in the node's
+ *                   own tables (such as hints) are still taken then, up to 1 MiB for each memtable
  *   ERR_DISK_FULL   room lacks all the same, or a flush or the log found no space
  *   ERR_NOT_FOUND   there is no such table, or only a newer incarnation of it
  *   ERR_INVALID     it is bigger than mutation_bytes_max */
