@@ -28,7 +28,8 @@ void hint_put(struct buf *out, const struct table *hints, const struct hint *h, 
  * when it is no hint. */
 err_t hint_of_row(const struct table *hints, struct bytes body, struct bytes *mutation,
                   int64_t *timestamp) MUST_USE;
-/* Writes the id of the hint with that encoded clustering key into id. ERR_CORRUPT when it is none. */
+/* Writes the id of the hint with that encoded clustering key into id. Returns ERR_CORRUPT if the
+ * key has none. */
 err_t hint_id_of_row(const struct table *hints, struct bytes ck, uint8_t *id) MUST_USE;
 /* The mutation that takes out the hints from row first to row last (encoded clustering keys),
  * written at timestamp at the latest. */
