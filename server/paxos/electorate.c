@@ -18,6 +18,10 @@ enum {
     /* A claim holds for so many trips, and so much longer. */
     CLAIM_TRIPS = 3,
     CLAIM_US_MORE = 5 * 1000,
+    /* An estimate of the round trip is stale if it exceeds so many measured trips, and so much
+     * more. */
+    STALE_TRIPS = 2,
+    STALE_US_MORE = 10 * 1000,
     SHORT_GRACE_S = 24 * 3600,
 };
 
@@ -215,14 +219,37 @@ void electorate_ask(struct electorate *e, uint32_t voters, struct ask *ask)
     }
 }
 
-/* --- Answers ---------------------------------------------------------------------------------- */
+/* --- The estimate of the round trip ----------------------------------------------------------- */
 
-/* Without the patience with others before it: that would grow by itself. */
-void question_note_trip(const struct question *q)
+/* Measures from when this voter was asked. Including the wait for the voters that were asked before
+ * it would make the estimate grow by itself. */
+static void note_trip(const struct question *q)
 {
     struct proposer *p = q->electorate->asker->proposer;
     p->trip_us += (p->shard->host.now.mono.us - q->asked.us - p->trip_us) / 8;
 }
+
+void question_note_late_answer(const struct question *q)
+{
+    const struct asker *a = q->electorate->asker;
+    const struct proposer *p = a->proposer;
+    const struct member *m = view_member(a->view, q->member);
+    if (m && !m->is_local_dc && p->shard->host.now.mono.us - q->asked.us > p->trip_us)
+        note_trip(q);
+}
+
+bool asker_lower_stale_trip(struct asker *a, int64_t took_us)
+{
+    int64_t us = STALE_TRIPS * took_us + STALE_US_MORE;
+    if (a->proposer->trip_us > us)
+        a->proposer->trip_us = us;
+    if (a->trip_us <= us)
+        return false;
+    a->trip_us = us;
+    return true;
+}
+
+/* --- Answers ---------------------------------------------------------------------------------- */
 
 /* Gives the machine the answers that were held, as long as it is at that step. */
 static void pass_on(struct electorate *e, uint32_t attempt)
@@ -267,7 +294,7 @@ static void take_answer(struct electorate *e, const struct question *q)
      * shows only how long a trip takes at least. */
     a->trip_us = trip_us > a->trip_us ? trip_us : a->trip_us;
     if (is_yes)
-        question_note_trip(q);
+        note_trip(q);
 }
 
 static bool take_written_back(struct asker *a, struct message *m)

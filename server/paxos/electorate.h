@@ -63,8 +63,17 @@ static inline struct question *question_of(struct message *m)
 {
     return m->verb == VERB_WRITE ? NULL : container_of(m, struct question, message.head);
 }
-/* Notes how long the answer took, for the proposer's patience. */
-void question_note_trip(const struct question *q);
+
+/* Steps that succeed update the estimate of the round trip. The next two functions update it from
+ * refused attempts, for machines that may go a long time without a successful step. */
+
+/* Raises the estimate by a slow answer from another datacenter that came after its attempt was
+ * refused. A machine that is always refused from nearby would otherwise never learn how long a trip
+ * takes, and its claims would end before they have arrived everywhere. */
+void question_note_late_answer(const struct question *q);
+/* Lowers an estimate that a stall has left far above took_us, the time of the last answer to a
+ * refused attempt. Returns true if the asker's own estimate has changed. */
+bool asker_lower_stale_trip(struct asker *a, int64_t took_us);
 
 void asker_renew_view(struct asker *a);
 void asker_free(struct asker *a);

@@ -4,9 +4,6 @@
 
 #include <stdlib.h>
 
-/* An estimate of the round trip is stale if it exceeds so many measured trips, and so much more. */
-enum { STALE_TRIPS = 2, STALE_US_MORE = 10 * 1000 };
-
 static struct lead *of_joint(const struct joint *j)
 {
     return container_of((struct joint *)j, struct lead, joint);
@@ -176,31 +173,6 @@ static void answer(struct electorate *e, uint32_t voter, const struct round_repl
     joint_answer(&l->joint, l->joint.attempt, (uint32_t)(part_of(e) - l->parts), voter, reply);
 }
 
-/* Who is always refused from nearby would never learn how long a trip takes, and its claims would
- * end before they have arrived everywhere. So late answers from other datacenters count, too. */
-static void note_distance(struct lead *l, const struct question *q)
-{
-    struct proposer *p = l->proposer;
-    const struct member *m = view_member(l->asker.view, q->member);
-    if (m && !m->is_local_dc && p->shard->host.now.mono.us - q->asked.us > p->trip_us)
-        question_note_trip(q);
-}
-
-/* The last answer to a refused attempt shows how long a trip takes at most. After a stall the
- * estimate may be far longer, and only steps that succeed would lower it. Meanwhile the lead would
- * pause for that long between attempts, while younger ones wait for its claims. */
-static bool correct_stale_trip(struct lead *l, int64_t took_us)
-{
-    int64_t us = STALE_TRIPS * took_us + STALE_US_MORE;
-    if (l->proposer->trip_us > us)
-        l->proposer->trip_us = us;
-    if (l->asker.trip_us <= us)
-        return false;
-    l->asker.trip_us = us;
-    l->again_at = MONO_NEVER; /* the pause is chosen anew */
-    return true;
-}
-
 static void take_reply(struct sender *sender, struct message *m)
 {
     struct lead *l = container_of(sender, struct lead, asker.sender);
@@ -211,10 +183,16 @@ static void take_reply(struct sender *sender, struct message *m)
     bool answers_prepare = q && m->err == OK && q->what == ROUND_PREPARE;
     int64_t took_us = q ? p->shard->host.now.mono.us - q->asked.us : 0;
     if (answers_prepare && q->attempt != l->joint.attempt && l->joint.is_opposed)
-        note_distance(l, q);
+        question_note_late_answer(q);
     bool has_changed = asker_take(&l->asker, m);
-    if (answers_prepare && l->asker.out == 0 && l->joint.step == JOINT_AGAIN && l->joint.is_opposed)
-        has_changed |= correct_stale_trip(l, took_us);
+    bool ends_refused_attempt =
+        answers_prepare && l->asker.out == 0 && l->joint.step == JOINT_AGAIN && l->joint.is_opposed;
+    /* Younger leads wait for its claims while it pauses, so a pause that was chosen by a stale
+     * estimate is chosen again. */
+    if (ends_refused_attempt && asker_lower_stale_trip(&l->asker, took_us)) {
+        l->again_at = MONO_NEVER;
+        has_changed = true;
+    }
     if (has_changed)
         see_progress(l);
     free_if_over(l);
