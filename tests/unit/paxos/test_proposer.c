@@ -566,6 +566,47 @@ static void a_superseded_update_is_written_at_its_level(void **state)
     assert_int_equal(opcode_of_superseded_update(ERR_OVERLOADED), OPCODE_ERROR);
 }
 
+/* Replies of a remote voter that are still on their way. */
+static struct message_queue in_flight;
+
+/* Sends a statement and lets trips of that length pass until it has succeeded and no reply is on
+ * its way. Returns the number of trips. */
+static int trips_of(struct world *w, struct client *c, const char *statement, int64_t trip_us)
+{
+    struct answer a = {0};
+    int trips = 0;
+    client_query_send(c, statement);
+    for (; !a.arrived || in_flight.head; trips++) {
+        struct message_queue due = {0};
+        for (struct message *m; (m = message_pop(&in_flight));)
+            message_push(&due, m);
+        world_advance(w, trip_us);
+        for (struct message *m; (m = message_pop(&due));)
+            message_reply(&w->queue, m, OK);
+        world_pump(w);
+        if (!a.arrived)
+            a = client_receive(c);
+    }
+    assert_int_equal(a.e.opcode, OPCODE_RESULT);
+    return trips;
+}
+
+/* Starts a node with the transactional table k.t, whose other replica answers by that function. */
+static void start_with_voter(struct world *w, struct client *c, struct neighbour *n,
+                             void (*answer)(struct world *, struct message *))
+{
+    *n = (struct neighbour){.has_rows = true};
+    world_start(w);
+    w->remote = answer;
+    w->remote_ctx = n;
+    client_open(c, w, 1, 4);
+    client_query(c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+                    "'replication_factor': 2}");
+    client_query(c, "CREATE TABLE k.t (a int PRIMARY KEY, v int) WITH transactional_mode = 'full'");
+    client_query(c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    world_show_neighbour(w, true);
+}
+
 /* A voter one trip away, which other proposers reach sooner than this node does. Their operations
  * are younger, so only a claim of this node keeps them from outbidding it. */
 enum { TRIP_US = 80 * 1000 };
@@ -573,7 +614,6 @@ static struct contested {
     struct claims claims;
     struct ballot promised;
     bool is_reserved; /* for an older operation, until it has refused one claim */
-    struct message_queue replies;
 } contested;
 
 static void answer_contested(struct world *w, struct message *m)
@@ -601,39 +641,18 @@ static void answer_contested(struct world *w, struct message *m)
     }
     r.bound = v->promised;
     ask_put_reply(&b->reply, &r, bytes_str(""));
-    message_push(&v->replies, m);
+    message_push(&in_flight, m);
 }
 
 /* Returns how many trips a SERIAL read takes at that voter. */
 static int trips_of_contested_read(bool is_reserved)
 {
     struct world w;
-    struct neighbour n = {.has_rows = true};
+    struct neighbour n;
     struct client c;
-    struct answer a;
-    int trips = 0;
     contested = (struct contested){.is_reserved = is_reserved};
-    world_start(&w);
-    w.remote = answer_contested;
-    w.remote_ctx = &n;
-    client_open(&c, &w, 1, 4);
-    client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
-                     "'replication_factor': 2}");
-    client_query(&c, "CREATE TABLE k.t (a int PRIMARY KEY) WITH transactional_mode = 'full'");
-    client_query(&c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
-    world_show_neighbour(&w, true);
-    client_query_send(&c, "SELECT a FROM k.t WHERE a = 1 USING CONSISTENCY SERIAL");
-    for (; !(a = client_receive(&c)).arrived || contested.replies.head; trips++) {
-        struct message_queue due = {0};
-        for (struct message *m; (m = message_pop(&contested.replies));)
-            message_push(&due, m);
-        world_advance(&w, TRIP_US);
-        for (struct message *m; (m = message_pop(&due));)
-            message_reply(&w.queue, m, OK);
-        if (a.arrived)
-            break;
-    }
-    assert_int_equal(a.e.opcode, OPCODE_RESULT);
+    start_with_voter(&w, &c, &n, answer_contested);
+    int trips = trips_of(&w, &c, "SELECT a FROM k.t WHERE a = 1 USING CONSISTENCY SERIAL", TRIP_US);
     client_close(&c);
     world_stop(&w);
     claims_free(&contested.claims);
@@ -647,10 +666,7 @@ static void a_refused_read_uses_its_claim(void **state)
     assert_in_range(trips_of_contested_read(true), 1, 20);
 }
 
-static struct {
-    int refusals; /* so many more PREPAREs find an older claim */
-    struct message_queue replies;
-} claimed;
+static int claims_left; /* so many more PREPAREs find an older claim */
 
 static void answer_claimed(struct world *w, struct message *m)
 {
@@ -662,32 +678,10 @@ static void answer_claimed(struct world *w, struct message *m)
     }
     assert_int_equal(ask_get(buf_bytes(&b->request), &a), OK);
     struct round_reply r = {0};
-    r.refused = r.is_claimed = a.what == ROUND_PREPARE && claimed.refusals > 0;
-    claimed.refusals -= r.refused;
+    r.refused = r.is_claimed = a.what == ROUND_PREPARE && claims_left > 0;
+    claims_left -= r.refused;
     ask_put_reply(&b->reply, &r, bytes_str(""));
-    message_push(&claimed.replies, m);
-}
-
-/* Returns how many trips of that length a transaction on two partitions takes. */
-static int trips_of_transaction(struct world *w, struct client *c, int64_t trip_us)
-{
-    struct answer a = {0};
-    int trips = 0;
-    client_query_send(c, "BEGIN TRANSACTION UPDATE k.t SET v = 1 WHERE a = 1; "
-                         "UPDATE k.t SET v = 1 WHERE a = 2; COMMIT TRANSACTION");
-    for (; !a.arrived || claimed.replies.head; trips++) {
-        struct message_queue due = {0};
-        for (struct message *m; (m = message_pop(&claimed.replies));)
-            message_push(&due, m);
-        world_advance(w, trip_us);
-        for (struct message *m; (m = message_pop(&due));)
-            message_reply(&w->queue, m, OK);
-        world_pump(w);
-        if (!a.arrived)
-            a = client_receive(c);
-    }
-    assert_int_equal(a.e.opcode, OPCODE_RESULT);
-    return trips;
+    message_push(&in_flight, m);
 }
 
 /* Younger transactions wait while a refused one pauses, so its pauses must fit today's trips. */
@@ -695,24 +689,17 @@ static void an_earlier_stall_does_not_lengthen_pauses(void **state)
 {
     (void)state;
     enum { STALL_US = 400 * 1000, QUICK_US = 10 * 1000, ATTEMPTS = 5 };
+    const char *transaction = "BEGIN TRANSACTION UPDATE k.t SET v = 1 WHERE a = 1; "
+                              "UPDATE k.t SET v = 1 WHERE a = 2; COMMIT TRANSACTION";
     struct world w;
-    struct neighbour n = {.has_rows = true};
+    struct neighbour n;
     struct client c;
-    world_start(&w);
-    w.remote = answer_claimed;
-    w.remote_ctx = &n;
-    client_open(&c, &w, 1, 4);
-    client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
-                     "'replication_factor': 2}");
-    client_query(&c,
-                 "CREATE TABLE k.t (a int PRIMARY KEY, v int) WITH transactional_mode = 'full'");
-    client_query(&c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
-    world_show_neighbour(&w, true);
+    start_with_voter(&w, &c, &n, answer_claimed);
     for (int i = 0; i < 10; i++)
-        trips_of_transaction(&w, &c, STALL_US);
-    claimed.refusals = 2 * ATTEMPTS;
-    assert_in_range(trips_of_transaction(&w, &c, QUICK_US), ATTEMPTS, 5 * ATTEMPTS + 4);
-    assert_int_equal(claimed.refusals, 0);
+        trips_of(&w, &c, transaction, STALL_US);
+    claims_left = 2 * ATTEMPTS;
+    assert_in_range(trips_of(&w, &c, transaction, QUICK_US), ATTEMPTS, 5 * ATTEMPTS + 4);
+    assert_int_equal(claims_left, 0);
     client_close(&c);
     world_stop(&w);
 }
