@@ -146,7 +146,8 @@ def test_writes_go_on_while_everything_is_flushed(make_node):
     meanwhile, none waits for the end."""
     node = make_node('--memtable-heap-space', '128MiB')
     node.start()
-    # A sanitizer makes both the loading and the flushes about ten times as slow.
+    # Under a sanitizer, 5 million keys do not load within the time limit, and a tenth of them
+    # are enough for flushes of more than a second.
     keys = ('--keys', 5_000_000 if plain(node) else 500_000, '-f', 128)
     stress(node, 'write', *keys)
     flushes = []
@@ -162,7 +163,9 @@ def test_writes_go_on_while_everything_is_flushed(make_node):
     thread.start()
     r = stress(node, 'overwrite', *keys, '--duration', '25s')
     thread.join()
-    print(f'flushes of {", ".join(f"{s:.1f}" for s in flushes)} s; longest write '
-          f'{r["latency_us"]["max"] / 1e6:.2f} s')
+    longest = r['latency_us']['max'] / 1e6
+    print(f'flushes of {", ".join(f"{s:.1f}" for s in flushes)} s; longest write {longest:.2f} s')
     assert len(flushes) == 3 and max(flushes) > 1
+    if plain(node):
+        assert longest < max(flushes) / 2
     assert r['errors'] == r['overloaded'] == 0
