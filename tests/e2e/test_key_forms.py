@@ -68,7 +68,8 @@ def test_the_newest_shows(own):
     # What it was written with goes with it.
     c.query('DELETE w FROM ks.t USING TIMESTAMP 50 WHERE k = 0 AND c = 1.5')
     assert shown(c) == [('1.5', None)]
-    assert insert('1.50', 60, 'AND TTL 1') == '1.50'
+    # Expiry is in whole seconds, so a TTL of 1 may end before the row is read back.
+    assert insert('1.50', 60, 'AND TTL 4') == '1.50'
     clusters.eventually(lambda: shown(c) == [], 10, 'the end of the row')
     # What outlives it shows again.
     insert('2.0', 10)
