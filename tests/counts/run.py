@@ -9,9 +9,8 @@ Times differ from machine to machine and run to run; these counts hardly do. So 
 by more than TOLERANCE over baseline.json fails, and whoever makes it grow on purpose records it
 anew and says why. One that falls is worth recording too.
 
-The whole process is counted: event loop, parsing, storage, commit log, answer. Each count is the
-difference that a thousand more operations make, so it holds no start-up cost. Python's standard
-library only; needs valgrind.
+The whole process is counted: event loop, parsing, storage, commit log, answer. No count includes
+start-up costs; see measured(). Python's standard library only; needs valgrind.
 """
 import json
 import os
@@ -162,12 +161,20 @@ def run(connection, bodies, in_flight, kind="EXECUTE"):
                 sys.exit(f"an operation was answered with opcode {opcode}: {answer!r}")
 
 
-def measured(node, few, many, operations):
-    """What an operation more costs: (instructions, allocations). The least of some tries: what the
-    node does on its own now and then is not counted."""
-    base, full = (tuple(min(c) for c in zip(*(node.counted(work) for _ in range(TRIES))))
-                  for work in (few, many))
-    return [round((b - a) / operations, 2) for a, b in zip(base, full)]
+def measured(node, connection, bodies, few, in_flight, kind="EXECUTE"):
+    """Returns the instructions and the allocations of one operation.
+
+    After a warm-up it counts the first `few` operations, and all of them. Each count is the lowest
+    of several tries, to leave out what the node's timers do. The instructions are the difference
+    between the two counts, which removes the cost of counting. The allocations come from the short
+    run alone: on a slow machine, every try of the long run includes a timer that allocates."""
+    def lowest(some):
+        tries = [node.counted(lambda: run(connection, some, in_flight, kind)) for _ in range(TRIES)]
+        return [min(counts) for counts in zip(*tries)]
+
+    run(connection, bodies, in_flight, kind)
+    (base, allocations), (full, _) = lowest(bodies[:few]), lowest(bodies)
+    return round((full - base) / (len(bodies) - few), 2), round(allocations / few, 2)
 
 
 def connect(node):
@@ -195,9 +202,7 @@ def measure_tables(node):
     counts = {}
 
     def count_as(name, bodies, kind="EXECUTE"):
-        run(connection, bodies, 1, kind)
-        costs = measured(node, lambda: run(connection, bodies[:REQUESTS], 1, kind),
-                         lambda: run(connection, bodies, 1, kind), REQUESTS)
+        costs = measured(node, connection, bodies, REQUESTS, 1, kind)
         counts[f"{name}_instructions"] = costs[0]
         if name == "slice":  # the others allocate, or let memtables grow
             counts["slice_allocations"] = costs[1]
@@ -248,9 +253,7 @@ def measure_logged(node, connection):
     insert = connection.prepare("INSERT INTO counts.logged (k, v) VALUES (?, ?)")
     many = [execute(connection, insert, [number(i), bytes([i % 251]) * 100])
             for i in range(WARM_UP + OPERATIONS)]
-    run(connection, many, 32)
-    return measured(node, lambda: run(connection, many[:WARM_UP], 32),
-                    lambda: run(connection, many, 32), OPERATIONS)[0]
+    return measured(node, connection, many, WARM_UP, 32)[0]
 
 
 def store_rows(helenusd, folder, keys):
@@ -276,9 +279,7 @@ def measure_stored_read(helenusd, folder):
         connection = connect(node)
         select = connection.prepare("SELECT v FROM counts.t WHERE k = ?")
         many = [execute(connection, select, [number(i)]) for i in range(WARM_UP + OPERATIONS)]
-        run(connection, many, 32)
-        return measured(node, lambda: run(connection, many[:WARM_UP], 32),
-                        lambda: run(connection, many, 32), OPERATIONS)[0]
+        return measured(node, connection, many, WARM_UP, 32)[0]
     finally:
         node.stop()
 
@@ -307,12 +308,9 @@ def measure(node):
     }
     counts = {}
     for name, (prepared, values) in statements.items():
+        many = [execute(connection, prepared, values(i)) for i in range(WARM_UP + OPERATIONS)]
         for in_flight in (1, 32):
-            few, many = ([execute(connection, prepared, values(i)) for i in range(n)]
-                         for n in (WARM_UP, WARM_UP + OPERATIONS))
-            run(connection, many, in_flight)
-            costs = measured(node, lambda: run(connection, few, in_flight),
-                             lambda: run(connection, many, in_flight), OPERATIONS)
+            costs = measured(node, connection, many, WARM_UP, in_flight)
             for kind, cost in zip(("instructions", "allocations"), costs):
                 counts[f"{name}_{in_flight}_in_flight_{kind}"] = cost
     counts.update(measure_schema(node, connection))
