@@ -100,6 +100,19 @@ static uint8_t last_byte(struct client *c)
     return a.body.p[a.body.n - 1];
 }
 
+/* Creates the keyspace k, a table by the given statement, and the keyspace's rounds table. */
+static void create_schema(struct client *c, int replication_factor, const char *create_table)
+{
+    char text[128];
+    snprintf(text, sizeof text,
+             "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
+             "'replication_factor': %d}",
+             replication_factor);
+    client_query(c, text);
+    client_query(c, create_table);
+    client_query(c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+}
+
 /* A shard that has not heard of a TRUNCATE yet sends an update of the table as it was. It must not
  * take along what others wrote to the new one in the same round. */
 static void a_truncated_table_takes_nothing_along(void **state)
@@ -117,10 +130,7 @@ static void a_truncated_table_takes_nothing_along(void **state)
     client_open(&second, &w, owner, 4);
     client_open(&last, &w, owner, 4);
     client_open(&behind, &w, (uint16_t)((owner + 1) % WORLD_SHARDS), 4);
-    client_query(&first, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
-                         "'replication_factor': 2}");
-    client_query(&first, "CREATE TABLE k.t (a int PRIMARY KEY, v int, w int)");
-    client_query(&first, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    create_schema(&first, 2, "CREATE TABLE k.t (a int PRIMARY KEY, v int, w int)");
     struct view *before = w.machines.control.view;
     struct schema *after = truncated(before->schema);
     struct view *v = world_neighbour(&w, true, after, before->epoch + 2);
@@ -167,10 +177,7 @@ static void a_failed_condition_is_told_where_replicas_lack(void **state)
     w.remote = remote;
     w.remote_ctx = &n;
     client_open(&c, &w, 1, 4);
-    client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
-                     "'replication_factor': 5}");
-    client_query(&c, "CREATE TABLE k.t (a int, b int, s int static, PRIMARY KEY (a, b))");
-    client_query(&c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    create_schema(&c, 5, "CREATE TABLE k.t (a int, b int, s int static, PRIMARY KEY (a, b))");
     world_show_neighbour(&w, true);
     client_query_send(&c, "UPDATE k.t SET s = 1 WHERE a = 1 IF s = 7");
     assert_int_equal(last_byte(&c), 0);
@@ -189,10 +196,7 @@ static void a_voter_whose_memory_is_full_is_waited_for(void **state)
     w.remote = remote;
     w.remote_ctx = &n;
     client_open(&c, &w, 1, 4);
-    client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
-                     "'replication_factor': 2}");
-    client_query(&c, "CREATE TABLE k.t (a int PRIMARY KEY, v int)");
-    client_query(&c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    create_schema(&c, 2, "CREATE TABLE k.t (a int PRIMARY KEY, v int)");
     world_show_neighbour(&w, true);
     client_query_send(&c, "INSERT INTO k.t (a, v) VALUES (1, 0) IF NOT EXISTS");
     for (int ms = 0; ms < 1200; ms++) {
@@ -222,10 +226,7 @@ static void rows_that_are_too_large_together(void **state)
     uint16_t owner = topology_shard(&w.node.topology, token_of_key(bytes_of(key, 4)));
     for (int i = 0; i < CLIENTS; i++)
         client_open(&c[i], &w, owner, 4);
-    client_query(&c[0], "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
-                        "'replication_factor': 2}");
-    client_query(&c[0], "CREATE TABLE k.t (a int, b int, v int, PRIMARY KEY (a, b))");
-    client_query(&c[0], "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    create_schema(&c[0], 2, "CREATE TABLE k.t (a int, b int, v int, PRIMARY KEY (a, b))");
     world_show_neighbour(&w, true);
     n.is_slow = true;
     n.rows_max = 2;
@@ -378,10 +379,7 @@ static void a_replica_that_hangs_costs_little(void **state)
     w.remote = only_the_farther_one_answers;
     w.remote_ctx = &n;
     client_open(&c, &w, 1, 4);
-    client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
-                     "'replication_factor': 3}");
-    client_query(&c, "CREATE TABLE k.t (a int PRIMARY KEY, v int)");
-    client_query(&c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    create_schema(&c, 3, "CREATE TABLE k.t (a int PRIMARY KEY, v int)");
     show_two_neighbours(&w, false);
     for (int i = 0; i < OPERATIONS; i++) {
         snprintf(text, sizeof text, "INSERT INTO k.t (a) VALUES (%d) IF NOT EXISTS", i);
@@ -436,10 +434,7 @@ static uint32_t ask_to_lead(bool second_leaves)
     w.remote = refuse_once;
     w.remote_ctx = &n;
     client_open(&c, &w, 1, 4);
-    client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
-                     "'replication_factor': 3}");
-    client_query(&c, "CREATE TABLE k.t (a int PRIMARY KEY, v int)");
-    client_query(&c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    create_schema(&c, 3, "CREATE TABLE k.t (a int PRIMARY KEY, v int)");
     show_two_neighbours(&w, second_leaves);
     for (int i = 0; i < OPERATIONS; i++) {
         refusals = 2;
@@ -478,11 +473,8 @@ static bool is_answered_early(const char *options)
     w.remote = remote;
     w.remote_ctx = &n;
     client_open(&c, &w, 1, 4);
-    client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
-                     "'replication_factor': 2}");
     snprintf(text, sizeof text, "CREATE TABLE k.t (a int PRIMARY KEY) WITH %s", options);
-    client_query(&c, text);
-    client_query(&c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    create_schema(&c, 2, text);
     world_show_neighbour(&w, true);
     client_query_send(&c, "INSERT INTO k.t (a) VALUES (1) IF NOT EXISTS");
     bool is_early = client_receive(&c).arrived;
@@ -543,10 +535,7 @@ static uint8_t opcode_of_superseded_update(err_t write_err)
     world_start(&w);
     w.remote = answer_superseding;
     client_open(&c, &w, 1, 4);
-    client_query(&c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
-                     "'replication_factor': 2}");
-    client_query(&c, "CREATE TABLE k.t (a int PRIMARY KEY)");
-    client_query(&c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    create_schema(&c, 2, "CREATE TABLE k.t (a int PRIMARY KEY)");
     world_show_neighbour(&w, true);
     client_query_send(&c, "INSERT INTO k.t (a) VALUES (1) IF NOT EXISTS USING CONSISTENCY ALL");
     for (int i = 0; i < 20; i++)
@@ -600,10 +589,8 @@ static void start_with_voter(struct world *w, struct client *c, struct neighbour
     w->remote = answer;
     w->remote_ctx = n;
     client_open(c, w, 1, 4);
-    client_query(c, "CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', "
-                    "'replication_factor': 2}");
-    client_query(c, "CREATE TABLE k.t (a int PRIMARY KEY, v int) WITH transactional_mode = 'full'");
-    client_query(c, "CREATE TABLE k." ROUNDS_TABLE " (" ROUNDS_COLUMNS ")");
+    create_schema(c, 2,
+                  "CREATE TABLE k.t (a int PRIMARY KEY, v int) WITH transactional_mode = 'full'");
     world_show_neighbour(w, true);
 }
 
