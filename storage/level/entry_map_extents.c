@@ -41,7 +41,6 @@ static err_t read_extent(const struct extent_reader *r, uint64_t id, struct byte
         return ERR_CORRUPT;
     TRY(err);
     TRY(kv_reader_may_touch(m->txn, value));
-    kv_ahead_whole_value(m->txn, value);
     value = kv_cursor_checked(m->kv, key, value);
     if (value.n < VALUE_HEAD_BYTES)
         return ERR_CORRUPT;

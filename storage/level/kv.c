@@ -320,8 +320,11 @@ struct bytes kv_checked(struct kv_txn *t, uint32_t slot, struct bytes key, struc
     uintptr_t offset = (uintptr_t)value.p - (uintptr_t)f->map;
     uint64_t page = offset >> __builtin_ctzl(f->page_bytes);
     /* Other values were checked with their leaf, or the writer has put them. */
-    if ((offset & (f->page_bytes - 1)) != KV_PAGE_HEAD || page >= kv_file_pages(f) ||
-        kv_value_is_current(f, page, value, KV_TREE_SLOT))
+    if ((offset & (f->page_bytes - 1)) != KV_PAGE_HEAD || page >= kv_file_pages(f))
+        return value;
+    if (__builtin_expect(value.n > f->page_bytes, 0))
+        kv_ahead_whole_value(t, value);
+    if (kv_value_is_current(f, page, value, KV_TREE_SLOT))
         return value;
     /* A very large transaction writes some of its pages before it commits. */
     err_t err = t->is_writer ? get_committed(t, slot, key, &committed) : ERR_CORRUPT;

@@ -11,6 +11,8 @@
 enum { WAITS_MIN = 8, ASKING_TXNS = 32 };
 /* So many pages a scan asks for at once. */
 enum { SCAN_PAGES = 64 };
+/* Linux cuts a request short at the largest one that the device takes, which is often this. */
+enum { REQUEST_BYTES_MAX = 256 << 10 };
 /* A scan looks so many values ahead, and twice as far, to see whether it has to ask again. */
 enum { PROBE_VALUES = 8 };
 
@@ -117,9 +119,35 @@ static uint64_t find_page(const struct kv_ahead *a, struct bytes key)
 /* Where it fails, the pages are read when they are touched. */
 void kv_pages_ask(const struct kv_file *f, uint64_t number, uint64_t count)
 {
-    if (count)
-        (void)!madvise((void *)(uintptr_t)(f->map + number * f->page_bytes), count * f->page_bytes,
+    const uint8_t *first = f->map + number * f->page_bytes;
+    size_t bytes = count * f->page_bytes;
+    for (size_t at = 0; at < bytes; at += REQUEST_BYTES_MAX)
+        (void)!madvise((void *)(uintptr_t)(first + at),
+                       bytes - at < REQUEST_BYTES_MAX ? bytes - at : REQUEST_BYTES_MAX,
                        MADV_WILLNEED);
+}
+
+/* Joins adjacent pages into one request. */
+struct stretch {
+    const struct kv_file *file;
+    uint64_t first, count;
+};
+
+static void stretch_end(struct stretch *s)
+{
+    kv_pages_ask(s->file, s->first, s->count);
+}
+
+/* Ignores page 0, and pages outside the file. */
+static void stretch_add(struct stretch *s, uint64_t number, uint64_t count)
+{
+    if (number == 0 || number + count > kv_file_pages(s->file))
+        return;
+    if (number != s->first + s->count) {
+        stretch_end(s);
+        *s = (struct stretch){s->file, number, 0};
+    }
+    s->count += count;
 }
 
 bool kv_page_is_in_memory(const struct kv_file *f, uint64_t number)
@@ -149,19 +177,10 @@ uint32_t kv_ahead_scan(struct kv_txn *t, uint32_t slot, struct bytes key)
     /* Two tell for all. */
     if (is_in_memory(&a, child_at(&parent, next)) && is_in_memory(&a, child_at(&parent, end - 1)))
         return (uint32_t)(end - next);
-    uint64_t begin = 0, count = 0;
-    for (size_t i = next; i < end; i++) {
-        uint64_t number = child_at(&parent, i);
-        if (page_at(&a, number) == NULL)
-            continue;
-        if (number != begin + count) {
-            kv_pages_ask(a.file, begin, count);
-            begin = number;
-            count = 0;
-        }
-        count++;
-    }
-    kv_pages_ask(a.file, begin, count);
+    struct stretch s = {.file = a.file};
+    for (size_t i = next; i < end; i++)
+        stretch_add(&s, child_at(&parent, i), 1);
+    stretch_end(&s);
     return (uint32_t)(end - next);
 }
 
@@ -207,32 +226,27 @@ static bool next_values_are_in_memory(const struct kv_ahead *a, struct kv_cursor
 
 uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key)
 {
-    struct kv_ahead a;
+    const struct kv_ahead a = {.file = &t->env->file};
     struct kv_cursor *c;
     struct bytes value;
-    if (!__atomic_load_n(&t->env->is_large, __ATOMIC_RELAXED))
-        return SCAN_PAGES;
-    kv_ahead_open(t, slot, &a);
-    if (a.file == NULL || kv_cursor_new(t, slot, &c) != OK)
+    if (!__atomic_load_n(&t->env->is_large, __ATOMIC_RELAXED) || kv_cursor_new(t, slot, &c) != OK)
         return SCAN_PAGES;
     if (next_values_are_in_memory(&a, c, key)) {
         kv_cursor_free(c);
         return PROBE_VALUES;
     }
-    uint64_t begin = 0, count = 0;
+    struct stretch s = {.file = a.file};
     err_t err = kv_seek(c, key, &key, &value);
-    for (size_t i = 0; err == OK && i < SCAN_PAGES && kv_next_quietly(c, &key, &value) == OK; i++) {
-        uint64_t number = page_of_value(&a, value);
-        if (number && number != begin + count) {
-            kv_pages_ask(a.file, begin, count);
-            begin = number;
-            count = 0;
-        }
-        count += number != 0;
+    uint32_t values = 0;
+    for (uint64_t pages = 0;
+         err == OK && pages < SCAN_PAGES && kv_next_quietly(c, &key, &value) == OK; values++) {
+        uint64_t count = kv_value_pages(a.file, value.n);
+        stretch_add(&s, page_of_value(&a, value), count < SCAN_PAGES ? count : SCAN_PAGES);
+        pages += count;
     }
-    kv_pages_ask(a.file, begin, count);
+    stretch_end(&s);
     kv_cursor_free(c);
-    return SCAN_PAGES - 2 * PROBE_VALUES;
+    return values * 3 / 4;
 }
 
 const uint8_t *kv_ahead_page(const struct kv_ahead *a, struct bytes key)

@@ -45,8 +45,8 @@ void kv_ahead_ask(struct kv_ahead *a, struct bytes key);
 /* Of a cursor that has come to the page of the key, and goes on from there: has the system read the
  * pages that follow. Returns how many are in memory now, or being read. */
 uint32_t kv_ahead_scan(struct kv_txn *t, uint32_t slot, struct bytes key);
-/* Does the same for values that have pages of their own, and returns how many entries it looked
- * at. */
+/* Does the same for values that have pages of their own, and returns after how many entries it
+ * should be called again. */
 uint32_t kv_ahead_values(struct kv_txn *t, uint32_t slot, struct bytes key);
 /* Has the system read such a value, which a cursor has returned. */
 void kv_ahead_value(struct kv_ahead *a, struct bytes value);
