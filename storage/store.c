@@ -314,7 +314,8 @@ void store_set_horizons(struct store *s, const struct horizons *h)
 void store_tell_time(struct store *s, struct now now)
 {
     int64_t now_s = wall_s(now.wall);
-    kv_tell_time(s->env, now.mono.us / 1000000);
+    if (kv_tell_time(s->env, now.mono.us / 1000000) && s->reader)
+        kv_reader_age(s->reader);
     if (__builtin_expect(s->runs.listed.count, 0))
         store_runs_tell_time(s, now);
     /* Jobs purge as of these times. If the clock was set back, nobody knows what they should be. */

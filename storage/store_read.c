@@ -178,10 +178,13 @@ err_t store_read(struct store *s, const struct read_command *cmd, struct read_po
                   ? read_unless_cold(s, &sources, cmd, pos, budget, a, out, more, seq_used)
                   : read_sources(&sources, cmd, pos, budget, a, out, more, seq_used);
     }
-    /* Nobody writes: the snapshot stays the newest, and holds no page back. */
-    if (s->writers > 0 || err != OK) /* after an error LMDB refuses the rest of the transaction */
+    /* While nobody writes, the snapshot stays the newest and holds no page back. A parked read keeps
+     * it too, because renewing it touches LMDB's meta page, which may have been evicted. */
+    if (s->writers > 0 || (err != OK && err != ERR_WOULD_BLOCK))
         store_reader_reset(s);
     if (__builtin_expect(err == ERR_WOULD_BLOCK, 0)) {
+        if (s->reader_open)
+            map_memory_forget(s->memory);
         s->reads--; /* it is counted when it is served */
         return err;
     }

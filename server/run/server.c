@@ -112,10 +112,10 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
                                                   : room_map_bytes(count, process.disk_bytes);
     shard_fault_watch();
     /* Memtables and requests take about a quarter. */
-    size_t share_bytes = (size_t)(machine_of_process().memory_bytes / 4 * 3 / count);
-    kv_ahead_share_memory(share_bytes);
+    size_t cache_bytes = (size_t)(machine_of_process().memory_bytes / 4 * 3);
+    kv_ahead_share_memory(cache_bytes, count);
     s->run_policy = run_policy_default(
-        s->config->runs_from_bytes < 0 ? share_bytes : (size_t)s->config->runs_from_bytes);
+        s->config->runs_from_bytes < 0 ? cache_bytes / count : (size_t)s->config->runs_from_bytes);
     s->memtables = memtable_pool_new(s->config->memtable_bytes, count);
     for (uint32_t i = 0; i < count; i++) {
         struct store_options o = {

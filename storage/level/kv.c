@@ -112,7 +112,7 @@ err_t kv_reader_renew(struct kv_txn *t)
     t->renewals++;
     t->names = kv_sealed_names(t->env);
     t->paths_made = 0;
-    kv_cold_age(&t->cold);
+    kv_reader_age(t);
     return OK;
 }
 
@@ -275,7 +275,7 @@ size_t kv_slot_bytes(struct kv_txn *t, uint32_t slot)
         return mdb_stat(t->txn, dbi, &st) != 0
                    ? 0
                    : (st.ms_branch_pages + st.ms_leaf_pages + st.ms_overflow_pages) * page_bytes;
-    if (kv_of_tree(t->env, kv_tree_find_slot(&t->env->file, t->names, slot, &record)) != OK)
+    if (kv_of_tree(t->env, kv_tree_find_slot(&t->env->file, t->names, slot, NULL, &record)) != OK)
         return 0;
     const uint8_t *counts = record + KV_RECORD_COUNTS;
     return (kv_u64(counts) + kv_u64(counts + 8) + kv_u64(counts + 16)) * page_bytes;

@@ -62,8 +62,10 @@ bool kv_grow(struct kv_env *e, size_t map_bytes);
 uint64_t kv_last_commit(const struct kv_env *e);
 
 /* A branch or leaf page that has passed its check is trusted for some seconds, as it stays in
- * memory that long. This tells the time; it is to be called by one thread, before it reads. */
-void kv_tell_time(struct kv_env *e, int64_t now_s);
+ * memory that long. This tells the time; it is to be called by one thread, before it reads.
+ * Returns true whenever those seconds have passed. Readers that are not renewed
+ * then need kv_reader_age(). */
+bool kv_tell_time(struct kv_env *e, int64_t now_s);
 /* Has all pages checked again before their next use. */
 void kv_forget_checks(struct kv_env *e);
 
@@ -175,6 +177,8 @@ bool kv_reader_knows_warm(const struct kv_txn *t, const uint8_t *at);
 /* After ERR_WOULD_BLOCK: has the system read the missing pages, without waiting for them. Returns
  * the number of the page to wait for. The reader may have been reset since. */
 uint64_t kv_reader_fetch(struct kv_txn *t);
+/* Lets the reader forget which pages are in memory, if that is due. */
+void kv_reader_age(struct kv_txn *t);
 /* True if the reader has met a cold page since it was last told to leave them. */
 bool kv_reader_has_missed(const struct kv_txn *t);
 /* True if that page has arrived. It may be any number. */

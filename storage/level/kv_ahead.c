@@ -16,14 +16,16 @@ enum { REQUEST_BYTES_MAX = 256 << 10 };
 /* A scan looks so many values ahead, and twice as far, to see whether it has to ask again. */
 enum { PROBE_VALUES = 8 };
 
-static size_t memory_of_file = SIZE_MAX;
+static size_t memory_of_all = SIZE_MAX, memory_of_file = SIZE_MAX;
+/* The bytes that all files have asked for or written. Atomic. */
+static uint64_t turnover_bytes;
 
 void kv_ahead_open(struct kv_txn *t, uint32_t slot, struct kv_ahead *out)
 {
     struct kv_tree tree;
     *out = (struct kv_ahead){0};
     /* A tree's only page is touched at once. */
-    if (kv_txn_tree(t, slot, &tree) == OK && tree.depth >= 2)
+    if (kv_txn_tree(t, slot, NULL, &tree) == OK && tree.depth >= 2)
         *out = (struct kv_ahead){.file = &t->env->file, .root = tree.root, .depth = tree.depth};
 }
 
@@ -55,14 +57,21 @@ static void stop_reading_around(struct kv_env *e, const MDB_envinfo *info)
         __atomic_store_n(&e->is_large, true, __ATOMIC_RELAXED);
 }
 
-void kv_ahead_share_memory(size_t bytes)
+void kv_ahead_share_memory(size_t bytes, uint32_t files)
 {
-    memory_of_file = bytes;
+    memory_of_all = bytes;
+    memory_of_file = bytes / files;
+    turnover_bytes = 0;
 }
 
-size_t kv_ahead_memory(void)
+void kv_cache_note_turnover(uint64_t bytes)
 {
-    return memory_of_file;
+    __atomic_fetch_add(&turnover_bytes, bytes, __ATOMIC_RELAXED);
+}
+
+uint64_t kv_cache_turnover_eighths(void)
+{
+    return __atomic_load_n(&turnover_bytes, __ATOMIC_RELAXED) / (memory_of_all / 8 + 1);
 }
 
 void kv_ahead_look_at_size(struct kv_env *e)
@@ -125,6 +134,17 @@ void kv_pages_ask(const struct kv_file *f, uint64_t number, uint64_t count)
         (void)!madvise((void *)(uintptr_t)(first + at),
                        bytes - at < REQUEST_BYTES_MAX ? bytes - at : REQUEST_BYTES_MAX,
                        MADV_WILLNEED);
+    kv_cache_note_turnover(bytes);
+}
+
+/* Linux 6.3 and later ignore accesses through a map with MADV_RANDOM when they choose what to
+ * evict, but count MADV_POPULATE_READ as a use. The second use moves a page to the active list.
+ * Linux before 5.14 rejects the call, and does not need it. */
+void kv_page_mark_used(const struct kv_file *f, uint64_t number)
+{
+    for (int uses = 0; uses < 2; uses++)
+        (void)!madvise((void *)(uintptr_t)(f->map + number * f->page_bytes), f->page_bytes,
+                       MADV_POPULATE_READ);
 }
 
 /* Joins adjacent pages into one request. */

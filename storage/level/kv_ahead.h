@@ -11,12 +11,15 @@
 
 #include "storage/level/kv.h"
 
-/* Says how much memory each file of the process may count on, before any is opened. Without this
- * call it is as much as it likes. */
-void kv_ahead_share_memory(size_t bytes);
-size_t kv_ahead_memory(void);
-/* Looks whether the file is larger than that. For who has opened it, or has committed. */
+/* Sets the size of the page cache that the process may count on, and the number of data files that
+ * share it equally. Call it before any file is opened. Without it, there is no limit. */
+void kv_ahead_share_memory(size_t bytes, uint32_t files);
+/* Checks whether the file is larger than its share. Call it after opening, and after a commit. */
 void kv_ahead_look_at_size(struct kv_env *e);
+/* Counts bytes that enter the page cache, and so may evict others. Any thread may call it. */
+void kv_cache_note_turnover(uint64_t bytes);
+/* Returns how many eighths of the page cache these bytes add up to. */
+uint64_t kv_cache_turnover_eighths(void);
 
 struct kv_file;
 
@@ -24,6 +27,9 @@ struct kv_file;
 void kv_pages_ask(const struct kv_file *f, uint64_t number, uint64_t count);
 /* True if a page of the file is in the page cache, or if the system does not tell. */
 bool kv_page_is_in_memory(const struct kv_file *f, uint64_t number);
+/* Tells the system that a page in the page cache is in use, so that it is kept longer than pages
+ * that were read only once. */
+void kv_page_mark_used(const struct kv_file *f, uint64_t number);
 
 /* How a slot's tree was at the last commit before the transaction began. Valid until that ends. */
 struct kv_ahead {

@@ -11,32 +11,37 @@ enum {
     VALUE_BYTES_MAX = 256 << 10,
     /* A file that fits in memory is fetched in aligned stretches, as page faults would do it. */
     STRETCH_BYTES = 128 << 10,
-    IMMUTABLE_GENERATION_S = 4,
+    /* Other processes evict pages, too. */
+    REMEMBERED_S_MAX = 300,
 };
 
 static size_t bitmap_bytes(uint64_t pages)
 {
     enum { UNIT = 64 << 10 }; /* a multiple of any page size, for madvise() */
-    return (pages / 8 / UNIT + 1) * UNIT;
+    uint64_t sum_pages = pages * sizeof(uint32_t) / KV_MAP_PAGE_BYTES + 1;
+    return ((pages + sum_pages) / 8 / UNIT + 1) * UNIT;
 }
 
 bool kv_cold_begin(struct kv_cold *c, struct kv_env *e)
 {
     size_t bytes = bitmap_bytes(e->pages_max);
-    uint8_t *bits = mmap(NULL, 2 * bytes, PROT_READ | PROT_WRITE,
-                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    void *bits = mmap(NULL, bytes, PROT_READ | PROT_WRITE,
+                      MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     if (bits == MAP_FAILED)
         return false;
-    (void)madvise(bits, 2 * bytes, MADV_NOHUGEPAGE);
-    *c = (struct kv_cold){
-        .env = e, .pages = e->pages_max, .recent = (void *)bits, .older = (void *)(bits + bytes)};
+    (void)madvise(bits, bytes, MADV_NOHUGEPAGE);
+    *c = (struct kv_cold){.env = e,
+                          .pages = e->pages_max,
+                          .recent = bits,
+                          .cleared_eighths = kv_cache_turnover_eighths(),
+                          .cleared_s = e->forgotten_s};
     return true;
 }
 
 void kv_cold_end(struct kv_cold *c)
 {
     if (c->pages)
-        munmap(c->recent < c->older ? c->recent : c->older, 2 * bitmap_bytes(c->pages));
+        munmap(c->recent, bitmap_bytes(c->pages));
 }
 
 static bool is_large(const struct kv_cold *c)
@@ -44,45 +49,69 @@ static bool is_large(const struct kv_cold *c)
     return __atomic_load_n(&c->env->is_large, __ATOMIC_RELAXED);
 }
 
-static bool generation_is_over(const struct kv_cold *c, uint64_t written)
+void kv_reader_age(struct kv_txn *t)
 {
-    const struct kv_env *e = c->env;
-    if (e->immutable_bytes)
-        return (uint64_t)(e->forgotten_s - c->begun_s) >= IMMUTABLE_GENERATION_S;
-    return c->fetched + written - c->written_before > kv_ahead_memory() / 2 / e->file.page_bytes;
-}
-
-void kv_cold_age(struct kv_cold *c)
-{
+    struct kv_cold *c = &t->cold;
     if (c->pages == 0 || !is_large(c))
         return;
-    uint64_t written = __atomic_load_n(&c->env->written_pages, __ATOMIC_RELAXED);
-    if (!generation_is_over(c, written))
+    uint64_t eighths = kv_cache_turnover_eighths();
+    int64_t now_s = c->env->forgotten_s;
+    if (eighths == c->cleared_eighths && (uint64_t)(now_s - c->cleared_s) < REMEMBERED_S_MAX)
         return;
-    uint64_t *emptied = c->older;
-    (void)madvise(emptied, bitmap_bytes(c->pages), MADV_DONTNEED);
-    c->older = c->recent;
-    c->recent = emptied;
-    c->fetched = 0;
-    c->written_before = written;
-    c->begun_s = c->env->forgotten_s;
+    (void)madvise(c->recent, bitmap_bytes(c->pages), MADV_DONTNEED);
+    c->cleared_eighths = eighths;
+    c->cleared_s = now_s;
 }
 
-/* A page outside the file counts as ready: whoever reads it reports the damage. */
-static bool is_in_memory(struct kv_cold *c, uint64_t number)
+static bool has_bit(const struct kv_cold *c, uint64_t bit)
 {
+    return c->recent[bit / 64] >> bit % 64 & 1;
+}
+
+/* Asks the system for a page of f, unless its bit is set, and sets the bit if it is there. */
+static bool find_page(struct kv_cold *c, const struct kv_file *f, uint64_t number, uint64_t bit,
+                      bool was_fetched)
+{
+    if (has_bit(c, bit))
+        return true;
+    if (!kv_page_is_in_memory(f, number))
+        return false;
+    if (!was_fetched && is_large(c))
+        kv_page_mark_used(f, number);
+    c->recent[bit / 64] |= (uint64_t)1 << bit % 64;
+    return true;
+}
+
+/* The checksums of a large file are too many to stay in memory by themselves. Returns false if the
+ * page's checksum needs no attention; otherwise *sum_page is the page of *sums that has it. */
+static bool locate_sum(const struct kv_cold *c, uint64_t number, struct kv_file *sums,
+                       uint64_t *sum_page)
+{
+    const struct kv_file *f = &c->env->file;
+    if (!is_large(c) || number >= __atomic_load_n(&f->sums.count, __ATOMIC_ACQUIRE))
+        return false;
+    *sums = (struct kv_file){.map = (const uint8_t *)f->sums.entries, .page_bytes = f->page_bytes};
+    *sum_page = number * sizeof *f->sums.entries / f->page_bytes;
+    return true;
+}
+
+/* True if the page and its checksum are in memory. A page outside the file counts as such: whoever
+ * reads it reports the damage. */
+static bool is_in_memory(struct kv_cold *c, uint64_t number, bool was_fetched)
+{
+    struct kv_file sums;
+    uint64_t sum_page;
     if (number >= kv_file_pages(&c->env->file) || number >= c->pages)
         return true;
-    uint64_t bit = (uint64_t)1 << number % 64;
-    if (!(c->older[number / 64] & bit) && !kv_page_is_in_memory(&c->env->file, number))
+    if (locate_sum(c, number, &sums, &sum_page) &&
+        !find_page(c, &sums, sum_page, c->pages + sum_page, was_fetched))
         return false;
-    c->recent[number / 64] |= bit;
-    return true;
+    return find_page(c, &c->env->file, number, number, was_fetched);
 }
 
 bool kv_cold_check(struct kv_cold *c, uint64_t number, uint64_t count)
 {
-    if (is_in_memory(c, number))
+    if (is_in_memory(c, number, false))
         return true;
     c->missed = number;
     c->missed_count = count;
@@ -95,15 +124,17 @@ uint64_t kv_reader_fetch(struct kv_txn *t)
     const struct kv_file *f = &t->env->file;
     uint64_t most = VALUE_BYTES_MAX / f->page_bytes, stretch = STRETCH_BYTES / f->page_bytes;
     uint64_t first = c->missed, end = first + (c->missed_count < most ? c->missed_count : most);
-    uint64_t last = end - 1;
+    uint64_t last = end - 1, sum_page;
+    struct kv_file sums;
+    if (locate_sum(c, first, &sums, &sum_page) && !has_bit(c, c->pages + sum_page))
+        kv_pages_ask(&sums, sum_page, 1);
     if (!is_large(c)) {
         first -= first % stretch;
         end += (stretch - end % stretch) % stretch;
     }
     end = end < kv_file_pages(f) ? end : kv_file_pages(f);
     kv_pages_ask(f, first, end - first);
-    c->fetched += end - first;
-    kv_cold_age(c);
+    kv_reader_age(t);
     return last;
 }
 
@@ -120,5 +151,5 @@ bool kv_reader_has_missed(const struct kv_txn *t)
 
 bool kv_reader_has_fetched(struct kv_txn *t, uint64_t page)
 {
-    return t->cold.pages == 0 || is_in_memory(&t->cold, page);
+    return t->cold.pages == 0 || is_in_memory(&t->cold, page, true);
 }

@@ -2,10 +2,12 @@
  * page. A page fault would stop the reader's thread until the disk has answered.
  *
  * Asking the system (mincore) costs as much as half of a read from memory, so a reader remembers
- * the pages that it has found there, in a bitmap. If the file is larger than its share of memory,
- * the bitmap has two generations, and the older one is dropped whenever half of that share has been
- * read or written. An immutable file shares that memory with an unknown number of others, so its
- * generations last a few seconds instead. A stale bit costs one page fault.
+ * the pages that it has found there, in a bitmap. A stale bit costs one blocking page fault.
+ *
+ * If the file is larger than its share of memory, the bitmap is cleared whenever the process has
+ * read or written an eighth of the page cache, and at least every five minutes. When a read
+ * then finds a page in memory, it reports that use to the system, which would otherwise evict the
+ * pages of such a file in the order of their arrival, however hot they are.
  *
  * Thread: the reader's. */
 #ifndef STORAGE_LEVEL_KV_COLD_H
@@ -16,22 +18,19 @@
 /* It belongs to one reader, and is zeroed at first. */
 struct kv_cold {
     struct kv_env *env;
-    /* A bit for each of so many pages. 0: the bitmaps are not mapped. */
+    /* A bit for each of so many pages, and then for each page of their checksums. 0: the bitmap is not mapped. */
     uint64_t pages;
-    uint64_t *recent, *older;
-    /* Pages that it has fetched in this generation, and kv_env.written_pages when that began. */
-    uint64_t fetched, written_before;
-    /* Of an immutable file: the second at which the generation began. */
-    int64_t begun_s;
+    uint64_t *recent;
+    /* kv_cache_turnover_eighths(), and the second, at which the bitmap was last cleared. */
+    uint64_t cleared_eighths;
+    int64_t cleared_s;
     /* What the last failed check has missed. */
     uint64_t missed, missed_count;
 };
 
-/* Returns false if there is no address space for the bitmaps. */
+/* Returns false if there is no address space for the bitmap. */
 bool kv_cold_begin(struct kv_cold *c, struct kv_env *e);
 void kv_cold_end(struct kv_cold *c);
-/* Begins a new generation if that is due. */
-void kv_cold_age(struct kv_cold *c);
 
 static inline bool kv_cold_is_recent(const struct kv_cold *c, uint64_t number)
 {

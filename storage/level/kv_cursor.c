@@ -20,10 +20,10 @@ struct kv_cursor {
     struct kv_path path;
 };
 
-static err_t begin_path(struct kv_cursor *c)
+static err_t begin_path(struct kv_cursor *c, struct kv_cold *cold)
 {
     struct kv_tree tree;
-    TRY(kv_txn_tree(c->txn, c->slot, &tree));
+    TRY(kv_txn_tree(c->txn, c->slot, cold, &tree));
     kv_path_begin(&c->path, &c->txn->env->file, tree);
     c->renewals = c->txn->renewals;
     return OK;
@@ -36,7 +36,7 @@ err_t kv_cursor_new(struct kv_txn *t, uint32_t slot, struct kv_cursor **out)
     if (t->is_writer && !kv_slot_dbi(t, slot, &dbi))
         return ERR_NOT_FOUND;
     TRY(t->is_writer ? kv_translate(t->env, mdb_cursor_open(t->txn, dbi, &c.cursor))
-                     : begin_path(&c));
+                     : begin_path(&c, NULL));
     *out = xmalloc(sizeof c);
     **out = c;
     return OK;
@@ -116,7 +116,7 @@ static inline err_t move(struct kv_cursor *c, MDB_cursor_op op, struct bytes key
     if (c->cursor)
         return move_writer(c, op, key, key_out, value_out);
     if (c->renewals != c->txn->renewals)
-        TRY(begin_path(c));
+        TRY(begin_path(c, c->txn->leaves_cold));
     p->cold = c->txn->leaves_cold;
     TRY(kv_of_tree(c->txn->env, op == MDB_SET_RANGE ? kv_path_seek(p, key)
                                 : op == MDB_LAST    ? kv_path_edge(p, -1)

@@ -208,7 +208,7 @@ static err_t scan_slot(struct kv_env *e, uint32_t slot)
 {
     struct kv_path p;
     const uint8_t *record;
-    err_t err = kv_tree_find_slot(&e->file, kv_sealed_names(e), slot, &record);
+    err_t err = kv_tree_find_slot(&e->file, kv_sealed_names(e), slot, NULL, &record);
     if (err == OK) {
         kv_path_begin(&p, &e->file, kv_tree_of_record(record, KV_TREE_SLOT));
         err = kv_path_edge(&p, 1);

@@ -18,20 +18,21 @@ void kv_forget_checks(struct kv_env *e)
     kv_pages_forget(&e->file);
 }
 
-void kv_tell_time(struct kv_env *e, int64_t now_s)
+bool kv_tell_time(struct kv_env *e, int64_t now_s)
 {
     uint64_t trusted_s =
         __atomic_load_n(&e->is_large, __ATOMIC_RELAXED) ? TRUSTED_LARGE_S : TRUSTED_S;
     if ((uint64_t)(now_s - e->forgotten_s) < trusted_s)
-        return;
+        return false;
     e->forgotten_s = now_s;
     kv_forget_checks(e);
+    return true;
 }
 
-err_t kv_txn_tree(struct kv_txn *t, uint32_t slot, struct kv_tree *out)
+err_t kv_txn_tree(struct kv_txn *t, uint32_t slot, struct kv_cold *cold, struct kv_tree *out)
 {
     const uint8_t *record;
-    TRY(kv_of_tree(t->env, kv_tree_find_slot(&t->env->file, t->names, slot, &record)));
+    TRY(kv_of_tree(t->env, kv_tree_find_slot(&t->env->file, t->names, slot, cold, &record)));
     *out = kv_tree_of_record(record, KV_TREE_SLOT);
     return OK;
 }
@@ -44,7 +45,7 @@ err_t kv_txn_path(struct kv_txn *t, uint32_t slot, struct kv_path **out)
             *out = &t->paths[i];
             return OK;
         }
-    err_t err = kv_txn_tree(t, slot, &tree);
+    err_t err = kv_txn_tree(t, slot, NULL, &tree);
     if (err == ERR_NOT_FOUND)
         tree = (struct kv_tree){0};
     else
@@ -142,7 +143,7 @@ err_t kv_guard_slot(struct kv_txn *t, uint32_t slot)
 {
     struct slot_walk s = {{.file = &t->env->file, .value = repair_in_walk}, t->env, 0};
     struct kv_tree tree;
-    err_t err = kv_txn_tree(t, slot, &tree);
+    err_t err = kv_txn_tree(t, slot, NULL, &tree);
     if (err != OK)
         return err == ERR_NOT_FOUND ? OK : err;
     err = kv_walk(&s.walk, tree);

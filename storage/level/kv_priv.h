@@ -143,8 +143,10 @@ bool kv_walk_checks_free(struct kv_walk *w, uint64_t number, struct bytes value,
 
 /* --- kv_guard.c --- */
 
-/* Returns the slot's tree in the commit that t sees or began with, or ERR_NOT_FOUND. */
-err_t kv_txn_tree(struct kv_txn *t, uint32_t slot, struct kv_tree *out) MUST_USE;
+/* Returns the slot's tree in the commit that t sees or began with, or ERR_NOT_FOUND. Unless cold
+ * is NULL, it may return ERR_WOULD_BLOCK. */
+err_t kv_txn_tree(struct kv_txn *t, uint32_t slot, struct kv_cold *cold,
+                  struct kv_tree *out) MUST_USE;
 /* Returns t's own path in that tree, valid until the next call; or ERR_NOT_FOUND. */
 err_t kv_txn_path(struct kv_txn *t, uint32_t slot, struct kv_path **out) MUST_USE;
 /* For a writer, before it calls LMDB. Each checks the committed pages that LMDB will read: at the

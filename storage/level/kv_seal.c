@@ -4,6 +4,7 @@
  * trees lead to was written by the commit if it was free before, or lay behind the end of the file.
  * A page that the old trees lead to was replaced if it is free now. Both commits are whole in the
  * file, so a start after a crash seals the last commit in the same way. */
+#include "storage/level/kv_ahead.h"
 #include "storage/level/kv_meta.h"
 #include "storage/level/kv_priv.h"
 
@@ -196,6 +197,7 @@ static void count_written(struct kv_env *e, struct buf *written)
     }
     __atomic_fetch_add(&e->written_pages, pages, __ATOMIC_RELAXED);
     __atomic_fetch_add(&e->written_stretches, stretches, __ATOMIC_RELAXED);
+    kv_cache_note_turnover(pages * e->file.page_bytes);
 }
 
 static err_t walk_commit(struct kv_walk *w, const uint8_t *meta)

@@ -12,12 +12,13 @@ struct bytes kv_slot_name(uint32_t slot, uint8_t space[KV_NAME_BYTES])
 }
 
 err_t kv_tree_find_slot(struct kv_file *f, struct kv_tree names, uint32_t slot,
-                        const uint8_t **record)
+                        struct kv_cold *cold, const uint8_t **record)
 {
     uint8_t space[KV_NAME_BYTES];
     struct bytes name = kv_slot_name(slot, space);
     struct kv_path p;
     kv_path_begin(&p, f, names);
+    p.cold = cold;
     TRY(kv_path_seek(&p, name));
     if (!bytes_equal(kv_node_key(kv_path_node(&p)), name))
         return ERR_NOT_FOUND;

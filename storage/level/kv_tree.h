@@ -22,9 +22,9 @@ static inline struct kv_tree kv_tree_of_record(const uint8_t *record, enum kv_tr
 /* Writes the name of a slot, without a terminator, and returns it. */
 enum { KV_NAME_BYTES = 12 };
 struct bytes kv_slot_name(uint32_t slot, uint8_t space[KV_NAME_BYTES]);
-/* Returns the record of a slot, or ERR_NOT_FOUND. */
+/* Returns the record of a slot, or ERR_NOT_FOUND. cold is that of a kv_path. */
 err_t kv_tree_find_slot(struct kv_file *f, struct kv_tree names, uint32_t slot,
-                        const uint8_t **record) MUST_USE;
+                        struct kv_cold *cold, const uint8_t **record) MUST_USE;
 
 /* --- Cursors, in any tree but that of the free pages --- */
 

@@ -27,7 +27,7 @@ void sim_level_begin(const struct sim *s)
     memset(fetches, 0, sizeof fetches);
     prng_init(&residence, s->seed ^ 0xc01d);
     in_memory_percent = is_cold ? (uint32_t)sim_between(&residence, 25, 90) : 100;
-    kv_ahead_share_memory(is_cold ? (size_t)1 << sim_between(&residence, 13, 17) : SIZE_MAX);
+    kv_ahead_share_memory(is_cold ? (size_t)1 << sim_between(&residence, 18, 22) : SIZE_MAX, 32);
 }
 
 bool __wrap_kv_page_is_in_memory(const struct kv_file *f, uint64_t number);

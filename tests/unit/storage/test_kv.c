@@ -192,9 +192,9 @@ static struct kv_env *cold_env(char *directory, size_t n)
     assert_true(fd >= 0);
     assert_int_equal(posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED), 0);
     close(fd);
-    kv_ahead_share_memory(4096);
+    kv_ahead_share_memory(4096, 1);
     assert_int_equal(kv_open(&o, &e, &fail), OK);
-    kv_ahead_share_memory(SIZE_MAX);
+    kv_ahead_share_memory(SIZE_MAX, 1);
     assert_true(e->is_large); /* before anything is written, or read in vain */
     return e;
 }
