@@ -5,12 +5,16 @@
 
 #include <stdlib.h>
 
+/* A shard may tick every 100 us while it polls for parked reads, and a look is a system call. */
+enum { LOOK_US_MIN = 10 * 1000 };
+
 struct space {
     struct part part;
     struct shard *shard;
     /* Of the store's refusals, how many the room has been told. */
     uint64_t refused;
     bool refuses;
+    struct mono_us next_look;
 };
 
 static void say_begin(struct shard *s, const struct store_room *r)
@@ -60,6 +64,15 @@ static void look_at_room(struct part *p)
     x->refused = r.refused;
 }
 
+static void tick(struct part *p)
+{
+    struct space *x = container_of(p, struct space, part);
+    if (x->shard->host.now.mono.us < x->next_look.us)
+        return;
+    x->next_look.us = x->shard->host.now.mono.us + LOOK_US_MIN;
+    look_at_room(p);
+}
+
 static void space_free(struct part *p)
 {
     free(container_of(p, struct space, part));
@@ -68,7 +81,7 @@ static void space_free(struct part *p)
 void space_new(struct shard *s)
 {
     static const struct part_calls calls = {
-        .tick = look_at_room, .flushed = look_at_room, .free = space_free};
+        .tick = tick, .flushed = look_at_room, .free = space_free};
     struct space *x = xcalloc(1, sizeof *x);
     *x = (struct space){.part.calls = &calls, .shard = s};
     shard_add_part(s, &x->part);
