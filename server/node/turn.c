@@ -396,12 +396,17 @@ bool turn_work(struct turn *t)
     return false;
 }
 
+static bool has_work_left(const struct shard *s)
+{
+    return s->out.head || s->gate.count || (s->cold.total && cold_reads_need_turn(s));
+}
+
 bool turn_end(struct turn *t)
 {
     bool done = !t->again && turn_local(t)->head == NULL;
     /* Connections that may be read from again went on with what they had left. */
     for (uint32_t i = 0; i < t->awake_count; i++)
-        done = done && t->awake[i]->out.head == NULL && t->awake[i]->gate.count == 0;
+        done = done && !has_work_left(t->awake[i]);
     for (uint32_t i = 0; done && i < t->awake_count; i++)
         t->awake[i]->awake = false;
     if (done)

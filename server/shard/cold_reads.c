@@ -25,16 +25,23 @@ static bool is_ended(const struct cold_reads *c)
     return c->paused_until.us == MONO_NEVER.us;
 }
 
+static bool has_step_left(const struct cold_reads *c)
+{
+    return c->steps <= c->total / COLD_TURNS || is_ended(c);
+}
+
 void cold_reads_park(struct shard *s, struct message *m)
 {
     struct cold_reads *c = &s->cold;
     uint32_t places = places_of(s);
     if (m->came.us == 0)
         m->came = s->host.now.mono;
-    if (c->count == places) {
+    c->total++;
+    if (c->count == places || (c->tries == 0 && (c->queued.head || !has_step_left(c)))) {
         message_push(&c->queued, m);
         return;
     }
+    c->steps += c->tries == 0;
     if (c->fetching == NULL)
         c->fetching = xcalloc(places, sizeof *c->fetching);
     if (c->count == 0)
@@ -46,6 +53,8 @@ void cold_reads_park(struct shard *s, struct message *m)
 
 static void serve(struct shard *s, struct message *m, uint32_t tries)
 {
+    s->cold.total--;
+    s->cold.steps++;
     s->cold.tries = tries;
     if (m->verb == VERB_READ)
         shard_read(s, container_of(m, struct message_read, head));
@@ -81,28 +90,46 @@ static bool serve_oldest(struct shard *s)
 static void serve_queued(struct shard *s)
 {
     struct cold_reads *c = &s->cold;
-    while (c->queued.head && c->count < places_of(s)) {
-        struct message *m = message_pop(&c->queued);
-        if (m->verb == VERB_READ) {
-            struct message_read *r = container_of(m, struct message_read, head);
-            if (!overload_admits(s, r, s->host.now.mono))
-                continue;
-            overload_worked(s, r, c->fetch_us / places_of(s));
+    struct message *m = message_pop(&c->queued);
+    if (m->verb == VERB_READ) {
+        struct message_read *r = container_of(m, struct message_read, head);
+        if (!overload_admits(s, r, s->host.now.mono)) {
+            c->total--;
+            return;
         }
-        serve(s, m, 1);
+        overload_worked(s, r, c->fetch_us / places_of(s));
     }
+    serve(s, m, 1);
+}
+
+static bool has_place_for_queued(const struct shard *s)
+{
+    return s->cold.queued.head && s->cold.count < places_of(s);
+}
+
+static void serve_arrived(struct shard *s)
+{
+    struct cold_reads *c = &s->cold;
+    /* Reads that are parked again meanwhile wait for the next poll. */
+    for (uint32_t left = c->count; left > 0; left--)
+        if (!has_step_left(c) || !serve_oldest(s))
+            return;
+    c->due.us = s->host.now.mono.us + POLL_US_MIN;
 }
 
 void cold_reads_poll(struct shard *s)
 {
     struct cold_reads *c = &s->cold;
-    if (s->host.now.mono.us < c->due.us)
-        return;
-    /* Reads that are parked again meanwhile wait for the next poll. */
-    c->due.us = s->host.now.mono.us + POLL_US_MIN;
-    for (uint32_t left = c->count; left > 0 && serve_oldest(s); left--)
-        ;
-    serve_queued(s);
+    if (s->host.now.mono.us >= c->due.us)
+        serve_arrived(s);
+    while (has_step_left(c) && has_place_for_queued(s))
+        serve_queued(s);
+    c->steps = 0;
+}
+
+bool cold_reads_need_turn(const struct shard *s)
+{
+    return has_place_for_queued(s) || (s->cold.count && s->cold.due.us <= s->host.now.mono.us);
 }
 
 void cold_reads_drain(struct shard *s)
@@ -114,6 +141,6 @@ void cold_reads_drain(struct shard *s)
 
 void cold_reads_free(struct cold_reads *c)
 {
-    ensure(c->count == 0 && c->queued.head == NULL);
+    ensure(c->total == 0);
     free(c->fetching);
 }

@@ -21,6 +21,9 @@ enum {
      * least COLD_FETCHES_MIN. */
     COLD_FETCHES = 128,
     COLD_FETCHES_MIN = 8,
+    /* Requesting a page costs as much as several reads from memory. A burst of cold reads is
+     * therefore spread over about so many turns, and other requests are served in between. */
+    COLD_TURNS = 8,
     /* A read that has been parked so often blocks the thread instead, and so meets any I/O
      * error. */
     COLD_TRIES_MAX = 8,
@@ -33,8 +36,12 @@ struct cold_reads {
     /* A ring of the reads whose pages were requested, oldest first. */
     struct cold_read *fetching;
     uint32_t first, count;
-    /* Reads that wait for a place in the ring. */
+    /* Reads that wait for a place in the ring, or for a later turn. */
     struct message_queue queued;
+    /* The reads in the ring and in the queue. */
+    uint32_t total;
+    /* In this turn: the new reads whose pages were requested, and the parked ones served. */
+    uint32_t steps;
     /* The time of the next poll, if the ring is not empty. */
     struct mono_us due;
     /* How long the last page took to arrive. 0: none has yet. */
@@ -48,8 +55,10 @@ struct cold_reads {
 
 /* Parks the message that is being served. The store has just returned ERR_WOULD_BLOCK for it. */
 void cold_reads_park(struct shard *s, struct message *m);
-/* Serves the reads whose pages have arrived. */
+/* Serves reads whose pages have arrived. Call it at the end of each turn while any are parked. */
 void cold_reads_poll(struct shard *s);
+/* True if the last poll has left work for another turn, which should follow at once. */
+bool cold_reads_need_turn(const struct shard *s);
 /* The node stops: serves all parked reads, and parks no more. */
 void cold_reads_drain(struct shard *s);
 /* Frees the ring, which must be empty. */

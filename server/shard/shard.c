@@ -185,7 +185,7 @@ void shard_end_turn(struct shard *s)
 {
     shard_begin_flush(s);
     shard_unpark(s);
-    if (__builtin_expect(s->cold.count, 0))
+    if (__builtin_expect(s->cold.total, 0))
         cold_reads_poll(s);
     if (!waits_for_sync(s))
         shard_ask_sync(s);
@@ -234,7 +234,7 @@ struct mono_us shard_deadline(const struct shard *s)
         d = s->sessions.look_due;
     if (s->parked.head && s->host.now.mono.us + PARKED_US < d.us)
         d.us = s->host.now.mono.us + PARKED_US;
-    if (s->cold.count && s->cold.due.us < d.us)
+    if (s->cold.count && !cold_reads_need_turn(s) && s->cold.due.us < d.us)
         d = s->cold.due;
     if (s->runs.due.us < d.us && store_has_run_work(s->store))
         d = s->runs.due;

@@ -168,6 +168,26 @@ static void disk_reads_are_bounded(void **state)
         assert_rows(client_receive(&c), 1);
 }
 
+/* Other requests get in between, and the later turns follow without any wait. */
+static void a_burst_is_spread_over_turns(void **state)
+{
+    (void)state;
+    enum { READS = 2 * COLD_TURNS };
+    struct turn *loop = &w.turns[0];
+    for (int i = 0; i < READS; i++)
+        send_cold("SELECT v FROM k.t WHERE a = 0 AND b = 0");
+    answers_in_memory = INT64_MAX;
+    w.now.mono.us += POLL_US;
+    turn_begin(loop, w.now);
+    turn_tick(loop);
+    assert_true(turn_work(loop));
+    assert_false(turn_end(loop));
+    assert_in_range(parked(), READS - 3, READS - 1);
+    world_pump(&w);
+    for (int i = 0; i < READS; i++)
+        assert_rows(client_receive(&c), 1);
+}
+
 static void a_read_is_dropped_after_its_deadline(void **state)
 {
     (void)state;
@@ -270,6 +290,7 @@ int main(void)
         TEST(a_scan_that_is_parked_midway_returns_each_row_once),
         TEST(a_read_blocks_if_its_page_never_arrives),
         TEST(disk_reads_are_bounded),
+        TEST(a_burst_is_spread_over_turns),
         TEST(a_read_is_dropped_after_its_deadline),
         TEST(a_table_is_truncated_meanwhile),
         TEST(a_range_moves_meanwhile),
