@@ -185,7 +185,8 @@ static void put_threads(struct prometheus *p, const struct snapshot *s)
             if (rows[k].of_lane && i > s->loops_count)
                 break;
             memcpy(&value, (const char *)&s->threads[i] + rows[k].offset, sizeof value);
-            prometheus_put(p, (double)value, "thread", snapshot_thread(s, i, text), NULL);
+            prometheus_put(p, (double)value, "thread", snapshot_thread(s->loops_count, i, text),
+                           NULL);
         }
     }
     prometheus_family(p, METRIC_helenus_dropped_messages_total);
@@ -395,15 +396,10 @@ static void put_troubles(struct prometheus *p, const struct control *c)
     }
     prometheus_family(p, METRIC_helenus_pulse_seconds);
     for (uint32_t i = 0; i < c->pulses.count; i++) {
-        char loop[16];
-        uint32_t left = c->pulses.count - i;
-        snprintf(loop, sizeof loop, "loop%u", i);
+        char text[16];
+        uint32_t loops = c->pulses.loops_count; /* control, which follows them, gets no pulse */
         prometheus_put(p, (double)pulses_wait_us(&c->pulses, i) / 1e6, "thread",
-                       left == 1   ? "merges"
-                       : left == 2 ? "jobs"
-                       : left == 3 ? "log"
-                                   : loop,
-                       NULL);
+                       snapshot_thread(loops, i + (i >= loops), text), NULL);
     }
 }
 

@@ -145,7 +145,7 @@ void snapshot_take(struct admin_request *r, unsigned what, admin_route *then)
 {
     const struct admin_options *o = &r->admin->options;
     struct taking *t = arena_new(&r->arena, struct taking);
-    uint32_t threads = o->lanes + 3u;
+    uint32_t threads = o->lanes + 2u + node_merge_threads(r->admin->control->node);
     uint16_t *endpoints = arena_array(&r->arena, uint16_t, threads);
     t->what = what;
     t->then = then;
@@ -159,7 +159,8 @@ void snapshot_take(struct admin_request *r, unsigned what, admin_route *then)
         endpoints[i] = (uint16_t)(ENDPOINT_LANE + i);
     endpoints[o->lanes] = ENDPOINT_LOG;
     endpoints[o->lanes + 1] = ENDPOINT_JOBS;
-    endpoints[o->lanes + 2] = ENDPOINT_MERGES;
+    for (uint32_t i = o->lanes + 2u; i < threads; i++)
+        endpoints[i] = (uint16_t)(ENDPOINT_MERGES + i - o->lanes - 2);
     admin_ask(r, endpoints, t->snapshot.threads_count, ADMIN_METRICS, NULL, take_counters);
 }
 
@@ -176,11 +177,12 @@ void snapshot_take_if_able(struct admin_request *r, unsigned what, admin_route *
     then(r);
 }
 
-const char *snapshot_thread(const struct snapshot *s, uint32_t i, char text[16])
+const char *snapshot_thread(uint32_t loops_count, uint32_t i, char text[16])
 {
-    static const char *const others[] = {"control", "log", "jobs", "merges"};
-    if (i >= s->loops_count)
-        return others[i - s->loops_count];
+    static const char *const others[] = {"control", "log",     "jobs",   "merges",
+                                         "merges2", "merges3", "merges4"};
+    if (i >= loops_count)
+        return others[i - loops_count];
     snprintf(text, 16, "loop%u", i);
     return text;
 }

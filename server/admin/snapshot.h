@@ -49,6 +49,6 @@ void snapshot_take(struct admin_request *r, unsigned what, admin_route *then);
  * threads_count is 0. */
 void snapshot_take_if_able(struct admin_request *r, unsigned what, admin_route *then);
 /* Returns the name of a thread: "loop0", "control", "log", "jobs". It may lie in text. */
-const char *snapshot_thread(const struct snapshot *s, uint32_t i, char text[16]);
+const char *snapshot_thread(uint32_t loops_count, uint32_t i, char text[16]);
 
 #endif

@@ -57,6 +57,8 @@ struct config {
 
     /* The number of event loops. */
     uint32_t loops;
+    /* The number of threads for compactions and sweeps. */
+    uint32_t merge_threads;
     bool allow_open_access, allow_stale_start, recover_lost_files;
     enum rolled_back_start rolled_back_start;
     /* Of the whole node; each shard has a part. */

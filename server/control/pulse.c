@@ -20,12 +20,15 @@ enum {
 static const struct service {
     uint16_t endpoint;
     const char *name;
-} services[] = {{ENDPOINT_LOG, "commitlog"}, {ENDPOINT_JOBS, "jobs"}, {ENDPOINT_MERGES, "merges"}};
-enum { SERVICES = sizeof services / sizeof *services };
+} services[] = {{ENDPOINT_LOG, "commitlog"},      {ENDPOINT_JOBS, "jobs"},
+                {ENDPOINT_MERGES, "merges"},      {ENDPOINT_MERGES + 1, "merges2"},
+                {ENDPOINT_MERGES + 2, "merges3"}, {ENDPOINT_MERGES + 3, "merges4"}};
 
-void pulses_init(struct pulses *p, uint32_t loops_count, struct mono_us now)
+void pulses_init(struct pulses *p, uint32_t loops_count, uint32_t merge_threads, struct mono_us now)
 {
-    *p = (struct pulses){.count = loops_count + SERVICES, .due = {now.us + PULSE_BEAT_US}};
+    *p = (struct pulses){.loops_count = loops_count,
+                         .count = loops_count + 2 + merge_threads,
+                         .due = {now.us + PULSE_BEAT_US}};
     p->threads = xcalloc(p->count, sizeof *p->threads);
 }
 
@@ -37,8 +40,8 @@ void pulses_free(struct pulses *p)
 /* Returns NULL for a loop. */
 static const struct service *service_of(const struct pulses *p, const struct pulse *x)
 {
-    size_t left = (size_t)(p->threads + p->count - x);
-    return left <= SERVICES ? &services[SERVICES - left] : NULL;
+    size_t at = (size_t)(x - p->threads);
+    return at >= p->loops_count ? &services[at - p->loops_count] : NULL;
 }
 
 static uint16_t endpoint_of(const struct pulses *p, const struct pulse *x)

@@ -29,14 +29,15 @@ struct pulse {
 /* A zeroed one watches nothing. */
 struct pulses {
     struct pulse *threads; /* the loops, the log, the jobs, the merges */
-    uint32_t count;
+    uint32_t count, loops_count;
     struct mono_us due;
     /* The node is slow until then, for that reason; and it is no good for clients until then. */
     struct mono_us slow_until, repels_until;
     char slow_cause[TROUBLE_CAUSE_MAX];
 };
 
-void pulses_init(struct pulses *p, uint32_t loops_count, struct mono_us now);
+void pulses_init(struct pulses *p, uint32_t loops_count, uint32_t merge_threads,
+                 struct mono_us now);
 /* No thread may touch a pulse afterwards. */
 void pulses_free(struct pulses *p);
 /* Returns when pulses_beat() is to be called. */

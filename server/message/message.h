@@ -29,7 +29,9 @@ enum {
     ENDPOINT_JOBS = 0xFFF2,
     /* The shard that owns the request's token, whichever it is. Only other nodes are asked so. */
     ENDPOINT_TOKEN = 0xFFF3,
+    /* Those that compact and sweep runs follow from here on. */
     ENDPOINT_MERGES = 0xFFF4,
+    ENDPOINTS_MERGES_MAX = 4,
     /* Those that hash passwords follow from here on. */
     ENDPOINT_PASSWORDS = 0xFFF8,
     ENDPOINTS_PASSWORDS_MAX = 8,

@@ -184,7 +184,8 @@ void boot_shards(struct machines *m, struct store **stores, struct view *view,
     }
     log_writer_init(&m->log_writer, n, m->log, flushed);
     jobs_init(&m->jobs);
-    jobs_init(&m->merges);
+    for (uint32_t i = 0; i < node_merge_threads(n); i++)
+        jobs_init(&m->merges[i]);
     m->passwords = xcalloc(m->passwords_count + 1, sizeof *m->passwords);
     for (uint32_t i = 0; i < m->passwords_count; i++)
         passwords_init(&m->passwords[i], m->random(m->ctx), n->access.credentials_validity_us);
@@ -204,7 +205,8 @@ void machines_free(struct machines *m)
     free(m->shards);
     log_writer_free(&m->log_writer);
     jobs_free(&m->jobs);
-    jobs_free(&m->merges);
+    for (uint32_t i = 0; i < node_merge_threads(m->node); i++)
+        jobs_free(&m->merges[i]);
     for (uint32_t i = 0; m->passwords && i < m->passwords_count; i++)
         passwords_free(&m->passwords[i]);
     free(m->passwords);

@@ -42,7 +42,7 @@ struct machines {
     struct commitlog *log;
     struct shard *shards;
     struct log_writer log_writer;
-    struct jobs jobs, merges;
+    struct jobs jobs, merges[ENDPOINTS_MERGES_MAX];
     struct job_pace job_pace;
     struct passwords *passwords;
     struct hints_pace hints_pace;

@@ -1,8 +1,8 @@
 /* The background jobs' endpoint (ENDPOINT_JOBS): flushes, purges, checks, copies, one step at a
  * time, in turn. On a thread of its own.
  *
- * A second one of these (ENDPOINT_MERGES) runs the compactions and sweeps of runs, so that flushes
- * do not queue behind their reads.
+ * Further ones (from ENDPOINT_MERGES on) run the compactions and sweeps of runs, so that flushes do
+ * not queue behind their reads.
  *
  * The first one also syncs the commit log where nobody waits for that (SYNC_PERIODIC), so that the
  * log's thread can go on writing.

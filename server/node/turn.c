@@ -15,9 +15,10 @@ void turn_init(struct turn *t, struct machines *m, uint32_t thread, struct now n
                void (*take)(struct turn *t, struct message *m))
 {
     uint32_t loops = m->loops_count, shards = m->node->topology.shards;
-    enum turn_kind kind = thread < loops                   ? TURN_LOOP
-                          : thread < loops + TURN_SERVICES ? TURN_CONTROL + thread - loops
-                                                           : TURN_PASSWORDS;
+    enum turn_kind kind = thread < loops                     ? TURN_LOOP
+                          : thread < turn_first_merges(m)    ? TURN_CONTROL + thread - loops
+                          : thread < turn_first_passwords(m) ? TURN_MERGES
+                                                             : TURN_PASSWORDS;
     *t = (struct turn){.machines = m,
                        .kind = kind,
                        .thread = thread,
@@ -27,7 +28,7 @@ void turn_init(struct turn *t, struct machines *m, uint32_t thread, struct now n
                        .take = take};
     list_init(&t->log_line);
     list_init(&t->log_out);
-    t->queues = xcalloc(loops + TURN_SERVICES + m->passwords_count, sizeof *t->queues);
+    t->queues = xcalloc(turn_threads_count(m), sizeof *t->queues);
     t->awake = xcalloc(shards, sizeof *t->awake);
     for (uint32_t i = thread; t->kind == TURN_LOOP && i < shards; i += loops)
         turn_awake(t, &m->shards[i]);
@@ -371,7 +372,7 @@ static bool work_jobs(struct turn *t)
 
 static void work_passwords(struct turn *t)
 {
-    uint32_t first = t->machines->loops_count + TURN_SERVICES;
+    uint32_t first = turn_first_passwords(t->machines);
     struct passwords *p = &t->machines->passwords[t->thread - first];
     turn_deliver(t);
     passwords_step(p, t->now);

@@ -24,8 +24,9 @@
 #include "server/node/boot.h"
 
 enum turn_kind { TURN_LOOP, TURN_CONTROL, TURN_LOG, TURN_JOBS, TURN_MERGES, TURN_PASSWORDS };
-/* The threads behind the loops: one for each kind up to MERGES, then machines.passwords_count. */
-enum { TURN_SERVICES = 4 };
+/* The loops are followed by one thread for each kind up to JOBS, then by the merge threads, and then
+ * by machines.passwords_count more. */
+enum { TURN_SERVICES = 3 };
 
 /* What a thread counts that drives a lane, the log or the jobs. The answer to ADMIN_METRICS is
  * one of these. */
@@ -73,6 +74,21 @@ struct turn {
     uint64_t received, received_most;
 };
 
+static inline uint32_t turn_first_merges(const struct machines *m)
+{
+    return m->loops_count + TURN_SERVICES;
+}
+
+static inline uint32_t turn_first_passwords(const struct machines *m)
+{
+    return turn_first_merges(m) + node_merge_threads(m->node);
+}
+
+static inline uint32_t turn_threads_count(const struct machines *m)
+{
+    return turn_first_passwords(m) + m->passwords_count;
+}
+
 /* Returns the number of the thread that drives an endpoint of this node. */
 static inline uint32_t turn_thread_of(const struct machines *m, uint16_t endpoint)
 {
@@ -81,18 +97,19 @@ static inline uint32_t turn_thread_of(const struct machines *m, uint16_t endpoin
     if (endpoint < ENDPOINT_CONTROL)
         return endpoint - ENDPOINT_LANE;
     if (endpoint >= ENDPOINT_PASSWORDS)
-        return m->loops_count + TURN_SERVICES + endpoint - ENDPOINT_PASSWORDS;
-    if (endpoint == ENDPOINT_MERGES)
-        return m->loops_count + TURN_MERGES - TURN_CONTROL;
+        return turn_first_passwords(m) + endpoint - ENDPOINT_PASSWORDS;
+    if (endpoint >= ENDPOINT_MERGES)
+        return turn_first_merges(m) + endpoint - ENDPOINT_MERGES;
     return m->loops_count + endpoint - ENDPOINT_CONTROL;
 }
 
 /* Returns the jobs that the thread drives, or NULL. */
 static inline struct jobs *turn_jobs(const struct turn *t)
 {
-    return t->kind == TURN_JOBS     ? &t->machines->jobs
-           : t->kind == TURN_MERGES ? &t->machines->merges
-                                    : NULL;
+    return t->kind == TURN_JOBS ? &t->machines->jobs
+           : t->kind == TURN_MERGES
+               ? &t->machines->merges[t->thread - turn_first_merges(t->machines)]
+               : NULL;
 }
 
 /* Makes the turn of that thread of a node that has booted. All shards of a loop are awake in its

@@ -116,6 +116,7 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
     kv_ahead_share_memory(cache_bytes, count);
     s->run_policy = run_policy_default(
         s->config->runs_from_bytes < 0 ? cache_bytes / count : (size_t)s->config->runs_from_bytes);
+    s->run_policy.sweeps_max = s->config->merge_threads;
     s->memtables = memtable_pool_new(s->config->memtable_bytes, count);
     for (uint32_t i = 0; i < count; i++) {
         struct store_options o = {
@@ -377,6 +378,7 @@ static void fill_node(struct server *s, const struct directory *d)
         .inter_dc_bytes_per_s = c->inter_dc_bytes_per_s,
         .hints_bytes_per_s = c->hints_bytes_per_s,
         .compaction_bytes_per_s = c->compaction_bytes_per_s,
+        .merge_threads = c->merge_threads,
         .cluster_name = bytes_str(c->cluster_name),
         .data_center = bytes_str(c->data_center),
         .rack = bytes_str(c->rack),
@@ -489,7 +491,7 @@ static void make_lane(struct server *s, struct thread *t)
 
 static void make_threads(struct server *s)
 {
-    s->threads_count = s->machines.loops_count + TURN_SERVICES + s->machines.passwords_count;
+    s->threads_count = turn_threads_count(&s->machines);
     s->threads = xcalloc(s->threads_count, sizeof *s->threads);
     for (uint32_t i = 0; i < s->threads_count; i++) {
         thread_init(&s->threads[i], s, i);

@@ -525,8 +525,11 @@ static void name_thread(const struct thread *t)
                                         [TURN_MERGES] = "merges",
                                         [TURN_PASSWORDS] = "passwords"};
     char name[16];
+    uint32_t first_merges = turn_first_merges(t->turn.machines);
     if (t->turn.kind == TURN_LOOP)
         snprintf(name, sizeof name, "loop-%u", t->turn.thread);
+    else if (t->turn.kind == TURN_MERGES && t->turn.thread > first_merges)
+        snprintf(name, sizeof name, "merges%u", t->turn.thread - first_merges + 1);
     else
         snprintf(name, sizeof name, "%s", names[t->turn.kind]);
     pthread_setname_np(pthread_self(), name);

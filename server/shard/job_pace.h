@@ -6,8 +6,7 @@
 #ifndef SERVER_SHARD_JOB_PACE_H
 #define SERVER_SHARD_JOB_PACE_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "server/message/message.h"
 
 /* Shares of time, in thousandths. */
 enum { JOB_SHARE_LEAST = 250, JOB_SHARE_HALF = 500, JOB_SHARE_ALL = 1000 };
@@ -18,6 +17,8 @@ struct job_pace {
     bool has_worked;
     /* Until then no shard begins a compaction or sweep that nobody waits for. */
     int64_t merges_rest_until_us;
+    /* For each merge thread, how many jobs it has been sent and has not answered. */
+    uint32_t merge_jobs[ENDPOINTS_MERGES_MAX];
 };
 
 /* Notes that a job of a shard has worked, and returns its share. requests: store_requests() now.

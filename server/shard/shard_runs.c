@@ -134,26 +134,40 @@ void shard_sweep(struct shard *s, struct message *m, const struct sweep_ask *ask
 
 /* --- Jobs ------------------------------------------------------------------------------------- */
 
-/* Delays the next job of every shard of the node. A job that is not urgent is followed by the rest
- * that the node's pace asks for. compaction_throughput may ask for more. */
+/* Delays the next job of every shard of the node. Each job is charged for its time, and unless it is
+ * urgent, for the rest that the node's pace asks for; the merge threads share that charge.
+ * compaction_throughput may charge more. */
 static void rest_after(struct shard *s, const struct run_job *j)
 {
-    int64_t now_us = s->host.now.mono.us, took_us = now_us - s->runs.step.began.us;
+    int64_t began_us = s->runs.step.began.us, took_us = s->host.now.mono.us - began_us;
     uint32_t share = job_pace_share(s->node->job_pace, store_requests(s->store), &s->runs.requests);
     int64_t rest_us = run_job_is_urgent(j) ? 0 : job_rest_us(took_us, share);
+    int64_t charge_us = rest_us > 0 ? (took_us + rest_us) / node_merge_threads(s->node) : 0;
     if (s->compaction_bytes_per_s > 0) {
         double limit_us = 1e6 * (double)run_job_read_bytes(j) / (double)s->compaction_bytes_per_s;
-        int64_t owed_us = (limit_us < REST_US_MAX ? (int64_t)limit_us : REST_US_MAX) - took_us;
-        rest_us = owed_us > rest_us ? owed_us : rest_us;
+        int64_t owed_us = limit_us < REST_US_MAX ? (int64_t)limit_us : REST_US_MAX;
+        charge_us = owed_us > charge_us ? owed_us : charge_us;
     }
-    if (rest_us <= 0 || any_waits_for_sweep(s))
+    if (charge_us <= 0 || any_waits_for_sweep(s))
         return;
     int64_t *until_us = &s->node->job_pace->merges_rest_until_us;
     int64_t was_us = __atomic_load_n(until_us, __ATOMIC_RELAXED);
     while (!__atomic_compare_exchange_n(until_us, &was_us,
-                                        (was_us > now_us ? was_us : now_us) + rest_us, true,
+                                        (was_us > began_us ? was_us : began_us) + charge_us, true,
                                         __ATOMIC_RELAXED, __ATOMIC_RELAXED))
         ;
+}
+
+/* Returns the merge thread with the fewest jobs, and counts one more for it. */
+static uint32_t take_thread(const struct node *n)
+{
+    uint32_t *jobs = n->job_pace->merge_jobs, best = 0;
+    for (uint32_t i = 1; i < node_merge_threads(n); i++)
+        if (__atomic_load_n(&jobs[i], __ATOMIC_RELAXED) <
+            __atomic_load_n(&jobs[best], __ATOMIC_RELAXED))
+            best = i;
+    __atomic_fetch_add(&jobs[best], 1, __ATOMIC_RELAXED);
+    return best;
 }
 
 static void step_reply(struct sender *sender, struct message *m)
@@ -161,6 +175,7 @@ static void step_reply(struct sender *sender, struct message *m)
     struct shard *s = container_of(sender, struct shard, runs.sender);
     struct run_job *j = s->runs.step.job;
     bool had_turn = run_job_writes_level(j);
+    __atomic_fetch_sub(&s->node->job_pace->merge_jobs[s->runs.thread], 1, __ATOMIC_RELAXED);
     if (m->err == OK)
         rest_after(s, j);
     s->runs.step.job = NULL;
@@ -207,9 +222,10 @@ void shard_runs_go_on(struct shard *s)
     tell_horizon(s, r->step.job);
     s->file_jobs += run_job_writes_level(r->step.job);
     r->step.began = MONO_NEVER;
+    r->thread = take_thread(s->node);
     r->step.head = (struct message){.sender = &r->sender,
                                     .from = s->id,
-                                    .to = ENDPOINT_MERGES,
+                                    .to = (uint16_t)(ENDPOINT_MERGES + r->thread),
                                     .verb = VERB_MERGE,
                                     .needs_reply = true};
     message_push(&s->out, &r->step.head);

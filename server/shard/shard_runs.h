@@ -1,5 +1,5 @@
 /* Schedules a shard's compactions and sweeps (storage/runs/runs.h), and keeps the requests that
- * wait for a sweep. The jobs run on the merge thread, one slice at a time. */
+ * wait for a sweep. The jobs run on the merge threads, one slice at a time. */
 #ifndef SERVER_SHARD_SHARD_RUNS_H
 #define SERVER_SHARD_SHARD_RUNS_H
 
@@ -11,6 +11,8 @@ struct shard;
 struct shard_runs {
     struct sender sender;
     struct message_merge step;
+    /* The merge thread that has the job. */
+    uint32_t thread;
     /* When to look for the next job. */
     struct mono_us due;
     /* True if the next job is due as soon as no other one writes the level. */

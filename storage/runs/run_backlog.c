@@ -7,8 +7,9 @@
  * square of the backlog's growth. It is off while jobs are paused or fail, since waiting would not
  * help then.
  *
- * One store of a node sweeps at a time. That evens the load, lets whole files go, and keeps what is
- * read ahead within memory. Stores that wait bid with their backlog, and the highest goes next. */
+ * Only as many stores of a node sweep at a time as it has merge threads. That evens the load, lets
+ * whole files go, and keeps what is read ahead within memory. Stores that wait bid with their
+ * backlog, and the highest goes next. */
 #include "storage/store_priv.h"
 
 enum {
@@ -109,7 +110,7 @@ static uint32_t highest_bid(const struct run_policy *p, struct mono_us now)
     return now.us / 1000000 - (int64_t)(bid >> 32) <= BID_S ? (uint32_t)bid : 0;
 }
 
-/* Where two stores race, two sweep at once, which does no harm. */
+/* Where two stores race, one too many sweeps, which does no harm. */
 bool runs_bid_for_sweep(struct store *s, const struct table *t, const struct run_list *l,
                         struct now now)
 {
@@ -119,7 +120,8 @@ bool runs_bid_for_sweep(struct store *s, const struct table *t, const struct run
     own = s->runs.throttle.has_failed ? 0 : own < UINT32_MAX ? own : UINT32_MAX;
     if (own < highest_bid(p, now.mono))
         return false;
-    bool is_free = __atomic_load_n(&p->sweeping, __ATOMIC_RELAXED) == 0;
+    bool is_free =
+        __atomic_load_n(&p->sweeping, __ATOMIC_RELAXED) < (p->sweeps_max ? p->sweeps_max : 1);
     __atomic_store_n(&p->bid, is_free ? 0 : bid_of(now.mono, own), __ATOMIC_RELAXED);
     return is_free;
 }

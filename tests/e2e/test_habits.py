@@ -45,7 +45,7 @@ def test_commands_of_scripts(make_node):
             ('cleanup -j 2 ks', 'Dropped 0 .*\n'), ('garbagecollect --jobs 0 ks', ''),
             ('scrub -j 2 -n ks', 'Checked 1 table.*\n'), ('rebuild -- datacenter1', ''),
             ('getcompactionthroughput', 'Current compaction throughput: 32 MB/s\n'),
-            ('getconcurrentcompactors', 'Current concurrent compactors in the system is: \n2\n'),
+            ('getconcurrentcompactors', 'Current concurrent compactors in the system is: \n[1-4]\n'),
             ('getcompactionthreshold ks t',
              'Current compaction thresholds for ks/t: \n min = 6,  max = 32\n'),
             ('statusautocompaction', 'running\n'),

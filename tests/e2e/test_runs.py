@@ -9,8 +9,10 @@ import pytest
 
 import cqlwire
 from clusters import eventually
+from faults import Faults
 from test_admin import ask, metrics, total
 from test_erasure import files_with, wait_until_purgeable
+from test_lost_files import refusal, segments
 from test_nodetool import nodetool as at
 from test_snapshots import nodetool
 
@@ -54,9 +56,9 @@ def metric(node, name, **labels):
     return total(metrics(node.host, node.admin_port), name, **labels)
 
 
-def filled(make_node, *more, options=''):
+def filled(make_node, *more, options='', env=None):
     words = [w for s in (*SETTINGS, *more) for w in ('--' + s.replace('_', '-')).split('=')]
-    node = make_node(*words).start()
+    node = make_node(*words).start(env=env)
     wire = node.connect()
     table = Table(wire, options=options)
     table.put(wire, range(KEYS))
@@ -137,8 +139,42 @@ def test_a_limited_compaction_is_listed_and_stopped(make_node):
     table.check(wire)
 
 
-def test_kills_during_compactions_and_sweeps(make_node):
+def test_a_stuck_merge_thread_leaves_work_to_the_others(make_node, tmp_path):
+    faults = Faults(tmp_path)
+    node, wire, table = filled(make_node, 'concurrent_compactors=8', env=faults.environment)
+    assert nodetool(node, 'getconcurrentcompactors').endswith('\n4\n')
+    assert metric(node, 'helenus_mailbox_messages_total', thread='merges4') > 0
+    with faults.stuck(node.process.pid, 'merges'):
+        eventually(lambda: faults.get('thread_has_stopped'))
+        add_runs(node, wire, table, 8)
+        eventually(lambda: len(run_files(node)) == 8 + 1)
+    eventually(lambda: len(run_files(node)) == 2)
+    table.check(wire)
+
+
+def test_a_run_outlives_a_start_with_an_older_data_file(make_node):
+    """The disk has lost the commit that listed the run, and the commit log has been trimmed."""
     node, wire, table = filled(make_node)
+    node.terminate()
+    older = {f: f.read_bytes() for f in node.directory.glob('shards/000/data.*')}
+    add_runs(node, node.start().connect(), table, 1)
+    node.terminate()
+    node.start().connect().query(f'UPDATE ks.t SET n = 0 WHERE k = {min(table.rows)}')
+    node.terminate()
+    for path in segments(node.directory)[:-1]:  # as the log does with flushed segments
+        path.unlink()
+    runs, newer = run_files(node), {f: f.read_bytes() for f in older}
+    for f, content in older.items():
+        f.write_bytes(content)
+    assert 'recover_lost_files' in refusal(node)
+    assert run_files(node) == runs
+    for f, content in newer.items():
+        f.write_bytes(content)
+    table.check(node.start().connect())
+
+
+def test_kills_during_compactions_and_sweeps(make_node):
+    node, wire, table = filled(make_node, 'concurrent_compactors=2')
     for flushes in range(3, 9):
         add_runs(node, wire, table, flushes)
         table.change(wire)

@@ -25,7 +25,8 @@ enum {
     SIM_DCS_MAX = 5,
     SIM_SHARDS_MAX = 16,
     SIM_LOOPS_MAX = 4,
-    SIM_THREADS_MAX = SIM_LOOPS_MAX + TURN_SERVICES + 1, /* one for passwords */
+    SIM_MERGES_MAX = 3,
+    SIM_THREADS_MAX = SIM_LOOPS_MAX + TURN_SERVICES + SIM_MERGES_MAX + 1, /* one for passwords */
     SIM_CLIENTS_MAX = 8,
     SIM_WORKLOADS_MAX = 20,
     /* A node counts as well again so long after its last trouble: see check_liveness.c. */

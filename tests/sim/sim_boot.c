@@ -110,6 +110,8 @@ void sim_node_init(struct sim *s, uint32_t index)
         .native_port = 9042,
         .purge_period_us = 20000000,
         .repair_session_bytes = sim_has(s, MIX(RUNS)) ? (size_t)4096 << s->seed % 4 : 0,
+        .merge_threads =
+            sim_has(s, MIX(RUNS)) ? 1 + (uint32_t)(s->seed + index) % SIM_MERGES_MAX : 1,
         .auto_repair = often(o, &n->arena),
         .sync_mode = o->sync_mode,
         .sync_period_us = 100000,
@@ -131,7 +133,8 @@ void sim_node_init(struct sim *s, uint32_t index)
                                                  .passwords_count = 1,
                                                  .credentials_validity_us = 2000000};
     n->node.access.masks = !plant_is(PLANT_MASKS_IGNORED);
-    n->threads_count = o->node_loops[index] + TURN_SERVICES + n->node.access.passwords_count;
+    n->threads_count = o->node_loops[index] + TURN_SERVICES + n->node.merge_threads +
+                       n->node.access.passwords_count;
     for (uint32_t i = 0; i < n->threads_count; i++)
         n->threads[i].node = n;
 }
@@ -165,6 +168,7 @@ static void open_stores(struct sim_node *n, struct store **stores, struct fail *
     uint32_t count = n->node.topology.shards;
     n->memtables = memtable_pool_new(2 * count * n->sim->options.memtable_bytes_max, count);
     n->run_policy = n->sim->options.runs;
+    n->run_policy.sweeps_max = n->node.merge_threads;
     for (uint32_t i = 0; i < count; i++) {
         char directory[128];
         snprintf(directory, sizeof directory, "%s/%u", n->directory, i);

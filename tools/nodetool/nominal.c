@@ -41,11 +41,10 @@ int command_getcolumnindexsize(struct nodetool *n)
         n, "Current value for column_index_size: ", "column_index_size_in_kb", "-1", " KiB\n");
 }
 
-/* Unless it is given, Cassandra has two on a machine with one disk. */
 int command_getconcurrentcompactors(struct nodetool *n)
 {
     return nodetool_show_option(n, "Current concurrent compactors in the system is: \n",
-                                "concurrent_compactors", "2", "\n");
+                                "concurrent_compactors", "1", "\n");
 }
 
 int command_getconcurrentviewbuilders(struct nodetool *n)

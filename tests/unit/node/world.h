@@ -8,7 +8,7 @@
 #include "server/node/turn.h"
 #include "storage/log/disk.h"
 
-enum { WORLD_SHARDS = 4, WORLD_THREADS = 1 + TURN_SERVICES };
+enum { WORLD_SHARDS = 4, WORLD_THREADS = 1 + TURN_SERVICES + 1 /* merges */ };
 
 struct world {
     char directory[64];

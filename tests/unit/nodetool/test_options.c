@@ -179,7 +179,9 @@ static void test_missing(void **state)
         {"invalidatekeycache", "",
          "nodetool: invalidatekeycache: there is no such cache: nothing to invalidate\n", 0},
         {"setconcurrentcompactors 4", "",
-         "nodetool: setconcurrentcompactors: one thread runs all compactions\n", 0},
+         "nodetool: setconcurrentcompactors: set the option concurrent_compactors and restart the "
+         "node\n",
+         0},
         {"getsnapshotthrottle", "Snapshot throttle is disabled\n",
          "nodetool: getsnapshotthrottle: snapshots have no rate limit\n", 0},
         {"compactionhistory", "Compaction History: \nThere is no compaction history\n", "", 0},

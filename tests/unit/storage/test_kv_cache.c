@@ -30,7 +30,8 @@ static struct region *region_of(const void *address, size_t *page)
 {
     struct region *both[] = {&data, &sums};
     for (size_t i = 0; i < 2; i++)
-        if ((*page = ((uintptr_t)address - (uintptr_t)both[i]->first) / page_bytes) < both[i]->count)
+        if ((*page = ((uintptr_t)address - (uintptr_t)both[i]->first) / page_bytes) <
+            both[i]->count)
             return both[i];
     return NULL;
 }

@@ -120,19 +120,40 @@ static void test_stop(void **state)
 }
 
 /* Three stores share a policy. The one with the greatest backlog is next, whoever asks first. */
-static void test_one_store_sweeps_at_a_time(void **state)
+/* Three stores of one node, each with a sweep that is due, and a larger backlog than the last. */
+static void make_due_stores(struct bench *b[3], struct run_policy *p)
 {
-    (void)state;
-    struct run_policy p = RUNS_ALWAYS;
-    p.dense_permille = 300;
-    struct bench *b[3];
+    p->dense_permille = 300;
     for (size_t i = 0; i < 3; i++) {
-        b[i] = bench_new(p);
-        b[i]->node.shared_runs = &p;
+        b[i] = bench_new(*p);
+        b[i]->node.shared_runs = p;
         restart(b[i]);
         put_run(b[i], 0, 10, 2);
         put_run(b[i], 0, 100 + 20 * i, 3);
     }
+}
+
+static void test_two_threads_sweep_two_stores(void **state)
+{
+    (void)state;
+    struct run_policy p = RUNS_ALWAYS;
+    struct bench *b[3];
+    p.sweeps_max = 2;
+    make_due_stores(b, &p);
+    assert_true(node_run_job(&b[0]->node) && node_run_job(&b[1]->node));
+    assert_false(node_run_job(&b[2]->node));
+    run_all_jobs(b[1]);
+    assert_true(node_run_job(&b[2]->node));
+    for (size_t i = 0; i < 3; i++)
+        bench_free(b[i]);
+}
+
+static void test_one_store_sweeps_at_a_time(void **state)
+{
+    (void)state;
+    struct run_policy p = RUNS_ALWAYS;
+    struct bench *b[3];
+    make_due_stores(b, &p);
     assert_true(node_run_job(&b[0]->node));
     assert_false(node_run_job(&b[1]->node) || node_run_job(&b[2]->node));
     run_all_jobs(b[0]);
@@ -202,6 +223,7 @@ int main(void)
         cmocka_unit_test(test_writes_slow_down_after_the_warning),
         cmocka_unit_test(test_paused),
         cmocka_unit_test(test_stop),
+        cmocka_unit_test(test_two_threads_sweep_two_stores),
         cmocka_unit_test(test_one_store_sweeps_at_a_time),
         cmocka_unit_test(test_jobs_hurry_for_a_bid_until_it_expires),
         cmocka_unit_test(test_sweeps_report_fragmentation),
