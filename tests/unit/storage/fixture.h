@@ -60,6 +60,7 @@ struct node {
     size_t memtable_bytes_max, map_bytes, vectors_bytes_max;
     uint32_t map_times;
     struct reserve *reserve;
+    struct room *room;
     /* See node_allow_runs(). shared_runs takes the place of its own, unless it is NULL. */
     struct run_policy runs, *shared_runs;
     struct logged *log; /* what is durable in the log */
@@ -122,6 +123,7 @@ UNUSED static void node_open(struct node *n)
                               .memtable_bytes_max = n->memtable_bytes_max,
                               .copied_bytes = 1000,
                               .reserve = n->reserve,
+                              .room = n->room,
                               .runs = n->shared_runs   ? n->shared_runs
                                       : n->runs.fan_in ? &n->runs
                                                        : NULL,

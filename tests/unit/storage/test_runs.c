@@ -3,6 +3,8 @@
  * jobs. */
 #include "tests/unit/storage/runs_fixture.h"
 
+#include "storage/horizon.h"
+
 #include "storage/jobs/emptying.h"
 #include "storage/repair_view.h"
 
@@ -192,6 +194,56 @@ static void test_a_flush_during_a_sweep_stays(void **state)
     assert_int_equal(runs_of(b).count, 1);
     assert_rows(b, 0, KEYS, 3);
     bench_free(b);
+}
+
+/* A job commits on its own thread, and the store learns of its void tokens later. */
+static void test_reads_between_the_steps_of_a_sweep(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(RUNS_ALWAYS);
+    struct fail f = {.arena = &b->node.arena};
+    bool waits;
+    put_run(b, 0, KEYS, 2);
+    assert_true(store_sweep_ask(b->node.store, NULL, NULL));
+    for (struct run_job *j; (j = store_run_job_begin(b->node.store, b->node.now, true, &waits));) {
+        for (bool done = false; !done;) {
+            assert_rows(b, 0, KEYS, 2);
+            check_ok(run_job_step(j, 0, &done, &f), &f, "job");
+        }
+        assert_rows(b, 0, KEYS, 2);
+        store_run_job_end(b->node.store, j, OK, b->node.now);
+    }
+    assert_int_equal(runs_of(b).count, 0);
+    assert_rows(b, 0, KEYS, 2);
+    bench_free(b);
+}
+
+/* Replicas that swept at their own pace would never have the same Merkle trees. The sweeps that the
+ * repair itself asks for must not wait for it. */
+static void test_a_repair_holds_back_other_sweeps(void **state)
+{
+    (void)state;
+    struct run_policy p = RUNS_ALWAYS;
+    p.age_max_s = 1000;
+    struct bench *b = bench_new(p);
+    struct horizons *h = horizons_new();
+    struct uuid session = {{1}};
+    struct token_set range = token_set_of(TOKEN_MIN, token_at(b, 50));
+    store_set_horizons(b->node.store, h);
+    put_run(b, 0, 100, 2);
+    horizons_hold(h, &session, &table_of(b)->id, TOKEN_MIN, token_at(b, 50), 0);
+    pass_s(b, p.age_max_s);
+    assert_false(node_run_job(&b->node));
+    uint64_t ticket = store_sweep_ask(b->node.store, table_of(b), &range);
+    run_all_jobs(b);
+    assert_true(ticket && !store_sweep_is_pending(b->node.store, ticket));
+    assert_int_equal(runs_of(b).count, 1);
+    horizons_release(h, &session);
+    run_all_jobs(b);
+    assert_int_equal(runs_of(b).count, 0);
+    token_set_free(&range);
+    bench_free(b);
+    horizons_free(h);
 }
 
 static void test_a_sweep_stops_inside_a_partition(void **state)
@@ -482,6 +534,8 @@ int main(void)
         cmocka_unit_test(test_a_new_index_waits_for_the_sweep),
         cmocka_unit_test(test_crash_after_each_step),
         cmocka_unit_test(test_a_flush_during_a_sweep_stays),
+        cmocka_unit_test(test_reads_between_the_steps_of_a_sweep),
+        cmocka_unit_test(test_a_repair_holds_back_other_sweeps),
         cmocka_unit_test(test_a_sweep_stops_inside_a_partition),
         cmocka_unit_test(test_a_swept_range_has_the_sum_of_direct_flushes),
         cmocka_unit_test(test_runs_keep_expired_tombstones),
