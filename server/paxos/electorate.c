@@ -223,10 +223,15 @@ void electorate_ask(struct electorate *e, uint32_t voters, struct ask *ask)
 
 /* Measures from when this voter was asked. Including the wait for the voters that were asked before
  * it would make the estimate grow by itself. */
+int64_t question_age_us(const struct question *q)
+{
+    return q->electorate->asker->proposer->shard->host.now.mono.us - q->asked.us;
+}
+
 static void note_trip(const struct question *q)
 {
     struct proposer *p = q->electorate->asker->proposer;
-    p->trip_us += (p->shard->host.now.mono.us - q->asked.us - p->trip_us) / 8;
+    p->trip_us += (question_age_us(q) - p->trip_us) / 8;
 }
 
 void question_note_late_answer(const struct question *q)
@@ -234,7 +239,7 @@ void question_note_late_answer(const struct question *q)
     const struct asker *a = q->electorate->asker;
     const struct proposer *p = a->proposer;
     const struct member *m = view_member(a->view, q->member);
-    if (m && !m->is_local_dc && p->shard->host.now.mono.us - q->asked.us > p->trip_us)
+    if (m && !m->is_local_dc && question_age_us(q) > p->trip_us)
         note_trip(q);
 }
 
@@ -270,7 +275,7 @@ static err_t read_answer(struct electorate *e, const struct question *q, struct 
     out->accepted.time_s = cas_believe_time(h, out->accepted.time_s);
     out->committed.time_s = cas_believe_time(h, out->committed.time_s);
     if (h->coord.latency && (q->what == ROUND_LOOK || q->what == ROUND_PREPARE))
-        latency_sample(h->coord.latency, q->member, h->now.mono.us - q->asked.us);
+        latency_sample(h->coord.latency, q->member, question_age_us(q));
     return OK;
 }
 

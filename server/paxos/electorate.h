@@ -63,6 +63,8 @@ static inline struct question *question_of(struct message *m)
 {
     return m->verb == VERB_WRITE ? NULL : container_of(m, struct question, message.head);
 }
+/* Returns the time since the question was asked. */
+int64_t question_age_us(const struct question *q);
 
 /* Steps that succeed update the estimate of the round trip. The next two functions update it from
  * refused attempts, for machines that may go a long time without a successful step. */

@@ -181,7 +181,7 @@ static void take_reply(struct sender *sender, struct message *m)
     if (q && m->err == ERR_READ_FAILURE && q->attempt >= l->told_attempt)
         part_of(q->electorate)->is_too_large = true;
     bool answers_prepare = q && m->err == OK && q->what == ROUND_PREPARE;
-    int64_t took_us = q ? p->shard->host.now.mono.us - q->asked.us : 0;
+    int64_t took_us = q ? question_age_us(q) : 0;
     if (answers_prepare && q->attempt != l->joint.attempt && l->joint.is_opposed)
         question_note_late_answer(q);
     bool has_changed = asker_take(&l->asker, m);
