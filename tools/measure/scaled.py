@@ -14,7 +14,7 @@ from measure.servers import Cassandra, Server
 if TYPE_CHECKING:
     from measure.run import Bench
 
-IOPS, BYTES_PER_S = 3000, 125_000_000
+IOPS, BYTES_PER_S, PAGE_BYTES = 3000, 125_000_000, 4096
 MEMORY_OF_ROW, ROWS_OF_MEMTABLE_MIB = 24, 1_750_000
 MEMORY_MIN = 128 << 20
 JVM_BYTES = 512 << 20  # beside the heap
@@ -37,7 +37,17 @@ class ScaledDown:
     def __init__(self, bench: Bench) -> None:
         self.bench, self.rows = bench, int(bench.options.rows)
         self.wanted = bench.options.workloads or WORKLOADS
+        self.apart = bench.server_cpus, bench.client_cpus
         bench.client_cpus = bench.server_cpus = bench.all_cpus
+
+    def use_cpus(self, server: Server, of_server: set[int], of_clients: set[int]) -> None:
+        self.bench.server_cpus, self.bench.client_cpus = of_server, of_clients
+        server.settle()  # Helenus starts again, with an event loop for each of its cores
+        server.pin(of_server)
+
+    def record(self, result: dict[str, Any]) -> None:
+        self.bench.results.append(result)
+        say("\n".join(lines_of(result)))
 
     def limit(self, server: Server) -> disk.Group:
         memory_bytes = max(self.rows * MEMORY_OF_ROW, MEMORY_MIN)
@@ -76,19 +86,22 @@ class ScaledDown:
         self, server: Server, group: disk.Group, title: str, workload: str, *arguments: object
     ) -> None:
         say(f"{title}: {workload}.")
+        if isinstance(server, Cassandra):
+            arguments = (*arguments, "--duration", f"{self.bench.options.minutes * 60:.0f}s")
         before, begun = group.counts(), time.monotonic()
         found = self.bench.stress(
             server, "write", 128, *PATIENT, *arguments, interval_s=large.INTERVAL_S
         )
         wait_for_compactions(server)
         used, rows = group.counts() - before, found["operations"]
-        self.bench.results.append(
+        self.record(
             {
                 "server": title,
                 "workload": workload,
                 "rows": rows,
                 "errors": found["errors"],
                 "per_s": rows / (time.monotonic() - begun),
+                "catch_up_s": time.monotonic() - begun - found["elapsed_s"],
                 "p99_us": found["latency_us"]["p99"],
                 "written_bytes_per_row": used.written_bytes / rows,
                 "requests_per_row": used.requests / rows,
@@ -97,28 +110,36 @@ class ScaledDown:
         )
 
     def read(self, server: Server, group: disk.Group, title: str) -> None:
-        """Cached rows, alone and beside 64 reads in flight that go to the disk."""
+        """Cached rows, alone and beside 64 reads in flight that go to the disk. These last until
+        they have replaced the page cache twice. The clients get a core of their own, because the
+        time for which they wait for one would count as latency."""
         say(f"{title}: reads.")
-        for_s = max(self.bench.options.seconds, 1)
+        options = self.bench.options
+        self.use_cpus(server, *self.apart)
+        for_s = max(2 * options.seconds, 2 * self.rows * MEMORY_OF_ROW / (IOPS * PAGE_BYTES))
         hot = ("--table", "hot", "--keys", 2000, *PATIENT)
-        paced = (*hot, "--rate", 500, "--warmup", f"{for_s / 2}s", "--duration", f"{2 * for_s}s")
+        paced = (*hot, "--rate", 500, "--warmup", "1s", "--duration", f"{for_s:.1f}s")
         self.bench.stress(server, "read", 32, *hot, "--operations", 6000)
+        if isinstance(server, Cassandra) and options.steady:
+            self.bench.stress(server, "read", 32, *hot, "--duration", f"{options.steady}s")
         alone = self.bench.stress(server, "read", 32, *paced)
         before = group.counts()
         cold = self.bench.begin(
-            server, "read", 64, "--keys", self.rows, "--duration", f"{3 * for_s}s", *PATIENT
+            server, "read", 64, "--keys", self.rows, "--duration", f"{for_s + 2:.1f}s", *PATIENT
         )
         beside = self.bench.stress(server, "read", 32, *paced)
-        self.bench.results.append(
+        found = self.bench.end(cold)
+        self.record(
             {
                 "server": title,
                 "workload": "reads",
-                "per_s": self.bench.end(cold)["operations_per_s"],
-                "requests_per_s": (group.counts() - before).requests / (3 * for_s),
+                "per_s": found["operations_per_s"],
+                "requests_per_s": (group.counts() - before).requests / found["elapsed_s"],
                 "alone_p99_us": alone["latency_us"]["p99"],
                 "beside_p99_us": beside["latency_us"]["p99"],
             }
         )
+        self.use_cpus(server, self.bench.all_cpus, self.bench.all_cpus)
 
     def measure(self, server: Server, title: str, *table: object) -> None:
         """A sweep takes in an eighth of the data, so doubling it takes six."""
@@ -131,13 +152,15 @@ class ScaledDown:
             keys = ("--keys", rows, "--distribution", "uniform")
             self.write(server, group, title, "overwrites", *keys, "--operations", 3 * rows)
         if "inserts" in wanted:
-            self.write(server, group, title, "inserts", "--keys", f"{rows}..{2 * rows - 1}")
+            new = ("--keys", f"{rows}..{2 * rows - 1}", "--operations", rows)
+            self.write(server, group, title, "inserts", *new)
         if "series" in wanted:
             partitions = min(PARTITIONS_OF_SERIES, rows // 2)
             points = -(-rows // partitions)
             shape = ("--keys", partitions, "--rows", points, "--distribution")
             group = self.prepare(server, title, *shape, "series", *table)
-            self.write(server, group, title, "series", *shape, f"series:{points}")
+            more = (f"series:{points}", "--operations", partitions * points)
+            self.write(server, group, title, "series", *shape, *more)
         self.end(server)
 
     def run(self) -> str:
@@ -163,5 +186,6 @@ def lines_of(r: dict[str, Any]) -> list[str]:
         f"{head} rows a second, p99 {r['p99_us'] / 1000:,.1f} ms, {r['errors']:,} errors; "
         f"{number(r['written_bytes_per_row'])} bytes written and {r['requests_per_row']:.3f} I/Os "
         "a row",
+        f"{'':11}{r['rows']:,} rows; {r['catch_up_s']:,.0f} s of the time were after the last one",
         *large.worst(r),
     ]
