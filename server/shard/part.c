@@ -34,8 +34,10 @@ void shard_add_part(struct shard *s, struct part *p)
     uint32_t n = parts_count(s->parts);
     ensure(n < SHARD_PARTS_MAX);
     s->parts[n] = p;
-    if (p->calls->end_turn || p->calls->deadline)
+    if (p->calls->end_turn)
         s->turn_parts[parts_count(s->turn_parts)] = p;
+    if (p->calls->deadline)
+        s->timed_parts[parts_count(s->timed_parts)] = p;
     shard_set_plain_epoch(s);
 }
 

@@ -190,7 +190,7 @@ void shard_end_turn(struct shard *s)
     if (!waits_for_sync(s))
         shard_ask_sync(s);
     shard_send_flush(s);
-    parts_each(p, s->turn_parts, end_turn) p->calls->end_turn(p);
+    parts_each(p, s->turn_parts) p->calls->end_turn(p);
     if (__builtin_expect(s->host.now.mono.us >= s->runs.due.us, 0) ||
         (s->runs.waits_for_turn && !shard_has_job(s)))
         shard_runs_go_on(s);
@@ -238,7 +238,7 @@ struct mono_us shard_deadline(const struct shard *s)
         d = s->cold.due;
     if (s->runs.due.us < d.us && store_has_run_work(s->store))
         d = s->runs.due;
-    parts_each(p, s->turn_parts, deadline)
+    parts_each(p, s->timed_parts)
     {
         struct mono_us own = p->calls->deadline(p);
         if (own.us < d.us)

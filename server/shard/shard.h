@@ -88,9 +88,10 @@ struct shard {
     struct repair_records *records;
     /* The epoch of the view, by which most requests are judged. 0: each must be looked at. */
     uint64_t plain_epoch;
-    /* All parts, and those of them that have end_turn() or deadline(), which each turn asks for.
-     * Both end with a NULL. */
-    struct part *parts[SHARD_PARTS_MAX + 1], *turn_parts[SHARD_PARTS_MAX + 1];
+    /* All parts, those that have end_turn(), and those that have deadline(). Each turn calls these
+     * two. The lists end with a NULL. */
+    struct part *parts[SHARD_PARTS_MAX + 1];
+    struct part *turn_parts[SHARD_PARTS_MAX + 1], *timed_parts[SHARD_PARTS_MAX + 1];
     /* The number of jobs of its parts that have the shard's file for themselves, or are about to:
      * checks, steps that empty ranges, the end of a copy. Sweeps count, too. No other job begins
      * meanwhile. */
@@ -159,11 +160,10 @@ struct part *shard_part(const struct shard *s, const struct part_calls *calls);
 /* Drains all parts, as VERB_DRAIN does. */
 void shard_drain_parts(struct shard *s);
 bool shard_parts_are_idle(const struct shard *s);
-/* Go through the parts of a list, or of *shard, that have this call. */
-#define parts_each(p, list, call)                                                  \
-    for (struct part *const *p##_at = (list), *p; (p = *p##_at) != NULL; p##_at++) \
-        if (p->calls->call)
-#define shard_each_part(p, shard, call) parts_each(p, (shard)->parts, call)
+/* Go through the parts of a list, or through those of *shard that have this call. */
+#define parts_each(p, list) \
+    for (struct part *const *p##_at = (list), *p; (p = *p##_at) != NULL; p##_at++)
+#define shard_each_part(p, shard, call) parts_each(p, (shard)->parts) if (p->calls->call)
 
 /* --- Turns ------------------------------------------------------------------------------------ */
 
