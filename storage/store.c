@@ -311,16 +311,24 @@ void store_set_horizons(struct store *s, const struct horizons *h)
     s->horizons = h;
 }
 
-void store_tell_time(struct store *s, struct now now)
+static __attribute__((noinline)) void begin_second(struct store *s, struct now now)
 {
     int64_t now_s = wall_s(now.wall);
+    s->second_began.us = now_s * 1000000;
     if (kv_tell_time(s->env, now.mono.us / 1000000) && s->reader)
         kv_reader_age(s->reader);
-    if (__builtin_expect(s->runs.listed.count, 0))
-        store_runs_tell_time(s, now);
+    store_runs_tell_time(s, now);
     /* Jobs purge as of these times. If the clock was set back, nobody knows what they should be. */
     if (s->merged_s > now_s)
         s->merged_s = 0;
     if (s->frozen_s > now_s)
         s->frozen_s = 0;
+}
+
+void store_tell_time(struct store *s, struct now now)
+{
+    if (__builtin_expect((uint64_t)now.wall.us - (uint64_t)s->second_began.us >= 1000000, 0))
+        begin_second(s, now);
+    if (__builtin_expect(s->runs.throttle.is_on, 0))
+        runs_give_credit(s, now.mono);
 }

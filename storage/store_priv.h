@@ -70,6 +70,8 @@ struct store {
     int64_t frozen_s;
     /* What came before this wall second is in the level; INT64_MIN: not known. */
     int64_t merged_s;
+    /* The start of the second that store_tell_time() was told last. */
+    struct wall_us second_began;
     /* With active_seen: when store_flush_wanted() first saw data in it. */
     struct mono_us active_since;
     bool active_seen;

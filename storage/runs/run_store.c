@@ -137,18 +137,12 @@ void store_runs_find_strays(struct store *s)
 
 void store_runs_tell_time(struct store *s, struct now now)
 {
-    int64_t now_s = now.mono.us / 1000000;
     bool has_closed = false;
-    if (s->runs.throttle.is_on)
-        runs_give_credit(s, now.mono);
-    if (now_s == s->runs.told_s)
-        return;
-    s->runs.told_s = now_s;
     for (size_t i = 0; i < s->runs.listed.count; i++) {
         struct run_file *f = s->runs.listed.items[i];
         has_closed |= f->err == ERR_IO;
         if (f->env)
-            kv_tell_time(f->env, now_s);
+            kv_tell_time(f->env, now.mono.us / 1000000);
         run_reader_renew(&f->reader);
     }
     if (has_closed)

@@ -52,9 +52,8 @@ struct store_runs {
     struct run_files listed, retired;
     /* NULL, or the file of which the last read has missed a page. */
     struct run_file *missed;
-    /* The monotonic second of the last upkeep of readers, and the wall second of the last look for
-     * work. */
-    int64_t told_s, wall_s;
+    /* The wall second of the last look for work. */
+    int64_t wall_s;
     /* True if the last flush found no room for a run. */
     bool lacks_room;
     /* Rows that reads have passed because a deletion in another source covers them. */
@@ -111,6 +110,7 @@ void store_runs_look(struct store *s);
 void store_runs_find_strays(struct store *s);
 /* Takes a file that is to be removed, unless it is listed. */
 void store_runs_retire(struct store *s, struct run_file *f);
+/* The upkeep of readers, about once a second. */
 void store_runs_tell_time(struct store *s, struct now now);
 /* Returns the list of the table, or NULL. */
 struct run_list *catalogue_runs(const struct catalogue *c, const struct table *t);

@@ -73,13 +73,20 @@ static void test_a_parked_read_outlives_its_run(void **state)
     (void)state;
     struct bench *b = bench_new(RUNS_ALWAYS);
     struct bytes pk = bytes_str(b->keys[0]);
-    struct read_command cmd = {.table = table_of(b), .keys = &pk, .keys_count = 1, .slices = &slice_all, .slices_count = 1};
-    struct read_budget budget = {.rows_max = 1, .bytes_max = SIZE_MAX, .scanned_max = 10, .leaves_cold = true};
+    struct read_command cmd = {.table = table_of(b),
+                               .keys = &pk,
+                               .keys_count = 1,
+                               .slices = &slice_all,
+                               .slices_count = 1};
+    struct read_budget budget = {
+        .rows_max = 1, .bytes_max = SIZE_MAX, .scanned_max = 10, .leaves_cold = true};
     struct buf out = {0};
     bool more;
     uint64_t seq, fetch;
     put_run(b, 0, 3, 2);
-    assert_int_equal(store_read(b->node.store, &cmd, &(struct read_position){0}, &budget, &b->node.arena, &out, &more, &seq), ERR_WOULD_BLOCK);
+    assert_int_equal(store_read(b->node.store, &cmd, &(struct read_position){0}, &budget,
+                                &b->node.arena, &out, &more, &seq),
+                     ERR_WOULD_BLOCK);
     fetch = store_fetch(b->node.store);
     assert_false(store_has_fetched(b->node.store, fetch));
     node_sweep(&b->node);
@@ -106,8 +113,11 @@ static void test_admission_keeps_room_for_a_sweep(void **state)
     struct disk_sim *disk = disk_sim_new();
     struct bench *b = bench_new(RUNS_ALWAYS);
     disk_sim_set_capacity(disk, 100 * RUN_BYTES);
-    struct room *room = b->node.room = room_open(&(struct room_options){
-        .disk = disk_sim_disk(disk), .directory = "data", .shards = 1, .step_bytes = STEP, .segment_bytes = STEP});
+    struct room *room = b->node.room = room_open(&(struct room_options){.disk = disk_sim_disk(disk),
+                                                                        .directory = "data",
+                                                                        .shards = 1,
+                                                                        .step_bytes = STEP,
+                                                                        .segment_bytes = STEP});
     restart(b);
     disk_sim_set_capacity(disk, 4 * RUN_BYTES);
     assert_true(takes_writes(b));
