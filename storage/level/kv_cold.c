@@ -118,16 +118,24 @@ bool kv_cold_check(struct kv_cold *c, uint64_t number, uint64_t count)
     return false;
 }
 
+static void fetch_sum(const struct kv_cold *c, uint64_t number)
+{
+    struct kv_file sums;
+    uint64_t sum_page;
+    if (locate_sum(c, number, &sums, &sum_page) && !has_bit(c, c->pages + sum_page))
+        kv_pages_ask(&sums, sum_page, 1);
+}
+
 uint64_t kv_reader_fetch(struct kv_txn *t)
 {
     struct kv_cold *c = &t->cold;
     const struct kv_file *f = &t->env->file;
     uint64_t most = VALUE_BYTES_MAX / f->page_bytes, stretch = STRETCH_BYTES / f->page_bytes;
     uint64_t first = c->missed, end = first + (c->missed_count < most ? c->missed_count : most);
-    uint64_t last = end - 1, sum_page;
-    struct kv_file sums;
-    if (locate_sum(c, first, &sums, &sum_page) && !has_bit(c, c->pages + sum_page))
-        kv_pages_ask(&sums, sum_page, 1);
+    uint64_t last = end - 1;
+    fetch_sum(c, first);
+    if (last != first)
+        fetch_sum(c, last);
     if (!is_large(c)) {
         first -= first % stretch;
         end += (stretch - end % stretch) % stretch;

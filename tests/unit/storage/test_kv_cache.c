@@ -144,6 +144,16 @@ static void a_parked_read_touches_no_evicted_page(void **state)
     assert_int_equal(read_value(1500, &value), 0);
 }
 
+/* One of these values has its first and last page on different pages of checksums. */
+static void long_values_arrive_with_their_checksums(void **state)
+{
+    (void)state;
+    struct bytes value;
+    open_evicted(70, 50 * page_bytes);
+    for (uint32_t i = 0; i < 70; i++)
+        read_value(i, &value);
+}
+
 static size_t used_pages(struct region *r)
 {
     size_t count = 0;
@@ -268,6 +278,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_parked_read_touches_no_evicted_page, begin, end),
+        cmocka_unit_test_setup_teardown(long_values_arrive_with_their_checksums, begin, end),
         cmocka_unit_test_setup_teardown(hot_pages_are_marked_as_the_cache_turns_over, begin, end),
         cmocka_unit_test_setup_teardown(a_walk_reads_blocks_ahead, begin, end),
         cmocka_unit_test_setup_teardown(a_walk_reads_values_of_several_pages_ahead, begin, end),
