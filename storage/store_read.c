@@ -178,8 +178,8 @@ err_t store_read(struct store *s, const struct read_command *cmd, struct read_po
                   ? read_unless_cold(s, &sources, cmd, pos, budget, a, out, more, seq_used)
                   : read_sources(&sources, cmd, pos, budget, a, out, more, seq_used);
     }
-    /* While nobody writes, the snapshot stays the newest and holds no page back. A parked read keeps
-     * it too, because renewing it touches LMDB's meta page, which may have been evicted. */
+    /* While nobody writes, the snapshot stays the newest and holds no page back. A parked read
+     * keeps it too, because renewing it touches LMDB's meta page, which may have been evicted. */
     if (s->writers > 0 || (err != OK && err != ERR_WOULD_BLOCK))
         store_reader_reset(s);
     if (__builtin_expect(err == ERR_WOULD_BLOCK, 0)) {

@@ -24,8 +24,8 @@
 #include "server/node/boot.h"
 
 enum turn_kind { TURN_LOOP, TURN_CONTROL, TURN_LOG, TURN_JOBS, TURN_MERGES, TURN_PASSWORDS };
-/* The loops are followed by one thread for each kind up to JOBS, then by the merge threads, and then
- * by machines.passwords_count more. */
+/* The loops are followed by one thread for each kind up to JOBS, then by the merge threads, and
+ * then by machines.passwords_count more. */
 enum { TURN_SERVICES = 3 };
 
 /* What a thread counts that drives a lane, the log or the jobs. The answer to ADMIN_METRICS is

@@ -221,13 +221,13 @@ void electorate_ask(struct electorate *e, uint32_t voters, struct ask *ask)
 
 /* --- The estimate of the round trip ----------------------------------------------------------- */
 
-/* Measures from when this voter was asked. Including the wait for the voters that were asked before
- * it would make the estimate grow by itself. */
 int64_t question_age_us(const struct question *q)
 {
     return q->electorate->asker->proposer->shard->host.now.mono.us - q->asked.us;
 }
 
+/* Measures from when this voter was asked. Including the wait for the voters that were asked before
+ * it would make the estimate grow by itself. */
 static void note_trip(const struct question *q)
 {
     struct proposer *p = q->electorate->asker->proposer;

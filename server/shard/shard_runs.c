@@ -134,8 +134,8 @@ void shard_sweep(struct shard *s, struct message *m, const struct sweep_ask *ask
 
 /* --- Jobs ------------------------------------------------------------------------------------- */
 
-/* Delays the next job of every shard of the node. Each job is charged for its time, and unless it is
- * urgent, for the rest that the node's pace asks for; the merge threads share that charge.
+/* Delays the next job of every shard of the node. Each job is charged for its time, and unless it
+ * is urgent, for the rest that the node's pace asks for; the merge threads share that charge.
  * compaction_throughput may charge more. */
 static void rest_after(struct shard *s, const struct run_job *j)
 {

@@ -5,9 +5,9 @@
  * the pages that it has found there, in a bitmap. A stale bit costs one blocking page fault.
  *
  * If the file is larger than its share of memory, the bitmap is cleared whenever the process has
- * read or written an eighth of the page cache, and at least every five minutes. When a read
- * then finds a page in memory, it reports that use to the system, which would otherwise evict the
- * pages of such a file in the order of their arrival, however hot they are.
+ * read or written an eighth of the page cache, and at least every five minutes. When a read then
+ * finds a page in memory, it reports that use to the system, which would otherwise evict the pages
+ * of such a file in the order of their arrival, however hot they are.
  *
  * Thread: the reader's. */
 #ifndef STORAGE_LEVEL_KV_COLD_H
@@ -18,7 +18,8 @@
 /* It belongs to one reader, and is zeroed at first. */
 struct kv_cold {
     struct kv_env *env;
-    /* A bit for each of so many pages, and then for each page of their checksums. 0: the bitmap is not mapped. */
+    /* A bit for each of so many pages, and then for each page of their checksums. 0: the bitmap
+     * is not mapped. */
     uint64_t pages;
     uint64_t *recent;
     /* kv_cache_turnover_eighths(), and the second, at which the bitmap was last cleared. */
