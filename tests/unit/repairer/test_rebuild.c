@@ -36,9 +36,9 @@ static struct part **rebuilder(struct repair_world *r)
 static void restart_rebuilder(struct repair_world *r)
 {
     struct part **at = rebuilder(r);
-    for (struct part **in_turn = shard_of(r, 0)->turn_parts; *in_turn; in_turn++)
-        if (*in_turn == *at)
-            *in_turn = NULL;
+    for (struct part **timed = shard_of(r, 0)->timed_parts; *timed; timed++)
+        if (*timed == *at)
+            *timed = NULL;
     (*at)->calls->free(*at);
     *at = NULL;
     rebuilder_new(shard_of(r, 0), repairer_of(shard_of(r, 0)));
