@@ -26,7 +26,8 @@ import tempfile
 import time
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "golden"))
+sys.path[:0] = [str(HERE.parent / "golden"), str(HERE.parent / "e2e")]
+from admin import Admin  # noqa: E402
 from cqlwire import OP, Connection, string  # noqa: E402
 
 OPERATIONS = 1000
@@ -272,6 +273,19 @@ def store_rows(helenusd, folder, keys):
         node.stop()
 
 
+def finish_upkeep(helenusd, folder):
+    """New rows in the data file make a node walk through it, one step a second. Those steps would
+    be counted with some of the reads."""
+    port = free_port()
+    node = Node(helenusd, folder, [*WITH_RUNS, "--admin-port", str(port)], counts=False)
+    try:
+        connect(node).close()
+        admin = Admin("127.0.0.1", folder / "data", port)
+        admin.post("garbagecollect", keyspace="counts")
+    finally:
+        node.stop()
+
+
 def measure_stored_read(helenusd, folder):
     """A read of a row in the data file, with 32 in flight."""
     node = Node(helenusd, folder, WITH_RUNS)
@@ -287,6 +301,7 @@ def measure_stored_read(helenusd, folder):
 def measure_runs(helenusd, folder):
     folder.mkdir()
     store_rows(helenusd, folder, range(STORED_ROWS))
+    finish_upkeep(helenusd, folder)
     counts = {"stored_read_instructions": measure_stored_read(helenusd, folder)}
     for first in range(STORED_ROWS, STORED_ROWS + RUNS * RUN_ROWS, RUN_ROWS):
         store_rows(helenusd, folder, range(first, first + RUN_ROWS))
