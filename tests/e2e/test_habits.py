@@ -36,7 +36,8 @@ def refusal(node, **environment):
 # --- nodetool ---
 
 def test_commands_of_scripts(make_node):
-    node = make_node(*SMALL, '--compaction-throughput', '32MiB/s').start()
+    node = make_node('--concurrent-compactors', '2',
+                     *SMALL, '--compaction-throughput', '32MiB/s').start()
     c = node.connect()
     fill(c, rows=10)
     c.query("ALTER TABLE ks.t WITH compaction = {'class': 'SizeTieredCompactionStrategy', "
@@ -45,7 +46,7 @@ def test_commands_of_scripts(make_node):
             ('cleanup -j 2 ks', 'Dropped 0 .*\n'), ('garbagecollect --jobs 0 ks', ''),
             ('scrub -j 2 -n ks', 'Checked 1 table.*\n'), ('rebuild -- datacenter1', ''),
             ('getcompactionthroughput', 'Current compaction throughput: 32 MB/s\n'),
-            ('getconcurrentcompactors', 'Current concurrent compactors in the system is: \n[1-4]\n'),
+            ('getconcurrentcompactors', 'Current concurrent compactors in the system is: \n2\n'),
             ('getcompactionthreshold ks t',
              'Current compaction thresholds for ks/t: \n min = 6,  max = 32\n'),
             ('statusautocompaction', 'running\n'),

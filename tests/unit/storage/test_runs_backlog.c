@@ -119,7 +119,6 @@ static void test_stop(void **state)
     bench_free(b);
 }
 
-/* Three stores share a policy. The one with the greatest backlog is next, whoever asks first. */
 /* Three stores of one node, each with a sweep that is due, and a larger backlog than the last. */
 static void make_due_stores(struct bench *b[3], struct run_policy *p)
 {
@@ -148,6 +147,7 @@ static void test_two_threads_sweep_two_stores(void **state)
         bench_free(b[i]);
 }
 
+/* Three stores share a policy. The one with the greatest backlog is next, whoever asks first. */
 static void test_one_store_sweeps_at_a_time(void **state)
 {
     (void)state;
