@@ -24,6 +24,7 @@ void turn_init(struct turn *t, struct machines *m, uint32_t thread, struct now n
                        .thread = thread,
                        .now = now,
                        .due = MONO_NEVER,
+                       .poll_due = MONO_NEVER,
                        .clock = clock,
                        .take = take};
     list_init(&t->log_line);
@@ -72,12 +73,18 @@ void turn_awake(struct turn *t, struct shard *s)
 void turn_tick(struct turn *t)
 {
     const struct machines *m = t->machines;
-    t->due = MONO_NEVER;
+    bool only_polls = t->poll_due.us != MONO_NEVER.us && t->now.mono.us < t->due.us;
+    t->poll_due = MONO_NEVER;
+    if (!only_polls)
+        t->due = MONO_NEVER;
     if (t->kind != TURN_LOOP)
         return;
     for (uint32_t i = t->thread; i < m->node->topology.shards; i += m->loops_count) {
-        turn_awake(t, &m->shards[i]);
-        shard_tick(&m->shards[i]);
+        struct shard *s = &m->shards[i];
+        if (!only_polls || s->cold.total)
+            turn_awake(t, s);
+        if (!only_polls)
+            shard_tick(s);
     }
 }
 
@@ -309,6 +316,8 @@ static void work_loop(struct turn *t)
             list_push_back(&t->log_line, &s->log_item);
         turn_route(t, &s->out);
         turn_wake_at(t, shard_deadline(s));
+        if (s->cold.count && !cold_reads_need_turn(s) && s->cold.due.us < t->poll_due.us)
+            t->poll_due = s->cold.due;
         in_line |= s->gate.count;
     }
     send_logs(t);

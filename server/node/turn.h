@@ -7,7 +7,7 @@
  * again and again:
  *
  *   turn_begin()     with the time that it is now
- *   turn_tick()      when t->due has come
+ *   turn_tick()      when turn_deadline() has come
  *                    what sockets have goes into sessions, after turn_awake(), and into the lane;
  *                    what other threads sent goes behind turn_local()
  *   turn_work()      delivers messages until none is left, or the turn's time is used up, and has
@@ -52,6 +52,8 @@ struct turn {
     struct now now;
     /* Another turn, with turn_tick(), is wanted by then; perhaps it is earlier than need be. */
     struct mono_us due;
+    /* The same for parked reads, which are polled far more often than shards need a tick. */
+    struct mono_us poll_due;
     /* The shards that something reached since the last turn that left nothing. */
     struct shard **awake;
     uint32_t awake_count;
@@ -123,7 +125,12 @@ void turn_free(struct turn *t);
 struct lane_options turn_lane_options(const struct turn *t, struct lane_options o);
 
 void turn_begin(struct turn *t, struct now now);
-/* Has all shards of the thread do what is due. */
+static inline struct mono_us turn_deadline(const struct turn *t)
+{
+    return t->poll_due.us < t->due.us ? t->poll_due : t->due;
+}
+/* Has all shards of the thread do what is due. If that is only a poll for parked reads, it wakes
+ * only the shards that have some. */
 void turn_tick(struct turn *t);
 /* Must be called before anything reaches a shard other than by a message: tells it the time, and
  * sees to it that its turn is ended. */

@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-/* A shard may tick every 100 us while it polls for parked reads, and a look is a system call. */
+/* A shard ticks in every turn while one of its parts has work left, and a look is a system call. */
 enum { LOOK_US_MIN = 10 * 1000 };
 
 struct space {

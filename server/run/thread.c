@@ -420,7 +420,7 @@ static bool arm_short_timer(struct thread *t, int64_t us)
  * not in every turn. */
 static void arm_timer(struct thread *t)
 {
-    struct mono_us due = t->turn.due;
+    struct mono_us due = turn_deadline(&t->turn);
     if (due.us >= t->timer_at.us)
         return;
     t->timer_at = due;

@@ -234,8 +234,6 @@ struct mono_us shard_deadline(const struct shard *s)
         d = s->sessions.look_due;
     if (s->parked.head && s->host.now.mono.us + PARKED_US < d.us)
         d.us = s->host.now.mono.us + PARKED_US;
-    if (s->cold.count && !cold_reads_need_turn(s) && s->cold.due.us < d.us)
-        d = s->cold.due;
     if (s->runs.due.us < d.us && store_has_run_work(s->store))
         d = s->runs.due;
     parts_each(p, s->timed_parts)

@@ -311,8 +311,8 @@ static void set_next_turn(struct sim_thread *t, bool done)
 {
     struct sim_node *n = t->node;
     int64_t soon = n->sim->now_us + 1, at = SIM_NEVER;
-    if (t->turn.due.us != MONO_NEVER.us)
-        at = t->turn.due.us - n->mono_offset_us;
+    if (turn_deadline(&t->turn).us != MONO_NEVER.us)
+        at = turn_deadline(&t->turn).us - n->mono_offset_us;
     if (!done)
         at = turn_jobs(&t->turn) ? n->sim->now_us + disk_us(n) : soon;
     if (t->inbox.head || at < soon)
@@ -325,7 +325,7 @@ void sim_thread_turn(struct sim_thread *t)
     struct sim_node *n = t->node;
     struct now now = sim_node_now(n);
     turn_begin(&t->turn, now);
-    if (t->turn.due.us <= now.mono.us || n->ghost)
+    if (turn_deadline(&t->turn).us <= now.mono.us || n->ghost)
         turn_tick(&t->turn);
     sim_lane_begin_turn(t);
     if (!t->syncing)

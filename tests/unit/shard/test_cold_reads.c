@@ -188,6 +188,25 @@ static void a_burst_is_spread_over_turns(void **state)
         assert_rows(client_receive(&c), 1);
 }
 
+/* A tick costs system calls, and polls come up to 10,000 times a second. */
+static void a_poll_wakes_no_other_shard(void **state)
+{
+    (void)state;
+    struct turn *loop = &w.turns[0];
+    world_advance(&w, POLL_US);
+    send_cold("SELECT v FROM k.t WHERE a = 0 AND b = 0");
+    struct mono_us tick_due = loop->due;
+    w.now.mono = turn_deadline(loop);
+    assert_true(w.now.mono.us < tick_due.us);
+    turn_begin(loop, w.now);
+    turn_tick(loop);
+    assert_int_equal(loop->awake_count, 1);
+    assert_int_equal(loop->due.us, tick_due.us);
+    answers_in_memory = INT64_MAX;
+    world_pump(&w);
+    assert_rows(client_receive(&c), 1);
+}
+
 static void a_read_is_dropped_after_its_deadline(void **state)
 {
     (void)state;
@@ -291,6 +310,7 @@ int main(void)
         TEST(a_read_blocks_if_its_page_never_arrives),
         TEST(disk_reads_are_bounded),
         TEST(a_burst_is_spread_over_turns),
+        TEST(a_poll_wakes_no_other_shard),
         TEST(a_read_is_dropped_after_its_deadline),
         TEST(a_table_is_truncated_meanwhile),
         TEST(a_range_moves_meanwhile),
