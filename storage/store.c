@@ -315,7 +315,8 @@ static __attribute__((noinline)) void begin_second(struct store *s, struct now n
 {
     int64_t now_s = wall_s(now.wall);
     s->second_began.us = now_s * 1000000;
-    if (kv_tell_time(s->env, now.mono.us / 1000000) && s->reader)
+    kv_tell_time(s->env, now.mono.us / 1000000);
+    if (s->reader)
         kv_reader_age(s->reader);
     store_runs_tell_time(s, now);
     /* Jobs purge as of these times. If the clock was set back, nobody knows what they should be. */

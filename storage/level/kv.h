@@ -63,9 +63,8 @@ uint64_t kv_last_commit(const struct kv_env *e);
 
 /* A branch or leaf page that has passed its check is trusted for some seconds, as it stays in
  * memory that long. This tells the time; it is to be called by one thread, before it reads.
- * Returns true whenever those seconds have passed. Readers that are not renewed then need
- * kv_reader_age(). */
-bool kv_tell_time(struct kv_env *e, int64_t now_s);
+ * Readers that are not renewed need kv_reader_age() afterwards. */
+void kv_tell_time(struct kv_env *e, int64_t now_s);
 /* Has all pages checked again before their next use. */
 void kv_forget_checks(struct kv_env *e);
 

@@ -63,16 +63,11 @@ void kv_reader_age(struct kv_txn *t)
     c->cleared_s = now_s;
 }
 
-static bool has_bit(const struct kv_cold *c, uint64_t bit)
-{
-    return c->recent[bit / 64] >> bit % 64 & 1;
-}
-
 /* Asks the system for a page of f, unless its bit is set, and sets the bit if it is there. */
 static bool find_page(struct kv_cold *c, const struct kv_file *f, uint64_t number, uint64_t bit,
                       bool was_fetched)
 {
-    if (has_bit(c, bit))
+    if (kv_cold_has_bit(c, bit))
         return true;
     if (!kv_page_is_in_memory(f, number))
         return false;
@@ -122,7 +117,7 @@ static void fetch_sum(const struct kv_cold *c, uint64_t number)
 {
     struct kv_file sums;
     uint64_t sum_page;
-    if (locate_sum(c, number, &sums, &sum_page) && !has_bit(c, c->pages + sum_page))
+    if (locate_sum(c, number, &sums, &sum_page) && !kv_cold_has_bit(c, c->pages + sum_page))
         kv_pages_ask(&sums, sum_page, 1);
 }
 

@@ -33,9 +33,13 @@ struct kv_cold {
 bool kv_cold_begin(struct kv_cold *c, struct kv_env *e);
 void kv_cold_end(struct kv_cold *c);
 
+static inline bool kv_cold_has_bit(const struct kv_cold *c, uint64_t bit)
+{
+    return c->recent[bit / 64] >> bit % 64 & 1;
+}
 static inline bool kv_cold_is_recent(const struct kv_cold *c, uint64_t number)
 {
-    return number < c->pages && c->recent[number / 64] >> number % 64 & 1;
+    return number < c->pages && kv_cold_has_bit(c, number);
 }
 bool kv_cold_check(struct kv_cold *c, uint64_t number, uint64_t count);
 /* True if that page can be touched without waiting. It is the first of `count` pages that are read

@@ -18,15 +18,14 @@ void kv_forget_checks(struct kv_env *e)
     kv_pages_forget(&e->file);
 }
 
-bool kv_tell_time(struct kv_env *e, int64_t now_s)
+void kv_tell_time(struct kv_env *e, int64_t now_s)
 {
     uint64_t trusted_s =
         __atomic_load_n(&e->is_large, __ATOMIC_RELAXED) ? TRUSTED_LARGE_S : TRUSTED_S;
     if ((uint64_t)(now_s - e->forgotten_s) < trusted_s)
-        return false;
+        return;
     e->forgotten_s = now_s;
     kv_forget_checks(e);
-    return true;
 }
 
 err_t kv_txn_tree(struct kv_txn *t, uint32_t slot, struct kv_cold *cold, struct kv_tree *out)

@@ -188,7 +188,7 @@ static void hot_pages_are_marked_as_the_cache_turns_over(void **state)
     assert_int_equal(used_pages(&data), 4);
     assert_int_equal(used_pages(&sums), 1);
 
-    assert_true(kv_tell_time(env, REMEMBERED_S));
+    kv_tell_time(env, REMEMBERED_S);
     read_twice_after_renewal();
     assert_int_equal(used_pages(&data), 4);
 }
