@@ -191,6 +191,8 @@ struct store {
         uint64_t commit;
     } room;
     uint64_t writes, reads, rows_read, tombstones_read, corrupt_values, flushes;
+    /* How many of those writes were store_write_copied(). */
+    uint64_t copied_writes;
     struct table_counters counters;
 };
 

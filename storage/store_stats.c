@@ -28,7 +28,7 @@ void table_counters_free(struct table_counters *c)
 
 uint64_t store_requests(const struct store *s)
 {
-    return s->reads + s->writes;
+    return s->reads + s->writes - s->copied_writes;
 }
 
 uint64_t store_changed_blocks(const struct store *s, const struct table *t)

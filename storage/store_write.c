@@ -208,6 +208,7 @@ err_t store_write_copied(struct store *s, struct bytes mutation)
         return ERR_OVERLOADED;
     table_counters_of(&s->counters, t->slot)->writes++;
     s->writes++;
+    s->copied_writes++;
     buf_be32(&s->copied, (uint32_t)mutation.n);
     buf_put_bytes(&s->copied, mutation);
     return OK;

@@ -74,6 +74,8 @@ static struct message *take_next(struct jobs *j)
 
 static uint32_t share_of(const struct message *m)
 {
+    if (m->verb == VERB_FLUSH)
+        return container_of(m, const struct message_flush, head)->share;
     const struct message_purge *p =
         m->verb == VERB_PURGE ? container_of(m, const struct message_purge, head) : NULL;
     return p && p->emptying ? p->share : JOB_SHARE_HALF;

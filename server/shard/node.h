@@ -126,6 +126,8 @@ struct message_flush {
     /* The flush is not to spare the clients. The shard may set this while the message is lent
      * (atomic). */
     bool urgent;
+    /* Else its share of the time: see job_pace.h. */
+    uint32_t share;
 };
 
 /* VERB_PURGE, shard → jobs: one step of a purge walk, or of one that empties ranges. */

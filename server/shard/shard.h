@@ -63,6 +63,8 @@ struct shard {
      * (flush_held). */
     bool flush_out, flush_held;
     bool flush_of_copied; /* it writes what was copied, and nothing that others wait for */
+    /* For job_pace_share() of such flushes. */
+    uint64_t copy_requests;
     /* Somebody waits for the next flush, which does not spare clients then. */
     bool flush_now;
     /* No flush begins before this time, as the last one failed. */

@@ -53,6 +53,10 @@ void shard_send_flush(struct shard *s)
     if (!s->flush_held || store_synced_seq(s->store) < flush_job_freeze_seq(s->flush.job))
         return;
     s->flush_held = false;
+    s->flush.share =
+        s->flush_of_copied
+            ? job_pace_share(s->node->job_pace, store_requests(s->store), &s->copy_requests)
+            : JOB_SHARE_HALF;
     s->flush.head = (struct message){.sender = &s->flush_sender,
                                      .from = s->id,
                                      .to = ENDPOINT_JOBS,

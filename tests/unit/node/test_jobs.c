@@ -39,7 +39,8 @@ static void begin(struct bench *b)
     jobs_init(&b->jobs);
     b->now = b->w.now;
     b->flush = (struct message_flush){.head = {.from = (uint16_t)shard, .verb = VERB_FLUSH},
-                                      .job = store_flush_begin(b->w.shards[shard].store, b->w.now)};
+                                      .job = store_flush_begin(b->w.shards[shard].store, b->w.now),
+                                      .share = JOB_SHARE_HALF};
     assert_non_null(b->flush.job);
     jobs_message(&b->jobs, &b->flush.head);
 }
@@ -87,6 +88,46 @@ static void rests_as_long_as_it_worked(void **state)
     assert_int_equal(finish(&b), 1);
 }
 
+/* Streams rows of a partition into its shard until that flushes them, and returns the share of the
+ * flush. */
+static uint32_t share_of_streamed(struct world *w, struct shard *s, struct bytes mutation)
+{
+    w->jobs_stuck = true;
+    while (store_write_copied(s->store, mutation) == OK)
+        ;
+    world_pump(w);
+    assert_true(s->flush_out && s->flush_of_copied);
+    uint32_t share = s->flush.share;
+    w->jobs_stuck = false;
+    world_pump(w);
+    assert_false(s->flush_out);
+    return share;
+}
+
+static void streaming_rests_only_for_clients(void **state)
+{
+    (void)state;
+    static struct world w;
+    struct client c;
+    struct buf mutation = {0};
+    struct bytes pk = bytes_str("p");
+    world_start(&w);
+    client_open(&c, &w, 0, 4);
+    client_query(&c, "CREATE KEYSPACE k WITH replication = "
+                     "{'class': 'SimpleStrategy', 'replication_factor': 1}");
+    client_query(&c, "CREATE TABLE k.t (a text PRIMARY KEY)");
+    struct shard *s = &w.shards[topology_shard(&w.node.topology, token_of_key(pk))];
+    mutation_begin(&mutation, schema_table(s->host.schema, bytes_str("k"), bytes_str("t")),
+                   w.now.wall, pk);
+    (void)share_of_streamed(&w, s, buf_bytes(&mutation));
+    assert_int_equal(share_of_streamed(&w, s, buf_bytes(&mutation)), JOB_SHARE_ALL);
+    client_query(&c, "SELECT a FROM k.t WHERE a = 'p'");
+    assert_int_equal(share_of_streamed(&w, s, buf_bytes(&mutation)), JOB_SHARE_HALF);
+    buf_free(&mutation);
+    client_close(&c);
+    world_stop(&w);
+}
+
 static void does_not_rest_when_urgent(void **state)
 {
     (void)state;
@@ -120,6 +161,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rests_as_long_as_it_worked),
+        cmocka_unit_test(streaming_rests_only_for_clients),
         cmocka_unit_test(does_not_rest_when_urgent),
         cmocka_unit_test(does_not_rest_before_urgent_emptying),
     };
