@@ -59,8 +59,14 @@ class Bench:
     def __init__(self, options: argparse.Namespace) -> None:
         self.options = options
         self.helenusd = self.find("helenusd", options.helenusd, "HELENUSD")
-        self.stress_program = self.find("helenus-stress", options.stress, "HELENUS_STRESS")
-        base = pathlib.Path(options.directory) if options.directory else ROOT / "build/bench"
+        self.stress_program = self.find(
+            "helenus-stress", options.stress, "HELENUS_STRESS"
+        )
+        base = (
+            pathlib.Path(options.directory)
+            if options.directory
+            else ROOT / "build/bench"
+        )
         base.mkdir(parents=True, exist_ok=True)
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="run.", dir=base))
         self.certificate = self.make_certificate() if options.tls else None
@@ -70,10 +76,14 @@ class Bench:
         self.client_cpus = {cpus[-1]} if pin else set(cpus)
         self.server_cpus = set(cpus[:-1]) if pin else set(cpus)
         self.loads: list[Load] = []
-        self.foreign_s = self.measured_s = 0.0  # CPU of other processes, and in what time
+        self.foreign_s = self.measured_s = (
+            0.0  # CPU of other processes, and in what time
+        )
         self.results: list[dict[str, Any]] = []
         self.warm_ups: list[dict[str, Any]] = []
-        self.servers = self.wanted_servers(set(options.only or ["helenus", "cassandra"]))
+        self.servers = self.wanted_servers(
+            set(options.only or ["helenus", "cassandra"])
+        )
 
     def wanted_servers(self, wanted: set[str]) -> list[Server]:
         found: list[Server] = []
@@ -83,7 +93,10 @@ class Bench:
             if "cassandra" in wanted:
                 found.append(CassandraCluster(self))
             return found
-        for sync, name in (("group", "helenus-durable"), ("periodic", "helenus-periodic")):
+        for sync, name in (
+            ("group", "helenus-durable"),
+            ("periodic", "helenus-periodic"),
+        ):
             if {"helenus", name} & wanted:
                 found.append(Helenus(self, sync))
         if "cassandra" in wanted:
@@ -95,7 +108,9 @@ class Bench:
 
     @staticmethod
     def find(name: str, given: str | None, variable: str) -> str:
-        path = given or os.environ.get(variable) or str(ROOT / f"build/release/bin/{name}")
+        path = (
+            given or os.environ.get(variable) or str(ROOT / f"build/release/bin/{name}")
+        )
         if not os.access(path, os.X_OK):
             raise Failure(f"{path} is no program; build it: {BUILD}")
         if pathlib.Path(path).resolve().is_relative_to(ROOT / "build/try"):
@@ -147,14 +162,28 @@ class Bench:
     # --- Requests -----------------------------------------------------------------------------
 
     def begin(
-        self, server: Server, command: str, in_flight: int, *arguments: object, interval_s: int = 0
+        self,
+        server: Server,
+        command: str,
+        in_flight: int,
+        *arguments: object,
+        interval_s: int = 0,
     ) -> Load:
         """Starts helenus-stress."""
         connections = min(in_flight, len(self.server_cpus))
-        out = tempfile.NamedTemporaryFile(dir=self.directory, suffix=".json", delete=False).name
+        out = tempfile.NamedTemporaryFile(
+            dir=self.directory, suffix=".json", delete=False
+        ).name
         line = [
             *(self.stress_program, command),
-            *("--host", server.hosts, "--port", str(server.port), "--keyspace", KEYSPACE),
+            *(
+                "--host",
+                server.hosts,
+                "--port",
+                str(server.port),
+                "--keyspace",
+                KEYSPACE,
+            ),
             *("--connections", str(connections)),
             *("--in-flight", str(max(1, in_flight // connections))),
             *("--interval", f"{interval_s}s", "--json", out),
@@ -211,13 +240,20 @@ class Bench:
         return found
 
     def stress(
-        self, server: Server, command: str, in_flight: int, *arguments: object, interval_s: int = 0
+        self,
+        server: Server,
+        command: str,
+        in_flight: int,
+        *arguments: object,
+        interval_s: int = 0,
     ) -> dict[str, Any]:
         def foreign_s() -> float:
             return process.busy_seconds() - server.cpu_s() - process.children_seconds()
 
         begun, before = time.monotonic(), foreign_s()
-        found = self.end(self.begin(server, command, in_flight, *arguments, interval_s=interval_s))
+        found = self.end(
+            self.begin(server, command, in_flight, *arguments, interval_s=interval_s)
+        )
         self.foreign_s += max(0, foreign_s() - before)
         self.measured_s += time.monotonic() - begun
         return found
@@ -270,7 +306,7 @@ class Bench:
     def load(self, table: str) -> None:
         say(f"Loading {number(self.options.rows)} rows into {table}.")
         if table == "data":
-            self.warm_up("load", "write", "warm")
+            self.warm_up_all("load", "write", "warm")
         for server in self.servers:
             with self.alone(server):
                 found = self.stress(server, "write", 128, *self.keys(table))
@@ -281,45 +317,54 @@ class Bench:
             with self.alone(server):
                 server.settle()
 
-    def warm_up(self, workload: str, command: str, table: str, *arguments: object) -> None:
+    def warm_up(
+        self, server: Server, workload: str, command: str, *arguments: object
+    ) -> None:
         """Each kind of request is run on Cassandra, uncounted, until it is warm: see warm.py."""
         options = self.options
-        if not options.steady:
+        if server.kind != "cassandra" or not options.steady:
             return
         once = ["--operations", 1, "--timeout", "120s"]
         length = once if workload in PASSES else ["--duration", f"{BURST_S}s"]
         in_flight = 1 if workload in PASSES else 128
-        for server in (s for s in self.servers if s.kind == "cassandra"):
-            state = warm.WarmUp(options.steady, options.warm_limit, len(server.pids))
-            with self.alone(server):
-                server.pin(self.all_cpus)  # compilers on the client's core too
-                compilers = warm.Compilers(server.pids)
-                while not state.done:
-                    found = self.stress(
-                        server, command, in_flight, *self.keys(table), *length, *arguments
-                    )
-                    per_s = found[PASSES.get(workload, "operations")] / found["elapsed_s"]
-                    state.add(found["elapsed_s"], per_s, compilers.used_s())
-                    say(
-                        f"  {workload:6}  warming up {state.spent_s:5.0f} s  {server.title:20} "
-                        f"{number(per_s):>12}/s   "
-                        f"compilers {state.compiling:.2f} cores, still for "
-                        f"{state.spent_s - state.grown_at_s:.0f} s"
-                    )
-                server.pin(self.server_cpus)
-            self.warm_ups.append(
-                {
-                    "workload": workload,
-                    "seconds": state.spent_s,
-                    "per_s": state.per_s,
-                    "compiling_cores": state.compiling,
-                    "warm": state.warm,
-                }
+        state = warm.WarmUp(options.steady, options.warm_limit, len(server.pids))
+        server.pin(self.all_cpus)  # compilers on the client's core too
+        compilers = warm.Compilers(server.pids)
+        while not state.done:
+            found = self.stress(server, command, in_flight, *length, *arguments)
+            per_s = found[PASSES.get(workload, "operations")] / found["elapsed_s"]
+            state.add(found["elapsed_s"], per_s, compilers.used_s())
+            say(
+                f"  {workload:6}  warming up {state.spent_s:5.0f} s  {server.title:20} "
+                f"{number(per_s):>12}/s   "
+                f"compilers {state.compiling:.2f} cores, still for "
+                f"{state.spent_s - state.grown_at_s:.0f} s"
             )
+        server.pin(self.server_cpus)
+        self.warm_ups.append(
+            {
+                "workload": workload,
+                "seconds": state.spent_s,
+                "per_s": state.per_s,
+                "compiling_cores": state.compiling,
+                "warm": state.warm,
+            }
+        )
 
-    def measure(self, workload: str, command: str, table: str, *arguments: object) -> None:
+    def warm_up_all(
+        self, workload: str, command: str, table: str, *arguments: object
+    ) -> None:
+        for server in (
+            s for s in self.servers if s.kind == "cassandra" and self.options.steady
+        ):
+            with self.alone(server):
+                self.warm_up(server, workload, command, *self.keys(table), *arguments)
+
+    def measure(
+        self, workload: str, command: str, table: str, *arguments: object
+    ) -> None:
         """One workload, each server in turn at each number in flight."""
-        self.warm_up(workload, command, table, *arguments)
+        self.warm_up_all(workload, command, table, *arguments)
         length = [
             *("--warmup", f"{self.options.warmup * 1000:.0f}ms"),
             *("--duration", f"{self.options.seconds * 1000:.0f}ms"),
@@ -328,13 +373,18 @@ class Bench:
             for server in self.servers:
                 with self.alone(server):
                     found = self.stress(
-                        server, command, in_flight, *self.keys(table), *length, *arguments
+                        server,
+                        command,
+                        in_flight,
+                        *self.keys(table),
+                        *length,
+                        *arguments,
                     )
                 self.record(server, workload, in_flight, found)
 
     def passes(self, workload: str) -> None:
         """Whole scans and counts, one after another. Once before, uncounted."""
-        self.warm_up(workload, workload, "data")
+        self.warm_up_all(workload, workload, "data")
 
         def run(server: Server, passes: int) -> dict[str, Any]:
             how = ["--operations", passes, "--timeout", "120s"]
