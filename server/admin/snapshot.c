@@ -145,7 +145,7 @@ void snapshot_take(struct admin_request *r, unsigned what, admin_route *then)
 {
     const struct admin_options *o = &r->admin->options;
     struct taking *t = arena_new(&r->arena, struct taking);
-    uint32_t threads = o->lanes + 2u + node_merge_threads(r->admin->control->node);
+    uint32_t threads = o->lanes + 2u + r->admin->control->node->merge_threads;
     uint16_t *endpoints = arena_array(&r->arena, uint16_t, threads);
     t->what = what;
     t->then = then;
@@ -179,8 +179,10 @@ void snapshot_take_if_able(struct admin_request *r, unsigned what, admin_route *
 
 const char *snapshot_thread(uint32_t loops_count, uint32_t i, char text[16])
 {
-    static const char *const others[] = {"control", "log",     "jobs",   "merges",
-                                         "merges2", "merges3", "merges4"};
+    enum { OTHERS = 3 };
+    static const char *const others[OTHERS] = {"control", "log", "jobs"};
+    if (i >= loops_count + OTHERS)
+        return merge_thread_name(i - loops_count - OTHERS);
     if (i >= loops_count)
         return others[i - loops_count];
     snprintf(text, 16, "loop%u", i);

@@ -182,7 +182,7 @@ err_t control_init(struct control *c, const struct control_options *o, struct sc
     start_gossip(c, now);
     c->messages = xcalloc((size_t)o->node->topology.shards + o->lanes, sizeof *c->messages);
     if (o->sends_pulses)
-        pulses_init(&c->pulses, o->lanes - 1u, node_merge_threads(o->node), now.mono);
+        pulses_init(&c->pulses, o->lanes - 1u, o->node->merge_threads, now.mono);
     TRY(enter_cluster(c, schema != NULL, fail));
     handle_machines(c);
     control_make_view(c);

@@ -16,14 +16,6 @@ enum {
     NAME_MAX_BYTES = 32,
 };
 
-/* The threads behind the loops. */
-static const struct service {
-    uint16_t endpoint;
-    const char *name;
-} services[] = {{ENDPOINT_LOG, "commitlog"},      {ENDPOINT_JOBS, "jobs"},
-                {ENDPOINT_MERGES, "merges"},      {ENDPOINT_MERGES + 1, "merges2"},
-                {ENDPOINT_MERGES + 2, "merges3"}, {ENDPOINT_MERGES + 3, "merges4"}};
-
 void pulses_init(struct pulses *p, uint32_t loops_count, uint32_t merge_threads, struct mono_us now)
 {
     *p = (struct pulses){.loops_count = loops_count,
@@ -37,17 +29,13 @@ void pulses_free(struct pulses *p)
     free(p->threads);
 }
 
-/* Returns NULL for a loop. */
-static const struct service *service_of(const struct pulses *p, const struct pulse *x)
-{
-    size_t at = (size_t)(x - p->threads);
-    return at >= p->loops_count ? &services[at - p->loops_count] : NULL;
-}
-
+/* The loops are followed by the commit log, the jobs and the merge threads. */
 static uint16_t endpoint_of(const struct pulses *p, const struct pulse *x)
 {
-    return service_of(p, x) ? service_of(p, x)->endpoint
-                            : (uint16_t)(ENDPOINT_LANE + (x - p->threads));
+    uint32_t at = (uint32_t)(x - p->threads), service = at - p->loops_count;
+    return (uint16_t)(at < p->loops_count ? ENDPOINT_LANE + at
+                      : service < 2       ? ENDPOINT_LOG + service
+                                          : ENDPOINT_MERGES + service - 2);
 }
 
 static bool is_jobs(const struct pulses *p, const struct pulse *x)
@@ -58,8 +46,11 @@ static bool is_jobs(const struct pulses *p, const struct pulse *x)
 /* As top -H shows it. */
 static const char *name_of(const struct pulses *p, const struct pulse *x, char *text)
 {
-    if (service_of(p, x))
-        return service_of(p, x)->name;
+    uint16_t endpoint = endpoint_of(p, x);
+    if (endpoint >= ENDPOINT_MERGES)
+        return merge_thread_name(endpoint - ENDPOINT_MERGES);
+    if (endpoint >= ENDPOINT_LOG)
+        return endpoint == ENDPOINT_LOG ? "commitlog" : "jobs";
     snprintf(text, NAME_MAX_BYTES, "loop-%u", (unsigned)(x - p->threads));
     return text;
 }

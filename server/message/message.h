@@ -38,6 +38,13 @@ enum {
     /* Lanes follow from here on: those of the loops, then control's. */
     ENDPOINT_LANE = 0xF000
 };
+/* Returns the name of the thread of ENDPOINT_MERGES + index, as top -H and the metrics show it. */
+static inline const char *merge_thread_name(uint32_t index)
+{
+    static const char *const names[ENDPOINTS_MERGES_MAX] = {"merges", "merges2", "merges3",
+                                                            "merges4"};
+    return names[index];
+}
 /* message.node of a message that itself says where it goes (message_bytes.to_address). */
 enum { NODE_BY_ADDRESS = 0xFFFF };
 

@@ -184,7 +184,7 @@ void boot_shards(struct machines *m, struct store **stores, struct view *view,
     }
     log_writer_init(&m->log_writer, n, m->log, flushed);
     jobs_init(&m->jobs);
-    for (uint32_t i = 0; i < node_merge_threads(n); i++)
+    for (uint32_t i = 0; i < n->merge_threads; i++)
         jobs_init(&m->merges[i]);
     m->passwords = xcalloc(m->passwords_count + 1, sizeof *m->passwords);
     for (uint32_t i = 0; i < m->passwords_count; i++)
@@ -205,7 +205,7 @@ void machines_free(struct machines *m)
     free(m->shards);
     log_writer_free(&m->log_writer);
     jobs_free(&m->jobs);
-    for (uint32_t i = 0; i < node_merge_threads(m->node); i++)
+    for (uint32_t i = 0; i < m->node->merge_threads; i++)
         jobs_free(&m->merges[i]);
     for (uint32_t i = 0; m->passwords && i < m->passwords_count; i++)
         passwords_free(&m->passwords[i]);

@@ -83,7 +83,7 @@ static inline uint32_t turn_first_merges(const struct machines *m)
 
 static inline uint32_t turn_first_passwords(const struct machines *m)
 {
-    return turn_first_merges(m) + node_merge_threads(m->node);
+    return turn_first_merges(m) + m->node->merge_threads;
 }
 
 static inline uint32_t turn_threads_count(const struct machines *m)

@@ -522,14 +522,13 @@ static void name_thread(const struct thread *t)
     static const char *const names[] = {[TURN_CONTROL] = "control",
                                         [TURN_LOG] = "commitlog",
                                         [TURN_JOBS] = "jobs",
-                                        [TURN_MERGES] = "merges",
                                         [TURN_PASSWORDS] = "passwords"};
     char name[16];
-    uint32_t first_merges = turn_first_merges(t->turn.machines);
     if (t->turn.kind == TURN_LOOP)
         snprintf(name, sizeof name, "loop-%u", t->turn.thread);
-    else if (t->turn.kind == TURN_MERGES && t->turn.thread > first_merges)
-        snprintf(name, sizeof name, "merges%u", t->turn.thread - first_merges + 1);
+    else if (t->turn.kind == TURN_MERGES)
+        snprintf(name, sizeof name, "%s",
+                 merge_thread_name(t->turn.thread - turn_first_merges(t->turn.machines)));
     else
         snprintf(name, sizeof name, "%s", names[t->turn.kind]);
     pthread_setname_np(pthread_self(), name);

@@ -29,7 +29,7 @@ struct node {
     int64_t stream_bytes_per_s, inter_dc_bytes_per_s, hints_bytes_per_s;
     /* How fast compactions and sweeps may read runs; 0: there is no limit. */
     int64_t compaction_bytes_per_s;
-    /* How many threads run them: see node_merge_threads(). */
+    /* How many threads run them: at least one. */
     uint32_t merge_threads;
     /* Is shared by the hints of all shards. boot_shards() sets it. */
     struct hints_pace *hints_pace;
@@ -77,11 +77,6 @@ struct node {
     /* Gives traces the time: see struct execute_host. If it is NULL they have the turn's. */
     struct now (*clock)(void);
 };
-
-static inline uint32_t node_merge_threads(const struct node *n)
-{
-    return n->merge_threads ? n->merge_threads : 1;
-}
 
 /* VERB_LOG_APPEND, shard → log. The reply says that the batch is written, and, if `sync` is set,
  * that it is synced. */

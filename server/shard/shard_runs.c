@@ -142,7 +142,7 @@ static void rest_after(struct shard *s, const struct run_job *j)
     int64_t began_us = s->runs.step.began.us, took_us = s->host.now.mono.us - began_us;
     uint32_t share = job_pace_share(s->node->job_pace, store_requests(s->store), &s->runs.requests);
     int64_t rest_us = run_job_is_urgent(j) ? 0 : job_rest_us(took_us, share);
-    int64_t charge_us = rest_us > 0 ? (took_us + rest_us) / node_merge_threads(s->node) : 0;
+    int64_t charge_us = rest_us > 0 ? (took_us + rest_us) / s->node->merge_threads : 0;
     if (s->compaction_bytes_per_s > 0) {
         double limit_us = 1e6 * (double)run_job_read_bytes(j) / (double)s->compaction_bytes_per_s;
         int64_t owed_us = limit_us < REST_US_MAX ? (int64_t)limit_us : REST_US_MAX;
@@ -162,7 +162,7 @@ static void rest_after(struct shard *s, const struct run_job *j)
 static uint32_t take_thread(const struct node *n)
 {
     uint32_t *jobs = n->job_pace->merge_jobs, best = 0;
-    for (uint32_t i = 1; i < node_merge_threads(n); i++)
+    for (uint32_t i = 1; i < n->merge_threads; i++)
         if (__atomic_load_n(&jobs[i], __ATOMIC_RELAXED) <
             __atomic_load_n(&jobs[best], __ATOMIC_RELAXED))
             best = i;

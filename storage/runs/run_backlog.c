@@ -120,8 +120,7 @@ bool runs_bid_for_sweep(struct store *s, const struct table *t, const struct run
     own = s->runs.throttle.has_failed ? 0 : own < UINT32_MAX ? own : UINT32_MAX;
     if (own < highest_bid(p, now.mono))
         return false;
-    bool is_free =
-        __atomic_load_n(&p->sweeping, __ATOMIC_RELAXED) < (p->sweeps_max ? p->sweeps_max : 1);
+    bool is_free = __atomic_load_n(&p->sweeping, __ATOMIC_RELAXED) < p->sweeps_max;
     __atomic_store_n(&p->bid, is_free ? 0 : bid_of(now.mono, own), __ATOMIC_RELAXED);
     return is_free;
 }

@@ -13,7 +13,8 @@ struct run_policy run_policy_default(size_t shard_bytes_min)
                                .dense_block_bytes = 16 << 10,
                                .fan_in = 8,
                                .slice_rows = 256,
-                               .age_max_s = 5 * 24 * 3600};
+                               .age_max_s = 5 * 24 * 3600,
+                               .sweeps_max = 1};
 }
 
 void store_allow_runs(struct store *s)

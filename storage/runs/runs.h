@@ -25,7 +25,7 @@ struct run_policy {
     uint32_t slice_rows;
     /* A table is swept when its oldest run has this age. */
     int64_t age_max_s;
-    /* So many stores may sweep on their own account at once; 0 counts as 1. */
+    /* So many stores may sweep on their own account at once: at least one. */
     uint32_t sweeps_max;
     /* They take turns for that: see run_backlog.c. Both are atomic. */
     uint32_t sweeping;

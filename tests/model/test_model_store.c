@@ -571,7 +571,8 @@ static void check_tombstones(struct world *w)
 
 static struct run_policy draw_policy(struct prng *r)
 {
-    return (struct run_policy){.dense_permille = 250u << prng_below(r, 8),
+    return (struct run_policy){.sweeps_max = 1,
+                               .dense_permille = 250u << prng_below(r, 8),
                                .dense_block_bytes = UINT32_MAX,
                                .fan_in = 2 + (uint32_t)prng_below(r, 3),
                                .slice_rows = 1u << prng_below(r, 7),

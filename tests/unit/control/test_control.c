@@ -273,6 +273,7 @@ static void start(struct cluster *c, size_t i)
     struct member_node *n = &c->nodes[i];
     struct bytes dc = bytes_str(c->far_us && i % 2 ? "dc2" : "dc1");
     n->node = (struct node){
+        .merge_threads = 1,
         .topology = {.shards = SHARDS, .ignore_msb = 8, .local_dc = dc},
         .limits = {.truncate_timeout_us = 5000000},
         .cluster_name = bytes_str("test"),

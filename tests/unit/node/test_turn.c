@@ -10,7 +10,7 @@
 
 enum { MESSAGES = 1000 };
 
-static struct node node = {.topology = {.shards = 8}};
+static struct node node = {.topology = {.shards = 8}, .merge_threads = 1};
 static struct machines machines = {.node = &node, .loops_count = 3};
 static struct message messages[MESSAGES];
 static uint32_t taken;

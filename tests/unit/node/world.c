@@ -87,6 +87,7 @@ void world_start(struct world *w)
     assert_non_null(mkdtemp(w->directory));
     w->disk = disk_sim_new();
     w->node = (struct node){
+        .merge_threads = 1,
         .topology = {.shards = WORLD_SHARDS, .ignore_msb = 8, .local_dc = bytes_str("datacenter1")},
         .limits = {.frame_bytes_max = 1 << 20,
                    .output_bytes_max = 1 << 20,

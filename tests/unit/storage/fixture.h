@@ -186,7 +186,8 @@ UNUSED static void node_close(struct node *n)
                          .dense_block_bytes = UINT32_MAX, \
                          .fan_in = 100,                   \
                          .slice_rows = 16,                \
-                         .age_max_s = INT32_MAX})
+                         .age_max_s = INT32_MAX,          \
+                         .sweeps_max = 1})
 
 /* Opens the store anew, with this policy. */
 UNUSED static void node_allow_runs(struct node *n, struct run_policy policy)
