@@ -155,6 +155,8 @@ void sim_close(struct sim_conn *c, int side)
 void sim_vanish(struct sim_conn *c, int side)
 {
     c->closed[side] = c->vanished[side] = true;
+    if (held_until(c, side)) /* nobody is left to retransmit these bytes */
+        pipe_drop(&c->pipe[side]);
     pipe_drop(&c->pipe[1 - side]);
 }
 
