@@ -334,6 +334,14 @@ static bool is_there(const struct schema *s, struct bytes resource, bool detaile
             (detailed && schema_view(s, keyspace, table) != NULL));
 }
 
+bool access_has_shares(const struct access *a)
+{
+    for (uint32_t i = 0; i < a->roles_count; i++)
+        if (a->roles[i].shares)
+            return true;
+    return false;
+}
+
 bool access_is_detailed(const struct access *a, const struct schema *s)
 {
     for (uint32_t i = 0; i < a->roles_count; i++) {

@@ -41,7 +41,10 @@ struct access_role {
     uint32_t grants_count;
     /* What a node takes of all its clients; 0: without a limit. */
     uint32_t requests_per_second_max, connections_max;
+    /* Its weight on a busy node, up to ROLE_SHARES_MAX; 0: ROLE_SHARES_DEFAULT. */
+    uint32_t shares;
 };
+enum { ROLE_SHARES_DEFAULT = 1000, ROLE_SHARES_MAX = 10000 };
 
 struct access {
     struct arena arena;
@@ -72,6 +75,8 @@ bool access_has_datacenter(const struct access *a, uint32_t id, struct bytes dat
 /* True if a holds what nodes without FEATURE_MASKS cannot read: limits of roles, and permissions on
  * single functions and views. */
 bool access_is_detailed(const struct access *a, const struct schema *s);
+/* True if a role has shares, which nodes without FEATURE_SHARES cannot read. */
+bool access_has_shares(const struct access *a);
 /* True of the keyspaces that every node has. */
 bool access_is_system_keyspace(struct bytes name);
 /* True if the text is a whole hash of bcrypt, of a cost from 4 to 14. */

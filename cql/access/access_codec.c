@@ -2,16 +2,16 @@
  *
  *     access = version(1) next_id roles { role }
  *     patch  = version(1) next_id gone { id } changed { role }
- *     role   = length { id flags(u8: 1 superuser, 2 login, 4 has limits) name hash changed_s
- *              member_of { id } datacenters { name } grants { resource permissions }
- *              [requests_per_second_max connections_max] }
+ *     role   = length { id flags(u8: 1 superuser, 2 login, 4 has limits, 8 has shares) name hash
+ *              changed_s member_of { id } datacenters { name } grants { resource permissions }
+ *              [requests_per_second_max connections_max] [shares] }
  *
  * Numbers are varints and strings have their lengths in front. */
 #include "cql/access/access.h"
 
 #include <stdlib.h>
 
-enum { FORMAT_VERSION = 1, FLAG_SUPERUSER = 1, FLAG_LOGIN = 2, FLAG_LIMITS = 4 };
+enum { FORMAT_VERSION = 1, FLAG_SUPERUSER = 1, FLAG_LOGIN = 2, FLAG_LIMITS = 4, FLAG_SHARES = 8 };
 
 static void put_role(struct buf *out, const struct access_role *r, struct buf *scratch)
 {
@@ -19,7 +19,7 @@ static void put_role(struct buf *out, const struct access_role *r, struct buf *s
     scratch->n = 0;
     buf_varint(scratch, r->id);
     buf_u8(scratch, (uint8_t)((r->superuser ? FLAG_SUPERUSER : 0) | (r->login ? FLAG_LOGIN : 0) |
-                              (limits ? FLAG_LIMITS : 0)));
+                              (limits ? FLAG_LIMITS : 0) | (r->shares ? FLAG_SHARES : 0)));
     buf_lstr(scratch, r->name);
     buf_lstr(scratch, r->hash);
     buf_varint(scratch, (uint64_t)r->changed_s);
@@ -38,6 +38,8 @@ static void put_role(struct buf *out, const struct access_role *r, struct buf *s
         buf_varint(scratch, r->requests_per_second_max);
         buf_varint(scratch, r->connections_max);
     }
+    if (r->shares)
+        buf_varint(scratch, r->shares);
     buf_lstr(out, buf_bytes(scratch));
 }
 
@@ -91,7 +93,7 @@ static err_t read_role(struct bytes b, struct arena *a, struct access_role *r, s
                               .name = arena_dup(a, name),
                               .hash = hash.n ? arena_dup(a, hash) : BYTES_NULL,
                               .changed_s = (int64_t)changed};
-    if (!cur_ok(&c) || id == ROLE_NOBODY || id >= ROLE_OWNER || flags > 7 || name.n == 0 ||
+    if (!cur_ok(&c) || id == ROLE_NOBODY || id >= ROLE_OWNER || flags > 15 || name.n == 0 ||
         name.n > ROLE_NAME_BYTES_MAX || changed > INT64_MAX ||
         (hash.n && !access_hash_is_sound(hash)))
         return corrupt(fail, "bad role");
@@ -127,6 +129,12 @@ static err_t read_role(struct bytes b, struct arena *a, struct access_role *r, s
             return corrupt(fail, "bad limits");
         r->requests_per_second_max = (uint32_t)rate;
         r->connections_max = (uint32_t)connections;
+    }
+    if (flags & FLAG_SHARES) {
+        uint64_t shares = cur_varint(&c);
+        if (!cur_ok(&c) || shares == 0 || shares > ROLE_SHARES_MAX)
+            return corrupt(fail, "bad shares");
+        r->shares = (uint32_t)shares;
     }
     return cur_ok(&c) && cur_at_end(&c) ? OK : corrupt(fail, "bad role");
 }

@@ -49,6 +49,7 @@ static uint32_t *limit_of(struct access_role *r, struct bytes name)
 {
     return bytes_equal_str(name, "max_requests_per_second") ? &r->requests_per_second_max
            : bytes_equal_str(name, "max_connections")       ? &r->connections_max
+           : bytes_equal_str(name, "shares")                ? &r->shares
                                                             : NULL;
 }
 
@@ -74,16 +75,23 @@ static err_t check_limits(struct change *c, const struct ast_role_option *o)
     if (!known)
         return fail_set(c->fail, ERR_INVALID,
                         "org.apache.cassandra.auth.CassandraRoleManager doesn't support OPTIONS");
-    for (size_t i = 0; o && i < o->entries_count; i++)
-        if (!read_limit(o->entries[i].value.text, &n))
+    for (size_t i = 0; o && i < o->entries_count; i++) {
+        struct bytes name = o->entries[i].key.text, text = o->entries[i].value.text;
+        bool is_number = read_limit(text, &n);
+        if (limit_of(&scratch, name) == &scratch.shares &&
+            (!is_number || n == 0 || n > ROLE_SHARES_MAX))
+            return fail_set(c->fail, ERR_INVALID, "shares must be a number from 1 to %d: '%.*s'",
+                            ROLE_SHARES_MAX, BYTES_FMT(text));
+        if (!is_number)
             return fail_set(c->fail, ERR_INVALID, "%.*s must be a number, 0 for no limit: '%.*s'",
-                            BYTES_FMT(o->entries[i].key.text), BYTES_FMT(o->entries[i].value.text));
+                            BYTES_FMT(name), BYTES_FMT(text));
+    }
     return OK;
 }
 
 static void set_limits(struct access_role *r, const struct ast_role_option *o)
 {
-    r->requests_per_second_max = r->connections_max = 0;
+    r->requests_per_second_max = r->connections_max = r->shares = 0;
     for (size_t i = 0; i < o->entries_count; i++)
         (void)read_limit(o->entries[i].value.text, limit_of(r, o->entries[i].key.text));
 }

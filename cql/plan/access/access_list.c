@@ -80,10 +80,11 @@ static struct bytes options_of(const struct list *l, const struct access_role *r
         const char *name;
         uint32_t value;
     } all[] = {{"max_connections", r->connections_max},
-               {"max_requests_per_second", r->requests_per_second_max}};
+               {"max_requests_per_second", r->requests_per_second_max},
+               {"shares", r->shares}};
     struct buf map = buf_in(l->a);
-    collection_begin(&map, (all[0].value != 0) + (all[1].value != 0));
-    for (int i = 0; i < 2; i++) {
+    collection_begin(&map, (all[0].value != 0) + (all[1].value != 0) + (all[2].value != 0));
+    for (int i = 0; i < 3; i++) {
         if (all[i].value == 0)
             continue;
         value_put(&map, bytes_str(all[i].name));

@@ -61,6 +61,8 @@ err_t metadata_access_make(struct metadata *m, struct proposal *p, bool *done, s
         if (needed < FEATURE_MASKS && access &&
             access_is_detailed(access, schema ? schema : m->state->schema))
             needed = FEATURE_MASKS;
+        if (needed < FEATURE_SHARES && access && access_has_shares(access))
+            needed = FEATURE_SHARES;
         put_entry(m, p, schema, access);
         err =
             metadata_features_first(m, p, needed > FEATURE_ACCESS ? needed : FEATURE_ACCESS, fail);

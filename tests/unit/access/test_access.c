@@ -137,7 +137,7 @@ static void change(struct access *a, struct prng *r)
     struct access_role *role = any_role(a, r), *other = any_role(a, r);
     char name[8];
     snprintf(name, sizeof name, "r%d", (int)prng_below(r, 30));
-    switch (prng_below(r, role ? 6 : 1)) {
+    switch (prng_below(r, role ? 7 : 1)) {
     case 0:
         for (uint32_t i = 0; i < a->roles_count; i++)
             if (bytes_equal_str(a->roles[i].name, name))
@@ -147,6 +147,7 @@ static void change(struct access *a, struct prng *r)
     case 1: access_drop_role(a, role->id); return;
     case 2: access_join_role(a, role, other->id); return;
     case 3: access_leave_role(role, other->id); return;
+    case 5: role->shares = (uint32_t)prng_below(r, 3) * ROLE_SHARES_MAX / 2; return;
     case 4:
         access_grant(a, role, bytes_str(resources[prng_below(r, 5)]),
                      (uint32_t)prng_below(r, PERMISSIONS_ALL + 1));
