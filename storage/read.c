@@ -794,6 +794,7 @@ err_t read_sources(struct read_sources *sources, const struct read_command *cmd,
         source_end(&r.sources[i]);
     if (r.row.met_large)
         read_scratch_trim(sources->scratch);
+    sources->scanned += r.scanned;
     *seq_used = r.seq_used;
     return err;
 }

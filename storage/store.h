@@ -216,6 +216,12 @@ uint64_t store_flushed_seq(const struct store *s);
 err_t store_read(struct store *s, const struct read_command *cmd, struct read_position *pos,
                  const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
                  uint64_t *seq_used) MUST_USE;
+/* Does what store_read() does, if the data or budget->rows_max ends the chunk. If another limit of
+ * the budget would, it returns ERR_FULL: out, *pos and the marks are then as they were, and the read
+ * is not counted. */
+err_t store_read_whole(struct store *s, const struct read_command *cmd, struct read_position *pos,
+                       const struct read_budget *budget, struct arena *a, struct buf *out,
+                       bool *more, uint64_t *seq_used) MUST_USE;
 /* While this is on, what reads only the level returns ERR_WOULD_BLOCK too. Of the calls in
  * repair_view.h, sums can then go on from their position. What the others have appended and counted
  * is to be discarded. */
@@ -448,6 +454,8 @@ void store_stats(const struct store *s, struct store_stats *out);
 uint64_t store_requests(const struct store *s);
 /* Returns how many tombstones and expired atoms reads have met so far. */
 uint64_t store_tombstones_read(const struct store *s);
+/* Returns how many partitions, rows and tombstones reads have looked at so far. */
+uint64_t store_entries_read(const struct store *s);
 
 /* How often a number was met: one bucket for 0, 1, 2, 3, then two for each power of two. */
 enum { SPREAD_BUCKETS = 32 };

@@ -193,6 +193,9 @@ struct store {
     uint64_t writes, reads, rows_read, tombstones_read, corrupt_values, flushes;
     /* How many of those writes were store_write_copied(). */
     uint64_t copied_writes;
+    uint64_t entries_read;
+    /* If this is set, store_count_read() puts there what it would count. */
+    struct read_sources *uncounted;
     struct table_counters counters;
 };
 
@@ -300,6 +303,8 @@ struct read_sources {
     /* Raised by what the read meets. Rows that the deletion of a partition or a range covers are no
      * tombstones, as in Cassandra. */
     uint64_t rows_read, tombstones_read, covered_read;
+    /* Likewise: all that counts against read_budget.scanned_max. */
+    uint64_t scanned;
 };
 /* Does what store_read() does, of these sources. */
 err_t read_sources(struct read_sources *sources, const struct read_command *cmd,

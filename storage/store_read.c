@@ -200,6 +200,30 @@ err_t store_read(struct store *s, const struct read_command *cmd, struct read_po
     return err == ERR_NOT_FOUND || err == ERR_FULL ? ERR_IO : err;
 }
 
+err_t store_read_whole(struct store *s, const struct read_command *cmd, struct read_position *pos,
+                       const struct read_budget *budget, struct arena *a, struct buf *out,
+                       bool *more, uint64_t *seq_used)
+{
+    struct read_position from = *pos;
+    struct read_sources met = {0};
+    size_t out_n = out->n, marks_n = budget->marks ? budget->marks->n : 0;
+    s->uncounted = &met;
+    err_t err = store_read(s, cmd, pos, budget, a, out, more, seq_used);
+    s->uncounted = NULL;
+    if (err != OK)
+        return err;
+    if (!*more || met.rows_read >= budget->rows_max) {
+        store_count_read(s, cmd->table, &met);
+        return OK;
+    }
+    s->reads--;
+    *pos = from;
+    out->n = out_n;
+    if (budget->marks)
+        budget->marks->n = marks_n;
+    return ERR_FULL;
+}
+
 bool store_keep_cell(const void *table, uint32_t column_id, int64_t timestamp)
 {
     const struct table *t = table;

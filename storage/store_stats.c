@@ -26,6 +26,11 @@ void table_counters_free(struct table_counters *c)
     *c = (struct table_counters){0};
 }
 
+uint64_t store_entries_read(const struct store *s)
+{
+    return s->entries_read;
+}
+
 uint64_t store_requests(const struct store *s)
 {
     return s->reads + s->writes - s->copied_writes;
@@ -51,6 +56,11 @@ uint64_t store_spread_value(uint32_t bucket)
 
 void store_count_read(struct store *s, const struct table *t, const struct read_sources *from)
 {
+    if (__builtin_expect(s->uncounted != NULL, 0)) {
+        *s->uncounted = *from;
+        return;
+    }
+    s->entries_read += from->scanned + from->tombstones_read;
     s->rows_read += from->rows_read;
     s->covered_read += from->covered_read;
     s->tombstones_read += from->tombstones_read;

@@ -116,6 +116,7 @@ static void ask_for_entries(struct listing *l, uint32_t i, struct message_queue 
         }
     }
     m->command = l->o.command;
+    m->role = l->o.role;
     m->budget = (struct read_budget){.rows_max = wanted < CHUNK_ROWS_MAX ? wanted : CHUNK_ROWS_MAX,
                                      .bytes_max = CHUNK_BYTES_MAX,
                                      .scanned_max = CHUNK_SCANNED_MAX};

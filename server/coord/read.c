@@ -63,11 +63,12 @@ static struct stream *key_stream(const struct coord_read *r, size_t key)
     return &r->streams[(key - r->first_key) % r->streams_count];
 }
 
-static struct window_key window_of(const struct read_command *c, size_t key)
+static struct window_key window_of(const struct coord_read *r, const struct read_command *c,
+                                   size_t key)
 {
     if (c->is_range)
-        return (struct window_key){.is_range = true};
-    return (struct window_key){.token = token_of_key(c->keys[key])};
+        return (struct window_key){.is_range = true, .role = r->o.role};
+    return (struct window_key){.token = token_of_key(c->keys[key]), .role = r->o.role};
 }
 
 /* Who asks for a scan that is served has a window of its own. */
@@ -80,7 +81,7 @@ static void take_load(struct coord_read *r, struct stream *s)
 {
     struct read_load *sum = r->o.load, *one = &s->message.load;
     if (sum == NULL) {
-        window_answered(r->o.env, window_of(&s->command, 0), &s->message);
+        window_answered(r->o.env, window_of(r, &s->command, 0), &s->message);
         return;
     }
     uint32_t work_us = sum->work_us + one->work_us;
@@ -107,11 +108,12 @@ static void send_stream(struct coord_read *r, struct stream *s, uint16_t to,
                                        .deadline = r->o.deadline,
                                        .epoch = r->epoch};
     s->message.may_be_refused = r->o.may_be_refused;
+    s->message.role = r->o.role;
     s->message.command = &s->command;
     s->message.budget = (struct read_budget){
         .rows_max = wanted < CHUNK_ROWS_MAX ? wanted : CHUNK_ROWS_MAX,
         .bytes_max = n == 1 ? CHUNK_BYTES_MAX : SHARED_CHUNK_BYTES_MAX,
-        .scanned_max = CHUNK_SCANNED_MAX,
+        .scanned_max = s->command.with_tombstones ? CHUNK_SCANNED_MAX : LOCAL_CHUNK_SCANNED_MAX,
         .marks = r->o.command->is_range && !whole_answer ? &s->message.marks : NULL};
     if (__builtin_expect(r->o.whole.rows_max != 0, 0)) {
         s->message.budget = read_whole_budget(&r->o.whole, false);
@@ -128,7 +130,7 @@ static void send_stream(struct coord_read *r, struct stream *s, uint16_t to,
     s->out = true;
     r->out_count++;
     if (has_windows(r))
-        window_asked(r->o.env, window_of(&s->command, 0), &s->message);
+        window_asked(r->o.env, window_of(r, &s->command, 0), &s->message);
     message_push(out, &s->message.head);
 }
 
@@ -254,7 +256,7 @@ static bool is_held_back(struct coord_read *r)
 {
     const struct read_command *c = r->o.command;
     if (!r->o.may_be_refused || (!c->is_range && r->key >= c->keys_count) ||
-        window_admits(r->o.env, window_of(c, r->key), c->table))
+        window_admits(r->o.env, window_of(r, c, r->key), c->table))
         return false;
     r->o.env->metrics.refused_by_limit++;
     r->err = ERR_BUSY;

@@ -12,6 +12,9 @@
 
 /* Bounds of one chunk. */
 enum { CHUNK_ROWS_MAX = 4096, CHUNK_BYTES_MAX = 512 * 1024, CHUNK_SCANNED_MAX = 32768 };
+/* A further chunk from this node costs no round trip. A filter looks at so many rows in about a
+ * millisecond. */
+enum { LOCAL_CHUNK_SCANNED_MAX = 8192 };
 /* Of several streams each chunk is smaller: together they are what a request holds besides its
  * result. Where a datacenter far away is asked more go at once, as each round trip takes long, in
  * chunks that are smaller still. */

@@ -70,7 +70,8 @@ uint32_t unit_features(const struct unit *u)
 static struct window_key window_of(const struct unit *u, uint16_t replica)
 {
     bool is_self = u->all.nodes[replica] == u->view->self;
-    return (struct window_key){is_self ? MEMBER_NONE : number_of(u, replica), !u->keyed, u->token};
+    return (struct window_key){is_self ? MEMBER_NONE : number_of(u, replica), !u->keyed, u->token,
+                               u->r->o.role};
 }
 
 static bool is_marking(const struct unit *u, uint16_t replica)
@@ -200,6 +201,7 @@ static struct contact *send_read(struct unit *u, uint16_t replica, bool digest, 
     m->horizon_s = u->horizon_s;
     m->tombstones = 0;
     m->may_be_refused = r->o.may_be_refused;
+    m->role = r->o.role;
     if (windows_any(r->o.env))
         window_asked(r->o.env, window_of(u, replica), m);
     r->o.env->metrics.probes += is_probe;
@@ -1106,7 +1108,7 @@ static void learn_horizon(struct unit *u, const struct contact *c)
 static void take_load(struct replicated *r, struct contact *c)
 {
     struct message_read *m = &c->message;
-    struct window_key to = {m->head.node, m->head.verb == VERB_SCAN, m->token};
+    struct window_key to = {m->head.node, m->head.verb == VERB_SCAN, m->token, m->role};
     window_answered(r->o.env, to, m);
 }
 

@@ -245,6 +245,7 @@ static void begin(struct scans *s, struct message_read *m)
         .sender = &x->sender,
         .spares = s->spares,
         .may_be_refused = m->may_be_refused,
+        .role = m->role,
         .deadline = m->head.deadline,
         .epoch = m->head.epoch,
         .load = &m->load};

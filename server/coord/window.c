@@ -15,6 +15,7 @@ enum {
 struct window {
     member_number member;
     bool is_range;
+    uint32_t role;
     /* Of keys: how that node divides its tokens, and which of its shards this is. */
     uint8_t ignore_msb;
     uint16_t shards, shard;
@@ -39,7 +40,8 @@ static struct window *find(struct coord_env *e, struct window_key to)
         e->windows_count--;
     for (uint32_t i = 0; i < e->windows_count; i++) {
         struct window *w = &e->windows[i];
-        if (w->member == to.member && w->is_range == to.is_range && is_open(e, w) &&
+        if (w->member == to.member && w->is_range == to.is_range && w->role == to.role &&
+            is_open(e, w) &&
             (to.is_range || token_shard(to.token, w->shards, w->ignore_msb) == w->shard))
             return w;
     }
@@ -63,6 +65,7 @@ static void open_window(struct coord_env *e, struct window_key to, const struct 
     e->windows[i] = (struct window){
         .member = to.member,
         .is_range = to.is_range,
+        .role = to.role,
         .ignore_msb = m->load.ignore_msb,
         .shards = m->load.shards,
         .shard = (uint16_t)token_shard(to.token, m->load.shards, m->load.ignore_msb),
@@ -95,7 +98,8 @@ bool window_admits(struct coord_env *e, struct window_key to, const struct table
     int64_t us = cost_us(e, t, to.is_range), half_us = w->limit_us / 2;
     if (w->owed_us + (us < half_us ? us : half_us) <= w->limit_us)
         return true;
-    w->until.us = e->now.mono.us + OPEN_US;
+    if (to.is_range)
+        w->until.us = e->now.mono.us + OPEN_US;
     return false;
 }
 

@@ -3,12 +3,14 @@
  * wastes the work of other replicas on the same request. Reads are therefore refused here, before
  * anything is sent.
  *
- * A window is created when a response has a mark (shard/gate.h). It is removed once it has neither
- * seen a mark nor refused a read for 0.4 s. It limits work, not the number of reads: each read
- * counts with the recent cost of reads of its table. Marked responses that add up to the limit
- * shrink the limit by a fifth, and the same amount of unmarked responses widens it by a fifth. Work
- * that the shard refuses is subtracted in full. Range reads ask all shards of a node, and have one
- * window for the whole node.
+ * A window is created when a response has a mark (shard/gate_line.h), and applies to the reads of
+ * one role. It is removed once it has seen no mark for 0.4 s. It limits work, not the number of
+ * reads: each read counts with the recent cost of reads of its table. Marked responses that add up
+ * to the limit shrink the limit by a fifth, and the same amount of unmarked responses widens it by a
+ * fifth. Work that the shard refuses is subtracted in full.
+ *
+ * Range reads ask all shards of a node, and have one window for the whole node. That window also
+ * stays while it refuses reads, because a scan that one loop refuses wastes the work of the others.
  *
  * Each shard has its own windows, in its coord_env. Pure. */
 #ifndef SERVER_COORD_WINDOW_H
@@ -22,6 +24,7 @@ struct window_key {
     member_number member; /* 0: this node */
     bool is_range;
     struct token token; /* of a key */
+    uint32_t role;
 };
 
 /* True if any is open: else none of the calls but window_answered() does anything. */

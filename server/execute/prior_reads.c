@@ -78,6 +78,7 @@ static err_t begin_read(struct prior_read *x)
         .cl = r->consistency == CL_ANY ? CL_ONE : r->consistency,
         .command = command,
         .position = &start,
+        .role = request_role(r),
         .may_be_sloppy = r->statement == NULL || !r->statement->is_strict,
         .sink = {.ctx = x, .consume = consume, .rows_wanted = rows_wanted},
         .deadline = r->deadline,

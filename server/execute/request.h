@@ -112,6 +112,11 @@ struct request_result {
     struct buf *buffer;
 };
 
+static inline uint32_t request_role(const struct request *r)
+{
+    return r->caller ? r->caller->role : ROLE_NOBODY;
+}
+
 /* Returns a request of that caller, which is charged with so many bytes besides its own. */
 struct request *request_new(struct caller *c, size_t bytes);
 /* Traces r if its client has asked for that, or if the host's share of requests draws it. */

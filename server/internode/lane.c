@@ -259,10 +259,16 @@ static void put_request_head(struct lane *l, struct now now, const struct peer *
     buf_varint(b, (uint64_t)(deadline.us - now.mono.us + 999) / 1000);
     if (kind != WIRE_LIMITED_REQUEST)
         return;
-    bool may_be_refused = wire_verbs[m->verb].body == BODY_READ &&
-                          container_of(m, struct message_read, head)->may_be_refused;
     buf_be64(b, link_clock_moment(&p->clock, deadline, now.mono));
-    buf_u8(b, may_be_refused ? WIRE_MAY_BE_REFUSED : 0);
+    if (wire_verbs[m->verb].body != BODY_READ) {
+        buf_u8(b, 0);
+        return;
+    }
+    const struct message_read *r = container_of(m, struct message_read, head);
+    bool has_role = r->role != ROLE_NOBODY && p->member->features >= FEATURE_SHARES;
+    buf_u8(b, (r->may_be_refused ? WIRE_MAY_BE_REFUSED : 0) | (has_role ? WIRE_HAS_ROLE : 0));
+    if (has_role)
+        buf_varint(b, r->role);
 }
 
 /* The ids of those that the receiver is to forward to: each comes back on its own. */

@@ -16,7 +16,8 @@
  *     reply    id be64, err u8, of a traced request notes (trace_wire.h), by verb when err is 0
  *     one-way  by verb
  *     limited  id be64, time it has left in ms varint, its end in µs by the receiver's monotonic
- *              clock be64 (0: not known, see link_clock.h), flags u8 (1: may be refused), by verb
+ *              clock be64 (0: not known, see link_clock.h), flags u8 (1: may be refused, 2: has a
+ *              role), [id of the role varint, only to a member with FEATURE_SHARES], by verb
  *     marked   id be64, err u8, that clock be64, load u8 (0 none, 1 told, 2 told and marked),
  *              [work in µs varint, shards be16, ignore_msb u8], by verb when err is 0
  *

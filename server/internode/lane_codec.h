@@ -31,7 +31,7 @@ enum wire_kind {
     WIRE_LIMITED_REQUEST = 5,
     WIRE_MARKED_REPLY = 6
 };
-enum { WIRE_MAY_BE_REFUSED = 1 };
+enum { WIRE_MAY_BE_REFUSED = 1, WIRE_HAS_ROLE = 2 };
 
 enum { FORWARDS_MAX = 64, FORWARD_BYTES = 10 };
 

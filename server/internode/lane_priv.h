@@ -80,6 +80,7 @@ struct inbound {
     struct mono_us deadline, came;
     uint8_t verb;
     bool traced, limited, may_be_refused;
+    uint32_t role;
     /* What came. */
     struct buf body;
     struct arena arena;

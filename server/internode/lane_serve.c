@@ -313,6 +313,7 @@ static err_t serve_read(struct lane *l, struct inbound *in, struct message_queue
     /* Of older programs it is guessed. */
     r->may_be_refused =
         in->limited ? in->may_be_refused : !r->position.set && !r->command->table->ks->is_system;
+    r->role = in->role;
     r->arena = in->position_arena;
     in->view = view_ref(l->view);
     lend(l, &in->own, scan ? l->o.scan_shard : topology_shard(l->o.topology, r->token), out);
@@ -402,7 +403,9 @@ bool serve_request(struct lane *l, struct now now, struct peer *p, uint8_t verb,
     bool limited = kind == WIRE_LIMITED_REQUEST;
     uint64_t id = cur_be64(c), timeout_ms = cur_varint(c), end_us = limited ? cur_be64(c) : 0;
     uint8_t flags = limited ? cur_u8(c) : 0;
-    if (!cur_ok(c) || flags > WIRE_MAY_BE_REFUSED || wire_verbs[verb].body == BODY_ONE_WAY)
+    uint64_t role = flags & WIRE_HAS_ROLE ? cur_varint(c) : ROLE_NOBODY;
+    if (!cur_ok(c) || flags > (WIRE_MAY_BE_REFUSED | WIRE_HAS_ROLE) || role > UINT32_MAX ||
+        wire_verbs[verb].body == BODY_ONE_WAY)
         return false;
     if (timeout_ms > TIMEOUT_MS_MAX)
         timeout_ms = TIMEOUT_MS_MAX;
@@ -416,6 +419,7 @@ bool serve_request(struct lane *l, struct now now, struct peer *p, uint8_t verb,
     in->traced = kind == WIRE_TRACED_REQUEST;
     in->limited = limited;
     in->may_be_refused = flags & WIRE_MAY_BE_REFUSED;
+    in->role = (uint32_t)role;
     in->deadline.us = now.mono.us + (int64_t)timeout_ms * 1000;
     in->own.head = (struct message){0};
     in->own.in = in;

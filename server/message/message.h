@@ -229,6 +229,8 @@ struct message_read {
     /* Nothing has been done yet for the client's request that it is of: a shard that is overloaded
      * may answer ERR_BUSY. */
     bool may_be_refused;
+    /* Whose share of the time it counts against (shard/gate.h): a role's id, or ROLE_NOBODY. */
+    uint32_t role;
     /* What has expired when it is read is left out, too. Not sent to other nodes. */
     bool is_of_now;
     struct read_load load; /* reply */

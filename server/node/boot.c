@@ -174,6 +174,10 @@ void boot_shards(struct machines *m, struct store **stores, struct view *view,
     m->node->hints_pace = &m->hints_pace;
     m->job_pace = (struct job_pace){.share = JOB_SHARE_HALF};
     m->node->job_pace = &m->job_pace;
+    m->node->gates = m->gates = xcalloc(m->loops_count, sizeof *m->gates);
+    m->node->gates_count = m->loops_count;
+    for (uint32_t i = 0; i < m->loops_count; i++)
+        gate_init(&m->gates[i], m->loops_count, shards, m->short_entries);
     m->shards = xcalloc(shards, sizeof *m->shards);
     uint64_t *flushed = xcalloc(shards, sizeof *flushed);
     for (uint32_t i = 0; i < shards; i++) {
@@ -203,6 +207,9 @@ void machines_free(struct machines *m)
     for (uint32_t i = 0; i < m->node->topology.shards; i++)
         shard_free(&m->shards[i]);
     free(m->shards);
+    for (uint32_t i = 0; i < m->loops_count; i++)
+        gate_free(&m->gates[i]);
+    free(m->gates);
     log_writer_free(&m->log_writer);
     jobs_free(&m->jobs);
     for (uint32_t i = 0; i < m->node->merge_threads; i++)

@@ -30,6 +30,8 @@ struct machines {
     uint32_t loops_count;
     /* How many endpoints hash passwords; 0: nobody can log in, and no role gets a password. */
     uint32_t passwords_count;
+    /* See gate_init(). Only tests set it. */
+    uint32_t short_entries;
     /* Returns 64 random bits. */
     uint64_t (*random)(void *ctx);
     /* Notes outside of the state which features are in force: see struct metadata_options. May be
@@ -41,6 +43,7 @@ struct machines {
     struct control control;
     struct commitlog *log;
     struct shard *shards;
+    struct gate *gates; /* one for each loop */
     struct log_writer log_writer;
     struct jobs jobs, merges[ENDPOINTS_MERGES_MAX];
     struct job_pace job_pace;

@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-enum { TURN_US_MAX = 2000, MESSAGES_PER_CLOCK = 64 };
+enum { TURN_US_MAX = 2000, SLICES_US = 500, MESSAGES_PER_CLOCK = 64 };
 
 void turn_init(struct turn *t, struct machines *m, uint32_t thread, struct now now,
                struct mono_us (*clock)(const struct turn *t),
@@ -247,7 +247,7 @@ static void settle_latencies(struct turn *t)
         if (now.us == MONO_NEVER.us)
             now = t->clock(t);
         metrics_settle(m, now);
-        gate_turn_ended(&t->awake[i]->gate, t->now.mono, now);
+        gate_turn_ended(t->awake[i]->gate, t->now.mono, now);
     }
 }
 
@@ -277,33 +277,40 @@ static void send_logs(struct turn *t)
     }
 }
 
-/* The shards that are behind serve a read each, in turn, for the time of a turn. While other
- * messages wait too these get as much time. */
-static void serve_lines(struct turn *t)
+/* Serves what waits at the gate, for the time of a turn. While other messages wait too, these get
+ * as much time. A turn ends after about one slice of a long request. The next one has no slice, so
+ * that the short requests which have come meanwhile are answered first. */
+static void serve_gate(struct turn *t, struct gate *g)
 {
     struct mono_us began = t->clock(t), now = began;
-    if (turn_local(t)->head && now.us < t->lines_due.us)
+    if (turn_local(t)->head && now.us < t->gate_due.us)
         return;
-    for (bool any = true; any && now.us - began.us < TURN_US_MAX;) {
-        any = false;
-        for (uint32_t i = 0; i < t->awake_count; i++) {
-            struct shard *s = t->awake[i];
-            struct message_read *r = overload_serve(s, now);
-            if (r) {
-                struct mono_us before = now;
-                now = t->clock(t);
-                overload_worked(s, r, now.us - before.us);
-                any = true;
-            }
-            turn_route(t, &s->out);
-        }
+    bool takes_long = !t->had_slices;
+    int64_t slices_us = 0;
+    for (struct gate_pick p; now.us - began.us < TURN_US_MAX && slices_us < SLICES_US &&
+                             gate_next(g, now, takes_long, &p);) {
+        struct shard *s = &t->machines->shards[p.message->to];
+        struct mono_us before = now;
+        turn_awake(t, s);
+        overload_serve(s, &p, now);
+        now = t->clock(t);
+        overload_worked(s, &p, now.us - before.us, now);
+        turn_route(t, &s->out);
+        if (!p.line->is_of_long || p.outcome == GATE_DROPPED)
+            continue;
+        /* Its next slice must be at the gate before another role's is chosen. */
+        slices_us += now.us - before.us;
+        t->again |= turn_local(t)->head != NULL;
+        turn_deliver(t);
+        now = t->clock(t);
     }
-    t->lines_due.us = now.us + (now.us - began.us);
+    t->had_slices = slices_us >= SLICES_US;
+    t->gate_due.us = now.us + (now.us - began.us);
 }
 
 static void work_loop(struct turn *t)
 {
-    uint32_t in_line = 0;
+    struct gate *gate = &t->machines->gates[t->thread];
     /* What sessions sent is delivered before the shards end their turn: a write that came in this
      * turn goes to the log in this turn, not when the loop is next woken. */
     for (uint32_t i = 0; i < t->awake_count; i++)
@@ -318,13 +325,12 @@ static void work_loop(struct turn *t)
         turn_wake_at(t, shard_deadline(s));
         if (s->cold.count && !cold_reads_need_turn(s) && s->cold.due.us < t->poll_due.us)
             t->poll_due = s->cold.due;
-        in_line |= s->gate.count;
     }
     send_logs(t);
-    if (__builtin_expect(in_line, 0))
-        serve_lines(t);
+    if (__builtin_expect(gate->count, 0))
+        serve_gate(t, gate);
     /* What the ends of turns brought about may again be for the log: then another turn, at once. */
-    t->again = turn_local(t)->head != NULL;
+    t->again |= turn_local(t)->head != NULL;
     turn_deliver(t);
     settle_latencies(t);
 }
@@ -408,7 +414,7 @@ bool turn_work(struct turn *t)
 
 static bool has_work_left(const struct shard *s)
 {
-    return s->out.head || s->gate.count || (s->cold.total && cold_reads_need_turn(s));
+    return s->out.head || s->gate->count || (s->cold.total && cold_reads_need_turn(s));
 }
 
 bool turn_end(struct turn *t)

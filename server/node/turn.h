@@ -59,8 +59,10 @@ struct turn {
     uint32_t awake_count;
     /* Shards with something for the log, and those whose batch it has. */
     struct list log_line, log_out;
-    /* Reads that stand in line leave the thread to other messages until then. */
-    struct mono_us lines_due;
+    /* Reads that wait at the gate leave the thread to other messages until then. */
+    struct mono_us gate_due;
+    /* The last turn that served such reads spent its time on long ones. */
+    bool had_slices;
     /* turn_work() left something for another turn. */
     bool again;
 

@@ -8,8 +8,8 @@ enum { MESSAGES_MAX = 32 };
 
 static bool begin_read(struct shard *s, const struct read_command *c, struct store_ahead *out)
 {
-    /* A shard that is behind serves it later, or not at all. */
-    if (c->is_range || c->keys_count != 1 || table_is_made(c->table) || s->gate.count)
+    /* A loop that is busy serves it later, or not at all. */
+    if (c->is_range || c->keys_count != 1 || table_is_made(c->table) || s->gate->count)
         return false;
     return store_ahead_read(s->store, c->table, c->keys[0], out);
 }

@@ -57,7 +57,7 @@ static void serve(struct shard *s, struct message *m, uint32_t tries)
     s->cold.steps++;
     s->cold.tries = tries;
     if (m->verb == VERB_READ)
-        shard_read(s, container_of(m, struct message_read, head));
+        shard_read(s, container_of(m, struct message_read, head), 0);
     else
         shard_message(s, m);
     s->cold.tries = 0;
@@ -85,19 +85,17 @@ static bool serve_oldest(struct shard *s)
     return true;
 }
 
-/* The gate judges how long they have waited, so a disk that cannot keep up sheds load as a
+/* They are judged by how long they have waited, so a disk that cannot keep up sheds load as a
  * processor does. A read's work is the time for which it occupies the shard's share of the disk. */
 static void serve_queued(struct shard *s)
 {
     struct cold_reads *c = &s->cold;
     struct message *m = message_pop(&c->queued);
-    if (m->verb == VERB_READ) {
-        struct message_read *r = container_of(m, struct message_read, head);
-        if (!overload_admits(s, r, s->host.now.mono)) {
-            c->total--;
-            return;
-        }
-        overload_worked(s, r, c->fetch_us / places_of(s));
+    if (m->verb == VERB_READ &&
+        !overload_admits_cold(s, &c->line, container_of(m, struct message_read, head),
+                              c->fetch_us / places_of(s))) {
+        c->total--;
+        return;
     }
     serve(s, m, 1);
 }

@@ -12,7 +12,7 @@
 #ifndef SERVER_SHARD_COLD_READS_H
 #define SERVER_SHARD_COLD_READS_H
 
-#include "server/message/message.h"
+#include "server/shard/gate_line.h"
 
 struct shard;
 
@@ -38,6 +38,8 @@ struct cold_reads {
     uint32_t first, count;
     /* Reads that wait for a place in the ring, or for a later turn. */
     struct message_queue queued;
+    /* Judges them, but holds none. */
+    struct gate_line line;
     /* The reads in the ring and in the queue. */
     uint32_t total;
     /* In this turn: the new reads whose pages were requested, and the parked ones served. */

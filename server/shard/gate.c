@@ -1,110 +1,291 @@
 /* See gate.h. */
 #include "server/shard/gate.h"
 
-#include "cql/base/list.h"
+#include "cql/access/access.h"
+
+#include <stdlib.h>
 
 enum {
-    TARGET_US_MIN = 20 * 1000,
-    TARGET_WORKS = 4,
-    /* An interval is so long, and has so many reads: a process that was stopped for a while finds
-     * reads that have waited for long, but is through with them at once. */
-    INTERVAL_US = 200 * 1000,
-    INTERVAL_READS = 8,
-    /* While coordinators hold reads back marks are seconds apart. */
-    OVER_US = 10 * 1000 * 1000,
     WARY_US = 1000 * 1000,
-    CALM_US = 1000 * 1000,
+    /* After a turn with the entries of so many short reads, reads are queued for so long. */
+    HEAVY_READS = 8,
+    HEAVY_WARY_US = 100 * 1000,
+    /* While both wait, short reads get so many times the time of long ones. */
+    SHORT_PARTS = 8,
+    /* A trial of a long read is wasted work. After so many long reads in a row there is no short
+     * one to protect, and trials stop. A read without a trial counts as long by its time. */
+    LONG_STREAK = 16,
+    SHORT_US_MAX = 64,
+    /* While long reads are refused, most trials are of such reads, and must cost less. */
+    STRICT_TRIAL_PARTS = 8,
+    /* Longer than any state of a line lasts. */
+    IDLE_US = 15 * 1000 * 1000,
 };
 
-static int64_t target_us(const struct gate *g, int64_t limit_us)
+struct shard_line {
+    struct gate_line line;
+    struct list link; /* of gate_role.busy, or alone */
+};
+
+struct gate_role {
+    struct list link, busy_link;
+    uint32_t id, shares, count;
+    /* Its work in ns, as if it had the default shares. */
+    int64_t used;
+    struct mono_us last_put;
+    /* The next slice is due when short reads have worked for so long. */
+    int64_t short_owed_us;
+    uint32_t long_streak;
+    /* The weight of long_line.begun: see weight_of(). */
+    uint32_t running;
+    bool has_just_admitted;
+    struct gate_line long_line;
+    /* Those short lines that are not empty, in the order of their turns. */
+    struct list busy;
+    struct shard_line short_lines[];
+};
+
+void gate_init(struct gate *g, uint32_t loops, uint32_t shards, uint32_t short_entries)
 {
-    int64_t us = limit_us / READ_TARGET_PARTS, works_us = TARGET_WORKS * g->mean_work_us;
-    if (us < works_us)
-        us = works_us;
-    return us < TARGET_US_MIN ? TARGET_US_MIN : us;
+    *g =
+        (struct gate){.loops = (uint16_t)loops, .shards = (uint16_t)((shards + loops - 1) / loops)};
+    g->short_entries = short_entries ? short_entries : GATE_SHORT_ENTRIES;
+    g->short_bytes = g->short_entries * GATE_ENTRY_BYTES;
+    list_init(&g->roles);
+    list_init(&g->busy);
 }
 
-static int64_t longest_us(int64_t target)
+void gate_free(struct gate *g)
 {
-    return target + target / 2;
+    ensure(g->count == 0);
+    gate_tick(g, MONO_NEVER);
 }
 
-void gate_put(struct gate *g, struct message_read *r, struct mono_us now)
+void gate_tick(struct gate *g, struct mono_us now)
 {
-    if (r->head.came.us == 0)
-        r->head.came = now;
-    message_push(r->may_be_refused ? &g->fresh : &g->begun, &r->head);
-    g->count++;
-}
-
-/* As they came, but for a head start, which is bounded: long scans must not keep all else out. */
-struct message_read *gate_next(struct gate *g, int64_t limit_us)
-{
-    const struct message *fresh = g->fresh.head, *begun = g->begun.head;
-    if (g->count == 0)
-        return NULL;
-    int64_t start_us = g->is_over ? longest_us(target_us(g, limit_us)) : 0;
-    bool is_begun = fresh == NULL || (begun && begun->came.us - start_us <= fresh->came.us);
-    g->count--;
-    return container_of(message_pop(is_begun ? &g->begun : &g->fresh), struct message_read, head);
-}
-
-/* Notes a wait beyond the target. True if no wait was shorter for an interval. */
-static bool stands(struct gate *g, const struct message *m, struct mono_us now)
-{
-    if (g->above_count == 0 || m->came.us > g->above_last.us) { /* the line was empty since */
-        g->above_since = now;
-        g->above_count = 0;
+    list_for_each_safe(it, tmp, &g->roles)
+    {
+        struct gate_role *role = container_of(it, struct gate_role, link);
+        if (role->count || now.us - IDLE_US < role->last_put.us)
+            continue;
+        list_remove(it);
+        free(role);
     }
-    g->above_last = now;
-    g->above_count += g->above_count < INTERVAL_READS;
-    return g->above_count == INTERVAL_READS && now.us - g->above_since.us >= INTERVAL_US;
 }
 
-enum gate_verdict gate_judge(struct gate *g, const struct message_read *r, struct mono_us now,
-                             int64_t limit_us)
+/* --- Whether the loop is busy ----------------------------------------------------------------- */
+
+static void be_wary(struct gate *g, int64_t until_us)
 {
-    const struct message *m = &r->head;
-    g->marks_at_once &= m->came.us - g->last_judged.us < CALM_US;
-    g->last_judged = now;
-    if (m->deadline.us && m->deadline.us <= now.us)
-        return GATE_LATE;
-    if (!r->may_be_refused)
-        return GATE_SERVE;
-    int64_t waited_us = now.us - m->came.us, own_limit_us = m->deadline.us - m->came.us;
-    if (waited_us <= target_us(g, limit_us)) {
-        g->above_count = 0;
-        return GATE_SERVE;
-    }
-    int64_t target = target_us(g, own_limit_us > limit_us ? own_limit_us : limit_us);
-    if ((!stands(g, m, now) && !g->marks_at_once) || waited_us <= target)
-        return GATE_SERVE;
-    if (!g->is_over) {
-        g->is_over = true;
-        g->refused = 0;
-    }
-    g->marks_at_once = true;
-    g->over_until.us = now.us + OVER_US;
-    g->wary_until.us = now.us + WARY_US;
-    if (waited_us <= longest_us(target))
-        return GATE_MARK;
-    g->refused++;
-    return GATE_REFUSE;
+    if (g->wary_until.us < until_us)
+        g->wary_until.us = until_us;
+}
+
+void gate_met_long(struct gate *g, uint64_t entries, struct mono_us turn_began)
+{
+    g->heavy_entries = entries + (g->heavy_at.us == turn_began.us ? g->heavy_entries : 0);
+    g->heavy_at = turn_began;
+    if (g->heavy_entries >= (uint64_t)HEAVY_READS * g->short_entries)
+        be_wary(g, turn_began.us + HEAVY_WARY_US);
 }
 
 void gate_turn_ended(struct gate *g, struct mono_us began, struct mono_us now)
 {
     if (now.us - began.us > GATE_BEHIND_US)
-        g->wary_until.us = now.us + WARY_US;
+        be_wary(g, now.us + WARY_US);
 }
 
-void gate_worked(struct gate *g, int64_t us)
+/* --- Queueing --------------------------------------------------------------------------------- */
+
+/* The role that was found is moved to the front, where the next search begins. */
+static struct gate_role *role_of(struct gate *g, uint32_t id)
 {
-    g->mean_work_us += (us - g->mean_work_us) / 8;
+    list_for_each(it, &g->roles)
+    {
+        struct gate_role *role = container_of(it, struct gate_role, link);
+        if (role->id != id)
+            continue;
+        list_remove(it);
+        list_push_front(&g->roles, it);
+        return role;
+    }
+    struct gate_role *role = xcalloc(1, sizeof *role + g->shards * sizeof *role->short_lines);
+    role->id = id;
+    role->long_line.is_of_long = true;
+    list_init(&role->busy);
+    for (uint16_t i = 0; i < g->shards; i++)
+        list_init(&role->short_lines[i].link);
+    list_push_front(&g->roles, &role->link);
+    return role;
 }
 
-void gate_tick(struct gate *g, struct mono_us now)
+/* True if m asks one shard for its part of a range. The other shards get such a message too. */
+static bool is_part_of_scan(const struct message *m)
 {
-    g->is_over &= now.us < g->over_until.us;
-    g->marks_at_once &= g->is_over;
+    return m->verb == VERB_READ &&
+           container_of(m, const struct message_read, head)->command->is_range;
+}
+
+/* The messages that a request has in one line weigh g->shards together. */
+static uint32_t weight_of(const struct gate *g, const struct message *m)
+{
+    return is_part_of_scan(m) ? 1 : g->shards;
+}
+
+static bool has_place_for_long(const struct gate *g, const struct gate_role *role)
+{
+    return role->running < (uint32_t)GATE_LONG_REQUESTS * g->shards;
+}
+
+/* A reply goes first, because it holds a chunk, which is still in the processor's cache. */
+static void put_long(struct gate *g, struct gate_role *role, struct message *m, bool may_be_refused)
+{
+    if (gate_line_is_empty(&role->long_line) && role->short_owed_us <= 0)
+        role->short_owed_us = SHORT_PARTS * SHORT_US_MAX;
+    if (m->is_reply && !may_be_refused)
+        message_push_first(&role->long_line.begun, m);
+    else
+        gate_line_put(&role->long_line, m, may_be_refused);
+    role->running += may_be_refused ? 0 : weight_of(g, m);
+}
+
+void gate_put(struct gate *g, struct message *m, const struct gate_ask *ask, struct mono_us now)
+{
+    struct gate_role *role = role_of(g, ask->role);
+    if (m->came.us == 0)
+        m->came = now;
+    role->shares = ask->shares;
+    role->last_put = now;
+    if (role->count++ == 0) {
+        role->used = role->used > g->used ? role->used : g->used;
+        list_push_back(&g->busy, &role->busy_link);
+    }
+    g->count++;
+    g->limit_us = ask->limit_us;
+    if (ask->is_long) {
+        put_long(g, role, m, ask->may_be_refused);
+        return;
+    }
+    struct shard_line *x = &role->short_lines[m->to / g->loops];
+    gate_line_put(&x->line, m, ask->may_be_refused);
+    if (list_empty(&x->link))
+        list_push_back(&role->busy, &x->link);
+}
+
+/* --- Choosing --------------------------------------------------------------------------------- */
+
+static struct gate_role *next_role(const struct gate *g)
+{
+    struct gate_role *least = NULL;
+    list_for_each(it, &g->busy)
+    {
+        struct gate_role *role = container_of(it, struct gate_role, busy_link);
+        if (least == NULL || role->used < least->used)
+            least = role;
+    }
+    return least;
+}
+
+static uint32_t trial_entries(const struct gate *g, const struct gate_role *role,
+                              const struct message *m, struct mono_us now)
+{
+    const struct message_read *r = container_of(m, const struct message_read, head);
+    /* The first must come in one chunk. In a trace, a trial would look like a step of the read. */
+    if (r->budget.scanned_max == UINT32_MAX || m->trace)
+        return 0;
+    if (gate_line_is_over(&role->long_line, now) && r->budget.rows_max > g->short_entries)
+        return (g->short_entries + STRICT_TRIAL_PARTS - 1) / STRICT_TRIAL_PARTS;
+    bool is_needless = role->long_streak == LONG_STREAK && role->long_line.fresh.head == NULL &&
+                       has_place_for_long(g, role);
+    return is_needless ? 0 : g->short_entries;
+}
+
+static void take_short(struct gate *g, struct gate_role *role, struct mono_us now,
+                       struct gate_pick *p)
+{
+    struct shard_line *x = container_of(role->busy.next, struct shard_line, link);
+    struct gate_line *l = p->line = &x->line;
+    gate_line_watch(l, now, g->limit_us);
+    p->is_fresh = gate_line_fresh_is_next(l, now, g->limit_us);
+    p->message = p->is_fresh ? gate_line_take_fresh(l) : message_pop(&l->begun);
+    p->trial_entries = trial_entries(g, role, p->message, now);
+    list_remove(&x->link);
+    if (!gate_line_is_empty(l))
+        list_push_back(&role->busy, &x->link);
+}
+
+/* A scan is admitted on all shards of the loop at once. Otherwise some of its parts would be read
+ * for nothing, because others are refused later. */
+static void admit_other_parts(struct gate *g, struct gate_role *role, const struct message *first)
+{
+    struct gate_line *l = &role->long_line;
+    struct message_queue all = l->fresh;
+    l->fresh = (struct message_queue){0};
+    for (struct message *m; (m = message_pop(&all));) {
+        bool is_admitted = m->part == first->part && is_part_of_scan(m);
+        message_push(is_admitted ? &l->begun : &l->fresh, m);
+        l->fresh_count -= is_admitted;
+        l->interval_left += is_admitted;
+        role->running += is_admitted ? weight_of(g, m) : 0;
+    }
+}
+
+/* While there are free places, new requests and begun ones take turns. */
+static void take_long(struct gate *g, struct gate_role *role, struct mono_us now,
+                      struct gate_pick *p)
+{
+    struct gate_line *l = p->line = &role->long_line;
+    gate_line_watch(l, now, g->limit_us);
+    bool is_overdue = l->fresh.head && gate_line_has_overdue(l, now, g->limit_us);
+    bool admits = l->fresh.head && has_place_for_long(g, role) &&
+                  (l->begun.head == NULL || !role->has_just_admitted);
+    p->is_fresh = is_overdue || admits;
+    p->message = p->is_fresh ? gate_line_take_fresh(l) : message_pop(&l->begun);
+    if (is_overdue)
+        return;
+    role->has_just_admitted = admits;
+    if (!admits)
+        role->running -= weight_of(g, p->message);
+    else if (is_part_of_scan(p->message))
+        admit_other_parts(g, role, p->message);
+}
+
+bool gate_next(struct gate *g, struct mono_us now, bool takes_long, struct gate_pick *out)
+{
+    struct gate_role *role = next_role(g);
+    if (role == NULL)
+        return false;
+    bool is_long = list_empty(&role->busy) ||
+                   (role->short_owed_us <= 0 && !gate_line_is_empty(&role->long_line));
+    if (is_long && !takes_long)
+        return false;
+    *out = (struct gate_pick){.role = role};
+    if (is_long)
+        take_long(g, role, now, out);
+    else
+        take_short(g, role, now, out);
+    g->used = role->used;
+    g->count--;
+    if (--role->count == 0)
+        list_remove(&role->busy_link);
+    return true;
+}
+
+void gate_worked(struct gate *g, const struct gate_pick *p, int64_t us, struct mono_us now)
+{
+    struct gate_role *role = p->role;
+    role->used += us * 1000 * ROLE_SHARES_DEFAULT / role->shares;
+    if (gate_line_is_over(p->line, now))
+        be_wary(g, now.us + WARY_US);
+    if (p->outcome == GATE_DROPPED)
+        return;
+    gate_line_worked(p->line, us, p->is_fresh);
+    if (p->line->is_of_long) {
+        role->short_owed_us = SHORT_PARTS * us;
+        be_wary(g, now.us + HEAVY_WARY_US);
+        return;
+    }
+    role->short_owed_us -= us;
+    bool is_long = p->outcome == GATE_WAS_LONG || (p->trial_entries == 0 && us > SHORT_US_MAX);
+    role->long_streak = is_long ? role->long_streak + (role->long_streak < LONG_STREAK) : 0;
 }

@@ -1,75 +1,106 @@
-/* Load shedding on a replica: decides in which order a shard that cannot keep up serves its reads,
- * and which reads it refuses.
+/* The scheduler for reads: decides in which order a busy event loop serves them. The shards of a
+ * loop compete for its thread, so they share one gate.
  *
- * A shard that keeps up serves each read on arrival, and the gate costs it one comparison.
- * Otherwise reads are queued here, so that writes, replies and the thread's other shards can
- * overtake them. Each read is examined when it reaches the head of the queue. The gate limits how
- * long reads wait, not how many wait.
+ * A loop that keeps up serves each read on arrival, and the gate costs it a few comparisons.
+ * Otherwise reads are queued here, so that writes and replies can overtake them. The loop is busy
+ * after a turn with many rows, or after a long turn. The next read is chosen in three steps:
  *
- * The target is a fifth of the read timeout, or four times the mean work of a read if that is more.
- * The shard is *over* once even the shortest wait in an interval exceeds the target (CoDel: Nichols
- * and Jacobson, 2012). A read that has waited longer than the target is then marked, so that its
- * coordinator sends fewer (coord/window.h). A read that has waited one and a half times the target
- * is refused. A read with a longer timeout of its own has a longer target. A read that continues a
- * request in progress goes first and is never refused, so that the earlier work is not wasted.
- * After a second without a line, it takes a whole interval again before a read is marked.
+ * 1. The role that has used the least time in proportion to its shares goes next (start-time fair
+ *    queueing: Goyal, Vin and Cheng, 1996). A role that is idle saves up nothing.
+ * 2. Within that role, short reads go before long ones. Long reads still get a ninth of its time.
+ * 3. Short reads have a line for each shard, and these take turns. Long reads have one line.
  *
- * Pure. Thread: the shard's. */
+ * Nobody knows in advance whether a read is short. It is tried with a small budget, and moves to
+ * the line of long reads if that is not enough. A long request is a sequence of *slices*: the
+ * chunks that a replica reads, and the large replies that its coordinator processes. The slices of
+ * up to GATE_LONG_REQUESTS requests take turns. Further requests wait before their first slice, so
+ * that an overload does not make all requests time out together.
+ *
+ * Each line decides for itself which reads it refuses (gate_line.h). An overload therefore hits the
+ * roles that ask for more than their share, and long reads do not get short ones refused.
+ *
+ * Pure. Thread: the loop's. */
 #ifndef SERVER_SHARD_GATE_H
 #define SERVER_SHARD_GATE_H
 
-#include "server/message/message.h"
+#include "cql/base/list.h"
+#include "server/shard/gate_line.h"
 
-/* A shard is behind when a read has waited, or a turn has lasted, for longer. */
-enum { GATE_BEHIND_US = 50 * 1000 };
-
-/* A zeroed one is empty and open. */
-struct gate {
-    /* So many reads are in the two lines. */
-    uint32_t count;
-    /* A turn was long lately, or a read was marked. Until then reads are served one by one, with a
-     * look at the clock after each: a burst that is served on arrival makes the next long turn. */
-    struct mono_us wary_until;
-    bool is_over;
-    /* True from when it is over until no read has stood in line for a while. */
-    bool marks_at_once;
-    struct mono_us last_judged;
-    /* Reads that may be refused, and the others. */
-    struct message_queue fresh, begun;
-    int64_t mean_work_us;
-    /* Since then so many reads in a row have waited beyond the target; the last one at
-     * above_last. */
-    struct mono_us above_since, above_last;
-    uint32_t above_count;
-    /* While it is over: when it ends unless another read is marked, and how many were refused. */
-    struct mono_us over_until;
-    uint64_t refused;
+enum {
+    /* A loop is behind when a read has waited, or a turn has lasted, for longer. */
+    GATE_BEHIND_US = 50 * 1000,
+    /* The default of gate.short_entries, and the bytes that cost as much as one entry. */
+    GATE_SHORT_ENTRIES = 256,
+    GATE_ENTRY_BYTES = 128,
+    /* For each role. */
+    GATE_LONG_REQUESTS = 8,
 };
 
-/* True if a read that comes now is to stand in line. */
+struct gate {
+    /* So many messages are in all lines. */
+    uint32_t count;
+    /* Until then reads are queued although the lines are empty, because a burst that is served on
+     * arrival makes a long turn. */
+    struct mono_us wary_until;
+    /* A short read looks at no more rows and tombstones, and returns no more bytes. */
+    uint32_t short_entries, short_bytes;
+    /* The loop has every `loops`th shard, and up to `shards` of them. */
+    uint16_t loops, shards;
+    /* read_request_timeout, as the last gate_put() had it. */
+    int64_t limit_us;
+    /* The roles that have had reads lately, and those of them that have some now. */
+    struct list roles, busy;
+    /* What the role that was served last had used: see gate_role.used. */
+    int64_t used;
+    /* What was read on arrival in the turn that began at heavy_at, without the short reads. */
+    uint64_t heavy_entries;
+    struct mono_us heavy_at;
+};
+
+/* Makes the gate of one of so many loops, of a node with so many shards. short_entries 0: the
+ * default. */
+void gate_init(struct gate *g, uint32_t loops, uint32_t shards, uint32_t short_entries);
+/* The lines must be empty. */
+void gate_free(struct gate *g);
+
+/* True if a read that comes now is to be queued. */
 static inline bool gate_holds(const struct gate *g, const struct message *m, struct mono_us at)
 {
     return g->count || at.us < g->wary_until.us ||
            (at.us - m->came.us > GATE_BEHIND_US && m->came.us);
 }
-void gate_put(struct gate *g, struct message_read *r, struct mono_us now);
-/* Takes out the read whose turn it is, or returns NULL. limit_us: read_request_timeout. */
-struct message_read *gate_next(struct gate *g, int64_t limit_us);
-
-enum gate_verdict {
-    GATE_SERVE,
-    GATE_MARK, /* it is served, too */
-    GATE_REFUSE,
-    GATE_LATE /* nobody waits for it any more */
-};
-/* Judges the read that was taken out. The shard may be over afterwards. */
-enum gate_verdict gate_judge(struct gate *g, const struct message_read *r, struct mono_us now,
-                             int64_t limit_us);
-/* Notes how long a turn of the shard's thread has taken. */
+/* Notes a read or a reply that is not short, of so many entries, and that was not queued. */
+void gate_met_long(struct gate *g, uint64_t entries, struct mono_us turn_began);
+/* Notes how long a turn of the loop has taken. */
 void gate_turn_ended(struct gate *g, struct mono_us began, struct mono_us now);
-/* Notes how long a read has taken. */
-void gate_worked(struct gate *g, int64_t us);
-/* Notes that the shard is over no more, once no read has been marked for ten seconds. */
+/* Forgets the roles that have been idle for long. */
 void gate_tick(struct gate *g, struct mono_us now);
+
+/* What the gate is told about a message. */
+struct gate_ask {
+    uint32_t role, shares;
+    bool is_long, may_be_refused;
+    int64_t limit_us; /* read_request_timeout */
+};
+/* Queues a message for the shard m->to. */
+void gate_put(struct gate *g, struct message *m, const struct gate_ask *ask, struct mono_us now);
+
+/* A message that was taken out. */
+struct gate_pick {
+    struct message *message;
+    struct gate_role *role;
+    struct gate_line *line;
+    /* It comes from line->fresh. No other message may be refused. */
+    bool is_fresh;
+    /* It is to be tried with a budget of so many entries; 0: it is served whole. */
+    uint32_t trial_entries;
+    /* Whoever serves it sets this. */
+    enum gate_outcome { GATE_DROPPED, GATE_SERVED, GATE_WAS_LONG } outcome;
+};
+/* Takes out the message whose turn it is. Returns false if there is none, or if that would be a
+ * slice and takes_long is false. */
+bool gate_next(struct gate *g, struct mono_us now, bool takes_long, struct gate_pick *out);
+/* Notes how long the pick has taken. It does not touch the message. */
+void gate_worked(struct gate *g, const struct gate_pick *p, int64_t us, struct mono_us now);
 
 #endif

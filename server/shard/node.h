@@ -35,6 +35,9 @@ struct node {
     struct hints_pace *hints_pace;
     /* Is shared by the jobs of all shards. boot_shards() sets it. */
     struct job_pace *job_pace;
+    /* One for each event loop. boot_shards() sets them. */
+    struct gate *gates;
+    uint32_t gates_count;
     struct uuid host_id;
     struct bytes cluster_name, data_center, rack, release_version, product_version, snitch;
     /* 4 or 16 bytes each, as inet values are serialised. */

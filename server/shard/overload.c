@@ -1,6 +1,12 @@
 /* See overload.h. */
 #include "server/shard/overload.h"
 
+enum {
+    /* While coordinators hold reads back, marks can be seconds apart. */
+    OVERLOADED_US = 10 * 1000 * 1000,
+    MARKED_WORK_US_MAX = 10 * 1000,
+};
+
 static struct table_metrics *counts_of(struct shard *s, const struct table *t)
 {
     return table_metrics_of(&s->host.coord.tables, t->slot);
@@ -14,52 +20,175 @@ static void forget_work(struct shard *s)
             all->by_slot[i]->over_work_us = 0;
 }
 
-static void tell_load(const struct shard *s, struct message_read *r, bool is_marked)
+/* --- Queueing --------------------------------------------------------------------------------- */
+
+static const struct access_role *role_of(const struct shard *s, uint32_t id)
 {
-    r->load = (struct read_load){.is_told = true,
-                                 .is_marked = is_marked,
-                                 .shards = s->node->topology.shards,
-                                 .ignore_msb = s->node->topology.ignore_msb};
+    return id == ROLE_NOBODY ? NULL : access_role(s->host.coord.view->access, id);
 }
 
-bool overload_admits(struct shard *s, struct message_read *r, struct mono_us now)
+bool overload_has_own_shares(const struct shard *s, uint32_t role)
 {
-    struct gate *g = &s->gate;
-    struct coord_metrics *metrics = &s->host.coord.metrics;
-    bool was_over = g->is_over;
-    enum gate_verdict verdict = gate_judge(g, r, now, s->host.limits->read_timeout_us);
-    histogram_record(&metrics->waits, now.us - r->head.came.us, 1);
-    if (g->is_over && !was_over)
+    const struct access_role *r = role_of(s, role);
+    return r && r->shares;
+}
+
+/* Roles that the view does not know count as one, so that no peer can make many. */
+static void put(struct shard *s, struct message_read *r, bool is_long, bool may_be_refused)
+{
+    const struct access_role *role = role_of(s, r->role);
+    struct gate_ask ask = {.role = role ? role->id : ROLE_NOBODY,
+                           .shares = role && role->shares ? role->shares : ROLE_SHARES_DEFAULT,
+                           .is_long = is_long,
+                           .may_be_refused = may_be_refused,
+                           .limit_us = s->host.limits->read_timeout_us};
+    gate_put(s->gate, &r->head, &ask, s->host.now.mono);
+}
+
+/* A large chunk that goes on from an earlier one needs no trial. */
+void overload_put(struct shard *s, struct message_read *r)
+{
+    put(s, r, r->position.set && r->budget.rows_max > s->gate->short_entries, r->may_be_refused);
+}
+
+void overload_met_long(struct shard *s, uint64_t entries, size_t bytes)
+{
+    gate_met_long(s->gate, entries + bytes / GATE_ENTRY_BYTES, s->host.now.mono);
+}
+
+/* A coordinator can be the bottleneck of long reads, too. It admits a request with the first chunk
+ * from another node. This node's shards have admitted the others already. */
+void overload_take_long_reply(struct shard *s, struct message *m)
+{
+    struct message_read *r = container_of(m, struct message_read, head);
+    if (overload_holds(s, r) && m->err == OK) {
+        put(s, r, true, m->node != MEMBER_NONE && r->may_be_refused && r->more);
+        return;
+    }
+    overload_met_long(s, 0, r->result.n);
+    message_returned(m);
+}
+
+/* --- Serving ---------------------------------------------------------------------------------- */
+
+static enum gate_verdict judge(struct shard *s, struct gate_line *l, const struct message_read *r,
+                               bool is_fresh, struct mono_us now)
+{
+    const struct message *m = &r->head;
+    struct shard_overload *o = &s->overload;
+    bool counts = m->is_reply ? is_fresh : r->may_be_refused;
+    enum gate_verdict verdict = gate_judge(l, m, counts, now, s->host.limits->read_timeout_us);
+    if (verdict == GATE_REFUSE && !is_fresh) /* it is part of a scan that was admitted */
+        verdict = GATE_MARK;
+    if (verdict != GATE_MARK && verdict != GATE_REFUSE)
+        return verdict;
+    if (!o->is_on) {
         forget_work(s);
-    tell_load(s, r, verdict == GATE_MARK || verdict == GATE_REFUSE);
+        o->refused = 0;
+    }
+    o->is_on = true;
+    o->until.us = now.us + OVERLOADED_US;
+    o->refused += verdict == GATE_REFUSE;
+    s->host.coord.metrics.refused_by_gate += verdict == GATE_REFUSE;
+    return verdict;
+}
+
+/* A mark makes the coordinator refuse the role's short reads too. That is worth it only if the
+ * refusals here cost much in proportion, or if they may waste the work of other loops on a scan. */
+static bool wants_window(const struct gate_line *l, const struct message_read *r)
+{
+    return !l->is_of_long || l->mean_work_us < MARKED_WORK_US_MAX || r->command->is_range;
+}
+
+static bool admits(struct shard *s, struct gate_line *l, struct message_read *r, bool is_fresh,
+                   struct mono_us now)
+{
+    struct coord_metrics *metrics = &s->host.coord.metrics;
+    enum gate_verdict verdict = judge(s, l, r, is_fresh, now);
+    histogram_record(&metrics->waits, now.us - r->head.came.us, 1);
+    r->load = (struct read_load){.is_told = true,
+                                 .is_marked = (verdict == GATE_MARK || verdict == GATE_REFUSE) &&
+                                              wants_window(l, r),
+                                 .shards = s->node->topology.shards,
+                                 .ignore_msb = s->node->topology.ignore_msb};
     if (verdict != GATE_LATE && verdict != GATE_REFUSE)
         return true;
     metrics->late += verdict == GATE_LATE;
-    metrics->refused_by_gate += verdict == GATE_REFUSE;
     message_reply(&s->out, &r->head, verdict == GATE_LATE ? ERR_TIMED_OUT : ERR_BUSY);
     return false;
 }
 
-struct message_read *overload_serve(struct shard *s, struct mono_us now)
-{
-    int64_t limit_us = s->host.limits->read_timeout_us;
-    for (struct message_read *r; (r = gate_next(&s->gate, limit_us)) != NULL;)
-        if (overload_admits(s, r, now) && shard_read(s, r))
-            return r;
-    return NULL;
-}
-
-void overload_worked(struct shard *s, struct message_read *r, int64_t us)
+static void count_work(struct shard *s, struct message_read *r, int64_t us)
 {
     r->load.work_us = us < READ_WORK_US_MAX ? (uint32_t)us : READ_WORK_US_MAX;
-    gate_worked(&s->gate, r->load.work_us);
-    if (s->gate.is_over)
+    if (s->overload.is_on)
         counts_of(s, r->command->table)->over_work_us += r->load.work_us;
+}
+
+bool overload_admits_cold(struct shard *s, struct gate_line *l, struct message_read *r,
+                          int64_t work_us)
+{
+    if (!admits(s, l, r, true, s->host.now.mono))
+        return false;
+    count_work(s, r, work_us);
+    gate_line_worked(l, work_us, true);
+    return true;
+}
+
+/* Its sender must get the reply in any case. It may free it. */
+static void serve_reply(struct shard *s, struct gate_pick *p, struct mono_us now)
+{
+    struct message_read *r = container_of(p->message, struct message_read, head);
+    p->outcome = GATE_SERVED;
+    if (judge(s, p->line, r, p->is_fresh, now) == GATE_REFUSE) {
+        p->outcome = GATE_DROPPED;
+        r->head.err = ERR_BUSY;
+        r->result.n = 0;
+    }
+    p->message = NULL;
+    message_returned(&r->head);
+}
+
+void overload_serve(struct shard *s, struct gate_pick *p, struct mono_us now)
+{
+    struct message_read *r = container_of(p->message, struct message_read, head);
+    if (r->head.is_reply) {
+        serve_reply(s, p, now);
+        return;
+    }
+    bool was_marked = p->line->is_of_long && r->load.is_marked;
+    p->outcome = GATE_DROPPED;
+    if (!admits(s, p->line, r, p->is_fresh, now))
+        return;
+    r->load.is_marked |= was_marked;
+    switch (shard_read(s, r, p->trial_entries)) {
+    case SHARD_READ_DONE: p->outcome = GATE_SERVED; break;
+    case SHARD_READ_IS_LONG:
+        p->outcome = GATE_WAS_LONG;
+        put(s, r, true, r->may_be_refused);
+        break;
+    case SHARD_READ_PUT_OFF: break;
+    }
+}
+
+void overload_worked(struct shard *s, const struct gate_pick *p, int64_t us, struct mono_us now)
+{
+    if (p->message && p->outcome == GATE_SERVED)
+        count_work(s, container_of(p->message, struct message_read, head), us);
+    gate_worked(s->gate, p, us, now);
+}
+
+/* --- For operators ---------------------------------------------------------------------------- */
+
+void overload_tick(struct shard *s)
+{
+    s->overload.is_on &= s->host.now.mono.us < s->overload.until.us;
+    gate_tick(s->gate, s->host.now.mono);
 }
 
 void overload_tell(const struct shard *s, struct troubles *out)
 {
-    if (!s->gate.is_over)
+    if (!s->overload.is_on)
         return;
     uint64_t most_us = 0, all_us = 0;
     const struct table *t, *busiest = NULL;
@@ -74,7 +203,7 @@ void overload_tell(const struct shard *s, struct troubles *out)
     }
     struct buf text = {0};
     buf_printf(&text, "shard %u cannot keep up with its reads and has refused %llu", s->id,
-               (unsigned long long)s->gate.refused);
+               (unsigned long long)s->overload.refused);
     if (busiest)
         buf_printf(&text, "; %u %% of its work is for %.*s.%.*s",
                    (unsigned)(100 * most_us / all_us), BYTES_FMT(busiest->keyspace),

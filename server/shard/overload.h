@@ -1,19 +1,45 @@
-/* A shard that is behind with its reads: it serves them by its gate (gate.h), says in each answer
- * what the read has cost, and tells operators when it is over. */
+/* A shard's side of the gate (gate.h): it queues reads there, serves or refuses those that the gate
+ * picks, says in each answer what the read has cost, and tells operators when it is overloaded. */
 #ifndef SERVER_SHARD_OVERLOAD_H
 #define SERVER_SHARD_OVERLOAD_H
 
 #include "server/shard/shard.h"
 
-/* Judges a read that has waited. Returns false if it was late or is refused, and has been answered
- * so. */
-bool overload_admits(struct shard *s, struct message_read *r, struct mono_us now);
-/* Answers the reads at the head of the line that are late or refused, and serves the next one. It
- * returns that one, or NULL: the caller reads the clock, and calls overload_worked() before it
- * takes anything out of s->out. */
-struct message_read *overload_serve(struct shard *s, struct mono_us now);
-void overload_worked(struct shard *s, struct message_read *r, int64_t us);
-/* Adds TROUBLE_OVER if the shard is over, with the table that takes most of its time. */
+/* True if the role has other shares than the default. */
+bool overload_has_own_shares(const struct shard *s, uint32_t role);
+/* True if a VERB_READ that comes now is to be queued. Shares have an effect only on queued reads, so
+ * a role with its own always is. */
+static inline bool overload_holds(const struct shard *s, const struct message_read *r)
+{
+    return gate_holds(s->gate, &r->head, s->host.now.mono) ||
+           (r->role != ROLE_NOBODY && overload_has_own_shares(s, r->role));
+}
+void overload_put(struct shard *s, struct message_read *r);
+
+/* True if processing that reply takes as long as a long read. */
+static inline bool overload_is_long_reply(const struct shard *s, const struct message *m)
+{
+    return (m->verb == VERB_READ || m->verb == VERB_SCAN) &&
+           container_of(m, const struct message_read, head)->result.n > s->gate->short_bytes;
+}
+/* Gives such a reply to its sender, now or when the gate picks it. */
+void overload_take_long_reply(struct shard *s, struct message *m);
+/* Notes what a read has met that was not short. */
+void overload_met_long(struct shard *s, uint64_t entries, size_t bytes);
+
+/* Serves or refuses the pick, which is for this shard. The caller then reads the clock, and calls
+ * overload_worked() before it takes anything out of s->out. */
+void overload_serve(struct shard *s, struct gate_pick *p, struct mono_us now);
+void overload_worked(struct shard *s, const struct gate_pick *p, int64_t us, struct mono_us now);
+
+/* Judges a read that has waited for the disk, by a line that only keeps the state for that. Returns
+ * false if it was late or is refused, and has been answered so. Otherwise it counts with work_us. */
+bool overload_admits_cold(struct shard *s, struct gate_line *l, struct message_read *r,
+                          int64_t work_us);
+
+/* Notes that the shard is overloaded no more, ten seconds after its last mark or refusal. */
+void overload_tick(struct shard *s);
+/* Adds TROUBLE_OVER if the shard is overloaded, with the table that takes most of its time. */
 void overload_tell(const struct shard *s, struct troubles *out);
 
 #endif

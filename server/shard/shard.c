@@ -38,6 +38,7 @@ void shard_init(struct shard *s, const struct node *node, uint16_t id, struct st
     s->node = node;
     s->id = id;
     s->store = store;
+    s->gate = &node->gates[id % node->gates_count];
     s->written_seq = store_synced_seq(store);
     list_init(&s->log_item);
     execute_host_init(&s->host, id, &node->topology, &node->limits, view, seed, &s->out);
@@ -140,7 +141,10 @@ static void handle_await(struct shard *s, struct message *m)
 void shard_message(struct shard *s, struct message *m)
 {
     if (m->is_reply) {
-        message_returned(m);
+        if (__builtin_expect(overload_is_long_reply(s, m), 0))
+            overload_take_long_reply(s, m);
+        else
+            message_returned(m);
         return;
     }
     switch (m->verb) {
@@ -203,7 +207,7 @@ void shard_tick(struct shard *s)
     if (s->log_failed && !(s->log_out & LOG_BATCH) && s->log_retry.us <= s->host.now.mono.us)
         shard_log_send(s);
     expire_early(s);
-    gate_tick(&s->gate, s->host.now.mono);
+    overload_tick(s);
     execute_tick(&s->host);
     sessions_tick(&s->sessions);
     shard_each_part(p, s, tick) p->calls->tick(p);

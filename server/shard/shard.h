@@ -54,8 +54,15 @@ struct shard {
     struct buf placed;
     /* Messages of a later epoch than the shard's view. They wait for that. */
     struct message_queue early;
-    /* Reads that wait, as the shard is behind: see overload.h. */
-    struct gate gate;
+    /* Where reads wait while the loop is busy. The shards of a loop have the same. */
+    struct gate *gate;
+    /* The shard has marked or refused reads lately: until when that counts, and how many it has
+     * refused. See overload.h. */
+    struct shard_overload {
+        bool is_on;
+        struct mono_us until;
+        uint64_t refused;
+    } overload;
     /* Reads that wait for the disk. */
     struct cold_reads cold;
     struct message_flush flush;
@@ -213,9 +220,14 @@ void shard_count_write(struct shard *s, const struct table *t, uint64_t seq);
  * refused has no seq then. False if there is no room until a flush has gone on: then nothing is
  * done. */
 bool shard_write(struct shard *s, struct message *m) MUST_USE;
-/* Serves a VERB_READ now, or parks it until its pages are in memory. False if it was answered for
- * its epoch or its deadline, or waits for a later epoch. */
-bool shard_read(struct shard *s, struct message_read *r);
+enum shard_read_outcome {
+    SHARD_READ_DONE,    /* it was served, or is parked until its pages are in memory */
+    SHARD_READ_PUT_OFF, /* it was answered for its epoch or deadline, or waits for a later epoch */
+    SHARD_READ_IS_LONG, /* the trial has failed, and nothing was done with it */
+};
+/* Serves a VERB_READ now. Unless trial_entries is 0, it does so only if the read needs no more
+ * than a budget of so many entries (gate.h). */
+enum shard_read_outcome shard_read(struct shard *s, struct message_read *r, uint32_t trial_entries);
 /* True if the message that is being served may be parked (cold_reads.h): the value for
  * read_budget.leaves_cold. */
 static inline bool shard_may_park(const struct shard *s)

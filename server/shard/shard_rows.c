@@ -1,6 +1,7 @@
 /* A shard as a replica: the reads and writes of its data, and the epochs by which they are
  * judged. */
 #include "server/shard/attached.h"
+#include "server/shard/overload.h"
 #include "server/shard/sampler.h"
 #include "server/shard/shard_priv.h"
 #include "server/shard/writes_for_others.h"
@@ -61,6 +62,16 @@ static inline err_t read_store(struct shard *s, struct message_read *r, uint64_t
 {
     return store_read(s->store, r->command, &r->position, &r->budget, &r->arena, &r->result,
                       &r->more, seq);
+}
+
+static err_t read_if_short(struct shard *s, struct message_read *r, uint32_t entries, uint64_t *seq)
+{
+    struct read_budget b = r->budget;
+    size_t bytes = (size_t)entries * GATE_ENTRY_BYTES;
+    b.scanned_max = b.scanned_max < entries ? b.scanned_max : entries;
+    b.bytes_max = b.bytes_max < bytes ? b.bytes_max : bytes;
+    return store_read_whole(s->store, r->command, &r->position, &b, &r->arena, &r->result, &r->more,
+                            seq);
 }
 
 static err_t traced_read(struct shard *s, struct message_read *r, uint64_t *seq)
@@ -285,10 +296,12 @@ static __attribute__((noinline)) void catch_up_with_clock(struct shard *s, struc
     r->command = c;
 }
 
-static inline void read_stored(struct shard *s, struct message_read *r)
+/* Returns false if the read is a trial, and is long. */
+static inline bool read_stored(struct shard *s, struct message_read *r, uint32_t trial_entries)
 {
     struct message *m = &r->head;
     uint64_t seq = 0, tombstones = store_tombstones_read(s->store);
+    uint64_t entries = store_entries_read(s->store);
     int64_t own_s = INT64_MIN;
     if (__builtin_expect(r->is_of_now, 0))
         catch_up_with_clock(s, r);
@@ -297,12 +310,19 @@ static inline void read_stored(struct shard *s, struct message_read *r)
         r->budget.horizon_s = own_s > r->horizon_s ? own_s : r->horizon_s;
     }
     r->budget.leaves_cold = shard_may_park(s);
-    err_t err = m->trace ? traced_read(s, r, &seq) : read_store(s, r, &seq);
+    err_t err = trial_entries ? read_if_short(s, r, trial_entries, &seq)
+                : m->trace    ? traced_read(s, r, &seq)
+                              : read_store(s, r, &seq);
     r->budget.leaves_cold = false;
     if (__builtin_expect(err == ERR_WOULD_BLOCK, 0)) {
         cold_reads_park(s, m);
-        return;
+        return true;
     }
+    if (trial_entries && err == ERR_FULL)
+        return false;
+    entries = store_entries_read(s->store) - entries;
+    if (__builtin_expect(entries > s->gate->short_entries || r->result.n > s->gate->short_bytes, 0))
+        overload_met_long(s, entries, r->result.n);
     r->tombstones = store_tombstones_read(s->store) - tombstones;
     r->horizon_s = own_s;
     if (__builtin_expect(s->sampler != NULL, 0))
@@ -316,6 +336,7 @@ static inline void read_stored(struct shard *s, struct message_read *r)
         message_reply(&s->out, m, err);
     else
         shard_answer_at(s, m, seq);
+    return true;
 }
 
 void shard_take_read(struct shard *s, struct message *m)
@@ -325,17 +346,16 @@ void shard_take_read(struct shard *s, struct message *m)
         return;
     if (table_is_made(r->command->table)) {
         shard_each_part(p, s, read_made) p->calls->read_made(p, r);
-    } else if (__builtin_expect(gate_holds(&s->gate, m, s->host.now.mono), 0)) {
-        gate_put(&s->gate, r, s->host.now.mono);
+    } else if (__builtin_expect(overload_holds(s, r), 0)) {
+        overload_put(s, r);
     } else {
-        read_stored(s, r);
+        read_stored(s, r, 0);
     }
 }
 
-bool shard_read(struct shard *s, struct message_read *r)
+enum shard_read_outcome shard_read(struct shard *s, struct message_read *r, uint32_t trial_entries)
 {
     if (!passes_fence(s, &r->head) || (s->cold.tries && drops_late(s, &r->head)))
-        return false;
-    read_stored(s, r);
-    return true;
+        return SHARD_READ_PUT_OFF;
+    return read_stored(s, r, trial_entries) ? SHARD_READ_DONE : SHARD_READ_IS_LONG;
 }

@@ -492,6 +492,7 @@ bool store_near(struct store *s, const struct read_command *cmd, const struct ne
     if (s->writers > 0 || err != OK)
         store_reader_reset(s);
     if (err == OK) {
+        x.sources.scanned = x.work;
         store_count_read(s, cmd->table, &x.sources);
     } else { /* something is damaged: whoever reads all rows sees what */
         out->n = x.out_start;

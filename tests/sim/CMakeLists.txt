@@ -8,7 +8,7 @@ set(wraps store_tree_mutations coord_write_reply commitlog_sync store_synced_seq
     store_set_schema emptying_begin hint_put unit_found entries_note
     context_eval_selector modify_cells_push request_id_follow schema_patch_apply shard_syncs alive_stale_table batch_of_row kv_write_commit
     replicas_have view_new schema_ask_replication
-    link_clock_moment gate_judge shard_message window_answered latency_score_us latency_is_silent
+    link_clock_moment gate_judge gate_put store_read_whole shard_message window_answered latency_score_us latency_is_silent
     round_state_promise proposal_has common_time_judge
     joint_answer joint_attempt round_answer ask_put proposer_finish
     proposal_decode modify_element_ticks write_back_take view_refuses_outdated
@@ -44,6 +44,7 @@ simulate(sim --seeds ${seeds})
 # Mixes that chance would seldom give so few seeds.
 simulate(sim_space --space --seeds 2)
 simulate(sim_pressure --pressure --seeds 6)
+simulate(sim_shares --shares --seeds 2)
 simulate(sim_minority --only --minority --registers --collections --logged --datacenters --seeds 8)
 simulate(sim_large_votes --only --no-faults --rows --large-rows --transactional --seeds 8)
 simulate(sim_wrong_clock --only --wrong-clock --registers --logged --seeds 6)

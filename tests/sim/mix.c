@@ -89,7 +89,8 @@ static mix_set excludes(enum mix_feature f)
                (members & ~MIX(MOVES));
     case MIX_SPACE: /* it leads one node through stages, and gives it a disk of its own size */
         return MIX(DATACENTERS) | MIX(ORACLE) | MIX(SLOPPY) | quiet;
-    case MIX_PRESSURE: /* it is a measurement */ return ~(mix_set)0;
+    case MIX_PRESSURE:
+    case MIX_SHARES: /* these are measurements */ return ~(mix_set)0;
     case MIX_OVERLOAD: /* it reaches all replicas */ return MIX(MINORITY);
     case MIX_ABSENCES: /* nothing but hints is to bring the node what it has missed */
         return quiet | MIX(AUTO_REPAIR) | MIX(SHORT_GRACE);
@@ -153,8 +154,8 @@ static mix_set with_workload(mix_set set, mix_set forbidden, struct prng *r)
     mix_set workloads = mix_of_kind(KIND_WORKLOAD);
     if (set & workloads)
         return complete(set, forbidden, r);
-    return complete_with_one(set, workloads & ~(MIX(PRESSURE) | MIX(SPACE) | MIX(ALTERS)),
-                             forbidden, r);
+    return complete_with_one(
+        set, workloads & ~(MIX(PRESSURE) | MIX(SHARES) | MIX(SPACE) | MIX(ALTERS)), forbidden, r);
 }
 
 bool mix_is_possible(const struct mix_wish *w)

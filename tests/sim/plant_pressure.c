@@ -18,14 +18,14 @@ uint64_t __wrap_link_clock_moment(const struct link_clock *c, struct mono_us mom
 
 /* --- The gate serves whatever is not late ----------------------------------------------------- */
 
-enum gate_verdict __real_gate_judge(struct gate *g, const struct message_read *r,
-                                    struct mono_us now, int64_t limit_us);
-enum gate_verdict __wrap_gate_judge(struct gate *g, const struct message_read *r,
-                                    struct mono_us now, int64_t limit_us);
-enum gate_verdict __wrap_gate_judge(struct gate *g, const struct message_read *r,
-                                    struct mono_us now, int64_t limit_us)
+enum gate_verdict __real_gate_judge(struct gate_line *l, const struct message *m,
+                                    bool may_be_refused, struct mono_us now, int64_t limit_us);
+enum gate_verdict __wrap_gate_judge(struct gate_line *l, const struct message *m,
+                                    bool may_be_refused, struct mono_us now, int64_t limit_us);
+enum gate_verdict __wrap_gate_judge(struct gate_line *l, const struct message *m,
+                                    bool may_be_refused, struct mono_us now, int64_t limit_us)
 {
-    enum gate_verdict v = __real_gate_judge(g, r, now, limit_us);
+    enum gate_verdict v = __real_gate_judge(l, m, may_be_refused, now, limit_us);
     return plant_is(PLANT_GATE_OPEN) && v != GATE_LATE ? GATE_SERVE : v;
 }
 
@@ -35,11 +35,28 @@ void __real_shard_message(struct shard *s, struct message *m);
 void __wrap_shard_message(struct shard *s, struct message *m);
 void __wrap_shard_message(struct shard *s, struct message *m)
 {
-    if (s->gate.is_over && m->verb == VERB_WRITE && !m->is_reply &&
+    if (s->overload.is_on && m->verb == VERB_WRITE && !m->is_reply &&
         plant_is(PLANT_GATE_REFUSES_WRITES))
         message_reply(&s->out, m, ERR_BUSY);
     else
         __real_shard_message(s, m);
+}
+
+/* --- The gate ignores shares, or what is long ------------------------------------------------- */
+
+void __real_gate_put(struct gate *g, struct message *m, const struct gate_ask *ask,
+                     struct mono_us now);
+void __wrap_gate_put(struct gate *g, struct message *m, const struct gate_ask *ask,
+                     struct mono_us now);
+void __wrap_gate_put(struct gate *g, struct message *m, const struct gate_ask *ask,
+                     struct mono_us now)
+{
+    struct gate_ask told = *ask;
+    if (plant_is(PLANT_EQUAL_SHARES))
+        told.shares = ROLE_SHARES_DEFAULT;
+    if (plant_is(PLANT_ALL_LONG))
+        told.is_long = true;
+    __real_gate_put(g, m, &told, now);
 }
 
 /* --- All reads count alike in a window -------------------------------------------------------- */

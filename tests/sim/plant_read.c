@@ -172,6 +172,32 @@ err_t __wrap_store_read(struct store *s, const struct read_command *cmd, struct 
     return err;
 }
 
+/* --- A trial that fails is taken for the whole answer ----------------------------------------- */
+
+err_t __real_store_read_whole(struct store *s, const struct read_command *cmd,
+                              struct read_position *pos, const struct read_budget *budget,
+                              struct arena *a, struct buf *out, bool *more, uint64_t *seq_used);
+err_t __wrap_store_read_whole(struct store *s, const struct read_command *cmd,
+                              struct read_position *pos, const struct read_budget *budget,
+                              struct arena *a, struct buf *out, bool *more, uint64_t *seq_used);
+err_t __wrap_store_read_whole(struct store *s, const struct read_command *cmd,
+                              struct read_position *pos, const struct read_budget *budget,
+                              struct arena *a, struct buf *out, bool *more, uint64_t *seq_used)
+{
+    struct store_stats before, after;
+    store_stats(s, &before);
+    err_t err = __real_store_read_whole(s, cmd, pos, budget, a, out, more, seq_used);
+    store_stats(s, &after);
+    if (cmd->table->ks->is_system)
+        return err;
+    sim_thread_works(err == ERR_FULL ? budget->scanned_max
+                                     : 1 + after.rows_read - before.rows_read);
+    if (err != ERR_FULL || !plant_is(PLANT_TRIAL_ENDS_READ))
+        return err;
+    *more = false;
+    return OK;
+}
+
 /* --- A read waits for a replica that is silent ------------------------------------------------ */
 
 int64_t __real_retry_policy_delay_us(const struct retry_policy *p, int64_t percentile_us,

@@ -421,15 +421,17 @@ extern const struct sim_workload workload_schema, workload_registers, workload_r
     workload_collections, workload_ddl, workload_siblings, workload_once, workload_counters,
     workload_cas, workload_indexes, workload_sloppy, workload_access, workload_transactions,
     workload_edges, workload_logs, workload_alters, workload_space, workload_pressure,
-    workload_flood, workload_contents;
+    workload_shares, workload_flood, workload_contents;
 /* All of them, in the order of set-up and verification, and NULL. */
 extern const struct sim_workload *const sim_workloads[];
 /* Chooses those of the run's mix, and the share of the operations that each gets. */
 void sim_workloads_draw(struct sim *s);
 /* Returns workload i of the run, or NULL behind the last. */
 const struct sim_workload *sim_workload_at(const struct sim *s, uint32_t i);
-/* Makes the cluster that workload_pressure measures. */
+/* These make the clusters that workload_pressure and workload_shares measure. */
+void measuring_options(struct sim *s, uint32_t nodes, uint32_t replicas);
 void pressure_options(struct sim *s);
+void shares_options(struct sim *s);
 /* Not 0: the cluster has so many nodes, in five datacenters of three racks. */
 extern uint32_t sim_large;
 /* Returns the index of the node at that address. */
@@ -467,13 +469,13 @@ struct sim_client {
 void sim_clients_start(struct sim *s);
 /* workload_access.c: whose name and password a new connection gives, and what came of it. */
 void access_log_in(struct sim_client *c, struct connection_options *o);
-void access_log_in_as_admin(const struct sim *s, struct connection_options *o);
+void access_log_in_as_admin(struct connection_options *o);
 /* True if the client logs in with roles that come and go, and takes part in no other workload. */
 bool access_has_client(const struct sim_client *c);
 void access_logged_in(struct sim_client *c);
 /* False: nothing explains why the connection has failed. */
 bool access_refused(struct sim_client *c);
-const char *access_admin_hash(const struct sim *s);
+const char *access_admin_hash(void);
 void sim_clients_free(struct sim *s);
 bool sim_clients_are_idle(const struct sim *s);
 
@@ -495,6 +497,7 @@ enum {
     MODEL_SLOPPY,
     MODEL_ACCESS,
     MODEL_PRESSURE,
+    MODEL_SHARES,
     MODEL_SPACE,
     MODEL_TRANSACTIONS,
     MODEL_EDGES,

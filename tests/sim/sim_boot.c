@@ -126,7 +126,7 @@ void sim_node_init(struct sim *s, uint32_t index)
         n->node.limits.requests_max = 1024;
         n->node.limits.memory_bytes_max = 64 << 20;
     }
-    if (sim_has(s, MIX(ACCESS)))
+    if (sim_has(s, MIX(ACCESS)) || sim_has(s, MIX(SHARES)))
         n->node.access = (struct execute_access){.authenticates = true,
                                                  .authorizes = true,
                                                  .datacenter = n->node.data_center,
@@ -250,10 +250,10 @@ static void start_control(struct sim_node *n, struct fail *fail)
     };
     if (n->replaces)
         o.replaces = n->node.internode;
-    if (sim_has(s, MIX(ACCESS))) {
+    if (sim_has(s, MIX(ACCESS)) || sim_has(s, MIX(SHARES))) {
         o.trust = INTERNODE_CLOSED;
         o.superuser_name = bytes_str("admin");
-        o.superuser_hash = bytes_str(access_admin_hash(s));
+        o.superuser_hash = bytes_str(access_admin_hash());
     }
     must(n, "starting control", boot_control(&n->machines, &o, sim_node_now(n), fail), fail);
 }
@@ -336,12 +336,14 @@ void sim_node_boot(struct sim_node *n)
     if (sim_has(s, MIX(SPACE)))
         sim_space_boot(n);
     open_stores(n, stores, &fail);
-    n->machines = (struct machines){.node = &n->node,
-                                    .state = open_state(n, &fail),
-                                    .loops_count = o->node_loops[n->index],
-                                    .passwords_count = n->node.access.passwords_count,
-                                    .random = draw,
-                                    .ctx = s};
+    n->machines = (struct machines){
+        .node = &n->node,
+        .state = open_state(n, &fail),
+        .loops_count = o->node_loops[n->index],
+        .passwords_count = n->node.access.passwords_count,
+        .short_entries = sim_has(s, MIX(SLICES)) ? 1u << (s->seed + n->index) % 4 : 0,
+        .random = draw,
+        .ctx = s};
     struct view *view;
     if (o->oracle) {
         memset(n->thinks_down, 0, sizeof n->thinks_down);

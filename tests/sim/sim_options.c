@@ -405,4 +405,6 @@ void sim_options_draw(struct sim *s, const struct mix_wish *wish)
     plant_options(o);
     if (sim_has(s, MIX(PRESSURE)))
         pressure_options(s);
+    if (sim_has(s, MIX(SHARES)))
+        shares_options(s);
 }

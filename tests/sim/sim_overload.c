@@ -63,7 +63,7 @@ static void open_line(struct sim *s, struct flood_line *l)
     if (l->conn == NULL)
         return;
     if (sim_has(s, MIX(ACCESS)))
-        access_log_in_as_admin(s, &o);
+        access_log_in_as_admin(&o);
     l->cql = connection_new(&o, (struct connection_owner){l, on_answer});
     flush(l);
 }

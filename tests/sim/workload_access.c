@@ -14,6 +14,7 @@
 
 enum { ROLES = 4, STATES_MAX = 64, LIVES_MAX = 8, ADMINS_EVERY = 2, MODEL = MODEL_ACCESS };
 enum { CHANGE, READ, WRITE };
+#define ADMIN_PASSWORD "p0"
 
 /* What a role can be given, and what that permits. */
 enum { READ_0 = 1, READ_1 = 2, WRITE_0 = 4, WRITE_1 = 8 };
@@ -68,15 +69,19 @@ static struct role *new_role(struct model *m, uint32_t i)
     return &m->roles[i];
 }
 
-/* Of the least cost that bcrypt has. */
-static void hash(struct model *m, uint32_t life)
+/* Of the least cost that bcrypt has. The result lasts until the next call. */
+static const char *hash_of(const char *password)
 {
     static struct crypt_data data;
-    snprintf(m->passwords[life], sizeof m->passwords[life], "p%u", life);
-    const char *made =
-        crypt_rn(m->passwords[life], "$2a$04$N9qo8uLOickgx2ZMRZoMye", &data, sizeof data);
+    const char *made = crypt_rn(password, "$2a$04$N9qo8uLOickgx2ZMRZoMye", &data, sizeof data);
     ensure(made != NULL);
-    snprintf(m->hashes[life], sizeof m->hashes[life], "%s", made);
+    return made;
+}
+
+static void hash(struct model *m, uint32_t life)
+{
+    snprintf(m->passwords[life], sizeof m->passwords[life], "p%u", life);
+    snprintf(m->hashes[life], sizeof m->hashes[life], "%s", hash_of(m->passwords[life]));
 }
 
 static void begin(struct sim *s)
@@ -94,9 +99,12 @@ static void end(struct sim *s)
     free(model(s));
 }
 
-const char *access_admin_hash(const struct sim *s)
+const char *access_admin_hash(void)
 {
-    return ((const struct model *)s->models[MODEL])->hashes[0];
+    static char made[64];
+    if (made[0] == 0)
+        snprintf(made, sizeof made, "%s", hash_of(ADMIN_PASSWORD));
+    return made;
 }
 
 static const struct sim_table_kind tables[] = {
@@ -190,10 +198,10 @@ bool access_has_client(const struct sim_client *c)
     return sim_has(c->sim, MIX(ACCESS)) && c->index % ADMINS_EVERY != 0;
 }
 
-void access_log_in_as_admin(const struct sim *s, struct connection_options *o)
+void access_log_in_as_admin(struct connection_options *o)
 {
     o->username = bytes_str("admin");
-    o->password = bytes_str(((const struct model *)s->models[MODEL])->passwords[0]);
+    o->password = bytes_str(ADMIN_PASSWORD);
 }
 
 void access_log_in(struct sim_client *c, struct connection_options *o)
@@ -248,10 +256,11 @@ static void change(struct sim *s, struct sim_op *op, struct role *r)
     struct model *m = model(s);
     struct state next = r->states[r->count - 1];
     if (next.life == 0) {
+        bool has_shares = r->number % 2 && s->options.old_features >= FEATURE_SHARES;
         next.life = ++r->lives;
         snprintf(op->text, sizeof op->text,
-                 "CREATE ROLE r%u WITH HASHED PASSWORD = '%s' AND LOGIN = true", r->number,
-                 m->hashes[next.life]);
+                 "CREATE ROLE r%u WITH HASHED PASSWORD = '%s' AND LOGIN = true%s", r->number,
+                 m->hashes[next.life], has_shares ? " AND OPTIONS = {'shares': '100'}" : "");
     } else if (r->lives < LIVES_MAX && sim_chance(&s->work, 15)) {
         next.life = next.gifts = 0;
         snprintf(op->text, sizeof op->text, "DROP ROLE r%u", r->number);

@@ -4,13 +4,14 @@
  *   peak    10 reads at a time: what the cluster can do
  *   0.8     of that: nothing fails
  *   3, 10   times that: goodput is 80 % of the peak or more, and what is served has waited for no
- *           more than two fifths of its time, or twice where another replica is asked after a
- * refusal; most refusals are the coordinators'
+ *           more than 200 ms, or 350 ms where another replica is asked after a refusal; most
+ *           refusals are the coordinators'
  *   after   10 at a time again, from 2 s after the load: nothing fails
  *   hang    a replica stands still: few reads meet it, and it serves none that is out of time
  *
  * Writes go on beside all but the last, and none may fail. The workload has connections of its own,
  * as it has thousands of requests under way. */
+#include "tests/sim/line.h"
 #include "tests/sim/tables.h"
 
 #include <stdio.h>
@@ -23,6 +24,7 @@ enum {
     CLIENT_LIMIT_US = 2000 * 1000, /* drivers give up then */
     REST_US = 2000 * 1000,
     ONSET_US = 1000 * 1000, /* of an overload: the p99 is of what comes after it */
+    P99_US = 200 * 1000,
     HANG_US = 2000 * 1000,
     WRITES_APART_US = 50 * 1000,
 };
@@ -42,16 +44,9 @@ struct ask {
     uint8_t stage, kind;
 };
 
-struct line {
-    struct sim *sim;
-    struct sim_conn *conn;
-    struct connection *cql;
-};
-
 struct pressure {
-    struct line lines[CONNECTIONS];
+    struct sim_line lines[CONNECTIONS];
     struct buf asks; /* struct ask, by tag - 1 */
-    struct arena arena;
     bool has_begun;
     enum stage stage;
     int64_t until_us;
@@ -77,15 +72,15 @@ static bool is_mixed(const struct sim *s)
     return s->seed % 5 < 2;
 }
 
-void pressure_options(struct sim *s)
+void measuring_options(struct sim *s, uint32_t nodes, uint32_t replicas)
 {
     struct sim_options *o = &s->options;
     *o = (struct sim_options){.mix = o->mix,
                               .old_features = FEATURES_KNOWN,
                               .read_repair = true,
-                              .nodes_count = s->seed % 3 == 0 ? 1 : 3,
+                              .nodes_count = nodes,
                               .dcs_count = 1,
-                              .factor = {s->seed % 3 == 2 ? 3 : 1},
+                              .factor = {replicas},
                               .num_tokens = 4,
                               .sync_mode = SYNC_GROUP,
                               .memtable_bytes_max = 1 << 20,
@@ -97,42 +92,33 @@ void pressure_options(struct sim *s)
                               .hints = true,
                               .latency_us_min = o->latency_us_min,
                               .latency_us_max = o->latency_us_min + 200,
-                              .sync_us_max = o->sync_us_max,
-                              .entry_us = 300,
-                              .read_timeout_us = s->seed % 2 ? 5000000 : 500000};
+                              .sync_us_max = o->sync_us_max};
     for (uint32_t i = 0; i < o->nodes_count; i++) {
         o->node_shards[i] = (uint16_t)sim_between(&s->work, 1, 3);
         o->node_loops[i] = (uint16_t)sim_between(&s->work, 1, o->node_shards[i]);
     }
 }
 
-/* --- Asking ----------------------------------------------------------------------------------- */
-
-static void flush(struct line *l)
+void pressure_options(struct sim *s)
 {
-    for (struct bytes out; (out = connection_output(l->cql)).n;) {
-        sim_send(l->conn, 0, out);
-        connection_sent(l->cql, out.n);
-    }
+    measuring_options(s, s->seed % 3 == 0 ? 1 : 3, s->seed % 3 == 2 ? 3 : 1);
+    s->options.entry_us = 300;
+    s->options.read_timeout_us = s->seed % 2 ? 5000000 : 500000;
 }
 
+/* --- Asking ----------------------------------------------------------------------------------- */
+
 /* All is of one token, and so of one shard of each replica. */
-static void ask(struct sim *s, struct line *l, enum kind kind)
+static void ask(struct sim *s, struct sim_line *l, enum kind kind)
 {
     static const char *const texts[KINDS] = {"SELECT * FROM ks.small WHERE k = 1",
                                              "SELECT * FROM ks.large WHERE k = 1",
                                              "INSERT INTO ks.written (k, c) VALUES (1, 1)"};
     struct pressure *p = model(s);
     struct ask a = {s->now_us, (uint8_t)p->stage, (uint8_t)kind};
-    struct query_params params = query_params_of(CL_QUORUM);
     buf_put(&p->asks, &a, sizeof a);
     p->now.asked[kind]++;
-    struct buf *body = connection_begin(l->cql, OPCODE_QUERY, 0, p->asks.n / sizeof a);
-    if (body == NULL)
-        sim_fail(s, "a connection has no stream left");
-    request_put_query(body, bytes_str(texts[kind]), &params, connection_version(l->cql));
-    connection_end(l->cql);
-    flush(l);
+    sim_line_ask(l, texts[kind], p->asks.n / sizeof a);
 }
 
 static void read_one(struct sim *s, void *ctx, uint64_t stage)
@@ -156,27 +142,19 @@ static void write_one(struct sim *s, void *ctx, uint64_t stage)
     sim_in(s, WRITES_APART_US, write_one, ctx, stage);
 }
 
-static void on_answer(void *ctx, struct connection *cql, const struct connection_answer *answer)
+static void answered(struct sim *s, uint64_t tag, const struct response *r)
 {
-    struct sim *s = ((struct line *)ctx)->sim;
     struct pressure *p = model(s);
-    struct ask a = ((const struct ask *)(const void *)p->asks.p)[answer->tag - 1];
-    struct response r = {0};
-    struct fail fail = {.arena = &p->arena};
-    (void)cql;
-    arena_reset(&p->arena);
-    if (answer->lost ||
-        response_decode(&answer->envelope, answer->body, &p->arena, &r, &fail) != OK)
-        sim_fail(s, "an answer is lost, or does not decode");
+    struct ask a = ((const struct ask *)(const void *)p->asks.p)[tag - 1];
     bool may_fail = a.kind != WRITE &&
                     (stages[a.stage].load > 1 || (a.stage == HANG && s->options.factor[0] == 1));
-    if (r.opcode == OPCODE_ERROR && (!may_fail || r.error_code != CODE_READ_TIMEOUT))
+    if (r->opcode == OPCODE_ERROR && (!may_fail || r->error_code != CODE_READ_TIMEOUT))
         sim_fail(s, "%s: a %s fails: %04x %.*s", stages[a.stage].name,
-                 a.kind == WRITE ? "write" : "read", r.error_code, BYTES_FMT(r.error.message));
+                 a.kind == WRITE ? "write" : "read", r->error_code, BYTES_FMT(r->error.message));
     int64_t us = s->now_us - a.sent_us;
     if (a.stage != p->stage || a.kind == WRITE)
         return;
-    if (r.opcode == OPCODE_ERROR) {
+    if (r->opcode == OPCODE_ERROR) {
         p->now.failed++;
         if (us < 20 * 1000 - 4000) /* a turn may have begun before it was sent */
             sim_fail(s, "a read is refused after %lld us", (long long)us);
@@ -208,7 +186,7 @@ static void judge_overload(struct sim *s, const struct coord_metrics *m, int64_t
     const struct tally *t = &p->now;
     uint64_t by_gate = m->refused_by_gate - t->before.refused_by_gate;
     uint64_t by_limit = m->refused_by_limit - t->before.refused_by_limit;
-    if (p99_us > s->options.read_timeout_us * (s->options.factor[0] > 1 ? 7 : 4) / 10)
+    if (p99_us > P99_US * (s->options.factor[0] > 1 ? 7 : 4) / 4)
         sim_fail(s, "%s: the p99 of what is served is %lld ms", stages[p->stage].name,
                  (long long)p99_us / 1000);
     if (p->stage == TEN_TIMES && by_gate > by_limit)
@@ -297,26 +275,10 @@ static void begin_stage(struct sim *s, void *ctx, uint64_t stage)
 
 /* --- The workload ----------------------------------------------------------------------------- */
 
-static void on_bytes(struct sim *s, void *ctx, struct bytes in)
-{
-    struct line *l = ctx;
-    if (connection_receive(l->cql, in) != OK)
-        sim_fail(s, "a connection fails: %.*s", BYTES_FMT(connection_failure(l->cql)->message));
-    flush(l);
-}
-
-static void on_closed(struct sim *s, void *ctx)
-{
-    (void)ctx;
-    if (s->phase != SIM_END)
-        sim_fail(s, "a connection is closed");
-}
-
 static void begin(struct sim *s)
 {
     struct pressure *p = s->models[MODEL_PRESSURE] = calloc(1, sizeof *p);
     ensure(p != NULL);
-    arena_init(&p->arena, 0);
 }
 
 static const struct sim_table_kind tables[] = {
@@ -343,16 +305,9 @@ static bool next(struct sim *s, struct sim_op *op)
     if (p->has_begun)
         return false;
     p->has_begun = true;
-    for (uint32_t i = 0; i < CONNECTIONS; i++) {
-        struct line *l = &p->lines[i];
-        l->sim = s;
-        l->conn = sim_node_connect(&s->nodes[i % s->options.nodes_count],
-                                   (struct sim_end){l, on_bytes, on_closed, NULL});
-        ensure(l->conn != NULL);
-        l->cql = connection_new(&(struct connection_options){.version = 4},
-                                (struct connection_owner){l, on_answer});
-        flush(l);
-    }
+    for (uint32_t i = 0; i < CONNECTIONS; i++)
+        sim_line_open(&p->lines[i], &s->nodes[i % s->options.nodes_count],
+                      &(struct connection_options){.version = 4}, answered);
     sim_in(s, MEMBER_BACK_US + REST_US, begin_stage, NULL, PEAK);
     return false;
 }
@@ -363,7 +318,7 @@ static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
     (void)op;
     for (i = 0; i < s->options.nodes_count; i++)
         for (uint16_t k = 0; k < s->nodes[i].node.topology.shards; k++)
-            if (s->nodes[i].machines.shards[k].gate.is_over)
+            if (s->nodes[i].machines.shards[k].overload.is_on)
                 sim_fail(s, "node %u: shard %u is still overloaded", i, k);
     return false;
 }
@@ -372,9 +327,8 @@ static void end(struct sim *s)
 {
     struct pressure *p = model(s);
     for (uint32_t i = 0; i < CONNECTIONS; i++)
-        connection_free(p->lines[i].cql);
+        sim_line_free(&p->lines[i]);
     buf_free(&p->asks);
-    arena_free(&p->arena);
     free(p);
 }
 

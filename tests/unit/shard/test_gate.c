@@ -1,4 +1,5 @@
-/* The gate in virtual time: when a shard is over, and what becomes of each read. */
+/* The order in which the gate gives out reads. The simulator's --shares measures whole requests. */
+#include "cql/access/access.h"
 #include "server/shard/gate.h"
 
 #include <setjmp.h>
@@ -7,114 +8,176 @@
 
 #include <cmocka.h>
 
-enum { MS = 1000, LIMIT = 5000 * MS, BEGIN = 100000 * MS };
+enum { MS = 1000, SHARDS = 4, READS = 64, SLICE_US = 1000, SHORT_US = 10 };
 
-static enum gate_verdict judge(struct gate *g, int64_t now_ms, int64_t waited_ms, int64_t limit_ms,
-                               bool may_be_refused)
-{
-    struct mono_us now = {BEGIN + now_ms * MS}, came = {now.us - waited_ms * MS};
-    struct message_read r = {.head = {.came = came, .deadline = {came.us + limit_ms * MS}},
-                             .may_be_refused = may_be_refused};
-    return gate_judge(g, &r, now, LIMIT);
-}
+static const struct read_command of_key = {.keys_count = 1}, of_range = {.is_range = true};
+static struct gate g;
+static struct message_read reads[READS];
+static struct mono_us now;
 
-static void make_over(struct gate *g)
-{
-    for (int ms = 0; ms < 200; ms += 10)
-        assert_int_equal(judge(g, ms, 1100, 5000, true), GATE_SERVE);
-    assert_false(g->is_over);
-    assert_int_equal(judge(g, 200, 1100, 5000, true), GATE_MARK);
-    assert_true(g->is_over);
-}
-
-static void verdicts(void **state)
+static int begin(void **state)
 {
     (void)state;
-    struct gate g = {0};
-    make_over(&g);
-    assert_int_equal(judge(&g, 210, 1000, 5000, true), GATE_SERVE);
-    assert_int_equal(judge(&g, 210, 1500, 5000, true), GATE_MARK);
-    assert_int_equal(judge(&g, 210, 1501, 5000, true), GATE_REFUSE);
-    assert_int_equal(judge(&g, 210, 4999, 5000, false), GATE_SERVE);
-    assert_int_equal(judge(&g, 210, 5000, 5000, false), GATE_LATE);
-    assert_int_equal(judge(&g, 210, 10000, 60000, true), GATE_SERVE); /* USING TIMEOUT 60s */
-    assert_int_equal(g.refused, 1);
-    gate_tick(&g, (struct mono_us){BEGIN + 10209 * MS});
-    assert_true(g.is_over);
-    gate_tick(&g, (struct mono_us){BEGIN + 10210 * MS});
-    assert_false(g.is_over);
+    now.us = 1000 * MS;
+    gate_init(&g, 1, SHARDS, 0);
+    for (int i = 0; i < READS; i++)
+        reads[i] = (struct message_read){.head.verb = VERB_READ,
+                                         .command = &of_key,
+                                         .budget = {.rows_max = 4096, .scanned_max = 8192}};
+    return 0;
 }
 
-static void one_slow_read_after_an_overload_is_served(void **state)
+static int end(void **state)
 {
     (void)state;
-    struct gate g = {0};
-    make_over(&g);
-    assert_int_equal(judge(&g, 2500, 10, 5000, true), GATE_SERVE);
-    assert_int_equal(judge(&g, 4000, 1400, 5000, true), GATE_SERVE);
-    assert_true(g.is_over);
+    for (struct gate_pick p; gate_next(&g, now, true, &p);)
+        ;
+    gate_free(&g);
+    return 0;
 }
 
-static void a_long_turn_is_remembered(void **state)
+/* A role's id is its shares. */
+static void put(int i, uint32_t role, bool is_long, bool is_fresh)
 {
-    (void)state;
-    struct gate g = {0};
-    struct mono_us began = {BEGIN}, end = {BEGIN + 60 * MS}, soon = {BEGIN + 500 * MS};
-    struct mono_us later = {BEGIN + 2000 * MS};
-    gate_turn_ended(&g, began, end);
-    gate_turn_ended(&g, end, end);
-    assert_true(gate_holds(&g, &(struct message){.came = soon}, soon));
-    assert_false(gate_holds(&g, &(struct message){.came = later}, later));
+    reads[i].head.came = now;
+    gate_put(&g, &reads[i].head, &(struct gate_ask){role, role, is_long, is_fresh, 5000 * MS}, now);
 }
 
-/* A machine that is busy with other things, or a client that asks for much at once. */
-static void a_well_shard_refuses_nothing(void **state)
+/* Returns the number of the read that was next. */
+static int serve(struct gate_pick *p)
 {
-    (void)state;
-    struct gate g = {0};
-    for (int ms = 0; ms < 60000; ms++) /* a long line that stays */
-        assert_int_equal(judge(&g, ms, 990, 5000, true), GATE_SERVE);
-    for (int stop = 0; stop < 20; stop++) /* the process stands still, again and again */
-        for (int i = 0; i < 1000; i++)
-            assert_int_equal(judge(&g, 64000 + 4000 * stop + i / 10, 3000, 5000, true), GATE_SERVE);
-    for (int i = 0; i < 100; i++)
-        gate_worked(&g, 600 * MS);
-    for (int i = 0; i < 100; i++) /* a few reads that are very large */
-        assert_int_equal(judge(&g, 200000 + 600 * i, 1800, 5000, true), GATE_SERVE);
-    assert_false(g.is_over);
+    assert_true(gate_next(&g, now, true, p));
+    int64_t us = p->line->is_of_long ? SLICE_US : SHORT_US;
+    now.us += us;
+    p->outcome = GATE_SERVED;
+    gate_worked(&g, p, us, now);
+    return (int)(container_of(p->message, struct message_read, head) - reads);
 }
 
-static void what_has_begun_goes_first_under_overload(void **state)
+static void a_busy_loop_queues_reads(void **state)
 {
     (void)state;
-    struct gate g = {0};
-    struct mono_us now = {BEGIN};
-    struct message_read fresh = {.head.came = now, .may_be_refused = true};
-    struct message_read soon = {.head.came = {BEGIN + 1000 * MS}};
-    struct message_read later = {.head.came = {BEGIN + 1501 * MS}};
-    struct message_read *orders[2][3] = {{&fresh, &soon, &later}, {&soon, &fresh, &later}};
-    assert_false(gate_holds(&g, &fresh.head, now));
-    assert_true(gate_holds(&g, &fresh.head, soon.head.came));
-    for (int is_over = 0; is_over < 2; is_over++) {
-        if (is_over)
-            make_over(&g);
-        for (int i = 0; i < 3; i++)
-            gate_put(&g, orders[0][i], now);
-        assert_true(gate_holds(&g, &fresh.head, now));
-        for (int i = 0; i < 3; i++)
-            assert_ptr_equal(gate_next(&g, LIMIT), orders[is_over][i]);
-        assert_null(gate_next(&g, LIMIT));
+    struct message m = {.came = now};
+    gate_met_long(&g, 1000, now);
+    gate_met_long(&g, 2000, (struct mono_us){++now.us});
+    assert_false(gate_holds(&g, &m, now));
+    gate_met_long(&g, 1000, now);
+    assert_true(gate_holds(&g, &m, now));
+    m.came.us = now.us += 100 * MS;
+    assert_false(gate_holds(&g, &m, now));
+    gate_turn_ended(&g, now, (struct mono_us){now.us + 60 * MS});
+    m.came.us = now.us += 1000 * MS;
+    assert_true(gate_holds(&g, &m, now));
+}
+
+static void short_reads_go_first_but_not_for_ever(void **state)
+{
+    (void)state;
+    struct gate_pick p;
+    int counts[2] = {0};
+    put(0, 1000, true, false);
+    assert_false(gate_next(&g, now, false, &p));
+    put(1, 1000, false, true);
+    assert_int_equal(serve(&p), 1);
+    put(1, 1000, false, true);
+    while (counts[0] < 10) {
+        int i = serve(&p);
+        counts[i]++;
+        put(i, 1000, i == 0, i == 1);
     }
+    assert_in_range(counts[1] * SHORT_US, 9 * 8 * SLICE_US, 10 * 8 * SLICE_US);
 }
+
+static void a_role_saves_nothing_up(void **state)
+{
+    (void)state;
+    struct gate_pick p;
+    int counts[2] = {0};
+    put(0, 1000, true, false);
+    for (int n = 0; n < 100; n++)
+        put(serve(&p), 1000, true, false);
+    put(1, 250, true, false);
+    for (int n = 0; n < 100; n++) {
+        int i = serve(&p);
+        counts[i]++;
+        put(i, i ? 250 : 1000, true, false);
+    }
+    assert_in_range(counts[1], 19, 21);
+}
+
+static void a_hot_shard_does_not_delay_the_others(void **state)
+{
+    (void)state;
+    struct gate_pick p;
+    reads[READS - 1].head.to = 1;
+    for (int i = 0; i < READS; i++)
+        put(i, 1000, false, true);
+    assert_int_equal(serve(&p), 0);
+    assert_int_equal(serve(&p), READS - 1);
+}
+
+static void few_long_requests_run_at_once(void **state)
+{
+    (void)state;
+    struct gate_pick p;
+    for (int i = 0; i < READS; i++)
+        put(i, 1000, true, true);
+    for (int n = 0; n < 200; n++) {
+        int i = serve(&p);
+        assert_in_range(i, 0, GATE_LONG_REQUESTS - 1);
+        put(i, 1000, true, false);
+    }
+    serve(&p); /* its request ends */
+    assert_int_equal(serve(&p), GATE_LONG_REQUESTS);
+}
+
+static void a_scan_is_admitted_whole(void **state)
+{
+    (void)state;
+    struct gate_pick p;
+    int fresh = 0, parts[2];
+    for (int i = 0; i < 2 * SHARDS; i++) {
+        reads[i].command = &of_range;
+        reads[i].head.part = &parts[i % 2];
+        put(i, 1000, true, true);
+    }
+    while (g.count) {
+        serve(&p);
+        fresh += p.is_fresh;
+    }
+    assert_int_equal(fresh, 2);
+}
+
+static void trials_stop_while_all_reads_are_long(void **state)
+{
+    (void)state;
+    struct gate_pick p;
+    for (int n = 0; n < 20; n++) {
+        put(0, 1000, false, true);
+        assert_true(gate_next(&g, now, true, &p));
+        assert_int_equal(p.trial_entries, n < 16 ? GATE_SHORT_ENTRIES : 0);
+        p.outcome = p.trial_entries ? GATE_WAS_LONG : GATE_SERVED;
+        gate_worked(&g, &p, p.trial_entries ? SHORT_US : SLICE_US, now);
+    }
+    put(0, 1000, false, true);
+    serve(&p);
+    put(0, 1000, false, true);
+    serve(&p);
+    assert_int_equal(p.trial_entries, GATE_SHORT_ENTRIES);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(verdicts),
-        cmocka_unit_test(one_slow_read_after_an_overload_is_served),
-        cmocka_unit_test(a_long_turn_is_remembered),
-        cmocka_unit_test(a_well_shard_refuses_nothing),
-        cmocka_unit_test(what_has_begun_goes_first_under_overload),
+        TEST(a_busy_loop_queues_reads),
+        TEST(short_reads_go_first_but_not_for_ever),
+        TEST(a_role_saves_nothing_up),
+        TEST(a_hot_shard_does_not_delay_the_others),
+        TEST(few_long_requests_run_at_once),
+        TEST(a_scan_is_admitted_whole),
+        TEST(trials_stop_while_all_reads_are_long),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
