@@ -59,14 +59,8 @@ class Bench:
     def __init__(self, options: argparse.Namespace) -> None:
         self.options = options
         self.helenusd = self.find("helenusd", options.helenusd, "HELENUSD")
-        self.stress_program = self.find(
-            "helenus-stress", options.stress, "HELENUS_STRESS"
-        )
-        base = (
-            pathlib.Path(options.directory)
-            if options.directory
-            else ROOT / "build/bench"
-        )
+        self.stress_program = self.find("helenus-stress", options.stress, "HELENUS_STRESS")
+        base = pathlib.Path(options.directory) if options.directory else ROOT / "build/bench"
         base.mkdir(parents=True, exist_ok=True)
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="run.", dir=base))
         self.certificate = self.make_certificate() if options.tls else None
@@ -76,14 +70,10 @@ class Bench:
         self.client_cpus = {cpus[-1]} if pin else set(cpus)
         self.server_cpus = set(cpus[:-1]) if pin else set(cpus)
         self.loads: list[Load] = []
-        self.foreign_s = self.measured_s = (
-            0.0  # CPU of other processes, and in what time
-        )
+        self.foreign_s = self.measured_s = 0.0  # CPU of other processes, and in what time
         self.results: list[dict[str, Any]] = []
         self.warm_ups: list[dict[str, Any]] = []
-        self.servers = self.wanted_servers(
-            set(options.only or ["helenus", "cassandra"])
-        )
+        self.servers = self.wanted_servers(set(options.only or ["helenus", "cassandra"]))
 
     def wanted_servers(self, wanted: set[str]) -> list[Server]:
         found: list[Server] = []
@@ -93,10 +83,7 @@ class Bench:
             if "cassandra" in wanted:
                 found.append(CassandraCluster(self))
             return found
-        for sync, name in (
-            ("group", "helenus-durable"),
-            ("periodic", "helenus-periodic"),
-        ):
+        for sync, name in (("group", "helenus-durable"), ("periodic", "helenus-periodic")):
             if {"helenus", name} & wanted:
                 found.append(Helenus(self, sync))
         if "cassandra" in wanted:
@@ -108,9 +95,7 @@ class Bench:
 
     @staticmethod
     def find(name: str, given: str | None, variable: str) -> str:
-        path = (
-            given or os.environ.get(variable) or str(ROOT / f"build/release/bin/{name}")
-        )
+        path = given or os.environ.get(variable) or str(ROOT / f"build/release/bin/{name}")
         if not os.access(path, os.X_OK):
             raise Failure(f"{path} is no program; build it: {BUILD}")
         if pathlib.Path(path).resolve().is_relative_to(ROOT / "build/try"):
@@ -162,28 +147,14 @@ class Bench:
     # --- Requests -----------------------------------------------------------------------------
 
     def begin(
-        self,
-        server: Server,
-        command: str,
-        in_flight: int,
-        *arguments: object,
-        interval_s: int = 0,
+        self, server: Server, command: str, in_flight: int, *arguments: object, interval_s: int = 0
     ) -> Load:
         """Starts helenus-stress."""
         connections = min(in_flight, len(self.server_cpus))
-        out = tempfile.NamedTemporaryFile(
-            dir=self.directory, suffix=".json", delete=False
-        ).name
+        out = tempfile.NamedTemporaryFile(dir=self.directory, suffix=".json", delete=False).name
         line = [
             *(self.stress_program, command),
-            *(
-                "--host",
-                server.hosts,
-                "--port",
-                str(server.port),
-                "--keyspace",
-                KEYSPACE,
-            ),
+            *("--host", server.hosts, "--port", str(server.port), "--keyspace", KEYSPACE),
             *("--connections", str(connections)),
             *("--in-flight", str(max(1, in_flight // connections))),
             *("--interval", f"{interval_s}s", "--json", out),
@@ -240,20 +211,13 @@ class Bench:
         return found
 
     def stress(
-        self,
-        server: Server,
-        command: str,
-        in_flight: int,
-        *arguments: object,
-        interval_s: int = 0,
+        self, server: Server, command: str, in_flight: int, *arguments: object, interval_s: int = 0
     ) -> dict[str, Any]:
         def foreign_s() -> float:
             return process.busy_seconds() - server.cpu_s() - process.children_seconds()
 
         begun, before = time.monotonic(), foreign_s()
-        found = self.end(
-            self.begin(server, command, in_flight, *arguments, interval_s=interval_s)
-        )
+        found = self.end(self.begin(server, command, in_flight, *arguments, interval_s=interval_s))
         self.foreign_s += max(0, foreign_s() - before)
         self.measured_s += time.monotonic() - begun
         return found
@@ -317,9 +281,7 @@ class Bench:
             with self.alone(server):
                 server.settle()
 
-    def warm_up(
-        self, server: Server, workload: str, command: str, *arguments: object
-    ) -> None:
+    def warm_up(self, server: Server, workload: str, command: str, *arguments: object) -> None:
         """Each kind of request is run on Cassandra, uncounted, until it is warm: see warm.py."""
         options = self.options
         if server.kind != "cassandra" or not options.steady:
@@ -351,18 +313,12 @@ class Bench:
             }
         )
 
-    def warm_up_all(
-        self, workload: str, command: str, table: str, *arguments: object
-    ) -> None:
-        for server in (
-            s for s in self.servers if s.kind == "cassandra" and self.options.steady
-        ):
+    def warm_up_all(self, workload: str, command: str, table: str, *arguments: object) -> None:
+        for server in (s for s in self.servers if s.kind == "cassandra" and self.options.steady):
             with self.alone(server):
                 self.warm_up(server, workload, command, *self.keys(table), *arguments)
 
-    def measure(
-        self, workload: str, command: str, table: str, *arguments: object
-    ) -> None:
+    def measure(self, workload: str, command: str, table: str, *arguments: object) -> None:
         """One workload, each server in turn at each number in flight."""
         self.warm_up_all(workload, command, table, *arguments)
         length = [
@@ -373,12 +329,7 @@ class Bench:
             for server in self.servers:
                 with self.alone(server):
                     found = self.stress(
-                        server,
-                        command,
-                        in_flight,
-                        *self.keys(table),
-                        *length,
-                        *arguments,
+                        server, command, in_flight, *self.keys(table), *length, *arguments
                     )
                 self.record(server, workload, in_flight, found)
 

@@ -20,10 +20,7 @@ MEMORY_MIN = 128 << 20
 JVM_BYTES = 512 << 20  # beside the heap
 PARTITIONS_OF_SERIES = 40_000
 WORKLOADS = ("reads", "overwrites", "inserts", "series")
-STRATEGIES = {
-    "STCS": "SizeTieredCompactionStrategy",
-    "LCS": "LeveledCompactionStrategy",
-}
+STRATEGIES = {"STCS": "SizeTieredCompactionStrategy", "LCS": "LeveledCompactionStrategy"}
 PATIENT = ("--timeout", "120s", "--max-errors", 0)
 HOT = ("--table", "hot", "--keys", 2000, *PATIENT)
 
@@ -32,9 +29,7 @@ def wait_for_compactions(server: Server) -> None:
     """Helenus slows writes down to the pace of its sweeps. Cassandra falls behind instead, so the
     time that it needs to catch up counts."""
     while isinstance(server, Cassandra):
-        if re.search(
-            r"pending tasks:? +0\b", server.tool("nodetool", "compactionstats")
-        ):
+        if re.search(r"pending tasks:? +0\b", server.tool("nodetool", "compactionstats")):
             return
         time.sleep(5)
 
@@ -46,9 +41,7 @@ class ScaledDown:
         self.apart = bench.server_cpus, bench.client_cpus
         bench.client_cpus = bench.server_cpus = bench.all_cpus
 
-    def use_cpus(
-        self, server: Server, of_server: set[int], of_clients: set[int]
-    ) -> None:
+    def use_cpus(self, server: Server, of_server: set[int], of_clients: set[int]) -> None:
         self.bench.server_cpus, self.bench.client_cpus = of_server, of_clients
         server.settle()  # Helenus starts again, with an event loop for each of its cores
         server.pin(of_server)
@@ -62,9 +55,7 @@ class ScaledDown:
         if isinstance(server, Cassandra):
             memory_bytes += memory.size(self.bench.options.heap) + JVM_BYTES
         try:
-            return disk.Group(
-                server.name, memory_bytes, self.bench.directory, IOPS, BYTES_PER_S
-            )
+            return disk.Group(server.name, memory_bytes, self.bench.directory, IOPS, BYTES_PER_S)
         except OSError as e:
             raise Failure(
                 f"--scaled-down needs root, and control groups that limit memory and I/O: {e}"
@@ -76,16 +67,12 @@ class ScaledDown:
         self.end(server)
         self.limit(server).remove()  # to fail now, and not after the load
         server.restart(None, 2048 if server.kind == "helenus" else 256)
-        self.bench.stress(
-            server, "write", 128, "--operations", self.rows, *PATIENT, *load
-        )
+        self.bench.stress(server, "write", 128, "--operations", self.rows, *PATIENT, *load)
         self.bench.stress(server, "write", 32, *HOT)
         server.settle()
         wait_for_compactions(server)
         server.stop()
-        memory.evict(
-            server.directory
-        )  # cached pages would not count against its memory
+        memory.evict(server.directory)  # cached pages would not count against its memory
         group = self.limit(server)
         server.restart(group, max(1, self.rows // ROWS_OF_MEMTABLE_MIB))
         self.bench.warm_up(server, "writes", "write", *HOT)
@@ -98,20 +85,11 @@ class ScaledDown:
         server.group = None
 
     def write(
-        self,
-        server: Server,
-        group: disk.Group,
-        title: str,
-        workload: str,
-        *arguments: object,
+        self, server: Server, group: disk.Group, title: str, workload: str, *arguments: object
     ) -> None:
         say(f"{title}: {workload}.")
         if isinstance(server, Cassandra):
-            arguments = (
-                *arguments,
-                "--duration",
-                f"{self.bench.options.minutes * 60:.0f}s",
-            )
+            arguments = (*arguments, "--duration", f"{self.bench.options.minutes * 60:.0f}s")
         before, begun = group.counts(), time.monotonic()
         found = self.bench.stress(
             server, "write", 128, *PATIENT, *arguments, interval_s=large.INTERVAL_S
@@ -140,23 +118,14 @@ class ScaledDown:
         say(f"{title}: reads.")
         options = self.bench.options
         self.use_cpus(server, *self.apart)
-        for_s = max(
-            2 * options.seconds, 2 * self.rows * MEMORY_OF_ROW / (IOPS * PAGE_BYTES)
-        )
+        for_s = max(2 * options.seconds, 2 * self.rows * MEMORY_OF_ROW / (IOPS * PAGE_BYTES))
         paced = (*HOT, "--rate", 500, "--warmup", "1s", "--duration", f"{for_s:.1f}s")
         self.bench.stress(server, "read", 32, *HOT, "--operations", 6000)
         self.bench.warm_up(server, "reads", "read", *HOT)
         alone = self.bench.stress(server, "read", 32, *paced)
         before = group.counts()
         cold = self.bench.begin(
-            server,
-            "read",
-            64,
-            "--keys",
-            self.rows,
-            "--duration",
-            f"{for_s + 2:.1f}s",
-            *PATIENT,
+            server, "read", 64, "--keys", self.rows, "--duration", f"{for_s + 2:.1f}s", *PATIENT
         )
         beside = self.bench.stress(server, "read", 32, *paced)
         found = self.bench.end(cold)
@@ -165,8 +134,7 @@ class ScaledDown:
                 "server": title,
                 "workload": "reads",
                 "per_s": found["operations_per_s"],
-                "requests_per_s": (group.counts() - before).requests
-                / found["elapsed_s"],
+                "requests_per_s": (group.counts() - before).requests / found["elapsed_s"],
                 "alone_p99_us": alone["latency_us"]["p99"],
                 "beside_p99_us": beside["latency_us"]["p99"],
             }
@@ -182,9 +150,7 @@ class ScaledDown:
             self.read(server, group, title)
         if "overwrites" in wanted:
             keys = ("--keys", rows, "--distribution", "uniform")
-            self.write(
-                server, group, title, "overwrites", *keys, "--operations", 3 * rows
-            )
+            self.write(server, group, title, "overwrites", *keys, "--operations", 3 * rows)
         if "inserts" in wanted:
             new = ("--keys", f"{rows}..{2 * rows - 1}", "--operations", rows)
             self.write(server, group, title, "inserts", *new)
