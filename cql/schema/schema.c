@@ -638,6 +638,7 @@ void schema_derive_table(struct table *t, struct arena *a)
     t->options.tombstone_gc = tombstone_gc_read(&t->options.extensions);
     t->options.auto_repair = auto_repair_read(&t->options.extensions);
     t->options.lost_writes = lost_writes_read(&t->options.extensions);
+    t->options.rate_limit = rate_limit_read(&t->options.extensions);
     t->options.sloppy_quorum = sloppy_quorum_read(&t->options.extensions);
     t->options.transactional_mode = transactional_mode_read(&t->options.extensions);
     siblings_read(t);
@@ -726,6 +727,7 @@ void schema_seal_table(struct schema *s, const struct table *from)
         (!t->is_system && (t->has_forms || has_element_forms(t)) ? SCHEMA_HAS_FORMS : 0) |
         (t->options.changes.is_given || t->is_log ? SCHEMA_HAS_CHANGES : 0) |
         (t->is_system && t->incarnation ? SCHEMA_HAS_TRUNCATED : 0) |
+        (t->options.rate_limit.reads || t->options.rate_limit.writes ? SCHEMA_HAS_RATE_LIMITS : 0) |
         (table_is_transactional(t) ? SCHEMA_HAS_TRANSACTIONS : 0) |
         (t->notes.count ? SCHEMA_HAS_NOTES : 0) | (has_classes(t) ? SCHEMA_HAS_CLASSES : 0) |
         (has_class_order(t) ? SCHEMA_HAS_CLASS_ORDER : 0);

@@ -146,6 +146,12 @@ struct table_compression {
     int32_t level;
 };
 
+/* per_partition_rate_limit: the requests that a partition may get in a second; 0: any number. */
+struct rate_limit {
+    uint32_t reads, writes;
+};
+enum { RATE_LIMIT_MAX = 10 * 1000 * 1000 };
+
 /* Every table option of Cassandra 5.0. Those marked * act here; the others are validated and
  * echoed. */
 struct table_options {
@@ -164,6 +170,7 @@ struct table_options {
     struct table_compression compressed;        /* * read from compression */
     enum lost_writes lost_writes;               /* * read from extensions */
     enum transactional_mode transactional_mode; /* * read from extensions */
+    struct rate_limit rate_limit;               /* * read from extensions */
     struct cdc_option changes;                  /* * read from extensions */
     /* * Other nodes may keep a write for replicas that are down, and that counts for a quorum
      * (server/coord/sloppy.c). Our own, too, and in extensions only where it is true. */
@@ -345,6 +352,7 @@ struct keyspace {
 #define SCHEMA_HAS_NOTES           (1u << 24) /* comments, labels or constraints: notes.h */
 #define SCHEMA_HAS_CLASSES         (1u << 25) /* a custom type, or an index of words */
 #define SCHEMA_HAS_CLASS_ORDER     (1u << 26) /* a clustering column of a custom type */
+#define SCHEMA_HAS_RATE_LIMITS     (1u << 27) /* a table with per_partition_rate_limit */
 #define SCHEMA_HAS_TRANSACTIONS    (1u << 30) /* a table whose transactional_mode is not off */
 
 struct schema {

@@ -91,6 +91,7 @@ static void put_overload(struct prometheus *p, const struct snapshot *s)
     prometheus_family(p, METRIC_helenus_refused_total);
     prometheus_put(p, (double)m->refused_by_gate, "by", "gate", NULL);
     prometheus_put(p, (double)m->refused_by_limit, "by", "limit", NULL);
+    prometheus_put(p, (double)m->refused_by_partition, "by", "partition", NULL);
     prometheus_family(p, METRIC_helenus_late_total);
     prometheus_put(p, (double)late, "where", "lane", NULL);
     prometheus_put(p, (double)m->late, "where", "shard", NULL);

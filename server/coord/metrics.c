@@ -107,6 +107,7 @@ void metrics_add(struct coord_metrics *into, const struct coord_metrics *from)
     into->lost_writes += from->lost_writes;
     into->late_writes += from->late_writes;
     into->refused_by_gate += from->refused_by_gate;
+    into->refused_by_partition += from->refused_by_partition;
     into->refused_by_limit += from->refused_by_limit;
     into->late += from->late;
     into->parked_reads += from->parked_reads;

@@ -82,7 +82,7 @@ struct coord_metrics {
     uint64_t read_repairs; /* mutations that reads sent to replicas which lacked them */
     uint64_t hints_failed; /* hints that could not be stored */
     /* Reads that this shard has refused as a replica, and requests as their coordinator. */
-    uint64_t refused_by_gate, refused_by_limit;
+    uint64_t refused_by_gate, refused_by_limit, refused_by_partition;
     uint64_t late; /* reads and writes that were out of time before the shard began with them */
     /* Replicas that were asked in place of one that failed, or as a probe; and speculation that was
      * put off, or a replacement not made, so as not to add to an overload. */

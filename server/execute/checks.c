@@ -55,7 +55,9 @@ err_t checks_read(struct request *r, const struct statement *s, const struct rea
 {
     if (guardrails_any(r) && guardrails_hold(r) && !s->table->is_virtual && !s->table->is_system)
         TRY(check_shape(r, s, c, page_size));
-    return r->host->denylist ? denylist_read(r, c) : OK;
+    if (r->host->denylist)
+        TRY(denylist_read(r, c));
+    return c->is_range ? OK : hot_partitions_check(r, c->table, c->keys, c->keys_count, false);
 }
 
 /* Of all its replicas, live or not. A client that writes much is warned every half hour. */
@@ -105,11 +107,13 @@ err_t checks_write(struct request *r, const struct modify_run *run, uint16_t ser
             level_name(serial_consistency == CL_UNSET ? CL_SERIAL : serial_consistency)};
         TRY(guardrails_values(r, GUARD_WRITE_LEVELS, levels, 2));
     }
-    for (size_t i = 0; (holds || h->denylist) && modify_target(run, i, &x); i++) {
+    bool has_checks = holds || h->denylist || h->schema->marks & SCHEMA_HAS_RATE_LIMITS;
+    for (size_t i = 0; has_checks && modify_target(run, i, &x); i++) {
         if (holds)
             TRY(check_target(r, &x));
         if (h->denylist)
             TRY(denylist_write(r, &x));
+        TRY(hot_partitions_check(r, x.table, x.keys, x.keys_count, true));
     }
     return OK;
 }

@@ -47,10 +47,10 @@ struct request;
 /* --- checks.c: on the coordinator */
 
 /* Checks r->statement, a SELECT whose command is made, or one of its `selects`. Returns
- * ERR_INVALID. */
+ * ERR_INVALID, or what hot_partitions_check() does. */
 err_t checks_read(struct request *r, const struct statement *s, const struct read_command *c,
                   int32_t page_size) MUST_USE;
-/* Checks the statements of a write that has begun. Returns ERR_INVALID. */
+/* Checks the statements of a write that has begun, with the same errors. */
 err_t checks_write(struct request *r, const struct modify_run *run,
                    uint16_t serial_consistency) MUST_USE;
 /* Refuses a write of a table that clients cannot write, which table_is_local() tells. */

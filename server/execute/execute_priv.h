@@ -241,7 +241,7 @@ static inline bool checks_watch_writes(const struct request *r)
 {
     const struct execute_host *h = r->host;
     return guardrails_any(r) || h->coord.view->has_full_disks || h->denylist ||
-           h->schema->marks & SCHEMA_HAS_INDEXES;
+           h->schema->marks & (SCHEMA_HAS_INDEXES | SCHEMA_HAS_RATE_LIMITS);
 }
 
 /* authorize.c */

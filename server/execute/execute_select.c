@@ -113,7 +113,7 @@ static err_t select_start(struct request *r, const struct query_params *p)
     const struct read_position *position = select_position(r->run);
     if (c == NULL)
         return OK;
-    if (__builtin_expect(guardrails_any(r) || h->denylist, 0))
+    if (__builtin_expect(guardrails_any(r) || h->denylist || s->table->options.rate_limit.reads, 0))
         TRY(checks_read(r, s, c, p->page_size));
     if (s->base) {
         TRY(execute_set_deadline(r, h->limits->range_timeout_us));

@@ -11,6 +11,7 @@ static const int64_t warn_again_us = 30ll * 60 * 1000 * 1000;
 
 void rate_uses_free(struct rate_uses *u)
 {
+    hot_partitions_free(&u->partitions);
     for (size_t i = 0; i < sizeof u->roles / sizeof *u->roles; i++)
         for (struct role_use *r = u->roles[i], *next; r; r = next) {
             next = r->next;

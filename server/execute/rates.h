@@ -3,7 +3,7 @@
 #ifndef SERVER_EXECUTE_RATES_H
 #define SERVER_EXECUTE_RATES_H
 
-#include "server/execute/caller.h"
+#include "server/execute/hot_partitions.h"
 
 #include <stdatomic.h>
 
@@ -19,6 +19,7 @@ struct rate_uses {
     _Atomic int64_t next_ns; /* of all */
     _Atomic(struct role_use *) roles[256];
     _Atomic int64_t warned_us; /* of disks that are nearly full */
+    struct hot_partitions partitions;
 };
 
 void rate_uses_free(struct rate_uses *u);

@@ -19,7 +19,8 @@ static err_t view_id(const struct schema_properties *with, const struct schema_e
 /* Our own options that only the base table can have. */
 static err_t check_own_options(const struct schema_properties *with, struct fail *fail)
 {
-    static const char *const names[] = {"siblings", "lost_writes", "sloppy_quorum"};
+    static const char *const names[] = {"siblings", "lost_writes", "sloppy_quorum",
+                                        "per_partition_rate_limit"};
     const struct schema_property *cdc = properties_find(with, "cdc");
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (properties_find(with, names[i]))

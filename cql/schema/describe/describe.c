@@ -316,6 +316,7 @@ static void put_extensions(const struct option_map *m, struct buf *out)
             bytes_equal_str(m->items[i].key, "auto_repair") ||
             bytes_starts_with(m->items[i].key, bytes_str("cdc")) ||
             bytes_equal_str(m->items[i].key, "lost_writes") ||
+            bytes_equal_str(m->items[i].key, "per_partition_rate_limit") ||
             bytes_equal_str(m->items[i].key, "siblings") ||
             bytes_equal_str(m->items[i].key, "transactional_mode") ||
             bytes_equal_str(m->items[i].key, "sloppy_quorum"))
@@ -337,6 +338,18 @@ static void put_tombstone_gc(const struct option_map *extensions, struct buf *ou
     struct tombstone_gc gc = tombstone_gc_read(extensions);
     buf_printf(out, "\n    AND tombstone_gc = {'mode': '%s', 'propagation_delay_in_seconds': '%d'}",
                tombstone_gc_mode_name(gc.mode), gc.propagation_delay_s);
+}
+
+static void put_rate_limit(struct rate_limit limit, struct buf *out)
+{
+    if (limit.reads == 0 && limit.writes == 0)
+        return;
+    buf_put_str(out, "\n    AND per_partition_rate_limit = {");
+    if (limit.reads)
+        buf_printf(out, "'max_reads_per_second': '%u'%s", limit.reads, limit.writes ? ", " : "");
+    if (limit.writes)
+        buf_printf(out, "'max_writes_per_second': '%u'", limit.writes);
+    buf_u8(out, '}');
 }
 
 static void put_auto_repair(const struct option_map *extensions, struct buf *out)
@@ -395,6 +408,7 @@ static void table_options(const struct table *t, bool is_view, struct buf *out)
     put_int("max_index_interval", o->max_index_interval, out);
     put_int("memtable_flush_period_in_ms", o->memtable_flush_period_in_ms, out);
     put_int("min_index_interval", o->min_index_interval, out);
+    put_rate_limit(o->rate_limit, out);
     put_text("read_repair", o->read_repair, out);
     put_siblings(t, out);
     if (o->sloppy_quorum)

@@ -218,3 +218,24 @@ void transactional_mode_write(struct arena *a, struct option_map *extensions,
     else
         option_map_put(a, extensions, bytes_str("transactional_mode"), bytes_of(v, sizeof v));
 }
+
+/* The extension's bytes: format version 1, then reads and writes as big-endian ints. */
+struct rate_limit rate_limit_read(const struct option_map *extensions)
+{
+    struct bytes v = option_map_get_str(extensions, "per_partition_rate_limit");
+    if (v.n != 9 || v.p[0] != 1 || load_be32(v.p + 1) > RATE_LIMIT_MAX ||
+        load_be32(v.p + 5) > RATE_LIMIT_MAX)
+        return (struct rate_limit){0};
+    return (struct rate_limit){load_be32(v.p + 1), load_be32(v.p + 5)};
+}
+
+void rate_limit_write(struct arena *a, struct option_map *extensions, struct rate_limit limit)
+{
+    uint8_t v[9] = {1};
+    store_be32(v + 1, limit.reads);
+    store_be32(v + 5, limit.writes);
+    if (limit.reads || limit.writes)
+        option_map_put(a, extensions, bytes_str("per_partition_rate_limit"), bytes_of(v, sizeof v));
+    else
+        option_map_del(extensions, bytes_str("per_partition_rate_limit"));
+}

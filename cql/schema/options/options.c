@@ -531,6 +531,36 @@ static err_t sloppy_quorum_option(struct arena *a, const struct schema_propertie
     return OK;
 }
 
+/* --- ScyllaDB's per_partition_rate_limit ------------------------------------------------------ */
+
+static err_t rate_limit_option(struct arena *a, const struct schema_properties *p,
+                               struct option_map *extensions, struct fail *fail)
+{
+    const struct option_map *m;
+    struct rate_limit limit = {0};
+    TRY(properties_map(p, "per_partition_rate_limit", &m, fail));
+    if (!m)
+        return OK;
+    for (size_t i = 0; i < m->count; i++) {
+        struct bytes key = m->items[i].key, value = m->items[i].value;
+        bool is_of_reads = bytes_equal_str(key, "max_reads_per_second");
+        int32_t most;
+        if (!is_of_reads && !bytes_equal_str(key, "max_writes_per_second"))
+            return fail_set(fail, ERR_CONFIG,
+                            "Invalid per_partition_rate_limit sub-option '%.*s': only "
+                            "'max_reads_per_second' and 'max_writes_per_second' are allowed",
+                            BYTES_FMT(key));
+        if (!option_int(value, &most) || most < 1 || most > RATE_LIMIT_MAX)
+            return fail_set(fail, ERR_CONFIG,
+                            "Invalid value '%.*s' for per_partition_rate_limit sub-option '%.*s': "
+                            "it must be a number from 1 to %d",
+                            BYTES_FMT(value), BYTES_FMT(key), RATE_LIMIT_MAX);
+        *(is_of_reads ? &limit.reads : &limit.writes) = (uint32_t)most;
+    }
+    rate_limit_write(a, extensions, limit);
+    return OK;
+}
+
 /* --- All together ----------------------------------------------------------------------------- */
 
 static err_t read_repair_option(const struct schema_properties *p, struct bytes *value,
@@ -597,6 +627,7 @@ err_t table_options_apply(struct arena *a, const struct schema_properties *p, bo
     TRY(mode_option(p, "lost_writes", lost_writes_name, "'count', 'warn' and 'log'", &mode, fail));
     if (mode >= 0)
         lost_writes_write(a, &o->extensions, (enum lost_writes)mode);
+    TRY(rate_limit_option(a, p, &o->extensions, fail));
     TRY(sloppy_quorum_option(a, p, &o->extensions, fail));
     TRY(mode_option(p, "transactional_mode", transactional_mode_name,
                     "'off', 'mixed_reads' and 'full'", &mode, fail));
@@ -630,6 +661,7 @@ static err_t check_names(const struct schema_properties *p, struct fail *fail)
                                         "read_repair",
                                         "auto_repair",
                                         "lost_writes",
+                                        "per_partition_rate_limit",
                                         "siblings",
                                         "sloppy_quorum",
                                         "transactional_mode",

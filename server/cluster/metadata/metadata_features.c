@@ -30,6 +30,7 @@ uint32_t metadata_schema_features(const struct schema *before, const struct sche
         {SCHEMA_HAS_TRANSACTIONS, FEATURE_TRANSACTIONS},
         {SCHEMA_HAS_CHANGES, FEATURE_CHANGES},
         {SCHEMA_HAS_CLASS_ORDER, FEATURE_CLASS_ORDER},
+        {SCHEMA_HAS_RATE_LIMITS, FEATURE_SHARES},
     };
     uint32_t needed = FEATURE_NONE;
     for (size_t i = 0; i < sizeof needs / sizeof *needs; i++)
