@@ -9,6 +9,19 @@
 #include "cql/base/time.h"
 #include "cql/types/type.h"
 
+/* Lets the calls of users' functions run in slices, between which their thread does other work. */
+struct func_slices {
+    /* What is left of this slice. The calls count it down. */
+    int64_t steps_left;
+    /* False: there are no slices at the moment. */
+    bool can_pause;
+    /* A call has been told to warn, which is done once for a request. */
+    bool has_warned;
+    /* Returns when the next slice begins. held_bytes: the memory of the call. With an error, which
+     * the request's fail describes, the call must end. */
+    err_t (*pause)(struct func_slices *s, size_t held_bytes);
+};
+
 struct func_env {
     struct wall_us now;
     int64_t *timeuuid_last_ticks; /* of the generator: the next time UUID is greater */
@@ -17,8 +30,10 @@ struct func_env {
     struct arena *arena; /* results live here */
     struct fail *fail;
     int64_t (*token)(const struct bytes *components, uint16_t count); /* partitioner, for token() */
-    /* The steps that functions of users have shared so far, and how many they may. */
-    uint64_t steps, steps_max;
+    /* With slices, each call of a user's function may take call_steps_max steps. Without them the
+     * calls block the thread, and so share one limit: they have taken `steps` of steps_max. */
+    struct func_slices *slices;
+    uint64_t call_steps_max, steps, steps_max;
     int64_t warn_us;      /* user_defined_functions_warn_timeout */
     struct buf *warnings; /* value_put() each; may be NULL */
 };

@@ -201,6 +201,7 @@ struct exec_env {
     uint64_t function_steps;        /* that the calls in its terms share: func_env.steps */
     size_t function_sharers;        /* above 1: so many statements divide the steps among them */
     const struct function_limits *function_limits; /* NULL: a call has only its own steps */
+    struct func_slices *slices;                    /* may be NULL */
     struct fail *fail;
 };
 

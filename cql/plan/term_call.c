@@ -306,6 +306,8 @@ struct func_env func_env_of(struct exec_env *env, struct arena *results, int64_t
         .arena = results,
         .fail = env->fail,
         .token = token_of_components,
+        .slices = env->slices,
+        .call_steps_max = steps,
         .steps_max = env->function_sharers > 1 ? steps / env->function_sharers : steps,
         .warn_us = limits ? limits->warn_us : 0,
         .warnings = env->warnings,

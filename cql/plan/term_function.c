@@ -102,6 +102,17 @@ static err_t failed(const struct user_function *f, struct fail *fail)
     return ERR_FUNCTION_FAILURE;
 }
 
+static void warn(const struct body *body, struct func_env *env, struct arena *a)
+{
+    if (env->warnings == NULL || (env->slices && env->slices->has_warned))
+        return;
+    if (env->slices)
+        env->slices->has_warned = true;
+    value_put(env->warnings, arena_printf(a, "User defined function %s ran longer than %lldms",
+                                          arena_cstr(a, signature_text(body->of, a)),
+                                          (long long)env->warn_us / 1000));
+}
+
 /* The result is copied into the room of the state, or without one into the arena of env. */
 static err_t run(const struct body *body, struct func_env *env, const struct bytes *args,
                  struct state *state, struct bytes *out)
@@ -109,15 +120,16 @@ static err_t run(const struct body *body, struct func_env *env, const struct byt
     struct arena heap;
     struct bytes result;
     arena_init(&heap, HEAP_CHUNK_BYTES);
-    struct java_call how = {args, &env->steps, env->steps_max, state != NULL, &heap};
-    uint64_t before = env->steps;
+    uint64_t own = 0;
+    struct java_call how = {args, &env->steps, env->steps_max, state != NULL, &heap, NULL};
+    if (env->slices && env->slices->can_pause)
+        how =
+            (struct java_call){args, &own, env->call_steps_max, state != NULL, &heap, env->slices};
+    uint64_t before = *how.steps;
     err_t err = java_run(body->program, &how, &result, env->fail);
-    if (env->steps != before && env->warnings && before <= java_steps_in(env->warn_us) &&
-        env->steps > java_steps_in(env->warn_us))
-        value_put(env->warnings,
-                  arena_printf(&heap, "User defined function %s ran longer than %lldms",
-                               arena_cstr(&heap, signature_text(body->of, &heap)),
-                               (long long)env->warn_us / 1000));
+    if (*how.steps != before && before <= java_steps_in(env->warn_us) &&
+        *how.steps > java_steps_in(env->warn_us))
+        warn(body, env, &heap);
     if (err == OK && state && result.n) {
         state->room.n = 0;
         memmove(buf_extend(&state->room, result.n), result.p, result.n);
@@ -126,7 +138,7 @@ static err_t run(const struct body *body, struct func_env *env, const struct byt
         *out = state && result.p ? bytes_str("") : arena_dup(env->arena, result);
     }
     arena_free(&heap);
-    return err == OK ? OK : failed(body->of, env->fail);
+    return err == ERR_FUNCTION_FAILURE ? failed(body->of, env->fail) : err;
 }
 
 static err_t call(const struct func *f, struct func_env *env, const struct bytes *args,

@@ -4,6 +4,7 @@
 #include "server/coord/outcome.h"
 #include "server/execute/checks.h"
 #include "server/execute/report.h"
+#include "server/execute/slices.h"
 #include "server/execute/trace.h"
 
 void execute_finish(struct request *r)
@@ -202,6 +203,14 @@ void execute_prepared(struct request *r, const struct request_execute *x)
 void execute_reply(struct sender *request, struct message *m)
 {
     struct request *r = container_of(request, struct request, sender);
+    if (__builtin_expect(r->slices != NULL, 0))
+        slices_reply(r, m);
+    else
+        execute_take_reply(r, m);
+}
+
+void execute_take_reply(struct request *r, struct message *m)
+{
     if (m->trace)
         trace_take(r, m);
     if (r->report)
@@ -228,6 +237,12 @@ void execute_reply(struct sender *request, struct message *m)
 }
 
 /* --- Time ------------------------------------------------------------------------------------- */
+
+/* Such a request looks at its deadline itself, and is not to be touched. */
+static bool is_in_step(const struct request *r)
+{
+    return r->slices && slices_is_in_step(r);
+}
 
 static void time_out(struct request *r)
 {
@@ -265,6 +280,8 @@ static void tick_spares(struct execute_host *h)
     list_for_each_safe(it, tmp, &h->requests)
     {
         struct request *r = container_of(it, struct request, link);
+        if (is_in_step(r))
+            continue;
         if (r->kind == REQUEST_WRITE && !r->answered) {
             execute_write_tick(r);
             continue;
@@ -291,7 +308,7 @@ void execute_tick(struct execute_host *h)
     list_for_each_safe(it, tmp, &h->requests)
     {
         struct request *r = container_of(it, struct request, link);
-        if (!r->answered && r->deadline.us <= h->now.mono.us)
+        if (!r->answered && r->deadline.us <= h->now.mono.us && !is_in_step(r))
             time_out(r);
     }
     tick_spares(h);

@@ -89,6 +89,9 @@ struct execute_host {
     struct mono_us spares_due;  /* no request would ask one more node before */
     struct buf spare_rows[SPARE_ROWS]; /* emptied results, for the next ones */
     uint32_t spare_rows_count;
+    /* For slices.c: an idle fiber or NULL, and how many requests have paused theirs. */
+    struct fiber *spare_fiber;
+    uint32_t paused_count;
     uint32_t callers_count, requests_count, free_requests_count;
     /* About how much memory requests in flight hold, their results included. */
     size_t requests_bytes;

@@ -127,6 +127,8 @@ static inline MUST_USE err_t execute_find_prepared(struct request *r, struct byt
 /* execute.c */
 /* Takes a message of a request that is back. */
 void execute_reply(struct sender *request, struct message *m);
+/* Does that for a request that is free to take it: see slices_reply(). */
+void execute_take_reply(struct request *r, struct message *m);
 
 /* Ends r unless messages are out. */
 void execute_finish(struct request *r);

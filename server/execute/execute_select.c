@@ -2,6 +2,7 @@
 #include "server/coord/outcome.h"
 #include "server/execute/checks.h"
 #include "server/execute/report.h"
+#include "server/execute/slices.h"
 #include "server/execute/trace.h"
 
 enum {
@@ -255,7 +256,7 @@ void execute_select_progress(struct request *r, enum coord_progress progress)
         select_answer(r);
 }
 
-void execute_select(struct request *r, const struct query_params *p)
+static void begin_select(struct request *r, const struct query_params *p)
 {
     r->kind = REQUEST_SELECT;
     r->measured = LATENCY_READ;
@@ -270,6 +271,22 @@ void execute_select(struct request *r, const struct query_params *p)
         execute_select_respond(r);
         execute_finish(r);
     }
+}
+
+static void take_first_step(struct request *r, void *params)
+{
+    begin_select(r, params);
+}
+
+void execute_select(struct request *r, const struct query_params *p)
+{
+    if (__builtin_expect(r->statement->functions == NULL, 1)) {
+        begin_select(r, p);
+        return;
+    }
+    struct query_params *kept = arena_new(&r->arena, struct query_params);
+    *kept = *p;
+    slices_begin(r, take_first_step, kept);
 }
 
 void execute_read_failure(struct request *r, err_t err)

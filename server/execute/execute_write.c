@@ -8,6 +8,7 @@
 #include "server/execute/checks.h"
 #include "server/execute/prior_reads.h"
 #include "server/execute/report.h"
+#include "server/execute/slices.h"
 #include "server/execute/trace.h"
 
 /* The request lives as long as its write or one of its reads has messages out. */
@@ -126,7 +127,8 @@ static err_t modify_advance(struct request *r)
                                     .kind = r->env.request_id.p ? WRITE_BATCH : WRITE_CLIENT,
                                     .may_be_sloppy = may_be_sloppy,
                                     .counts = r->counts};
-    return __builtin_expect(reads_count != 0, 0) ? start_late_write(r, o) : start_write(r, &o);
+    bool is_late = reads_count || (r->slices && slices_have_paused(r));
+    return __builtin_expect(is_late, 0) ? start_late_write(r, o) : start_write(r, &o);
 }
 
 static void write_failure(struct request *r, err_t err)
@@ -201,8 +203,8 @@ static void modify_step(struct request *r)
     }
 }
 
-static void modify_execute(struct request *r, const struct modify_part *parts, size_t count,
-                           enum modify_batch batch, uint16_t serial_consistency)
+static void begin_modify(struct request *r, const struct modify_part *parts, size_t count,
+                         enum modify_batch batch, uint16_t serial_consistency)
 {
     r->kind = REQUEST_WRITE;
     err_t err = modify_begin(parts, count, batch, &r->env, &r->modify);
@@ -219,6 +221,36 @@ static void modify_execute(struct request *r, const struct modify_part *parts, s
         r->consistency = r->consistency == CL_SERIAL ? CL_QUORUM : CL_LOCAL_QUORUM;
     r->told_id = r->env.request_id;
     modify_step(r);
+}
+
+struct first_step {
+    struct modify_part *parts;
+    size_t count;
+    enum modify_batch batch;
+    uint16_t serial_consistency;
+};
+
+static void take_first_step(struct request *r, void *arg)
+{
+    const struct first_step *x = arg;
+    begin_modify(r, x->parts, x->count, x->batch, x->serial_consistency);
+}
+
+static void modify_execute(struct request *r, const struct modify_part *parts, size_t count,
+                           enum modify_batch batch, uint16_t serial_consistency)
+{
+    size_t i = 0;
+    while (i < count && parts[i].statement->functions == NULL)
+        i++;
+    if (__builtin_expect(i == count, 1)) {
+        begin_modify(r, parts, count, batch, serial_consistency);
+        return;
+    }
+    struct first_step *x = arena_new(&r->arena, struct first_step);
+    *x = (struct first_step){arena_array(&r->arena, struct modify_part, count), count, batch,
+                             serial_consistency};
+    memcpy(x->parts, parts, count * sizeof *parts);
+    slices_begin(r, take_first_step, x);
 }
 
 static bool waits_for_reads(const struct request *r)

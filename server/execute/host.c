@@ -2,6 +2,7 @@
 #include "server/coord/window.h"
 #include "server/execute/denylist.h"
 #include "server/execute/execute_priv.h"
+#include "server/execute/fiber.h"
 
 #include <stdatomic.h>
 
@@ -45,6 +46,7 @@ void execute_host_free(struct execute_host *h)
     coord_spares_free(&h->spares);
     while (h->spare_rows_count)
         buf_free(&h->spare_rows[--h->spare_rows_count]);
+    fiber_free(h->spare_fiber);
     loss_log_free(h);
     slow_log_free(h);
     denylist_unref(h->denylist);

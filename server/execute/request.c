@@ -1,6 +1,7 @@
 /* A request's life, from the shard's pool to its answer and back: see request.h. */
 #include "server/execute/audit.h"
 #include "server/execute/report.h"
+#include "server/execute/slices.h"
 #include "server/execute/trace.h"
 
 #include <stdlib.h>
@@ -116,6 +117,8 @@ void request_leave_caller(struct request *r)
 void request_done(struct request *r)
 {
     struct execute_host *h = r->host;
+    if (__builtin_expect(r->slices != NULL, 0) && !slices_end(r))
+        return;
     if (r->trace)
         trace_end(r);
     if (r->read)

@@ -79,6 +79,7 @@ struct request {
     size_t bytes_charged;  /* its part of the host's requests_bytes */
     size_t chunks_charged; /* of that, for chunks of its read */
     size_t large_bytes;    /* its part of the host's, until it is answered */
+    struct slices *slices; /* NULL: it calls no function of a user; see slices.h */
     struct trace *trace;   /* NULL: not traced, as nearly always; see trace.h */
     struct report *report; /* NULL: none was asked for; see report.h */
     bool is_watched;       /* there is one of these two */

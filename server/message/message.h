@@ -239,6 +239,14 @@ struct message_read {
     uint32_t owed_us;
 };
 
+/* VERB_SLICE: a request asks its own shard for time (server/execute/slices.h). The reply comes in
+ * the slice, or says ERR_BUSY. */
+struct message_slice {
+    struct message head;
+    uint32_t role;
+    bool may_be_refused; /* it is the request's first */
+};
+
 /* VERB_COUNTER asks a replica to lead an update of counters (cql/data/counter.h). Its request is
  * the level, u8, and the update; the reply says nothing, or what the client is to be told
  * (counter_put_outcome()). An error says that nothing was done, but for ERR_TIMED_OUT and

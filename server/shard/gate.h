@@ -12,9 +12,10 @@
  *
  * Nobody knows in advance whether a read is short. It is tried with a small budget, and moves to
  * the line of long reads if that is not enough. A long request is a sequence of *slices*: the
- * chunks that a replica reads, and the large replies that its coordinator processes. The slices of
- * up to GATE_LONG_REQUESTS requests take turns. Further requests wait before their first slice, so
- * that an overload does not make all requests time out together.
+ * chunks that a replica reads, the large replies that its coordinator processes, and the time for
+ * its functions (server/execute/slices.h). The slices of up to GATE_LONG_REQUESTS requests take
+ * turns. Further requests wait before their first slice, so that an overload does not make all
+ * requests time out together.
  *
  * Each line decides for itself which reads it refuses (gate_line.h). An overload therefore hits the
  * roles that ask for more than their share, and long reads do not get short ones refused.

@@ -34,21 +34,28 @@ bool overload_has_own_shares(const struct shard *s, uint32_t role)
 }
 
 /* Roles that the view does not know count as one, so that no peer can make many. */
-static void put(struct shard *s, struct message_read *r, bool is_long, bool may_be_refused)
+static void put(struct shard *s, struct message *m, uint32_t role_id, bool is_long,
+                bool may_be_refused)
 {
-    const struct access_role *role = role_of(s, r->role);
+    const struct access_role *role = role_of(s, role_id);
     struct gate_ask ask = {.role = role ? role->id : ROLE_NOBODY,
                            .shares = role && role->shares ? role->shares : ROLE_SHARES_DEFAULT,
                            .is_long = is_long,
                            .may_be_refused = may_be_refused,
                            .limit_us = s->host.limits->read_timeout_us};
-    gate_put(s->gate, &r->head, &ask, s->host.now.mono);
+    gate_put(s->gate, m, &ask, s->host.now.mono);
 }
 
 /* A large chunk that goes on from an earlier one needs no trial. */
 void overload_put(struct shard *s, struct message_read *r)
 {
-    put(s, r, r->position.set && r->budget.rows_max > s->gate->short_entries, r->may_be_refused);
+    put(s, &r->head, r->role, r->position.set && r->budget.rows_max > s->gate->short_entries,
+        r->may_be_refused);
+}
+
+void overload_put_slice(struct shard *s, struct message_slice *m)
+{
+    put(s, &m->head, m->role, true, m->may_be_refused);
 }
 
 void overload_met_long(struct shard *s, uint64_t entries, size_t bytes)
@@ -62,7 +69,7 @@ void overload_take_long_reply(struct shard *s, struct message *m)
 {
     struct message_read *r = container_of(m, struct message_read, head);
     if (overload_holds(s, r) && m->err == OK) {
-        put(s, r, true, m->node != MEMBER_NONE && r->may_be_refused && r->more);
+        put(s, &r->head, r->role, true, m->node != MEMBER_NONE && r->may_be_refused && r->more);
         return;
     }
     overload_met_long(s, 0, r->result.n);
@@ -71,13 +78,12 @@ void overload_take_long_reply(struct shard *s, struct message *m)
 
 /* --- Serving ---------------------------------------------------------------------------------- */
 
-static enum gate_verdict judge(struct shard *s, struct gate_line *l, const struct message_read *r,
-                               bool is_fresh, struct mono_us now)
+/* is_first: nothing was done for its request yet. is_fresh: see struct gate_pick. */
+static enum gate_verdict judge(struct shard *s, struct gate_line *l, const struct message *m,
+                               bool is_first, bool is_fresh, struct mono_us now)
 {
-    const struct message *m = &r->head;
     struct shard_overload *o = &s->overload;
-    bool counts = m->is_reply ? is_fresh : r->may_be_refused;
-    enum gate_verdict verdict = gate_judge(l, m, counts, now, s->host.limits->read_timeout_us);
+    enum gate_verdict verdict = gate_judge(l, m, is_first, now, s->host.limits->read_timeout_us);
     if (verdict == GATE_REFUSE && !is_fresh) /* it is part of a scan that was admitted */
         verdict = GATE_MARK;
     if (verdict != GATE_MARK && verdict != GATE_REFUSE)
@@ -104,7 +110,7 @@ static bool admits(struct shard *s, struct gate_line *l, struct message_read *r,
                    struct mono_us now)
 {
     struct coord_metrics *metrics = &s->host.coord.metrics;
-    enum gate_verdict verdict = judge(s, l, r, is_fresh, now);
+    enum gate_verdict verdict = judge(s, l, &r->head, r->may_be_refused, is_fresh, now);
     histogram_record(&metrics->waits, now.us - r->head.came.us, 1);
     r->load = (struct read_load){.is_told = true,
                                  .is_marked = (verdict == GATE_MARK || verdict == GATE_REFUSE) &&
@@ -135,27 +141,26 @@ bool overload_admits_cold(struct shard *s, struct gate_line *l, struct message_r
     return true;
 }
 
-/* Its sender must get the reply in any case. It may free it. */
-static void serve_reply(struct shard *s, struct gate_pick *p, struct mono_us now)
+/* The work of a reply or a VERB_SLICE is its sender's, which must get it in any case, and may free
+ * it. */
+static void return_to_sender(struct shard *s, struct gate_pick *p, struct mono_us now)
 {
-    struct message_read *r = container_of(p->message, struct message_read, head);
-    p->outcome = GATE_SERVED;
-    if (judge(s, p->line, r, p->is_fresh, now) == GATE_REFUSE) {
-        p->outcome = GATE_DROPPED;
-        r->head.err = ERR_BUSY;
-        r->result.n = 0;
-    }
+    struct message *m = p->message;
+    bool is_refused = judge(s, p->line, m, p->is_fresh, p->is_fresh, now) == GATE_REFUSE;
+    p->outcome = is_refused ? GATE_DROPPED : GATE_SERVED;
     p->message = NULL;
-    message_returned(&r->head);
+    m->is_reply = true;
+    m->err = is_refused ? ERR_BUSY : OK;
+    message_returned(m);
 }
 
 void overload_serve(struct shard *s, struct gate_pick *p, struct mono_us now)
 {
-    struct message_read *r = container_of(p->message, struct message_read, head);
-    if (r->head.is_reply) {
-        serve_reply(s, p, now);
+    if (p->message->is_reply || p->message->verb == VERB_SLICE) {
+        return_to_sender(s, p, now);
         return;
     }
+    struct message_read *r = container_of(p->message, struct message_read, head);
     bool was_marked = p->line->is_of_long && r->load.is_marked;
     p->outcome = GATE_DROPPED;
     if (!admits(s, p->line, r, p->is_fresh, now))
@@ -165,7 +170,7 @@ void overload_serve(struct shard *s, struct gate_pick *p, struct mono_us now)
     case SHARD_READ_DONE: p->outcome = GATE_SERVED; break;
     case SHARD_READ_IS_LONG:
         p->outcome = GATE_WAS_LONG;
-        put(s, r, true, r->may_be_refused);
+        put(s, &r->head, r->role, true, r->may_be_refused);
         break;
     case SHARD_READ_PUT_OFF: break;
     }

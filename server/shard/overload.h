@@ -15,6 +15,7 @@ static inline bool overload_holds(const struct shard *s, const struct message_re
            (r->role != ROLE_NOBODY && overload_has_own_shares(s, r->role));
 }
 void overload_put(struct shard *s, struct message_read *r);
+void overload_put_slice(struct shard *s, struct message_slice *m);
 
 /* True if processing that reply takes as long as a long read. */
 static inline bool overload_is_long_reply(const struct shard *s, const struct message *m)

@@ -151,6 +151,7 @@ void shard_message(struct shard *s, struct message *m)
     case VERB_WRITE: shard_take_write(s, m); return;
     case VERB_READ: shard_take_read(s, m); return;
     case VERB_SCAN: shard_take_scan(s, m); return;
+    case VERB_SLICE: overload_put_slice(s, container_of(m, struct message_slice, head)); return;
     case VERB_COUNTER: shard_take_counter(s, m); return;
     case VERB_PREPARED: execute_take_prepared(&s->host, m); return;
     case VERB_DENYLIST: execute_take_denylist(&s->host, m); return;

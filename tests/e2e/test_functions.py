@@ -113,15 +113,16 @@ def test_what_is_not_known_is_kept_and_named(make_node):
 
 
 def test_a_body_ends_within_its_limits(make_node):
-    too_long = ('the functions of this request take more than 50000000 steps '
-                '(see user_defined_functions_fail_timeout)')
+    too_long = 'the call takes more than 50000000 steps (see user_defined_functions_fail_timeout)'
     too_large = 'the function needs more than 32 MiB of memory'
-    c = with_one_row(make_node)
+    c = with_one_row(make_node, '--read-request-timeout', '5m', '--range-request-timeout', '5m')
     for body, why in [
             ('String s = "x".repeat(99999); for (;;) s.trim();',
              too_long),
             ('return "" + ("x".repeat(9999) + "!").matches("(x+x+)+");',
              too_long),
+            ('String s = "x".repeat(1000).repeat(2000); StringBuilder b = new StringBuilder(); '
+             'for (;;) { b.setLength(0); b.append(s); }', too_long),
             ('String s = "x"; for (;;) s += s;', too_large),
             ('return "" + new long[2000000000].length;', too_large),
             ('List l = new ArrayList(); l.add(l); return "" + l;', 'java.lang.StackOverflowError'),
@@ -138,6 +139,7 @@ def test_regular_expressions(make_node):
             (r'"".split(",").length + "/" + ",".split(",").length', '1/0'),
             (r'"2024-02-29".replaceAll("(\\d+)-(\\d+)-(\\d+)(x)?", "$3.$2.$10$4\\$")', '29.02.20240$'),
             (r'"äbä".replaceAll("b*", "-") + "aa".replaceFirst("a", "b")', '-ä--ä-ba'),
+            (r'"one word, ".repeat(30000).split(",? ").length', '60000'),
             (r'"ab".matches("a|ab") + "/" + "abc".matches("b")', 'true/false')]:
         define(c, f'return "" + {expression} ;')
         assert c.query('SELECT ks.f(k) FROM ks.t').rows == [[answer.encode()]]
@@ -145,16 +147,18 @@ def test_regular_expressions(make_node):
     assert 'PatternSyntaxException' in message_of(c, 'SELECT ks.f(k) FROM ks.t')
 
 
-def test_the_calls_of_a_request_share_their_steps(make_node):
-    c = with_one_row(make_node)
-    define(c, 'String s = "x".repeat(99999); for (int i = 0; i < 1500; i++) s.trim(); return "";')
+def test_the_limit_is_for_a_call(make_node):
+    """Only the calls of a conditional update share it, because they cannot pause."""
+    c = with_one_row(make_node, '--user-defined-functions-fail-timeout', '30ms')
+    define(c, 'String s = "x".repeat(9999); for (int i = 0; i < 300; i++) s.trim(); return "" + k;')
     c.query('CREATE TABLE ks.u (k int PRIMARY KEY, v list<text>)')
-    for _ in range(2):
-        c.query('UPDATE ks.u SET v = [f(1), f(2)] WHERE k = 1')
-    assert 'steps' in message_of(c, 'UPDATE ks.u SET v = [f(1), f(2), f(3)] WHERE k = 1')
-    assert 'steps' in message_of(
-        c, 'BEGIN BATCH ' + 'UPDATE ks.u SET v = [f(1)] WHERE k = 1; ' * 3 + 'APPLY BATCH')
-    assert 'steps' in message_of(c, 'SELECT f(k), f(k + 1), f(k + 2) FROM ks.t')
+    c.query('UPDATE ks.u SET v = [f(1), f(2), f(3)] WHERE k = 1')
+    c.query('BEGIN BATCH ' + 'UPDATE ks.u SET v = v + [f(4)] WHERE k = 1; ' * 3 + 'APPLY BATCH')
+    assert c.query('SELECT collection_count(v) FROM ks.u').rows == [[(6).to_bytes(4, 'big')]]
+    assert c.query('SELECT f(k), f(k + 1), f(k + 2) FROM ks.u').rows == [[b'1', b'2', b'3']]
+    c.query('UPDATE ks.u SET v = [f(1), f(2)] WHERE k = 1 IF EXISTS')
+    assert 'the functions of this request take more than 1000000 steps' in message_of(
+        c, 'UPDATE ks.u SET v = [f(1), f(2), f(3)] WHERE k = 1 IF EXISTS')
 
 
 def test_the_timeouts_are_counted_in_steps(make_node):

@@ -13,8 +13,8 @@ static void run(const struct java_program *program, const struct bytes *args, st
     uint64_t steps = 0;
     struct fail fail = {.arena = a};
     struct bytes result;
-    err_t err =
-        java_run(program, &(struct java_call){args, &steps, STEPS_MAX, false, a}, &result, &fail);
+    err_t err = java_run(program, &(struct java_call){args, &steps, STEPS_MAX, false, a, NULL},
+                         &result, &fail);
     if (err == OK ? type_validate(type_native(TYPE_TEXT), result, NULL) != OK
                   : err != ERR_FUNCTION_FAILURE)
         abort();

@@ -4,14 +4,14 @@
 #ifndef CQL_FUNC_JAVA_JAVA_H
 #define CQL_FUNC_JAVA_JAVA_H
 
-#include "cql/types/type.h"
+#include "cql/func/func.h"
 
 #define JAVA_BODY_BYTES_MAX 65536
 /* Of statements and expressions in each other, and of values in each other. */
 #define JAVA_DEPTH_MAX 128
 /* All that one call may allocate. */
 #define JAVA_MEMORY_BYTES_MAX (32u << 20)
-/* Each call has so many steps of its own, and takes more from what the calls of a request share. */
+/* Each call has so many steps of its own, and counts only those beyond them. */
 #define JAVA_STEPS_OWN 4000
 
 /* Returns the steps that stand for a time: 100,000 for 3 ms. */
@@ -39,14 +39,16 @@ err_t java_compile(const struct java_source *source, struct arena *a,
 
 struct java_call {
     const struct bytes *args; /* serialised, as many as the source has */
-    uint64_t *shared_steps;   /* how many are used up; it grows */
-    uint64_t shared_steps_max;
+    uint64_t *steps;          /* how many are used up, perhaps by other calls; it grows */
+    uint64_t steps_max;
     /* Sets and maps of the result keep Java's order: it is a state, which only Java will read. */
     bool keeps_order;
-    struct arena *heap; /* for all that the call makes, the result too */
+    struct arena *heap;         /* for all that the call makes, the result too */
+    struct func_slices *slices; /* NULL: the call does not pause */
 };
 
-/* Runs the program. ERR_FUNCTION_FAILURE has the text of Java's exception, or names the limit. */
+/* Runs the program. ERR_FUNCTION_FAILURE has the text of Java's exception, or names the limit. Other
+ * errors are those of slices->pause(). */
 err_t java_run(const struct java_program *program, const struct java_call *call, struct bytes *out,
                struct fail *fail) MUST_USE;
 

@@ -89,8 +89,13 @@ struct machine {
     const struct java_program *program;
     struct arena *heap;
     size_t heap_bytes_max;
-    int64_t steps_left;
-    uint64_t steps_max; /* for the message */
+    /* Until the end of the slice or of the limit, whichever comes first; and how many that were at
+     * the last look at both. */
+    int64_t steps_left, steps_granted;
+    /* What was left of the limit then. */
+    int64_t steps_allowed;
+    const struct java_call *call;
+    err_t err; /* with which the call escapes */
     uint32_t boxes;
     unsigned depth;
     struct value *slots, result;
@@ -214,8 +219,8 @@ static inline bool kind_is_a(enum kind k, enum kind of)
 /* A body can catch it if the text begins with the name of an exception. */
 _Noreturn void java_throw(struct machine *m, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
-_Noreturn void java_exhausted(struct machine *m);
-/* Counts steps. It throws when they or the memory are used up. */
+void java_exhausted(struct machine *m);
+/* Counts steps. It pauses at the end of a slice, and throws when steps or memory are used up. */
 static inline void java_spend(struct machine *m, uint64_t steps)
 {
     m->steps_left -= (int64_t)steps;

@@ -33,6 +33,7 @@ static void *grown(struct machine *m, struct object *o, void *old, size_t more, 
 
 void java_add_chars(struct machine *m, struct object *to, const uint16_t *chars, size_t count)
 {
+    java_spend(m, count / 128);
     to->chars = grown(m, to, to->chars, count, sizeof *chars);
     if (count)
         memcpy(to->chars + to->count, chars, count * sizeof *chars);

@@ -7,8 +7,16 @@
 
 #define PATTERN_BYTES_MAX 4096
 
+/* What pay() needs to know. */
+struct meter {
+    struct machine *m;
+    struct bytes pattern;
+    size_t at; /* in the text, at the last call */
+};
+
 struct matcher {
     struct machine *m;
+    struct meter *meter;
     struct bytes text;
     pcre2_code *code;
     pcre2_match_context *context;
@@ -27,10 +35,28 @@ static void leave(void *p, void *machine)
     (void)p, (void)machine;
 }
 
-/* One item may run over the whole text. */
-static int pay(pcre2_callout_block *at, void *machine)
+/* Returns how much of the text that is left an item can look at and then fail: a{9999} its count, and
+ * a backreference all of it. Other items end where they have looked last. */
+static size_t unseen_bytes(struct bytes item, size_t left)
 {
-    java_spend(machine, 2 + at->subject_length / 64);
+    bool is_reference = (item.n > 1 && item.p[0] == '\\' && memchr("123456789gk", item.p[1], 11)) ||
+                        bytes_starts_with(item, bytes_str("(?P="));
+    const uint8_t *brace = item.n ? memrchr(item.p, '{', item.n) : NULL;
+    size_t count = 0;
+    for (const uint8_t *p = brace ? brace + 1 : NULL;
+         p && p < item.p + item.n && *p >= '0' && *p <= '9' && count < left; p++)
+        count = 10 * count + (size_t)(*p - '0');
+    return is_reference || count > left ? left : count;
+}
+
+/* Pays for the text that the last item has moved over, and for what the next one may look at. */
+static int pay(pcre2_callout_block *b, void *ctx)
+{
+    struct meter *x = ctx;
+    size_t at = b->current_position, moved = at > x->at ? at - x->at : x->at - at;
+    struct bytes item = bytes_of(x->pattern.p + b->pattern_position, b->next_item_length);
+    x->at = at;
+    java_spend(x->m, 2 + (moved + unseen_bytes(item, b->subject_length - at)) / 32);
     return 0;
 }
 
@@ -55,7 +81,10 @@ static struct matcher matcher_of(struct machine *m, struct value s, struct value
         java_throw(m, "java.util.regex.PatternSyntaxException: near index %zu of %.*s", at,
                    BYTES_FMT(pattern));
     x.context = pcre2_match_context_create(memory);
-    pcre2_set_callout(x.context, pay, m);
+    pcre2_set_match_limit(x.context, UINT32_MAX); /* the steps are the limit */
+    x.meter = java_alloc(m, 1, sizeof *x.meter);
+    *x.meter = (struct meter){m, pattern, 0};
+    pcre2_set_callout(x.context, pay, x.meter);
     x.data = pcre2_match_data_create_from_pattern(x.code, memory);
     x.groups = pcre2_get_ovector_pointer(x.data);
     return x;
@@ -65,7 +94,9 @@ static bool find(struct matcher *x)
 {
     if (x->from > x->text.n)
         return false;
-    java_spend(x->m, 20 + x->text.n / 64);
+    /* A search for the first character may scan the rest, which is fast. */
+    java_spend(x->m, 20 + (x->text.n - x->from) / 1024);
+    x->meter->at = x->from;
     int found = pcre2_match(x->code, x->text.p, x->text.n, x->from, PCRE2_NO_UTF_CHECK, x->data,
                             x->context);
     if (found == PCRE2_ERROR_NOMATCH)

@@ -5,6 +5,9 @@
 #include <math.h>
 #include <stdio.h>
 
+/* What a call costs besides its body, for the length of slices. */
+enum { CALL_STEPS = 10 };
+
 /* "NumberFormatException" of "java.lang.NumberFormatException: …". */
 static struct bytes class_of(struct bytes text)
 {
@@ -37,14 +40,35 @@ static _Noreturn void out_of_memory(struct machine *m)
     java_throw(m, "the function needs more than %u MiB of memory", JAVA_MEMORY_BYTES_MAX >> 20);
 }
 
+/* Takes the steps since the last look off the limit and the slice. */
+static void count_steps(struct machine *m)
+{
+    struct func_slices *slices = m->call->slices;
+    int64_t spent = m->steps_granted - m->steps_left;
+    m->steps_left = m->steps_allowed -= spent;
+    if (slices && (slices->steps_left -= spent) < m->steps_left)
+        m->steps_left = slices->steps_left;
+    m->steps_granted = m->steps_left;
+}
+
 void java_exhausted(struct machine *m)
 {
-    if (m->steps_left >= 0)
+    struct func_slices *slices = m->call->slices;
+    if (arena_bytes(m->heap) > m->heap_bytes_max)
         out_of_memory(m);
-    java_throw(m,
-               "the functions of this request take more than %llu steps (see "
-               "user_defined_functions_fail_timeout)",
-               (unsigned long long)m->steps_max);
+    count_steps(m);
+    if (m->steps_allowed < 0)
+        java_throw(m, "%s more than %llu steps (see user_defined_functions_fail_timeout)",
+                   slices ? "the call takes" : "the functions of this request take",
+                   (unsigned long long)m->call->steps_max);
+    if (m->steps_left >= 0)
+        return;
+    err_t err = slices->pause(slices, arena_bytes(m->heap));
+    if (err != OK) {
+        m->err = err;
+        longjmp(*m->escape, 1);
+    }
+    count_steps(m);
 }
 
 void *java_alloc(struct machine *m, size_t count, size_t size)
@@ -72,14 +96,26 @@ struct value java_convert(struct value v, enum kind to)
     }
 }
 
-static struct value of_reals(int sign, enum kind kind, double x, double y)
+/* fmod() works through the bits by which the exponents differ. */
+static double remainder_of(struct machine *m, double x, double y)
+{
+    int x_exponent = 0, y_exponent = 0;
+    if (isfinite(x) && isfinite(y)) {
+        (void)frexp(x, &x_exponent);
+        (void)frexp(y, &y_exponent);
+    }
+    java_spend(m, x_exponent > y_exponent ? (uint64_t)(x_exponent - y_exponent) / 6 : 0);
+    return fmod(x, y);
+}
+
+static struct value of_reals(struct machine *m, int sign, enum kind kind, double x, double y)
 {
     switch (sign) {
     case '+': return real(kind, x + y);
     case '-': return real(kind, x - y);
     case '*': return real(kind, x * y);
     case '/': return real(kind, x / y);
-    case '%': return real(kind, fmod(x, y));
+    case '%': return real(kind, remainder_of(m, x, y));
     case '<': return whole(K_BOOLEAN, x < y);
     case '>': return whole(K_BOOLEAN, x > y);
     case SIGN_LE: return whole(K_BOOLEAN, x <= y);
@@ -203,7 +239,7 @@ static struct value compute(struct machine *m, const struct node *n)
         return whole(K_BOOLEAN, x.kind != K_NULL && kind_is_a(x.kind, n->tested->kind));
     case OP_BINARY:
         x = eval(m, n->a), y = eval(m, n->b);
-        return n->a->type->kind >= K_FLOAT ? of_reals(n->sign, n->a->type->kind, x.d, y.d)
+        return n->a->type->kind >= K_FLOAT ? of_reals(m, n->sign, n->a->type->kind, x.d, y.d)
                                            : of_wholes(m, n->sign, n->a->type->kind, x.i, y.i);
     case OP_NEGATE:
         x = eval(m, n->a);
@@ -389,7 +425,7 @@ static enum flow perform(struct machine *m, const struct node *n)
 static err_t run(struct machine *m, const struct java_call *call, struct bytes *out)
 {
     if (setjmp(*m->escape))
-        return ERR_FUNCTION_FAILURE;
+        return m->err;
     const struct java_source *s = &m->program->source;
     *out = BYTES_NULL;
     m->slots = java_alloc(m, m->program->slots_count, sizeof *m->slots);
@@ -407,17 +443,21 @@ static err_t run(struct machine *m, const struct java_call *call, struct bytes *
 err_t java_run(const struct java_program *program, const struct java_call *call, struct bytes *out,
                struct fail *fail)
 {
-    int64_t shared = (int64_t)(call->shared_steps_max - *call->shared_steps);
+    int64_t left = (int64_t)(call->steps_max - *call->steps);
     jmp_buf escape; /* apart, as it is large and need not be zeroed */
     struct machine m = {.program = program,
                         .escape = &escape,
                         .heap = call->heap,
                         .heap_bytes_max = arena_bytes(call->heap) + JAVA_MEMORY_BYTES_MAX,
-                        .steps_left = shared + JAVA_STEPS_OWN,
-                        .steps_max = call->shared_steps_max,
+                        .steps_granted = CALL_STEPS,
+                        .steps_allowed = left + JAVA_STEPS_OWN + CALL_STEPS,
+                        .call = call,
+                        .err = ERR_FUNCTION_FAILURE,
                         .fail = fail};
+    count_steps(&m);
     err_t err = run(&m, call, out);
-    if (m.steps_left < shared)
-        *call->shared_steps += (uint64_t)(shared - (m.steps_left > 0 ? m.steps_left : 0));
+    count_steps(&m);
+    if (m.steps_allowed < left)
+        *call->steps += (uint64_t)(left - (m.steps_allowed > 0 ? m.steps_allowed : 0));
     return err;
 }
