@@ -599,7 +599,8 @@ void proposer_take_outcome(struct batch *b)
     }
     if (r->outcome == ROUND_GOES_ON) {
         if (round_can_widen(r))
-            proposer_be_due(b->proposer, asker_widens_at(&b->asker, b->round.waits));
+            proposer_be_due(b->proposer,
+                            asker_widens_at(&b->asker, round_waits_for_all(&b->round)));
         if (r->step == AT_AGAIN && b->again_at.us == INT64_MAX)
             wait_for_others(b);
         return;
@@ -737,7 +738,7 @@ static void tick_batch(struct proposer *p, struct batch *b)
         return;
     }
     if (round_can_widen(&b->round)) {
-        if (asker_widens_at(&b->asker, b->round.waits).us <= now_of(p).us)
+        if (asker_widens_at(&b->asker, round_waits_for_all(&b->round)).us <= now_of(p).us)
             round_widen(&b->round);
         proposer_take_outcome(b);
         return;

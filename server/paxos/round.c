@@ -395,22 +395,35 @@ static void go_on(struct round *r)
     }
 }
 
+static bool may_be_refused(const struct round *r)
+{
+    return r->outcome == ROUND_GOES_ON && (r->step == AT_PREPARE || r->step == AT_ACCEPT);
+}
+
+bool round_waits_for_all(const struct round *r)
+{
+    if (r->waits)
+        return r->outcome == ROUND_GOES_ON;
+    return may_be_refused(r) && r->is_opposed && r->no && r->asked == r->voters;
+}
+
 bool round_can_widen(const struct round *r)
 {
-    bool may_ask = r->step == AT_PREPARE || r->step == AT_ACCEPT;
-    return r->outcome == ROUND_GOES_ON && (r->waits || (may_ask && (r->voters & ~r->asked)));
+    return round_waits_for_all(r) || (may_be_refused(r) && (r->voters & ~r->asked));
 }
 
 void round_widen(struct round *r)
 {
     if (!round_can_widen(r))
         return;
-    if (!r->waits) {
+    if (r->waits) {
+        r->is_late = true;
+        go_on(r);
+    } else if (round_waits_for_all(r)) {
+        give_up(r);
+    } else {
         ask_others(r);
-        return;
     }
-    r->is_late = true;
-    go_on(r);
 }
 
 void round_answer(struct round *r, uint32_t attempt, uint32_t voter, const struct round_reply *a)
@@ -440,8 +453,8 @@ void round_answer(struct round *r, uint32_t attempt, uint32_t voter, const struc
         go_on(r);
     else if (!enough(r, (r->step == AT_COMMIT ? r->replicas : r->voters) & ~r->no))
         give_up(r);
-    else if (r->no)
-        round_widen(r);
+    else if (r->no && may_be_refused(r))
+        ask_others(r);
 }
 
 void round_end(struct round *r)

@@ -151,8 +151,11 @@ struct round {
 void round_begin(struct round *r);
 /* Takes the answer of a voter to what was asked in an attempt. NULL: there will be none. */
 void round_answer(struct round *r, uint32_t attempt, uint32_t voter, const struct round_reply *a);
-/* True if there are voters that were not asked yet whether they promise, or accept; or that are
- * waited for though a majority has answered. */
+/* True if it waits for voters that it could do without: a majority has answered, or a refusal has
+ * left the decision to voters that may be hanging. */
+bool round_waits_for_all(const struct round *r);
+/* True in that case, or if there are voters that were not asked yet whether they promise or
+ * accept. */
 bool round_can_widen(const struct round *r);
 /* Asks these too, or waits for nobody any more, as the others take long. */
 void round_widen(struct round *r);
