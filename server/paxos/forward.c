@@ -2,6 +2,9 @@
  * and its client is told so once nobody can begin it any more. A read is led here, too, as soon as
  * its leader is slow, and the first answer counts.
  *
+ * A leader that could be replaced, and that has not answered just now, is probed first: it gets the
+ * update without a limit, and so cannot run it. If it does not answer, the update is led here.
+ *
  *   request = operation (cas_wire.h), limit (peer_clock.h)
  *   reply   = clock, outcome
  *
@@ -26,6 +29,8 @@ enum {
     AVOIDED_US = 5 * 1000 * 1000,
     AVOIDED_US_MAX = 60 * 1000 * 1000,
     AVOIDED_MAX = 8,
+    /* A leader is not probed for so long after an answer. */
+    ALIVE_US = 50 * 1000,
     CLOCKS = 64,
 };
 
@@ -45,7 +50,7 @@ struct forwards {
         member_number member;
         struct peer_clock clock;
         int64_t took_us; /* for an operation, at the most; forgotten with the next ones */
-        struct mono_us answered;
+        struct mono_us answered, alive_until;
     } clocks[CLOCKS]; /* by number, modulo */
     /* Updates that may have been applied, and may be yet: they wait for their time to be up. */
     struct list lost;
@@ -62,6 +67,7 @@ struct sent {
     struct served *twin;     /* NULL, or a copy of that read, which waits in its place */
     member_number member;
     bool is_joint; /* of several partitions */
+    bool is_probe;
     struct mono_us began, slow_at;
 };
 
@@ -218,11 +224,13 @@ static bool take_outcome(struct sent *x, struct message *m)
     struct message_cas *c = x->cas;
     bool is_lost = m->err == ERR_LOST || m->err == ERR_TIMED_OUT;
     /* ERR_INVALID also takes the place of an answer that is too long for a message. */
-    bool is_unknown = (is_lost || m->err == ERR_INVALID) && !m->is_unsent;
+    bool is_unknown = (is_lost || m->err == ERR_INVALID) && !m->is_unsent && !x->is_probe;
     if (is_lost)
         avoid(f, x->member);
     struct bytes outcome = m->err == OK ? open_reply(x) : BYTES_NULL;
     if (m->err == OK)
+        known_of(f, x->member)->alive_until.us = f->shard->host.now.mono.us + ALIVE_US;
+    if (m->err == OK && !x->is_probe)
         has_answered(f, x);
     if (x->twin)
         end_race(x, outcome);
@@ -280,7 +288,7 @@ void forwards_drain(struct forwards *f)
     answer_lost(f, MONO_NEVER);
 }
 
-void forwards_send(struct forwards *f, struct message_cas *c, const struct member *m)
+void forwards_send(struct forwards *f, struct message_cas *c, const struct member *m, bool is_sole)
 {
     struct shard *s = f->shard;
     struct sent *x = xcalloc(1, sizeof *x);
@@ -288,12 +296,15 @@ void forwards_send(struct forwards *f, struct message_cas *c, const struct membe
     x->forwards = f;
     x->cas = c;
     x->member = m->number;
-    x->is_joint = cas_is_joint(c);
+    x->is_probe =
+        c->run && !is_sole && known_of(f, m->number)->alive_until.us < s->host.now.mono.us;
+    x->is_joint = cas_is_joint(c) && !x->is_probe;
     x->began = s->host.now.mono;
     x->slow_at.us = x->began.us + slow_us(f, m->number);
     cas_put(&x->message.request, c, s->host.topology->local_dc, m->features);
-    peer_clock_put_limit(&x->message.request, clock_of(f, m->number), c->head.deadline,
-                         s->host.now.mono);
+    const struct peer_clock unknown = {0};
+    peer_clock_put_limit(&x->message.request, x->is_probe ? &unknown : clock_of(f, m->number),
+                         c->head.deadline, s->host.now.mono);
     x->message.head = (struct message){.sender = &x->sender,
                                        .from = s->id,
                                        .to = ENDPOINT_TOKEN,
@@ -399,6 +410,10 @@ void forwards_tick(struct forwards *f)
         avoid(f, x->member);
         if (c && c->run == NULL)
             begin_race(x);
+        if (c && x->is_probe) {
+            x->cas = NULL;
+            lead_here(f, c);
+        }
     }
 }
 

@@ -25,8 +25,8 @@ void forwards_free(struct forwards *f);
 /* True if c may go to that member, which is another one. */
 bool forwards_can(const struct forwards *f, const struct message_cas *c, const struct member *m);
 /* Has m judge an operation, which is answered when that has answered, or its time is up. A member
- * that does not answer is not asked for a while. */
-void forwards_send(struct forwards *f, struct message_cas *c, const struct member *m);
+ * that does not answer is not asked for a while. is_sole: m is the only replica. */
+void forwards_send(struct forwards *f, struct message_cas *c, const struct member *m, bool is_sole);
 /* Replicas took so long to answer: who leads needs several such trips. */
 void forwards_note_trip(struct forwards *f, int64_t took_us);
 /* Judges another node's operation, a struct message_bytes. */

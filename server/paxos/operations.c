@@ -164,7 +164,7 @@ static bool try_operation(struct operations *o, struct message_cas *c)
     if (sole && sole == view_self(all.view))
         return try_here(o, c);
     if (sole && forwards_can(o->forwards, c, sole))
-        forwards_send(o->forwards, c, sole);
+        forwards_send(o->forwards, c, sole, true);
     else
         have_voted(o, c);
     return true;

@@ -351,7 +351,7 @@ static bool give_away(struct proposer *p, struct batch *b, struct operation *o)
         return false;
     leave(b, o);
     free(o);
-    forwards_send(p->forwards, c, leader);
+    forwards_send(p->forwards, c, leader, false);
     return true;
 }
 
@@ -655,7 +655,7 @@ static bool hand_over(struct proposer *p, struct message_cas *c)
         return false;
     const struct member *leader = leader_of(p, c);
     if (leader) {
-        forwards_send(p->forwards, c, leader);
+        forwards_send(p->forwards, c, leader, false);
         return true;
     }
     uint16_t shard = topology_shard(p->shard->host.topology, c->token);

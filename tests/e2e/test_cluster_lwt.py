@@ -396,6 +396,26 @@ def test_a_leader_that_stops_costs_little(make_cluster):
     assert gap < 3
 
 
+@pytest.mark.slow
+def test_the_first_update_after_the_leader_froze_is_served(make_cluster):
+    cluster = make(make_cluster)
+    first = nodetool(cluster.nodes[0], 'getendpoints', 'ks', 't', '1').split()[0]
+    leader = next(n for n in cluster.nodes if first in str(n))
+    others = [cluster.wire(n) for n in cluster.nodes if n != leader]
+    History(cluster, 1).run(16, lambda: time.sleep(0.05))  # the partition is contended now
+    time.sleep(0.1)  # for so long the leader has not answered
+    cluster.pause(leader)
+
+    def update(c):
+        return c.query('UPDATE ks.t SET n = 0 WHERE k = 1 IF EXISTS', cl='QUORUM').rows[0][0]
+
+    began = time.monotonic()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        assert list(pool.map(update, others)) == [b'\1', b'\1']
+    print(f'served after {time.monotonic() - began:.2f} s')
+    cluster.resume(leader)
+
+
 @pytest.mark.parametrize('nodes', [1, 3])
 @pytest.mark.slow
 def test_a_serial_read_shows_one_moment(make_cluster, nodes):
