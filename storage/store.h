@@ -217,8 +217,8 @@ err_t store_read(struct store *s, const struct read_command *cmd, struct read_po
                  const struct read_budget *budget, struct arena *a, struct buf *out, bool *more,
                  uint64_t *seq_used) MUST_USE;
 /* Does what store_read() does, if the data or budget->rows_max ends the chunk. If another limit of
- * the budget would, it returns ERR_FULL: out, *pos and the marks are then as they were, and the read
- * is not counted. */
+ * the budget would, it returns ERR_FULL: out, *pos and the marks are then as they were, and the
+ * read is not counted. */
 err_t store_read_whole(struct store *s, const struct read_command *cmd, struct read_position *pos,
                        const struct read_budget *budget, struct arena *a, struct buf *out,
                        bool *more, uint64_t *seq_used) MUST_USE;

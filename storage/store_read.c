@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+enum { LARGE_ANSWER_BYTES = 768 * 1024 };
+
 void store_reader_reset(struct store *s)
 {
     if (!s->reader_open)
@@ -188,6 +190,8 @@ err_t store_read(struct store *s, const struct read_command *cmd, struct read_po
         s->reads--; /* it is counted when it is served */
         return err;
     }
+    if (__builtin_expect(out->n - begin > LARGE_ANSWER_BYTES, 0) && s->reader_open)
+        map_memory_forget(s->memory); /* or each shard keeps a copy of its largest row */
     store_count_read(s, cmd->table, &sources);
     if (__builtin_expect(cmd->table->base != NULL, 0) && cmd->find && err == OK)
         err = store_keep_true(s, cmd, out, begin);

@@ -99,6 +99,7 @@ static void send_stream(struct coord_read *r, struct stream *s, uint16_t to,
         n == 1 || r->o.sink.any_order || (!r->o.command->is_range && s == key_stream(r, r->key));
     if (!whole_answer && wanted < UINT32_MAX)
         wanted = read_share(wanted, n, 2);
+    s->message.is_awaited_alone = !whole_answer && r->fed;
     s->message.head = (struct message){.sender = r->o.sender,
                                        .part = r,
                                        .from = r->self,

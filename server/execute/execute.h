@@ -27,7 +27,8 @@ struct request_limits {
      * Above either requests wait: see server/session/admission.c. */
     size_t memory_bytes_max;
     _Atomic int64_t *memory_left;
-    uint32_t prepared_max; /* statements kept on a shard */
+    size_t node_memory_bytes; /* what memory_left begins with; 0 without it */
+    uint32_t prepared_max;    /* statements kept on a shard */
     int64_t read_timeout_us, range_timeout_us, write_timeout_us, truncate_timeout_us,
         request_timeout_us;
     int64_t cas_timeout_us;     /* cas_contention_timeout; 0: Cassandra's */
@@ -138,6 +139,9 @@ void execute_tick(struct execute_host *h);
  * node's memory in large pieces and keep a piece more than they need, so that they do not share a
  * counter for every request. */
 bool execute_has_room(struct execute_host *h, size_t n);
+/* Counts n bytes that a request has taken already. If there is no room for them, the node's memory
+ * is overdrawn, and no shard finds room until they are given back. Returns false then. */
+bool execute_charge(struct execute_host *h, size_t n);
 /* Gives back to the node what is more than a piece too much, after memory was let go. */
 enum { LEASE_BYTES = 256 * 1024 };
 void execute_return_lease(struct execute_host *h);

@@ -64,6 +64,15 @@ static err_t spare_memory(struct request *r)
         "Too many large results without paging are in progress; use paging or retry later");
 }
 
+/* Counts memory that r has taken for rows or chunks. Returns false if there was no room for it. */
+static bool charge(struct request *r, size_t bytes)
+{
+    size_t given = bytes < r->bytes_ahead ? bytes : r->bytes_ahead;
+    r->bytes_ahead -= given;
+    r->bytes_charged += bytes - given;
+    return (given && given == bytes) || execute_charge(r->host, bytes - given);
+}
+
 static err_t sink_consume(void *ctx, struct bytes result, bool more, bool *want_more)
 {
     struct request *r = ctx;
@@ -87,10 +96,7 @@ static err_t sink_consume(void *ctx, struct bytes result, bool more, bool *want_
                             COORD_WHOLE_BYTES_MAX >> 20);
         *want_more = false;
     }
-    bool has_room = execute_has_room(r->host, grown);
-    r->bytes_charged += grown;
-    r->host->requests_bytes += grown;
-    return has_room ? OK : spare_memory(r);
+    return charge(r, grown) || !*want_more ? OK : spare_memory(r);
 }
 
 static uint32_t sink_rows_wanted(void *ctx)
@@ -303,7 +309,11 @@ void execute_charge_chunks(struct request *r)
 {
     size_t now = coord_read_bytes(r->read), grown = now - r->chunks_charged;
     r->chunks_charged = now;
-    r->bytes_charged += grown;
+    if (__builtin_expect((ptrdiff_t)grown > RESULT_BYTES_ALWAYS, 0)) {
+        (void)charge(r, grown);
+        return;
+    }
+    r->bytes_charged += grown; /* it may have shrunk */
     r->host->requests_bytes += grown;
 }
 

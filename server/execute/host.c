@@ -86,6 +86,19 @@ bool execute_has_room(struct execute_host *h, size_t n)
     return true;
 }
 
+bool execute_charge(struct execute_host *h, size_t n)
+{
+    bool has_room = execute_has_room(h, n);
+    h->requests_bytes += n;
+    size_t used = h->requests_bytes + h->callers_bytes;
+    if (has_room || h->limits->memory_left == NULL || used <= h->leased_bytes)
+        return has_room;
+    size_t more = (used - h->leased_bytes + LEASE_BYTES - 1) / LEASE_BYTES * LEASE_BYTES;
+    atomic_fetch_sub_explicit(h->limits->memory_left, (int64_t)more, memory_order_relaxed);
+    h->leased_bytes += more;
+    return false;
+}
+
 void execute_return_lease(struct execute_host *h)
 {
     size_t used = h->requests_bytes + h->callers_bytes;

@@ -17,12 +17,12 @@ struct hot_partitions {
 };
 void hot_partitions_free(struct hot_partitions *p);
 
-/* Counts one request for what has that hash. Returns false if there have been `most` already in this
- * second. most is up to RATE_LIMIT_MAX. Any thread may call it. */
+/* Counts one request for what has that hash. Returns false if there have been `most` already in
+ * this second. most is up to RATE_LIMIT_MAX. Any thread may call it. */
 bool hot_partitions_admit(struct hot_partitions *p, uint64_t hash, int64_t second, uint32_t most);
 
-/* Counts a read or write of these partitions of t. Returns ERR_CONFIG if one is over its limit: that
- * is the error which ScyllaDB's clients expect, and which drivers do not retry. */
+/* Counts a read or write of these partitions of t. Returns ERR_CONFIG if one is over its limit:
+ * that is the error which ScyllaDB's clients expect, and which drivers do not retry. */
 err_t hot_partitions_check(struct request *r, const struct table *t, const struct bytes *keys,
                            size_t count, bool is_write) MUST_USE;
 

@@ -125,7 +125,7 @@ static err_t wait_for_slice(struct func_slices *functions, size_t held_bytes)
             x->request,
             "have reached the memory limit (native_transport_max_request_data_in_flight)");
     ask_for_slice(x);
-    h->requests_bytes += bytes;
+    (void)execute_charge(h, bytes);
     h->paused_count++;
     fiber_pause(x->fiber);
     h->paused_count--;

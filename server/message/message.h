@@ -231,6 +231,9 @@ struct message_read {
     bool may_be_refused;
     /* Whose share of the time it counts against (shard/gate.h): a role's id, or ROLE_NOBODY. */
     uint32_t role;
+    /* Its scan holds a chunk of every other shard, and waits for this one. Not sent to other
+     * nodes. */
+    bool is_awaited_alone;
     /* What has expired when it is read is left out, too. Not sent to other nodes. */
     bool is_of_now;
     struct read_load load; /* reply */

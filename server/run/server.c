@@ -417,6 +417,7 @@ static void fill_node(struct server *s, const struct directory *d)
     n->access.refuses_default = !address_is_loopback(c->rpc_address);
     n->limits.memory_bytes_max = memory_of_a_shard(c, d->shards);
     n->limits.memory_left = &s->request_memory_left;
+    n->limits.node_memory_bytes = c->request_memory_bytes;
     n->coord_limits.hints_in_progress_max = HINTS_IN_PROGRESS_MAX;
     n->coord_limits.ranges_running = &s->ranges_running;
 }

@@ -8,20 +8,22 @@
  * STARTUP gets that error immediately.
  *
  * A message that arrives in parts is given its memory when its header is seen. Incomplete messages
- * can therefore never use up the memory that each of them needs to become complete. */
+ * can therefore never use up the memory that each of them needs to become complete. A large message
+ * is also given the memory for the copies that its execution makes. */
 #include "server/execute/rates.h"
 #include "server/session/session_priv.h"
 
 /* LARGE_BYTES_MAX: so much of large requests begins at once on a shard. More would only wait for
  * the disk together, until all are out of time. */
-enum { LOOK_US = 5 * 1000, PACE_US = 1000, LARGE_BYTES_MAX = 16 * 1024 * 1024 };
+enum { LOOK_US = 5 * 1000, PACE_US = 1000, LARGE_BYTES_MAX = 16 * 1024 * 1024, COPIES = 4 };
 
 /* --- The window ------------------------------------------------------------------------------- */
 
 /* Requests cost nothing before they are answered, and then it is too late to hold them back: a
  * client that sends hundreds of large reads at once and reads none of the answers would have them
  * all made. So a connection begins with a small window, which doubles with each answer as long as
- * that many answers of the size that it gets fit the bound of its output. */
+ * that many answers of the size that it gets fit the bound of its output. If its answers are large,
+ * each request is also given their memory in advance, because many connections may ask at once. */
 void session_answered(struct session *s, size_t bytes)
 {
     const struct request_limits *l = s->caller.host->limits;
@@ -33,6 +35,11 @@ void session_answered(struct session *s, size_t bytes)
     if (window > l->requests_max)
         window = l->requests_max;
     s->window = window ? (uint32_t)window : 1;
+    /* The rows are held twice: as the replica's chunk, and as the answer. */
+    size_t expected = 2 * s->answer_bytes, most = l->node_memory_bytes / 4;
+    s->expected_bytes = s->answer_bytes <= SESSION_INPUT_KEEP ? 0
+                        : expected < most                     ? expected
+                                                              : most;
 }
 
 static bool window_is_open(struct session *s)
@@ -93,11 +100,23 @@ static bool is_large(size_t bytes)
     return bytes > SESSION_INPUT_KEEP;
 }
 
-static bool has_room(struct execute_host *h, size_t bytes)
+/* A write holds its values four times: in the message, the row, the mutation and the commit log's
+ * batch. The largest messages count for less, or they could never begin. */
+size_t session_memory_of(const struct execute_host *h, size_t bytes)
 {
+    size_t most = h->limits->node_memory_bytes / 2, all = COPIES * bytes;
+    if (most > h->limits->memory_bytes_max)
+        most = h->limits->memory_bytes_max;
+    return !is_large(bytes) || bytes > most ? bytes : all < most ? all : most;
+}
+
+static bool has_room(const struct session *s, size_t bytes)
+{
+    struct execute_host *h = s->caller.host;
     if (is_large(bytes) && h->large_bytes && h->large_bytes + bytes > LARGE_BYTES_MAX)
         return false;
-    return execute_has_room(h, bytes);
+    return execute_has_room(h, is_large(bytes) ? session_memory_of(h, bytes)
+                                               : bytes + s->expected_bytes);
 }
 
 void session_unreserve(struct session *s)
@@ -138,9 +157,8 @@ void session_sated(struct session *s)
 
 struct session *session_next_starved(struct sessions *all)
 {
-    struct execute_host *h = all->host;
     struct session *s = container_of(all->starved.next, struct session, link_starved);
-    if (!is_late(s) && !has_room(h, s->starved_bytes))
+    if (!is_late(s) && !has_room(s, s->starved_bytes))
         return NULL;
     list_remove(&s->link_starved);
     all->starved_count--;
@@ -155,7 +173,7 @@ static enum admission memory_for(struct session *s, const struct envelope *e, bo
         return ADMISSION_YES;
     bool in_turn =
         list_empty(&s->all->starved) || s->let_in || s->all->starved.next == &s->link_starved;
-    if (__builtin_expect(in_turn && has_room(h, e->length), 1)) {
+    if (__builtin_expect(in_turn && has_room(s, e->length), 1)) {
         if (s->starved_since.us)
             session_sated(s);
         if (is_large(e->length)) {

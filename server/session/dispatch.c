@@ -152,7 +152,10 @@ static void handle_register(struct session *s, const struct envelope *e, struct 
 
 struct request *session_request(struct session *s, const struct envelope *e)
 {
-    struct request *r = request_new(&s->caller, e->length);
+    size_t bytes =
+        s->reserved ? session_memory_of(s->caller.host, e->length) : e->length + s->expected_bytes;
+    struct request *r = request_new(&s->caller, bytes);
+    r->bytes_ahead = bytes - e->length;
     r->tag = e->stream;
     r->large_bytes = s->reserved;
     s->reserved = 0;

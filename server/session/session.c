@@ -148,8 +148,9 @@ static void count_bytes(struct session *s)
 {
     size_t input = s->in.n + s->envelopes.n;
     if (__builtin_expect(input != 0 || s->reserved != 0, 0)) {
+        size_t given = session_memory_of(s->caller.host, s->reserved);
         input = s->held ? 0 : input;
-        input = input > s->reserved ? input : s->reserved;
+        input = input > given ? input : given;
     }
     size_t now = output_bytes(&s->output) + input;
     s->caller.host->callers_bytes += now - s->bytes_counted;
@@ -371,7 +372,7 @@ static inline bool may_begin_at_once(const struct session *s, const struct envel
 {
     const struct execute_host *h = s->caller.host;
     const struct request_limits *l = h->limits;
-    size_t memory = h->requests_bytes + h->callers_bytes + e->length;
+    size_t memory = h->requests_bytes + h->callers_bytes + e->length + s->expected_bytes;
     return whole && e->length <= SESSION_INPUT_KEEP && s->caller.in_flight < s->window &&
            s->caller.in_flight < l->requests_max && output_bytes(&s->output) < s->output_max &&
            memory <= h->leased_bytes && memory <= l->memory_bytes_max &&

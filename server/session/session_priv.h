@@ -36,9 +36,10 @@ struct session {
     uint8_t tries;       /* wrong ones */
     const char *tls_protocol, *tls_cipher; /* NULL: without TLS */
     uint8_t events;
-    size_t bytes_counted; /* its part of the host's callers_bytes */
-    uint32_t window;      /* requests that may be in flight: see session_answered() */
-    size_t answer_bytes;  /* what its answers lately took, large ones weighing more */
+    size_t bytes_counted;  /* its part of the host's callers_bytes */
+    uint32_t window;       /* requests that may be in flight: see session_answered() */
+    size_t answer_bytes;   /* what its answers lately took, large ones weighing more */
+    size_t expected_bytes; /* what each request is given in advance for its answer */
     /* What follows is about the next message in its input: see admission.c. */
     bool held;              /* it may not begin yet */
     bool crowded;           /* … as too many requests are in flight */
@@ -77,6 +78,8 @@ void session_answered(struct session *s, size_t bytes);
  * refused. */
 enum admission { ADMISSION_YES, ADMISSION_LATER, ADMISSION_NO };
 enum admission session_admit(struct session *s, const struct envelope *e, bool whole);
+/* Returns the memory that a message with a body of so many bytes is given. */
+size_t session_memory_of(const struct execute_host *h, size_t bytes);
 /* Gives back the memory that s had for a message, which is gone. */
 void session_unreserve(struct session *s);
 /* Notes that s does not wait for memory any more. */

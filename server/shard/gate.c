@@ -18,6 +18,8 @@ enum {
     SHORT_US_MAX = 64,
     /* While long reads are refused, most trials are of such reads, and must cost less. */
     STRICT_TRIAL_PARTS = 8,
+    /* The chunks that are still to be read may take one of so many parts of the memory. */
+    MEMORY_PARTS = 4,
     /* Longer than any state of a line lasts. */
     IDLE_US = 15 * 1000 * 1000,
 };
@@ -38,6 +40,8 @@ struct gate_role {
     uint32_t long_streak;
     /* The weight of long_line.begun: see weight_of(). */
     uint32_t running;
+    /* How large their chunks have been lately, for each unit of that weight. */
+    size_t chunk_bytes;
     bool has_just_admitted;
     struct gate_line long_line;
     /* Those short lines that are not empty, in the order of their turns. */
@@ -129,11 +133,17 @@ static bool is_part_of_scan(const struct message *m)
 /* The messages that a request has in one line weigh g->shards together. */
 static uint32_t weight_of(const struct gate *g, const struct message *m)
 {
-    return is_part_of_scan(m) ? 1 : g->shards;
+    bool is_one_of_many =
+        is_part_of_scan(m) && !container_of(m, const struct message_read, head)->is_awaited_alone;
+    return is_one_of_many ? 1 : g->shards;
 }
 
+/* A chunk is at least a row, and a scan holds a chunk of every shard. */
 static bool has_place_for_long(const struct gate *g, const struct gate_role *role)
 {
+    if (g->memory_bytes &&
+        role->running * role->chunk_bytes > g->memory_bytes / MEMORY_PARTS / g->loops)
+        return false;
     return role->running < (uint32_t)GATE_LONG_REQUESTS * g->shards;
 }
 
@@ -162,6 +172,7 @@ void gate_put(struct gate *g, struct message *m, const struct gate_ask *ask, str
     }
     g->count++;
     g->limit_us = ask->limit_us;
+    g->memory_bytes = ask->memory_bytes;
     if (ask->is_long) {
         put_long(g, role, m, ask->may_be_refused);
         return;
@@ -192,6 +203,8 @@ static uint32_t trial_entries(const struct gate *g, const struct gate_role *role
     const struct message_read *r = container_of(m, const struct message_read, head);
     /* The first must come in one chunk. In a trace, a trial would look like a step of the read. */
     if (r->budget.scanned_max == UINT32_MAX || m->trace)
+        return 0;
+    if (!r->command->is_range && r->command->table->ck_count == 0) /* it is one row */
         return 0;
     if (gate_line_is_over(&role->long_line, now) && r->budget.rows_max > g->short_entries)
         return (g->short_entries + STRICT_TRIAL_PARTS - 1) / STRICT_TRIAL_PARTS;
@@ -224,7 +237,6 @@ static void admit_other_parts(struct gate *g, struct gate_role *role, const stru
     for (struct message *m; (m = message_pop(&all));) {
         bool is_admitted = m->part == first->part && is_part_of_scan(m);
         message_push(is_admitted ? &l->begun : &l->fresh, m);
-        l->fresh_count -= is_admitted;
         l->interval_left += is_admitted;
         role->running += is_admitted ? weight_of(g, m) : 0;
     }
@@ -264,6 +276,7 @@ bool gate_next(struct gate *g, struct mono_us now, bool takes_long, struct gate_
         take_long(g, role, now, out);
     else
         take_short(g, role, now, out);
+    out->weight = weight_of(g, out->message);
     g->used = role->used;
     g->count--;
     if (--role->count == 0)
@@ -281,6 +294,9 @@ void gate_worked(struct gate *g, const struct gate_pick *p, int64_t us, struct m
         return;
     gate_line_worked(p->line, us, p->is_fresh);
     if (p->line->is_of_long) {
+        size_t bytes = p->chunk_bytes / p->weight,
+               fading = role->chunk_bytes - role->chunk_bytes / 16;
+        role->chunk_bytes = bytes > fading ? bytes : fading;
         role->short_owed_us = SHORT_PARTS * us;
         be_wary(g, now.us + HEAVY_WARY_US);
         return;

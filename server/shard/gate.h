@@ -14,8 +14,8 @@
  * the line of long reads if that is not enough. A long request is a sequence of *slices*: the
  * chunks that a replica reads, the large replies that its coordinator processes, and the time for
  * its functions (server/execute/slices.h). The slices of up to GATE_LONG_REQUESTS requests take
- * turns. Further requests wait before their first slice, so that an overload does not make all
- * requests time out together.
+ * turns, or of fewer if their chunks are large. Further requests wait before their first slice, so
+ * that an overload neither makes all requests time out together nor exhausts the memory.
  *
  * Each line decides for itself which reads it refuses (gate_line.h). An overload therefore hits the
  * roles that ask for more than their share, and long reads do not get short ones refused.
@@ -47,8 +47,9 @@ struct gate {
     uint32_t short_entries, short_bytes;
     /* The loop has every `loops`th shard, and up to `shards` of them. */
     uint16_t loops, shards;
-    /* read_request_timeout, as the last gate_put() had it. */
+    /* As the last gate_put() had them: see struct gate_ask. */
     int64_t limit_us;
+    size_t memory_bytes;
     /* The roles that have had reads lately, and those of them that have some now. */
     struct list roles, busy;
     /* What the role that was served last had used: see gate_role.used. */
@@ -81,7 +82,8 @@ void gate_tick(struct gate *g, struct mono_us now);
 struct gate_ask {
     uint32_t role, shares;
     bool is_long, may_be_refused;
-    int64_t limit_us; /* read_request_timeout */
+    int64_t limit_us;    /* read_request_timeout */
+    size_t memory_bytes; /* the node's for requests; 0: any amount */
 };
 /* Queues a message for the shard m->to. */
 void gate_put(struct gate *g, struct message *m, const struct gate_ask *ask, struct mono_us now);
@@ -97,6 +99,10 @@ struct gate_pick {
     uint32_t trial_entries;
     /* Whoever serves it sets this. */
     enum gate_outcome { GATE_DROPPED, GATE_SERVED, GATE_WAS_LONG } outcome;
+    /* And this, if it has read a chunk. */
+    size_t chunk_bytes;
+    /* The gate's own. */
+    uint32_t weight;
 };
 /* Takes out the message whose turn it is. Returns false if there is none, or if that would be a
  * slice and takes_long is false. */

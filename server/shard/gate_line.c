@@ -72,17 +72,17 @@ static void begin_overload(struct gate_line *l, struct mono_us now, int64_t targ
 
 void gate_line_put(struct gate_line *l, struct message *m, bool may_be_refused)
 {
-    if (may_be_refused && l->fresh_count == 0)
+    if (may_be_refused && l->fresh.head == NULL)
         l->interval_began.us = 0;
     message_push(may_be_refused ? &l->fresh : &l->begun, m);
-    l->fresh_count += may_be_refused;
+    /* A burst may come here gradually, from another line. */
+    l->interval_came += may_be_refused && m->came.us + GROWING_US / 2 >= l->interval_began.us;
 }
 
 static void begin_interval(struct gate_line *l, struct mono_us now, bool has_grown)
 {
     l->interval_began = now;
-    l->interval_count = l->fresh_count;
-    l->interval_left = 0;
+    l->interval_came = l->interval_left = 0;
     l->has_grown = has_grown;
 }
 
@@ -98,7 +98,7 @@ void gate_line_watch(struct gate_line *l, struct mono_us now, int64_t limit_us)
         begin_interval(l, now, false);
     if (now.us - l->interval_began.us < GROWING_US || l->interval_left < GROWING_READS)
         return;
-    int64_t growth = (int64_t)l->fresh_count - l->interval_count;
+    int64_t growth = (int64_t)l->interval_came - l->interval_left;
     bool grows = growth >= larger(l->interval_left / 2, GROWING_READS);
     if (grows && l->has_grown)
         begin_overload(l, now, target);
@@ -124,7 +124,6 @@ bool gate_line_has_overdue(const struct gate_line *l, struct mono_us now, int64_
 
 struct message *gate_line_take_fresh(struct gate_line *l)
 {
-    l->fresh_count--;
     l->interval_left++;
     return message_pop(&l->fresh);
 }

@@ -29,7 +29,6 @@
 struct gate_line {
     /* Reads that may be refused, and the others. */
     struct message_queue fresh, begun;
-    uint32_t fresh_count;
     bool is_of_long;
     /* The mean work of a request, and the work since the last one began. */
     int64_t mean_work_us, work_us;
@@ -38,10 +37,10 @@ struct gate_line {
     /* Since then so many reads in a row have waited too long; the last one at above_last. */
     struct mono_us above_since, above_last;
     uint32_t above_count;
-    /* The interval in which the queue's growth is measured: its start, fresh_count at that time,
-     * and the reads that have left since. has_grown is of the interval before. */
+    /* The interval in which the queue's growth is measured: its start, and the fresh reads that
+     * have come and left since. has_grown is of the interval before. */
     struct mono_us interval_began;
-    uint32_t interval_count, interval_left;
+    uint32_t interval_came, interval_left;
     bool has_grown;
 };
 
@@ -49,9 +48,9 @@ static inline bool gate_line_is_empty(const struct gate_line *l)
 {
     return l->fresh.head == NULL && l->begun.head == NULL;
 }
-static inline bool gate_line_is_over(const struct gate_line *l, struct mono_us now)
+static inline bool gate_line_is_over(const struct gate_line *l, struct mono_us at)
 {
-    return now.us < l->over_until.us && now.us < l->calm_at.us;
+    return at.us < l->over_until.us && at.us < l->calm_at.us;
 }
 
 /* In all of these, limit_us is read_request_timeout. */

@@ -42,7 +42,8 @@ static void put(struct shard *s, struct message *m, uint32_t role_id, bool is_lo
                            .shares = role && role->shares ? role->shares : ROLE_SHARES_DEFAULT,
                            .is_long = is_long,
                            .may_be_refused = may_be_refused,
-                           .limit_us = s->host.limits->read_timeout_us};
+                           .limit_us = s->host.limits->read_timeout_us,
+                           .memory_bytes = s->host.limits->node_memory_bytes};
     gate_put(s->gate, m, &ask, s->host.now.mono);
 }
 
@@ -167,9 +168,14 @@ void overload_serve(struct shard *s, struct gate_pick *p, struct mono_us now)
         return;
     r->load.is_marked |= was_marked;
     switch (shard_read(s, r, p->trial_entries)) {
-    case SHARD_READ_DONE: p->outcome = GATE_SERVED; break;
+    case SHARD_READ_DONE:
+        p->outcome = GATE_SERVED;
+        p->chunk_bytes = r->result.n;
+        break;
     case SHARD_READ_IS_LONG:
         p->outcome = GATE_WAS_LONG;
+        if (r->result.n == 0 && r->result.cap > 2 * s->gate->short_bytes)
+            buf_free(&r->result); /* the trial has met a large row, and many reads may wait */
         put(s, &r->head, r->role, true, r->may_be_refused);
         break;
     case SHARD_READ_PUT_OFF: break;

@@ -7,8 +7,8 @@
 
 /* True if the role has other shares than the default. */
 bool overload_has_own_shares(const struct shard *s, uint32_t role);
-/* True if a VERB_READ that comes now is to be queued. Shares have an effect only on queued reads, so
- * a role with its own always is. */
+/* True if a VERB_READ that comes now is to be queued. Shares have an effect only on queued reads,
+ * so a role with its own always is. */
 static inline bool overload_holds(const struct shard *s, const struct message_read *r)
 {
     return gate_holds(s->gate, &r->head, s->host.now.mono) ||
@@ -34,7 +34,8 @@ void overload_serve(struct shard *s, struct gate_pick *p, struct mono_us now);
 void overload_worked(struct shard *s, const struct gate_pick *p, int64_t us, struct mono_us now);
 
 /* Judges a read that has waited for the disk, by a line that only keeps the state for that. Returns
- * false if it was late or is refused, and has been answered so. Otherwise it counts with work_us. */
+ * false if it was late or is refused, and has been answered so. Otherwise it counts with
+ * work_us. */
 bool overload_admits_cold(struct shard *s, struct gate_line *l, struct message_read *r,
                           int64_t work_us);
 

@@ -61,11 +61,25 @@ static void test_share_is_a_bound_too(void **state)
     assert_false(execute_has_room(&h, 2 * MIB + 1));
 }
 
+static void test_what_is_taken_without_room_counts(void **state)
+{
+    (void)state;
+    _Atomic int64_t left = 8 * MIB;
+    struct request_limits limits = {.memory_bytes_max = 64 * MIB, .memory_left = &left};
+    struct execute_host one = {.limits = &limits}, other = {.limits = &limits};
+    assert_false(execute_charge(&one, 9 * MIB));
+    assert_false(execute_has_room(&other, 1));
+    one.requests_bytes = 0;
+    execute_give_back(&one);
+    assert_true(execute_charge(&other, 7 * MIB));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_node_is_the_bound),
         cmocka_unit_test(test_share_is_a_bound_too),
+        cmocka_unit_test(test_what_is_taken_without_room_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,7 +10,9 @@
 
 enum { MS = 1000, SHARDS = 4, READS = 64, SLICE_US = 1000, SHORT_US = 10 };
 
-static const struct read_command of_key = {.keys_count = 1}, of_range = {.is_range = true};
+static const struct table wide = {.ck_count = 1};
+static const struct read_command of_key = {.table = &wide, .keys_count = 1},
+                                 of_range = {.table = &wide, .is_range = true};
 static struct gate g;
 static struct message_read reads[READS];
 static struct mono_us now;
@@ -40,7 +42,8 @@ static int end(void **state)
 static void put(int i, uint32_t role, bool is_long, bool is_fresh)
 {
     reads[i].head.came = now;
-    gate_put(&g, &reads[i].head, &(struct gate_ask){role, role, is_long, is_fresh, 5000 * MS}, now);
+    gate_put(&g, &reads[i].head,
+             &(struct gate_ask){role, role, is_long, is_fresh, 5000 * MS, 32 << 20}, now);
 }
 
 /* Returns the number of the read that was next. */
@@ -131,6 +134,23 @@ static void few_long_requests_run_at_once(void **state)
     assert_int_equal(serve(&p), GATE_LONG_REQUESTS);
 }
 
+static void fewer_run_if_their_chunks_are_large(void **state)
+{
+    (void)state;
+    struct gate_pick p;
+    for (int i = 0; i < READS; i++)
+        put(i, 1000, true, true);
+    for (int n = 0; n < 200; n++) {
+        assert_true(gate_next(&g, now, true, &p));
+        int i = (int)(container_of(p.message, struct message_read, head) - reads);
+        assert_in_range(i, 0, 1);
+        p.outcome = GATE_SERVED;
+        p.chunk_bytes = 5 << 20;
+        gate_worked(&g, &p, SLICE_US, now);
+        put(i, 1000, true, false);
+    }
+}
+
 static void a_scan_is_admitted_whole(void **state)
 {
     (void)state;
@@ -171,13 +191,10 @@ static void trials_stop_while_all_reads_are_long(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a_busy_loop_queues_reads),
-        TEST(short_reads_go_first_but_not_for_ever),
-        TEST(a_role_saves_nothing_up),
-        TEST(a_hot_shard_does_not_delay_the_others),
-        TEST(few_long_requests_run_at_once),
-        TEST(a_scan_is_admitted_whole),
-        TEST(trials_stop_while_all_reads_are_long),
+        TEST(a_busy_loop_queues_reads),      TEST(short_reads_go_first_but_not_for_ever),
+        TEST(a_role_saves_nothing_up),       TEST(a_hot_shard_does_not_delay_the_others),
+        TEST(few_long_requests_run_at_once), TEST(fewer_run_if_their_chunks_are_large),
+        TEST(a_scan_is_admitted_whole),      TEST(trials_stop_while_all_reads_are_long),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

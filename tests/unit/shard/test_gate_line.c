@@ -78,15 +78,17 @@ static void a_well_shard_refuses_nothing(void **state)
         assert_int_equal(judge(&l, 200000 + 600 * i, 1800, 5000, true), GATE_SERVE);
 }
 
-/* Serves a read each millisecond. At first `burst` reads arrive, and then `tenths` for every ten that
- * are served. Returns when the first one was marked or refused, or 0 if none was within a second. */
-static int first_complaint_ms(int burst, int tenths)
+/* Serves a read each millisecond. At first `burst` reads arrive, and then `tenths` for every ten
+ * that are served. Returns when the first one was marked or refused, or 0 if none was within a
+ * second. */
+static int first_complaint_ms(int burst, int tenths, bool came_together)
 {
     static struct message all[QUEUE_MAX];
     struct gate_line l = {0};
     for (int ms = 0, n = 0; ms < 1000; ms++) {
         for (; n < burst + ms * tenths / 10; n++) {
-            all[n] = (struct message){.came = at(ms), .deadline = at(ms + 5000)};
+            all[n] =
+                (struct message){.came = at(came_together ? 0 : ms), .deadline = at(ms + 5000)};
             gate_line_put(&l, &all[n], true);
         }
         gate_line_watch(&l, at(ms), LIMIT);
@@ -100,11 +102,12 @@ static int first_complaint_ms(int burst, int tenths)
 static void only_a_growing_queue_is_shed_early(void **state)
 {
     (void)state;
-    assert_int_equal(first_complaint_ms(900, 0), 0);
-    assert_int_equal(first_complaint_ms(900, 10), 0);
-    assert_int_equal(first_complaint_ms(0, 13), 0);
-    assert_in_range(first_complaint_ms(0, 30), 200, 230);
-    assert_in_range(first_complaint_ms(0, 100), 180, 200);
+    assert_int_equal(first_complaint_ms(900, 0, false), 0);
+    assert_int_equal(first_complaint_ms(900, 10, false), 0);
+    assert_int_equal(first_complaint_ms(0, 13, false), 0);
+    assert_int_equal(first_complaint_ms(0, 100, true), 0); /* a burst, through another line */
+    assert_in_range(first_complaint_ms(0, 30, false), 200, 230);
+    assert_in_range(first_complaint_ms(0, 100, false), 180, 200);
 }
 
 static void what_has_begun_goes_first_under_overload(void **state)
