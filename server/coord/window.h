@@ -6,8 +6,8 @@
  * A window is created when a response has a mark (shard/gate_line.h), and applies to the reads of
  * one role. It is removed once it has seen no mark for 0.4 s. It limits work, not the number of
  * reads: each read counts with the recent cost of reads of its table. Marked responses that add up
- * to the limit shrink the limit by a fifth, and the same amount of unmarked responses widens it by a
- * fifth. Work that the shard refuses is subtracted in full.
+ * to the limit shrink the limit by a fifth, and the same amount of unmarked responses widens it by
+ * a fifth. Work that the shard refuses is subtracted in full.
  *
  * Range reads ask all shards of a node, and have one window for the whole node. That window also
  * stays while it refuses reads, because a scan that one loop refuses wastes the work of the others.

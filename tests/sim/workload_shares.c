@@ -1,6 +1,6 @@
 /* With --shares: two roles send short and long reads of one partition, which has one replica. In
- * each stage both keep a number of reads in flight, or send them at a rate. The stage is then judged
- * by what each role got of the replica's time. */
+ * each stage both keep a number of reads in flight, or send them at a rate. The stage is then
+ * judged by what each role got of the replica's time. */
 #include "cql/access/access.h"
 #include "tests/sim/line.h"
 #include "tests/sim/tables.h"

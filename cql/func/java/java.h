@@ -47,8 +47,8 @@ struct java_call {
     struct func_slices *slices; /* NULL: the call does not pause */
 };
 
-/* Runs the program. ERR_FUNCTION_FAILURE has the text of Java's exception, or names the limit. Other
- * errors are those of slices->pause(). */
+/* Runs the program. ERR_FUNCTION_FAILURE has the text of Java's exception, or names the limit.
+ * Other errors are those of slices->pause(). */
 err_t java_run(const struct java_program *program, const struct java_call *call, struct bytes *out,
                struct fail *fail) MUST_USE;
 

@@ -35,8 +35,8 @@ static void leave(void *p, void *machine)
     (void)p, (void)machine;
 }
 
-/* Returns how much of the text that is left an item can look at and then fail: a{9999} its count, and
- * a backreference all of it. Other items end where they have looked last. */
+/* Returns how much of the text that is left an item can look at and then fail: a{9999} its count,
+ * and a backreference all of it. Other items end where they have looked last. */
 static size_t unseen_bytes(struct bytes item, size_t left)
 {
     bool is_reference = (item.n > 1 && item.p[0] == '\\' && memchr("123456789gk", item.p[1], 11)) ||
