@@ -1,6 +1,8 @@
 /* See gate_line.h. */
 #include "server/shard/gate_line.h"
 
+#include "cql/base/list.h"
+
 enum {
     TARGET_US = 80 * 1000,
     TARGET_WORKS = 4,
@@ -86,11 +88,19 @@ static void begin_interval(struct gate_line *l, struct mono_us now, bool has_gro
     l->has_grown = has_grown;
 }
 
+/* A scan has a message for each shard and replica, so a few scans would look like a crowd. */
+static bool is_of_range(const struct message *m)
+{
+    return (m->verb == VERB_READ || m->verb == VERB_SCAN) &&
+           container_of(m, const struct message_read, head)->command->is_range;
+}
+
 void gate_line_watch(struct gate_line *l, struct mono_us now, int64_t limit_us)
 {
     const struct message *first = l->fresh.head;
     int64_t target = first ? target_us(l, first, limit_us) : 0;
-    if (first == NULL || now.us - first->came.us <= target || gate_line_is_over(l, now)) {
+    if (first == NULL || now.us - first->came.us <= target || gate_line_is_over(l, now) ||
+        (l->is_of_long && is_of_range(first))) {
         l->interval_began.us = 0;
         return;
     }

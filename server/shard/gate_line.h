@@ -6,7 +6,7 @@
  * in either of two cases:
  *
  * - The queue is longer than the target, and reads keep arriving one and a half times as fast as
- *   they leave.
+ *   they leave. This does not apply to long range scans.
  * - Even the shortest wait in an interval exceeds a fifth of the read timeout (CoDel: Nichols and
  *   Jacobson, 2012). In a line of long reads it must exceed half of the timeout.
  *

@@ -110,6 +110,27 @@ static void only_a_growing_queue_is_shed_early(void **state)
     assert_in_range(first_complaint_ms(0, 100, false), 180, 200);
 }
 
+static void the_parts_of_a_few_scans_are_no_growth(void **state)
+{
+    (void)state;
+    enum { PARTS = 16 };
+    static const struct read_command range = {.is_range = true};
+    static struct message_read all[16 * PARTS];
+    struct gate_line l = {.is_of_long = true};
+    for (int ms = 0, n = 0; ms < 700; ms += 100) { /* two scans come for each that leaves */
+        for (int i = 0; i < 2 * PARTS; i++, n++) {
+            all[n] = (struct message_read){
+                .head = {.verb = VERB_SCAN, .came = at(ms), .deadline = at(ms + 5000)},
+                .command = &range};
+            gate_line_put(&l, &all[n].head, true);
+        }
+        gate_line_watch(&l, at(ms), LIMIT);
+        assert_false(gate_line_is_over(&l, at(ms)));
+        for (int i = 0; i < PARTS; i++)
+            (void)gate_line_take_fresh(&l);
+    }
+}
+
 static void what_has_begun_goes_first_under_overload(void **state)
 {
     (void)state;
@@ -132,6 +153,7 @@ int main(void)
         cmocka_unit_test(a_fixed_queue_does_not_keep_an_overload_alive),
         cmocka_unit_test(a_well_shard_refuses_nothing),
         cmocka_unit_test(only_a_growing_queue_is_shed_early),
+        cmocka_unit_test(the_parts_of_a_few_scans_are_no_growth),
         cmocka_unit_test(what_has_begun_goes_first_under_overload),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
