@@ -73,7 +73,7 @@ void overload_take_long_reply(struct shard *s, struct message *m)
         put(s, &r->head, r->role, true, m->node != MEMBER_NONE && r->may_be_refused && r->more);
         return;
     }
-    overload_met_long(s, 0, r->result.n);
+    overload_met_long(s, r->more ? r->budget.rows_max : 0, r->result.n);
     message_returned(m);
 }
 

@@ -17,11 +17,15 @@ static inline bool overload_holds(const struct shard *s, const struct message_re
 void overload_put(struct shard *s, struct message_read *r);
 void overload_put_slice(struct shard *s, struct message_slice *m);
 
-/* True if processing that reply takes as long as a long read. */
+/* True if processing that reply takes as long as a long read: it has many bytes, or it is a full
+ * chunk of many small rows. */
 static inline bool overload_is_long_reply(const struct shard *s, const struct message *m)
 {
-    return (m->verb == VERB_READ || m->verb == VERB_SCAN) &&
-           container_of(m, const struct message_read, head)->result.n > s->gate->short_bytes;
+    if (m->verb != VERB_READ && m->verb != VERB_SCAN)
+        return false;
+    const struct message_read *r = container_of(m, const struct message_read, head);
+    return r->result.n > s->gate->short_bytes ||
+           (r->more && r->budget.rows_max > s->gate->short_entries);
 }
 /* Gives such a reply to its sender, now or when the gate picks it. */
 void overload_take_long_reply(struct shard *s, struct message *m);

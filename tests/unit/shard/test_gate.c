@@ -1,6 +1,6 @@
 /* The order in which the gate gives out reads. The simulator's --shares measures whole requests. */
 #include "cql/access/access.h"
-#include "server/shard/gate.h"
+#include "server/shard/overload.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -188,13 +188,30 @@ static void trials_stop_while_all_reads_are_long(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
+static void a_full_chunk_of_small_rows_is_a_long_reply(void **state)
+{
+    (void)state;
+    static struct shard s = {.gate = &g};
+    struct message_read r = {.head.verb = VERB_READ, .budget.rows_max = 4096, .result.n = 20000};
+    assert_false(overload_is_long_reply(&s, &r.head));
+    r.more = true;
+    assert_true(overload_is_long_reply(&s, &r.head));
+    r.budget.rows_max = 10;
+    assert_false(overload_is_long_reply(&s, &r.head));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a_busy_loop_queues_reads),      TEST(short_reads_go_first_but_not_for_ever),
-        TEST(a_role_saves_nothing_up),       TEST(a_hot_shard_does_not_delay_the_others),
-        TEST(few_long_requests_run_at_once), TEST(fewer_run_if_their_chunks_are_large),
-        TEST(a_scan_is_admitted_whole),      TEST(trials_stop_while_all_reads_are_long),
+        TEST(a_busy_loop_queues_reads),
+        TEST(short_reads_go_first_but_not_for_ever),
+        TEST(a_role_saves_nothing_up),
+        TEST(a_hot_shard_does_not_delay_the_others),
+        TEST(few_long_requests_run_at_once),
+        TEST(fewer_run_if_their_chunks_are_large),
+        TEST(a_scan_is_admitted_whole),
+        TEST(trials_stop_while_all_reads_are_long),
+        TEST(a_full_chunk_of_small_rows_is_a_long_reply),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
