@@ -160,12 +160,12 @@ class Bench:
             *("--interval", f"{interval_s}s", "--json", out),
             *("--server-pid", ",".join(map(str, server.pids))),
             *("--value-size", str(self.options.value_size)),
-            *map(str, arguments),
         ]
         if self.certificate:
             line += ["--ssl", "--ssl-ca", str(self.certificate)]
         if self.options.cluster:
             line += ["--replication", "3", "--consistency", "QUORUM"]
+        line += map(str, arguments)  # last, so that they override the above
 
         def prepare() -> None:
             process.die_with_parent()

@@ -245,6 +245,7 @@ class HelenusCluster(Helenus, Cluster):
             self.tool("start")
         else:
             how = ["--helenusd", self.bench.helenusd, "--set", f"commitlog_sync={self.sync}"]
+            how += ["--set", "user_defined_functions_enabled=true"]
             self.tool("create", "--dc", "dc1:3", *how)
         took = time.monotonic() - begun
         self.find_nodes()
