@@ -27,8 +27,11 @@ enum { LOOK_US = 5 * 1000, PACE_US = 1000, LARGE_BYTES_MAX = 16 * 1024 * 1024, C
 void session_answered(struct session *s, size_t bytes)
 {
     const struct request_limits *l = s->caller.host->limits;
-    s->answer_bytes =
-        bytes > s->answer_bytes ? bytes : s->answer_bytes - s->answer_bytes / 8 + bytes / 8;
+    /* Small answers overtake large ones, so each says less the more requests are in flight. */
+    size_t parts = 8 + 4 * (size_t)s->caller.in_flight;
+    if (bytes < s->answer_bytes)
+        bytes = s->answer_bytes - (s->answer_bytes - bytes + parts - 1) / parts;
+    s->answer_bytes = bytes;
     uint64_t fit = l->output_bytes_max / (s->answer_bytes + 1), window = (uint64_t)s->window * 2;
     if (window > fit)
         window = fit;
