@@ -140,11 +140,10 @@ void session_answer(struct caller *c, struct request *r, const struct request_re
             buf_put_bytes(out, result->rows);
         if (compresses && !s->framing)
             compress_body(s, out, at);
-        /* A refusal says nothing about the size of the answers that the client asks for. */
-        if (result->kind == ANSWER_ERROR)
-            session_answered(s, s->answer_bytes);
-        else
-            session_answered(s, r->rows.n > out->n - at ? r->rows.n : out->n - at);
+        size_t bytes = r->rows.n > out->n - at ? r->rows.n : out->n - at;
+        /* A refusal does not show that the client's answers are small. */
+        if (result->kind != ANSWER_ERROR || bytes > s->answer_bytes || r->kind != REQUEST_SELECT)
+            session_answered(s, bytes);
         envelope_end(out, at);
     }
     session_touch_output(s);
