@@ -10,6 +10,7 @@
 #ifndef SERVER_MESSAGE_MESSAGE_H
 #define SERVER_MESSAGE_MESSAGE_H
 
+#include "cql/base/list.h"
 #include "cql/data/conflict.h"
 #include "cql/data/read.h"
 #include "cql/schema/change.h"
@@ -241,6 +242,14 @@ struct message_read {
     struct window *window;
     uint32_t owed_us;
 };
+
+/* Returns the read that m is, or NULL if it has another verb. */
+static inline const struct message_read *message_as_read(const struct message *m)
+{
+    return m->verb == VERB_READ || m->verb == VERB_SCAN
+               ? container_of(m, const struct message_read, head)
+               : NULL;
+}
 
 /* VERB_SLICE: a request asks its own shard for time (server/execute/slices.h). The reply comes in
  * the slice, or says ERR_BUSY. */

@@ -126,16 +126,13 @@ static struct gate_role *role_of(struct gate *g, uint32_t id)
 /* True if m asks one shard for its part of a range. The other shards get such a message too. */
 static bool is_part_of_scan(const struct message *m)
 {
-    return m->verb == VERB_READ &&
-           container_of(m, const struct message_read, head)->command->is_range;
+    return m->verb == VERB_READ && message_as_read(m)->command->is_range;
 }
 
 /* The messages that a request has in one line weigh g->shards together. */
 static uint32_t weight_of(const struct gate *g, const struct message *m)
 {
-    bool is_one_of_many =
-        is_part_of_scan(m) && !container_of(m, const struct message_read, head)->is_awaited_alone;
-    return is_one_of_many ? 1 : g->shards;
+    return is_part_of_scan(m) && !message_as_read(m)->is_awaited_alone ? 1 : g->shards;
 }
 
 /* A chunk is at least a row, and a scan holds a chunk of every shard. */

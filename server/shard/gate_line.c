@@ -1,8 +1,6 @@
 /* See gate_line.h. */
 #include "server/shard/gate_line.h"
 
-#include "cql/base/list.h"
-
 enum {
     TARGET_US = 80 * 1000,
     TARGET_WORKS = 4,
@@ -91,8 +89,8 @@ static void begin_interval(struct gate_line *l, struct mono_us now, bool has_gro
 /* A scan has a message for each shard and replica, so a few scans would look like a crowd. */
 static bool is_of_range(const struct message *m)
 {
-    return (m->verb == VERB_READ || m->verb == VERB_SCAN) &&
-           container_of(m, const struct message_read, head)->command->is_range;
+    const struct message_read *r = message_as_read(m);
+    return r && r->command->is_range;
 }
 
 void gate_line_watch(struct gate_line *l, struct mono_us now, int64_t limit_us)

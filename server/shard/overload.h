@@ -21,11 +21,9 @@ void overload_put_slice(struct shard *s, struct message_slice *m);
  * chunk of many small rows. */
 static inline bool overload_is_long_reply(const struct shard *s, const struct message *m)
 {
-    if (m->verb != VERB_READ && m->verb != VERB_SCAN)
-        return false;
-    const struct message_read *r = container_of(m, const struct message_read, head);
-    return r->result.n > s->gate->short_bytes ||
-           (r->more && r->budget.rows_max > s->gate->short_entries);
+    const struct message_read *r = message_as_read(m);
+    return r && (r->result.n > s->gate->short_bytes ||
+                 (r->more && r->budget.rows_max > s->gate->short_entries));
 }
 /* Gives such a reply to its sender, now or when the gate picks it. */
 void overload_take_long_reply(struct shard *s, struct message *m);
