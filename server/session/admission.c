@@ -24,13 +24,17 @@ enum { LOOK_US = 5 * 1000, PACE_US = 1000, LARGE_BYTES_MAX = 16 * 1024 * 1024, C
  * all made. So a connection begins with a small window, which doubles with each answer as long as
  * that many answers of the size that it gets fit the bound of its output. If its answers are large,
  * each request is also given their memory in advance, because many connections may ask at once. */
-void session_answered(struct session *s, size_t bytes)
+void session_answered(struct session *s, size_t bytes, bool is_failed_read)
 {
     const struct request_limits *l = s->caller.host->limits;
-    /* Small answers overtake large ones, so each says less the more requests are in flight. */
-    size_t parts = 8 + 4 * (size_t)s->caller.in_flight;
-    if (bytes < s->answer_bytes)
+    /* A refusal does not show that the client's answers are small. */
+    if (is_failed_read && bytes <= s->answer_bytes)
+        return;
+    if (bytes < s->answer_bytes) {
+        /* Small answers overtake large ones, so each says less the more requests are in flight. */
+        size_t parts = 8 + 4 * (size_t)s->caller.in_flight;
         bytes = s->answer_bytes - (s->answer_bytes - bytes + parts - 1) / parts;
+    }
     s->answer_bytes = bytes;
     uint64_t fit = l->output_bytes_max / (s->answer_bytes + 1), window = (uint64_t)s->window * 2;
     if (window > fit)
@@ -38,11 +42,6 @@ void session_answered(struct session *s, size_t bytes)
     if (window > l->requests_max)
         window = l->requests_max;
     s->window = window ? (uint32_t)window : 1;
-    /* The rows are held twice: as the replica's chunk, and as the answer. */
-    size_t expected = 2 * s->answer_bytes, most = l->node_memory_bytes / 4;
-    s->expected_bytes = s->answer_bytes <= SESSION_INPUT_KEEP ? 0
-                        : expected < most                     ? expected
-                                                              : most;
 }
 
 static bool window_is_open(struct session *s)
@@ -119,7 +118,7 @@ static bool has_room(const struct session *s, size_t bytes)
     if (is_large(bytes) && h->large_bytes && h->large_bytes + bytes > LARGE_BYTES_MAX)
         return false;
     return execute_has_room(h, is_large(bytes) ? session_memory_of(h, bytes)
-                                               : bytes + s->expected_bytes);
+                                               : bytes + session_expected_bytes(s));
 }
 
 void session_unreserve(struct session *s)

@@ -152,8 +152,8 @@ static void handle_register(struct session *s, const struct envelope *e, struct 
 
 struct request *session_request(struct session *s, const struct envelope *e)
 {
-    size_t bytes =
-        s->reserved ? session_memory_of(s->caller.host, e->length) : e->length + s->expected_bytes;
+    size_t bytes = s->reserved ? session_memory_of(s->caller.host, e->length)
+                               : e->length + session_expected_bytes(s);
     struct request *r = request_new(&s->caller, bytes);
     r->bytes_ahead = bytes - e->length;
     r->tag = e->stream;

@@ -132,7 +132,7 @@ void session_answer(struct caller *c, struct request *r, const struct request_re
     put_body(r, result, out);
     if (rows_bytes > SPARE_ROWS_BYTES_MAX && result->buffer && !s->framing && !compresses) {
         /* Large rows are not copied where they go out as they are. */
-        session_answered(s, rows_bytes);
+        session_answered(s, rows_bytes, false);
         envelope_end_with(out, at, rows_bytes);
         output_take(&s->output, result->buffer);
     } else {
@@ -140,10 +140,8 @@ void session_answer(struct caller *c, struct request *r, const struct request_re
             buf_put_bytes(out, result->rows);
         if (compresses && !s->framing)
             compress_body(s, out, at);
-        size_t bytes = r->rows.n > out->n - at ? r->rows.n : out->n - at;
-        /* A refusal does not show that the client's answers are small. */
-        if (result->kind != ANSWER_ERROR || bytes > s->answer_bytes || r->kind != REQUEST_SELECT)
-            session_answered(s, bytes);
+        session_answered(s, r->rows.n > out->n - at ? r->rows.n : out->n - at,
+                         result->kind == ANSWER_ERROR && r->kind == REQUEST_SELECT);
         envelope_end(out, at);
     }
     session_touch_output(s);

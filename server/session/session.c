@@ -367,16 +367,17 @@ void session_refuse_input(struct session *s)
                "Too many bytes of unfinished requests on this shard");
 }
 
-/* Most requests are small and come whole, when there is room for much more. */
+/* Most requests are small, have small answers and come whole, when there is room for much more. */
 static inline bool may_begin_at_once(const struct session *s, const struct envelope *e, bool whole)
 {
     const struct execute_host *h = s->caller.host;
     const struct request_limits *l = h->limits;
-    size_t memory = h->requests_bytes + h->callers_bytes + e->length + s->expected_bytes;
-    return whole && e->length <= SESSION_INPUT_KEEP && s->caller.in_flight < s->window &&
-           s->caller.in_flight < l->requests_max && output_bytes(&s->output) < s->output_max &&
-           memory <= h->leased_bytes && memory <= l->memory_bytes_max &&
-           list_empty(&s->all->starved) && s->starved_since.us == 0 && !s->caller.paced;
+    size_t memory = h->requests_bytes + h->callers_bytes + e->length;
+    return whole && e->length <= SESSION_INPUT_KEEP && s->answer_bytes <= SESSION_INPUT_KEEP &&
+           s->caller.in_flight < s->window && s->caller.in_flight < l->requests_max &&
+           output_bytes(&s->output) < s->output_max && memory <= h->leased_bytes &&
+           memory <= l->memory_bytes_max && list_empty(&s->all->starved) &&
+           s->starved_since.us == 0 && !s->caller.paced;
 }
 
 static inline enum admission admit(struct session *s, const struct envelope *e, bool whole)

@@ -36,10 +36,9 @@ struct session {
     uint8_t tries;       /* wrong ones */
     const char *tls_protocol, *tls_cipher; /* NULL: without TLS */
     uint8_t events;
-    size_t bytes_counted;  /* its part of the host's callers_bytes */
-    uint32_t window;       /* requests that may be in flight: see session_answered() */
-    size_t answer_bytes;   /* what its answers lately took, large ones weighing more */
-    size_t expected_bytes; /* what each request is given in advance for its answer */
+    size_t bytes_counted; /* its part of the host's callers_bytes */
+    uint32_t window;      /* requests that may be in flight: see session_answered() */
+    size_t answer_bytes;  /* what its answers lately took, large ones weighing more */
     /* What follows is about the next message in its input: see admission.c. */
     bool held;              /* it may not begin yet */
     bool crowded;           /* … as too many requests are in flight */
@@ -72,7 +71,16 @@ void session_end(struct session *s);
 
 /* admission.c */
 /* Notes that an answer of so many bytes was made for s, whose window follows. */
-void session_answered(struct session *s, size_t bytes);
+void session_answered(struct session *s, size_t bytes, bool is_failed_read);
+/* Returns the memory that each request of s is given in advance for its answer. The rows are held
+ * twice: as the replica's chunk, and as the answer. */
+static inline size_t session_expected_bytes(const struct session *s)
+{
+    if (__builtin_expect(s->answer_bytes <= SESSION_INPUT_KEEP, 1))
+        return 0;
+    size_t most = s->caller.host->limits->node_memory_bytes / 4;
+    return 2 * s->answer_bytes < most ? 2 * s->answer_bytes : most;
+}
 /* Tells whether the message that is next in the input of s may begin or, when it is not whole, be
  * waited for: yes; later, when s is held and looked at again once it may; or no, as it is to be
  * refused. */
