@@ -298,7 +298,7 @@ void forwards_send(struct forwards *f, struct message_cas *c, const struct membe
     x->member = m->number;
     x->is_probe =
         c->run && !is_sole && known_of(f, m->number)->alive_until.us < s->host.now.mono.us;
-    x->is_joint = cas_is_joint(c) && !x->is_probe;
+    x->is_joint = cas_is_joint(c);
     x->began = s->host.now.mono;
     x->slow_at.us = x->began.us + slow_us(f, m->number);
     cas_put(&x->message.request, c, s->host.topology->local_dc, m->features);
@@ -401,8 +401,9 @@ void forwards_tick(struct forwards *f)
         struct sent *x = container_of(it, struct sent, link);
         struct message_cas *c = x->cas;
         /* A transaction waits there for its turn: whoever answers others meanwhile is at work. */
-        if (x->is_joint && x->slow_at.us < known_of(f, x->member)->answered.us + SLOW_US_MAX)
-            x->slow_at.us = known_of(f, x->member)->answered.us + SLOW_US_MAX;
+        int64_t at_work_until_us = known_of(f, x->member)->answered.us + SLOW_US_MAX;
+        if (x->is_joint && !x->is_probe && x->slow_at.us < at_work_until_us)
+            x->slow_at.us = at_work_until_us;
         if (x->slow_at.us > now_us) { /* those behind it may be with a member that is closer */
             f->due = x->slow_at.us < f->due.us ? x->slow_at : f->due;
             continue;
