@@ -8,7 +8,10 @@ import pathlib
 import sys
 import threading
 import time
+from collections.abc import Callable
 from typing import Any
+
+from measure.said import say
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests/golden"))
 import cqlwire  # type: ignore[import-not-found]  # noqa: E402
@@ -98,6 +101,21 @@ class Flood:
             else:
                 time.sleep(0.001)
         return self.finish()
+
+
+def timed(c: Any, requests: list[str], goes_on: Callable[[], bool]) -> list[Answer]:
+    """Sends one request after another, at QUORUM. A {0} in them stands for one of twenty keys."""
+    answers: list[Answer] = []
+    while goes_on() or not answers:
+        for text in requests:
+            began, error = time.monotonic(), None
+            try:
+                c.query(text.format(1 + len(answers) // len(requests) % 20), cl="QUORUM")
+            except cqlwire.CqlError as e:
+                error = e
+                say(f"  {text}: {e}")
+            answers.append(Answer(began, time.monotonic() - began, error))
+    return answers
 
 
 def goodput(answers: list[Answer], seconds: float) -> float:

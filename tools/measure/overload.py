@@ -7,16 +7,23 @@ import contextlib
 import time
 from typing import TYPE_CHECKING, Any
 
-from measure import flood
+from measure import flood, memory, process
 from measure.flood import cqlwire  # type: ignore[attr-defined]
 from measure.goals import Row
-from measure.servers import KEYSPACE, Cluster
+from measure.said import say
+from measure.servers import KEYSPACE, Cluster, Helenus
 
 if TYPE_CHECKING:
     from measure.run import Bench
 
 ENDLESS = "while (c > -1) { c = (c + 1) % 1000; } return c;"
+CONTAINER_MIB = 256
 SMALL = "int x = c; for (int i = 0; i < 220; i++) x += i; return x;"
+
+
+def percent(rate: float, peak: float) -> float:
+    """A server may finish no request at all in the time of a measurement."""
+    return 100 * rate / peak if peak else 0
 
 
 def connect(server: Cluster) -> Any:
@@ -55,7 +62,7 @@ def flooded(
         end = time.monotonic() + seconds
         answers = reads.at_rate(times * peak, seconds)
         after_s = flood.normal_after_s(reads, end, flood.p99_s(usual))
-        share = 100 * flood.goodput(answers, seconds) / peak
+        share = percent(flood.goodput(answers, seconds), peak)
         p99_ms = 1000 * flood.p99_s(answers)
         rows += [
             Row(f"{times} times as many: served within 2 s", share, "% of that", "80 or more"),
@@ -87,7 +94,7 @@ def scans(bench: Bench, server: Cluster) -> list[Row]:
     server.settle()
     both = [*keys, "--host", server.hosts.split(",")[0], "--consistency", "ONE"]
     both += ["--max-errors", "0", "--duration", f"{4 * bench.options.seconds}s"]
-    count, read = [*both, "-n", "1000000"], [*both, "--rate", "1000"]
+    count, read = [*both, "-n", "1000000", "--timeout", "120s"], [*both, "--rate", "1000"]
     bench.stress(server, "read", 4, *read)  # to warm up
     alone = bench.stress(server, "count", 16, *count)
     running = bench.begin(server, "count", 16, *count)
@@ -98,7 +105,7 @@ def scans(bench: Bench, server: Cluster) -> list[Row]:
         Row("point reads beside 16 scans: median", latency["p50"] / 1000, "ms", "2 at most"),
         Row("point reads beside 16 scans: p99", latency["p99"] / 1000, "ms", "10 at most"),
         Row("the scans alone", rates[0], "/s", ""),
-        Row("the scans beside the reads", 100 * rates[1] / rates[0], "% of that", "80 or more"),
+        Row("the scans beside the reads", percent(rates[1], rates[0]), "% of that", "80 or more"),
     ]
 
 
@@ -116,7 +123,7 @@ def writes(bench: Bench, server: Cluster) -> list[Row]:
     )
     after_s = flood.normal_after_s(probe, end, usual["latency_us"]["p99"] / 1e6)
     probe.close()
-    share = 100 * found["operations"] / found["elapsed_s"] / peak
+    share = percent(found["operations"] / found["elapsed_s"], peak)
     most_mib = max(p["resident_most_bytes"] for p in found["servers"]) / 2**20
     return [
         Row("writes that the cluster can take", peak, "/s", ""),
@@ -142,14 +149,45 @@ def functions(bench: Bench, server: Cluster) -> list[Row]:
                 f"LANGUAGE java AS '{body}'"
             )
         calls = ", ".join(f"overload.small(overload.small(c)) AS a{i}" for i in range(20))
+        point_read = "SELECT c FROM overload.t WHERE k = 2 AND c = 0"
         rows = []
         for name, selected in (("an endless loop", "overload.endless(c)"), ("many calls", calls)):
             running = pool.submit(other.query, f"SELECT {selected} FROM overload.t WHERE k = 2")
-            answers: list[flood.Answer] = []
-            while not running.done() or not answers:
-                began = time.monotonic()
-                c.query("SELECT c FROM overload.t WHERE k = 2 AND c = 0")
-                answers.append(flood.Answer(began, time.monotonic() - began, None))
+            answers = flood.timed(c, [point_read], lambda: not running.done())  # noqa: B023
             p99_ms = 1000 * flood.p99_s(answers)
             rows.append(Row(f"point reads beside {name}: p99", p99_ms, "ms", "10 at most"))
+    return rows
+
+
+def container(bench: Bench, server: Cluster) -> list[Row]:
+    """Values of 1 MB on a separate node with 16 shards, in a control group of 256 MiB."""
+    if server.kind == "cassandra":  # its heap alone is larger
+        return []
+    node = Helenus(bench, "group", "helenus-container")
+    try:
+        node.group = memory.Group(node.name, CONTAINER_MIB << 20)
+    except OSError as e:
+        say(f"  Skipped, because no control group can be created: {e}")
+        return []
+    node.settings = ["--shards", "16", "--loops", "1"]
+    bench.servers.append(node)  # so that it is removed however the benchmark ends
+    node.launch()
+    alone = ["--replication", "1", "--timeout", "60s"]
+    large = [*alone, "--table", "large", "--value-size", "1000000"]
+    large += ["--keys", "40" if bench.options.quick else "400"]
+    loads = {
+        "small writes": ["write", *alone, "--keys", str(5 * bench.options.rows)],
+        "writes of 1 MB": ["write", *large, "--connections", "8", "--in-flight", "16"],
+        "reads of 1 MB": ["read", *large, "--connections", "32", "--in-flight", "32"],
+        "scans of 1 MB rows": ["scan", *large, "--connections", "8", "--in-flight", "4"],
+    }
+    rows = []
+    for name, (command, *arguments) in loads.items():
+        load, most = bench.begin(node, command, 128, *arguments), 0
+        while load.process.poll() is None:
+            most = max(most, process.status_bytes(node.pids[0], "RssAnon"))
+            time.sleep(0.01)
+        bench.end(load)
+        rows.append(Row(f"{name}: own memory", most / 2**20, "MiB", f"under {CONTAINER_MIB}"))
+    node.stop(delete=True)
     return rows

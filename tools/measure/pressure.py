@@ -47,21 +47,6 @@ def connect(server: Cluster, node: int) -> Any:
     return c
 
 
-def timed(c: Any, requests: list[str], goes_on: Callable[[], bool]) -> list[flood.Answer]:
-    """One request after another, at QUORUM."""
-    answers: list[flood.Answer] = []
-    while goes_on() or not answers:
-        for text in requests:
-            began, error = time.monotonic(), None
-            try:
-                c.query(text.format(1 + len(answers) // len(requests) % 20), cl="QUORUM")
-            except cqlwire.CqlError as e:
-                error = e
-                say(f"  {text}: {e}")
-            answers.append(flood.Answer(began, time.monotonic() - began, error))
-    return answers
-
-
 def for_s(seconds: float) -> Callable[[], bool]:
     end = time.monotonic() + seconds
     return lambda: time.monotonic() < end
@@ -85,9 +70,9 @@ def hung_thread(bench: Bench, server: Cluster) -> list[Row]:
     if server.kind == "cassandra":
         return []
     with faults_of_last(bench, server) as faults, contextlib.closing(connect(server, 0)) as c:
-        well_ms = 1000 * flood.p99_s(timed(c, REQUESTS, for_s(bench.options.seconds)))
+        well_ms = 1000 * flood.p99_s(flood.timed(c, REQUESTS, for_s(bench.options.seconds)))
         with faults.stuck(server.pids[-1], "loop-0"):
-            answers = timed(c, REQUESTS, for_s(4 * bench.options.seconds))
+            answers = flood.timed(c, REQUESTS, for_s(4 * bench.options.seconds))
     goal = f"{2 * well_ms + 5:.1f} at most"
     return [
         Row("all kinds of requests: p99", well_ms, "ms", ""),
@@ -127,7 +112,7 @@ def copies(bench: Bench, server: Cluster) -> list[Row]:
         contextlib.closing(connect(server, 1)) as other,
         concurrent.futures.ThreadPoolExecutor() as pool,
     ):
-        well_ms = 1000 * flood.p99_s(timed(c, [WRITE], for_s(bench.options.seconds)))
+        well_ms = 1000 * flood.p99_s(flood.timed(c, [WRITE], for_s(bench.options.seconds)))
         rows = [Row("writes: p99", well_ms, "ms", "")]
         jobs: dict[str, Callable[[], object]] = {
             "a snapshot": lambda: on_all("snapshot"),
@@ -136,7 +121,7 @@ def copies(bench: Bench, server: Cluster) -> list[Row]:
         }
         for name, job in jobs.items():
             running = pool.submit(job)
-            p99_s = flood.p99_s(timed(c, [WRITE], lambda: not running.done()))  # noqa: B023
+            p99_s = flood.p99_s(flood.timed(c, [WRITE], lambda: not running.done()))  # noqa: B023
             running.result()
             goal = f"{2 * well_ms:.1f} at most"
             rows.append(Row(f"writes during {name}: p99", 1000 * p99_s, "ms", goal))
@@ -149,6 +134,7 @@ SITUATIONS: list[Callable[[Bench, Cluster], list[Row]]] = [
     overload.functions,
     overload.scans,
     overload.writes,
+    overload.container,
     copies,
     hung_thread,
     wrong_clock,
@@ -174,5 +160,6 @@ class Pressure:
                     )
                     goal = f"goal: {row.goal}" if row.goal else ""
                     lines.append(f"  {row.what:50} {row.value:8.1f} {row.unit:10} {goal}".rstrip())
+                    say(lines[-1])
             server.stop(delete=True)
         return "\n".join(lines)

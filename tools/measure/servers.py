@@ -127,10 +127,10 @@ class Helenus(Server):
     kind = "helenus"
     admin_port = 0  # none
 
-    def __init__(self, bench: Bench, sync: str) -> None:
+    def __init__(self, bench: Bench, sync: str, name: str | None = None) -> None:
         super().__init__(bench)
         self.sync = sync
-        self.name = "helenus-durable" if sync == "group" else "helenus-periodic"
+        self.name = name or ("helenus-durable" if sync == "group" else "helenus-periodic")
         self.title = f"Helenus, {'durable' if sync == 'group' else sync}"
         self.directory = bench.directory / self.name
         self.process: subprocess.Popen[bytes] | None = None
