@@ -178,5 +178,9 @@ uint64_t coord_read_rows_bytes(const struct coord_read *r);
 /* Makes m->digest of what was read and of where it ends, but for what may be purged by
  * m->budget.horizon_s. m->result is emptied. */
 err_t coord_read_digest(struct message_read *m) MUST_USE;
+/* Takes the last partition out of a chunk that is larger than m->ahead_bytes_max, unless it is
+ * needed now. Its mark stays, so that the scan knows when to ask for it again. Without this, a scan
+ * over large rows would hold one of them for every shard. */
+void coord_read_limit_ahead(struct message_read *m);
 
 #endif

@@ -4,9 +4,10 @@
  * A scan keeps one stream a shard. Each holds the chunk that arrived last, and marks that say where
  * in it which token begins; the stream whose next partition comes first is consumed up to where
  * another stream's begins, without copying and without taking it apart. A shard whose chunk is used
- * up is asked for the next one. Of many keys a window is read at once and consumed in their order.
- * A sink to which the order is all the same (COUNT) takes chunks as they come, and every shard
- * works on its next one at once. */
+ * up is asked for the next one. A chunk may end with the mark of a large partition that was left
+ * out, which is asked for when it comes first. Of many keys a window is read at once and consumed
+ * in their order. A sink to which the order is all the same (COUNT) takes chunks as they come, and
+ * every shard works on its next one at once. */
 #include "server/coord/read_priv.h"
 
 #include "cql/data/bucket.h"
@@ -25,6 +26,7 @@ struct stream {
     uint64_t rows_bytes; /* that came for it */
     bool out;            /* the message is with the replica */
     bool done;           /* nothing after what is in result */
+    bool knows_next;     /* one more mark follows, of a partition that was left out */
 };
 
 struct coord_read {
@@ -91,6 +93,18 @@ static void take_load(struct coord_read *r, struct stream *s)
     *one = (struct read_load){0};
 }
 
+/* The partition in which a scan goes on comes before those of all other shards. */
+static void allow_cut(const struct coord_read *r, struct stream *s, uint16_t to)
+{
+    const struct coord_limits *l = r->o.env->limits;
+    const struct read_position *p = &s->message.position;
+    if (l == NULL || (s->command.find && s->command.find->near))
+        return;
+    s->message.ahead_bytes_max = l->ahead_bytes_max;
+    s->message.needs_first =
+        p->set && !p->partition_done && topology_shard(r->topology, token_of_key(p->pk)) == to;
+}
+
 static void send_stream(struct coord_read *r, struct stream *s, uint16_t to,
                         struct message_queue *out)
 {
@@ -120,6 +134,8 @@ static void send_stream(struct coord_read *r, struct stream *s, uint16_t to,
         s->message.budget = read_whole_budget(&r->o.whole, false);
         s->message.is_of_now = r->o.whole.agreed_s != 0;
     }
+    if (s->message.budget.marks)
+        allow_cut(r, s, to);
     if (s->message.budget.rows_max == 0)
         s->message.budget.rows_max = 1;
     if (__builtin_expect(r->o.command->find != NULL, 0) && s->command.find == NULL &&
@@ -128,6 +144,7 @@ static void send_stream(struct coord_read *r, struct stream *s, uint16_t to,
     s->message.result.n = s->message.marks.n = 0;
     s->message.tombstones = 0;
     s->mark = s->marks_count = 0;
+    s->knows_next = false;
     s->out = true;
     r->out_count++;
     if (has_windows(r))
@@ -344,6 +361,12 @@ static bool is_empty(const struct stream *s)
     return s->mark == s->marks_count;
 }
 
+/* True if its shard must be asked before anything more can be consumed. */
+static bool is_used_up(const struct stream *s)
+{
+    return is_empty(s) && !s->knows_next && !s->done;
+}
+
 static const struct read_mark *marks(const struct stream *s)
 {
     return (const struct read_mark *)(const void *)s->message.marks.p;
@@ -362,6 +385,8 @@ static err_t take_chunk(struct stream *s)
         TRY(result_mark(buf_bytes(&s->message.result), &s->message.marks));
     s->mark = 0;
     s->marks_count = s->message.marks.n / sizeof(struct read_mark);
+    s->knows_next = s->marks_count && marks(s)[s->marks_count - 1].at == s->message.result.n;
+    s->marks_count -= s->knows_next;
     s->done = !s->message.more;
     return OK;
 }
@@ -398,7 +423,7 @@ static void merge(struct coord_read *r, struct message_queue *out)
         bool waiting = false, others = false;
         for (uint16_t i = 0; i < r->streams_count; i++) {
             struct stream *s = &r->streams[i];
-            if (is_empty(s)) {
+            if (is_empty(s) && !s->knows_next) {
                 waiting |= !s->done;
                 continue;
             }
@@ -416,12 +441,16 @@ static void merge(struct coord_read *r, struct message_queue *out)
                 feed(r, BYTES_NULL, false);
             return;
         }
+        if (is_empty(first)) {
+            send_stream(r, first, shard_of(r, first), out);
+            return;
+        }
         /* The only stream left goes on to the end of its chunk at once. */
         struct bytes run = take_run(first, second);
         others = second != NULL || !is_empty(first) || !first->done;
         r->goes_on = is_empty(first) && !first->done ? &first->message.position : NULL;
         feed(r, run, others);
-        if (!r->stopped && is_empty(first) && !first->done)
+        if (!r->stopped && is_used_up(first))
             send_stream(r, first, shard_of(r, first), out);
     }
 }
@@ -598,7 +627,7 @@ enum coord_progress coord_read_reply(struct coord_read *r, struct message *m,
                 take_any(r, s, out);
             else if ((err = take_chunk(s)) != OK)
                 stop(r, err);
-            else if (is_empty(s) && !s->done) /* nothing alive among what was scanned: go on */
+            else if (is_used_up(s)) /* nothing alive among what was scanned: go on */
                 send_stream(r, s, shard_of(r, s), out);
             else
                 merge(r, out);
@@ -716,4 +745,26 @@ err_t coord_read_digest(struct message_read *m)
                               m->budget.horizon_s, shift, m->digest);
     m->result.n = 0;
     return err;
+}
+
+/* The next chunk begins at that very partition, not behind the one before: what is written between
+ * them meanwhile would come out of order. */
+void coord_read_limit_ahead(struct message_read *m)
+{
+    size_t count = m->marks.n / sizeof(struct read_mark);
+    if (count <= (size_t)m->needs_first)
+        return;
+    size_t at = ((const struct read_mark *)(const void *)m->marks.p)[count - 1].at;
+    struct result_iter it = result_iter(bytes_skip(buf_bytes(&m->result), at));
+    struct bytes pk;
+    struct cur ops;
+    ensure(result_next(&it, &pk, &ops));
+    m->position =
+        (struct read_position){.set = true, .pk = arena_dup(&m->arena, pk), .static_again = true};
+    m->more = true;
+    m->tombstones = 0; /* those of that partition would count twice */
+    struct buf kept = {0};
+    buf_put(&kept, m->result.p, at);
+    buf_free(&m->result);
+    m->result = kept;
 }

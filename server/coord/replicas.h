@@ -55,6 +55,8 @@ struct coord_limits {
     int64_t tombstones_warn, tombstones_max;
     /* The same for the bytes of rows that it takes from a replica. */
     int64_t read_bytes_warn, read_bytes_max;
+    /* The most bytes of one shard that a scan holds before their turn. 0: any amount. */
+    uint32_t ahead_bytes_max;
     /* Hints are stored, and none is delivered. */
     bool hints_paused;
 };

@@ -235,6 +235,11 @@ struct message_read {
     /* Its scan holds a chunk of every other shard, and waits for this one. Not sent to other
      * nodes. */
     bool is_awaited_alone;
+    /* 0, or the chunk may be read ahead of its use, and is cut if it has more bytes: see
+     * coord_read_limit_ahead(). With needs_first its first partition is needed now. Neither is sent
+     * to other nodes. */
+    bool needs_first;
+    uint32_t ahead_bytes_max;
     /* What has expired when it is read is left out, too. Not sent to other nodes. */
     bool is_of_now;
     struct read_load load; /* reply */
@@ -249,6 +254,12 @@ static inline const struct message_read *message_as_read(const struct message *m
     return m->verb == VERB_READ || m->verb == VERB_SCAN
                ? container_of(m, const struct message_read, head)
                : NULL;
+}
+
+/* True if coord_read_limit_ahead() is to see the chunk that was read. */
+static inline bool read_is_far_ahead(const struct message_read *m)
+{
+    return __builtin_expect(m->ahead_bytes_max != 0, 0) && m->result.n > m->ahead_bytes_max;
 }
 
 /* VERB_SLICE: a request asks its own shard for time (server/execute/slices.h). The reply comes in

@@ -361,6 +361,14 @@ static size_t memory_of_a_shard(const struct config *c, uint32_t shards)
     return share > least ? share : least;
 }
 
+/* A scan reads ahead with no more than an eighth of the memory for requests, but with at least the
+ * usual chunks. */
+static uint32_t ahead_bytes_of_a_shard(const struct config *c, uint32_t shards)
+{
+    size_t bytes = c->request_memory_bytes / 8 / shards, least = 128 << 10;
+    return bytes < least ? (uint32_t)least : bytes < UINT32_MAX ? (uint32_t)bytes : UINT32_MAX;
+}
+
 static void fill_node(struct server *s, const struct directory *d)
 {
     const struct config *c = s->config;
@@ -419,6 +427,7 @@ static void fill_node(struct server *s, const struct directory *d)
     n->limits.memory_left = &s->request_memory_left;
     n->limits.node_memory_bytes = c->request_memory_bytes;
     n->coord_limits.hints_in_progress_max = HINTS_IN_PROGRESS_MAX;
+    n->coord_limits.ahead_bytes_max = ahead_bytes_of_a_shard(c, d->shards);
     n->coord_limits.ranges_running = &s->ranges_running;
 }
 

@@ -1,5 +1,6 @@
 """Many connections, slow readers and much work at once do not grow or stop the server."""
 
+import concurrent.futures
 import random
 import resource
 import socket
@@ -11,6 +12,7 @@ import pytest
 
 import cqlwire
 import helenus
+from clusters import eventually
 from cqlwire import OP
 
 
@@ -217,3 +219,39 @@ def test_large_writes_follow_the_frame_size(make_node):
         with pytest.raises(cqlwire.CqlError) as e:
             c.query(f'UPDATE k.t SET {columns} WHERE k = 1', [bytes(size)], names=['v'])
         assert 'native_transport_max_frame_size' in e.value.message
+
+
+def test_scans_do_not_hold_a_large_row_of_every_shard(make_node):
+    """16 scans would hold 16 rows of 1 MB each, although a page has only a few."""
+    node = make_node('--shards=16', '--native-transport-max-request-data-in-flight=32MiB')
+    node.start()
+    c = node.connect()
+    c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
+            "'replication_factor': 1}")
+    c.query('CREATE TABLE ks.t (k int, c int, s int STATIC, v blob, PRIMARY KEY (k, c))')
+    for k in range(200):
+        c.query(f'INSERT INTO ks.t (k, c, s, v) VALUES ({k}, 0, {k}, ?)',
+                [bytes([k]) * (1_000_000 if k % 2 else 10)])
+    expected = [(k, k, bytes([k[3]]) * (1_000_000 if k[3] % 2 else 10))
+                for k, in c.query('SELECT k FROM ks.t').rows]
+    assert len(expected) == 200
+
+    def scan(d, rows):
+        state, seen = None, 0
+        while seen < rows:
+            page = eventually(lambda state=state: d.query(  # a busy machine may refuse some
+                'SELECT k, s, v FROM ks.t', page_size=100, paging_state=state))
+            assert page.rows and page.paging_state or seen + len(page.rows) == len(expected)
+            assert [tuple(row) for row in page.rows] == expected[seen:seen + len(page.rows)]
+            state, seen = page.paging_state, seen + len(page.rows)
+
+    scan(c, len(expected))
+    before = peak = node.rss_bytes()
+    with concurrent.futures.ThreadPoolExecutor(16) as pool:
+        scans = [pool.submit(scan, node.connect(), 20) for _ in range(16)]
+        while concurrent.futures.wait(scans, timeout=0.01).not_done:
+            peak = max(peak, node.rss_bytes())
+    for done in scans:
+        done.result()
+    print(f'resident {before >> 20} MiB before, {peak >> 20} MiB at most')
+    assert peak - before < 128 << 20 or helenus.sanitized(node.program)

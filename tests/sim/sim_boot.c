@@ -105,6 +105,8 @@ void sim_node_init(struct sim *s, uint32_t index)
         .coord_limits = {.hinted_handoff_enabled = o->hints,
                          .max_hint_window_us = 3600ll * 1000000,
                          .hints_in_progress_max = 1024,
+                         .ahead_bytes_max =
+                             sim_has(s, MIX(SLICES)) ? 1u << (s->seed + index) % 10 : 0,
                          .dynamic_badness_threshold = 1.0},
         .storage_port = 7000,
         .native_port = 9042,

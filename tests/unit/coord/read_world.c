@@ -129,6 +129,8 @@ void world_init(struct world *w, uint64_t seed)
         for (int s = 0; s < SHARDS; s++)
             n->memtables[s] = memtable_new();
         n->env = w->env;
+        n->limits.ahead_bytes_max = (uint32_t)(seed + i) % 3 * 30;
+        n->env.limits = &n->limits;
         n->scans = (struct scans){.env = &n->env, .spares = &n->spares};
     }
     w->everything = memtable_new();
@@ -274,6 +276,8 @@ static err_t serve_read(struct memtable *memtable, struct message_read *m)
     uint64_t seq;
     TRY(read_memtable(memtable, m->command, &m->position, &m->budget, &m->arena, &m->result,
                       &m->more, &seq));
+    if (read_is_far_ahead(m))
+        coord_read_limit_ahead(m);
     return m->digest_wanted ? coord_read_digest(m) : OK;
 }
 

@@ -21,6 +21,7 @@ enum {
 struct node {
     struct memtable *memtables[SHARDS];
     struct coord_env env;
+    struct coord_limits limits;
     struct coord_spares spares;
     struct scans scans;
 };
