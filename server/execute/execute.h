@@ -142,6 +142,8 @@ bool execute_has_room(struct execute_host *h, size_t n);
 /* Counts n bytes that a request has taken already. If there is no room for them, the node's memory
  * is overdrawn, and no shard finds room until they are given back. Returns false then. */
 bool execute_charge(struct execute_host *h, size_t n);
+/* True if the node's requests take three times the memory that they may, without so many bytes. */
+bool execute_is_far_overdrawn(const struct execute_host *h, size_t own_bytes);
 /* Gives back to the node what is more than a piece too much, after memory was let go. */
 enum { LEASE_BYTES = 256 * 1024 };
 void execute_return_lease(struct execute_host *h);

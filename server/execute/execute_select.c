@@ -49,11 +49,18 @@ void execute_select_respond(struct request *r)
 }
 
 /* Memory is scarce: a page ends early, a small result does not matter. Only what is large and not
- * paged has to fail. */
-static err_t spare_memory(struct request *r)
+ * paged has to fail. So has any large result while the memory is far overdrawn. That happens if many
+ * connections ask for large rows before the size of their answers is known. */
+static err_t spare_memory(struct request *r, bool wants_more)
 {
     const struct request_limits *l = r->host->limits;
-    if (select_shorten_page(r->run) || r->rows.n <= RESULT_BYTES_ALWAYS)
+    if (r->rows.n > RESULT_BYTES_ALWAYS && execute_is_far_overdrawn(r->host, r->bytes_charged)) {
+        r->host->counters.overloaded++;
+        return fail_set(&r->fail, ERR_OVERLOADED,
+                        "Results that are not sent yet exceed the memory limit for requests "
+                        "(native_transport_max_request_data_in_flight); retry later");
+    }
+    if (!wants_more || select_shorten_page(r->run) || r->rows.n <= RESULT_BYTES_ALWAYS)
         return OK;
     if (r->rows.n > l->memory_bytes_max / 2)
         return fail_set(&r->fail, ERR_INVALID, "The result is larger than %zu MiB: use paging",

@@ -96,7 +96,22 @@ bool execute_charge(struct execute_host *h, size_t n)
     size_t more = (used - h->leased_bytes + LEASE_BYTES - 1) / LEASE_BYTES * LEASE_BYTES;
     atomic_fetch_sub_explicit(h->limits->memory_left, (int64_t)more, memory_order_relaxed);
     h->leased_bytes += more;
-    return false;
+}
+
+bool execute_charge(struct execute_host *h, size_t n)
+{
+    bool has_room = execute_has_room(h, n);
+    h->requests_bytes += n;
+    if (__builtin_expect(!has_room, 0))
+        overdraw(h);
+    return has_room;
+}
+
+bool execute_is_far_overdrawn(const struct execute_host *h, size_t own_bytes)
+{
+    const struct request_limits *l = h->limits;
+    return l->memory_left && atomic_load_explicit(l->memory_left, memory_order_relaxed) <
+                                 -(int64_t)(2 * l->node_memory_bytes + own_bytes);
 }
 
 void execute_return_lease(struct execute_host *h)

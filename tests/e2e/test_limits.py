@@ -3,6 +3,8 @@
 import concurrent.futures
 import random
 import resource
+import select
+import signal
 import socket
 import struct
 import threading
@@ -255,3 +257,30 @@ def test_scans_do_not_hold_a_large_row_of_every_shard(make_node):
         done.result()
     print(f'resident {before >> 20} MiB before, {peak >> 20} MiB at most')
     assert peak - before < 128 << 20 or helenus.sanitized(node.program)
+
+
+def test_many_new_connections_ask_for_large_rows(make_node):
+    """Their requests are admitted before the size of the answers is known, and they read nothing.
+    The results that exceed three times the memory limit are refused."""
+    node = make_node('--native-transport-max-request-data-in-flight=16MiB')
+    node.start()
+    c = node.connect()
+    c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
+            "'replication_factor': 1}")
+    c.query('CREATE TABLE ks.t (k int PRIMARY KEY, v blob)')
+    value = random.Random(1).randbytes(6 << 20)  # more than a socket takes
+    c.query('INSERT INTO ks.t (k, v) VALUES (0, ?)', [value])
+    clients = [node.connect(4) for _ in range(60)]
+    node.process.send_signal(signal.SIGSTOP)  # so that all requests arrive in one turn
+    for d in clients:
+        d.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+        text = cqlwire.long_string('SELECT v FROM ks.t WHERE k = 0')
+        d.send(OP['QUERY'], text + d.params('ONE'), 0)
+    node.process.send_signal(signal.SIGCONT)
+    for d in clients:
+        assert select.select([d.sock], [], [], 60)[0], 'no answer has begun'
+    bodies = [d.receive()[4] for d in clients]
+    served = sum(body.endswith(value) for body in bodies)
+    assert 0 < served < 45  # a part of each is in its socket, and does not count
+    assert any(b'native_transport_max_request_data_in_flight' in body[:300] for body in bodies)
+    assert c.query('SELECT v FROM ks.t WHERE k = 0').rows[0][0] == value
