@@ -2,7 +2,7 @@
 #include "server/shard/gate_line.h"
 
 enum {
-    TARGET_US = 80 * 1000,
+    TARGET_US = 60 * 1000,
     TARGET_WORKS = 4,
     PATIENCE_US_MIN = 20 * 1000,
     /* Reads that are never refused add to the work of the next one that may be. */

@@ -10,7 +10,7 @@
  * - Even the shortest wait in an interval exceeds a fifth of the read timeout (CoDel: Nichols and
  *   Jacobson, 2012). In a line of long reads it must exceed half of the timeout.
  *
- * The target is 80 ms, or the mean work of four requests if that is more. While the line is over, a
+ * The target is 60 ms, or the mean work of four requests if that is more. While the line is over, a
  * read that has waited longer than the target is marked, so that its coordinator sends fewer
  * (coord/window.h). A read that has waited one and a half times the target is refused. A read with
  * a longer timeout of its own has a longer target. A read that continues a request in progress is

@@ -36,12 +36,12 @@ static void verdicts(void **state)
     (void)state;
     struct gate_line l = {0};
     make_over(&l);
-    assert_int_equal(judge(&l, 210, 80, 5000, true), GATE_SERVE);
-    assert_int_equal(judge(&l, 210, 120, 5000, true), GATE_MARK);
-    assert_int_equal(judge(&l, 210, 121, 5000, true), GATE_REFUSE);
+    assert_int_equal(judge(&l, 210, 60, 5000, true), GATE_SERVE);
+    assert_int_equal(judge(&l, 210, 90, 5000, true), GATE_MARK);
+    assert_int_equal(judge(&l, 210, 91, 5000, true), GATE_REFUSE);
     assert_int_equal(judge(&l, 210, 4999, 5000, false), GATE_SERVE);
     assert_int_equal(judge(&l, 210, 5000, 5000, false), GATE_LATE);
-    assert_int_equal(judge(&l, 210, 900, 60000, true), GATE_SERVE); /* USING TIMEOUT 60s */
+    assert_int_equal(judge(&l, 210, 700, 60000, true), GATE_SERVE); /* USING TIMEOUT 60s */
 }
 
 static void one_slow_read_after_an_overload_is_served(void **state)
@@ -106,8 +106,8 @@ static void only_a_growing_queue_is_shed_early(void **state)
     assert_int_equal(first_complaint_ms(900, 10, false), 0);
     assert_int_equal(first_complaint_ms(0, 13, false), 0);
     assert_int_equal(first_complaint_ms(0, 100, true), 0); /* a burst, through another line */
-    assert_in_range(first_complaint_ms(0, 30, false), 200, 230);
-    assert_in_range(first_complaint_ms(0, 100, false), 180, 200);
+    assert_in_range(first_complaint_ms(0, 30, false), 170, 200);
+    assert_in_range(first_complaint_ms(0, 100, false), 160, 180);
 }
 
 static void the_parts_of_a_few_scans_are_no_growth(void **state)
@@ -135,13 +135,13 @@ static void what_has_begun_goes_first_under_overload(void **state)
 {
     (void)state;
     struct gate_line l = {0};
-    struct message fresh = {.came = at(0)}, begun = {.came = at(100)};
+    struct message fresh = {.came = at(0)}, begun = {.came = at(80)};
     gate_line_put(&l, &fresh, true);
     gate_line_put(&l, &begun, false);
     assert_true(gate_line_fresh_is_next(&l, at(200), LIMIT));
     make_over(&l);
     assert_false(gate_line_fresh_is_next(&l, at(200), LIMIT));
-    begun.came = at(121);
+    begun.came = at(91);
     assert_true(gate_line_fresh_is_next(&l, at(200), LIMIT));
 }
 
