@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from measure import flood, memory, process
 from measure.flood import cqlwire  # type: ignore[attr-defined]
 from measure.goals import Row
-from measure.said import say
+from measure.said import Failure, say
 from measure.servers import KEYSPACE, Cluster, Helenus
 
 if TYPE_CHECKING:
@@ -172,7 +172,7 @@ def container(bench: Bench, server: Cluster) -> list[Row]:
     node.settings = ["--shards", "16", "--loops", "1"]
     bench.servers.append(node)  # so that it is removed however the benchmark ends
     node.launch()
-    alone = ["--replication", "1", "--timeout", "60s"]
+    alone = ["--replication", "1", "--timeout", "60s", "--max-errors", "0"]
     large = [*alone, "--table", "large", "--value-size", "1000000"]
     large += ["--keys", "40" if bench.options.quick else "400"]
     loads = {
@@ -187,7 +187,12 @@ def container(bench: Bench, server: Cluster) -> list[Row]:
         while load.process.poll() is None:
             most = max(most, process.status_bytes(node.pids[0], "RssAnon"))
             time.sleep(0.01)
-        bench.end(load)
-        rows.append(Row(f"{name}: own memory", most / 2**20, "MiB", f"under {CONTAINER_MIB}"))
+        found = bench.end(load, may_fail=True)
+        if node.group.killed():
+            raise Failure(f"{name} needed more than {CONTAINER_MIB} MiB")
+        rows += [
+            Row(f"{name}: own memory", most / 2**20, "MiB", f"under {CONTAINER_MIB}"),
+            Row(f"{name}: served", found["operations"] / found["elapsed_s"], "/s", ""),
+        ]
     node.stop(delete=True)
     return rows

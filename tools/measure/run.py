@@ -185,8 +185,8 @@ class Bench:
         self.loads.append(load)
         return load
 
-    def end(self, load: Load) -> dict[str, Any]:
-        """Waits for its end; what it found."""
+    def end(self, load: Load, may_fail: bool = False) -> dict[str, Any]:
+        """Waits for its end; what it found. may_fail: some of its requests may have failed."""
         said = load.process.communicate()[0]
         self.loads.remove(load)
         stolen = load.stolen_share()
@@ -196,7 +196,7 @@ class Bench:
         server = load.server
         found: dict[str, Any] = json.loads(text) if text else {}
         failed = load.process.returncode and not found.get("interrupted")
-        if not found or (failed and server.kind != "cassandra"):
+        if not found or (failed and not may_fail and server.kind != "cassandra"):
             if server.group and server.group.killed():
                 raise Failure(
                     f"{server.title} was killed: it needs more memory than "
