@@ -74,10 +74,15 @@ static err_t spare_memory(struct request *r, bool wants_more)
 /* Counts memory that r has taken for rows or chunks. Returns false if there was no room for it. */
 static bool charge(struct request *r, size_t bytes)
 {
-    size_t given = bytes < r->bytes_ahead ? bytes : r->bytes_ahead;
-    r->bytes_ahead -= given;
-    r->bytes_charged += bytes - given;
-    return (given && given == bytes) || execute_charge(r->host, bytes - given);
+    if (__builtin_expect(r->bytes_ahead != 0, 0)) {
+        size_t given = bytes < r->bytes_ahead ? bytes : r->bytes_ahead;
+        r->bytes_ahead -= given;
+        bytes -= given;
+        if (bytes == 0)
+            return true;
+    }
+    r->bytes_charged += bytes;
+    return execute_charge(r->host, bytes);
 }
 
 static err_t sink_consume(void *ctx, struct bytes result, bool more, bool *want_more)
@@ -103,7 +108,7 @@ static err_t sink_consume(void *ctx, struct bytes result, bool more, bool *want_
                             COORD_WHOLE_BYTES_MAX >> 20);
         *want_more = false;
     }
-    return charge(r, grown) || !*want_more ? OK : spare_memory(r);
+    return charge(r, grown) ? OK : spare_memory(r, *want_more);
 }
 
 static uint32_t sink_rows_wanted(void *ctx)

@@ -203,8 +203,9 @@ static void modify_step(struct request *r)
     }
 }
 
-static void begin_modify(struct request *r, const struct modify_part *parts, size_t count,
-                         enum modify_batch batch, uint16_t serial_consistency)
+static inline __attribute__((always_inline)) void
+begin_modify(struct request *r, const struct modify_part *parts, size_t count,
+             enum modify_batch batch, uint16_t serial_consistency)
 {
     r->kind = REQUEST_WRITE;
     err_t err = modify_begin(parts, count, batch, &r->env, &r->modify);

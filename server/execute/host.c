@@ -86,13 +86,11 @@ bool execute_has_room(struct execute_host *h, size_t n)
     return true;
 }
 
-bool execute_charge(struct execute_host *h, size_t n)
+static __attribute__((noinline)) void overdraw(struct execute_host *h)
 {
-    bool has_room = execute_has_room(h, n);
-    h->requests_bytes += n;
     size_t used = h->requests_bytes + h->callers_bytes;
-    if (has_room || h->limits->memory_left == NULL || used <= h->leased_bytes)
-        return has_room;
+    if (h->limits->memory_left == NULL || used <= h->leased_bytes)
+        return;
     size_t more = (used - h->leased_bytes + LEASE_BYTES - 1) / LEASE_BYTES * LEASE_BYTES;
     atomic_fetch_sub_explicit(h->limits->memory_left, (int64_t)more, memory_order_relaxed);
     h->leased_bytes += more;

@@ -150,15 +150,24 @@ static void handle_register(struct session *s, const struct envelope *e, struct 
     arena_free(&a);
 }
 
-struct request *session_request(struct session *s, const struct envelope *e)
+/* A large message, or one whose answer will be large, is given more memory than its own. */
+static __attribute__((noinline)) struct request *large_request(struct session *s, size_t length)
 {
-    size_t bytes = s->reserved ? session_memory_of(s->caller.host, e->length)
-                               : e->length + session_expected_bytes(s);
+    size_t bytes = s->reserved ? session_memory_of(s->caller.host, length)
+                               : length + session_expected_bytes(s);
     struct request *r = request_new(&s->caller, bytes);
-    r->bytes_ahead = bytes - e->length;
-    r->tag = e->stream;
+    r->bytes_ahead = bytes - length;
     r->large_bytes = s->reserved;
     s->reserved = 0;
+    return r;
+}
+
+inline struct request *session_request(struct session *s, const struct envelope *e)
+{
+    struct request *r = __builtin_expect(s->reserved || session_expected_bytes(s), 0)
+                            ? large_request(s, e->length)
+                            : request_new(&s->caller, e->length);
+    r->tag = e->stream;
     return r;
 }
 

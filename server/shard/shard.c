@@ -138,18 +138,9 @@ static void handle_await(struct shard *s, struct message *m)
 
 /* --- Everything that arrives ------------------------------------------------------------------ */
 
-void shard_message(struct shard *s, struct message *m)
+static __attribute__((noinline)) void take_request(struct shard *s, struct message *m)
 {
-    if (m->is_reply) {
-        if (__builtin_expect(overload_is_long_reply(s, m), 0))
-            overload_take_long_reply(s, m);
-        else
-            message_returned(m);
-        return;
-    }
     switch (m->verb) {
-    case VERB_WRITE: shard_take_write(s, m); return;
-    case VERB_READ: shard_take_read(s, m); return;
     case VERB_SCAN: shard_take_scan(s, m); return;
     case VERB_SLICE: overload_put_slice(s, container_of(m, struct message_slice, head)); return;
     case VERB_COUNTER: shard_take_counter(s, m); return;
@@ -184,6 +175,21 @@ void shard_message(struct shard *s, struct message *m)
         ensure(taken); /* or it is a verb that shards do not serve */
     }
     }
+}
+
+/* The usual messages do not pay for the stack frame that the others need. */
+void shard_message(struct shard *s, struct message *m)
+{
+    if (m->is_reply && __builtin_expect(overload_is_long_reply(s, m), 0))
+        overload_take_long_reply(s, m);
+    else if (m->is_reply)
+        message_returned(m);
+    else if (m->verb == VERB_WRITE)
+        shard_take_write(s, m);
+    else if (m->verb == VERB_READ)
+        shard_take_read(s, m);
+    else
+        take_request(s, m);
 }
 
 void shard_end_turn(struct shard *s)

@@ -215,7 +215,7 @@ static bool drops_late(struct shard *s, struct message *m)
 
 /* Who writes faster than flushes go on is held back, not turned away: what waits is memory of its
  * request, which is bounded, and the request's time limit runs. */
-void shard_take_write(struct shard *s, struct message *m)
+__attribute__((noinline)) void shard_take_write(struct shard *s, struct message *m)
 {
     if (drops_late(s, m))
         return;
@@ -341,7 +341,7 @@ static inline bool read_stored(struct shard *s, struct message_read *r, uint32_t
     return true;
 }
 
-void shard_take_read(struct shard *s, struct message *m)
+__attribute__((noinline)) void shard_take_read(struct shard *s, struct message *m)
 {
     struct message_read *r = container_of(m, struct message_read, head);
     if (!passes_fence(s, m))

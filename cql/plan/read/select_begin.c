@@ -208,7 +208,8 @@ static void init_buffers(struct select_run *r)
         *all[i] = buf_in(r->env->arena);
     select_scratch_reset(r);
     r->func_env = func_env_of(r->env, &r->scratch, &r->ticks);
-    r->aggregate_env = func_env_of(r->env, r->env->arena, &r->ticks);
+    if (r->select->aggregates_count)
+        r->aggregate_env = func_env_of(r->env, r->env->arena, &r->ticks);
 }
 
 err_t select_begin(const struct statement *s, struct exec_env *env, const struct select_options *o,
