@@ -135,11 +135,14 @@ static uint32_t weight_of(const struct gate *g, const struct message *m)
     return is_part_of_scan(m) && !message_as_read(m)->is_awaited_alone ? 1 : g->shards;
 }
 
-/* A chunk is at least a row, and a scan holds a chunk of every shard. */
+/* A chunk is at least a row, and a scan holds a chunk of every shard. Requests that take turns end
+ * together, so their work together must be well within the timeout. */
 static bool has_place_for_long(const struct gate *g, const struct gate_role *role)
 {
     if (g->memory_bytes &&
         role->running * role->chunk_bytes > g->memory_bytes / MEMORY_PARTS / g->loops)
+        return false;
+    if (role->running * role->long_line.mean_work_us / g->shards > g->limit_us / 2)
         return false;
     return role->running < (uint32_t)GATE_LONG_REQUESTS * g->shards;
 }

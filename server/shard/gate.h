@@ -14,8 +14,9 @@
  * the line of long reads if that is not enough. A long request is a sequence of *slices*: the
  * chunks that a replica reads, the large replies that its coordinator processes, and the time for
  * its functions (server/execute/slices.h). The slices of up to GATE_LONG_REQUESTS requests take
- * turns, or of fewer if their chunks are large. Further requests wait before their first slice, so
- * that an overload neither makes all requests time out together nor exhausts the memory.
+ * turns, or of fewer if their chunks are large or they need much time. Further requests wait before
+ * their first slice, so that an overload neither makes all requests time out together nor exhausts
+ * the memory.
  *
  * Each line decides for itself which reads it refuses (gate_line.h). An overload therefore hits the
  * roles that ask for more than their share, and long reads do not get short ones refused.

@@ -5,8 +5,10 @@ enum {
     TARGET_US = 60 * 1000,
     TARGET_WORKS = 4,
     PATIENCE_US_MIN = 20 * 1000,
-    /* Reads that are never refused add to the work of the next one that may be. */
+    /* Reads that are never refused add to the work of the next one that may be. So do long
+     * requests that take turns: the work of all of them is noted when the first one has ended. */
     REQUEST_WORK_US_MAX = 1000 * 1000,
+    LONG_WORK_US_MAX = 10 * REQUEST_WORK_US_MAX,
     /* An interval is so long, and has so many reads: a process that was stopped for a while finds
      * reads that have waited for long, but is through with them at once. */
     STANDING_US = 200 * 1000,
@@ -179,7 +181,8 @@ void gate_line_worked(struct gate_line *l, int64_t us, bool begins_request)
     l->work_us += us;
     if (!begins_request)
         return;
-    int64_t work_us = l->work_us < REQUEST_WORK_US_MAX ? l->work_us : REQUEST_WORK_US_MAX;
+    int64_t most_us = l->is_of_long ? LONG_WORK_US_MAX : REQUEST_WORK_US_MAX;
+    int64_t work_us = l->work_us < most_us ? l->work_us : most_us;
     l->mean_work_us += (work_us - l->mean_work_us) / 8;
     l->work_us = 0;
 }

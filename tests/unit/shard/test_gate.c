@@ -151,6 +151,27 @@ static void fewer_run_if_their_chunks_are_large(void **state)
     }
 }
 
+/* Eight requests of 0.9 s each would take 7 s together, and the timeout is 5 s. */
+static void fewer_run_if_they_take_long(void **state)
+{
+    (void)state;
+    struct gate_pick p;
+    int slices[READS] = {0}, ended = 0, running = 0;
+    for (int i = 0; i < READS; i++)
+        put(i, 1000, true, true);
+    while (ended < READS) {
+        int i = serve(&p);
+        running += p.is_fresh;
+        assert_true(ended < 32 || running <= 4);
+        if (++slices[i] < 900) {
+            put(i, 1000, true, false);
+        } else {
+            ended++;
+            running--;
+        }
+    }
+}
+
 static void a_scan_is_admitted_whole(void **state)
 {
     (void)state;
@@ -209,6 +230,7 @@ int main(void)
         TEST(a_hot_shard_does_not_delay_the_others),
         TEST(few_long_requests_run_at_once),
         TEST(fewer_run_if_their_chunks_are_large),
+        TEST(fewer_run_if_they_take_long),
         TEST(a_scan_is_admitted_whole),
         TEST(trials_stop_while_all_reads_are_long),
         TEST(a_full_chunk_of_small_rows_is_a_long_reply),
