@@ -94,6 +94,8 @@ struct coord_read_options {
     bool any_tombstones;
     /* It is a client's SELECT, which is refused rather than to wait for an overloaded replica. */
     bool may_be_refused;
+    /* A client's scan that reads its whole range in this request: see range_limit.h. */
+    bool is_unpaged;
     uint32_t role; /* see message_read.role */
     struct coord_whole whole;
     struct coord_sink sink;

@@ -181,7 +181,9 @@ struct replicated {
     bool is_refused;       /* see coord_read_is_refused() */
     bool whole_again;      /* all rows are read, as the first chunk fell short: see coord_whole */
     uint32_t disagreed;    /* so often replicas did, of an answer in one chunk */
-    struct mono_us heard;  /* while it is running: when the last answer came */
+    bool has_chunks;       /* a unit had more than one: the replicas answer, and have much */
+    struct unpaged_scan *unpaged; /* NULL: it does not count as one */
+    struct mono_us heard;         /* while it is running: when the last answer came */
     err_t err;
     struct fail fail; /* with err, in o.arena */
 };

@@ -6,44 +6,27 @@
  * Cassandra's RangeCommandIterator does: a page that the first piece fills should not cost all the
  * others.
  *
- * Of ranges a few are read at a time, the others wait for their turn, in their order: a thousand
- * that share a machine would all be out of time together. One that hears nothing for a while, as a
- * node is silent, stops no other. */
+ * Of ranges a few are read at a time (range_limit.h), the others wait for their turn, in their
+ * order: a thousand that share a machine would all be out of time together. One that hears nothing
+ * for a while, as a node is silent, stops no other. */
 #include "server/coord/outcome.h"
 #include "server/coord/read_priv.h"
 
 #include "cql/base/order.h"
 #include "cql/data/expiry.h"
 
-#include <stdatomic.h>
 #include <stdlib.h>
 
-/* Shards may begin a few more together, as nothing stands between their looking and counting. */
-enum { RANGES_RUNNING_MAX = 64, TURN_POLL_US = 2 * 1000, SILENCE_US = 500 * 1000 };
+enum { TURN_POLL_US = 2 * 1000, SILENCE_US = 500 * 1000 };
 
-static _Atomic uint32_t *shared_count(const struct coord_env *e)
+static struct range_limit *limit_of(struct coord_env *e)
 {
-    return e->limits ? e->limits->ranges_running : NULL;
-}
-
-static bool may_run(const struct coord_env *e)
-{
-    _Atomic uint32_t *all = shared_count(e);
-    uint32_t running = all ? atomic_load_explicit(all, memory_order_relaxed) : e->ranges_running;
-    return running < RANGES_RUNNING_MAX;
-}
-
-static void count_running(struct coord_env *e, int change)
-{
-    _Atomic uint32_t *all = shared_count(e);
-    e->ranges_running += (uint32_t)change;
-    if (all)
-        atomic_fetch_add_explicit(all, (uint32_t)change, memory_order_relaxed);
+    return e->limits && e->limits->ranges ? e->limits->ranges : &e->own_ranges;
 }
 
 static void run(struct replicated *r)
 {
-    count_running(r->o.env, 1);
+    range_limit_count(limit_of(r->o.env), 1);
     r->running = true;
     r->heard = r->o.env->now.mono;
 }
@@ -52,9 +35,16 @@ static void run(struct replicated *r)
 static void leave(struct replicated *r)
 {
     if (r->running)
-        count_running(r->o.env, -1);
+        range_limit_count(limit_of(r->o.env), -1);
     r->o.env->ranges_waiting -= r->waiting;
     r->running = r->waiting = false;
+}
+
+static void end_unpaged(struct replicated *r, err_t err)
+{
+    struct mono_us now = r->o.env->now.mono;
+    bool is_informative = now.us >= r->o.deadline.us ? r->has_chunks : err == OK && r->told_end;
+    range_limit_end_unpaged(limit_of(r->o.env), r->unpaged, is_informative, now);
 }
 
 void replicated_stop(struct replicated *r, err_t err)
@@ -62,6 +52,8 @@ void replicated_stop(struct replicated *r, err_t err)
     if (r->stopped)
         return;
     leave(r);
+    if (r->unpaged)
+        end_unpaged(r, err);
     r->err = err;
     r->stopped = r->decided = true;
 }
@@ -476,6 +468,7 @@ static void advance(struct replicated *r, struct message_queue *out)
             return;
         u->chunk.n = 0;
         if (u->more) {
+            r->has_chunks = true;
             unit_read(u, out);
             continue;
         }
@@ -486,6 +479,25 @@ static void advance(struct replicated *r, struct message_queue *out)
 }
 
 /* --- The machine ------------------------------------------------------------------------------ */
+
+static bool admits_range(struct replicated *r)
+{
+    struct coord_env *e = r->o.env;
+    if (!r->o.is_unpaged)
+        return true;
+    struct unpaged_scan *x = arena_new(r->o.arena, struct unpaged_scan);
+    *x = (struct unpaged_scan){r->o.command->table->slot, e->now.mono, r->o.deadline};
+    if (range_limit_begin_unpaged(limit_of(e), x)) {
+        r->unpaged = x;
+        return true;
+    }
+    e->metrics.refused_by_limit++;
+    r->is_refused = true;
+    replicated_stop(r, fail_set(&r->fail, ERR_OVERLOADED,
+                                "Too many scans without paging are in progress to finish within "
+                                "range_request_timeout; retry later"));
+    return false;
+}
 
 void replicated_start(struct coord_read *read, const struct coord_read_options *o,
                       struct message_queue *out)
@@ -504,7 +516,9 @@ void replicated_start(struct coord_read *read, const struct coord_read_options *
     if (r->stopped)
         return;
     if (o->command->is_range) {
-        if (o->env->ranges_waiting || !may_run(o->env)) {
+        if (!admits_range(r))
+            return;
+        if (o->env->ranges_waiting || !range_limit_has_room(limit_of(o->env))) {
             r->waiting = true;
             o->env->ranges_waiting++;
             return;
@@ -516,7 +530,7 @@ void replicated_start(struct coord_read *read, const struct coord_read_options *
 
 static void take_turn(struct replicated *r, struct message_queue *out)
 {
-    if (r->waiting && may_run(r->o.env)) {
+    if (r->waiting && range_limit_has_room(limit_of(r->o.env))) {
         leave(r);
         run(r);
         plan(r, out);
@@ -649,7 +663,7 @@ static void free_unit(struct unit *u)
 void replicated_end(struct replicated *r)
 {
     ensure(r->out == 0);
-    leave(r);
+    replicated_stop(r, OK);
     for (struct unit *u = r->units; u; u = u->next)
         free_unit(u);
     for (struct unit *u = r->free_units; u; u = u->next)

@@ -9,6 +9,7 @@
 #include "cql/base/time.h"
 #include "cql/data/consistency.h"
 #include "server/cluster/view.h"
+#include "server/coord/range_limit.h"
 #include "server/coord/table_metrics.h"
 
 /* How a node divides its tokens among its shards, and its datacenter. */
@@ -49,7 +50,7 @@ struct coord_limits {
     double dynamic_badness_threshold;
     /* Counts the reads of ranges that are under way on all shards of the node. NULL: each shard
      * counts its own. */
-    _Atomic uint32_t *ranges_running;
+    struct range_limit *ranges;
     /* How many tombstones a read of a key or range may meet on a replica before its client is
      * warned, and before it fails. 0: any number. */
     int64_t tombstones_warn, tombstones_max;
@@ -87,7 +88,8 @@ struct coord_env {
     member_number overtaken;
     struct mono_us overtaken_until;
     /* Reads of ranges in a cluster: see read_replicated.c. */
-    uint32_t ranges_running, ranges_waiting;
+    struct range_limit own_ranges;
+    uint32_t ranges_waiting;
     /* For shards that are overloaded: see window.h. */
     struct window *windows;
     uint32_t windows_count;

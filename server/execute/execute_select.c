@@ -49,8 +49,8 @@ void execute_select_respond(struct request *r)
 }
 
 /* Memory is scarce: a page ends early, a small result does not matter. Only what is large and not
- * paged has to fail. So has any large result while the memory is far overdrawn. That happens if many
- * connections ask for large rows before the size of their answers is known. */
+ * paged has to fail. So has any large result while the memory is far overdrawn. That happens if
+ * many connections ask for large rows before the size of their answers is known. */
 static err_t spare_memory(struct request *r, bool wants_more)
 {
     const struct request_limits *l = r->host->limits;
@@ -173,6 +173,13 @@ static err_t select_start(struct request *r, const struct query_params *p)
     return OK;
 }
 
+/* One that has chosen a shorter timeout shows no overload by reaching it. */
+static bool is_unpaged_scan(const struct request *r, const struct read_command *c)
+{
+    return r->kind == REQUEST_SELECT && c->find == NULL && select_reads_all(r->run) &&
+           r->deadline.us - r->started.us >= r->host->limits->range_timeout_us;
+}
+
 void execute_select_read(struct request *r, const struct read_command *c,
                          const struct read_position *position)
 {
@@ -194,6 +201,8 @@ void execute_select_read(struct request *r, const struct read_command *c,
                                       .sender = &r->sender,
                                       .spares = &h->spares,
                                       .sources = report_sources(r)};
+    if (c->is_range)
+        read.is_unpaged = is_unpaged_scan(r, c);
     if (__builtin_expect(level_is_serial(r->consistency), 0))
         read.whole = execute_whole(r, c, PAGE_BYTES_MAX);
     r->read = coord_read_start(&read, h->out);

@@ -428,7 +428,7 @@ static void fill_node(struct server *s, const struct directory *d)
     n->limits.node_memory_bytes = c->request_memory_bytes;
     n->coord_limits.hints_in_progress_max = HINTS_IN_PROGRESS_MAX;
     n->coord_limits.ahead_bytes_max = ahead_bytes_of_a_shard(c, d->shards);
-    n->coord_limits.ranges_running = &s->ranges_running;
+    n->coord_limits.ranges = &s->ranges;
 }
 
 /* From any thread. */

@@ -72,7 +72,7 @@ struct server {
     _Atomic int64_t request_memory_left;
     struct rate_uses uses;
     /* See struct coord_limits. */
-    _Atomic uint32_t ranges_running;
+    struct range_limit ranges;
     struct arena arena;    /* lives as long as the server */
     const char *directory; /* of the data; absolute */
     struct machines machines;

@@ -83,6 +83,28 @@ def test_what_is_told(make_cluster, nodes):
         assert eventually(lambda: c.query(query).rows) == [[(20_000).to_bytes(4, 'big')]]
 
 
+@pytest.mark.slow
+def test_counts_that_time_out_together_are_limited(make_cluster):
+    cluster = make_cluster({'dc1': 2}, 'range_request_timeout=1s', 'write_request_timeout=60s')
+    node, query = cluster.nodes[0], 'SELECT COUNT(*) FROM ks.t'
+    with contextlib.closing(cluster.wire(node)) as c:
+        c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
+                "'replication_factor': 2}")
+        c.query('CREATE TABLE ks.t (k int, c int, v int, PRIMARY KEY (k, c))')
+        cluster.agree()
+        for first in range(0, 200_000, 10_000):
+            rows = ', '.join(map(str, range(first, first + 10_000)))
+            eventually(lambda: c.query(f'UPDATE ks.t SET v = 1 WHERE k = 0 AND c IN ({rows})',
+                                       cl='ALL'))
+        with contextlib.closing(flood.Flood(node, cluster.port, query, cl='ALL')) as reads:
+            error = keep_up_until(reads, lambda a: a.error and 'without paging' in a.error.message,
+                                  'a refusal').error
+            assert error.code == OVERLOADED
+            reads.finish()
+        count = eventually(lambda: c.query(f'{query} USING TIMEOUT 60s', cl='ALL').rows)
+        assert count == [[(200_000).to_bytes(8, 'big')]]
+
+
 @pytest.mark.parametrize('nodes', [1, 3])
 @pytest.mark.long
 @pytest.mark.unsanitized('measures time')

@@ -40,9 +40,9 @@ class Answer:
 class Flood:
     """One query, asked again and again on one connection."""
 
-    def __init__(self, host: str, port: int, query: str, **options: str) -> None:
+    def __init__(self, host: str, port: int, query: str, cl: str = "ONE", **options: str) -> None:
         self.c = cqlwire.Connection(host, port, version=4, timeout_s=300, options=options)
-        self.body = cqlwire.long_string(query) + self.c.params("ONE")
+        self.body = cqlwire.long_string(query) + self.c.params(cl)
         self.free = list(range(STREAMS))
         self.out: dict[int, float] = {}
         self.answers: list[Answer] = []

@@ -68,6 +68,8 @@ size_t select_view_bytes(const struct select_run *r);
 const struct read_command *select_command(const struct select_run *r);
 const struct read_position *select_position(const struct select_run *r);
 uint32_t select_rows_wanted(const struct select_run *r);
+/* True if neither a page nor a LIMIT ends the read before its data does. */
+bool select_reads_all(const struct select_run *r);
 /* True if rows are only counted: chunks may then be given in any order. */
 bool select_any_order(const struct select_run *r);
 

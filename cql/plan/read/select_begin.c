@@ -306,3 +306,8 @@ uint32_t select_rows_wanted(const struct select_run *r)
         wanted = 256;
     return wanted < 4096 ? (uint32_t)wanted : 4096;
 }
+
+bool select_reads_all(const struct select_run *r)
+{
+    return r->select->is_aggregate || (!r->paged && r->limit_left == NO_LIMIT);
+}

@@ -1183,7 +1183,7 @@ static void reads_ranges_in_turn(void **state)
     w.wanted = 0; /* nothing is taken: a read ends with its first answer */
     for (int i = 0; i < ASKED; i++)
         all[i] = start(&w, CL_ONE, &c, &from);
-    uint32_t running = w.env.ranges_running;
+    uint32_t running = w.env.own_ranges.running;
     assert_true(running > 1 && running < ASKED);
     assert_int_equal(running + w.env.ranges_waiting, ASKED);
     struct fail fail = {.arena = &w.arena};
@@ -1206,9 +1206,9 @@ static void reads_ranges_in_turn(void **state)
         assert_int_equal(coord_read_reply(r, message_pop(&reply), &w.out), COORD_ENDED);
         ended[next - 1] = true;
         left--;
-        assert_true(w.env.ranges_running <= running);
+        assert_true(w.env.own_ranges.running <= running);
     }
-    assert_int_equal(w.env.ranges_running + w.env.ranges_waiting, 0);
+    assert_int_equal(w.env.own_ranges.running + w.env.ranges_waiting, 0);
     for (int i = 0; i < ASKED; i++)
         coord_read_end(all[i]);
     three_free(&w, made);
