@@ -69,6 +69,19 @@ static struct role *new_role(struct model *m, uint32_t i)
     return &m->roles[i];
 }
 
+/* The nodes hash with the least cost, too. Their checks of unknown roles would otherwise take an
+ * eighth of the simulator's time. */
+char *__real_crypt_rn(const char *phrase, const char *setting, void *data, int size);
+char *__wrap_crypt_rn(const char *phrase, const char *setting, void *data, int size);
+char *__wrap_crypt_rn(const char *phrase, const char *setting, void *data, int size)
+{
+    char cheap[CRYPT_OUTPUT_SIZE];
+    snprintf(cheap, sizeof cheap, "%s", setting);
+    if (strncmp(cheap, "$2a$10$", 7) == 0)
+        memcpy(cheap, "$2a$04$", 7);
+    return __real_crypt_rn(phrase, cheap, data, size);
+}
+
 /* Of the least cost that bcrypt has. The result lasts until the next call. */
 static const char *hash_of(const char *password)
 {
