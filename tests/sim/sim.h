@@ -13,6 +13,7 @@
 #include "cql/base/time.h"
 #include "cql/data/consistency.h"
 #include "server/cluster/features.h"
+#include "server/execute/rates.h"
 #include "server/node/turn.h"
 #include "storage/log/disk.h"
 #include "tests/sim/coverage.h"
@@ -28,7 +29,7 @@ enum {
     SIM_MERGES_MAX = 3,
     SIM_THREADS_MAX = SIM_LOOPS_MAX + TURN_SERVICES + SIM_MERGES_MAX + 1, /* one for passwords */
     SIM_CLIENTS_MAX = 8,
-    SIM_WORKLOADS_MAX = 20,
+    SIM_WORKLOADS_MAX = 21,
     /* A node counts as well again so long after its last trouble: see check_liveness.c. */
     SIM_CALM_US = 10 * 1000 * 1000,
     SIM_CLIENT_NODE =
@@ -202,6 +203,7 @@ struct sim_node {
     uint32_t index;
     char directory[96];
     struct node node;
+    struct rate_uses uses;
     uint32_t life;          /* counts boots: events of an earlier life are void */
     bool up, ghost;         /* ghost: killed, and handing back what it had borrowed */
     bool silent;            /* the machine has no power: who dials hears nothing */
@@ -421,7 +423,7 @@ extern const struct sim_workload workload_schema, workload_registers, workload_r
     workload_collections, workload_ddl, workload_siblings, workload_once, workload_counters,
     workload_cas, workload_indexes, workload_sloppy, workload_access, workload_transactions,
     workload_edges, workload_logs, workload_alters, workload_space, workload_pressure,
-    workload_shares, workload_flood, workload_contents;
+    workload_shares, workload_functions, workload_flood, workload_contents;
 /* All of them, in the order of set-up and verification, and NULL. */
 extern const struct sim_workload *const sim_workloads[];
 /* Chooses those of the run's mix, and the share of the operations that each gets. */
@@ -502,6 +504,7 @@ enum {
     MODEL_TRANSACTIONS,
     MODEL_EDGES,
     MODEL_LOGS,
+    MODEL_FUNCTIONS,
     MODELS_COUNT,
 };
 

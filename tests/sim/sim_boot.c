@@ -92,6 +92,7 @@ void sim_node_init(struct sim *s, uint32_t index)
                    .truncate_timeout_us = 60000000,
                    .batches = BATCH_LIMITS_DEFAULT,
                    .request_timeout_us = 10000000,
+                   .functions = {.warn_us = 500000, .fail_us = 1500000},
                    .trace_ttl_s = 3600},
         .cluster_name = bytes_str("simulated"),
         .data_center = bytes_str(dc_names[o->node_dc[index]]),
@@ -240,6 +241,7 @@ static void start_control(struct sim_node *n, struct fail *fail)
     struct control_options o = {
         .views_enabled = true,
         .masks_enabled = true,
+        .functions_enabled = true,
         .seeds = s->seeds,
         .seeds_count = nodes < 2   ? 0
                        : nodes < 4 ? 1
@@ -335,6 +337,8 @@ void sim_node_boot(struct sim_node *n)
     n->silent = n->lets_go = false;
     sim_reboot(s, (int)n->index);
     n->paused_until = 0;
+    n->uses = (struct rate_uses){0};
+    n->node.access.uses = sim_has(s, MIX(FUNCTIONS)) ? &n->uses : NULL;
     if (sim_has(s, MIX(SPACE)))
         sim_space_boot(n);
     open_stores(n, stores, &fail);
@@ -563,6 +567,7 @@ static void halt(struct sim_node *n)
     store_close(state);
     memtable_pool_free(n->memtables);
     room_close(n->node.room);
+    rate_uses_free(&n->uses);
     n->up = false;
 }
 
