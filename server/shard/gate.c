@@ -147,12 +147,13 @@ static bool has_place_for_long(const struct gate *g, const struct gate_role *rol
     return role->running < (uint32_t)GATE_LONG_REQUESTS * g->shards;
 }
 
-/* A reply goes first, because it holds a chunk, which is still in the processor's cache. */
+/* A reply of this node goes first, because its chunk is still in the processor's cache. Those of
+ * other nodes arrive independently of this line, and the newest would starve the oldest. */
 static void put_long(struct gate *g, struct gate_role *role, struct message *m, bool may_be_refused)
 {
     if (gate_line_is_empty(&role->long_line) && role->short_owed_us <= 0)
         role->short_owed_us = SHORT_PARTS * SHORT_US_MAX;
-    if (m->is_reply && !may_be_refused)
+    if (m->is_reply && m->node == MEMBER_NONE)
         message_push_first(&role->long_line.begun, m);
     else
         gate_line_put(&role->long_line, m, may_be_refused);

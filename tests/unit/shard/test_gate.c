@@ -172,6 +172,19 @@ static void fewer_run_if_they_take_long(void **state)
     }
 }
 
+static void replies_of_other_nodes_keep_their_order(void **state)
+{
+    (void)state;
+    struct gate_pick p;
+    for (int i = 0; i < 4; i++) {
+        reads[i].head.is_reply = true;
+        reads[i].head.node = i == 3 ? MEMBER_NONE : 2;
+        put(i, 1000, true, false);
+    }
+    for (int i = 0; i < 4; i++)
+        assert_int_equal(serve(&p), (i + 3) % 4);
+}
+
 static void a_scan_is_admitted_whole(void **state)
 {
     (void)state;
@@ -231,6 +244,7 @@ int main(void)
         TEST(few_long_requests_run_at_once),
         TEST(fewer_run_if_their_chunks_are_large),
         TEST(fewer_run_if_they_take_long),
+        TEST(replies_of_other_nodes_keep_their_order),
         TEST(a_scan_is_admitted_whole),
         TEST(trials_stop_while_all_reads_are_long),
         TEST(a_full_chunk_of_small_rows_is_a_long_reply),
