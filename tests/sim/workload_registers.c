@@ -167,7 +167,9 @@ static const struct attempt *floor_of(const struct sim *s, const struct key *k,
         bool acked = op->strong && t->end_us <= op->start_us &&
                      (t->strong || (op->is_final && sim_keeps_weak(s, t->start_us)));
         bool seen = op->strong && t->seen_us <= op->start_us && sim_is_monotonic(&s->options);
-        bool claimed = claims_hold(s, c, op, t->end_us, t->level, t->node);
+        /* No report can promise a write whose only copy may have died with a node. */
+        bool claimed = (t->strong || sim_keeps_weak(s, t->start_us)) &&
+                       claims_hold(s, c, op, t->end_us, t->level, t->node);
         if ((acked || seen || claimed) && (floor == NULL || compare(t, floor) > 0))
             floor = t;
     }
