@@ -43,6 +43,7 @@ struct reader {
     /* The partition in hand. */
     struct token token;
     struct bytes pk;
+    uint32_t tombstones_before;
     /* True if its head is in out; and where that ends. */
     bool begun;
     size_t ops_at;
@@ -90,7 +91,8 @@ static void mark_partition(struct reader *r)
 {
     if (r->budget->marks) {
         struct read_mark *m = (void *)buf_extend(r->budget->marks, sizeof *m);
-        *m = (struct read_mark){r->token, r->out->n - r->out_start};
+        *m = (struct read_mark){r->token, (uint32_t)(r->out->n - r->out_start),
+                                r->tombstones_before};
     }
 }
 
@@ -532,6 +534,7 @@ static err_t read_partition(struct reader *r, const struct read_position *resume
     bool limit_reached = false, static_is_live = false;
     enum rows_end end = ROWS_ALL;
     r->begun = *stopped = false;
+    r->tombstones_before = (uint32_t)r->from->tombstones_read;
     r->last_ck = BYTES_NULL;
     r->live_rows = resume ? resume->partition_rows : 0;
     r->canonical = r->lone && r->lone->level;

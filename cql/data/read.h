@@ -231,8 +231,8 @@ static inline bool read_position_is_first(const struct read_position *p)
  * take them apart. */
 struct read_mark {
     struct token token;
-    /* The offset in the answer. */
-    size_t at;
+    /* The offset in the answer, and the tombstones that were met in earlier partitions. */
+    uint32_t at, tombstones;
 };
 
 /* How much one call may do. It ends by what it has met, never by the clock, so replicas that hold

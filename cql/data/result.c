@@ -113,7 +113,7 @@ err_t result_mark(struct bytes result, struct buf *marks)
     struct bytes pk;
     struct cur ops;
     for (size_t at = 0; result_next(&it, &pk, &ops); at = (size_t)(it.cur.p - result.p)) {
-        struct read_mark m = {token_of_key(pk), at};
+        struct read_mark m = {.token = token_of_key(pk), .at = (uint32_t)at};
         buf_put(marks, &m, sizeof m);
         TRY(result_skip(&it, &ops));
     }

@@ -754,7 +754,8 @@ void coord_read_limit_ahead(struct message_read *m)
     size_t count = m->marks.n / sizeof(struct read_mark);
     if (count <= (size_t)m->needs_first)
         return;
-    size_t at = ((const struct read_mark *)(const void *)m->marks.p)[count - 1].at;
+    const struct read_mark *last = (const struct read_mark *)(const void *)m->marks.p + count - 1;
+    size_t at = last->at;
     struct result_iter it = result_iter(bytes_skip(buf_bytes(&m->result), at));
     struct bytes pk;
     struct cur ops;
@@ -762,7 +763,7 @@ void coord_read_limit_ahead(struct message_read *m)
     m->position =
         (struct read_position){.set = true, .pk = arena_dup(&m->arena, pk), .static_again = true};
     m->more = true;
-    m->tombstones = 0; /* those of that partition would count twice */
+    m->tombstones = last->tombstones;
     struct buf kept = {0};
     buf_put(&kept, m->result.p, at);
     buf_free(&m->result);

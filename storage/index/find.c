@@ -406,6 +406,7 @@ static err_t read_found(struct search *x, struct token token, struct bytes pk, b
     struct read_command cmd = *x->cmd;
     size_t begin = x->out->n, used = begin - x->out_start;
     uint64_t seq = 0;
+    uint32_t tombstones = (uint32_t)x->rows.tombstones_read;
     cmd.find = NULL;
     cmd.is_range = false;
     cmd.keys = &pk;
@@ -424,7 +425,7 @@ static err_t read_found(struct search *x, struct token token, struct bytes pk, b
         x->seq_used = seq;
     if (x->out->n > begin && x->budget->marks) {
         struct read_mark *m = (void *)buf_extend(x->budget->marks, sizeof *m);
-        *m = (struct read_mark){token, begin - x->out_start};
+        *m = (struct read_mark){token, (uint32_t)used, tombstones};
     }
     return OK;
 }

@@ -67,7 +67,7 @@ static void put_row(struct search *x, struct token token, struct bytes pk, const
         close_partition(x);
         if (x->budget->marks) {
             struct read_mark *m = (void *)buf_extend(x->budget->marks, sizeof *m);
-            *m = (struct read_mark){token, x->out->n - x->out_start};
+            *m = (struct read_mark){.token = token, .at = (uint32_t)(x->out->n - x->out_start)};
         }
         result_begin_partition(x->out, pk);
         x->open.n = 0;

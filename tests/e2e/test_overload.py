@@ -169,3 +169,17 @@ def test_writes_go_on_while_everything_is_flushed(make_node):
     if plain(node):
         assert longest < max(flushes) / 2
     assert r['errors'] == r['overloaded'] == 0
+
+
+def test_a_scan_over_large_rows_counts_each_tombstone_once(make_node):
+    """Large rows that a shard has read ahead of their turn are dropped, and read again."""
+    c = make_node('--shards', '4', '--tombstone-warn-threshold', '1',
+                  '--native-transport-max-request-data-in-flight', '8MiB').start().connect()
+    c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
+            "'replication_factor': 1}")
+    c.query('CREATE TABLE ks.t (k int, c int, gone int, v text, PRIMARY KEY (k, c))')
+    for k in range(60):
+        c.query(f'UPDATE ks.t SET gone = null WHERE k = {k} AND c = 0')
+        c.query(f'UPDATE ks.t SET v = ? WHERE k = {k} AND c = 1', [b'x' * (1 if k % 10 else 300_000)])
+    [warning] = c.query('SELECT v FROM ks.t').warnings
+    assert ' 60 tombstone cells' in warning
