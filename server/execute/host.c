@@ -69,6 +69,12 @@ void execute_view_changed(struct execute_host *h, struct view *view)
 
 /* --- Memory ----------------------------------------------------------------------------------- */
 
+/* Returns by how much the lease must grow to cover so many bytes, which exceed it. */
+static size_t lacking_bytes(const struct execute_host *h, size_t bytes)
+{
+    return (bytes - h->leased_bytes + LEASE_BYTES - 1) / LEASE_BYTES * LEASE_BYTES;
+}
+
 bool execute_has_room(struct execute_host *h, size_t n)
 {
     size_t wanted = h->requests_bytes + h->callers_bytes + n;
@@ -76,7 +82,7 @@ bool execute_has_room(struct execute_host *h, size_t n)
         return false;
     if (h->limits->memory_left == NULL || wanted <= h->leased_bytes)
         return true;
-    size_t more = (wanted - h->leased_bytes + LEASE_BYTES - 1) / LEASE_BYTES * LEASE_BYTES;
+    size_t more = lacking_bytes(h, wanted);
     if (atomic_fetch_sub_explicit(h->limits->memory_left, (int64_t)more, memory_order_relaxed) <
         (int64_t)more) {
         atomic_fetch_add_explicit(h->limits->memory_left, (int64_t)more, memory_order_relaxed);
@@ -91,7 +97,7 @@ static __attribute__((noinline)) void overdraw(struct execute_host *h)
     size_t used = h->requests_bytes + h->callers_bytes;
     if (h->limits->memory_left == NULL || used <= h->leased_bytes)
         return;
-    size_t more = (used - h->leased_bytes + LEASE_BYTES - 1) / LEASE_BYTES * LEASE_BYTES;
+    size_t more = lacking_bytes(h, used);
     atomic_fetch_sub_explicit(h->limits->memory_left, (int64_t)more, memory_order_relaxed);
     h->leased_bytes += more;
 }
