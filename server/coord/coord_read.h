@@ -96,6 +96,8 @@ struct coord_read_options {
     bool may_be_refused;
     /* A client's scan that reads its whole range in this request: see range_limit.h. */
     bool is_unpaged;
+    /* Its client has chosen a shorter timeout than the node's, so its time shows no overload. */
+    bool has_short_timeout;
     uint32_t role; /* see message_read.role */
     struct coord_whole whole;
     struct coord_sink sink;

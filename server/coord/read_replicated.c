@@ -44,7 +44,8 @@ static void end_unpaged(struct replicated *r, err_t err)
 {
     struct mono_us now = r->o.env->now.mono;
     bool is_informative = now.us >= r->o.deadline.us ? r->has_chunks : err == OK && r->told_end;
-    range_limit_end_unpaged(limit_of(r->o.env), r->unpaged, is_informative, now);
+    range_limit_end_unpaged(limit_of(r->o.env), r->unpaged,
+                            is_informative && !r->o.has_short_timeout, now);
 }
 
 void replicated_stop(struct replicated *r, err_t err)

@@ -173,13 +173,6 @@ static err_t select_start(struct request *r, const struct query_params *p)
     return OK;
 }
 
-/* One that has chosen a shorter timeout shows no overload by reaching it. */
-static bool is_unpaged_scan(const struct request *r, const struct read_command *c)
-{
-    return r->kind == REQUEST_SELECT && c->find == NULL && select_reads_all(r->run) &&
-           r->deadline.us - r->started.us >= r->host->limits->range_timeout_us;
-}
-
 void execute_select_read(struct request *r, const struct read_command *c,
                          const struct read_position *position)
 {
@@ -201,8 +194,10 @@ void execute_select_read(struct request *r, const struct read_command *c,
                                       .sender = &r->sender,
                                       .spares = &h->spares,
                                       .sources = report_sources(r)};
-    if (c->is_range)
-        read.is_unpaged = is_unpaged_scan(r, c);
+    if (c->is_range) {
+        read.is_unpaged = r->kind == REQUEST_SELECT && c->find == NULL && select_reads_all(r->run);
+        read.has_short_timeout = r->deadline.us - r->started.us < h->limits->range_timeout_us;
+    }
     if (__builtin_expect(level_is_serial(r->consistency), 0))
         read.whole = execute_whole(r, c, PAGE_BYTES_MAX);
     r->read = coord_read_start(&read, h->out);
