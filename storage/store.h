@@ -166,6 +166,8 @@ err_t store_write_reserved(struct store *s, struct bytes mutation, uint64_t *seq
 void store_set_continued(struct store *s, bool is_continued);
 /* True if writes are refused with ERR_DISK_FULL. */
 bool store_is_full(const struct store *s);
+/* True if writes may soon get ERR_OVERLOADED. Flushes or compaction are making room meanwhile. */
+bool store_is_short_of_room(const struct store *s);
 /* Takes rows that another replica stores, for the level itself: they go through no log and no
  * memtable, and are not read before the next flush. A crash before that forgets them, so nobody may
  * rely on them earlier. Errors are those of store_write(). */

@@ -191,6 +191,13 @@ bool store_is_full(const struct store *s)
     return s->room.refuses || disk_is_full(s);
 }
 
+bool store_is_short_of_room(const struct store *s)
+{
+    const struct run_throttle *t = &s->runs.throttle;
+    return !store_is_full(s) && (memtable_pool_is_filling(s->pool, s->member) ||
+                                 (t->is_on && t->credit_bytes < t->credit_bytes_max / 2));
+}
+
 /* What searches know of a table in memory follows its memtable, and so does what a deletion has to
  * look at: such mutations go there. */
 err_t store_write_copied(struct store *s, struct bytes mutation)

@@ -48,6 +48,7 @@ struct coord_write_options {
      * (cql/plan/write/request_id.h), and shards refuse it when it comes later. WRITE_REPAIR: the
      * rows were stored before. */
     enum write_kind kind;
+    uint32_t role; /* see message_write.role */
     /* The mutations are updates of counters: see counter.c. */
     bool counts;
     /* Tables with sloppy_quorum are written so (sloppy.c). */

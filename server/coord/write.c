@@ -95,6 +95,7 @@ err_t coord_write_start(struct coord_write *w, const struct coord_write_options 
             .token = m->token,
             .log = m->table->ks->durable_writes,
             .kind = o->kind,
+            .role = o->role,
         };
         message_push(out, &a->messages[i].head);
     }

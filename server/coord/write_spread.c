@@ -266,7 +266,8 @@ static struct spread_write *write_to(const struct spread *s, struct part *p, uin
     x->message = (struct message_write){.mutation = p->mutation->bytes,
                                         .token = p->mutation->token,
                                         .log = p->mutation->table->ks->durable_writes,
-                                        .kind = s->o.replay ? WRITE_BATCH : s->o.kind};
+                                        .kind = s->o.replay ? WRITE_BATCH : s->o.kind,
+                                        .role = s->o.role};
     return x;
 }
 

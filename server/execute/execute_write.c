@@ -125,6 +125,7 @@ static err_t modify_advance(struct request *r)
                                     .arena = &r->arena,
                                     .sender = &r->sender,
                                     .kind = r->env.request_id.p ? WRITE_BATCH : WRITE_CLIENT,
+                                    .role = request_role(r),
                                     .may_be_sloppy = may_be_sloppy,
                                     .counts = r->counts};
     bool is_late = reads_count || (r->slices && slices_have_paused(r));

@@ -260,15 +260,19 @@ static void put_request_head(struct lane *l, struct now now, const struct peer *
     if (kind != WIRE_LIMITED_REQUEST)
         return;
     buf_be64(b, link_clock_moment(&p->clock, deadline, now.mono));
-    if (wire_verbs[m->verb].body != BODY_READ) {
-        buf_u8(b, 0);
-        return;
+    bool may_be_refused = false;
+    uint32_t role = ROLE_NOBODY;
+    if (wire_verbs[m->verb].body == BODY_READ) {
+        const struct message_read *r = container_of(m, struct message_read, head);
+        may_be_refused = r->may_be_refused;
+        role = r->role;
+    } else if (m->verb == VERB_WRITE) {
+        role = container_of(m, struct message_write, head)->role;
     }
-    const struct message_read *r = container_of(m, struct message_read, head);
-    bool has_role = r->role != ROLE_NOBODY && p->member->features >= FEATURE_SHARES;
-    buf_u8(b, (r->may_be_refused ? WIRE_MAY_BE_REFUSED : 0) | (has_role ? WIRE_HAS_ROLE : 0));
+    bool has_role = role != ROLE_NOBODY && p->member->features >= FEATURE_SHARES;
+    buf_u8(b, (may_be_refused ? WIRE_MAY_BE_REFUSED : 0) | (has_role ? WIRE_HAS_ROLE : 0));
     if (has_role)
-        buf_varint(b, r->role);
+        buf_varint(b, role);
 }
 
 /* The ids of those that the receiver is to forward to: each comes back on its own. */

@@ -272,6 +272,7 @@ static void forward(struct lane *l, struct now now, struct inbound *in, const st
             .mutation = w->mutation,
             .log = w->log,
             .kind = w->kind,
+            .role = in->role,
         };
         in->out++;
         lane_send(l, now, &s->write.head, out);
@@ -293,7 +294,8 @@ static err_t serve_write(struct lane *l, struct now now, struct inbound *in,
                                            .token = m.token,
                                            .log = w.log,
                                            .kind = w.kind,
-                                           .keeps_for = w.keeps_for};
+                                           .keeps_for = w.keeps_for,
+                                           .role = in->role};
     lend(l, &in->own, topology_shard(l->o.topology, m.token), out);
     forward(l, now, in, &w, out);
     return OK;

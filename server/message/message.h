@@ -179,6 +179,7 @@ struct message_write {
     bool log;
     uint8_t kind;            /* enum write_kind */
     member_number keeps_for; /* of WRITE_KEEP: the replica */
+    uint32_t role;           /* of the client, whose shares count; or ROLE_NOBODY */
     /* The lane's: how much of a large WRITE_REPAIR the other node has been sent. */
     struct mutation_cut cut;
     bool has_more;

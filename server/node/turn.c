@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-enum { TURN_US_MAX = 2000, SLICES_US = 500, MESSAGES_PER_CLOCK = 64 };
+enum { TURN_US_MAX = 2000, SLICES_US = 500, YIELDING_US = 30, MESSAGES_PER_CLOCK = 64 };
 
 void turn_init(struct turn *t, struct machines *m, uint32_t thread, struct now now,
                struct mono_us (*clock)(const struct turn *t),
@@ -279,23 +279,28 @@ static void send_logs(struct turn *t)
 
 /* Serves what waits at the gate, for the time of a turn. While other messages wait too, these get
  * as much time. A turn ends after about one slice of a long request. The next one has no slice, so
- * that the short requests which have come meanwhile are answered first. */
+ * that the short requests which have come meanwhile are answered first. It ends much sooner for a
+ * role that yields to another: the short requests of both would otherwise all be served in each
+ * turn, whatever their shares. */
 static void serve_gate(struct turn *t, struct gate *g)
 {
     struct mono_us began = t->clock(t), now = began;
     if (turn_local(t)->head && now.us < t->gate_due.us)
         return;
     bool takes_long = !t->had_slices;
-    int64_t slices_us = 0;
+    int64_t slices_us = 0, yielding_us = 0;
     for (struct gate_pick p; now.us - began.us < TURN_US_MAX && slices_us < SLICES_US &&
-                             gate_next(g, now, takes_long, &p);) {
+                             yielding_us < YIELDING_US && gate_next(g, now, takes_long, &p);) {
         struct shard *s = &t->machines->shards[p.message->to];
         struct mono_us before = now;
         turn_awake(t, s);
-        overload_serve(s, &p, now);
+        if (!overload_serve(s, &p, now))
+            continue;
         now = t->clock(t);
         overload_worked(s, &p, now.us - before.us, now);
         turn_route(t, &s->out);
+        t->again |= p.is_write; /* which takes it to the log */
+        yielding_us += p.yields ? now.us - before.us : 0;
         if (!p.line->is_of_long || p.outcome == GATE_DROPPED)
             continue;
         /* Its next slice must be at the gate before another role's is chosen. */

@@ -22,18 +22,26 @@ enum {
     MEMORY_PARTS = 4,
     /* Longer than any state of a line lasts. */
     IDLE_US = 15 * 1000 * 1000,
+    /* A role counts as active for so long after a request: for the time, and for the room. */
+    ACTIVE_US = 10 * 1000,
+    WRITER_US = 1000 * 1000,
+    /* A role may save up so much of its part of the room. */
+    SAVED_BYTES_MAX = 1 << 20,
 };
 
 struct shard_line {
     struct gate_line line;
     struct list link; /* of gate_role.busy, or alone */
+    /* Of a line of writes, which are all in line.begun. */
+    uint32_t writes_count;
+    bool is_held;
 };
 
 struct gate_role {
     struct list link, busy_link;
-    uint32_t id, shares, count;
-    /* Its work in ns, as if it had the default shares. */
-    int64_t used;
+    uint32_t id, shares, count, held_lines;
+    /* Its work in ns, and its bytes while room was short, as if it had the default shares. */
+    int64_t used, written;
     struct mono_us last_put;
     /* The next slice is due when short reads have worked for so long. */
     int64_t short_owed_us;
@@ -46,7 +54,8 @@ struct gate_role {
     struct gate_line long_line;
     /* Those short lines that are not empty, in the order of their turns. */
     struct list busy;
-    struct shard_line short_lines[];
+    /* For each shard, a line of short reads and one of writes. */
+    struct shard_line short_lines[][2];
 };
 
 void gate_init(struct gate *g, uint32_t loops, uint32_t shards, uint32_t short_entries)
@@ -70,7 +79,7 @@ void gate_tick(struct gate *g, struct mono_us now)
     list_for_each_safe(it, tmp, &g->roles)
     {
         struct gate_role *role = container_of(it, struct gate_role, link);
-        if (role->count || now.us - IDLE_US < role->last_put.us)
+        if (role->count || role->held_lines || now.us - IDLE_US < role->last_put.us)
             continue;
         list_remove(it);
         free(role);
@@ -117,8 +126,10 @@ static struct gate_role *role_of(struct gate *g, uint32_t id)
     role->id = id;
     role->long_line.is_of_long = true;
     list_init(&role->busy);
-    for (uint16_t i = 0; i < g->shards; i++)
-        list_init(&role->short_lines[i].link);
+    for (uint16_t i = 0; i < g->shards; i++) {
+        list_init(&role->short_lines[i][0].link);
+        list_init(&role->short_lines[i][1].link);
+    }
     list_push_front(&g->roles, &role->link);
     return role;
 }
@@ -160,26 +171,67 @@ static void put_long(struct gate *g, struct gate_role *role, struct message *m, 
     role->running += may_be_refused ? 0 : weight_of(g, m);
 }
 
+static void count_in(struct gate *g, struct gate_role *role, uint32_t count)
+{
+    if (role->count == 0) {
+        role->used = role->used > g->used ? role->used : g->used;
+        list_push_back(&g->busy, &role->busy_link);
+    }
+    role->count += count;
+    g->count += count;
+}
+
+static void count_out(struct gate *g, struct gate_role *role, uint32_t count)
+{
+    g->count -= count;
+    role->count -= count;
+    if (role->count == 0)
+        list_remove(&role->busy_link);
+}
+
+static bool is_below(const struct gate_top *top, uint32_t shares, struct mono_us now)
+{
+    return shares < top->shares && now.us < top->until.us;
+}
+
+static void note_active(struct gate_top *top, uint32_t shares, struct mono_us now, int64_t for_us)
+{
+    if (!is_below(top, shares, now))
+        *top = (struct gate_top){shares, {now.us + for_us}};
+}
+
+static struct shard_line *line_of(const struct gate *g, struct gate_role *role, uint16_t shard,
+                                  bool is_of_writes)
+{
+    return &role->short_lines[shard / g->loops][is_of_writes];
+}
+
 void gate_put(struct gate *g, struct message *m, const struct gate_ask *ask, struct mono_us now)
 {
     struct gate_role *role = role_of(g, ask->role);
+    bool is_write = m->verb == VERB_WRITE;
     if (m->came.us == 0)
         m->came = now;
     role->shares = ask->shares;
     role->last_put = now;
-    if (role->count++ == 0) {
-        role->used = role->used > g->used ? role->used : g->used;
-        list_push_back(&g->busy, &role->busy_link);
-    }
-    g->count++;
     g->limit_us = ask->limit_us;
     g->memory_bytes = ask->memory_bytes;
+    if (ask->shares != ROLE_SHARES_DEFAULT)
+        g->shares_until.us = now.us + WRITER_US;
+    note_active(&g->top, ask->shares, now, ACTIVE_US);
+    if (is_write)
+        note_active(&g->top_writer, ask->shares, now, WRITER_US);
     if (ask->is_long) {
+        count_in(g, role, 1);
         put_long(g, role, m, ask->may_be_refused);
         return;
     }
-    struct shard_line *x = &role->short_lines[m->to / g->loops];
+    struct shard_line *x = line_of(g, role, m->to, is_write);
     gate_line_put(&x->line, m, ask->may_be_refused);
+    x->writes_count += is_write;
+    if (x->is_held)
+        return;
+    count_in(g, role, 1);
     if (list_empty(&x->link))
         list_push_back(&role->busy, &x->link);
 }
@@ -219,10 +271,15 @@ static void take_short(struct gate *g, struct gate_role *role, struct mono_us no
 {
     struct shard_line *x = container_of(role->busy.next, struct shard_line, link);
     struct gate_line *l = p->line = &x->line;
-    gate_line_watch(l, now, g->limit_us);
-    p->is_fresh = gate_line_fresh_is_next(l, now, g->limit_us);
-    p->message = p->is_fresh ? gate_line_take_fresh(l) : message_pop(&l->begun);
-    p->trial_entries = trial_entries(g, role, p->message, now);
+    if (x->writes_count) {
+        x->writes_count--;
+        p->message = message_pop(&l->begun);
+    } else {
+        gate_line_watch(l, now, g->limit_us);
+        p->is_fresh = gate_line_fresh_is_next(l, now, g->limit_us);
+        p->message = p->is_fresh ? gate_line_take_fresh(l) : message_pop(&l->begun);
+        p->trial_entries = trial_entries(g, role, p->message, now);
+    }
     list_remove(&x->link);
     if (!gate_line_is_empty(l))
         list_push_back(&role->busy, &x->link);
@@ -272,22 +329,21 @@ bool gate_next(struct gate *g, struct mono_us now, bool takes_long, struct gate_
                    (role->short_owed_us <= 0 && !gate_line_is_empty(&role->long_line));
     if (is_long && !takes_long)
         return false;
-    *out = (struct gate_pick){.role = role};
+    *out = (struct gate_pick){.role = role, .yields = is_below(&g->top, role->shares, now)};
     if (is_long)
         take_long(g, role, now, out);
     else
         take_short(g, role, now, out);
     out->weight = weight_of(g, out->message);
-    g->used = role->used;
-    g->count--;
-    if (--role->count == 0)
-        list_remove(&role->busy_link);
+    out->is_write = out->message->verb == VERB_WRITE;
+    count_out(g, role, 1);
     return true;
 }
 
 void gate_worked(struct gate *g, const struct gate_pick *p, int64_t us, struct mono_us now)
 {
     struct gate_role *role = p->role;
+    g->used = role->used;
     role->used += us * 1000 * ROLE_SHARES_DEFAULT / role->shares;
     if (gate_line_is_over(p->line, now))
         be_wary(g, now.us + WARY_US);
@@ -303,6 +359,53 @@ void gate_worked(struct gate *g, const struct gate_pick *p, int64_t us, struct m
         return;
     }
     role->short_owed_us -= us;
+    if (p->is_write)
+        return;
     bool is_long = p->outcome == GATE_WAS_LONG || (p->trial_entries == 0 && us > SHORT_US_MAX);
     role->long_streak = is_long ? role->long_streak + (role->long_streak < LONG_STREAK) : 0;
+}
+
+/* --- Room for writes -------------------------------------------------------------------------- */
+
+bool gate_takes_room(struct gate *g, const struct gate_pick *p, size_t bytes, struct mono_us now)
+{
+    struct gate_role *role = p->role;
+    int64_t weighed = (int64_t)bytes * ROLE_SHARES_DEFAULT / role->shares;
+    if (!is_below(&g->top_writer, role->shares, now)) {
+        g->written += weighed;
+        return true;
+    }
+    if (role->written >= g->written)
+        return false;
+    int64_t least = g->written - (int64_t)SAVED_BYTES_MAX * ROLE_SHARES_DEFAULT / role->shares;
+    role->written = (role->written > least ? role->written : least) + weighed;
+    return true;
+}
+
+void gate_hold_writes(struct gate *g, const struct gate_pick *p)
+{
+    struct shard_line *x = container_of(p->line, struct shard_line, line);
+    message_push_first(&x->line.begun, p->message);
+    if (x->writes_count) {
+        list_remove(&x->link);
+        count_out(g, p->role, x->writes_count);
+    }
+    x->writes_count++;
+    x->is_held = true;
+    p->role->held_lines++;
+}
+
+void gate_resume_writes(struct gate *g, uint16_t shard)
+{
+    list_for_each(it, &g->roles)
+    {
+        struct gate_role *role = container_of(it, struct gate_role, link);
+        struct shard_line *x = line_of(g, role, shard, true);
+        if (!x->is_held)
+            continue;
+        x->is_held = false;
+        role->held_lines--;
+        count_in(g, role, x->writes_count);
+        list_push_back(&role->busy, &x->link);
+    }
 }

@@ -1,5 +1,5 @@
-/* The scheduler for reads: decides in which order a busy event loop serves them. The shards of a
- * loop compete for its thread, so they share one gate.
+/* The scheduler of a busy event loop: decides in which order it serves reads, and the writes of
+ * roles with shares. The shards of a loop compete for its thread, so they share one gate.
  *
  * A loop that keeps up serves each read on arrival, and the gate costs it a few comparisons.
  * Otherwise reads are queued here, so that writes and replies can overtake them. The loop is busy
@@ -21,6 +21,12 @@
  * Each line decides for itself which reads it refuses (gate_line.h). An overload therefore hits the
  * roles that ask for more than their share, and long reads do not get short ones refused.
  *
+ * Writes are queued only while a role with other than the default shares is active. They have a
+ * line for each shard, which takes turns with those of short reads, and they are never refused.
+ * When flushes cannot keep up, the limit is the room in the memtables and not the time. The last of
+ * that room is therefore kept for the role with the most shares, and the others get only their
+ * proportion of the bytes that it writes.
+ *
  * Pure. Thread: the loop's. */
 #ifndef SERVER_SHARD_GATE_H
 #define SERVER_SHARD_GATE_H
@@ -38,12 +44,23 @@ enum {
     GATE_LONG_REQUESTS = 8,
 };
 
+/* The most shares that a role had which was active lately. */
+struct gate_top {
+    uint32_t shares;
+    struct mono_us until;
+};
+
 struct gate {
-    /* So many messages are in all lines. */
+    /* So many messages are in all lines, without those of writes that wait for room. */
     uint32_t count;
     /* Until then reads are queued although the lines are empty, because a burst that is served on
      * arrival makes a long turn. */
     struct mono_us wary_until;
+    /* Until then all reads and writes of roles are queued, because their shares differ. */
+    struct mono_us shares_until;
+    struct gate_top top, top_writer;
+    /* What the top writers have written while room was short: see gate_role.written. */
+    int64_t written;
     /* A short read looks at no more rows and tombstones, and returns no more bytes. */
     uint32_t short_entries, short_bytes;
     /* The loop has every `loops`th shard, and up to `shards` of them. */
@@ -86,7 +103,7 @@ struct gate_ask {
     int64_t limit_us;    /* read_request_timeout */
     size_t memory_bytes; /* the node's for requests; 0: any amount */
 };
-/* Queues a message for the shard m->to. */
+/* Queues a message for the shard m->to. A write is neither long nor may it be refused. */
 void gate_put(struct gate *g, struct message *m, const struct gate_ask *ask, struct mono_us now);
 
 /* A message that was taken out. */
@@ -96,8 +113,12 @@ struct gate_pick {
     struct gate_line *line;
     /* It comes from line->fresh. No other message may be refused. */
     bool is_fresh;
+    bool is_write;
     /* It is to be tried with a budget of so many entries; 0: it is served whole. */
     uint32_t trial_entries;
+    /* A role with more shares is active. Its next requests may be waiting in the sockets, so the
+     * turn is to end soon. */
+    bool yields;
     /* Whoever serves it sets this. */
     enum gate_outcome { GATE_DROPPED, GATE_SERVED, GATE_WAS_LONG } outcome;
     /* And this, if it has read a chunk. */
@@ -110,5 +131,14 @@ struct gate_pick {
 bool gate_next(struct gate *g, struct mono_us now, bool takes_long, struct gate_pick *out);
 /* Notes how long the pick has taken. It does not touch the message. */
 void gate_worked(struct gate *g, const struct gate_pick *p, int64_t us, struct mono_us now);
+
+/* These are for a pick that is a write. */
+
+/* Asks for room while that is short. Returns false if the role has had its part. */
+bool gate_takes_room(struct gate *g, const struct gate_pick *p, size_t bytes, struct mono_us now);
+/* Puts the write back, instead of gate_worked(). Its line is left out until
+ * gate_resume_writes(). */
+void gate_hold_writes(struct gate *g, const struct gate_pick *p);
+void gate_resume_writes(struct gate *g, uint16_t shard);
 
 #endif

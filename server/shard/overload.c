@@ -1,6 +1,8 @@
 /* See overload.h. */
 #include "server/shard/overload.h"
 
+#include "server/shard/shard_priv.h"
+
 enum {
     /* While coordinators hold reads back, marks can be seconds apart. */
     OVERLOADED_US = 10 * 1000 * 1000,
@@ -54,6 +56,12 @@ void overload_put(struct shard *s, struct message_read *r)
         r->may_be_refused);
 }
 
+void overload_put_write(struct shard *s, struct message_write *w)
+{
+    s->queued_writes++;
+    put(s, &w->head, w->role, false, false);
+}
+
 void overload_put_slice(struct shard *s, struct message_slice *m)
 {
     put(s, &m->head, m->role, true, m->may_be_refused);
@@ -72,6 +80,7 @@ __attribute__((noinline)) void overload_take_long_reply(struct shard *s, struct 
     struct message_read *r = container_of(m, struct message_read, head);
     bool is_remote = m->node != MEMBER_NONE;
     if (overload_holds(s, r) && m->err == OK && (is_remote || r->more)) {
+        (void)execute_charge(&s->host, r->result.n);
         put(s, &r->head, r->role, true, is_remote && r->may_be_refused && r->more);
         return;
     }
@@ -152,17 +161,36 @@ static void return_to_sender(struct shard *s, struct gate_pick *p, struct mono_u
     bool is_refused = judge(s, p->line, m, p->is_fresh, p->is_fresh, now) == GATE_REFUSE;
     p->outcome = is_refused ? GATE_DROPPED : GATE_SERVED;
     p->message = NULL;
+    if (m->is_reply)
+        s->host.requests_bytes -= message_as_read(m)->result.n;
     m->is_reply = true;
     m->err = is_refused ? ERR_BUSY : OK;
     message_returned(m);
 }
 
-void overload_serve(struct shard *s, struct gate_pick *p, struct mono_us now)
+/* Writes that are parked have come first, or belong to no role. */
+static bool serve_write(struct shard *s, struct gate_pick *p, struct mono_us now)
 {
-    if (p->message->is_reply || p->message->verb == VERB_SLICE) {
-        return_to_sender(s, p, now);
-        return;
+    struct message *m = p->message;
+    size_t bytes = container_of(m, struct message_write, head)->mutation.n;
+    bool is_done =
+        shard_drops_late(s, m) ||
+        (s->parked.head == NULL &&
+         (!store_is_short_of_room(s->store) || gate_takes_room(s->gate, p, bytes, now)) &&
+         shard_write(s, m));
+    if (!is_done) {
+        gate_hold_writes(s->gate, p);
+        s->holds_writes = true;
+        return false;
     }
+    s->queued_writes--;
+    p->outcome = GATE_SERVED;
+    p->message = NULL;
+    return true;
+}
+
+static void serve_read(struct shard *s, struct gate_pick *p, struct mono_us now)
+{
     struct message_read *r = container_of(p->message, struct message_read, head);
     bool was_marked = p->line->is_of_long && r->load.is_marked;
     p->outcome = GATE_DROPPED;
@@ -182,6 +210,17 @@ void overload_serve(struct shard *s, struct gate_pick *p, struct mono_us now)
         break;
     case SHARD_READ_PUT_OFF: break;
     }
+}
+
+bool overload_serve(struct shard *s, struct gate_pick *p, struct mono_us now)
+{
+    if (p->is_write)
+        return serve_write(s, p, now);
+    if (p->message->is_reply || p->message->verb == VERB_SLICE)
+        return_to_sender(s, p, now);
+    else
+        serve_read(s, p, now);
+    return true;
 }
 
 void overload_worked(struct shard *s, const struct gate_pick *p, int64_t us, struct mono_us now)

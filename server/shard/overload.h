@@ -1,5 +1,6 @@
-/* A shard's side of the gate (gate.h): it queues reads there, serves or refuses those that the gate
- * picks, says in each answer what the read has cost, and tells operators when it is overloaded. */
+/* A shard's side of the gate (gate.h): it queues reads and writes there, serves or refuses those
+ * that the gate picks, says in each answer what the read has cost, and tells operators when it is
+ * overloaded. */
 #ifndef SERVER_SHARD_OVERLOAD_H
 #define SERVER_SHARD_OVERLOAD_H
 
@@ -7,14 +8,19 @@
 
 /* True if the role has other shares than the default. */
 bool overload_has_own_shares(const struct shard *s, uint32_t role);
-/* True if a VERB_READ that comes now is to be queued. Shares have an effect only on queued reads,
- * so a role with its own always is. */
+/* True if the requests of that role are to be queued, because shares have an effect only then. */
+static inline bool overload_has_rivals(const struct shard *s, uint32_t role)
+{
+    return role != ROLE_NOBODY &&
+           (s->host.now.mono.us < s->gate->shares_until.us || overload_has_own_shares(s, role));
+}
+/* True if a VERB_READ that comes now is to be queued. */
 static inline bool overload_holds(const struct shard *s, const struct message_read *r)
 {
-    return gate_holds(s->gate, &r->head, s->host.now.mono) ||
-           (r->role != ROLE_NOBODY && overload_has_own_shares(s, r->role));
+    return gate_holds(s->gate, &r->head, s->host.now.mono) || overload_has_rivals(s, r->role);
 }
 void overload_put(struct shard *s, struct message_read *r);
+void overload_put_write(struct shard *s, struct message_write *w);
 void overload_put_slice(struct shard *s, struct message_slice *m);
 
 /* True if processing that reply takes as long as a long read: it has many bytes, or it is a full
@@ -31,8 +37,9 @@ void overload_take_long_reply(struct shard *s, struct message *m);
 void overload_met_long(struct shard *s, uint64_t entries, size_t bytes);
 
 /* Serves or refuses the pick, which is for this shard. The caller then reads the clock, and calls
- * overload_worked() before it takes anything out of s->out. */
-void overload_serve(struct shard *s, struct gate_pick *p, struct mono_us now);
+ * overload_worked() before it takes anything out of s->out. Returns false instead for a write that
+ * has gone back to the gate to wait for room. */
+bool overload_serve(struct shard *s, struct gate_pick *p, struct mono_us now) MUST_USE;
 void overload_worked(struct shard *s, const struct gate_pick *p, int64_t us, struct mono_us now);
 
 /* Judges a read that has waited for the disk, by a line that only keeps the state for that. Returns

@@ -243,7 +243,7 @@ struct mono_us shard_deadline(const struct shard *s)
         d = s->host.spares_due;
     if (s->sessions.look_due.us < d.us)
         d = s->sessions.look_due;
-    if (s->parked.head && s->host.now.mono.us + PARKED_US < d.us)
+    if ((s->parked.head || s->queued_writes) && s->host.now.mono.us + PARKED_US < d.us)
         d.us = s->host.now.mono.us + PARKED_US;
     if (s->runs.due.us < d.us && store_has_run_work(s->store))
         d = s->runs.due;

@@ -50,6 +50,9 @@ struct shard {
     struct message_queue waiting;
     /* Writes that found both memtables full. They are applied as a flush makes room. */
     struct message_queue parked;
+    /* So many of its writes are at the gate, and some of them wait for room there. */
+    uint32_t queued_writes;
+    bool holds_writes;
     /* The last mutation that shard_place_attached() has made. */
     struct buf placed;
     /* Messages of a later epoch than the shard's view. They wait for that. */

@@ -41,7 +41,9 @@ void shard_take_write(struct shard *s, struct message *m);
 void shard_take_counter(struct shard *s, struct message *m);
 void shard_take_read(struct shard *s, struct message *m);
 void shard_take_scan(struct shard *s, struct message *m);
-/* Applies the writes that waited for room, as far as there is some. */
+/* True if the write was out of time, and has been answered so. */
+bool shard_drops_late(struct shard *s, struct message *m);
+/* Applies the writes that waited for room, as far as there is some. Those at the gate try again. */
 void shard_unpark(struct shard *s);
 
 /* shard_log.c */

@@ -202,9 +202,8 @@ static bool try_write(struct shard *s, struct message *m)
     return true;
 }
 
-/* True if the write was out of time, and has been answered so. Its coordinator has left a hint by
- * now: to apply it as well would cost twice. */
-static bool drops_late(struct shard *s, struct message *m)
+/* Its coordinator has left a hint by now: to apply it as well would cost twice. */
+bool shard_drops_late(struct shard *s, struct message *m)
 {
     if (__builtin_expect(m->deadline.us == 0 || m->deadline.us > s->host.now.mono.us, 1))
         return false;
@@ -217,9 +216,12 @@ static bool drops_late(struct shard *s, struct message *m)
  * request, which is bounded, and the request's time limit runs. */
 __attribute__((noinline)) void shard_take_write(struct shard *s, struct message *m)
 {
-    if (drops_late(s, m))
+    struct message_write *w = container_of(m, struct message_write, head);
+    if (shard_drops_late(s, m))
         return;
-    if (s->parked.head || !try_write(s, m))
+    if (overload_has_rivals(s, w->role))
+        overload_put_write(s, w);
+    else if (s->parked.head || !try_write(s, m))
         message_push(&s->parked, m);
 }
 
@@ -245,12 +247,15 @@ void shard_take_counter(struct shard *s, struct message *m)
 
 static bool try_parked(struct shard *s, struct message *m)
 {
-    return m->verb == VERB_COUNTER ? try_counter(s, m) : drops_late(s, m) || try_write(s, m);
+    return m->verb == VERB_COUNTER ? try_counter(s, m) : shard_drops_late(s, m) || try_write(s, m);
 }
 
 void shard_unpark(struct shard *s)
 {
     struct message *m;
+    if (__builtin_expect(s->holds_writes, 0))
+        gate_resume_writes(s->gate, s->id);
+    s->holds_writes = false;
     while ((m = s->parked.head)) {
         struct message *next = m->next; /* m is somebody else's once it is answered */
         if (!try_parked(s, m))
@@ -357,7 +362,7 @@ __attribute__((noinline)) void shard_take_read(struct shard *s, struct message *
 
 enum shard_read_outcome shard_read(struct shard *s, struct message_read *r, uint32_t trial_entries)
 {
-    if (!passes_fence(s, &r->head) || (s->cold.tries && drops_late(s, &r->head)))
+    if (!passes_fence(s, &r->head) || (s->cold.tries && shard_drops_late(s, &r->head)))
         return SHARD_READ_PUT_OFF;
     return read_stored(s, r, trial_entries) ? SHARD_READ_DONE : SHARD_READ_IS_LONG;
 }

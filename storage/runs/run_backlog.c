@@ -242,7 +242,7 @@ void runs_give_credit(struct store *s, struct mono_us now)
     double bytes_per_s = 1.25 * (double)x->bytes_per_s / (growth * growth);
     double bytes_per_us = (bytes_per_s > BYTES_PER_S_MIN ? bytes_per_s : BYTES_PER_S_MIN) / 1e6;
     int64_t given = (int64_t)(bytes_per_us * (double)(now.us - x->credited.us));
-    int64_t most = (int64_t)(bytes_per_us * CREDIT_US_MAX);
+    int64_t most = x->credit_bytes_max = (int64_t)(bytes_per_us * CREDIT_US_MAX);
     if (given <= 0)
         return;
     x->credit_bytes = x->credit_bytes + given < most ? x->credit_bytes + given : most;

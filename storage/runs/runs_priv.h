@@ -80,7 +80,7 @@ struct store_runs {
         /* True if the backlog of this store, or of one that waits for its turn, has begun to
          * grow. */
         bool must_hurry;
-        int64_t credit_bytes;
+        int64_t credit_bytes, credit_bytes_max;
         /* How fast the store has been written lately, at most. */
         uint64_t bytes_per_s;
         /* totals.flushed_bytes at the time `measured`. */

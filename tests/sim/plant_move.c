@@ -164,6 +164,8 @@ err_t __wrap_store_write_of_client(struct store *s, struct bytes mutation, bool 
 {
     struct buf b = {0};
     err_t err = __real_store_write_of_client(s, renewed(mutation, &b), log, seq, loss);
+    if (err == OK && sim_level_writer())
+        sim_thread_works(sim_level_writer()->sim->options.write_entries);
     buf_free(&b);
     return err;
 }

@@ -54,9 +54,22 @@ void __wrap_gate_put(struct gate *g, struct message *m, const struct gate_ask *a
     struct gate_ask told = *ask;
     if (plant_is(PLANT_EQUAL_SHARES))
         told.shares = ROLE_SHARES_DEFAULT;
-    if (plant_is(PLANT_ALL_LONG))
+    if (plant_is(PLANT_ALL_LONG) && m->verb != VERB_WRITE)
         told.is_long = true;
     __real_gate_put(g, m, &told, now);
+}
+
+bool __real_gate_takes_room(struct gate *g, const struct gate_pick *p, size_t bytes,
+                            struct mono_us now);
+bool __wrap_gate_takes_room(struct gate *g, const struct gate_pick *p, size_t bytes,
+                            struct mono_us now);
+bool __wrap_gate_takes_room(struct gate *g, const struct gate_pick *p, size_t bytes,
+                            struct mono_us now)
+{
+    if (plant_is(PLANT_ROOM_FOR_ALL) || __real_gate_takes_room(g, p, bytes, now))
+        return true;
+    coverage_reach(SITUATION_WRITE_YIELDS_ROOM);
+    return false;
 }
 
 /* --- All reads count alike in a window -------------------------------------------------------- */

@@ -100,6 +100,8 @@ struct sim_options {
     int64_t sync_us_max;
     /* A read takes so long for each row that it looks at, and once more. 0: no time. */
     int64_t entry_us;
+    /* A client's write and a commit of the level take as long as so many entries. */
+    uint32_t write_entries, commit_entries;
     int64_t read_timeout_us; /* 0: as usual */
 };
 

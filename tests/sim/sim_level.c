@@ -65,6 +65,8 @@ err_t __real_kv_write_commit(struct kv_txn *t);
 err_t __wrap_kv_write_commit(struct kv_txn *t);
 err_t __wrap_kv_write_commit(struct kv_txn *t)
 {
+    if (writer)
+        sim_thread_works(writer->sim->options.commit_entries);
     if (writer && writer->disk_bytes)
         return sim_space_commit(writer, t, __real_kv_write_commit);
     bool full = writer && writer->level_full_until > writer->sim->now_us;

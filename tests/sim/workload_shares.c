@@ -1,6 +1,6 @@
-/* With --shares: two roles send short and long reads of one partition, which has one replica. In
- * each stage both keep a number of reads in flight, or send them at a rate. The stage is then
- * judged by what each role got of the replica's time. */
+/* With --shares: two roles send short reads, long reads and writes of one key, which has one
+ * replica. In each stage both keep a number of requests in flight, or send them at a rate. The
+ * stage is then judged by what each role got of the replica's time, or of its memtables. */
 #include "cql/access/access.h"
 #include "tests/sim/line.h"
 #include "tests/sim/tables.h"
@@ -14,13 +14,16 @@ enum {
     SHORT_ROWS = 100,
     SIDE = 80, /* the partition has its square of rows, which is two chunks */
     SLICE_US = 4096 * ENTRY_US,
+    BULK_BYTES = 2000,
+    COMMIT_US = 300 * 1000,
     STAGE_US = 7000 * 1000,
     ONSET_US = 2000 * 1000,
     REST_US = 4000 * 1000,
 };
 enum role { HIGH, LOW, ROLES };
-enum kind { SHORT, LONG };
-enum judgement { BY_SHARES, SHORT_GOES_FIRST, ONLY_SECOND_IS_REFUSED };
+/* A WRITE takes as long as a SHORT read. A BULK write takes no time, but its flush is slow. */
+enum kind { SHORT, LONG, WRITE, BULK };
+enum judgement { BY_SHARES, SHORT_GOES_FIRST, FIRST_FINDS_ROOM, ONLY_SECOND_IS_REFUSED };
 
 struct load {
     enum role role;
@@ -40,6 +43,9 @@ static const struct stage {
     {"both in one role", {{HIGH, SHORT, 1, 0}, {HIGH, LONG, 16, 0}}, SHORT_GOES_FIRST},
     {"too many long ones", {{HIGH, SHORT, 1, 0}, {HIGH, LONG, 0, 8}}, SHORT_GOES_FIRST},
     {"one role overloads", {{HIGH, SHORT, 0, 0.4}, {LOW, SHORT, 0, 2}}, ONLY_SECOND_IS_REFUSED},
+    {"writes against writes", {{HIGH, WRITE, 480, 0}, {LOW, WRITE, 240, 0}}, BY_SHARES},
+    {"long against writes", {{HIGH, LONG, 6, 0}, {LOW, WRITE, 240, 0}}, BY_SHARES},
+    {"writes that wait for flushes", {{HIGH, BULK, 0, 0.02}, {LOW, BULK, 64, 0}}, FIRST_FINDS_ROOM},
 };
 enum { STAGES = sizeof stages / sizeof *stages };
 
@@ -74,7 +80,7 @@ static uint32_t low_shares(const struct sim *s)
 
 static int64_t work_us(enum kind kind)
 {
-    return (int64_t)ENTRY_US * (kind == SHORT ? SHORT_ROWS : SIDE * SIDE);
+    return (int64_t)ENTRY_US * (kind == LONG ? SIDE * SIDE : SHORT_ROWS);
 }
 
 /* With three nodes, most reads reach the replica through another one. */
@@ -87,23 +93,34 @@ void shares_options(struct sim *s)
 
 /* --- Asking ----------------------------------------------------------------------------------- */
 
-/* which: 2 * stage + load */
-static void read_one(struct sim *s, void *ctx, uint64_t which)
+static void say(enum kind kind, uint64_t tag, char *text, size_t text_bytes)
 {
     static const char *const texts[] = {[SHORT] = "SELECT v FROM ks.wide WHERE k = 1 LIMIT 100",
-                                        [LONG] = "SELECT max(v) FROM ks.wide WHERE k = 1"};
+                                        [LONG] = "SELECT max(v) FROM ks.wide WHERE k = 1",
+                                        [WRITE] = "INSERT INTO ks.written (k, c) VALUES (1, 0)"};
+    if (kind == BULK)
+        snprintf(text, text_bytes, "INSERT INTO ks.written (k, c, v) VALUES (1, %u, '%0*d')",
+                 (unsigned)tag, BULK_BYTES, 0);
+    else
+        snprintf(text, text_bytes, "%s", texts[kind]);
+}
+
+/* which: 2 * stage + load */
+static void ask_one(struct sim *s, void *ctx, uint64_t which)
+{
+    char text[BULK_BYTES + 100];
     struct shares *m = model(s);
     struct ask a = {s->now_us, (uint8_t)(which / 2), (uint8_t)(which % 2)};
     const struct load *l = &stages[a.stage].loads[a.load];
     if (a.stage != m->stage || s->now_us >= m->until_us)
         return;
     buf_put(&m->asks, &a, sizeof a);
-    sim_line_ask(&m->lines[l->role][prng_below(&s->work, LINES)], texts[l->kind],
-                 m->asks.n / sizeof a);
+    say(l->kind, m->asks.n / sizeof a, text, sizeof text);
+    sim_line_ask(&m->lines[l->role][prng_below(&s->work, LINES)], text, m->asks.n / sizeof a);
     s->counts.operations++;
     if (l->times > 0)
         sim_in(s, sim_between(&s->work, 0, (int64_t)(2 * (double)work_us(l->kind) / l->times)),
-               read_one, ctx, which);
+               ask_one, ctx, which);
 }
 
 static void answered(struct sim *s, uint64_t tag, const struct response *r)
@@ -115,7 +132,7 @@ static void answered(struct sim *s, uint64_t tag, const struct response *r)
     if (a.stage != m->stage)
         sim_fail(s, "%s: an answer comes after the rest", stages[a.stage].name);
     if (r->opcode == OPCODE_ERROR && (l->times <= 1 || r->error_code != CODE_READ_TIMEOUT))
-        sim_fail(s, "%s: a read fails: %04x %.*s", stages[a.stage].name, r->error_code,
+        sim_fail(s, "%s: a request fails: %04x %.*s", stages[a.stage].name, r->error_code,
                  BYTES_FMT(r->error.message));
     t->failed += r->opcode == OPCODE_ERROR;
     s->counts.ok += r->opcode != OPCODE_ERROR;
@@ -125,7 +142,7 @@ static void answered(struct sim *s, uint64_t tag, const struct response *r)
         histogram_record(&t->served, s->now_us - a.sent_us, 1);
     }
     if (l->in_flight)
-        sim_in(s, 0, read_one, NULL, 2u * a.stage + a.load);
+        sim_in(s, 0, ask_one, NULL, 2u * a.stage + a.load);
 }
 
 /* --- Stages ----------------------------------------------------------------------------------- */
@@ -139,6 +156,12 @@ static void judge(struct sim *s, const struct stage *stage, const struct tally *
     sim_trace(s, "%s: %.0f %% of the time with a median of %lld ms, and %.0f %%; %llu refused",
               stage->name, 100 * first, (long long)median_us / 1000, 100 * second,
               (unsigned long long)t[1].failed);
+    if (stage->judgement == FIRST_FINDS_ROOM) {
+        if (median_us > COMMIT_US / 10 || second < first)
+            sim_fail(s, "%s: the few take %lld ms, and the many get %.1f times as much room",
+                     stage->name, (long long)median_us / 1000, second / first);
+        return;
+    }
     if (first + second < 0.8)
         sim_fail(s, "%s: goodput is %.0f %%", stage->name, 100 * (first + second));
     if (stage->judgement == BY_SHARES && (second < 0.7 * fair || second > 1.3 * fair))
@@ -161,10 +184,13 @@ static void begin_stage(struct sim *s, void *ctx, uint64_t stage)
     }
     m->stage = stage;
     m->until_us = s->now_us + STAGE_US;
+    bool is_bulk = stages[stage].loads[0].kind == BULK;
+    s->options.write_entries = is_bulk ? 0 : SHORT_ROWS;
+    s->options.commit_entries = is_bulk ? COMMIT_US / ENTRY_US : 0;
     memset(m->tallies, 0, sizeof m->tallies);
     for (uint64_t i = 0; i < 2; i++)
         for (int n = 0; n == 0 || n < stages[stage].loads[i].in_flight; n++)
-            read_one(s, ctx, 2 * stage + i);
+            ask_one(s, ctx, 2 * stage + i);
     sim_at(s, m->until_us + REST_US, begin_stage, ctx, stage + 1);
 }
 
@@ -178,6 +204,7 @@ static void begin(struct sim *s)
 
 static const struct sim_table_kind tables[] = {
     {.name = "wide", .columns = "k int, a int, b int, v int", .key = "k, a, b"},
+    {.name = "written", .columns = "k int, c int, v text", .key = "k, c"},
     {0},
 };
 

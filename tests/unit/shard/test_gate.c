@@ -1,4 +1,5 @@
-/* The order in which the gate gives out reads. The simulator's --shares measures whole requests. */
+/* The order in which the gate gives out reads and writes. The simulator's --shares measures whole
+ * requests. */
 #include "cql/access/access.h"
 #include "server/shard/overload.h"
 
@@ -220,6 +221,79 @@ static void trials_stop_while_all_reads_are_long(void **state)
     assert_int_equal(p.trial_entries, GATE_SHORT_ENTRIES);
 }
 
+static void put_write(int i, uint32_t role)
+{
+    reads[i].head.verb = VERB_WRITE;
+    put(i, role, false, false);
+}
+
+static void a_role_yields_while_one_with_more_shares_is_active(void **state)
+{
+    (void)state;
+    struct gate_pick p;
+    put_write(0, 100);
+    serve(&p);
+    assert_false(p.yields);
+    put(1, 1000, false, true);
+    serve(&p);
+    assert_false(p.yields);
+    put_write(0, 100);
+    serve(&p);
+    assert_true(p.yields);
+    now.us += 20 * MS;
+    put_write(0, 100);
+    serve(&p);
+    assert_false(p.yields);
+}
+
+static void held_writes_keep_their_order_and_delay_nothing_else(void **state)
+{
+    (void)state;
+    struct gate_pick p;
+    put_write(0, 100);
+    put_write(1, 100);
+    assert_true(gate_next(&g, now, true, &p));
+    gate_hold_writes(&g, &p);
+    put_write(2, 100);
+    assert_int_equal(g.count, 0);
+    put(3, 100, false, true);
+    reads[4].head.to = 1;
+    put_write(4, 100);
+    assert_int_equal(serve(&p), 3);
+    assert_int_equal(serve(&p), 4);
+    gate_tick(&g, MONO_NEVER);
+    gate_resume_writes(&g, 1);
+    assert_false(gate_next(&g, now, true, &p));
+    gate_resume_writes(&g, 0);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(serve(&p), i);
+    assert_int_equal(g.count, 0);
+}
+
+/* Returns how many writes of 1000 bytes find room, of so many. */
+static int write_while_room_is_short(uint32_t role, int count)
+{
+    int taken = 0;
+    for (struct gate_pick p; count--;) {
+        put_write(0, role);
+        serve(&p);
+        taken += gate_takes_room(&g, &p, 1000, now);
+    }
+    return taken;
+}
+
+static void scarce_room_is_divided_by_shares(void **state)
+{
+    (void)state;
+    assert_int_equal(write_while_room_is_short(1000, 100), 100);
+    assert_int_equal(write_while_room_is_short(100, 100), 10);
+    assert_int_equal(write_while_room_is_short(500, 100), 50);
+    assert_int_equal(write_while_room_is_short(1000, 50000), 50000);
+    assert_in_range(write_while_room_is_short(100, 5000), 1000, 1100); /* it saves up a MiB */
+    now.us += 1000 * MS;
+    assert_int_equal(write_while_room_is_short(100, 100), 100);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 static void a_full_chunk_of_small_rows_is_a_long_reply(void **state)
@@ -247,6 +321,9 @@ int main(void)
         TEST(replies_of_other_nodes_keep_their_order),
         TEST(a_scan_is_admitted_whole),
         TEST(trials_stop_while_all_reads_are_long),
+        TEST(a_role_yields_while_one_with_more_shares_is_active),
+        TEST(held_writes_keep_their_order_and_delay_nothing_else),
+        TEST(scarce_room_is_divided_by_shares),
         TEST(a_full_chunk_of_small_rows_is_a_long_reply),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
