@@ -17,6 +17,8 @@ struct func_slices {
     bool can_pause;
     /* A call has been told to warn, which is done once for a request. */
     bool has_warned;
+    /* NULL, or calls are recorded there or answered from there. */
+    struct call_log *log;
     /* Returns when the next slice begins. held_bytes: the memory of the call. With an error, which
      * the request's fail describes, the call must end. */
     err_t (*pause)(struct func_slices *s, size_t held_bytes);
@@ -30,10 +32,10 @@ struct func_env {
     struct arena *arena; /* results live here */
     struct fail *fail;
     int64_t (*token)(const struct bytes *components, uint16_t count); /* partitioner, for token() */
-    /* With slices, each call of a user's function may take call_steps_max steps. Without them the
-     * calls block the thread, and so share one limit: they have taken `steps` of steps_max. */
+    /* With slices, each call of a user's function may take steps_max steps. Without them the
+     * calls block the thread, and so share that limit: they have taken `steps` of it. */
     struct func_slices *slices;
-    uint64_t call_steps_max, steps, steps_max;
+    uint64_t steps, steps_max;
     int64_t warn_us;      /* user_defined_functions_warn_timeout */
     struct buf *warnings; /* value_put() each; may be NULL */
 };

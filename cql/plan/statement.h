@@ -199,7 +199,6 @@ struct exec_env {
     bool has_timestamps_of_nodes;
     const struct exec_guard *guard; /* may be NULL; else `warnings` is set */
     uint64_t function_steps;        /* that the calls in its terms share: func_env.steps */
-    size_t function_sharers;        /* above 1: so many statements divide the steps among them */
     const struct function_limits *function_limits; /* NULL: a call has only its own steps */
     struct func_slices *slices;                    /* may be NULL */
     struct fail *fail;

@@ -297,7 +297,6 @@ static int64_t token_of_components(const struct bytes *components, uint16_t coun
 struct func_env func_env_of(struct exec_env *env, struct arena *results, int64_t *ticks)
 {
     const struct function_limits *limits = env->function_limits;
-    uint64_t steps = limits ? java_steps_in(limits->fail_us) : 0;
     return (struct func_env){
         .now = env->now.wall,
         .timeuuid_last_ticks = env->timeuuid ? &env->timeuuid->last_ticks : ticks,
@@ -307,8 +306,7 @@ struct func_env func_env_of(struct exec_env *env, struct arena *results, int64_t
         .fail = env->fail,
         .token = token_of_components,
         .slices = env->slices,
-        .call_steps_max = steps,
-        .steps_max = env->function_sharers > 1 ? steps / env->function_sharers : steps,
+        .steps_max = limits ? java_steps_in(limits->fail_us) : 0,
         .warn_us = limits ? limits->warn_us : 0,
         .warnings = env->warnings,
     };

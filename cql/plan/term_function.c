@@ -1,5 +1,6 @@
 /* Calls of users' functions: which one is meant, and how it is run. */
 #include "cql/access/resource.h"
+#include "cql/func/call_log.h"
 #include "cql/func/java/java.h"
 #include "cql/plan/ddl/ddl_priv.h"
 #include "cql/plan/term_priv.h"
@@ -113,6 +114,25 @@ static void warn(const struct body *body, struct func_env *env, struct arena *a)
                                           (long long)env->warn_us / 1000));
 }
 
+static err_t run_or_replay(const struct body *body, const struct java_call *how, struct bytes *out,
+                           struct fail *fail)
+{
+    if (how->slices == NULL || how->slices->log == NULL)
+        return java_run(body->program, how, out, fail);
+    const struct user_function *f = body->of;
+    struct logged_call c = {
+        .function = f->signature, .args = how->args, .args_count = f->args_count};
+    if (!call_log_replay(how->slices->log, &c) ||
+        (!bytes_is_null(c.result) && type_validate(f->returns, c.result, NULL) != OK)) {
+        TRY(java_run(body->program, how, &c.result, fail));
+        c.steps = *how->steps;
+        call_log_add(how->slices->log, &c);
+    }
+    *how->steps = c.steps;
+    *out = c.result;
+    return OK;
+}
+
 /* The result is copied into the room of the state, or without one into the arena of env. */
 static err_t run(const struct body *body, struct func_env *env, const struct bytes *args,
                  struct state *state, struct bytes *out)
@@ -122,11 +142,12 @@ static err_t run(const struct body *body, struct func_env *env, const struct byt
     arena_init(&heap, HEAP_CHUNK_BYTES);
     uint64_t own = 0;
     struct java_call how = {args, &env->steps, env->steps_max, state != NULL, &heap, NULL};
-    if (env->slices && env->slices->can_pause)
-        how =
-            (struct java_call){args, &own, env->call_steps_max, state != NULL, &heap, env->slices};
+    if (env->slices && env->slices->can_pause) {
+        how.steps = &own;
+        how.slices = env->slices;
+    }
     uint64_t before = *how.steps;
-    err_t err = java_run(body->program, &how, &result, env->fail);
+    err_t err = run_or_replay(body, &how, &result, env->fail);
     if (*how.steps != before && before <= java_steps_in(env->warn_us) &&
         *how.steps > java_steps_in(env->warn_us))
         warn(body, env, &heap);

@@ -48,7 +48,8 @@ struct message_cas {
      * answer, and references to what `run` uses. Null, or 0, of this node's own. */
     struct bytes dc;
     uint8_t version;
-    bool tells_all; /* its node reads warnings and all kinds of errors: FEATURE_JUDGED_CHECKS */
+    bool tells_all;  /* its node reads warnings and all kinds of errors: FEATURE_JUDGED_CHECKS */
+    bool takes_rows; /* its node wants the rows with ERR_LONG_CALLS: FEATURE_JUDGED_CALLS */
     struct schema *schema;
     struct statement **statements;
     size_t statements_count;

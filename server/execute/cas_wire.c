@@ -2,14 +2,26 @@
 #include "server/execute/cas_wire.h"
 
 #include "cql/base/md5.h"
+#include "cql/plan/write/round_calls.h"
 #include "server/cluster/features.h"
 #include "server/execute/checks.h"
 #include "server/execute/execute_priv.h"
 
+/* Of larger rows only the error is told. The client's node then reads them in a round of its
+ * own. */
+enum { TOLD_ROWS_BYTES_MAX = 1 << 20 };
 enum { ARENA_BYTES = 4096, PARTS_MAX = 65535 };
-enum { IS_READ = 1, IS_MASKED = 2, TELLS_ALL = 4, HAS_CHECKS = 8, HAS_NOW = 16, FLAGS_ALL = 31 };
+enum { IS_READ = 1, IS_MASKED = 2, TELLS_ALL = 4, HAS_CHECKS = 8, HAS_NOW = 16, HAS_CALLS = 32 };
+enum { FLAGS_ALL = 63 };
 enum { VALUE_NULL, VALUE_UNSET, VALUE_BYTES };
-enum { OUTCOME_ANSWER, OUTCOME_LATE, OUTCOME_REFUSED, OUTCOME_WARNED, OUTCOME_FAILED };
+enum {
+    OUTCOME_ANSWER,
+    OUTCOME_LATE,
+    OUTCOME_REFUSED,
+    OUTCOME_WARNED,
+    OUTCOME_FAILED,
+    OUTCOME_LONG
+};
 /* The errors of OUTCOME_FAILED, by their numbers there. */
 static const err_t failures[] = {ERR_FUNCTION_FAILURE, ERR_READ_SIZE, ERR_TOMBSTONES};
 enum { FAILURES = sizeof failures / sizeof *failures };
@@ -63,10 +75,12 @@ void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc, uint
 {
     const struct modify_part *parts = c->parts;
     const struct exec_env *env = c->env;
+    const struct round_calls *calls =
+        parts && features >= FEATURE_JUDGED_CALLS ? transaction_calls(c->run) : NULL;
     buf_be64(out, (uint64_t)c->token.value);
     buf_u8(out, (uint8_t)((parts ? 0 : IS_READ) | (env->masks ? IS_MASKED : 0) |
                           (features >= FEATURE_JUDGED_CHECKS ? TELLS_ALL : 0) |
-                          (parts && env->guard ? HAS_CHECKS : 0) |
+                          (parts && env->guard ? HAS_CHECKS : 0) | (calls ? HAS_CALLS : 0) |
                           (env->is_now_given && features >= FEATURE_ROUND_TIME ? HAS_NOW : 0)));
     buf_u8(out, (uint8_t)c->serial);
     buf_u8(out, (uint8_t)c->commit);
@@ -80,6 +94,12 @@ void cas_put(struct buf *out, const struct message_cas *c, struct bytes dc, uint
         return;
     if (env->guard)
         checks_put(out, checks_of_guard(env->guard));
+    if (calls) {
+        struct buf record = {0};
+        round_calls_put(calls, &record);
+        buf_lstr(out, buf_bytes(&record));
+        buf_free(&record);
+    }
     buf_zigzag(out, env->now_s);
     buf_zigzag(out, env->timestamp_us);
     buf_varint(out, c->parts_count);
@@ -145,6 +165,7 @@ static bool has_partition(const struct message_cas *c)
 static err_t take_update(struct execute_host *h, struct cur *in, enum modify_batch batch,
                          struct exec_env *env, struct message_cas *c)
 {
+    struct bytes calls = c->takes_rows ? cur_lstr(in) : bytes_str("");
     env->now_s = cur_zigzag(in);
     env->timestamp_us = cur_zigzag(in);
     uint64_t count = cur_varint(in);
@@ -161,7 +182,7 @@ static err_t take_update(struct execute_host *h, struct cur *in, enum modify_bat
         return ERR_CORRUPT;
     env->values = parts[0].values;
     env->values_count = parts[0].values_count;
-    if (cas_begin(parts, count, batch, env, &c->run) != OK)
+    if (transaction_begin(parts, count, batch, env, calls, &c->run) != OK)
         return ERR_NOT_FOUND;
     size_t own_bytes = sum_up(c->run, parts[0].statement, own) ? sizeof own : 0;
     return has_partition(c) && bytes_equal(sum, bytes_of(own, own_bytes)) ? OK : ERR_NOT_FOUND;
@@ -194,6 +215,7 @@ err_t cas_take(struct execute_host *h, struct bytes b, struct message_cas *c)
     c->schema = schema_ref(h->schema);
     c->version = version;
     c->tells_all = (flags & TELLS_ALL) != 0;
+    c->takes_rows = (flags & HAS_CALLS) != 0;
     if (flags & IS_READ)
         return cur_at_end(&in) ? OK : ERR_CORRUPT;
     struct exec_env env = {.now = h->now,
@@ -277,6 +299,16 @@ static bool take_warnings(struct cur *in, struct buf *out)
     return cur_ok(&each);
 }
 
+/* There is only one rehearsal. */
+static err_t take_rows(struct cur *in, struct round_calls *calls)
+{
+    if (calls == NULL || calls->may_block)
+        return ERR_CORRUPT;
+    calls->rows.n = 0;
+    buf_put_bytes(&calls->rows, cur_take(in, cur_left(in)));
+    return ERR_LONG_CALLS;
+}
+
 bool cas_put_outcome(struct buf *out, const struct message_cas *c, err_t err)
 {
     const struct cas_verdict *v = &c->verdict;
@@ -292,6 +324,12 @@ bool cas_put_outcome(struct buf *out, const struct message_cas *c, err_t err)
     if (err == ERR_INVALID && c->fail.err == err) {
         buf_u8(out, OUTCOME_REFUSED);
         buf_put_bytes(out, c->fail.message);
+        return true;
+    }
+    if (err == ERR_LONG_CALLS && c->takes_rows &&
+        transaction_calls(c->run)->rows.n <= TOLD_ROWS_BYTES_MAX) {
+        buf_u8(out, OUTCOME_LONG);
+        buf_put_bytes(out, buf_bytes(&transaction_calls(c->run)->rows));
         return true;
     }
     if (err != OK)
@@ -329,6 +367,7 @@ err_t cas_take_outcome(struct bytes b, struct message_cas *c)
         return fail_set(&c->fail, ERR_INVALID, "%.*s", BYTES_FMT(why));
     }
     case OUTCOME_FAILED: return take_failure(&in, &c->fail);
+    case OUTCOME_LONG: return take_rows(&in, c->run ? transaction_calls(c->run) : NULL);
     case OUTCOME_WARNED:
         if (!take_warnings(&in, &v->warnings))
             return ERR_CORRUPT;

@@ -3,11 +3,12 @@
  *
  *   operation = token be64, flags u8, serial u8, commit u8, protocol version u8, batch u8,
  *               datacenter of the client's node lstr, table id 16 bytes, incarnation varint,
- *               key lstr; of an update also [checks], now_s zigzag, timestamp zigzag,
- *               count varint, (keyspace value, text lstr, count varint, value *) *, and with
- *               transactional tables 16 bytes that sum up its partitions and columns
+ *               key lstr; of an update also [checks], [calls lstr], now_s zigzag, timestamp
+ *               zigzag, count varint, (keyspace value, text lstr, count varint, value *) *, and
+ *               with transactional tables 16 bytes that sum up its partitions and columns
  *   flags     = 1: a read | 2: masks are in force | 4: outcomes 3 and 4 are understood |
- *               8: it has checks (checks.h) | 16: now_s is the client's now_in_seconds
+ *               8: it has checks (checks.h) | 16: now_s is the client's now_in_seconds |
+ *               32: it has a record of calls (round_calls.h), and outcome 5 is understood
  *   value     = 0: null, 1: unset, or its length + 2 as a varint and its bytes
  *   outcome   = 0, answer
  *             | 1 (late), stage u8 and, if there were any, contentions be16
@@ -15,10 +16,11 @@
  *             | 3, warnings lstr (each a be32 and that many bytes), answer
  *             | 4, error u8 (0: of a function, 1: size of a read, 2: tombstones), text lstr,
  *               the function's keyspace lstr, name lstr, count be16, argument type lstr *
+ *             | 5 (its calls are too long), the rows that were read: an lstr for each partition
  *   answer    = columns be16, rows be32, specs lstr, rows to the end
  *
  * The flags 4 and 8 go only to nodes that know FEATURE_JUDGED_CHECKS, 16 to those that know
- * FEATURE_ROUND_TIME. */
+ * FEATURE_ROUND_TIME, and 32 to those that know FEATURE_JUDGED_CALLS. */
 #ifndef SERVER_EXECUTE_CAS_WIRE_H
 #define SERVER_EXECUTE_CAS_WIRE_H
 

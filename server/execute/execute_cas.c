@@ -202,6 +202,14 @@ static bool has_transactional_table(const struct modify_part *parts)
     return table_is_transactional(statement_table(parts[0].statement, 0));
 }
 
+/* An error of a pause is described by the request already. */
+static err_t take_failure(struct request *r, err_t err)
+{
+    if (r->cas->fail.err == err)
+        r->fail = r->cas->fail;
+    return err;
+}
+
 static err_t begin(struct request *r, const struct modify_part *parts, size_t count,
                    enum modify_batch batch, uint16_t serial)
 {
@@ -220,10 +228,8 @@ static err_t begin(struct request *r, const struct modify_part *parts, size_t co
     env.warnings = &c->verdict.warnings;
     err_t err = cas_begin(parts, count, batch, &env, &c->run);
     take_warnings(r);
-    if (err != OK) {
-        r->fail = c->fail;
-        return err;
-    }
+    if (err != OK)
+        return take_failure(r, err);
     TRY(check_statements(r, parts[0].statement, serial));
     c->parts =
         memcpy(arena_array(&c->memory, struct modify_part, count), parts, count * sizeof *parts);
@@ -339,6 +345,19 @@ static void respond(struct request *r)
     request_answer(r, &result);
 }
 
+/* Runs the functions that took too long within the round: see cql/plan/write/round_calls.h. */
+static err_t rehearse(struct request *r)
+{
+    struct message_cas *c = r->cas;
+    struct cas_moment m = cas_moment_of(r->host, 0, &c->answer);
+    c->fail = (struct fail){.arena = &c->memory};
+    arena_reset(&c->answer);
+    err_t err = transaction_rehearse(c->run, &m, r->env.slices);
+    arena_reset(&c->answer);
+    c->verdict = (struct cas_verdict){0};
+    return err;
+}
+
 /* An empty IN has left nothing to ask anybody. */
 static void judge_nothing(struct request *r)
 {
@@ -346,12 +365,12 @@ static void judge_nothing(struct request *r)
     struct message_cas *c = r->cas;
     struct cas_moment m = cas_moment_of(h, 0, &c->answer);
     err_t err = transaction_judge(c->run, &m, NULL, NULL, &c->verdict);
-    if (err == OK) {
+    if (err == ERR_LONG_CALLS && (err = rehearse(r)) == OK)
+        err = transaction_judge(c->run, &m, NULL, NULL, &c->verdict);
+    if (err == OK)
         respond(r);
-    } else {
-        r->fail = c->fail;
-        request_fail(r, checks_tell(r, err));
-    }
+    else
+        request_fail(r, checks_tell(r, take_failure(r, err)));
     execute_finish(r);
 }
 
@@ -442,6 +461,14 @@ void execute_cas_reply(struct request *r, struct message *m)
     /* The table of rounds has been created since the operation was sent. */
     if (is_stale && m->epoch < r->host->coord.view->epoch) {
         send(r);
+        return;
+    }
+    if (m->err == ERR_LONG_CALLS && !r->answered) {
+        err_t err = rehearse(r);
+        if (err == OK)
+            send(r);
+        else
+            execute_fail(r, checks_tell(r, take_failure(r, err)));
         return;
     }
     if (m->err == OK) {

@@ -208,6 +208,10 @@ static inline __attribute__((always_inline)) void
 begin_modify(struct request *r, const struct modify_part *parts, size_t count,
              enum modify_batch batch, uint16_t serial_consistency)
 {
+    if (__builtin_expect(cas_is_wanted(parts, count), 0)) {
+        execute_cas(r, parts, count, batch, serial_consistency);
+        return;
+    }
     r->kind = REQUEST_WRITE;
     err_t err = modify_begin(parts, count, batch, &r->env, &r->modify);
     if (err == OK && __builtin_expect(checks_watch_writes(r), 0)) {
@@ -241,10 +245,7 @@ static void take_first_step(struct request *r, void *arg)
 static void modify_execute(struct request *r, const struct modify_part *parts, size_t count,
                            enum modify_batch batch, uint16_t serial_consistency)
 {
-    size_t i = 0;
-    while (i < count && parts[i].statement->functions == NULL)
-        i++;
-    if (__builtin_expect(i == count, 1)) {
+    if (__builtin_expect(!modify_calls_functions(parts, count), 1)) {
         begin_modify(r, parts, count, batch, serial_consistency);
         return;
     }
@@ -373,8 +374,6 @@ void execute_batch(struct request *r, const struct request_batch *b)
     r->env.request_id = r->request_id;
     if (err != OK)
         execute_fail(r, err);
-    else if (__builtin_expect(cas_is_wanted(parts, b->count), 0))
-        execute_cas(r, parts, b->count, kind, b->params.serial_consistency);
     else
         modify_execute(r, parts, b->count, kind, b->params.serial_consistency);
 }
@@ -399,8 +398,5 @@ void execute_modify(struct request *r, const struct query_params *p)
     struct modify_part part = {
         .statement = s, .values = r->env.values, .values_count = r->env.values_count};
     r->env.request_id = r->request_id;
-    if (__builtin_expect(cas_is_wanted(&part, 1), 0))
-        execute_cas(r, &part, 1, MODIFY_ALONE, p->serial_consistency);
-    else
-        modify_execute(r, &part, 1, MODIFY_ALONE, p->serial_consistency);
+    modify_execute(r, &part, 1, MODIFY_ALONE, p->serial_consistency);
 }

@@ -107,9 +107,11 @@ static err_t verdict_of(struct request *r, err_t of_gate)
 {
     if (r->caller == NULL || r->caller->closing)
         return fail_set(&r->fail, ERR_CANCELLED, "The client has gone");
+    const char *write_type = r->kind == REQUEST_WRITE ? r->write_type
+                             : r->kind == REQUEST_CAS ? "CAS"
+                                                      : NULL;
     if (r->deadline.us <= r->host->now.mono.us)
-        return outcome_silence(r->consistency, r->kind == REQUEST_WRITE ? r->write_type : NULL,
-                               &r->fail);
+        return outcome_silence(r->consistency, write_type, &r->fail);
     return of_gate == OK ? OK : refuse(r, "the node cannot keep up with them");
 }
 

@@ -7,8 +7,8 @@
  * touches the request: replies to it are kept, and it gets no ticks. If its client has gone or its
  * time is up when the slice comes, the function fails, and the request ends in the usual way.
  *
- * Conditional updates and transactions are not run so, because their leader evaluates them within a
- * round. Their calls share one limit instead (struct func_env). */
+ * Conditional updates and transactions cannot pause within their rounds, and make their long calls
+ * before: see cql/plan/write/round_calls.h. */
 #ifndef SERVER_EXECUTE_SLICES_H
 #define SERVER_EXECUTE_SLICES_H
 

@@ -1,7 +1,9 @@
 """Functions and aggregates of users: kept through a kill, told to drivers, run within limits, and
 a call of what is not known says so. tests/golden/function_calls.cql has what bodies compute."""
 
+import itertools
 import random
+import select
 import shutil
 import subprocess
 
@@ -11,6 +13,7 @@ import pytest
 ON = ('--user-defined-functions-enabled', 'true')
 PLUS = ("CREATE FUNCTION ks.plus (s int, a int) CALLED ON NULL INPUT RETURNS int LANGUAGE java "
         "AS 'return s + a;'")
+SLOW = 'String s = "x".repeat(9999); for (int i = 0; i < 300; i++) s.trim();'  # 12 ms of steps
 
 
 def message_of(connection, statement):
@@ -148,17 +151,63 @@ def test_regular_expressions(make_node):
 
 
 def test_the_limit_is_for_a_call(make_node):
-    """Only the calls of a conditional update share it, because they cannot pause."""
+    """Only calls that must run within a round share it, because they cannot pause."""
     c = with_one_row(make_node, '--user-defined-functions-fail-timeout', '30ms')
-    define(c, 'String s = "x".repeat(9999); for (int i = 0; i < 300; i++) s.trim(); return "" + k;')
+    define(c, f'{SLOW} return "" + k;')
     c.query('CREATE TABLE ks.u (k int PRIMARY KEY, v list<text>)')
     c.query('UPDATE ks.u SET v = [f(1), f(2), f(3)] WHERE k = 1')
     c.query('BEGIN BATCH ' + 'UPDATE ks.u SET v = v + [f(4)] WHERE k = 1; ' * 3 + 'APPLY BATCH')
     assert c.query('SELECT collection_count(v) FROM ks.u').rows == [[(6).to_bytes(4, 'big')]]
     assert c.query('SELECT f(k), f(k + 1), f(k + 2) FROM ks.u').rows == [[b'1', b'2', b'3']]
-    c.query('UPDATE ks.u SET v = [f(1), f(2)] WHERE k = 1 IF EXISTS')
+    c.query('UPDATE ks.u SET v = [f(5), f(6), f(7)] WHERE k = 1 IF v != [f(1), f(2), f(3)]')
+    assert c.query("SELECT k FROM ks.u WHERE v CONTAINS '7' ALLOW FILTERING").rows
+    c.query('CREATE FUNCTION ks.g (u uuid) CALLED ON NULL INPUT RETURNS text LANGUAGE java '
+            f'AS $${SLOW} return "";$$')
+    c.query('UPDATE ks.u SET v = [g(uuid()), g(uuid())] WHERE k = 1 IF EXISTS')
     assert 'the functions of this request take more than 1000000 steps' in message_of(
-        c, 'UPDATE ks.u SET v = [f(1), f(2), f(3)] WHERE k = 1 IF EXISTS')
+        c, 'UPDATE ks.u SET v = [g(uuid()), g(uuid()), g(uuid())] WHERE k = 1 IF EXISTS')
+
+
+IN_ROUNDS = [
+    'UPDATE ks.t SET v = ks.f({k}) WHERE k = {k} IF EXISTS',
+    "UPDATE ks.t SET v = '{k}' WHERE k = {k} IF v != ks.f(-1)",
+    'UPDATE ks.t SET v = ks.f({k}) WHERE k = {k}',
+    'BEGIN TRANSACTION LET a = (SELECT ks.f(k) AS x FROM ks.t WHERE k = {k}); SELECT a.x; '
+    'UPDATE ks.t SET v = a.x WHERE k = {k}; UPDATE ks.t SET v = a.x WHERE k = 99; '
+    'COMMIT TRANSACTION',
+]
+
+
+@pytest.mark.parametrize('replicas', [1, 2])
+def test_long_calls_stay_out_of_rounds(make_cluster, replicas):
+    """With one replica, some of the keys are judged by the other node."""
+    cluster = make_cluster({'dc1': 2}, 'user_defined_functions_enabled=true', 'num_tokens=8',
+                           'user_defined_functions_warn_timeout=3ms', 'write_request_timeout=1h',
+                           'user_defined_functions_fail_timeout=1h', 'range_request_timeout=30s')
+    c = cluster.wire(cluster.nodes[0])
+    c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
+            f"'replication_factor': {replicas}}}")
+    c.query("CREATE TABLE ks.t (k int PRIMARY KEY, v text) WITH transactional_mode = 'full'")
+    cluster.moved()
+    define(c, f'{SLOW} return "" + k;')
+    for statement, k in itertools.product(IN_ROUNDS, range(6)):
+        c.query(f"UPDATE ks.t SET v = 'old' WHERE k = {k}")
+        assert c.query(statement.format(k=k)).warnings == [
+            'User defined function ks.f : (int) -> text ran longer than 3ms']
+        assert c.query(f'SELECT v FROM ks.t WHERE k = {k}').rows == [[b'%d' % k]]
+    define(c, f'{SLOW} return "" + k / 0;')
+    for statement, k in itertools.product(IN_ROUNDS, range(6)):
+        assert '/ by zero' in message_of(c, statement.format(k=k))
+
+    define(c, 'for (;;);')
+    waiting = []
+    for statement, k in itertools.product(IN_ROUNDS, range(6)):
+        other = cluster.wire(cluster.nodes[0])
+        other.send(cqlwire.OP['QUERY'],
+                   cqlwire.long_string(statement.format(k=k)) + other.params('QUORUM'))
+        waiting.append(other.sock)
+        assert len(c.query('SELECT * FROM ks.t', cl='ALL').rows) == 7  # each loop takes part
+    assert select.select(waiting, [], [], 0)[0] == []
 
 
 def test_the_timeouts_are_counted_in_steps(make_node):

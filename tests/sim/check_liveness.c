@@ -138,6 +138,8 @@ static bool is_far(const struct sim *s, const struct sim_op *op, uint16_t code)
     int64_t us = o->dcs_count > 1 ? (change ? 30 : 24) * o->dc_latency_us : 0;
     if (!takes_rounds(s, op))
         return false;
+    if (strstr(op->text, "ks.plus(")) /* long calls make it wait for its turn twice */
+        us *= 2;
     /* Transactions that want the same partitions through different queues take turns. */
     if (op->workload != &workload_cas)
         return moves || 3 * us > CAS_TIMEOUT_US;

@@ -473,6 +473,8 @@ struct sim_client {
 void sim_clients_start(struct sim *s);
 /* workload_access.c: whose name and password a new connection gives, and what came of it. */
 void access_log_in(struct sim_client *c, struct connection_options *o);
+/* Appends a term of type int. If the run has functions, it is computed by a short or long call. */
+void functions_say_int(struct sim *s, struct sim_op *op, const char *term);
 void access_log_in_as_admin(struct connection_options *o);
 /* True if the client logs in with roles that come and go, and takes part in no other workload. */
 bool access_has_client(const struct sim_client *c);

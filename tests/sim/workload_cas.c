@@ -14,6 +14,7 @@ enum { APPEND, READ };
 #define LEADS_US (INT64_C(5) * 1000 * 1000)
 
 struct attempt {
+    int32_t length; /* of the list, if it is applied */
     int32_t key;
     int64_t end_us; /* when its client knew, or knew that it would not; SIM_NEVER */
     enum { OPEN, APPLIED, REFUSED, UNKNOWN } outcome;
@@ -76,22 +77,24 @@ static bool next(struct sim *s, struct sim_op *op)
     struct model *m = model(s);
     int key = (int)prng_below(&s->work, KEYS);
     struct key *k = &m->keys[key];
-    char length[16] = "null";
+    char length[16] = "null", longer[16];
     if (m->count == ATTEMPTS_MAX || k->length >= LENGTH_MAX - 1 || sim_chance(&s->work, 40)) {
         read_of(op, key);
         return true;
     }
     sim_op_levels(s, op, true);
-    m->attempts[m->count] = (struct attempt){.key = key, .end_us = SIM_NEVER};
+    m->attempts[m->count] =
+        (struct attempt){.key = key, .length = k->length + 1, .end_us = SIM_NEVER};
     op->kind = APPEND;
     op->may_contend = true;
     op->a = key;
     op->b = ++m->count; /* its number: from 1 */
     if (k->length)
         snprintf(length, sizeof length, "%d", k->length);
-    snprintf(op->text, sizeof op->text,
-             "UPDATE ks.cas SET l = l + [%lld], n = %d WHERE k = %d IF n = %s", (long long)op->b,
-             k->length + 1, key, length);
+    snprintf(longer, sizeof longer, "%d", k->length + 1);
+    sim_op_say(op, "UPDATE ks.cas SET l = l + [%lld], n = ", (long long)op->b);
+    functions_say_int(s, op, longer);
+    sim_op_say(op, " WHERE k = %d IF n = %s", key, length);
     return true;
 }
 
@@ -162,7 +165,6 @@ static void append_done(struct sim *s, struct sim_op *op, const struct sim_answe
     struct key *k = &model(s)->keys[op->a];
     struct attempt *t = &model(s)->attempts[op->b - 1];
     struct bytes v[2] = {BYTES_NULL, BYTES_NULL};
-    int32_t before = 0;
     t->end_us = s->now_us + (a->lost ? LEADS_US : 0);
     t->outcome = sim_answer_is_refused(a) ? REFUSED : UNKNOWN;
     if (!sim_answer_is_ok(a))
@@ -171,11 +173,9 @@ static void append_done(struct sim *s, struct sim_op *op, const struct sim_answe
     if (columns > 2 || !row_next(&a->response->rows, columns, v) || v[0].n != 1)
         sim_fail(s, "cas %lld: an answer without [applied]", (long long)op->a);
     if (v[0].p[0]) {
-        const char *n = strstr(op->text, "n = ");
-        before = n ? (int32_t)strtol(n + 4, NULL, 10) : 0;
         t->outcome = APPLIED;
-        learn(s, k, op, before - 1, (int32_t)op->b);
-        check_length(s, k, op, before);
+        learn(s, k, op, t->length - 1, (int32_t)op->b);
+        check_length(s, k, op, t->length);
         return;
     }
     t->outcome = REFUSED;

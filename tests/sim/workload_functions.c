@@ -7,7 +7,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { KEYS = 6, WRITES_PER_SECOND = 2, SECOND_US = 1000 * 1000, MODEL = MODEL_FUNCTIONS };
+#define WRITES_PER_SECOND 2
+#define TEXT_OF(x)        #x
+#define LIMIT_OF(n)       "per_partition_rate_limit = {'max_writes_per_second': " TEXT_OF(n) "}"
+
+enum { KEYS = 6, SECOND_US = 1000 * 1000, MODEL = MODEL_FUNCTIONS };
 enum { WRITE, READ };
 
 /* What the rate limit depends on, of the write of the item with the same index. */
@@ -43,7 +47,7 @@ static const struct sim_table_kind tables[] = {
      .columns = "k int, c int, v int",
      .key = "k, c",
      .value = "v",
-     .options = "per_partition_rate_limit = {'max_writes_per_second': 2}",
+     .options = LIMIT_OF(WRITES_PER_SECOND),
      .may = TABLE_OPTIONS | MIX(INDEXED) | MIX(VIEWED)},
     {0},
 };
@@ -55,6 +59,16 @@ static bool setup(struct sim *s, uint32_t i, char *text, size_t text_bytes)
              "CREATE FUNCTION IF NOT EXISTS ks.plus(x int, n int) RETURNS NULL ON NULL INPUT "
              "RETURNS int LANGUAGE java AS 'for (int i = 0; i < n; i++) x++; return x;'");
     return i == 0;
+}
+
+void functions_say_int(struct sim *s, struct sim_op *op, const char *term)
+{
+    if (!sim_has(s, MIX(FUNCTIONS))) {
+        sim_op_say(op, "%s", term);
+        return;
+    }
+    int n = 1 << prng_below(&s->work, 13);
+    sim_op_say(op, "ks.plus(%s - %d, %d)", term, n, n);
 }
 
 /* --- Writes ----------------------------------------------------------------------------------- */

@@ -87,9 +87,11 @@ static void say_where(struct sim_op *op, int account)
                account / 4);
 }
 
-static void say_let(struct sim_op *op, int account)
+static void say_let(struct sim *s, struct sim_op *op, int account)
 {
-    sim_op_say(op, " LET a%d = (SELECT v FROM %s", account, table_of(account));
+    sim_op_say(op, " LET a%d = (SELECT ", account);
+    functions_say_int(s, op, "v");
+    sim_op_say(op, " AS v FROM %s", table_of(account));
     say_where(op, account);
     sim_op_say(op, ");");
 }
@@ -109,13 +111,13 @@ static void ask_bank(struct sim *s, struct sim_op *op, int kind)
     sim_op_say(op, "BEGIN TRANSACTION");
     if (kind == SUM) {
         for (int i = 0; i < ACCOUNTS; i++)
-            say_let(op, i);
+            say_let(s, op, i);
         for (int i = 0; i < ACCOUNTS; i++)
             sim_op_say(op, "%s a%d.v", i ? "," : " SELECT", i);
         sim_op_say(op, "; COMMIT TRANSACTION");
         return;
     }
-    say_let(op, from);
+    say_let(s, op, from);
     if (kind == OPEN_BANK) {
         sim_op_say(op, " IF a%d IS NULL THEN", from);
         for (int i = 0; i < ACCOUNTS; i++)

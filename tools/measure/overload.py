@@ -143,6 +143,7 @@ def functions(bench: Bench, server: Cluster) -> list[Row]:
         concurrent.futures.ThreadPoolExecutor() as pool,
     ):
         fill(c, 2, 4000)
+        c.query("CREATE TABLE IF NOT EXISTS overload.u (k int PRIMARY KEY, v int)")
         for name, body in (("endless", ENDLESS), ("small", SMALL)):
             c.query(
                 f"CREATE FUNCTION overload.{name}(c int) RETURNS NULL ON NULL INPUT RETURNS int "
@@ -151,8 +152,15 @@ def functions(bench: Bench, server: Cluster) -> list[Row]:
         calls = ", ".join(f"overload.small(overload.small(c)) AS a{i}" for i in range(20))
         point_read = "SELECT c FROM overload.t WHERE k = 2 AND c = 0"
         rows = []
-        for name, selected in (("an endless loop", "overload.endless(c)"), ("many calls", calls)):
-            running = pool.submit(other.query, f"SELECT {selected} FROM overload.t WHERE k = 2")
+        for name, statement in (
+            ("an endless loop", "SELECT overload.endless(c) FROM overload.t WHERE k = 2"),
+            ("many calls", f"SELECT {calls} FROM overload.t WHERE k = 2"),
+            (
+                "an endless loop in a conditional update",
+                "INSERT INTO overload.u (k, v) VALUES (2, overload.endless(0)) IF NOT EXISTS",
+            ),
+        ):
+            running = pool.submit(other.query, statement)
             answers = flood.timed(c, [point_read], lambda: not running.done())  # noqa: B023
             p99_ms = 1000 * flood.p99_s(answers)
             rows.append(Row(f"point reads beside {name}: p99", p99_ms, "ms", "10 at most"))

@@ -336,7 +336,6 @@ err_t modify_begin(const struct modify_part *parts, size_t count, enum modify_ba
     } else if (count == 1 && parts[0].statement->kind == STATEMENT_BATCH) {
         r->batch = MODIFY_BATCH_LOGGED + (enum modify_batch)parts[0].statement->batch_type;
     }
-    env->function_sharers = works; /* each gets a copy of env */
     for (size_t i = 0; i < count; i++)
         TRY(begin_part(r, &parts[i], env));
     if (r->reads_count)

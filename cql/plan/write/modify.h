@@ -22,6 +22,15 @@ struct modify_part {
     uint16_t values_count;
 };
 
+/* True if any of the parts calls a user's function. */
+static inline bool modify_calls_functions(const struct modify_part *parts, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (parts[i].statement->functions)
+            return true;
+    return false;
+}
+
 /* Tells whether the parts form a batch message, and of which kind. A BATCH statement is one part
  * and MODIFY_ALONE, as it knows its own kind. */
 enum modify_batch {

@@ -9,6 +9,7 @@
 #include "cql/base/map.h"
 #include "cql/data/attached.h"
 #include "cql/plan/read/select_priv.h"
+#include "cql/plan/write/round_calls.h"
 #include "cql/types/value.h"
 
 #include <stdlib.h>
@@ -283,8 +284,8 @@ static err_t find_partitions(struct cas_run *r)
     return OK;
 }
 
-err_t cas_begin(const struct modify_part *parts, size_t count, enum modify_batch batch,
-                const struct exec_env *env, struct cas_run **out)
+err_t transaction_begin(const struct modify_part *parts, size_t count, enum modify_batch batch,
+                        const struct exec_env *env, struct bytes calls, struct cas_run **out)
 {
     struct cas_run *r = arena_new(env->arena, struct cas_run);
     const struct statement *s = parts[0].statement;
@@ -292,6 +293,8 @@ err_t cas_begin(const struct modify_part *parts, size_t count, enum modify_batch
     r->is_batch = batch != MODIFY_ALONE || s->kind == STATEMENT_BATCH;
     for (size_t i = 0; i < count; i++)
         r->is_conditional |= parts[i].statement->is_conditional;
+    if (modify_calls_functions(parts, count))
+        r->calls = round_calls_new(&r->env, calls);
     TRY(modify_begin(parts, count, batch, &r->env, &r->modify));
     r->transaction = s->transaction;
     if (r->transaction) {
@@ -315,6 +318,17 @@ err_t cas_begin(const struct modify_part *parts, size_t count, enum modify_batch
     }
     *out = r;
     return OK;
+}
+
+err_t cas_begin(const struct modify_part *parts, size_t count, enum modify_batch batch,
+                const struct exec_env *env, struct cas_run **out)
+{
+    return transaction_begin(parts, count, batch, env, bytes_str(""), out);
+}
+
+struct round_calls *transaction_calls(const struct cas_run *r)
+{
+    return r->calls;
 }
 
 /* --- What was read ---------------------------------------------------------------------------- */
@@ -496,8 +510,8 @@ static err_t build_all(struct cas_run *r, const struct cas_moment *m,
     return OK;
 }
 
-err_t transaction_judge(struct cas_run *r, const struct cas_moment *m, const struct bytes *rows,
-                        struct built_mutation *mutations, struct cas_verdict *out)
+static err_t judge(struct cas_run *r, const struct cas_moment *m, const struct bytes *rows,
+                   struct built_mutation *mutations, struct cas_verdict *out)
 {
     *out = (struct cas_verdict){.applied = true};
     r->env.now = m->now;
@@ -518,6 +532,42 @@ err_t transaction_judge(struct cas_run *r, const struct cas_moment *m, const str
     else if (r->is_conditional)
         TRY(conditions_judge(r, m->arena, out));
     return out->applied ? build_all(r, m, mutations, out) : OK;
+}
+
+err_t transaction_judge(struct cas_run *r, const struct cas_moment *m, const struct bytes *rows,
+                        struct built_mutation *mutations, struct cas_verdict *out)
+{
+    struct round_calls *calls = r->calls;
+    if (calls == NULL)
+        return judge(r, m, rows, mutations, out);
+    round_calls_judge(calls);
+    err_t err = judge(r, m, rows, mutations, out);
+    /* Once it may have been proposed, it must not be begun again. */
+    calls->may_block |= err == OK && out->applied;
+    if (err != ERR_LONG_CALLS)
+        return err;
+    calls->rows.n = 0;
+    for (size_t i = 0; i < r->count; i++)
+        buf_lstr(&calls->rows, rows[i]);
+    return err;
+}
+
+err_t transaction_rehearse(struct cas_run *r, const struct cas_moment *m,
+                           struct func_slices *slices)
+{
+    struct bytes *rows = arena_array(m->arena, struct bytes, r->count + 1);
+    struct built_mutation *mutations = arena_array(m->arena, struct built_mutation, r->count + 1);
+    struct cur kept = cur_of(buf_bytes(&r->calls->rows));
+    for (size_t i = 0; i < r->count; i++)
+        rows[i] = cur_lstr(&kept);
+    if (!cur_ok(&kept))
+        return ERR_CORRUPT;
+    /* Judging works on a copy of the generator, which must not be written back after a pause. */
+    struct cas_moment own = *m;
+    own.timeuuid = arena_new(m->arena, struct timeuuid_gen);
+    *own.timeuuid = *m->timeuuid;
+    round_calls_rehearse(r->calls, slices);
+    return judge(r, &own, rows, mutations, arena_new(m->arena, struct cas_verdict));
 }
 
 err_t cas_judge(struct cas_run *r, const struct cas_moment *m, struct bytes rows,

@@ -22,6 +22,13 @@ struct transaction_partition {
     struct read_command command;
 };
 
+/* Does what cas_begin() does, with another node's record of calls (round_calls.h). */
+err_t transaction_begin(const struct modify_part *parts, size_t count, enum modify_batch batch,
+                        const struct exec_env *env, struct bytes calls,
+                        struct cas_run **run) MUST_USE;
+/* Returns NULL if its statements call no users' functions. */
+struct round_calls *transaction_calls(const struct cas_run *r);
+
 /* Returns how many partitions it touches, and each once in *out: the same ones in the same order on
  * every node. There is none if an IN is empty, and such a run is sent to no shard. */
 size_t transaction_partitions(const struct cas_run *r, const struct transaction_partition **out);
@@ -40,9 +47,14 @@ bool transaction_may_write(const struct cas_run *r);
  * newer than all that was met in it; its bytes are empty where that is nothing, as they are
  * everywhere unless out->applied. out->wants_first is set only where there is one partition. It may
  * be asked again, with other answers. What it makes lives in m->arena. Returns ERR_CORRUPT if an
- * answer is malformed, and what evaluating the statements does. */
+ * answer is malformed, ERR_LONG_CALLS (round_calls.h), and what evaluating the statements does. */
 err_t transaction_judge(struct cas_run *r, const struct cas_moment *m, const struct bytes *rows,
                         struct built_mutation *mutations, struct cas_verdict *out) MUST_USE;
+
+/* Follows ERR_LONG_CALLS: runs the functions in these slices, so that they need not run when it is
+ * judged again. Returns the errors of transaction_judge(), and those of slices->pause(). */
+err_t transaction_rehearse(struct cas_run *r, const struct cas_moment *m,
+                           struct func_slices *slices) MUST_USE;
 
 /* Sorts slices and joins those that overlap, in place: for one read that serves several runs.
  * Returns how many are left. */

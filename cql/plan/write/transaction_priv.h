@@ -91,6 +91,7 @@ struct reading {
 
 struct cas_run {
     struct exec_env env;
+    struct round_calls *calls; /* NULL: its statements call no users' functions */
     struct modify_run *modify;
     struct transaction_partition *partitions;
     struct touched *touched; /* one for each of them */
