@@ -49,11 +49,14 @@ static void put(struct shard *s, struct message *m, uint32_t role_id, bool is_lo
     gate_put(s->gate, m, &ask, s->host.now.mono);
 }
 
-/* A large chunk that goes on from an earlier one needs no trial. */
+/* A large chunk that goes on from an earlier one needs no trial. Nor does a vector search, whose
+ * smallest step takes as long as many short reads. */
 void overload_put(struct shard *s, struct message_read *r)
 {
-    put(s, &r->head, r->role, r->position.set && r->budget.rows_max > s->gate->short_entries,
-        r->may_be_refused);
+    const struct find *find = r->command->find;
+    bool is_long =
+        (r->position.set && r->budget.rows_max > s->gate->short_entries) || (find && find->near);
+    put(s, &r->head, r->role, is_long, r->may_be_refused);
 }
 
 void overload_put_write(struct shard *s, struct message_write *w)

@@ -308,6 +308,21 @@ static void a_full_chunk_of_small_rows_is_a_long_reply(void **state)
     assert_false(overload_is_long_reply(&s, &r.head));
 }
 
+static void a_vector_search_is_long_without_a_trial(void **state)
+{
+    (void)state;
+    static const struct request_limits limits = {.read_timeout_us = 5000 * MS};
+    static struct shard s = {.gate = &g, .host.limits = &limits};
+    static struct near near;
+    const struct find find = {.near = &near};
+    const struct read_command search = {.table = &wide, .is_range = true, .find = &find};
+    struct gate_pick p;
+    reads[0].command = &search;
+    overload_put(&s, &reads[0]);
+    serve(&p);
+    assert_true(p.line->is_of_long);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -324,6 +339,7 @@ int main(void)
         TEST(a_role_yields_while_one_with_more_shares_is_active),
         TEST(held_writes_keep_their_order_and_delay_nothing_else),
         TEST(scarce_room_is_divided_by_shares),
+        TEST(a_vector_search_is_long_without_a_trial),
         TEST(a_full_chunk_of_small_rows_is_a_long_reply),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
