@@ -168,6 +168,9 @@ struct replicated {
     /* The value of `returned` when the previous unit finished. */
     uint64_t returned_before;
     uint32_t sparse; /* consecutive units that returned less than half of the mean number of rows */
+    /* By how much the last large row has exceeded the size of a chunk, and `finished` then. */
+    size_t excess_bytes;
+    uint32_t finished_at_excess;
     /* Of the unit with the most tombstones. */
     struct token tombstones_token;
     uint32_t out;

@@ -300,12 +300,29 @@ static void maybe_widen(struct replicated *r)
         r->concurrency = rows < FAR_WINDOW ? rows : FAR_WINDOW;
 }
 
+/* The chunks of concurrent units are small, but each is at least a row. After a large row, fewer
+ * units are therefore read at once, and one more for each unit that has had none. */
+static bool has_room_for_unit(const struct replicated *r)
+{
+    return r->units_count < r->concurrency &&
+           (r->units_count * r->excess_bytes <= CHUNK_BYTES_MAX / 2 ||
+            r->units_count < r->finished - r->finished_at_excess);
+}
+
+static void note_excess(struct replicated *r, const struct unit *u)
+{
+    if (u->chunk.n < u->budget.bytes_max + FAR_CHUNK_BYTES_MIN)
+        return;
+    r->excess_bytes = u->chunk.n - u->budget.bytes_max;
+    r->finished_at_excess = r->finished;
+}
+
 static void plan(struct replicated *r, struct message_queue *out)
 {
     for (struct unit **at = &r->units; *at && !r->stopped; at = &(*at)->next)
-        if ((*at)->phase == UNIT_REST && (at == &r->units || r->units_count < r->concurrency))
+        if ((*at)->phase == UNIT_REST && (at == &r->units || has_room_for_unit(r)))
             replicated_plan_anew(r, *at, out);
-    while (!r->stopped && !r->planned_all && r->units_count < r->concurrency) {
+    while (!r->stopped && !r->planned_all && has_room_for_unit(r)) {
         bool first = !r->started;
         if (r->o.command->is_range)
             plan_range(r, out);
@@ -463,6 +480,7 @@ static void advance(struct replicated *r, struct message_queue *out)
             begin_again(r, u, out);
             continue;
         }
+        note_excess(r, u);
         if (u->chunk.n || last)
             feed(r, buf_bytes(&u->chunk), !last);
         if (r->stopped)

@@ -649,8 +649,8 @@ static enum coord_progress answer(struct world *w, struct coord_read *r, err_t e
     return answer_with(w, r, err, 0);
 }
 
-/* A decision that a node has written. */
-static void decide(struct world *w, uint32_t node, uint32_t ck, int64_t timestamp)
+static void write_value(struct world *w, uint32_t node, uint32_t ck, int64_t timestamp,
+                        struct bytes value)
 {
     struct buf m = {0}, b = {0};
     struct row_builder row;
@@ -658,7 +658,7 @@ static void decide(struct world *w, uint32_t node, uint32_t ck, int64_t timestam
     struct cell c = {.column_id = 1,
                      .timestamp = timestamp,
                      .local_deletion_s = LOCAL_DELETION_NEVER,
-                     .value = bytes_str("new")};
+                     .value = value};
     row_begin(&row, &b, timestamp, LIVENESS_NONE, DELETION_NONE);
     row_put_cell(&row, &c);
     mutation_begin(&m, &w->table, (struct wall_us){1}, w->pks[0]);
@@ -668,6 +668,12 @@ static void decide(struct world *w, uint32_t node, uint32_t ck, int64_t timestam
     assert_int_equal(memtable_apply(w->nodes[node].memtables[shard], &w->table, &x, 1), OK);
     buf_free(&m);
     buf_free(&b);
+}
+
+/* A decision that a node has written. */
+static void decide(struct world *w, uint32_t node, uint32_t ck, int64_t timestamp)
+{
+    write_value(w, node, ck, timestamp, bytes_str("new"));
 }
 
 static void three_free(struct world *w, uint32_t nodes)
@@ -1278,16 +1284,21 @@ static void distance_is_paid_once(void **state)
 }
 
 /* The first range nearly fills the page and all others are empty. They are not read one by one. */
+static void many_ranges(struct world *w)
+{
+    uint64_t seed = 0;
+    for (world_init(w, seed); w->nodes_count < 6 || w->ks.replication.factor != 2;
+         world_init(w, ++seed))
+        world_free(w);
+    w->moves = w->uncut = true; /* two sets of tokens split the ring into more ranges */
+    world_set_view(w, 6);
+}
+
 static void empty_ranges_are_read_concurrently(void **state)
 {
     (void)state;
     struct world w;
-    uint64_t seed = 0;
-    for (world_init(&w, seed); w.nodes_count < 6 || w.ks.replication.factor != 2;
-         world_init(&w, ++seed))
-        world_free(&w);
-    w.moves = w.uncut = true; /* two sets of tokens split the ring into more ranges */
-    world_set_view(&w, 6);
+    many_ranges(&w);
     for (uint32_t i = 0; i < w.nodes_count * CKS; i++)
         decide(&w, i / CKS, i % CKS, 1);
     struct read_command c = read_command_of_table(&w.table, NOW_S);
@@ -1295,6 +1306,25 @@ static void empty_ranges_are_read_concurrently(void **state)
     assert_in_range(round_trips(&w, CL_QUORUM, &c, CKS + 1), 2, 8);
     assert_true(w.scans > 50);
     world_free(&w);
+}
+
+static void fewer_ranges_are_read_at_once_after_a_large_row(void **state)
+{
+    (void)state;
+    static uint8_t large[1 << 20];
+    uint32_t trips[2];
+    for (size_t is_large = 0; is_large < 2; is_large++) {
+        struct world w;
+        many_ranges(&w);
+        for (uint32_t i = 0; i < w.nodes_count; i++)
+            write_value(&w, i, 0, 1, bytes_of(large, is_large ? sizeof large : 1));
+        struct read_command c = read_command_of_table(&w.table, NOW_S);
+        c.start.value = token_of_key(w.pks[0]).value - 1;
+        trips[is_large] = round_trips(&w, CL_QUORUM, &c, 1000);
+        world_free(&w);
+    }
+    /* The number doubles with each round trip, until it is as before. */
+    assert_in_range(trips[1], trips[0] + 2, trips[0] + 6);
 }
 
 /* Far ranges are asked for small chunks, many at once. If the first one went on in such chunks, a
@@ -1406,6 +1436,7 @@ int main(void)
         cmocka_unit_test(reads_ranges_in_turn),
         cmocka_unit_test(distance_is_paid_once),
         cmocka_unit_test(empty_ranges_are_read_concurrently),
+        cmocka_unit_test(fewer_ranges_are_read_at_once_after_a_large_row),
         cmocka_unit_test(the_first_range_goes_on_in_large_chunks),
         cmocka_unit_test(speculates_at_each_quorum),
     };
