@@ -48,18 +48,22 @@ void execute_select_respond(struct request *r)
                                                .buffer = &r->rows});
 }
 
+static err_t refuse_large_result(struct request *r)
+{
+    r->host->counters.overloaded++;
+    return fail_set(&r->fail, ERR_OVERLOADED,
+                    "Results that are not sent yet exceed the memory limit for requests "
+                    "(native_transport_max_request_data_in_flight); retry later");
+}
+
 /* Memory is scarce: a page ends early, a small result does not matter. Only what is large and not
  * paged has to fail. So has any large result while the memory is far overdrawn. That happens if
  * many connections ask for large rows before the size of their answers is known. */
 static err_t spare_memory(struct request *r, bool wants_more)
 {
     const struct request_limits *l = r->host->limits;
-    if (r->rows.n > RESULT_BYTES_ALWAYS && execute_is_far_overdrawn(r->host, r->bytes_charged)) {
-        r->host->counters.overloaded++;
-        return fail_set(&r->fail, ERR_OVERLOADED,
-                        "Results that are not sent yet exceed the memory limit for requests "
-                        "(native_transport_max_request_data_in_flight); retry later");
-    }
+    if (r->rows.n > RESULT_BYTES_ALWAYS && execute_is_far_overdrawn(r->host, r->bytes_charged))
+        return refuse_large_result(r);
     if (!wants_more || select_shorten_page(r->run) || r->rows.n <= RESULT_BYTES_ALWAYS)
         return OK;
     if (r->rows.n > l->memory_bytes_max / 2)
@@ -377,12 +381,32 @@ static void barrier_reply(struct request *r, struct message *m)
     execute_select_progress(r, coord_read_progress(r->read));
 }
 
+/* In a cluster, a large chunk is held until other replicas have answered. It must not wait for
+ * spare_memory(), because the chunks of all running requests would pile up meanwhile. */
+static __attribute__((noinline)) void drop_if_overdrawn(struct request *r, struct message *m)
+{
+    struct buf *chunk = &container_of(m, struct message_read, head)->result;
+    if (!execute_is_far_overdrawn(r->host, r->bytes_charged + chunk->n))
+        return;
+    coord_read_cancel(r->read);
+    r->dropped_bytes = chunk->n;
+    buf_free(chunk);
+    if (r->answered)
+        return;
+    request_fail(r, refuse_large_result(r));
+    r->answered = true;
+    request_leave_caller(r);
+}
+
 void execute_select_reply(struct request *r, struct message *m)
 {
     if (__builtin_expect(m->verb == VERB_CAS || m->verb == VERB_CHANGE, 0)) {
         barrier_reply(r, m);
         return;
     }
+    const struct message_read *read = message_as_read(m);
+    if (read && __builtin_expect(read->result.n > RESULT_BYTES_ALWAYS, 0))
+        drop_if_overdrawn(r, m);
     enum coord_progress progress = coord_read_reply(r->read, m, r->host->out);
     execute_charge_chunks(r);
     execute_select_progress(r, progress);

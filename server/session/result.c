@@ -140,7 +140,8 @@ void session_answer(struct caller *c, struct request *r, const struct request_re
             buf_put_bytes(out, result->rows);
         if (compresses && !s->framing)
             compress_body(s, out, at);
-        session_answered(s, r->rows.n > out->n - at ? r->rows.n : out->n - at,
+        size_t read_bytes = r->rows.n + r->dropped_bytes;
+        session_answered(s, read_bytes > out->n - at ? read_bytes : out->n - at,
                          result->kind == ANSWER_ERROR && r->kind == REQUEST_SELECT);
         envelope_end(out, at);
     }

@@ -5,12 +5,14 @@ The load comes from helenus-stress. Figures are printed (-rP); bounds are wide, 
 may be busy with other things.
 """
 
+import concurrent.futures
 import pathlib
 import threading
 import time
 
 import pytest
 
+import cqlwire
 import helenus
 from test_snapshots import nodetool
 from test_stress import program, stress
@@ -18,9 +20,9 @@ from test_stress import program, stress
 MIB = 1 << 20
 
 
-def anonymous_bytes(node):
+def anonymous_bytes(pid):
     """Memory of its own: without the pages of its files that the system keeps mapped."""
-    for line in pathlib.Path(f'/proc/{node.process.pid}/status').read_text().split('\n'):
+    for line in pathlib.Path(f'/proc/{pid}/status').read_text().split('\n'):
         if line.startswith('RssAnon:'):
             return int(line.split()[1]) * 1024
     raise ValueError('no RssAnon')
@@ -29,12 +31,12 @@ def anonymous_bytes(node):
 class Watch:
     """The most anonymous memory that a node had while it was watched."""
 
-    def __init__(self, node):
-        self.node, self.first, self.most = node, anonymous_bytes(node), 0
+    def __init__(self, pid):
+        self.pid, self.first, self.most = pid, anonymous_bytes(pid), 0
 
     def look(self):
         while not self.ended.wait(0.02):
-            self.most = max(self.most, anonymous_bytes(self.node))
+            self.most = max(self.most, anonymous_bytes(self.pid))
 
     def __enter__(self):
         self.ended = threading.Event()
@@ -64,7 +66,7 @@ def test_ten_times_what_it_can_serve(make_node, command):
     stress(node, 'write', *keys, '-f', 128)
     can = stress(node, command, *keys, '-f', 128, '--duration', '1500ms')['operations_per_s']
     many = ('-c', 64, '-f', 512, '--allow-overloaded', '--max-errors', 0)
-    with Watch(node) as memory:
+    with Watch(node.process.pid) as memory:
         r = stress(node, command, *keys, *many, '--rate', int(10 * can), '--duration', '3s')
     # At once, and at a rate that it can serve.
     after = stress(node, command, *keys, '--rate', 500, '--duration', '1s')
@@ -94,7 +96,7 @@ def test_memory_stays_under_its_bounds(make_node):
     node.start()
     table = ('--keys', 100_000, '-s', '900..1100')
     stress(node, 'setup')
-    with Watch(node) as memory:
+    with Watch(node.process.pid) as memory:
         r = stress(node, 'overwrite', *table, '-c', 16, '-f', 512, '--duration', '8s',
                    '--allow-overloaded',
                    '--max-errors', 0)
@@ -183,3 +185,31 @@ def test_a_scan_over_large_rows_counts_each_tombstone_once(make_node):
         c.query(f'UPDATE ks.t SET v = ? WHERE k = {k} AND c = 1', [b'x' * (1 if k % 10 else 300_000)])
     [warning] = c.query('SELECT v FROM ks.t').warnings
     assert ' 60 tombstone cells' in warning
+
+
+def test_large_rows_do_not_pile_up_while_a_replica_is_silent(make_cluster):
+    """Each read holds its row until the other replica has sent a digest."""
+    cluster = make_cluster({'dc1': 2}, 'native_transport_max_request_data_in_flight=16MiB',
+                           'num_tokens=8', 'read_request_timeout=1s')
+    here, silent = cluster.nodes
+    c = cluster.wire(here)
+    c.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
+            "'replication_factor': 2}")
+    c.query('CREATE TABLE ks.t (k int PRIMARY KEY, v blob)')
+    cluster.moved()
+    c.query('INSERT INTO ks.t (k, v) VALUES (1, ?)', [bytes(MIB)], cl='ALL')
+    read = 'SELECT v FROM ks.t WHERE k = 1'
+
+    def ask(connection):
+        for stream in range(32):
+            connection.send(cqlwire.OP['QUERY'],
+                            cqlwire.long_string(read) + connection.params('ALL'), stream)
+        return {connection.receive()[3] for _ in range(32)}
+
+    connections = [cluster.wire(here, version=4, timeout_s=120) for _ in range(16)]
+    cluster.pause(silent)
+    with Watch(cluster.pid(here)) as memory, concurrent.futures.ThreadPoolExecutor(16) as pool:
+        assert all(opcodes == {cqlwire.OP['ERROR']} for opcodes in pool.map(ask, connections))
+    print(f'memory grew by {memory.grown() / MIB:.0f} MiB')
+    if not helenus.sanitized(helenus.binary()):
+        assert memory.grown() < 100 * MIB
