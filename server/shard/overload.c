@@ -77,8 +77,8 @@ void overload_met_long(struct shard *s, uint64_t entries, size_t bytes)
 
 /* A coordinator can be the bottleneck of long reads, too. It admits a request with the first chunk
  * from another node. This node's shards have admitted the others already. Their last chunks do not
- * wait: reads of single large rows have no trial, and would pile up their results here. Nor does any
- * chunk while the memory is far overdrawn, so that its request can drop it. */
+ * wait: reads of single large rows have no trial, and would pile up their results here. Nor does
+ * any chunk while the memory is far overdrawn, so that its request can drop it. */
 __attribute__((noinline)) void overload_take_long_reply(struct shard *s, struct message *m)
 {
     struct message_read *r = container_of(m, struct message_read, head);

@@ -483,6 +483,8 @@ static void check_read(struct world *w)
                  "read");
         struct bytes chunk = bytes_of(result.p + start, result.n - start);
         check_ok(chunk.n ? result_mark(chunk, &found) : OK, NULL, "marks");
+        for (size_t i = 0; i < marks.n / sizeof(struct read_mark); i++)
+            ((struct read_mark *)(void *)marks.p)[i].tombstones = 0; /* an answer lacks them */
         if (!bytes_equal(buf_bytes(&found), buf_bytes(&marks)))
             fail_msg("seed %s: the marks are not those of the partitions", getenv("FAILING_SEED"));
     }

@@ -120,7 +120,7 @@ static void answer(struct world *w, struct message_read *m)
             m->more = true;
             break;
         }
-        struct read_mark mark = {p->token, m->result.n};
+        struct read_mark mark = {.token = p->token, .at = (uint32_t)m->result.n};
         if (marks)
             buf_put(m->budget.marks, &mark, sizeof mark);
         result_begin_partition(&m->result, key_of(p));
