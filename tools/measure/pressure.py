@@ -7,7 +7,9 @@ from __future__ import annotations
 import concurrent.futures
 import contextlib
 import dataclasses
+import itertools
 import os
+import signal
 import sys
 import time
 import unittest.mock
@@ -81,6 +83,32 @@ def hung_thread(bench: Bench, server: Cluster) -> list[Row]:
     ]
 
 
+def frozen_leader(bench: Bench, server: Cluster) -> list[Row]:
+    """The first conditional update of a contended partition after its first replica has frozen."""
+    last = server.hosts.split(",")[-1]
+    with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(8) as pool:
+        clients = [
+            stack.enter_context(contextlib.closing(connect(server, i % 2))) for i in range(8)
+        ]
+        key = next(
+            k
+            for k in itertools.count(100)
+            if server.nodetool(0, "getendpoints", "gray", "t", str(k)).split()[0] == last
+        )
+        update = [f"UPDATE gray.t SET v = 2 WHERE k = {key} IF EXISTS"]
+        clients[0].query(WRITE.format(key), cl="ALL")
+        goes_on = for_s(bench.options.seconds)
+        list(pool.map(lambda c: flood.timed(c, update, goes_on), clients))
+        time.sleep(0.1)  # an update that the leader may have received has an unknown result
+        os.kill(server.pids[-1], signal.SIGSTOP)
+        stack.callback(os.kill, server.pids[-1], signal.SIGCONT)
+        [answer] = flood.timed(clients[0], update, lambda: False)
+    return [
+        Row("first conditional update after a freeze", answer.took_s, "s", "1 at most"),
+        Row("first conditional update: failed", answer.error is not None, "requests", "0"),
+    ]
+
+
 def wrong_clock(bench: Bench, server: Cluster) -> list[Row]:
     """Writes through a node whose clock has stepped."""
     if server.kind == "cassandra":
@@ -136,6 +164,7 @@ SITUATIONS: list[Callable[[Bench, Cluster], list[Row]]] = [
     overload.writes,
     overload.container,
     copies,
+    frozen_leader,
     hung_thread,
     wrong_clock,
 ]
