@@ -2,6 +2,7 @@
 after a kill."""
 
 import random
+import time
 import urllib.request
 
 import admin
@@ -129,8 +130,11 @@ def test_times_are_those_of_the_base(make_node):
     c.query('CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS '
             'NOT NULL PRIMARY KEY (v, k)')
     c.query('INSERT INTO ks.t (k, v, l) VALUES (1, 2, [3, 4]) USING TIMESTAMP 1000 AND TTL 5000')
-    row = c.query('SELECT writetime(l), ttl(l), l FROM ks.by_v WHERE v = 2').rows[0]
-    assert row == c.query('SELECT writetime(l), ttl(l), l FROM ks.t WHERE k = 1').rows[0]
+    now = int(time.time())
+    of_view, of_base = (
+        c.query(f'SELECT writetime(l), ttl(l), l FROM {source}', now_in_seconds=now).rows[0]
+        for source in ('ks.by_v WHERE v = 2', 'ks.t WHERE k = 1'))
+    assert of_view == of_base
 
 
 def test_an_index_on_the_base(make_node):
