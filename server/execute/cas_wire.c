@@ -182,7 +182,7 @@ static err_t take_update(struct execute_host *h, struct cur *in, enum modify_bat
         return ERR_CORRUPT;
     env->values = parts[0].values;
     env->values_count = parts[0].values_count;
-    if (transaction_begin(parts, count, batch, env, calls, &c->run) != OK)
+    if (cas_begin(parts, count, batch, env, calls, &c->run) != OK)
         return ERR_NOT_FOUND;
     size_t own_bytes = sum_up(c->run, parts[0].statement, own) ? sizeof own : 0;
     return has_partition(c) && bytes_equal(sum, bytes_of(own, own_bytes)) ? OK : ERR_NOT_FOUND;
@@ -299,16 +299,6 @@ static bool take_warnings(struct cur *in, struct buf *out)
     return cur_ok(&each);
 }
 
-/* There is only one rehearsal. */
-static err_t take_rows(struct cur *in, struct round_calls *calls)
-{
-    if (calls == NULL || calls->may_block)
-        return ERR_CORRUPT;
-    calls->rows.n = 0;
-    buf_put_bytes(&calls->rows, cur_take(in, cur_left(in)));
-    return ERR_LONG_CALLS;
-}
-
 bool cas_put_outcome(struct buf *out, const struct message_cas *c, err_t err)
 {
     const struct cas_verdict *v = &c->verdict;
@@ -326,10 +316,12 @@ bool cas_put_outcome(struct buf *out, const struct message_cas *c, err_t err)
         buf_put_bytes(out, c->fail.message);
         return true;
     }
-    if (err == ERR_LONG_CALLS && c->takes_rows &&
-        transaction_calls(c->run)->rows.n <= TOLD_ROWS_BYTES_MAX) {
+    struct bytes rows = err == ERR_LONG_CALLS && c->takes_rows
+                            ? round_calls_rows(transaction_calls(c->run))
+                            : BYTES_NULL;
+    if (!bytes_is_null(rows) && rows.n <= TOLD_ROWS_BYTES_MAX) {
         buf_u8(out, OUTCOME_LONG);
-        buf_put_bytes(out, buf_bytes(&transaction_calls(c->run)->rows));
+        buf_put_bytes(out, rows);
         return true;
     }
     if (err != OK)
@@ -367,7 +359,11 @@ err_t cas_take_outcome(struct bytes b, struct message_cas *c)
         return fail_set(&c->fail, ERR_INVALID, "%.*s", BYTES_FMT(why));
     }
     case OUTCOME_FAILED: return take_failure(&in, &c->fail);
-    case OUTCOME_LONG: return take_rows(&in, c->run ? transaction_calls(c->run) : NULL);
+    case OUTCOME_LONG: {
+        struct round_calls *calls = c->run ? transaction_calls(c->run) : NULL;
+        return calls && round_calls_take_rows(calls, cur_take(&in, cur_left(&in))) ? ERR_LONG_CALLS
+                                                                                   : ERR_CORRUPT;
+    }
     case OUTCOME_WARNED:
         if (!take_warnings(&in, &v->warnings))
             return ERR_CORRUPT;

@@ -226,7 +226,7 @@ static err_t begin(struct request *r, const struct modify_part *parts, size_t co
     env.fail = &c->fail;
     c->verdict.warnings = buf_in(&c->memory);
     env.warnings = &c->verdict.warnings;
-    err_t err = cas_begin(parts, count, batch, &env, &c->run);
+    err_t err = cas_begin(parts, count, batch, &env, bytes_str(""), &c->run);
     take_warnings(r);
     if (err != OK)
         return take_failure(r, err);

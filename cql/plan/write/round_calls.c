@@ -55,6 +55,20 @@ void round_calls_put(const struct round_calls *c, struct buf *record)
     buf_put_bytes(record, buf_bytes(&c->log.bytes));
 }
 
+struct bytes round_calls_rows(const struct round_calls *c)
+{
+    return buf_bytes(&c->rows);
+}
+
+bool round_calls_take_rows(struct round_calls *c, struct bytes rows)
+{
+    if (c->may_block)
+        return false;
+    c->rows.n = 0;
+    buf_put_bytes(&c->rows, rows);
+    return true;
+}
+
 void round_calls_judge(struct round_calls *c)
 {
     c->log.at = c->judging_at;

@@ -37,6 +37,10 @@ struct round_calls {
  * another node's. */
 struct round_calls *round_calls_new(struct exec_env *env, struct bytes record);
 void round_calls_put(const struct round_calls *c, struct buf *record);
+/* Returns the rows on which the budget ran out. */
+struct bytes round_calls_rows(const struct round_calls *c);
+/* Takes such rows from the node that has judged. False if the one rehearsal is over. */
+bool round_calls_take_rows(struct round_calls *c, struct bytes rows);
 /* Prepares for judging within a round. */
 void round_calls_judge(struct round_calls *c);
 /* Prepares for the rehearsal, of which there is at most one. */

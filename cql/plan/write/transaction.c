@@ -284,8 +284,8 @@ static err_t find_partitions(struct cas_run *r)
     return OK;
 }
 
-err_t transaction_begin(const struct modify_part *parts, size_t count, enum modify_batch batch,
-                        const struct exec_env *env, struct bytes calls, struct cas_run **out)
+err_t cas_begin(const struct modify_part *parts, size_t count, enum modify_batch batch,
+                const struct exec_env *env, struct bytes calls, struct cas_run **out)
 {
     struct cas_run *r = arena_new(env->arena, struct cas_run);
     const struct statement *s = parts[0].statement;
@@ -318,12 +318,6 @@ err_t transaction_begin(const struct modify_part *parts, size_t count, enum modi
     }
     *out = r;
     return OK;
-}
-
-err_t cas_begin(const struct modify_part *parts, size_t count, enum modify_batch batch,
-                const struct exec_env *env, struct cas_run **out)
-{
-    return transaction_begin(parts, count, batch, env, bytes_str(""), out);
 }
 
 struct round_calls *transaction_calls(const struct cas_run *r)

@@ -22,10 +22,6 @@ struct transaction_partition {
     struct read_command command;
 };
 
-/* Does what cas_begin() does, with another node's record of calls (round_calls.h). */
-err_t transaction_begin(const struct modify_part *parts, size_t count, enum modify_batch batch,
-                        const struct exec_env *env, struct bytes calls,
-                        struct cas_run **run) MUST_USE;
 /* Returns NULL if its statements call no users' functions. */
 struct round_calls *transaction_calls(const struct cas_run *r);
 

@@ -91,7 +91,7 @@ static struct bytes sent_to(uint32_t features, const struct checks *checks, cons
     struct modify_part part = {s, values, 3};
     struct message_cas c = {
         .serial = CL_SERIAL, .commit = CL_QUORUM, .env = &env, .parts = &part, .parts_count = 1};
-    assert_int_equal(cas_begin(&part, 1, MODIFY_ALONE, &env, &c.run), OK);
+    assert_int_equal(cas_begin(&part, 1, MODIFY_ALONE, &env, bytes_str(""), &c.run), OK);
     c.table = cas_table(c.run);
     c.key = cas_command(c.run)->keys[0];
     c.token = token_of_key(c.key);

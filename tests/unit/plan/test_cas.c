@@ -44,7 +44,7 @@ static struct cas_run *begin(const char *text, struct statement **s)
     assert_int_equal(
         statement_compile(bytes_str(text), f.schema, bytes_str("ks"), NULL, s, &f.fail), OK);
     struct modify_part part = {*s, NULL, 0};
-    assert_int_equal(cas_begin(&part, 1, MODIFY_ALONE, &env, &run), OK);
+    assert_int_equal(cas_begin(&part, 1, MODIFY_ALONE, &env, bytes_str(""), &run), OK);
     return run;
 }
 

@@ -50,7 +50,8 @@ static err_t try_begin(const char *text, struct cas_run **run)
     assert_int_equal(
         statement_compile(bytes_str(text), f.schema, bytes_str("ks"), NULL, &statement, &f.fail),
         OK);
-    return cas_begin(&(struct modify_part){statement, NULL, 0}, 1, MODIFY_ALONE, &env, run);
+    return cas_begin(&(struct modify_part){statement, NULL, 0}, 1, MODIFY_ALONE, &env,
+                     bytes_str(""), run);
 }
 
 static struct cas_run *begin(const char *text)
