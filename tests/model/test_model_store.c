@@ -429,6 +429,18 @@ static void check_count(struct world *w, const struct read_command *cmd, size_t 
     buf_free(&result);
 }
 
+/* The tombstones before each partition ascend to at most those of the whole read. They are then
+ * cleared, because the marks that are made from an answer lack them. */
+static void check_mark_counts(struct buf *marks, uint64_t tombstones)
+{
+    struct read_mark *all = (void *)marks->p;
+    for (size_t i = marks->n / sizeof *all; i-- > 0;) {
+        assert_in_range(all[i].tombstones, 0, tombstones);
+        tombstones = all[i].tombstones;
+        all[i].tombstones = 0;
+    }
+}
+
 static void check_read(struct world *w)
 {
     struct prng *r = &w->random;
@@ -479,12 +491,12 @@ static void check_read(struct world *w)
         uint64_t seq;
         marks.n = found.n = 0;
         budget.marks = &marks;
+        uint64_t tombstones_before = store_tombstones_read(w->node.store);
         check_ok(store_read(w->node.store, &cmd, &pos, &budget, &a, &result, &more, &seq), NULL,
                  "read");
         struct bytes chunk = bytes_of(result.p + start, result.n - start);
         check_ok(chunk.n ? result_mark(chunk, &found) : OK, NULL, "marks");
-        for (size_t i = 0; i < marks.n / sizeof(struct read_mark); i++)
-            ((struct read_mark *)(void *)marks.p)[i].tombstones = 0; /* an answer lacks them */
+        check_mark_counts(&marks, store_tombstones_read(w->node.store) - tombstones_before);
         if (!bytes_equal(buf_bytes(&found), buf_bytes(&marks)))
             fail_msg("seed %s: the marks are not those of the partitions", getenv("FAILING_SEED"));
     }

@@ -1283,7 +1283,6 @@ static void distance_is_paid_once(void **state)
     world_free(&w);
 }
 
-/* The first range nearly fills the page and all others are empty. They are not read one by one. */
 static void many_ranges(struct world *w)
 {
     uint64_t seed = 0;
@@ -1294,6 +1293,7 @@ static void many_ranges(struct world *w)
     world_set_view(w, 6);
 }
 
+/* The first range nearly fills the page and all others are empty. They are not read one by one. */
 static void empty_ranges_are_read_concurrently(void **state)
 {
     (void)state;
