@@ -78,7 +78,7 @@ helenus_library(admin      server/admin      LAYERS node                    LIBR
     ALSO server/backup/commands)
 helenus_library(os         server/os         LAYERS base)
 helenus_library(config     server/config     LAYERS repairer os             LIBRARIES yaml)
-helenus_library(run        server/run        LAYERS admin config tls        LIBRARIES ev ssl crypto pthread
+helenus_library(run        server/run        LAYERS admin config tls        LIBRARIES ev ssl crypto expat pthread
     ALSO server/backup/files)
 helenus_library(options    client/options    LAYERS base)
 helenus_library(connection client/connection LAYERS wire)

@@ -3,6 +3,8 @@
 #include "server/admin/hour.h"
 #include "server/admin/login.h"
 #include "server/admin/route_tools.h"
+#include "server/backup/commands/job.h"
+#include "server/backup/commands/step.h"
 #include "server/shard/admin_settings.h"
 
 #include <errno.h>
@@ -30,6 +32,7 @@ void admin_init(struct admin *a, const struct admin_options *o, struct now now)
                         .now = now,
                         .started = now.mono};
     list_init(&a->requests);
+    list_init(&a->backup_jobs);
     a->settings = settings_of_node(a->node);
     admin_begin_guardrails(a);
     a->load_due.us = now.mono.us + LOAD_FIRST_US;
@@ -43,6 +46,8 @@ static void resume(struct admin_request *r);
 
 static void request_end(struct admin_request *r)
 {
+    if (r->clean_up)
+        r->clean_up(r);
     admin_gather_free(&r->asked);
     list_remove(&r->item);
     json_decref(r->args);
@@ -139,7 +144,7 @@ void admin_sleep(struct admin_request *r, struct mono_us until, admin_route *the
     r->asked.missing = 1; /* the time: it keeps the request alive as an answer would */
 }
 
-static void wake(struct admin_request *r)
+void admin_wake(struct admin_request *r)
 {
     if (r->sleeps_until.us)
         r->sleeps_until = r->admin->now.mono;
@@ -147,7 +152,13 @@ static void wake(struct admin_request *r)
 
 void admin_wake_all(struct admin *a)
 {
-    list_for_each(it, &a->requests) wake(container_of(it, struct admin_request, item));
+    list_for_each(it, &a->requests) admin_wake(container_of(it, struct admin_request, item));
+}
+
+void admin_stop(struct admin *a)
+{
+    a->is_stopping = true;
+    admin_wake_all(a);
 }
 
 struct admin_request *admin_request_new(struct admin *a)
@@ -159,10 +170,25 @@ struct admin_request *admin_request_new(struct admin *a)
     return r;
 }
 
+static void never_answered(void *ctx, struct admin_request *r)
+{
+    (void)ctx;
+    ensure(!r->answered);
+}
+
+struct admin_request *admin_request_of_own(struct admin *a, json_t *args, admin_route *clean_up)
+{
+    struct admin_request *r = admin_request_new(a);
+    r->args = args;
+    r->done = never_answered;
+    r->clean_up = clean_up;
+    return r;
+}
+
 void admin_request_free(struct admin_request *r)
 {
     r->done = NULL;
-    wake(r);
+    admin_wake(r);
     if (r->asked.missing == 0 && r->delivering == 0)
         request_end(r);
 }
@@ -188,10 +214,15 @@ static int put_json(const char *p, size_t n, void *ctx)
     return 0;
 }
 
+bool json_put(struct buf *out, const json_t *v)
+{
+    return json_dump_callback(v, put_json, out, JSON_COMPACT) == 0;
+}
+
 void admin_answer_status(struct admin_request *r, uint32_t status, json_t *object)
 {
     r->body.n = 0;
-    if (json_dump_callback(object, put_json, &r->body, JSON_COMPACT) != 0) {
+    if (!json_put(&r->body, object)) {
         r->body.n = 0;
         status = 500;
         buf_put_str(&r->body, "{\"error\":\"no memory for the answer\"}");
@@ -357,13 +388,23 @@ static void ask(struct admin_request *r, const uint16_t *endpoints, uint32_t cou
     r->then = then;
 }
 
-/* The driver sends the message back when the work is done. */
-void admin_do_aside(struct admin_request *r, void (*work)(void *arg), void *arg, admin_route *then)
+/* The driver sends each message back when its work is done. */
+void admin_do_aside_each(struct admin_request *r, void (*work)(void *arg), void *first,
+                         size_t bytes, uint32_t count, admin_route *then)
 {
     const struct admin_options *o = &r->admin->options;
-    struct message_queue done = {0};
-    ask(r, &(uint16_t){ENDPOINT_CONTROL}, 1, 0, NULL, then, &done);
-    o->driver->aside(o->ctx, work, arg, message_pop(&done));
+    struct message_queue asked = {0};
+    ask(r, NULL, count, 0, NULL, then, &asked);
+    for (uint32_t i = 0; i < count; i++) {
+        struct message *m = message_pop(&asked);
+        m->to = ENDPOINT_CONTROL;
+        o->driver->aside(o->ctx, work, (char *)first + i * bytes, m);
+    }
+}
+
+void admin_do_aside(struct admin_request *r, void (*work)(void *arg), void *arg, admin_route *then)
+{
+    admin_do_aside_each(r, work, arg, 0, 1, then);
 }
 
 void admin_ask(struct admin_request *r, const uint16_t *endpoints, uint32_t count,
@@ -427,6 +468,10 @@ void admin_message(struct admin *a, struct now now, struct message *m)
     a->now = now;
     if (m->verb == VERB_PASSWORD)
         password_checked(a, m);
+    else if (m->verb == VERB_BACKUP && m->is_reply)
+        job_step_returned(container_of(m, struct message_bytes, head));
+    else if (m->verb == VERB_BACKUP)
+        backup_step_begin(a, container_of(m, struct message_bytes, head));
     else
         resume(container_of(m, struct message_admin, head)->owner);
 }

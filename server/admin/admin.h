@@ -53,19 +53,6 @@ struct admin_snapshots {
                     struct fail *fail);
 };
 
-/* What is done with the files of backups: see server/backup/files/backups.h. */
-struct admin_backups {
-    err_t (*put)(const char *directory, struct bytes piece, char *name, bool *written,
-                 struct fail *fail);
-    err_t (*get)(const char *directory, const char *name, struct buf *out, struct fail *fail);
-    err_t (*end)(const char *directory, const char *tag, const json_t *manifest, struct bytes cql,
-                 struct bytes schema, struct fail *fail);
-    json_t *(*list)(const char *directory);
-    err_t (*schema)(const char *directory, const char *tag, struct arena *a, struct bytes *out,
-                    struct fail *fail);
-    err_t (*remove)(const char *directory, const char *tag, uint64_t *removed, struct fail *fail);
-};
-
 /* What only the driver can do. */
 struct admin_driver {
     /* Runs work on a thread that may wait for as long as it likes, and then replies to m, which is
@@ -96,8 +83,9 @@ struct admin_driver {
      * when there are none. */
     int64_t (*tls_end_s)(void *ctx);
     const struct admin_snapshots *snapshots; /* NULL: it keeps none */
-    const struct admin_backups *backups;     /* likewise */
-    const struct admin_sstables *sstables;   /* sstable_work.h; NULL: it reads none */
+    /* Does the task of a struct backup_io (server/backup/commands/backup_io.h), for aside(). */
+    void (*backups)(void *io);
+    const struct admin_sstables *sstables; /* sstable_work.h; NULL: it reads none */
 };
 
 struct admin_options {
@@ -115,6 +103,7 @@ struct admin_options {
     uint16_t port;
     bool auto_snapshot; /* see auto_snapshot.c */
     int64_t auto_snapshot_ttl_us;
+    const struct s3_options *s3; /* only the driver looks into them */
 };
 
 struct admin {
@@ -146,6 +135,11 @@ struct admin {
     struct mono_us snapshot_due;  /* when the next snapshot expires, or it is to be found out */
     /* The rate limiter of server/backup/commands/pace.h. */
     struct mono_us backup_busy_until;
+    /* The backup commands that run here, the steps that this node does for any node's commands,
+     * and a counter by which the steps take turns among the shards. */
+    struct list backup_jobs;
+    uint32_t backup_steps_count, backup_turn;
+    bool is_stopping; /* see admin_stop() */
 };
 
 enum admin_method { ADMIN_METHOD_GET, ADMIN_METHOD_POST };
@@ -167,6 +161,8 @@ struct admin_request {
     void *ctx;
     /* The password that came with it is being checked: see login.h. */
     bool logs_in;
+    /* It comes from a role whose permissions are limited. */
+    bool is_restricted;
     /* The answer. */
     bool answered;
     uint32_t status;
@@ -178,6 +174,8 @@ struct admin_request {
     /* `then` is called though nobody waits any more, as there is something to end. */
     bool goes_on;
     json_t *kept; /* a reference that is dropped with the request */
+    /* NULL, or it is called before the request is freed, to free what the state holds. */
+    admin_route *clean_up;
     /* The question that is being asked, or was last. There are answers_count answers when `then` is
      * called, in the order of the endpoints. */
     struct message_admin *answers;
@@ -192,6 +190,9 @@ void admin_init(struct admin *a, const struct admin_options *o, struct now now);
 /* Ends all requests without an answer. It may be called when nothing is lent out any more, or when
  * nobody is left who could touch it. */
 void admin_free(struct admin *a);
+/* Is told that the node stops. Backup commands and their steps end, and give the driver no further
+ * work. */
+void admin_stop(struct admin *a);
 /* Does what is due: samples, snapshots that expire, the load for gossip, requests that sleep. It
  * must be called at admin_deadline() at the latest. */
 void admin_tick(struct admin *a, struct now now);
@@ -200,10 +201,11 @@ void admin_tick(struct admin *a, struct now now);
 void admin_see_to_clients(struct admin *a, struct now now);
 struct mono_us admin_deadline(const struct admin *a);
 /* Calls then() at the given time, as it would be called after a question. The sleep ends early when
- * the client goes away, and at admin_wake_all(). */
+ * the client goes away, and at admin_wake() or admin_wake_all(). */
 void admin_sleep(struct admin_request *r, struct mono_us until, admin_route *then);
+void admin_wake(struct admin_request *r);
 void admin_wake_all(struct admin *a);
-/* Takes the reply to a VERB_ADMIN or VERB_PASSWORD that came from a->out. */
+/* Takes the reply to a message that came from a->out, or a VERB_BACKUP of any node. */
 void admin_message(struct admin *a, struct now now, struct message *m);
 
 /* Is called by control with a schema that lacks tables of the one before. True when what they hold
@@ -214,6 +216,9 @@ bool admin_before_schema(struct admin *a, struct now now, struct schema *was, st
 /* Returns an empty request, in which the caller fills in method, args (which belong to the request
  * from then on), done and ctx. */
 struct admin_request *admin_request_new(struct admin *a);
+/* Returns a request that no client waits for, and that is never answered. It takes over the
+ * reference to args, and lives until admin_request_free(). */
+struct admin_request *admin_request_of_own(struct admin *a, json_t *args, admin_route *clean_up);
 /* Runs a command of routes.def. The request's done() is called within this call, or later. A name
  * that is unknown and a wrong method are answered with an error. */
 void admin_begin(struct admin_request *r, struct now now, struct bytes command);
@@ -264,6 +269,9 @@ void admin_ask_shards(struct admin_request *r, enum admin_call_kind call, json_t
 /* Likewise has the driver run work, aside from control's thread; then() is called when that is
  * done. arg belongs to the work meanwhile. */
 void admin_do_aside(struct admin_request *r, void (*work)(void *arg), void *arg, admin_route *then);
+/* Likewise for each element of an array, all at the same time. */
+void admin_do_aside_each(struct admin_request *r, void (*work)(void *arg), void *first,
+                         size_t bytes, uint32_t count, admin_route *then);
 /* True if an endpoint has answered the last question with an error. The first one is then the
  * answer to the request. */
 bool admin_refuse_failed(struct admin_request *r);

@@ -24,12 +24,6 @@ void snapshot_warn_of_age(const struct admin *a, const char *what, int64_t creat
 /* Returns the statements that make those keyspaces and tables, as DESCRIBE tells them, types first.
  * The built-in keyspaces are left out, as they are always there. */
 struct bytes snapshot_describe(const struct schema *s, const json_t *names, struct arena *a);
-/* Appends {"keyspace", "statement"} to list for what makes a table of s: its keyspace, its types,
- * itself, its indexes. In route_backup.c, as is the next one. */
-void backup_add_statements(const struct schema *s, const struct table *t, struct arena *a,
-                           json_t *list);
-/* Returns a CREATE statement with IF NOT EXISTS, in r's arena. */
-struct bytes backup_unless_there(struct admin_request *r, const char *statement);
 /* Tells the shards what to keep, which follows from the snapshots that are there now, and goes on
  * with then(). In auto_snapshot.c, as is the next one. */
 void admin_tell_kept(struct admin_request *r, admin_route *then);

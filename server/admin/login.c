@@ -113,6 +113,7 @@ static bool check(struct admin_request *r, const struct message_password *m)
         return REFUSE(r, 403,
                       "User %.*s has no %s permission on <all mbeans> or any of its parents",
                       BYTES_FMT(m->role), permission_name(needed));
+    r->is_restricted = rules->authorizes && !access_is_superuser(a, role->id);
     return true;
 }
 

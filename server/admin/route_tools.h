@@ -38,6 +38,20 @@ static inline json_t *json_of_ip(struct address a)
     return json_stringn(text + v6, n - 2 * v6);
 }
 
+/* Returns the bytes as hexadecimal digits. */
+static inline json_t *json_of_hex(struct bytes b)
+{
+    struct buf text = {0};
+    for (size_t i = 0; i < 2 * b.n; i++)
+        buf_u8(&text, (uint8_t) "0123456789abcdef"[(b.p[i / 2] >> (i % 2 ? 0 : 4)) & 15]);
+    json_t *s = json_of_text(buf_bytes(&text));
+    buf_free(&text);
+    return s;
+}
+
+/* Appends an object or an array as compact text. False if it is NULL. In admin.c. */
+bool json_put(struct buf *out, const json_t *v);
+
 /* Keeps v from one question to the next. It lives with the arguments, which go with the request
  * however that ends. */
 static inline void keep(struct admin_request *r, json_t *v)

@@ -4,6 +4,7 @@
 #define SERVER_CONFIG_CONFIG_H
 
 #include "server/config/config_types.h"
+#include "server/config/s3_options.h"
 #include "server/control/control.h"
 #include "server/internode/lane.h"
 #include "server/os/log.h"
@@ -82,6 +83,7 @@ struct config {
     bool auto_snapshot;
     /* 0: such a snapshot is kept until it is cleared. */
     int64_t auto_snapshot_ttl_us;
+    struct s3_options s3;
     enum log_level log_level;
     enum log_format log_format;
     /* Every option with its value in force, for system_views.settings. */

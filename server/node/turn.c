@@ -179,7 +179,12 @@ static void deliver_to_control(struct turn *t, struct message *m)
         message_returned(m);
         return;
     }
-    control_message(c, t->now, m);
+    if (m->verb != VERB_BACKUP)
+        control_message(c, t->now, m);
+    else if (t->machines->admin)
+        t->machines->admin->reply(t->machines->admin, m);
+    else
+        message_reply(&c->out, m, ERR_BOOTSTRAPPING);
     turn_route(t, &c->out);
 }
 

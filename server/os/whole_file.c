@@ -47,6 +47,21 @@ static const char *name_of_new(const struct whole_file *f, struct arena *a)
     return arena_cstr(a, arena_printf(a, "%s.new%016llx", f->path, (unsigned long long)own));
 }
 
+/* False: errno says why. A file system without hard links leaves a moment in which another process
+ * may create the file. */
+static bool put_in_place(const struct whole_file *f, const char *fresh)
+{
+    if (f->is_exclusive && link(fresh, f->path) == 0) {
+        unlink(fresh);
+        return true;
+    }
+    if (f->is_exclusive && (errno == EEXIST || access(f->path, F_OK) == 0)) {
+        errno = EEXIST;
+        return false;
+    }
+    return rename(fresh, f->path) == 0;
+}
+
 err_t whole_file_write(const struct whole_file *f, struct bytes b, struct fail *fail)
 {
     const char *fresh = name_of_new(f, fail->arena);
@@ -57,14 +72,15 @@ err_t whole_file_write(const struct whole_file *f, struct bytes b, struct fail *
                     ? OK
                     : whole_file_fail(fail, "write", f->path);
     close(fd);
-    if (err == OK && rename(fresh, f->path) != 0)
-        err = whole_file_fail(fail, "replace", f->path);
+    if (err == OK && !put_in_place(f, fresh))
+        err = errno == EEXIST ? fail_set(fail, ERR_ALREADY_EXISTS, "%s already exists", f->path)
+                              : whole_file_fail(fail, "replace", f->path);
     if (err != OK) {
         unlink(fresh);
         return err;
     }
     const char *slash = strrchr(f->path, '/');
-    if (f->syncs_later || f->is_fleeting)
+    if (f->is_fleeting)
         return OK;
     return whole_file_sync_directory(
         slash ? arena_cstr(fail->arena, bytes_of(f->path, (size_t)(slash - f->path) + 1)) : ".",

@@ -13,8 +13,8 @@ struct whole_file {
     /* Another process may write the same file at the same time. If the process ends meanwhile,
      * path.new and 16 digits stay, and are the caller's to remove. */
     bool is_shared;
-    /* The caller syncs the directory once for many files. */
-    bool syncs_later;
+    /* An existing file stays, and the result is ERR_ALREADY_EXISTS. */
+    bool is_exclusive;
     /* It is of no use after a crash, so nothing is synced. */
     bool is_fleeting;
 };

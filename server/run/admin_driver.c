@@ -1,6 +1,7 @@
 /* What the admin interface has the server do besides asking its shards: take clients or not, end,
  * tell more or less in its log. On control's thread. */
 #include "server/backup/files/backups.h"
+#include "server/backup/files/s3/http_client.h"
 #include "server/backup/files/snapshots.h"
 #include "server/backup/files/sstables.h"
 #include "server/os/log.h"
@@ -85,6 +86,7 @@ static void reset_components(void)
 static void rest(void *ctx)
 {
     (void)ctx;
+    http_close_idle();
     at_rest_give_back();
 }
 
@@ -199,15 +201,6 @@ static const struct admin_snapshots admin_snapshots = {
     .schema = snapshot_schema,
 };
 
-static const struct admin_backups admin_backups = {
-    .put = backups_put,
-    .get = backups_get,
-    .end = backups_end,
-    .list = backups_list,
-    .schema = backups_schema,
-    .remove = backups_remove,
-};
-
 const struct admin_driver server_admin_driver = {
     .aside = aside,
     .serve_clients = serve_clients,
@@ -220,6 +213,6 @@ const struct admin_driver server_admin_driver = {
     .reload_tls = reload_tls,
     .tls_end_s = tls_end_s,
     .snapshots = &admin_snapshots,
-    .backups = &admin_backups,
+    .backups = backups_work,
     .sstables = &server_sstables,
 };

@@ -560,8 +560,10 @@ static err_t open_admin(struct server *s, struct fail *fail)
         .port = s->config->admin_port,
         .auto_snapshot = s->config->auto_snapshot,
         .auto_snapshot_ttl_us = s->config->auto_snapshot_ttl_us,
+        .s3 = &s->config->s3,
     };
     admin_init(&s->admin, &o, thread_clocks());
+    s->machines.admin = &s->admin_sender;
     control->before_schema = before_schema;
     control->before_ctx = s;
     control->snapshots = snapshots_of;

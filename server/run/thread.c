@@ -103,6 +103,7 @@ static void stop_control(struct thread *t)
 {
     struct control *c = &t->server->machines.control;
     admin_http_stop(t->server->admin_http);
+    admin_stop(&t->server->admin);
     control_shut_down(c, t->turn.now);
     turn_route(&t->turn, &c->out);
 }

@@ -18,9 +18,25 @@ static const struct column *find_column(const struct table *t, struct bytes name
 
 /* The table has dropped COMPACT STORAGE since: what was in its rows is static now
  * (cql/schema/compact.h). */
-static bool is_static_now(const struct restore_map *m, const struct table *t)
+static bool is_static_now(const struct table *was, const struct table *t)
 {
-    return table_is_static_compact(m->was) && !t->is_compact && t->ck_count > 0;
+    return table_is_static_compact(was) && !t->is_compact && t->ck_count > 0;
+}
+
+/* True if the values are stored alike. A user type may be in another keyspace now. */
+static bool takes_values(const struct type *is, const struct type *was)
+{
+    if (!type_contains(was, TYPE_UDT))
+        return type_equal(is, was);
+    if (is->id != was->id || is->frozen != was->frozen || is->dimension != was->dimension ||
+        is->params_count != was->params_count ||
+        (is->id == TYPE_UDT && !bytes_equal(is->name, was->name)))
+        return false;
+    for (uint16_t i = 0; i < was->params_count; i++)
+        if (!takes_values(is->params[i], was->params[i]) ||
+            (is->id == TYPE_UDT && !bytes_equal(is->field_names[i], was->field_names[i])))
+            return false;
+    return true;
 }
 
 static err_t map_column(struct restore_map *m, const struct column *was, const struct table *t,
@@ -28,10 +44,10 @@ static err_t map_column(struct restore_map *m, const struct column *was, const s
 {
     const struct column *is = find_column(t, was->name);
     enum column_kind kind =
-        was->kind == COLUMN_REGULAR && is_static_now(m, t) ? COLUMN_STATIC : was->kind;
+        was->kind == COLUMN_REGULAR && m->rows_to_static ? COLUMN_STATIC : was->kind;
     bool is_key = was->kind == COLUMN_PARTITION_KEY || was->kind == COLUMN_CLUSTERING;
     if (is_key && (!is || is->kind != was->kind || is->position != was->position ||
-                   is->desc != was->desc || !type_equal(is->type, was->type)))
+                   is->desc != was->desc || !takes_values(is->type, was->type)))
         return fail_set(fail, ERR_INVALID,
                         "%.*s.%.*s has a different primary key than the snapshot's table",
                         BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
@@ -39,7 +55,7 @@ static err_t map_column(struct restore_map *m, const struct column *was, const s
         m->same_columns = false;
         return OK;
     }
-    if (is->kind != kind || !type_equal(is->type, was->type))
+    if (is->kind != kind || !takes_values(is->type, was->type))
         return fail_set(fail, ERR_INVALID,
                         "column %.*s of %.*s.%.*s has a different type than in the snapshot",
                         BYTES_FMT(was->name), BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
@@ -51,11 +67,11 @@ static err_t map_column(struct restore_map *m, const struct column *was, const s
 err_t restore_map_init(struct restore_map *m, const struct table *was, const struct table *t,
                        struct fail *fail)
 {
-    *m = (struct restore_map){.was = was};
+    *m = (struct restore_map){.columns_count = was->next_column_id};
     m->columns = xcalloc(was->next_column_id + 1, sizeof *m->columns);
     /* Cells of a column that had been dropped may still be stored. */
     m->same_columns = was->dropped_count == 0;
-    m->rows_to_static = is_static_now(m, t);
+    m->rows_to_static = is_static_now(was, t);
     if (was->pk_count != t->pk_count || (was->ck_count != t->ck_count && !m->rows_to_static) ||
         was->is_counter != t->is_counter)
         return fail_set(fail, ERR_INVALID,
@@ -85,7 +101,7 @@ static err_t translate(struct restore_map *m, struct bytes body)
     TRY(row_decode(body, &row));
     struct cell_iter it = row_cells(&row);
     while (cell_next(&it, &c)) {
-        uint32_t id = c.column_id < m->was->next_column_id ? m->columns[c.column_id] : 0;
+        uint32_t id = c.column_id < m->columns_count ? m->columns[c.column_id] : 0;
         if (id == 0)
             continue;
         if (count == m->cells_cap) {

@@ -1,13 +1,13 @@
 /* Rows of a table as it was, written into the table as it is now: it may have another id and other
- * columns. Those of the same name, kind and type are filled, cells of others are left out. */
+ * columns, and be in another keyspace. Those of the same name, kind and type are filled, cells of others are left out. */
 #ifndef STORAGE_JOBS_RESTORE_MAP_H
 #define STORAGE_JOBS_RESTORE_MAP_H
 
 #include "cql/data/read.h"
 
 struct restore_map {
-    const struct table *was;
     uint32_t *columns; /* by id of then: id of now, 0: left out */
+    uint32_t columns_count;
     bool same_columns; /* bodies can stay as they are */
     bool rows_to_static;
     /* Set by who restores into a cluster of which some nodes do not know forms of keys
@@ -18,7 +18,7 @@ struct restore_map {
     size_t cells_cap;
 };
 
-/* Makes the map from `was`, which must outlive it, to t. Returns ERR_INVALID with a message if the
+/* Makes the map from `was` to t. Returns ERR_INVALID with a message if the
  * table has another primary key now, or a column another type. restore_map_free() is needed after
  * an error too. */
 err_t restore_map_init(struct restore_map *m, const struct table *was, const struct table *t,

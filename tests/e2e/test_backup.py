@@ -1,12 +1,17 @@
 """nodetool backup, restorebackup, clearbackup: a cluster's rows in a directory, and back into a
-cluster of another size."""
+cluster of another size. See also test_backup_trust.py, test_backup_cluster.py and
+test_backup_s3.py."""
 
 import os
 import pathlib
+import random
 import subprocess
 import time
+import zlib
 
 import pytest
+from cassandra import ConsistencyLevel
+from cassandra.concurrent import execute_concurrent_with_args
 
 import clusters
 import helenus
@@ -21,8 +26,29 @@ def nodetool(address, *words, status=0):
     return done.stdout + done.stderr
 
 
+def begin_nodetool(address, *words):
+    return subprocess.Popen([str(helenus.binary().parent / 'nodetool'), '-h', address, *words],
+                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+
+
 def pieces(directory):
-    return {p.name for p in pathlib.Path(directory, 'pieces').glob('*/*')}
+    return {p.name for p in pathlib.Path(directory, 'pieces').glob('*/*') if not p.suffix}
+
+
+def load(session, table, megabytes):
+    """Creates a table of about so many pieces."""
+    session.execute(f'CREATE TABLE {table} (k int PRIMARY KEY, v blob)')
+    insert = session.prepare(f'INSERT INTO {table} (k, v) VALUES (?, ?)')
+    insert.consistency_level = ConsistencyLevel.ALL
+    noise = random.Random(1)
+    execute_concurrent_with_args(
+        session, insert, [(k, noise.randbytes(25_000)) for k in range(40 * megabytes)], 8)
+
+
+def digest(session, table):
+    rows = session.execute(
+        clusters.statement(f'SELECT k, v, writetime(v) FROM {table}', 'QUORUM', fetch_size=100))
+    return sorted((k, zlib.crc32(v), at) for k, v, at in rows)
 
 
 def fill(cluster, session):
@@ -168,8 +194,7 @@ def test_a_schema_that_changes_meanwhile(make_cluster, tmp_path):
         session.execute(f'INSERT INTO ks.{name} (k, v) VALUES (1, 0x01)')
     for k in range(60):
         session.execute('INSERT INTO ks.a (k, v) VALUES (%s, %s)', (k, os.urandom(1_000_000)))
-    backup = subprocess.Popen([str(helenus.binary().parent / 'nodetool'), '-h', node, 'backup',
-                               str(tmp_path)])
+    backup = begin_nodetool(node, 'backup', str(tmp_path))
     clusters.eventually(lambda: pieces(tmp_path))
     session.execute('DROP TABLE ks.c')
     session.execute('ALTER TABLE ks.b ADD late text')
@@ -191,8 +216,7 @@ def test_throughput_is_limited(make_cluster, tmp_path):
         session.execute(f'INSERT INTO ks.t{i} (k, v) VALUES (1, %s)', (os.urandom(1 << 19),))
 
     def begin_backup(until_pieces):
-        process = subprocess.Popen([str(helenus.binary().parent / 'nodetool'), '-h', node, 'backup',
-                                    '-t', 'slow', directory])
+        process = begin_nodetool(node, 'backup', '-t', 'slow', directory)
         deadline = time.monotonic() + 60
         while len(pieces(directory)) < until_pieces:
             assert time.monotonic() < deadline
@@ -207,10 +231,7 @@ def test_throughput_is_limited(make_cluster, tmp_path):
     assert 'is running' in nodetool(node, 'clearbackup', '-t', 'slow', directory, status=1)
     backup.kill()
     backup.wait()
-    clear = [str(helenus.binary().parent / 'nodetool'), '-h', node, 'clearbackup', '-t', 'slow',
-             directory]
-    clusters.eventually(
-        lambda: 'is running' not in subprocess.run(clear, capture_output=True, text=True).stderr)
+    clusters.eventually(lambda: 'No backup command' in nodetool(node, 'backupstatus'))
     # A new limit holds for a backup that waits.
     backup = begin_backup(1)
     nodetool(node, 'setbackupthroughput', '0')
@@ -246,15 +267,13 @@ def test_what_is_refused(make_cluster, tmp_path):
     assert 'already exists' in nodetool(node, 'backup', '-t', 'a', str(directory), status=1)
     (piece,) = directory.glob('pieces/*/*')
     whole = piece.read_bytes()
-    piece.write_bytes(whole[:-1] + b'\7')
+    piece.write_bytes(whole[:-1] + bytes([whole[-1] ^ 7]))
     assert 'is damaged' in nodetool(node, 'restorebackup', str(directory), status=1)
-    # The next backup finds it by its size at least.
-    piece.write_bytes(whole[:-1])
     assert '1 of 1 files' in nodetool(node, 'backup', '-t', 'b', str(directory))
     assert 'Restored 1 tables' in nodetool(node, 'restorebackup', str(directory))
     manifest = directory / 'b' / 'manifest.json'
     manifest.write_text(manifest.read_text().replace('ks.t', '../../etc'))
-    assert nodetool(node, 'restorebackup', str(directory), status=1)
+    assert 'name one with -t' in nodetool(node, 'restorebackup', str(directory), status=1)
     assert clusters.eventually(lambda: session.execute('SELECT v FROM ks.t').one()[0] == 1)
 
 
@@ -267,7 +286,7 @@ def test_files_that_hang_hold_up_nobody(make_cluster, tmp_path):
     (tmp_path / 'hangs').mkdir()
     os.mkfifo(tmp_path / 'hangs/manifest.json')
     program = str(helenus.binary().parent / 'nodetool')
-    waits = subprocess.Popen([program, '-h', one, 'restorebackup', '-t', 'whole', str(tmp_path)])
+    waits = subprocess.Popen([program, '-h', one, 'listbackups', str(tmp_path)])
     try:
         # Longer than it takes the other node to miss this one
         end = time.monotonic() + 6

@@ -8,6 +8,8 @@
 #include "tests/sim/tables.h"
 
 enum {
+    /* So many iterations of ks.plus() fit into a round, and are not rehearsed. */
+    SHORT_CALL_LOOPS = 512,
     CAS_TIMEOUT_US = 1800 * 1000,  /* cas_contention_timeout */
     WRITE_TIMEOUT_US = 2000 * 1000 /* write_request_timeout */
 };
@@ -138,7 +140,7 @@ static bool is_far(const struct sim *s, const struct sim_op *op, uint16_t code)
     int64_t us = o->dcs_count > 1 ? (change ? 30 : 24) * o->dc_latency_us : 0;
     if (!takes_rounds(s, op))
         return false;
-    if (strstr(op->text, "ks.plus(")) /* long calls make it wait for its turn twice */
+    if (op->call_loops > SHORT_CALL_LOOPS) /* long calls make it wait for its turn twice */
         us *= 2;
     /* Transactions that want the same partitions through different queues take turns. */
     if (op->workload != &workload_cas)

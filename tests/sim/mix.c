@@ -84,8 +84,8 @@ static mix_set excludes(enum mix_feature f)
                MIX(PARTITIONS) | MIX(CLOGS) | MIX(MINORITY) | LOSSES | MIX(CLONES) | scenes |
                members;
     case MIX_ORACLE: /* these take gossip or the metadata log */
-        return MIX(DDL) | MIX(ALTERS) | MIX(FUNCTIONS) | MIX(ACCESS) | MIX(SLOPPY) | MIX(LOGGED) |
-               MIX(AUTO_REPAIR) | LOSSES | MIX(CLONES) | MIX(UPGRADE) |
+        return MIX(DDL) | MIX(ALTERS) | MIX(FUNCTIONS) | MIX(BACKUPS) | MIX(ACCESS) | MIX(SLOPPY) |
+               MIX(LOGGED) | MIX(AUTO_REPAIR) | LOSSES | MIX(CLONES) | MIX(UPGRADE) |
                (scenes & ~(MIX(ABSENCES) | MIX(AGES))) | (members & ~MIX(MOVES));
     case MIX_FUNCTIONS: /* no release has rate limits */ return MIX(UPGRADE);
     case MIX_SPACE: /* it leads one node through stages, and gives it a disk of its own size */

@@ -29,7 +29,7 @@ enum {
     SIM_MERGES_MAX = 3,
     SIM_THREADS_MAX = SIM_LOOPS_MAX + TURN_SERVICES + SIM_MERGES_MAX + 1, /* one for passwords */
     SIM_CLIENTS_MAX = 8,
-    SIM_WORKLOADS_MAX = 21,
+    SIM_WORKLOADS_MAX = 22,
     /* A node counts as well again so long after its last trouble: see check_liveness.c. */
     SIM_CALM_US = 10 * 1000 * 1000,
     SIM_CLIENT_NODE =
@@ -235,6 +235,7 @@ struct sim_node {
     struct disk_sim *disk;
     uint64_t disk_bytes;      /* for log and reserve, see sim_space.c; 0: any */
     struct machines machines; /* while it is up */
+    struct sim_admin *admin;  /* likewise, in runs with backups */
     struct memtable_pool *memtables;
     struct run_policy run_policy;
     struct sim_thread threads[SIM_THREADS_MAX];
@@ -244,6 +245,7 @@ struct sim_node {
     uint32_t kills;
     int64_t killed_us; /* the last time */
     int64_t booted_us; /* likewise */
+    int64_t lost_us;   /* see sim_note_loss() */
     /* When its last absence began that was longer than deletions are remembered; 0: never. */
     int64_t long_absence_us;
     struct view *view;    /* with the oracle: the newest */
@@ -331,6 +333,22 @@ bool sim_lane_is_quiet(const struct sim_thread *t);
 void sim_lane_free(struct sim_thread *t);
 void sim_links_free(struct sim *s);
 
+/* sim_admin.c: the admin interface of a node, in runs that give it commands. */
+void sim_admin_start(struct sim_node *n);
+/* Is called at the end of each turn of control's thread. */
+void sim_admin_turn(struct sim_node *n);
+/* The process ends: all commands fail, and what they have lent comes back. */
+void sim_admin_stop(struct sim_node *n);
+bool sim_admin_is_quiet(const struct sim_node *n);
+void sim_admin_free(struct sim_node *n);
+/* Gives the node a command, as nodetool does; args is JSON. done() is called once, with the JSON of
+ * the answer. Its status is 0 if the node was killed or the command was interrupted. */
+typedef void sim_admin_done(struct sim *s, uint32_t status, const char *answer);
+void sim_admin_post(struct sim_node *n, const char *command, const char *args,
+                    sim_admin_done *done);
+/* As if nodetool were interrupted. */
+void sim_admin_interrupt(struct sim_node *n);
+
 /* sim_oracle.c: a cluster whose members, schema and lives are given, not found out. */
 struct schema *sim_oracle_schema(struct sim *s);
 /* The node's new view; borrowed. */
@@ -378,6 +396,7 @@ struct sim_op {
     bool may_contend;       /* it goes through rounds of votes, whatever its table's mode */
     bool is_change;         /* of the schema or of roles: its workload judges all its errors */
     bool may_be_refused;    /* its workload judges the errors that blame the statement */
+    uint32_t call_loops;    /* the iterations of its calls of ks.plus() */
     int64_t start_us;       /* of the page */
     int64_t first_start_us; /* of its first page */
     uint32_t node;          /* that coordinates it */
@@ -425,7 +444,7 @@ extern const struct sim_workload workload_schema, workload_registers, workload_r
     workload_collections, workload_ddl, workload_siblings, workload_once, workload_counters,
     workload_cas, workload_indexes, workload_sloppy, workload_access, workload_transactions,
     workload_edges, workload_logs, workload_alters, workload_space, workload_pressure,
-    workload_shares, workload_functions, workload_flood, workload_contents;
+    workload_shares, workload_functions, workload_backups, workload_flood, workload_contents;
 /* All of them, in the order of set-up and verification, and NULL. */
 extern const struct sim_workload *const sim_workloads[];
 /* Chooses those of the run's mix, and the share of the operations that each gets. */
@@ -509,6 +528,7 @@ enum {
     MODEL_EDGES,
     MODEL_LOGS,
     MODEL_FUNCTIONS,
+    MODEL_BACKUPS,
     MODELS_COUNT,
 };
 
@@ -619,12 +639,24 @@ static inline bool sim_keeps_weak(const struct sim *s, int64_t start_us)
     return start_us > s->lost_us;
 }
 
-/* Notes that a node has died for good, or (NULL) that a file is lost. */
-static inline void sim_note_loss(struct sim *s, struct sim_node *died)
+/* Notes that a node has died for good, or has lost a file. NULL: any node may have lost data. */
+static inline void sim_note_loss(struct sim *s, struct sim_node *n, bool has_died)
 {
     s->lost_before_us = s->lost_us;
     s->lost_us = s->now_us;
-    s->died = died;
+    s->died = has_died ? n : NULL;
+    for (uint32_t i = 0; i < s->nodes_made; i++)
+        if (n == NULL || n->index == i)
+            s->nodes[i].lost_us = s->now_us;
+}
+
+/* True if one of these nodes, given as bits, has lost nothing since that time. */
+static inline bool sim_one_has_kept(const struct sim *s, uint32_t nodes, int64_t since_us)
+{
+    for (uint32_t i = 0; i < SIM_NODES_FEW; i++)
+        if ((nodes >> i & 1) && s->nodes[i].lost_us < since_us)
+            return true;
+    return false;
 }
 
 /* True if the verification must see all of a logged batch or nothing, whatever its level: it
@@ -648,6 +680,9 @@ static inline void sim_in(struct sim *s, int64_t us, sim_action *run, void *ctx,
 {
     sim_at(s, s->now_us + us, run, ctx, n);
 }
+
+/* workload_backups.c: true until its operator has restored the last backup. */
+bool sim_backups_are_busy(struct sim *s);
 
 /* workload_repair.c */
 void sim_repairs_start(struct sim *s);

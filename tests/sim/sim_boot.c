@@ -366,6 +366,8 @@ void sim_node_boot(struct sim_node *n)
     arena_free(&a);
     n->up = true;
     sim_hold_hints(n, o->holds_hints);
+    if (sim_has(s, MIX(BACKUPS)))
+        sim_admin_start(n);
     for (uint32_t i = 0; i < n->threads_count; i++)
         start_thread(n, i, view);
     sim_trace(s, "node %u: up", n->index);
@@ -441,8 +443,8 @@ static bool is_quiet(const struct sim_node *n)
             !shard_runs_are_idle(s) || !shard_parts_are_idle(s))
             return false;
     }
-    return n->sim->options.oracle ||
-           (list_empty(&n->machines.control.changes) && n->machines.control.pending == 0);
+    return n->sim->options.oracle || (list_empty(&n->machines.control.changes) &&
+                                      n->machines.control.pending == 0 && sim_admin_is_quiet(n));
 }
 
 /* What is_quiet() waits for, for whoever looks for the cause. */
@@ -488,6 +490,7 @@ static void lay_ghost(struct sim_node *n, bool power)
 {
     n->ghost = true;
     sim_level_turn(n);
+    sim_admin_stop(n);
     for (uint32_t i = 0; i < n->threads_count; i++)
         sim_lane_kill(&n->threads[i], power);
     for (uint16_t i = 0; i < n->node.topology.shards; i++) {
@@ -559,6 +562,7 @@ static void halt(struct sim_node *n)
 {
     struct store *state = n->machines.state;
     note_situations(n);
+    sim_admin_free(n);
     for (uint32_t i = 0; i < n->threads_count; i++) {
         sim_lane_free(&n->threads[i]);
         turn_free(&n->threads[i].turn);

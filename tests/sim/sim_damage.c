@@ -62,7 +62,7 @@ static void wreck(struct sim_node *n, mix_set fault)
     n->wrecked = true;
     s->counts.wrecks++;
     sim_struck(s, fault);
-    sim_note_loss(s, NULL);
+    sim_note_loss(s, n, false);
     sim_trouble(n, LOOK_US);
     sim_in(s, LOOK_US, look, n, 0);
 }
@@ -230,7 +230,7 @@ err_t __wrap_kv_set_aside(const char *directory, int64_t now_s, struct fail *fai
     (void)now_s;
     if (!n->is_damaged)
         sim_fail(n->sim, "node %u sets a file aside that nobody has damaged", n->index);
-    sim_note_loss(n->sim, NULL);
+    sim_note_loss(n->sim, n, false);
     coverage_reach(SITUATION_FILE_SET_ASIDE);
     return __real_kv_set_aside(directory, wall_s(sim_node_now(n).wall), fail);
 }

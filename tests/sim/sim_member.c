@@ -144,7 +144,7 @@ static void die_now(struct sim *s, void *ctx, uint64_t ignored)
     s->doomed = NULL;
     if (s->phase == SIM_RUN)
         coverage_happen(fate_of(&s->options) == REPLACED ? MIX(REPLACEMENTS) : MIX(REMOVALS));
-    sim_note_loss(s, n);
+    sim_note_loss(s, n, true);
 }
 
 /* With MIX_ORPHANS it is first cut off from some replicas, and clients give it batches. */

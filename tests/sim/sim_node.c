@@ -282,12 +282,13 @@ static void see_to_control(struct sim_thread *t)
         coverage_reach(SITUATION_FEATURE_IN_FORCE);
     /* What it alone has of the ranges that it gives up is lost. */
     if (c->moves_passed.count && c->view->features >= FEATURE_GIVERS)
-        sim_note_loss(t->node->sim, NULL);
+        sim_note_loss(t->node->sim, NULL, false);
     if (c->ready && !c->ready_told) {
         c->ready_told = true;
         control_serve(c, t->turn.now, true);
         turn_route(&t->turn, &c->out);
     }
+    sim_admin_turn(t->node);
     sim_see_to_clients(t); /* one that starts while it leaves may have to let them go at once */
 }
 

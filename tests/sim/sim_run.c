@@ -155,7 +155,7 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
                    s->counts.placed || s->counts.wrecks || s->replication_is_altered;
     bool settles = s->options.going || s->now_us - s->gone_us < GONE_US ||
                    s->now_us - s->lacked_us < REBUILT_US;
-    bool is_busy = s->operations_left || !sim_clients_are_idle(s);
+    bool is_busy = s->operations_left || !sim_clients_are_idle(s) || sim_backups_are_busy(s);
     if ((is_busy || (changed && (!sim_cluster_is_whole(s) || sim_is_changing(s) || settles))) &&
         s->now_us - s->healed_us < JOINED_US_MAX) {
         sim_in(s, 1000000, begin_verify, NULL, 0);

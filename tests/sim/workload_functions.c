@@ -68,6 +68,7 @@ void functions_say_int(struct sim *s, struct sim_op *op, const char *term)
         return;
     }
     int n = 1 << prng_below(&s->work, 13);
+    op->call_loops += (uint32_t)n;
     sim_op_say(op, "ks.plus(%s - %d, %d)", term, n, n);
 }
 
@@ -83,6 +84,7 @@ static void next_write(struct sim *s, struct sim_op *op)
     op->kind = WRITE;
     op->a = c;
     op->may_be_refused = true;
+    op->call_loops = (uint32_t)n;
     sim_op_say(op, "INSERT INTO ks.calls (k, c, v) VALUES (?, ?, ks.plus(?, ?))");
     sim_op_int(op, k);
     sim_op_int(op, c);

@@ -20,7 +20,8 @@ struct attempt {
     int64_t seen_us; /* when a strong read first had returned it; SIM_NEVER */
     bool strong, refused;
     uint16_t level;
-    uint32_t node; /* that coordinated it */
+    uint32_t node;  /* that coordinated it */
+    uint32_t acked; /* the replicas that its report names, as bits */
 };
 struct key {
     struct attempt *all;
@@ -167,8 +168,9 @@ static const struct attempt *floor_of(const struct sim *s, const struct key *k,
         bool acked = op->strong && t->end_us <= op->start_us &&
                      (t->strong || (op->is_final && sim_keeps_weak(s, t->start_us)));
         bool seen = op->strong && t->seen_us <= op->start_us && sim_is_monotonic(&s->options);
-        /* No report can promise a write whose only copy may have died with a node. */
-        bool claimed = (t->strong || sim_keeps_weak(s, t->start_us)) &&
+        /* No report can promise a write whose copies may all have been lost. */
+        bool claimed = (t->strong || sim_keeps_weak(s, t->start_us) ||
+                        sim_one_has_kept(s, t->acked, t->start_us)) &&
                        claims_hold(s, c, op, t->end_us, t->level, t->node);
         if ((acked || seen || claimed) && (floor == NULL || compare(t, floor) > 0))
             floor = t;
@@ -235,8 +237,11 @@ static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
     struct key *k = &model(s)->keys[op->a];
     if (op->kind == WRITE) {
         struct attempt *t = &k->all[op->b];
-        if (sim_answer_is_ok(a) && op->level != CL_ANY)
+        struct claims report;
+        if (sim_answer_is_ok(a) && op->level != CL_ANY) {
             t->end_us = s->now_us;
+            t->acked = claims_read(s, a, &report) ? report.acked : 0;
+        }
         t->node = op->node;
         t->refused = sim_answer_is_refused(a);
         return false;

@@ -110,8 +110,10 @@ set(CPACK_INSTALL_CMAKE_PROJECTS
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-# libsnappy is loaded when a client asks for it (cql/wire/snappy.h), so no program names it.
-set(CPACK_DEBIAN_PACKAGE_DEPENDS "adduser, debconf (>= 0.5) | debconf-2.0, libsnappy1v5, tzdata")
+# libsnappy is loaded when a client asks for it (cql/wire/snappy.h), and libcurl for a backup in S3,
+# so no program names them.
+set(CPACK_DEBIAN_PACKAGE_DEPENDS
+    "adduser, ca-certificates, debconf (>= 0.5) | debconf-2.0, libcurl4 (>= 7.88), libsnappy1v5, tzdata")
 # OpenSSL's legacy provider reads the keystores of older Javas. Since Debian 13 it is a package of its own.
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "openssl-provider-legacy | libssl3 (<< 3.3)")
 # They have a cqlsh and a nodetool of their own.

@@ -1,27 +1,136 @@
-/* Backups of the cluster: backup, restorebackup, clearbackup. */
+/* Backups of the cluster: backup, restorebackup, verifybackup, listbackups, clearbackup and
+ * backupstatus. */
 #include "tools/nodetool/commands.h"
 
-static json_t *arguments(struct nodetool *n)
+#include <time.h>
+
+/* --- Progress --------------------------------------------------------------------------------- */
+
+/* An element of "jobs" of GET backupstatus. */
+static void put_progress(struct buf *out, const json_t *job)
 {
-    const char *tag = nodetool_option(n->options, "-t"), *cl = nodetool_option(n->options, "-cl");
-    json_t *keyspaces = json_array(), *args = json_object();
-    for (size_t i = 1; i < n->options->words_count; i++)
-        json_array_append_new(keyspaces, json_string(nodetool_word(n, i)));
-    json_object_set_new(args, "directory", json_string(nodetool_word(n, 0)));
-    json_object_set_new(args, "keyspaces", keyspaces);
-    if (tag)
-        json_object_set_new(args, "tag", json_string(tag));
-    if (cl)
-        json_object_set_new(args, "consistency", json_string(cl));
-    return args;
+    buf_put_str(out, json_text(job, "phase"));
+    if (json_int(job, "files_seen")) {
+        buf_printf(out, ", %lld files so far", (long long)json_int(job, "files_seen"));
+        return;
+    }
+    if (json_number(job, "fraction") > 0)
+        buf_printf(out, ", %.0f%%", 100 * json_number(job, "fraction"));
+    if (json_int(job, "rows"))
+        buf_printf(out, ", %lld rows", (long long)json_int(job, "rows"));
+    if (json_int(job, "bytes")) {
+        buf_put_str(out, ", ");
+        print_size(out, json_number(job, "bytes"));
+        buf_printf(out, " by %lld nodes", (long long)json_int(job, "nodes"));
+    }
 }
 
+static void tell_progress(struct nodetool *n)
+{
+    json_t *status = nodetool_ask_quietly(n, "backupstatus"), *job;
+    size_t i;
+    json_array_foreach(json_object_get(status, "jobs"), i, job)
+    {
+        struct buf line = buf_in(n->arena);
+        if (strcmp(json_text(job, "directory"), nodetool_word(n, 0)) != 0)
+            continue;
+        put_progress(&line, job);
+        nodetool_note(n, arena_cstr(n->arena, buf_bytes(&line)));
+    }
+    if (n->flush)
+        n->flush(n);
+    json_decref(status);
+}
+
+/* GET backupstatus: {"jobs": [{"command", "directory", "tag", "phase", "seconds", "rows", "bytes",
+ * "nodes", "fraction", "files_seen"}]} */
+int command_backupstatus(struct nodetool *n)
+{
+    json_t *a = nodetool_ask(n, NODETOOL_GET, "backupstatus", NULL), *job;
+    size_t i;
+    json_array_foreach(json_object_get(a, "jobs"), i, job)
+    {
+        const char *tag = json_text(job, "tag");
+        buf_printf(n->out, "%s %s%s%s, running for %lld s: ", json_text(job, "command"),
+                   json_text(job, "directory"), *tag ? "/" : "", tag,
+                   (long long)json_int(job, "seconds"));
+        put_progress(n->out, job);
+        buf_u8(n->out, '\n');
+    }
+    if (a && i == 0)
+        buf_put_str(n->out, "No backup command is running on this node\n");
+    json_decref(a);
+    return n->status;
+}
+
+/* --- Asking ----------------------------------------------------------------------------------- */
+
+static const struct {
+    const char *option, *argument;
+    bool is_flag, is_known_to_all;
+} options[] = {
+    {"-t", "tag", false, true},
+    {"-cl", "consistency", false, true},
+    {"--key-file", "key_file", false, false},
+    {"--into", "into", false, false},
+    {"--replication", "replication", false, false},
+    {"--roles", "roles", true, false},
+    {"--resume", "resume", true, false},
+};
+
+/* An older node would ignore the option, and for example restore into the original table. */
+static bool takes_option(struct nodetool *n, const char *option)
+{
+    json_t *status = nodetool_ask_if_known(n, NODETOOL_GET, "backupstatus", NULL);
+    if (status == NULL && n->status == EXIT_FINE)
+        n->status = nodetool_refuse(n, "the node runs an older version, which has no %s", option);
+    json_decref(status);
+    return status != NULL;
+}
+
+static json_t *ask(struct nodetool *n, const char *command)
+{
+    json_t *keyspaces = json_array(), *args = json_pack("{s:o}", "keyspaces", keyspaces);
+    bool is_text = json_object_set_new(args, "directory", json_string(nodetool_word(n, 0))) == 0;
+    const char *newer = NULL;
+    for (uint32_t i = 1; i < n->options->words_count; i++)
+        is_text &= json_array_append_new(keyspaces, json_string(nodetool_word(n, i))) == 0;
+    for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
+        if (!nodetool_has(n, options[i].option))
+            continue;
+        json_t *value = options[i].is_flag
+                            ? json_true()
+                            : json_string(nodetool_option(n->options, options[i].option));
+        is_text &= json_object_set_new(args, options[i].argument, value) == 0;
+        newer = options[i].is_known_to_all ? newer : options[i].option;
+    }
+    if (!is_text)
+        n->status = nodetool_refuse(n, "the arguments are not valid UTF-8");
+    if (!is_text || (newer && !takes_option(n, newer))) {
+        json_decref(args);
+        return NULL;
+    }
+    n->meanwhile = tell_progress;
+    return nodetool_ask(n, NODETOOL_POST, command, args);
+}
+
+static int finish(struct nodetool *n, json_t *answer)
+{
+    if (json_int(answer, "nodes") > 1)
+        buf_printf(n->out, "%lld nodes shared the work\n", (long long)json_int(answer, "nodes"));
+    nodetool_put_warnings(n, answer);
+    json_decref(answer);
+    return n->status;
+}
+
+/* --- The commands ----------------------------------------------------------------------------- */
+
 /* POST backup: {"directory", "tag", "tables", "rows", "bytes", "pieces", "written",
- * "written_bytes"} */
+ * "written_bytes", "nodes", "warnings"} */
 int command_backup(struct nodetool *n)
 {
     n->stops_if_interrupted = true;
-    json_t *a = nodetool_ask(n, NODETOOL_POST, "backup", arguments(n));
+    json_t *a = ask(n, "backup");
     if (a == NULL)
         return n->status;
     buf_printf(n->out,
@@ -31,20 +140,115 @@ int command_backup(struct nodetool *n)
                (long long)json_int(a, "rows"), (long long)json_int(a, "bytes"),
                (long long)json_int(a, "written"), (long long)json_int(a, "pieces"),
                (long long)json_int(a, "written_bytes"));
-    json_decref(a);
-    return n->status;
+    return finish(n, a);
 }
 
-/* POST restorebackup: {"directory", "tag", "tables", "rows", "warnings"} */
+/* POST restorebackup: {"directory", "tag", "tables", "rows", "skipped", "omitted", "nodes",
+ * "warnings"} */
 int command_restorebackup(struct nodetool *n)
 {
-    json_t *a = nodetool_ask(n, NODETOOL_POST, "restorebackup", arguments(n));
+    json_t *a = ask(n, "restorebackup");
     if (a == NULL)
         return n->status;
     buf_printf(n->out, "Restored %lld tables from %s/%s: %lld rows\n",
                (long long)json_int(a, "tables"), json_text(a, "directory"), json_text(a, "tag"),
                (long long)json_int(a, "rows"));
-    nodetool_put_warnings(n, a);
+    if (json_int(a, "skipped"))
+        buf_printf(n->out, "An earlier attempt had restored the rows of %lld more files\n",
+                   (long long)json_int(a, "skipped"));
+    if (json_int(a, "omitted"))
+        n->status = nodetool_error(n, "all rows were restored, but %lld statements failed",
+                                   (long long)json_int(a, "omitted"));
+    return finish(n, a);
+}
+
+static void put_problems(struct nodetool *n, const json_t *backup)
+{
+    json_t *problems = json_object_get(backup, "problems"), *p;
+    int64_t unnamed = json_int(backup, "problems_count") - (int64_t)json_array_size(problems);
+    size_t i;
+    json_array_foreach(problems, i, p)
+    {
+        const char *table = json_text(p, "table");
+        buf_printf(n->out, "  %s%s%s\n", table, *table ? ": " : "", json_text(p, "problem"));
+    }
+    if (unnamed > 0)
+        buf_printf(n->out, "  and %lld more\n", (long long)unnamed);
+}
+
+/* POST verifybackup: {"directory", "backups": [{"tag", "files", "problems_count", "problems":
+ * [{"table", "problem"}]}], "nodes", "warnings"} */
+int command_verifybackup(struct nodetool *n)
+{
+    n->stops_if_interrupted = true;
+    json_t *a = ask(n, "verifybackup"), *backup;
+    size_t i, bad_count = 0;
+    json_array_foreach(json_object_get(a, "backups"), i, backup)
+    {
+        bool is_bad = json_int(backup, "problems_count") > 0;
+        buf_printf(n->out, "%s/%s: ", json_text(a, "directory"), json_text(backup, "tag"));
+        if (is_bad)
+            buf_put_str(n->out, "DAMAGED\n");
+        else
+            buf_printf(n->out, "all %lld files are intact\n", (long long)json_int(backup, "files"));
+        put_problems(n, backup);
+        bad_count += is_bad;
+    }
+    if (bad_count)
+        n->status = nodetool_error(n,
+                                   "%zu of %zu backups cannot be restored completely. A new backup "
+                                   "rewrites the bad files whose rows have not changed",
+                                   bad_count, i);
+    return a ? finish(n, a) : n->status;
+}
+
+static void add_time(struct table *t, int64_t ms)
+{
+    char text[32] = "";
+    time_t s = (time_t)(ms / 1000);
+    struct tm utc;
+    if (ms && gmtime_r(&s, &utc))
+        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &utc);
+    table_cell(t, "%s", *text ? text : "-");
+}
+
+static void add_backup(struct nodetool *n, struct table *t, const json_t *backup)
+{
+    struct buf size = buf_in(n->arena), keyspaces = buf_in(n->arena);
+    json_t *name;
+    size_t i;
+    print_size(&size, json_number(backup, "bytes"));
+    json_array_foreach(json_object_get(backup, "keyspaces"), i, name)
+    {
+        buf_printf(&keyspaces, "%s%s", i ? "," : "",
+                   json_is_string(name) ? json_string_value(name) : "");
+    }
+    table_cell(t, "%s", json_text(backup, "tag"));
+    table_cell(t, "%s", json_text(backup, "state"));
+    add_time(t, json_int(backup, "created_ms"));
+    add_time(t, json_int(backup, "finished_ms"));
+    table_cell(t, "%lld", (long long)json_int(backup, "tables"));
+    table_cell(t, "%lld", (long long)json_int(backup, "rows"));
+    table_cell(t, "%.*s", BYTES_FMT(buf_bytes(&size)));
+    table_cell(t, "%.*s", BYTES_FMT(buf_bytes(&keyspaces)));
+    if (*json_text(backup, "problem"))
+        nodetool_note(n, json_text(backup, "problem"));
+}
+
+/* POST listbackups: {"directory", "backups": [{"tag", "state", "problem", "created_ms",
+ * "finished_ms", "keyspaces", "tables", "rows", "bytes"}]} */
+int command_listbackups(struct nodetool *n)
+{
+    json_t *a = ask(n, "listbackups"), *backup;
+    struct table t = table_new(n->arena, 8);
+    size_t i;
+    table_row(&t, "Tag", "State", "Started", "Finished", "Tables", "Rows", "Size", "Keyspaces",
+              NULL);
+    json_array_foreach(json_object_get(a, "backups"), i, backup) add_backup(n, &t, backup);
+    if (i)
+        table_print(&t, "  ", n->out);
+    else if (a)
+        buf_printf(n->out, "There are no backups in %s\n", json_text(a, "directory"));
     json_decref(a);
     return n->status;
 }
@@ -52,11 +256,10 @@ int command_restorebackup(struct nodetool *n)
 /* POST clearbackup: {"pieces"} */
 int command_clearbackup(struct nodetool *n)
 {
-    json_t *a = nodetool_ask(n, NODETOOL_POST, "clearbackup", arguments(n));
+    json_t *a = ask(n, "clearbackup");
     if (a == NULL)
         return n->status;
     buf_printf(n->out, "Removed the backup and %lld files that no other backup uses\n",
                (long long)json_int(a, "pieces"));
-    json_decref(a);
-    return n->status;
+    return finish(n, a);
 }

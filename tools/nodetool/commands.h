@@ -84,6 +84,8 @@ struct nodetool_wait {
 /* Pauses before the command's next poll, and now and then tells the user what the cluster waits
  * for. In waiting.c. */
 void nodetool_wait(struct nodetool *n, struct nodetool_wait *w);
+/* Returns the answer to a GET, or NULL without a word to the user. In waiting.c. */
+json_t *nodetool_ask_quietly(struct nodetool *n, const char *command);
 /* Tells the user how far the node's shards are with what they were asked to do. It is meant for
  * n->meanwhile. In waiting.c. */
 void nodetool_tell_progress(struct nodetool *n);

@@ -42,7 +42,7 @@ static void put_step(struct nodetool *n, const json_t *moves, struct buf *out)
 }
 
 /* A node that cannot answer is no error here: the command's own next request shows it. */
-static json_t *ask_quietly(struct nodetool *n, const char *command)
+json_t *nodetool_ask_quietly(struct nodetool *n, const char *command)
 {
     json_t *out = NULL;
     struct fail fail = {.arena = n->arena};
@@ -52,10 +52,10 @@ static json_t *ask_quietly(struct nodetool *n, const char *command)
 static void tell(struct nodetool *n, struct nodetool_wait *w)
 {
     struct buf why = {0};
-    json_t *netstats = ask_quietly(n, "netstats");
+    json_t *netstats = nodetool_ask_quietly(n, "netstats");
     put_obstacles(netstats, &why);
     json_decref(netstats);
-    json_t *moves = why.n ? NULL : ask_quietly(n, "moves");
+    json_t *moves = why.n ? NULL : nodetool_ask_quietly(n, "moves");
     if (moves)
         put_step(n, moves, &why);
     json_decref(moves);
@@ -82,7 +82,8 @@ void nodetool_wait(struct nodetool *n, struct nodetool_wait *w)
 /* GET compactionstats: "active". */
 void nodetool_tell_progress(struct nodetool *n)
 {
-    json_t *stats = ask_quietly(n, "compactionstats"), *active = json_object_get(stats, "active");
+    json_t *stats = nodetool_ask_quietly(n, "compactionstats"),
+           *active = json_object_get(stats, "active");
     json_t *task;
     struct buf line = {0};
     size_t i;

@@ -55,7 +55,7 @@ static void put_keyspace(struct describe *d, const struct keyspace *ks)
 static void put_view(struct describe *d, const struct mview *v)
 {
     struct buf text = buf_in(d->arena);
-    describe_view(d->schema, v, &text);
+    describe_view(d->schema, v, v->keyspace, &text);
     put_element(d, v->keyspace, "materialized_view", v->name);
     put_value(d, buf_bytes(&text));
 }

@@ -550,14 +550,15 @@ void describe_compact_table(const struct table *t, struct buf *out)
     buf_u8(out, ';');
 }
 
-void describe_view(const struct schema *s, const struct mview *v, struct buf *out)
+void describe_view(const struct schema *s, const struct mview *v, struct bytes keyspace,
+                   struct buf *out)
 {
     struct arena a;
     arena_init(&a, 0);
     const struct table *t = mview_table(s, v, &a), *base = schema_table(s, v->keyspace, v->base);
     ensure(t != NULL && base != NULL);
     buf_put_str(out, "CREATE MATERIALIZED VIEW ");
-    qualified_name(v->keyspace, v->name, out);
+    qualified_name(keyspace, v->name, out);
     buf_put_str(out, " AS\n    SELECT ");
     for (uint16_t i = 0; !v->all_columns && i < t->columns_count; i++) {
         if (i)
@@ -565,7 +566,7 @@ void describe_view(const struct schema *s, const struct mview *v, struct buf *ou
         identifier_print(t->columns[i].name, out);
     }
     buf_put_str(out, v->all_columns ? "*\n    FROM " : "\n    FROM ");
-    qualified_name(base->keyspace, base->name, out);
+    qualified_name(keyspace, base->name, out);
     buf_put_str(out, "\n    WHERE ");
     mview_put_where(v, base, false, out);
     buf_u8(out, '\n');

@@ -22,7 +22,9 @@ void describe_log_options(const struct table *log, struct buf *out);
 void describe_index(const struct table *t, const struct index *x, struct buf *out);
 void describe_type(const struct user_type *ut, struct buf *out);
 
-void describe_view(const struct schema *s, const struct mview *v, struct buf *out);
+/* keyspace: that of the view and its base table in the text. */
+void describe_view(const struct schema *s, const struct mview *v, struct bytes keyspace,
+                   struct buf *out);
 void describe_function(const struct user_function *f, struct buf *out);
 /* Appends "f(int, text)", the name in quotes where it needs them. */
 void describe_function_name(const struct user_function *f, struct buf *out);

@@ -85,7 +85,7 @@ void route_sstables(struct admin_request *r)
 
 struct importing {
     struct sstable_work file;
-    const char *table; /* "keyspace.table" */
+    struct uuid table;
     bool only_checks, removes;
     struct mono_us until;
     uint64_t began_at;
@@ -195,9 +195,8 @@ static void pieces_read(struct admin_request *r)
     size_t bytes = 0;
     for (uint32_t i = 0; i < x->file.pieces_count; i++)
         bytes += x->file.pieces[i].n;
-    if (bytes && x->file.err == OK && !x->only_checks)
-        backup_pace_take(r, bytes, write_pieces);
-    else
+    if (r->done == NULL || bytes == 0 || x->file.err != OK || x->only_checks ||
+        backup_pace_allows(r, bytes, MONO_NEVER, pieces_read))
         write_pieces(r);
 }
 
@@ -209,12 +208,12 @@ void route_import(struct admin_request *r)
 {
     struct importing *x = arena_new(&r->arena, struct importing);
     int64_t position;
+    const struct table *t = take_table(r);
     x->file.path = admin_text(r, "file");
-    if (take_table(r) == NULL || !is_absolute(r, x->file.path) ||
+    if (t == NULL || !is_absolute(r, x->file.path) ||
         !admin_number(r, "position", 0, 0, INT64_MAX, &position))
         return;
-    x->table = arena_cstr(&r->arena, arena_printf(&r->arena, "%s.%s", admin_text(r, "keyspace"),
-                                                  admin_text(r, "table")));
+    x->table = t->id;
     x->began_at = x->file.position = (uint64_t)position;
     x->file.verifies = admin_flag(r, "verify");
     x->only_checks = admin_flag(r, "check");

@@ -12,7 +12,7 @@
 #include "cql/types/calendar.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
-#include "server/backup/rows/backup.h"
+#include "server/backup/commands/statements.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -566,23 +566,12 @@ void admin_expire_snapshots(struct admin *a)
 /* --- restoresnapshot -------------------------------------------------------------------------- */
 
 /* r->kept: {"manifests": […], "tables": [names that were restored], "warnings": […], "made":
- * [names], "statements": [that make them]} */
+ * [names], "created": of the statements} */
 struct restoring {
-    size_t next, statement; /* of the manifests, and of the statements */
-    struct backup_schema change;
+    size_t next, statement;       /* of the manifests, and of the statements */
+    struct statements statements; /* that make the missing tables */
     json_int_t rows;
 };
-
-static json_t *hex_of(struct admin_request *r, struct bytes b)
-{
-    static const char digits[] = "0123456789abcdef";
-    char *s = arena_alloc(&r->arena, 2 * b.n + 1);
-    for (size_t i = 0; i < b.n; i++) {
-        s[2 * i] = digits[b.p[i] >> 4];
-        s[2 * i + 1] = digits[b.p[i] & 15];
-    }
-    return json_stringn(s, 2 * b.n);
-}
 
 void snapshot_warn_of_age(const struct admin *a, const char *what, int64_t created_ms,
                           const char *table, json_t *warnings)
@@ -628,7 +617,9 @@ static bool note_missing(struct admin_request *r, const json_t *m, const char *n
                      name, text(m, "directory"));
         return false;
     }
-    backup_add_statements(*was, t, &r->arena, json_object_get(r->kept, "statements"));
+    struct statements *s = &((struct restoring *)r->state)->statements;
+    s->was = *was;
+    statements_add_table(s, t, t->keyspace, t->name);
     json_array_append_new(json_object_get(r->kept, "made"), json_string(name));
     return true;
 }
@@ -703,25 +694,28 @@ static void restore_next(struct admin_request *r)
         admin_refuse_err(r, err, fail.message);
         return;
     }
-    admin_ask_shards(
-        r, ADMIN_RESTORE,
-        json_pack("{s:o,s:O}", "schema", hex_of(r, schema), "tables", json_object_get(m, "wanted")),
-        restored);
+    admin_ask_shards(r, ADMIN_RESTORE,
+                     json_pack("{s:o,s:O}", "schema", json_of_hex(schema), "tables",
+                               json_object_get(m, "wanted")),
+                     restored);
 }
 
 static void make_next(struct admin_request *r)
 {
     struct restoring *x = r->state;
-    const json_t *change = json_array_get(json_object_get(r->kept, "statements"), x->statement);
-    if (x->statement++ && admin_refuse_failed(r))
+    const struct restore_statement *last = statements_at(&x->statements, x->statement - 1);
+    const struct restore_statement *next = statements_at(&x->statements, x->statement++);
+    if (last && last->purpose && r->answers[0].head.err != OK)
+        json_array_append_new(json_object_get(r->kept, "warnings"),
+                              json_sprintf("%s could not be restored", last->purpose));
+    else if (last && admin_refuse_failed(r))
         return;
-    if (change == NULL) {
+    if (next == NULL) {
         restore_next(r);
         return;
     }
-    x->change.statement = backup_unless_there(r, text(change, "statement"));
     admin_ask_shard(r, 0, ADMIN_BACKUP_SCHEMA, NULL, make_next);
-    r->answers[0].data = bytes_of(&x->change, sizeof x->change);
+    r->answers[0].data = bytes_of(&next->change, sizeof next->change);
 }
 
 /* Of the snapshots of that tag; false after a refusal. */
@@ -731,8 +725,12 @@ static bool find_wanted(struct admin_request *r, const char *tag)
     json_t *manifests = json_array(), *names = json_array(), *warnings = json_array();
     size_t i, k;
     bool known = false;
-    r->kept = json_pack("{s:o,s:o,s:o,s:[],s:[]}", "manifests", manifests, "tables", names,
-                        "warnings", warnings, "made", "statements");
+    r->kept = json_pack("{s:o,s:o,s:o,s:[],s:{}}", "manifests", manifests, "tables", names,
+                        "warnings", warnings, "made", "created");
+    ((struct restoring *)r->state)->statements =
+        (struct statements){.arena = &r->arena,
+                            .is = r->admin->control->view->schema,
+                            .created = json_object_get(r->kept, "created")};
     json_array_foreach(all, i, m)
     {
         if (strcmp(text(m, "tag"), tag) != 0)
@@ -769,8 +767,7 @@ void route_restoresnapshot(struct admin_request *r)
         admin_refuse(r, 400, "Specify snapshot name");
         return;
     }
-    if (!find_wanted(r, tag))
-        return;
     r->state = arena_new(&r->arena, struct restoring);
-    make_next(r);
+    if (find_wanted(r, tag))
+        make_next(r);
 }

@@ -1,295 +1,280 @@
-/* See backups.h. */
+/* See backups.h. The tasks that concern whole backups are here. */
 #include "server/backup/files/backups.h"
 
-#include "cql/base/map.h"
-#include "cql/base/sha256.h"
-#include "server/os/whole_file.h"
+#include "server/backup/files/backups_priv.h"
+#include "server/backup/files/private_tmp.h"
+#include "server/shard/admin_call.h"
 
-#include <dirent.h>
-#include <errno.h>
-#include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-#include <unistd.h>
+#include <time.h>
 
-#define PIECES     "pieces"
-#define BEING_MADE ".new-"
-#define UNFINISHED ".new"
-enum { FILE_BYTES_MAX = 512 << 20 };
-
-static const char *join(struct arena *a, const char *directory, const char *name)
+static int64_t monotonic_ms(void)
 {
-    return arena_cstr(a, arena_printf(a, "%s/%s", directory, name));
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return t.tv_sec * 1000ll + t.tv_nsec / 1000000;
 }
 
-/* A file that is there is whole. Another backup, of this node or of another one, may write the same
- * piece meanwhile. Their names are synced together. */
-static err_t write_file(const char *path, struct bytes b, struct fail *fail)
+int64_t repository_now_ms(const struct repository *r)
 {
-    struct whole_file f = {.path = path, .mode = 0640, .is_shared = true, .syncs_later = true};
-    return whole_file_write(&f, b, fail);
+    return r->io->now_ms + monotonic_ms() - r->began_ms;
 }
 
-static err_t read_file(const char *path, struct buf *out, struct fail *fail)
+const char *repository_key(struct repository *r, const char *folder, const char *name)
 {
-    struct stat st;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return whole_file_fail(fail, "open", path);
-    bool fits = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_size < FILE_BYTES_MAX;
-    ssize_t n = fits ? 1 : -1;
-    while (n > 0) {
-        buf_reserve(out, (size_t)st.st_size + 1);
-        n = read(fd, out->p + out->n, out->cap - out->n);
-        out->n += n > 0 ? (size_t)n : 0;
-    }
-    close(fd);
-    return n == 0 ? OK : fail_set(fail, ERR_IO, "cannot read %s", path);
+    return (const char *)arena_printf(r->fail->arena, "%s/%s", folder, name).p;
 }
 
-/* --- Pieces ----------------------------------------------------------------------------------- */
+/* --- Beginning a backup ----------------------------------------------------------------------- */
 
-static void name_of(struct bytes piece, char *name)
+static err_t write_record(struct repository *r, json_t *record)
 {
-    uint8_t digest[SHA256_BYTES];
-    sha256(piece, digest);
-    for (size_t i = 0; i < SHA256_BYTES; i++)
-        snprintf(name + 2 * i, 3, "%02x", digest[i]);
+    json_object_set_new(record, "host", json_string(r->io->host));
+    json_object_set_new(record, "run", json_string(r->io->run));
+    json_object_set_new(record, "recorded_ms", json_integer(r->io->now_ms));
+    return manifest_write(r, repository_key(r, RECORDS_FOLDER, r->io->run), record, false);
 }
 
-static bool is_piece(const char *name)
+static err_t remove_record(struct repository *r, const char *run)
 {
-    return name && strlen(name) == BACKUP_PIECE_NAME &&
-           strspn(name, "0123456789abcdef") == BACKUP_PIECE_NAME;
+    return r->objects->calls->remove(r->objects,
+                                     (const char *[]){repository_key(r, RECORDS_FOLDER, run)}, 1);
 }
 
-static const char *path_of(struct arena *a, const char *directory, const char *name)
+static err_t fail_exists(struct repository *r, const char *tag)
 {
-    return arena_cstr(a, arena_printf(a, "%s/" PIECES "/%.2s/%s", directory, name, name));
+    return fail_set(r->fail, ERR_ALREADY_EXISTS, "%s/%s already exists", r->objects->location, tag);
 }
 
-err_t backups_put(const char *directory, struct bytes piece, char name[BACKUP_PIECE_NAME + 1],
-                  bool *written, struct fail *fail)
+/* All backups of a location have the same key, or none: a forgotten --key-file must not leave rows
+ * in the clear. The first manifest that can be read decides, and ERR_CANCELLED ends the search. */
+static err_t check_key(struct repository *r, const struct manifest_entry *e, void *ctx)
 {
-    struct stat st;
-    name_of(piece, name);
-    const char *path = path_of(fail->arena, directory, name);
-    *written = stat(path, &st) != 0 || (size_t)st.st_size != piece.n;
-    if (!*written)
+    (void)r;
+    (void)ctx;
+    return e->manifest ? ERR_CANCELLED : e->err == ERR_CONFIG ? e->err : OK;
+}
+
+static err_t begin(struct repository *r, const char *tag, json_t *record)
+{
+    struct objects *o = r->objects;
+    if (!backup_is_in_s3(o->location) && private_tmp_holds(o->location))
+        return fail_set(r->fail, ERR_INVALID,
+                        "%s is in the service's private temporary directory, which nobody else "
+                        "sees and which a restart deletes: use a directory such as "
+                        "/var/lib/helenus/backups",
+                        o->location);
+    err_t err = manifests_visit(r, check_key, NULL);
+    TRY(err == ERR_CANCELLED ? OK : err);
+    err = o->calls->get(o, repository_key(r, tag, "manifest.json"), NULL);
+    if (err != ERR_NOT_FOUND)
+        return err == OK ? fail_exists(r, tag) : err;
+    TRY(write_record(r, record));
+    err = removal_check_none(r);
+    if (err == ERR_BUSY)
+        TRY(remove_record(r, r->io->run));
+    return err;
+}
+
+static err_t find_interrupted(struct repository *r, const struct manifest_entry *e, void *ctx)
+{
+    struct backup_io *io = ctx;
+    if (e->err == ERR_CONFIG)
+        return e->err;
+    if (!backup_is_tag(e->tag) || (io->tag && strcmp(e->tag, io->tag) != 0) ||
+        !backup_is_digits(text_at(e->manifest, "run"), RUN_ID_BYTES) ||
+        record_is_expired(r, e->manifest) ||
+        (io->result &&
+         number_at(io->result, "recorded_ms") > number_at(e->manifest, "recorded_ms")))
         return OK;
-    const char *top = join(fail->arena, directory, PIECES);
-    char digits[3] = {name[0], name[1], 0};
-    const char *folder = join(fail->arena, top, digits);
-    TRY(whole_file_make_directory(directory, fail));
-    TRY(whole_file_make_directory(top, fail));
-    TRY(whole_file_make_directory(folder, fail));
-    return write_file(path, piece, fail);
-}
-
-err_t backups_get(const char *directory, const char *name, struct buf *out, struct fail *fail)
-{
-    char found[BACKUP_PIECE_NAME + 1];
-    if (!is_piece(name))
-        return fail_set(fail, ERR_CORRUPT, "the manifest contains an invalid file name");
-    const char *path = path_of(fail->arena, directory, name);
-    TRY(read_file(path, out, fail));
-    name_of(buf_bytes(out), found);
-    return strcmp(name, found) == 0
-               ? OK
-               : fail_set(fail, ERR_CORRUPT, "%s is damaged: restore it from another copy", path);
-}
-
-/* --- Backups ---------------------------------------------------------------------------------- */
-
-static err_t sync_pieces(const char *directory, struct fail *fail)
-{
-    const char *top = join(fail->arena, directory, PIECES);
-    DIR *d = opendir(top);
-    err_t err = OK;
-    for (struct dirent *e; d && err == OK && (e = readdir(d));)
-        if (e->d_name[0] != '.')
-            err = whole_file_sync_directory(join(fail->arena, top, e->d_name), fail);
-    if (d)
-        closedir(d);
-    return err == OK && d ? whole_file_sync_directory(top, fail) : err;
-}
-
-static err_t complete(const char *fresh, const json_t *manifest, struct bytes cql,
-                      struct bytes schema, struct fail *fail)
-{
-    char *text = json_dumps(manifest, JSON_INDENT(1));
-    ensure(text != NULL);
-    err_t err = write_file(join(fail->arena, fresh, "schema.cql"), cql, fail);
-    if (err == OK)
-        err = write_file(join(fail->arena, fresh, "schema"), schema, fail);
-    if (err == OK)
-        err = write_file(join(fail->arena, fresh, "manifest.json"), bytes_str(text), fail);
-    free(text);
-    return err == OK ? whole_file_sync_directory(fresh, fail) : err;
-}
-
-static void remove_backup(struct arena *a, const char *path)
-{
-    static const char *const files[] = {"manifest.json", "schema.cql", "schema"};
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++)
-        unlink(join(a, path, files[i]));
-    rmdir(path);
-}
-
-err_t backups_end(const char *directory, const char *tag, const json_t *manifest, struct bytes cql,
-                  struct bytes schema, struct fail *fail)
-{
-    struct arena *a = fail->arena;
-    const char *path = join(a, directory, tag);
-    /* Others, also of other nodes, may be making a backup of this tag. */
-    char *fresh = arena_cstr(a, arena_printf(a, "%s/" BEING_MADE "%s.XXXXXX", directory, tag));
-    TRY(whole_file_make_directory(directory, fail));
-    if (access(path, F_OK) == 0)
-        return fail_set(fail, ERR_ALREADY_EXISTS, "%s already exists", path);
-    TRY(sync_pieces(directory, fail));
-    if (mkdtemp(fresh) == NULL)
-        return whole_file_fail(fail, "make directory", fresh);
-    (void)chmod(fresh, 0750); /* some file systems have no modes */
-    err_t err = complete(fresh, manifest, cql, schema, fail);
-    if (err == OK && rename(fresh, path) != 0)
-        err = errno == ENOTEMPTY || errno == EEXIST
-                  ? fail_set(fail, ERR_ALREADY_EXISTS, "%s already exists", path)
-                  : whole_file_fail(fail, "rename", fresh);
-    if (err != OK) {
-        remove_backup(a, fresh);
-        return err;
-    }
-    return whole_file_sync_directory(directory, fail);
-}
-
-static int compare_times(const void *x, const void *y)
-{
-    json_t *const *a = x, *const *b = y;
-    json_int_t i = json_integer_value(json_object_get(*a, "created_ms")),
-               k = json_integer_value(json_object_get(*b, "created_ms"));
-    return (i > k) - (i < k);
-}
-
-/* All but one, which may be NULL. *unclear: a manifest that is there and cannot be read, or the
- * directory; else NULL. */
-static json_t *list_but(const char *directory, const char *but, struct arena *a,
-                        const char **unclear)
-{
-    json_t *list = json_array(), **found = NULL;
-    size_t count = 0;
-    DIR *d = opendir(directory);
-    *unclear = d ? NULL : directory;
-    for (struct dirent *e; d && (e = readdir(d));) {
-        if (e->d_name[0] == '.' || strcmp(e->d_name, PIECES) == 0 ||
-            (but && strcmp(e->d_name, but) == 0))
-            continue;
-        const char *path = join(a, join(a, directory, e->d_name), "manifest.json");
-        if (access(path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR))
-            continue;
-        json_t *m = json_load_file(path, 0, NULL);
-        /* It may have been renamed, also to what is no UTF-8. */
-        if (!json_is_array(json_object_get(m, "tables")) ||
-            json_object_set_new(m, "tag", json_string(e->d_name)) != 0) {
-            json_decref(m);
-            *unclear = path;
-            continue;
-        }
-        found = xrealloc(found, (count + 1) * sizeof *found);
-        found[count++] = m;
-    }
-    if (count)
-        qsort(found, count, sizeof *found, compare_times);
-    for (size_t i = 0; i < count; i++)
-        json_array_append_new(list, found[i]);
-    free(found);
-    if (d)
-        closedir(d);
-    return list;
-}
-
-json_t *backups_list(const char *directory)
-{
-    struct arena a;
-    const char *unclear;
-    arena_init(&a, 0);
-    json_t *list = list_but(directory, NULL, &a, &unclear);
-    arena_free(&a);
-    return list;
-}
-
-err_t backups_schema(const char *directory, const char *tag, struct arena *a, struct bytes *out,
-                     struct fail *fail)
-{
-    struct buf b = buf_in(a);
-    TRY(read_file(join(fail->arena, join(fail->arena, directory, tag), "schema"), &b, fail));
-    *out = buf_bytes(&b);
+    json_decref(io->result);
+    io->result = json_incref(e->manifest);
     return OK;
 }
 
-/* False if it is of another version, and may name them elsewhere. */
-static bool add_pieces(struct map *used, const json_t *manifest)
+static err_t resume(struct repository *r)
 {
-    size_t i, k;
-    json_t *t, *name;
-    json_array_foreach(json_object_get(manifest, "tables"), i, t)
-    {
-        json_array_foreach(json_object_get(t, "pieces"), k, name)
-        {
-            if (is_piece(json_string_value(name)))
-                map_put(used, bytes_str(json_string_value(name)), name);
-        }
-    }
-    return json_integer_value(json_object_get(manifest, "version")) == 1;
+    struct backup_io *io = r->io;
+    TRY(records_visit(r, find_interrupted, io));
+    if (io->result == NULL)
+        return fail_set(r->fail, ERR_NOT_FOUND, "there is no interrupted backup%s%s in %s",
+                        io->tag ? " " : "", io->tag ? io->tag : "", r->objects->location);
+    const char *tag = text_at(io->result, "tag"),
+               *before = arena_cstr(r->fail->arena, bytes_str(text_at(io->result, "run")));
+    if (record_is_running(r, io->result))
+        return fail_set(r->fail, ERR_BUSY,
+                        "the backup %s seems to be running still. If its node has died, resume it "
+                        "there, or wait for two minutes",
+                        tag);
+    json_object_del(io->result, "stopped");
+    TRY(begin(r, tag, io->result));
+    return remove_record(r, before);
 }
 
-/* Also what a node left that died while it wrote. */
-static uint64_t remove_unused(struct arena *a, const char *folder, const struct map *used)
+/* --- Completing it ---------------------------------------------------------------------------- */
+
+/* Also removes the records of earlier attempts with this tag, and expired ones. */
+static err_t drop_needless_record(struct repository *r, const struct manifest_entry *e, void *ctx)
 {
-    uint64_t removed = 0;
-    DIR *d = opendir(folder);
-    for (struct dirent *e; d && (e = readdir(d));)
-        if (is_piece(e->d_name) && map_get(used, bytes_str(e->d_name)) == NULL)
-            removed += unlink(join(a, folder, e->d_name)) == 0;
-        else if (strstr(e->d_name, UNFINISHED))
-            unlink(join(a, folder, e->d_name));
-    if (d)
-        closedir(d);
-    return removed;
+    (void)ctx;
+    bool is_needless =
+        e->tag && (strcmp(e->key + sizeof RECORDS_FOLDER, r->io->run) == 0 ||
+                   record_is_expired(r, e->manifest) ||
+                   (strcmp(e->tag, r->io->tag) == 0 && !record_is_running(r, e->manifest)));
+    return is_needless ? r->objects->calls->remove(r->objects, &e->key, 1) : OK;
 }
 
-err_t backups_remove(const char *directory, const char *tag, uint64_t *removed, struct fail *fail)
+static json_t *manifest_of_record(const struct repository *r)
 {
-    struct arena *a = fail->arena;
-    struct map used = {0};
-    json_t *m;
-    size_t i;
-    const char *path = join(a, directory, tag), *manifest = join(a, path, "manifest.json"),
-               *unclear;
-    *removed = 0;
-    if (access(manifest, F_OK) != 0)
-        return fail_set(fail, ERR_NOT_FOUND, "there is no backup %s", path);
-    json_t *left = list_but(directory, tag, a, &unclear);
-    json_array_foreach(left, i, m)
-    {
-        if (!add_pieces(&used, m))
-            unclear = join(a, directory, json_string_value(json_object_get(m, "tag")));
+    static const char *const of_records[] = {"tag", "host", "run", "recorded_ms", "asked"};
+    const struct backup_io *io = r->io;
+    json_t *manifest = json_deep_copy(io->json), *tables = json_object_get(manifest, "tables");
+    for (size_t i = 0; i < json_array_size(tables); i++)
+        json_object_del(json_array_get(tables, i), "left");
+    for (size_t i = 0; i < sizeof of_records / sizeof *of_records; i++)
+        json_object_del(manifest, of_records[i]);
+    json_object_set_new(manifest, "schema", manifest_blob(buf_bytes(&io->schema)));
+    json_object_set_new(manifest, "roles", manifest_blob(buf_bytes(&io->roles)));
+    return manifest;
+}
+
+static err_t commit(struct repository *r)
+{
+    struct backup_io *io = r->io;
+    struct objects *o = r->objects;
+    TRY(write_record(r, io->json));
+    TRY(removal_check_none(r));
+    TRY(backup_pieces_check(r, json_object_get(io->json, "tables")));
+    json_t *manifest = manifest_of_record(r);
+    err_t err = manifest_write(r, repository_key(r, io->tag, "manifest.json"), manifest, true);
+    json_decref(manifest);
+    if (err != OK)
+        return err == ERR_ALREADY_EXISTS ? fail_exists(r, io->tag) : err;
+    if (!r->key.is_set)
+        TRY(o->calls->put(o, repository_key(r, io->tag, "schema.cql"), buf_bytes(&io->cql), false));
+    return records_visit(r, drop_needless_record, NULL);
+}
+
+/* --- Looking at backups ----------------------------------------------------------------------- */
+
+static err_t probe(struct repository *r)
+{
+    const struct backup_io *io = r->io;
+    return r->objects->calls->get(r->objects,
+                                  io->run ? repository_key(r, RECORDS_FOLDER, io->run)
+                                          : repository_key(r, io->tag, "manifest.json"),
+                                  NULL);
+}
+
+static json_t *summary_of(const json_t *manifest)
+{
+    static const char *const copied[] = {"created_ms", "finished_ms", "cluster", "keyspaces"};
+    const json_t *tables = json_object_get(manifest, "tables");
+    json_t *summary = json_pack("{s:I,s:i,s:i}", "tables", (json_int_t)json_array_size(tables),
+                                "rows", 0, "bytes", 0);
+    for (size_t i = 0; i < sizeof copied / sizeof *copied; i++)
+        json_object_set(summary, copied[i], json_object_get(manifest, copied[i]));
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        add_at(summary, "rows", number_at(json_array_get(tables, i), "rows"));
+        add_at(summary, "bytes", number_at(json_array_get(tables, i), "bytes"));
     }
-    err_t err = OK;
-    if (unclear)
-        err = fail_set(fail, ERR_CORRUPT,
-                       "%s cannot be read: that backup may need files that would be removed",
-                       unclear);
-    else if (unlink(manifest) != 0) /* without it, it is no backup any more */
-        err = whole_file_fail(fail, "remove", manifest);
-    if (err == OK)
-        remove_backup(a, path);
-    for (int k = 0; k < 256 && err == OK; k++) {
-        char folder[16];
-        snprintf(folder, sizeof folder, PIECES "/%02x", k);
-        *removed += remove_unused(a, join(a, directory, folder), &used);
+    return summary;
+}
+
+static err_t add_summary(struct repository *r, const struct manifest_entry *e, void *list)
+{
+    if (e->err == ERR_CONFIG)
+        return e->err;
+    if (e->tag == NULL || (e->is_record && record_is_expired(r, e->manifest)))
+        return OK;
+    /* A folder may have been renamed to something that no command can name. */
+    json_t *tag = json_string(e->tag), *summary = summary_of(e->manifest);
+    bool is_readable = e->manifest && tag;
+    const char *state = !is_readable                        ? "unreadable"
+                        : !e->is_record                     ? "complete"
+                        : record_is_running(r, e->manifest) ? "running"
+                                                            : "interrupted";
+    json_object_set_new(summary, "tag", tag ? tag : json_of_text(bytes_str(e->tag)));
+    json_object_set_new(summary, "state", json_string(state));
+    if (!is_readable)
+        json_object_set_new(summary, "problem",
+                            json_of_text(tag ? r->fail->message
+                                             : bytes_str("the name of its folder is not UTF-8")));
+    size_t at = json_array_size(list);
+    while (at &&
+           number_at(json_array_get(list, at - 1), "created_ms") > number_at(summary, "created_ms"))
+        at--;
+    json_array_insert_new(list, at, summary);
+    return OK;
+}
+
+static err_t catalog(struct repository *r)
+{
+    r->io->result = json_array();
+    TRY(manifests_visit(r, add_summary, r->io->result));
+    return records_visit(r, add_summary, r->io->result);
+}
+
+static err_t open_backup(struct repository *r)
+{
+    struct backup_io *io = r->io;
+    struct objects *o = r->objects;
+    const char *key = repository_key(r, io->tag, "manifest.json");
+    err_t err = manifest_read(r, key, &io->result);
+    if (err == ERR_NOT_FOUND)
+        return fail_set(r->fail, err, "there is no backup %s in %s", io->tag, o->location);
+    TRY(err);
+    io->roles.n = 0;
+    if (number_at(io->result, "version") == 1)
+        return o->calls->get(o, repository_key(r, io->tag, "schema"), &io->schema);
+    if (!manifest_unblob(json_object_get(io->result, "schema"), &io->schema) ||
+        !manifest_unblob(json_object_get(io->result, "roles"), &io->roles))
+        return fail_set(r->fail, ERR_CORRUPT, "%s/%s is damaged", o->location, key);
+    return OK;
+}
+
+/* --- Tasks ------------------------------------------------------------------------------------ */
+
+static err_t run(struct repository *r)
+{
+    struct backup_io *io = r->io;
+    const struct backup_place *p = &io->place;
+    if (backup_is_in_s3(p->location))
+        TRY(objects_in_s3(p->location, p->s3, &r->objects, r->fail));
+    else
+        r->objects = objects_in_directory(p->location, r->fail);
+    if (p->key_file)
+        TRY(seal_read_key(p->key_file, &r->key, r->fail));
+    /* Every task compares the key, because its file may be replaced during a backup. */
+    char id[KEY_ID_BYTES + 1];
+    seal_key_id(&r->key, id);
+    if (*io->key_id && strcmp(id, io->key_id) != 0)
+        return fail_set(r->fail, ERR_CONFIG,
+                        "the key file does not hold the key with which the command began");
+    memcpy(io->key_id, id, sizeof id);
+    switch (io->task) {
+    case IO_BEGIN: return begin(r, io->tag, io->json);
+    case IO_RESUME: return resume(r);
+    case IO_RECORD: return write_record(r, io->json);
+    case IO_COMMIT: return commit(r);
+    case IO_PROBE: return probe(r);
+    case IO_PUT: return backup_piece_put(r);
+    case IO_GET: return backup_piece_get(r, io->name, &io->bytes);
+    case IO_VERIFY: return backup_piece_verify(r);
+    case IO_GET_LIST: return backup_piece_get_list(r, io->name, &io->result);
+    case IO_CATALOG: return catalog(r);
+    case IO_OPEN: return open_backup(r);
+    case IO_CHECK: return backup_pieces_check(r, io->json);
+    case IO_REMOVE: return removal_run(r);
     }
-    map_free(&used);
-    json_decref(left);
-    return err;
+    return ERR_INVALID;
+}
+
+void backups_work(void *arg)
+{
+    struct backup_io *io = arg;
+    struct repository r = {.io = io, .fail = &io->fail, .began_ms = monotonic_ms()};
+    io->err = run(&r);
+    explicit_bzero(&r.key, sizeof r.key);
+    buf_free(&r.stored);
 }

@@ -2,6 +2,7 @@
  * once, and lives until every message of it is back. */
 #include "server/backup/rows/backup.h"
 
+#include "cql/base/backoff.h"
 #include "cql/base/list.h"
 #include "server/cluster/features.h"
 #include "server/coord/import.h"
@@ -19,6 +20,8 @@ enum {
     TRIES_MAX = 5,
     WAIT_US = 20 * 1000 * 1000
 };
+
+static const struct backoff retry_pauses = {100 * 1000, 1000 * 1000, false};
 
 struct task {
     struct sender sender;
@@ -44,6 +47,7 @@ struct task {
     size_t at, next; /* in the rows: where the batch begins, and ends */
     uint64_t rows;   /* in it */
     uint32_t tries;
+    struct mono_us retry_at; /* 0: it does not wait for that */
     /* SCHEMA */
     struct message_change change;
 };
@@ -60,6 +64,15 @@ void backup_read_free(struct backup_read *x)
     buf_free(&x->pk);
     buf_free(&x->ck);
     buf_free(&x->rows);
+}
+
+const struct table *backup_find_table(const struct schema *s, const json_t *named)
+{
+    const struct table *t = admin_find_table(s, json_string_value(json_object_get(named, "table")));
+    json_t *id = t ? json_of_uuid(&t->id) : NULL;
+    bool is_it = json_equal(id, json_object_get(named, "id"));
+    json_decref(id);
+    return is_it && backup_takes_table(t) ? t : NULL;
 }
 
 static struct coord_env *env_of(const struct task *t)
@@ -80,6 +93,7 @@ static void task_free(struct task *t)
 {
     ensure(t->ask == NULL);
     list_remove(&t->item);
+    t->map.columns = NULL; /* borrowed */
     restore_map_free(&t->map);
     buf_free(&t->body);
     arena_free(&t->arena);
@@ -91,7 +105,8 @@ static void task_free(struct task *t)
 
 /* --- Reading ---------------------------------------------------------------------------------- */
 
-/* The row with its own time as the base, so that equal rows are equal bytes. */
+/* The row with its own time as the base, so that equal rows are equal bytes. Cells of columns that
+ * the schema lacks are left out: a restored table may give their ids to other columns. */
 static err_t put_canonical(struct task *t, struct bytes body)
 {
     struct row row;
@@ -105,7 +120,8 @@ static err_t put_canonical(struct task *t, struct bytes body)
     t->body.n = 0;
     row_begin(&b, &t->body, base, row.marker, DELETION_NONE);
     while (cell_next(&it, &c))
-        row_put_cell(&b, &c);
+        if (table_column_by_id(t->table, c.column_id))
+            row_put_cell(&b, &c);
     return it.cur.bad ? ERR_CORRUPT : OK;
 }
 
@@ -197,16 +213,39 @@ static uint32_t rows_wanted(void *ctx)
     return ROWS_A_CHUNK;
 }
 
+static void begin(struct backup *b, struct message_admin *m);
+
+/* A new task reads the next range, while this one waits for replicas that were not needed. */
+static void hand_on(struct task *t)
+{
+    struct message_admin *m = t->ask;
+    t->ask = NULL;
+    begin(t->b, m);
+}
+
+/* True if the piece goes on in the next range. */
+static bool end_range(struct task *t)
+{
+    struct backup_read *x = t->piece;
+    if (t->is_open)
+        op_put_end(&x->rows);
+    t->is_open = false;
+    if (t->is_full)
+        return false;
+    x->begun = false;
+    return ++x->range < x->ranges_count && !ends_behind(x);
+}
+
 static void read_moved(struct task *t, enum coord_progress progress)
 {
     if (progress == COORD_WAIT)
         return;
     if (t->ask) {
         err_t err = coord_read_err(t->read, &t->ask->fail);
-        if (err == OK && t->is_open)
-            op_put_end(&t->piece->rows);
-        t->piece->more = t->is_full;
-        answer(t, err);
+        if (err == OK && end_range(t))
+            hand_on(t);
+        else
+            answer(t, err);
     }
     if (progress != COORD_ENDED)
         return;
@@ -218,10 +257,11 @@ static void begin_read(struct task *t)
 {
     struct shard *s = t->b->shard;
     struct backup_read *x = t->piece;
-    x->rows.n = 0;
-    x->rows_count = 0;
-    x->more = false;
+    t->has_rows = x->rows.n > 0;
     t->command = read_command_of_table(t->table, wall_s(s->host.now.wall));
+    t->command.start = x->ranges[x->range].after;
+    t->command.start_inclusive = false;
+    t->command.end = x->ranges[x->range].to;
     t->command.want_static = true;
     t->position = (struct read_position){.set = x->begun,
                                          .pk = arena_dup(&t->arena, buf_bytes(&x->pk)),
@@ -290,12 +330,12 @@ static err_t convert_piece(struct task *t, struct coord_write_options *o)
 
 static err_t make_batch(struct task *t, struct coord_write_options *o)
 {
-    if (t->source->was == NULL)
+    if (t->source->map == NULL)
         return convert_piece(t, o);
     err_t err = map_partitions(t, &o->mutations, &o->count);
-    return err == OK
-               ? OK
-               : fail_set(&t->ask->fail, err, "A backup file of %s is damaged", t->source->table);
+    return err == OK ? OK
+                     : fail_set(&t->ask->fail, err, "A backup file of %.*s.%.*s is damaged",
+                                BYTES_FMT(t->table->keyspace), BYTES_FMT(t->table->name));
 }
 
 static void end_write(struct task *t, err_t err)
@@ -317,6 +357,7 @@ static void write_batch(struct task *t)
                                     .deadline = {s->host.now.mono.us + WAIT_US},
                                     .arena = &t->batch,
                                     .sender = &t->sender};
+    t->retry_at.us = 0;
     arena_reset(&t->batch);
     err_t err = make_batch(t, &o);
     if (err == OK && o.count)
@@ -343,7 +384,8 @@ static void write_moved(struct task *t, enum coord_progress progress)
         t->tries = 0;
         write_batch(t);
     } else if (++t->tries < TRIES_MAX) {
-        write_batch(t);
+        t->retry_at.us =
+            t->b->shard->host.now.mono.us + backoff_after_us(retry_pauses, t->tries - 1);
     } else {
         if (fail.err == err)
             fail_set(&t->ask->fail, err, "%.*s", BYTES_FMT(fail.message));
@@ -353,14 +395,11 @@ static void write_moved(struct task *t, enum coord_progress progress)
 
 static void begin_write(struct task *t)
 {
-    const struct table *was = t->source->was;
-    err_t err = was ? restore_map_init(&t->map, was, t->table, &t->ask->fail) : OK;
+    if (t->source->map)
+        t->map = *t->source->map;
     t->map.drops_forms = t->b->shard->host.coord.view->features < FEATURE_KEY_FORMS;
     t->source->rows_count = 0;
-    if (err != OK)
-        end_write(t, err);
-    else
-        write_batch(t);
+    write_batch(t);
 }
 
 /* --- Schema ----------------------------------------------------------------------------------- */
@@ -375,6 +414,8 @@ static void begin_change(struct task *t)
                                                  .needs_reply = true},
                                         .text = x->statement,
                                         .keyspace = BYTES_NULL,
+                                        .about_roles = x->about_roles,
+                                        .author = x->about_roles ? ROLE_OWNER : ROLE_NOBODY,
                                         .arena = &t->arena,
                                         .fail = {.arena = &t->arena},
                                         .warnings = buf_in(&t->arena)};
@@ -410,14 +451,11 @@ static void reply(struct sender *sender, struct message *m)
     }
 }
 
-static err_t find_table(struct task *t, const char *name)
+static err_t find_table(struct task *t, const struct uuid *id)
 {
-    const char *dot = strchr(name, '.');
     t->view = view_ref(env_of(t)->view);
-    t->table = dot ? schema_table(t->view->schema, bytes_of(name, (size_t)(dot - name)),
-                                  bytes_str(dot + 1))
-                   : NULL;
-    return t->table ? OK : fail_set(&t->ask->fail, ERR_NOT_FOUND, "table %s does not exist", name);
+    t->table = schema_table_by_id(t->view->schema, id);
+    return t->table ? OK : fail_set(&t->ask->fail, ERR_NOT_FOUND, "the table has been dropped");
 }
 
 static void begin(struct backup *b, struct message_admin *m)
@@ -435,7 +473,7 @@ static void begin(struct backup *b, struct message_admin *m)
     else if (m->call == ADMIN_BACKUP_WRITE)
         t->source = (void *)(uintptr_t)m->data.p;
     if (err == OK && m->call != ADMIN_BACKUP_SCHEMA)
-        err = find_table(t, t->piece ? t->piece->table : t->source->table);
+        err = find_table(t, t->piece ? &t->piece->table : &t->source->table);
     if (err != OK)
         end_write(t, err);
     else if (t->piece)
@@ -451,6 +489,11 @@ static bool admin(struct part *p, struct message_admin *m)
     if (m->call != ADMIN_BACKUP_READ && m->call != ADMIN_BACKUP_WRITE &&
         m->call != ADMIN_BACKUP_SCHEMA)
         return false;
+    if (m->call == ADMIN_BACKUP_READ) {
+        struct backup_read *x = (void *)(uintptr_t)m->data.p;
+        x->rows.n = 0;
+        x->rows_count = 0;
+    }
     begin(of_part(p), m);
     return true;
 }
@@ -464,6 +507,8 @@ static void tick(struct part *p)
         struct task *t = container_of(it, struct task, item);
         if (t->read && coord_read_deadline(t->read).us <= b->shard->host.now.mono.us)
             read_moved(t, coord_read_tick(t->read, &b->shard->out));
+        else if (t->retry_at.us && t->retry_at.us <= b->shard->host.now.mono.us)
+            write_batch(t);
     }
 }
 
@@ -476,10 +521,12 @@ static void drain(struct part *p)
         struct task *t = container_of(it, struct task, item);
         if (t->ask)
             answer(t, ERR_CANCELLED);
-        if (t->read == NULL)
-            continue;
-        coord_read_cancel(t->read);
-        read_moved(t, coord_read_progress(t->read));
+        if (t->read) {
+            coord_read_cancel(t->read);
+            read_moved(t, coord_read_progress(t->read));
+        } else if (t->retry_at.us) {
+            task_free(t);
+        }
     }
 }
 

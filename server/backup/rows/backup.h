@@ -11,42 +11,62 @@
 
 #include "server/shard/admin_call.h"
 
+struct restore_map;
 struct shard;
 
 /* Makes the part of a shard that answers these questions, and adds it. */
 void backup_new(struct shard *s);
 
-/* ADMIN_BACKUP_READ: the next piece. A zeroed one begins with the table. */
+/* True of the tables whose rows a backup has. What replicas have voted on (cql/schema/rounds.h) is
+ * of this cluster and of this moment, and so are the streams of a log of changes. */
+static inline bool backup_takes_table(const struct table *t)
+{
+    return !t->is_system && !t->is_virtual && !t->is_hidden && !t->is_log;
+}
+
+/* Returns the table that an object names as {"table": "keyspace.table", "id"}, or NULL if it has
+ * been dropped. */
+const struct table *backup_find_table(const struct schema *s, const json_t *named);
+
+/* The tokens with after < token <= to. */
+struct backup_range {
+    struct token after, to;
+};
+
+/* ADMIN_BACKUP_READ: the next piece of these ranges, which ascend. */
 struct backup_read {
-    const char *table; /* "keyspace.table" */
+    struct uuid table;
     uint16_t cl;
-    /* Where it goes on; the shard moves it. */
+    const struct backup_range *ranges;
+    size_t ranges_count;
+    /* Where it goes on; the shard moves it. Nothing is left when range is ranges_count. */
+    size_t range;
     bool begun, partition_done, rows_begun;
     struct buf pk, ck;
     /* Reply: whole partitions, or parts of large ones, as cql/data/read.h lays out results. The
      * asker frees it. */
     struct buf rows;
     uint64_t rows_count;
-    bool more;
 };
 void backup_read_free(struct backup_read *x);
 
 /* ADMIN_BACKUP_WRITE: writes a piece with the timestamps that its rows have. */
 struct backup_write {
-    const char *table;
+    struct uuid table;
     uint16_t cl;
-    /* The table as it was then. NULL: the piece is one of an SSTable (server/coord/import.h), which
+    /* From the table as it was then; only its columns and flags are used. NULL: the piece is one of an SSTable (server/coord/import.h), which
      * is only looked at with only_checks. The result has a "warning" then, if there is one, and
      * ERR_INVALID says that something is wrong with its file. */
-    const struct table *was;
+    const struct restore_map *map;
     bool only_checks;
     struct bytes rows;
     uint64_t rows_count; /* reply, but of an SSTable */
 };
 
-/* ADMIN_BACKUP_SCHEMA: a CREATE statement. */
+/* ADMIN_BACKUP_SCHEMA: a statement that changes the schema, or roles and permissions. */
 struct backup_schema {
     struct bytes statement;
+    bool about_roles;
 };
 
 #endif

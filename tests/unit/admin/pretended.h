@@ -6,6 +6,7 @@
 
 #include "server/admin/admin.h"
 #include "server/admin/http.h"
+#include "server/backup/commands/backup_io.h"
 #include "server/node/turn.h"
 #include "server/shard/admin_metrics.h"
 
@@ -146,31 +147,14 @@ UNUSED static json_t *pretended_snapshots(void *ctx)
     return json_array();
 }
 
-/* Backups of which nothing is left. */
-UNUSED static err_t pretended_backup_end(const char *directory, const char *tag,
-                                         const json_t *manifest, struct bytes cql,
-                                         struct bytes schema, struct fail *fail)
+/* A location that takes everything, and has nothing. */
+UNUSED static void pretended_backups(void *arg)
 {
-    (void)directory;
-    (void)tag;
-    (void)manifest;
-    (void)cql;
-    (void)schema;
-    (void)fail;
-    return OK;
-}
-
-UNUSED static json_t *pretended_backups(const char *directory)
-{
-    (void)directory;
-    return json_array();
-}
-
-UNUSED static err_t pretended_backup_remove(const char *directory, const char *tag,
-                                            uint64_t *removed, struct fail *fail)
-{
-    *removed = 0;
-    return fail_set(fail, ERR_NOT_FOUND, "there is no backup %s/%s", directory, tag);
+    struct backup_io *io = arg;
+    bool needs_backup = io->task == IO_OPEN || io->task == IO_REMOVE || io->task == IO_RESUME;
+    io->err = needs_backup ? fail_set(&io->fail, ERR_NOT_FOUND, "there is no backup") : OK;
+    if (io->task == IO_CATALOG)
+        io->result = json_array();
 }
 
 /* The reply comes when those of the shards do. */
@@ -190,8 +174,6 @@ UNUSED static void pretended_begin(struct pretended *p)
                                                      .end = pretended_snapshot_end,
                                                      .remove = pretended_snapshot_remove,
                                                      .list = pretended_snapshots};
-    static const struct admin_backups backups = {
-        .end = pretended_backup_end, .list = pretended_backups, .remove = pretended_backup_remove};
     static const char *const hosts[] = {"127.0.0.1",    "localhost",          "[::1]",
                                         "node.example", "proxy.example:8080", NULL};
     *p = (struct pretended){.now = {{5000000}, {1700000000000000}}};
@@ -236,7 +218,7 @@ UNUSED static void pretended_begin(struct pretended *p)
                                       .reload_tls = pretended_reload_tls,
                                       .tls_end_s = pretended_tls_end,
                                       .snapshots = &snapshots,
-                                      .backups = &backups};
+                                      .backups = pretended_backups};
     struct admin_options ao = {.control = &p->control,
                                .lanes = 2,
                                .process = pretended_process,

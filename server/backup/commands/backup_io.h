@@ -1,0 +1,157 @@
+/* What the backup commands have the driver do with a backup location. The driver does it aside from
+ * control's thread, because a mount or an object store may hang. Only the thread that does the work
+ * touches the struct, and the JSON that it points to, meanwhile.
+ *
+ * server/backup/FORMAT.md specifies the files, manifests and records. */
+#ifndef SERVER_BACKUP_COMMANDS_BACKUP_IO_H
+#define SERVER_BACKUP_COMMANDS_BACKUP_IO_H
+
+#include "cql/base/buf.h"
+
+#include <jansson.h>
+
+enum {
+    PIECE_NAME_BYTES = 64,
+    RUN_ID_BYTES = 16,
+    KEY_ID_BYTES = 16,
+    MANIFEST_VERSION = 2,
+    /* A running backup rewrites its record this often. */
+    RECORD_PERIOD_MS = 10 * 1000,
+};
+
+struct s3_options;
+
+struct backup_place {
+    const char *location; /* an absolute path, or s3://bucket/prefix */
+    const char *key_file; /* NULL: the backups are not encrypted */
+    const struct s3_options *s3;
+};
+
+enum backup_task {
+    /* Checks that a backup named `tag` can be made, and writes `json` as the record of `run`. */
+    IO_BEGIN,
+    /* Like IO_BEGIN, but takes over the record of the newest interrupted backup, or of the one
+     * named `tag`. The result is that record. */
+    IO_RESUME,
+    /* Writes `json` as the record of `run`. */
+    IO_RECORD,
+    /* Writes the record, checks that all of its pieces exist, and makes it the manifest of `tag`,
+     * with `schema`, `roles` and `cql`. ERR_BUSY: a backup is being removed at the moment. */
+    IO_COMMIT,
+    /* Checks that this node sees the record of `run`, or else the manifest of `tag`.
+     * ERR_NOT_FOUND: it does not. */
+    IO_PROBE,
+    /* Stores `bytes` as a piece, unless an intact copy is there. Sets name and stored_bytes. */
+    IO_PUT,
+    /* Reads the piece `name` into `bytes`. ERR_NOT_FOUND: it is missing. ERR_CORRUPT: it is
+     * damaged. */
+    IO_GET,
+    /* Does the same, and decodes its rows. */
+    IO_VERIFY,
+    /* Reads the list `name`. The result is an array of names of pieces. */
+    IO_GET_LIST,
+    /* The result has a summary of each backup, the oldest first: {"tag", "state": "complete",
+     * "running", "interrupted" or "unreadable", "problem", "created_ms", "finished_ms", "cluster",
+     * "keyspaces", "tables", "rows", "bytes"} */
+    IO_CATALOG,
+    /* The result is the manifest of `tag`. Sets schema and roles. */
+    IO_OPEN,
+    /* Checks that all pieces of the tables in the array `json` exist. */
+    IO_CHECK,
+    /* Removes the backup `tag`, and the pieces that no other backup uses. Sets count. */
+    IO_REMOVE,
+};
+
+/* It begins zeroed. backup_io_free() frees what it holds. */
+struct backup_io {
+    enum backup_task task;
+    struct backup_place place;
+    const char *tag, *run;
+    /* This node's host id, the ids of the backups that it runs as the keys of an object, and its
+     * time. */
+    const char *host;
+    json_t *runs;
+    int64_t now_ms;
+    json_t *json; /* borrowed */
+    char name[PIECE_NAME_BYTES + 1];
+    /* The first task sets it from the key file. Later ones fail if that holds another key. */
+    char key_id[KEY_ID_BYTES + 1];
+    struct buf bytes, schema, roles, cql;
+    json_t *result;
+    uint64_t stored_bytes; /* 0: the piece was there */
+    uint64_t count;
+    /* Atomic: the files that a long task has looked at so far. */
+    uint64_t files_seen;
+    /* ERR_TIMED_OUT: the store could not be reached, so a later attempt may succeed. */
+    err_t err;
+    struct fail fail;
+    struct arena arena;
+};
+
+/* Forgets the outcome of the last task. */
+static inline void backup_io_reset(struct backup_io *io)
+{
+    json_decref(io->result);
+    json_decref(io->runs);
+    io->result = io->runs = NULL;
+    io->files_seen = 0;
+    arena_free(&io->arena);
+    io->fail = (struct fail){.arena = &io->arena};
+}
+
+static inline void backup_io_free(struct backup_io *io)
+{
+    backup_io_reset(io);
+    buf_free(&io->bytes);
+    buf_free(&io->schema);
+    buf_free(&io->roles);
+    buf_free(&io->cql);
+}
+
+static inline bool backup_is_in_s3(const char *location)
+{
+    return strncmp(location, "s3://", 5) == 0;
+}
+
+/* True if the text, which may be NULL, consists of exactly so many hexadecimal digits. */
+static inline bool backup_is_digits(const char *text, size_t count)
+{
+    return text && strlen(text) == count && strspn(text, "0123456789abcdef") == count;
+}
+
+static inline bool backup_is_tag(const char *tag)
+{
+    enum { TAG_BYTES_MAX = 200 };
+    return tag && *tag && *tag != '.' && strchr(tag, '/') == NULL && strcmp(tag, "pieces") != 0 &&
+           strlen(tag) <= TAG_BYTES_MAX;
+}
+
+/* These read a member of an object. What is missing or of another type is NULL or 0. */
+static inline const char *text_at(const json_t *o, const char *key)
+{
+    return json_string_value(json_object_get(o, key));
+}
+static inline json_int_t number_at(const json_t *o, const char *key)
+{
+    return json_integer_value(json_object_get(o, key));
+}
+/* Files and peers may name any number, so the sum wraps instead of overflowing. */
+static inline json_int_t wrapping_sum(json_int_t a, json_int_t b)
+{
+    return (json_int_t)((uint64_t)a + (uint64_t)b);
+}
+static inline void add_at(json_t *o, const char *key, json_int_t n)
+{
+    json_object_set_new(o, key, json_integer(wrapping_sum(number_at(o, key), n)));
+}
+
+/* True if the value is an array of names of pieces. */
+static inline bool backup_are_names(const json_t *names)
+{
+    for (size_t i = 0; i < json_array_size(names); i++)
+        if (!backup_is_digits(json_string_value(json_array_get(names, i)), PIECE_NAME_BYTES))
+            return false;
+    return json_is_array(names);
+}
+
+#endif

@@ -1,0 +1,298 @@
+/* Sends the steps of a job to the nodes, and deals with their failures. See job.h. */
+#include "server/backup/commands/job.h"
+
+#include "cql/base/backoff.h"
+#include "cql/base/rate.h"
+#include "server/admin/route_tools.h"
+#include "server/backup/commands/pace.h"
+#include "server/backup/rows/backup.h"
+#include "server/cluster/features.h"
+#include "server/coord/replicas.h"
+
+#include <stdlib.h>
+
+enum {
+    /* One step of a node reads rows while the other waits for the store. */
+    STEPS_PER_NODE = 2,
+    TASKS_PER_NODE = 4,
+    /* A step ends long before this, unless a disk or a mount hangs. */
+    STEP_TIMEOUT_US = 600 * 1000 * 1000,
+    AVOID_US = 10 * 1000 * 1000,
+    /* After so many failures in a row a task runs on this node, and then it is given up. */
+    FAILURES_ELSEWHERE = 4,
+    FAILURES_MAX = 10,
+    TURN_US = 1000 * 1000,
+};
+static const struct backoff retry_pauses = {100 * 1000, 8 * 1000 * 1000, false};
+
+struct job_worker {
+    uint32_t out_count;
+    bool is_excluded, has_worked;
+    struct mono_us avoided_until;
+    /* Under this node's backup_throughput, it gets its next step at this time. */
+    struct mono_us busy_until;
+};
+
+/* This node has the number 0. */
+static struct job_worker *worker_of(struct job *j, member_number node)
+{
+    if (node >= j->workers_count) {
+        j->workers = xrealloc(j->workers, (node + 1u) * sizeof *j->workers);
+        memset(j->workers + j->workers_count, 0,
+               (node + 1u - j->workers_count) * sizeof *j->workers);
+        j->workers_count = node + 1u;
+    }
+    return &j->workers[node];
+}
+
+uint32_t job_nodes_count(const struct job *j)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < j->workers_count; i++)
+        count += j->workers[i].has_worked;
+    return count;
+}
+
+/* --- Tasks ------------------------------------------------------------------------------------ */
+
+void job_set_kind(struct job *j, const char *kind)
+{
+    const struct backup_io *io = &j->io;
+    json_decref(j->common);
+    j->common = json_pack("{s:s,s:s,s:s*,s:s,s:s*,s:s,s:i}", "kind", kind, "location",
+                          io->place.location, "key_file", io->place.key_file, "key_id", io->key_id,
+                          "run", io->run, "tag", io->tag, "consistency", (int)j->cl);
+}
+
+void job_add_task(struct job *j, json_t *step, uint64_t index)
+{
+    struct job_task *t = xcalloc(1, sizeof *t);
+    *t = (struct job_task){.job = j, .step = step, .index = index};
+    list_push_back(&j->tasks, &t->item);
+    j->tasks_count++;
+}
+
+bool job_wants_tasks(const struct job *j)
+{
+    return j->tasks_count < TASKS_PER_NODE * (j->admin->control->view->members_count + 1);
+}
+
+static void free_task(struct job_task *t)
+{
+    t->job->tasks_count--;
+    list_remove(&t->item);
+    json_decref(t->step);
+    buf_free(&t->message.request);
+    buf_free(&t->message.reply);
+    free(t);
+}
+
+void job_free_tasks(struct job *j)
+{
+    list_for_each_safe(it, tmp, &j->tasks) free_task(container_of(it, struct job_task, item));
+}
+
+/* --- Choosing a node -------------------------------------------------------------------------- */
+
+static member_number number_of(const struct view *v, uint32_t member)
+{
+    return member == v->self ? 0 : v->members[member].number;
+}
+
+/* A local consistency level means the datacenter of the node that was asked. */
+static bool can_work(struct job *j, const struct view *v, uint32_t member)
+{
+    const struct member *m = &v->members[member];
+    const struct job_worker *w = worker_of(j, number_of(v, member));
+    return member == v->self ||
+           (m->up && m->features >= FEATURE_BACKUP_STEPS && !m->is_joining && !member_lags(m) &&
+            (m->is_local_dc || !level_is_local(j->cl)) && !j->works_alone && !w->is_excluded &&
+            w->avoided_until.us <= j->admin->now.mono.us);
+}
+
+static bool has_room(struct job *j, member_number node)
+{
+    const struct job_worker *w = worker_of(j, node);
+    return w->out_count < (j->limit && node ? 1 : STEPS_PER_NODE) &&
+           w->busy_until.us <= j->admin->now.mono.us;
+}
+
+static member_number first_replica(struct job *j, const struct view *v, const json_t *step)
+{
+    const struct table *t = backup_find_table(v->schema, step);
+    const struct view_keyspace *ks = t ? view_keyspace(v, t->keyspace) : NULL;
+    const json_t *range = json_array_get(json_object_get(step, "ranges"), 0);
+    uint16_t count = 0;
+    const uint16_t *replicas =
+        ks && ks->placement
+            ? placement_replicas(ks->placement,
+                                 (struct token){json_integer_value(json_array_get(range, 1))},
+                                 &count)
+            : NULL;
+    for (uint16_t i = 0; i < count; i++)
+        if (can_work(j, v, replicas[i]))
+            return number_of(v, replicas[i]);
+    return 0;
+}
+
+static member_number least_busy(struct job *j, const struct view *v)
+{
+    member_number best = 0;
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        member_number node = number_of(v, i);
+        if (!can_work(j, v, i) || !has_room(j, node))
+            continue;
+        uint32_t out_count = worker_of(j, node)->out_count;
+        if (!has_room(j, best) || out_count < worker_of(j, best)->out_count)
+            best = node;
+    }
+    return best;
+}
+
+static void send_step(struct job *j, struct job_task *t, member_number node)
+{
+    struct admin *a = j->admin;
+    json_t *request = json_copy(j->common);
+    json_object_update(request, t->step);
+    json_object_set_new(request, "bytes_max", json_integer(node ? j->limit : 0));
+    t->message.request.n = t->message.reply.n = 0;
+    json_put(&t->message.request, request);
+    json_decref(request);
+    /* With the epoch, the other node first learns of all tables that this one knows. */
+    t->message.head = (struct message){.sender = a->options.sender,
+                                       .from = ENDPOINT_CONTROL,
+                                       .to = ENDPOINT_CONTROL,
+                                       .node = node,
+                                       .verb = VERB_BACKUP,
+                                       .needs_reply = true,
+                                       .epoch = a->control->view->epoch,
+                                       .deadline = {a->now.mono.us + STEP_TIMEOUT_US}};
+    t->node = node;
+    t->sent = a->now.mono;
+    t->is_out = true;
+    j->out_count++;
+    worker_of(j, node)->out_count++;
+    message_push(&a->out, &t->message.head);
+}
+
+/* Returns when the next task or node has waited for long enough. */
+static int64_t send_steps(struct job *j)
+{
+    const struct view *v = j->admin->control->view;
+    int64_t now_us = j->admin->now.mono.us, due_us = now_us + TURN_US;
+    if (j->limit != backup_pace_limit(j->admin))
+        for (uint32_t i = 0; i < j->workers_count; i++)
+            j->workers[i].busy_until.us = 0;
+    j->limit = backup_pace_limit(j->admin);
+    list_for_each(it, &j->tasks)
+    {
+        struct job_task *t = container_of(it, struct job_task, item);
+        if (t->is_out)
+            continue;
+        bool has_ranges = json_object_get(t->step, "ranges") != NULL;
+        member_number node = t->failures >= FAILURES_ELSEWHERE ? 0
+                             : has_ranges                      ? first_replica(j, v, t->step)
+                                                               : least_busy(j, v);
+        if (t->not_before.us > now_us)
+            due_us = t->not_before.us < due_us ? t->not_before.us : due_us;
+        else if (has_room(j, node))
+            send_step(j, t, node);
+        else if (!has_ranges && node == 0 && t->failures < FAILURES_ELSEWHERE)
+            break; /* no node has room */
+    }
+    for (uint32_t i = 0; i < j->workers_count; i++)
+        if (j->workers[i].busy_until.us > now_us && j->workers[i].busy_until.us < due_us)
+            due_us = j->workers[i].busy_until.us;
+    return due_us;
+}
+
+/* --- Replies ---------------------------------------------------------------------------------- */
+
+void job_step_returned(struct message_bytes *m)
+{
+    struct job_task *t = container_of(m, struct job_task, message);
+    t->is_back = true;
+    if (t->job->then == job_work)
+        admin_wake(t->job->request);
+}
+
+/* That other nodes do not see a directory is the usual case, and no cause for a warning. */
+static void exclude(struct job *j, member_number node, const char *why, bool is_unseen)
+{
+    const struct member *m = view_member(j->admin->control->view, node);
+    char address[ADDRESS_TEXT_MAX] = "a node";
+    if (m)
+        address_format(m->internode, address);
+    if (!worker_of(j, node)->is_excluded && (!is_unseen || backup_is_in_s3(j->io.place.location)))
+        job_warn(j, "other nodes did the work of %s, which failed: %s", address, why);
+    worker_of(j, node)->is_excluded = true;
+}
+
+static void take_failure(struct job *j, struct job_task *t, const json_t *reply)
+{
+    err_t err = t->message.head.err;
+    const char *why = reply ? text_at(reply, "error") : err_text(err ? err : ERR_CORRUPT);
+    bool may_pass =
+        reply ? json_is_true(json_object_get(reply, "may_pass")) : err != OK && err != ERR_CORRUPT;
+    /* A cluster that was unavailable from the beginning is not waited for. */
+    bool is_hopeless = !j->has_succeeded && json_is_true(json_object_get(reply, "is_unavailable"));
+    int64_t now_us = j->admin->now.mono.us;
+    if (!may_pass && t->node) {
+        exclude(j, t->node, why, json_is_true(json_object_get(reply, "is_unseen")));
+    } else if (t->node == 0 && (!may_pass || is_hopeless || t->failures + 1 >= FAILURES_MAX)) {
+        job_fail(j, may_pass ? ERR_UNAVAILABLE : ERR_IO, "%s%s%s",
+                 may_pass ? text_at(t->step, "table") : "", may_pass ? ": " : "", why);
+    } else {
+        worker_of(j, t->node)->avoided_until.us = now_us + AVOID_US;
+        t->not_before.us = now_us + backoff_after_us(retry_pauses, t->failures++);
+    }
+}
+
+static void take_reply(struct job *j, struct job_task *t)
+{
+    const struct message_bytes *m = &t->message;
+    json_t *reply = m->head.err != OK
+                        ? NULL
+                        : json_loadb((const char *)buf_bytes(&m->reply).p, m->reply.n, 0, NULL);
+    struct job_worker *w = worker_of(j, t->node);
+    bool has_failed = reply == NULL || text_at(reply, "error");
+    uint32_t bytes = (uint32_t)number_at(reply, "bytes");
+    t->is_out = t->is_back = false;
+    j->out_count--;
+    w->out_count--;
+    w->has_worked |= bytes > 0;
+    if (t->node)
+        w->busy_until = rate_take(w->busy_until, t->sent, bytes, j->limit);
+    if (bytes || !has_failed) {
+        t->failures = 0;
+        j->has_succeeded = true;
+    }
+    j->rows = wrapping_sum(j->rows, number_at(reply, "rows"));
+    j->bytes = wrapping_sum(j->bytes, number_at(reply, "bytes"));
+    if (bytes && (uint64_t)number_at(reply, "epoch") > j->epoch)
+        j->epoch = (uint64_t)number_at(reply, "epoch");
+    if (j->calls->take_reply(j, t, reply))
+        free_task(t);
+    else if (has_failed)
+        take_failure(j, t, reply);
+    json_decref(reply);
+}
+
+void job_work(struct job *j)
+{
+    (void)job_has_failed(j);
+    list_for_each_safe(it, tmp, &j->tasks)
+    {
+        struct job_task *t = container_of(it, struct job_task, item);
+        if (t->is_back)
+            take_reply(j, t);
+    }
+    if (j->err == OK && j->calls->prepare(j))
+        return;
+    int64_t now_us = j->admin->now.mono.us,
+            due_us = j->err == OK ? send_steps(j) : now_us + TURN_US;
+    if (j->err == OK ? j->tasks_count : j->out_count)
+        job_pause(j, due_us - now_us, job_work);
+    else
+        j->calls->end_work(j);
+}

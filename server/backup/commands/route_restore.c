@@ -1,0 +1,285 @@
+/* nodetool restorebackup: opens the backup, checks that all its pieces exist, creates what is
+ * missing of the schema, and has the nodes write the pieces.
+ *
+ * The location may be read-only, so the job keeps its progress in the node's own state:
+ *
+ *   {"command": a digest of the backup and the arguments, "created": what the statements create,
+ *    while they run, "targets": a digest of the tables that are written, "done": pieces}
+ *
+ * When the same command is run again after a failure, it goes on from there. */
+#include "cql/base/sha256.h"
+#include "server/admin/admin_priv.h"
+#include "server/admin/route_tools.h"
+#include "server/backup/commands/feed.h"
+#include "server/backup/commands/restore_plan.h"
+
+#define PROGRESS_KEY "backup/restore"
+
+struct restoring {
+    json_t *manifest, *progress;
+    struct restore_plan plan;
+    size_t statement;
+    struct feed feed;
+    struct mono_us progress_due;
+    json_int_t omitted; /* statements that failed, but are not needed for the rows */
+};
+
+/* --- Progress --------------------------------------------------------------------------------- */
+
+/* Takes over the reference. */
+static json_t *digest_of(json_t *v)
+{
+    uint8_t digest[SHA256_BYTES];
+    struct buf text = {0};
+    json_put(&text, v);
+    sha256(buf_bytes(&text), digest);
+    buf_free(&text);
+    json_decref(v);
+    return json_of_hex(bytes_of(digest, sizeof digest));
+}
+
+static void load_progress(struct job *j)
+{
+    struct restoring *x = j->state;
+    const struct control_options *o = &j->admin->control->options;
+    json_t *command = digest_of(json_pack("[OO]", j->request->args, x->manifest));
+    struct bytes text;
+    if (o->load(o->ctx, bytes_str(PROGRESS_KEY), j->arena, &text) == OK && text.n)
+        x->progress = json_loadb((const char *)text.p, text.n, 0, NULL);
+    if (!json_equal(json_object_get(x->progress, "command"), command)) {
+        json_decref(x->progress);
+        x->progress = json_pack("{s:O}", "command", command);
+    }
+    json_decref(command);
+}
+
+/* If it cannot be saved, a repeated restore only does more than it needs to. */
+static void save_progress(struct job *j)
+{
+    struct restoring *x = j->state;
+    const struct control_options *o = &j->admin->control->options;
+    struct buf text = {0};
+    json_put(&text, x->progress);
+    err_t err = o->persist(o->ctx, bytes_str(PROGRESS_KEY), buf_bytes(&text));
+    (void)err;
+    buf_free(&text);
+    x->progress_due.us = j->admin->now.mono.us + RECORD_PERIOD_MS * 1000ll;
+}
+
+static void save_position(struct job *j)
+{
+    struct restoring *x = j->state;
+    json_object_set_new(x->progress, "done",
+                        json_integer((json_int_t)feed_first_undone(&x->feed, j)));
+    save_progress(j);
+}
+
+/* Pieces are skipped only if their rows are certainly still there: not after DROP or TRUNCATE, and
+ * not after a restart if acknowledged writes may have been unsynced. */
+static json_t *digest_of_targets(struct job *j)
+{
+    const struct restoring *x = j->state;
+    const struct control *c = j->admin->control;
+    json_t *all = json_array(), *entry;
+    size_t i;
+    json_array_foreach(x->plan.tables, i, entry)
+    {
+        json_t *step = json_object_get(entry, "step");
+        const struct table *t = backup_find_table(c->view->schema, step);
+        bool is_synced = t->ks->durable_writes && c->node->sync_mode != SYNC_PERIODIC;
+        json_array_append_new(all, json_pack("[OII]", step, (json_int_t)t->incarnation,
+                                             (json_int_t)(is_synced ? 0 : c->options.generation)));
+    }
+    return digest_of(all);
+}
+
+/* --- Rows ------------------------------------------------------------------------------------- */
+
+static void list_read(struct job *j)
+{
+    struct restoring *x = j->state;
+    feed_take_list(&x->feed, j);
+    job_work(j);
+}
+
+static bool prepare(struct job *j)
+{
+    struct restoring *x = j->state;
+    if (j->admin->now.mono.us >= x->progress_due.us)
+        save_position(j);
+    return feed_add_tasks(&x->feed, j, list_read);
+}
+
+static void end_work(struct job *j)
+{
+    struct restoring *x = j->state;
+    json_t *entry;
+    size_t i;
+    if (j->err != OK) {
+        save_position(j);
+        j->why =
+            arena_printf(j->arena, "%.*s. The restore is incomplete: the same command continues it",
+                         BYTES_FMT(j->why));
+        job_end(j, NULL);
+        return;
+    }
+    json_object_clear(x->progress);
+    save_progress(j);
+    json_array_foreach(x->plan.tables, i, entry)
+    {
+        if (number_at(entry, "files"))
+            snapshot_warn_of_age(j->admin, "backup", number_at(x->manifest, "created_ms"),
+                                 text_at(entry, "into"), j->warnings);
+    }
+    job_end(j, json_pack("{s:s,s:I,s:I,s:I,s:I}", "tag", j->io.tag, "tables",
+                         (json_int_t)json_array_size(x->plan.tables), "rows", j->rows, "skipped",
+                         (json_int_t)x->feed.skipped, "omitted", x->omitted));
+}
+
+static void begin_rows(struct job *j)
+{
+    struct restoring *x = j->state;
+    restore_plan_map(&x->plan, j);
+    if (job_has_failed(j)) {
+        job_end(j, NULL);
+        return;
+    }
+    json_t *targets = digest_of_targets(j);
+    bool goes_on = json_equal(targets, json_object_get(x->progress, "targets"));
+    json_object_set_new(x->progress, "targets", targets);
+    json_object_del(x->progress, "created");
+    x->feed = (struct feed){.tables = x->plan.tables,
+                            .skipped = goes_on ? (uint64_t)number_at(x->progress, "done") : 0};
+    j->total = feed_total(x->plan.tables);
+    j->done = 0;
+    j->phase = "writing rows";
+    job_set_kind(j, "restore");
+    save_position(j);
+    job_work(j);
+}
+
+/* --- The schema ------------------------------------------------------------------------------- */
+
+static void run_statement(struct job *j);
+
+static void statement_done(struct admin_request *r)
+{
+    struct job *j = r->state;
+    struct restoring *x = j->state;
+    const struct restore_statement *s = statements_at(&x->plan.statements, x->statement++);
+    const struct message_admin *m = &r->answers[0];
+    err_t err = m->head.err;
+    struct bytes why = m->fail.message.n ? m->fail.message : bytes_str(err_text(err));
+    if (err != OK && s->purpose && (err == ERR_INVALID || err == ERR_CONFIG)) {
+        job_warn(j, "%s could not be restored: %.*s", s->purpose, BYTES_FMT(why));
+        x->omitted++;
+    } else if (err != OK) {
+        job_fail(j, err, "%.*s", BYTES_FMT(why));
+    }
+    j->done++;
+    run_statement(j);
+}
+
+static void run_statement(struct job *j)
+{
+    struct restoring *x = j->state;
+    const struct restore_statement *s = statements_at(&x->plan.statements, x->statement);
+    if (job_has_failed(j)) {
+        job_end(j, NULL);
+    } else if (s == NULL) {
+        begin_rows(j);
+    } else {
+        admin_ask_shard(j->request, 0, ADMIN_BACKUP_SCHEMA, NULL, statement_done);
+        j->request->answers[0].data = bytes_of(&s->change, sizeof s->change);
+    }
+}
+
+static void checked(struct job *j)
+{
+    struct restoring *x = j->state;
+    if (j->io.err == ERR_CORRUPT || j->io.err == ERR_NOT_FOUND)
+        job_fail(j, ERR_CORRUPT, "%.*s, so nothing was restored: see nodetool verifybackup",
+                 BYTES_FMT(j->io.fail.message));
+    if (!job_has_failed(j)) {
+        json_object_set(x->progress, "created", x->plan.statements.created);
+        save_progress(j);
+    }
+    j->phase = "creating the schema";
+    while (statements_at(&x->plan.statements, (size_t)j->total))
+        j->total++;
+    run_statement(j);
+}
+
+/* --- The beginning ---------------------------------------------------------------------------- */
+
+static void opened(struct job *j)
+{
+    struct restoring *x = j->state;
+    if (j->io.err == OK)
+        j->io.err = restore_plan_open(&x->plan, &j->io, &j->io.fail);
+    if (!job_has_failed(j)) {
+        x->manifest = json_incref(j->io.result);
+        load_progress(j);
+        json_t *created = json_object_get(x->progress, "created");
+        restore_plan_make(&x->plan, j, x->manifest,
+                          json_is_object(created) ? json_incref(created) : json_object());
+    }
+    j->io.json = x->plan.tables;
+    if (job_has_failed(j))
+        job_end(j, NULL);
+    else
+        job_do(j, IO_CHECK, "checking that all files are there", checked);
+}
+
+/* An older backup is never restored in the place of a damaged one without being asked for. */
+static void listed(struct job *j)
+{
+    json_t *backups = job_has_failed(j) ? NULL : j->io.result, *backup;
+    size_t i;
+    json_array_foreach(backups, i, backup)
+    {
+        if (strcmp(text_at(backup, "state"), "complete") == 0)
+            j->io.tag = arena_cstr(j->arena, bytes_str(text_at(backup, "tag")));
+        else if (text_at(backup, "problem"))
+            job_fail(j, ERR_CORRUPT,
+                     "%s, so it is not known which backup is the newest: name one with -t",
+                     text_at(backup, "problem"));
+    }
+    if (j->io.tag == NULL)
+        job_fail(j, ERR_NOT_FOUND, "there is no backup in %s", j->io.place.location);
+    if (j->err != OK)
+        job_end(j, NULL);
+    else
+        job_do(j, IO_OPEN, NULL, opened);
+}
+
+static void free_restoring(struct job *j)
+{
+    struct restoring *x = j->state;
+    feed_free(&x->feed);
+    restore_plan_free(&x->plan);
+    json_decref(x->manifest);
+    json_decref(x->progress);
+}
+
+/* POST {"directory", "tag": or the newest, "keyspaces": [names, or "keyspace.table"],
+ * "consistency": or QUORUM, "key_file", "into": a new name, "replication", "roles"} → {"directory",
+ * "tag", "tables", "rows", "skipped": pieces that an earlier attempt has written, "omitted":
+ * comments, roles or grants that could not be restored, "nodes", "warnings": [texts]} */
+void route_restorebackup(struct admin_request *r)
+{
+    static const struct job_calls calls = {.command = "restorebackup",
+                                           .outlives_client = true,
+                                           .prepare = prepare,
+                                           .take_reply = feed_take_reply,
+                                           .end_work = end_work,
+                                           .free = free_restoring};
+    const char *const *names;
+    if (admin_text(r, "into") && admin_list(r, "keyspaces", &names) != 1)
+        admin_refuse(r, 400, "--into needs exactly one keyspace or table to restore");
+    else if (admin_flag(r, "roles") && r->is_restricted)
+        admin_refuse(r, 403, "Only superusers can restore roles");
+    struct job *j = r->answered ? NULL : job_new(r, &calls, sizeof(struct restoring));
+    if (j)
+        job_do(j, j->io.tag ? IO_OPEN : IO_CATALOG, "starting", j->io.tag ? opened : listed);
+}

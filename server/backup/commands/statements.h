@@ -1,0 +1,56 @@
+/* The CQL statements that create again what a backup or a snapshot contains: keyspaces, types,
+ * functions, tables, indexes and views, with their comments and labels, and roles and grants. */
+#ifndef SERVER_BACKUP_COMMANDS_STATEMENTS_H
+#define SERVER_BACKUP_COMMANDS_STATEMENTS_H
+
+#include "cql/access/access.h"
+#include "server/backup/rows/backup.h"
+
+struct restore_statement {
+    struct backup_schema change;
+    /* NULL: the rows cannot be restored without it. Otherwise it says what the statement does,
+     * for a warning, without any secret that the statement has. */
+    const char *purpose;
+};
+
+/* The caller sets the fields up to `created`. */
+struct statements {
+    struct arena *arena;
+    /* The schema of the backup, and the present one. What exists is not altered: it gets no
+     * comments and no grants. If `is` is NULL, the statements have no IF NOT EXISTS. */
+    const struct schema *was, *is;
+    /* NULL, or the replication of new keyspaces as a CQL map. */
+    const char *replication;
+    /* An object. Its keys are the resources (cql/access/resource.h) of the backup that the
+     * statements create, and its values are their new names as GRANT takes them. What is in it
+     * from the beginning counts as created even if it exists. */
+    json_t *created;
+    struct buf list; /* of struct restore_statement */
+};
+
+/* These add a whole keyspace, or one table with what it needs, or the views of a table, under the
+ * given names. */
+void statements_add_keyspace(struct statements *s, const struct keyspace *ks, struct bytes name);
+void statements_add_table(struct statements *s, const struct table *t, struct bytes keyspace,
+                          struct bytes name);
+void statements_add_views(struct statements *s, const struct table *t, struct bytes keyspace);
+/* Adds the grants on what has been created so far. With with_roles it also adds the roles that are
+ * missing, with all of their grants. Either snapshot of roles may be NULL. Returns how many roles
+ * have such grants but do not exist. In statements_access.c. */
+size_t statements_add_access(struct statements *s, const struct access *was,
+                             const struct access *is, bool with_roles);
+/* Returns statement i, or NULL behind the last. */
+const struct restore_statement *statements_at(const struct statements *s, size_t i);
+
+/* --- For statements_access.c ------------------------------------------------------------------ */
+
+void statements_append(struct statements *s, struct restore_statement statement);
+/* Returns a resource of the backup as GRANT takes it, in another keyspace and, if it is a table,
+ * under another name. */
+struct bytes statements_resource(const struct statements *s, struct bytes resource,
+                                 struct bytes keyspace, struct bytes table);
+/* Notes the resource in s->created unless it exists. True if it is in there. */
+bool statements_creates(struct statements *s, struct bytes resource, struct bytes text,
+                        bool exists);
+
+#endif

@@ -1,0 +1,187 @@
+/* The statements that create roles and grant permissions. See statements.h. */
+#include "server/backup/commands/statements.h"
+
+#include "cql/schema/describe/describe.h"
+
+static void put_qualified(struct buf *out, const char *what, struct bytes keyspace)
+{
+    buf_put_str(out, what);
+    identifier_print(keyspace, out);
+}
+
+struct bytes statements_resource(const struct statements *s, struct bytes resource,
+                                 struct bytes keyspace, struct bytes table)
+{
+    struct buf out = buf_in(s->arena);
+    struct bytes signature = resource_signature(resource), role = resource_role_name(resource);
+    bool is_data = bytes_starts_with(resource, bytes_str("data")),
+         is_function = bytes_starts_with(resource, bytes_str("functions"));
+    const struct user_function *f =
+        signature.p ? schema_function_signed(s->was, resource_keyspace(resource), signature) : NULL;
+    if (!bytes_is_null(table)) {
+        put_qualified(&out, "TABLE ", keyspace);
+        put_qualified(&out, ".", table);
+    } else if (f) {
+        put_qualified(&out, "FUNCTION ", keyspace);
+        buf_u8(&out, '.');
+        describe_function_name(f, &out);
+    } else if (signature.p) {
+        return BYTES_NULL;
+    } else if (!bytes_is_null(keyspace)) {
+        put_qualified(&out,
+                      is_function                         ? "ALL FUNCTIONS IN KEYSPACE "
+                      : resource.p[resource.n - 1] == '*' ? "ALL TABLES IN KEYSPACE "
+                                                          : "KEYSPACE ",
+                      keyspace);
+    } else if (!bytes_is_null(role)) {
+        buf_put_str(&out, "ROLE ");
+        describe_string(role, &out);
+    } else if (bytes_starts_with(resource, bytes_str("mbean/"))) {
+        buf_put_str(&out, "MBEANS ");
+        describe_string(bytes_skip(resource, strlen("mbean/")), &out);
+    } else {
+        buf_put_str(&out, is_data                              ? "ALL KEYSPACES"
+                          : is_function                        ? "ALL FUNCTIONS"
+                          : bytes_equal_str(resource, "roles") ? "ALL ROLES"
+                                                               : "ALL MBEANS");
+    }
+    return buf_bytes(&out);
+}
+
+static void add(struct statements *s, const struct buf *text, struct bytes purpose)
+{
+    statements_append(
+        s, (struct restore_statement){{buf_bytes(text), true}, arena_cstr(s->arena, purpose)});
+}
+
+/* --- Roles ------------------------------------------------------------------------------------ */
+
+static void put_limits(const struct access_role *role, struct buf *out)
+{
+    const char *const names[] = {"max_requests_per_second", "max_connections", "shares"};
+    const uint32_t values[] = {role->requests_per_second_max, role->connections_max, role->shares};
+    size_t count = 0;
+    for (size_t i = 0; i < sizeof values / sizeof *values; i++)
+        if (values[i])
+            buf_printf(out, "%s'%s': '%u'", count++ ? ", " : " AND OPTIONS = {", names[i],
+                       values[i]);
+    buf_put_str(out, count ? "}" : "");
+}
+
+static void add_role(struct statements *s, const struct access_role *role)
+{
+    struct buf text = buf_in(s->arena);
+    buf_put_str(&text, "CREATE ROLE IF NOT EXISTS ");
+    describe_string(role->name, &text);
+    buf_printf(&text, " WITH LOGIN = %s AND SUPERUSER = %s", role->login ? "true" : "false",
+               role->superuser ? "true" : "false");
+    if (!bytes_is_null(role->hash)) {
+        buf_put_str(&text, " AND HASHED PASSWORD = ");
+        describe_string(role->hash, &text);
+    }
+    put_limits(role, &text);
+    for (uint32_t i = 0; i < role->datacenters_count; i++) {
+        buf_put_str(&text, i ? ", " : " AND ACCESS TO DATACENTERS {");
+        describe_string(role->datacenters[i], &text);
+    }
+    buf_put_str(&text, role->datacenters_count ? "}" : "");
+    add(s, &text, arena_printf(s->arena, "the role %.*s", BYTES_FMT(role->name)));
+}
+
+static const char *created_as(const struct statements *s, struct bytes resource)
+{
+    return json_string_value(json_object_get(s->created, arena_cstr(s->arena, resource)));
+}
+
+static bool is_new(const struct statements *s, const struct access_role *role)
+{
+    return created_as(s, resource_role(s->arena, role->name)) != NULL;
+}
+
+static void add_memberships(struct statements *s, const struct access *was, const struct access *is,
+                            const struct access_role *role)
+{
+    const struct access_role *present = access_role_named(is, role->name);
+    for (uint32_t i = 0; i < role->member_of_count; i++) {
+        const struct access_role *granted = access_role(was, role->member_of[i]),
+                                 *present_granted = access_role_named(is, granted->name);
+        bool has_it = false;
+        for (uint32_t k = 0; present && present_granted && k < present->member_of_count; k++)
+            has_it |= present->member_of[k] == present_granted->id;
+        if (has_it || (!is_new(s, role) && !is_new(s, granted)))
+            continue;
+        struct buf text = buf_in(s->arena);
+        buf_put_str(&text, "GRANT ");
+        describe_string(granted->name, &text);
+        buf_put_str(&text, " TO ");
+        describe_string(role->name, &text);
+        add(s, &text, buf_bytes(&text));
+    }
+}
+
+/* --- Permissions ------------------------------------------------------------------------------ */
+
+static bool exists(const struct statements *s, struct bytes resource)
+{
+    struct bytes keyspace = resource_keyspace(resource), table = resource_table(resource),
+                 signature = resource_signature(resource);
+    if (table.p)
+        return schema_table(s->is, keyspace, table) || schema_view(s->is, keyspace, table);
+    if (signature.p)
+        return schema_function_signed(s->is, keyspace, signature) != NULL;
+    return bytes_is_null(keyspace) || schema_keyspace(s->is, keyspace);
+}
+
+/* Returns null if the grant is not to be restored. */
+static struct bytes target_of(const struct statements *s, const struct access_role *role,
+                              struct bytes resource)
+{
+    if (created_as(s, resource))
+        return bytes_str(created_as(s, resource));
+    return is_new(s, role) && exists(s, resource)
+               ? statements_resource(s, resource, resource_keyspace(resource),
+                                     resource_table(resource))
+               : BYTES_NULL;
+}
+
+static void add_grant(struct statements *s, const struct access_role *role, uint32_t permissions,
+                      struct bytes target)
+{
+    struct buf text = buf_in(s->arena);
+    for (int p = 0; p < PERMISSION_COUNT; p++)
+        if (permissions >> p & 1)
+            buf_printf(&text, "%s%s", text.n ? ", " : "GRANT ", permission_name(p));
+    buf_printf(&text, " ON %.*s TO ", BYTES_FMT(target));
+    describe_string(role->name, &text);
+    add(s, &text, buf_bytes(&text));
+}
+
+size_t statements_add_access(struct statements *s, const struct access *was,
+                             const struct access *is, bool with_roles)
+{
+    size_t absent_count = 0;
+    uint32_t count = was ? was->roles_count : 0;
+    for (uint32_t i = 0; with_roles && i < count; i++) {
+        const struct access_role *role = &was->roles[i];
+        struct bytes resource = resource_role(s->arena, role->name);
+        if (statements_creates(s, resource,
+                               statements_resource(s, resource, BYTES_NULL, BYTES_NULL),
+                               access_role_named(is, role->name) != NULL))
+            add_role(s, role);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        const struct access_role *role = &was->roles[i];
+        bool is_absent = !is_new(s, role) && access_role_named(is, role->name) == NULL,
+             has_grants = false;
+        if (with_roles)
+            add_memberships(s, was, is, role);
+        for (uint32_t k = 0; k < role->grants_count; k++) {
+            struct bytes target = target_of(s, role, role->grants[k].resource);
+            has_grants |= !bytes_is_null(target);
+            if (!bytes_is_null(target) && !is_absent)
+                add_grant(s, role, role->grants[k].permissions, target);
+        }
+        absent_count += is_absent && has_grants;
+    }
+    return absent_count;
+}

@@ -1,0 +1,78 @@
+/* What the files that implement backups.h share. */
+#ifndef SERVER_BACKUP_FILES_BACKUPS_PRIV_H
+#define SERVER_BACKUP_FILES_BACKUPS_PRIV_H
+
+#include "server/backup/commands/name_set.h"
+#include "server/backup/files/objects.h"
+#include "server/backup/files/seal.h"
+
+#define PIECES_FOLDER   "pieces"
+#define RECORDS_FOLDER  ".unfinished"
+#define REMOVALS_FOLDER ".removals"
+
+/* A location, while one task works on it. */
+struct repository {
+    struct backup_io *io;
+    struct objects *objects;
+    struct seal_key key;
+    struct fail *fail;
+    /* When the task began, by the monotonic clock. */
+    int64_t began_ms;
+    struct buf stored; /* scratch */
+};
+
+/* Returns "folder/name", which lives until the next task. */
+const char *repository_key(struct repository *r, const char *folder, const char *name);
+/* Returns the node's time. */
+int64_t repository_now_ms(const struct repository *r);
+
+/* --- pieces.c --------------------------------------------------------------------------------- */
+
+err_t backup_piece_put(struct repository *r) MUST_USE;
+err_t backup_piece_get(struct repository *r, const char *name, struct buf *out) MUST_USE;
+err_t backup_piece_verify(struct repository *r) MUST_USE;
+/* *out is a new array of names. */
+err_t backup_piece_get_list(struct repository *r, const char *name, json_t **out) MUST_USE;
+/* Returns the name of the piece with that key, or NULL if the key is not that of a piece. */
+const char *backup_piece_name_in(const char *key);
+/* Visits the names of all pieces and lists of an array of tables of a manifest. */
+err_t backup_pieces_visit(struct repository *r, const json_t *tables, objects_visitor *visit,
+                          void *ctx) MUST_USE;
+/* ERR_CORRUPT: some of them are missing. */
+err_t backup_pieces_check(struct repository *r, const json_t *tables) MUST_USE;
+
+/* --- manifests.c ------------------------------------------------------------------------------ */
+
+/* Manifests and records have the same form. Writing one adds its checksum. */
+err_t manifest_write(struct repository *r, const char *key, json_t *manifest,
+                     bool is_exclusive) MUST_USE;
+/* *out is a new reference, and has the members of MANIFEST_VERSION whatever its version is.
+ * ERR_CONFIG: it needs another key or a newer program. ERR_CORRUPT: it is damaged. */
+err_t manifest_read(struct repository *r, const char *key, json_t **out) MUST_USE;
+json_t *manifest_blob(struct bytes b);
+/* Replaces *out with the bytes of such a blob. False if it is none. */
+bool manifest_unblob(const json_t *blob, struct buf *out);
+
+struct manifest_entry {
+    const char *key;
+    const char *tag; /* NULL if it is an unreadable record */
+    bool is_record;
+    json_t *manifest; /* NULL: it cannot be read, and err and the repository's fail say why */
+    err_t err;
+};
+typedef err_t manifest_visitor(struct repository *r, const struct manifest_entry *e, void *ctx);
+/* These read one after another, in the order of their keys. An error of the visitor ends that. */
+err_t manifests_visit(struct repository *r, manifest_visitor *visit, void *ctx) MUST_USE;
+err_t records_visit(struct repository *r, manifest_visitor *visit, void *ctx) MUST_USE;
+/* True if a node seems to be working on the backup of that record. */
+bool record_is_running(const struct repository *r, const json_t *record);
+/* True if the record is too old to be resumed. */
+bool record_is_expired(const struct repository *r, const json_t *record);
+
+/* --- removal.c -------------------------------------------------------------------------------- */
+
+err_t removal_run(struct repository *r) MUST_USE;
+/* ERR_BUSY: another node is removing a backup. */
+err_t removal_check_none(struct repository *r) MUST_USE;
+
+#endif

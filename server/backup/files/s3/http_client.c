@@ -1,0 +1,278 @@
+/* See http_client.h. */
+#include "server/backup/files/s3/http_client.h"
+
+#include "cql/base/ascii.h"
+#include "cql/base/backoff.h"
+#include "server/backup/files/s3/xml.h"
+
+#define CURL_DISABLE_TYPECHECK
+#include <curl/curl.h>
+#include <dlfcn.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <strings.h>
+#include <sys/random.h>
+#include <time.h>
+
+enum {
+    ATTEMPTS_MAX = 8,
+    /* No further attempt begins after this time. */
+    RETRY_S = 60,
+    CONNECT_S = 10,
+    /* A transfer is given up if it moves less than a kilobyte a second for this long. */
+    STALL_S = 30,
+    IDLE_MAX = 16,
+};
+
+/* --- The library ------------------------------------------------------------------------------ */
+
+#define FUNCTIONS(X)  \
+    X(global_init)    \
+    X(easy_init)      \
+    X(easy_reset)     \
+    X(easy_setopt)    \
+    X(easy_perform)   \
+    X(easy_getinfo)   \
+    X(easy_cleanup)   \
+    X(easy_strerror)  \
+    X(slist_append)   \
+    X(slist_free_all) \
+    X(version_info)
+
+static struct {
+#define X(name) __typeof__(curl_##name) *name;
+    FUNCTIONS(X)
+#undef X
+} curl;
+
+/* These guard `curl` and the handles, each of which keeps its connection. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static bool is_loaded;
+static CURL *idle[IDLE_MAX];
+static size_t idle_count;
+
+/* Version 7.88 is the first that signs S3's header x-amz-content-sha256 correctly. */
+static bool load(void)
+{
+    void *library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
+    bool has_all = library != NULL;
+#define X(name) has_all = has_all && (*(void **)&curl.name = dlsym(library, "curl_" #name));
+    FUNCTIONS(X)
+#undef X
+    return has_all && curl.version_info(CURLVERSION_NOW)->version_num >= 0x075800 &&
+           curl.global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
+}
+
+static CURL *take_handle(void)
+{
+    pthread_mutex_lock(&lock);
+    is_loaded = is_loaded || load();
+    CURL *h = idle_count ? idle[--idle_count] : is_loaded ? curl.easy_init() : NULL;
+    pthread_mutex_unlock(&lock);
+    return h;
+}
+
+static void give_back(CURL *h)
+{
+    curl.easy_reset(h); /* it forgets the credentials, and keeps the connection */
+    pthread_mutex_lock(&lock);
+    bool is_kept = idle_count < IDLE_MAX;
+    if (is_kept)
+        idle[idle_count++] = h;
+    pthread_mutex_unlock(&lock);
+    if (!is_kept)
+        curl.easy_cleanup(h);
+}
+
+void http_close_idle(void)
+{
+    if (pthread_mutex_trylock(&lock) != 0) /* the library may be loading */
+        return;
+    while (idle_count)
+        curl.easy_cleanup(idle[--idle_count]);
+    pthread_mutex_unlock(&lock);
+}
+
+/* --- One attempt ------------------------------------------------------------------------------ */
+
+static size_t take_body(char *p, size_t size, size_t n, void *ctx)
+{
+    struct http_call *c = ctx;
+    if (c->response->n + size * n > c->response_bytes_max)
+        return 0;
+    buf_put(c->response, p, size * n);
+    return size * n;
+}
+
+static size_t take_header(char *p, size_t size, size_t n, void *ctx)
+{
+    static const char name[] = "x-amz-bucket-region:";
+    struct http_call *c = ctx;
+    if (size * n >= sizeof name && strncasecmp(p, name, sizeof name - 1) == 0) {
+        struct bytes value =
+            ascii_trim(bytes_skip(bytes_of(p, size * n), sizeof name - 1), " \t\r\n");
+        snprintf(c->bucket_region, sizeof c->bucket_region, "%.*s", BYTES_FMT(value));
+    }
+    return size * n;
+}
+
+static bool prepare(CURL *h, struct http_call *c, struct curl_slist *headers, char *error)
+{
+    char signer[128];
+    bool ok = true;
+#define SET(option, value) ok &= curl.easy_setopt(h, CURLOPT_##option, value) == CURLE_OK
+    SET(URL, c->url);
+    SET(PROTOCOLS_STR, "http,https");
+    SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    SET(NOSIGNAL, 1L);
+    SET(CONNECTTIMEOUT, (long)CONNECT_S);
+    SET(LOW_SPEED_LIMIT, 1024L);
+    SET(LOW_SPEED_TIME, (long)STALL_S);
+    SET(BUFFERSIZE, 256 * 1024L);
+    SET(USERAGENT, "Helenus");
+    SET(HTTPHEADER, headers);
+    SET(ERRORBUFFER, error);
+    SET(WRITEFUNCTION, take_body);
+    SET(WRITEDATA, c);
+    SET(HEADERFUNCTION, take_header);
+    SET(HEADERDATA, c);
+    if (!bytes_is_null(c->body)) {
+        SET(POSTFIELDSIZE_LARGE, (curl_off_t)c->body.n);
+        SET(POSTFIELDS, c->body.p);
+    }
+    if (strcmp(c->method, "HEAD") == 0)
+        SET(NOBODY, 1L);
+    else
+        SET(CUSTOMREQUEST, c->method);
+    if (c->ca_file) {
+        SET(CAINFO, c->ca_file);
+        SET(CAPATH, NULL);
+    }
+    if (c->key_id) {
+        snprintf(signer, sizeof signer, "aws:amz:%s:s3", c->region);
+        SET(AWS_SIGV4, signer);
+        SET(USERNAME, c->key_id);
+        SET(PASSWORD, c->secret);
+    }
+#undef SET
+    return ok;
+}
+
+static bool asks_for_retry(const struct http_call *c)
+{
+    static const char *const codes[] = {"RequestTimeout", "ConditionalRequestConflict",
+                                        "OperationAborted", "Throttling", "IDPCommunicationError"};
+    char code[64];
+    if (c->status != 400 && c->status != 409)
+        return c->status == 408 || c->status == 429 || (c->status >= 500 && c->status != 501);
+    xml_first(buf_bytes(c->response), "Code", code, sizeof code);
+    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
+        if (strcmp(code, codes[i]) == 0)
+            return true;
+    return false;
+}
+
+/* Returns "https://host", without the path. */
+static struct bytes server_of(const char *url)
+{
+    const char *host = strstr(url, "//") + 2;
+    return bytes_of(url, (size_t)(host - url) + strcspn(host, "/"));
+}
+
+static err_t attempt(CURL *h, struct http_call *c, char *error, struct fail *fail)
+{
+    struct bytes server = server_of(c->url);
+    c->response->n = 0;
+    *error = 0;
+    CURLcode code = curl.easy_perform(h);
+    const char *why = *error ? error : curl.easy_strerror(code);
+    switch (code) {
+    case CURLE_OK: break;
+    case CURLE_PEER_FAILED_VERIFICATION:
+    case CURLE_SSL_CACERT_BADFILE:
+        return fail_set(fail, ERR_CONFIG,
+                        "the certificate of %.*s is not trusted (see backup_s3_ca_file): %s",
+                        BYTES_FMT(server), why);
+    case CURLE_URL_MALFORMAT:
+        return fail_set(fail, ERR_CONFIG, "%.*s is not a valid address: %s", BYTES_FMT(server),
+                        why);
+    case CURLE_WRITE_ERROR:
+        return fail_set(fail, ERR_CORRUPT, "%.*s sent a response of more than %zu MiB",
+                        BYTES_FMT(server), c->response_bytes_max >> 20);
+    default: return fail_set(fail, ERR_TIMED_OUT, "cannot reach %.*s: %s", BYTES_FMT(server), why);
+    }
+    curl.easy_getinfo(h, CURLINFO_RESPONSE_CODE, &c->status);
+    return asks_for_retry(c) ? fail_set(fail, ERR_TIMED_OUT, "%.*s keeps answering with status %ld",
+                                        BYTES_FMT(server), c->status)
+                             : OK;
+}
+
+/* --- Retries ---------------------------------------------------------------------------------- */
+
+static time_t monotonic_s(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return t.tv_sec;
+}
+
+/* The jitter keeps the nodes from returning to an overloaded store all at once. */
+static void pause_after(uint32_t attempts)
+{
+    uint32_t random = 0;
+    int64_t us = backoff_after_us((struct backoff){50 * 1000, 5000 * 1000, false}, attempts - 1);
+    ensure(getentropy(&random, sizeof random) == 0);
+    us = us / 2 + random % (us / 2);
+    nanosleep(&(struct timespec){us / 1000000, us % 1000000 * 1000}, NULL);
+}
+
+err_t http_call(struct http_call *c, struct fail *fail)
+{
+    char error[CURL_ERROR_SIZE];
+    struct curl_slist *headers = NULL;
+    time_t began_s = monotonic_s();
+    CURL *h = take_handle();
+    if (h == NULL)
+        return fail_set(fail, ERR_CONFIG,
+                        "backups in S3 need libcurl 7.88 or later (libcurl.so.4) on the node");
+    for (const char *const *line = c->headers; *line; line++)
+        ensure((headers = curl.slist_append(headers, *line)) != NULL);
+    err_t err =
+        prepare(h, c, headers, error)
+            ? attempt(h, c, error, fail)
+            : fail_set(fail, ERR_CONFIG, "libcurl lacks support for HTTPS or AWS signatures");
+    for (uint32_t attempts = 1;
+         err == ERR_TIMED_OUT && attempts < ATTEMPTS_MAX && monotonic_s() - began_s < RETRY_S;
+         attempts++) {
+        pause_after(attempts);
+        err = attempt(h, c, error, fail);
+    }
+    give_back(h);
+    curl.slist_free_all(headers);
+    return err;
+}
+
+/* --- URLs ------------------------------------------------------------------------------------- */
+
+void http_put_escaped(struct buf *out, struct bytes text, bool keeps_slashes)
+{
+    for (size_t i = 0; i < text.n; i++) {
+        uint8_t c = text.p[i], lower = ascii_lower(c);
+        if ((lower >= 'a' && lower <= 'z') || (c >= '0' && c <= '9') || (c && strchr("-._~", c)) ||
+            (c == '/' && keeps_slashes))
+            buf_u8(out, c);
+        else
+            buf_printf(out, "%%%02X", c);
+    }
+}
+
+/* The message does not quote the URL, which may contain a password. */
+err_t http_check_endpoint(const char *setting, const char *url, struct fail *fail)
+{
+    size_t scheme = strncmp(url, "https://", 8) == 0 ? 8 : strncmp(url, "http://", 7) == 0 ? 7 : 0;
+    if (scheme && url[scheme] && url[scheme] != '/' && strpbrk(url, "@?# \t\r\n") == NULL)
+        return OK;
+    return fail_set(fail, ERR_CONFIG,
+                    "%s must be a URL such as https://s3.example.com:9000, without a user name",
+                    setting);
+}

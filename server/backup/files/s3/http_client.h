@@ -1,0 +1,38 @@
+/* HTTP requests through libcurl. The library is loaded at the first request, because it and its
+ * dependencies would multiply the time that a node takes to start. Connections are kept for later
+ * requests. The functions block, and any thread may call them. */
+#ifndef SERVER_BACKUP_FILES_S3_HTTP_CLIENT_H
+#define SERVER_BACKUP_FILES_S3_HTTP_CLIENT_H
+
+#include "cql/base/buf.h"
+
+struct http_call {
+    const char *method, *url;
+    const char *const *headers; /* "Name: value", up to a NULL */
+    struct bytes body;          /* null: there is none */
+    const char *ca_file;        /* NULL: the system's certificates are trusted */
+    /* If key_id is set, the request gets an AWS signature of version 4 for S3. libcurl before 8.3
+     * signs the path and the query as they are, so they must be in canonical form. */
+    const char *key_id, *secret, *region;
+    /* A larger response is ERR_CORRUPT. */
+    size_t response_bytes_max;
+
+    long status;
+    struct buf *response;
+    char bucket_region[64]; /* from the header x-amz-bucket-region */
+};
+
+/* Sends the request, and repeats it with growing pauses while it fails in a way that may pass: a
+ * broken connection, a stalled transfer, or a status or error code that asks for a retry. Returns
+ * OK with any other response. ERR_TIMED_OUT: the last attempt failed too. ERR_CONFIG: libcurl is
+ * missing, or the server's certificate is not trusted. */
+err_t http_call(struct http_call *c, struct fail *fail) MUST_USE;
+/* Closes the connections that no request is using. */
+void http_close_idle(void);
+/* Appends text in the percent-encoding of AWS signatures. */
+void http_put_escaped(struct buf *out, struct bytes text, bool keeps_slashes);
+/* ERR_CONFIG, naming the setting, unless the text is an http or https URL without a user, a query
+ * or a fragment. */
+err_t http_check_endpoint(const char *setting, const char *url, struct fail *fail) MUST_USE;
+
+#endif

@@ -1,0 +1,410 @@
+/* See objects.h: the requests GetObject, HeadObject, PutObject, DeleteObject, DeleteObjects and
+ * ListObjectsV2 of the S3 API. No object is large enough to need a multipart upload. */
+#include "server/backup/files/objects.h"
+
+#include "cql/base/list.h"
+#include "cql/base/md5.h"
+#include "server/backup/files/s3/credentials.h"
+#include "server/backup/files/s3/http_client.h"
+#include "server/backup/files/s3/xml.h"
+#include "server/backup/files/seal.h"
+#include "server/config/s3_options.h"
+
+#include <openssl/evp.h>
+#include <stdio.h>
+#include <strings.h>
+
+enum {
+    /* A key has at most 1,024 bytes, of which a tag and a file name may take 215. */
+    PREFIX_BYTES_MAX = 800,
+    /* Of a listing or an error. */
+    DOCUMENT_BYTES_MAX = 16 << 20,
+    /* A page of a listing may be empty, but not without end. */
+    EMPTY_PAGES_MAX = 1000,
+};
+
+struct bucket {
+    struct objects objects;
+    struct s3_identity identity;
+    const char *url;    /* of the bucket, without a slash at its end */
+    const char *prefix; /* empty, or with a slash at its end */
+    bool is_path_style;
+};
+
+static struct bucket *bucket_of(struct objects *o)
+{
+    return container_of(o, struct bucket, objects);
+}
+
+/* --- Requests --------------------------------------------------------------------------------- */
+
+struct request {
+    const char *method;
+    const char *key;   /* NULL: the request is for the bucket */
+    const char *query; /* NULL, or in canonical form */
+    const char *header;
+    struct bytes body;
+    struct buf *response;
+
+    long status;
+    char code[64];    /* of an error */
+    char reason[700]; /* of an error, for the user */
+};
+
+static void put_url(const struct bucket *b, const struct request *q, struct buf *out)
+{
+    buf_printf(out, "%s%s", b->url, q->key || !b->is_path_style ? "/" : "");
+    if (q->key) {
+        http_put_escaped(out, bytes_str(b->prefix), true);
+        http_put_escaped(out, bytes_str(q->key), true);
+    }
+    if (q->query)
+        buf_printf(out, "?%s", q->query);
+    buf_u8(out, 0);
+}
+
+static void note_error(const struct bucket *b, struct request *q, const struct http_call *call,
+                       const struct s3_credentials *c)
+{
+    struct buf text = {0};
+    xml_first(buf_bytes(q->response), "Code", q->code, sizeof q->code);
+    s3_describe_error(q->status, buf_bytes(q->response),
+                      (const char *[]){c->key_id, c->secret, c->token, NULL}, &text);
+    if (*call->bucket_region && strcmp(call->bucket_region, b->identity.region) != 0)
+        buf_printf(&text, " (the bucket is in the region %s: set backup_s3_region)",
+                   call->bucket_region);
+    snprintf(q->reason, sizeof q->reason, "%.*s", BYTES_FMT(buf_bytes(&text)));
+    buf_free(&text);
+}
+
+/* The store compares the body with its SHA-256, so what is damaged on the way is refused. */
+static err_t send_signed(struct bucket *b, struct request *q, const struct s3_credentials *c)
+{
+    char digest[PIECE_NAME_BYTES + 1], hash[128], token[sizeof c->token + 32];
+    const char *headers[5] = {hash}, **next = headers + 1;
+    struct buf url = {0};
+    seal_name(&(struct seal_key){0}, q->body.p ? q->body : bytes_str(""), digest);
+    snprintf(hash, sizeof hash, "x-amz-content-sha256: %s", digest);
+    snprintf(token, sizeof token, "x-amz-security-token: %s", c->token);
+    if (*c->token)
+        *next++ = token;
+    if (q->body.p)
+        *next++ = "Content-Type: application/octet-stream";
+    *next = q->header;
+    put_url(b, q, &url);
+    struct http_call call = {.method = q->method,
+                             .url = (const char *)url.p,
+                             .headers = headers,
+                             .body = q->body,
+                             .ca_file = b->identity.ca_file,
+                             .key_id = c->key_id,
+                             .secret = c->secret,
+                             .region = b->identity.region,
+                             .response = q->response,
+                             .response_bytes_max = q->key ? OBJECT_BYTES_MAX : DOCUMENT_BYTES_MAX};
+    err_t err = http_call(&call, b->objects.fail);
+    q->status = call.status;
+    *q->code = *q->reason = 0;
+    if (err == OK && q->status / 100 != 2)
+        note_error(b, q, &call, c);
+    explicit_bzero(token, sizeof token);
+    buf_free(&url);
+    return err;
+}
+
+/* Returns OK with any response. The response to HEAD has no error code, only the status. */
+static err_t exchange(struct bucket *b, struct request *q)
+{
+    struct s3_credentials c;
+    struct s3_identity who = b->identity;
+    struct buf ignored = {0};
+    bool wants_response = q->response != NULL;
+    err_t err;
+    if (!wants_response)
+        q->response = &ignored;
+    for (;; who.is_expired = true) {
+        err = s3_credentials_find(&who, &c, b->objects.fail);
+        if (err == OK)
+            err = send_signed(b, q, &c);
+        bool has_expired = strcmp(q->code, "ExpiredToken") == 0 ||
+                           (q->status == 400 && strcmp(q->method, "HEAD") == 0);
+        if (err != OK || who.is_expired || !has_expired)
+            break;
+    }
+    explicit_bzero(&c, sizeof c);
+    buf_free(&ignored);
+    if (!wants_response)
+        q->response = NULL;
+    return err;
+}
+
+static err_t judge(struct bucket *b, const struct request *q, const char *verb, const char *key)
+{
+    return q->status / 100 == 2 ? OK
+                                : fail_set(b->objects.fail, ERR_IO, "cannot %s %s/%s: %s", verb,
+                                           b->objects.location, key, q->reason);
+}
+
+/* --- Objects ---------------------------------------------------------------------------------- */
+
+static err_t get(struct objects *o, const char *key, struct buf *out)
+{
+    struct request q = {.method = out ? "GET" : "HEAD", .key = key, .response = out};
+    TRY(exchange(bucket_of(o), &q));
+    if (q.status == 404 && strcmp(q.code, "NoSuchBucket") != 0)
+        return fail_set(o->fail, ERR_NOT_FOUND, "%s/%s is missing", o->location, key);
+    return judge(bucket_of(o), &q, "read", key);
+}
+
+static err_t put(struct objects *o, const char *key, struct bytes body, bool is_exclusive)
+{
+    struct request q = {.method = "PUT",
+                        .key = key,
+                        .body = body,
+                        .header = is_exclusive ? "If-None-Match: *" : NULL};
+    TRY(exchange(bucket_of(o), &q));
+    if (is_exclusive && q.status == 501) { /* the store has no conditional writes */
+        err_t err = get(o, key, NULL);
+        return err == ERR_NOT_FOUND ? put(o, key, body, false)
+               : err == OK          ? ERR_ALREADY_EXISTS
+                                    : err;
+    }
+    if (is_exclusive && (q.status == 412 || q.status == 304))
+        return ERR_ALREADY_EXISTS;
+    return judge(bucket_of(o), &q, "write", key);
+}
+
+static err_t remove_each(struct bucket *b, const char *const *keys, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct request q = {.method = "DELETE", .key = keys[i]};
+        TRY(exchange(b, &q));
+        if (q.status != 404)
+            TRY(judge(b, &q, "remove", keys[i]));
+    }
+    return OK;
+}
+
+static void put_xml_text(struct buf *out, const char *text)
+{
+    for (; *text; text++)
+        if (strchr("<>&'\"", *text))
+            buf_printf(out, "&#%d;", *text);
+        else
+            buf_u8(out, (uint8_t)*text);
+}
+
+static err_t refuse_errors(void *ctx, const struct xml_element *e)
+{
+    (void)ctx;
+    return strcmp(e->name, "Error") == 0 ? ERR_IO : OK;
+}
+
+/* Some stores lack DeleteObjects, and it may fail for single keys. Then each key is tried alone,
+ * which also gives the better message. */
+static err_t remove_objects(struct objects *o, const char *const *keys, size_t count)
+{
+    struct bucket *b = bucket_of(o);
+    struct buf body = {0}, response = {0};
+    uint8_t digest[16];
+    char header[64] = "Content-MD5: ";
+    if (count == 1)
+        return remove_each(b, keys, count);
+    buf_put_str(&body, "<Delete><Quiet>true</Quiet>");
+    for (size_t i = 0; i < count; i++) {
+        buf_put_str(&body, "<Object><Key>");
+        put_xml_text(&body, b->prefix);
+        put_xml_text(&body, keys[i]);
+        buf_put_str(&body, "</Key></Object>");
+    }
+    buf_put_str(&body, "</Delete>");
+    md5(buf_bytes(&body), digest);
+    EVP_EncodeBlock((uint8_t *)header + strlen(header), digest, sizeof digest);
+    struct request q = {.method = "POST",
+                        .query = "delete=",
+                        .header = header,
+                        .body = buf_bytes(&body),
+                        .response = &response};
+    err_t err = exchange(b, &q);
+    if (err == OK &&
+        (q.status != 200 || xml_visit(buf_bytes(&response), refuse_errors, NULL) != OK))
+        err = remove_each(b, keys, count);
+    buf_free(&body);
+    buf_free(&response);
+    return err;
+}
+
+/* --- Listings --------------------------------------------------------------------------------- */
+
+struct listing {
+    struct bucket *bucket;
+    const char *folder; /* NULL: the folders of the location are wanted */
+    objects_visitor *visit;
+    void *ctx;
+    /* Of the page that is being read. */
+    struct buf prefix, name, token;
+    bool is_listing, is_truncated;
+    size_t count;
+    err_t visit_err;
+};
+
+static err_t take_element(void *ctx, const struct xml_element *e)
+{
+    struct listing *l = ctx;
+    struct bytes text = bytes_str(e->text);
+    l->is_listing |= strcmp(e->name, "ListBucketResult") == 0;
+    l->is_truncated |= strcmp(e->name, "IsTruncated") == 0 && strcmp(e->text, "true") == 0;
+    l->count += strcmp(e->name, "Contents") == 0 || strcmp(e->name, "CommonPrefixes") == 0;
+    if (strcmp(e->name, "NextContinuationToken") == 0)
+        buf_put_bytes(&l->token, text);
+    if (strcmp(e->parent, l->folder ? "Contents" : "CommonPrefixes") != 0 ||
+        strcmp(e->name, l->folder ? "Key" : "Prefix") != 0 || text.n <= l->prefix.n ||
+        !bytes_starts_with(text, buf_bytes(&l->prefix)))
+        return OK;
+    l->name.n = 0;
+    buf_put_bytes(&l->name, bytes_skip(text, strlen(l->bucket->prefix)));
+    l->name.n -= l->folder == NULL; /* the slash */
+    buf_u8(&l->name, 0);
+    return l->visit_err = l->visit(l->ctx, (const char *)l->name.p);
+}
+
+static err_t read_page(struct listing *l, struct buf *query, struct buf *response)
+{
+    struct objects *o = &l->bucket->objects;
+    const char *folder = l->folder ? l->folder : "";
+    struct buf before = l->token;
+    query->n = 0;
+    if (before.n) {
+        buf_put_str(query, "continuation-token=");
+        http_put_escaped(query, buf_bytes(&before), false);
+        buf_u8(query, '&');
+    }
+    buf_put_str(query, l->folder ? "list-type=2&prefix=" : "delimiter=%2F&list-type=2&prefix=");
+    http_put_escaped(query, buf_bytes(&l->prefix), false);
+    buf_u8(query, 0);
+    struct request q = {.method = "GET", .query = (const char *)query->p, .response = response};
+    TRY(exchange(l->bucket, &q));
+    TRY(judge(l->bucket, &q, "list", folder));
+    l->token = (struct buf){0};
+    l->is_listing = l->is_truncated = false;
+    l->count = 0;
+    /* A page that is taken for the last one would make a removal delete pieces that are in use. */
+    bool is_sound = xml_visit(buf_bytes(response), take_element, l) == OK && l->is_listing &&
+                    (!l->is_truncated ||
+                     (l->token.n && !bytes_equal(buf_bytes(&l->token), buf_bytes(&before))));
+    buf_free(&before);
+    TRY(l->visit_err);
+    return is_sound
+               ? OK
+               : fail_set(o->fail, ERR_IO,
+                          "cannot list %s/%s: the response is not a valid ListObjectsV2 result",
+                          o->location, folder);
+}
+
+static err_t list(struct objects *o, const char *folder, objects_visitor *visit, void *ctx)
+{
+    struct listing l = {.bucket = bucket_of(o), .folder = folder, .visit = visit, .ctx = ctx};
+    struct buf query = {0}, response = {0};
+    uint32_t empty_pages = 0;
+    err_t err;
+    buf_printf(&l.prefix, "%s%s%s", l.bucket->prefix, folder ? folder : "", folder ? "/" : "");
+    do {
+        err = read_page(&l, &query, &response);
+        empty_pages = l.count ? 0 : empty_pages + 1;
+        if (err == OK && empty_pages > EMPTY_PAGES_MAX)
+            err =
+                fail_set(o->fail, ERR_IO, "cannot list %s: the store sent more than %d empty pages",
+                         o->location, EMPTY_PAGES_MAX);
+    } while (err == OK && l.is_truncated);
+    struct buf *all[] = {&query, &response, &l.prefix, &l.name, &l.token};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++)
+        buf_free(all[i]);
+    return err;
+}
+
+static err_t list_folders(struct objects *o, objects_visitor *visit, void *ctx)
+{
+    return list(o, NULL, visit, ctx);
+}
+
+/* --- Addresses -------------------------------------------------------------------------------- */
+
+#define HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789-"
+#define NAME_CHARACTERS HOST_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZ._"
+
+static const char *first_of(const char *option, const char *variable, const char *other)
+{
+    return option ? option : s3_variable(variable) ? s3_variable(variable) : s3_variable(other);
+}
+
+/* The message does not quote the location, which may contain a key. */
+static err_t parse_location(const char *location, struct bytes *name, struct bucket *b,
+                            struct fail *fail)
+{
+    struct bytes rest = bytes_str(location + strlen("s3://"));
+    while (rest.n && rest.p[rest.n - 1] == '/')
+        rest.n--;
+    *name = bytes_of(rest.p, strspn((const char *)rest.p, NAME_CHARACTERS));
+    if (name->n == 0 || name->n > 255 || *name->p == '.' ||
+        (name->n < rest.n && rest.p[name->n] != '/'))
+        return fail_set(fail, ERR_INVALID,
+                        "the location must be s3://bucket or s3://bucket/prefix; the endpoint and "
+                        "the credentials are options of the node");
+    const char *path =
+        (const char *)arena_printf(fail->arena, "%.*s/", BYTES_FMT(bytes_skip(rest, name->n))).p;
+    if (strlen(path) > PREFIX_BYTES_MAX || strstr(path, "//") || strstr(path, "/./") ||
+        strstr(path, "/../"))
+        return fail_set(fail, ERR_INVALID,
+                        "the prefix must have fewer than %d bytes, and no part of it may be empty, "
+                        "\".\" or \"..\"",
+                        PREFIX_BYTES_MAX);
+    b->prefix = path + 1;
+    b->objects.location = (const char *)arena_printf(fail->arena, "s3://%.*s", BYTES_FMT(rest)).p;
+    return OK;
+}
+
+static err_t find_url(struct bucket *b, struct bytes name, const struct s3_options *options,
+                      struct fail *fail)
+{
+    const char *region = b->identity.region, *style = options->addressing_style;
+    const char *endpoint = first_of(options->endpoint, "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
+    if (strlen(region) > 63 || region[strspn(region, NAME_CHARACTERS)])
+        return fail_set(fail, ERR_CONFIG, "backup_s3_region must be a name such as eu-west-1");
+    /* A name with dots does not match the wildcard certificate of AWS. */
+    b->is_path_style = strcasecmp(style, "auto") == 0
+                           ? endpoint || strspn((const char *)name.p, HOST_CHARACTERS) < name.n
+                           : strcasecmp(style, "path") == 0;
+    if (endpoint)
+        TRY(http_check_endpoint("backup_s3_endpoint", endpoint, fail));
+    else
+        endpoint = (const char *)arena_printf(fail->arena, "https://s3.%s.amazonaws.com%s", region,
+                                              strncmp(region, "cn-", 3) == 0 ? ".cn" : "")
+                       .p;
+    struct bytes host = bytes_str(strstr(endpoint, "//") + 2),
+                 scheme = bytes_of(endpoint, strlen(endpoint) - host.n);
+    while (host.p[host.n - 1] == '/')
+        host.n--;
+    struct bytes first = b->is_path_style ? host : name, second = b->is_path_style ? name : host;
+    b->url = (const char *)arena_printf(fail->arena, "%.*s%.*s%c%.*s", BYTES_FMT(scheme),
+                                        BYTES_FMT(first), b->is_path_style ? '/' : '.',
+                                        BYTES_FMT(second))
+                 .p;
+    return OK;
+}
+
+err_t objects_in_s3(const char *location, const struct s3_options *options, struct objects **out,
+                    struct fail *fail)
+{
+    static const struct objects_calls calls = {get, put, remove_objects, list, list_folders};
+    struct bucket *b = arena_new(fail->arena, struct bucket);
+    const char *region = first_of(options->region, "AWS_REGION", "AWS_DEFAULT_REGION");
+    struct bytes name;
+    b->objects = (struct objects){.calls = &calls, .fail = fail};
+    b->identity = (struct s3_identity){.file = options->credentials_file,
+                                       .region = region ? region : "us-east-1",
+                                       .ca_file = options->ca_file ? options->ca_file
+                                                                   : s3_variable("AWS_CA_BUNDLE")};
+    TRY(parse_location(location, &name, b, fail));
+    *out = &b->objects;
+    return find_url(b, name, options, fail);
+}

@@ -1,0 +1,12 @@
+/* The node's options for S3. A text that is NULL is taken from the environment, as the AWS tools
+ * do. */
+#ifndef SERVER_CONFIG_S3_OPTIONS_H
+#define SERVER_CONFIG_S3_OPTIONS_H
+
+struct s3_options {
+    const char *endpoint, *region, *ca_file, *credentials_file;
+    /* "auto", "path" or "virtual" */
+    const char *addressing_style;
+};
+
+#endif

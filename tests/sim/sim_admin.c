@@ -1,0 +1,168 @@
+/* The admin interface of a node, as server/run drives it. The files of backups are real ones in the
+ * run's directory. Work on them takes a random time, and sometimes fails as an object store does
+ * that cannot be reached. */
+#include "server/admin/admin.h"
+#include "server/backup/commands/backup_io.h"
+#include "server/backup/files/backups.h"
+#include "tests/sim/sim.h"
+
+#include <stdlib.h>
+
+struct sim_admin {
+    struct admin admin;
+    struct sender sender;
+    struct sim_node *node;
+    /* The work that is under way aside, each in the `part` of its message. */
+    struct message_queue aside;
+    /* The command that is running. */
+    struct admin_request *request;
+    sim_admin_done *done;
+};
+
+static struct sim_thread *thread_of(const struct sim_admin *a)
+{
+    return sim_thread_of(a->node, ENDPOINT_CONTROL);
+}
+
+static void carry(struct sim_admin *a)
+{
+    sim_node_route(thread_of(a), &a->admin.out);
+    sim_thread_wake_soon(thread_of(a));
+}
+
+/* --- Work aside ------------------------------------------------------------------------------- */
+
+static void finish_work(struct sim_admin *a, bool is_reached)
+{
+    struct message *m = message_pop(&a->aside);
+    struct backup_io *io = m->part;
+    if (is_reached)
+        backups_work(io);
+    else
+        io->err = fail_set(&io->fail, ERR_TIMED_OUT, "cannot reach the store");
+    message_reply(&a->admin.out, m, OK);
+    carry(a);
+}
+
+static void work_is_due(struct sim *s, void *ctx, uint64_t life)
+{
+    struct sim_node *n = ctx;
+    if (n->up && n->life == life)
+        finish_work(n->admin, s->phase != SIM_RUN || !sim_chance(&s->faults, 2));
+}
+
+static void aside(void *ctx, void (*work)(void *arg), void *arg, struct message *m)
+{
+    struct sim_admin *a = ctx;
+    struct sim *s = a->node->sim;
+    ensure(work == backups_work && !a->node->ghost);
+    m->part = arg;
+    message_push(&a->aside, m);
+    sim_in(s, sim_between(&s->schedule, 100, sim_chance(&s->schedule, 15) ? 2500000 : 50000),
+           work_is_due, a->node, a->node->life);
+}
+
+/* --- The life of a node ----------------------------------------------------------------------- */
+
+static void take_message(struct sender *sender, struct message *m)
+{
+    struct sim_admin *a = container_of(sender, struct sim_admin, sender);
+    if (m->verb == VERB_BACKUP && a->node->features < FEATURE_BACKUP_STEPS &&
+        m->from != ENDPOINT_CONTROL && !m->is_reply)
+        sim_fail(a->node->sim, "node %u is sent a verb that it does not know", a->node->index);
+    admin_message(&a->admin, thread_of(a)->turn.now, m);
+    turn_route(&thread_of(a)->turn, &a->admin.out);
+}
+
+void sim_admin_start(struct sim_node *n)
+{
+    static const struct admin_driver driver = {.aside = aside, .backups = backups_work};
+    struct sim_admin *a = n->admin = xcalloc(1, sizeof *a);
+    a->node = n;
+    a->sender.reply = take_message;
+    n->machines.admin = &a->sender;
+    admin_init(&a->admin,
+               &(struct admin_options){.control = &n->machines.control,
+                                       .lanes = (uint16_t)(n->machines.loops_count + 1),
+                                       .sender = &a->sender,
+                                       .driver = &driver,
+                                       .ctx = a},
+               sim_node_now(n));
+    /* Samples, the load and snapshots are no part of the simulation. */
+    a->admin.hour_due = a->admin.load_due = a->admin.snapshot_due = MONO_NEVER;
+}
+
+void sim_admin_turn(struct sim_node *n)
+{
+    struct sim_admin *a = n->admin;
+    if (a == NULL)
+        return;
+    struct turn *t = &thread_of(a)->turn;
+    if (admin_deadline(&a->admin).us <= t->now.mono.us)
+        admin_tick(&a->admin, t->now);
+    turn_route(t, &a->admin.out);
+    turn_wake_at(t, admin_deadline(&a->admin));
+}
+
+/* A file that was being written may have been completed, or not. */
+void sim_admin_stop(struct sim_node *n)
+{
+    if (n->admin == NULL)
+        return;
+    admin_stop(&n->admin->admin);
+    sim_admin_interrupt(n);
+    while (n->admin->aside.head)
+        finish_work(n->admin, sim_chance(&n->sim->faults, 50));
+}
+
+bool sim_admin_is_quiet(const struct sim_node *n)
+{
+    return n->admin == NULL || list_empty(&n->admin->admin.requests);
+}
+
+void sim_admin_free(struct sim_node *n)
+{
+    if (n->admin)
+        admin_free(&n->admin->admin);
+    free(n->admin);
+    n->admin = NULL;
+}
+
+/* --- Commands --------------------------------------------------------------------------------- */
+
+static void end_command(struct sim_admin *a, uint32_t status, const char *answer)
+{
+    struct admin_request *r = a->request;
+    a->request = NULL;
+    a->done(a->node->sim, status, answer);
+    admin_request_free(r);
+}
+
+static void answered(void *ctx, struct admin_request *r)
+{
+    buf_u8(&r->body, 0);
+    end_command(ctx, r->status, (const char *)r->body.p);
+}
+
+void sim_admin_post(struct sim_node *n, const char *command, const char *args, sim_admin_done *done)
+{
+    struct sim_admin *a = n->admin;
+    ensure(a->request == NULL);
+    struct admin_request *r = a->request = admin_request_new(&a->admin);
+    a->done = done;
+    r->method = ADMIN_METHOD_POST;
+    r->args = json_loads(args, 0, NULL);
+    r->done = answered;
+    r->ctx = a;
+    ensure(r->args != NULL);
+    admin_begin(r, sim_node_now(n), bytes_str(command));
+    carry(a);
+}
+
+void sim_admin_interrupt(struct sim_node *n)
+{
+    if (n->admin->request == NULL)
+        return;
+    end_command(n->admin, 0, "{}");
+    carry(n->admin);
+}

@@ -1,0 +1,272 @@
+/* An operator backs up the cluster, and restores one table of each backup under a new name, while
+ * rows are added to it and deleted. Commands are interrupted, nodes die, and pieces are damaged
+ * between backups. In the end each restored table must be what a scan at the time of its backup
+ * could have returned. Once all is well, a backup and its restore must succeed. */
+#include "tests/sim/items.h"
+#include "tests/sim/tables.h"
+
+#include <glob.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { KEYS = 60, BACKUPS_MAX = 4, FAILURES_WHEN_WELL_MAX = 12, MODEL = MODEL_BACKUPS };
+enum { ADD, REMOVE, READ };
+enum stage { TO_BACK_UP, TO_RESUME, TO_RESTORE };
+
+struct backup {
+    int64_t start_us, end_us;
+};
+struct model {
+    struct items items; /* an item's c is its index */
+    struct item all[ITEMS_MAX];
+    struct backup backups[BACKUPS_MAX];
+    uint32_t count; /* of those that are restored; the next one is under way */
+    uint32_t tags, failures_when_well;
+    enum stage stage;
+    bool is_operating, has_finished;
+    struct sim_node *node; /* that runs a command; else NULL */
+    uint32_t last_node;
+    uint64_t commands;
+    char location[128];
+};
+
+static struct model *model(struct sim *s)
+{
+    return s->models[MODEL];
+}
+
+static void begin(struct sim *s)
+{
+    struct model *m = s->models[MODEL] = xcalloc(1, sizeof *m);
+    m->items.all = m->all;
+    snprintf(m->location, sizeof m->location, "%s/backups", s->directory);
+    sim_remove(m->location);
+}
+
+static void end(struct sim *s)
+{
+    sim_remove(model(s)->location);
+    free(model(s));
+}
+
+static const struct sim_table_kind tables[] = {
+    {.name = "saved",
+     .columns = "k int, c int, v int",
+     .key = "k, c",
+     .value = "v",
+     .may = MIX(TRANSACTIONAL) | TABLE_COMPRESSIONS | MIX(INDEXED) | MIX(VIEWED)},
+    {0},
+};
+
+/* --- The operator ----------------------------------------------------------------------------- */
+
+static sim_action operate;
+
+static void damage_a_piece(struct sim *s)
+{
+    char pattern[160];
+    glob_t found;
+    snprintf(pattern, sizeof pattern, "%s/pieces/*/*", model(s)->location);
+    if (glob(pattern, 0, NULL, &found) == 0)
+        ensure(truncate(found.gl_pathv[prng_below(&s->work, found.gl_pathc)], 3) == 0);
+    globfree(&found);
+}
+
+static void take_success(struct sim *s, const char *answer)
+{
+    struct model *m = model(s);
+    struct backup *b = &m->backups[m->count];
+    if (m->stage == TO_RESTORE) {
+        if (!strstr(answer, "\"skipped\":0,"))
+            coverage_reach(SITUATION_RESTORE_RESUMED);
+        m->stage = TO_BACK_UP;
+        m->has_finished = ++m->count == BACKUPS_MAX || s->phase != SIM_RUN;
+        damage_a_piece(s);
+        return;
+    }
+    if (!strstr(answer, "\"nodes\":0") && !strstr(answer, "\"nodes\":1"))
+        coverage_reach(SITUATION_BACKUP_SHARED);
+    if (m->stage == TO_RESUME)
+        coverage_reach(SITUATION_BACKUP_RESUMED);
+    b->end_us = s->now_us;
+    m->stage = TO_RESTORE;
+}
+
+static void command_done(struct sim *s, uint32_t status, const char *answer)
+{
+    struct model *m = model(s);
+    sim_trace(s, "operator: %u %s", status, answer);
+    m->node = NULL;
+    if (s->phase == SIM_END)
+        return;
+    if (strstr(answer, "is damaged") || strstr(answer, "missing"))
+        sim_fail(s, "a backup lacks a file, or has a bad one: %s", answer);
+    if (status == 200)
+        take_success(s, answer);
+    else if (s->phase != SIM_RUN && s->now_us > s->healed_us + SIM_CALM_US && !sim_is_changing(s) &&
+             sim_cluster_is_whole(s) && ++m->failures_when_well > FAILURES_WHEN_WELL_MAX)
+        sim_fail(s, "backup commands keep failing though all nodes are well: %s", answer);
+    else if (m->stage != TO_RESTORE)
+        m->stage = m->stage == TO_RESUME && status / 100 == 4 ? TO_BACK_UP : TO_RESUME;
+    sim_in(s, sim_between(&s->work, 1000, 2000000), operate, NULL, 0);
+}
+
+static void interrupt(struct sim *s, void *ctx, uint64_t command)
+{
+    struct model *m = model(s);
+    (void)ctx;
+    if (m->node && m->commands == command && s->phase == SIM_RUN)
+        sim_admin_interrupt(m->node);
+}
+
+static bool takes_commands(const struct sim *s, const struct sim_node *n)
+{
+    return n->up && !n->is_gone && !n->lets_go && n->machines.control.ready &&
+           n->paused_until <= s->now_us;
+}
+
+/* A failed command is mostly repeated on its node, which knows how far a restore has come. */
+static struct sim_node *choose_node(struct sim *s)
+{
+    struct model *m = model(s);
+    if (m->stage == TO_BACK_UP || sim_chance(&s->work, 25))
+        m->last_node = (uint32_t)prng_below(&s->work, s->options.nodes_count);
+    return takes_commands(s, &s->nodes[m->last_node]) ? &s->nodes[m->last_node] : NULL;
+}
+
+/* A restore writes at ALL, so that any later read sees its rows. */
+static void operate(struct sim *s, void *ctx, uint64_t n)
+{
+    struct model *m = model(s);
+    char args[512];
+    (void)ctx;
+    (void)n;
+    if (m->has_finished)
+        return;
+    if ((m->node = choose_node(s)) == NULL) {
+        sim_in(s, 500000, operate, NULL, 0);
+        return;
+    }
+    if (m->stage == TO_BACK_UP) {
+        m->tags++;
+        m->backups[m->count].start_us = s->now_us;
+    }
+    int at = snprintf(args, sizeof args, "{\"directory\": \"%s\", \"tag\": \"b%u\", ", m->location,
+                      m->tags);
+    if (m->stage == TO_BACK_UP)
+        snprintf(args + at, sizeof args - (size_t)at,
+                 "\"keyspaces\": [\"ks\"], \"consistency\": \"%s\"}",
+                 consistency_name(s->options.clients_in_one_dc ? CL_ALL : s->options.read_level));
+    else if (m->stage == TO_RESUME)
+        snprintf(args + at, sizeof args - (size_t)at, "\"resume\": true}");
+    else
+        snprintf(
+            args + at, sizeof args - (size_t)at,
+            "\"keyspaces\": [\"ks.saved\"], \"into\": \"ks.restored%u\", \"consistency\": \"ALL\"}",
+            m->count);
+    sim_trace(s, "operator: node %u: %s", m->node->index, args + at);
+    m->commands++;
+    if (m->stage != TO_RESTORE && sim_chance(&s->work, 25))
+        sim_in(s, sim_between(&s->work, 1000, 3000000), interrupt, NULL, m->commands);
+    sim_admin_post(m->node, m->stage == TO_RESTORE ? "restorebackup" : "backup", args,
+                   command_done);
+}
+
+bool sim_backups_are_busy(struct sim *s)
+{
+    return model(s) && model(s)->is_operating && !model(s)->has_finished;
+}
+
+/* --- Clients ---------------------------------------------------------------------------------- */
+
+static bool next(struct sim *s, struct sim_op *op)
+{
+    struct model *m = model(s);
+    if (!m->is_operating)
+        sim_in(s, sim_between(&s->work, 0, 3000000), operate, NULL, 0);
+    m->is_operating = true;
+    sim_op_levels(s, op, true);
+    struct item *i = m->items.count ? &m->all[prng_below(&s->work, m->items.count)] : NULL;
+    if (i && i->add_end_us != SIM_NEVER &&
+        (sim_chance(&s->work, 20) || m->items.count == ITEMS_MAX)) {
+        items_remove_begins(s, i);
+        op->kind = REMOVE;
+        sim_op_say(op, "DELETE FROM ks.saved USING TIMESTAMP ? WHERE k = ? AND c = ?");
+    } else if (m->items.count < ITEMS_MAX) {
+        i = items_add(s, &m->items, (int32_t)prng_below(&s->work, KEYS), (int32_t)m->items.count,
+                      op->strong, op->level);
+        op->kind = ADD;
+        sim_op_say(op, "UPDATE ks.saved USING TIMESTAMP ? SET v = 1 WHERE k = ? AND c = ?");
+    } else {
+        return false;
+    }
+    op->a = i->c;
+    sim_op_bigint(op, sim_timestamp_us(s));
+    sim_op_int(op, i->p);
+    sim_op_int(op, i->c);
+    return true;
+}
+
+static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
+{
+    op->kind = READ;
+    op->a = i;
+    op->page_size = -1;
+    sim_op_say(op, "SELECT k, c FROM ks.restored%u", i);
+    return i < model(s)->count;
+}
+
+/* The rows are judged as those of a scan that took as long as the backup. */
+static void check_restored(struct sim *s, const struct sim_op *op, struct response *answer)
+{
+    struct model *m = model(s);
+    const struct backup *b = &m->backups[op->a];
+    struct items_read *r = xcalloc(1, sizeof *r);
+    struct sim_op scan = *op;
+    scan.start_us = scan.first_start_us = b->start_us;
+    scan.is_final = false;
+    r->p = -1;
+    r->to = INT32_MAX;
+    for (uint32_t i = 0; i < answer->rows_count; i++) {
+        struct bytes v[2];
+        if (!row_next(&answer->rows, 2, v) || v[0].n != 4 || v[1].n != 4)
+            sim_fail(s, "%s returned half a row", op->text);
+        int32_t c = (int32_t)load_be32(v[1].p);
+        items_see(s, &m->items, r, &scan, (int32_t)load_be32(v[0].p), c);
+        if (m->all[c].add_start_us > b->end_us)
+            sim_fail(s, "%s returned row %d, which was added after its backup", op->text, c);
+    }
+    /* A row that was deleted after the backup is still in it. */
+    struct items then = {xmalloc(sizeof m->all), m->items.count};
+    memcpy(then.all, m->all, sizeof m->all);
+    for (uint32_t i = 0; i < then.count; i++)
+        if (then.all[i].remove_start_us > b->end_us)
+            then.all[i].remove_start_us = SIM_NEVER;
+    items_check_missing(s, &then, r, &scan);
+    coverage_reach(SITUATION_BACKUP_CHECKED);
+    free(then.all);
+    free(r);
+}
+
+static bool done(struct sim *s, struct sim_op *op, const struct sim_answer *a)
+{
+    struct model *m = model(s);
+    if (op->kind == ADD)
+        items_added(s, &m->all[op->a], a);
+    else if (op->kind == REMOVE)
+        items_removed(s, &m->all[op->a], op, a);
+    else if (sim_answer_is_ok(a))
+        check_restored(s, op, a->response);
+    return false;
+}
+
+const struct sim_workload workload_backups = {
+    .feature = MIX(BACKUPS),
+    .tables = tables,
+    .begin = begin,
+    .next = next,
+    .done = done,
+    .verify = verify,
+    .end = end,
+};
