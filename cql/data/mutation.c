@@ -40,6 +40,17 @@ struct token mutation_begin(struct buf *out, const struct table *t, struct wall_
     return token;
 }
 
+void mutation_set_created(uint8_t *mutation, size_t bytes, struct wall_us created)
+{
+    struct cur c = cur_of(bytes_of(mutation + 1, bytes - 1));
+    cur_lstr(&c);
+    cur_lstr(&c);
+    cur_take(&c, sizeof(struct uuid));
+    cur_varint(&c);
+    ensure(cur_need(&c, 8));
+    store_be64(mutation + (c.p - mutation), (uint64_t)created.us);
+}
+
 err_t mutation_decode(struct bytes b, struct mutation *out)
 {
     struct cur c = cur_of(b);

@@ -34,6 +34,8 @@ struct mutation {
 /* Appends the header, and returns the token. The caller appends the ops with op_put_*(). */
 struct token mutation_begin(struct buf *out, const struct table *t, struct wall_us created,
                             struct bytes pk);
+/* Changes the time in the header of a valid mutation. */
+void mutation_set_created(uint8_t *mutation, size_t bytes, struct wall_us created);
 /* Decodes the header, and does not look at the ops. *out points into b. Returns ERR_CORRUPT when it
  * is malformed, or has an unknown version or mandatory extension. */
 err_t mutation_decode(struct bytes b, struct mutation *out) MUST_USE;

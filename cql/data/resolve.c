@@ -381,12 +381,14 @@ static err_t resolve_partition(struct resolver *r, struct bytes pk, bool *stoppe
     struct seen seen;
     uint32_t before = rows_before(r, pk), limit = limit_of(r->reader);
     /* A limit that was reached before leaves nothing to be seen. */
-    bool full = limit && before >= limit;
+    bool full = limit && before >= limit, is_copied = r->out->keeps_tombstones;
+    if (is_copied)
+        buf_put_bytes(&r->out->live, merged);
     TRY(look_at_partition(r, merged,
                           full    ? 0
                           : limit ? limit - before
                                   : 0,
-                          full ? NULL : &r->out->live, &seen));
+                          full || is_copied ? NULL : &r->out->live, &seen));
     bool has_enough = full || reaches_limit(r, r->reader, pk, &seen);
     if (!same && !has_enough)
         TRY(count_lost(r, &seen));

@@ -32,6 +32,8 @@ struct resolution {
     /* In: NULL, or the command of a reader who wants fewer rows of each partition than replicas
      * were asked for. */
     const struct read_command *reader;
+    /* In: `live` gets the merged answers with their tombstones. No limit is applied. */
+    bool keeps_tombstones;
     /* In: NULL, or where repairs are made: what each answer lacks, one mutation a partition. */
     struct arena *repairs_arena;
     /* In: of the repairs. */

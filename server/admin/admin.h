@@ -104,6 +104,11 @@ struct admin_options {
     bool auto_snapshot; /* see auto_snapshot.c */
     int64_t auto_snapshot_ttl_us;
     const struct s3_options *s3; /* only the driver looks into them */
+    /* For a continuous backup: where the commit log is, on which disk (NULL: the real one), and how
+     * often it is sent. */
+    const char *log_directory;
+    struct disk *log_disk;
+    int64_t log_interval_us;
 };
 
 struct admin {
@@ -139,6 +144,9 @@ struct admin {
      * and a counter by which the steps take turns among the shards. */
     struct list backup_jobs;
     uint32_t backup_steps_count, backup_turn;
+    /* NULL: there is no continuous backup. It was last looked at in the view of that epoch. */
+    struct continuous *continuous;
+    uint64_t continuous_epoch;
     bool is_stopping; /* see admin_stop() */
 };
 
@@ -199,6 +207,9 @@ void admin_tick(struct admin *a, struct now now);
 /* Lets the clients go when control says that the node is about to leave its cluster, and takes them
  * again when it stays after all. */
 void admin_see_to_clients(struct admin *a, struct now now);
+/* Follows the setting of the continuous backup, and notes when the schema changes. It is called in
+ * each turn, and is in server/backup/commands/continuous.c. */
+void admin_see_to_backup(struct admin *a, struct now now);
 struct mono_us admin_deadline(const struct admin *a);
 /* Calls then() at the given time, as it would be called after a question. The sleep ends early when
  * the client goes away, and at admin_wake() or admin_wake_all(). */

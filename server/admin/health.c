@@ -4,6 +4,7 @@
 #include "server/admin/hour.h"
 #include "server/admin/members.h"
 #include "server/admin/route_tools.h"
+#include "server/backup/commands/continuous.h"
 #include "server/coord/replicas.h"
 
 enum {
@@ -535,6 +536,15 @@ static void judge_compaction(struct judge *j)
              "neither paused nor limited, reduce the writes, or add nodes or faster disks");
 }
 
+static void judge_backup(struct judge *j)
+{
+    json_t *problem = continuous_problem(j->a);
+    if (problem)
+        note(j, HEALTH_WARN, ITEM_backup_behind, problem,
+             "Check that this node can write to the location: see nodetool backupstatus. The node "
+             "keeps trying, and takes a new base backup if a part of its commit log was lost");
+}
+
 static void judge_damage(struct judge *j)
 {
     uint64_t n = j->s->shards.store.corrupt_values;
@@ -660,6 +670,7 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
     judge_logins(&j);
     judge_repair(&j);
     judge_compaction(&j);
+    judge_backup(&j);
     judge_damage(&j);
     judge_rebuild(&j);
     judge_start(&j);

@@ -84,6 +84,7 @@ struct config {
     /* 0: such a snapshot is kept until it is cleared. */
     int64_t auto_snapshot_ttl_us;
     struct s3_options s3;
+    int64_t backup_log_interval_us;
     enum log_level log_level;
     enum log_format log_format;
     /* Every option with its value in force, for system_views.settings. */

@@ -324,6 +324,8 @@ void control_recover(struct control *c, struct now now, bool force);
 /* Begins metadata_propose_asked(). The outcome is in c->asked_* once c->asked has moved. */
 void control_ask(struct control *c, struct now now, enum metadata_kind kind,
                  const struct change *x);
+/* Likewise begins metadata_propose_backup(). */
+void control_ask_backup(struct control *c, struct now now, struct bytes setting);
 /* Begins a change of the schema, with the owner's rights. The outcome is told as that of
  * control_ask(). False: nothing was begun, as another one is under way. */
 bool control_ask_statement(struct control *c, struct now now, struct bytes text);

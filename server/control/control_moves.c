@@ -522,6 +522,13 @@ void control_ask(struct control *c, struct now now, enum metadata_kind kind, con
     control_settle(c);
 }
 
+void control_ask_backup(struct control *c, struct now now, struct bytes setting)
+{
+    c->now = now;
+    metadata_propose_backup(c->metadata, now, setting);
+    control_settle(c);
+}
+
 void moves_asked(struct control *c, const struct metadata_event *e)
 {
     c->asked++;

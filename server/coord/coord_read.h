@@ -92,6 +92,8 @@ struct coord_read_options {
     /* It does not fail for the tombstones that it meets. Only of a range: other nodes know it by a
      * budget of UINT32_MAX to be scanned. */
     bool any_tombstones;
+    /* The sink gets tombstones too. The command must have with_tombstones, and no limit. */
+    bool keeps_tombstones;
     /* It is a client's SELECT, which is refused rather than to wait for an overloaded replica. */
     bool may_be_refused;
     /* A client's scan that reads its whole range in this request: see range_limit.h. */

@@ -512,7 +512,7 @@ void unit_read(struct unit *u, struct message_queue *out)
         unit_fit_find(u);
     if (u->command.find && !u->lone)
         u->phase = UNIT_FIND;
-    u->command.with_tombstones = !u->lone && u->phase != UNIT_FIND;
+    u->command.with_tombstones = u->lone ? r->o.keeps_tombstones : u->phase != UNIT_FIND;
     u->command.bodies_unneeded = u->phase == UNIT_FIND; /* which rows there are is enough */
     u->command.shares_pick = may_share_pick(u);
     u->horizon_s = INT64_MIN;
@@ -884,6 +884,7 @@ static void resolve(struct unit *u, const struct replica_answer *answers, const 
     struct repair_batch *batch = NULL;
     struct resolution found = {.live = u->chunk,
                                .reader = r->o.command,
+                               .keeps_tombstones = r->o.keeps_tombstones,
                                .created = r->o.env->now.wall,
                                .horizon_s = u->horizon_s};
     found.live.n = 0;

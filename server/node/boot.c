@@ -129,6 +129,9 @@ err_t boot_log(struct machines *m, struct store **stores, struct schema *schema,
     struct commitlog_options all = *o;
     all.replay_threads = m->loops_count;
     all.schema = schema;
+    const struct metadata_state *state =
+        m->control.metadata ? metadata_current(m->control.metadata) : NULL;
+    all.keeps_unsent = state && state->backup.n;
     TRY(commitlog_open(disk, &all, &m->log, fail));
     return replay_log(m->log, stores, shards, m->loops_count, threads, out, fail);
 }

@@ -165,7 +165,7 @@ static void press(struct log_writer *w)
     message_push(&w->out, &f->head);
 }
 
-/* --- What nodetool compact asks for ---------------------------------------------------------- */
+/* --- What nodetool compact and continuous backups ask for ------------------------------------- */
 
 static err_t rotate(struct log_writer *w, struct message_admin *m)
 {
@@ -180,9 +180,26 @@ static err_t rotate(struct log_writer *w, struct message_admin *m)
     return err;
 }
 
-/* ERR_BUSY: it has to wait. */
-static err_t try_ask(struct log_writer *w, struct message_admin *m)
+static err_t keep_unsent(struct log_writer *w, struct message_admin *m, struct now now)
 {
+    const json_t *from = json_object_get(m->args, "from");
+    struct commitlog_position end;
+    bool is_ahead = w->node->sync_mode == SYNC_PERIODIC && w->was_dirty;
+    commitlog_keep_unsent(w->log, from ? (uint64_t)json_integer_value(from) : UINT64_MAX);
+    if (!commitlog_synced_end(w->log, &end))
+        return ERR_BUSY;
+    m->result = json_pack("{s:I,s:I,s:I,s:I}", "segment", (json_int_t)end.segment, "offset",
+                          (json_int_t)end.offset, "age_us",
+                          (json_int_t)(is_ahead ? now.mono.us - w->synced_at.us : 0),
+                          "unsent_bytes", (json_int_t)commitlog_unsent_bytes(w->log));
+    return OK;
+}
+
+/* ERR_BUSY: it has to wait. */
+static err_t try_ask(struct log_writer *w, struct message_admin *m, struct now now)
+{
+    if (m->call == ADMIN_LOG_UNSENT)
+        return keep_unsent(w, m, now);
     if (m->call == ADMIN_LOG_ROTATE)
         return rotate(w, m);
     ensure(m->call == ADMIN_LOG_TRIMMED);
@@ -190,12 +207,12 @@ static err_t try_ask(struct log_writer *w, struct message_admin *m)
     return commitlog_has_before(w->log, number) ? ERR_BUSY : OK;
 }
 
-static void answer_asks(struct log_writer *w)
+static void answer_asks(struct log_writer *w, struct now now)
 {
     struct message_queue waiting = {0};
     for (struct message *m; (m = message_pop(&w->asks));) {
-        err_t err =
-            w->failed == OK ? try_ask(w, container_of(m, struct message_admin, head)) : w->failed;
+        err_t err = w->failed == OK ? try_ask(w, container_of(m, struct message_admin, head), now)
+                                    : w->failed;
         if (err == ERR_BUSY)
             message_push(&waiting, m);
         else
@@ -288,7 +305,7 @@ static void go_on_writing(struct log_writer *w, struct now now)
 void log_writer_end_turn(struct log_writer *w, struct now now)
 {
     if (w->asks.head)
-        answer_asks(w);
+        answer_asks(w, now);
     log_writer_append(w);
     if (w->failed == OK && w->node->sync_mode == SYNC_PERIODIC)
         go_on_writing(w, now);
@@ -296,6 +313,8 @@ void log_writer_end_turn(struct log_writer *w, struct now now)
         sync_and_answer(w);
     if (w->failed != OK)
         return;
+    if (w->asks.head) /* it may have waited for this turn's sync */
+        answer_asks(w, now);
     press(w);
     /* A rotation waits for that work, and would throw its file away. */
     struct commitlog_next *next = w->asks.head ? NULL : commitlog_next_begin(w->log);

@@ -45,7 +45,10 @@ void log_writer_free(struct log_writer *w);
  *
  *   LOG_ROTATE   → {"segment": the number of the new one}; see commitlog_rotate()
  *   LOG_TRIMMED  {"segment"} → no result, once all segments before it are gone. The sender must
- *                have had all shards flush since that segment was begun */
+ *                have had all shards flush since that segment was begun
+ *   LOG_UNSENT   {"from": see commitlog_keep_unsent(); or none} → {"segment", "offset": the
+ *                position before which all writes lie that were acknowledged "age_us" ago,
+ *                "unsent_bytes"} */
 void log_writer_message(struct log_writer *w, struct message *m);
 /* Appends what has come so far. log_writer_end_turn() does it anyway: a simulated disk is given
  * time between the two. */

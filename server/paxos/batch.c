@@ -134,9 +134,9 @@ static err_t judge_all(struct batch *b, struct combined *c, struct bytes *mutati
         writes = true;
         TRY(combined_add(c, v->mutation.table, v->mutation.bytes, it->next != &b->operations));
     }
-    return writes
-               ? combined_mutation(c, b->proposer->shard->host.now.wall, &b->asker.told, mutation)
-               : OK;
+    struct wall_us now = combined_time_after(b->proposer->shard->host.now.wall, &b->round.base);
+    now = combined_time_after(now, &b->round.open);
+    return writes ? combined_mutation(c, now, &b->asker.told, mutation) : OK;
 }
 
 static err_t judge(struct round *r, struct bytes *mutation)

@@ -123,6 +123,14 @@ err_t combined_add(struct combined *c, const struct table *t, struct bytes mutat
     return c->written.n ? OK : ERR_CORRUPT;
 }
 
+struct wall_us combined_time_after(struct wall_us now, const struct proposal *earlier)
+{
+    struct mutation m;
+    bool is_ahead = earlier->mutation.n && mutation_decode(earlier->mutation, &m) == OK &&
+                    m.created.us >= now.us && m.created.us - now.us < PROMISE_AHEAD_US_MAX;
+    return is_ahead ? (struct wall_us){m.created.us + 1} : now;
+}
+
 err_t combined_mutation(const struct combined *c, struct wall_us now, struct arena *a,
                         struct bytes *out)
 {
@@ -131,6 +139,8 @@ err_t combined_mutation(const struct combined *c, struct wall_us now, struct are
     struct buf m = buf_in(a);
     if (c->only.n || c->bytes == 0) {
         *out = c->bytes ? arena_dup(a, c->only) : BYTES_NULL;
+        if (c->bytes && c->table && table_is_transactional(c->table))
+            mutation_set_created((uint8_t *)(uintptr_t)out->p, out->n, now);
         return OK;
     }
     struct result_iter it = result_iter(c->written);

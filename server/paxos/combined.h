@@ -4,6 +4,7 @@
 #define SERVER_PAXOS_COMBINED_H
 
 #include "cql/data/read.h"
+#include "server/paxos/state.h"
 
 /* Returns one encoded command that reads all that these do, which are of the same partition. It is
  * empty if there are none. */
@@ -32,8 +33,12 @@ struct combined {
  * combined_mutation(). is_read: the rows are to show it. ERR_CORRUPT. */
 err_t combined_add(struct combined *c, const struct table *t, struct bytes mutation,
                    bool is_read) MUST_USE;
-/* Makes one mutation in `a` of all that were added; it is empty if none was. ERR_CORRUPT. */
+/* Makes one mutation in `a` of all that were added; it is empty if none was. That of a
+ * transactional table is created at `now`, by which a point-in-time restore cuts. ERR_CORRUPT. */
 err_t combined_mutation(const struct combined *c, struct wall_us now, struct arena *a,
                         struct bytes *out) MUST_USE;
+/* Returns `now`, or the time just after the creation of an earlier proposal if a clock that is a
+ * little ahead has created that. A restore then has no transaction without the one before it. */
+struct wall_us combined_time_after(struct wall_us now, const struct proposal *earlier);
 
 #endif

@@ -165,9 +165,11 @@ err_t lead_judge(struct lead *l)
             TRY(judge_and_add(l, o, changes, &bytes));
     }
     arena_reset(&l->proposed);
+    struct wall_us now = l->proposer->shard->host.now.wall;
     for (uint32_t i = 0; i < j->count; i++)
-        TRY(combined_mutation(&changes[i], l->proposer->shard->host.now.wall, &l->proposed,
-                              &j->parts[i].mutation));
+        now = combined_time_after(now, &j->parts[i].base);
+    for (uint32_t i = 0; i < j->count; i++)
+        TRY(combined_mutation(&changes[i], now, &l->proposed, &j->parts[i].mutation));
     return OK;
 }
 

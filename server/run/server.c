@@ -561,6 +561,9 @@ static err_t open_admin(struct server *s, struct fail *fail)
         .auto_snapshot = s->config->auto_snapshot,
         .auto_snapshot_ttl_us = s->config->auto_snapshot_ttl_us,
         .s3 = &s->config->s3,
+        .log_directory =
+            arena_cstr(&s->arena, arena_printf(&s->arena, "%s/commitlog", s->directory)),
+        .log_interval_us = s->config->backup_log_interval_us,
     };
     admin_init(&s->admin, &o, thread_clocks());
     s->machines.admin = &s->admin_sender;

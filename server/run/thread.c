@@ -333,6 +333,7 @@ static void end_turn_control(struct thread *t)
     maybe_open(t);
     tell_start(t);
     admin_see_to_clients(a, t->turn.now);
+    admin_see_to_backup(a, t->turn.now);
     note_alive(t);
     if (admin_deadline(a).us <= t->turn.now.mono.us)
         admin_tick(a, t->turn.now);

@@ -60,6 +60,7 @@ static err_t map_column(struct restore_map *m, const struct column *was, const s
                         "column %.*s of %.*s.%.*s has a different type than in the snapshot",
                         BYTES_FMT(was->name), BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
     m->columns[was->id] = is->id;
+    m->dropped_us[was->id] = was->dropped_us;
     m->same_columns &= is->id == was->id;
     return OK;
 }
@@ -69,6 +70,7 @@ err_t restore_map_init(struct restore_map *m, const struct table *was, const str
 {
     *m = (struct restore_map){.columns_count = was->next_column_id};
     m->columns = xcalloc(was->next_column_id + 1, sizeof *m->columns);
+    m->dropped_us = xcalloc(was->next_column_id + 1, sizeof *m->dropped_us);
     /* Cells of a column that had been dropped may still be stored. */
     m->same_columns = was->dropped_count == 0;
     m->rows_to_static = is_static_now(was, t);
@@ -102,7 +104,7 @@ static err_t translate(struct restore_map *m, struct bytes body)
     struct cell_iter it = row_cells(&row);
     while (cell_next(&it, &c)) {
         uint32_t id = c.column_id < m->columns_count ? m->columns[c.column_id] : 0;
-        if (id == 0)
+        if (id == 0 || c.timestamp <= m->dropped_us[c.column_id])
             continue;
         if (count == m->cells_cap) {
             m->cells_cap = count ? 2 * count : 16;
@@ -156,6 +158,7 @@ void restore_map_free(struct restore_map *m)
 {
     buf_free(&m->body);
     free(m->columns);
+    free(m->dropped_us);
     free(m->cells);
     *m = (struct restore_map){0};
 }

@@ -1,5 +1,6 @@
 /* Rows of a table as it was, written into the table as it is now: it may have another id and other
- * columns, and be in another keyspace. Those of the same name, kind and type are filled, cells of others are left out. */
+ * columns, and be in another keyspace. Those of the same name, kind and type are filled, cells of
+ * others are left out. */
 #ifndef STORAGE_JOBS_RESTORE_MAP_H
 #define STORAGE_JOBS_RESTORE_MAP_H
 
@@ -7,6 +8,9 @@
 
 struct restore_map {
     uint32_t *columns; /* by id of then: id of now, 0: left out */
+    /* Likewise: cells up to this timestamp are left out, as their column was dropped and added
+     * again. */
+    int64_t *dropped_us;
     uint32_t columns_count;
     bool same_columns; /* bodies can stay as they are */
     bool rows_to_static;

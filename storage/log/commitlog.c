@@ -2,6 +2,7 @@
  *
  *   commitlog-<number, 20 digits>.log   segments, numbers contiguous; only the newest is written
  *   commitlog-spare-<number>.log        segments no longer needed, kept to be written again
+ *   commitlog-unsent-<number>.log       segments that only a continuous backup still needs
  *   commitlog-new.tmp                   a segment being made; not yet part of the log
  *   checkpoint                          how far the log has come (commitlog_checkpoint.c)
  *
@@ -121,6 +122,8 @@ static void found_name(void *ctx, const char *name)
         segment_add(l, number);
     else if (parse_name(name, "commitlog-spare-", &number))
         spare_add(l, number);
+    else if (parse_name(name, "commitlog-unsent-", &number))
+        commitlog_unsent_found(l, number);
     else if (strcmp(name, "commitlog-new.tmp") == 0)
         l->has_tmp = true;
     else if (strcmp(name, COMMITLOG_CHECKPOINT_NAME) == 0)
@@ -212,6 +215,7 @@ err_t commitlog_open(struct disk *disk, const struct commitlog_options *o, struc
     struct commitlog *l = xcalloc(1, sizeof *l);
     l->disk = disk;
     l->options = *o;
+    l->unsent_from = o->keeps_unsent ? 0 : UINT64_MAX;
     if (l->options.segment_bytes == 0)
         l->options.segment_bytes = SEGMENT_BYTES_DEFAULT;
     if (l->options.segment_bytes < 2 * LOG_HEADER_BYTES)
@@ -245,6 +249,7 @@ void commitlog_close(struct commitlog *l)
         segment_free(&l->segments[i]);
     free(l->segments);
     free(l->spares);
+    free(l->unsent);
     free(l->checkpoint.shards);
     free(l->may_have_more);
     buf_free(&l->checkpoint_bytes);
@@ -690,10 +695,13 @@ static err_t drop_oldest(struct commitlog *l, struct fail *fail)
     struct segment *s = &l->segments[0];
     char path[LOG_PATH_BYTES], spare[LOG_PATH_BYTES];
     commitlog_segment_path(l, s->number, path);
-    bool keep = l->spares_count < SPARES_MAX && s->bytes == l->options.segment_bytes &&
-                s->number >= l->rotated;
+    bool is_unsent = commitlog_is_unsent(l, s);
+    bool keep = !is_unsent && l->spares_count < SPARES_MAX &&
+                s->bytes == l->options.segment_bytes && s->number >= l->rotated;
     err_t err;
-    if (keep) {
+    if (is_unsent) {
+        err = commitlog_unsent_add(l, s);
+    } else if (keep) {
         spare_path(l, s->number, spare);
         err = l->disk->ops->rename(l->disk, path, spare);
     } else {
@@ -779,6 +787,7 @@ void commitlog_drop_spares(struct commitlog *l)
 {
     char path[LOG_PATH_BYTES];
     bool has_next = !l->next_lent && l->next.file; /* what is under way may fail */
+    commitlog_unsent_shrink(l, 0);
     while (l->spares_count + has_next > 1) {
         spare_path(l, l->spares[--l->spares_count], path);
         (void)!l->disk->ops->unlink(l->disk, path);

@@ -44,6 +44,10 @@ struct commitlog_options {
     /* The log is synced in the background, and few wait for that: a new segment is not written with
      * zeros before its turn, which makes syncs quicker but has the disk write each byte twice. */
     bool syncs_seldom;
+    /* See commitlog_keep_unsent(). With keeps_unsent, all segments count as unsent until that is
+     * called. */
+    uint64_t unsent_bytes_max;
+    bool keeps_unsent;
 };
 
 /* Opens the log, or creates it, without a replay. disk makes the system calls (disk.h) and outlives
@@ -185,5 +189,37 @@ void commitlog_set_cramped(struct commitlog *l, bool is_cramped);
 size_t commitlog_bytes(const struct commitlog *l);
 /* Returns how many there are. */
 size_t commitlog_segments(const struct commitlog *l);
+
+/* --- Segments that a continuous backup has yet to send: commitlog_unsent.c --- */
+
+struct commitlog_position {
+    uint64_t segment, offset;
+};
+
+/* From now on, a segment with this number or a higher one is renamed when it is trimmed, and is no
+ * part of the log any more. Those with lower numbers are deleted; UINT64_MAX keeps none. The oldest
+ * are also deleted when they take more than unsent_bytes_max, or more than the disk has left, and
+ * when the log itself needs the room. */
+void commitlog_keep_unsent(struct commitlog *l, uint64_t from);
+/* Returns the size of the renamed segments. */
+uint64_t commitlog_unsent_bytes(const struct commitlog *l);
+/* Finds up to where the log is synced. False if that is not known until the next sync. */
+bool commitlog_synced_end(const struct commitlog *l, struct commitlog_position *out);
+
+/* Reads from a log that another thread is writing. */
+struct commitlog_reading {
+    struct disk *disk;
+    const char *directory;
+    /* `at` is moved. The segments from there on must be kept, and synced up to `end`. */
+    struct commitlog_position at, end;
+    /* It stops at the end of a segment, and behind the record with which the mutations that it has
+     * met exceed this size. */
+    size_t bytes_max;
+    void (*take)(void *ctx, struct bytes mutation);
+    void *ctx;
+};
+/* ERR_NOT_FOUND: a segment has been deleted. ERR_CORRUPT: it is damaged. Both come with a message,
+ * as does ERR_IO. */
+err_t commitlog_read(struct commitlog_reading *r, struct fail *fail) MUST_USE;
 
 #endif

@@ -58,6 +58,12 @@ struct commitlog {
     bool *may_have_more; /* one a shard: see struct commitlog_shard */
     /* Segments before this number are deleted when they are trimmed, and never become spares. */
     uint64_t rotated;
+    /* The renamed segments, oldest first, and the first number that is kept. */
+    struct unsent_segment {
+        uint64_t number, bytes;
+    } * unsent;
+    size_t unsent_count;
+    uint64_t unsent_from;
     bool replayed, failed, is_cramped, allows_bundles;
 };
 
@@ -65,6 +71,14 @@ struct commitlog {
 void commitlog_segment_path(const struct commitlog *l, uint64_t number, char *out);
 /* Returns ERR_IO, with the path and the disk's last error as the message. */
 err_t commitlog_io_error(const struct commitlog *l, const char *path, struct fail *fail);
+
+/* Notes an unsent segment that was found when the log was opened. */
+void commitlog_unsent_found(struct commitlog *l, uint64_t number);
+/* True if a segment that is trimmed is to be kept, by commitlog_unsent_add(). */
+bool commitlog_is_unsent(const struct commitlog *l, const struct segment *s);
+err_t commitlog_unsent_add(struct commitlog *l, const struct segment *s) MUST_USE;
+/* Deletes the oldest unsent segments until the rest have at most this size. */
+void commitlog_unsent_shrink(struct commitlog *l, uint64_t bytes_max);
 
 /* Counts records of a shard that are in the segment. */
 void commitlog_time_add(struct segment *s, uint32_t shard, struct log_cost cost);

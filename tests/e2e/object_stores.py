@@ -36,7 +36,8 @@ def signature(secret, method, path, query, headers, scope):
     """Of AWS, version 4. `headers` has the signed ones."""
     names = sorted(headers)
     request = '\n'.join([
-        method, quote(path, '/'), '&'.join(f'{quote(k)}={quote(v)}' for k, v in sorted(query.items())),
+        method, quote(path, '/'),
+        '&'.join(f'{quote(k)}={quote(v)}' for k, v in sorted(query.items())),
         *(f'{name}:{headers[name]}' for name in names), '', ';'.join(names),
         headers['x-amz-content-sha256']])
     key = f'AWS4{secret}'.encode()
@@ -108,11 +109,12 @@ class Client:
         headers = {'host': f'127.0.0.1:{self.port}', 'x-amz-date': date,
                    'x-amz-content-sha256': hashlib.sha256(body).hexdigest()}
         headers['authorization'] = (
-            f'AWS4-HMAC-SHA256 Credential={KEY_ID}/{scope}, SignedHeaders={";".join(sorted(headers))}'
-            f', Signature={signature(SECRET, method, path, query, headers, scope)}')
+            f'AWS4-HMAC-SHA256 Credential={KEY_ID}/{scope}, '
+            f'SignedHeaders={";".join(sorted(headers))}, '
+            f'Signature={signature(SECRET, method, path, query, headers, scope)}')
         with contextlib.closing(http.client.HTTPConnection('127.0.0.1', self.port, 60)) as c:
-            c.request(method, f'{quote(path, "/")}?{urllib.parse.urlencode(query, quote_via=lambda text, *_: quote(text))}',
-                      body, headers)
+            encoded = '&'.join(f'{quote(k)}={quote(v)}' for k, v in query.items())
+            c.request(method, f'{quote(path, "/")}?{encoded}', body, headers)
             response = c.getresponse()
             content = response.read()
         assert response.status < 300, (response.status, content)
@@ -191,7 +193,8 @@ class Mock(Server, Client):
         keys = [key.text for key in ElementTree.fromstring(body).iter('Key')]
         if self.lacks_extensions:
             return error(501, 'NotImplemented')
-        if len(keys) > 1000 or base64.b64decode(q.headers['Content-MD5']) != hashlib.md5(body).digest():
+        digest = base64.b64decode(q.headers['Content-MD5'])
+        if len(keys) > 1000 or digest != hashlib.md5(body).digest():
             return error(400, 'MalformedXML')
         for key in keys:
             self.objects.pop(key, None)
@@ -237,13 +240,13 @@ class Seaweed(Client):
         identities.write_text(json.dumps({'identities': [{
             'name': 'tests', 'credentials': [{'accessKey': KEY_ID, 'secretKey': SECRET}],
             'actions': ['Admin', 'Read', 'Write', 'List']}]}))
-        ports = [f'-{part}.port{kind}={helenus.free_port()}' for part in ('master', 'volume', 'filer')
-                 for kind in ('', '.grpc')]
+        ports = [f'-{part}.port{kind}={helenus.free_port()}'
+                 for part in ('master', 'volume', 'filer') for kind in ('', '.grpc')]
         with open(directory / 'weed.log', 'w') as log:
             self.process = subprocess.Popen(
                 [WEED, 'server', f'-dir={directory}', '-ip=127.0.0.1', '-ip.bind=127.0.0.1', *ports,
-                 '-master.telemetry=false', '-master.volumeSizeLimitMB=256', '-volume.max=64', '-s3',
-                 f'-s3.port={self.port}', f'-s3.port.grpc={helenus.free_port()}',
+                 '-master.telemetry=false', '-master.volumeSizeLimitMB=256', '-volume.max=64',
+                 '-s3', f'-s3.port={self.port}', f'-s3.port.grpc={helenus.free_port()}',
                  '-s3.port.iceberg=0', f'-s3.config={identities}'],
                 cwd=directory, stdout=log, stderr=log)
         self.directory = directory
@@ -281,7 +284,8 @@ class Proxy(Server):
             return None
         time.sleep(0.3 if fault == 'delay' else 0)
         with contextlib.closing(http.client.HTTPConnection('127.0.0.1', self.store.port, 60)) as c:
-            c.request(q.command, q.path, body, {k: v for k, v in q.headers.items() if k != 'Expect'})
+            headers = {k: v for k, v in q.headers.items() if k != 'Expect'}
+            c.request(q.command, q.path, body, headers)
             response = c.getresponse()
             content = response.read()
         if fault == 'cut the response' and content:

@@ -41,7 +41,8 @@ def test_a_node_dies_meanwhile(make_cluster, tmp_path):
 
     backup = under_way(node, 'backup', '-t', 'a', directory)
     assert 'running' in nodetool(cluster.nodes[1], 'listbackups', directory)
-    assert 'a is running' in nodetool(cluster.nodes[1], 'clearbackup', '-t', 'a', directory, status=1)
+    assert 'a is running' in nodetool(cluster.nodes[1], 'clearbackup', '-t', 'a', directory,
+                                      status=1)
     cluster.kill(cluster.nodes[2])
     assert ' 1200 rows' in finish(node, backup)
     cluster.start(cluster.nodes[2])

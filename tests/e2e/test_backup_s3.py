@@ -166,7 +166,8 @@ def test_credentials_in_a_file_as_people_save_it(make, mock, tmp_path):
                               (f's3://{BUCKET}/a/../b', 'no part of it')):
         said += (refusal := nodetool(node, 'backup', location, status=1))
         assert message in refusal
-    said += cluster.log_text(node) + str(list(session.execute('SELECT * FROM system_views.settings')))
+    said += cluster.log_text(node)
+    said += str(list(session.execute('SELECT * FROM system_views.settings')))
     assert SECRET not in said and KEY_ID not in said
 
 
@@ -176,7 +177,8 @@ def test_credentials_in_the_environment(make_cluster, mock, tmp_path):
 
     def restart(**variables):
         cluster.run('stop', check=False)
-        cluster.start(env=os.environ | {'AWS_ENDPOINT_URL': mock.url, 'AWS_REGION': REGION} | variables)
+        cluster.start(env=os.environ | {'AWS_ENDPOINT_URL': mock.url, 'AWS_REGION': REGION}
+                      | variables)
 
     restart()
     assert 'backup_s3_credentials_file' in nodetool(node, 'backup', LOCATION, status=1)

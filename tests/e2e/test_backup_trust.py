@@ -146,7 +146,8 @@ SCHEMA = (
     "COMMENT ON COLUMN ks.orders.card IS 'masked'",
     "COMMENT ON FIELD ks.address.zip IS 'five digits'",
     "SECURITY LABEL ON TABLE ks.orders IS 'pii'",
-    "INSERT INTO ks.orders (k, v, card, a, l) VALUES (1, 2, '42', {street: 's', zip: 1}, [{zip: 2}])",
+    "INSERT INTO ks.orders (k, v, card, a, l) VALUES (1, 2, '42', {street: 's', zip: 1}, "
+    '[{zip: 2}])',
     'INSERT INTO ks.other (k) VALUES (1)')
 
 
@@ -179,8 +180,10 @@ def test_under_another_name(one, tmp_path):
 
     for words, message in ((('--into', 'x', directory), 'exactly one'),
                            (('--into', 'x', directory, 'ks.orders'), 'keyspace.table'),
-                           (('--into', 'system_auth.roles', directory, 'ks.orders'), 'system keyspace'),
-                           (('--into', 'ks.other_scylla_cdc_log', directory, 'ks.orders'), 'cdc_log'),
+                           (('--into', 'system_auth.roles', directory, 'ks.orders'),
+                            'system keyspace'),
+                           (('--into', 'ks.other_scylla_cdc_log', directory, 'ks.orders'),
+                            'cdc_log'),
                            ((directory, 'ks.nosuch'), 'there is no table ks.nosuch'),
                            (('--roles', directory), 'contains no roles')):
         assert message in nodetool(node, 'restorebackup', *words, status=1)
@@ -204,7 +207,8 @@ def test_other_replication(make_cluster, tmp_path):
         nodetool(node, 'restorebackup', '--replication', replication, directory, keyspace)
         assert "'west': '1'" in described(session, keyspace)[0]
         assert session.execute(f'SELECT k FROM {keyspace}.t').one()[0] == 1
-    assert 'keeps its replication' in nodetool(node, 'restorebackup', '--replication', '2', directory)
+    assert 'keeps its replication' in nodetool(node, 'restorebackup', '--replication', '2',
+                                               directory)
     for wrong in 'west', "west:1'}", '1,2', '':
         assert 'such as dc1:3' in nodetool(node, 'restorebackup', '--replication', wrong, directory,
                                            status=1)
@@ -238,7 +242,8 @@ def test_roles_and_grants(make_cluster, tmp_path):
                  'GRANT DROP ON ALL FUNCTIONS IN KEYSPACE ks TO app',
                  'GRANT ALTER ON ROLE app TO operator', 'GRANT EXECUTE ON ALL MBEANS TO operator',
                  "GRANT SELECT ON MBEANS 'org.apache.cassandra.*:*' TO operator",
-                 'GRANT DESCRIBE ON ALL ROLES TO operator', 'GRANT SELECT ON ALL KEYSPACES TO operator'):
+                 'GRANT DESCRIBE ON ALL ROLES TO operator',
+                 'GRANT SELECT ON ALL KEYSPACES TO operator'):
         session.execute(text)
     before, directory = access(session), str(tmp_path)
     nodetool(node, 'backup', directory)

@@ -1,6 +1,8 @@
 /* The planted bugs of backups. */
-#include "server/backup/files/backups_priv.h"
+#include "server/backup/files/seal.h"
 #include "tests/sim/sim.h"
+
+#include <unistd.h>
 
 /* The ranges of a step that got no reply are taken as done. */
 void __real_job_step_returned(struct message_bytes *m);
@@ -14,17 +16,25 @@ void __wrap_job_step_returned(struct message_bytes *m)
     __real_job_step_returned(m);
 }
 
-/* A piece is taken as intact because it exists. */
-err_t __real_backup_piece_put(struct repository *r);
-err_t __wrap_backup_piece_put(struct repository *r);
-err_t __wrap_backup_piece_put(struct repository *r)
+static bool is_taken_as_intact(struct backup_io *io)
 {
-    if (!plant_is(PLANT_DAMAGED_PIECE_REUSED))
-        return __real_backup_piece_put(r);
-    struct buf found = {0};
-    seal_name(&r->key, buf_bytes(&r->io->bytes), r->io->name);
-    err_t err = backup_piece_get(r, r->io->name, &found);
-    buf_free(&found);
-    r->io->stored_bytes = 0;
-    return err == ERR_NOT_FOUND ? __real_backup_piece_put(r) : OK;
+    seal_name(&(struct seal_key){0}, buf_bytes(&io->bytes), io->name);
+    struct bytes path =
+        arena_printf(&io->arena, "%s/pieces/%.2s/%s", io->place.location, io->name, io->name);
+    io->stored_bytes = 0;
+    io->err = OK;
+    return access((const char *)path.p, F_OK) == 0;
+}
+
+/* A piece is reused because it exists. A restore to a time replays a minute too much. */
+void __real_backups_work(void *arg);
+void __wrap_backups_work(void *arg);
+void __wrap_backups_work(void *arg)
+{
+    struct backup_io *io = arg;
+    if (plant_is(PLANT_DAMAGED_PIECE_REUSED) && io->task == IO_PUT && is_taken_as_intact(io))
+        return;
+    if (plant_is(PLANT_LOG_CUT_LATE) && io->task == IO_GET_LOG)
+        io->archive.at_ms += 60000;
+    __real_backups_work(io);
 }

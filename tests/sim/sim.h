@@ -341,10 +341,10 @@ void sim_admin_turn(struct sim_node *n);
 void sim_admin_stop(struct sim_node *n);
 bool sim_admin_is_quiet(const struct sim_node *n);
 void sim_admin_free(struct sim_node *n);
-/* Gives the node a command, as nodetool does; args is JSON. done() is called once, with the JSON of
- * the answer. Its status is 0 if the node was killed or the command was interrupted. */
+/* Gives the node a command, as nodetool does, and takes over args. done() is called once, with the
+ * JSON of the answer. Its status is 0 if the node was killed or the command was interrupted. */
 typedef void sim_admin_done(struct sim *s, uint32_t status, const char *answer);
-void sim_admin_post(struct sim_node *n, const char *command, const char *args,
+void sim_admin_post(struct sim_node *n, const char *command, struct json_t *args,
                     sim_admin_done *done);
 /* As if nodetool were interrupted. */
 void sim_admin_interrupt(struct sim_node *n);

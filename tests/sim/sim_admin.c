@@ -86,7 +86,10 @@ void sim_admin_start(struct sim_node *n)
                                        .lanes = (uint16_t)(n->machines.loops_count + 1),
                                        .sender = &a->sender,
                                        .driver = &driver,
-                                       .ctx = a},
+                                       .ctx = a,
+                                       .log_directory = "log",
+                                       .log_disk = disk_sim_disk(n->disk),
+                                       .log_interval_us = 1000000},
                sim_node_now(n));
     /* Samples, the load and snapshots are no part of the simulation. */
     a->admin.hour_due = a->admin.load_due = a->admin.snapshot_due = MONO_NEVER;
@@ -98,6 +101,7 @@ void sim_admin_turn(struct sim_node *n)
     if (a == NULL)
         return;
     struct turn *t = &thread_of(a)->turn;
+    admin_see_to_backup(&a->admin, t->now);
     if (admin_deadline(&a->admin).us <= t->now.mono.us)
         admin_tick(&a->admin, t->now);
     turn_route(t, &a->admin.out);
@@ -144,17 +148,16 @@ static void answered(void *ctx, struct admin_request *r)
     end_command(ctx, r->status, (const char *)r->body.p);
 }
 
-void sim_admin_post(struct sim_node *n, const char *command, const char *args, sim_admin_done *done)
+void sim_admin_post(struct sim_node *n, const char *command, json_t *args, sim_admin_done *done)
 {
     struct sim_admin *a = n->admin;
     ensure(a->request == NULL);
     struct admin_request *r = a->request = admin_request_new(&a->admin);
     a->done = done;
     r->method = ADMIN_METHOD_POST;
-    r->args = json_loads(args, 0, NULL);
+    r->args = args;
     r->done = answered;
     r->ctx = a;
-    ensure(r->args != NULL);
     admin_begin(r, sim_node_now(n), bytes_str(command));
     carry(a);
 }

@@ -217,6 +217,7 @@ static void replay(struct sim_node *n, struct store **stores, const struct view 
                                    .segment_bytes = o->segment_bytes,
                                    .total_bytes_max = o->log_bytes_max,
                                    .replay_us_max = o->replay_us_max,
+                                   .unsent_bytes_max = o->log_bytes_max,
                                    .shards = n->node.topology.shards,
                                    .directory_id = n->node.host_id};
     struct lost_log lost = {.directory = &(struct directory){.path = "", .shards = lo.shards},

@@ -1,7 +1,12 @@
 /* An operator backs up the cluster, and restores one table of each backup under a new name, while
  * rows are added to it and deleted. Commands are interrupted, nodes die, and pieces are damaged
  * between backups. In the end each restored table must be what a scan at the time of its backup
- * could have returned. Once all is well, a backup and its restore must succeed. */
+ * could have returned. Once all is well, a backup and its restore must succeed.
+ *
+ * In some runs the backup is continuous, and the table is restored to a point in time. It must then
+ * be what a scan within the clocks' skew of that time could have returned. */
+#include "cql/types/calendar.h"
+#include "server/backup/commands/backup_io.h"
 #include "tests/sim/items.h"
 #include "tests/sim/tables.h"
 
@@ -10,12 +15,16 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { KEYS = 60, BACKUPS_MAX = 4, FAILURES_WHEN_WELL_MAX = 12, MODEL = MODEL_BACKUPS };
+enum { KEYS = 60, BACKUPS_MAX = 4, FAILURES_WHEN_WELL_MAX = 12, KEEP_S = 40 };
+enum { MODEL = MODEL_BACKUPS };
 enum { ADD, REMOVE, READ };
 enum stage { TO_BACK_UP, TO_RESUME, TO_RESTORE };
 
 struct backup {
     int64_t start_us, end_us;
+    uint32_t tag;
+    int64_t at_ms;   /* 0: it is not restored to a time */
+    bool is_partial; /* no promise covers all acknowledged writes */
 };
 struct model {
     struct items items; /* an item's c is its index */
@@ -24,7 +33,7 @@ struct model {
     uint32_t count; /* of those that are restored; the next one is under way */
     uint32_t tags, failures_when_well;
     enum stage stage;
-    bool is_operating, has_finished;
+    bool is_operating, has_finished, is_continuous;
     struct sim_node *node; /* that runs a command; else NULL */
     uint32_t last_node;
     uint64_t commands;
@@ -42,6 +51,8 @@ static void begin(struct sim *s)
     m->items.all = m->all;
     snprintf(m->location, sizeof m->location, "%s/backups", s->directory);
     sim_remove(m->location);
+    uint64_t odd_times = MIX(ABSENCES) | MIX(WRONG_CLOCK) | MIX(CLOCK_LEAPS) | MIX(AGES);
+    m->is_continuous = !(s->options.mix & odd_times) && sim_chance(&s->work, 50);
 }
 
 static void end(struct sim *s)
@@ -82,7 +93,12 @@ static void take_success(struct sim *s, const char *answer)
             coverage_reach(SITUATION_RESTORE_RESUMED);
         m->stage = TO_BACK_UP;
         m->has_finished = ++m->count == BACKUPS_MAX || s->phase != SIM_RUN;
-        damage_a_piece(s);
+        /* An archive is sure to have only the writes that a majority has. */
+        b->is_partial =
+            b->at_ms && (strstr(answer, "may be missing") ||
+                         (s->options.write_level != CL_QUORUM && s->options.write_level != CL_ALL));
+        if (!m->is_continuous)
+            damage_a_piece(s);
         return;
     }
     if (!strstr(answer, "\"nodes\":0") && !strstr(answer, "\"nodes\":1"))
@@ -100,16 +116,23 @@ static void command_done(struct sim *s, uint32_t status, const char *answer)
     m->node = NULL;
     if (s->phase == SIM_END)
         return;
-    if (strstr(answer, "is damaged") || strstr(answer, "missing"))
+    bool is_old = m->is_continuous && m->stage == TO_RESTORE &&
+                  s->now_us - m->backups[m->count].end_us > (KEEP_S - 10) * 1000000;
+    if (status != 200 && !is_old && (strstr(answer, "is damaged") || strstr(answer, "missing")))
         sim_fail(s, "a backup lacks a file, or has a bad one: %s", answer);
     if (status == 200)
         take_success(s, answer);
     else if (s->phase != SIM_RUN && s->now_us > s->healed_us + SIM_CALM_US && !sim_is_changing(s) &&
              sim_cluster_is_whole(s) && ++m->failures_when_well > FAILURES_WHEN_WELL_MAX)
         sim_fail(s, "backup commands keep failing though all nodes are well: %s", answer);
+    else if (m->is_continuous) /* after a gap, or a restore that another node has begun */
+        m->stage = status / 100 == 4 ? TO_BACK_UP : m->stage;
     else if (m->stage != TO_RESTORE)
         m->stage = m->stage == TO_RESUME && status / 100 == 4 ? TO_BACK_UP : TO_RESUME;
-    sim_in(s, sim_between(&s->work, 1000, 2000000), operate, NULL, 0);
+    int64_t pause_us = sim_between(&s->work, 1000, 2000000);
+    if (m->is_continuous && m->stage == TO_RESTORE)
+        pause_us = 2 * pause_us + BASE_MARGIN_MS * 1000 + s->options.skew_us_max;
+    sim_in(s, pause_us, operate, NULL, 0);
 }
 
 static void interrupt(struct sim *s, void *ctx, uint64_t command)
@@ -135,11 +158,46 @@ static struct sim_node *choose_node(struct sim *s)
     return takes_commands(s, &s->nodes[m->last_node]) ? &s->nodes[m->last_node] : NULL;
 }
 
+static void choose_time(struct sim *s, struct backup *b)
+{
+    int64_t margin_us = 2 * s->options.skew_us_max + 2000;
+    b->at_ms = sim_true_wall_us(s) / 1000;
+    b->start_us = s->now_us - margin_us;
+    b->end_us = s->now_us + margin_us;
+}
+
 /* A restore writes at ALL, so that any later read sees its rows. */
+static json_t *arguments(struct sim *s)
+{
+    struct model *m = model(s);
+    struct backup *b = &m->backups[m->count];
+    const char *level =
+        consistency_name(s->options.clients_in_one_dc ? CL_ALL : s->options.read_level);
+    if (m->stage == TO_BACK_UP)
+        *b = (struct backup){.start_us = s->now_us, .tag = ++m->tags};
+    if (m->stage == TO_BACK_UP && m->is_continuous)
+        return json_pack("{s:b,s:o,s:s,s:s}", "continuous", true, "keep",
+                         json_sprintf("%ds", KEEP_S), "base_interval", "15s", "consistency", level);
+    json_t *args = m->stage == TO_BACK_UP
+                       ? json_pack("{s:[s],s:s}", "keyspaces", "ks", "consistency", level)
+                   : m->stage == TO_RESUME
+                       ? json_pack("{s:b}", "resume", true)
+                       : json_pack("{s:[s],s:o,s:s}", "keyspaces", "ks.saved", "into",
+                                   json_sprintf("ks.restored%u", b->tag), "consistency", "ALL");
+    if (m->is_continuous && b->at_ms == 0)
+        choose_time(s, b);
+    struct buf time = {0};
+    timestamp_print(b->at_ms, &time);
+    json_object_set_new(args, m->is_continuous ? "time" : "tag",
+                        m->is_continuous ? json_stringn((const char *)time.p, time.n)
+                                         : json_sprintf("b%u", b->tag));
+    buf_free(&time);
+    return args;
+}
+
 static void operate(struct sim *s, void *ctx, uint64_t n)
 {
     struct model *m = model(s);
-    char args[512];
     (void)ctx;
     (void)n;
     if (m->has_finished)
@@ -148,24 +206,11 @@ static void operate(struct sim *s, void *ctx, uint64_t n)
         sim_in(s, 500000, operate, NULL, 0);
         return;
     }
-    if (m->stage == TO_BACK_UP) {
-        m->tags++;
-        m->backups[m->count].start_us = s->now_us;
-    }
-    int at = snprintf(args, sizeof args, "{\"directory\": \"%s\", \"tag\": \"b%u\", ", m->location,
-                      m->tags);
-    if (m->stage == TO_BACK_UP)
-        snprintf(args + at, sizeof args - (size_t)at,
-                 "\"keyspaces\": [\"ks\"], \"consistency\": \"%s\"}",
-                 consistency_name(s->options.clients_in_one_dc ? CL_ALL : s->options.read_level));
-    else if (m->stage == TO_RESUME)
-        snprintf(args + at, sizeof args - (size_t)at, "\"resume\": true}");
-    else
-        snprintf(
-            args + at, sizeof args - (size_t)at,
-            "\"keyspaces\": [\"ks.saved\"], \"into\": \"ks.restored%u\", \"consistency\": \"ALL\"}",
-            m->count);
-    sim_trace(s, "operator: node %u: %s", m->node->index, args + at);
+    json_t *args = arguments(s);
+    char text[256] = "";
+    json_dumpb(args, text, sizeof text - 1, 0);
+    sim_trace(s, "operator: node %u: %s", m->node->index, text);
+    json_object_set_new(args, "directory", json_string(m->location));
     m->commands++;
     if (m->stage != TO_RESTORE && sim_chance(&s->work, 25))
         sim_in(s, sim_between(&s->work, 1000, 3000000), interrupt, NULL, m->commands);
@@ -213,7 +258,8 @@ static bool verify(struct sim *s, uint32_t i, struct sim_op *op)
     op->kind = READ;
     op->a = i;
     op->page_size = -1;
-    sim_op_say(op, "SELECT k, c FROM ks.restored%u", i);
+    if (i < model(s)->count)
+        sim_op_say(op, "SELECT k, c FROM ks.restored%u", model(s)->backups[i].tag);
     return i < model(s)->count;
 }
 
@@ -226,6 +272,7 @@ static void check_restored(struct sim *s, const struct sim_op *op, struct respon
     struct sim_op scan = *op;
     scan.start_us = scan.first_start_us = b->start_us;
     scan.is_final = false;
+    scan.strong &= !b->is_partial;
     r->p = -1;
     r->to = INT32_MAX;
     for (uint32_t i = 0; i < answer->rows_count; i++) {
@@ -244,7 +291,7 @@ static void check_restored(struct sim *s, const struct sim_op *op, struct respon
         if (then.all[i].remove_start_us > b->end_us)
             then.all[i].remove_start_us = SIM_NEVER;
     items_check_missing(s, &then, r, &scan);
-    coverage_reach(SITUATION_BACKUP_CHECKED);
+    coverage_reach(b->at_ms && scan.strong ? SITUATION_TIME_CHECKED : SITUATION_BACKUP_CHECKED);
     free(then.all);
     free(r);
 }

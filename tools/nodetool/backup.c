@@ -1,8 +1,20 @@
-/* Backups of the cluster: backup, restorebackup, verifybackup, listbackups, clearbackup and
- * backupstatus. */
+/* Backups of the cluster: backup, restorebackup, verifybackup, listbackups, clearbackup,
+ * backupstatus and disablecontinuousbackup. */
 #include "tools/nodetool/commands.h"
 
+#include "cql/base/amount.h"
+
 #include <time.h>
+
+static const char *time_text(struct nodetool *n, int64_t ms)
+{
+    char text[32] = "";
+    time_t s = (time_t)(ms / 1000);
+    struct tm utc;
+    if (ms && gmtime_r(&s, &utc))
+        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &utc);
+    return arena_cstr(n->arena, bytes_str(*text ? text : "-"));
+}
 
 /* --- Progress --------------------------------------------------------------------------------- */
 
@@ -42,12 +54,39 @@ static void tell_progress(struct nodetool *n)
     json_decref(status);
 }
 
-/* GET backupstatus: {"jobs": [{"command", "directory", "tag", "phase", "seconds", "rows", "bytes",
- * "nodes", "fraction", "files_seen"}]} */
+static void put_duration(struct buf *out, int64_t s)
+{
+    const char *unit = amount_shorten(&s, amount_unit("s"));
+    buf_printf(out, "%lld%s", (long long)s, unit);
+}
+
+static void put_continuous(struct nodetool *n, const json_t *c)
+{
+    if (!json_is_object(c)) {
+        buf_put_str(n->out, "Continuous backup: off\n");
+        return;
+    }
+    buf_printf(n->out, "Continuous backup: %s, kept for ", json_text(c, "directory"));
+    put_duration(n->out, json_int(c, "keep_s"));
+    buf_put_str(n->out, ", with a base every ");
+    put_duration(n->out, json_int(c, "base_interval_s"));
+    buf_printf(n->out, "\nThe commit log of this node is archived up to %s; ",
+               time_text(n, json_int(c, "sent_ms")));
+    print_size(n->out, json_number(c, "unsent_bytes"));
+    buf_put_str(n->out, " of older segments wait\n");
+    if (*json_text(c, "problem"))
+        buf_printf(n->out, "Problem: %s\n", json_text(c, "problem"));
+}
+
+/* GET backupstatus: {"continuous": null or {"directory", "keep_s", "base_interval_s", "sent_ms",
+ * "unsent_bytes", "problem"}, "jobs": [{"command", "directory", "tag", "phase", "seconds", "rows",
+ * "bytes", "nodes", "fraction", "files_seen"}]} */
 int command_backupstatus(struct nodetool *n)
 {
     json_t *a = nodetool_ask(n, NODETOOL_GET, "backupstatus", NULL), *job;
     size_t i;
+    if (a)
+        put_continuous(n, json_object_get(a, "continuous"));
     json_array_foreach(json_object_get(a, "jobs"), i, job)
     {
         const char *tag = json_text(job, "tag");
@@ -76,6 +115,10 @@ static const struct {
     {"--replication", "replication", false, false},
     {"--roles", "roles", true, false},
     {"--resume", "resume", true, false},
+    {"--continuous", "continuous", true, false},
+    {"--keep", "keep", false, false},
+    {"--base-interval", "base_interval", false, false},
+    {"--time", "time", false, false},
 };
 
 /* An older node would ignore the option, and for example restore into the original table. */
@@ -140,6 +183,8 @@ int command_backup(struct nodetool *n)
                (long long)json_int(a, "rows"), (long long)json_int(a, "bytes"),
                (long long)json_int(a, "written"), (long long)json_int(a, "pieces"),
                (long long)json_int(a, "written_bytes"));
+    if (nodetool_has(n, "--continuous"))
+        buf_put_str(n->out, "The continuous backup is on: see nodetool backupstatus\n");
     return finish(n, a);
 }
 
@@ -153,6 +198,9 @@ int command_restorebackup(struct nodetool *n)
     buf_printf(n->out, "Restored %lld tables from %s/%s: %lld rows\n",
                (long long)json_int(a, "tables"), json_text(a, "directory"), json_text(a, "tag"),
                (long long)json_int(a, "rows"));
+    if (nodetool_has(n, "--time"))
+        buf_printf(n->out, "The commit logs were replayed up to %s\n",
+                   nodetool_option(n->options, "--time"));
     if (json_int(a, "skipped"))
         buf_printf(n->out, "An earlier attempt had restored the rows of %lld more files\n",
                    (long long)json_int(a, "skipped"));
@@ -202,16 +250,6 @@ int command_verifybackup(struct nodetool *n)
     return a ? finish(n, a) : n->status;
 }
 
-static void add_time(struct table *t, int64_t ms)
-{
-    char text[32] = "";
-    time_t s = (time_t)(ms / 1000);
-    struct tm utc;
-    if (ms && gmtime_r(&s, &utc))
-        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &utc);
-    table_cell(t, "%s", *text ? text : "-");
-}
-
 static void add_backup(struct nodetool *n, struct table *t, const json_t *backup)
 {
     struct buf size = buf_in(n->arena), keyspaces = buf_in(n->arena);
@@ -224,9 +262,9 @@ static void add_backup(struct nodetool *n, struct table *t, const json_t *backup
                    json_is_string(name) ? json_string_value(name) : "");
     }
     table_cell(t, "%s", json_text(backup, "tag"));
-    table_cell(t, "%s", json_text(backup, "state"));
-    add_time(t, json_int(backup, "created_ms"));
-    add_time(t, json_int(backup, "finished_ms"));
+    table_cell(t, "%s%s", json_text(backup, "state"), json_flag(backup, "is_base") ? " base" : "");
+    table_cell(t, "%s", time_text(n, json_int(backup, "created_ms")));
+    table_cell(t, "%s", time_text(n, json_int(backup, "finished_ms")));
     table_cell(t, "%lld", (long long)json_int(backup, "tables"));
     table_cell(t, "%lld", (long long)json_int(backup, "rows"));
     table_cell(t, "%.*s", BYTES_FMT(buf_bytes(&size)));
@@ -236,7 +274,8 @@ static void add_backup(struct nodetool *n, struct table *t, const json_t *backup
 }
 
 /* POST listbackups: {"directory", "backups": [{"tag", "state", "problem", "created_ms",
- * "finished_ms", "keyspaces", "tables", "rows", "bytes"}]} */
+ * "finished_ms", "keyspaces", "tables", "rows", "bytes", "is_base"}], "spans": [{"from_ms",
+ * "to_ms"}]} */
 int command_listbackups(struct nodetool *n)
 {
     json_t *a = ask(n, "listbackups"), *backup;
@@ -249,8 +288,20 @@ int command_listbackups(struct nodetool *n)
         table_print(&t, "  ", n->out);
     else if (a)
         buf_printf(n->out, "There are no backups in %s\n", json_text(a, "directory"));
-    json_decref(a);
-    return n->status;
+    /* Both ends are rounded inwards. */
+    json_array_foreach(json_object_get(a, "spans"), i, backup)
+    {
+        if ((json_int(backup, "from_ms") + 999) / 1000 <= json_int(backup, "to_ms") / 1000)
+            buf_printf(n->out, "Any time from %s to %s can be restored\n",
+                       time_text(n, json_int(backup, "from_ms") + 999),
+                       time_text(n, json_int(backup, "to_ms")));
+    }
+    return a ? finish(n, a) : n->status;
+}
+
+int command_disablecontinuousbackup(struct nodetool *n)
+{
+    return nodetool_post(n, "disablecontinuousbackup", NULL);
 }
 
 /* POST clearbackup: {"pieces"} */

@@ -20,8 +20,8 @@ static inline bool cas_is_wanted(const struct modify_part *parts, size_t count)
 }
 
 /* Begins an execution: evaluates keys, and the values of conditions. env is copied; its arena and
- * what it points to, and the statements, must outlive the run. calls: empty, or another node's record
- * of calls (round_calls.h). Returns ERR_INVALID with Cassandra's texts. */
+ * what it points to, and the statements, must outlive the run. calls: empty, or another node's
+ * record of calls (round_calls.h). Returns ERR_INVALID with Cassandra's texts. */
 err_t cas_begin(const struct modify_part *parts, size_t count, enum modify_batch batch,
                 const struct exec_env *env, struct bytes calls, struct cas_run **run) MUST_USE;
 

@@ -6,7 +6,7 @@
 #ifndef SERVER_BACKUP_COMMANDS_BACKUP_IO_H
 #define SERVER_BACKUP_COMMANDS_BACKUP_IO_H
 
-#include "cql/base/buf.h"
+#include "storage/log/commitlog.h"
 
 #include <jansson.h>
 
@@ -17,6 +17,12 @@ enum {
     MANIFEST_VERSION = 2,
     /* A running backup rewrites its record this often. */
     RECORD_PERIOD_MS = 10 * 1000,
+    /* A base serves restores to times that are at least so much later than its end, because clocks
+     * differ. */
+    BASE_MARGIN_MS = 1000,
+    /* The archive must reach so far beyond the time of a restore, for the rest of batches and
+     * transactions that were under way. */
+    SETTLE_MS = 5000,
 };
 
 struct s3_options;
@@ -52,14 +58,47 @@ enum backup_task {
     IO_GET_LIST,
     /* The result has a summary of each backup, the oldest first: {"tag", "state": "complete",
      * "running", "interrupted" or "unreadable", "problem", "created_ms", "finished_ms", "cluster",
-     * "keyspaces", "tables", "rows", "bytes"} */
+     * "keyspaces", "tables", "rows", "bytes", "cluster_id", "is_base"} */
     IO_CATALOG,
     /* The result is the manifest of `tag`. Sets schema and roles. */
     IO_OPEN,
     /* Checks that all pieces of the tables in the array `json` exist. */
     IO_CHECK,
-    /* Removes the backup `tag`, and the pieces that no other backup uses. Sets count. */
+    /* Removes the backup `tag`, and the pieces that no other backup uses. Sets count. It also
+     * removes the part of the archive that no base needs. */
     IO_REMOVE,
+
+    /* The following tasks work on the archive of a continuous backup. */
+
+    /* Checks the location as IO_BEGIN does, and marks it as that of the setting `run`. */
+    IO_ARCHIVE_BEGIN,
+    /* Stores `json`, with `schema` and `roles`, as the state of an epoch that this node has known
+     * since to_ms. */
+    IO_SEND_STATE,
+    /* Sends the next chunk of the log, without the mutations of the tables whose ids are in
+     * `bytes`. Sets is_lost if the log cannot be read any more. */
+    IO_SEND_LOG,
+    /* Looks at the time from from_ms to to_ms. The result is {"gaps": [{"keyspace", "from_ms",
+     * "to_ms", "is_total": no replica covers it; otherwise too few to see every QUORUM write}]}.
+     * If at_ms is set, it also has "chunks": the names of those that a restore to that time needs,
+     * and "keyspaces"; and schema and roles are those of that time. */
+    IO_ARCHIVE_SURVEY,
+    /* Reads the chunk `chunk`, and picks the writes up to at_ms to the tables in the object `json`:
+     * {id: {"incarnation", "is_transactional"}}. They go to `bytes` in the form of pieces. The
+     * result is [{"id", "bytes"}], one for each piece in turn. */
+    IO_GET_LOG,
+};
+
+struct backup_archive {
+    const char *cluster; /* its id */
+    int64_t from_ms, to_ms, at_ms;
+    uint64_t epoch;
+    const char *chunk;
+    /* Of IO_SEND_LOG, which moves log.at: the chunk is this part of the round that sends the writes
+     * from from_ms to to_ms. */
+    struct commitlog_reading log;
+    uint32_t part;
+    bool is_lost;
 };
 
 /* It begins zeroed. backup_io_free() frees what it holds. */
@@ -73,6 +112,7 @@ struct backup_io {
     json_t *runs;
     int64_t now_ms;
     json_t *json; /* borrowed */
+    struct backup_archive archive;
     char name[PIECE_NAME_BYTES + 1];
     /* The first task sets it from the key file. Later ones fail if that holds another key. */
     char key_id[KEY_ID_BYTES + 1];
@@ -117,6 +157,13 @@ static inline bool backup_is_in_s3(const char *location)
 static inline bool backup_is_digits(const char *text, size_t count)
 {
     return text && strlen(text) == count && strspn(text, "0123456789abcdef") == count;
+}
+
+/* True if the text, which may be NULL, may be an id or the name of a chunk. */
+static inline bool backup_is_archive_name(const char *text)
+{
+    return text && *text && *text != '/' && strlen(text) <= 128 &&
+           text[strspn(text, "0123456789abcdef-/")] == 0;
 }
 
 static inline bool backup_is_tag(const char *tag)

@@ -2,6 +2,7 @@
 #include "server/backup/commands/job.h"
 
 #include "server/admin/route_tools.h"
+#include "server/backup/commands/continuous.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
@@ -119,6 +120,23 @@ void job_pause(struct job *j, int64_t us, job_function *then)
     admin_sleep(j->request, (struct mono_us){j->admin->now.mono.us + us}, go_on);
 }
 
+const char *job_new_id(struct job *j)
+{
+    unsigned long long id = prng_u64(&j->admin->control->random);
+    return (const char *)arena_printf(j->arena, "%016llx", id).p;
+}
+
+json_t *job_runs(const struct admin *a)
+{
+    json_t *runs = json_object();
+    jobs_for_each(j, a)
+    {
+        if (j->io.run)
+            json_object_set_new(runs, j->io.run, json_true());
+    }
+    return runs;
+}
+
 void job_do(struct job *j, enum backup_task task, const char *phase, job_function *then)
 {
     struct admin *a = j->admin;
@@ -131,12 +149,7 @@ void job_do(struct job *j, enum backup_task task, const char *phase, job_functio
     }
     j->io.task = task;
     j->io.now_ms = a->now.wall.us / 1000;
-    j->io.runs = json_object();
-    jobs_for_each(other, a)
-    {
-        if (other->io.run)
-            json_object_set_new(j->io.runs, other->io.run, json_true());
-    }
+    j->io.runs = job_runs(a);
     j->then = then;
     admin_do_aside(j->request, a->options.driver->backups, &j->io, go_on);
 }
@@ -152,6 +165,31 @@ static void client_woken(struct admin_request *r)
         if (!j->calls->outlives_client)
             job_fail(j, ERR_CANCELLED, "the client has gone");
     }
+}
+
+/* --- The node's state ------------------------------------------------------------------------- */
+
+json_t *job_state_load(struct admin *a, const char *key)
+{
+    const struct control_options *o = &a->control->options;
+    struct arena arena;
+    struct bytes text;
+    arena_init(&arena, 0);
+    json_t *state = o->load(o->ctx, bytes_str(key), &arena, &text) == OK && text.n
+                        ? json_loadb((const char *)text.p, text.n, 0, NULL)
+                        : NULL;
+    arena_free(&arena);
+    return state;
+}
+
+void job_state_save(struct admin *a, const char *key, const json_t *state)
+{
+    const struct control_options *o = &a->control->options;
+    struct buf text = {0};
+    json_put(&text, state);
+    err_t err = o->persist(o->ctx, bytes_str(key), buf_bytes(&text));
+    (void)err;
+    buf_free(&text);
 }
 
 /* --- The beginning ---------------------------------------------------------------------------- */
@@ -244,8 +282,8 @@ struct job *job_new(struct admin_request *client, const struct job_calls *calls,
 }
 
 /* GET → {"jobs": [{"command", "directory", "tag", "phase", "seconds", "rows", "bytes", "nodes",
- * "fraction": from 0 to 1, "files_seen": by a phase that lists the location}]}: the backup commands
- * that this node runs. */
+ * "fraction": from 0 to 1, "files_seen": by a phase that lists the location}]: the backup commands
+ * that this node runs, "continuous": see continuous_status()} */
 void route_backupstatus(struct admin_request *r)
 {
     json_t *list = json_array();
@@ -260,5 +298,6 @@ void route_backupstatus(struct admin_request *r)
                       "fraction", j->total > 0 ? j->done / j->total : 0.0, "files_seen",
                       (json_int_t)__atomic_load_n(&j->io.files_seen, __ATOMIC_RELAXED)));
     }
-    admin_answer(r, json_pack("{s:o}", "jobs", list));
+    admin_answer(r,
+                 json_pack("{s:o,s:o}", "jobs", list, "continuous", continuous_status(r->admin)));
 }

@@ -59,7 +59,8 @@ struct job {
     struct admin_request *request;
     struct admin_request *client; /* NULL: it has gone */
     struct arena *arena;
-    void *state; /* the command's, zeroed at first */
+    void *state;   /* the command's, zeroed at first */
+    void *prelude; /* of a part that runs before the command's own work */
     enum consistency cl;
     /* place, tag and host are set at first. */
     struct backup_io io;
@@ -78,6 +79,8 @@ struct job {
     int64_t limit; /* of backup_throughput, when it was last looked at */
     /* Other nodes get no steps. */
     bool works_alone;
+    /* It is worth a warning if another node does not see the directory. */
+    bool needs_all;
     bool has_succeeded; /* in a step */
     uint64_t epoch;     /* the highest that a step has reported */
 
@@ -88,9 +91,9 @@ struct job {
     double done, total;
 };
 
-/* Makes the job of a request, which then waits for it. The arguments are "directory" (the location),
- * "tag", "key_file" and "consistency". Returns NULL after a refusal. Otherwise the caller goes on
- * with job_do(). */
+/* Makes the job of a request, which then waits for it. The arguments are "directory" (the
+ * location), "tag", "key_file" and "consistency". Returns NULL after a refusal. Otherwise the
+ * caller goes on with job_do(). */
 struct job *job_new(struct admin_request *client, const struct job_calls *calls,
                     size_t state_bytes);
 /* Does the task with j->io, and calls then() afterwards, whatever its outcome. */
@@ -105,6 +108,15 @@ void job_warn(struct job *j, const char *fmt, ...) __attribute__((format(printf,
 /* Ends the job. It answers with j->err if that is set. Otherwise it answers with the object, whose
  * reference is taken over, and adds "directory", "warnings" and "nodes": how many have worked. */
 void job_end(struct job *j, json_t *answer);
+
+/* Returns a random id of RUN_ID_BYTES digits. */
+const char *job_new_id(struct job *j);
+/* Returns what backup_io.runs is to be. */
+json_t *job_runs(const struct admin *a);
+/* These keep an object in the node's own state. The first returns NULL if there is none. The second
+ * ignores errors, so a caller must be able to go on from an older one. */
+json_t *job_state_load(struct admin *a, const char *key);
+void job_state_save(struct admin *a, const char *key, const json_t *state);
 
 /* --- Tasks: job_work.c ------------------------------------------------------------------------ */
 

@@ -223,7 +223,8 @@ static void exclude(struct job *j, member_number node, const char *why, bool is_
     char address[ADDRESS_TEXT_MAX] = "a node";
     if (m)
         address_format(m->internode, address);
-    if (!worker_of(j, node)->is_excluded && (!is_unseen || backup_is_in_s3(j->io.place.location)))
+    if (!worker_of(j, node)->is_excluded &&
+        (!is_unseen || j->needs_all || backup_is_in_s3(j->io.place.location)))
         job_warn(j, "other nodes did the work of %s, which failed: %s", address, why);
     worker_of(j, node)->is_excluded = true;
 }

@@ -7,7 +7,7 @@
  * read, also of a table that was altered meanwhile. */
 #include "cql/types/calendar.h"
 #include "server/admin/route_tools.h"
-#include "server/backup/commands/job.h"
+#include "server/backup/commands/route_continuous.h"
 #include "server/backup/commands/statements.h"
 #include "server/backup/commands/step.h"
 #include "server/coord/replicas.h"
@@ -203,6 +203,13 @@ static bool prepare(struct job *j)
 
 static void stopped(struct job *j)
 {
+    if (admin_flag(j->request, "continuous") || admin_flag(j->request, "base")) {
+        j->why =
+            arena_printf(j->arena, "%.*s. The continuous backup is on, and the cluster tries again",
+                         BYTES_FMT(j->why));
+        job_end(j, NULL);
+        return;
+    }
     j->why = arena_printf(j->arena,
                           "%.*s. The backup %s is incomplete: nodetool backup --resume "
                           "continues it",
@@ -324,6 +331,7 @@ static void begun(struct job *j)
     j->phase = "copying rows";
     j->total = (double)json_array_size(tables_of(j));
     job_set_kind(j, "backup");
+    json_object_set(j->common, "keeps_tombstones", json_object_get(x->record, "is_base"));
     recorded(j);
 }
 
@@ -358,9 +366,10 @@ static void add_new_tables(struct job *j)
                                                       BYTES_FMT(t->name))
                                .p;
         if (json_object_get(known, name) == NULL)
-            json_array_append_new(tables, json_pack("{s:s,s:o,s:i,s:i,s:i,s:[],s:[]}", "table",
-                                                    name, "id", json_of_uuid(&t->id), "rows", 0,
-                                                    "bytes", 0, "files", 0, "pieces", "lists"));
+            json_array_append_new(tables, json_pack("{s:s,s:o,s:I,s:i,s:i,s:i,s:[],s:[]}", "table",
+                                                    name, "id", json_of_uuid(&t->id), "incarnation",
+                                                    (json_int_t)t->incarnation, "rows", 0, "bytes",
+                                                    0, "files", 0, "pieces", "lists"));
     }
     json_decref(known);
 }
@@ -399,8 +408,13 @@ static const char *tag_of_now(struct job *j)
     return arena_cstr(j->arena, buf_bytes(&b));
 }
 
-static void begin_anew(struct job *j, const char *const *keyspaces, size_t count)
+/* A base has tombstones, or else a write that reached a replica late would be replayed although it
+ * had been deleted. */
+static void begin_anew(struct job *j)
 {
+    const char *const *keyspaces;
+    size_t count = admin_list(j->request, "keyspaces", &keyspaces);
+    bool is_base = admin_flag(j->request, "continuous") || admin_flag(j->request, "base");
     struct backing *x = j->state;
     const struct admin *a = j->admin;
     json_t *asked = json_array();
@@ -413,6 +427,10 @@ static void begin_anew(struct job *j, const char *const *keyspaces, size_t count
         json_of(a->node->cluster_name), "cluster_id", json_of_uuid(&a->control->view->cluster_id),
         "product", json_of(a->node->product_version), "consistency", consistency_name(j->cl),
         "asked", asked, "keyspaces", "tables");
+    if (is_base)
+        json_object_set_new(x->record, "is_base", json_true());
+    j->needs_all = is_base;
+    j->io.run = job_new_id(j);
     add_new_tables(j);
     job_do(j, IO_BEGIN, "starting", begun);
 }
@@ -438,8 +456,9 @@ static bool check_keyspaces(struct admin_request *r, const char *const *names, s
 }
 
 /* POST {"directory", "tag": or the time, "keyspaces": […], "consistency": or QUORUM, "key_file",
- * "resume"} → {"directory", "tag", "tables", "rows", "bytes", "pieces", "written": how many of
- * these were new, "written_bytes", "nodes", "warnings"} */
+ * "resume"; "continuous", "keep", "base_interval"; "base": it is one of a continuous backup} →
+ * {"directory", "tag", "tables", "rows", "bytes", "pieces", "written": how many of these were new,
+ * "written_bytes", "nodes", "warnings"} */
 void route_backup(struct admin_request *r)
 {
     static const struct job_calls calls = {.command = "backup",
@@ -454,15 +473,18 @@ void route_backup(struct admin_request *r)
         admin_refuse(r, 400, "a resumed backup keeps its keyspaces and its consistency level");
         return;
     }
+    if (!continuous_check_arguments(r))
+        return;
     struct job *j =
         check_keyspaces(r, names, count) ? job_new(r, &calls, sizeof(struct backing)) : NULL;
     if (j == NULL)
         return;
-    j->io.run = (const char *)arena_printf(j->arena, "%016llx",
-                                           (unsigned long long)prng_u64(&r->admin->control->random))
-                    .p;
-    if (resumes)
+    if (resumes) {
+        j->io.run = job_new_id(j);
         job_do(j, IO_RESUME, "starting", resumed);
-    else
-        begin_anew(j, names, count);
+    } else if (admin_flag(r, "continuous")) {
+        continuous_turn_on(j, begin_anew);
+    } else {
+        begin_anew(j);
+    }
 }

@@ -2,17 +2,95 @@
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/job.h"
 
-static void listed(struct job *j)
+struct listing {
+    json_t *backups, *spans;
+    json_t *surveyed; /* the ids of the clusters whose archives have been looked at, as keys */
+};
+
+static bool is_base_of(const json_t *backup, const char *cluster)
 {
-    job_end(j, job_has_failed(j) ? NULL : json_pack("{s:O}", "backups", j->io.result));
+    const char *own = text_at(backup, "cluster_id");
+    return json_is_true(json_object_get(backup, "is_base")) && backup_is_archive_name(own) &&
+           strcmp(text_at(backup, "state"), "complete") == 0 &&
+           (!cluster || strcmp(own, cluster) == 0);
 }
 
-/* POST {"directory", "key_file"} → {"directory", "backups": the summaries of IO_CATALOG}. It is a
- * POST because it reads any path, and uses the node's credentials. */
+/* A base serves from its end until the first gap since its beginning. */
+static void add_span(struct job *j, const json_t *base, const json_t *gaps)
+{
+    const struct listing *x = j->state;
+    json_t *last = json_array_get(x->spans, json_array_size(x->spans) - 1);
+    json_int_t from_ms = wrapping_sum(number_at(base, "finished_ms"), BASE_MARGIN_MS),
+               to_ms = j->io.archive.to_ms;
+    for (size_t i = 0; i < json_array_size(gaps); i++) {
+        const json_t *gap = json_array_get(gaps, i);
+        if (number_at(gap, "to_ms") > number_at(base, "created_ms") &&
+            number_at(gap, "from_ms") < to_ms)
+            to_ms = number_at(gap, "from_ms");
+    }
+    to_ms = wrapping_sum(to_ms, -SETTLE_MS);
+    if (from_ms > to_ms)
+        return;
+    if (last && from_ms >= number_at(last, "from_ms") && from_ms <= number_at(last, "to_ms"))
+        json_object_set_new(last, "to_ms", json_integer(to_ms));
+    else
+        json_array_append_new(x->spans, json_pack("{s:I,s:I}", "from_ms", from_ms, "to_ms", to_ms));
+}
+
+static job_function survey_next;
+
+static void surveyed(struct job *j)
+{
+    const struct listing *x = j->state;
+    if (j->io.err != OK)
+        job_warn(j, "the archive cannot be read: %.*s", BYTES_FMT(j->io.fail.message));
+    for (size_t i = 0; j->io.err == OK && i < json_array_size(x->backups); i++)
+        if (is_base_of(json_array_get(x->backups, i), j->io.archive.cluster))
+            add_span(j, json_array_get(x->backups, i), json_object_get(j->io.result, "gaps"));
+    j->io.err = OK;
+    survey_next(j);
+}
+
+static void survey_next(struct job *j)
+{
+    const struct listing *x = j->state;
+    for (size_t i = 0; !job_has_failed(j) && i < json_array_size(x->backups); i++) {
+        const json_t *b = json_array_get(x->backups, i);
+        const char *cluster = text_at(b, "cluster_id");
+        if (!is_base_of(b, NULL) || json_object_get(x->surveyed, cluster))
+            continue;
+        json_object_set_new(x->surveyed, cluster, json_true());
+        j->io.archive = (struct backup_archive){.cluster = cluster,
+                                                .from_ms = number_at(b, "created_ms"),
+                                                .to_ms = j->admin->now.wall.us / 1000};
+        job_do(j, IO_ARCHIVE_SURVEY, "reading the list of archived commit logs", surveyed);
+        return;
+    }
+    job_end(j, json_pack("{s:O*,s:O}", "backups", x->backups, "spans", x->spans));
+}
+
+static void listed(struct job *j)
+{
+    *(struct listing *)j->state =
+        (struct listing){json_incref(j->io.result), json_array(), json_object()};
+    survey_next(j);
+}
+
+static void free_listing(struct job *j)
+{
+    const struct listing *x = j->state;
+    json_decref(x->backups);
+    json_decref(x->spans);
+    json_decref(x->surveyed);
+}
+
+/* POST {"directory", "key_file"} → {"directory", "backups": the summaries of IO_CATALOG, "spans":
+ * [{"from_ms", "to_ms"}] that can be restored}. It is a POST because it reads any path, and uses
+ * the node's credentials. */
 void route_listbackups(struct admin_request *r)
 {
-    static const struct job_calls calls = {.command = "listbackups"};
-    struct job *j = job_new(r, &calls, 0);
+    static const struct job_calls calls = {.command = "listbackups", .free = free_listing};
+    struct job *j = job_new(r, &calls, sizeof(struct listing));
     if (j)
         job_do(j, IO_CATALOG, "reading the manifests", listed);
 }
@@ -22,7 +100,8 @@ static void removed(struct job *j)
     job_end(j, job_has_failed(j) ? NULL : json_pack("{s:I}", "pieces", (json_int_t)j->io.count));
 }
 
-/* POST {"directory", "tag", "key_file"} → {"pieces": those removed, as no other backup uses them} */
+/* POST {"directory", "tag", "key_file"} → {"pieces": those removed, as no other backup uses
+ * them} */
 void route_clearbackup(struct admin_request *r)
 {
     static const struct job_calls calls = {

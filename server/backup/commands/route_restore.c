@@ -1,5 +1,6 @@
 /* nodetool restorebackup: opens the backup, checks that all its pieces exist, creates what is
- * missing of the schema, and has the nodes write the pieces.
+ * missing of the schema, and has the nodes write the pieces. With a time they
+ * then replay the archived commit logs (restore_time.h).
  *
  * The location may be read-only, so the job keeps its progress in the node's own state:
  *
@@ -8,17 +9,20 @@
  *
  * When the same command is run again after a failure, it goes on from there. */
 #include "cql/base/sha256.h"
+#include "cql/types/calendar.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/feed.h"
-#include "server/backup/commands/restore_plan.h"
+#include "server/backup/commands/restore_time.h"
 
 #define PROGRESS_KEY "backup/restore"
 
 struct restoring {
     json_t *manifest, *progress;
     struct restore_plan plan;
+    struct restore_time time; /* at_ms is 0 without one */
     size_t statement;
+    json_t *fed; /* the tables of the plan, and the replay */
     struct feed feed;
     struct mono_us progress_due;
     json_int_t omitted; /* statements that failed, but are not needed for the rows */
@@ -41,11 +45,8 @@ static json_t *digest_of(json_t *v)
 static void load_progress(struct job *j)
 {
     struct restoring *x = j->state;
-    const struct control_options *o = &j->admin->control->options;
     json_t *command = digest_of(json_pack("[OO]", j->request->args, x->manifest));
-    struct bytes text;
-    if (o->load(o->ctx, bytes_str(PROGRESS_KEY), j->arena, &text) == OK && text.n)
-        x->progress = json_loadb((const char *)text.p, text.n, 0, NULL);
+    x->progress = job_state_load(j->admin, PROGRESS_KEY);
     if (!json_equal(json_object_get(x->progress, "command"), command)) {
         json_decref(x->progress);
         x->progress = json_pack("{s:O}", "command", command);
@@ -57,12 +58,7 @@ static void load_progress(struct job *j)
 static void save_progress(struct job *j)
 {
     struct restoring *x = j->state;
-    const struct control_options *o = &j->admin->control->options;
-    struct buf text = {0};
-    json_put(&text, x->progress);
-    err_t err = o->persist(o->ctx, bytes_str(PROGRESS_KEY), buf_bytes(&text));
-    (void)err;
-    buf_free(&text);
+    job_state_save(j->admin, PROGRESS_KEY, x->progress);
     x->progress_due.us = j->admin->now.mono.us + RECORD_PERIOD_MS * 1000ll;
 }
 
@@ -127,7 +123,7 @@ static void end_work(struct job *j)
     save_progress(j);
     json_array_foreach(x->plan.tables, i, entry)
     {
-        if (number_at(entry, "files"))
+        if (number_at(entry, "files") && x->time.at_ms == 0)
             snapshot_warn_of_age(j->admin, "backup", number_at(x->manifest, "created_ms"),
                                  text_at(entry, "into"), j->warnings);
     }
@@ -136,21 +132,39 @@ static void end_work(struct job *j)
                          (json_int_t)x->feed.skipped, "omitted", x->omitted));
 }
 
+/* The archive may have grown since an earlier attempt, so all of it is replayed again. */
+static uint64_t count_skipped(struct job *j)
+{
+    struct restoring *x = j->state;
+    json_t *targets = digest_of_targets(j), *earlier = json_object_get(x->progress, "targets");
+    bool goes_on = json_equal(targets, earlier);
+    double done = (double)number_at(x->progress, "done"), all = feed_total(x->plan.tables);
+    if (earlier && !goes_on && x->time.at_ms) {
+        job_fail(j, ERR_ALREADY_EXISTS,
+                 "the tables have changed since an interrupted restore: TRUNCATE or drop them, and "
+                 "run the command again");
+        json_object_clear(x->progress);
+        save_progress(j);
+    }
+    json_object_set_new(x->progress, "targets", targets);
+    return goes_on && done > 0 && all > 0 ? (uint64_t)(done < all ? done : all) : 0;
+}
+
 static void begin_rows(struct job *j)
 {
     struct restoring *x = j->state;
     restore_plan_map(&x->plan, j);
-    if (job_has_failed(j)) {
+    x->fed = json_copy(x->plan.tables);
+    if (!job_has_failed(j) && x->time.at_ms)
+        json_array_append_new(x->fed, restore_time_replay(&x->time, j, &x->plan));
+    if (j->err == OK)
+        x->feed = (struct feed){.tables = x->fed, .skipped = count_skipped(j)};
+    if (j->err != OK) {
         job_end(j, NULL);
         return;
     }
-    json_t *targets = digest_of_targets(j);
-    bool goes_on = json_equal(targets, json_object_get(x->progress, "targets"));
-    json_object_set_new(x->progress, "targets", targets);
     json_object_del(x->progress, "created");
-    x->feed = (struct feed){.tables = x->plan.tables,
-                            .skipped = goes_on ? (uint64_t)number_at(x->progress, "done") : 0};
-    j->total = feed_total(x->plan.tables);
+    j->total = feed_total(x->fed);
     j->done = 0;
     j->phase = "writing rows";
     job_set_kind(j, "restore");
@@ -194,12 +208,9 @@ static void run_statement(struct job *j)
     }
 }
 
-static void checked(struct job *j)
+static void begin_statements(struct job *j)
 {
     struct restoring *x = j->state;
-    if (j->io.err == ERR_CORRUPT || j->io.err == ERR_NOT_FOUND)
-        job_fail(j, ERR_CORRUPT, "%.*s, so nothing was restored: see nodetool verifybackup",
-                 BYTES_FMT(j->io.fail.message));
     if (!job_has_failed(j)) {
         json_object_set(x->progress, "created", x->plan.statements.created);
         save_progress(j);
@@ -212,10 +223,23 @@ static void checked(struct job *j)
 
 /* --- The beginning ---------------------------------------------------------------------------- */
 
+/* The rows that an earlier attempt of the same command has written are no obstacle. */
+static void checked(struct job *j)
+{
+    struct restoring *x = j->state;
+    if (j->io.err == ERR_CORRUPT || j->io.err == ERR_NOT_FOUND)
+        job_fail(j, ERR_CORRUPT, "%.*s, so nothing was restored: see nodetool verifybackup",
+                 BYTES_FMT(j->io.fail.message));
+    if (x->time.at_ms && json_object_get(x->progress, "targets") == NULL)
+        restore_time_check_empty(&x->time, j, x->plan.tables, begin_statements);
+    else
+        begin_statements(j);
+}
+
 static void opened(struct job *j)
 {
     struct restoring *x = j->state;
-    if (j->io.err == OK)
+    if (!job_has_failed(j))
         j->io.err = restore_plan_open(&x->plan, &j->io, &j->io.fail);
     if (!job_has_failed(j)) {
         x->manifest = json_incref(j->io.result);
@@ -224,6 +248,8 @@ static void opened(struct job *j)
         restore_plan_make(&x->plan, j, x->manifest,
                           json_is_object(created) ? json_incref(created) : json_object());
     }
+    if (j->err == OK && x->time.at_ms)
+        restore_time_check_gaps(&x->time, j, &x->plan);
     j->io.json = x->plan.tables;
     if (job_has_failed(j))
         job_end(j, NULL);
@@ -258,14 +284,23 @@ static void free_restoring(struct job *j)
     struct restoring *x = j->state;
     feed_free(&x->feed);
     restore_plan_free(&x->plan);
+    restore_time_free(&x->time);
+    json_decref(x->fed);
     json_decref(x->manifest);
     json_decref(x->progress);
 }
 
+/* A time without a zone would silently be taken as UTC, and be hours off. */
+static bool parse_time(const char *text, int64_t *ms)
+{
+    const char *clock = strchr(text, ':');
+    return clock && strpbrk(clock, "Z+-") && timestamp_parse(bytes_str(text), NULL, ms) && *ms > 0;
+}
+
 /* POST {"directory", "tag": or the newest, "keyspaces": [names, or "keyspace.table"],
- * "consistency": or QUORUM, "key_file", "into": a new name, "replication", "roles"} → {"directory",
- * "tag", "tables", "rows", "skipped": pieces that an earlier attempt has written, "omitted":
- * comments, roles or grants that could not be restored, "nodes", "warnings": [texts]} */
+ * "consistency": or QUORUM, "key_file", "into": a new name, "replication", "roles", "time"} →
+ * {"directory", "tag", "tables", "rows", "skipped": pieces that an earlier attempt has written,
+ * "omitted": comments, roles or grants that could not be restored, "nodes", "warnings": [texts]} */
 void route_restorebackup(struct admin_request *r)
 {
     static const struct job_calls calls = {.command = "restorebackup",
@@ -274,12 +309,20 @@ void route_restorebackup(struct admin_request *r)
                                            .take_reply = feed_take_reply,
                                            .end_work = end_work,
                                            .free = free_restoring};
-    const char *const *names;
-    if (admin_text(r, "into") && admin_list(r, "keyspaces", &names) != 1)
+    const char *const *names, *time = admin_text(r, "time");
+    int64_t at_ms = 0;
+    if (time && !parse_time(time, &at_ms))
+        admin_refuse(r, 400, "--time takes a time with its zone, such as 2027-01-05T14:03:00Z");
+    else if (at_ms > r->admin->now.wall.us / 1000 + SETTLE_MS)
+        admin_refuse(r, 400, "%s is in the future", time);
+    else if (admin_text(r, "into") && admin_list(r, "keyspaces", &names) != 1)
         admin_refuse(r, 400, "--into needs exactly one keyspace or table to restore");
     else if (admin_flag(r, "roles") && r->is_restricted)
         admin_refuse(r, 403, "Only superusers can restore roles");
     struct job *j = r->answered ? NULL : job_new(r, &calls, sizeof(struct restoring));
-    if (j)
+    struct restoring *x = j ? j->state : NULL;
+    if (j && (x->time.at_ms = at_ms) != 0)
+        restore_time_open(&x->time, j, opened);
+    else if (j)
         job_do(j, j->io.tag ? IO_OPEN : IO_CATALOG, "starting", j->io.tag ? opened : listed);
 }

@@ -21,7 +21,7 @@ enum {
     BATCH_PIECES_READ = 4,
 };
 
-enum step_kind { STEP_BACKUP, STEP_RESTORE, STEP_VERIFY };
+enum step_kind { STEP_BACKUP, STEP_RESTORE, STEP_REPLAY, STEP_VERIFY };
 
 /* r->args is the request, and r->kept is the reply. */
 struct step {
@@ -36,7 +36,9 @@ struct step {
     uint64_t rows;
     struct backup_read read;
     struct backup_write writes[BATCH_PIECES_READ];
-    struct restore_map map;
+    struct restore_map maps[BATCH_PIECES_READ];
+    /* Of a replay: how many of the chunk's pieces are written, and their bytes. */
+    size_t replayed, replayed_bytes;
 };
 
 static void free_step(struct admin_request *r)
@@ -216,6 +218,33 @@ static void piece_came(struct admin_request *r)
 
 /* --- Restoring and verifying ------------------------------------------------------------------ */
 
+json_t *backup_step_map(const struct restore_map *map)
+{
+    json_t *columns = json_array(), *dropped = json_array();
+    for (uint32_t i = 0; i < map->columns_count; i++) {
+        json_array_append_new(columns, json_integer(map->columns[i]));
+        json_array_append_new(dropped, json_integer(map->dropped_us[i]));
+    }
+    return json_pack("{s:o,s:o,s:b,s:b}", "columns", columns, "dropped_us", dropped, "same_columns",
+                     map->same_columns, "rows_to_static", map->rows_to_static);
+}
+
+static bool take_map(const json_t *map, struct arena *a, struct restore_map *out)
+{
+    const json_t *columns = json_object_get(map, "columns"),
+                 *dropped = json_object_get(map, "dropped_us");
+    out->columns_count = (uint32_t)json_array_size(columns);
+    out->columns = arena_array(a, uint32_t, out->columns_count);
+    out->dropped_us = arena_array(a, int64_t, out->columns_count);
+    for (uint32_t i = 0; i < out->columns_count; i++) {
+        out->columns[i] = (uint32_t)json_integer_value(json_array_get(columns, i));
+        out->dropped_us[i] = json_integer_value(json_array_get(dropped, i));
+    }
+    out->same_columns = json_is_true(json_object_get(map, "same_columns"));
+    out->rows_to_static = json_is_true(json_object_get(map, "rows_to_static"));
+    return out->columns_count > 0;
+}
+
 static void end_pieces(struct admin_request *r)
 {
     struct step *x = r->state;
@@ -224,33 +253,89 @@ static void end_pieces(struct admin_request *r)
                      json_array_size(json_object_get(r->args, "pieces")));
 }
 
+static admin_route replay_some;
+
 static void batch_written(struct admin_request *r)
 {
     struct step *x = r->state;
     if (has_shard_failed(r))
         return;
-    for (uint32_t i = 0; i < x->count; i++)
+    for (uint32_t i = 0; i < r->answers_count; i++)
         x->rows += x->writes[i].rows_count;
-    end_pieces(r);
+    if (x->kind == STEP_REPLAY)
+        replay_some(r);
+    else
+        end_pieces(r);
+}
+
+static void ask_writes(struct admin_request *r, uint32_t count)
+{
+    struct step *x = r->state;
+    uint16_t shards[BATCH_PIECES_READ] = {0};
+    for (uint32_t i = 0; i < count; i++)
+        shards[i] = next_shard(r->admin);
+    admin_ask(r, shards, count, ADMIN_BACKUP_WRITE, NULL, batch_written);
+    for (uint32_t i = 0; i < count; i++)
+        r->answers[i].data = bytes_of(&x->writes[i], sizeof x->writes[i]);
 }
 
 static void write_batch(struct admin_request *r)
 {
     struct step *x = r->state;
-    uint16_t shards[BATCH_PIECES_READ];
     for (uint32_t i = 0; i < x->count; i++)
         if (has_io_failed(r, &x->io[i]))
             return;
     if (!may_go_on(r, batch_bytes(x), write_batch))
         return;
     for (uint32_t i = 0; i < x->count; i++)
-        shards[i] = next_shard(r->admin);
-    admin_ask(r, shards, x->count, ADMIN_BACKUP_WRITE, NULL, batch_written);
-    for (uint32_t i = 0; i < x->count; i++) {
         x->writes[i] = (struct backup_write){
-            .table = x->table, .cl = x->cl, .map = &x->map, .rows = buf_bytes(&x->io[i].bytes)};
-        r->answers[i].data = bytes_of(&x->writes[i], sizeof x->writes[i]);
+            .table = x->table, .cl = x->cl, .map = &x->maps[0], .rows = buf_bytes(&x->io[i].bytes)};
+    if (x->kind == STEP_REPLAY)
+        replay_some(r);
+    else
+        ask_writes(r, x->count);
+}
+
+/* The batch of a replay is one chunk, which has pieces of several tables. */
+static void replay_some(struct admin_request *r)
+{
+    struct step *x = r->state;
+    struct backup_io *io = &x->io[0];
+    const json_t *piece;
+    uint32_t count = 0;
+    for (; count < BATCH_PIECES_READ && (piece = json_array_get(io->result, x->replayed));
+         count++) {
+        const json_t *target = json_object_get(io->json, text_at(piece, "id"));
+        const struct table *t = backup_find_table(r->admin->control->view->schema, target);
+        if (t == NULL || !take_map(json_object_get(target, "map"), &io->arena, &x->maps[count])) {
+            fail_step(r, ERR_NOT_FOUND, bytes_str("a table has been dropped"), true);
+            return;
+        }
+        struct bytes rows =
+            bytes_of(io->bytes.p + x->replayed_bytes, (size_t)number_at(piece, "bytes"));
+        x->writes[count] = (struct backup_write){
+            .table = t->id, .cl = x->cl, .map = &x->maps[count], .rows = rows};
+        x->replayed++;
+        x->replayed_bytes += rows.n;
     }
+    if (count)
+        ask_writes(r, count);
+    else
+        end_pieces(r);
+}
+
+static void read_chunk(struct admin_request *r)
+{
+    struct step *x = r->state;
+    const json_t *chunks = json_object_get(r->args, "pieces");
+    x->count = 1;
+    x->replayed = x->replayed_bytes = 0;
+    x->io[0].json = json_object_get(r->args, "targets");
+    x->io[0].archive = (struct backup_archive){
+        .cluster = text_at(r->args, "cluster_id"),
+        .at_ms = number_at(r->args, "at_ms"),
+        .chunk = json_string_value(json_array_get(chunks, (size_t)number_at(r->kept, "done")))};
+    start_io(r, IO_GET_LOG, write_batch);
 }
 
 static void batch_verified(struct admin_request *r)
@@ -295,6 +380,8 @@ static void begin_batch(struct admin_request *r)
         return;
     if (x->kind == STEP_BACKUP)
         ask_piece(r);
+    else if (x->kind == STEP_REPLAY)
+        read_chunk(r);
     else
         read_batch(r);
 }
@@ -344,6 +431,7 @@ static bool take_ranges(struct admin_request *r, struct backup_read *p)
     for (size_t i = 0; i < p->ranges_count; i++)
         all[i] = (struct backup_range){token_at(ranges, i, 0), token_at(ranges, i, 1)};
     p->ranges = all;
+    p->keeps_tombstones = json_is_true(json_object_get(r->args, "keeps_tombstones"));
     p->begun = json_is_object(at);
     p->partition_done = json_is_true(json_object_get(at, "partition_done"));
     p->rows_begun = json_is_true(json_object_get(at, "rows_begun"));
@@ -354,27 +442,6 @@ static bool take_ranges(struct admin_request *r, struct backup_read *p)
         return false;
     int64_t token = token_of_key(buf_bytes(&p->pk)).value;
     return p->pk.n && token > all->after.value && token <= all->to.value;
-}
-
-json_t *backup_step_map(const struct restore_map *map)
-{
-    json_t *columns = json_array();
-    for (uint32_t i = 0; i < map->columns_count; i++)
-        json_array_append_new(columns, json_integer(map->columns[i]));
-    return json_pack("{s:o,s:b,s:b}", "columns", columns, "same_columns", map->same_columns,
-                     "rows_to_static", map->rows_to_static);
-}
-
-static bool take_map(struct admin_request *r, struct restore_map *out)
-{
-    const json_t *map = json_object_get(r->args, "map"), *columns = json_object_get(map, "columns");
-    out->columns_count = (uint32_t)json_array_size(columns);
-    out->columns = arena_array(&r->arena, uint32_t, out->columns_count);
-    for (uint32_t i = 0; i < out->columns_count; i++)
-        out->columns[i] = (uint32_t)json_integer_value(json_array_get(columns, i));
-    out->same_columns = json_is_true(json_object_get(map, "same_columns"));
-    out->rows_to_static = json_is_true(json_object_get(map, "rows_to_static"));
-    return out->columns_count > 0;
 }
 
 /* A node writes pieces only where it sees the record of a backup. */
@@ -394,9 +461,17 @@ static bool take_place(struct admin_request *r, struct step *x)
     return x->kind == STEP_BACKUP ? backup_is_digits(io.run, RUN_ID_BYTES) : backup_is_tag(io.tag);
 }
 
+static bool are_chunks(const json_t *names)
+{
+    for (size_t i = 0; i < json_array_size(names); i++)
+        if (!backup_is_archive_name(json_string_value(json_array_get(names, i))))
+            return false;
+    return json_array_size(names) > 0;
+}
+
 static bool take_request(struct admin_request *r, struct step *x)
 {
-    static const char *const kinds[] = {"backup", "restore", "verify"};
+    static const char *const kinds[] = {"backup", "restore", "replay", "verify"};
     const char *kind = text_at(r->args, "kind");
     const json_t *pieces = json_object_get(r->args, "pieces");
     json_int_t cl = number_at(r->args, "consistency");
@@ -408,8 +483,11 @@ static bool take_request(struct admin_request *r, struct step *x)
     x->read.cl = x->cl = (uint16_t)cl;
     if (x->kind == STEP_BACKUP)
         return take_ranges(r, &x->read);
+    if (x->kind == STEP_REPLAY)
+        return are_chunks(pieces) && backup_is_archive_name(text_at(r->args, "cluster_id"));
     return backup_are_names(pieces) && json_array_size(pieces) &&
-           (x->kind == STEP_VERIFY || take_map(r, &x->map));
+           (x->kind == STEP_VERIFY ||
+            take_map(json_object_get(r->args, "map"), &r->arena, &x->maps[0]));
 }
 
 static bool find_table(struct admin_request *r, struct step *x)
@@ -436,7 +514,7 @@ void backup_step_begin(struct admin *a, struct message_bytes *m)
     if (!take_request(r, x)) {
         message_reply(&a->out, &m->head, ERR_CORRUPT);
         admin_request_free(r);
-    } else if (x->kind != STEP_VERIFY && !find_table(r, x)) {
+    } else if (x->kind <= STEP_RESTORE && !find_table(r, x)) {
         fail_step(r, ERR_NOT_FOUND, bytes_str("the table has been dropped"), true);
     } else {
         x->count = 1;

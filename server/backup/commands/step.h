@@ -6,16 +6,19 @@
  *
  *   request  "kind", "location", "key_file", "key_id"; "run" or "tag", which the node must see
  *            there; "bytes_max", after which it stops early; "consistency", "table", "id"
- *     backup   "ranges": [[after, to]…], tokens; "position": where the first range goes on
+ *     backup   "ranges": [[after, to]…], tokens; "position": where the first range goes on;
+ *              "keeps_tombstones"
  *     restore  "pieces": [names]; "map": how the columns of the backup map to those of the table
  *     verify   "pieces"
+ *     replay   "pieces": names of chunks of the archive of "cluster_id"; "at_ms"; "targets": as
+ *              for IO_GET_LOG, each also with "table", "id" and "map"
  *
  *   reply    "rows", "bytes", "epoch"; after a failure also "error", and "may_pass" if a later
  *            attempt may succeed, "is_unavailable" if too few replicas are up, or "is_unseen" if
  *            the node does not see the backup
  *     backup   "ranges" and "position" that are left; "pieces": those made; "written": how many of
  *              them were new, "written_bytes"
- *     restore  "done": how many of the pieces
+ *     restore  "done": how many of the pieces; likewise for replay
  *     verify   "done"; "problems": {name: what is wrong}
  *
  * What a reply reports as done is done, also if it has an error. */

@@ -55,7 +55,7 @@ static err_t check_key(struct repository *r, const struct manifest_entry *e, voi
     return e->manifest ? ERR_CANCELLED : e->err == ERR_CONFIG ? e->err : OK;
 }
 
-static err_t begin(struct repository *r, const char *tag, json_t *record)
+static err_t check_location(struct repository *r)
 {
     struct objects *o = r->objects;
     if (!backup_is_in_s3(o->location) && private_tmp_holds(o->location))
@@ -65,8 +65,21 @@ static err_t begin(struct repository *r, const char *tag, json_t *record)
                         "/var/lib/helenus/backups",
                         o->location);
     err_t err = manifests_visit(r, check_key, NULL);
-    TRY(err == ERR_CANCELLED ? OK : err);
-    err = o->calls->get(o, repository_key(r, tag, "manifest.json"), NULL);
+    return err == ERR_CANCELLED ? OK : err;
+}
+
+static err_t begin_archive(struct repository *r)
+{
+    TRY(check_location(r));
+    return r->objects->calls->put(r->objects, archive_key(r, "settings", r->io->run), bytes_str(""),
+                                  false);
+}
+
+static err_t begin(struct repository *r, const char *tag, json_t *record)
+{
+    struct objects *o = r->objects;
+    TRY(check_location(r));
+    err_t err = o->calls->get(o, repository_key(r, tag, "manifest.json"), NULL);
     if (err != ERR_NOT_FOUND)
         return err == OK ? fail_exists(r, tag) : err;
     TRY(write_record(r, record));
@@ -133,8 +146,7 @@ static json_t *manifest_of_record(const struct repository *r)
         json_object_del(json_array_get(tables, i), "left");
     for (size_t i = 0; i < sizeof of_records / sizeof *of_records; i++)
         json_object_del(manifest, of_records[i]);
-    json_object_set_new(manifest, "schema", manifest_blob(buf_bytes(&io->schema)));
-    json_object_set_new(manifest, "roles", manifest_blob(buf_bytes(&io->roles)));
+    manifest_add_schema(r, manifest);
     return manifest;
 }
 
@@ -168,7 +180,8 @@ static err_t probe(struct repository *r)
 
 static json_t *summary_of(const json_t *manifest)
 {
-    static const char *const copied[] = {"created_ms", "finished_ms", "cluster", "keyspaces"};
+    static const char *const copied[] = {"created_ms", "finished_ms", "cluster",
+                                         "keyspaces",  "cluster_id",  "is_base"};
     const json_t *tables = json_object_get(manifest, "tables");
     json_t *summary = json_pack("{s:I,s:i,s:i}", "tables", (json_int_t)json_array_size(tables),
                                 "rows", 0, "bytes", 0);
@@ -227,10 +240,7 @@ static err_t open_backup(struct repository *r)
     io->roles.n = 0;
     if (number_at(io->result, "version") == 1)
         return o->calls->get(o, repository_key(r, io->tag, "schema"), &io->schema);
-    if (!manifest_unblob(json_object_get(io->result, "schema"), &io->schema) ||
-        !manifest_unblob(json_object_get(io->result, "roles"), &io->roles))
-        return fail_set(r->fail, ERR_CORRUPT, "%s/%s is damaged", o->location, key);
-    return OK;
+    return manifest_take_schema(r, key, io->result);
 }
 
 /* --- Tasks ------------------------------------------------------------------------------------ */
@@ -266,6 +276,11 @@ static err_t run(struct repository *r)
     case IO_OPEN: return open_backup(r);
     case IO_CHECK: return backup_pieces_check(r, io->json);
     case IO_REMOVE: return removal_run(r);
+    case IO_ARCHIVE_BEGIN: return begin_archive(r);
+    case IO_SEND_STATE: return archive_send_state(r);
+    case IO_SEND_LOG: return archive_send_log(r);
+    case IO_ARCHIVE_SURVEY: return archive_survey(r);
+    case IO_GET_LOG: return archive_get_log(r);
     }
     return ERR_INVALID;
 }

@@ -9,6 +9,7 @@
 #define PIECES_FOLDER   "pieces"
 #define RECORDS_FOLDER  ".unfinished"
 #define REMOVALS_FOLDER ".removals"
+#define ARCHIVE_FOLDER  "archive"
 
 /* A location, while one task works on it. */
 struct repository {
@@ -49,9 +50,6 @@ err_t manifest_write(struct repository *r, const char *key, json_t *manifest,
 /* *out is a new reference, and has the members of MANIFEST_VERSION whatever its version is.
  * ERR_CONFIG: it needs another key or a newer program. ERR_CORRUPT: it is damaged. */
 err_t manifest_read(struct repository *r, const char *key, json_t **out) MUST_USE;
-json_t *manifest_blob(struct bytes b);
-/* Replaces *out with the bytes of such a blob. False if it is none. */
-bool manifest_unblob(const json_t *blob, struct buf *out);
 
 struct manifest_entry {
     const char *key;
@@ -68,6 +66,27 @@ err_t records_visit(struct repository *r, manifest_visitor *visit, void *ctx) MU
 bool record_is_running(const struct repository *r, const json_t *record);
 /* True if the record is too old to be resumed. */
 bool record_is_expired(const struct repository *r, const json_t *record);
+
+/* Adds io->schema and io->roles to a manifest, and takes them from one that has been read. */
+void manifest_add_schema(const struct repository *r, json_t *manifest);
+err_t manifest_take_schema(struct repository *r, const char *key, const json_t *manifest) MUST_USE;
+
+/* --- archive_send.c, archive_survey.c and archive_replay.c ------------------------------------ */
+
+/* A write whose timestamp is further from the time of its creation is cut by that time. A restore
+ * also replays this much of the log from before its base. */
+enum { ARCHIVE_NEAR_MS = 60 * 1000 };
+
+/* Returns "archive/<cluster>/<folder>", or with a name also "/<name>". */
+const char *archive_key(struct repository *r, const char *folder, const char *name);
+err_t archive_send_state(struct repository *r) MUST_USE;
+err_t archive_send_log(struct repository *r) MUST_USE;
+err_t archive_survey(struct repository *r) MUST_USE;
+/* Visits the keys of all chunks and states of io->archive.cluster that are only of earlier
+ * times. */
+err_t archive_visit_needless(struct repository *r, int64_t needed_ms, objects_visitor *visit,
+                             void *ctx) MUST_USE;
+err_t archive_get_log(struct repository *r) MUST_USE;
 
 /* --- removal.c -------------------------------------------------------------------------------- */
 

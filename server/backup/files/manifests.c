@@ -10,7 +10,7 @@ enum { RUNNING_MS = 12 * RECORD_PERIOD_MS, EXPIRED_MS = 7 * 24 * 3600 * 1000 };
 
 /* --- Bytes in JSON ---------------------------------------------------------------------------- */
 
-json_t *manifest_blob(struct bytes b)
+static json_t *manifest_blob(struct bytes b)
 {
     uint8_t *text = xmalloc((b.n + 2) / 3 * 4 + 1);
     json_t *blob = json_stringn((char *)text, (size_t)EVP_EncodeBlock(text, b.p, (int)b.n));
@@ -18,7 +18,7 @@ json_t *manifest_blob(struct bytes b)
     return blob;
 }
 
-bool manifest_unblob(const json_t *blob, struct buf *out)
+static bool manifest_unblob(const json_t *blob, struct buf *out)
 {
     const uint8_t *text = (const uint8_t *)json_string_value(blob);
     size_t length = json_string_length(blob);
@@ -30,6 +30,20 @@ bool manifest_unblob(const json_t *blob, struct buf *out)
         return false;
     out->n = length / 4 * 3 - (text[length - 1] == '=') - (text[length - 2] == '=');
     return true;
+}
+
+void manifest_add_schema(const struct repository *r, json_t *manifest)
+{
+    json_object_set_new(manifest, "schema", manifest_blob(buf_bytes(&r->io->schema)));
+    json_object_set_new(manifest, "roles", manifest_blob(buf_bytes(&r->io->roles)));
+}
+
+err_t manifest_take_schema(struct repository *r, const char *key, const json_t *manifest)
+{
+    return manifest_unblob(json_object_get(manifest, "schema"), &r->io->schema) &&
+                   manifest_unblob(json_object_get(manifest, "roles"), &r->io->roles)
+               ? OK
+               : fail_set(r->fail, ERR_CORRUPT, "%s/%s is damaged", r->objects->location, key);
 }
 
 static int put_text(const char *p, size_t n, void *out)
@@ -255,7 +269,7 @@ static err_t visit_found(struct found *f, bool are_records, manifest_visitor *vi
 err_t manifests_visit(struct repository *r, manifest_visitor *visit, void *ctx)
 {
     struct found f = {r, buf_in(r->fail->arena)};
-    TRY(r->objects->calls->list_folders(r->objects, note_folder, &f));
+    TRY(r->objects->calls->list_folders(r->objects, "", note_folder, &f));
     return visit_found(&f, false, visit, ctx);
 }
 

@@ -24,8 +24,8 @@ struct objects_calls {
     err_t (*remove)(struct objects *o, const char *const *keys, size_t count);
     /* Visits the key of each object below a folder, in no particular order. */
     err_t (*list)(struct objects *o, const char *folder, objects_visitor *visit, void *ctx);
-    /* Visits the name of each folder directly below the location. */
-    err_t (*list_folders)(struct objects *o, objects_visitor *visit, void *ctx);
+    /* Visits the key of each folder directly below a folder, which is empty for the location. */
+    err_t (*list_folders)(struct objects *o, const char *folder, objects_visitor *visit, void *ctx);
 };
 
 struct objects {

@@ -104,8 +104,8 @@ static err_t remove_files(struct objects *o, const char *const *keys, size_t cou
         *strrchr(path, '/') = 0;
         if (count == 1)
             TRY(whole_file_sync_directory(path, o->fail));
-        /* Others may be about to write into the folders that all backups share. */
-        if (*keys[i] != '.' && strncmp(keys[i], "pieces/", 7) != 0)
+        /* Only that of a tag goes: others may be about to write into the shared folders. */
+        if (*keys[i] != '.' && strchr(keys[i], '/') == strrchr(keys[i], '/'))
             (void)rmdir(path);
     }
     return OK;
@@ -155,9 +155,9 @@ static err_t list(struct objects *o, const char *folder, objects_visitor *visit,
     return walk(&(struct listing){o, visit, ctx, false}, folder, 0);
 }
 
-static err_t list_folders(struct objects *o, objects_visitor *visit, void *ctx)
+static err_t list_folders(struct objects *o, const char *folder, objects_visitor *visit, void *ctx)
 {
-    return walk(&(struct listing){o, visit, ctx, true}, "", 0);
+    return walk(&(struct listing){o, visit, ctx, true}, folder, 0);
 }
 
 struct objects *objects_in_directory(const char *path, struct fail *fail)

@@ -49,6 +49,7 @@ struct removal {
     /* Of const char *: the manifest and the records of the tag, and expired records. */
     struct buf documents;
     bool is_found;
+    json_t *bases; /* when the oldest base that stays began, by the id of its cluster */
 };
 
 static err_t mark(struct removal *x)
@@ -85,6 +86,15 @@ static err_t fail_unclear(struct repository *r, err_t err)
                     BYTES_FMT(r->fail->message));
 }
 
+static void note_base(struct removal *x, const json_t *manifest)
+{
+    const char *cluster = text_at(manifest, "cluster_id");
+    json_int_t created_ms = number_at(manifest, "created_ms");
+    if (cluster && json_is_true(json_object_get(manifest, "is_base")) &&
+        (json_object_get(x->bases, cluster) == NULL || created_ms < number_at(x->bases, cluster)))
+        json_object_set_new(x->bases, cluster, json_integer(created_ms));
+}
+
 static err_t look_at(struct repository *r, const struct manifest_entry *e, void *ctx)
 {
     struct removal *x = ctx;
@@ -102,6 +112,7 @@ static err_t look_at(struct repository *r, const struct manifest_entry *e, void 
         buf_put(&x->documents, &e->key, sizeof e->key);
         return OK;
     }
+    note_base(x, e->manifest);
     err_t err = e->manifest
                     ? backup_pieces_visit(r, json_object_get(e->manifest, "tables"), note_used, x)
                     : e->err;
@@ -121,8 +132,9 @@ static err_t remove_doomed(struct removal *x)
     return OK;
 }
 
-static err_t doom(struct removal *x, const char *key)
+static err_t doom(void *ctx, const char *key)
 {
+    struct removal *x = ctx;
     x->doomed[x->doomed_count++] = arena_cstr(&x->arena, bytes_str(key));
     return x->doomed_count == OBJECTS_REMOVED_MAX ? remove_doomed(x) : OK;
 }
@@ -151,6 +163,17 @@ static err_t sweep_leftover(void *ctx, const char *key)
     return is_leftover(key) ? doom(ctx, key) : OK;
 }
 
+static err_t sweep_archive(void *ctx, const char *folder)
+{
+    struct removal *x = ctx;
+    struct repository *r = x->repository;
+    const char *cluster = r->io->archive.cluster = folder + sizeof ARCHIVE_FOLDER;
+    int64_t needed_ms = json_object_get(x->bases, cluster)
+                            ? wrapping_sum(number_at(x->bases, cluster), -ARCHIVE_NEAR_MS)
+                            : r->io->now_ms;
+    return archive_visit_needless(r, needed_ms, doom, x);
+}
+
 /* The records are read before the manifests: a backup that completes meanwhile writes its manifest
  * before it removes its record, so one of the two is seen. */
 static err_t remove_backup(struct removal *x)
@@ -170,6 +193,7 @@ static err_t remove_backup(struct removal *x)
     TRY(o->calls->list(o, tag, sweep_leftover, x));
     TRY(o->calls->list(o, RECORDS_FOLDER, sweep_leftover, x));
     TRY(o->calls->list(o, PIECES_FOLDER, sweep_piece, x));
+    TRY(o->calls->list_folders(o, ARCHIVE_FOLDER, sweep_archive, x));
     return remove_doomed(x);
 }
 
@@ -184,7 +208,7 @@ err_t removal_run(struct repository *r)
     struct objects *o = r->objects;
     bool has_any = false;
     /* A mistyped directory is not created for the marker. */
-    TRY(o->calls->list_folders(o, note_any, &has_any));
+    TRY(o->calls->list_folders(o, "", note_any, &has_any));
     if (!has_any)
         return fail_set(r->fail, ERR_NOT_FOUND, "there is no backup %s/%s", o->location,
                         r->io->tag);
@@ -194,7 +218,9 @@ err_t removal_run(struct repository *r)
     x->documents = buf_in(r->fail->arena);
     r->io->count = 0;
     TRY(mark(x));
+    x->bases = json_object();
     err_t err = remove_backup(x);
+    json_decref(x->bases);
     struct fail first = *r->fail;
     err_t unmarked = o->calls->remove(o, &x->marker, 1);
     if (err != OK)

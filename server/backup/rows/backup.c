@@ -39,6 +39,7 @@ struct task {
     struct buf body;
     bool is_open, is_full; /* a partition is begun; the piece is at its end */
     bool has_rows;         /* the piece is not empty */
+    struct buf passed;     /* the lower bound of the partition's last range tombstone */
     /* WRITE */
     struct backup_write *source;
     struct restore_map map;
@@ -93,9 +94,11 @@ static void task_free(struct task *t)
 {
     ensure(t->ask == NULL);
     list_remove(&t->item);
-    t->map.columns = NULL; /* borrowed */
+    t->map.columns = NULL; /* both are borrowed */
+    t->map.dropped_us = NULL;
     restore_map_free(&t->map);
     buf_free(&t->body);
+    buf_free(&t->passed);
     arena_free(&t->arena);
     arena_free(&t->batch);
     if (t->view)
@@ -117,8 +120,10 @@ static err_t put_canonical(struct task *t, struct bytes body)
     struct cell_iter first = row_cells(&row), it = first;
     if (base == TIMESTAMP_NONE && cell_next(&first, &c))
         base = c.timestamp;
+    if (base == TIMESTAMP_NONE)
+        base = row.deletion.timestamp;
     t->body.n = 0;
-    row_begin(&b, &t->body, base, row.marker, DELETION_NONE);
+    row_begin(&b, &t->body, base, row.marker, row.deletion);
     while (cell_next(&it, &c))
         if (table_column_by_id(t->table, c.column_id))
             row_put_cell(&b, &c);
@@ -153,9 +158,39 @@ static void begin_partition(struct task *t, struct bytes pk)
     t->is_open = true;
     result_begin_partition(&x->rows, pk);
     set_bytes(&x->pk, pk);
-    x->ck.n = 0;
+    x->ck.n = t->passed.n = 0;
     x->begun = true;
     x->rows_begun = false;
+}
+
+static void put_deletion(struct task *t, const struct op *op)
+{
+    struct buf *out = &t->piece->rows;
+    if (op->kind == OP_PARTITION_DELETION) {
+        op_put_partition_deletion(out, op->deletion);
+    } else {
+        op_put_range_tombstone(out, op->lower, op->upper, op->deletion);
+        set_bytes(&t->passed, op->lower);
+    }
+}
+
+/* A partition goes on in another chunk. Deletions must stand before rows, so it is begun again if
+ * the chunk has some. A partition of nothing but range tombstones can end a piece only here. */
+static void go_on_in_partition(struct task *t, struct cur ops, bool *want_more)
+{
+    struct backup_read *x = t->piece;
+    struct op op;
+    if (op_next(&ops, &op) != OK || op.kind == OP_ROW || op.kind == OP_END)
+        return;
+    if (x->rows.n >= PIECE_BYTES_MAX &&
+        bytes_compare(buf_bytes(&t->passed), buf_bytes(&x->ck)) > 0) {
+        set_bytes(&x->ck, buf_bytes(&t->passed));
+        x->rows_begun = true;
+        end_piece(t, false, want_more);
+        return;
+    }
+    op_put_end(&x->rows);
+    result_begin_partition(&x->rows, buf_bytes(&x->pk));
 }
 
 static err_t take_ops(struct task *t, struct cur *ops, bool *want_more)
@@ -166,8 +201,10 @@ static err_t take_ops(struct task *t, struct cur *ops, bool *want_more)
         TRY(op_next(ops, &op));
         if (op.kind == OP_END)
             return OK;
-        if (op.kind != OP_ROW && op.kind != OP_STATIC_ROW)
+        if (op.kind != OP_ROW && op.kind != OP_STATIC_ROW) {
+            put_deletion(t, &op);
             continue;
+        }
         TRY(put_canonical(t, op.body));
         /* A partition in it is to fit into one mutation; static rows cannot come later. */
         if (op.kind == OP_ROW && t->has_rows && x->rows.n + t->body.n > PIECE_BYTES_MAX) {
@@ -201,6 +238,10 @@ static err_t consume(void *ctx, struct bytes result, bool more, bool *want_more)
         }
         if (!same)
             begin_partition(t, pk);
+        else
+            go_on_in_partition(t, ops, want_more);
+        if (t->is_full)
+            return OK;
         TRY(take_ops(t, &ops, want_more));
         result_leave(&it, &ops);
     }
@@ -263,20 +304,25 @@ static void begin_read(struct task *t)
     t->command.start_inclusive = false;
     t->command.end = x->ranges[x->range].to;
     t->command.want_static = true;
+    t->command.with_tombstones = x->keeps_tombstones;
     t->position = (struct read_position){.set = x->begun,
                                          .pk = arena_dup(&t->arena, buf_bytes(&x->pk)),
                                          .partition_done = x->partition_done,
                                          .rows_begun = x->rows_begun,
                                          .ck = arena_dup(&t->arena, buf_bytes(&x->ck))};
-    err_t err = coord_read_check(env_of(t), x->cl, t->table, &t->ask->fail);
+    /* Such a table is written at QUORUM, whichever level its clients ask for. */
+    bool needs_majority = t->table->options.transactional_mode == TRANSACTIONAL_FULL;
+    uint16_t cl = needs_majority && x->cl != CL_ALL ? CL_QUORUM : x->cl;
+    err_t err = coord_read_check(env_of(t), cl, t->table, &t->ask->fail);
     if (err != OK) {
         answer(t, err);
         task_free(t);
         return;
     }
     struct coord_read_options o = {.env = env_of(t),
-                                   .cl = x->cl,
+                                   .cl = cl,
                                    .any_tombstones = true,
+                                   .keeps_tombstones = x->keeps_tombstones,
                                    .command = &t->command,
                                    .position = &t->position,
                                    .sink = {t, consume, rows_wanted, false},

@@ -37,6 +37,7 @@ struct backup_range {
 struct backup_read {
     struct uuid table;
     uint16_t cl;
+    bool keeps_tombstones;
     const struct backup_range *ranges;
     size_t ranges_count;
     /* Where it goes on; the shard moves it. Nothing is left when range is ranges_count. */
@@ -54,9 +55,10 @@ void backup_read_free(struct backup_read *x);
 struct backup_write {
     struct uuid table;
     uint16_t cl;
-    /* From the table as it was then; only its columns and flags are used. NULL: the piece is one of an SSTable (server/coord/import.h), which
-     * is only looked at with only_checks. The result has a "warning" then, if there is one, and
-     * ERR_INVALID says that something is wrong with its file. */
+    /* From the table as it was then; only its columns and flags are used. NULL: the piece is one of
+     * an SSTable (server/coord/import.h), which is only looked at with only_checks. The result has
+     * a "warning" then, if there is one, and ERR_INVALID says that something is wrong with its
+     * file. */
     const struct restore_map *map;
     bool only_checks;
     struct bytes rows;

@@ -43,12 +43,14 @@ enum metadata_kind {
     METADATA_FEATURES = 9,    /* what only newer programs know may be used: features.h */
     METADATA_ACCESS = 10,     /* roles changed, or the schema by a role */
     METADATA_STREAMS = 11,    /* a generation of the streams of logs of changes */
+    METADATA_BACKUP = 12,     /* the setting of the continuous backup */
 };
 
 enum {
     METADATA_VOTERS_MAX = 5,
-    METADATA_TOKENS_MAX = 1536, /* of a member */
-    METADATA_NAME_MAX = 255,    /* bytes of the names of clusters, datacenters, racks */
+    METADATA_TOKENS_MAX = 1536,  /* of a member */
+    METADATA_NAME_MAX = 255,     /* bytes of the names of clusters, datacenters, racks */
+    METADATA_BACKUP_MAX = 16384, /* bytes of the setting of the continuous backup */
     METADATA_GENERATIONS_KEPT = 8,
     METADATA_GENERATION_MAX = 0x7ffe
 };
@@ -110,6 +112,8 @@ struct metadata_state {
     struct schema *schema;
     struct access *access;   /* NULL: no role was ever made */
     struct streams *streams; /* NULL: no table ever had a log of its changes */
+    /* The setting of the continuous backup (server/backup/FORMAT.md); empty: there is none. */
+    struct bytes backup;
 };
 struct metadata_state *metadata_state_ref(struct metadata_state *s);
 void metadata_state_unref(struct metadata_state *s);
@@ -240,6 +244,9 @@ void metadata_propose_cancel(struct metadata *m, struct now now, uint64_t id);
  * NULL. */
 void metadata_propose_asked(struct metadata *m, struct now now, enum metadata_kind kind,
                             const struct change *c);
+/* Proposes that setting of the continuous backup, with an outcome as for
+ * metadata_propose_asked(). */
+void metadata_propose_backup(struct metadata *m, struct now now, struct bytes setting);
 /* Notes that a peer serves that epoch. If it is higher, what is missing is fetched from the peer:
  * at once, or when a fetch from another peer has failed or is slow. */
 void metadata_catch_up(struct metadata *m, struct now now, struct address peer, uint64_t epoch);

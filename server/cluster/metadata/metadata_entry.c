@@ -13,7 +13,8 @@
  *     CANCEL, ACCEPT_LOSS = id
  *     FEATURES = number                                       more than before: features.h
  *     ACCESS = author length patch patch                      of the roles, then of the schema
- *     STREAMS: see metadata_streams.c */
+ *     STREAMS: see metadata_streams.c
+ *     BACKUP: see metadata_backup.c */
 #include "cql/schema/patch.h"
 #include "server/cluster/metadata/metadata_priv.h"
 
@@ -172,6 +173,7 @@ static err_t apply_body(struct metadata_state *next, struct metadata_state *s, u
     case METADATA_ACCEPT_LOSS: TRY(metadata_apply_accept_loss(next, c, fail)); break;
     case METADATA_FEATURES: TRY(apply_features(next, c, fail)); break;
     case METADATA_STREAMS: TRY(metadata_apply_streams(next, c, fail)); break;
+    case METADATA_BACKUP: TRY(metadata_apply_backup(next, c, fail)); break;
     default:
         return fail_set(fail, ERR_CONFIG,
                         "The metadata log has an entry of a kind that only a newer version of "

@@ -186,6 +186,7 @@ struct proposal {
     uint32_t avoided_count;
     struct change_plan step; /* STEP */
     struct change change;    /* CHANGE; of CANCEL and ACCEPT_LOSS its id */
+    struct bytes backup;     /* BACKUP */
     bool is_asked;           /* by an operator, who is told the outcome */
     /* Made on state made_on - 1; kept while that epoch is open, as it may be decided by others. */
     struct buf value;
@@ -550,6 +551,11 @@ err_t metadata_features_fit(const struct metadata *m, const struct metadata_stat
 void metadata_features_tell(struct metadata *m);
 /* Before next is persisted: metadata_options.keep_features(). */
 err_t metadata_features_keep(struct metadata *m, const struct metadata_state *next) MUST_USE;
+
+/* metadata_backup.c */
+err_t metadata_apply_backup(struct metadata_state *s, struct cur *c, struct fail *fail) MUST_USE;
+err_t metadata_backup_make(struct metadata *m, struct proposal *p, bool *done,
+                           struct fail *fail) MUST_USE;
 
 /* metadata_streams.c */
 err_t metadata_apply_streams(struct metadata_state *s, struct cur *c, struct fail *fail) MUST_USE;

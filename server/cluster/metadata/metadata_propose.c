@@ -217,6 +217,7 @@ static bool make(struct metadata *m, struct proposal *p)
     case METADATA_JOIN: err = metadata_join_make(m, p, &done, &fail); break;
     case METADATA_VOTERS: make_voters(m, p, &done); break;
     case METADATA_STREAMS: metadata_streams_make(m, p, &done); break;
+    case METADATA_BACKUP: err = metadata_backup_make(m, p, &done, &fail); break;
     default: err = metadata_change_make(m, p, &done, &fail);
     }
     if (err == OK && p->value.n > METADATA_ENTRY_MAX)

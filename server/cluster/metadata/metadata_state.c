@@ -11,7 +11,9 @@
  *                                         (change.c) if there are any, 7 the number of features, 9
  *                                         the roles (cql/access) if there ever were any, 11 what
  *                                         members have missed (owed.c) if they have, 13 the
- *                                         generations of streams if there are any
+ *                                         generations of streams if there are any, 15 the setting
+ * of
+ *                                         the continuous backup if there is one
  *
  * Tags ascend; who does not know an even one keeps it, and who does not know an odd one refuses the
  * whole.
@@ -30,7 +32,8 @@ enum {
     FIELD_FEATURES = 7,
     FIELD_ACCESS = 9,
     FIELD_MISSED = 11,
-    FIELD_STREAMS = 13
+    FIELD_STREAMS = 13,
+    FIELD_BACKUP = 15
 };
 
 struct metadata_state *metadata_state_ref(struct metadata_state *s)
@@ -141,6 +144,7 @@ struct metadata_state *metadata_state_new(const struct metadata_state *before)
     struct arena *a = &s->arena;
     s->cluster_name = arena_dup(a, before->cluster_name);
     s->extra = arena_dup(a, before->extra);
+    s->backup = arena_dup(a, before->backup);
     s->missed = owed_copy(&before->missed, a, NULL, NULL);
     s->avoided = arena_array(a, member_number, before->avoided_count);
     if (before->avoided_count)
@@ -255,6 +259,10 @@ void metadata_state_encode(const struct metadata_state *s, struct buf *out)
     if (s->streams) {
         streams_put(&body, s->streams);
         put_field(out, FIELD_STREAMS, &body, &extra);
+    }
+    if (s->backup.n) {
+        buf_put_bytes(&body, s->backup);
+        put_field(out, FIELD_BACKUP, &body, &extra);
     }
     buf_put(out, extra.p, cur_left(&extra));
     buf_free(&body);
@@ -467,6 +475,9 @@ static err_t read_field(struct metadata_state *s, uint64_t tag, struct bytes bod
     case FIELD_STREAMS:
         s->streams = streams_read(&c);
         return s->streams && cur_at_end(&c) ? OK : corrupt(fail, "bad streams");
+    case FIELD_BACKUP:
+        s->backup = arena_dup(&s->arena, body);
+        return body.n && body.n <= METADATA_BACKUP_MAX ? OK : corrupt(fail, "bad backup setting");
     default:
         if (tag % 2)
             return newer(fail);

@@ -149,7 +149,10 @@ static void test_askers_that_hang_up(void **state)
         assert_int_equal(x.times, p.admin.out.head == NULL && p.aside.head == NULL);
         p.holds = false;
         pretended_pump(&p);
-        assert_true(list_empty(&p.admin.requests));
+        admin_tick(&p.admin, p.now); /* a backup is woken to stop */
+        pretended_pump(&p);
+        if (!list_empty(&p.admin.requests))
+            fail_msg("%s is still running", routes[i].command);
         buf_free(&x.body);
         pretended_end(&p);
     }

@@ -1,5 +1,6 @@
 /* The files of backups: a piece goes with the last backup that has it, and never because a manifest
  * cannot be read. */
+#include "server/backup/commands/backup_io.h"
 #include "server/backup/files/backups.h"
 
 #include <pthread.h>
@@ -17,15 +18,21 @@
 struct place {
     char directory[64];
     struct arena arena;
-    struct fail fail;
+    struct backup_io io;
 };
+
+static struct backup_io io_of(const struct place *p, const char *run)
+{
+    return (struct backup_io){
+        .place = {.location = p->directory}, .host = run, .run = run, .now_ms = 1};
+}
 
 static void open_place(struct place *p)
 {
     snprintf(p->directory, sizeof p->directory, "/tmp/helenus-test-XXXXXX");
     assert_non_null(mkdtemp(p->directory));
     arena_init(&p->arena, 0);
-    p->fail = (struct fail){.arena = &p->arena};
+    p->io = io_of(p, "0000000000000001");
 }
 
 static void close_place(struct place *p)
@@ -34,6 +41,7 @@ static void close_place(struct place *p)
     snprintf(command, sizeof command, "rm -r %s", p->directory);
     assert_int_equal(system(command), 0);
     arena_free(&p->arena);
+    backup_io_free(&p->io);
 }
 
 static const char *path_of(struct place *p, const char *name)
@@ -41,41 +49,69 @@ static const char *path_of(struct place *p, const char *name)
     return arena_cstr(&p->arena, arena_printf(&p->arena, "%s/%s", p->directory, name));
 }
 
+static err_t work(struct backup_io *io, enum backup_task task, const char *tag)
+{
+    backup_io_reset(io);
+    io->task = task;
+    io->tag = tag;
+    backups_work(io);
+    return io->err;
+}
+
+static void put(struct backup_io *io, const char *rows)
+{
+    io->bytes.n = 0;
+    buf_put_str(&io->bytes, rows);
+    assert_int_equal(work(io, IO_PUT, NULL), OK);
+}
+
+/* Of the piece that was put last. Its cluster and its schema are the text. */
+static err_t commit(struct backup_io *io, const char *tag, const char *text)
+{
+    io->schema.n = 0;
+    buf_put_str(&io->schema, text);
+    io->json = json_pack("{s:i,s:s,s:s,s:[],s:[{s:s,s:[s],s:[]}]}", "version", MANIFEST_VERSION,
+                         "tag", tag, "cluster", text, "keyspaces", "tables", "table", "ks.t",
+                         "pieces", io->name, "lists");
+    err_t err = work(io, IO_COMMIT, tag);
+    json_decref(io->json);
+    return err;
+}
+
 /* A backup of one piece. */
 static void make(struct place *p, const char *tag, const char *rows)
 {
-    char name[BACKUP_PIECE_NAME + 1];
-    bool written;
-    assert_int_equal(backups_put(p->directory, bytes_str(rows), name, &written, &p->fail), OK);
-    json_t *m =
-        json_pack("{s:i,s:[{s:s,s:[s]}]}", "version", 1, "tables", "table", "ks.t", "pieces", name);
-    assert_int_equal(
-        backups_end(p->directory, tag, m, bytes_str("CREATE"), bytes_str("binary"), &p->fail), OK);
-    json_decref(m);
+    put(&p->io, rows);
+    assert_int_equal(commit(&p->io, tag, "text"), OK);
 }
 
-static void assert_listed(const struct place *p, size_t count)
+static void assert_listed(struct place *p, size_t complete, size_t unreadable)
 {
-    json_t *list = backups_list(p->directory);
-    assert_int_equal(json_array_size(list), count);
-    json_decref(list);
+    assert_int_equal(work(&p->io, IO_CATALOG, NULL), OK);
+    assert_int_equal(json_array_size(p->io.result), complete + unreadable);
+    for (size_t i = 0; i < json_array_size(p->io.result); i++)
+        complete -= strcmp(text_at(json_array_get(p->io.result, i), "state"), "complete") == 0;
+    assert_int_equal(complete, 0);
+}
+
+static void assert_removes(struct place *p, const char *tag, uint64_t pieces)
+{
+    assert_int_equal(work(&p->io, IO_REMOVE, tag), OK);
+    assert_int_equal(p->io.count, pieces);
 }
 
 static void pieces_go_with_their_last_backup(void **state)
 {
     (void)state;
     struct place p;
-    uint64_t removed;
     open_place(&p);
     make(&p, "a", "shared");
     make(&p, "b", "shared");
     make(&p, "c", "its own");
-    assert_int_equal(backups_remove(p.directory, "a", &removed, &p.fail), OK);
-    assert_int_equal(removed, 0);
-    assert_int_equal(backups_remove(p.directory, "c", &removed, &p.fail), OK);
-    assert_int_equal(removed, 1);
-    assert_int_equal(backups_remove(p.directory, "c", &removed, &p.fail), ERR_NOT_FOUND);
-    assert_listed(&p, 1);
+    assert_removes(&p, "a", 0);
+    assert_removes(&p, "c", 1);
+    assert_int_equal(work(&p.io, IO_REMOVE, "c"), ERR_NOT_FOUND);
+    assert_listed(&p, 1, 0);
     close_place(&p);
 }
 
@@ -83,22 +119,19 @@ static void damaged_manifests_keep_their_pieces(void **state)
 {
     (void)state;
     struct place p;
-    uint64_t removed;
     open_place(&p);
     make(&p, "a", "one");
     make(&p, "b", "two");
     assert_int_equal(truncate(path_of(&p, "a/manifest.json"), 20), 0);
-    assert_listed(&p, 1);
-    assert_int_equal(backups_remove(p.directory, "b", &removed, &p.fail), ERR_CORRUPT);
-    assert_listed(&p, 1);
-    assert_int_equal(backups_remove(p.directory, "a", &removed, &p.fail), OK);
-    assert_int_equal(removed, 1);
-    assert_int_equal(backups_remove(p.directory, "b", &removed, &p.fail), OK);
-    assert_int_equal(removed, 1);
+    assert_listed(&p, 1, 1);
+    assert_int_equal(work(&p.io, IO_REMOVE, "b"), ERR_CORRUPT);
+    assert_listed(&p, 1, 1);
+    assert_removes(&p, "a", 1);
+    assert_removes(&p, "b", 1);
     close_place(&p);
 }
 
-static void names_that_are_no_text_are_passed_over(void **state)
+static void names_that_are_no_text_are_unreadable(void **state)
 {
     (void)state;
     struct place p;
@@ -106,7 +139,7 @@ static void names_that_are_no_text_are_passed_over(void **state)
     make(&p, "a", "one");
     make(&p, "b", "two");
     assert_int_equal(rename(path_of(&p, "a"), path_of(&p, "\xe9t\xe9")), 0);
-    assert_listed(&p, 1);
+    assert_listed(&p, 1, 1);
     close_place(&p);
 }
 
@@ -115,48 +148,35 @@ static void pieces_that_are_written_twice_are_whole(void **state)
 {
     (void)state;
     struct place p;
-    char name[BACKUP_PIECE_NAME + 1];
-    struct buf rows = {0};
-    bool written;
-    uint64_t removed;
     open_place(&p);
     make(&p, "a", "shared");
-    assert_int_equal(backups_put(p.directory, bytes_str("shared"), name, &written, &p.fail), OK);
+    const char *name = p.io.name;
     const char *piece =
         path_of(&p, arena_cstr(&p.arena, arena_printf(&p.arena, "pieces/%.2s/%s", name, name)));
     const char *other = arena_cstr(&p.arena, arena_printf(&p.arena, "%s.new", piece));
     assert_int_equal(unlink(piece), 0);
     FILE *f = fopen(other, "w");
     assert_non_null(f);
-    assert_int_equal(backups_put(p.directory, bytes_str("shared"), name, &written, &p.fail), OK);
-    assert_true(written);
+    put(&p.io, "shared");
+    assert_true(p.io.stored_bytes > 0);
     assert_true(fputs("what comes later", f) >= 0);
     assert_int_equal(fclose(f), 0);
-    assert_int_equal(backups_get(p.directory, name, &rows, &p.fail), OK);
-    buf_free(&rows);
-    assert_int_equal(backups_remove(p.directory, "a", &removed, &p.fail), OK);
-    assert_int_equal(removed, 1);
+    assert_int_equal(work(&p.io, IO_GET, NULL), OK);
+    assert_removes(&p, "a", 1);
     close_place(&p);
 }
 
 struct maker {
-    const char *directory;
-    const char *text; /* of all its files */
+    struct backup_io io;
+    const char *text;
     pthread_barrier_t *start;
-    err_t err;
 };
 
 static void *end_backup(void *arg)
 {
     struct maker *x = arg;
-    struct arena a;
-    arena_init(&a, 0);
-    json_t *m = json_pack("{s:s,s:[]}", "cluster", x->text, "tables");
     pthread_barrier_wait(x->start);
-    x->err = backups_end(x->directory, "same", m, bytes_str(x->text), bytes_str(x->text),
-                         &(struct fail){.arena = &a});
-    json_decref(m);
-    arena_free(&a);
+    commit(&x->io, "same", x->text);
     return NULL;
 }
 
@@ -167,23 +187,24 @@ static void of_two_backups_of_one_tag_one_is_kept_whole(void **state)
         struct place p;
         pthread_t thread;
         pthread_barrier_t start;
-        struct bytes schema;
         open_place(&p);
-        struct maker x[] = {{p.directory, "one", &start, OK}, {p.directory, "two", &start, OK}};
+        struct maker x[] = {{io_of(&p, "000000000000000a"), "one", &start},
+                            {io_of(&p, "000000000000000b"), "two", &start}};
+        put(&x[0].io, "rows");
+        put(&x[1].io, "rows");
         pthread_barrier_init(&start, NULL, 2);
         assert_int_equal(pthread_create(&thread, NULL, end_backup, &x[0]), 0);
         end_backup(&x[1]);
         pthread_join(thread, NULL);
         pthread_barrier_destroy(&start);
-        int kept = x[0].err != OK;
-        assert_int_equal(x[kept].err, OK);
-        assert_int_equal(x[!kept].err, ERR_ALREADY_EXISTS);
-        assert_int_equal(backups_schema(p.directory, "same", &p.arena, &schema, &p.fail), OK);
-        assert_true(bytes_equal_str(schema, x[kept].text));
-        json_t *list = backups_list(p.directory);
-        assert_string_equal(json_string_value(json_object_get(json_array_get(list, 0), "cluster")),
-                            x[kept].text);
-        json_decref(list);
+        int kept = x[0].io.err != OK;
+        assert_int_equal(x[kept].io.err, OK);
+        assert_int_equal(x[!kept].io.err, ERR_ALREADY_EXISTS);
+        assert_int_equal(work(&p.io, IO_OPEN, "same"), OK);
+        assert_true(bytes_equal_str(buf_bytes(&p.io.schema), x[kept].text));
+        assert_string_equal(text_at(p.io.result, "cluster"), x[kept].text);
+        backup_io_free(&x[0].io);
+        backup_io_free(&x[1].io);
         close_place(&p);
     }
 }
@@ -193,7 +214,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pieces_go_with_their_last_backup),
         cmocka_unit_test(damaged_manifests_keep_their_pieces),
-        cmocka_unit_test(names_that_are_no_text_are_passed_over),
+        cmocka_unit_test(names_that_are_no_text_are_unreadable),
         cmocka_unit_test(pieces_that_are_written_twice_are_whole),
         cmocka_unit_test(of_two_backups_of_one_tag_one_is_kept_whole),
     };

@@ -1,5 +1,6 @@
-/* The credentials for S3. They are looked for anew for each request, so a file may be replaced while
- * the node runs. No message contains them. The functions block, and any thread may call them. */
+/* The credentials for S3. They are looked for anew for each request, so a file may be replaced
+ * while the node runs. No message contains them. The functions block, and any thread may call
+ * them. */
 #ifndef SERVER_BACKUP_FILES_S3_CREDENTIALS_H
 #define SERVER_BACKUP_FILES_S3_CREDENTIALS_H
 

@@ -238,7 +238,8 @@ static err_t remove_objects(struct objects *o, const char *const *keys, size_t c
 
 struct listing {
     struct bucket *bucket;
-    const char *folder; /* NULL: the folders of the location are wanted */
+    const char *folder;
+    bool wants_folders;
     objects_visitor *visit;
     void *ctx;
     /* Of the page that is being read. */
@@ -257,13 +258,13 @@ static err_t take_element(void *ctx, const struct xml_element *e)
     l->count += strcmp(e->name, "Contents") == 0 || strcmp(e->name, "CommonPrefixes") == 0;
     if (strcmp(e->name, "NextContinuationToken") == 0)
         buf_put_bytes(&l->token, text);
-    if (strcmp(e->parent, l->folder ? "Contents" : "CommonPrefixes") != 0 ||
-        strcmp(e->name, l->folder ? "Key" : "Prefix") != 0 || text.n <= l->prefix.n ||
+    if (strcmp(e->parent, !l->wants_folders ? "Contents" : "CommonPrefixes") != 0 ||
+        strcmp(e->name, !l->wants_folders ? "Key" : "Prefix") != 0 || text.n <= l->prefix.n ||
         !bytes_starts_with(text, buf_bytes(&l->prefix)))
         return OK;
     l->name.n = 0;
     buf_put_bytes(&l->name, bytes_skip(text, strlen(l->bucket->prefix)));
-    l->name.n -= l->folder == NULL; /* the slash */
+    l->name.n -= l->wants_folders; /* the slash */
     buf_u8(&l->name, 0);
     return l->visit_err = l->visit(l->ctx, (const char *)l->name.p);
 }
@@ -271,7 +272,7 @@ static err_t take_element(void *ctx, const struct xml_element *e)
 static err_t read_page(struct listing *l, struct buf *query, struct buf *response)
 {
     struct objects *o = &l->bucket->objects;
-    const char *folder = l->folder ? l->folder : "";
+    const char *folder = l->folder;
     struct buf before = l->token;
     query->n = 0;
     if (before.n) {
@@ -279,7 +280,8 @@ static err_t read_page(struct listing *l, struct buf *query, struct buf *respons
         http_put_escaped(query, buf_bytes(&before), false);
         buf_u8(query, '&');
     }
-    buf_put_str(query, l->folder ? "list-type=2&prefix=" : "delimiter=%2F&list-type=2&prefix=");
+    buf_put_str(query,
+                !l->wants_folders ? "list-type=2&prefix=" : "delimiter=%2F&list-type=2&prefix=");
     http_put_escaped(query, buf_bytes(&l->prefix), false);
     buf_u8(query, 0);
     struct request q = {.method = "GET", .query = (const char *)query->p, .response = response};
@@ -301,13 +303,13 @@ static err_t read_page(struct listing *l, struct buf *query, struct buf *respons
                           o->location, folder);
 }
 
-static err_t list(struct objects *o, const char *folder, objects_visitor *visit, void *ctx)
+static err_t read_pages(struct listing l)
 {
-    struct listing l = {.bucket = bucket_of(o), .folder = folder, .visit = visit, .ctx = ctx};
+    struct objects *o = &l.bucket->objects;
     struct buf query = {0}, response = {0};
     uint32_t empty_pages = 0;
     err_t err;
-    buf_printf(&l.prefix, "%s%s%s", l.bucket->prefix, folder ? folder : "", folder ? "/" : "");
+    buf_printf(&l.prefix, "%s%s%s", l.bucket->prefix, l.folder, *l.folder ? "/" : "");
     do {
         err = read_page(&l, &query, &response);
         empty_pages = l.count ? 0 : empty_pages + 1;
@@ -322,9 +324,19 @@ static err_t list(struct objects *o, const char *folder, objects_visitor *visit,
     return err;
 }
 
-static err_t list_folders(struct objects *o, objects_visitor *visit, void *ctx)
+static err_t list(struct objects *o, const char *folder, objects_visitor *visit, void *ctx)
 {
-    return list(o, NULL, visit, ctx);
+    return read_pages(
+        (struct listing){.bucket = bucket_of(o), .folder = folder, .visit = visit, .ctx = ctx});
+}
+
+static err_t list_folders(struct objects *o, const char *folder, objects_visitor *visit, void *ctx)
+{
+    return read_pages((struct listing){.bucket = bucket_of(o),
+                                       .folder = folder,
+                                       .wants_folders = true,
+                                       .visit = visit,
+                                       .ctx = ctx});
 }
 
 /* --- Addresses -------------------------------------------------------------------------------- */

@@ -1,0 +1,188 @@
+/* Changes the setting of the continuous backup in the metadata log. */
+#include "server/backup/commands/route_continuous.h"
+
+#include "cql/base/amount.h"
+#include "server/admin/route_tools.h"
+#include "server/backup/commands/continuous.h"
+
+enum {
+    DAY_S = 86400,
+    KEEP_DEFAULT_S = 14 * DAY_S,
+    POLL_US = 20 * 1000,
+    DECISION_US = 30 * 1000 * 1000,
+    /* The first base begins so long after the decision, when the other nodes have heard of it. */
+    SPREAD_US = 2 * 1000 * 1000,
+};
+
+/* A proposal of a setting. */
+struct proposing {
+    struct bytes setting;
+    uint32_t asked; /* control's count before it */
+    struct mono_us began;
+};
+
+static void propose(struct admin *a, struct proposing *p, struct bytes setting)
+{
+    *p = (struct proposing){setting, a->control->asked, a->now.mono};
+    control_ask_backup(a->control, a->now, setting);
+}
+
+/* ERR_BUSY: it is not decided yet. */
+static err_t outcome_of(const struct admin *a, const struct proposing *p, struct bytes *why)
+{
+    const struct control *c = a->control;
+    *why = bytes_str("the metadata log has not decided on the setting: see nodetool backupstatus");
+    if (bytes_equal(metadata_current(c->metadata)->backup, p->setting))
+        return OK;
+    if (c->asked != p->asked && c->asked_err != OK) {
+        *why = buf_bytes(&c->asked_text);
+        return c->asked_err == ERR_INVALID ? ERR_INVALID : ERR_UNAVAILABLE;
+    }
+    return a->is_stopping || a->now.mono.us > p->began.us + DECISION_US ? ERR_UNAVAILABLE
+                                                                        : ERR_BUSY;
+}
+
+static bool is_member(struct admin_request *r)
+{
+    if (!r->admin->control->ready)
+        admin_refuse(r, 409, "this node is not a member of the cluster yet");
+    return !r->answered;
+}
+
+/* --- Turning it on ---------------------------------------------------------------------------- */
+
+/* Returns 0 if the argument is malformed. */
+static int64_t seconds_of(struct admin_request *r, const char *name, int64_t fallback)
+{
+    const char *text = admin_text(r, name);
+    int64_t s = fallback;
+    if (text && !amount_parse(bytes_str(text), amount_unit("s"), NULL, 1000000, &s))
+        return 0;
+    return s > 0 && s <= INT32_MAX ? s : 0;
+}
+
+bool continuous_check_arguments(struct admin_request *r)
+{
+    const char *const *keyspaces;
+    bool is_continuous = admin_flag(r, "continuous");
+    if (!is_continuous && (admin_text(r, "keep") || admin_text(r, "base_interval")))
+        admin_refuse(r, 400, "--keep and --base-interval need --continuous");
+    else if (!seconds_of(r, "keep", 1) || !seconds_of(r, "base_interval", 1))
+        admin_refuse(r, 400,
+                     "--keep and --base-interval take a number and s, m, h or d, such as 14d");
+    else if ((is_continuous || admin_flag(r, "base")) &&
+             (admin_list(r, "keyspaces", &keyspaces) || admin_flag(r, "resume")))
+        admin_refuse(r, 400, "a continuous backup is of all keyspaces, and takes no --resume");
+    return !r->answered && (!is_continuous || is_member(r));
+}
+
+struct turning_on {
+    struct proposing proposing;
+    job_function *then;
+    bool is_new;
+    int64_t since_ms;
+    struct mono_us decided;
+};
+
+static void warn_of_keyspaces(struct job *j)
+{
+    const struct keyspace *ks;
+    for (size_t i = 0; (ks = schema_next_keyspace(j->admin->control->view->schema, &i));)
+        if (!ks->is_system && !ks->is_virtual && !ks->durable_writes)
+            job_warn(j, "%.*s has durable_writes = false, so it gets only base backups",
+                     BYTES_FMT(ks->name));
+}
+
+static void await_setting(struct job *j)
+{
+    struct turning_on *x = j->prelude;
+    const struct admin *a = j->admin;
+    struct bytes why;
+    err_t err = outcome_of(a, &x->proposing, &why);
+    if (err != OK && err != ERR_BUSY)
+        job_fail(j, err, "%.*s", BYTES_FMT(why));
+    if (job_has_failed(j)) {
+        job_end(j, NULL);
+        return;
+    }
+    if (err != OK || !continuous_is_sending(a, j->io.run))
+        x->decided = a->now.mono;
+    bool has_others = a->control->view->members_count > 1;
+    if (a->now.mono.us <= x->decided.us + (x->is_new && has_others ? SPREAD_US : 0)) {
+        job_pause(j, POLL_US, await_setting);
+        return;
+    }
+    warn_of_keyspaces(j);
+    x->then(j);
+}
+
+/* The archive goes on without a break if the location and the key stay the same. */
+static void choose_id(struct job *j)
+{
+    struct turning_on *x = j->prelude;
+    json_t *old = continuous_setting(j->admin);
+    const char *key_file = j->io.place.key_file, *old_key_file = text_at(old, "key_file");
+    x->is_new = old == NULL || strcmp(text_at(old, "directory"), j->io.place.location) != 0 ||
+                strcmp(key_file ? key_file : "", old_key_file ? old_key_file : "") != 0;
+    j->io.run = x->is_new ? job_new_id(j) : arena_cstr(j->arena, bytes_str(text_at(old, "id")));
+    x->since_ms = x->is_new ? j->admin->now.wall.us / 1000 : number_at(old, "since_ms");
+    if (old && x->is_new)
+        job_warn(j, "the continuous backup to %s has ended", text_at(old, "directory"));
+    json_decref(old);
+}
+
+static void archive_begun(struct job *j)
+{
+    struct turning_on *x = j->prelude;
+    const struct backup_io *io = &j->io;
+    int64_t keep_s = seconds_of(j->request, "keep", KEEP_DEFAULT_S);
+    struct buf text = buf_in(j->arena);
+    if (job_has_failed(j)) {
+        job_end(j, NULL);
+        return;
+    }
+    json_t *setting = json_pack(
+        "{s:s,s:s,s:I,s:s,s:s*,s:s,s:s,s:I,s:I}", "id", io->run, "cluster_id", io->archive.cluster,
+        "since_ms", (json_int_t)x->since_ms, "directory", io->place.location, "key_file",
+        io->place.key_file, "key_id", io->key_id, "consistency", consistency_name(j->cl), "keep_s",
+        (json_int_t)keep_s, "base_interval_s",
+        (json_int_t)seconds_of(j->request, "base_interval", keep_s < DAY_S ? keep_s : DAY_S));
+    json_put(&text, setting);
+    json_decref(setting);
+    propose(j->admin, &x->proposing, buf_bytes(&text));
+    await_setting(j);
+}
+
+void continuous_turn_on(struct job *j, job_function *then)
+{
+    struct turning_on *x = j->prelude = arena_new(j->arena, struct turning_on);
+    struct buf cluster = buf_in(j->arena);
+    x->then = then;
+    uuid_print(j->admin->control->view->cluster_id.b, &cluster);
+    j->io.archive.cluster = arena_cstr(j->arena, buf_bytes(&cluster));
+    choose_id(j);
+    job_do(j, IO_ARCHIVE_BEGIN, "turning the continuous backup on", archive_begun);
+}
+
+/* --- Turning it off --------------------------------------------------------------------------- */
+
+static void await_end(struct admin_request *r)
+{
+    struct bytes why;
+    err_t err = outcome_of(r->admin, r->state, &why);
+    if (err == ERR_BUSY)
+        admin_sleep(r, (struct mono_us){r->admin->now.mono.us + POLL_US}, await_end);
+    else if (err != OK)
+        admin_refuse_err(r, err, why);
+    else
+        admin_answer(r, json_object());
+}
+
+/* POST → {}: the backups and the archive stay. */
+void route_disablecontinuousbackup(struct admin_request *r)
+{
+    if (!is_member(r))
+        return;
+    propose(r->admin, r->state = arena_new(&r->arena, struct proposing), bytes_str(""));
+    await_end(r);
+}

@@ -1,0 +1,127 @@
+/* Writes the archive of a continuous backup: chunks of the commit log, and the states of the
+ * cluster. See server/backup/FORMAT.md. */
+#include "server/backup/files/backups_priv.h"
+
+#include "cql/base/map.h"
+#include "cql/data/attached.h"
+#include "storage/log/disk.h"
+
+#include <stdlib.h>
+
+enum { CHUNK_BYTES = 8 * 1024 * 1024 };
+
+const char *archive_key(struct repository *r, const char *folder, const char *name)
+{
+    return (const char *)arena_printf(r->fail->arena, ARCHIVE_FOLDER "/%s/%s%s%s",
+                                      r->io->archive.cluster, folder, name ? "/" : "",
+                                      name ? name : "")
+        .p;
+}
+
+/* A directory that is not shared, or not mounted, must not collect an archive of its own. */
+static err_t check_setting(struct repository *r)
+{
+    const char *key = archive_key(r, "settings", r->io->run);
+    err_t err = r->objects->calls->get(r->objects, key, NULL);
+    return err == ERR_NOT_FOUND
+               ? fail_set(r->fail, err,
+                          "%s/%s is missing: this node does not see the location of the others",
+                          r->objects->location, key)
+               : err;
+}
+
+err_t archive_send_state(struct repository *r)
+{
+    const struct backup_io *io = r->io;
+    const char *epoch =
+        (const char *)arena_printf(r->fail->arena, "%016llx", (unsigned long long)io->archive.epoch)
+            .p;
+    const char *key = archive_key(r, "states", epoch);
+    char digest[PIECE_NAME_BYTES + 1];
+    json_t *found;
+    TRY(check_setting(r));
+    err_t err = manifest_read(r, key, &found);
+    json_decref(found);
+    if (err == ERR_NOT_FOUND || err == ERR_CORRUPT) {
+        json_t *state = json_copy(io->json);
+        manifest_add_schema(r, state);
+        err = manifest_write(r, key, state, false);
+        json_decref(state);
+    }
+    TRY(err);
+    char *replicas = json_dumps(json_object_get(io->json, "replicas"), JSON_COMPACT);
+    ensure(replicas != NULL);
+    seal_name(&r->key, bytes_str(replicas), digest);
+    free(replicas);
+    struct bytes name = arena_printf(r->fail->arena, "%s-%011llx-%.16s", epoch,
+                                     (unsigned long long)io->archive.to_ms, digest);
+    return r->objects->calls->put(r->objects, archive_key(r, "times", (const char *)name.p),
+                                  bytes_str(""), false);
+}
+
+struct chunk {
+    struct map left_out; /* by table id */
+    struct buf mutations, bare;
+    int64_t oldest_us;
+};
+
+/* The rows of change logs, which are attached to a mutation, are no part of a backup. */
+static void take_mutation(void *ctx, struct bytes mutation)
+{
+    struct chunk *c = ctx;
+    struct mutation m;
+    if (mutation_decode(mutation, &m) != OK ||
+        map_get(&c->left_out, bytes_of(m.table_id.b, sizeof m.table_id.b)))
+        return;
+    if (attached_any(mutation)) {
+        c->bare.n = 0;
+        attached_put(&c->bare, mutation, bytes_str(""));
+        mutation = buf_bytes(&c->bare);
+    }
+    buf_lstr(&c->mutations, mutation);
+    c->oldest_us = m.created.us < c->oldest_us ? m.created.us : c->oldest_us;
+}
+
+static err_t put_chunk(struct repository *r, const struct chunk *c, bool is_last)
+{
+    const struct backup_archive *a = &r->io->archive;
+    char digest[PIECE_NAME_BYTES + 1];
+    int64_t oldest_ms = c->mutations.n == 0 ? 0 : c->oldest_us < 1000 ? 1 : c->oldest_us / 1000;
+    if (oldest_ms > a->to_ms) /* a wrong clock must not make the name longer */
+        oldest_ms = a->to_ms;
+    seal_name(&r->key, buf_bytes(&c->mutations), digest);
+    struct bytes name = arena_printf(r->fail->arena, "%s/%011llx-%011llx-%08x-%011llx-%.16s",
+                                     r->io->host, (unsigned long long)a->from_ms,
+                                     (unsigned long long)(is_last ? a->to_ms : a->from_ms), a->part,
+                                     (unsigned long long)oldest_ms, digest);
+    TRY(seal(&r->key, buf_bytes(&c->mutations), &r->stored, r->fail));
+    return r->objects->calls->put(r->objects, archive_key(r, "logs", (const char *)name.p),
+                                  buf_bytes(&r->stored), false);
+}
+
+err_t archive_send_log(struct repository *r)
+{
+    struct backup_io *io = r->io;
+    struct commitlog_reading log = io->archive.log;
+    struct chunk c = {.oldest_us = INT64_MAX};
+    struct disk real;
+    TRY(check_setting(r));
+    disk_real_init(&real);
+    for (size_t at = 0; at < io->bytes.n; at += sizeof(struct uuid))
+        map_put(&c.left_out, bytes_of(io->bytes.p + at, sizeof(struct uuid)), io);
+    log.disk = log.disk ? log.disk : &real;
+    log.bytes_max = CHUNK_BYTES;
+    log.take = take_mutation;
+    log.ctx = &c;
+    err_t err = commitlog_read(&log, r->fail);
+    io->archive.is_lost = err == ERR_NOT_FOUND || err == ERR_CORRUPT;
+    if (err == OK)
+        err =
+            put_chunk(r, &c, log.at.segment == log.end.segment && log.at.offset == log.end.offset);
+    if (err == OK)
+        io->archive.log.at = log.at;
+    map_free(&c.left_out);
+    buf_free(&c.mutations);
+    buf_free(&c.bare);
+    return err;
+}

@@ -1,0 +1,320 @@
+"""Continuous backups, and restores to a point in time."""
+
+import contextlib
+import datetime
+import random
+import re
+import shutil
+import threading
+import time
+
+import pytest
+from cassandra import DriverException, RequestExecutionException
+from cassandra.cluster import NoHostAvailable
+from cassandra.protocol import ErrorMessage
+
+import clusters
+from object_stores import BUCKET, REGION, Mock, Proxy
+from test_backup import digest, load, nodetool
+from test_backup_s3 import CREDENTIALS, own_environment  # noqa: F401
+
+pytestmark = [pytest.mark.timeout(600), pytest.mark.slow]
+OFTEN = 'backup_log_interval=200ms'
+FAILURES = (DriverException, RequestExecutionException, NoHostAvailable, ErrorMessage)
+
+
+def text_of(seconds):
+    moment = datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc)
+    return moment.isoformat(timespec='milliseconds').replace('+00:00', 'Z')
+
+
+def wait_until(seconds):
+    clusters.eventually(lambda: time.time() > seconds, 60, pause_s=0.005)
+
+
+def moment():
+    """Returns a time after all writes so far, and before all later ones."""
+    now = time.time() + 0.005
+    wait_until(now + 0.005)
+    return text_of(now)
+
+
+def turn_on(node, *words):
+    """Returns when the first base can be used, which is a second after its end."""
+    said = nodetool(node, 'backup', '--continuous', *words)
+    wait_until(time.time() + 1)
+    return said
+
+
+def rows(session, table, columns='*'):
+    return sorted(map(tuple, session.execute(
+        clusters.statement(f'SELECT {columns} FROM {table}', 'QUORUM'))))
+
+
+def bases(node, *words):
+    return re.findall(r'^(\S+) +complete base', nodetool(node, 'listbackups', *words), re.M)
+
+
+def wait_for_archive(node, seconds):
+    """A restore needs the log of five more seconds."""
+    def is_sent():
+        found = re.search(r'archived up to (\d\S+)Z;', nodetool(node, 'backupstatus'))
+        return found and found[1] > text_of(seconds + 5)
+    clusters.eventually(is_sent, 60, 'the archive', 0.2)
+
+
+@pytest.fixture
+def single(make_cluster):
+    def made(*settings):
+        cluster = make_cluster({'dc1': 1}, OFTEN, *settings)
+        session = cluster.session(cluster.nodes[0])
+        cluster.keyspace(session, 'ks')
+        session.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v text)')
+        return cluster, cluster.nodes[0], session
+    return made
+
+
+def test_mistakes_are_undone(single, tmp_path):
+    cluster, node, session = single()
+    place = str(tmp_path)
+    session.execute('CREATE TABLE ks.n (k int PRIMARY KEY, n counter)')
+    session.execute('CREATE TABLE ks.cut (k int PRIMARY KEY, l list<int>)')
+    cluster.keyspace(session, 'quick', 'AND durable_writes = false')
+    session.execute('CREATE TABLE quick.t (k int PRIMARY KEY)')
+    for statement in ["INSERT INTO ks.t (k, v) VALUES (1, 'in the base')",
+                      "INSERT INTO ks.t (k, v) VALUES (2, 'deleted later')",
+                      'DELETE FROM ks.t WHERE k = 9', 'UPDATE ks.n SET n = n + 5 WHERE k = 1',
+                      'INSERT INTO ks.cut (k, l) VALUES (1, [1])',
+                      'INSERT INTO quick.t (k) VALUES (1)']:
+        session.execute(statement)
+    too_early = moment()
+    assert 'quick has durable_writes = false' in turn_on(node, place)
+    for statement in ["INSERT INTO ks.t (k, v) VALUES (3, 'in the log')",
+                      'DELETE FROM ks.t WHERE k = 2',
+                      "INSERT INTO ks.t (k, v) VALUES (9, 'stays deleted') USING TIMESTAMP 7",
+                      f"INSERT INTO ks.t (k, v) VALUES (4, 'future') USING TIMESTAMP {2 ** 62}",
+                      'ALTER TABLE ks.t ADD w int', 'UPDATE ks.t SET w = 1 WHERE k = 1 IF EXISTS',
+                      'UPDATE ks.n SET n = n + 2 WHERE k = 1', 'TRUNCATE ks.cut',
+                      'UPDATE ks.cut SET l = l + [2] WHERE k = 2',
+                      'CREATE TABLE ks.late (k int PRIMARY KEY)',
+                      'INSERT INTO ks.late (k) VALUES (1)', 'INSERT INTO quick.t (k) VALUES (2)']:
+        session.execute(statement)
+    tables = ['ks.t', 'ks.n', 'ks.cut', 'ks.late']
+    before, then = [rows(session, t) for t in tables], moment()
+    for statement in ['DELETE FROM ks.t WHERE k IN (1, 3)', 'ALTER TABLE ks.t DROP w',
+                      "INSERT INTO ks.t (k, v) VALUES (5, 'too late') USING TIMESTAMP 7",
+                      'UPDATE ks.n SET n = n + 100 WHERE k = 1', 'TRUNCATE ks.cut',
+                      'DROP TABLE ks.late', 'CREATE TABLE ks.later (k int PRIMARY KEY)']:
+        session.execute(statement)
+
+    def restore(*words, status=0, at=then):
+        return nodetool(node, 'restorebackup', '--time', at, *words, status=status)
+    restore('--into', 'ks.before', place, 'ks.t')
+    assert rows(session, 'ks.before') == before[0]
+    assert 'ks.n has rows or tombstones' in restore(place, 'ks.n', status=1)
+    assert 'no base of a continuous backup' in restore(place, status=1, at=too_early)
+    assert 'future' in restore(place, status=1, at=text_of(time.time() + 3600))
+    assert '2027-01-05T14:03:00Z' in restore(place, status=1, at='yesterday')
+    session.execute('TRUNCATE ks.t')
+    assert 'lacks the column w' in restore(place, 'ks.t', status=1)
+    restore(place, 'ks.cut')
+    assert rows(session, 'ks.cut') == before[2]
+
+    session.execute('DROP KEYSPACE ks')
+    session.execute('DROP KEYSPACE quick')
+    assert 'quick has durable_writes = false' in restore(place)
+    assert [rows(session, t) for t in tables] == before
+    assert rows(session, 'quick.t') == [(1,)]
+    assert len(session.execute(
+        "SELECT * FROM system_schema.tables WHERE keyspace_name = 'ks'").all()) == len(tables)
+    session.execute('UPDATE ks.n SET n = n + 1 WHERE k = 1')
+    assert rows(session, 'ks.n') == [(1, 8)]
+    assert 'can be restored' in nodetool(node, 'listbackups', place)
+    nodetool(node, 'verifybackup', place)
+
+
+def test_bases_come_and_go(single, tmp_path):
+    cluster, node, session = single()
+    place = str(tmp_path)
+    assert 'need --continuous' in nodetool(node, 'backup', '--keep', '1d', place, status=1)
+    assert 'all keyspaces' in nodetool(node, 'backup', '--continuous', place, 'ks', status=1)
+    assert '14d' in nodetool(node, 'backup', '--continuous', '--keep', 'long', place, status=1)
+    nodetool(node, 'backup', '-t', 'by hand', place)
+    turn_on(node, '--keep', '8s', '--base-interval', '2s', place)
+    first = bases(node, place)[0]
+    cluster.kill(node)
+    cluster.start(node)
+    session = cluster.session(node)
+    assert 'kept for 8s, with a base every 2s' in nodetool(node, 'backupstatus')
+    session.execute("INSERT INTO ks.t (k, v) VALUES (1, 'after the restart')")
+    clusters.eventually(lambda: first not in bases(node, place), 60, 'expiry', 0.5)
+    nodetool(node, 'backup', '--continuous', '--keep', '1h', place)
+    nodetool(node, 'restorebackup', '--time', moment(), '--into', 'ks.copy', place, 'ks.t')
+    assert rows(session, 'ks.copy') == rows(session, 'ks.t')
+
+    nodetool(node, 'disablecontinuousbackup')
+    assert 'Continuous backup: off' in nodetool(node, 'backupstatus')
+    for tag in bases(node, place):
+        nodetool(node, 'clearbackup', '-t', tag, place)
+    assert 'by hand' in nodetool(node, 'listbackups', place)
+    assert not [p for p in tmp_path.glob('archive/*/logs/*/*')]
+
+
+def test_an_unreachable_store(single, tmp_path):
+    """The store is also the only one of these tests that is encrypted, and in S3."""
+    (tmp_path / 'credentials').write_text(CREDENTIALS)
+    (tmp_path / 'key').write_bytes(random.Random(1).randbytes(32))
+    place = ('--key-file', str(tmp_path / 'key'), f's3://{BUCKET}/prod')
+    with contextlib.closing(Mock()) as store, contextlib.closing(Proxy(store)) as proxy:
+        cluster, node, session = single(
+            f'backup_s3_endpoint={proxy.url}', f'backup_s3_region={REGION}',
+            f'backup_s3_credentials_file={tmp_path}/credentials',
+            'commitlog_segment_size=1MiB', 'backup_unsent_log_size=6MiB')
+
+        def unsent():
+            return sum(p.stat().st_size for p in cluster.directory.rglob('commitlog-unsent-*'))
+
+        def during_outage(table, megabytes):
+            proxy.always = lambda _: 503
+            load(session, table, megabytes)
+            nodetool(node, 'flush')
+            clusters.eventually(lambda: 'cannot be archived' in nodetool(node, 'backupstatus'), 60)
+            clusters.eventually(unsent)
+            assert 'backup_behind' in nodetool(node, 'health', status=1)
+            assert unsent() <= 6 << 20
+            at = moment()
+            proxy.always = None
+            clusters.eventually(lambda: 'Problem' not in nodetool(node, 'backupstatus'), 90)
+            return at
+
+        def restore(at, table, status=0):
+            return nodetool(node, 'restorebackup', '--time', at, '--into', f'{table}_copy', *place,
+                            table, status=status)
+        turn_on(node, *place)
+        session.execute("INSERT INTO ks.t (k, v) VALUES (1, 'a secret')")
+        restore(during_outage('ks.little', 3), 'ks.little')
+        assert digest(session, 'ks.little_copy') == digest(session, 'ks.little')
+        assert len(bases(node, *place)) == 1
+
+        lost = during_outage('ks.much', 16)
+        clusters.eventually(lambda: len(bases(node, *place)) == 2, 90, 'a new base', 0.2)
+        wait_until(time.time() + 1)
+        restore(moment(), 'ks.much')
+        assert digest(session, 'ks.much_copy') == digest(session, 'ks.much')
+        assert "no replica's commit log is archived from 20" in restore(lost, 'ks.t', status=1)
+        assert not any(b'secret' in store.request('GET', key) for key in store.keys('prod/'))
+        clusters.eventually(lambda: not unsent())
+        nodetool(node, 'disablecontinuousbackup')
+
+
+def test_lost_archives(make_cluster, tmp_path):
+    cluster = make_cluster({'dc1': 3}, OFTEN, 'hinted_handoff_enabled=false')
+    node, place = cluster.nodes[0], str(tmp_path / 'whole')
+    session = cluster.session(node)
+    cluster.keyspace(session, 'ks')
+    session.execute('CREATE TABLE ks.t (k int PRIMARY KEY)')
+    turn_on(node, place)
+    cluster.kill(cluster.nodes[2])
+    for k in range(50):
+        session.execute(clusters.statement(f'INSERT INTO ks.t (k) VALUES ({k})', 'QUORUM'))
+    then = moment()
+    cluster.start(cluster.nodes[2])
+    started = time.time()
+    for each in cluster.nodes:
+        wait_for_archive(each, started)
+    nodetool(node, 'disablecontinuousbackup')
+
+    def restore_without(lost, into, status=0):
+        copy = shutil.copytree(place, tmp_path / into)
+        for i, folder in enumerate(sorted(copy.glob('archive/*/logs/*'))):
+            if i in lost:
+                shutil.rmtree(folder)
+        return nodetool(node, 'restorebackup', '--time', then, '--into', f'ks.{into}', str(copy),
+                        'ks.t', status=status)
+    for i in range(3):
+        assert 'arning' not in restore_without([i], f'copy{i}')
+        assert len(rows(session, f'ks.copy{i}')) == 50
+    assert 'writes of that time may be missing' in restore_without([0, 1], 'doubtful')
+    assert "no replica's commit log" in restore_without([0, 1, 2], 'none', status=1)
+
+
+class Bank:
+    """Each transfer is a transaction that moves money and leaves a receipt."""
+
+    ACCOUNTS = 10
+
+    def __init__(self, session):
+        self.session, self.transfers, self.is_closed = session, {}, False
+        for table in 'accounts (k int PRIMARY KEY, balance int)', 'receipts (k int PRIMARY KEY)':
+            session.execute(f"CREATE TABLE bank.{table} WITH transactional_mode = 'full'")
+        for k in range(self.ACCOUNTS):
+            session.execute(f'INSERT INTO bank.accounts (k, balance) VALUES ({k}, 0)')
+
+    def work(self, first):
+        noise = random.Random(first)
+        for k in range(first, first + 10 ** 6):
+            if self.is_closed:
+                return
+            payer, payee = noise.sample(range(self.ACCOUNTS), 2)
+            t = self.transfers[k] = {'payer': payer, 'payee': payee, 'began': time.time()}
+            with contextlib.suppress(*FAILURES):
+                self.session.execute(
+                    f'BEGIN TRANSACTION UPDATE bank.accounts SET balance -= 1 WHERE k = {payer}; '
+                    f'UPDATE bank.accounts SET balance += 1 WHERE k = {payee}; '
+                    f'INSERT INTO bank.receipts (k) VALUES ({k}); COMMIT TRANSACTION', timeout=5)
+                t['acknowledged'] = time.time()
+            time.sleep(0.005)
+
+    def audit(self, session, keyspace, at):
+        receipts = {k for k, in rows(session, f'{keyspace}.receipts')}
+        balances = [0] * self.ACCOUNTS
+        for k, t in self.transfers.items():
+            assert k in receipts or t.get('acknowledged', at) > at - 0.002, (k, t, at)
+            assert k not in receipts or t['began'] < at + 0.002, (k, t, at)
+            balances[t['payer']] -= k in receipts
+            balances[t['payee']] += k in receipts
+        assert rows(session, f'{keyspace}.accounts') == list(enumerate(balances))
+
+
+@pytest.mark.parametrize('moments', [4, pytest.param(20, marks=pytest.mark.long)])
+def test_a_bank(make_cluster, tmp_path, moments):
+    cluster = make_cluster({'dc1': 3}, OFTEN)
+    node, place, noise = cluster.nodes[0], str(tmp_path), random.Random(moments)
+    session = cluster.session(node)
+    cluster.keyspace(session, 'bank')
+    bank = Bank(session)
+    tellers = [threading.Thread(target=bank.work, args=(i * 10 ** 6,)) for i in range(3)]
+
+    def go_on():
+        count = len(bank.transfers) + 20 * moments
+        clusters.eventually(lambda: len(bank.transfers) > count, 120, 'transfers')
+    for teller in tellers:
+        teller.start()
+    try:
+        turn_on(node, '--base-interval', '10s', place)
+        began = time.time()
+        for victim in cluster.nodes[1:]:
+            go_on()
+            cluster.kill(victim)
+            go_on()
+            cluster.start(victim)
+        (new,) = cluster.add('dc1:1')
+        go_on()
+    finally:
+        bank.is_closed = True
+        for teller in tellers:
+            teller.join()
+    ended = time.time()
+    assert sum('acknowledged' in t for t in bank.transfers.values()) > 50 * moments
+    assert place in nodetool(new, 'backupstatus')
+    for each in cluster.nodes:
+        wait_for_archive(each, ended)
+    cluster.stop()
+
+    other = make_cluster({'dc2': 2})
+    session = other.session(other.nodes[0])
+    for i in range(moments):
+        at = round(noise.uniform(began, ended), 3)
+        assert 'arning' not in nodetool(other.nodes[0], 'restorebackup', '--time', text_of(at),
+                                        '--replication', '2', '--into', f'bank{i}', place, 'bank')
+        bank.audit(session, f'bank{i}', at)
