@@ -130,7 +130,7 @@ def test_mistakes_are_undone(single, tmp_path):
     session.execute('UPDATE ks.n SET n = n + 1 WHERE k = 1')
     assert rows(session, 'ks.n') == [(1, 8)]
     assert 'can be restored' in nodetool(node, 'listbackups', place)
-    nodetool(node, 'verifybackup', place)
+    assert re.search(r'archive/\S+: all [1-9]', nodetool(node, 'verifybackup', place))
 
 
 def test_bases_come_and_go(single, tmp_path):
@@ -236,6 +236,14 @@ def test_lost_archives(make_cluster, tmp_path):
         assert len(rows(session, f'ks.copy{i}')) == 50
     assert 'writes of that time may be missing' in restore_without([0, 1], 'doubtful')
     assert "no replica's commit log" in restore_without([0, 1, 2], 'none', status=1)
+    chunk = max(tmp_path.glob('whole/archive/*/logs/*/*'), key=lambda p: p.stat().st_size)
+    chunk.write_bytes(chunk.read_bytes()[:-1] + bytes([chunk.read_bytes()[-1] ^ 1]))
+    assert f'{chunk.name} is damaged' in nodetool(node, 'verifybackup', place, status=2)
+    words = 'restorebackup', '--time', then, '--into', 'ks.damaged', place, 'ks.t'
+    assert f'{chunk.name} is damaged' in nodetool(node, *words, status=1)
+    chunk.unlink()
+    nodetool(node, *words)
+    assert len(rows(session, 'ks.damaged')) == 50
 
 
 class Bank:

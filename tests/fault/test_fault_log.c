@@ -944,6 +944,90 @@ static void test_a_rotation_leaves_no_old_record(void **state)
     check_rotation(true);
 }
 
+/* Of shard 0, whose records a continuous backup reads in their order. */
+static void take_sent(void *ctx, struct bytes mutation)
+{
+    struct seen *s = ctx;
+    content(0, ++s->last[0], &s->expected);
+    assert_true(bytes_equal(mutation, buf_bytes(&s->expected)));
+}
+
+static void write_and_trim(struct commitlog *l, struct prng *r, struct world *w)
+{
+    struct fail f = {.arena = &fail_arena};
+    struct buf batch = {0};
+    append_some(r, &batch, 0, &w->issued[0]);
+    compress(l, &batch);
+    check_error(append_one(l, 0, buf_bytes(&batch), w->issued[0], &f), &f);
+    check_error(commitlog_sync(l, &f), &f);
+    w->flushed[0] = w->acked[0] = w->issued[0];
+    check_error(commitlog_trim(l, w->flushed, &f), &f);
+    buf_free(&batch);
+}
+
+static err_t send_all(struct commitlog *l, struct commitlog_reading *reading)
+{
+    struct fail f = {.arena = &fail_arena};
+    assert_true(commitlog_synced_end(l, &reading->end));
+    while (memcmp(&reading->at, &reading->end, sizeof reading->at) != 0)
+        TRY(commitlog_read(reading, &f));
+    commitlog_keep_unsent(l, reading->at.segment);
+    assert_int_equal(commitlog_unsent_bytes(l), 0);
+    return OK;
+}
+
+/* Each record is read once, also across restarts, until too many segments wait. */
+static void test_unsent_segments(void **state)
+{
+    (void)state;
+    struct commitlog_options o = options;
+    o.keeps_unsent = true;
+    o.unsent_bytes_max = 64 * SEGMENT;
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct fail f = {.arena = &fail_arena};
+        struct disk_sim *disk = disk_sim_new();
+        struct commitlog *l = NULL;
+        struct world w = {0};
+        struct seen sent = {0};
+        struct prng r;
+        struct commitlog_reading reading = {
+            .directory = o.directory, .take = take_sent, .ctx = &sent};
+        prng_init(&r, seed);
+        for (int life = 0; life < 6; life++) {
+            struct seen replayed = {0};
+            struct disk_sim *image = disk_sim_power_loss(disk, &r);
+            if (l)
+                commitlog_close(l);
+            disk_sim_free(disk);
+            reading.disk = disk_sim_disk(disk = image);
+            reading.bytes_max = 1 + prng_below(&r, SEGMENT);
+            check_error(commitlog_open(reading.disk, &o, &l, &f), &f);
+            check_error(commitlog_replay(l, see, NULL, &replayed, &f), &f);
+            buf_free(&replayed.expected);
+            if (life == 0) {
+                write_and_trim(l, &r, &w);
+                assert_true(commitlog_synced_end(l, &reading.at));
+                sent.last[0] = w.acked[0];
+            }
+            for (int i = 0; i < 20; i++) {
+                write_and_trim(l, &r, &w);
+                if (i != 10)
+                    continue;
+                assert_int_equal(send_all(l, &reading), OK);
+                assert_int_equal(sent.last[0], w.acked[0]);
+            }
+        }
+        for (int i = 0; i < 600; i++) {
+            write_and_trim(l, &r, &w);
+            assert_true(commitlog_unsent_bytes(l) <= o.unsent_bytes_max);
+        }
+        assert_int_equal(send_all(l, &reading), ERR_NOT_FOUND);
+        buf_free(&sent.expected);
+        commitlog_close(l);
+        disk_sim_free(disk);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -961,6 +1045,7 @@ int main(void)
         cmocka_unit_test(test_finished),
         cmocka_unit_test(test_next_comes_too_late),
         cmocka_unit_test(test_disk_full_at_each_append),
+        cmocka_unit_test(test_unsent_segments),
     };
     arena_init(&fail_arena, 0);
     return cmocka_run_group_tests(tests, NULL, free_arena);

@@ -385,6 +385,8 @@ static void ghost_log(struct sim_node *n, struct sim_thread *t)
     n->machines.log_writer.appended = (struct message_queue){0};
     for (struct message *m; (m = message_pop(&n->machines.log_writer.arrived));)
         message_push(&all, m); /* the log failed before they were in it */
+    for (struct message *m; (m = message_pop(&n->machines.log_writer.asks));)
+        message_push(&all, m);
     for (struct message *m; (m = message_pop(turn_local(&t->turn)));)
         message_push(&all, m);
     for (struct message *m; (m = message_pop(&t->inbox)); t->inbox_count--)

@@ -31,7 +31,7 @@ struct model {
     struct item all[ITEMS_MAX];
     struct backup backups[BACKUPS_MAX];
     uint32_t count; /* of those that are restored; the next one is under way */
-    uint32_t tags, failures_when_well;
+    uint32_t tags, failures_when_well, restores_when_well;
     enum stage stage;
     bool is_operating, has_finished, is_continuous;
     struct sim_node *node; /* that runs a command; else NULL */
@@ -74,13 +74,15 @@ static const struct sim_table_kind tables[] = {
 
 static sim_action operate;
 
-static void damage_a_piece(struct sim *s)
+static void damage_pieces(struct sim *s)
 {
     char pattern[160];
     glob_t found;
     snprintf(pattern, sizeof pattern, "%s/pieces/*/*", model(s)->location);
-    if (glob(pattern, 0, NULL, &found) == 0)
-        ensure(truncate(found.gl_pathv[prng_below(&s->work, found.gl_pathc)], 3) == 0);
+    bool has_any = glob(pattern, 0, NULL, &found) == 0;
+    for (size_t i = 0; has_any && i < found.gl_pathc; i++)
+        if (sim_chance(&s->work, 50))
+            ensure(truncate(found.gl_pathv[i], 3) == 0);
     globfree(&found);
 }
 
@@ -92,13 +94,15 @@ static void take_success(struct sim *s, const char *answer)
         if (!strstr(answer, "\"skipped\":0,"))
             coverage_reach(SITUATION_RESTORE_RESUMED);
         m->stage = TO_BACK_UP;
-        m->has_finished = ++m->count == BACKUPS_MAX || s->phase != SIM_RUN;
+        /* The clients have stopped by then, so the second backup reuses the first one's pieces. */
+        m->restores_when_well += s->phase != SIM_RUN;
+        m->has_finished = ++m->count == BACKUPS_MAX || m->restores_when_well == 2;
         /* An archive is sure to have only the writes that a majority has. */
         b->is_partial =
             b->at_ms && (strstr(answer, "may be missing") ||
                          (s->options.write_level != CL_QUORUM && s->options.write_level != CL_ALL));
         if (!m->is_continuous)
-            damage_a_piece(s);
+            damage_pieces(s);
         return;
     }
     if (!strstr(answer, "\"nodes\":0") && !strstr(answer, "\"nodes\":1"))

@@ -192,6 +192,14 @@ static inline void add_at(json_t *o, const char *key, json_int_t n)
     json_object_set_new(o, key, json_integer(wrapping_sum(number_at(o, key), n)));
 }
 
+/* True if a summary of IO_CATALOG is that of a complete base. */
+static inline bool backup_is_base(const json_t *summary)
+{
+    return json_is_true(json_object_get(summary, "is_base")) &&
+           backup_is_archive_name(text_at(summary, "cluster_id")) &&
+           strcmp(text_at(summary, "state"), "complete") == 0;
+}
+
 /* True if the value is an array of names of pieces. */
 static inline bool backup_are_names(const json_t *names)
 {

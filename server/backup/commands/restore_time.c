@@ -5,8 +5,8 @@
 #include "server/admin/route_tools.h"
 
 enum {
-    /* A restore to a time so recent waits until the nodes have sent their logs. */
-    RECENT_MS = 60 * 1000,
+    /* A restore to a recent time waits for two rounds of sending the logs, and this much more. */
+    RECENT_MS = SETTLE_MS + 10 * 1000,
     WAIT_US = 1000 * 1000,
 };
 
@@ -69,7 +69,8 @@ static bool is_still_being_sent(const struct restore_time *t, const struct job *
     const json_t *gaps = json_object_get(j->io.result, "gaps");
     for (size_t i = 0; i < json_array_size(gaps); i++)
         if (number_at(json_array_get(gaps, i), "to_ms") == j->io.archive.to_ms)
-            return j->admin->now.wall.us / 1000 < t->at_ms + RECENT_MS;
+            return (j->admin->now.wall.us - 2 * j->admin->options.log_interval_us) / 1000 <
+                   t->at_ms + RECENT_MS;
     return false;
 }
 
@@ -121,9 +122,7 @@ static void listed(struct job *j)
     j->io.tag = NULL;
     json_array_foreach(backups, i, b)
     {
-        if (json_is_true(json_object_get(b, "is_base")) &&
-            strcmp(text_at(b, "state"), "complete") == 0 &&
-            number_at(b, "finished_ms") <= t->at_ms - BASE_MARGIN_MS &&
+        if (backup_is_base(b) && number_at(b, "finished_ms") <= t->at_ms - BASE_MARGIN_MS &&
             (asked == NULL || strcmp(asked, text_at(b, "tag")) == 0))
             j->io.tag = arena_cstr(j->arena, bytes_str(text_at(b, "tag")));
     }

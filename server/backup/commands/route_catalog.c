@@ -7,14 +7,6 @@ struct listing {
     json_t *surveyed; /* the ids of the clusters whose archives have been looked at, as keys */
 };
 
-static bool is_base_of(const json_t *backup, const char *cluster)
-{
-    const char *own = text_at(backup, "cluster_id");
-    return json_is_true(json_object_get(backup, "is_base")) && backup_is_archive_name(own) &&
-           strcmp(text_at(backup, "state"), "complete") == 0 &&
-           (!cluster || strcmp(own, cluster) == 0);
-}
-
 /* A base serves from its end until the first gap since its beginning. */
 static void add_span(struct job *j, const json_t *base, const json_t *gaps)
 {
@@ -44,9 +36,11 @@ static void surveyed(struct job *j)
     const struct listing *x = j->state;
     if (j->io.err != OK)
         job_warn(j, "the archive cannot be read: %.*s", BYTES_FMT(j->io.fail.message));
-    for (size_t i = 0; j->io.err == OK && i < json_array_size(x->backups); i++)
-        if (is_base_of(json_array_get(x->backups, i), j->io.archive.cluster))
-            add_span(j, json_array_get(x->backups, i), json_object_get(j->io.result, "gaps"));
+    for (size_t i = 0; j->io.err == OK && i < json_array_size(x->backups); i++) {
+        const json_t *b = json_array_get(x->backups, i);
+        if (backup_is_base(b) && strcmp(text_at(b, "cluster_id"), j->io.archive.cluster) == 0)
+            add_span(j, b, json_object_get(j->io.result, "gaps"));
+    }
     j->io.err = OK;
     survey_next(j);
 }
@@ -57,7 +51,7 @@ static void survey_next(struct job *j)
     for (size_t i = 0; !job_has_failed(j) && i < json_array_size(x->backups); i++) {
         const json_t *b = json_array_get(x->backups, i);
         const char *cluster = text_at(b, "cluster_id");
-        if (!is_base_of(b, NULL) || json_object_get(x->surveyed, cluster))
+        if (!backup_is_base(b) || json_object_get(x->surveyed, cluster))
             continue;
         json_object_set_new(x->surveyed, cluster, json_true());
         j->io.archive = (struct backup_archive){.cluster = cluster,

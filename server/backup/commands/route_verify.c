@@ -1,5 +1,5 @@
-/* nodetool verifybackup: has the nodes read and decode every piece of one backup, or of all. A
- * piece that several backups share is read once, unless it is bad. */
+/* nodetool verifybackup: has the nodes read and decode every piece of one backup, or of all and
+ * of their archives. A piece that several backups share is read once, unless it is bad. */
 #include "server/admin/route_tools.h"
 #include "server/backup/commands/feed.h"
 #include "server/backup/commands/restore_plan.h"
@@ -60,7 +60,7 @@ static bool take_reply(struct job *j, struct job_task *t, const json_t *reply)
                    *problem = text_at(json_object_get(reply, "problems"), name);
         if (problem)
             add_problem(j, text_at(t->step, "table"), bytes_str(problem));
-        else
+        else if (backup_is_digits(name, PIECE_NAME_BYTES))
             name_set_add(&x->intact, name);
     }
     return feed_take_reply(j, t, reply);
@@ -69,6 +69,41 @@ static bool take_reply(struct job *j, struct job_task *t, const json_t *reply)
 /* --- Backups ---------------------------------------------------------------------------------- */
 
 static job_function open_next;
+
+static void read_files(struct job *j, json_t *tables, struct name_set *left_out)
+{
+    struct verifying *x = j->state;
+    x->feed = (struct feed){.tables = tables, .left_out = left_out};
+    j->total = feed_total(tables);
+    j->done = 0;
+    add_at(json_array_get(x->backups, x->next - 1), "files", (json_int_t)j->total);
+    job_set_kind(j, "verify");
+    job_work(j);
+}
+
+static void surveyed(struct job *j)
+{
+    struct verifying *x = j->state;
+    json_t *chunks = json_object_get(j->io.result, "chunks");
+    note_damage(j, NULL);
+    json_decref(x->manifest);
+    x->manifest =
+        json_pack("[{s:o,s:I,s:{s:s,s:s}}]", "pieces", chunks ? json_incref(chunks) : json_array(),
+                  "files", (json_int_t)json_array_size(chunks), "step", "kind", "replay",
+                  "cluster_id", j->io.archive.cluster);
+    read_files(j, x->manifest, NULL);
+}
+
+static void survey(struct job *j, const json_t *base)
+{
+    int64_t now_ms = j->admin->now.wall.us / 1000;
+    j->io.tag = text_at(base, "tag");
+    j->io.archive = (struct backup_archive){.cluster = text_at(base, "cluster_id"),
+                                            .from_ms = number_at(base, "created_ms"),
+                                            .to_ms = now_ms,
+                                            .at_ms = now_ms};
+    job_do(j, IO_ARCHIVE_SURVEY, "reading the archived commit logs", surveyed);
+}
 
 static void opened(struct job *j)
 {
@@ -88,13 +123,8 @@ static void opened(struct job *j)
     json_array_foreach(tables, i, table)
     {
         json_object_set_new(table, "step", json_pack("{s:s}", "table", text_at(table, "table")));
-        add_at(json_array_get(x->backups, x->next - 1), "files", number_at(table, "files"));
     }
-    x->feed = (struct feed){.tables = tables, .left_out = &x->intact};
-    j->total = feed_total(tables);
-    j->done = 0;
-    job_set_kind(j, "verify");
-    job_work(j);
+    read_files(j, tables, &x->intact);
 }
 
 static void open_next(struct job *j)
@@ -107,7 +137,10 @@ static void open_next(struct job *j)
             add_problem(j, NULL, bytes_str(text_at(backup, "unreadable")));
             continue;
         }
-        job_do(j, IO_OPEN, "reading files", opened);
+        if (json_object_get(backup, "base"))
+            survey(j, json_object_get(backup, "base"));
+        else
+            job_do(j, IO_OPEN, "reading files", opened);
         return;
     }
     job_end(j, json_pack("{s:O}", "backups", x->backups));
@@ -120,6 +153,23 @@ static void add_backup(struct job *j, const char *tag, const char *unreadable)
                                     "files", 0, "problems_count", 0, "problems"));
 }
 
+/* The archive of a cluster is needed from its oldest base on. */
+static void add_archives(struct job *j, const json_t *listed)
+{
+    json_t *backups = ((struct verifying *)j->state)->backups, *added = json_object(), *base;
+    size_t i;
+    json_array_foreach(listed, i, base)
+    {
+        const char *cluster = text_at(base, "cluster_id");
+        if (!backup_is_base(base) || json_object_get(added, cluster))
+            continue;
+        json_object_set_new(added, cluster, json_true());
+        add_backup(j, (const char *)arena_printf(j->arena, "archive/%s", cluster).p, NULL);
+        json_object_set(json_array_get(backups, json_array_size(backups) - 1), "base", base);
+    }
+    json_decref(added);
+}
+
 static void listed(struct job *j)
 {
     struct verifying *x = j->state;
@@ -130,6 +180,7 @@ static void listed(struct job *j)
         if (strcmp(text_at(backup, "state"), "complete") == 0 || text_at(backup, "problem"))
             add_backup(j, text_at(backup, "tag"), text_at(backup, "problem"));
     }
+    add_archives(j, j->io.result);
     if (!job_has_failed(j) && json_array_size(x->backups) == 0)
         job_fail(j, ERR_NOT_FOUND, "there is no backup in %s", j->io.place.location);
     open_next(j);

@@ -324,6 +324,22 @@ static void replay_some(struct admin_request *r)
         end_pieces(r);
 }
 
+static void batch_verified(struct admin_request *r)
+{
+    struct step *x = r->state;
+    for (uint32_t i = 0; i < x->count; i++) {
+        const struct backup_io *io = &x->io[i];
+        if (io->err == ERR_NOT_FOUND || io->err == ERR_CORRUPT)
+            json_object_set_new(json_object_get(r->kept, "problems"),
+                                x->kind == STEP_REPLAY ? io->archive.chunk : io->name,
+                                json_of(io->fail.message));
+        else if (has_io_failed(r, io))
+            return;
+    }
+    if (may_go_on(r, batch_bytes(x), batch_verified))
+        end_pieces(r);
+}
+
 static void read_chunk(struct admin_request *r)
 {
     struct step *x = r->state;
@@ -335,22 +351,7 @@ static void read_chunk(struct admin_request *r)
         .cluster = text_at(r->args, "cluster_id"),
         .at_ms = number_at(r->args, "at_ms"),
         .chunk = json_string_value(json_array_get(chunks, (size_t)number_at(r->kept, "done")))};
-    start_io(r, IO_GET_LOG, write_batch);
-}
-
-static void batch_verified(struct admin_request *r)
-{
-    struct step *x = r->state;
-    for (uint32_t i = 0; i < x->count; i++) {
-        const struct backup_io *io = &x->io[i];
-        if (io->err == ERR_NOT_FOUND || io->err == ERR_CORRUPT)
-            json_object_set_new(json_object_get(r->kept, "problems"), io->name,
-                                json_of(io->fail.message));
-        else if (has_io_failed(r, io))
-            return;
-    }
-    if (may_go_on(r, batch_bytes(x), batch_verified))
-        end_pieces(r);
+    start_io(r, IO_GET_LOG, x->io[0].json ? write_batch : batch_verified);
 }
 
 static void read_batch(struct admin_request *r)

@@ -11,7 +11,8 @@
  *     restore  "pieces": [names]; "map": how the columns of the backup map to those of the table
  *     verify   "pieces"
  *     replay   "pieces": names of chunks of the archive of "cluster_id"; "at_ms"; "targets": as
- *              for IO_GET_LOG, each also with "table", "id" and "map"
+ *              for IO_GET_LOG, each also with "table", "id" and "map". Without targets the chunks
+ *              are only verified
  *
  *   reply    "rows", "bytes", "epoch"; after a failure also "error", and "may_pass" if a later
  *            attempt may succeed, "is_unavailable" if too few replicas are up, or "is_unseen" if

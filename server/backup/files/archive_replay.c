@@ -6,7 +6,7 @@
 #include "cql/data/read.h"
 #include "server/shard/admin_call.h"
 
-enum { PIECE_BYTES = 1024 * 1024, DIGEST_BYTES = 16 };
+enum { PIECE_BYTES = 1024 * 1024 };
 
 struct target {
     struct uuid id;
@@ -104,10 +104,10 @@ static err_t pick(struct picking *p, struct bytes mutations)
 
 static err_t read_chunk(struct repository *r, const char *key, struct buf *out)
 {
-    char digest[PIECE_NAME_BYTES + 1];
-    TRY(unseal(&r->key, &r->stored, out));
-    seal_name(&r->key, buf_bytes(out), digest);
-    return strncmp(key + strlen(key) - DIGEST_BYTES, digest, DIGEST_BYTES) == 0 ? OK : ERR_CORRUPT;
+    const char *checksum = archive_checksum(r);
+    return strcmp(key + strlen(key) - strlen(checksum), checksum) == 0
+               ? unseal(&r->key, &r->stored, out)
+               : ERR_CORRUPT;
 }
 
 err_t archive_get_log(struct repository *r)
@@ -127,7 +127,9 @@ err_t archive_get_log(struct repository *r)
         end_piece(io, slot->value);
     map_free(&p.targets);
     buf_free(&mutations);
-    return err == OK
-               ? OK
-               : fail_set(r->fail, ERR_CORRUPT, "%s/%s is damaged", r->objects->location, key);
+    return err == OK ? OK
+                     : fail_set(r->fail, ERR_CORRUPT,
+                                "%s/%s is damaged: if you delete it, a restore uses the logs of "
+                                "the other replicas",
+                                r->objects->location, key);
 }

@@ -7,6 +7,7 @@
 #include "storage/log/disk.h"
 
 #include <stdlib.h>
+#include <xxhash.h>
 
 enum { CHUNK_BYTES = 8 * 1024 * 1024 };
 
@@ -16,6 +17,12 @@ const char *archive_key(struct repository *r, const char *folder, const char *na
                                       r->io->archive.cluster, folder, name ? "/" : "",
                                       name ? name : "")
         .p;
+}
+
+const char *archive_checksum(struct repository *r)
+{
+    unsigned long long sum = XXH3_64bits(r->stored.p, r->stored.n);
+    return (const char *)arena_printf(r->fail->arena, "%016llx", sum).p;
 }
 
 /* A directory that is not shared, or not mounted, must not collect an archive of its own. */
@@ -85,16 +92,14 @@ static void take_mutation(void *ctx, struct bytes mutation)
 static err_t put_chunk(struct repository *r, const struct chunk *c, bool is_last)
 {
     const struct backup_archive *a = &r->io->archive;
-    char digest[PIECE_NAME_BYTES + 1];
     int64_t oldest_ms = c->mutations.n == 0 ? 0 : c->oldest_us < 1000 ? 1 : c->oldest_us / 1000;
     if (oldest_ms > a->to_ms) /* a wrong clock must not make the name longer */
         oldest_ms = a->to_ms;
-    seal_name(&r->key, buf_bytes(&c->mutations), digest);
-    struct bytes name = arena_printf(r->fail->arena, "%s/%011llx-%011llx-%08x-%011llx-%.16s",
+    TRY(seal(&r->key, buf_bytes(&c->mutations), &r->stored, r->fail));
+    struct bytes name = arena_printf(r->fail->arena, "%s/%011llx-%011llx-%08x-%011llx-%s",
                                      r->io->host, (unsigned long long)a->from_ms,
                                      (unsigned long long)(is_last ? a->to_ms : a->from_ms), a->part,
-                                     (unsigned long long)oldest_ms, digest);
-    TRY(seal(&r->key, buf_bytes(&c->mutations), &r->stored, r->fail));
+                                     (unsigned long long)oldest_ms, archive_checksum(r));
     return r->objects->calls->put(r->objects, archive_key(r, "logs", (const char *)name.p),
                                   buf_bytes(&r->stored), false);
 }
@@ -109,6 +114,7 @@ err_t archive_send_log(struct repository *r)
     disk_real_init(&real);
     for (size_t at = 0; at < io->bytes.n; at += sizeof(struct uuid))
         map_put(&c.left_out, bytes_of(io->bytes.p + at, sizeof(struct uuid)), io);
+    buf_reserve(&c.mutations, CHUNK_BYTES + CHUNK_BYTES / 8); /* untouched pages cost nothing */
     log.disk = log.disk ? log.disk : &real;
     log.bytes_max = CHUNK_BYTES;
     log.take = take_mutation;

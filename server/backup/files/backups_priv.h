@@ -79,6 +79,8 @@ enum { ARCHIVE_NEAR_MS = 60 * 1000 };
 
 /* Returns "archive/<cluster>/<folder>", or with a name also "/<name>". */
 const char *archive_key(struct repository *r, const char *folder, const char *name);
+/* Returns the digits with which the name of the chunk in r->stored ends. */
+const char *archive_checksum(struct repository *r);
 err_t archive_send_state(struct repository *r) MUST_USE;
 err_t archive_send_log(struct repository *r) MUST_USE;
 err_t archive_survey(struct repository *r) MUST_USE;

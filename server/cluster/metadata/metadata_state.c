@@ -11,9 +11,8 @@
  *                                         (change.c) if there are any, 7 the number of features, 9
  *                                         the roles (cql/access) if there ever were any, 11 what
  *                                         members have missed (owed.c) if they have, 13 the
- *                                         generations of streams if there are any, 15 the setting
- * of
- *                                         the continuous backup if there is one
+ *                                         generations of streams if there are any, 15 the
+ *                                         continuous backup if there is one
  *
  * Tags ascend; who does not know an even one keeps it, and who does not know an odd one refuses the
  * whole.
