@@ -1,6 +1,7 @@
 /* Threads and turns: see thread.h. */
 #include "server/run/thread.h"
 
+#include "server/backup/files/s3/http_client.h"
 #include "server/os/log.h"
 #include "server/run/admin_http.h"
 #include "server/run/alive.h"
@@ -104,6 +105,7 @@ static void stop_control(struct thread *t)
     struct control *c = &t->server->machines.control;
     admin_http_stop(t->server->admin_http);
     admin_stop(&t->server->admin);
+    http_give_up();
     control_shut_down(c, t->turn.now);
     turn_route(&t->turn, &c->out);
 }

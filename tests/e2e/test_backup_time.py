@@ -24,7 +24,7 @@ FAILURES = (DriverException, RequestExecutionException, NoHostAvailable, ErrorMe
 
 
 def text_of(seconds):
-    moment = datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc)
+    moment = datetime.datetime.fromtimestamp(seconds, datetime.UTC)
     return moment.isoformat(timespec='milliseconds').replace('+00:00', 'Z')
 
 
@@ -204,7 +204,15 @@ def test_an_unreachable_store(single, tmp_path):
         assert "no replica's commit log is archived from 20" in restore(lost, 'ks.t', status=1)
         assert not any(b'secret' in store.request('GET', key) for key in store.keys('prod/'))
         clusters.eventually(lambda: not unsent())
-        nodetool(node, 'disablecontinuousbackup')
+
+        # A request that the store never answers does not hold up the node's stop.
+        is_asked, is_over = threading.Event(), threading.Event()
+        proxy.always = lambda _: is_asked.set() or is_over.wait(120) and 'drop'
+        assert is_asked.wait(60)
+        cluster.stop(node)
+        is_over.set()
+        assert 'did not finish in time' not in cluster.log_text(node)
+        assert 'drained and closed' in cluster.log_text(node)
 
 
 def test_lost_archives(make_cluster, tmp_path):

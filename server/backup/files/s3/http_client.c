@@ -22,6 +22,7 @@ enum {
     /* A transfer is given up if it moves less than a kilobyte a second for this long. */
     STALL_S = 30,
     IDLE_MAX = 16,
+    NAP_US = 100 * 1000,
 };
 
 /* --- The library ------------------------------------------------------------------------------ */
@@ -50,6 +51,7 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static bool is_loaded;
 static CURL *idle[IDLE_MAX];
 static size_t idle_count;
+static _Atomic bool has_given_up;
 
 /* Version 7.88 is the first that signs S3's header x-amz-content-sha256 correctly. */
 static bool load(void)
@@ -93,6 +95,11 @@ void http_close_idle(void)
     pthread_mutex_unlock(&lock);
 }
 
+void http_give_up(void)
+{
+    has_given_up = true;
+}
+
 /* --- One attempt ------------------------------------------------------------------------------ */
 
 static size_t take_body(char *p, size_t size, size_t n, void *ctx)
@@ -116,6 +123,14 @@ static size_t take_header(char *p, size_t size, size_t n, void *ctx)
     return size * n;
 }
 
+/* libcurl calls this at least once a second. */
+static int should_abort(void *ctx, curl_off_t down_total, curl_off_t down, curl_off_t up_total,
+                        curl_off_t up)
+{
+    (void)ctx, (void)down_total, (void)down, (void)up_total, (void)up;
+    return has_given_up;
+}
+
 static bool prepare(CURL *h, struct http_call *c, struct curl_slist *headers, char *error)
 {
     char signer[128];
@@ -136,6 +151,8 @@ static bool prepare(CURL *h, struct http_call *c, struct curl_slist *headers, ch
     SET(WRITEDATA, c);
     SET(HEADERFUNCTION, take_header);
     SET(HEADERDATA, c);
+    SET(XFERINFOFUNCTION, should_abort);
+    SET(NOPROGRESS, 0L);
     if (!bytes_is_null(c->body)) {
         SET(POSTFIELDSIZE_LARGE, (curl_off_t)c->body.n);
         SET(POSTFIELDS, c->body.p);
@@ -223,7 +240,8 @@ static void pause_after(uint32_t attempts)
     int64_t us = backoff_after_us((struct backoff){50 * 1000, 5000 * 1000, false}, attempts - 1);
     ensure(getentropy(&random, sizeof random) == 0);
     us = us / 2 + random % (us / 2);
-    nanosleep(&(struct timespec){us / 1000000, us % 1000000 * 1000}, NULL);
+    for (; us > 0 && !has_given_up; us -= NAP_US)
+        nanosleep(&(struct timespec){0, (us < NAP_US ? us : NAP_US) * 1000}, NULL);
 }
 
 err_t http_call(struct http_call *c, struct fail *fail)
@@ -241,8 +259,8 @@ err_t http_call(struct http_call *c, struct fail *fail)
         prepare(h, c, headers, error)
             ? attempt(h, c, error, fail)
             : fail_set(fail, ERR_CONFIG, "libcurl lacks support for HTTPS or AWS signatures");
-    for (uint32_t attempts = 1;
-         err == ERR_TIMED_OUT && attempts < ATTEMPTS_MAX && monotonic_s() - began_s < RETRY_S;
+    for (uint32_t attempts = 1; err == ERR_TIMED_OUT && !has_given_up && attempts < ATTEMPTS_MAX &&
+                                monotonic_s() - began_s < RETRY_S;
          attempts++) {
         pause_after(attempts);
         err = attempt(h, c, error, fail);

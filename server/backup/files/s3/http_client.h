@@ -29,6 +29,8 @@ struct http_call {
 err_t http_call(struct http_call *c, struct fail *fail) MUST_USE;
 /* Closes the connections that no request is using. */
 void http_close_idle(void);
+/* Makes all present and future requests fail within a second, because the node is stopping. */
+void http_give_up(void);
 /* Appends text in the percent-encoding of AWS signatures. */
 void http_put_escaped(struct buf *out, struct bytes text, bool keeps_slashes);
 /* ERR_CONFIG, naming the setting, unless the text is an http or https URL without a user, a query
