@@ -250,6 +250,17 @@ def image(build, tmp_path_factory):
     shutil.rmtree(directory, ignore_errors=True)
 
 
+def test_image_for_s3(build, tmp_path):
+    subprocess.run([helenus.ROOT / 'tools/image', '--s3', '--programs', build / 'bin', '--output',
+                    tmp_path / 'image.tar'], check=True, capture_output=True)
+    with tarfile.open(tmp_path / 'image.tar') as tar:
+        manifest, = json.load(tar.extractfile('manifest.json'))
+        with tarfile.open(fileobj=tar.extractfile(manifest['Layers'][0])) as layer:
+            names = {name.rpartition('/')[2] for name in layer.getnames()}
+            assert b'BEGIN CERT' in layer.extractfile('etc/ssl/certs/ca-certificates.crt').read()
+    assert any(name.startswith('libnghttp2') for name in names) and 'libcurl.so.4' in names
+
+
 @pytest.mark.slow
 def test_image_serves_and_stops(image, tmp_path):
     root, config = image

@@ -252,7 +252,8 @@ err_t http_call(struct http_call *c, struct fail *fail)
     CURL *h = take_handle();
     if (h == NULL)
         return fail_set(fail, ERR_CONFIG,
-                        "backups in S3 need libcurl 7.88 or later (libcurl.so.4) on the node");
+                        "backups in S3 need libcurl 7.88 or later (libcurl.so.4) on the node; "
+                        "tools/image --s3 puts it into the container image");
     for (const char *const *line = c->headers; *line; line++)
         ensure((headers = curl.slist_append(headers, *line)) != NULL);
     err_t err =
