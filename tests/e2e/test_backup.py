@@ -286,7 +286,7 @@ def test_files_that_hang_hold_up_nobody(make_cluster, tmp_path):
     (tmp_path / 'hangs').mkdir()
     os.mkfifo(tmp_path / 'hangs/manifest.json')
     program = str(helenus.binary().parent / 'nodetool')
-    waits = subprocess.Popen([program, '-h', one, 'listbackups', str(tmp_path)])
+    waits = subprocess.Popen([program, '-h', one, 'backup', str(tmp_path)])
     try:
         # Longer than it takes the other node to miss this one
         end = time.monotonic() + 6

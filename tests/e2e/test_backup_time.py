@@ -15,7 +15,7 @@ from cassandra.protocol import ErrorMessage
 
 import clusters
 from object_stores import BUCKET, REGION, Mock, Proxy
-from test_backup import digest, load, nodetool
+from test_backup import begin_nodetool, digest, load, nodetool
 from test_backup_s3 import CREDENTIALS, own_environment  # noqa: F401
 
 pytestmark = [pytest.mark.timeout(600), pytest.mark.slow]
@@ -148,12 +148,19 @@ def test_bases_come_and_go(single, tmp_path):
     assert 'kept for 8s, with a base every 2s' in nodetool(node, 'backupstatus')
     session.execute("INSERT INTO ks.t (k, v) VALUES (1, 'after the restart')")
     clusters.eventually(lambda: first not in bases(node, place), 60, 'expiry', 0.5)
-    nodetool(node, 'backup', '--continuous', '--keep', '1h', place)
+
+    def keeps_longer():
+        said, _ = begin_nodetool(node, 'backup', '--continuous', '--keep', '1h',
+                                 place).communicate(timeout=120)
+        assert 'continuous backup is on' in said or 'is being removed' in said, said
+        return 'is being removed' not in said
+    clusters.eventually(keeps_longer, 60)
     nodetool(node, 'restorebackup', '--time', moment(), '--into', 'ks.copy', place, 'ks.t')
     assert rows(session, 'ks.copy') == rows(session, 'ks.t')
 
     nodetool(node, 'disablecontinuousbackup')
     assert 'Continuous backup: off' in nodetool(node, 'backupstatus')
+    clusters.eventually(lambda: 'running' not in nodetool(node, 'listbackups', place))
     for tag in bases(node, place):
         nodetool(node, 'clearbackup', '-t', tag, place)
     assert 'by hand' in nodetool(node, 'listbackups', place)
@@ -179,9 +186,8 @@ def test_an_unreachable_store(single, tmp_path):
             load(session, table, megabytes)
             nodetool(node, 'flush')
             clusters.eventually(lambda: 'cannot be archived' in nodetool(node, 'backupstatus'), 60)
-            clusters.eventually(unsent)
             assert 'backup_behind' in nodetool(node, 'health', status=1)
-            assert unsent() <= 6 << 20
+            assert 0 < unsent() <= 6 << 20
             at = moment()
             proxy.always = None
             clusters.eventually(lambda: 'Problem' not in nodetool(node, 'backupstatus'), 90)
@@ -203,7 +209,8 @@ def test_an_unreachable_store(single, tmp_path):
         assert digest(session, 'ks.much_copy') == digest(session, 'ks.much')
         assert "no replica's commit log is archived from 20" in restore(lost, 'ks.t', status=1)
         assert not any(b'secret' in store.request('GET', key) for key in store.keys('prod/'))
-        clusters.eventually(lambda: not unsent())
+        clusters.eventually(lambda: '; 0 bytes of older' in nodetool(node, 'backupstatus'))
+        assert not unsent()
 
         # A request that the store never answers does not hold up the node's stop.
         is_asked, is_over = threading.Event(), threading.Event()

@@ -44,7 +44,8 @@ static void tell_progress(struct nodetool *n)
     json_array_foreach(json_object_get(status, "jobs"), i, job)
     {
         struct buf line = buf_in(n->arena);
-        if (strcmp(json_text(job, "directory"), nodetool_word(n, 0)) != 0)
+        if (strcmp(json_text(job, "directory"), nodetool_word(n, 0)) != 0 ||
+            strcmp(json_text(job, "command"), n->options->command->name) != 0)
             continue;
         put_progress(&line, job);
         nodetool_note(n, arena_cstr(n->arena, buf_bytes(&line)));

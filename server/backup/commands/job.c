@@ -230,7 +230,8 @@ static void check_others(struct admin_request *r, const struct job_calls *calls)
 {
     jobs_for_each(other, r->admin)
     {
-        if (!calls->is_exclusive && !other->calls->is_exclusive)
+        if (calls->needs_no_pieces || other->calls->needs_no_pieces ||
+            (!calls->is_exclusive && !other->calls->is_exclusive))
             continue;
         admin_refuse(r, 409,
                      other->calls->is_exclusive

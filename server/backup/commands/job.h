@@ -38,8 +38,8 @@ struct job_calls {
     const char *command;
     /* The job goes on when its client goes away. */
     bool outlives_client;
-    /* No other job may run on this node meanwhile. */
-    bool is_exclusive;
+    /* No other job may run on this node meanwhile, except those that need no pieces. */
+    bool is_exclusive, needs_no_pieces;
     /* The following are for job_work(). prepare() adds tasks while job_wants_tasks(). It returns
      * true if it has called job_do() instead, whose `then` calls job_work() again. */
     bool (*prepare)(struct job *j);

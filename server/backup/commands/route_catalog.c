@@ -83,7 +83,8 @@ static void free_listing(struct job *j)
  * the node's credentials. */
 void route_listbackups(struct admin_request *r)
 {
-    static const struct job_calls calls = {.command = "listbackups", .free = free_listing};
+    static const struct job_calls calls = {
+        .command = "listbackups", .needs_no_pieces = true, .free = free_listing};
     struct job *j = job_new(r, &calls, sizeof(struct listing));
     if (j)
         job_do(j, IO_CATALOG, "reading the manifests", listed);
