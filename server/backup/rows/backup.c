@@ -282,7 +282,11 @@ static void read_moved(struct task *t, enum coord_progress progress)
     if (progress == COORD_WAIT)
         return;
     if (t->ask) {
-        err_t err = coord_read_err(t->read, &t->ask->fail);
+        /* The text is in the task's arena, which is freed before the asker reads it. */
+        struct fail fail = {.arena = &t->arena};
+        err_t err = coord_read_err(t->read, &fail);
+        if (err != OK && fail.message.n)
+            fail_set(&t->ask->fail, err, "%.*s", BYTES_FMT(fail.message));
         if (err == OK && end_range(t))
             hand_on(t);
         else
