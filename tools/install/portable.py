@@ -4,7 +4,8 @@
     portable.py PROGRAMS FOLDER    takes built programs; prints the archive's path
 
 The programs come with all libraries that they load, the C library and its loader too. A static link
-would be smaller, but loses what is loaded later: Snappy, nodetool's TLS, OpenSSL's old ciphers.
+would be smaller, but loses what is loaded later: Snappy, libcurl, nodetool's TLS, OpenSSL's old
+ciphers.
 
     bin/NAME          a script that has the loader run the program, wherever the folder lies
     bin/.loader       here, as helenus-cluster looks for helenusd beside the file that it runs from
@@ -42,7 +43,7 @@ def pack(programs: pathlib.Path, top: str) -> bytes:
             tar.add(f'{top}/lib/programs/{name}', data=stripped.read_bytes(), mode=0o755)
             tar.add(f'{top}/lib/loader/{name}', tarfile.SYMTYPE, link='../../bin/.loader')
             tar.add(f'{top}/bin/{name}', data=SCRIPT.format(name=name).encode(), mode=0o755)
-    libraries = image['libraries']([str(programs / name) for name in PROGRAMS])
+    libraries = image['libraries']([str(programs / name) for name in PROGRAMS], has_s3=True)
     for file in map(pathlib.Path, sorted(libraries)):
         place = 'bin/.loader' if file.name.startswith('ld-') else f'lib/{file.name}'
         tar.add(f'{top}/{place}', data=file.read_bytes(), mode=0o755)
