@@ -99,8 +99,9 @@ def test_operators_see_and_control_compaction(make_node):
     assert metric(node, 'helenus_pending_compactions') == 2
     stats = nodetool(node, 'tablestats', 'ks.t')
     assert 'SSTable count: 18\n' in stats and re.search('Bloom filter space used: [1-9]', stats)
-    stats = nodetool(node, 'compactionstats')
-    assert re.search(r'pending tasks +2 .*sorted runs +18 .*write amplification +[1-9]', stats, re.S)
+    # A flush or a purge is a pending task too, while it runs.
+    expected = re.compile(r'pending tasks +2 .*sorted runs +18 .*write amplification +[1-9]', re.S)
+    eventually(lambda: expected.search(nodetool(node, 'compactionstats')))
 
     def findings():
         return ask(node, '/health')[1].decode()
