@@ -123,8 +123,9 @@ static void end_work(struct job *j)
     save_progress(j);
     json_array_foreach(x->plan.tables, i, entry)
     {
-        if (number_at(entry, "files") && x->time.at_ms == 0)
-            snapshot_warn_of_age(j->admin, "backup", number_at(x->manifest, "created_ms"),
+        const json_t *base = x->time.at_ms ? x->time.base : x->manifest;
+        if (number_at(entry, "files") || x->time.at_ms)
+            snapshot_warn_of_age(j->admin, "backup", number_at(base, "created_ms"),
                                  text_at(entry, "into"), j->warnings);
     }
     job_end(j, json_pack("{s:s,s:I,s:I,s:I,s:I}", "tag", j->io.tag, "tables",
