@@ -472,6 +472,15 @@ static inline int64_t table_grace_us(const struct table *t)
     default: return (int64_t)t->options.gc_grace_seconds * 1000000;
     }
 }
+/* An import or a restore writes old tombstones, and the rows that these delete may be in a file
+ * that is still to come. Returns the local deletion time to which a tombstone must be raised so
+ * that it is not purged for TABLE_LOADED_DELETIONS_KEPT_S. */
+enum { TABLE_LOADED_DELETIONS_KEPT_S = 24 * 3600 };
+static inline int64_t table_least_deletion_s(const struct table *t, int64_t now_s)
+{
+    int64_t least = now_s + TABLE_LOADED_DELETIONS_KEPT_S - table_grace_us(t) / 1000000;
+    return least > 0 ? least : 0;
+}
 static inline PURE const struct column *table_pk(const struct table *t, uint16_t i)
 {
     return &t->columns[i];

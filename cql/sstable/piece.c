@@ -213,12 +213,6 @@ static err_t take_data(struct walk *w, struct cur *c)
     return is_within ? keep_mutation(w) : OK;
 }
 
-static int64_t least_deletion_s(const struct piece_target *to)
-{
-    int64_t least = wall_s(to->now) + PIECE_DELETIONS_KEPT_S - table_grace_us(to->table) / 1000000;
-    return least > 0 ? least : 0;
-}
-
 static err_t convert(struct walk *w, struct bytes piece)
 {
     struct conversion *x = &w->x;
@@ -253,7 +247,7 @@ err_t piece_convert(struct bytes piece, const struct piece_target *to, struct ar
     struct walk w = {.x = {.to = to,
                            .arena = a,
                            .fail = fail,
-                           .least_deletion_s = least_deletion_s(to),
+                           .least_deletion_s = table_least_deletion_s(to->table, wall_s(to->now)),
                            .warning = buf_in(a)},
                      .out = out,
                      .token = TOKEN_MIN,

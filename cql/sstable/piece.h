@@ -16,12 +16,7 @@
 
 #include "cql/data/mutation.h"
 
-enum {
-    PIECE_PARTITIONS_MAX = 2048,
-    /* A deletion is not purged for so long after it came in, however old it is: what it deletes may
-     * be in a file that is still to come. */
-    PIECE_DELETIONS_KEPT_S = 24 * 3600,
-};
+enum { PIECE_PARTITIONS_MAX = 2048 };
 
 struct piece_head {
     bool has_unsigned_times; /* see layout.h */

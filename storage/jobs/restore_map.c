@@ -5,6 +5,8 @@
 
 #include <stdlib.h>
 
+enum { CLOCKS_S = 60 }; /* how far the clocks of nodes may be apart */
+
 /* --- Columns ---------------------------------------------------------------------------------- */
 
 /* Also one that statements cannot name. */
@@ -94,8 +96,26 @@ static int compare_cells(const void *a, const void *b)
     return x_first != y_first ? (x_first ? -1 : 1) : bytes_compare(x->path, y->path);
 }
 
+static struct deletion renew_deletion(const struct restore_map *m, struct deletion d)
+{
+    if (!deletion_is_none(d) && d.local_deletion_s < m->least_deletion_s)
+        d.local_deletion_s = m->least_deletion_s;
+    return d;
+}
+
+static void renew_cell(const struct restore_map *m, int64_t now_s, struct cell *c)
+{
+    if (cell_is_live(c, now_s) || c->local_deletion_s >= m->least_deletion_s)
+        return;
+    c->local_deletion_s = m->least_deletion_s;
+    if (c->flags & CELL_EXPIRING) {
+        c->flags = (c->flags & CELL_HAS_PATH) | CELL_TOMBSTONE;
+        c->value = BYTES_NULL;
+    }
+}
+
 /* The body with the ids of now, in m->body. */
-static err_t translate(struct restore_map *m, struct bytes body)
+static err_t translate(struct restore_map *m, int64_t now_s, struct bytes body)
 {
     struct row row;
     struct cell c;
@@ -113,17 +133,21 @@ static err_t translate(struct restore_map *m, struct bytes body)
         c.column_id = id;
         if (m->drops_forms)
             c.flags &= (uint8_t)~CELL_FORM;
+        renew_cell(m, now_s, &c);
         m->cells[count++] = c;
     }
     if (it.cur.bad)
         return ERR_CORRUPT;
-    if (count)
+    if (count && !m->same_columns)
         qsort(m->cells, count, sizeof *m->cells, compare_cells);
     struct row_builder b;
     m->body.n = 0;
     if (m->drops_forms)
         row.marker.form = NULL;
-    row_begin(&b, &m->body, row.base_timestamp, row.marker, row.deletion);
+    /* A marker has no tombstone. It expires as late as it can without being live on any node. */
+    if (m->least_deletion_s && row.marker.ttl && row.marker.local_deletion_s < now_s - CLOCKS_S)
+        row.marker.local_deletion_s = now_s - CLOCKS_S;
+    row_begin(&b, &m->body, row.base_timestamp, row.marker, renew_deletion(m, row.deletion));
     for (size_t i = 0; i < count; i++)
         row_put_cell(&b, &m->cells[i]);
     return OK;
@@ -131,17 +155,21 @@ static err_t translate(struct restore_map *m, struct bytes body)
 
 /* --- Rows ------------------------------------------------------------------------------------- */
 
-static err_t put_op(struct restore_map *m, const struct op *op, struct buf *out)
+static err_t put_op(struct restore_map *m, int64_t now_s, const struct op *op, struct buf *out)
 {
     struct bytes body = op->body;
     bool is_row = op->kind == OP_ROW || op->kind == OP_STATIC_ROW;
-    if (is_row && (!m->same_columns || m->drops_forms)) {
-        TRY(translate(m, body));
+    if (is_row && (!m->same_columns || m->drops_forms || m->least_deletion_s)) {
+        TRY(translate(m, now_s, body));
         body = buf_bytes(&m->body);
     }
     switch (op->kind) {
-    case OP_PARTITION_DELETION: op_put_partition_deletion(out, op->deletion); break;
-    case OP_RANGE_TOMBSTONE: op_put_range_tombstone(out, op->lower, op->upper, op->deletion); break;
+    case OP_PARTITION_DELETION:
+        op_put_partition_deletion(out, renew_deletion(m, op->deletion));
+        break;
+    case OP_RANGE_TOMBSTONE:
+        op_put_range_tombstone(out, op->lower, op->upper, renew_deletion(m, op->deletion));
+        break;
     case OP_STATIC_ROW: op_put_static_row(out, body); break;
     case OP_ROW:
         if (m->rows_to_static)
@@ -170,7 +198,7 @@ err_t restore_map_put(struct restore_map *m, const struct table *t, struct wall_
     mutation_begin(out, t, now, pk);
     do {
         TRY(op_next(ops, &op));
-        TRY(put_op(m, &op, out));
+        TRY(put_op(m, wall_s(now), &op, out));
         *rows += op.kind == OP_ROW;
     } while (op.kind != OP_END);
     return OK;

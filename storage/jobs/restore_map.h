@@ -17,6 +17,9 @@ struct restore_map {
     /* Set by who restores into a cluster of which some nodes do not know forms of keys
      * (cql/types/key_form.h): they are left out. */
     bool drops_forms;
+    /* Unless it is 0, tombstones get at least this local deletion time, and cells that have expired
+     * become such tombstones. They are then not purged before the rows that they delete arrive. */
+    int64_t least_deletion_s;
     struct buf body;
     struct cell *cells;
     size_t cells_cap;

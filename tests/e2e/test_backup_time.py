@@ -74,6 +74,33 @@ def single(make_cluster):
     return made
 
 
+def test_restored_tombstones_are_not_purged_at_once(single, tmp_path):
+    """The inserts at the end stand for those that a later file of a long restore brings."""
+    _, node, session = single()
+    columns = '(k int, c int, v int, s set<int>, PRIMARY KEY (k, c))'
+    session.execute(f'CREATE TABLE ks.old {columns}')
+    session.execute(f'CREATE TABLE ks.new {columns} WITH gc_grace_seconds = 0')
+
+    def delete(k):
+        session.execute(f'DELETE FROM ks.old WHERE k = {k}')
+        session.execute(f'DELETE FROM ks.old WHERE k = {k + 1} AND c < 5')
+        session.execute(f'DELETE FROM ks.old WHERE k = {k + 2} AND c = 0')
+        session.execute(f'DELETE v, s FROM ks.old WHERE k = {k + 3} AND c = 0')
+        session.execute(f'UPDATE ks.old USING TTL 1 SET v = 2, s = s + {{1}} '
+                        f'WHERE k = {k + 4} AND c = 0')
+    delete(0)
+    turn_on(node, str(tmp_path))
+    delete(5)
+    said = nodetool(node, 'restorebackup', '--time', moment(), '--into', 'ks.new', str(tmp_path),
+                    'ks.old')
+    assert 'reappeared' not in said
+    nodetool(node, 'compact', 'ks', 'new')
+    for k in range(11):
+        session.execute(f'UPDATE ks.new USING TIMESTAMP 1 SET v = 1, s = s + {{1}} '
+                        f'WHERE k = {k} AND c = 0')
+    assert rows(session, 'ks.new', 'k') == [(10,)]
+
+
 def test_mistakes_are_undone(single, tmp_path):
     cluster, node, session = single()
     place = str(tmp_path)

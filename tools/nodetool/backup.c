@@ -189,8 +189,8 @@ int command_backup(struct nodetool *n)
     return finish(n, a);
 }
 
-/* POST restorebackup: {"directory", "tag", "tables", "rows", "skipped", "omitted", "nodes",
- * "warnings"} */
+/* POST restorebackup: {"directory", "tag", "tables", "rows", "replayed", "skipped", "omitted",
+ * "nodes", "warnings"} */
 int command_restorebackup(struct nodetool *n)
 {
     json_t *a = ask(n, "restorebackup");
@@ -200,8 +200,10 @@ int command_restorebackup(struct nodetool *n)
                (long long)json_int(a, "tables"), json_text(a, "directory"), json_text(a, "tag"),
                (long long)json_int(a, "rows"));
     if (nodetool_has(n, "--time"))
-        buf_printf(n->out, "The commit logs were replayed up to %s\n",
-                   nodetool_option(n->options, "--time"));
+        buf_printf(n->out,
+                   "The commit logs were replayed up to %s: %lld more rows, counting the copy of "
+                   "each replica\n",
+                   nodetool_option(n->options, "--time"), (long long)json_int(a, "replayed"));
     if (json_int(a, "skipped"))
         buf_printf(n->out, "An earlier attempt had restored the rows of %lld more files\n",
                    (long long)json_int(a, "skipped"));

@@ -259,6 +259,7 @@ json_t *restore_time_replay(const struct restore_time *t, struct job *j,
         const struct table *was = admin_find_table(p->was, text_at(entry, "table"));
         json_t *target = json_copy(json_object_get(entry, "step")), *id = json_of_uuid(&was->id);
         check_columns(j, was, target);
+        json_object_set_new(json_object_get(entry, "step"), "at_ms", json_integer(t->at_ms));
         json_object_set_new(target, "incarnation", json_integer((json_int_t)was->incarnation));
         json_object_set_new(target, "is_transactional", json_boolean(table_is_transactional(was)));
         json_object_set_new(targets, json_string_value(id), target);

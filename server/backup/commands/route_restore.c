@@ -5,7 +5,8 @@
  * The location may be read-only, so the job keeps its progress in the node's own state:
  *
  *   {"command": a digest of the backup and the arguments, "created": what the statements create,
- *    while they run, "targets": a digest of the tables that are written, "done": pieces}
+ *    while they run, "targets": a digest of the tables that are written, "done": pieces,
+ *    "began_ms": when the first of them was written}
  *
  * When the same command is run again after a failure, it goes on from there. */
 #include "cql/base/sha256.h"
@@ -25,7 +26,8 @@ struct restoring {
     json_t *fed; /* the tables of the plan, and the replay */
     struct feed feed;
     struct mono_us progress_due;
-    json_int_t omitted; /* statements that failed, but are not needed for the rows */
+    json_int_t replayed; /* rows of the commit logs, counted once for each replica */
+    json_int_t omitted;  /* statements that failed, but are not needed for the rows */
 };
 
 /* --- Progress --------------------------------------------------------------------------------- */
@@ -106,6 +108,27 @@ static bool prepare(struct job *j)
     return feed_add_tasks(&x->feed, j, list_read);
 }
 
+static bool take_reply(struct job *j, struct job_task *t, const json_t *reply)
+{
+    struct restoring *x = j->state;
+    x->replayed = wrapping_sum(x->replayed, number_at(reply, "replayed"));
+    return feed_take_reply(j, t, reply);
+}
+
+/* See backup_write.renews_deletions. */
+static void warn_if_purged(struct job *j, const char *name)
+{
+    const struct restoring *x = j->state;
+    const struct table *t = admin_find_table(j->admin->control->view->schema, name);
+    int64_t began_ms = number_at(x->progress, "began_ms"), now_ms = j->admin->now.wall.us / 1000;
+    if (t && began_ms < now_ms - TABLE_LOADED_DELETIONS_KEPT_S * 1000ll &&
+        began_ms < now_ms - table_grace_us(t) / 1000)
+        job_warn(j,
+                 "the restore has taken longer than a day and than gc_grace_seconds of %s, so "
+                 "deleted rows may have reappeared",
+                 name);
+}
+
 static void end_work(struct job *j)
 {
     struct restoring *x = j->state;
@@ -119,18 +142,20 @@ static void end_work(struct job *j)
         job_end(j, NULL);
         return;
     }
-    json_object_clear(x->progress);
-    save_progress(j);
     json_array_foreach(x->plan.tables, i, entry)
     {
-        const json_t *base = x->time.at_ms ? x->time.base : x->manifest;
-        if (number_at(entry, "files") || x->time.at_ms)
-            snapshot_warn_of_age(j->admin, "backup", number_at(base, "created_ms"),
+        if (x->time.at_ms)
+            warn_if_purged(j, text_at(entry, "into"));
+        else if (number_at(entry, "files"))
+            snapshot_warn_of_age(j->admin, "backup", number_at(x->manifest, "created_ms"),
                                  text_at(entry, "into"), j->warnings);
     }
-    job_end(j, json_pack("{s:s,s:I,s:I,s:I,s:I}", "tag", j->io.tag, "tables",
-                         (json_int_t)json_array_size(x->plan.tables), "rows", j->rows, "skipped",
-                         (json_int_t)x->feed.skipped, "omitted", x->omitted));
+    json_object_clear(x->progress);
+    save_progress(j);
+    job_end(j,
+            json_pack("{s:s,s:I,s:I,s:I,s:I,s:I}", "tag", j->io.tag, "tables",
+                      (json_int_t)json_array_size(x->plan.tables), "rows", j->rows, "replayed",
+                      x->replayed, "skipped", (json_int_t)x->feed.skipped, "omitted", x->omitted));
 }
 
 /* The archive may have grown since an earlier attempt, so all of it is replayed again. */
@@ -148,6 +173,8 @@ static uint64_t count_skipped(struct job *j)
         save_progress(j);
     }
     json_object_set_new(x->progress, "targets", targets);
+    if (!goes_on)
+        json_object_set_new(x->progress, "began_ms", json_integer(j->admin->now.wall.us / 1000));
     return goes_on && done > 0 && all > 0 ? (uint64_t)(done < all ? done : all) : 0;
 }
 
@@ -300,14 +327,14 @@ static bool parse_time(const char *text, int64_t *ms)
 
 /* POST {"directory", "tag": or the newest, "keyspaces": [names, or "keyspace.table"],
  * "consistency": or QUORUM, "key_file", "into": a new name, "replication", "roles", "time"} →
- * {"directory", "tag", "tables", "rows", "skipped": pieces that an earlier attempt has written,
+ * {"directory", "tag", "tables", "rows", "replayed": rows of the logs, "skipped": pieces that an earlier attempt has written,
  * "omitted": comments, roles or grants that could not be restored, "nodes", "warnings": [texts]} */
 void route_restorebackup(struct admin_request *r)
 {
     static const struct job_calls calls = {.command = "restorebackup",
                                            .outlives_client = true,
                                            .prepare = prepare,
-                                           .take_reply = feed_take_reply,
+                                           .take_reply = take_reply,
                                            .end_work = end_work,
                                            .free = free_restoring};
     const char *const *names, *time = admin_text(r, "time");

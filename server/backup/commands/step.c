@@ -138,7 +138,7 @@ static void end_batch(struct admin_request *r, bool is_complete)
 {
     struct step *x = r->state;
     json_int_t bytes_max = number_at(r->args, "bytes_max");
-    add_at(r->kept, "rows", (json_int_t)x->rows);
+    add_at(r->kept, x->kind == STEP_REPLAY ? "replayed" : "rows", (json_int_t)x->rows);
     add_at(r->kept, "bytes", (json_int_t)batch_bytes(x));
     if (is_complete || r->admin->now.mono.us >= x->until.us ||
         (bytes_max > 0 && number_at(r->kept, "bytes") >= bytes_max))
@@ -272,8 +272,10 @@ static void ask_writes(struct admin_request *r, uint32_t count)
 {
     struct step *x = r->state;
     uint16_t shards[BATCH_PIECES_READ] = {0};
-    for (uint32_t i = 0; i < count; i++)
+    for (uint32_t i = 0; i < count; i++) {
         shards[i] = next_shard(r->admin);
+        x->writes[i].renews_deletions = number_at(r->args, "at_ms") != 0;
+    }
     admin_ask(r, shards, count, ADMIN_BACKUP_WRITE, NULL, batch_written);
     for (uint32_t i = 0; i < count; i++)
         r->answers[i].data = bytes_of(&x->writes[i], sizeof x->writes[i]);

@@ -8,7 +8,8 @@
  *            there; "bytes_max", after which it stops early; "consistency", "table", "id"
  *     backup   "ranges": [[after, to]…], tokens; "position": where the first range goes on;
  *              "keeps_tombstones"
- *     restore  "pieces": [names]; "map": how the columns of the backup map to those of the table
+ *     restore  "pieces": [names]; "map": how the columns of the backup map to those of the table;
+ *              "at_ms" if they are the base of a restore to that time
  *     verify   "pieces"
  *     replay   "pieces": names of chunks of the archive of "cluster_id"; "at_ms"; "targets": as
  *              for IO_GET_LOG, each also with "table", "id" and "map". Without targets the chunks
@@ -19,7 +20,8 @@
  *            the node does not see the backup
  *     backup   "ranges" and "position" that are left; "pieces": those made; "written": how many of
  *              them were new, "written_bytes"
- *     restore  "done": how many of the pieces; likewise for replay
+ *     restore  "done": how many of the pieces
+ *     replay   "done"; "replayed" instead of "rows"
  *     verify   "done"; "problems": {name: what is wrong}
  *
  * What a reply reports as done is done, also if it has an error. */

@@ -448,6 +448,11 @@ static void begin_write(struct task *t)
     if (t->source->map)
         t->map = *t->source->map;
     t->map.drops_forms = t->b->shard->host.coord.view->features < FEATURE_KEY_FORMS;
+    if (t->source->renews_deletions) {
+        int64_t now_s = wall_s(t->b->shard->host.now.wall);
+        int64_t least_s = table_least_deletion_s(t->table, now_s);
+        t->map.least_deletion_s = least_s > now_s ? least_s : now_s;
+    }
     t->source->rows_count = 0;
     write_batch(t);
 }

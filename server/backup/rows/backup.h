@@ -61,6 +61,8 @@ struct backup_write {
      * file. */
     const struct restore_map *map;
     bool only_checks;
+    /* The piece has tombstones, and later pieces may have rows that these delete. */
+    bool renews_deletions;
     struct bytes rows;
     uint64_t rows_count; /* reply, but of an SSTable */
 };
