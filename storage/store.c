@@ -273,27 +273,39 @@ static const struct level_table *find_kept(const struct store *s, const struct t
     return catalogue_record(&s->tables, t);
 }
 
+err_t store_open_table(struct kv_env *e, uint32_t shard, uint64_t hash_seed,
+                       const struct level_table *record, struct store **out)
+{
+    struct store *k = xcalloc(1, sizeof *k);
+    *k = (struct store){.options = {.shard = shard},
+                        .env = e,
+                        .borrows = true,
+                        .hash_seed = hash_seed,
+                        .has_blocks = record->blocks.packing.way != PACK_NONE,
+                        .active = memtable_new(),
+                        .merged_s = INT64_MIN,
+                        .writers = 1 /* those of e: the reader is renewed for each read */};
+    err_t err = kv_reader_new(e, &k->reader);
+    if (err != OK) {
+        store_close(k);
+        return err;
+    }
+    catalogue_set(&k->tables, record);
+    *out = k;
+    return OK;
+}
+
 err_t store_open_kept(struct store *s, const struct table *t, struct store **out, struct fail *fail)
 {
     const struct level_table *record = find_kept(s, t);
+    struct store *k;
     if (record == NULL)
         return fail_set(fail, ERR_NOT_FOUND, "shard %u stores no data of the table",
                         s->options.shard);
-    struct store *k = xcalloc(1, sizeof *k);
-    *k = (struct store){.options = {.shard = s->options.shard},
-                        .env = s->env,
-                        .borrows = true,
-                        .hash_seed = s->hash_seed,
-                        .has_blocks = s->has_blocks,
-                        .active = memtable_new(),
-                        .merged_s = INT64_MIN,
-                        .writers = 1 /* those of s: the reader is renewed for each read */};
-    err_t err = kv_reader_new(s->env, &k->reader);
-    if (err != OK) {
-        store_close(k);
+    err_t err = store_open_table(s->env, s->options.shard, s->hash_seed, record, &k);
+    if (err != OK)
         return fail_set(fail, err, "shard %u: %s", s->options.shard, kv_error_text(s->env));
-    }
-    catalogue_set(&k->tables, record);
+    k->has_blocks = s->has_blocks;
     const struct run_list *runs = run_lists_find(&s->tables.runs, record->kv_slot);
     if (runs) {
         /* It maps the files anew, so that it does not depend on when s removes them. */

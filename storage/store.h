@@ -35,6 +35,8 @@ struct store_options {
     /* 0: that limit is fixed. Else it is doubled whenever it is less than so many times the shard's
      * file and runs. */
     uint32_t map_times;
+    /* True if the copy of a table may be a clone: see store_table_copy_begin(). */
+    bool clones_tables;
     /* The most tables and indexes that the file can have, which costs memory for each transaction
      * of LMDB; 0: LEVEL_SLOTS_MAX. */
     uint32_t tables_max;

@@ -259,6 +259,9 @@ void store_table_may_need_upkeep(struct store *s, const struct table *t);
 void store_grow_map(struct store *s);
 /* Gives the store a reader again, after store_reader_close(). */
 void store_reader_open(struct store *s);
+/* Opens a store that can only read one table of an environment, which it borrows. */
+err_t store_open_table(struct kv_env *e, uint32_t shard, uint64_t hash_seed,
+                       const struct level_table *record, struct store **out) MUST_USE;
 /* Reads the catalogue anew. */
 err_t store_tables_load(struct store *s) MUST_USE;
 /* Returns ERR_CORRUPT if a value of store_state_put() is damaged. */

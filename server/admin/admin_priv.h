@@ -16,14 +16,14 @@ void admin_expire_snapshots(struct admin *a);
  * (["keyspace.table"]). */
 json_t *snapshot_manifest(const struct admin *a, const struct schema *s, const json_t *names,
                           const char *tag, int64_t ttl_ms);
-/* Appends a text to warnings if tombstones of "keyspace.table" that are younger than a copy of it
- * may have been purged: to restore the copy brings back what they deleted. what: "snapshot" or
- * "backup". */
-void snapshot_warn_of_age(const struct admin *a, const char *what, int64_t created_ms,
-                          const char *table, json_t *warnings);
 /* Returns the statements that make those keyspaces and tables, as DESCRIBE tells them, types first.
  * The built-in keyspaces are left out, as they are always there. */
 struct bytes snapshot_describe(const struct schema *s, const json_t *names, struct arena *a);
+/* Appends a text to warnings if tombstones of "keyspace.table" that are younger than a copy of it
+ * may have been purged: to restore the copy brings back what they deleted. what: "snapshot" or
+ * "backup". In route_restoresnapshot.c. */
+void snapshot_warn_of_age(const struct admin *a, const char *what, int64_t created_ms,
+                          const char *table, json_t *warnings);
 /* Tells the shards what to keep, which follows from the snapshots that are there now, and goes on
  * with then(). In auto_snapshot.c, as is the next one. */
 void admin_tell_kept(struct admin_request *r, admin_route *then);

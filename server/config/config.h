@@ -80,7 +80,7 @@ struct config {
     bool compresses_log;
     /* Of clients. 0: there is no bound. */
     uint32_t connections_max, connections_per_ip_max;
-    bool auto_snapshot;
+    bool auto_snapshot, snapshot_reflinks;
     /* 0: such a snapshot is kept until it is cleared. */
     int64_t auto_snapshot_ttl_us;
     struct s3_options s3;

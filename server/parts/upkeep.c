@@ -44,6 +44,14 @@ void upkeep_answer(struct upkeep *u, err_t err, uint64_t seq)
     struct message *m = message_pop(&u->asks);
     store_restore_end(u->restore);
     u->restore = NULL;
+    if (u->restore_schema)
+        schema_unref(u->restore_schema);
+    u->restore_schema = NULL;
+    if (!is_copying(u)) {
+        upkeep_give_up_file(u);
+        u->dumps = NULL;
+        u->dumps_count = 0;
+    }
     tree_position_free(&u->drop_at);
     u->drop_at = (struct tree_position){0};
     u->begun = u->dropping = false;
@@ -161,11 +169,13 @@ static void upkeep_drain(struct part *p)
  *   CHECK    {"table": "keyspace.table", "heal": put right what can be, "drop_damaged": entries
  *            that cannot be read} → {"entries", "damaged", "leaves", "leaves_wrong", "bytes",
  *            "dropped"}
- *   COPY     {"directory", "tables": ["keyspace.table"]}: copies each into
- *            directory/keyspace/table/<shard>, whose parent is there → {"keyspace.table": bytes}
- *            of those of which something is stored. What is in memory only is left out
+ *   COPY     {"directory", "tables": ["keyspace.table"], "dumps": true if small tables may be
+ *            dumped}: dumps each into directory/keyspace/table, which is there, or copies it into
+ *            <shard> below that → {"keyspace.table": {"bytes", "is_dump"}} of those of which
+ *            something is stored. What is in memory only is left out
  *   RESTORE  {"schema": of the copies, as hex, "tables": [{"table": "keyspace.table", "directory":
- *            as of the copy, or none: the store keeps it, "shards": [those that have one]}]}
+ *            as of the copy, or none: the store keeps it, "shards": [those that have some of it],
+ *            "dumped": [those of them that have dumped it]}]}
  *            → {"rows"} written */
 static void queue_ask(struct upkeep *u, struct message_admin *m)
 {
@@ -211,11 +221,12 @@ static json_t *progress_of_own(const struct upkeep *u, struct arena *a)
     }
     if (u->check_out) {
         uint64_t leaf = u->check.after.value == INT64_MIN ? 0 : tree_leaf(u->check.after) + 1;
-        return progress(u->check.only_look ? "Verify" : "Scrub", text(args, "table"), leaf,
+        return progress(u->check.only_look ? "Verify" : "Scrub", text_at(args, "table"), leaf,
                         TREE_LEAVES, "ranges");
     }
     if (u->restore)
-        return progress("Restore", text(entry, "table"), store_restore_rows(u->restore), 0, "rows");
+        return progress("Restore", text_at(entry, "table"), store_restore_rows(u->restore), 0,
+                        "rows");
     return progress_of_walk(u->shard, a);
 }
 

@@ -7,7 +7,7 @@ void upkeep_begin_check(struct upkeep *u)
 {
     struct message_admin *m = ask_of(u);
     const struct table *t =
-        upkeep_find_table(u->shard->host.schema, text(m->args, "table"), &m->fail);
+        upkeep_find_table(u->shard->host.schema, text_at(m->args, "table"), &m->fail);
     if (t == NULL) {
         upkeep_answer(u, ERR_NOT_FOUND, 0);
         return;

@@ -5,7 +5,20 @@ enum { FOLLOW_US = 10 * 1000 };
 
 static bool copy_has_file(const struct upkeep *u)
 {
-    return u->copy_ends && u->shard->file_jobs == 1 && !store_is_busy(u->shard->store);
+    return u->claims_file && u->shard->file_jobs == 1 && !store_is_busy(u->shard->store);
+}
+
+bool upkeep_claim_file(struct upkeep *u)
+{
+    u->shard->file_jobs += !u->claims_file;
+    u->claims_file = true;
+    return copy_has_file(u);
+}
+
+void upkeep_give_up_file(struct upkeep *u)
+{
+    u->shard->file_jobs -= u->claims_file;
+    u->claims_file = false;
 }
 
 static void send_copy(struct upkeep *u)
@@ -23,6 +36,7 @@ static void send_copy(struct upkeep *u)
 
 void upkeep_begin_copy(struct upkeep *u, struct copy_job *job, struct fail *fail)
 {
+    upkeep_give_up_file(u);
     u->copy = (struct message_copy){.job = job, .store = u->shard->store, .fail = fail};
     send_copy(u);
 }
@@ -96,8 +110,7 @@ static void end_copy(struct upkeep *u, err_t err)
         store_copy_end(u->shard->store, u->copy.job, err == OK, &u->copy_result, u->copy.fail);
     u->copy_err = err == OK ? end_err : err;
     u->copy.job = NULL;
-    u->shard->file_jobs -= u->copy_ends;
-    u->copy_ends = false;
+    upkeep_give_up_file(u);
     send_copy(u);
 }
 
@@ -119,9 +132,7 @@ static void copy_ended(struct upkeep *u)
         m->result = json_pack("{s:I}", "bytes_after", (json_int_t)result.bytes_after);
         upkeep_answer(u, OK, 0);
     } else {
-        const char *name =
-            json_string_value(json_array_get(json_object_get(m->args, "tables"), u->next++));
-        json_object_set_new(m->result, name, json_integer((json_int_t)result.bytes_after));
+        upkeep_note_copy(u, result.bytes_after);
     }
 }
 
@@ -138,8 +149,7 @@ void upkeep_copy_returned(struct upkeep *u, err_t err)
         end_copy(u, err);
         return;
     }
-    u->shard->file_jobs += !u->copy_ends;
-    u->copy_ends = true;
+    (void)upkeep_claim_file(u);
     u->copy_due.us = u->shard->host.now.mono.us + FOLLOW_US;
 }
 

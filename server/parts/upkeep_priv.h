@@ -18,9 +18,9 @@ struct upkeep {
     size_t next;              /* of the ask's tables: the one under way, or to begin with */
     struct message_copy copy; /* … */
     bool copy_out;
-    /* The copy has had all once, and counts in file_jobs; no other job ran when its last step was
-     * sent; the next is sent then. */
-    bool copy_ends, copy_is_alone;
+    /* The copy counts in file_jobs, because it is about to begin or has had all once; no other job
+     * ran when its last step was sent; the next is sent then. */
+    bool claims_file, copy_is_alone;
     struct mono_us copy_due;
     /* How it has ended, while the file that it leaves is shed. */
     err_t copy_err;
@@ -39,7 +39,11 @@ struct upkeep {
     bool dropping; /* the damaged entries of the table that was checked: from drop_at on */
     struct tree_position drop_at;
     uint64_t dropped;
-    struct restore *restore; /* … */
+    /* Of a snapshot: NULL before its dumps. While they are made, each table has an item. */
+    struct dump_item *dumps;
+    size_t dumps_count;
+    struct restore *restore;       /* … */
+    struct schema *restore_schema; /* of the snapshot */
     uint64_t restore_seq;
     bool restore_full; /* the memtables were full */
 };
@@ -54,16 +58,15 @@ static inline struct message_admin *ask_of(const struct upkeep *u)
     return container_of(u->asks.head, struct message_admin, head);
 }
 
-static inline const char *text(const json_t *o, const char *key)
-{
-    return json_string_value(json_object_get(o, key));
-}
-
 /* upkeep.c */
 void upkeep_answer(struct upkeep *u, err_t err, uint64_t seq);
 const struct table *upkeep_find_table(const struct schema *s, const char *name, struct fail *fail);
 
 /* upkeep_copy.c */
+/* Keeps further jobs from the shard's file, until a copy begins or the claim is given up. True if
+ * none is at it any more. */
+bool upkeep_claim_file(struct upkeep *u);
+void upkeep_give_up_file(struct upkeep *u);
 void upkeep_begin_copy(struct upkeep *u, struct copy_job *job, struct fail *fail);
 void upkeep_begin_compact(struct upkeep *u);
 /* Begins a compaction if the file has been mostly free for long. */
@@ -79,6 +82,8 @@ void upkeep_drop_some(struct upkeep *u);
 
 /* server/backup/rows/snapshot_rows.c */
 void upkeep_begin_table_copy(struct upkeep *u);
+/* Notes the dumps, or the copy of a table, that have ended well. */
+void upkeep_note_copy(struct upkeep *u, size_t bytes);
 void upkeep_restore_some(struct upkeep *u);
 void upkeep_admin_keep(struct shard *s, struct message_admin *m);
 void upkeep_admin_holds(struct shard *s, struct message_admin *m);

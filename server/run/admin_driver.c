@@ -168,6 +168,11 @@ static err_t snapshot_end(void *ctx, const char *path, const json_t *manifest, s
     return err;
 }
 
+static err_t snapshot_sync(void *ctx, const char *path, const json_t *manifest, struct fail *fail)
+{
+    return snapshots_sync(directory(ctx), path, manifest, fail);
+}
+
 static err_t snapshot_remove(void *ctx, const char *path, struct fail *fail)
 {
     return snapshots_remove(directory(ctx), path, fail);
@@ -195,6 +200,7 @@ static err_t snapshot_schema(void *ctx, const char *path, struct arena *a, struc
 static const struct admin_snapshots admin_snapshots = {
     .begin = snapshot_begin,
     .end = snapshot_end,
+    .sync = snapshot_sync,
     .remove = snapshot_remove,
     .remove_tables = snapshot_remove_tables,
     .list = snapshot_list,

@@ -124,6 +124,7 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
             .directory = arena_cstr(&s->arena, arena_printf(&s->arena, "%s/shards/%03u", path, i)),
             .map_bytes = map_bytes,
             .map_times = s->config->level_map_bytes ? 0 : 2,
+            .clones_tables = s->config->snapshot_reflinks,
             .mutation_bytes_max = mutation_bytes_max(s->config),
             .pool = s->memtables,
             .room = s->room,

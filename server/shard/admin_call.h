@@ -15,6 +15,16 @@
 
 #include <jansson.h>
 
+/* These read a member of an object. What is missing or of another type is NULL or 0. */
+static inline const char *text_at(const json_t *o, const char *key)
+{
+    return json_string_value(json_object_get(o, key));
+}
+static inline json_int_t number_at(const json_t *o, const char *key)
+{
+    return json_integer_value(json_object_get(o, key));
+}
+
 /* Returns a JSON string. A client's text need not be well-formed UTF-8, so it is repaired. */
 static inline json_t *json_of_text(struct bytes text)
 {

@@ -1,44 +1,93 @@
-/* See copy_job.h; kv_copy.c does the copying. */
+/* See copy_job.h. kv_copy.c, kv_clone.c or dump.c does the copying. */
 #include "storage/jobs/copy_job.h"
 
+#include "storage/level/kv_clone.h"
 #include "storage/store_priv.h"
 
 #include <stdlib.h>
 
+/* A clone is as long as the shard's file, and tools that do not know holes read all of it. So a
+ * table is cloned only if the file is at most this many times its size. */
+enum { CLONE_TIMES_MAX = 4 };
+
 struct copy_job {
     struct store *store;
-    struct kv_copy *copy;
     struct room *room;
-    bool swaps, done;
-    struct level_table only; /* !swaps: the one table that is copied */
+    /* One of these three is set. */
+    struct kv_copy *copy;
+    struct kv_clone *clone;
+    struct dump_item *dumps;
+    size_t dumps_count, dumped_count;
+    struct kv_txn *reader; /* which dumps read with */
+    bool swaps, is_shared, done;
+    struct level_table only; /* the one table that is copied or cloned */
     size_t copied;           /* atomic: bytes so far */
     struct copy_result result;
 };
 
-static struct copy_job *copy_begin(struct store *s, const char *directory, struct fail *fail)
+static struct copy_job *job_new(struct store *s, struct fail *fail)
 {
-    struct kv_copy *copy;
     if (s->is_copied) {
         (void)fail_set(fail, ERR_BUSY, "shard %u is being copied", s->options.shard);
         return NULL;
     }
     kv_close(s->shed);
     s->shed = NULL;
-    if (kv_copy_begin(s->env, directory, &copy, fail) != OK)
-        return NULL;
     struct copy_job *j = xcalloc(1, sizeof *j);
-    *j = (struct copy_job){.store = s,
-                           .copy = copy,
-                           .room = s->options.room,
-                           .swaps = directory == NULL,
-                           .result.bytes_before = kv_bytes(s->env)};
+    *j = (struct copy_job){
+        .store = s, .room = s->options.room, .result.bytes_before = kv_bytes(s->env)};
     s->is_copied = true;
     return j;
 }
 
+static void job_free(struct copy_job *j)
+{
+    j->store->is_copied = false;
+    kv_reader_free(j->reader);
+    free(j);
+}
+
+/* Returns j, or frees it and returns NULL. */
+static struct copy_job *begin_copy(struct copy_job *j, const char *directory, struct fail *fail)
+{
+    if (j == NULL || kv_copy_begin(j->store->env, directory, &j->copy, fail) == OK)
+        return j;
+    job_free(j);
+    return NULL;
+}
+
 struct copy_job *store_compact_begin(struct store *s, struct fail *fail)
 {
-    return copy_begin(s, NULL, fail);
+    struct copy_job *j = begin_copy(job_new(s, fail), NULL, fail);
+    if (j)
+        j->swaps = true;
+    return j;
+}
+
+static err_t fail_copy(const struct store *s, err_t err, struct fail *fail)
+{
+    return fail_set(fail, err, "copying shard %u: %s: %s", s->options.shard, err_name(err),
+                    err_text(err));
+}
+
+/* Returns a job whose reader sees the level between two flushes, or NULL. */
+static struct copy_job *job_with_reader(struct store *s, struct fail *fail)
+{
+    ensure(!store_is_busy(s));
+    struct copy_job *j = job_new(s, fail);
+    if (j == NULL)
+        return NULL;
+    err_t err = kv_reader_new(s->env, &j->reader);
+    if (err == OK && (err = kv_reader_renew(j->reader)) == OK)
+        return j;
+    (void)fail_copy(s, err, fail);
+    job_free(j);
+    return NULL;
+}
+
+bool store_can_copy(const struct store *s, const struct table *t)
+{
+    return catalogue_record(&s->tables, t) != NULL;
 }
 
 struct copy_job *store_table_copy_begin(struct store *s, const struct table *t,
@@ -50,22 +99,50 @@ struct copy_job *store_table_copy_begin(struct store *s, const struct table *t,
                        s->options.shard);
         return NULL;
     }
-    struct copy_job *j = copy_begin(s, directory, fail);
+    struct copy_job *j = job_with_reader(s, fail);
     if (j == NULL)
         return NULL;
     j->only = *stored;
-    kv_copy_only(j->copy, stored->kv_slot);
+    j->result.bytes_before = kv_slot_bytes(j->reader, stored->kv_slot);
+    kv_reader_reset(j->reader);
+    if (s->options.clones_tables && j->result.bytes_before >= kv_bytes(s->env) / CLONE_TIMES_MAX &&
+        (j->clone = kv_clone_begin(s->env, directory)) != NULL)
+        return j;
+    if ((j = begin_copy(j, directory, fail)) != NULL)
+        kv_copy_only(j->copy, stored->kv_slot);
     return j;
 }
 
-/* What a store looks for when it is opened. */
-static err_t finish_table(struct copy_job *j)
+struct copy_job *store_dump_begin(struct store *s, struct dump_item *items, size_t count,
+                                  struct fail *fail)
+{
+    struct copy_job *j = job_with_reader(s, fail);
+    if (j) {
+        j->dumps = items;
+        j->dumps_count = count;
+        j->result.bytes_before = 0;
+    }
+    return j;
+}
+
+void copy_job_progress(const struct copy_job *j, size_t *bytes, size_t *total)
+{
+    *bytes = __atomic_load_n(&j->copied, __ATOMIC_RELAXED);
+    *total = *bytes > j->result.bytes_before ? *bytes : j->result.bytes_before;
+}
+
+/* --- Steps ------------------------------------------------------------------------------------ */
+
+/* Writes what a store looks for when it is opened. */
+static err_t finish_table(struct copy_job *j, struct kv_env *e)
 {
     struct kv_txn *txn;
+    TRY(kv_write_begin(e, &txn));
     struct level_table record = j->only;
     record.tree_leaves = 0; /* the hash trees stay behind */
-    TRY(kv_write_begin(kv_copy_env(j->copy), &txn));
-    err_t err = store_format_put(txn, j->store->options.shard, j->store->hash_seed);
+    err_t err = j->clone ? kv_slot_empty(txn, LEVEL_META_SLOT) : OK;
+    if (err == OK)
+        err = store_format_put(txn, j->store->options.shard, j->store->hash_seed);
     if (err == OK)
         err = level_table_put(txn, &record);
     if (err == OK)
@@ -74,10 +151,45 @@ static err_t finish_table(struct copy_job *j)
     return err;
 }
 
-void copy_job_progress(const struct copy_job *j, size_t *bytes, size_t *total)
+static err_t copy_some(struct copy_job *j, size_t bytes_max, bool *done)
 {
-    *bytes = __atomic_load_n(&j->copied, __ATOMIC_RELAXED);
-    *total = *bytes > j->result.bytes_before ? *bytes : j->result.bytes_before;
+    TRY(kv_copy_step(j->copy, bytes_max, done));
+    __atomic_store_n(&j->copied, kv_copy_bytes(j->copy), __ATOMIC_RELAXED);
+    return *done && !j->done && !j->swaps ? finish_table(j, kv_copy_env(j->copy)) : OK;
+}
+
+static err_t clone_some(struct copy_job *j, bool *done)
+{
+    struct kv_env *e;
+    *done = j->done;
+    if (*done)
+        return OK;
+    if (j->is_shared) {
+        TRY(kv_clone_trim(j->clone, j->only.kv_slot, LEVEL_META_SLOT, done));
+        __atomic_store_n(&j->copied, kv_clone_bytes(j->clone), __ATOMIC_RELAXED);
+        return OK;
+    }
+    TRY(kv_clone_share(j->clone, &e));
+    j->is_shared = e != NULL;
+    return e ? finish_table(j, e) : OK;
+}
+
+static err_t dump_some(struct copy_job *j, size_t bytes_max, bool *done, struct fail *fail)
+{
+    enum { TABLE_COST_BYTES = 4096 };
+    err_t err = OK;
+    kv_work_begin(kv_directory(j->store->env));
+    for (size_t bytes = 0; err == OK && j->dumped_count < j->dumps_count && bytes < bytes_max;) {
+        struct dump_item *item = &j->dumps[j->dumped_count++];
+        err = item->directory ? dump_append(j->store, j->reader, item, fail) : OK;
+        bytes += item->bytes + TABLE_COST_BYTES;
+        __atomic_add_fetch(&j->copied, item->bytes, __ATOMIC_RELAXED);
+    }
+    kv_work_end();
+    *done = j->dumped_count == j->dumps_count;
+    if (*done)
+        kv_reader_reset(j->reader);
+    return err;
 }
 
 err_t copy_job_step(struct copy_job *j, size_t bytes_max, bool *done, struct fail *fail)
@@ -87,17 +199,14 @@ err_t copy_job_step(struct copy_job *j, size_t bytes_max, bool *done, struct fai
         return fail_set(fail, ERR_DISK_FULL,
                         "copying shard %u: the remaining disk space is reserved for writes",
                         j->store->options.shard);
-    err_t err = kv_copy_step(j->copy, bytes_max, &copied);
-    if (err == OK && copied && !j->done && !j->swaps)
-        err = finish_table(j);
-    j->done = copied && err == OK;
-    __atomic_store_n(&j->copied, kv_copy_bytes(j->copy), __ATOMIC_RELAXED);
-    *done = j->done;
-    if (err != OK)
-        return fail_set(fail, err, "copying shard %u: %s: %s", j->store->options.shard,
-                        err_name(err), err_text(err));
-    return OK;
+    err_t err = j->copy    ? copy_some(j, bytes_max, &copied)
+                : j->clone ? clone_some(j, &copied)
+                           : dump_some(j, bytes_max, &copied, fail);
+    *done = j->done = copied && err == OK;
+    return err == OK || (j->dumps && fail->err == err) ? err : fail_copy(j->store, err, fail);
 }
+
+/* --- The end ---------------------------------------------------------------------------------- */
 
 /* The copy becomes the store's environment. */
 static err_t swap(struct store *s, struct copy_job *j)
@@ -113,6 +222,8 @@ static err_t finish(struct store *s, struct copy_job *j)
 {
     bool done;
     ensure(!store_is_busy(s));
+    if (j->copy == NULL)
+        return OK;
     TRY(kv_copy_step(j->copy, 0, &done));
     if (j->swaps)
         return swap(s, j);
@@ -122,7 +233,7 @@ static err_t finish(struct store *s, struct copy_job *j)
     if (memcmp(t, &j->only, sizeof *t) == 0)
         return OK;
     j->only = *t;
-    return finish_table(j);
+    return finish_table(j, kv_copy_env(j->copy));
 }
 
 err_t store_copy_end(struct store *s, struct copy_job *j, bool wanted, struct copy_result *out,
@@ -131,16 +242,17 @@ err_t store_copy_end(struct store *s, struct copy_job *j, bool wanted, struct co
     ensure(s->is_copied && j->store == s);
     err_t err = wanted && j->done ? finish(s, j) : OK;
     bool stays = wanted && j->done && !j->swaps && err == OK;
-    j->result.bytes_after = stays ? kv_copy_bytes(j->copy) : kv_bytes(s->env);
-    s->shed = kv_copy_end(j->copy, stays);
-    s->is_copied = false;
+    j->result.bytes_after = !stays    ? kv_bytes(s->env)
+                            : j->copy ? kv_copy_bytes(j->copy)
+                                      : j->copied;
+    if (j->copy)
+        s->shed = kv_copy_end(j->copy, stays);
+    if (j->clone)
+        kv_clone_end(j->clone, stays);
     if (out)
         *out = j->result;
-    if (err != OK)
-        (void)fail_set(fail, err, "copying shard %u: %s: %s", s->options.shard, err_name(err),
-                       err_text(err));
-    free(j);
-    return err;
+    job_free(j);
+    return err == OK ? OK : fail_copy(s, err, fail);
 }
 
 bool store_shed_step(struct store *s)

@@ -1,15 +1,15 @@
-/* Two jobs that read a shard's whole level once. Compaction (nodetool compact) rewrites the data
- * file without its free pages. The other job copies a table out of the file for a snapshot.
+/* Jobs that copy from a shard's level. Compaction (nodetool compact) rewrites the data file without
+ * its free pages. The others take tables out of the file for a snapshot.
  *
- * Both begin and end on the shard's thread and are stepped on any one thread. Flushes and
- * other jobs go on meanwhile, and the copy follows what they write: it is of the moment at which it
- * ends. What is only in the memtable then is not copied. A job may be given up at any
- * time by ending it, and a process that is killed leaves the file that was there before, or the
- * whole new one. */
+ * All begin and end on the shard's thread and are stepped on any one thread. Flushes and other jobs
+ * go on meanwhile. A copy follows what they write, and is of the moment at which it ends. Clones
+ * and dumps are quick, and are of the moment at which they begin. What is only in the memtable then
+ * is left out. A job may be given up at any time by ending it, and a process that is killed during
+ * a compaction leaves the file that was there before, or the whole new one. */
 #ifndef STORAGE_JOBS_COPY_JOB_H
 #define STORAGE_JOBS_COPY_JOB_H
 
-#include "storage/store.h"
+#include "storage/jobs/dump.h"
 
 struct copy_job;
 
@@ -20,10 +20,18 @@ struct copy_job *store_compact_begin(struct store *s, struct fail *fail);
 
 /* Begins to copy one table into a directory, which is made; its parent must be there. The copy is
  * without the node's state and hash trees, and is read with the schema that s has now (restore.h).
- * Returns NULL with fail: ERR_NOT_FOUND if nothing of the table is stored, ERR_ALREADY_EXISTS if
- * the directory holds a copy, or as above. */
+ * It is a clone (storage/level/kv_clone.h) if the table is a large part of the file, and the file
+ * system can share blocks. store_is_busy() must be false. Returns NULL with fail: ERR_NOT_FOUND if
+ * nothing of the table is stored, ERR_ALREADY_EXISTS if the directory holds a copy, or as above. */
 struct copy_job *store_table_copy_begin(struct store *s, const struct table *t,
                                         const char *directory, struct fail *fail);
+
+/* Begins to dump those of the tables that are small (dump.h). The items belong to the job until it
+ * ends. store_is_busy() must be false. Returns NULL with fail. */
+struct copy_job *store_dump_begin(struct store *s, struct dump_item *items, size_t count,
+                                  struct fail *fail);
+/* True if the level has a record of the table, so that it can be copied or dumped. */
+bool store_can_copy(const struct store *s, const struct table *t);
 
 /* Tells about how many bytes were copied so far, and are to be in all. Any thread may ask. */
 void copy_job_progress(const struct copy_job *j, size_t *bytes, size_t *total);

@@ -2,6 +2,7 @@
 #include "storage/jobs/restore.h"
 
 #include "storage/cursor.h"
+#include "storage/jobs/dump.h"
 #include "storage/jobs/restore_map.h"
 #include "storage/store_priv.h"
 
@@ -71,20 +72,30 @@ uint64_t store_restore_rows(const struct restore *r)
     return r->rows;
 }
 
-err_t store_restore_begin(struct store *s, const char *directory, struct schema *was,
+static err_t open_source(struct store *s, struct restore_source source, const struct table *t,
+                         struct store **out, struct fail *fail)
+{
+    if (source.directory == NULL)
+        return store_open_kept(s, t, out, fail);
+    if (source.is_dump)
+        return dump_open(source.directory, s->options.shard, t, out, fail);
+    struct store_options o = {.shard = s->options.shard,
+                              .directory = source.directory,
+                              .map_bytes = kv_map_bytes(s->env),
+                              .memtable_bytes_max = CHUNK_BYTES};
+    return store_open(&o, out, fail);
+}
+
+err_t store_restore_begin(struct store *s, struct restore_source source, struct schema *was,
                           const struct table *from, const struct table *t, struct restore **out,
                           struct fail *fail)
 {
     struct restore *r = xcalloc(1, sizeof *r);
     *r = (struct restore){
         .to = s, .was = from, .id = t->id, .incarnation = t->incarnation, .more = true};
-    struct store_options o = {.shard = s->options.shard,
-                              .directory = directory,
-                              .map_bytes = kv_map_bytes(s->env),
-                              .memtable_bytes_max = CHUNK_BYTES};
     err_t err = restore_map_init(&r->map, from, t, fail);
     if (err == OK)
-        err = directory ? store_open(&o, &r->from, fail) : store_open_kept(s, from, &r->from, fail);
+        err = open_source(s, source, from, &r->from, fail);
     if (err != OK) {
         store_restore_end(r);
         return err;

@@ -1,4 +1,4 @@
-/* Writes a table's rows out of a copy (store_table_copy_begin()) back into a store, with the
+/* Writes a table's rows out of a copy or a dump (copy_job.h) back into a store, with the
  * timestamps that they had. So what was written or deleted since stays as it is, and an emptied
  * table becomes what it was.
  *
@@ -12,11 +12,18 @@
 
 struct restore;
 
+/* Where the rows are: in a copy or a dump in that directory, or, if it is NULL, in a table that the
+ * store itself keeps (store_keep()). */
+struct restore_source {
+    const char *directory;
+    bool is_dump;
+};
+
 /* Begins to restore the table `from` of the schema `was`, which is that of the copy, into t, which
- * is looked up by its id at each step. A reference to `was` is kept until the end. directory is the
- * copy's; NULL: the store itself keeps the table (store_keep()). Returns ERR_INVALID with a message
- * when the table has another primary key now, or a column another type; ERR_IO, ERR_CORRUPT. */
-err_t store_restore_begin(struct store *s, const char *directory, struct schema *was,
+ * is looked up by its id at each step. A reference to `was` is kept until the end. Returns
+ * ERR_INVALID with a message when the table has another primary key now, or a column another type;
+ * ERR_IO, ERR_CORRUPT. */
+err_t store_restore_begin(struct store *s, struct restore_source source, struct schema *was,
                           const struct table *from, const struct table *t, struct restore **out,
                           struct fail *fail) MUST_USE;
 /* Writes a chunk. *seq is the log's sequence number of the last write. *done is set at the end.

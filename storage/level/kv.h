@@ -46,6 +46,7 @@ err_t kv_open(const struct kv_options *o, struct kv_env **out, struct fail *fail
 void kv_close(struct kv_env *e);
 /* Returns what the last failure was, for messages; a static text. */
 const char *kv_error_text(const struct kv_env *e);
+const char *kv_directory(const struct kv_env *e);
 /* Returns the bytes of the file's used part. */
 size_t kv_bytes(const struct kv_env *e);
 /* Returns about how many bytes all commits since the open have written. */

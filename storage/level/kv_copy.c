@@ -38,23 +38,25 @@ struct kv_copy {
     char directory[KV_PATH_BYTES + 16];
 };
 
-static void remove_files(const char *directory)
+void kv_copy_remove_files(const char *directory, bool keeps_data)
 {
     static const char *const names[] = {"data.mdb", KV_SUMS_FILE, KV_SUMS_LOG_FILE, "lock.mdb",
                                         "in-use"};
+    enum { DATA_FILES = 3 };
     char path[KV_FILE_PATH_BYTES];
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+    for (size_t i = keeps_data ? DATA_FILES : 0; i < sizeof names / sizeof *names; i++) {
         kv_path_of(path, directory, names[i]);
         (void)unlink(path);
     }
-    (void)rmdir(directory);
+    if (!keeps_data)
+        (void)rmdir(directory);
 }
 
 void kv_copy_remove_rests(const char *directory)
 {
-    char path[KV_FILE_PATH_BYTES];
-    kv_path_of(path, directory, INSIDE);
-    remove_files(path);
+    char path[KV_PATH_BYTES + sizeof INSIDE];
+    snprintf(path, sizeof path, "%s/" INSIDE, directory);
+    kv_copy_remove_files(path, false);
 }
 
 err_t kv_copy_begin(struct kv_env *e, const char *to, struct kv_copy **out, struct fail *fail)
@@ -305,17 +307,9 @@ struct kv_env *kv_copy_end(struct kv_copy *c, bool stays)
     kv_reader_free(c->reader);
     buf_free(&c->notes);
     buf_free(&c->taken);
-    if (!stays) {
-        remove_files(c->directory);
-    } else {
-        /* A finished copy is its data and its checksums alone. */
-        char path[KV_FILE_PATH_BYTES];
+    if (stays)
         kv_close(c->to);
-        kv_path_of(path, c->directory, "in-use");
-        (void)unlink(path);
-        kv_path_of(path, c->directory, "lock.mdb");
-        (void)unlink(path);
-    }
+    kv_copy_remove_files(c->directory, stays);
     free(c);
     return rest;
 }

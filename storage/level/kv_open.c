@@ -42,6 +42,11 @@ void kv_note_commit(struct kv_env *e, uint64_t content)
     (void)!pwrite(e->lock_fd, note, sizeof note, 0);
 }
 
+const char *kv_directory(const struct kv_env *e)
+{
+    return e->directory;
+}
+
 uint64_t kv_last_commit(const struct kv_env *e)
 {
     MDB_envinfo info;

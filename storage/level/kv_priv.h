@@ -160,6 +160,8 @@ err_t kv_guard_slot(struct kv_txn *t, uint32_t slot) MUST_USE;
 /* Does what kv_next() does, and asks for nothing ahead. */
 err_t kv_next_quietly(struct kv_cursor *c, struct bytes *key_out, struct bytes *value_out);
 
+/* Removes the files of a copy or a clone. A finished one keeps its data and its checksums. */
+void kv_copy_remove_files(const char *directory, bool keeps_data);
 void kv_copy_note(struct kv_copy *c, uint32_t slot, struct bytes key);
 /* The writer calls this before it changes an entry, or with BYTES_NULL a whole slot. */
 static inline void kv_note(const struct kv_env *e, uint32_t slot, struct bytes key)

@@ -7,8 +7,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -152,6 +154,21 @@ bool kv_sums_open(struct kv_sums *s, const char *directory, struct kv_metas *las
         n && pread(s->log_fd, log, n, 0) == (ssize_t)n && replay(s, bytes_of(log, n), last);
     free(log);
     return is_known;
+}
+
+/* If the original has given its entries up, the clone gets no log, and so forgets them too. */
+bool kv_sums_clone(const struct kv_sums *s, const char *directory, const struct kv_metas *metas)
+{
+    struct kv_sums to = {.fd = open_in(directory, KV_SUMS_FILE),
+                         .log_fd = open_in(directory, KV_SUMS_LOG_FILE)};
+    bool is_made = to.fd >= 0 && to.log_fd >= 0 &&
+                   (s->fd < 0 || (ioctl(to.fd, FICLONE, s->fd) == 0 && fsync(to.fd) == 0));
+    if (is_made && __atomic_load_n(&s->count, __ATOMIC_ACQUIRE))
+        is_made = log_append(&to, metas, bytes_str(""));
+    int error = errno;
+    kv_sums_close(&to);
+    errno = error;
+    return is_made;
 }
 
 int kv_sums_open_in_memory(struct kv_sums *s)

@@ -48,6 +48,9 @@ void kv_sums_map(struct kv_sums *s, uint64_t pages_max);
 /* Forgets all checksums, and starts again at the commit of these meta pages. No other thread may
  * use s. */
 void kv_sums_reset(struct kv_sums *s, const struct kv_metas *metas, uint64_t pages);
+/* Makes both files in another directory, for a clone (kv_clone.h) of the commit of these meta
+ * pages, which a reader holds. Any thread may call it. Returns false with errno if that fails. */
+bool kv_sums_clone(const struct kv_sums *s, const char *directory, const struct kv_metas *metas);
 void kv_sums_close(struct kv_sums *s);
 
 /* The low byte of an entry checks its other three, so that a damaged entry is an unknown one. */

@@ -287,6 +287,9 @@ err_t level_cut_next(struct level_writer *w, struct level_cut *cut) MUST_USE;
 
 /* --- Records in the meta slot --- */
 
+enum { LEVEL_TABLE_KEY_BYTES = 5 };
+/* Writes the key of the record of the table in that slot of the schema, and returns it. */
+struct bytes level_table_key(uint8_t out[LEVEL_TABLE_KEY_BYTES], uint32_t slot);
 err_t level_table_put(struct kv_txn *t, const struct level_table *table) MUST_USE;
 err_t level_table_del(struct kv_txn *t, uint32_t slot) MUST_USE;
 /* The same for a table that is kept though the schema has it no more. */

@@ -206,11 +206,11 @@ err_t level_meta_get(struct kv_txn *t, struct bytes key, struct bytes *payload)
     return value_decode(key, value, payload);
 }
 
-static struct bytes table_key(uint8_t out[5], uint32_t slot)
+struct bytes level_table_key(uint8_t out[LEVEL_TABLE_KEY_BYTES], uint32_t slot)
 {
     out[0] = 't';
     store_be32(out + 1, slot);
-    return bytes_of(out, 5);
+    return bytes_of(out, LEVEL_TABLE_KEY_BYTES);
 }
 
 /* Several incarnations of a table may be kept, each in a kv slot of its own. */
@@ -303,8 +303,8 @@ static err_t put_record(struct kv_txn *t, struct bytes key, const struct level_t
 
 err_t level_table_put(struct kv_txn *t, const struct level_table *table)
 {
-    uint8_t key[5];
-    return put_record(t, table_key(key, table->slot), table);
+    uint8_t key[LEVEL_TABLE_KEY_BYTES];
+    return put_record(t, level_table_key(key, table->slot), table);
 }
 
 err_t level_kept_put(struct kv_txn *t, const struct level_table *table)
@@ -321,8 +321,8 @@ err_t level_kept_del(struct kv_txn *t, const struct level_table *table)
 
 err_t level_table_del(struct kv_txn *t, uint32_t slot)
 {
-    uint8_t key[5];
-    return kv_del(t, LEVEL_META_SLOT, table_key(key, slot));
+    uint8_t key[LEVEL_TABLE_KEY_BYTES];
+    return kv_del(t, LEVEL_META_SLOT, level_table_key(key, slot));
 }
 
 err_t level_table_decode(struct bytes key, struct bytes value, struct level_table *out)

@@ -228,7 +228,7 @@ def test_what_is_listed_and_cleared(make_node):
 
     # The sizes are those of the files.
     def bytes_of(path):
-        return sum(f.stat().st_size for f in path.rglob('data.mdb'))
+        return sum(f.stat().st_size for f in path.rglob('shards.dump'))
     size, unit = listed(node)['a', 'ks', 't'][0].split()
     assert float(size) * {'KiB': 1024, 'MiB': 1 << 20}[unit] == pytest.approx(
         bytes_of(directory_of(node, 'a')), rel=0.01)

@@ -15,11 +15,6 @@
  * go. */
 enum { KEPT_MAX = 256, WAIT_US = 10 * 1000 * 1000 };
 
-static const char *text(const json_t *o, const char *key)
-{
-    return json_string_value(json_object_get(o, key));
-}
-
 static const struct admin_snapshots *files(const struct admin *a)
 {
     return a->options.driver ? a->options.driver->snapshots : NULL;
@@ -64,8 +59,8 @@ static void let_oldest_go(struct admin *a)
         struct fail fail = {.arena = &arena};
         if (count <= KEPT_MAX)
             break;
-        if (files(a)->remove(a->options.ctx, text(m, "directory"), &fail) != OK)
-            note(a, text(m, "tag"), fail.message);
+        if (files(a)->remove(a->options.ctx, text_at(m, "directory"), &fail) != OK)
+            note(a, text_at(m, "tag"), fail.message);
         count -= json_array_size(json_object_get(m, "tables"));
     }
     arena_free(&arena);
@@ -184,7 +179,8 @@ static err_t write_snapshot(struct admin_request *r, const json_t *names, struct
 {
     struct admin *a = r->admin;
     const char *directory, *whole,
-        *how = text(json_object_get(r->kept, json_string_value(json_array_get(names, 0))), "how");
+        *how =
+            text_at(json_object_get(r->kept, json_string_value(json_array_get(names, 0))), "how");
     const char *tag = tag_of(r, names, how);
     json_t *none = json_array(), *t,
            *m =
@@ -195,7 +191,7 @@ static err_t write_snapshot(struct admin_request *r, const json_t *names, struct
     json_object_set_new(m, "kept", json_true());
     json_array_foreach(json_object_get(m, "tables"), i, t)
     {
-        const json_t *lost = json_object_get(r->kept, text(t, "table"));
+        const json_t *lost = json_object_get(r->kept, text_at(t, "table"));
         json_object_set(t, "bytes", json_object_get(lost, "bytes"));
         json_object_set(t, "shards", json_object_get(lost, "shards"));
     }

@@ -6,9 +6,8 @@
 #ifndef SERVER_BACKUP_COMMANDS_BACKUP_IO_H
 #define SERVER_BACKUP_COMMANDS_BACKUP_IO_H
 
+#include "server/shard/admin_call.h"
 #include "storage/log/commitlog.h"
-
-#include <jansson.h>
 
 enum {
     PIECE_NAME_BYTES = 64,
@@ -173,15 +172,6 @@ static inline bool backup_is_tag(const char *tag)
            strlen(tag) <= TAG_BYTES_MAX;
 }
 
-/* These read a member of an object. What is missing or of another type is NULL or 0. */
-static inline const char *text_at(const json_t *o, const char *key)
-{
-    return json_string_value(json_object_get(o, key));
-}
-static inline json_int_t number_at(const json_t *o, const char *key)
-{
-    return json_integer_value(json_object_get(o, key));
-}
 /* Files and peers may name any number, so the sum wraps instead of overflowing. */
 static inline json_int_t wrapping_sum(json_int_t a, json_int_t b)
 {

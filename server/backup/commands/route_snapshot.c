@@ -1,51 +1,29 @@
-/* Snapshots: taken, listed, cleared, taken back. Files are the driver's
- * (server/backup/files/snapshots.h), copies the shards' (server/parts/upkeep.h).
+/* Snapshots are taken, listed and cleared. The driver does the I/O on their directories
+ * (server/backup/files/snapshots.h), and the shards copy the tables (server/parts/upkeep.h).
  *
- *   snapshot: flush all shards ─▶ begin ─▶ shard 0 copies its part of the tables ─▶ … ─▶ the last ─▶ end: from now on it is listed
- *
- * A manifest: {"version": 1, "tag", "created_ms", "expires_ms" (or not), "shards", "ignore_msb",
- * "product", "tables": [{"table": "keyspace.table", "id", "incarnation", "bytes", "shards": [which
- * have some of it]}]}, and "kept": true where the shards keep the tables in their files
- * (auto_snapshot.c). */
+ * To take one, all shards flush, and then copy their part of the tables, one shard after another.
+ * The snapshot is listed once its files are synced and its directory has its name. */
+#include "server/backup/commands/route_snapshot.h"
+
 #include "cql/schema/describe/describe.h"
 #include "cql/schema/rounds.h"
 #include "cql/types/calendar.h"
 #include "server/admin/admin_priv.h"
 #include "server/admin/route_tools.h"
-#include "server/backup/commands/statements.h"
+#include "server/cluster/features.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
-enum { TAG_BYTES_MAX = 200, TTL_MIN_S = 60, MANIFEST_VERSION = 1, SNAPSHOT_LOOK_MS = 3600 * 1000 };
+enum { TAG_BYTES_MAX = 200, TTL_MIN_S = 60, SNAPSHOT_LOOK_MS = 3600 * 1000 };
 
-static const struct admin_snapshots *files(const struct admin_request *r)
-{
-    return r->admin->options.driver->snapshots;
-}
-
-static void *ctx_of(const struct admin_request *r)
-{
-    return r->admin->options.ctx;
-}
-
-static bool has_files(struct admin_request *r)
+bool snapshot_has_files(struct admin_request *r)
 {
     const struct admin_driver *d = r->admin->options.driver;
     if (d && d->snapshots)
         return true;
     admin_refuse(r, 501, "this node has no directory for snapshots");
     return false;
-}
-
-static const char *text(const json_t *o, const char *key)
-{
-    return json_string_value(json_object_get(o, key));
-}
-
-static json_int_t number(const json_t *o, const char *key)
-{
-    return json_integer_value(json_object_get(o, key));
 }
 
 static int64_t now_ms(const struct admin *a)
@@ -61,8 +39,7 @@ static bool starts_with_keyspace(const char *table, const char *keyspace)
     return strncmp(table, keyspace, n) == 0 && table[n] == '.';
 }
 
-/* Is "keyspace.table" among the keyspaces= and tables= of the request; neither: yes. */
-static bool is_asked(struct admin_request *r, const char *table)
+bool snapshot_is_asked(struct admin_request *r, const char *table)
 {
     const char *const *keyspaces, *const *tables;
     size_t keyspaces_count = admin_list(r, "keyspaces", &keyspaces),
@@ -133,6 +110,11 @@ struct taking {
     const char *tag, *directory;
     struct bytes cql, schema; /* of the beginning */
     uint16_t shard;           /* the one that copies */
+    bool has_dumps;
+    /* For sync_files(), which runs aside. */
+    const struct admin_options *options;
+    const json_t *manifest; /* NULL: the snapshot has no name yet */
+    struct fail fail;
 };
 
 /* The tables asked for that clients' rows are in: a node's own (hints, batches), votes, and logs
@@ -146,36 +128,34 @@ static json_t *names_to_take(struct admin_request *r)
         struct bytes name =
             arena_printf(&r->arena, "%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
         if (!table_is_local(t) && !table_is_rounds(t) && !t->is_log &&
-            is_asked(r, arena_cstr(&r->arena, name)))
+            snapshot_is_asked(r, arena_cstr(&r->arena, name)))
             json_array_append_new(names, json_of(name));
     }
     return names;
 }
 
-static bool has_name(const json_t *names, const char *name)
+/* Returns a new object with these keys. */
+static json_t *set_of(const json_t *names)
 {
-    size_t i;
-    json_t *v;
-    json_array_foreach((json_t *)names, i, v)
-    {
-        if (strcmp(json_string_value(v), name) == 0)
-            return true;
-    }
-    return false;
+    json_t *set = json_object();
+    for (size_t i = 0; i < json_array_size(names); i++)
+        json_object_set_new(set, json_string_value(json_array_get(names, i)), json_true());
+    return set;
 }
 
 /* A tag may be taken again for other tables. */
 static bool tag_is_taken(struct admin_request *r, const char *tag, const json_t *names)
 {
-    json_t *list = files(r)->list(ctx_of(r)), *m, *t;
+    json_t *list = files(r)->list(ctx_of(r)), *wanted = set_of(names), *m, *t;
     size_t i, k;
     bool taken = false;
     json_array_foreach(list, i, m)
     {
         json_array_foreach(json_object_get(m, "tables"), k, t) taken |=
-            strcmp(text(m, "tag"), tag) == 0 && has_name(names, text(t, "table"));
+            strcmp(text_at(m, "tag"), tag) == 0 && json_object_get(wanted, text_at(t, "table"));
     }
     json_decref(list);
+    json_decref(wanted);
     return taken;
 }
 
@@ -197,11 +177,12 @@ struct bytes snapshot_describe(const struct schema *s, const json_t *names, stru
 {
     struct buf out = buf_in(a);
     const struct keyspace *begun = NULL;
+    json_t *wanted = set_of(names);
     const struct table *t;
     for (size_t i = 0; (t = schema_next_table(s, NULL, &i));) {
         struct bytes name =
             arena_printf(a, "%.*s.%.*s", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
-        if (t->is_system || !has_name(names, arena_cstr(a, name)))
+        if (t->is_system || !json_object_get(wanted, arena_cstr(a, name)))
             continue;
         if (begun != t->ks)
             describe_place(s, t->ks, a, &out);
@@ -213,6 +194,7 @@ struct bytes snapshot_describe(const struct schema *s, const json_t *names, stru
             buf_put_str(&out, "\n\n");
         }
     }
+    json_decref(wanted);
     return buf_bytes(&out);
 }
 
@@ -232,8 +214,8 @@ json_t *snapshot_manifest(const struct admin *a, const struct schema *s, const j
                                                 json_of_uuid(&t->id), "incarnation",
                                                 (json_int_t)t->incarnation, "bytes", 0, "shards"));
     }
-    json_t *m = json_pack("{s:i,s:s,s:I,s:i,s:i,s:o,s:o}", "version", MANIFEST_VERSION, "tag", tag,
-                          "created_ms", (json_int_t)ms, "shards", (int)n->topology.shards,
+    json_t *m = json_pack("{s:i,s:s,s:I,s:i,s:i,s:o,s:o}", "version", SNAPSHOT_WITHOUT_DUMPS, "tag",
+                          tag, "created_ms", (json_int_t)ms, "shards", (int)n->topology.shards,
                           "ignore_msb", (int)n->topology.ignore_msb, "product",
                           json_of(n->product_version), "tables", tables);
     if (ttl_ms)
@@ -241,16 +223,21 @@ json_t *snapshot_manifest(const struct admin *a, const struct schema *s, const j
     return m;
 }
 
-/* What was copied goes; the answer tells why. */
-static bool taking_failed(struct admin_request *r)
+/* What cannot be removed now is removed at the next start. */
+static void remove_taken(struct admin_request *r)
 {
     const struct taking *t = r->state;
     struct fail ignored = {.arena = &r->arena};
+    err_t err = t->directory ? files(r)->remove(ctx_of(r), t->directory, &ignored) : OK;
+    (void)err;
+}
+
+/* True if a shard has failed. The request has then been refused. */
+static bool taking_failed(struct admin_request *r)
+{
     for (uint32_t i = 0; i < r->answers_count; i++)
         if (r->answers[i].head.err != OK) {
-            /* What cannot be removed is, at the next start. */
-            err_t err = t->directory ? files(r)->remove(ctx_of(r), t->directory, &ignored) : OK;
-            (void)err;
+            remove_taken(r);
             return admin_refuse_failed(r);
         }
     return false;
@@ -264,12 +251,17 @@ static void note_copies(struct admin_request *r)
     json_t *v;
     json_array_foreach(json_object_get(json_object_get(r->kept, "manifest"), "tables"), i, v)
     {
-        const json_t *bytes = json_object_get(copies, text(v, "table"));
-        if (bytes == NULL)
+        const json_t *copy = json_object_get(copies, text_at(v, "table"));
+        if (copy == NULL)
             continue;
         json_object_set_new(v, "bytes",
-                            json_integer(number(v, "bytes") + json_integer_value(bytes)));
+                            json_integer(number_at(v, "bytes") + number_at(copy, "bytes")));
         json_array_append_new(json_object_get(v, "shards"), json_integer(t->shard));
+        if (!json_is_true(json_object_get(copy, "is_dump")))
+            continue;
+        if (json_object_get(v, "dumped") == NULL)
+            json_object_set_new(v, "dumped", json_array());
+        json_array_append_new(json_object_get(v, "dumped"), json_integer(t->shard));
     }
 }
 
@@ -279,11 +271,57 @@ static void drop_empty(json_t *manifest, const struct schema *s)
     json_t *tables = json_object_get(manifest, "tables");
     for (size_t i = json_array_size(tables); i-- > 0;) {
         const json_t *t = json_array_get(tables, i);
-        const char *name = text(t, "table");
+        const char *name = text_at(t, "table");
         const struct keyspace *ks = schema_keyspace(s, bytes_of(name, strcspn(name, ".")));
         if (ks && ks->is_system && json_array_size(json_object_get(t, "shards")) == 0)
             json_array_remove(tables, i);
     }
+}
+
+static void sync_files(void *arg)
+{
+    struct taking *t = arg;
+    t->fail.err =
+        t->options->driver->snapshots->sync(t->options->ctx, t->directory, t->manifest, &t->fail);
+}
+
+/* True if sync_files() has failed. The request has then been refused. */
+static bool sync_failed(struct admin_request *r)
+{
+    const struct taking *t = r->state;
+    if (t->fail.err != OK) {
+        remove_taken(r);
+        admin_refuse_err(r, t->fail.err, t->fail.message);
+    }
+    return t->fail.err != OK;
+}
+
+static void places_synced(struct admin_request *r)
+{
+    const struct taking *t = r->state;
+    if (!sync_failed(r))
+        admin_answer(r, json_pack("{s:s,s:s}", "tag", t->tag, "directory", t->directory));
+}
+
+static void copies_synced(struct admin_request *r)
+{
+    struct taking *t = r->state;
+    json_t *manifest = json_object_get(r->kept, "manifest");
+    if (sync_failed(r))
+        return;
+    drop_empty(manifest, r->admin->control->view->schema);
+    if (t->has_dumps)
+        json_object_set_new(manifest, "version", json_integer(SNAPSHOT_WITH_DUMPS));
+    err_t err = files(r)->end(ctx_of(r), t->directory, manifest, t->cql, t->schema, &t->directory,
+                              &t->fail);
+    if (err != OK) {
+        admin_refuse_err(r, err, t->fail.message);
+        return;
+    }
+    if (json_object_get(manifest, "expires_ms"))
+        r->admin->snapshot_due = r->admin->now.mono;
+    t->manifest = manifest;
+    admin_do_aside(r, sync_files, t, places_synced);
 }
 
 static void copied(struct admin_request *r);
@@ -292,34 +330,21 @@ static void copy_next(struct admin_request *r)
 {
     const struct taking *t = r->state;
     admin_ask_shard(r, t->shard, ADMIN_COPY,
-                    json_pack("{s:s,s:O}", "directory", t->directory, "tables",
-                              json_object_get(r->kept, "names")),
+                    json_pack("{s:s,s:O,s:b}", "directory", t->directory, "tables",
+                              json_object_get(r->kept, "names"), "dumps", t->has_dumps),
                     copied);
 }
 
 static void copied(struct admin_request *r)
 {
     struct taking *t = r->state;
-    struct fail fail = {.arena = &r->arena};
-    const char *directory;
     if (taking_failed(r))
         return;
     note_copies(r);
-    if (++t->shard < r->admin->node->topology.shards) {
+    if (++t->shard < r->admin->node->topology.shards)
         copy_next(r);
-        return;
-    }
-    json_t *manifest = json_object_get(r->kept, "manifest");
-    drop_empty(manifest, r->admin->control->view->schema);
-    err_t err =
-        files(r)->end(ctx_of(r), t->directory, manifest, t->cql, t->schema, &directory, &fail);
-    if (err != OK) {
-        admin_refuse_err(r, err, fail.message);
-        return;
-    }
-    if (json_object_get(manifest, "expires_ms"))
-        r->admin->snapshot_due = r->admin->now.mono;
-    admin_answer(r, json_pack("{s:s,s:s}", "tag", t->tag, "directory", directory));
+    else
+        admin_do_aside(r, sync_files, t, copies_synced);
 }
 
 static void begin_copies(struct admin_request *r)
@@ -360,7 +385,7 @@ void route_snapshot(struct admin_request *r)
 {
     const char *tag, *ttl = admin_text(r, "ttl");
     int64_t ttl_ms = 0;
-    if (!has_files(r) || !check_names(r) || (ttl && !duration(r, ttl, &ttl_ms)) ||
+    if (!snapshot_has_files(r) || !check_names(r) || (ttl && !duration(r, ttl, &ttl_ms)) ||
         (tag = tag_of(r)) == NULL)
         return;
     if (ttl && ttl_ms < TTL_MIN_S * 1000) {
@@ -381,7 +406,10 @@ void route_snapshot(struct admin_request *r)
     *t =
         (struct taking){.tag = tag,
                         .cql = snapshot_describe(r->admin->control->view->schema, names, &r->arena),
-                        .schema = buf_bytes(&schema)};
+                        .schema = buf_bytes(&schema),
+                        .has_dumps = r->admin->control->view->features >= FEATURE_DUMPS,
+                        .options = &r->admin->options,
+                        .fail = {.arena = &r->arena}};
     r->state = t;
     r->goes_on = true;
     admin_ask_shards(
@@ -401,11 +429,11 @@ static json_t *time_text(struct admin_request *r, const json_t *ms)
 }
 
 /* ?no_ttl: {"snapshots": [{"tag", "keyspace", "table", "true_bytes", "disk_bytes", "created",
- * "expires": text or "", "directory"}], "true_bytes": of all}. A copy shares nothing with what is
- * live, so both sizes are the same. */
+ * "expires": text or "", "directory"}], "true_bytes": of all}. Both sizes are the same, as it is
+ * not known how many blocks a clone still shares with the live file. */
 void route_listsnapshots(struct admin_request *r)
 {
-    if (!has_files(r))
+    if (!snapshot_has_files(r))
         return;
     bool no_ttl = admin_flag(r, "no_ttl");
     json_t *all = files(r)->list(ctx_of(r)), *list = json_array(), *m, *t;
@@ -418,8 +446,8 @@ void route_listsnapshots(struct admin_request *r)
             continue;
         json_array_foreach(json_object_get(m, "tables"), k, t)
         {
-            const char *name = text(t, "table"), *dot = strchr(name, '.');
-            json_int_t bytes = number(t, "bytes");
+            const char *name = text_at(t, "table"), *dot = strchr(name, '.');
+            json_int_t bytes = number_at(t, "bytes");
             sum += bytes;
             json_array_append_new(
                 list,
@@ -444,9 +472,9 @@ json_t *snapshot_sizes(const struct admin *a)
     {
         json_array_foreach(json_object_get(m, "tables"), k, t)
         {
-            const char *name = text(t, "table");
+            const char *name = text_at(t, "table");
             json_object_set_new(sizes, name,
-                                json_integer(number(sizes, name) + number(t, "bytes")));
+                                json_integer(number_at(sizes, name) + number_at(t, "bytes")));
         }
     }
     json_decref(all);
@@ -459,11 +487,11 @@ json_t *snapshot_sizes(const struct admin *a)
 static err_t clear(struct admin_request *r, json_t *m, struct fail *fail)
 {
     json_t *left = json_array(), *gone = json_array(), *t;
-    char *directory = arena_cstr(&r->arena, bytes_str(text(m, "directory")));
+    char *directory = arena_cstr(&r->arena, bytes_str(text_at(m, "directory")));
     size_t i;
     json_array_foreach(json_object_get(m, "tables"), i, t)
     {
-        if (is_asked(r, text(t, "table")))
+        if (snapshot_is_asked(r, text_at(t, "table")))
             json_array_append(gone, json_object_get(t, "table"));
         else
             json_array_append(left, t);
@@ -488,7 +516,7 @@ void route_clearsnapshot(struct admin_request *r)
                *before = admin_text(r, "older_than_timestamp");
     int64_t age_ms, limit_ms = INT64_MAX;
     struct fail fail = {.arena = &r->arena};
-    if (!has_files(r) || (older && !duration(r, older, &age_ms)))
+    if (!snapshot_has_files(r) || (older && !duration(r, older, &age_ms)))
         return;
     if (older)
         limit_ms = now_ms(r->admin) - age_ms;
@@ -510,8 +538,8 @@ void route_clearsnapshot(struct admin_request *r)
     err_t err = OK;
     json_array_foreach(all, i, m)
     {
-        if (err == OK && (tag == NULL || strcmp(tag, text(m, "tag")) == 0) &&
-            number(m, "created_ms") < limit_ms)
+        if (err == OK && (tag == NULL || strcmp(tag, text_at(m, "tag")) == 0) &&
+            number_at(m, "created_ms") < limit_ms)
             err = clear(r, m, &fail);
     }
     json_decref(all);
@@ -551,7 +579,7 @@ void admin_expire_snapshots(struct admin *a)
         int64_t left_ms = json_integer_value(expires) - now_ms(a);
         any |= expires && left_ms <= 0;
         if (expires && left_ms <= 0 &&
-            d->snapshots->remove(a->options.ctx, text(m, "directory"), &fail) != OK)
+            d->snapshots->remove(a->options.ctx, text_at(m, "directory"), &fail) != OK)
             left_ms = TTL_MIN_S * 1000; /* to be tried again */
         if (expires && left_ms > 0 && left_ms < next_ms)
             next_ms = left_ms;
@@ -561,213 +589,4 @@ void admin_expire_snapshots(struct admin *a)
         tell_expired(a);
     json_decref(all);
     arena_free(&arena);
-}
-
-/* --- restoresnapshot -------------------------------------------------------------------------- */
-
-/* r->kept: {"manifests": […], "tables": [names that were restored], "warnings": […], "made":
- * [names], "created": of the statements} */
-struct restoring {
-    size_t next, statement;       /* of the manifests, and of the statements */
-    struct statements statements; /* that make the missing tables */
-    json_int_t rows;
-};
-
-void snapshot_warn_of_age(const struct admin *a, const char *what, int64_t created_ms,
-                          const char *table, json_t *warnings)
-{
-    const char *dot = strchr(table, '.');
-    const struct table *t = schema_table(
-        a->control->view->schema, bytes_of(table, (size_t)(dot - table)), bytes_str(dot + 1));
-    if (t == NULL || t->options.tombstone_gc.mode == TOMBSTONE_GC_DISABLED)
-        return;
-    long long grace_s = t->options.gc_grace_seconds;
-    if (t->options.tombstone_gc.mode == TOMBSTONE_GC_IMMEDIATE)
-        json_array_append_new(
-            warnings, json_sprintf("%s keeps no tombstones (tombstone_gc is immediate), so rows "
-                                   "that were deleted since the %s was made may have reappeared",
-                                   table, what));
-    else if (created_ms <= now_ms(a) - grace_s * 1000)
-        json_array_append_new(
-            warnings, json_sprintf("the %s is older than gc_grace_seconds of %s (%lld), so rows "
-                                   "that were deleted since it was made may have reappeared",
-                                   what, table, grace_s));
-}
-
-/* Notes what makes a table that is not there, by the snapshot's schema, which is read into *was
- * unless it has been. False after a refusal. */
-static bool note_missing(struct admin_request *r, const json_t *m, const char *name,
-                         struct schema **was)
-{
-    struct fail fail = {.arena = &r->arena};
-    struct bytes bytes = BYTES_NULL;
-    err_t err =
-        *was ? OK : files(r)->schema(ctx_of(r), text(m, "directory"), &r->arena, &bytes, &fail);
-    if (err == OK && *was == NULL)
-        err = schema_decode(bytes, was, &fail);
-    if (err != OK) {
-        admin_refuse_err(r, err, fail.message);
-        return false;
-    }
-    const char *dot = strchr(name, '.');
-    const struct table *t =
-        schema_table(*was, bytes_of(name, (size_t)(dot - name)), bytes_str(dot + 1));
-    if (t == NULL || t->is_system || t->is_hidden) {
-        admin_refuse(r, 404, "table %s does not exist, and %s does not contain its definition",
-                     name, text(m, "directory"));
-        return false;
-    }
-    struct statements *s = &((struct restoring *)r->state)->statements;
-    s->was = *was;
-    statements_add_table(s, t, t->keyspace, t->name);
-    json_array_append_new(json_object_get(r->kept, "made"), json_string(name));
-    return true;
-}
-
-/* The tables of a manifest that are wanted; NULL after a refusal. */
-static json_t *tables_to_restore(struct admin_request *r, const json_t *m)
-{
-    const struct schema *s = r->admin->control->view->schema;
-    const struct topology *now = &r->admin->node->topology;
-    json_t *list = json_array(), *t;
-    struct schema *was = NULL;
-    size_t i;
-    if (number(m, "version") != MANIFEST_VERSION || number(m, "shards") != now->shards ||
-        number(m, "ignore_msb") != now->ignore_msb) {
-        admin_refuse(r, 409,
-                     "%s was made by a node with a different shard layout: this node has %u shards "
-                     "and ignores %u token bits",
-                     text(m, "directory"), now->shards, now->ignore_msb);
-        json_decref(list);
-        return NULL;
-    }
-    json_array_foreach(json_object_get(m, "tables"), i, t)
-    {
-        const char *name = text(t, "table"), *dot = strchr(name, '.');
-        if (!is_asked(r, name))
-            continue;
-        if (schema_table(s, bytes_of(name, (size_t)(dot - name)), bytes_str(dot + 1)) == NULL &&
-            !note_missing(r, m, name, &was)) {
-            json_decref(list);
-            list = NULL;
-            break;
-        }
-        if (json_array_size(json_object_get(t, "shards")) == 0)
-            continue;
-        json_t *entry =
-            json_pack("{s:s,s:O}", "table", name, "shards", json_object_get(t, "shards"));
-        if (!json_is_true(json_object_get(m, "kept")))
-            json_object_set(entry, "directory", json_object_get(m, "directory"));
-        json_array_append_new(list, entry);
-    }
-    if (was)
-        schema_unref(was);
-    return list;
-}
-
-static void restore_next(struct admin_request *r);
-
-static void restored(struct admin_request *r)
-{
-    struct restoring *x = r->state;
-    if (admin_refuse_failed(r))
-        return;
-    x->rows += admin_sum(r, "rows");
-    x->next++;
-    restore_next(r);
-}
-
-static void restore_next(struct admin_request *r)
-{
-    const struct restoring *x = r->state;
-    const json_t *m = json_array_get(json_object_get(r->kept, "manifests"), x->next);
-    struct fail fail = {.arena = &r->arena};
-    struct bytes schema;
-    if (m == NULL) {
-        admin_answer(r, json_pack("{s:O,s:O,s:I,s:O}", "made", json_object_get(r->kept, "made"),
-                                  "tables", json_object_get(r->kept, "tables"), "rows", x->rows,
-                                  "warnings", json_object_get(r->kept, "warnings")));
-        return;
-    }
-    err_t err = files(r)->schema(ctx_of(r), text(m, "directory"), &r->arena, &schema, &fail);
-    if (err != OK) {
-        admin_refuse_err(r, err, fail.message);
-        return;
-    }
-    admin_ask_shards(r, ADMIN_RESTORE,
-                     json_pack("{s:o,s:O}", "schema", json_of_hex(schema), "tables",
-                               json_object_get(m, "wanted")),
-                     restored);
-}
-
-static void make_next(struct admin_request *r)
-{
-    struct restoring *x = r->state;
-    const struct restore_statement *last = statements_at(&x->statements, x->statement - 1);
-    const struct restore_statement *next = statements_at(&x->statements, x->statement++);
-    if (last && last->purpose && r->answers[0].head.err != OK)
-        json_array_append_new(json_object_get(r->kept, "warnings"),
-                              json_sprintf("%s could not be restored", last->purpose));
-    else if (last && admin_refuse_failed(r))
-        return;
-    if (next == NULL) {
-        restore_next(r);
-        return;
-    }
-    admin_ask_shard(r, 0, ADMIN_BACKUP_SCHEMA, NULL, make_next);
-    r->answers[0].data = bytes_of(&next->change, sizeof next->change);
-}
-
-/* Of the snapshots of that tag; false after a refusal. */
-static bool find_wanted(struct admin_request *r, const char *tag)
-{
-    json_t *all = files(r)->list(ctx_of(r)), *m, *t;
-    json_t *manifests = json_array(), *names = json_array(), *warnings = json_array();
-    size_t i, k;
-    bool known = false;
-    r->kept = json_pack("{s:o,s:o,s:o,s:[],s:{}}", "manifests", manifests, "tables", names,
-                        "warnings", warnings, "made", "created");
-    ((struct restoring *)r->state)->statements =
-        (struct statements){.arena = &r->arena,
-                            .is = r->admin->control->view->schema,
-                            .created = json_object_get(r->kept, "created")};
-    json_array_foreach(all, i, m)
-    {
-        if (strcmp(text(m, "tag"), tag) != 0)
-            continue;
-        known = true;
-        json_t *wanted = tables_to_restore(r, m);
-        if (wanted == NULL)
-            break;
-        json_array_foreach(wanted, k, t)
-        {
-            json_array_append(names, json_object_get(t, "table"));
-            snapshot_warn_of_age(r->admin, "snapshot", number(m, "created_ms"), text(t, "table"),
-                                 warnings);
-        }
-        json_object_set_new(m, "wanted", wanted);
-        if (json_array_size(wanted))
-            json_array_append(manifests, m);
-    }
-    json_decref(all);
-    if (!known)
-        admin_refuse(r, 404, "Snapshot %s does not exist", tag);
-    return !r->answered;
-}
-
-/* POST {"tag", "keyspaces": […], "tables": ["keyspace.table"]} → {"tables": [those of which there
- * was something], "made": [those that were not there], "rows", "warnings": [texts]}: writes what
- * the snapshot has into this node's shards, with the timestamps of then. */
-void route_restoresnapshot(struct admin_request *r)
-{
-    const char *tag = admin_text(r, "tag");
-    if (!has_files(r))
-        return;
-    if (tag == NULL) {
-        admin_refuse(r, 400, "Specify snapshot name");
-        return;
-    }
-    r->state = arena_new(&r->arena, struct restoring);
-    if (find_wanted(r, tag))
-        make_next(r);
 }

@@ -3,6 +3,7 @@
 
 #include "cql/base/buf.h"
 #include "server/os/whole_file.h"
+#include "storage/jobs/dump.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -61,14 +62,14 @@ const char *snapshot_links_place(const char *data_directory, const json_t *manif
 static err_t link_as(const char *file, const char *to, const char *name, struct fail *fail)
 {
     char *path = arena_cstr(fail->arena, arena_printf(fail->arena, "%s/%s", to, name));
+    if (link(file, path) == 0)
+        return OK;
     for (char *slash = path; (slash = strchr(slash + 1, '/'));) {
         *slash = 0;
         (void)mkdir(path, 0750); /* link(2) tells what is missing */
         *slash = '/';
     }
-    if (link(file, path) == 0)
-        return OK;
-    return whole_file_fail(fail, "link", path);
+    return link(file, path) == 0 ? OK : whole_file_fail(fail, "link", path);
 }
 
 err_t snapshot_links_note(const char *data_directory, const char *directory, const char *name,
@@ -79,47 +80,60 @@ err_t snapshot_links_note(const char *data_directory, const char *directory, con
                    arena_cstr(a, arena_printf(a, "%s" END, name)), fail);
 }
 
-/* The names of a table's file of a shard: in a snapshot, and in a place. */
-static void names_of(const json_t *table, const json_t *shard, struct arena *a, const char **deep,
-                     const char **flat)
+/* A file of a table, by its names in a snapshot and in a place. */
+struct table_file {
+    const char *deep, *flat;
+};
+
+static bool is_dumped(const json_t *table, const json_t *shard)
+{
+    const json_t *dumped = json_object_get(table, "dumped");
+    for (size_t i = 0; i < json_array_size(dumped); i++)
+        if (json_equal(json_array_get(dumped, i), shard))
+            return true;
+    return false;
+}
+
+/* Returns the dump and the file of each other shard. The last one has no names. */
+static const struct table_file *files_of(const json_t *table, struct arena *a)
 {
     const char *name = json_string_value(json_object_get(table, "table")), *dot = strchr(name, '.');
-    long long number = json_integer_value(shard);
-    *deep = arena_cstr(
-        a, arena_printf(a, "%.*s/%s/%03lld/data.mdb", (int)(dot - name), name, dot + 1, number));
-    *flat = arena_cstr(a, arena_printf(a, "%03lld-data.mdb", number));
+    const char *below = arena_cstr(a, arena_printf(a, "%.*s/%s", (int)(dot - name), name, dot + 1));
+    const json_t *shards = json_object_get(table, "shards");
+    struct table_file *all = arena_array(a, struct table_file, json_array_size(shards) + 2),
+                      *f = all;
+    if (json_array_size(json_object_get(table, "dumped")))
+        *f++ = (struct table_file){join(a, below, DUMP_FILE), DUMP_FILE};
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        long long number = json_integer_value(json_array_get(shards, i));
+        if (!is_dumped(table, json_array_get(shards, i)))
+            *f++ = (struct table_file){
+                arena_cstr(a, arena_printf(a, "%s/%03lld/data.mdb", below, number)),
+                arena_cstr(a, arena_printf(a, "%03lld-data.mdb", number))};
+    }
+    *f = (struct table_file){0};
+    return all;
 }
 
 err_t snapshot_links_make(const char *place, const char *directory, const json_t *table,
                           struct fail *fail)
 {
     struct arena *a = fail->arena;
-    const char *deep, *flat;
-    size_t i;
-    json_t *shard;
     TRY(link_as(join(a, directory, "schema"), place, "schema", fail));
     TRY(link_as(join(a, directory, "schema.cql"), place, "schema.cql", fail));
-    json_array_foreach(json_object_get(table, "shards"), i, shard)
-    {
-        names_of(table, shard, a, &deep, &flat);
-        TRY(link_as(join(a, directory, deep), place, flat, fail));
-    }
+    for (const struct table_file *f = files_of(table, a); f->flat; f++)
+        TRY(link_as(join(a, directory, f->deep), place, f->flat, fail));
     return OK;
 }
 
 err_t snapshot_links_unfold(const char *directory, const json_t *table, struct fail *fail)
 {
     struct arena *a = fail->arena;
-    const char *deep, *flat;
-    size_t i;
-    json_t *shard;
-    json_array_foreach(json_object_get(table, "shards"), i, shard)
-    {
-        names_of(table, shard, a, &deep, &flat);
-        if (access(join(a, directory, flat), F_OK) != 0)
+    for (const struct table_file *f = files_of(table, a); f->flat; f++) {
+        if (access(join(a, directory, f->flat), F_OK) != 0)
             continue;
-        (void)unlink(join(a, directory, deep)); /* of an earlier time */
-        TRY(link_as(join(a, directory, flat), directory, deep, fail));
+        (void)unlink(join(a, directory, f->deep)); /* of an earlier time */
+        TRY(link_as(join(a, directory, f->flat), directory, f->deep, fail));
     }
     return OK;
 }

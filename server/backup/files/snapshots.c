@@ -43,56 +43,47 @@ static err_t remove_tree(const char *path, struct fail *fail)
     return OK;
 }
 
-/* Files are synced by who wrote them; here their names are. */
-static int sync_directory(const char *path, const struct stat *st, int type, struct FTW *at)
+static int sync_one(const char *path, const struct stat *st, int type, struct FTW *at)
 {
-    (void)st, (void)at;
-    int fd = type == FTW_DP ? open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-    int rc = type == FTW_DP && (fd < 0 || fsync(fd) != 0) ? -1 : 0;
+    (void)st, (void)type, (void)at;
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int rc = fd < 0 || fsync(fd) != 0 ? -1 : 0, error = errno;
     if (fd >= 0)
         close(fd);
+    errno = error;
     return rc;
 }
 
-static err_t sync_tree(const char *path, struct fail *fail)
-{
-    return nftw(path, sync_directory, OPEN_FILES_MAX, FTW_DEPTH | FTW_PHYS) == 0
-               ? OK
-               : whole_file_fail(fail, "sync", path);
-}
-
 /* In the place of the one before, if any. */
-static err_t write_file(const char *directory, const char *name, struct bytes b, struct fail *fail)
+static err_t write_file(const char *directory, const char *name, struct bytes b, bool syncs,
+                        struct fail *fail)
 {
-    struct whole_file f = {.path = join(fail->arena, directory, name), .mode = 0640};
+    struct whole_file f = {
+        .path = join(fail->arena, directory, name), .mode = 0640, .is_fleeting = !syncs};
     return whole_file_write(&f, b, fail);
 }
 
 static const char checksum_key[] = "crc32c";
 
-/* Of the manifest's other members, and of the file `schema` beside it. */
-static uint32_t checksum_of(const char *directory, const json_t *manifest, struct arena *a)
+/* Of the manifest's other members, and of the file `schema` beside it, which has these bytes. */
+static uint32_t checksum_of(const json_t *manifest, struct bytes schema)
 {
-    struct buf schema = {0};
     json_t *rest = json_copy((json_t *)manifest);
     json_object_del(rest, checksum_key);
     char *text = json_dumps(rest, JSON_COMPACT | JSON_SORT_KEYS);
     uint32_t crc = text ? crc32c(0, text, strlen(text)) : 0;
-    if (whole_file_read(join(a, directory, "schema"), FILE_BYTES_MAX, &schema) == OK)
-        crc = crc32c(crc, schema.p, schema.n);
-    buf_free(&schema);
     free(text);
     json_decref(rest);
-    return crc;
+    return schema.n ? crc32c(crc, schema.p, schema.n) : crc;
 }
 
 /* Manifests of older programs have no checksum. A damaged one stays listed, so that the tables that
  * it keeps are not emptied. */
-static err_t check_manifest(const char *directory, struct fail *fail)
+static err_t check_manifest(const char *directory, struct bytes schema, struct fail *fail)
 {
     json_t *m = json_load_file(join(fail->arena, directory, "manifest.json"), 0, NULL);
     const json_t *crc = json_object_get(m, checksum_key);
-    bool is_good = !crc || json_integer_value(crc) == checksum_of(directory, m, fail->arena);
+    bool is_good = !crc || json_integer_value(crc) == checksum_of(m, schema);
     json_decref(m);
     return is_good ? OK
                    : fail_set(fail, ERR_CORRUPT,
@@ -101,16 +92,16 @@ static err_t check_manifest(const char *directory, struct fail *fail)
                               directory, checksum_key);
 }
 
-static err_t write_manifest(const char *directory, const json_t *manifest, struct fail *fail)
+static err_t write_manifest(const char *directory, const json_t *manifest, struct bytes schema,
+                            bool syncs, struct fail *fail)
 {
     json_t *checked = json_copy((json_t *)manifest);
-    json_object_set_new(checked, checksum_key,
-                        json_integer(checksum_of(directory, manifest, fail->arena)));
+    json_object_set_new(checked, checksum_key, json_integer(checksum_of(manifest, schema)));
     char *text = json_dumps(checked, JSON_INDENT(2));
     json_decref(checked);
     if (text == NULL)
         return fail_set(fail, ERR_IO, "the manifest of %s cannot be written as JSON", directory);
-    err_t err = write_file(directory, "manifest.json", bytes_str(text), fail);
+    err_t err = write_file(directory, "manifest.json", bytes_str(text), syncs, fail);
     free(text);
     return err;
 }
@@ -150,13 +141,13 @@ static json_t *read_manifest(const char *directory, struct arena *a)
 /* --- The places of tables: see snapshot_links.h ----------------------------------------------- */
 
 static err_t make_place(const char *place, const char *directory, const json_t *manifest,
-                        json_t *table, struct fail *fail)
+                        json_t *table, struct bytes schema, struct fail *fail)
 {
     TRY(remove_tree(place, fail)); /* what is there was not listed, so it is not whole */
     TRY(snapshot_links_make(place, directory, table, fail));
     json_t *own = json_copy((json_t *)manifest);
     json_object_set_new(own, "tables", json_pack("[O]", table));
-    err_t err = write_manifest(place, own, fail);
+    err_t err = write_manifest(place, own, schema, false, fail);
     json_decref(own);
     return err;
 }
@@ -204,7 +195,7 @@ static void sweep_places(const char *data_directory, struct arena *a)
 /* A snapshot is good without them, as where snapshots/ is another file system, or one that has no
  * hard links. Only a full disk fails it. */
 static err_t make_places(const char *data_directory, const char *directory, const char *name,
-                         const json_t *manifest, struct fail *fail)
+                         const json_t *manifest, struct bytes schema, struct fail *fail)
 {
     json_t *t;
     size_t i;
@@ -216,7 +207,7 @@ static err_t make_places(const char *data_directory, const char *directory, cons
     {
         const char *place = snapshot_links_place(data_directory, manifest, t, fail->arena);
         if (err == OK && place)
-            err = make_place(place, directory, manifest, t, fail);
+            err = make_place(place, directory, manifest, t, schema, fail);
     }
     if (err == OK)
         return OK;
@@ -305,11 +296,10 @@ static err_t complete(const char *data_directory, const char *directory, const j
     struct arena *a = fail->arena;
     const char *top = join(a, data_directory, "snapshots");
     *out = join(a, top, strrchr(directory, '/') + 1 + strlen(BEING_MADE));
-    TRY(write_file(directory, "schema.cql", cql, fail));
-    TRY(write_file(directory, "schema", schema, fail));
-    TRY(write_manifest(directory, manifest, fail));
-    TRY(sync_tree(directory, fail));
-    TRY(make_places(data_directory, directory, strrchr(*out, '/') + 1, manifest, fail));
+    TRY(write_file(directory, "schema.cql", cql, true, fail));
+    TRY(write_file(directory, "schema", schema, true, fail));
+    TRY(write_manifest(directory, manifest, schema, true, fail));
+    TRY(make_places(data_directory, directory, strrchr(*out, '/') + 1, manifest, schema, fail));
     if (rename(directory, *out) != 0)
         return whole_file_fail(fail, "rename", directory);
     return whole_file_sync_directory(top, fail);
@@ -323,6 +313,24 @@ err_t snapshots_end(const char *data_directory, const char *directory, const jso
     if (err != OK && remove_tree(directory, &ignored) != OK)
         log_warn("snapshot", "%.*s", BYTES_FMT(ignored.message));
     return err;
+}
+
+err_t snapshots_sync(const char *data_directory, const char *directory, const json_t *manifest,
+                     struct fail *fail)
+{
+    if (manifest == NULL && nftw(directory, sync_one, OPEN_FILES_MAX, FTW_DEPTH | FTW_PHYS) != 0)
+        return whole_file_fail(fail, "sync", directory);
+    const json_t *tables = json_object_get(manifest, "tables");
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        const char *place =
+            snapshot_links_place(data_directory, manifest, json_array_get(tables, i), fail->arena);
+        if (place &&
+            (sync_one(join(fail->arena, place, "manifest.json"), NULL, 0, NULL) != 0 ||
+             sync_one(place, NULL, 0, NULL) != 0) &&
+            errno != ENOENT && errno != ENOTDIR)
+            return whole_file_fail(fail, "sync", place);
+    }
+    return OK;
 }
 
 err_t snapshots_remove(const char *data_directory, const char *directory, struct fail *fail)
@@ -348,9 +356,10 @@ err_t snapshots_remove_tables(const char *data_directory, const char *directory,
     struct arena *a = fail->arena;
     size_t i;
     json_t *v;
-    TRY(check_manifest(directory, fail));
+    struct bytes schema;
+    TRY(snapshots_schema(directory, a, &schema, fail));
     TRY(remove_places(data_directory, directory, tables, fail));
-    TRY(write_manifest(directory, manifest, fail));
+    TRY(write_manifest(directory, manifest, schema, true, fail));
     json_array_foreach((json_t *)tables, i, v)
     {
         const char *name = json_string_value(v), *dot = strchr(name, '.');
@@ -433,10 +442,10 @@ err_t snapshots_schema(const char *directory, struct arena *a, struct bytes *out
 {
     const char *path = join(fail->arena, directory, "schema");
     struct buf b = buf_in(a);
-    TRY(check_manifest(directory, fail));
     err_t err = whole_file_read(path, FILE_BYTES_MAX, &b);
     *out = buf_bytes(&b);
     if (err == ERR_NOT_FOUND)
         return whole_file_fail(fail, "open", path);
-    return err == OK && b.n < FILE_BYTES_MAX ? OK : fail_set(fail, ERR_IO, "cannot read %s", path);
+    return err == OK && b.n < FILE_BYTES_MAX ? check_manifest(directory, *out, fail)
+                                             : fail_set(fail, ERR_IO, "cannot read %s", path);
 }

@@ -6,11 +6,83 @@
 
 #include <stdlib.h>
 
-/* The next table of which something is stored here; the ask is answered after the last. */
+/* Returns directory/keyspace/table. */
+static const char *directory_of(struct arena *a, const char *directory, const char *name)
+{
+    const char *dot = strchr(name, '.');
+    return arena_cstr(a,
+                      arena_printf(a, "%s/%.*s/%s", directory, (int)(dot - name), name, dot + 1));
+}
+
+static const char *directory_of_shard(struct upkeep *u, const char *directory, const char *name)
+{
+    struct arena *a = &ask_of(u)->arena;
+    return arena_cstr(
+        a, arena_printf(a, "%s/%03u", directory_of(a, directory, name), (unsigned)u->shard->id));
+}
+
+/* --- Taking ----------------------------------------------------------------------------------- */
+
+static const char *name_at(const struct upkeep *u, size_t i)
+{
+    return json_string_value(json_array_get(json_object_get(ask_of(u)->args, "tables"), i));
+}
+
+static void note_table(struct upkeep *u, size_t i, size_t bytes, bool is_dump)
+{
+    json_object_set_new(ask_of(u)->result, name_at(u, i),
+                        json_pack("{s:I,s:b}", "bytes", (json_int_t)bytes, "is_dump", is_dump));
+}
+
+void upkeep_note_copy(struct upkeep *u, size_t bytes)
+{
+    if (u->dumps_count == 0)
+        note_table(u, u->next++, bytes, false);
+    for (size_t i = 0; i < u->dumps_count; i++)
+        if (u->dumps[i].bytes)
+            note_table(u, i, u->dumps[i].bytes, true);
+    u->dumps_count = 0;
+}
+
+/* A table that has been dropped is left to begin_next_copy(), which reports it. */
+static struct copy_job *begin_dumps(struct upkeep *u)
+{
+    struct message_admin *m = ask_of(u);
+    u->dumps_count = json_array_size(json_object_get(m->args, "tables"));
+    u->dumps = arena_array(&m->arena, struct dump_item, u->dumps_count);
+    for (size_t i = 0; i < u->dumps_count; i++) {
+        const struct table *t = admin_find_table(u->shard->host.schema, name_at(u, i));
+        u->dumps[i] = (struct dump_item){0};
+        if (t && store_can_copy(u->shard->store, t))
+            u->dumps[i] = (struct dump_item){
+                .slot = t->slot,
+                .directory = directory_of(&m->arena, text_at(m->args, "directory"), name_at(u, i))};
+    }
+    return store_dump_begin(u->shard->store, u->dumps, u->dumps_count, &m->fail);
+}
+
+/* Returns NULL behind the last table, or with an error in the ask's fail. */
+static struct copy_job *begin_next_copy(struct upkeep *u)
+{
+    struct message_admin *m = ask_of(u);
+    for (const char *name; (name = name_at(u, u->next)) != NULL; u->next++) {
+        if (json_object_get(m->result, name))
+            continue;
+        const struct table *t = upkeep_find_table(u->shard->host.schema, name, &m->fail);
+        if (t == NULL)
+            return NULL;
+        if (store_can_copy(u->shard->store, t))
+            return store_table_copy_begin(
+                u->shard->store, t, directory_of_shard(u, text_at(m->args, "directory"), name),
+                &m->fail);
+    }
+    return NULL;
+}
+
+/* One job dumps all small tables. Each of the others then has a job of its own. */
 void upkeep_begin_table_copy(struct upkeep *u)
 {
     struct message_admin *m = ask_of(u);
-    const json_t *tables = json_object_get(m->args, "tables");
     if (store_is_rebuilding(u->shard->store)) {
         upkeep_answer(
             u,
@@ -21,36 +93,23 @@ void upkeep_begin_table_copy(struct upkeep *u)
             0);
         return;
     }
-    for (; u->next < json_array_size(tables); u->next++) {
-        const char *name = json_string_value(json_array_get(tables, u->next)),
-                   *dot = strchr(name, '.');
-        const struct table *t = upkeep_find_table(u->shard->host.schema, name, &m->fail);
-        if (t == NULL) {
-            upkeep_answer(u, ERR_NOT_FOUND, 0);
-            return;
-        }
-        struct bytes path = arena_printf(&m->arena, "%s/%.*s/%s/%03u", text(m->args, "directory"),
-                                         (int)(dot - name), name, dot + 1, (unsigned)u->shard->id);
-        struct copy_job *j =
-            store_table_copy_begin(u->shard->store, t, arena_cstr(&m->arena, path), &m->fail);
-        if (j) {
-            upkeep_begin_copy(u, j, &m->fail);
-            return;
-        }
-        if (m->fail.err != ERR_NOT_FOUND) {
-            upkeep_answer(u, m->fail.err, 0);
-            return;
-        }
-        m->fail = (struct fail){.arena = &m->arena};
-    }
-    upkeep_answer(u, OK, 0);
+    if (!upkeep_claim_file(u))
+        return;
+    bool dumps = json_is_true(json_object_get(m->args, "dumps")) && !u->dumps && name_at(u, 0);
+    struct copy_job *j = dumps ? begin_dumps(u) : begin_next_copy(u);
+    if (j)
+        upkeep_begin_copy(u, j, &m->fail);
+    else
+        upkeep_answer(u, m->fail.err, 0);
 }
 
-static bool has_shard(const json_t *entry, uint16_t shard)
+/* --- Restoring -------------------------------------------------------------------------------- */
+
+static bool has_shard(const json_t *entry, const char *list, uint16_t shard)
 {
     size_t i;
     json_t *v;
-    json_array_foreach(json_object_get(entry, "shards"), i, v)
+    json_array_foreach(json_object_get(entry, list), i, v)
     {
         if (json_integer_value(v) == shard)
             return true;
@@ -60,7 +119,7 @@ static bool has_shard(const json_t *entry, uint16_t shard)
 
 static err_t decode_schema(struct message_admin *m, struct schema **out)
 {
-    const char *hex = text(m->args, "schema");
+    const char *hex = text_at(m->args, "schema");
     size_t n = strlen(hex) / 2;
     uint8_t *b = arena_alloc(&m->arena, n + 1);
     for (size_t i = 0; i < n; i++)
@@ -71,24 +130,19 @@ static err_t decode_schema(struct message_admin *m, struct schema **out)
 static err_t open_copy(struct upkeep *u, const json_t *entry)
 {
     struct message_admin *m = ask_of(u);
-    struct schema *was;
-    const char *name = text(entry, "table"), *dot = strchr(name, '.');
-    const struct table *t = upkeep_find_table(u->shard->host.schema, name, &m->fail);
-    if (t == NULL)
+    const char *name = text_at(entry, "table"), *directory = text_at(entry, "directory");
+    if (u->restore_schema == NULL)
+        TRY(decode_schema(m, &u->restore_schema));
+    const struct table *t = upkeep_find_table(u->shard->host.schema, name, &m->fail),
+                       *from = upkeep_find_table(u->restore_schema, name, &m->fail);
+    if (t == NULL || from == NULL)
         return ERR_NOT_FOUND;
-    TRY(decode_schema(m, &was));
-    const struct table *from = upkeep_find_table(was, name, &m->fail);
-    err_t err = from ? OK : ERR_NOT_FOUND;
-    if (from) {
-        const char *directory = text(entry, "directory"), *path = NULL;
-        if (directory)
-            path = arena_cstr(&m->arena, arena_printf(&m->arena, "%s/%.*s/%s/%03u", directory,
-                                                      (int)(dot - name), name, dot + 1,
-                                                      (unsigned)u->shard->id));
-        err = store_restore_begin(u->shard->store, path, was, from, t, &u->restore, &m->fail);
-    }
-    schema_unref(was);
-    return err;
+    struct restore_source source = {.is_dump = has_shard(entry, "dumped", u->shard->id)};
+    if (directory)
+        source.directory = source.is_dump ? directory_of(&m->arena, directory, name)
+                                          : directory_of_shard(u, directory, name);
+    return store_restore_begin(u->shard->store, source, u->restore_schema, from, t, &u->restore,
+                               &m->fail);
 }
 
 static void table_restored(struct upkeep *u)
@@ -111,7 +165,7 @@ void upkeep_restore_some(struct upkeep *u)
     u->restore_full = false;
     while (!u->restore && u->next < json_array_size(tables)) {
         const json_t *entry = json_array_get(tables, u->next);
-        err_t err = has_shard(entry, u->shard->id) ? open_copy(u, entry) : OK;
+        err_t err = has_shard(entry, "shards", u->shard->id) ? open_copy(u, entry) : OK;
         if (err != OK) {
             upkeep_answer(u, err, 0);
             return;
@@ -130,6 +184,8 @@ void upkeep_restore_some(struct upkeep *u)
     else if (done)
         table_restored(u);
 }
+
+/* --- Keeping ---------------------------------------------------------------------------------- */
 
 /* "e5ba8f8e-fb2a-11f1-af36-9f2cfed17841" */
 static struct uuid uuid_of(const char *s)
@@ -156,7 +212,7 @@ void upkeep_keep(struct store *store, const json_t *manifests)
         {
             tables = xrealloc(tables, (count + 1) * sizeof *tables);
             tables[count++] = (struct kept_table){
-                .id = uuid_of(text(t, "id")),
+                .id = uuid_of(text_at(t, "id")),
                 .incarnation = (uint64_t)json_integer_value(json_object_get(t, "incarnation"))};
         }
     }

@@ -118,8 +118,13 @@ static void copy_table(struct node *n, const char *name, const char *to)
     check_ok(store_copy_end(n->store, j, true, NULL, &f), &f, "end");
 }
 
-static void restore(struct node *n, const char *from, struct schema *was, const char *was_name,
-                    const char *name)
+static struct restore_source copy_in(const char *directory)
+{
+    return (struct restore_source){directory, false};
+}
+
+static void restore(struct node *n, struct restore_source from, struct schema *was,
+                    const char *was_name, const char *name)
 {
     struct fail f = {.arena = &n->arena};
     struct restore *r;
@@ -180,22 +185,22 @@ static void test_restore(void **state)
     struct schema *was = schema_ref(n.schema);
 
     truncate_table(&n, "t");
-    restore(&n, first, was, "t", "t");
+    restore(&n, copy_in(first), was, "t", "t");
     after = content(&n, node_find(&n, "t"));
     assert_same(&before, &after);
 
     /* By way of another table, whose columns have other ids. */
     assert_int_not_equal(column_id(node_find(&n, "t"), "v1"),
                          column_id(node_find(&n, "again"), "v1"));
-    restore(&n, first, was, "t", "again");
+    restore(&n, copy_in(first), was, "t", "again");
     copy_table(&n, "again", second);
     truncate_table(&n, "t");
-    restore(&n, second, was, "again", "t");
+    restore(&n, copy_in(second), was, "again", "t");
     after = content(&n, node_find(&n, "t"));
     assert_same(&before, &after);
 
     /* A column that is not there any more is left out. */
-    restore(&n, first, was, "t", "less");
+    restore(&n, copy_in(first), was, "t", "less");
     after = content(&n, node_find(&n, "less"));
     assert_int_equal(count_rows(buf_bytes(&after)), PARTITIONS * ROWS);
     buf_free(&after);
@@ -204,6 +209,39 @@ static void test_restore(void **state)
     node_free(&n);
     remove_directory(first);
     remove_directory(second);
+}
+
+/* A dump is of the moment at which its job began. */
+static void test_dump(void **state)
+{
+    (void)state;
+    struct node n;
+    char to[600];
+    node_init(&n, 64 << 10);
+    const struct table *t = node_table(&n, "t", NULL, NULL);
+    fill(&n, t);
+    struct buf before = content(&n, t), after;
+    struct schema *was = schema_ref(n.schema);
+    struct fail f = {.arena = &n.arena};
+    make_directory(to, sizeof to);
+    struct dump_item items[] = {{0}, {.slot = t->slot, .directory = to}};
+    struct copy_job *j = store_dump_begin(n.store, items, 2, &f);
+    assert_non_null(j);
+    put_simple(&n, t, bytes_str("late"), bytes_str("c"), 1, bytes_str("v"));
+    node_flush(&n);
+    for (bool done = false; !done;)
+        check_ok(copy_job_step(j, 1, &done, &f), &f, "step");
+    check_ok(store_copy_end(n.store, j, true, NULL, &f), &f, "end");
+    assert_true(items[0].bytes == 0 && items[1].bytes > 0);
+
+    truncate_table(&n, "t");
+    restore(&n, (struct restore_source){to, true}, was, "t", "t");
+    after = content(&n, node_find(&n, "t"));
+    assert_same(&before, &after);
+    buf_free(&before);
+    schema_unref(was);
+    node_free(&n);
+    remove_directory(to);
 }
 
 /* Tables that the schema loses and the level keeps: read as a copy is, whatever happens meanwhile,
@@ -232,7 +270,7 @@ static void test_kept(void **state)
     assert_int_equal(count_rows(buf_bytes(&after)), 1);
     buf_free(&after);
     truncate_table(&n, "t");
-    restore(&n, NULL, was, "t", "t");
+    restore(&n, copy_in(NULL), was, "t", "t");
     after = content(&n, node_find(&n, "t"));
     assert_same(&before, &after);
 
@@ -252,15 +290,16 @@ static void test_kept(void **state)
         check_ok(copy_job_step(j, 1 << 20, &done, &f), &f, "step");
     check_ok(store_copy_end(n.store, j, true, NULL, &f), &f, "end");
     node_table(&n, "u", NULL, NULL);
-    restore(&n, NULL, was, "t", "u");
+    restore(&n, copy_in(NULL), was, "t", "u");
     after = content(&n, node_find(&n, "u"));
     assert_same(&before, &after);
 
     store_keep(n.store, &kept, 1); /* the first one stays */
     node_flush(&n);
     const struct table *dropped = schema_table(was, bytes_str("ks"), bytes_str("t"));
-    assert_int_equal(store_restore_begin(n.store, NULL, was, dropped, node_find(&n, "u"), &r, &f),
-                     ERR_NOT_FOUND);
+    assert_int_equal(
+        store_restore_begin(n.store, copy_in(NULL), was, dropped, node_find(&n, "u"), &r, &f),
+        ERR_NOT_FOUND);
     store_keep(n.store, NULL, 0);
     assert_true(store_flush_wanted(n.store, n.now));
     node_flush(&n);
@@ -284,7 +323,7 @@ static void test_other_key(void **state)
     copy_table(&n, "t", to);
     struct fail f = {.arena = &n.arena};
     struct restore *r;
-    assert_int_equal(store_restore_begin(n.store, to, n.schema, node_find(&n, "t"),
+    assert_int_equal(store_restore_begin(n.store, copy_in(to), n.schema, node_find(&n, "t"),
                                          node_find(&n, "plain"), &r, &f),
                      ERR_INVALID);
     assert_true(bytes_equal_str(f.message,
@@ -347,8 +386,8 @@ static void test_forms_are_dropped(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_restore), cmocka_unit_test(test_kept),
-                                       cmocka_unit_test(test_other_key),
-                                       cmocka_unit_test(test_forms_are_dropped)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_restore), cmocka_unit_test(test_kept), cmocka_unit_test(test_dump),
+        cmocka_unit_test(test_other_key), cmocka_unit_test(test_forms_are_dropped)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
