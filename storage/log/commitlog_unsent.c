@@ -138,7 +138,8 @@ struct scan {
     struct log_extent extent;
     uint64_t record_at; /* the record that the last mutation was in */
     size_t bytes;
-    struct buf bundle;
+    struct buf window, bundle;
+    const char *why;
 };
 
 static err_t take_mutation(void *ctx, uint32_t shard, uint64_t seq, struct bytes mutation)
@@ -162,44 +163,57 @@ static err_t make_room(void *ctx, size_t n, uint8_t **out)
     return OK;
 }
 
-/* Scans the bytes from r->at up to `until`, which may lie within a record. Only that part of the
- * buffer is touched. */
-static err_t scan_part(struct commitlog_reading *r, const struct segment_file *f, uint64_t until,
-                       struct fail *fail)
+/* Scans the bytes from r->at up to `until`, which may lie within a record. Returns ERR_CORRUPT if
+ * they do not begin with a whole one. */
+static err_t scan_window(struct commitlog_reading *r, const struct segment_file *f, uint64_t until,
+                         struct scan *s)
 {
-    struct scan s = {.reading = r};
     uint64_t from = r->at.offset;
-    uint8_t *segment = xmalloc(until);
-    const char *why = "";
     size_t got = 0;
-    err_t err = r->disk->ops->read(f->file, from, segment + from, until - from, &got);
-    if (err != OK) {
-        err = fail_set(fail, ERR_IO, "%s: %s", f->path, strerror(r->disk->error));
-    } else {
-        err = log_scan(bytes_of(segment, from + got), &f->header,
-                       (struct log_bounds){.from = from, .limit = until},
-                       &(struct log_reader){take_mutation, make_room, &s}, &s.extent, &why);
-        r->at.offset = s.extent.end;
-        err = err == OK || r->at.offset > from
-                  ? OK
-                  : fail_set(fail, ERR_CORRUPT, "%s is damaged: %s", f->path, why);
+    s->window.n = 0;
+    if (r->disk->ops->read(f->file, from, buf_extend(&s->window, until - from), until - from,
+                           &got) != OK)
+        return ERR_IO;
+    err_t err = log_scan(bytes_of(s->window.p, got), &f->header,
+                         (struct log_bounds){.from = from, .limit = until, .origin = from},
+                         &(struct log_reader){take_mutation, make_room, s}, &s->extent, &s->why);
+    r->at.offset = s->extent.end;
+    return err == OK || r->at.offset > from ? OK : ERR_CORRUPT;
+}
+
+/* A small window stays in the processor's cache. It grows for a large record. An error behind some
+ * records is left to the next call. */
+static err_t scan_segment(struct commitlog_reading *r, const struct segment_file *f, uint64_t end,
+                          struct fail *fail)
+{
+    struct scan s = {.reading = r, .why = ""};
+    uint64_t from = r->at.offset, window = 256 * 1024;
+    err_t err = OK;
+    while (err == OK && r->at.offset < end && s.bytes < r->bytes_max) {
+        uint64_t until = end - r->at.offset > window ? r->at.offset + window : end;
+        err = scan_window(r, f, until, &s);
+        if (err == ERR_CORRUPT && until < end) {
+            window *= 2;
+            err = OK;
+        }
     }
-    free(segment);
+    buf_free(&s.window);
     buf_free(&s.bundle);
-    return err;
+    if (err == OK || r->at.offset > from)
+        return OK;
+    return err == ERR_IO ? fail_set(fail, err, "%s: %s", f->path, strerror(r->disk->error))
+                         : fail_set(fail, err, "%s is damaged: %s", f->path, s.why);
 }
 
 static err_t read_segment(struct commitlog_reading *r, uint64_t end, struct fail *fail)
 {
     struct segment_file f;
-    uint64_t size = 0, part_end = r->at.offset + r->bytes_max;
+    uint64_t size = 0;
     TRY(open_segment(r, r->at.segment, &f, fail));
     err_t err = r->disk->ops->size(f.file, &size) != OK
                     ? fail_set(fail, ERR_IO, "%s: %s", f.path, strerror(r->disk->error))
                 : size < end ? fail_set(fail, ERR_CORRUPT, "%s is truncated", f.path)
-                             : scan_part(r, &f, part_end < end ? part_end : end, fail);
-    if (err == ERR_CORRUPT && part_end < end && size >= end) /* the record may be a large one */
-        err = scan_part(r, &f, end, fail);
+                             : scan_segment(r, &f, end, fail);
     r->disk->ops->close(f.file);
     return err;
 }

@@ -127,9 +127,10 @@ static bool holds_mutations(uint8_t kind)
     return kind == LOG_MUTATION || kind == LOG_BUNDLE;
 }
 
-static bool record_at(struct bytes segment, const struct log_segment_header *h, uint64_t offset,
-                      struct log_record *out)
+static bool record_at(struct bytes segment, const struct log_segment_header *h, uint64_t origin,
+                      uint64_t place, struct log_record *out)
 {
+    uint64_t offset = place - origin;
     if (offset > segment.n || segment.n - offset < LOG_RECORD_HEADER_BYTES)
         return false;
     const uint8_t *p = segment.p + offset;
@@ -142,7 +143,7 @@ static bool record_at(struct bytes segment, const struct log_segment_header *h, 
         padded(LOG_RECORD_HEADER_BYTES + length) > segment.n - offset)
         return false;
     uint32_t crc = crc32c(0, p + AT_LENGTH, LOG_RECORD_HEADER_BYTES - AT_LENGTH + length);
-    if (load_be32(p) != crc_of_place(crc, h, offset))
+    if (load_be32(p) != crc_of_place(crc, h, place))
         return false;
     *out = record_of(p);
     return true;
@@ -155,7 +156,7 @@ static bool was_synced(struct bytes segment, const struct log_segment_header *h,
         const uint8_t *p = segment.p + at;
         struct log_record r;
         if (p[AT_KIND] == LOG_SYNC_MARK && load_be32(p + AT_LENGTH) == 0 &&
-            record_at(segment, h, at, &r) && r.seq > offset)
+            record_at(segment, h, 0, at, &r) && r.seq > offset)
             return true;
     }
     return false;
@@ -191,10 +192,10 @@ err_t log_scan(struct bytes segment, const struct log_segment_header *h, struct 
     }
     while (limit == 0 || at < limit) {
         struct log_record r;
-        if (!record_at(segment, h, at, &r) || (limit != 0 && r.bytes > limit - at)) {
+        if (!record_at(segment, h, bounds.origin, at, &r) || (limit != 0 && r.bytes > limit - at)) {
             if (limit == 0 && at >= bounds.synced && !was_synced(segment, h, at))
                 break;
-            *why = limit > segment.n || bounds.synced > segment.n
+            *why = limit > bounds.origin + segment.n || bounds.synced > segment.n
                        ? "it is truncated"
                        : "a record that was synced is damaged";
             return ERR_CORRUPT;
@@ -225,7 +226,7 @@ uint64_t log_find_record(struct bytes segment, const struct log_segment_header *
         struct log_record r;
         if (p[AT_RESERVED] != 0 || length > segment.n - at)
             continue;
-        if (record_at(segment, h, at, &r))
+        if (record_at(segment, h, 0, at, &r))
             return at;
         if (holds_mutations(p[AT_KIND]) && length > *budget)
             return 0;

@@ -70,6 +70,9 @@ struct log_bounds {
      * is the end, unless `synced` or a later mark says that it lies in what was synced. */
     uint64_t limit;
     uint64_t synced;
+    /* The offset in the segment of the first byte that is given. Unless it is 0, `limit` must be
+     * set. */
+    uint64_t origin;
 };
 
 /* Who gets the mutations of a scan. An error of either function ends the scan. */

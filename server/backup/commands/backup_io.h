@@ -116,6 +116,9 @@ struct backup_io {
     /* The first task sets it from the key file. Later ones fail if that holds another key. */
     char key_id[KEY_ID_BYTES + 1];
     struct buf bytes, schema, roles, cql;
+    /* Scratch space for an object's contents and its stored form. Tasks that move rows keep it for
+     * the next one, because the page faults of a new buffer cost more than filling it. */
+    struct buf plain, stored;
     json_t *result;
     uint64_t stored_bytes; /* 0: the piece was there */
     uint64_t count;
@@ -145,6 +148,8 @@ static inline void backup_io_free(struct backup_io *io)
     buf_free(&io->schema);
     buf_free(&io->roles);
     buf_free(&io->cql);
+    buf_free(&io->plain);
+    buf_free(&io->stored);
 }
 
 static inline bool backup_is_in_s3(const char *location)

@@ -68,7 +68,7 @@ err_t archive_send_state(struct repository *r)
 
 struct chunk {
     struct map left_out; /* by table id */
-    struct buf mutations, bare;
+    struct buf *mutations, bare;
     int64_t oldest_us;
 };
 
@@ -85,17 +85,17 @@ static void take_mutation(void *ctx, struct bytes mutation)
         attached_put(&c->bare, mutation, bytes_str(""));
         mutation = buf_bytes(&c->bare);
     }
-    buf_lstr(&c->mutations, mutation);
+    buf_lstr(c->mutations, mutation);
     c->oldest_us = m.created.us < c->oldest_us ? m.created.us : c->oldest_us;
 }
 
 static err_t put_chunk(struct repository *r, const struct chunk *c, bool is_last)
 {
     const struct backup_archive *a = &r->io->archive;
-    int64_t oldest_ms = c->mutations.n == 0 ? 0 : c->oldest_us < 1000 ? 1 : c->oldest_us / 1000;
+    int64_t oldest_ms = c->mutations->n == 0 ? 0 : c->oldest_us < 1000 ? 1 : c->oldest_us / 1000;
     if (oldest_ms > a->to_ms) /* a wrong clock must not make the name longer */
         oldest_ms = a->to_ms;
-    TRY(seal(&r->key, buf_bytes(&c->mutations), &r->stored, r->fail));
+    TRY(seal(&r->key, buf_bytes(c->mutations), SEAL_SAVES_THIRD, &r->stored, r->fail));
     struct bytes name = arena_printf(r->fail->arena, "%s/%011llx-%011llx-%08x-%011llx-%s",
                                      r->io->host, (unsigned long long)a->from_ms,
                                      (unsigned long long)(is_last ? a->to_ms : a->from_ms), a->part,
@@ -108,13 +108,14 @@ err_t archive_send_log(struct repository *r)
 {
     struct backup_io *io = r->io;
     struct commitlog_reading log = io->archive.log;
-    struct chunk c = {.oldest_us = INT64_MAX};
+    struct chunk c = {.mutations = &io->plain, .oldest_us = INT64_MAX};
     struct disk real;
     TRY(check_setting(r));
     disk_real_init(&real);
     for (size_t at = 0; at < io->bytes.n; at += sizeof(struct uuid))
         map_put(&c.left_out, bytes_of(io->bytes.p + at, sizeof(struct uuid)), io);
-    buf_reserve(&c.mutations, CHUNK_BYTES + CHUNK_BYTES / 8); /* untouched pages cost nothing */
+    io->plain.n = 0;
+    buf_reserve(&io->plain, CHUNK_BYTES + CHUNK_BYTES / 8); /* untouched pages cost nothing */
     log.disk = log.disk ? log.disk : &real;
     log.bytes_max = CHUNK_BYTES;
     log.take = take_mutation;
@@ -127,7 +128,11 @@ err_t archive_send_log(struct repository *r)
     if (err == OK)
         io->archive.log.at = log.at;
     map_free(&c.left_out);
-    buf_free(&c.mutations);
+    if (io->plain.n < CHUNK_BYTES / 8 &&
+        io->archive.part == 0) { /* a quiet node needs no buffers */
+        buf_free(&io->plain);
+        buf_free(&r->stored);
+    }
     buf_free(&c.bare);
     return err;
 }

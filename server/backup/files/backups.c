@@ -288,8 +288,11 @@ static err_t run(struct repository *r)
 void backups_work(void *arg)
 {
     struct backup_io *io = arg;
-    struct repository r = {.io = io, .fail = &io->fail, .began_ms = monotonic_ms()};
+    struct repository r = {
+        .io = io, .fail = &io->fail, .began_ms = monotonic_ms(), .stored = io->stored};
     io->err = run(&r);
     explicit_bzero(&r.key, sizeof r.key);
-    buf_free(&r.stored);
+    if (io->task != IO_PUT && io->task != IO_GET && io->task != IO_SEND_LOG)
+        buf_free(&r.stored);
+    io->stored = r.stored;
 }

@@ -79,7 +79,7 @@ static void compute_checksum(json_t *manifest, char out[PIECE_NAME_BYTES + 1])
 
 static err_t encrypt(struct repository *r, struct buf *text)
 {
-    TRY(seal(&r->key, buf_bytes(text), &r->stored, r->fail));
+    TRY(seal(&r->key, buf_bytes(text), SEAL_SAVES_EIGHTH, &r->stored, r->fail));
     json_t *envelope = json_pack("{s:i,s:o}", "version", MANIFEST_VERSION, ENVELOPE,
                                  manifest_blob(buf_bytes(&r->stored)));
     dump(envelope, JSON_INDENT(1), text);

@@ -40,15 +40,13 @@ static err_t read_contents(struct repository *r, const char *name, struct buf *o
 err_t backup_piece_put(struct repository *r)
 {
     struct backup_io *io = r->io;
-    struct buf found = {0};
     seal_name(&r->key, buf_bytes(&io->bytes), io->name);
-    err_t err = read_contents(r, io->name, &found);
-    bool is_intact = err == OK && bytes_equal(buf_bytes(&found), buf_bytes(&io->bytes));
-    buf_free(&found);
+    err_t err = read_contents(r, io->name, &io->plain);
+    bool is_intact = err == OK && bytes_equal(buf_bytes(&io->plain), buf_bytes(&io->bytes));
     io->stored_bytes = 0;
     if (is_intact || err == ERR_TIMED_OUT)
         return err;
-    TRY(seal(&r->key, buf_bytes(&io->bytes), &r->stored, r->fail));
+    TRY(seal(&r->key, buf_bytes(&io->bytes), SEAL_SAVES_EIGHTH, &r->stored, r->fail));
     io->stored_bytes = r->stored.n;
     return r->objects->calls->put(r->objects, key_of(io->name).text, buf_bytes(&r->stored), false);
 }

@@ -120,7 +120,31 @@ static bool crypt_body(const struct seal_key *key, struct buf *stored, bool encr
     return ok;
 }
 
-err_t seal(const struct seal_key *key, struct bytes plain, struct buf *out, struct fail *fail)
+/* Returns the size of the LZ4 block, or 0 if it saves too little. */
+static size_t compress(struct bytes plain, enum seal_saving saving, uint8_t *out)
+{
+    return (size_t)LZ4_compress_default((const char *)plain.p, (char *)out, (int)plain.n,
+                                        (int)(plain.n - plain.n / saving));
+}
+
+/* Compressing in vain costs as much as compressing, so large contents are sampled first. A sample
+ * has more than 64 KiB, below which LZ4 searches in another way. */
+static bool may_compress(struct bytes plain, enum seal_saving saving, uint8_t *scratch)
+{
+    enum { SAMPLE_BYTES = 65 * 1024, BYTES_PER_SAMPLE = 2 * 1024 * 1024 };
+    size_t count = 1 + plain.n / BYTES_PER_SAMPLE;
+    if (plain.n < 4 * SAMPLE_BYTES)
+        return true;
+    for (size_t i = 0; i < count; i++) {
+        struct bytes sample = bytes_of(plain.p + plain.n / (2 * count) * (2 * i + 1), SAMPLE_BYTES);
+        if (compress(sample, saving, scratch))
+            return true;
+    }
+    return false;
+}
+
+err_t seal(const struct seal_key *key, struct bytes plain, enum seal_saving saving, struct buf *out,
+           struct fail *fail)
 {
     size_t header = header_bytes(key);
     if (plain.n > OBJECT_BYTES_MAX - header - TAG_BYTES)
@@ -128,12 +152,12 @@ err_t seal(const struct seal_key *key, struct bytes plain, struct buf *out, stru
                         OBJECT_BYTES_MAX >> 20);
     out->n = 0;
     buf_reserve(out, header + plain.n + TAG_BYTES);
-    int packed = LZ4_compress_default((const char *)plain.p, (char *)out->p + header, (int)plain.n,
-                                      (int)(plain.n - plain.n / 8));
+    uint8_t *body = out->p + header;
+    size_t packed = may_compress(plain, saving, body) ? compress(plain, saving, body) : 0;
     buf_u8(out, MAGIC);
     buf_u8(out, (packed ? IS_COMPRESSED : 0) | (key->is_set ? IS_ENCRYPTED : 0));
     buf_be32(out, (uint32_t)plain.n);
-    out->n = header + (size_t)packed;
+    out->n = header + packed;
     if (packed == 0)
         buf_put_bytes(out, plain);
     if (!key->is_set)

@@ -108,25 +108,44 @@ static void task_free(struct task *t)
 
 /* --- Reading ---------------------------------------------------------------------------------- */
 
-/* The row with its own time as the base, so that equal rows are equal bytes. Cells of columns that
+/* Returns the timestamp that a canonical row has as its base. */
+static int64_t own_base(const struct row *row)
+{
+    struct cell_iter it = row_cells(row);
+    struct cell c;
+    if (row->marker.timestamp != TIMESTAMP_NONE)
+        return row->marker.timestamp;
+    return cell_next(&it, &c) ? c.timestamp : row->deletion.timestamp;
+}
+
+static bool has_only_known_cells(const struct table *t, const struct row *row)
+{
+    struct cell_iter it = row_cells(row);
+    struct cell c;
+    while (cell_next(&it, &c))
+        if (table_column_by_id(t, c.column_id) == NULL)
+            return false;
+    return !it.cur.bad;
+}
+
+/* Gives the row its own time as the base, so that equal rows are equal bytes. Cells of columns that
  * the schema lacks are left out: a restored table may give their ids to other columns. */
-static err_t put_canonical(struct task *t, struct bytes body)
+static err_t make_canonical(struct task *t, struct bytes *body)
 {
     struct row row;
     struct cell c;
     struct row_builder b;
-    TRY(row_decode(body, &row));
-    int64_t base = row.marker.timestamp;
-    struct cell_iter first = row_cells(&row), it = first;
-    if (base == TIMESTAMP_NONE && cell_next(&first, &c))
-        base = c.timestamp;
-    if (base == TIMESTAMP_NONE)
-        base = row.deletion.timestamp;
+    TRY(row_decode(*body, &row));
+    int64_t base = own_base(&row);
+    if (base == row.base_timestamp && has_only_known_cells(t->table, &row))
+        return OK;
+    struct cell_iter it = row_cells(&row);
     t->body.n = 0;
     row_begin(&b, &t->body, base, row.marker, row.deletion);
     while (cell_next(&it, &c))
         if (table_column_by_id(t->table, c.column_id))
             row_put_cell(&b, &c);
+    *body = buf_bytes(&t->body);
     return it.cur.bad ? ERR_CORRUPT : OK;
 }
 
@@ -205,18 +224,18 @@ static err_t take_ops(struct task *t, struct cur *ops, bool *want_more)
             put_deletion(t, &op);
             continue;
         }
-        TRY(put_canonical(t, op.body));
+        TRY(make_canonical(t, &op.body));
         /* A partition in it is to fit into one mutation; static rows cannot come later. */
-        if (op.kind == OP_ROW && t->has_rows && x->rows.n + t->body.n > PIECE_BYTES_MAX) {
+        if (op.kind == OP_ROW && t->has_rows && x->rows.n + op.body.n > PIECE_BYTES_MAX) {
             end_piece(t, false, want_more);
             return OK;
         }
         t->has_rows = true;
         if (op.kind == OP_STATIC_ROW) {
-            op_put_static_row(&x->rows, buf_bytes(&t->body));
+            op_put_static_row(&x->rows, op.body);
             continue;
         }
-        op_put_row(&x->rows, op.ck, buf_bytes(&t->body));
+        op_put_row(&x->rows, op.ck, op.body);
         set_bytes(&x->ck, op.ck);
         x->rows_begun = true;
         x->rows_count++;
@@ -547,6 +566,7 @@ static bool admin(struct part *p, struct message_admin *m)
     if (m->call == ADMIN_BACKUP_READ) {
         struct backup_read *x = (void *)(uintptr_t)m->data.p;
         x->rows.n = 0;
+        buf_reserve(&x->rows, PIECE_BYTES + PIECE_BYTES / 8); /* growing would copy it */
         x->rows_count = 0;
     }
     begin(of_part(p), m);
