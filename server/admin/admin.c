@@ -208,21 +208,10 @@ void admin_answer_text(struct admin_request *r, uint32_t status, const char *con
     answered(r, status, content_type);
 }
 
-static int put_json(const char *p, size_t n, void *ctx)
-{
-    buf_put(ctx, p, n);
-    return 0;
-}
-
-bool json_put(struct buf *out, const json_t *v)
-{
-    return json_dump_callback(v, put_json, out, JSON_COMPACT) == 0;
-}
-
 void admin_answer_status(struct admin_request *r, uint32_t status, json_t *object)
 {
     r->body.n = 0;
-    if (!json_put(&r->body, object)) {
+    if (!json_put(&r->body, object, JSON_COMPACT)) {
         r->body.n = 0;
         status = 500;
         buf_put_str(&r->body, "{\"error\":\"no memory for the answer\"}");

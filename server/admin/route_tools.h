@@ -49,9 +49,6 @@ static inline json_t *json_of_hex(struct bytes b)
     return s;
 }
 
-/* Appends an object or an array as compact text. False if it is NULL. In admin.c. */
-bool json_put(struct buf *out, const json_t *v);
-
 /* Keeps v from one question to the next. It lives with the arguments, which go with the request
  * however that ends. */
 static inline void keep(struct admin_request *r, json_t *v)

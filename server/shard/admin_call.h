@@ -15,6 +15,17 @@
 
 #include <jansson.h>
 
+static inline int json_put_part(const char *p, size_t n, void *out)
+{
+    buf_put(out, p, n);
+    return 0;
+}
+/* Appends an object or an array as text, with flags of jansson. False if it is NULL. */
+static inline bool json_put(struct buf *out, const json_t *v, size_t flags)
+{
+    return json_dump_callback(v, json_put_part, out, flags) == 0;
+}
+
 /* These read a member of an object. What is missing or of another type is NULL or 0. */
 static inline const char *text_at(const json_t *o, const char *key)
 {

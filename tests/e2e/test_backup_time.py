@@ -169,6 +169,8 @@ def test_bases_come_and_go(single, tmp_path):
     nodetool(node, 'backup', '-t', 'by hand', place)
     turn_on(node, '--keep', '8s', '--base-interval', '2s', place)
     first = bases(node, place)[0]
+    chunk = clusters.eventually(lambda: sorted(tmp_path.glob('archive/*/logs/*/*[0-9a-f]')), 60)[0]
+    chunk.with_name(chunk.name[:61] + '.new' + '0' * 16).write_bytes(b'left by a killed node')
     cluster.kill(node)
     cluster.start(node)
     session = cluster.session(node)

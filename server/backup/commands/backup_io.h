@@ -204,4 +204,27 @@ static inline bool backup_are_names(const json_t *names)
     return json_is_array(names);
 }
 
+/* Returns a new array with the oldest base of each cluster in the result of IO_CATALOG. */
+static inline json_t *backup_oldest_bases(const json_t *summaries)
+{
+    json_t *bases = json_array(), *clusters = json_object(), *b;
+    size_t i;
+    json_array_foreach(summaries, i, b)
+    {
+        if (!backup_is_base(b) || json_object_get(clusters, text_at(b, "cluster_id")))
+            continue;
+        json_object_set_new(clusters, text_at(b, "cluster_id"), json_true());
+        json_array_append(bases, b);
+    }
+    json_decref(clusters);
+    return bases;
+}
+
+static inline const char *backup_text_of_uuid(struct arena *a, const struct uuid *id)
+{
+    struct buf text = buf_in(a);
+    uuid_print(id->b, &text);
+    return arena_cstr(a, buf_bytes(&text));
+}
+
 #endif

@@ -186,7 +186,7 @@ void job_state_save(struct admin *a, const char *key, const json_t *state)
 {
     const struct control_options *o = &a->control->options;
     struct buf text = {0};
-    json_put(&text, state);
+    json_put(&text, state, JSON_COMPACT);
     err_t err = o->persist(o->ctx, bytes_str(key), buf_bytes(&text));
     (void)err;
     buf_free(&text);
@@ -242,13 +242,6 @@ static void check_others(struct admin_request *r, const struct job_calls *calls)
     }
 }
 
-static const char *host_of(struct admin *a, struct arena *arena)
-{
-    struct buf text = buf_in(arena);
-    uuid_print(a->node->host_id.b, &text);
-    return arena_cstr(arena, buf_bytes(&text));
-}
-
 struct job *job_new(struct admin_request *client, const struct job_calls *calls, size_t state_bytes)
 {
     struct admin *a = client->admin;
@@ -270,7 +263,7 @@ struct job *job_new(struct admin_request *client, const struct job_calls *calls,
         .cl = cl,
         .io = {.place = {admin_text(r, "directory"), admin_text(r, "key_file"), a->options.s3},
                .tag = admin_text(r, "tag"),
-               .host = host_of(a, &r->arena)},
+               .host = backup_text_of_uuid(&r->arena, &a->node->host_id)},
         .why = bytes_str(""),
         .warnings = json_array(),
         .began = a->now.mono};

@@ -156,7 +156,7 @@ static void send_step(struct job *j, struct job_task *t, member_number node)
     json_object_update(request, t->step);
     json_object_set_new(request, "bytes_max", json_integer(node ? j->limit : 0));
     t->message.request.n = t->message.reply.n = 0;
-    json_put(&t->message.request, request);
+    json_put(&t->message.request, request, JSON_COMPACT);
     json_decref(request);
     /* With the epoch, the other node first learns of all tables that this one knows. */
     t->message.head = (struct message){.sender = a->options.sender,

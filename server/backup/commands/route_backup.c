@@ -167,7 +167,7 @@ static bool store_list(struct job *j)
         if (json_array_size(pieces) > (is_complete ? INLINE_PIECES_MAX : LIST_PIECES - 1)) {
             x->listed = table;
             j->io.bytes.n = 0;
-            json_put(&j->io.bytes, pieces);
+            json_put(&j->io.bytes, pieces, JSON_COMPACT);
             job_do(j, IO_PUT, NULL, list_stored);
             return true;
         }

@@ -4,7 +4,8 @@
 
 struct listing {
     json_t *backups, *spans;
-    json_t *surveyed; /* the ids of the clusters whose archives have been looked at, as keys */
+    json_t *oldest; /* a base for each archive */
+    size_t surveyed_count;
 };
 
 /* A base serves from its end until the first gap since its beginning. */
@@ -47,26 +48,23 @@ static void surveyed(struct job *j)
 
 static void survey_next(struct job *j)
 {
-    const struct listing *x = j->state;
-    for (size_t i = 0; !job_has_failed(j) && i < json_array_size(x->backups); i++) {
-        const json_t *b = json_array_get(x->backups, i);
-        const char *cluster = text_at(b, "cluster_id");
-        if (!backup_is_base(b) || json_object_get(x->surveyed, cluster))
-            continue;
-        json_object_set_new(x->surveyed, cluster, json_true());
-        j->io.archive = (struct backup_archive){.cluster = cluster,
-                                                .from_ms = number_at(b, "created_ms"),
-                                                .to_ms = j->admin->now.wall.us / 1000};
-        job_do(j, IO_ARCHIVE_SURVEY, "reading the list of archived commit logs", surveyed);
+    struct listing *x = j->state;
+    const json_t *b = job_has_failed(j) ? NULL : json_array_get(x->oldest, x->surveyed_count++);
+    if (b == NULL) {
+        job_end(j, json_pack("{s:O*,s:O}", "backups", x->backups, "spans", x->spans));
         return;
     }
-    job_end(j, json_pack("{s:O*,s:O}", "backups", x->backups, "spans", x->spans));
+    j->io.archive = (struct backup_archive){.cluster = text_at(b, "cluster_id"),
+                                            .from_ms = number_at(b, "created_ms"),
+                                            .to_ms = j->admin->now.wall.us / 1000};
+    job_do(j, IO_ARCHIVE_SURVEY, "reading the list of archived commit logs", surveyed);
 }
 
 static void listed(struct job *j)
 {
-    *(struct listing *)j->state =
-        (struct listing){json_incref(j->io.result), json_array(), json_object()};
+    *(struct listing *)j->state = (struct listing){.backups = json_incref(j->io.result),
+                                                   .spans = json_array(),
+                                                   .oldest = backup_oldest_bases(j->io.result)};
     survey_next(j);
 }
 
@@ -75,7 +73,7 @@ static void free_listing(struct job *j)
     const struct listing *x = j->state;
     json_decref(x->backups);
     json_decref(x->spans);
-    json_decref(x->surveyed);
+    json_decref(x->oldest);
 }
 
 /* POST {"directory", "key_file"} → {"directory", "backups": the summaries of IO_CATALOG, "spans":

@@ -147,7 +147,7 @@ static void archive_begun(struct job *j)
         io->place.key_file, "key_id", io->key_id, "consistency", consistency_name(j->cl), "keep_s",
         (json_int_t)keep_s, "base_interval_s",
         (json_int_t)seconds_of(j->request, "base_interval", keep_s < DAY_S ? keep_s : DAY_S));
-    json_put(&text, setting);
+    json_put(&text, setting, JSON_COMPACT);
     json_decref(setting);
     propose(j->admin, &x->proposing, buf_bytes(&text));
     await_setting(j);
@@ -156,10 +156,8 @@ static void archive_begun(struct job *j)
 void continuous_turn_on(struct job *j, job_function *then)
 {
     struct turning_on *x = j->prelude = arena_new(j->arena, struct turning_on);
-    struct buf cluster = buf_in(j->arena);
     x->then = then;
-    uuid_print(j->admin->control->view->cluster_id.b, &cluster);
-    j->io.archive.cluster = arena_cstr(j->arena, buf_bytes(&cluster));
+    j->io.archive.cluster = backup_text_of_uuid(j->arena, &j->admin->control->view->cluster_id);
     choose_id(j);
     job_do(j, IO_ARCHIVE_BEGIN, "turning the continuous backup on", archive_begun);
 }

@@ -37,7 +37,7 @@ static json_t *digest_of(json_t *v)
 {
     uint8_t digest[SHA256_BYTES];
     struct buf text = {0};
-    json_put(&text, v);
+    json_put(&text, v, JSON_COMPACT);
     sha256(buf_bytes(&text), digest);
     buf_free(&text);
     json_decref(v);

@@ -156,18 +156,16 @@ static void add_backup(struct job *j, const char *tag, const char *unreadable)
 /* The archive of a cluster is needed from its oldest base on. */
 static void add_archives(struct job *j, const json_t *listed)
 {
-    json_t *backups = ((struct verifying *)j->state)->backups, *added = json_object(), *base;
+    json_t *backups = ((struct verifying *)j->state)->backups, *base;
+    json_t *bases = backup_oldest_bases(listed);
     size_t i;
-    json_array_foreach(listed, i, base)
+    json_array_foreach(bases, i, base)
     {
         const char *cluster = text_at(base, "cluster_id");
-        if (!backup_is_base(base) || json_object_get(added, cluster))
-            continue;
-        json_object_set_new(added, cluster, json_true());
         add_backup(j, (const char *)arena_printf(j->arena, "archive/%s", cluster).p, NULL);
         json_object_set(json_array_get(backups, json_array_size(backups) - 1), "base", base);
     }
-    json_decref(added);
+    json_decref(bases);
 }
 
 static void listed(struct job *j)

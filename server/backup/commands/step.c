@@ -56,7 +56,7 @@ static void reply(struct admin_request *r)
 {
     struct step *x = r->state;
     add_at(r->kept, "epoch", (json_int_t)r->admin->control->view->epoch);
-    json_put(&x->message->reply, r->kept);
+    json_put(&x->message->reply, r->kept, JSON_COMPACT);
     message_reply(&r->admin->out, &x->message->head, OK);
     admin_request_free(r);
 }

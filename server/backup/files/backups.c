@@ -3,17 +3,9 @@
 
 #include "server/backup/files/backups_priv.h"
 #include "server/backup/files/private_tmp.h"
-#include "server/shard/admin_call.h"
+#include "server/os/monotonic.h"
 
 #include <stdlib.h>
-#include <time.h>
-
-static int64_t monotonic_ms(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return t.tv_sec * 1000ll + t.tv_nsec / 1000000;
-}
 
 int64_t repository_now_ms(const struct repository *r)
 {

@@ -84,8 +84,8 @@ const char *archive_checksum(struct repository *r);
 err_t archive_send_state(struct repository *r) MUST_USE;
 err_t archive_send_log(struct repository *r) MUST_USE;
 err_t archive_survey(struct repository *r) MUST_USE;
-/* Visits the keys of all chunks and states of io->archive.cluster that are only of earlier
- * times. */
+/* Visits the keys of all chunks and states of io->archive.cluster that are only of earlier times,
+ * and of the temporary files that are left from those times. */
 err_t archive_visit_needless(struct repository *r, int64_t needed_ms, objects_visitor *visit,
                              void *ctx) MUST_USE;
 err_t archive_get_log(struct repository *r) MUST_USE;
@@ -93,6 +93,8 @@ err_t archive_get_log(struct repository *r) MUST_USE;
 /* --- removal.c -------------------------------------------------------------------------------- */
 
 err_t removal_run(struct repository *r) MUST_USE;
+/* True for a temporary file, which a node leaves if it dies while it writes an object. */
+bool removal_is_leftover(const char *key);
 /* ERR_BUSY: another node is removing a backup. */
 err_t removal_check_none(struct repository *r) MUST_USE;
 

@@ -46,16 +46,10 @@ err_t manifest_take_schema(struct repository *r, const char *key, const json_t *
                : fail_set(r->fail, ERR_CORRUPT, "%s/%s is damaged", r->objects->location, key);
 }
 
-static int put_text(const char *p, size_t n, void *out)
-{
-    buf_put(out, p, n);
-    return 0;
-}
-
 static void dump(const json_t *v, size_t flags, struct buf *out)
 {
     out->n = 0;
-    ensure(json_dump_callback(v, put_text, out, flags) == 0);
+    ensure(json_put(out, v, flags));
 }
 
 static json_t *parse(struct bytes text)

@@ -139,8 +139,7 @@ static err_t doom(void *ctx, const char *key)
     return x->doomed_count == OBJECTS_REMOVED_MAX ? remove_doomed(x) : OK;
 }
 
-/* A node that dies while it writes a file leaves the file's name, ".new" and digits. */
-static bool is_leftover(const char *key)
+bool removal_is_leftover(const char *key)
 {
     const char *suffix = strrchr(key, '.');
     return suffix && strncmp(suffix, ".new", 4) == 0 &&
@@ -155,12 +154,12 @@ static err_t sweep_piece(void *ctx, const char *key)
     bool is_unused = name && !name_set_has(&x->used, name);
     __atomic_add_fetch(&io->files_seen, 1, __ATOMIC_RELAXED);
     io->count += is_unused;
-    return is_unused || is_leftover(key) ? doom(x, key) : mark(x);
+    return is_unused || removal_is_leftover(key) ? doom(x, key) : mark(x);
 }
 
 static err_t sweep_leftover(void *ctx, const char *key)
 {
-    return is_leftover(key) ? doom(ctx, key) : OK;
+    return removal_is_leftover(key) ? doom(ctx, key) : OK;
 }
 
 static err_t sweep_archive(void *ctx, const char *folder)

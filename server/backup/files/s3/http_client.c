@@ -4,6 +4,7 @@
 #include "cql/base/ascii.h"
 #include "cql/base/backoff.h"
 #include "server/backup/files/s3/xml.h"
+#include "server/os/monotonic.h"
 
 #define CURL_DISABLE_TYPECHECK
 #include <curl/curl.h>
@@ -226,13 +227,6 @@ static err_t attempt(CURL *h, struct http_call *c, char *error, struct fail *fai
 
 /* --- Retries ---------------------------------------------------------------------------------- */
 
-static time_t monotonic_s(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return t.tv_sec;
-}
-
 /* The jitter keeps the nodes from returning to an overloaded store all at once. */
 static void pause_after(uint32_t attempts)
 {
@@ -248,7 +242,7 @@ err_t http_call(struct http_call *c, struct fail *fail)
 {
     char error[CURL_ERROR_SIZE];
     struct curl_slist *headers = NULL;
-    time_t began_s = monotonic_s();
+    int64_t began_ms = monotonic_ms();
     CURL *h = take_handle();
     if (h == NULL)
         return fail_set(fail, ERR_CONFIG,
@@ -261,7 +255,7 @@ err_t http_call(struct http_call *c, struct fail *fail)
             ? attempt(h, c, error, fail)
             : fail_set(fail, ERR_CONFIG, "libcurl lacks support for HTTPS or AWS signatures");
     for (uint32_t attempts = 1; err == ERR_TIMED_OUT && !has_given_up && attempts < ATTEMPTS_MAX &&
-                                monotonic_s() - began_s < RETRY_S;
+                                monotonic_ms() - began_ms < RETRY_S * 1000;
          attempts++) {
         pause_after(attempts);
         err = attempt(h, c, error, fail);
