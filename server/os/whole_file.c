@@ -71,6 +71,8 @@ err_t whole_file_write(const struct whole_file *f, struct bytes b, struct fail *
     err_t err = put(fd, b) && (f->is_fleeting || fsync(fd) == 0)
                     ? OK
                     : whole_file_fail(fail, "write", f->path);
+    if (f->is_uncached)
+        (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     close(fd);
     if (err == OK && !put_in_place(f, fresh))
         err = errno == EEXIST ? fail_set(fail, ERR_ALREADY_EXISTS, "%s already exists", f->path)

@@ -17,6 +17,8 @@ struct whole_file {
     bool is_exclusive;
     /* It is of no use after a crash, so nothing is synced. */
     bool is_fleeting;
+    /* It is not read again soon, so it does not stay in the page cache. */
+    bool is_uncached;
 };
 
 /* Gives the file these bytes. When it returns OK they are on the disk, by that name. Else the file

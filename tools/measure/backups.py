@@ -15,7 +15,7 @@ from measure import course  # noqa: E402
 from measure.course import Course, Node  # noqa: E402
 
 MANY = ("--connections", 2, "--in-flight", 128)
-ROUNDS = 3
+ROUNDS = 5
 
 
 def cpu_of(c: Course, name: str, node: Node, *words: object) -> float:

@@ -1,4 +1,5 @@
-/* See objects.h: each object is a file. */
+/* See objects.h: each object is a file. The files are kept out of the page cache, where a backup
+ * would displace the rows that clients read. */
 #include "server/backup/files/objects.h"
 
 #include "server/os/whole_file.h"
@@ -61,6 +62,7 @@ static err_t get(struct objects *o, const char *key, struct buf *out)
     if (fd < 0)
         return fail_to_open(o, path);
     err_t err = read_all(o, fd, path, out);
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     close(fd);
     return err;
 }
@@ -85,8 +87,11 @@ static err_t put(struct objects *o, const char *key, struct bytes b, bool is_exc
     char path[PATH_MAX];
     TRY(path_of(o, key, path));
     TRY(make_folders(o, path));
-    struct whole_file f = {
-        .path = path, .mode = 0640, .is_shared = true, .is_exclusive = is_exclusive};
+    struct whole_file f = {.path = path,
+                           .mode = 0640,
+                           .is_shared = true,
+                           .is_exclusive = is_exclusive,
+                           .is_uncached = true};
     return whole_file_write(&f, b, o->fail);
 }
 
