@@ -356,8 +356,10 @@ err_t snapshots_remove_tables(const char *data_directory, const char *directory,
     struct arena *a = fail->arena;
     size_t i;
     json_t *v;
-    struct bytes schema;
-    TRY(snapshots_schema(directory, a, &schema, fail));
+    struct buf read = buf_in(a);
+    bool has_schema = whole_file_read(join(a, directory, "schema"), FILE_BYTES_MAX, &read) == OK;
+    struct bytes schema = has_schema ? buf_bytes(&read) : BYTES_NULL;
+    TRY(check_manifest(directory, schema, fail));
     TRY(remove_places(data_directory, directory, tables, fail));
     TRY(write_manifest(directory, manifest, schema, true, fail));
     json_array_foreach((json_t *)tables, i, v)
