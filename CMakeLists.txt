@@ -3,7 +3,7 @@
 # One folder is one static library, and a library links only the libraries whose headers its folder
 # may include: the linker holds the layers that tests/structure/ checks in the sources.
 cmake_minimum_required(VERSION 3.25)
-project(helenus VERSION 0.1.0 LANGUAGES C)
+project(helenus VERSION 0.2.0 LANGUAGES C)
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/tools/cmake)
 set(CMAKE_C_STANDARD 17)

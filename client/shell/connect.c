@@ -120,7 +120,7 @@ err_t connect_start(struct shell *s, struct fail *fail)
         .tls_verify = settings->tls_verify,
         .connection = {.version = (uint8_t)settings->protocol_version,
                        .driver_name = "Helenus cqlsh",
-                       .driver_version = "0.1.0",
+                       .driver_version = HELENUS_VERSION,
                        .cql_version = settings->cql_version,
                        .events = true},
     };

@@ -265,6 +265,28 @@ static void judge_voters(struct judge *j)
              "nodetool metadata recover on one node");
 }
 
+static void judge_versions(struct judge *j)
+{
+    const struct view *v = j->a->control->view;
+    const struct member *first = NULL;
+    struct bytes own = j->a->node->product_version;
+    uint32_t count = 0;
+    char address[ADDRESS_TEXT_MAX];
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        const struct member *m = &v->members[i];
+        if (m->up && m->version.n && !bytes_equal(m->version, own) && count++ == 0)
+            first = m;
+    }
+    if (first == NULL)
+        return;
+    address_format(first->internode, address);
+    note(j, HEALTH_WARN, ITEM_mixed_versions,
+         json_sprintf("this node runs %.*s, and %u of the %u nodes another version: %s runs %.*s",
+                      BYTES_FMT(own), count, v->members_count, address, BYTES_FMT(first->version)),
+         "Finish the upgrade, or roll it back. nodetool describecluster shows the version of each "
+         "node");
+}
+
 static void judge_schema(struct judge *j)
 {
     const struct view *v = j->a->control->view;
@@ -679,6 +701,7 @@ json_t *health_judge(const struct admin *a, const struct snapshot *s, enum healt
     judge_lost_writes(&j);
     judge_keyspaces(&j);
     judge_schema(&j);
+    judge_versions(&j);
     judge_voters(&j);
     enum health h = json_array_size(j.errors)     ? HEALTH_ERROR
                     : json_array_size(j.warnings) ? HEALTH_WARN

@@ -341,12 +341,23 @@ static bool check_authorization(struct http_connection *c)
     return refuse(c, 401, "the token does not match the file admin.token in the data directory");
 }
 
+static bool is_probe(const struct http_connection *c)
+{
+    struct bytes url = buf_bytes(&c->url);
+    return (c->parser.method == HTTP_GET || c->parser.method == HTTP_HEAD) &&
+           (bytes_equal_str(url, "/live") || bytes_equal_str(url, "/ready"));
+}
+
 /* Once the headers are there. */
 static bool check_head(struct http_connection *c)
 {
     unsigned method = c->parser.method;
     if (!take_absolute_target(c))
         return false;
+    if (is_probe(c))
+        return true;
+    if (c->server->has_only_probes)
+        return refuse(c, 404, "this port serves only /live and /ready");
     if (!names_this_node(c))
         return refuse(c, 403,
                       "the Host header does not name this node; the option admin_hosts can add "
@@ -574,9 +585,22 @@ static const char *login_of(const struct http_connection *c)
     return counts ? given : NULL;
 }
 
+/* A node that answers is alive. It is ready if it takes clients and has found its cluster. */
+static void answer_probe(struct http_connection *c)
+{
+    const struct control *control = c->server->admin->control;
+    struct control_peers_count peers = control_count_peers(control);
+    bool is_good = bytes_equal_str(buf_bytes(&c->url), "/live") ||
+                   (control->ready && control->serves && !control->repels &&
+                    (peers.up > 0 || peers.down == 0));
+    put_response(c, is_good ? 200 : 503, "text/plain", bytes_str(is_good ? "ok\n" : "not ready\n"));
+}
+
 static void begin_request(struct http_connection *c)
 {
     struct http_parser_url u;
+    if (is_probe(c))
+        return answer_probe(c);
     const char *proof = credentials(c, HTTP_PROOF_SCHEME);
     if (c->parser.method == HTTP_POST && proof && !is_proven(c, proof))
         return put_refusal(c, 401,

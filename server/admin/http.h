@@ -22,6 +22,9 @@
  *                  address is the one that the client has dialled, as address_format() writes it;
  *                  the target is path and query.
  *
+ * GET /live and GET /ready are for probes. They are answered without any of these checks, and tell
+ * nothing but their status.
+ *
  * Offers to speak another protocol (Upgrade) are passed over.
  *
  * Bounds: a request's line and headers, its body, the time until it is complete, the time without
@@ -54,6 +57,8 @@ struct http_server {
     bool any_address;
     /* Who reads from another machine must say who he is. */
     bool asks_readers;
+    /* It serves nothing but the probes, and needs no other field than `admin`. */
+    bool has_only_probes;
     uint64_t nonces; /* how many were given out */
 };
 

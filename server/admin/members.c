@@ -100,6 +100,7 @@ static void add_waiting(const struct control *c, struct shown_member *all, uint3
                              .native = native,
                              .release_version =
                                  gossip_value(c->gossip, &m->host_id, GOSSIP_RELEASE_VERSION),
+                             .version = control_version_of(c, &m->host_id),
                              .schema_version = schema_of(c, &m->host_id),
                              .up = gossip_is_up(c->gossip, &m->host_id)},
             all, count);

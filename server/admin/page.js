@@ -157,7 +157,8 @@ function memberColumns() {
     .map(([name, cause]) => make('span', { class: 'attention', title: cause }, `, ${name.replaceAll('_', ' ')}`))]],
     ['owns', m => shown(m.owns, n => `${n.toFixed(1)} %`), 'number'], figure('reads', 'reads', rate), figure('writes', 'writes', rate), figure('p99', 'p99_us', latency),
     figure('CPU', 'cpu', percent), figure('memory', 'rss_mib', n => size(n * 2 ** 20)), figure('load', 'load', size),
-    figure('disk free', 'free', size, m => m.free_bytes < figures(m).disk_bytes / 10 ? 'bad' : ''), ['clock skew', clockOf, 'number']];
+    figure('disk free', 'free', size, m => m.free_bytes < figures(m).disk_bytes / 10 ? 'bad' : ''), ['clock skew', clockOf, 'number'],
+    ['version', m => m.version || '–']];
 }
 
 function arc(from, to, radius) {

@@ -166,14 +166,15 @@ static json_t *keyspaces(const struct schema *s)
 
 /* {"name", "snitch", "dynamic_snitch": bool, "partitioner", "schema_versions": {uuid: ["ip:port"]},
  * "unreachable": ["ip:port"], "live", "joining", "moving", "leaving": n, "datacenters": [{"name",
- * "nodes", "down"}], "release_versions": {version: ["ip:port"]}, "keyspaces": [{"name", "class",
- * "options": {name: text}}], "epoch"} */
+ * "nodes", "down"}], "release_versions": {version: ["ip:port"]}, "versions": likewise of Helenus,
+ * "keyspaces": [{"name", "class", "options": {name: text}}], "epoch"} */
 void route_describecluster(struct admin_request *r)
 {
     const struct control *c = r->admin->control;
     const struct node *n = r->admin->node;
     const struct view *v = c->view;
     json_t *versions = json_object(), *releases = json_object(), *unreachable = json_array();
+    json_t *builds = json_object();
     int live = 0, joining = 0, leaving = 0;
     uint32_t count;
     const struct shown_member *all = members_shown(c, &r->arena, NULL, &count);
@@ -186,18 +187,20 @@ void route_describecluster(struct admin_request *r)
             json_array_append_new(unreachable, json_of_address(m->internode));
         add_to(releases, json_of(m->release_version.n ? m->release_version : n->release_version),
                m);
+        add_to(builds, m->version.n ? json_of(m->version) : json_string("unknown"), m);
         live += m->up;
         joining += all[i].joins;
         leaving += all[i].leaves;
     }
-    admin_answer(
-        r, json_pack("{s:o,s:o,s:b,s:s,s:o,s:o,s:i,s:i,s:i,s:i,s:o,s:o,s:o,s:I}", "name",
-                     json_of(n->cluster_name), "snitch", json_of(n->snitch), "dynamic_snitch",
-                     (int)(n->coord_limits.dynamic_badness_threshold < 1e300), "partitioner",
-                     "org.apache.cassandra.dht.Murmur3Partitioner", "schema_versions", versions,
-                     "unreachable", unreachable, "live", live, "joining", joining, "moving", 0,
-                     "leaving", leaving, "datacenters", datacenters(v), "release_versions",
-                     releases, "keyspaces", keyspaces(v->schema), "epoch", (json_int_t)v->epoch));
+    admin_answer(r,
+                 json_pack("{s:o,s:o,s:b,s:s,s:o,s:o,s:i,s:i,s:i,s:i,s:o,s:o,s:o,s:o,s:I}", "name",
+                           json_of(n->cluster_name), "snitch", json_of(n->snitch), "dynamic_snitch",
+                           (int)(n->coord_limits.dynamic_badness_threshold < 1e300), "partitioner",
+                           "org.apache.cassandra.dht.Murmur3Partitioner", "schema_versions",
+                           versions, "unreachable", unreachable, "live", live, "joining", joining,
+                           "moving", 0, "leaving", leaving, "datacenters", datacenters(v),
+                           "release_versions", releases, "versions", builds, "keyspaces",
+                           keyspaces(v->schema), "epoch", (json_int_t)v->epoch));
 }
 
 /* --- gossipinfo, failuredetector -------------------------------------------------------------- */

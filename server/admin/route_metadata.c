@@ -1,5 +1,6 @@
 /* The metadata log: where it stands, and a new generation when its voters are lost. */
 #include "server/admin/route_tools.h"
+#include "server/cluster/features.h"
 
 static bool is_voter(const struct metadata_state *s, member_number n)
 {
@@ -61,4 +62,34 @@ void route_metadata_recover(struct admin_request *r)
     uint32_t before = c->recoveries;
     control_recover(c, r->admin->now, admin_flag(r, "force"));
     admin_answer(r, json_pack("{s:I}", "recoveries", (json_int_t)before));
+}
+
+/* --- releaseformats --------------------------------------------------------------------------- */
+
+static void await_release(struct admin_request *r)
+{
+    const struct control *c = r->admin->control;
+    const uint32_t *asked = r->state;
+    if (metadata_current(c->metadata)->features >= FEATURES_KNOWN)
+        admin_answer_done(r);
+    else if (c->asked != *asked && c->asked_err != OK)
+        admin_refuse_err(r, c->asked_err, buf_bytes(&c->asked_text));
+    else if (r->admin->is_stopping)
+        admin_refuse(r, 503, "the node is stopping");
+    else
+        admin_sleep(r, (struct mono_us){r->admin->now.mono.us + 20 * 1000}, await_release);
+}
+
+/* POST → {} once all features of this program are in force, whatever hold_new_formats says. */
+void route_releaseformats(struct admin_request *r)
+{
+    struct control *c = r->admin->control;
+    uint32_t *asked = r->state = arena_new(&r->arena, uint32_t);
+    if (metadata_current(c->metadata) == NULL) {
+        admin_refuse(r, 503, "this node has not joined a cluster yet");
+        return;
+    }
+    *asked = c->asked;
+    control_ask(c, r->admin->now, METADATA_FEATURES, &(struct change){.id = FEATURES_KNOWN});
+    await_release(r);
 }

@@ -3,8 +3,8 @@
 #include "server/admin/snapshot.h"
 #include "server/cluster/metadata/change.h"
 
-/* {"release_version": "5.0.0", "version": "0.1.0"}: Cassandra's that it answers drivers with, and
- * its own. */
+/* {"release_version": "5.0.0", "version": "0.2.0+git…"}: Cassandra's that it answers drivers with,
+ * and its own. */
 void route_version(struct admin_request *r)
 {
     const struct node *n = r->admin->node;

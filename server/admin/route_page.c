@@ -61,9 +61,9 @@ static json_t *told_json(const struct control *c, const struct member *m)
 {
     struct bytes v = gossip_value(c->gossip, &m->host_id, GOSSIP_VITALS);
     json_t *vitals = v.n ? json_loadb((const char *)v.p, v.n, 0, NULL) : NULL;
-    return json_pack("{s:o,s:o,s:o?,s:o}", "load_bytes", bytes_told(c, m, GOSSIP_LOAD),
-                     "free_bytes", bytes_told(c, m, GOSSIP_ROOM), "vitals", vitals, "troubles",
-                     troubles_json(c, &m->host_id));
+    return json_pack("{s:o,s:o,s:o,s:o?,s:o}", "version", json_of(m->version), "load_bytes",
+                     bytes_told(c, m, GOSSIP_LOAD), "free_bytes", bytes_told(c, m, GOSSIP_ROOM),
+                     "vitals", vitals, "troubles", troubles_json(c, &m->host_id));
 }
 
 /* Returns the effective ownership of each member in ks, in percent and in the order of
@@ -188,13 +188,13 @@ static void overview_answer(struct admin_request *r)
 /* What the page shows: "members": [{"host_id", "address", "dc", "rack", "up", "self", "down_s",
  * "share": percent of the tokens, "owns": percent as in `nodetool status`, or null,
  * "clock_behind_s", "tokens", "schema_agrees", "troubles": {name: cause}, "state": "NORMAL",
- * "JOINING" or "LEAVING", "progress": how far that is, "load_bytes", "free_bytes", "vitals": see
- * hour.h; each null where there is none}], "hints": [{"host_id", "count", "more", "oldest_s"}],
- * "repair": as ADMIN_REPAIR_AGES, "autorepair": {"enabled", "paused", "running", "overdue": ranges,
- * "rows_moved"}, "health": as health_judge(), "history": as hour_json(), "tables": [[keyspace,
- * name, reads, writes: as a replica, since the start, bytes on disk]], "ownership": [{"keyspace",
- * "owns": [percent as in `nodetool status KEYSPACE`, or null, for each member]}], and the node
- * itself. */
+ * "JOINING" or "LEAVING", "progress": how far that is, "version", "load_bytes", "free_bytes",
+ * "vitals": see hour.h; each null where there is none}], "hints": [{"host_id", "count", "more",
+ * "oldest_s"}], "repair": as ADMIN_REPAIR_AGES, "autorepair": {"enabled", "paused", "running",
+ * "overdue": ranges, "rows_moved"}, "health": as health_judge(), "history": as hour_json(),
+ * "tables": [[keyspace, name, reads, writes: as a replica, since the start, bytes on disk]],
+ * "ownership": [{"keyspace", "owns": [percent as in `nodetool status KEYSPACE`, or null, for each
+ * member]}], and the node itself. */
 void route_overview(struct admin_request *r)
 {
     snapshot_take(r, SNAPSHOT_TABLES | SNAPSHOT_HINTS | SNAPSHOT_REPAIR, overview_answer);

@@ -218,17 +218,21 @@ static void note_outdated_tables(struct view *v, const struct schema *before)
     }
 }
 
-/* Datacenters and racks are the ring's strings. Most members have the version of the one before. */
+/* Most members have the versions of the one before. */
+static struct bytes copy_text(struct view *v, struct bytes text, struct bytes before)
+{
+    return text.n && bytes_equal(text, before) ? before : arena_dup(&v->arena, text);
+}
+
+/* Datacenters and racks are the ring's strings. */
 static void copy_member(struct view *v, uint32_t i, const struct member *m, struct bytes local_dc)
 {
     struct member *c = &v->members[i];
     *c = *m;
     c->dc = v->ring->nodes[i].dc;
     c->rack = v->ring->nodes[i].rack;
-    c->release_version =
-        i && m->release_version.n && bytes_equal(m->release_version, c[-1].release_version)
-            ? c[-1].release_version
-            : arena_dup(&v->arena, m->release_version);
+    c->release_version = copy_text(v, m->release_version, i ? c[-1].release_version : BYTES_NULL);
+    c->version = copy_text(v, m->version, i ? c[-1].version : BYTES_NULL);
     c->is_local_dc = bytes_equal(m->dc, local_dc);
 }
 

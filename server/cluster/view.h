@@ -26,6 +26,12 @@ static inline bool address_equal(struct address a, struct address b)
 {
     return a.ip_bytes == b.ip_bytes && a.port == b.port && memcmp(a.ip, b.ip, a.ip_bytes) == 0;
 }
+/* Orders addresses by their family, their bytes and their port. */
+static inline int address_compare(struct address a, struct address b)
+{
+    int order = a.ip_bytes != b.ip_bytes ? a.ip_bytes - b.ip_bytes : memcmp(a.ip, b.ip, a.ip_bytes);
+    return order ? order : a.port - b.port;
+}
 
 /* A member gets its number when it joins; no other member ever has the same. In a message 0 says
  * "this node". */
@@ -66,7 +72,8 @@ struct member {
     struct bytes dc, rack;
     /* As the member announces them: these are its broadcast addresses. */
     struct address internode, native;
-    struct bytes release_version;
+    /* What it tells drivers, and the version of its program. They are empty if not known. */
+    struct bytes release_version, version;
     struct uuid schema_version;
     /* How many features its program knows (features.h), as it announces. */
     uint32_t features;

@@ -7,6 +7,7 @@
 #include "server/config/config_values.h"
 #include "server/config/machine.h"
 
+#include <helenus_build.h>
 #include <stdio.h>
 
 /* --- Values ----------------------------------------------------------------------------------- */
@@ -353,6 +354,9 @@ static err_t set_admin(struct config_values *v, struct config *c)
     for (size_t i = 0; c->admin_port && i < sizeof others / sizeof *others; i++)
         if (c->admin_port == others[i])
             return config_wrong(v, "admin_port", "it is the same as another port of this node");
+    for (size_t i = 0; c->probe_port && i < sizeof others / sizeof *others; i++)
+        if (c->probe_port == others[i] || c->probe_port == c->admin_port)
+            return config_wrong(v, "probe_port", "it is the same as another port of this node");
     return OK;
 }
 
@@ -652,7 +656,7 @@ err_t config_load(int argc, char **argv, struct arena *a, struct config *out, bo
     TRY(take_arguments(v, argc, argv, &line));
     *exit_now = line.help || line.version || line.print;
     if (line.help || line.version) {
-        say(line.help ? config_help(a) : bytes_str("helenusd " HELENUS_VERSION "\n"));
+        say(line.help ? config_help(a) : bytes_str("helenusd " HELENUS_BUILD "\n"));
         return OK;
     }
     if (line.config) {

@@ -5,6 +5,7 @@
 
 #include "server/config/config_types.h"
 #include "server/config/s3_options.h"
+#include "server/config/seeds.h"
 #include "server/control/control.h"
 #include "server/internode/lane.h"
 #include "server/os/log.h"
@@ -80,6 +81,11 @@ struct config {
     bool compresses_log;
     /* Of clients. 0: there is no bound. */
     uint32_t connections_max, connections_per_ip_max;
+    /* What control.seeds was resolved from, and whether some of them are host names. */
+    struct seed_names seed_names;
+    bool has_named_seeds;
+    bool prefer_local, listen_on_broadcast_address;
+    uint16_t probe_port; /* 0: none */
     bool auto_snapshot, snapshot_reflinks;
     /* 0: such a snapshot is kept until it is cleared. */
     int64_t auto_snapshot_ttl_us;

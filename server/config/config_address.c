@@ -33,12 +33,18 @@ static bool may_be_host(const char *name)
     return n > 0 && n < 254 && !(n > 8 && strcmp(name + n - 8, ".invalid") == 0);
 }
 
-err_t address_resolve(const char *name, struct arena *a, const char **out)
+static bool is_number(const char *name)
 {
     struct in6_addr number;
-    *out = NULL;
-    if (inet_pton(AF_INET, name, &number) == 1 || inet_pton(AF_INET6, name, &number) == 1) {
-        *out = arena_cstr(a, bytes_str(name));
+    return inet_pton(AF_INET, name, &number) == 1 || inet_pton(AF_INET6, name, &number) == 1;
+}
+
+/* Appends a const char * to *out for each address of one family. */
+static err_t resolve_all(const char *name, bool prefer_ipv6, struct buf *out)
+{
+    if (is_number(name)) {
+        const char *text = arena_cstr(out->arena, bytes_str(name));
+        buf_put(out, &text, sizeof text);
         return OK;
     }
     if (!may_be_host(name))
@@ -47,15 +53,31 @@ err_t address_resolve(const char *name, struct arena *a, const char **out)
     int code = getaddrinfo(name, NULL, &hints, &found);
     if (code != 0)
         return code == EAI_AGAIN ? ERR_UNAVAILABLE : ERR_NOT_FOUND;
-    for (int family = AF_INET; *out == NULL; family = AF_INET6) {
-        for (struct addrinfo *i = found; i && *out == NULL; i = i->ai_next)
-            if (i->ai_family == family)
-                *out = to_text(i->ai_addr, a);
-        if (family == AF_INET6)
-            break;
+    for (int pass = 0; pass < 2 && out->n == 0; pass++) {
+        int family = (pass == 0) == prefer_ipv6 ? AF_INET6 : AF_INET;
+        for (struct addrinfo *i = found; i; i = i->ai_next) {
+            const char *text = i->ai_family == family ? to_text(i->ai_addr, out->arena) : NULL;
+            if (text)
+                buf_put(out, &text, sizeof text);
+        }
     }
     freeaddrinfo(found);
-    return *out ? OK : ERR_NOT_FOUND;
+    return out->n ? OK : ERR_NOT_FOUND;
+}
+
+static const char *text_in(const struct buf *texts, size_t i)
+{
+    const char *text;
+    memcpy(&text, texts->p + i * sizeof text, sizeof text);
+    return text;
+}
+
+err_t address_resolve(const char *name, struct arena *a, const char **out)
+{
+    struct buf texts = buf_in(a);
+    err_t err = resolve_all(name, false, &texts);
+    *out = err == OK ? text_in(&texts, 0) : NULL;
+    return err;
 }
 
 err_t address_of_interface(const char *interface, bool prefer_ipv6, struct arena *a,
@@ -98,10 +120,11 @@ static uint16_t port_of(const char *text)
     return (uint16_t)n;
 }
 
-err_t address_of_endpoint(const char *text, uint16_t default_port, struct arena *a,
-                          struct address *out)
+err_t addresses_of_endpoint(const char *text, uint16_t default_port, bool prefer_ipv6,
+                            struct arena *a, struct addresses *out)
 {
     struct in6_addr v6;
+    *out = (struct addresses){0};
     char *host = arena_cstr(a, bytes_str(text)), *port = NULL;
     if (*host == '[') {
         char *end = strchr(++host, ']');
@@ -115,12 +138,25 @@ err_t address_of_endpoint(const char *text, uint16_t default_port, struct arena 
         *port++ = 0;
     }
     uint16_t number = port ? port_of(port) : default_port;
-    const char *resolved;
+    struct buf texts = buf_in(a);
     if (number == 0 || *host == 0)
         return ERR_INVALID;
-    TRY(address_resolve(host, a, &resolved));
-    *out = address_of_text(resolved, number);
-    return address_is_none(*out) ? ERR_INVALID : OK; /* an IPv6 address with a zone */
+    out->is_name = !is_number(host);
+    TRY(resolve_all(host, prefer_ipv6, &texts));
+    out->count = texts.n / sizeof(const char *);
+    out->all = arena_array(a, struct address, out->count);
+    for (size_t i = 0; i < out->count; i++)
+        out->all[i] = address_of_text(text_in(&texts, i), number);
+    return address_is_none(out->all[0]) ? ERR_INVALID : OK; /* an IPv6 address with a zone */
+}
+
+err_t address_of_endpoint(const char *text, uint16_t default_port, struct arena *a,
+                          struct address *out)
+{
+    struct addresses found;
+    TRY(addresses_of_endpoint(text, default_port, false, a, &found));
+    *out = found.all[0];
+    return OK;
 }
 
 bool address_is_loopback(const char *address)

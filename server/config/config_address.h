@@ -22,6 +22,16 @@ struct address address_of_text(const char *text, uint16_t port);
  * address_resolve(). */
 err_t address_of_endpoint(const char *text, uint16_t default_port, struct arena *a,
                           struct address *out) MUST_USE;
+/* Does the same, but gives all addresses of the host, in the resolver's order. Those of the
+ * preferred family are taken if there are any, and otherwise those of the other. is_name says
+ * whether HOST is a name, also if that does not resolve. */
+struct addresses {
+    struct address *all;
+    size_t count;
+    bool is_name;
+};
+err_t addresses_of_endpoint(const char *text, uint16_t default_port, bool prefer_ipv6,
+                            struct arena *a, struct addresses *out) MUST_USE;
 /* Both take an address as text, and return false for anything else. */
 bool address_is_loopback(const char *address);
 bool address_is_wildcard(const char *address);

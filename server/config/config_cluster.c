@@ -2,11 +2,12 @@
  * between nodes. */
 #include "server/config/config.h"
 
-#include "server/config/config_address.h"
+#include "cql/types/value.h"
 #include "server/config/config_values.h"
 
 #include <math.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 static err_t wrong_printf(struct config_values *v, const char *name, struct bytes text)
 {
@@ -19,8 +20,6 @@ static bool is_given(const struct config_values *v, const char *name)
 }
 
 /* --- Whom it asks ----------------------------------------------------------------------------- */
-
-enum { SEEDS_MAX = 1000 };
 
 /* The next part of a text set apart by commas, without the spaces around it. False: there is
  * none. */
@@ -38,47 +37,63 @@ static bool next_part(struct bytes *text, struct bytes *part)
     return true;
 }
 
-static void add_seed(struct config *c, struct address *seeds, struct address a)
+static struct seed_names seed_names_of(struct config_values *v, const struct config *c,
+                                       const char *text)
 {
-    for (size_t i = 0; i < c->control.seeds_count; i++)
-        if (address_equal(seeds[i], a))
-            return;
-    seeds[c->control.seeds_count++] = a;
+    const char **names = arena_array(v->a, const char *, strlen(text) / 2 + 1);
+    struct seed_names n = {
+        .names = names,
+        .listen = address_of_text(c->listen_address, c->storage_port),
+        .broadcast = c->internode_address,
+        .own_names = {config_text(v, "listen_address"), config_text(v, "broadcast_address")}};
+    if (n.own_names[0] == NULL)
+        n.own_names[0] = config_text(v, "rpc_address");
+    for (struct bytes rest = bytes_str(text), part; next_part(&rest, &part);)
+        if (part.n)
+            names[n.count++] = arena_cstr(v->a, part);
+    return n;
 }
 
-/* A name that is not known is passed over, as in Cassandra: it may come to be. But one must be. */
+static bool has_key(struct config_values *v, const struct config *c)
+{
+    struct bytes own = arena_printf(v->a, "%s/internode.key", c->directory ? c->directory : "");
+    return access(c->internode_key_file ? c->internode_key_file : (const char *)own.p, F_OK) == 0;
+}
+
+/* A name that is not known may come to be, and is resolved again later. But a node without a key
+ * must know at once whether it is the first seed, which draws one. */
 static err_t take_seeds(struct config_values *v, struct config *c, const char *option,
                         const char *text)
 {
-    struct address *seeds = arena_array(v->a, struct address, SEEDS_MAX);
-    struct bytes rest = bytes_str(text), part;
+    c->seed_names = seed_names_of(v, c, text);
+    struct seeds s = seeds_resolve(&c->seed_names, v->a);
     bool is_unanswered = false;
-    while (next_part(&rest, &part)) {
-        struct address a;
-        if (part.n == 0)
-            continue;
-        const char *seed = arena_cstr(v->a, part);
-        err_t err = address_of_endpoint(seed, c->storage_port, v->a, &a);
-        if (err == ERR_INVALID)
+    for (size_t i = 0; i < c->seed_names.count; i++) {
+        const char *seed = c->seed_names.names[i];
+        if (s.errors[i] == ERR_INVALID)
             return wrong_printf(
                 v, option,
                 arena_printf(v->a, "\"%s\" is not of the form ADDRESS or ADDRESS:PORT", seed));
-        is_unanswered |= err == ERR_UNAVAILABLE;
-        if (err != OK)
-            log_warn("config", "%s: \"%s\" %s: passed over", option, seed,
-                     err == ERR_UNAVAILABLE ? "gets no answer from a name server"
-                                            : "is neither an IP address nor a known host name");
-        else if (c->control.seeds_count == SEEDS_MAX)
+        if (s.errors[i] == ERR_FULL)
             return wrong_printf(v, option, arena_printf(v->a, "at most %d are allowed", SEEDS_MAX));
-        else
-            add_seed(c, seeds, a);
+        is_unanswered |= s.errors[i] == ERR_UNAVAILABLE;
+        if (s.errors[i] != OK)
+            log_warn("config", "%s: \"%s\" %s: passed over for now", option, seed,
+                     s.errors[i] == ERR_UNAVAILABLE
+                         ? "gets no answer from a name server"
+                         : "is neither an IP address nor a known host name");
     }
-    if (c->control.seeds_count == 0 && is_unanswered)
-        return config_unanswered(v, option);
-    if (c->control.seeds_count == 0)
-        return wrong_printf(
-            v, option, arena_printf(v->a, "\"%s\": the list contains no address of a node", text));
-    c->control.seeds = seeds;
+    if (s.count == 0 && !(s.has_names && has_key(v, c)))
+        return is_unanswered
+                   ? config_unanswered(v, option)
+                   : wrong_printf(v, option,
+                                  arena_printf(v->a,
+                                               "\"%s\": the list contains no address of a node",
+                                               text));
+    c->has_named_seeds = s.has_names;
+    c->control.seeds = s.all;
+    c->control.seeds_count = s.count;
+    c->control.lacks_seeds = s.is_incomplete;
     return OK;
 }
 
@@ -101,14 +116,12 @@ static err_t seeds_of_provider(struct config_values *v, const char **out)
     const struct option_value *map = config_value(v, parameters);
     if (map->text == NULL)
         return OK;
+    /* A name stands for all its addresses, whatever this says. */
     static const char each[] = "resolve_multiple_ip_addresses_per_dns_record";
     *out = config_yaml_field(map, "seeds", each, v->a, &other);
     if (other)
         return wrong_printf(v, parameters,
                             arena_printf(v->a, "\"%s\" is not known; allowed: seeds", other));
-    const char *all = config_yaml_field(map, each, NULL, v->a, NULL);
-    if (all && strcmp(all, "false") != 0)
-        return wrong_printf(v, parameters, arena_printf(v->a, "%s is not implemented yet", each));
     return OK;
 }
 
@@ -219,13 +232,18 @@ static err_t set_replaced(struct config_values *v, struct config *c)
 {
     static const char name[] = "replace_address_first_boot";
     const char *text = config_text(v, name);
-    err_t err =
-        text && *text ? address_of_endpoint(text, c->storage_port, v->a, &c->control.replaces) : OK;
+    struct replaced *r = &c->control.replaces;
+    if (text == NULL || *text == 0)
+        return OK;
+    if (uuid_parse(bytes_str(text), r->host_id.b) && replaced_is_any(r))
+        return OK;
+    *r = (struct replaced){0};
+    err_t err = address_of_endpoint(text, c->storage_port, v->a, &r->address);
     if (err == ERR_UNAVAILABLE)
         return config_unanswered(v, name);
     if (err != OK)
-        return wrong_printf(v, name,
-                            arena_printf(v->a, "\"%s\" is not the address of a node", text));
+        return wrong_printf(
+            v, name, arena_printf(v->a, "\"%s\" is not the address of a node, or a host id", text));
     return OK;
 }
 

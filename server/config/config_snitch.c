@@ -34,7 +34,7 @@ static err_t wrong(struct config_values *v, struct bytes text)
 }
 
 /* Reads the file of that name beside the configuration's. node: see rackdc_read(). */
-static err_t place_of_file(struct config_values *v, const struct config *c, const char *name,
+static err_t place_of_file(struct config_values *v, struct config *c, const char *name,
                            const struct address *node)
 {
     const char *slash = v->file ? strrchr(v->file, '/') : NULL;
@@ -52,28 +52,24 @@ static err_t place_of_file(struct config_values *v, const struct config *c, cons
                                      c->snitch, name, v->file ? "; " : "",
                                      BYTES_FMT(v->file ? v->fail->message : bytes_str(""))));
     TRY(err);
-    if (place.prefer_local)
-        log_warn("config",
-                 "%s: prefer_local is accepted without effect: nodes always connect to each "
-                 "other's broadcast_address",
-                 path);
+    c->prefer_local |= place.prefer_local;
     take_place(v, place.dc, place.rack, path);
     return OK;
 }
 
-static err_t by_rackdc(struct config_values *v, const struct config *c)
+static err_t by_rackdc(struct config_values *v, struct config *c)
 {
     return place_of_file(v, c, RACKDC_FILE, NULL);
 }
 
-static err_t by_topology(struct config_values *v, const struct config *c)
+static err_t by_topology(struct config_values *v, struct config *c)
 {
     struct address node = address_of_text(c->broadcast_address, c->storage_port);
     return is_placed(v) ? OK : place_of_file(v, c, TOPOLOGY_FILE, &node);
 }
 
 /* The second byte of the address is the datacenter, the third the rack. */
-static err_t by_address(struct config_values *v, const struct config *c)
+static err_t by_address(struct config_values *v, struct config *c)
 {
     struct address a = address_of_text(c->broadcast_address, c->storage_port);
     take_place(v, arena_cstr(v->a, arena_printf(v->a, "%u", a.ip[1])),
@@ -82,7 +78,7 @@ static err_t by_address(struct config_values *v, const struct config *c)
 }
 
 /* A wrong guess would be a datacenter that no keyspace has replicas in. */
-static err_t by_options(struct config_values *v, const struct config *c)
+static err_t by_options(struct config_values *v, struct config *c)
 {
     if (is_placed(v))
         return OK;
@@ -97,7 +93,7 @@ static err_t by_options(struct config_values *v, const struct config *c)
 
 static const struct {
     const char *name;
-    err_t (*place)(struct config_values *v, const struct config *c); /* NULL: the defaults */
+    err_t (*place)(struct config_values *v, struct config *c); /* NULL: the defaults */
 } snitches[] = {
     {"SimpleSnitch", NULL},
     {"GossipingPropertyFileSnitch", by_rackdc},

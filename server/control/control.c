@@ -110,6 +110,12 @@ static void start_gossip(struct control *c, struct now now)
     gossip_announce(c->gossip, GOSSIP_DC, n->data_center);
     gossip_announce(c->gossip, GOSSIP_RACK, n->rack);
     gossip_announce(c->gossip, GOSSIP_RELEASE_VERSION, n->release_version);
+    if (n->product_version.n)
+        gossip_announce(c->gossip, GOSSIP_VERSION, n->product_version);
+    if (!address_is_none(c->options.private_address))
+        announce_address(c, GOSSIP_PRIVATE_ADDRESS, c->options.private_address);
+    if (c->options.holds_features)
+        gossip_announce(c->gossip, GOSSIP_HOLDS_FORMATS, bytes_str("1"));
     gossip_announce(c->gossip, GOSSIP_CLUSTER_NAME, n->cluster_name);
     announce_bytes(c, GOSSIP_ROOM, c->options.free_bytes);
     announce_features(c);
@@ -132,6 +138,7 @@ static err_t start_metadata(struct control *c, struct schema *schema, struct fai
         .persist_ctx = c->options.ctx,
         .features = FEATURES_KNOWN,
         .keep_features = c->options.keep_features,
+        .holds_features = c->options.holds_features,
     };
     return metadata_open(&o, c->options.load, c->options.ctx, schema, &c->metadata, fail);
 }
@@ -221,6 +228,7 @@ void control_free(struct control *c)
     free(c->lacks);
     common_time_free(&c->time);
     free(c->peers);
+    free(c->new_seeds);
     free(c->messages);
 }
 
@@ -424,6 +432,16 @@ void control_tell_disk(struct control *c, enum disk_usage usage)
     gossip_announce(c->gossip, GOSSIP_DISK, bytes_of(&value, 1));
 }
 
+static void tell_route(struct control *c, const struct uuid *id, struct address known)
+{
+    struct bytes value = gossip_value(c->gossip, id, GOSSIP_PRIVATE_ADDRESS);
+    struct address at;
+    if (!bytes_equal(gossip_value(c->gossip, id, GOSSIP_DC), c->node->data_center) ||
+        value.n == 0 || gossip_get_address(value, &at) != OK)
+        at = (struct address){0};
+    c->options.note_route(c->options.route_ctx, known, at);
+}
+
 static void tell_metadata(struct control *c, const struct uuid *id)
 {
     struct address a = gossip_address(c->gossip, id);
@@ -432,7 +450,10 @@ static void tell_metadata(struct control *c, const struct uuid *id)
     struct bytes features = gossip_value(c->gossip, id, GOSSIP_FEATURES);
     metadata_set_address(c->metadata, id, a, gossip_is_up(c->gossip, id));
     metadata_set_features(c->metadata, id, features.n == 2 ? load_be16(features.p) : FEATURE_NONE);
+    metadata_set_holds(c->metadata, id, gossip_value(c->gossip, id, GOSSIP_HOLDS_FORMATS).n > 0);
     tell_room(c, id);
+    if (c->options.note_route)
+        tell_route(c, id, a);
 }
 
 static void maybe_catch_up(struct control *c, const struct uuid *id)
@@ -493,7 +514,8 @@ static bool handle_gossip_events(struct control *c)
             c->view_is_old = true;
         if (e.kind != GOSSIP_CHANGED || (e.key != GOSSIP_LOAD && e.key != GOSSIP_ROOM))
             control_note_heard(c, &e.host_id);
-        if (e.kind != GOSSIP_CHANGED || e.key == GOSSIP_ADDRESS || e.key == GOSSIP_FEATURES)
+        if (e.kind != GOSSIP_CHANGED || e.key == GOSSIP_ADDRESS || e.key == GOSSIP_FEATURES ||
+            e.key == GOSSIP_PRIVATE_ADDRESS || e.key == GOSSIP_HOLDS_FORMATS)
             tell_metadata(c, &e.host_id);
     }
     return any;

@@ -36,16 +36,26 @@ enum internode_trust {
 
 struct control_options {
     const struct node *node;
-    /* They live as long as control. A node without seeds is alone. */
+    /* They live as long as control. A node without seeds is alone, unless it lacks some: the names
+     * of further seeds have no address yet. */
     const struct address *seeds;
     size_t seeds_count;
+    bool lacks_seeds;
+    /* Where this node listens, if that is not where others know it; else none. */
+    struct address private_address;
+    /* Unless it is NULL, it is told at which private address a node of this datacenter is reached
+     * that is known by another one. `at` is none if there is no such address. */
+    void (*note_route)(void *ctx, struct address known, struct address at);
+    void *route_ctx;
+    /* hold_new_formats. */
+    bool holds_features;
     /* The node wants so many tokens. The cluster chooses them, unless initial_tokens are given, for
      * the replication factor local_factor (allocate_tokens_for_local_replication_factor). */
     uint32_t num_tokens, local_factor;
     const struct token *initial_tokens;
     uint32_t initial_tokens_count;
-    /* The dead member whose place this node takes when it first joins; or none. */
-    struct address replaces;
+    /* The dead member whose place this node takes when it first joins. */
+    struct replaced replaces;
     /* clone_as: a directory of a cluster with another name than the node's is made a clone. */
     bool clones;
     /* user_defined_functions_enabled. */
@@ -215,6 +225,7 @@ struct control {
      * do not run. */
     struct mono_us founds_by;
     uint64_t seeds_refused;
+    struct address *new_seeds;   /* the memory of options.seeds after control_set_seeds() */
     struct mono_us silence_told; /* when it last said that no seed answers */
     struct now now;
     struct prng random;
@@ -289,6 +300,18 @@ void control_put_strangers(const struct control *c, struct buf *out);
 /* True if this node's cluster was founded beside an existing one. The driver then lets the clients
  * go, until the process ends. */
 bool control_is_superseded(const struct control *c);
+/* Is told what the names of the seeds stand for now; see control_options. The list is copied. An
+ * empty one leaves the seeds as they are. */
+void control_set_seeds(struct control *c, struct now now, const struct address *seeds, size_t count,
+                       bool lacks_some);
+/* Counts the other members that are up, and those that are down. */
+struct control_peers_count {
+    uint32_t up, down;
+};
+struct control_peers_count control_count_peers(const struct control *c);
+/* Returns the version of a node's program, which is empty if gossip has not heard of the node. It
+ * is valid until gossip's next message. */
+struct bytes control_version_of(const struct control *c, const struct uuid *host_id);
 /* Does what is due by now. */
 void control_tick(struct control *c, struct now now);
 /* Returns when control_tick() must be called at the latest. */

@@ -90,7 +90,7 @@ static void maybe_give_way(struct control *c, const struct metadata_state *s, st
         return;
     if (c->elsewhere.seed_since.us == 0)
         c->elsewhere.seed_since = c->now.mono;
-    if (found_comes_before(c->node->internode, peer) &&
+    if (address_compare(c->node->internode, peer) < 0 &&
         c->now.mono.us - c->elsewhere.seed_since.us < GIVES_WAY_US)
         return;
     address_format(peer, address);

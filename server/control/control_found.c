@@ -7,10 +7,16 @@
  * that they are about to found (GOSSIP_FOUNDS), and the one with the lowest address does, once the
  * others have withdrawn: one that has not yet heard of it may found a cluster at any moment.
  *
+ * Seeds may be host names, whose addresses come and change (control_set_seeds()). A first seed
+ * waits for ASK_US while some name has no address. A node that waits to join may become the first
+ * seed.
+ *
  * A first seed that was not told of its cluster in time founds a second one: control_elsewhere.c.
  * One that is told to replace a member never founds. It has perhaps no other seed, so it also asks
  * the members that connect to it. */
 #include "server/control/control_priv.h"
+
+#include <stdlib.h>
 
 enum {
     /* Who has taken a connection may be slow to answer where all nodes start at once. */
@@ -22,7 +28,8 @@ enum {
 
 static bool is_founder(const struct control *c)
 {
-    return c->options.seeds_count == 0 || address_equal(c->options.seeds[0], c->node->internode);
+    return c->options.seeds_count ? address_equal(c->options.seeds[0], c->node->internode)
+                                  : !c->options.lacks_seeds;
 }
 
 /* Waits until then whether it hears of a cluster; 0: it has decided. */
@@ -39,6 +46,7 @@ static err_t found(struct control *c, struct fail *fail)
     const struct control_options *o = &c->options;
     bool own = o->initial_tokens_count > 0;
     wait_until(c, 0);
+    c->is_new = false;
     return metadata_found(c->metadata, c->now, n->data_center, n->rack,
                           own ? o->initial_tokens : n->own_tokens,
                           own ? o->initial_tokens_count : n->own_tokens_count, fail);
@@ -67,13 +75,43 @@ static void join(struct control *c)
 err_t found_or_join(struct control *c, bool has_schema, struct fail *fail)
 {
     bool knows = metadata_current(c->metadata) != NULL;
-    if (knows || !is_founder(c) || !address_is_none(c->options.replaces))
+    if (knows || !is_founder(c) || replaced_is_any(&c->options.replaces))
         join(c);
-    else if (has_schema || c->options.seeds_count < 2)
+    else if (has_schema || (c->options.seeds_count < 2 && !c->options.lacks_seeds))
         return found(c, fail);
     else
         wait_until(c, c->now.mono.us + ASK_US);
     return OK;
+}
+
+static bool are_seeds(const struct control *c, const struct address *seeds, size_t count)
+{
+    for (size_t i = 0; i < count && count == c->options.seeds_count; i++)
+        if (!address_equal(seeds[i], c->options.seeds[i]))
+            return false;
+    return count == c->options.seeds_count;
+}
+
+void control_set_seeds(struct control *c, struct now now, const struct address *seeds, size_t count,
+                       bool lacks_some)
+{
+    bool was_founder = is_founder(c);
+    c->now = now;
+    c->options.lacks_seeds = lacks_some;
+    if (count && !are_seeds(c, seeds, count)) {
+        c->new_seeds = xrealloc(c->new_seeds, count * sizeof *seeds);
+        c->options.seeds = memcpy(c->new_seeds, seeds, count * sizeof *seeds);
+        c->options.seeds_count = count;
+        c->seeds_refused = 0;
+        gossip_set_seeds(c->gossip, seeds, count);
+        metadata_join_set_seeds(c->metadata, seeds, count);
+    }
+    if (c->founds_by.us && !is_founder(c))
+        join(c);
+    else if (!was_founder && is_founder(c) && metadata_current(c->metadata) == NULL &&
+             !replaced_is_any(&c->options.replaces))
+        wait_until(c, now.mono.us + ASK_US);
+    control_settle(c);
 }
 
 /* --- Asking the other seeds ------------------------------------------------------------------- */
@@ -98,12 +136,6 @@ static bool is_of_cluster(const struct control *c, const struct uuid *host_id)
     return id.n == sizeof none && memcmp(id.p, &none, sizeof none) != 0;
 }
 
-bool found_comes_before(struct address a, struct address b)
-{
-    int order = a.ip_bytes != b.ip_bytes ? a.ip_bytes - b.ip_bytes : memcmp(a.ip, b.ip, a.ip_bytes);
-    return order ? order < 0 : a.port < b.port;
-}
-
 static bool is_about_to_found(const struct control *c, const struct gossip_node *n)
 {
     return n->up && bytes_equal_str(gossip_value(c->gossip, &n->host_id, GOSSIP_FOUNDS), "1");
@@ -113,7 +145,7 @@ static bool is_about_to_found(const struct control *c, const struct gossip_node 
 static bool is_before(const struct control *c, const struct gossip_node *n)
 {
     return is_about_to_found(c, n) &&
-           found_comes_before(gossip_address(c->gossip, &n->host_id), c->node->internode);
+           address_compare(gossip_address(c->gossip, &n->host_id), c->node->internode) < 0;
 }
 
 /* *cluster: somebody is of one, or is about to found it. True if all other seeds are heard, or do
@@ -135,7 +167,7 @@ static bool have_answered(const struct control *c, bool *cluster)
     for (size_t i = 1; i < count; i++)
         if (!(answered >> i & 1) && !address_equal(c->options.seeds[i], c->node->internode))
             return false;
-    return true;
+    return !c->options.lacks_seeds;
 }
 
 static bool hears_others(const struct control *c)
@@ -156,6 +188,11 @@ static void tell_silence(struct control *c)
     if (metadata_current(c->metadata) || c->now.mono.us < due || hears_others(c))
         return;
     c->silence_told = c->now.mono;
+    if (c->options.seeds_count == 0 && c->options.lacks_seeds) {
+        buf_put_str(&c->notes, "this node waits to join the cluster: no name of a seed has an "
+                               "address yet. Check seeds, and the name server\n");
+        return;
+    }
     if (is_founder(c) && c->options.seeds_count < 2) {
         buf_put_str(&c->notes,
                     "this node waits to join the cluster: it is its only seed, and no member has "
@@ -186,6 +223,9 @@ static void ask_members(struct control *c)
 void found_settle(struct control *c)
 {
     bool cluster;
+    if (c->founds_by.us &&
+        metadata_current(c->metadata)) /* an earlier request to join has worked */
+        wait_until(c, 0);
     if (c->founds_by.us == 0) {
         ask_members(c);
         tell_silence(c);

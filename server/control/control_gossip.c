@@ -38,6 +38,7 @@ static json_t *gossip_text(enum gossip_key key, struct bytes b)
     struct uuid id;
     switch (key) {
     case GOSSIP_ADDRESS:
+    case GOSSIP_PRIVATE_ADDRESS:
     case GOSSIP_NATIVE_ADDRESS:
         return gossip_get_address(b, &address) == OK ? json_of_address(address) : json_string("?");
     case GOSSIP_SCHEMA:

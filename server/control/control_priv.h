@@ -39,8 +39,6 @@ void found_settle(struct control *c);
 /* Takes note that nobody listens there. */
 void found_refused(struct control *c, struct address peer);
 bool found_is_seed(const struct control *c, struct address a);
-/* True if of two new nodes at these addresses the one at a founds the cluster. */
-bool found_comes_before(struct address a, struct address b);
 
 /* control_elsewhere.c: no node of another cluster is at that address any more. */
 void elsewhere_forget(struct control *c, struct address peer);

@@ -44,8 +44,9 @@ void trust_settle(struct control *c)
     const struct metadata_state *s = metadata_current(c->metadata);
     if (c->trust != INTERNODE_EITHER || s == NULL)
         return;
-    bool all =
-        c->options.trust_settles && control_least_trusted(c, false, INTERNODE_EITHER) == NULL;
+    /* The first release knows no TLS, so closing would also end the way back to it. */
+    bool all = c->options.trust_settles && !metadata_holds_features(c->metadata) &&
+               control_least_trusted(c, false, INTERNODE_EITHER) == NULL;
     if (!all && s->access == NULL)
         return;
     /* Not written: the next start learns it again from the others. */

@@ -98,6 +98,7 @@ static struct member make_member(struct control *c, const struct metadata_member
                          .is_dead = is_dead,
                          .is_lost = is_dead && x->loss_accepted};
     keeps_note(c, &out);
+    out.version = control_version_of(c, &m->host_id);
     if (control_is_self(c, &m->host_id)) {
         out.internode = c->node->internode;
         out.native = c->node->native;
@@ -357,4 +358,23 @@ void control_make_view(struct control *c)
     c->heard_count = 0;
     peers_forget(c);
     peers_save(c);
+}
+
+struct bytes control_version_of(const struct control *c, const struct uuid *host_id)
+{
+    if (control_is_self(c, host_id))
+        return c->node->product_version;
+    struct bytes version = gossip_value(c->gossip, host_id, GOSSIP_VERSION);
+    bool is_heard = gossip_value(c->gossip, host_id, GOSSIP_RELEASE_VERSION).n > 0;
+    return version.n == 0 && is_heard ? bytes_str("0.1.0") : version;
+}
+
+struct control_peers_count control_count_peers(const struct control *c)
+{
+    struct control_peers_count n = {0};
+    for (uint32_t i = 0; i < c->view->members_count; i++) {
+        n.up += i != c->view->self && c->view->members[i].up;
+        n.down += !c->view->members[i].up;
+    }
+    return n;
 }

@@ -28,8 +28,18 @@ enum {
 };
 static const double linger_s = 1;
 
+/* On admin_address; on loopback, if that is another address; and on probe_port. */
+enum { PORT_ADMIN, PORT_LOOPBACK, PORT_PROBES, PORTS };
+
+struct admin_port {
+    struct listener listener; /* its fd is -1 if the port is not used */
+    struct admin_http *h;
+};
+
 struct admin_http {
-    struct http_server server;
+    struct http_server server, probes;
+    struct admin_port ports[PORTS];
+    struct ev_loop *ev;
     char token[2 * TOKEN_BYTES + 1];
     /* Its file, and the timer that runs while the disk has no room for that. */
     const char *token_path;
@@ -38,7 +48,6 @@ struct admin_http {
     const struct now *now;
     void (*flush)(void *ctx);
     void *ctx;
-    struct listener listener;
     struct list connections; /* the one that did something last is the last */
     uint32_t connections_count;
     /* The certificates are those for clients of CQL, but nobody needs one of his own here. NULL:
@@ -108,8 +117,8 @@ static err_t draw_token(struct admin_http *h, const char *directory, struct aren
 
 static void connection_end(struct admin_connection *c)
 {
-    ev_io_stop(c->h->listener.ev, &c->io);
-    ev_timer_stop(c->h->listener.ev, &c->timer);
+    ev_io_stop(c->h->ev, &c->io);
+    ev_timer_stop(c->h->ev, &c->timer);
     list_remove(&c->item);
     c->h->connections_count--;
     stream_free(c->stream);
@@ -123,18 +132,18 @@ static void watch(struct admin_connection *c)
     int events = (http_output(c->http).n || (c->stream && stream_waits(c->stream)) ? EV_WRITE : 0) |
                  (http_wants_input(c->http) ? EV_READ : 0);
     if ((c->io.events & (EV_READ | EV_WRITE)) != events) {
-        ev_io_stop(c->h->listener.ev, &c->io);
+        ev_io_stop(c->h->ev, &c->io);
         ev_io_set(&c->io, c->fd, events);
     }
     if (events)
-        ev_io_start(c->h->listener.ev, &c->io);
-    ev_timer_stop(c->h->listener.ev, &c->timer);
+        ev_io_start(c->h->ev, &c->io);
+    ev_timer_stop(c->h->ev, &c->timer);
     struct mono_us deadline = http_deadline(c->http);
     if (deadline.us == MONO_NEVER.us)
         return;
     int64_t left = deadline.us - c->h->now->mono.us;
     ev_timer_set(&c->timer, left > 0 ? (double)left / 1e6 : 0.0, 0.0);
-    ev_timer_start(c->h->listener.ev, &c->timer);
+    ev_timer_start(c->h->ev, &c->timer);
 }
 
 static void linger(struct admin_connection *c)
@@ -145,12 +154,12 @@ static void linger(struct admin_connection *c)
     stream_free(c->stream);
     c->stream = NULL;
     shutdown(c->fd, SHUT_WR);
-    ev_io_stop(c->h->listener.ev, &c->io);
+    ev_io_stop(c->h->ev, &c->io);
     ev_io_set(&c->io, c->fd, EV_READ);
-    ev_io_start(c->h->listener.ev, &c->io);
-    ev_timer_stop(c->h->listener.ev, &c->timer);
+    ev_io_start(c->h->ev, &c->io);
+    ev_timer_stop(c->h->ev, &c->timer);
     ev_timer_set(&c->timer, linger_s, 0.0);
-    ev_timer_start(c->h->listener.ev, &c->timer);
+    ev_timer_start(c->h->ev, &c->timer);
 }
 
 /* The client speaks TLS, or not: the first byte tells. */
@@ -302,7 +311,8 @@ static bool make_room(struct admin_http *h)
 
 static void accept_client(struct listener *l, int fd, const struct sockaddr_storage *from)
 {
-    struct admin_http *h = container_of(l, struct admin_http, listener);
+    struct admin_port *port = container_of(l, struct admin_port, listener);
+    struct admin_http *h = port->h;
     if (!make_room(h)) {
         close(fd);
         return;
@@ -317,7 +327,8 @@ static void accept_client(struct listener *l, int fd, const struct sockaddr_stor
     c->h = h;
     c->fd = fd;
     c->from = address_of_socket(from);
-    c->http = http_open(&h->server, address_of_socket(&dialled), *h->now, on_answered, c);
+    c->http = http_open(port == &h->ports[PORT_PROBES] ? &h->probes : &h->server,
+                        address_of_socket(&dialled), *h->now, on_answered, c);
     http_from(c->http, c->from);
     if (h->tls)
         c->stream = stream_open(h->tls, fd, c->from);
@@ -331,15 +342,43 @@ static void accept_client(struct listener *l, int fd, const struct sockaddr_stor
 
 /* --- Listening -------------------------------------------------------------------------------- */
 
-static err_t listen_at(struct admin_http *h, const struct config *c, struct fail *fail)
+/* False: errno says why. */
+static bool open_port(struct admin_port *p, const char *address, uint16_t number)
 {
-    if (listener_bind(&h->listener, address_of_text(c->admin_address, c->admin_port)) &&
-        listen(h->listener.fd, 64) == 0)
-        return OK;
-    return fail_set(fail, ERR_IO,
-                    "cannot listen on %s:%u (for nodetool and metrics): %s; --admin-port sets "
-                    "another port, and 0 disables it",
-                    c->admin_address, c->admin_port, strerror(errno));
+    if (listener_bind(&p->listener, address_of_text(address, number)) &&
+        listen(p->listener.fd, 64) == 0)
+        return true;
+    int error = errno;
+    listener_close(&p->listener);
+    errno = error;
+    return false;
+}
+
+/* Another node of this machine may have the port on loopback. */
+static err_t listen_for_admin(struct admin_http *h, const struct config *c, struct fail *fail)
+{
+    if (!open_port(&h->ports[PORT_ADMIN], c->admin_address, c->admin_port))
+        return fail_set(fail, ERR_IO,
+                        "cannot listen on %s:%u (for nodetool and metrics): %s; --admin-port sets "
+                        "another port, and 0 disables it",
+                        c->admin_address, c->admin_port, strerror(errno));
+    if (!address_is_loopback(c->admin_address) && !address_is_wildcard(c->admin_address) &&
+        !open_port(&h->ports[PORT_LOOPBACK], "127.0.0.1", c->admin_port))
+        log_warn("admin", "cannot listen on 127.0.0.1:%u: %s; nodetool needs -h %s", c->admin_port,
+                 strerror(errno), c->admin_address);
+    return OK;
+}
+
+/* On Linux the IPv6 wildcard takes IPv4 too, unless the system is set up otherwise. */
+static err_t listen_for_probes(struct admin_http *h, const struct config *c, struct fail *fail)
+{
+    const char *all = strchr(c->listen_address, ':') ? "::" : "0.0.0.0";
+    return open_port(&h->ports[PORT_PROBES], all, c->probe_port)
+               ? OK
+               : fail_set(fail, ERR_IO,
+                          "cannot listen on port %u (for probes): %s; --probe-port sets another "
+                          "port, and 0 disables it",
+                          c->probe_port, strerror(errno));
 }
 
 /* In Host an IPv6 address stands in brackets, and as short as it can be written. */
@@ -357,10 +396,11 @@ static void name_hosts(struct admin_http *h, const struct config *c, struct aren
 {
     size_t n = 0;
     const char *address = c->admin_address;
-    const char **hosts = arena_array(a, const char *, c->admin_hosts_count + 3);
+    const char **hosts = arena_array(a, const char *, c->admin_hosts_count + 4);
     hosts[n++] = host_of(address, a);
-    if (address_is_loopback(address) || address_is_wildcard(address))
-        hosts[n++] = "localhost";
+    hosts[n++] = "localhost";
+    if (!address_is_loopback(address))
+        hosts[n++] = "127.0.0.1";
     for (size_t i = 0; i < c->admin_hosts_count; i++)
         hosts[n++] = host_of(arena_cstr(a, c->admin_hosts[i]), a);
     hosts[n] = NULL;
@@ -383,11 +423,12 @@ err_t admin_http_open(const struct config *c, struct admin *admin, const struct 
                       struct admin_http **out, struct fail *fail)
 {
     *out = NULL;
-    if (c->admin_port == 0)
+    if (c->admin_port == 0 && c->probe_port == 0)
         return OK;
     struct admin_http *h = xcalloc(1, sizeof *h);
-    h->listener = (struct listener){
-        .component = "admin", .accepts_max = ACCEPT_MAX, .take = accept_client, .fd = -1};
+    for (size_t i = 0; i < PORTS; i++)
+        h->ports[i] = (struct admin_port){
+            {.component = "admin", .accepts_max = ACCEPT_MAX, .take = accept_client, .fd = -1}, h};
     h->now = now;
     h->flush = flush;
     h->ctx = ctx;
@@ -398,9 +439,12 @@ err_t admin_http_open(const struct config *c, struct admin *admin, const struct 
     name_hosts(h, c, arena);
     h->server.asks_readers = c->access.authenticates && !c->allow_open_access;
     err_t err = open_tls(h, c, fail);
-    if (err == OK)
-        err = listen_at(h, c, fail);
-    if (err == OK)
+    h->probes = (struct http_server){.admin = admin, .has_only_probes = true};
+    if (err == OK && c->probe_port)
+        err = listen_for_probes(h, c, fail);
+    if (err == OK && c->admin_port)
+        err = listen_for_admin(h, c, fail);
+    if (err == OK && c->admin_port)
         err = draw_token(h, c->directory, arena, fail);
     if (err != OK) {
         admin_http_free(h);
@@ -412,7 +456,10 @@ err_t admin_http_open(const struct config *c, struct admin *admin, const struct 
 
 void admin_http_start(struct admin_http *h, struct ev_loop *ev)
 {
-    listener_start(&h->listener, ev);
+    h->ev = ev;
+    for (size_t i = 0; i < PORTS; i++)
+        if (h->ports[i].listener.fd >= 0)
+            listener_start(&h->ports[i].listener, ev);
     ev_timer_init(&h->token_timer, write_token_again, 1, 1);
     if (h->token_waits)
         ev_timer_start(ev, &h->token_timer);
@@ -432,8 +479,9 @@ void admin_http_stop(struct admin_http *h)
     list_for_each_safe(it, tmp, &h->connections)
         connection_end(container_of(it, struct admin_connection, item));
     if (ev_is_active(&h->token_timer))
-        ev_timer_stop(h->listener.ev, &h->token_timer);
-    listener_close(&h->listener);
+        ev_timer_stop(h->ev, &h->token_timer);
+    for (size_t i = 0; i < PORTS; i++)
+        listener_close(&h->ports[i].listener);
 }
 
 void admin_http_free(struct admin_http *h)

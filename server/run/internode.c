@@ -5,6 +5,7 @@
 #include "server/os/log.h"
 #include "server/run/internode_keys.h"
 #include "server/run/newcomers.h"
+#include "server/run/private_routes.h"
 #include "server/run/socket_address.h"
 #include "server/run/stream.h"
 
@@ -428,21 +429,27 @@ static void bind_to(int fd, struct address from, struct address to)
         log_debug("internode", "cannot connect from the listen address: %s", strerror(errno));
 }
 
+static struct address address_to_dial(const struct internode *n, const struct link *link)
+{
+    return private_routes_find(n->o.routes, link_peer(link));
+}
+
 static int new_socket(const struct internode *n, const struct link *link)
 {
     struct sockaddr_storage a;
-    int fd = socket_address(link_peer(link), &a)
+    struct address to = address_to_dial(n, link);
+    int fd = socket_address(to, &a)
                  ? socket(a.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)
                  : -1;
     if (fd >= 0)
-        bind_to(fd, n->o.bind, link_peer(link));
+        bind_to(fd, n->o.bind, to);
     return fd;
 }
 
 static void begin_connect(struct connection *c)
 {
     struct sockaddr_storage a;
-    socklen_t size = socket_address(link_peer(c->link), &a);
+    socklen_t size = socket_address(address_to_dial(c->n, c->link), &a);
     if (connect(c->fd, (struct sockaddr *)&a, size) == 0) {
         reached(c);
     } else if (errno == EINPROGRESS) {

@@ -27,6 +27,8 @@ struct internode_keys;
  * many are kept, see newcomers.h. */
 enum { INTERNODE_NEWCOMERS_MAX = 512 };
 
+struct private_routes;
+
 struct internode_options {
     struct ev_loop *ev;
     const struct now *now; /* of the thread's turn: read at each event */
@@ -36,7 +38,8 @@ struct internode_options {
     void *ctx;
     /* Whom it takes for a node. NULL: whoever knows the cluster's name, without TLS. */
     const struct internode_keys *keys;
-    uint32_t newcomers_max; /* INTERNODE_NEWCOMERS_MAX */
+    struct private_routes *routes; /* may be NULL */
+    uint32_t newcomers_max;        /* INTERNODE_NEWCOMERS_MAX */
 };
 
 struct internode;

@@ -24,7 +24,9 @@
 #include "server/run/node_state.h"
 #include "server/run/notify.h"
 #include "server/run/owner_socket.h"
+#include "server/run/private_routes.h"
 #include "server/run/rolled_back.h"
+#include "server/run/seed_watch.h"
 #include "server/run/shard_fault.h"
 #include "server/run/zone_files.h"
 #include "storage/level/kv_ahead.h"
@@ -33,6 +35,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <helenus_build.h>
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -165,6 +168,11 @@ static err_t load_identity(struct server *s, struct fail *fail)
     return OK;
 }
 
+static bool is_first_seed(const struct config *c)
+{
+    return c->control.seeds_count && address_equal(c->control.seeds[0], c->internode_address);
+}
+
 /* Returns the path of the key if there is no such file yet, else NULL. */
 static const char *begin_keys(struct server *s)
 {
@@ -172,8 +180,7 @@ static const char *begin_keys(struct server *s)
     struct internode_keys_options *o = arena_new(&s->arena, struct internode_keys_options);
     *o = (struct internode_keys_options){
         .path = c->internode_key_file,
-        .founds = address_equal(c->control.seeds[0], c->internode_address) &&
-                  address_is_none(c->control.replaces),
+        .founds = is_first_seed(c) && !replaced_is_any(&c->control.replaces),
         .optional = c->internode_optional,
     };
     if (o->path == NULL)
@@ -225,8 +232,9 @@ static err_t check_access(struct server *s, struct fail *fail)
     bool is_drawn =
         !address_is_loopback(c->rpc_address) && !c->superuser_hash && !c->superuser_password_file;
     /* A node that joins finds roles there, but for a cluster that was open. The first seed may
-     * still found one, when it has asked the others. */
-    bool joins = state == NULL && !address_equal(c->control.seeds[0], c->internode_address);
+     * still found one, when it has asked the others, and a name that has no address yet may make
+     * this node the first. */
+    bool joins = state == NULL && !is_first_seed(c) && !c->control.lacks_seeds;
     if (!c->access.authenticates || (joins && is_drawn) || (state && state->access))
         return OK;
     struct control_options *o = &control->options;
@@ -392,7 +400,7 @@ static void fill_node(struct server *s, const struct directory *d)
         .data_center = bytes_str(c->data_center),
         .rack = bytes_str(c->rack),
         .release_version = bytes_str("5.0.0"), /* what drivers and cqlsh decide by */
-        .product_version = bytes_str(HELENUS_VERSION),
+        .product_version = bytes_str(HELENUS_BUILD),
         .snitch = arena_printf(&s->arena, "org.apache.cassandra.locator.%s", c->snitch),
         .listen_address = inet_value(&s->arena, c->listen_address),
         .broadcast_address = inet_value(&s->arena, c->broadcast_address),
@@ -472,6 +480,25 @@ static struct address listen_address(const struct server *s)
     return a;
 }
 
+static bool has_private_address(const struct server *s)
+{
+    return !address_is_wildcard(s->config->listen_address) &&
+           !address_equal(listen_address(s), s->node.internode);
+}
+
+static err_t listen_for_nodes(struct server *s, struct fail *fail)
+{
+    const struct address at[] = {listen_address(s), s->node.internode};
+    size_t count = s->config->listen_on_broadcast_address && has_private_address(s) ? 2 : 1;
+    for (size_t i = 0; i < count; i++) {
+        TRY(internode_listen(at[i], INTERNODE_NEWCOMERS_MAX, adopt, s, &s->internode_listeners[i],
+                             fail));
+        internode_listener_start(s->internode_listeners[i],
+                                 server_thread_of(s, ENDPOINT_CONTROL)->ev);
+    }
+    return OK;
+}
+
 /* Each lane has its part of what all may have the node keep, and what they may queue together. */
 static void make_lane(struct server *s, struct thread *t)
 {
@@ -490,6 +517,7 @@ static void make_lane(struct server *s, struct thread *t)
         .deliver = deliver,
         .ctx = &t->turn,
         .keys = s->keys,
+        .routes = s->routes,
         .newcomers_max = INTERNODE_NEWCOMERS_MAX,
     };
     o.bind.port = 0;
@@ -658,6 +686,12 @@ static err_t open_all(struct server *s, struct directory *d, struct store **stor
     admin_http_process(s->config->directory, &process);
     control.free_bytes = process.disk_free_bytes;
     control.sends_pulses = true;
+    if (has_private_address(s))
+        control.private_address = listen_address(s);
+    if (s->config->prefer_local) {
+        control.note_route = private_routes_note;
+        control.route_ctx = s->routes = private_routes_new();
+    }
     control.trust_settles = !s->config->internode_optional;
     if (control.clones)
         TRY(node_state_prepare_clone(m->state, s->node.cluster_name, stores, d->shards, fail));
@@ -685,7 +719,7 @@ void server_open(struct server *s)
     audit_archive_start(&s->config->audit, s->directory);
     if (!s->threads[0].clients_off)
         listeners_start(s);
-    printf("helenusd %s serving CQL on %s:%u, directory %s, shards %u, loops %u\n", HELENUS_VERSION,
+    printf("helenusd %s serving CQL on %s:%u, directory %s, shards %u, loops %u\n", HELENUS_BUILD,
            c->rpc_address, c->native_transport_port, c->directory, s->node.topology.shards,
            s->machines.loops_count);
     fflush(stdout);
@@ -722,9 +756,8 @@ err_t server_start(struct server *s, const struct config *c, struct fail *fail)
         log_warn("transport",
                  "%.*s: the owner of the data directory has to log in like any other client",
                  BYTES_FMT(fail->message));
-    TRY(internode_listen(listen_address(s), INTERNODE_NEWCOMERS_MAX, adopt, s,
-                         &s->internode_listener, fail));
-    internode_listener_start(s->internode_listener, server_thread_of(s, ENDPOINT_CONTROL)->ev);
+    TRY(listen_for_nodes(s, fail));
+    s->seed_watch = seed_watch_start(s);
     TRY(open_admin(s, fail));
     reserve_take_back(room_share(s->room, SHARE_STATE));
     struct control *control = &s->machines.control;
@@ -858,7 +891,7 @@ void server_stop(struct server *s)
     if (!stop_lanes(s, STOP_WAIT_US) || !quiet || !drained || !wait_for_aside(STOP_WAIT_US)) {
         /* Nothing acknowledged is in danger: the log holds what is not flushed. */
         log_warn("stop", "%s; the commit log will be replayed at the next start",
-                 aside_count() ? "file operations of a backup did not finish in time"
+                 aside_count() ? "a file operation or a name lookup did not finish in time"
                  : quiet       ? "a flush did not finish in time"
                                : "requests in flight did not finish in time");
         _exit(0);
@@ -866,13 +899,16 @@ void server_stop(struct server *s)
     stop_threads(s);
     listeners_close(s);
     owner_socket_free(s->owner_socket);
-    internode_listener_free(s->internode_listener);
+    internode_listener_free(s->internode_listeners[0]);
+    internode_listener_free(s->internode_listeners[1]);
+    seed_watch_free(s->seed_watch);
     for (uint32_t i = 0; i <= s->machines.loops_count; i++)
         internode_free(s->threads[i].internode);
     admin_http_free(s->admin_http);
     admin_free(&s->admin);
     tls_files_free(s->tls);
     internode_keys_free(s->keys);
+    private_routes_free(s->routes);
     struct fail fail = {.arena = &s->arena};
     if (commitlog_finish(s->machines.log, &fail) != OK)
         log_warn("stop", "%.*s", BYTES_FMT(fail.message));

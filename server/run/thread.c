@@ -10,6 +10,7 @@
 #include "server/run/internode_keys.h"
 #include "server/run/notify.h"
 #include "server/run/rolled_back.h"
+#include "server/run/seed_watch.h"
 #include "server/run/shard_fault.h"
 
 #include <signal.h>
@@ -104,6 +105,7 @@ static void stop_control(struct thread *t)
 {
     struct control *c = &t->server->machines.control;
     admin_http_stop(t->server->admin_http);
+    seed_watch_stop(t->server->seed_watch);
     admin_stop(&t->server->admin);
     http_give_up();
     control_shut_down(c, t->turn.now);

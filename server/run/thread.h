@@ -98,7 +98,10 @@ struct server {
     bool audit_is_cut; /* atomic: see audit_file.c */
     struct client_port *listeners;
     size_t listeners_count;
-    struct internode_listener *internode_listener;
+    /* The second one is on the broadcast address, or NULL. */
+    struct internode_listener *internode_listeners[2];
+    struct private_routes *routes; /* NULL without prefer_local */
+    struct seed_watch *seed_watch;
     uint32_t drained;           /* atomic: shards that have drained */
     struct sender drain_sender; /* counts them */
     bool open;                  /* loop 0's: the node is ready for clients */

@@ -286,6 +286,23 @@ static void make_peers(const struct node *n, const struct view *v, const struct 
     }
 }
 
+static void make_versions(const struct view *v, const struct table *t, struct maker *mk)
+{
+    for (uint32_t i = 0; i < v->members_count; i++) {
+        const struct member *m = &v->members[i];
+        struct made_row r = row_new(t, &mk->arena);
+        set(&r, "host_id", bytes_of(m->host_id.b, 16));
+        set(&r, "up", value_of_bool(r.a, m->up));
+        if (m->version.n)
+            set(&r, "version", m->version);
+        if (!address_is_none(m->internode)) {
+            set(&r, "address", inet_of(m->internode, r.a));
+            set_int(&r, "port", m->internode.port);
+        }
+        vtables_put_row(mk, t, r.values);
+    }
+}
+
 static void make_settings(const struct vtables *v, const struct table *t, struct maker *mk)
 {
     for (size_t i = 0; i < v->node->settings_count; i++) {
@@ -319,6 +336,9 @@ static void make(const struct vtables *all, const struct view *v, const struct t
         vtable_rows(v->schema, t, BYTES_NULL, BYTES_NULL, vtables_put_row, mk);
     else if (bytes_equal_str(t->keyspace, "system_views") && bytes_equal_str(t->name, "settings"))
         make_settings(all, t, mk);
+    else if (bytes_equal_str(t->keyspace, "system_views") &&
+             bytes_equal_str(t->name, "node_versions"))
+        make_versions(v, t, mk);
     else if (bytes_equal_str(t->keyspace, "system") && bytes_equal_str(t->name, "IndexInfo"))
         make_index_info(v->schema, t, mk);
     else if (bytes_equal_str(t->keyspace, "system") && bytes_equal_str(t->name, "local"))

@@ -256,7 +256,6 @@ static void put_snapshot(struct maker *mk, const struct table *t, const json_t *
     set_str(&r, "name", json_string_value(json_object_get(manifest, "tag")));
     set(&r, "keyspace_name", bytes_of(name, (size_t)(dot - name)));
     set_str(&r, "table_name", dot + 1);
-    /* A copy shares nothing with what is live. */
     set(&r, "size_on_disk", size);
     set(&r, "true_size", size);
     set(&r, "created_at", value_of_i64(r.a, json_integer_value(created)));

@@ -17,7 +17,7 @@ import helenus
 import ledger
 import mixed
 from directories import record_cluster
-from test_nodetool import nodetool
+from test_nodetool import nodetool, program as nodetool_program
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
@@ -135,3 +135,45 @@ def test_one_by_one(make_cluster, earlier, workloads):
         load.check(own, 'ALL', f'through {node}')
         features.check(own)
     assert all_answers(cluster, [first, third, added]) == [expected] * 3
+
+
+def test_all_nodes_go_back_while_new_formats_are_held(make_cluster, earlier):
+    cluster = make_cluster({'dc1': 3}, 'num_tokens=8', program=earlier)
+    first = cluster.nodes[0]
+    record_cluster.write(cluster, record_cluster.before(), 'ALL')
+    files = {node: cluster.directory / node / 'helenus.yaml' for node in cluster.nodes}
+    settings = {node: path.read_text() for node, path in files.items()}
+
+    def restart(nodes, program, more=''):
+        cluster.use(program)
+        for node in nodes:
+            cluster.stop(node)
+            files[node].write_text(settings[node] + more)
+            cluster.start(node)
+            cluster.sees(node, 'ks.rows')
+            cluster.sees(first, 'ks.rows')
+
+    def ask(*words):
+        done = subprocess.run([nodetool_program(), '-h', first, *words], capture_output=True,
+                              text=True, check=False)
+        return done.stdout + done.stderr
+    hold = 'hold_new_formats: true\n'
+    restart(cluster.nodes[:2], helenus.binary(), hold)
+    assert f'{cluster.nodes[2]}:7000 runs 0.1.0' in ask('health')
+    assert f'0.1.0: [{cluster.nodes[2]}:7000]' in ask('describecluster')
+    assert 'upgrade it first' in ask('releaseformats')
+    restart(cluster.nodes[2:], helenus.binary(), hold)
+    assert '0.1.0' not in ask('health') + ask('describecluster')
+
+    cluster.session(first).execute('CREATE TABLE ks.later (k int PRIMARY KEY)')
+    record_cluster.write(cluster, record_cluster.without_the_third(), 'ALL')
+    ask('flush')
+    expected = all_answers(cluster, cluster.nodes)
+    restart(cluster.nodes, earlier)
+    assert all_answers(cluster, cluster.nodes) == expected
+
+    restart(cluster.nodes, helenus.binary(), hold)
+    assert ask('releaseformats') == ''
+    with pytest.raises(RuntimeError, match='format'):
+        restart([first], earlier)
+    cluster.expected_dead.add(first)

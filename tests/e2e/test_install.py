@@ -108,7 +108,8 @@ def test_package_lives_and_goes_as_debian_users_expect(machine, packages):
     install(machine, old)
     machine.shell(f'echo "# mine" >>{YAML}; echo row >/var/lib/helenus/data')
     install(machine, new)
-    assert machine.run('dpkg-query', '--show', '--showformat', '${Version}', 'helenus') == '0.1.0'
+    assert machine.run('helenusd', '--version').split() == [
+        'helenusd', machine.run('dpkg-query', '--show', '--showformat', '${Version}', 'helenus')]
     assert machine.run('tail', '-n', '1', YAML) == '# mine\n'
 
     machine.run('dpkg', '--remove', 'helenus')

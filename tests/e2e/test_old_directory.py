@@ -13,8 +13,9 @@ import pytest
 
 import admin
 import clusters
+import cqlwire
 import shard_file
-from test_snapshots import nodetool
+from test_snapshots import fill, nodetool
 
 DIRECTORIES = sorted((pathlib.Path(__file__).resolve().parent / 'directories').glob('v*.tar.gz'))
 
@@ -166,6 +167,31 @@ def test_a_snapshot_is_restored(make_node, packed):
     c.query('DROP KEYSPACE packed')
     nodetool(node, 'restoresnapshot', '-t', 'recorded')
     assert not differences(c, saved)
+
+
+def test_new_formats_are_held_back_until_they_are_released(make_node, packed):
+    node = make_node('--cluster-name', 'recorded', '--hold-new-formats', 'true',
+                     directory_of_node=packed / 'data')
+
+    def version():
+        return (node.directory / 'format').read_text().splitlines()[0]
+    before = version()
+    c = node.start().connect()
+    limited = ('CREATE TABLE packed.limited (k int PRIMARY KEY) WITH per_partition_rate_limit = '
+               "{'max_reads_per_second': 10}")
+    c.query('CREATE TABLE packed.later (k int PRIMARY KEY)')
+    with pytest.raises(cqlwire.CqlError, match='nodetool releaseformats'):
+        c.query(limited)
+    nodetool(node, 'snapshot', '-t', 'held', 'packed')
+    assert not list(node.directory.glob('snapshots/held/*/*/shards.dump'))
+    assert version() == before
+    nodetool(node, 'releaseformats')
+    assert version() != before
+    c.query(limited)
+
+    new = make_node('--hold-new-formats', 'true').start().connect()
+    fill(new, 'packed', tables=())
+    new.query(limited)
 
 
 def test_a_backup_is_restored(make_node, packed):

@@ -210,6 +210,7 @@ struct sim_node {
     bool up, ghost;         /* ghost: killed, and handing back what it had borrowed */
     bool silent;            /* the machine has no power: who dials hears nothing */
     bool dead;              /* for good */
+    struct uuid former_id;  /* of the node that it replaces */
     bool replaces;          /* it takes the place of the node that was at its address */
     bool returned;          /* it has started though it was gone, and has been told */
     bool is_gone;           /* it is no part of the cluster any more, or never was */

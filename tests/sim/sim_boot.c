@@ -253,8 +253,10 @@ static void start_control(struct sim_node *n, struct fail *fail)
         .generation_delay_us = 10000000,
         .sends_pulses = s->options.pulses,
     };
-    if (n->replaces)
-        o.replaces = n->node.internode;
+    if (n->replaces && n->former_id.b[0] % 2 && !sim_has(s, MIX(UPGRADE)))
+        o.replaces.host_id = n->former_id;
+    else if (n->replaces)
+        o.replaces.address = n->node.internode;
     if (sim_has(s, MIX(ACCESS)) || sim_has(s, MIX(SHARES))) {
         o.trust = INTERNODE_CLOSED;
         o.superuser_name = bytes_str("admin");

@@ -192,6 +192,7 @@ static void replace(struct sim *s, struct sim_node *n, struct sim_node *asked)
         if (!n->dead || !all_think_it_down(s, n))
             return;
         n->replaces = true;
+        n->former_id = n->node.host_id;
         n->dead = false;
         sim_node_renew(n);
         sim_node_boot(n);

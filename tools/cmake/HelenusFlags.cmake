@@ -1,6 +1,7 @@
 # Compiler and linker flags, the same for every target of the project.
 include_guard()
 include(CheckCCompilerFlag)
+include(HelenusVersion)
 
 add_library(helenus_flags INTERFACE)
 target_compile_definitions(helenus_flags INTERFACE _GNU_SOURCE HELENUS_VERSION="${PROJECT_VERSION}")

@@ -99,6 +99,7 @@ install(FILES tools/install/debian/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR}
 # --- The package ----------------------------------------------------------------------------------
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME helenus)
+set(CPACK_PACKAGE_VERSION ${HELENUS_BUILD})
 set(CPACK_PACKAGE_CONTACT "Helenus <helenus@localhost>")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "wide-column database that speaks Cassandra's protocol")
 set(CPACK_PACKAGE_DESCRIPTION

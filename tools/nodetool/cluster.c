@@ -367,6 +367,21 @@ static void put_keyspaces(struct nodetool *n, const json_t *keyspaces)
     }
 }
 
+/* An older node does not tell the versions of Helenus. */
+static void put_versions(struct nodetool *n, const char *of, json_t *versions)
+{
+    const char *version;
+    json_t *nodes;
+    if (versions)
+        buf_printf(n->out, "\n%s versions:\n", of);
+    json_object_foreach(versions, version, nodes)
+    {
+        buf_printf(n->out, "\t%s: ", version);
+        put_addresses(n, nodes, true);
+        buf_u8(n->out, '\n');
+    }
+}
+
 /* GET describecluster: {"name", "snitch", "dynamic_snitch": bool, "partitioner", "schema_versions":
  * {uuid: ["ip:port"]}, "unreachable": ["ip:port"], "live", "joining", "moving", "leaving": n,
  * "datacenters": [{"name", "nodes", "down"}], "release_versions": {version: ["ip:port"]},
@@ -405,14 +420,9 @@ int command_describecluster(struct nodetool *n)
     json_array_foreach(json_object_get(a, "datacenters"), i, v)
         buf_printf(n->out, "\t%s #Nodes: %lld #Down: %lld\n", json_text(v, "name"),
                    (long long)json_int(v, "nodes"), (long long)json_int(v, "down"));
-    buf_put_str(n->out, "\nDatabase versions:\n");
-    json_object_foreach(json_object_get(a, "release_versions"), key, v)
-    {
-        buf_printf(n->out, "\t%s: ", key);
-        put_addresses(n, v, true);
-        buf_u8(n->out, '\n');
-    }
+    put_versions(n, "Database", json_object_get(a, "release_versions"));
     put_keyspaces(n, json_object_get(a, "keyspaces"));
+    put_versions(n, "Helenus", json_object_get(a, "versions"));
     json_decref(a);
     return EXIT_FINE;
 }

@@ -83,6 +83,11 @@ int command_reloadssl(struct nodetool *n)
     return nodetool_post(n, "reloadssl", NULL);
 }
 
+int command_releaseformats(struct nodetool *n)
+{
+    return nodetool_post(n, "releaseformats", NULL);
+}
+
 int command_loadpartitiondenylist(struct nodetool *n)
 {
     json_t *a = nodetool_ask(n, NODETOOL_POST, "loadpartitiondenylist", NULL);

@@ -327,8 +327,9 @@ static bool parse_time(const char *text, int64_t *ms)
 
 /* POST {"directory", "tag": or the newest, "keyspaces": [names, or "keyspace.table"],
  * "consistency": or QUORUM, "key_file", "into": a new name, "replication", "roles", "time"} →
- * {"directory", "tag", "tables", "rows", "replayed": rows of the logs, "skipped": pieces that an earlier attempt has written,
- * "omitted": comments, roles or grants that could not be restored, "nodes", "warnings": [texts]} */
+ * {"directory", "tag", "tables", "rows", "replayed": rows of the logs, "skipped": pieces that an
+ * earlier attempt has written, "omitted": comments, roles or grants that could not be restored,
+ * "nodes", "warnings": [texts]} */
 void route_restorebackup(struct admin_request *r)
 {
     static const struct job_calls calls = {.command = "restorebackup",

@@ -87,6 +87,14 @@ void gossip_free(struct gossip *g)
     free(g);
 }
 
+void gossip_set_seeds(struct gossip *g, const struct address *seeds, size_t count)
+{
+    free((void *)g->options.seeds);
+    copy_others(g, &seeds, &count);
+    g->options.seeds = seeds;
+    g->options.seeds_count = count;
+}
+
 static void set_own(struct gossip *g, enum gossip_key key, struct bytes value)
 {
     uint64_t changed = g->self->changed;

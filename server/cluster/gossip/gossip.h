@@ -77,6 +77,8 @@ uint32_t gossip_next_generation(uint32_t last, struct wall_us now);
 /* Begins to gossip. */
 struct gossip *gossip_new(const struct gossip_options *o, struct now now);
 void gossip_free(struct gossip *g);
+/* Replaces the seeds, which are copied. */
+void gossip_set_seeds(struct gossip *g, const struct address *seeds, size_t count);
 /* Announces a value of this node, of at most GOSSIP_VALUE_MAX bytes. It goes out with the next
  * round, which is due at once, unless the value is the same as before. Gossip announces ADDRESS
  * itself. In a large cluster new values of LOAD, ROOM and VITALS wait, up to a second for every

@@ -372,12 +372,19 @@ err_t metadata_found(struct metadata *m, struct now now, struct bytes dc, struct
                                    .rack = rack,
                                    .tokens = tokens,
                                    .tokens_count = tokens_count};
+    bool is_new = m->found_schema == NULL;
     uint64_t high = prng_u64(&m->random);
     struct uuid cluster_id = metadata_uuid_of(high, prng_u64(&m->random));
     struct buf b = {0};
     metadata_entry_begin(&b, METADATA_FOUND, 1, prng_u64(&m->random));
     metadata_entry_found(&b, &cluster_id, m->o.cluster_name, &self, m->found_schema);
     err_t err = metadata_log_commit(m, buf_bytes(&b), NULL, fail);
+    if (err == OK && m->o.holds_features && is_new) { /* there is no version to go back to */
+        b.n = 0;
+        metadata_entry_begin(&b, METADATA_FEATURES, 1, prng_u64(&m->random));
+        metadata_entry_features(&b, m->o.features);
+        err = metadata_log_commit(m, buf_bytes(&b), NULL, fail);
+    }
     buf_free(&b);
     return err;
 }

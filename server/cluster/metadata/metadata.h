@@ -155,6 +155,9 @@ struct metadata_options {
      * program can be told that the directory is not for it; durable when it returns. May be
      * NULL. */
     err_t (*keep_features)(void *persist_ctx, uint32_t features);
+    /* While any member has this, no feature comes into force, unless all that this program knows
+     * are asked for with METADATA_FEATURES. A cluster that this node founds begins with all. */
+    bool holds_features;
 };
 
 struct metadata;
@@ -186,6 +189,15 @@ err_t metadata_found(struct metadata *m, struct now now, struct bytes dc, struct
  * It is called right after metadata_open(), where metadata_current() is not NULL. Returns what
  * persist() says; after an error m can only be freed. */
 err_t metadata_rename(struct metadata *m) MUST_USE;
+/* A member by its last address or by its host id. If both are zero, it is nobody. */
+struct replaced {
+    struct address address;
+    struct uuid host_id;
+};
+static inline bool replaced_is_any(const struct replaced *r)
+{
+    return !address_is_none(r->address) || !uuid_equal(&r->host_id, &(struct uuid){{0}});
+}
 /* Asks the members at those addresses, one after another until one answers, to let this node in;
  * the outcome is METADATA_JOINED or METADATA_FAILED. Also how a node that has joined before, and
  * knows nothing newer than its own disk, catches up: metadata_catch_up(). tokens_count: how many
@@ -200,12 +212,14 @@ struct metadata_join {
     /* Own address, so that whoever is asked can reach this node before gossip told of it; may be
      * none. */
     struct address address;
-    /* Of the dead member whose place the node takes, with its tokens; or none. */
-    struct address replaces;
+    /* The dead member whose place the node takes, with its tokens. */
+    struct replaced replaces;
     const struct address *seeds;
     size_t seeds_count;
 };
 void metadata_join(struct metadata *m, struct now now, const struct metadata_join *j);
+/* Has a node that joins ask these seeds from now on. */
+void metadata_join_set_seeds(struct metadata *m, const struct address *seeds, size_t count);
 /* Has a node that joins also ask the member at that address. Only a few are added. */
 void metadata_join_add_seed(struct metadata *m, struct address a);
 /* Proposes a change of the schema: patch turns the newest schema into the next, and is made anew
@@ -280,6 +294,10 @@ int64_t metadata_down_us(struct metadata *m, const struct uuid *host_id);
 bool metadata_is_first_voter(struct metadata *m);
 /* How many features the program of a host knows, as it announces; after metadata_set_address(). */
 void metadata_set_features(struct metadata *m, const struct uuid *host_id, uint32_t features);
+/* True if some member holds features back that are not in force yet. This node is a member. */
+bool metadata_holds_features(struct metadata *m);
+/* Says whether a node has metadata_options.holds_features. */
+void metadata_set_holds(struct metadata *m, const struct uuid *host_id, bool holds);
 
 /* What a host stores, and what is free on its disk, as it announces; 0: that is not known. */
 void metadata_set_room(struct metadata *m, const struct uuid *host_id, uint64_t stored_bytes,

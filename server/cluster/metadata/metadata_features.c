@@ -39,6 +39,20 @@ uint32_t metadata_schema_features(const struct schema *before, const struct sche
     return needed;
 }
 
+bool metadata_holds_features(struct metadata *m)
+{
+    if (m->state->features >= m->o.features)
+        return false;
+    for (uint32_t i = 0; i < m->state->members_count; i++) {
+        const struct metadata_member *member = &m->state->members[i];
+        if (member->number == metadata_self(m)
+                ? m->o.holds_features
+                : metadata_host_get(m, &member->host_id)->holds_features)
+            return true;
+    }
+    return false;
+}
+
 /* A feature that nobody has asked for waits for members that are down, too. */
 static bool metadata_all_know(struct metadata *m, uint32_t feature)
 {
@@ -79,8 +93,15 @@ void metadata_set_features(struct metadata *m, const struct uuid *host_id, uint3
         h->features = features;
 }
 
+void metadata_set_holds(struct metadata *m, const struct uuid *host_id, bool holds)
+{
+    struct host *h = metadata_host_find(m, host_id);
+    if (h)
+        h->holds_features = holds;
+}
+
 /* Who is down is passed over: it might never come back. */
-static err_t check_members(struct metadata *m, uint32_t needed, struct fail *fail)
+static err_t check_versions(struct metadata *m, uint32_t needed, struct fail *fail)
 {
     if (needed > m->o.features)
         return fail_set(fail, ERR_INVALID, "%s", too_old);
@@ -99,6 +120,26 @@ static err_t check_members(struct metadata *m, uint32_t needed, struct fail *fai
     return OK;
 }
 
+static err_t check_members(struct metadata *m, uint32_t needed, struct fail *fail)
+{
+    TRY(check_versions(m, needed, fail));
+    return !metadata_holds_features(m)
+               ? OK
+               : fail_set(
+                     fail, ERR_INVALID,
+                     "this needs a format that the cluster has not used yet, and "
+                     "hold_new_formats is set: nodetool releaseformats allows it, and ends the "
+                     "possibility of a rollback");
+}
+
+static void open_gate(struct metadata *m, struct proposal *p, uint32_t needed)
+{
+    p->value.n = 0;
+    p->opens_gate = true;
+    metadata_entry_begin(&p->value, METADATA_FEATURES, metadata_self(m), prng_u64(&m->random));
+    metadata_entry_features(&p->value, needed);
+}
+
 bool metadata_can_use(struct metadata *m, uint32_t features)
 {
     return features <= m->state->features || check_members(m, features, NULL) == OK;
@@ -110,10 +151,20 @@ err_t metadata_features_first(struct metadata *m, struct proposal *p, uint32_t n
     if (needed <= m->state->features)
         return OK;
     TRY(check_members(m, needed, fail));
-    p->value.n = 0;
-    p->opens_gate = true;
-    metadata_entry_begin(&p->value, METADATA_FEATURES, metadata_self(m), prng_u64(&m->random));
-    metadata_entry_features(&p->value, needed);
+    open_gate(m, p, needed);
+    return OK;
+}
+
+err_t metadata_features_release(struct metadata *m, struct proposal *p, struct fail *fail)
+{
+    if (m->o.features <= m->state->features)
+        return OK;
+    TRY(check_versions(m, m->o.features, fail));
+    if (!metadata_all_know(m, m->o.features))
+        return fail_set(fail, ERR_INVALID,
+                        "a node that is down may run an older version of Helenus: start it with "
+                        "this version, or remove it");
+    open_gate(m, p, m->o.features);
     return OK;
 }
 

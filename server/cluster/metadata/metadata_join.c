@@ -82,7 +82,7 @@ static const struct metadata_member *member_at(struct metadata *m, struct addres
  * it would leave the ranges of the dead one a replica short. */
 static err_t check_address(struct metadata *m, const struct metadata_request *r, struct fail *fail)
 {
-    bool may_be = address_is_none(r->replaces) && !address_is_none(r->address) &&
+    bool may_be = !replaced_is_any(&r->replaces) && !address_is_none(r->address) &&
                   metadata_state_holds_data(m->state);
     const struct metadata_member *before = may_be ? member_at(m, r->address) : NULL;
     char address[ADDRESS_TEXT_MAX];
@@ -198,27 +198,33 @@ static err_t choose_tokens(struct metadata *m, const struct metadata_request *r,
     return OK;
 }
 
-/* The member that was at that address, if it is dead and may be replaced. */
+/* The member that is named, if it is dead and may be replaced. */
 static err_t find_replaced(struct metadata *m, const struct metadata_request *r,
                            const struct metadata_member **out, struct fail *fail)
 {
-    char text[ADDRESS_TEXT_MAX];
-    address_format(r->replaces, text);
+    char address[ADDRESS_TEXT_MAX];
+    struct buf id = buf_in(fail->arena);
+    bool is_by_id = address_is_none(r->replaces.address);
+    address_format(r->replaces.address, address);
+    uuid_print(r->replaces.host_id.b, &id);
+    const char *text = is_by_id ? arena_cstr(fail->arena, buf_bytes(&id)) : address;
     *out = NULL;
     for (uint32_t i = 0; i < m->state->members_count; i++) {
         const struct metadata_member *member = &m->state->members[i];
         const struct host *h = metadata_host_get(m, &member->host_id);
         const struct change *c = change_of_member(&m->state->changes, member->number);
-        if (!address_equal(h->last_address, r->replaces) || (c && c->kind != CHANGE_LEAVE))
+        if (!host_is_replaced(h, &member->host_id, &r->replaces) || (c && c->kind != CHANGE_LEAVE))
             continue;
         /* Who has its address shows that it is dead, which gossip is about to find, too. */
-        if (h->up && address_equal(r->address, r->replaces))
-            return fail_set(fail, ERR_BUSY, "the member that was at %s is not marked as down yet",
-                            text);
+        if (h->up && address_equal(r->address, h->last_address))
+            return fail_set(fail, ERR_BUSY, "the member %s%s is not marked as down yet",
+                            is_by_id ? "" : "that was at ", text);
         if (h->up || member->number == metadata_self(m))
             return fail_set(fail, ERR_INVALID, "Cannot replace a live node: %s is up", text);
         *out = member;
     }
+    if (*out == NULL && is_by_id)
+        return fail_set(fail, ERR_INVALID, "Cannot replace %s: no member has this host id", text);
     return *out ? OK
                 : fail_set(fail, ERR_INVALID,
                            "Cannot replace_address %s because it doesn't exist in gossip", text);
@@ -254,7 +260,7 @@ err_t metadata_join_make(struct metadata *m, struct proposal *p, bool *done, str
         return fail_set(fail, ERR_OVERLOADED, "%d nodes are already joining", CHANGES_MAX);
     if (m->state->members_count >= MEMBERS_MAX || m->state->next_number == UINT16_MAX)
         return fail_set(fail, ERR_INVALID, "a cluster has at most %d members", MEMBERS_MAX);
-    if (!address_is_none(r->replaces))
+    if (replaced_is_any(&r->replaces))
         return make_replace(m, p, fail);
     bool holds_data = metadata_state_holds_data(m->state);
     if (holds_data) {
@@ -325,15 +331,11 @@ void metadata_join(struct metadata *m, struct now now, const struct metadata_joi
     arena_free(&g->arena);
     arena_init(&g->arena, 256);
     g->is_active = true;
-    g->next = 0;
+    g->seeds_max = 0;
     g->pause_us = 0;
     g->again = now.mono;
     g->tell = metadata_after_us(m, TELL_US);
-    g->seeds_max = j->seeds_count + ADDED_SEEDS_MAX;
-    g->seeds = arena_array(&g->arena, struct address, g->seeds_max);
-    g->seeds_count = j->seeds_count;
-    for (size_t i = 0; i < j->seeds_count; i++)
-        g->seeds[i] = j->seeds[i];
+    metadata_join_set_seeds(m, j->seeds, j->seeds_count);
     g->request = (struct metadata_request){.kind = REQ_JOIN,
                                            .features = (uint16_t)m->o.features,
                                            .cluster_name = m->o.cluster_name,
@@ -361,6 +363,21 @@ void metadata_join(struct metadata *m, struct now now, const struct metadata_joi
         return;
     }
     metadata_join_tick(m);
+}
+
+void metadata_join_set_seeds(struct metadata *m, const struct address *seeds, size_t count)
+{
+    struct joining *g = &m->joining;
+    if (!g->is_active)
+        return;
+    if (g->seeds_max < count + ADDED_SEEDS_MAX) {
+        g->seeds_max = count + ADDED_SEEDS_MAX;
+        g->seeds = arena_array(&g->arena, struct address, g->seeds_max);
+    }
+    g->next = 0;
+    g->seeds_count = count;
+    for (size_t i = 0; i < count; i++)
+        g->seeds[i] = seeds[i];
 }
 
 void metadata_join_add_seed(struct metadata *m, struct address a)

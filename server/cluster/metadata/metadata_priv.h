@@ -146,7 +146,7 @@ struct metadata_request {
     uint32_t num_tokens, local_factor;
     bool has_initial;
     const struct token *initial; /* num_tokens, ascending; lives in the arena given */
-    struct address replaces;     /* the dead member whose tokens it gets; none: it gets its own */
+    struct replaced replaces;    /* the dead member whose tokens it gets; nobody: it gets its own */
 };
 struct metadata_answer {
     enum reply_status status;
@@ -292,9 +292,10 @@ struct host {
     struct address address;
     struct address last_address; /* also where it was before this node started */
     bool up;
-    struct mono_us down_since;         /* while not up */
-    struct mono_us up_since;           /* while up */
-    uint32_t features;                 /* that its program knows */
+    struct mono_us down_since; /* while not up */
+    struct mono_us up_since;   /* while up */
+    uint32_t features;         /* that its program knows */
+    bool holds_features;
     uint64_t stored_bytes, free_bytes; /* 0: not told */
     struct mono_us voted;              /* answered as a voter last */
     struct mono_us lend_again;         /* it did not answer LEND: not asked again before */
@@ -303,6 +304,13 @@ struct host {
     bool mark_asked, mark_heard; /* what it knows of this node's: on the way; said, or given up */
     uint8_t mark_tries;
 };
+
+static inline bool host_is_replaced(const struct host *h, const struct uuid *id,
+                                    const struct replaced *r)
+{
+    return address_is_none(r->address) ? replaced_is_any(r) && uuid_equal(id, &r->host_id)
+                                       : address_equal(h->last_address, r->address);
+}
 
 struct joining {
     bool is_active, is_asked;
@@ -544,6 +552,9 @@ uint32_t metadata_features_for(struct metadata *m, const struct schema *s);
  * them. */
 err_t metadata_features_first(struct metadata *m, struct proposal *p, uint32_t needed,
                               struct fail *fail) MUST_USE;
+/* Does the same for all features of this program, whoever holds them back. All members must know
+ * them, also those that are down. */
+err_t metadata_features_release(struct metadata *m, struct proposal *p, struct fail *fail) MUST_USE;
 /* ERR_CONFIG with a message: this node's program is too old for the state. */
 err_t metadata_features_fit(const struct metadata *m, const struct metadata_state *next,
                             struct fail *fail) MUST_USE;

@@ -39,7 +39,7 @@ static uint64_t bytes_to_come(struct metadata *m, const struct metadata_request 
     for (uint32_t i = 0; i < m->state->members_count; i++) {
         const struct metadata_member *x = &m->state->members[i];
         const struct host *h = metadata_host_get(m, &x->host_id);
-        if (!address_is_none(r->replaces) && address_equal(h->last_address, r->replaces))
+        if (host_is_replaced(h, &x->host_id, &r->replaces))
             return h->stored_bytes;
         if (!bytes_equal(x->dc, r->dc) || h->stored_bytes == 0)
             continue;

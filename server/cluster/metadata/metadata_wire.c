@@ -21,7 +21,7 @@
 #define FORMAT_VERSION 1
 
 enum { NEWS_ENTRIES = 1, NEWS_STATE = 2 };
-enum { REPLACES = 2 };
+enum { REPLACES = 2, REPLACES_HOST = 3 };
 
 void ballot_put(struct buf *b, struct ballot v)
 {
@@ -98,9 +98,14 @@ static void put_join(struct buf *b, const struct metadata_request *r)
     buf_lstr(b, r->rack);
     buf_varint(b, r->local_factor);
     buf_varint(b, r->num_tokens);
-    if (!address_is_none(r->replaces)) {
+    if (!address_is_none(r->replaces.address)) {
         buf_u8(b, REPLACES);
-        put_address(b, r->replaces);
+        put_address(b, r->replaces.address);
+        return;
+    }
+    if (replaced_is_any(&r->replaces)) {
+        buf_u8(b, REPLACES_HOST);
+        buf_put(b, r->replaces.host_id.b, sizeof r->replaces.host_id.b);
         return;
     }
     buf_u8(b, r->has_initial);
@@ -119,10 +124,13 @@ static void read_join(struct cur *c, struct arena *a, struct metadata_request *r
     r->rack = cur_lstr(c);
     uint64_t factor = cur_varint(c), count = cur_varint(c);
     uint8_t has_initial = cur_u8(c);
-    if (has_initial == REPLACES) {
-        r->replaces = read_address(c);
-        has_initial = address_is_none(r->replaces) ? REPLACES : 0;
-    }
+    if (has_initial == REPLACES)
+        r->replaces.address = read_address(c);
+    if (has_initial == REPLACES_HOST && cur_left(c) >= sizeof r->replaces.host_id.b)
+        memcpy(r->replaces.host_id.b, cur_take(c, sizeof r->replaces.host_id.b).p,
+               sizeof r->replaces.host_id.b);
+    if (replaced_is_any(&r->replaces))
+        has_initial = 0;
     if (!cur_ok(c) || has_initial > 1 || factor > MEMBERS_MAX || count == 0 ||
         count > METADATA_TOKENS_MAX || (has_initial && cur_left(c) / 8 < count)) {
         c->bad = true;

@@ -409,7 +409,7 @@ void machine_join(struct machine *x)
                               .initial_tokens = x->initial_tokens,
                               .local_factor = 3,
                               .address = x->address,
-                              .replaces = x->replaces,
+                              .replaces.address = x->replaces,
                               .seeds = seeds,
                               .seeds_count = n};
     x->wants_join = true;

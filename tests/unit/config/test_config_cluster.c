@@ -180,9 +180,6 @@ static void test_seeds_of_cassandra_yaml(void **state)
          "seed_provider.parameters: \"seed\" is not known; allowed: seeds"},
         {"seed_provider: {parameters: [{seeds: [a, b]}]}\n", "seed_provider.parameters: \"seeds\""},
         {"seed_provider: {parameters: {seeds: ''}}\n", "no address of a node"},
-        {"seed_provider: {parameters: {seeds: 127.0.0.1, "
-         "resolve_multiple_ip_addresses_per_dns_record: true}}\n",
-         "resolve_multiple_ip_addresses_per_dns_record is not implemented yet"},
     };
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         assert_int_equal(load_file(wrong[i][0], NULL, ""), ERR_CONFIG);
@@ -192,7 +189,7 @@ static void test_seeds_of_cassandra_yaml(void **state)
     assert_int_equal(
         load_file("seed_provider:\n  - class_name: SimpleSeedProvider\n    parameters: "
                   "[{seeds: 127.0.0.1}, {resolve_multiple_ip_addresses_per_dns_record: "
-                  "false}]\n",
+                  "true}]\n",
                   NULL, ""),
         OK);
 }

@@ -65,7 +65,7 @@ fi
 snitch=${CASSANDRA_ENDPOINT_SNITCH-}
 
 # As there, what the caller gives comes last and wins.
-set -- --directory /var/lib/helenus --allow-open-access \
+set -- --directory /var/lib/helenus --allow-open-access --probe-port 7198 \
     --listen-address "$listen" --broadcast-address "$broadcast" \
     --rpc-address "${CASSANDRA_RPC_ADDRESS:-0.0.0.0}" \
     --broadcast-rpc-address "${CASSANDRA_BROADCAST_RPC_ADDRESS:-$broadcast}" \
