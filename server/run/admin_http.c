@@ -369,16 +369,17 @@ static err_t listen_for_admin(struct admin_http *h, const struct config *c, stru
     return OK;
 }
 
-/* On Linux the IPv6 wildcard takes IPv4 too, unless the system is set up otherwise. */
-static err_t listen_for_probes(struct admin_http *h, const struct config *c, struct fail *fail)
+/* The container image always asks for this port, and containers may share the network of their
+ * host. So a node also starts without it. */
+static void listen_for_probes(struct admin_http *h, const struct config *c)
 {
     const char *all = strchr(c->listen_address, ':') ? "::" : "0.0.0.0";
-    return open_port(&h->ports[PORT_PROBES], all, c->probe_port)
-               ? OK
-               : fail_set(fail, ERR_IO,
-                          "cannot listen on port %u (for probes): %s; --probe-port sets another "
-                          "port, and 0 disables it",
-                          c->probe_port, strerror(errno));
+    if (!open_port(&h->ports[PORT_PROBES], all, c->probe_port))
+        log_error(
+            "admin",
+            "cannot listen on port %u (for probes): %s; --probe-port sets another port, and 0 "
+            "disables it",
+            c->probe_port, strerror(errno));
 }
 
 /* In Host an IPv6 address stands in brackets, and as short as it can be written. */
@@ -441,7 +442,7 @@ err_t admin_http_open(const struct config *c, struct admin *admin, const struct 
     err_t err = open_tls(h, c, fail);
     h->probes = (struct http_server){.admin = admin, .has_only_probes = true};
     if (err == OK && c->probe_port)
-        err = listen_for_probes(h, c, fail);
+        listen_for_probes(h, c);
     if (err == OK && c->admin_port)
         err = listen_for_admin(h, c, fail);
     if (err == OK && c->admin_port)

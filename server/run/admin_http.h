@@ -8,9 +8,9 @@
 struct ev_loop;
 struct admin_http;
 
-/* Writes the token file and listens; nothing is watched yet. *out is NULL when the interface is
- * off. *now is the thread's clock, and read at each event; flush(ctx) is called when the admin
- * machine may have messages. ERR_CONFIG and ERR_IO with a message. */
+/* Writes the token file and listens; nothing is watched yet. *out is NULL when the interface and
+ * the probes are off. *now is the thread's clock, and read at each event; flush(ctx) is called when
+ * the admin machine may have messages. ERR_CONFIG and ERR_IO with a message. */
 err_t admin_http_open(const struct config *c, struct admin *a, const struct now *now,
                       void (*flush)(void *ctx), void *ctx, struct arena *arena,
                       struct admin_http **out, struct fail *fail) MUST_USE;
