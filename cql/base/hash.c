@@ -5,6 +5,10 @@
 #ifdef __x86_64__
 #include <immintrin.h>
 #endif
+#ifdef __aarch64__
+#include <arm_acle.h>
+#include <sys/auxv.h>
+#endif
 
 static uint32_t crc32c_table(uint32_t crc, const uint8_t *p, size_t n)
 {
@@ -74,6 +78,17 @@ __attribute__((target("sse4.2"))) static uint32_t crc32c_sse42(uint32_t crc, con
 }
 #endif
 
+#ifdef __aarch64__
+__attribute__((target("+crc"))) static uint32_t crc32c_arm(uint32_t crc, const uint8_t *p, size_t n)
+{
+    for (; n >= 8; p += 8, n -= 8)
+        crc = __crc32cd(crc, load_le64(p));
+    for (; n > 0; p++, n--)
+        crc = __crc32cb(crc, *p);
+    return crc;
+}
+#endif
+
 uint32_t crc32c(uint32_t crc, const void *bytes, size_t n)
 {
     const uint8_t *p = bytes;
@@ -87,6 +102,10 @@ uint32_t crc32c(uint32_t crc, const void *bytes, size_t n)
     }
     if (__builtin_cpu_supports("sse4.2"))
         return ~crc32c_sse42(crc, p, n);
+#endif
+#ifdef __aarch64__
+    if (getauxval(AT_HWCAP) & HWCAP_CRC32) /* optional before ARMv8.1 */
+        return ~crc32c_arm(crc, p, n);
 #endif
     return ~crc32c_table(crc, p, n);
 }

@@ -5,6 +5,7 @@
 
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 /* Waits in a transaction that make asking worth its price, and how many transactions ask then
  * before one is tried without. */
@@ -125,15 +126,27 @@ static uint64_t find_page(const struct kv_ahead *a, struct bytes key)
     return find_parent(a, key, &parent) ? child_at(&parent, parent.at) : 0;
 }
 
+/* The system's pages may be larger than the file's: LMDB's are at most 32 KiB, and a file keeps the
+ * size that it was made with on another machine. */
+static uint8_t *system_page_of(const uint8_t *at)
+{
+    return (uint8_t *)((uintptr_t)at & ~((uintptr_t)getpagesize() - 1));
+}
+
+static void advise(const uint8_t *at, size_t bytes, int advice)
+{
+    uint8_t *start = system_page_of(at);
+    (void)!madvise(start, (size_t)(at - start) + bytes, advice);
+}
+
 /* Where it fails, the pages are read when they are touched. */
 void kv_pages_ask(const struct kv_file *f, uint64_t number, uint64_t count)
 {
     const uint8_t *first = f->map + number * f->page_bytes;
     size_t bytes = count * f->page_bytes;
     for (size_t at = 0; at < bytes; at += REQUEST_BYTES_MAX)
-        (void)!madvise((void *)(uintptr_t)(first + at),
-                       bytes - at < REQUEST_BYTES_MAX ? bytes - at : REQUEST_BYTES_MAX,
-                       MADV_WILLNEED);
+        advise(first + at, bytes - at < REQUEST_BYTES_MAX ? bytes - at : REQUEST_BYTES_MAX,
+               MADV_WILLNEED);
     kv_cache_note_turnover(bytes);
 }
 
@@ -143,8 +156,7 @@ void kv_pages_ask(const struct kv_file *f, uint64_t number, uint64_t count)
 void kv_page_mark_used(const struct kv_file *f, uint64_t number)
 {
     for (int uses = 0; uses < 2; uses++)
-        (void)!madvise((void *)(uintptr_t)(f->map + number * f->page_bytes), f->page_bytes,
-                       MADV_POPULATE_READ);
+        advise(f->map + number * f->page_bytes, f->page_bytes, MADV_POPULATE_READ);
 }
 
 /* Joins adjacent pages into one request. */
@@ -173,7 +185,7 @@ static void stretch_add(struct stretch *s, uint64_t number, uint64_t count)
 bool kv_page_is_in_memory(const struct kv_file *f, uint64_t number)
 {
     unsigned char in = 0;
-    return mincore((void *)(uintptr_t)(f->map + number * f->page_bytes), 1, &in) != 0 || (in & 1);
+    return mincore(system_page_of(f->map + number * f->page_bytes), 1, &in) != 0 || (in & 1);
 }
 
 static bool is_in_memory(const struct kv_ahead *a, uint64_t number)

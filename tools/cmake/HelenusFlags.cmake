@@ -14,6 +14,10 @@ target_compile_options(helenus_flags INTERFACE
     -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wold-style-definition -Wvla
     -Wimplicit-fallthrough -Wpointer-arith -Wwrite-strings -Wundef -Wformat=2 -Wnested-externs
     -Wredundant-decls)
+# A fused multiply-add rounds once, so functions and similarities would differ between nodes.
+if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+    target_compile_options(helenus_flags INTERFACE -ffp-contract=off)
+endif()
 foreach(flag logical-op duplicated-cond alloc-zero)
     string(MAKE_C_IDENTIFIER "HAVE_W${flag}" have)
     check_c_compiler_flag(-W${flag} ${have})
@@ -71,7 +75,7 @@ endif()
 add_library(helenus_quick_link INTERFACE)
 target_link_options(helenus_quick_link INTERFACE -fno-lto)
 find_program(MOLD mold)
-if(MOLD)
+if(MOLD AND NOT CMAKE_CROSSCOMPILING)
     target_link_options(helenus_quick_link INTERFACE -fuse-ld=mold)
 endif()
 
