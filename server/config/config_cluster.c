@@ -258,6 +258,7 @@ err_t config_set_cluster(struct config_values *v, struct config *c)
     TRY(set_seeds(v, c));
     TRY(set_tokens(v, c));
     TRY(set_replaced(v, c));
+    c->control.never_founds = !config_number(v, "create_cluster");
     set_coordinator(v, &c->coord_limits);
     return OK;
 }

@@ -56,6 +56,8 @@ struct control_options {
     uint32_t initial_tokens_count;
     /* The dead member whose place this node takes when it first joins. */
     struct replaced replaces;
+    /* create_cluster is false. */
+    bool never_founds;
     /* clone_as: a directory of a cluster with another name than the node's is made a clone. */
     bool clones;
     /* user_defined_functions_enabled. */
@@ -106,6 +108,12 @@ struct control_options {
     err_t (*keep_features)(void *ctx, uint32_t features);
     void *ctx;
 };
+
+/* True if a new node founds a cluster when it is the first seed. */
+static inline bool control_may_found(const struct control_options *o)
+{
+    return !o->never_founds && !replaced_is_any(&o->replaces);
+}
 
 struct control_change;
 enum { CONTROL_HEARD_MAX = 16, CONTROL_STRANGERS_MAX = 4 };

@@ -12,8 +12,8 @@
  * seed.
  *
  * A first seed that was not told of its cluster in time founds a second one: control_elsewhere.c.
- * One that is told to replace a member never founds. It has perhaps no other seed, so it also asks
- * the members that connect to it. */
+ * One that is told only to join, or to replace a member, never founds. It has perhaps no other
+ * seed, so it also asks the members that connect to it. */
 #include "server/control/control_priv.h"
 
 #include <stdlib.h>
@@ -75,7 +75,7 @@ static void join(struct control *c)
 err_t found_or_join(struct control *c, bool has_schema, struct fail *fail)
 {
     bool knows = metadata_current(c->metadata) != NULL;
-    if (knows || !is_founder(c) || replaced_is_any(&c->options.replaces))
+    if (knows || !is_founder(c) || !control_may_found(&c->options))
         join(c);
     else if (has_schema || (c->options.seeds_count < 2 && !c->options.lacks_seeds))
         return found(c, fail);
@@ -109,7 +109,7 @@ void control_set_seeds(struct control *c, struct now now, const struct address *
     if (c->founds_by.us && !is_founder(c))
         join(c);
     else if (!was_founder && is_founder(c) && metadata_current(c->metadata) == NULL &&
-             !replaced_is_any(&c->options.replaces))
+             control_may_found(&c->options))
         wait_until(c, now.mono.us + ASK_US);
     control_settle(c);
 }

@@ -180,7 +180,7 @@ static const char *begin_keys(struct server *s)
     struct internode_keys_options *o = arena_new(&s->arena, struct internode_keys_options);
     *o = (struct internode_keys_options){
         .path = c->internode_key_file,
-        .founds = is_first_seed(c) && !replaced_is_any(&c->control.replaces),
+        .founds = is_first_seed(c) && control_may_found(&c->control),
         .optional = c->internode_optional,
     };
     if (o->path == NULL)

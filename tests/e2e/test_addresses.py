@@ -125,6 +125,15 @@ def test_new_nodes_wait_for_the_name_of_the_first_seed(site):
 
 
 @pytest.mark.slow
+def test_a_first_seed_that_may_not_create_a_cluster_waits_for_one(site):
+    seeds = f'{site.at(1)},{site.at(2)}'
+    first = site.node(1, seeds, '--create-cluster', 'false').start(wait=False)
+    clusters.eventually(lambda: 'none of its seeds answers' in first.log_text())
+    assert probe(first, '/ready') == 503
+    wait_for_cluster(first, site.node(2, site.at(2)).start())
+
+
+@pytest.mark.slow
 def test_a_dead_node_is_replaced_by_its_host_id(site):
     first, second, third = (site.node(n, site.at(1)).start() for n in (1, 2, 3))
     c = first.connect()
