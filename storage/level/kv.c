@@ -19,16 +19,18 @@
  * into EIO. */
 #define FREE_BYTES_MIN (1u << 20)
 
+err_t kv_of_errno(int error)
+{
+    return error == ENOSPC || error == EDQUOT || error == EFBIG ? ERR_DISK_FULL : ERR_IO;
+}
+
 err_t kv_translate(struct kv_env *e, int rc)
 {
     __atomic_store_n(&e->error, rc, __ATOMIC_RELAXED);
     switch (rc) {
     case MDB_SUCCESS: return OK;
     case MDB_NOTFOUND: return ERR_NOT_FOUND;
-    case MDB_MAP_FULL:
-    case ENOSPC:
-    case EDQUOT:
-    case EFBIG: return ERR_DISK_FULL;
+    case MDB_MAP_FULL: return ERR_DISK_FULL;
     case MDB_TXN_FULL:
     case MDB_DBS_FULL:
     case MDB_READERS_FULL: return ERR_FULL;
@@ -45,7 +47,7 @@ err_t kv_translate(struct kv_env *e, int rc)
             (uint64_t)v.f_bavail * v.f_frsize < FREE_BYTES_MIN)
             return ERR_DISK_FULL;
     }
-    return ERR_IO;
+    return kv_of_errno(rc);
 }
 
 const char *kv_error_text(const struct kv_env *e)

@@ -34,17 +34,11 @@ struct kv_clone {
     char directory[KV_PATH_BYTES];
 };
 
-/* The error is not kept in the original, to which nothing has happened. */
-static err_t err_of_errno(void)
-{
-    return errno == ENOSPC || errno == EDQUOT ? ERR_DISK_FULL : ERR_IO;
-}
-
 static err_t share_range(const struct kv_clone *c, uint64_t offset, uint64_t bytes)
 {
     struct file_clone_range range = {
         .src_fd = c->from_fd, .src_offset = offset, .src_length = bytes, .dest_offset = offset};
-    return ioctl(c->fd, FICLONERANGE, &range) == 0 ? OK : err_of_errno();
+    return ioctl(c->fd, FICLONERANGE, &range) == 0 ? OK : kv_of_errno(errno);
 }
 
 static bool pin_commit(struct kv_clone *c)
@@ -85,8 +79,8 @@ static err_t return_to_commit(struct kv_clone *c)
     const struct kv_file *f = &c->from->file;
     for (size_t i = 0; i < KV_META_PAGES; i++)
         if (pwrite(c->fd, c->metas.page[i], KV_META_BYTES, (off_t)(i * f->page_bytes)) < 0)
-            return err_of_errno();
-    return kv_sums_clone(&f->sums, c->directory, &c->metas) ? OK : err_of_errno();
+            return kv_of_errno(errno);
+    return kv_sums_clone(&f->sums, c->directory, &c->metas) ? OK : kv_of_errno(errno);
 }
 
 static err_t open_clone(struct kv_clone *c)
@@ -199,7 +193,7 @@ static err_t punch_some(struct kv_clone *c, bool *done)
     size_t page_bytes = c->to->file.page_bytes;
     struct stat st;
     if (fstat(c->fd, &st) != 0)
-        return err_of_errno();
+        return kv_of_errno(errno);
     uint64_t pages = (uint64_t)st.st_size / page_bytes;
     uint64_t end = pages - c->page > PUNCH_PAGES ? c->page + PUNCH_PAGES : pages;
     for (int holes = 0; holes < PUNCH_HOLES && c->page < end; holes++) {
@@ -211,13 +205,13 @@ static err_t punch_some(struct kv_clone *c, bool *done)
         if (c->page > first &&
             fallocate(c->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                       (off_t)(first * page_bytes), (off_t)((c->page - first) * page_bytes)) != 0)
-            return err_of_errno();
+            return kv_of_errno(errno);
     }
     if (c->page < pages)
         return OK;
     kv_sums_sync(&c->to->file.sums);
     *done = fsync(c->fd) == 0;
-    return *done ? OK : err_of_errno();
+    return *done ? OK : kv_of_errno(errno);
 }
 
 err_t kv_clone_trim(struct kv_clone *c, uint32_t slot, uint32_t small_slot, bool *done)

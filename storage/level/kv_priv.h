@@ -109,6 +109,8 @@ static inline MDB_val kv_val_of(struct bytes b)
     return (MDB_val){b.n, (void *)(uintptr_t)b.p};
 }
 
+/* Returns our error for one of the system: ERR_DISK_FULL or ERR_IO. */
+err_t kv_of_errno(int error);
 /* Returns our error for one of LMDB or the system, and keeps it for kv_error_text(). */
 err_t kv_translate(struct kv_env *e, int rc);
 

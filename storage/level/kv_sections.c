@@ -2,6 +2,7 @@
 #include "storage/level/kv_sections.h"
 
 #include "cql/base/hash.h"
+#include "storage/level/kv_priv.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,8 +12,7 @@ enum { AT_NUMBER = 4, AT_LENGTH = 8 };
 
 static err_t fail_file(struct fail *fail, const char *what, const char *path)
 {
-    return fail_set(fail, errno == ENOSPC || errno == EDQUOT ? ERR_DISK_FULL : ERR_IO,
-                    "cannot %s %s: %s", what, path, strerror(errno));
+    return fail_set(fail, kv_of_errno(errno), "cannot %s %s: %s", what, path, strerror(errno));
 }
 
 static uint32_t checksum_of(const uint8_t *head, struct bytes body)
