@@ -1,9 +1,9 @@
 /* What the commands for snapshots share. A snapshot's manifest is
  *
  *   {"version", "tag", "created_ms", "expires_ms" (or not), "shards", "ignore_msb", "product",
- *    "tables": [{"table": "keyspace.table", "id", "incarnation", "bytes", "shards": [those that
- * have
- *    some of it], "dumped": [those of them whose part is in the table's dump]}]}
+ *    "tables": [{"table": "keyspace.table", "id", "incarnation", "bytes",
+ *                "shards": [those that have some of it],
+ *                "dumped": [those of them whose part is in the table's dump]}]}
  *
  * It also has "kept": true if the shards keep the tables in their own files (auto_snapshot.c). */
 #ifndef SERVER_BACKUP_COMMANDS_ROUTE_SNAPSHOT_H

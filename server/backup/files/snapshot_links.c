@@ -85,11 +85,10 @@ struct table_file {
     const char *deep, *flat;
 };
 
-static bool is_dumped(const json_t *table, const json_t *shard)
+bool snapshot_list_has(const json_t *list, const json_t *value)
 {
-    const json_t *dumped = json_object_get(table, "dumped");
-    for (size_t i = 0; i < json_array_size(dumped); i++)
-        if (json_equal(json_array_get(dumped, i), shard))
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (json_equal(json_array_get(list, i), value))
             return true;
     return false;
 }
@@ -106,7 +105,7 @@ static const struct table_file *files_of(const json_t *table, struct arena *a)
         *f++ = (struct table_file){join(a, below, DUMP_FILE), DUMP_FILE};
     for (size_t i = 0; i < json_array_size(shards); i++) {
         long long number = json_integer_value(json_array_get(shards, i));
-        if (!is_dumped(table, json_array_get(shards, i)))
+        if (!snapshot_list_has(json_object_get(table, "dumped"), json_array_get(shards, i)))
             *f++ = (struct table_file){
                 arena_cstr(a, arena_printf(a, "%s/%03lld/data.mdb", below, number)),
                 arena_cstr(a, arena_printf(a, "%03lld-data.mdb", number))};

@@ -19,6 +19,8 @@
 
 #include <jansson.h>
 
+/* True if a JSON array, such as one of a manifest, contains the value. */
+bool snapshot_list_has(const json_t *list, const json_t *value);
 /* Returns the directory of a keyspace, in a. It need not be there. */
 const char *snapshot_links_keyspace(const char *data_directory, const char *name, struct arena *a);
 /* Returns that place, in a, for one of a manifest's tables. NULL: the manifest's texts are no names

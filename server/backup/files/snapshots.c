@@ -160,14 +160,6 @@ static err_t remove_place(const char *place, struct fail *fail)
     return OK;
 }
 
-static bool is_among(const json_t *names, const json_t *name)
-{
-    for (size_t i = 0; i < json_array_size(names); i++)
-        if (json_equal(json_array_get(names, i), name))
-            return true;
-    return false;
-}
-
 /* Removes the places of those tables of a snapshot that are named. */
 static err_t remove_places(const char *data_directory, const char *directory, const json_t *names,
                            struct fail *fail)
@@ -178,7 +170,7 @@ static err_t remove_places(const char *data_directory, const char *directory, co
     json_array_foreach(json_object_get(m, "tables"), i, t)
     {
         const char *place = snapshot_links_place(data_directory, m, t, fail->arena);
-        if (err == OK && place && is_among(names, json_object_get(t, "table")))
+        if (err == OK && place && snapshot_list_has(names, json_object_get(t, "table")))
             err = remove_place(place, fail);
     }
     json_decref(m);
