@@ -723,7 +723,7 @@ static void health_answer(struct admin_request *r)
     enum health worst;
     json_t *answer = health_judge(r->admin, r->state, &worst, NULL);
     bool is_bad = admin_flag(r, "strict") && worst == HEALTH_ERROR;
-    admin_answer_status(r, is_bad || !c->ready || !c->serves || c->repels ? 503 : 200, answer);
+    admin_answer_status(r, is_bad || !control_takes_clients(c) ? 503 : 200, answer);
 }
 
 /* As health_judge(). Status 503 while this node takes no clients, and with ?strict while there is

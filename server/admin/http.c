@@ -591,8 +591,7 @@ static void answer_probe(struct http_connection *c)
     const struct control *control = c->server->admin->control;
     struct control_peers_count peers = control_count_peers(control);
     bool is_good = bytes_equal_str(buf_bytes(&c->url), "/live") ||
-                   (control->ready && control->serves && !control->repels &&
-                    (peers.up > 0 || peers.down == 0));
+                   (control_takes_clients(control) && (peers.up > 0 || peers.down == 0));
     put_response(c, is_good ? 200 : 503, "text/plain", bytes_str(is_good ? "ok\n" : "not ready\n"));
 }
 

@@ -312,6 +312,10 @@ bool control_is_superseded(const struct control *c);
  * empty one leaves the seeds as they are. */
 void control_set_seeds(struct control *c, struct now now, const struct address *seeds, size_t count,
                        bool lacks_some);
+static inline bool control_takes_clients(const struct control *c)
+{
+    return c->ready && c->serves && !c->repels;
+}
 /* Counts the other members that are up, and those that are down. */
 struct control_peers_count {
     uint32_t up, down;
