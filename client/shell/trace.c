@@ -8,13 +8,6 @@
 #include <ev.h>
 #include <time.h>
 
-static const char *uuid_text(struct arena *a, struct bytes id)
-{
-    struct buf out = buf_in(a);
-    uuid_print(id.p, &out);
-    return arena_cstr(a, buf_bytes(&out));
-}
-
 static void on_timer(struct ev_loop *loop, ev_timer *w, int events)
 {
     (void)w;
@@ -85,7 +78,7 @@ static void event_row(void *context, const struct response *r, const struct byte
 static struct bytes select_of(struct trace *t, const char *table)
 {
     return arena_printf(&t->s->arena, "SELECT * FROM system_traces.%s WHERE session_id = %s", table,
-                        uuid_text(&t->s->arena, t->session.id));
+                        uuid_text(t->session.id.p, &t->s->arena));
 }
 
 static int local_offset_s(void)
@@ -121,7 +114,7 @@ static bool print_trace(struct shell *s, struct bytes id, double limit_s, bool p
         return false;
     t.session.local_offset_s = local_offset_s();
     if (t.count == 0) {
-        shell_error(s, "No rows for session %s found.", uuid_text(&s->arena, id));
+        shell_error(s, "No rows for session %s found.", uuid_text(id.p, &s->arena));
         return true;
     }
     struct buf out = {0};
@@ -139,7 +132,7 @@ void trace_show(struct shell *s, struct bytes id, bool partial)
         return;
     terminal_cancelled = false;
     if (!print_trace(s, id, 2, partial))
-        shell_error(s, "Session %s wasn't found.", uuid_text(&s->arena, id));
+        shell_error(s, "Session %s wasn't found.", uuid_text(id.p, &s->arena));
 }
 
 void trace_after_statement(struct shell *s, const struct bytes *ids, size_t count)

@@ -297,6 +297,13 @@ void uuid_print(const uint8_t *uuid, struct buf *out)
     }
 }
 
+const char *uuid_text(const uint8_t *uuid, struct arena *a)
+{
+    struct buf text = buf_in(a);
+    uuid_print(uuid, &text);
+    return arena_cstr(a, buf_bytes(&text));
+}
+
 bool uuid_parse(struct bytes text, uint8_t *out)
 {
     if (text.n != 36)

@@ -87,6 +87,7 @@ static inline int64_t uuid_ticks_of_us(int64_t us)
 void uuid_of_ticks(int64_t ticks, uint64_t clock_seq_node, uint8_t *out);
 /* "xxxxxxxx-xxxx-…" (36 characters) of 16 bytes; parse is strict. */
 void uuid_print(const uint8_t *uuid, struct buf *out);
+const char *uuid_text(const uint8_t *uuid, struct arena *a);
 bool uuid_parse(struct bytes text, uint8_t *out);
 
 #endif

@@ -220,11 +220,4 @@ static inline json_t *backup_oldest_bases(const json_t *summaries)
     return bases;
 }
 
-static inline const char *backup_text_of_uuid(struct arena *a, const struct uuid *id)
-{
-    struct buf text = buf_in(a);
-    uuid_print(id->b, &text);
-    return arena_cstr(a, buf_bytes(&text));
-}
-
 #endif

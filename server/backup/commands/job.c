@@ -263,7 +263,7 @@ struct job *job_new(struct admin_request *client, const struct job_calls *calls,
         .cl = cl,
         .io = {.place = {admin_text(r, "directory"), admin_text(r, "key_file"), a->options.s3},
                .tag = admin_text(r, "tag"),
-               .host = backup_text_of_uuid(&r->arena, &a->node->host_id)},
+               .host = uuid_text(a->node->host_id.b, &r->arena)},
         .why = bytes_str(""),
         .warnings = json_array(),
         .began = a->now.mono};

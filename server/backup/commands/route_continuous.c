@@ -157,7 +157,7 @@ void continuous_turn_on(struct job *j, job_function *then)
 {
     struct turning_on *x = j->prelude = arena_new(j->arena, struct turning_on);
     x->then = then;
-    j->io.archive.cluster = backup_text_of_uuid(j->arena, &j->admin->control->view->cluster_id);
+    j->io.archive.cluster = uuid_text(j->admin->control->view->cluster_id.b, j->arena);
     choose_id(j);
     job_do(j, IO_ARCHIVE_BEGIN, "turning the continuous backup on", archive_begun);
 }

@@ -88,14 +88,12 @@ static err_t check_address(struct metadata *m, const struct metadata_request *r,
     char address[ADDRESS_TEXT_MAX];
     if (before == NULL)
         return OK;
-    struct buf id = buf_in(fail->arena);
-    uuid_print(before->host_id.b, &id);
     address_format(r->address, address);
     return fail_set(fail, ERR_BUSY,
                     "a member with the address %s exists already, and had data that this node does "
                     "not have. To replace it, start this node with replace_address_first_boot: %s. "
-                    "To join as a new node, first run nodetool removenode %.*s",
-                    address, address, BYTES_FMT(buf_bytes(&id)));
+                    "To join as a new node, first run nodetool removenode %s",
+                    address, address, uuid_text(before->host_id.b, fail->arena));
 }
 
 static void copy_request(struct proposal *p, const struct metadata_request *r)
@@ -203,11 +201,9 @@ static err_t find_replaced(struct metadata *m, const struct metadata_request *r,
                            const struct metadata_member **out, struct fail *fail)
 {
     char address[ADDRESS_TEXT_MAX];
-    struct buf id = buf_in(fail->arena);
     bool is_by_id = address_is_none(r->replaces.address);
     address_format(r->replaces.address, address);
-    uuid_print(r->replaces.host_id.b, &id);
-    const char *text = is_by_id ? arena_cstr(fail->arena, buf_bytes(&id)) : address;
+    const char *text = is_by_id ? uuid_text(r->replaces.host_id.b, fail->arena) : address;
     *out = NULL;
     for (uint32_t i = 0; i < m->state->members_count; i++) {
         const struct metadata_member *member = &m->state->members[i];

@@ -25,7 +25,7 @@ static struct schema_properties with_factor(const char *factor)
     return (struct schema_properties){p, 1};
 }
 
-static void uuid_text(struct uuid id, char *out)
+static void put_uuid(struct uuid id, char *out)
 {
     struct buf b = {0};
     uuid_print(id.b, &b);
@@ -292,7 +292,7 @@ static void test_version_of_text(void **state)
     struct bytes ks = bytes_str("ks"), pk = bytes_str("k");
     struct uuid version = schema_version_of_text(s);
     char text[37];
-    uuid_text(version, text);
+    put_uuid(version, text);
     assert_string_equal(text, "8eb543e1-161a-3d4f-a0d8-d1ed68860bab");
     assert_int_equal(schema_create_keyspace(s, ks, false, &with, &env, &change, &fail), OK);
     schema_unref(s);
@@ -315,7 +315,7 @@ static void test_version_of_text(void **state)
         s = change.schema;
     }
     version = schema_version_of_text(s);
-    uuid_text(version, text);
+    put_uuid(version, text);
     assert_string_equal(text, "0ef63965-d94c-381e-ad31-fde3082ade12");
     schema_unref(s);
 }
