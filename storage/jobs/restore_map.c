@@ -2,10 +2,9 @@
 #include "storage/jobs/restore_map.h"
 
 #include "cql/schema/compact.h"
+#include "cql/schema/rounds.h"
 
 #include <stdlib.h>
-
-enum { CLOCKS_S = 60 }; /* how far the clocks of nodes may be apart */
 
 /* --- Columns ---------------------------------------------------------------------------------- */
 
@@ -145,8 +144,9 @@ static err_t translate(struct restore_map *m, int64_t now_s, struct bytes body)
     if (m->drops_forms)
         row.marker.form = NULL;
     /* A marker has no tombstone. It expires as late as it can without being live on any node. */
-    if (m->least_deletion_s && row.marker.ttl && row.marker.local_deletion_s < now_s - CLOCKS_S)
-        row.marker.local_deletion_s = now_s - CLOCKS_S;
+    if (m->least_deletion_s && row.marker.ttl &&
+        row.marker.local_deletion_s < now_s - ROUNDS_CLOCKS_S)
+        row.marker.local_deletion_s = now_s - ROUNDS_CLOCKS_S;
     row_begin(&b, &m->body, row.base_timestamp, row.marker, renew_deletion(m, row.deletion));
     for (size_t i = 0; i < count; i++)
         row_put_cell(&b, &m->cells[i]);
