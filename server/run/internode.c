@@ -434,10 +434,9 @@ static struct address address_to_dial(const struct internode *n, const struct li
     return private_routes_find(n->o.routes, link_peer(link));
 }
 
-static int new_socket(const struct internode *n, const struct link *link)
+static int new_socket(const struct internode *n, struct address to)
 {
     struct sockaddr_storage a;
-    struct address to = address_to_dial(n, link);
     int fd = socket_address(to, &a)
                  ? socket(a.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)
                  : -1;
@@ -446,10 +445,10 @@ static int new_socket(const struct internode *n, const struct link *link)
     return fd;
 }
 
-static void begin_connect(struct connection *c)
+static void begin_connect(struct connection *c, struct address to)
 {
     struct sockaddr_storage a;
-    socklen_t size = socket_address(address_to_dial(c->n, c->link), &a);
+    socklen_t size = socket_address(to, &a);
     if (connect(c->fd, (struct sockaddr *)&a, size) == 0) {
         reached(c);
     } else if (errno == EINPROGRESS) {
@@ -463,7 +462,8 @@ static void begin_connect(struct connection *c)
 static void dial(struct internode *n, struct link *link)
 {
     bool tries_tls = trust_of(n) != INTERNODE_OPEN;
-    int fd = tries_tls && internode_keys_context(n->o.keys) == NULL ? -1 : new_socket(n, link);
+    struct address to = address_to_dial(n, link);
+    int fd = tries_tls && internode_keys_context(n->o.keys) == NULL ? -1 : new_socket(n, to);
     if (fd < 0) {
         struct message_queue q = {0};
         lane_broke(n->lane, now_of(n), link, false, &q);
@@ -472,16 +472,19 @@ static void dial(struct internode *n, struct link *link)
     }
     struct connection *c = connection_new(n, link, fd);
     c->tries_tls = tries_tls;
-    begin_connect(c);
+    begin_connect(c, to);
 }
 
 /* The peer has no key, or is of a version without TLS: it has closed the connection. While such
  * nodes are taken they are dialled as they want it. */
 static bool redial_in_clear(struct connection *c)
 {
-    int fd;
     if (c->progress != PROGRESS_AGREEING || trust_of(c->n) != INTERNODE_EITHER ||
-        link_state(c->link) == LINK_CLOSED || (fd = new_socket(c->n, c->link)) < 0)
+        link_state(c->link) == LINK_CLOSED)
+        return false;
+    struct address to = address_to_dial(c->n, c->link);
+    int fd = new_socket(c->n, to);
+    if (fd < 0)
         return false;
     watch(c, &c->in, false);
     watch(c, &c->out, false);
@@ -490,7 +493,7 @@ static bool redial_in_clear(struct connection *c)
     c->stream = NULL;
     c->tries_tls = false;
     take_socket(c, fd);
-    begin_connect(c);
+    begin_connect(c, to);
     return true;
 }
 
