@@ -45,7 +45,8 @@ struct admin_snapshots {
                    struct fail *fail);
     err_t (*end)(void *ctx, const char *directory, const json_t *manifest, struct bytes cql,
                  struct bytes schema, const char **out, struct fail *fail);
-    err_t (*sync)(void *ctx, const char *directory, const json_t *manifest, struct fail *fail);
+    err_t (*sync_dumps)(void *ctx, const char *directory, struct fail *fail);
+    err_t (*sync_places)(void *ctx, const json_t *manifest, struct fail *fail);
     err_t (*remove)(void *ctx, const char *directory, struct fail *fail);
     err_t (*remove_tables)(void *ctx, const char *directory, const json_t *tables,
                            const json_t *manifest, struct fail *fail);

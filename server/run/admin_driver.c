@@ -168,9 +168,15 @@ static err_t snapshot_end(void *ctx, const char *path, const json_t *manifest, s
     return err;
 }
 
-static err_t snapshot_sync(void *ctx, const char *path, const json_t *manifest, struct fail *fail)
+static err_t snapshot_sync_dumps(void *ctx, const char *path, struct fail *fail)
 {
-    return snapshots_sync(directory(ctx), path, manifest, fail);
+    (void)ctx;
+    return snapshots_sync_dumps(path, fail);
+}
+
+static err_t snapshot_sync_places(void *ctx, const json_t *manifest, struct fail *fail)
+{
+    return snapshots_sync_places(directory(ctx), manifest, fail);
 }
 
 static err_t snapshot_remove(void *ctx, const char *path, struct fail *fail)
@@ -200,7 +206,8 @@ static err_t snapshot_schema(void *ctx, const char *path, struct arena *a, struc
 static const struct admin_snapshots admin_snapshots = {
     .begin = snapshot_begin,
     .end = snapshot_end,
-    .sync = snapshot_sync,
+    .sync_dumps = snapshot_sync_dumps,
+    .sync_places = snapshot_sync_places,
     .remove = snapshot_remove,
     .remove_tables = snapshot_remove_tables,
     .list = snapshot_list,

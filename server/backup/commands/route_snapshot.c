@@ -111,9 +111,9 @@ struct taking {
     struct bytes cql, schema; /* of the beginning */
     uint16_t shard;           /* the one that copies */
     bool has_dumps;
-    /* For sync_files(), which runs aside. */
+    /* For sync_dumps() and sync_places(), which run aside. */
     const struct admin_options *options;
-    const json_t *manifest; /* NULL: the snapshot has no name yet */
+    const json_t *manifest;
     struct fail fail;
 };
 
@@ -278,14 +278,21 @@ static void drop_empty(json_t *manifest, const struct schema *s)
     }
 }
 
-static void sync_files(void *arg)
+static void sync_dumps(void *arg)
 {
     struct taking *t = arg;
     t->fail.err =
-        t->options->driver->snapshots->sync(t->options->ctx, t->directory, t->manifest, &t->fail);
+        t->options->driver->snapshots->sync_dumps(t->options->ctx, t->directory, &t->fail);
 }
 
-/* True if sync_files() has failed. The request has then been refused. */
+static void sync_places(void *arg)
+{
+    struct taking *t = arg;
+    t->fail.err =
+        t->options->driver->snapshots->sync_places(t->options->ctx, t->manifest, &t->fail);
+}
+
+/* True if one of those has failed. The request has then been refused. */
 static bool sync_failed(struct admin_request *r)
 {
     const struct taking *t = r->state;
@@ -321,7 +328,7 @@ static void copies_synced(struct admin_request *r)
     if (json_object_get(manifest, "expires_ms"))
         r->admin->snapshot_due = r->admin->now.mono;
     t->manifest = manifest;
-    admin_do_aside(r, sync_files, t, places_synced);
+    admin_do_aside(r, sync_places, t, places_synced);
 }
 
 static void copied(struct admin_request *r);
@@ -344,7 +351,7 @@ static void copied(struct admin_request *r)
     if (++t->shard < r->admin->node->topology.shards)
         copy_next(r);
     else
-        admin_do_aside(r, sync_files, t, copies_synced);
+        admin_do_aside(r, sync_dumps, t, copies_synced);
 }
 
 static void begin_copies(struct admin_request *r)

@@ -307,11 +307,15 @@ err_t snapshots_end(const char *data_directory, const char *directory, const jso
     return err;
 }
 
-err_t snapshots_sync(const char *data_directory, const char *directory, const json_t *manifest,
-                     struct fail *fail)
+err_t snapshots_sync_dumps(const char *directory, struct fail *fail)
 {
-    if (manifest == NULL && nftw(directory, sync_one, OPEN_FILES_MAX, FTW_DEPTH | FTW_PHYS) != 0)
+    if (nftw(directory, sync_one, OPEN_FILES_MAX, FTW_DEPTH | FTW_PHYS) != 0)
         return whole_file_fail(fail, "sync", directory);
+    return OK;
+}
+
+err_t snapshots_sync_places(const char *data_directory, const json_t *manifest, struct fail *fail)
+{
     const json_t *tables = json_object_get(manifest, "tables");
     for (size_t i = 0; i < json_array_size(tables); i++) {
         const char *place =

@@ -13,7 +13,7 @@
  * The name is the tag, or tag~2, tag~3, … where several snapshots have it (of different tables). So
  * what is listed is whole, and what a killed process leaves is known by its name and removed at the
  * next start. Each table is at a second place too (snapshot_links.h), which is listed as a snapshot
- * where it is the only one. All functions but snapshots_sync() are for control's thread. */
+ * where it is the only one. All functions but the two that sync are for control's thread. */
 #ifndef SERVER_BACKUP_FILES_SNAPSHOTS_H
 #define SERVER_BACKUP_FILES_SNAPSHOTS_H
 
@@ -33,11 +33,11 @@ err_t snapshots_begin(const char *data_directory, const char *tag, const json_t 
 err_t snapshots_end(const char *data_directory, const char *directory, const json_t *manifest,
                     struct bytes cql, struct bytes schema, const char **out,
                     struct fail *fail) MUST_USE;
-/* Syncs the files of which there is one for each table, which can take long. Any thread may call
- * it. Before snapshots_end(), with manifest NULL, these are the dumps. Afterwards they are the
- * manifests in the second places. */
-err_t snapshots_sync(const char *data_directory, const char *directory, const json_t *manifest,
-                     struct fail *fail) MUST_USE;
+/* These sync the files of which there is one for each table, which can take long. Any thread may
+ * call them: the first before snapshots_end(), the second after it. */
+err_t snapshots_sync_dumps(const char *directory, struct fail *fail) MUST_USE;
+err_t snapshots_sync_places(const char *data_directory, const json_t *manifest,
+                            struct fail *fail) MUST_USE;
 /* Removes a snapshot, begun or whole. */
 err_t snapshots_remove(const char *data_directory, const char *directory,
                        struct fail *fail) MUST_USE;

@@ -141,11 +141,10 @@ UNUSED static err_t pretended_snapshot_remove(void *ctx, const char *directory, 
     return OK;
 }
 
-UNUSED static err_t pretended_snapshot_sync(void *ctx, const char *directory,
-                                            const json_t *manifest, struct fail *fail)
+UNUSED static err_t pretended_places_sync(void *ctx, const json_t *manifest, struct fail *fail)
 {
     (void)manifest;
-    return pretended_snapshot_remove(ctx, directory, fail);
+    return pretended_snapshot_remove(ctx, "", fail);
 }
 
 UNUSED static json_t *pretended_snapshots(void *ctx)
@@ -179,7 +178,8 @@ UNUSED static void pretended_begin(struct pretended *p)
     static const struct token own_tokens[] = {{-1000}, {1000}};
     static const struct admin_snapshots snapshots = {.begin = pretended_snapshot,
                                                      .end = pretended_snapshot_end,
-                                                     .sync = pretended_snapshot_sync,
+                                                     .sync_dumps = pretended_snapshot_remove,
+                                                     .sync_places = pretended_places_sync,
                                                      .remove = pretended_snapshot_remove,
                                                      .list = pretended_snapshots};
     static const char *const hosts[] = {"127.0.0.1",    "localhost",          "[::1]",
