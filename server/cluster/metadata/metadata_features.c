@@ -81,7 +81,7 @@ uint32_t metadata_features_for(struct metadata *m, const struct schema *s)
                                       FEATURE_RUNS,   FEATURE_EXTENTS,    FEATURE_DUMPS};
     for (size_t i = 0; i < sizeof of_any / sizeof *of_any; i++)
         if (s->next_slot > SCHEMA_SLOT_USER_FIRST && needed < of_any[i] &&
-            metadata_all_know(m, of_any[i]))
+            metadata_all_know(m, of_any[i]) && metadata_can_use(m, of_any[i]))
             needed = of_any[i];
     return needed;
 }
