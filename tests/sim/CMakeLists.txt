@@ -50,6 +50,7 @@ simulate(sim_shares --shares --seeds 2)
 simulate(sim_minority --only --minority --registers --collections --logged --datacenters --seeds 8)
 simulate(sim_large_votes --only --no-faults --rows --large-rows --transactional --seeds 8)
 simulate(sim_wrong_clock --only --wrong-clock --registers --logged --seeds 6)
+simulate(sim_held_formats --only --upgrade --ddl --access --seeds 3)
 if(NOT HELENUS_SANITIZE)
     simulate(sim_large --large 20 --seeds 2)
     helenus_test(sim_plants sim NEEDS helenus-sim COMMAND ${Python3_EXECUTABLE}

@@ -65,6 +65,10 @@ void sim_clone_has_turned(struct sim_node *n, bool stops);
 /* --- sim_upgrade.c --- */
 
 sim_strike strike_upgrade;
+/* True if the upgrade has yet to restart the node. */
+bool sim_is_outdated(const struct sim_node *n);
+/* Checks that hold_new_formats has worked. Nodes start without it from now on. */
+void sim_end_hold(struct sim *s);
 /* True if a node may have run the old version during the operation, as far as others know. */
 bool sim_is_upgrading(const struct sim *s, const struct sim_op *op);
 

@@ -224,6 +224,7 @@ struct sim_node {
     int64_t log_long_us;    /* since when its commit log is above its bound; 0: it is not */
     int64_t troubled_until; /* see check_liveness.c; 0: it has had no trouble */
     uint32_t features;      /* that its program knows */
+    bool holds_formats;     /* it was started with hold_new_formats */
     bool is_overlooked;     /* by an upgrade: its next start is of the old program */
     int64_t paused_until, slow_disk_until, kill_at;
     int64_t level_full_until; /* nothing can be committed to the level */
@@ -585,6 +586,7 @@ struct sim {
     int64_t move_at;
     struct uuid cluster_id;
     struct address seeds[2];
+    bool holds_formats; /* nodes that start with the new program get hold_new_formats */
     void *models[MODELS_COUNT];
     /* For the summary: what happened at all. */
     struct {

@@ -235,24 +235,44 @@ static void replay(struct sim_node *n, struct store **stores, const struct view 
     free(replayed.losses);
 }
 
+static size_t seeds_count(const struct sim *s)
+{
+    return s->options.nodes_count < 2 ? 0 : s->options.nodes_count < 4 ? 1 : 2;
+}
+
+static void resolve_seeds(struct sim *s, void *ctx, uint64_t life)
+{
+    struct sim_node *n = ctx;
+    if (!n->up || n->life != life)
+        return;
+    control_set_seeds(&n->machines.control, sim_node_now(n), s->seeds, seeds_count(s), false);
+    sim_node_route(sim_thread_of(n, ENDPOINT_CONTROL), &n->machines.control.out);
+    coverage_reach(SITUATION_SEEDS_RESOLVE_LATE);
+}
+
 static void start_control(struct sim_node *n, struct fail *fail)
 {
-    const struct sim *s = n->sim;
-    uint32_t nodes = s->options.nodes_count;
+    struct sim *s = n->sim;
+    n->holds_formats = s->holds_formats && n->features == FEATURES_KNOWN;
     struct control_options o = {
         .views_enabled = true,
         .masks_enabled = true,
         .functions_enabled = true,
         .seeds = s->seeds,
-        .seeds_count = nodes < 2   ? 0
-                       : nodes < 4 ? 1
-                                   : 2,
+        .seeds_count = seeds_count(s),
+        .holds_features = n->holds_formats,
         .num_tokens = n->node.own_tokens_count,
         .phi_threshold = 8,
         .pass_over_us = s->options.pass_over_us,
         .generation_delay_us = 10000000,
         .sends_pulses = s->options.pulses,
     };
+    /* As in a pod: only the first node may found, and the seeds' names get addresses later. */
+    if (s->seed % 5 == 0 && n->index > 0 && !n->is_clone) {
+        o.never_founds = o.lacks_seeds = true;
+        o.seeds_count = 0;
+        sim_in(s, 100000 * (int64_t)(1 + (n->life + n->index) % 5), resolve_seeds, n, n->life);
+    }
     if (n->replaces && n->former_id.b[0] % 2 && !sim_has(s, MIX(UPGRADE)))
         o.replaces.host_id = n->former_id;
     else if (n->replaces)

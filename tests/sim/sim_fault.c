@@ -228,6 +228,7 @@ void sim_faults_heal(struct sim *s)
     memset(s->cut, 0, sizeof s->cut);
     for (struct sim_conn *c = s->conns; c; c = c->next)
         c->pipe[0].clogged_until = c->pipe[1].clogged_until = 0;
+    sim_end_hold(s);
     for (uint32_t i = 0; i < s->options.nodes_count; i++) {
         struct sim_node *n = &s->nodes[i];
         disk_sim_fail_at(n->disk, UINT64_MAX, OK, false);
@@ -237,7 +238,7 @@ void sim_faults_heal(struct sim *s)
         n->level_fails = false;
         if (n->paused_until > s->now_us)
             n->paused_until = s->now_us;
-        if (n->up && n->features < FEATURES_KNOWN)
+        if (n->up && sim_is_outdated(n))
             sim_node_kill(n, false);
         if (!n->up && !n->dead && !sim_is_forgotten(s, n)) {
             sim_node_boot(n);

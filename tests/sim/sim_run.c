@@ -288,6 +288,9 @@ uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s)
             s->workloads[i]->begin(s);
     for (uint32_t i = 0; i < s->options.nodes_count; i++)
         sim_node_init(s, i);
+    /* A hold would also refuse the first change of membership. */
+    s->holds_formats =
+        sim_has(s, MIX(UPGRADE)) && !sim_has(s, mix_of_kind(KIND_MEMBERS)) && s->seed % 3 == 0;
     s->seeds[0] = s->nodes[0].node.internode;
     s->seeds[1] = s->nodes[s->options.nodes_count - 1].node.internode;
     if (s->options.oracle) {

@@ -1,16 +1,45 @@
 /* A rolling upgrade: see faults.h. All nodes run this program, but at first they say that they know
  * only the features of a released version (server/cluster/features.h), and refuse entries of the
  * metadata log that need more. A node that starts again knows all, so that newer features come into
- * force under load. The linker puts these functions in front of the real ones. */
+ * force under load. In some runs it holds them back, until it has started once more after all are
+ * upgraded. The linker puts the wrappers in front of the real functions. */
 #include "tests/sim/faults.h"
 
 enum { STRAGGLES_US = 4000000 };
 
+bool sim_is_outdated(const struct sim_node *n)
+{
+    return n->features < FEATURES_KNOWN || (n->holds_formats && !n->sim->holds_formats);
+}
+
+void sim_end_hold(struct sim *s)
+{
+    for (uint32_t i = 0; s->holds_formats && i < s->options.nodes_count; i++) {
+        const struct sim_node *n = &s->nodes[i];
+        const struct view *v = n->up ? n->machines.control.view : NULL;
+        if (v && v->features > s->options.old_features)
+            sim_fail(s, "node %u: feature %u is in force in spite of the hold", i, v->features);
+    }
+    s->holds_formats = false;
+}
+
+static bool are_all_upgraded(const struct sim *s)
+{
+    for (uint32_t i = 0; i < s->options.nodes_count; i++)
+        if (s->nodes[i].features < FEATURES_KNOWN || !s->nodes[i].up)
+            return false;
+    return true;
+}
+
 int64_t strike_upgrade(struct sim *s)
 {
+    if (s->holds_formats && are_all_upgraded(s)) {
+        coverage_reach(SITUATION_HOLD_ENDS);
+        sim_end_hold(s);
+    }
     for (uint32_t i = 0; i < s->options.nodes_count; i++) {
         struct sim_node *n = &s->nodes[i];
-        if (!n->up || n->features == FEATURES_KNOWN)
+        if (!n->up || !sim_is_outdated(n))
             continue;
         /* The others go on without the last one, which cannot follow them when it is back. */
         n->is_overlooked =
@@ -29,7 +58,7 @@ int64_t strike_upgrade(struct sim *s)
 bool sim_is_upgrading(const struct sim *s, const struct sim_op *op)
 {
     for (uint32_t i = 0; i < s->options.nodes_count; i++)
-        if (s->nodes[i].features < FEATURES_KNOWN)
+        if (s->nodes[i].features < FEATURES_KNOWN || s->nodes[i].holds_formats)
             return true;
     return sim_has(s, MIX(UPGRADE)) && !sim_is_calm(s, op);
 }
