@@ -72,6 +72,8 @@ struct member {
     struct bytes dc, rack;
     /* As the member announces them: these are its broadcast addresses. */
     struct address internode, native;
+    /* Where this node connects to it instead, with prefer_local; or none. */
+    struct address preferred;
     /* What it tells drivers, and the version of its program. They are empty if not known. */
     struct bytes release_version, version;
     struct uuid schema_version;

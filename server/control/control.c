@@ -432,14 +432,15 @@ void control_tell_disk(struct control *c, enum disk_usage usage)
     gossip_announce(c->gossip, GOSSIP_DISK, bytes_of(&value, 1));
 }
 
-static void tell_route(struct control *c, const struct uuid *id, struct address known)
+struct address control_route_to(const struct control *c, const struct uuid *id)
 {
     struct bytes value = gossip_value(c->gossip, id, GOSSIP_PRIVATE_ADDRESS);
     struct address at;
-    if (!bytes_equal(gossip_value(c->gossip, id, GOSSIP_DC), c->node->data_center) ||
-        value.n == 0 || gossip_get_address(value, &at) != OK)
-        at = (struct address){0};
-    c->options.note_route(c->options.route_ctx, known, at);
+    if (c->options.note_route == NULL || value.n == 0 ||
+        !bytes_equal(gossip_value(c->gossip, id, GOSSIP_DC), c->node->data_center) ||
+        gossip_get_address(value, &at) != OK)
+        return (struct address){0};
+    return at;
 }
 
 static void tell_metadata(struct control *c, const struct uuid *id)
@@ -453,7 +454,7 @@ static void tell_metadata(struct control *c, const struct uuid *id)
     metadata_set_holds(c->metadata, id, gossip_value(c->gossip, id, GOSSIP_HOLDS_FORMATS).n > 0);
     tell_room(c, id);
     if (c->options.note_route)
-        tell_route(c, id, a);
+        c->options.note_route(c->options.route_ctx, a, control_route_to(c, id));
 }
 
 static void maybe_catch_up(struct control *c, const struct uuid *id)

@@ -153,6 +153,8 @@ struct view *control_view_with(struct control *c, const struct changes *q);
 
 /* Notes that gossip has news of a node, so that the next view has it made anew. */
 void control_note_heard(struct control *c, const struct uuid *host_id);
+/* Returns the private address at which this node connects to another one, or none. */
+struct address control_route_to(const struct control *c, const struct uuid *id);
 /* Has the view made anew at that time at the latest. */
 void control_view_by(struct control *c, struct mono_us at);
 /* Makes the view anew from gossip and log, and events of what has changed since the last one. */

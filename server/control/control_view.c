@@ -116,6 +116,7 @@ static struct member make_member(struct control *c, const struct metadata_member
     }
     out.internode = known_address(c, &m->host_id, GOSSIP_ADDRESS);
     out.native = known_address(c, &m->host_id, GOSSIP_NATIVE_ADDRESS);
+    out.preferred = control_route_to(c, &m->host_id);
     out.release_version = gossip_value(c->gossip, &m->host_id, GOSSIP_RELEASE_VERSION);
     struct bytes version = gossip_value(c->gossip, &m->host_id, GOSSIP_SCHEMA);
     if (version.n == sizeof out.schema_version)

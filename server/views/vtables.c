@@ -273,6 +273,10 @@ static void make_peers(const struct node *n, const struct view *v, const struct 
         struct bytes native = inet_of(m->native, r.a);
         set(&r, "peer", inet_of(m->internode, r.a));
         set_int(&r, "peer_port", m->internode.port);
+        if (!address_is_none(m->preferred)) {
+            set(&r, "preferred_ip", inet_of(m->preferred, r.a));
+            set_int(&r, "preferred_port", m->preferred.port);
+        }
         set(&r, "data_center", m->dc);
         set(&r, "host_id", bytes_of(m->host_id.b, 16));
         set(&r, "rpc_address", native);

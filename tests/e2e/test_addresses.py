@@ -166,6 +166,8 @@ def test_prefer_local_needs_no_public_address(site):
                        'true').start(wait=n == 1) for n in (1, 2, 3)]
     wait_for_cluster(*nodes)
     fill(nodes[1].connect(), rows=100)
+    peers = nodes[0].connect().query('SELECT peer, preferred_ip FROM system.peers_v2').rows
+    assert sorted((peer[3], preferred[3]) for peer, preferred in peers) == [(102, 2), (103, 3)]
     assert len(nodes[2].connect().query('SELECT * FROM ks.t').rows) == 100
 
 
