@@ -14,6 +14,7 @@ from selenium import webdriver
 from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver.common.by import By
 
+import admin
 import clusters
 import helenus
 
@@ -396,6 +397,8 @@ def test_the_page_in_a_browser(make_cluster, tmp_path):
                                           '.map(e => e[arguments[1]])', selector, what)
         assert texts(f'tr[data-node="{second}"] a', 'href') == [f'http://{second}:7199/']
         assert texts('#members td[data-label=owns]') == ['100.0 %'] * 3
+        version = admin.Admin(address, tmp_path).get('version')
+        assert texts('#members td[data-label=version]')[:2] == [version['version']] * 2
         assert texts('#ring-legend p')[:3] == ['dc1 (outer):rack1', 'dc2 (inner):rack1',
                                                'node is down']
         clusters.eventually(lambda: '%' in texts(f'tr[data-node="{second}"] [data-label=CPU]')[0],
