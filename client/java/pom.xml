@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>helenus</groupId>
   <artifactId>helenus-testing</artifactId>
-  <version>0.1.0</version>
+  <version>0.2.0</version>
   <description>Helenus, a Cassandra-compatible database, for JUnit 5</description>
   <properties>
     <maven.compiler.release>11</maven.compiler.release>
