@@ -281,8 +281,9 @@ static void put_request(struct buf *out, const struct http_connection *c,
                         const struct http_request *q)
 {
     buf_printf(out,
-               "%s %.*s HTTP/1.1\r\nHost: %s\r\nConnection: %s\r\nAccept: application/json\r\n",
-               q->method, BYTES_FMT(q->target), c->name, q->is_last ? "close" : "keep-alive");
+               "%s %.*s HTTP/1.%d\r\nHost: %s\r\nConnection: %s\r\nAccept: application/json\r\n",
+               q->method, BYTES_FMT(q->target), q->wants_no_chunks ? 0 : 1, c->name,
+               q->is_last ? "close" : "keep-alive");
     if (q->allowed.n)
         buf_printf(out, "Authorization: %.*s\r\n", BYTES_FMT(q->allowed));
     if (!bytes_is_null(q->body))

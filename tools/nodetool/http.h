@@ -29,11 +29,13 @@ struct http_connection {
 };
 
 struct http_request {
-    const char *method;   /* GET or POST */
+    const char *method;
     struct bytes target;  /* path and query, encoded */
     struct bytes body;    /* JSON; null: none */
     struct bytes allowed; /* the value of Authorization; null: none */
     bool is_last;         /* on this connection */
+    /* Asks in HTTP/1.0, for a server that would otherwise send its answer in chunks. */
+    bool wants_no_chunks;
 };
 struct http_answer {
     uint32_t status;
