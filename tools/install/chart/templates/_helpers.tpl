@@ -1,0 +1,98 @@
+{{/* The name of the StatefulSet, and the start of all other names. */}}
+{{- define "helenus.name" -}}
+{{- $name := .Release.Name }}
+{{- if not (contains "helenus" $name) }}{{ $name = printf "%s-helenus" $name }}{{ end }}
+{{- if gt (len $name) 52 }}
+{{- fail (printf "the name %s is longer than 52 characters: use a shorter release name" $name) }}
+{{- end }}
+{{- $name }}
+{{- end }}
+
+{{- define "helenus.secret" -}}
+{{ .Values.existingSecret | default (include "helenus.name" .) }}
+{{- end }}
+
+{{- define "helenus.selector" -}}
+app.kubernetes.io/name: helenus
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "helenus.labels" -}}
+{{ include "helenus.selector" . }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: helenus-{{ .Chart.Version | replace "+" "_" }}
+{{- end }}
+
+{{/* Refuses values that would have no effect, or could not work. */}}
+{{- define "helenus.check" -}}
+{{- with .Values }}
+{{- if and .seeds (not .existingSecret) }}
+{{- fail "seeds needs existingSecret, with the internode.key of the cluster to join" }}
+{{- end }}
+{{- if and .tls.requireClientCertificates (not .tls.secretName) }}
+{{- fail "tls.requireClientCertificates needs tls.secretName" }}
+{{- end }}
+{{- if and .prometheus.podMonitor (not .prometheus.enabled) }}
+{{- fail "prometheus.podMonitor needs prometheus.enabled" }}
+{{- end }}
+{{- range list "directory" "data_file_directories" "cluster_name" "data_center" "rack" "seeds"
+    "seed_provider" "create_cluster" "replace_address_first_boot" "listen_address" "rpc_address"
+    "broadcast_rpc_address" "listen_interface" "rpc_interface" "storage_port"
+    "native_transport_port" "admin_address" "admin_port" "probe_port" "internode_key_file"
+    "authenticator" "auth_superuser_password_file" }}
+{{- if hasKey $.Values.config . }}
+{{- fail (printf "config.%s cannot be used, because the chart sets this option" .) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* helenus.yaml. helenus-pod adds the options that differ between the pods. */}}
+{{- define "helenus.config" -}}
+{{- with .Values }}
+{{- $config := dict "cluster_name" .clusterName "data_center" .datacenter "probe_port" 7198
+    "internode_key_file" "/etc/helenus-secret/internode.key"
+    "allow_open_access" (or .prometheus.enabled (not .authentication)) }}
+{{- if .authentication }}
+{{- $_ := set $config "authenticator" "PasswordAuthenticator" }}
+{{- $_ := set $config "auth_superuser_password_file" "/etc/helenus-secret/password" }}
+{{- end }}
+{{- if .tls.secretName }}
+{{- $tls := dict "enabled" true "keystore" "/tmp/server.pem" }}
+{{- if .tls.requireClientCertificates }}
+{{- $_ := set $tls "require_client_auth" true }}
+{{- $_ := set $tls "truststore" "/etc/helenus-tls/ca.crt" }}
+{{- end }}
+{{- $_ := set $config "client_encryption_options" $tls }}
+{{- end }}
+{{- if .backup.credentialsSecret }}
+{{- $_ := set $config "backup_s3_credentials_file" "/etc/helenus-s3/credentials" }}
+{{- end }}
+{{- toYaml (mergeOverwrite $config (deepCopy .config)) }}
+{{- end }}
+{{- end }}
+
+{{/* The Secrets that a pod mounts, each at /etc/helenus-KEY. */}}
+{{- define "helenus.mounted" -}}
+secret: {{ include "helenus.secret" . | quote }}
+{{- with .Values.tls.secretName }}
+tls: {{ quote . }}
+{{- end }}
+{{- with .Values.backup.credentialsSecret }}
+s3: {{ quote . }}
+{{- end }}
+{{- with .Values.backup.keySecret }}
+backup: {{ quote . }}
+{{- end }}
+{{- end }}
+
+{{/* The arguments of nodetool that turn the continuous backup on. */}}
+{{- define "helenus.backup" -}}
+{{- with .Values.backup }}
+{{- $words := list "backup" "--continuous" "--keep" .keep "--base-interval" .baseInterval }}
+{{- if .keySecret }}
+{{- $words = concat $words (list "--key-file" "/etc/helenus-backup/backup.key") }}
+{{- end }}
+{{- toJson (append $words .location) }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,16 @@
+{{- if .Values.prometheus.podMonitor }}
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ include "helenus.name" . }}
+  labels:
+    {{- include "helenus.labels" . | nindent 4 }}
+    {{- with .Values.prometheus.podMonitorLabels }}{{ toYaml . | nindent 4 }}{{ end }}
+spec:
+  # The alerts of Helenus expect the job "helenus".
+  jobLabel: app.kubernetes.io/name
+  selector:
+    matchLabels: {{- include "helenus.selector" . | nindent 6 }}
+  podMetricsEndpoints:
+    - port: metrics
+{{- end }}

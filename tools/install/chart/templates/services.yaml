@@ -1,0 +1,24 @@
+# The seeds. Nodes must find each other before they are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "helenus.name" . }}-nodes
+  labels: {{- include "helenus.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{- include "helenus.selector" . | nindent 4 }}
+  ports:
+    - {name: internode, port: 7000}
+---
+# The contact point for clients.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "helenus.name" . }}
+  labels: {{- include "helenus.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "helenus.selector" . | nindent 4 }}
+  ports:
+    - {name: cql, port: 9042}
+    - {name: cql-shards, port: 19042}
