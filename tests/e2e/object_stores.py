@@ -76,10 +76,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
 class Server(http.server.ThreadingHTTPServer):
     request_queue_size = 128
 
-    def __init__(self, certificate=None):
-        super().__init__(('127.0.0.1', helenus.free_port()), Handler)
+    def __init__(self, certificate=None, host='127.0.0.1'):
+        super().__init__((host, helenus.free_port()), Handler)
         self.port = self.server_address[1]
-        self.url = f'{"https" if certificate else "http"}://127.0.0.1:{self.port}'
+        self.url = f'{"https" if certificate else "http"}://{host}:{self.port}'
         if certificate:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(certificate)
@@ -135,8 +135,8 @@ class Mock(Server, Client):
 
     PAGE = 7
 
-    def __init__(self):
-        super().__init__()
+    def __init__(self, host='127.0.0.1'):
+        super().__init__(host=host)
         self.objects = {}
         self.lock = threading.Lock()
         self.secrets = {KEY_ID: (SECRET, None)}  # and the session's token
