@@ -87,12 +87,11 @@ static void use_seq(struct reader *r, uint64_t seq)
         r->seq_used = seq;
 }
 
-static void mark_partition(struct reader *r)
+static void mark_partition(struct reader *r, uint32_t tombstones_before)
 {
     if (r->budget->marks) {
         struct read_mark *m = (void *)buf_extend(r->budget->marks, sizeof *m);
-        *m = (struct read_mark){r->token, (uint32_t)(r->out->n - r->out_start),
-                                r->tombstones_before};
+        *m = (struct read_mark){r->token, (uint32_t)(r->out->n - r->out_start), tombstones_before};
     }
 }
 
@@ -100,7 +99,7 @@ static void begin_partition(struct reader *r)
 {
     if (r->begun)
         return;
-    mark_partition(r);
+    mark_partition(r, r->tombstones_before);
     result_begin_partition(r->out, r->pk);
     r->begun = true;
     r->ops_at = r->out->n;
@@ -602,7 +601,7 @@ static inline err_t pass_partition(struct reader *r, bool *passed)
     if (!is_rejected(r, row.body, left_of(r->rows, r->budget->rows_max))) {
         if (!read_row_passes(r->cmd, &row.body))
             return OK;
-        mark_partition(r);
+        mark_partition(r, (uint32_t)r->from->tombstones_read);
         result_put_lone_row(r->out, r->pk, row.ck, row.body);
     }
     use_seq(r, row.seq);

@@ -1365,9 +1365,52 @@ static void test_transactional_tables_keep_tombstones_from_the_future(void **sta
     }
 }
 
+/* Partitions of one plain row take a fast path. A scan that is cut at one of them reports the count
+ * in its mark, which is compared with tombstone_failure_threshold. */
+static void test_marks_count_the_tombstones_before_plain_rows(void **state)
+{
+    (void)state;
+    enum { KEYS = 20 };
+    struct node n;
+    node_init(&n, 8 << 20);
+    const struct table *t = node_plain_table(&n, "t");
+    struct buf ops = {0}, body = {0}, marks = {0}, out = {0};
+    struct row_builder b;
+    row_begin(&b, &body, 1, LIVENESS_NONE, (struct deletion){1, wall_s(n.now.wall)});
+    op_put_row(&ops, bytes_str(""), buf_bytes(&body));
+    for (uint8_t k = 0; k < KEYS; k++) {
+        if (k % 2)
+            check_ok(node_write(&n, t, bytes_of(&k, 1), &ops), NULL, "write");
+        else
+            put_simple(&n, t, bytes_of(&k, 1), bytes_str(""), 1, bytes_str("v"));
+    }
+    struct read_command cmd = read_command_of_table(t, wall_s(n.now.wall));
+    struct read_budget budget = {
+        .rows_max = KEYS, .bytes_max = SIZE_MAX, .scanned_max = UINT32_MAX, .marks = &marks};
+    uint64_t seq;
+    bool more;
+    check_ok(
+        store_read(n.store, &cmd, &(struct read_position){0}, &budget, &n.arena, &out, &more, &seq),
+        NULL, "read");
+    const struct read_mark *all = (void *)marks.p;
+    assert_int_equal(marks.n / sizeof *all, KEYS / 2);
+    for (size_t i = 0; i < KEYS / 2; i++) {
+        uint32_t before = 0;
+        for (uint8_t k = 1; k < KEYS; k += 2)
+            before += token_of_key(bytes_of(&k, 1)).value < all[i].token.value;
+        assert_int_equal(all[i].tombstones, before);
+    }
+    buf_free(&ops);
+    buf_free(&body);
+    buf_free(&marks);
+    buf_free(&out);
+    node_free(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_marks_count_the_tombstones_before_plain_rows),
         cmocka_unit_test(test_reopen),
         cmocka_unit_test(test_limits),
         cmocka_unit_test(test_map_full),
