@@ -93,6 +93,21 @@ size_t kv_map_bytes(const struct kv_env *e)
     return e->map_bytes;
 }
 
+/* A reader tells writers which commit it holds through LMDB's table of readers, which LMDB writes
+ * and reads without any ordering. So there is a fence at three places:
+ *
+ *   1. between a reader's entry in the table and its look at the sealed commit;
+ *   2. between the seal and the next writer's look at the table. With 1, either the writer sees
+ *      the entry, or the reader sees the new commit, whose pages that writer leaves alone;
+ *   3. between a reader's last look at a page and the removal of its entry (release is enough).
+ *
+ * The thread sanitizer supports no fences, and sees neither the table nor LMDB's writes. */
+#ifdef __SANITIZE_THREAD__
+#define FENCE(order) ((void)0)
+#else
+#define FENCE(order) __atomic_thread_fence(order)
+#endif
+
 err_t kv_reader_new(struct kv_env *e, struct kv_txn **out)
 {
     MDB_txn *txn = NULL; /* nobody reuses the pages of an immutable file */
@@ -108,8 +123,10 @@ err_t kv_reader_new(struct kv_env *e, struct kv_txn **out)
 err_t kv_reader_renew(struct kv_txn *t)
 {
     ensure(!t->is_writer && t->is_reset);
-    if (t->txn)
+    if (t->txn) {
         TRY(kv_translate(t->env, mdb_txn_renew(t->txn)));
+        FENCE(__ATOMIC_SEQ_CST); /* 1 */
+    }
     t->is_reset = false;
     t->renewals++;
     t->names = kv_sealed_names(t->env);
@@ -129,6 +146,7 @@ void kv_reader_reset(struct kv_txn *t)
 {
     if (t->is_reset)
         return;
+    FENCE(__ATOMIC_RELEASE); /* 3 */
     mdb_txn_reset(t->txn);
     t->is_reset = true;
 }
@@ -137,6 +155,7 @@ void kv_reader_free(struct kv_txn *t)
 {
     if (!t)
         return;
+    kv_reader_reset(t);
     mdb_txn_abort(t->txn);
     kv_cold_end(&t->cold);
     free(t);
@@ -170,6 +189,7 @@ err_t kv_write_begin(struct kv_env *e, struct kv_txn **out)
         kv_work_end();
         return err;
     }
+    FENCE(__ATOMIC_SEQ_CST); /* 2 */
     struct kv_txn *t = xcalloc(1, sizeof *t);
     *t = (struct kv_txn){.env = e, .txn = txn, .is_writer = true, .names = kv_sealed_names(e)};
     err = kv_guard_begin(t);

@@ -263,6 +263,8 @@ int kv_seal(struct kv_env *e, MDB_txn *txn, uint64_t commit)
         return rc;
     if (commit != e->sealed && sum_commit(e, &metas, commit) != OK)
         return MDB_CORRUPTED;
+    /* Pairs with kv_sealed_names(): a reader of this commit also sees the map, the number of pages,
+     * the checksums, and which pages are to be checked again. */
     __atomic_store_n(&e->sealed_names, names.root | (uint64_t)names.depth << ROOT_BITS,
                      __ATOMIC_RELEASE);
     __atomic_store_n(&e->sealed, commit, __ATOMIC_RELEASE);
