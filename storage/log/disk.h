@@ -3,8 +3,8 @@
  * call.
  *
  * Paths are whole paths. Every function returns OK, ERR_NOT_FOUND, ERR_DISK_FULL or ERR_IO; after
- * an error disk->error holds the errno for the message. One thread at a time uses a struct disk,
- * but for sync(), which may run while another thread writes to the file. */
+ * an error disk->error holds the errno for the message. Threads may share a real disk. One thread
+ * at a time uses a file, but for a background sync, which also writes the segment's header. */
 #ifndef STORAGE_LOG_DISK_H
 #define STORAGE_LOG_DISK_H
 
@@ -53,8 +53,8 @@ struct disk_ops {
 
 struct disk {
     const struct disk_ops *ops;
-    /* The errno of the last failure. */
-    int error;
+    /* The errno of the last failure, on whichever thread. */
+    _Atomic int error;
 };
 
 struct disk_file {
