@@ -10,45 +10,34 @@
 
 /* t: CRC32 (zlib's polynomial, reflected 0xEDB88320), slicing by 8; the spec seeds it with the
  * bytes FA 2D 55 CA. t24: CRC24 as the spec defines it, polynomial 0x1974F0B, by whole bytes. */
-struct crc_tables {
+static struct crc_tables {
     uint32_t t[8][256], t24[256];
-};
+} tables;
 
-static const struct crc_tables *crc_tables(void)
+/* It runs before main(), so threads only ever read the tables. */
+__attribute__((constructor)) static void fill_tables(void)
 {
-    static struct crc_tables tables;
-    static int ready; /* filled idempotently: a race writes the same values */
-    if (!__atomic_load_n(&ready, __ATOMIC_ACQUIRE)) {
-        struct crc_tables fresh;
-        for (uint32_t i = 0; i < 256; i++) {
-            uint32_t c = i;
-            for (int k = 0; k < 8; k++)
-                c = c & 1 ? (c >> 1) ^ 0xEDB88320u : c >> 1;
-            fresh.t[0][i] = c;
-        }
-        for (int s = 1; s < 8; s++)
-            for (uint32_t i = 0; i < 256; i++)
-                fresh.t[s][i] = (fresh.t[s - 1][i] >> 8) ^ fresh.t[0][fresh.t[s - 1][i] & 0xff];
-        for (uint32_t i = 0; i < 256; i++) {
-            uint32_t c = i << 16;
-            for (int k = 0; k < 8; k++)
-                c = c & 0x800000 ? (c << 1) ^ 0x1974F0B : c << 1;
-            fresh.t24[i] = c;
-        }
-        for (int s = 0; s < 8; s++)
-            for (int i = 0; i < 256; i++)
-                __atomic_store_n(&tables.t[s][i], fresh.t[s][i], __ATOMIC_RELAXED);
-        for (int i = 0; i < 256; i++)
-            __atomic_store_n(&tables.t24[i], fresh.t24[i], __ATOMIC_RELAXED);
-        __atomic_store_n(&ready, 1, __ATOMIC_RELEASE);
+    for (uint32_t i = 0; i < 256; i++) {
+        uint32_t c = i;
+        for (int k = 0; k < 8; k++)
+            c = c & 1 ? (c >> 1) ^ 0xEDB88320u : c >> 1;
+        tables.t[0][i] = c;
     }
-    return &tables;
+    for (int s = 1; s < 8; s++)
+        for (uint32_t i = 0; i < 256; i++)
+            tables.t[s][i] = (tables.t[s - 1][i] >> 8) ^ tables.t[0][tables.t[s - 1][i] & 0xff];
+    for (uint32_t i = 0; i < 256; i++) {
+        uint32_t c = i << 16;
+        for (int k = 0; k < 8; k++)
+            c = c & 0x800000 ? (c << 1) ^ 0x1974F0B : c << 1;
+        tables.t24[i] = c;
+    }
 }
 
 /* Over n bytes from the least significant one; the spec's initial value is 0x875060. */
 uint32_t frame_crc24(uint64_t header, int n)
 {
-    const struct crc_tables *k = crc_tables();
+    const struct crc_tables *k = &tables;
     uint32_t crc = 0x875060;
     for (; n > 0; n--, header >>= 8)
         crc = (crc << 8 & 0xffffff) ^ k->t24[crc >> 16 ^ (header & 0xff)];
@@ -57,7 +46,7 @@ uint32_t frame_crc24(uint64_t header, int n)
 
 static uint32_t crc32_table(uint32_t c, const uint8_t *p, size_t n)
 {
-    const struct crc_tables *k = crc_tables();
+    const struct crc_tables *k = &tables;
     for (; n >= 8; p += 8, n -= 8) {
         uint32_t lo = load_le32(p) ^ c, hi = load_le32(p + 4);
         c = k->t[7][lo & 0xff] ^ k->t[6][(lo >> 8) & 0xff] ^ k->t[5][(lo >> 16) & 0xff] ^
