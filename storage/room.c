@@ -165,7 +165,8 @@ bool room_begin_refusing(struct room *r, struct mono_us now)
 bool room_end_refusing(struct room *r, uint64_t count, struct room_refusals *all)
 {
     __atomic_add_fetch(&r->refusals.count, count, __ATOMIC_RELAXED);
-    if (__atomic_sub_fetch(&r->refusing, 1, __ATOMIC_RELAXED))
+    /* As with a reference count, the last shard sees `since` and the counts of all the others. */
+    if (__atomic_sub_fetch(&r->refusing, 1, __ATOMIC_ACQ_REL))
         return false;
     all->since.us = __atomic_load_n(&r->refusals.since.us, __ATOMIC_RELAXED);
     all->count = __atomic_exchange_n(&r->refusals.count, 0, __ATOMIC_RELAXED);
