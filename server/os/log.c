@@ -37,9 +37,10 @@ const char *log_level_name(int level)
     return level >= LOG_OFF && level <= LOG_LEVEL_DEBUG ? names[level + 1] : "";
 }
 
-static size_t find_component(const char *name)
+/* Looks among the first n. Returns n if it is not there. */
+static size_t find_component(const char *name, size_t n)
 {
-    size_t n = __atomic_load_n(&components_count, __ATOMIC_ACQUIRE), i = 0;
+    size_t i = 0;
     while (i < n && strcmp(components[i].name, name) != 0)
         i++;
     return i;
@@ -47,7 +48,8 @@ static size_t find_component(const char *name)
 
 bool log_set_component(const char *component, int level)
 {
-    size_t i = find_component(component), n = __atomic_load_n(&components_count, __ATOMIC_ACQUIRE);
+    size_t n = __atomic_load_n(&components_count, __ATOMIC_ACQUIRE);
+    size_t i = find_component(component, n);
     if (i == n) {
         if (level == LOG_AS_ALL)
             return true;
@@ -76,16 +78,15 @@ int log_get_component(size_t i, char *name)
 
 static bool is_told(enum log_level level, const char *component)
 {
-    size_t i = find_component(component);
-    int own = i < __atomic_load_n(&components_count, __ATOMIC_ACQUIRE)
-                  ? __atomic_load_n(&components[i].level, __ATOMIC_RELAXED)
-                  : LOG_AS_ALL;
+    size_t n = __atomic_load_n(&components_count, __ATOMIC_ACQUIRE);
+    size_t i = find_component(component, n);
+    int own = i < n ? __atomic_load_n(&components[i].level, __ATOMIC_RELAXED) : LOG_AS_ALL;
     return (int)level <= (own == LOG_AS_ALL ? log_get_level() : own);
 }
 
 void log_set_node(const char *node)
 {
-    __atomic_store_n(&log_node, node, __ATOMIC_RELAXED);
+    __atomic_store_n(&log_node, node, __ATOMIC_RELEASE);
 }
 
 void log_set_format(enum log_format format)
@@ -119,7 +120,7 @@ static int put_head(enum log_level level, const char *component, char *line, siz
     return snprintf(
         line, size, "%04d-%02d-%02dT%02d:%02d:%02d.%03ldZ %-5s %s %s: ", tm.tm_year + 1900,
         tm.tm_mon + 1, tm.tm_mday, tm.tm_hour, tm.tm_min, tm.tm_sec, t.tv_nsec / 1000000,
-        names[level + 1], __atomic_load_n(&log_node, __ATOMIC_RELAXED), component);
+        names[level + 1], __atomic_load_n(&log_node, __ATOMIC_ACQUIRE), component);
 }
 
 /* A message may quote a client. It stays one line of UTF-8 without commands for a terminal. */
