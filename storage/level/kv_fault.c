@@ -110,7 +110,8 @@ void kv_fault_note_in(const char *directory, bool is_cause)
         close(folder);
 }
 
-static __thread struct kv_work work;
+/* Signal handlers read it, so the compiler must neither drop nor reorder the stores. */
+static __thread volatile struct kv_work work;
 
 struct kv_work kv_work_of_thread(void)
 {
