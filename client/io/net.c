@@ -406,7 +406,7 @@ static err_t give_up(struct wait *w, bool cancelled)
 }
 
 err_t net_wait(struct net_connection *c, uint64_t tag, double timeout_s,
-               const volatile bool *cancelled, struct arena *a, struct response *out,
+               const _Atomic bool *cancelled, struct arena *a, struct response *out,
                struct fail *fail)
 {
     struct net *n = c->net;
@@ -454,7 +454,7 @@ static struct buf *begin(struct net_connection *c, uint8_t opcode, uint8_t flags
 }
 
 err_t net_query(struct net_connection *c, struct bytes text, const struct query_params *p,
-                unsigned asks, double timeout_s, const volatile bool *cancelled, struct arena *a,
+                unsigned asks, double timeout_s, const _Atomic bool *cancelled, struct arena *a,
                 struct response *out, struct fail *fail)
 {
     uint64_t tag = net_tag(c);

@@ -62,7 +62,7 @@ void net_flush(struct net_connection *c);
  * *cancelled becomes true (checked each turn and after a signal; may be NULL), ERR_LOST when the
  * connection fails. Other connections' answers are delivered meanwhile. */
 err_t net_wait(struct net_connection *c, uint64_t tag, double timeout_s,
-               const volatile bool *cancelled, struct arena *a, struct response *out,
+               const _Atomic bool *cancelled, struct arena *a, struct response *out,
                struct fail *fail) MUST_USE;
 /* A tag for net_wait(): its highest bit is set, which those of other requests must not have. */
 uint64_t net_tag(struct net_connection *c);
@@ -72,7 +72,7 @@ enum { NET_TRACE = 1, NET_REPORT = 2 };
 /* The usual case of the above: sends a QUERY with p and waits. An ERROR answer is OK here: look at
  * out->opcode. */
 err_t net_query(struct net_connection *c, struct bytes text, const struct query_params *p,
-                unsigned asks, double timeout_s, const volatile bool *cancelled, struct arena *a,
+                unsigned asks, double timeout_s, const _Atomic bool *cancelled, struct arena *a,
                 struct response *out, struct fail *fail) MUST_USE;
 err_t net_prepare(struct net_connection *c, struct bytes text, double timeout_s, struct arena *a,
                   struct response *out, struct fail *fail) MUST_USE;

@@ -18,8 +18,8 @@ struct copy_context {
      * or null. */
     struct bytes (*setting)(void *context, const char *section, const char *name);
     void *context;
-    const volatile bool *cancelled; /* ctrl-C */
-    bool tty;                       /* standard output is a terminal */
+    const _Atomic bool *cancelled; /* ctrl-C */
+    bool tty;                      /* standard output is a terminal */
     /* Output of the shell: 1 as results, 2 as errors, 3 as warnings. */
     void (*print)(void *context, int stream, struct bytes text);
     /* STDIN: more lines of the shell's input; false at its end ("\." alone or end of file). NULL

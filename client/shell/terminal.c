@@ -25,17 +25,17 @@ struct terminal {
     struct buf ahead;
 };
 
-volatile bool terminal_cancelled;
-/* The modes that a terminal had, and which one it is, while is_raw. */
+_Atomic bool terminal_cancelled;
+/* The modes that a terminal had, and which one it is. is_raw publishes them to signal handlers. */
 static struct termios cooked;
 static int raw_fd;
-static volatile sig_atomic_t is_raw;
+static _Atomic bool is_raw;
 
 /* Only what a signal handler may do. */
 static void restore(void)
 {
     if (is_raw) {
-        is_raw = 0;
+        is_raw = false;
         tcsetattr(raw_fd, TCSADRAIN, &cooked);
     }
 }
@@ -87,7 +87,7 @@ static void raw(void)
     t.c_cc[VMIN] = 1;
     t.c_cc[VTIME] = 0;
     raw_fd = STDIN_FILENO;
-    is_raw = 1;
+    is_raw = true;
     tcsetattr(STDIN_FILENO, TCSADRAIN, &t);
 }
 
@@ -297,7 +297,7 @@ bool terminal_password(const char *prompt, struct buf *out)
         quiet.c_lflag &= ~(tcflag_t)ECHO;
         cooked = before;
         raw_fd = in;
-        is_raw = 1;
+        is_raw = true;
         tcsetattr(in, TCSAFLUSH, &quiet);
     }
     if (write(to, prompt, strlen(prompt)) < 0)

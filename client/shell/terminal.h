@@ -13,7 +13,7 @@ struct terminal;
 enum terminal_result { TERMINAL_LINE, TERMINAL_EOF, TERMINAL_INTERRUPT };
 
 /* Set by SIGINT; whoever starts something that may take long clears it first. */
-extern volatile bool terminal_cancelled;
+extern _Atomic bool terminal_cancelled;
 /* Handlers of signals, in every mode. batch: SIGINT ends the program. */
 void terminal_signals(bool batch);
 

@@ -11,7 +11,7 @@ struct commands {
     struct fail *fail;
     /* a node did not start, and all that it said was printed: its files add nothing */
     bool told_all;
-    const volatile bool *cancelled; /* by ctrl-C */
+    const _Atomic bool *cancelled; /* by ctrl-C */
     /* Of this program's file, where helenusd and cqlsh are looked for first */
     const char *own_directory;
 };

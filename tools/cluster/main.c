@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-static volatile bool cancelled;
+static _Atomic bool cancelled;
 
 static void on_interrupt(int sig)
 {

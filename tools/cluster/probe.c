@@ -27,7 +27,7 @@ struct waiter {
     struct asked *asked;
     size_t count, turn; /* of the process that is looked at though its node may not be asked */
     double until;
-    const volatile bool *cancelled;
+    const _Atomic bool *cancelled;
     bool some_gone;
     ev_timer timer;
 };
@@ -182,8 +182,7 @@ static void on_timer(struct ev_loop *loop, ev_timer *timer, int events)
         ev_break(loop, EVBREAK_ALL);
 }
 
-bool probe_wait(struct probe *probes, size_t count, double timeout_s,
-                const volatile bool *cancelled)
+bool probe_wait(struct probe *probes, size_t count, double timeout_s, const _Atomic bool *cancelled)
 {
     struct waiter w = {.net = net_new(NULL),
                        .count = count,

@@ -31,6 +31,6 @@ int64_t probe_clock_us(void);
 /* Returns when every probe is ready, or one's process is gone (true only for the former), or after
  * timeout_s, or when *cancelled. */
 bool probe_wait(struct probe *probes, size_t count, double timeout_s,
-                const volatile bool *cancelled);
+                const _Atomic bool *cancelled);
 
 #endif

@@ -11,7 +11,7 @@ enum { STEP_US = 100000 };
 static const struct backoff pauses = {.first_us = 50000, .max_us = 5000000};
 
 void pace_init(struct pace *p, int64_t rate, int64_t latency_ms, uint32_t threads,
-               const volatile bool *stop)
+               const _Atomic bool *stop)
 {
     *p = (struct pace){.rate = rate,
                        .latency_limit_us = latency_ms * 1000,

@@ -16,11 +16,11 @@ struct pace {
     int64_t latency_limit_us;
     uint32_t readers, readers_max, threads;
     int64_t pause_us; /* before each page, when one reader is still too much */
-    const volatile bool *stop;
+    const _Atomic bool *stop;
 };
 
 void pace_init(struct pace *p, int64_t rate, int64_t latency_ms, uint32_t threads,
-               const volatile bool *stop);
+               const _Atomic bool *stop);
 /* Waits until a page may be read, and returns how many rows it may have: 1 to wanted. */
 uint32_t pace_begin(struct pace *p, uint32_t wanted);
 /* The page is there: so many rows of those that it might have had are not counted. */

@@ -12,7 +12,7 @@ struct rows {
     struct net_connection *connection;
     const struct table *table;
     struct bytes id, result_metadata_id; /* of the prepared STATEMENT_SELECT */
-    const volatile bool *cancelled;
+    const _Atomic bool *cancelled;
     /* Called before a page is asked for and when it is there (rows: how many it has). The first one
      * returns how many rows it may have, at most `wanted`. NULL: nobody cares. */
     uint32_t (*before_page)(void *context, uint32_t wanted);

@@ -28,7 +28,7 @@ struct totals {
 struct run {
     const struct migrate_options *options;
     const struct server *servers[SIDES];
-    volatile bool stop;
+    _Atomic bool stop;
     struct pace pace;
     int64_t started_us; /* wall clock */
 

@@ -46,7 +46,7 @@ static void on_answer(void *context, struct connection *c, const struct connecti
 }
 
 err_t writer_open(struct writer *w, const struct server *s, struct net *n, uint32_t turn,
-                  const volatile bool *cancelled, struct fail *fail)
+                  const _Atomic bool *cancelled, struct fail *fail)
 {
     if (w->connection)
         return OK;

@@ -9,7 +9,7 @@ struct writer {
     const struct server *server;
     struct net_connection *connection; /* NULL: none */
     struct net *net;
-    const volatile bool *cancelled;
+    const _Atomic bool *cancelled;
     const struct table *table;
     struct arena *statements;
     struct response **prepared; /* by table_statement_number(); NULL: not yet */
@@ -22,7 +22,7 @@ struct writer {
 
 /* Connects when it is not connected. */
 err_t writer_open(struct writer *w, const struct server *s, struct net *n, uint32_t turn,
-                  const volatile bool *cancelled, struct fail *fail) MUST_USE;
+                  const _Atomic bool *cancelled, struct fail *fail) MUST_USE;
 void writer_close(struct writer *w);
 /* Whose statements follow; they are kept in a, which the caller has emptied. */
 void writer_set_table(struct writer *w, const struct table *t, struct arena *a);

@@ -86,7 +86,7 @@ static void assert_refused(struct world *w, err_t err, const char *fmt, ...)
 }
 
 static err_t query(struct world *w, const char *text, double timeout_s,
-                   const volatile bool *cancelled, struct response *r)
+                   const _Atomic bool *cancelled, struct response *r)
 {
     struct query_params p = query_params_of(1);
     return net_query(w->c, bytes_str(text), &p, false, timeout_s, cancelled, &w->a, r, &w->fail);
@@ -200,14 +200,14 @@ static void on_cancel(struct ev_loop *loop, ev_timer *t, int events)
 {
     (void)loop;
     (void)events;
-    *(volatile bool *)t->data = true;
+    *(_Atomic bool *)t->data = true;
 }
 
 static void test_a_wait_that_is_cancelled(void **state)
 {
     struct world *w = *state;
     struct response r;
-    volatile bool cancelled = false;
+    _Atomic bool cancelled = false;
     assert_int_equal(connect_to(w), OK);
     ev_timer t;
     ev_timer_init(&t, on_cancel, 0.01, 0);

@@ -66,7 +66,7 @@ static void test_file(void **state)
 static void test_pace(void **state)
 {
     (void)state;
-    volatile bool stop = false;
+    _Atomic bool stop = false;
     struct pace p;
     pace_init(&p, 0, 10, 8, &stop);
     for (int i = 0; i < 3; i++)
