@@ -24,7 +24,7 @@ static void *run(void *context)
     message_reply(&q, p.m, OK);
     if (mailbox_push(&p.to->mailbox, &q))
         thread_wake(p.to);
-    running--;
+    running--; /* last: who sees 0 may free the thread `to` */
     return NULL;
 }
 

@@ -435,6 +435,7 @@ static void sweep_peers(struct client_port *l)
     struct map_slot *slot;
     for (size_t i = 0; (slot = map_next(&l->peers, &i));) {
         struct peer *p = slot->value;
+        /* Pairs with the release by the loop that closed the last one, which is done with p. */
         if (__atomic_load_n(&p->connections, __ATOMIC_ACQUIRE))
             continue;
         map_del(&l->peers, slot->key);

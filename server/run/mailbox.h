@@ -1,5 +1,9 @@
 /* Messages between threads: any thread pushes, one takes. It is a stack, which the taker exchanges
- * as a whole and turns round: that needs no lock and knows no ABA. */
+ * as a whole and turns round: that needs no lock and knows no ABA.
+ *
+ * A push releases and a take acquires, so the taker sees all that the sender wrote before. No
+ * wake-up is lost: ev_async_send() has a full fence between the push and its look at whether the
+ * taker sleeps, and the taker has one between clearing the wake-up and its next take. */
 #ifndef SERVER_RUN_MAILBOX_H
 #define SERVER_RUN_MAILBOX_H
 

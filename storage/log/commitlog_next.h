@@ -9,7 +9,8 @@
 
 enum { LOG_PATH_BYTES = 1024 + 64 };
 
-/* Of a step. Who takes it out of ASKED does with the file what it likes. */
+/* Of a step. Who takes it out of ASKED does with the file what it likes. The state only decides who
+ * that is: the other fields are published by the messages that ask for the step and answer it. */
 enum next_state { NEXT_IDLE, NEXT_ASKED, NEXT_RUNS };
 
 struct commitlog_next {
