@@ -14,7 +14,8 @@ enum { SENDERS = 2, MESSAGES = 100000 };
 
 struct parcel {
     struct message head;
-    uint32_t sender, number; // not atomic: published by the mailbox
+    uint32_t sender;
+    uint32_t number; // the sender writes it, and only the mailbox publishes it
 };
 
 static struct mailbox box;
@@ -23,8 +24,10 @@ static uint32_t wakes; // atomic
 static void push_some(struct parcel *parcels, uint32_t from, uint32_t count)
 {
     struct message_queue q = {0};
-    for (uint32_t i = from; i < from + count; i++)
+    for (uint32_t i = from; i < from + count; i++) {
+        parcels[i].number = i;
         message_push(&q, &parcels[i].head);
+    }
     if (mailbox_push(&box, &q))
         __atomic_add_fetch(&wakes, 1, __ATOMIC_RELAXED);
     assert_null(q.head);
@@ -50,10 +53,8 @@ static void test_two_senders_one_taker(void **state)
     pthread_t threads[SENDERS];
     for (uint32_t s = 0; s < SENDERS; s++) {
         parcels[s] = calloc(MESSAGES, sizeof **parcels);
-        for (uint32_t i = 0; i < MESSAGES; i++) {
+        for (uint32_t i = 0; i < MESSAGES; i++)
             parcels[s][i].sender = s;
-            parcels[s][i].number = i;
-        }
         assert_int_equal(pthread_create(&threads[s], NULL, send_all, parcels[s]), 0);
     }
     uint32_t next[SENDERS] = {0}, takes = 0;
