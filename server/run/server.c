@@ -111,8 +111,12 @@ static err_t open_stores(struct server *s, struct store **stores, const char *pa
 {
     struct admin_process process;
     admin_http_process(path, &process);
-    size_t map_bytes = s->config->level_map_bytes ? s->config->level_map_bytes
-                                                  : room_map_bytes(count, process.disk_bytes);
+#ifdef __SANITIZE_THREAD__ /* it leaves too little address space for the maps of a large disk */
+    size_t default_bytes = room_map_bytes(count, 0);
+#else
+    size_t default_bytes = room_map_bytes(count, process.disk_bytes);
+#endif
+    size_t map_bytes = s->config->level_map_bytes ? s->config->level_map_bytes : default_bytes;
     shard_fault_watch();
     /* Memtables and requests take about a quarter. */
     size_t cache_bytes = (size_t)(machine_of_process().memory_bytes / 4 * 3);
