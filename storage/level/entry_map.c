@@ -96,21 +96,22 @@ static err_t open_piece(struct extent_reader *r, struct bytes stored, struct pac
     return packed->dictionary_id ? map_dictionary(r->map, packed->dictionary_id, d) : OK;
 }
 
-static err_t unpack(const struct entry_map *m, struct bytes stored, struct bytes bound,
-                    struct packed *packed, struct unpacked *out)
+/* *packed points to r afterwards. */
+static err_t unpack(struct extent_reader *r, struct bytes stored, struct packed *packed,
+                    struct unpacked *out)
 {
     struct dictionary *d;
-    struct extent_reader r = {m, bound, OK};
-    TRY(open_piece(&r, stored, packed, &d));
-    return piece_unpack(packed, &m->memory->unpacker, d, out) ? OK
-           : r.err != OK                                      ? r.err
-                                                              : ERR_CORRUPT;
+    TRY(open_piece(r, stored, packed, &d));
+    return piece_unpack(packed, &r->map->memory->unpacker, d, out) ? OK
+           : r->err != OK                                          ? r->err
+                                                                   : ERR_CORRUPT;
 }
 
 err_t map_unpack_large(const struct entry_map *m, const struct block_entry *e, struct unpacked *out)
 {
     struct packed packed;
-    return unpack(m, entry_payload(e), entry_key(e), &packed, out);
+    struct extent_reader r = {m, entry_key(e), OK};
+    return unpack(&r, entry_payload(e), &packed, out);
 }
 
 err_t map_unpack(const struct entry_map *m, const struct block_piece *p, struct bytes bound,
@@ -121,7 +122,8 @@ err_t map_unpack(const struct entry_map *m, const struct block_piece *p, struct 
                                      [PIECE_MARKED_VALUE] = ENTRY_MARKED};
     struct packed packed;
     if (p->kind == PIECE_ENTRIES) {
-        TRY(unpack(m, p->stored, bound, &packed, out));
+        struct extent_reader r = {m, bound, OK};
+        TRY(unpack(&r, p->stored, &packed, out));
         return piece_take(&packed, p, bound, out) ? OK : ERR_CORRUPT;
     }
     unpacked_reserve(out, 1);
