@@ -131,7 +131,7 @@ void repair_message_put(struct buf *out, const struct repair_message *m)
         buf_lstr(out, m->position);
         put_ranges(out, m->ranges, m->ranges_count);
         break;
-    case REPAIR_ROWS: buf_varint(out, m->bytes_max); /* fall through */
+    case REPAIR_ROWS: buf_varint(out, m->bytes_max); __attribute__((fallthrough));
     case REPAIR_HEAL:
         buf_lstr(out, m->pk);
         buf_put_bytes(out, m->keys);
@@ -247,7 +247,7 @@ err_t repair_message_decode(struct bytes b, struct arena *a, struct repair_messa
     case REPAIR_TAKE: out->mutations = cur_take(&c, cur_left(&c)); break;
     case REPAIR_LEAVES:
     case REPAIR_ENTRIES: cur_entries(&c, a, out); break;
-    case REPAIR_ROWS: out->bytes_max = cur_varint(&c); /* fall through */
+    case REPAIR_ROWS: out->bytes_max = cur_varint(&c); __attribute__((fallthrough));
     case REPAIR_HEAL: cur_keys(&c, a, out); break;
     case REPAIR_CHECK:
         out->round = cur_varint(&c);

@@ -23,7 +23,8 @@ struct mono_us copy_now(void)
     return (struct mono_us){(int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000};
 }
 
-static void print(struct copy_job *j, int stream, const char *fmt, va_list args)
+__attribute__((format(printf, 3, 0))) static void print(struct copy_job *j, int stream,
+                                                        const char *fmt, va_list args)
 {
     char *text = NULL;
     struct buf shown = {0};

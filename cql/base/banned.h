@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#undef sprintf /* with clang, _FORTIFY_SOURCE makes it a macro */
 #pragma GCC poison strcpy strcat strncat stpcpy sprintf vsprintf gets atoi atol atoll atof strtok
 
 #endif

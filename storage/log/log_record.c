@@ -6,7 +6,7 @@
 #include "cql/base/hash.h"
 #include "storage/log/log_bundle.h"
 
-static const uint8_t header_magic[8] = "HelenLog";
+static const uint8_t header_magic[] = "HelenLog";
 
 enum { VERSION_PLAIN = 1, VERSION_BUNDLES = 2 };
 enum { HEADER_USED = 48, AT_LENGTH = 4, AT_KIND = 8, AT_RESERVED = 9, AT_SHARD = 10, AT_SEQ = 12 };
@@ -238,7 +238,7 @@ uint64_t log_find_record(struct bytes segment, const struct log_segment_header *
 
 /* --- Checkpoints ------------------------------------------------------------------------------ */
 
-static const uint8_t checkpoint_magic[8] = "HelenEnd";
+static const uint8_t checkpoint_magic[] = "HelenEnd";
 
 size_t log_checkpoint_bytes(uint32_t shards_count)
 {

@@ -280,7 +280,8 @@ static size_t spoil(struct world *w, size_t place, size_t at, uint8_t by)
     struct kv_cursor *c;
     struct bytes key, value;
     struct buf copy = {0};
-    CHECK(w, kv_write_begin(w->env, &txn) == OK && kv_cursor_new(txn, SLOT, &c) == OK);
+    CHECK(w, kv_write_begin(w->env, &txn) == OK);
+    CHECK(w, kv_cursor_new(txn, SLOT, &c) == OK);
     CHECK(w, kv_seek(c, bytes_of("", 1), &key, &value) == OK);
     while (place--)
         CHECK(w, kv_next(c, &key, &value) == OK);

@@ -4,7 +4,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-static void put_line(struct buf *out, const char *start, const char *fmt, va_list args)
+__attribute__((format(printf, 3, 0))) static void put_line(struct buf *out, const char *start,
+                                                           const char *fmt, va_list args)
 {
     char text[4096];
     vsnprintf(text, sizeof text, fmt, args);

@@ -63,7 +63,8 @@ void job_end(struct job *j, json_t *answer)
     admin_request_free(j->request);
 }
 
-static struct bytes format(struct job *j, const char *fmt, va_list args)
+__attribute__((format(printf, 2, 0))) static struct bytes format(struct job *j, const char *fmt,
+                                                                 va_list args)
 {
     char text[2048];
     struct buf valid = buf_in(j->arena);

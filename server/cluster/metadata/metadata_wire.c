@@ -214,7 +214,7 @@ void metadata_wire_put_answer(const struct metadata_answer *w, struct buf *out)
     buf_u8(out, FORMAT_VERSION);
     buf_u8(out, (uint8_t)w->status);
     switch (w->status) {
-    case ANS_STANDS: buf_varint(out, w->epoch); /* fall through */
+    case ANS_STANDS: buf_varint(out, w->epoch); __attribute__((fallthrough));
     case ANS_PROMISED:
         buf_u8(out, w->has_value);
         if (w->has_value) {
@@ -241,7 +241,7 @@ err_t metadata_wire_read_answer(struct bytes b, struct metadata_answer *out)
     if (!cur_ok(&c) || version != FORMAT_VERSION)
         return ERR_CORRUPT;
     switch (status) {
-    case ANS_STANDS: out->epoch = cur_varint(&c); /* fall through */
+    case ANS_STANDS: out->epoch = cur_varint(&c); __attribute__((fallthrough));
     case ANS_PROMISED: {
         uint8_t has = cur_u8(&c);
         if (has > 1)

@@ -155,11 +155,8 @@ static void settle_dues(struct allocation *a, uint32_t count)
  * most. */
 static void share_cuts(struct allocation *a, uint32_t count, struct prng *random)
 {
-    double excess = 0;
-    for (size_t i = 0; i < a->owners_count; i++) {
+    for (size_t i = 0; i < a->owners_count; i++)
         a->owners[i].cuts = 0;
-        excess += a->owners[i].excess;
-    }
     for (uint32_t k = 0; k < count; k++) {
         struct owner *best = NULL;
         double most = -1;

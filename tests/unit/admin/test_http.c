@@ -386,7 +386,7 @@ static void test_time_limits(void **state)
     /* A byte now and then does not buy time. */
     open_peer(&x);
     for (int i = 0; i < 20 && !http_is_over(x.http); i++) {
-        http_receive(x.http, p.now, bytes_of("GET / HTTP/1.1\r\nHost: 127" + i, 1));
+        http_receive(x.http, p.now, bytes_of(&"GET / HTTP/1.1\r\nHost: 127"[i], 1));
         advance(1);
         if (p.now.mono.us >= http_deadline(x.http).us)
             http_tick(x.http, p.now);

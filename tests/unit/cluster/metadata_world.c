@@ -279,7 +279,7 @@ static void take_outcome(struct machine *x, const struct metadata_event *e)
         wish->outcome = WISH_BROKEN;
         if (x->disk_is_full)
             break;
-        /* fall through */
+        __attribute__((fallthrough));
     default: cluster_violate(x->w, "an odd outcome: %s", err_name(e->err));
     }
     if (e->err == ERR_UNAVAILABLE || e->err == ERR_WRITE_TIMEOUT)

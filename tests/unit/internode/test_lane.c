@@ -112,7 +112,7 @@ static void send_any(struct world *w, struct ask *a, uint32_t value)
     case 2: ask_read(w, a, to, VERB_READ, value, true, timeout); break;
     case 3:
     case 4: ask_read(w, a, to, VERB_READ, value, false, timeout); break;
-    case 5: world_gossip(w, from, to, "gossip"); /* fall through */
+    case 5: world_gossip(w, from, to, "gossip"); __attribute__((fallthrough));
     default: ask_write(w, a, to, value, prng_below(&w->random, 10) ? value % 500 : 30000, timeout);
     }
     if (value % 3 == 0)

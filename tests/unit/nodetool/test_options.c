@@ -96,8 +96,8 @@ static void test_help(void **state)
         "status [(-r | --resolve-ip)] [--] [<keyspace>]",
         "getauthcacheconfig --cache-name <cache-name>",
         "compactionstats [(-H | --human-readable)] [(-V | --vtable)]",
-        "clearsnapshot [--all] [--older-than <older_than>] [--older-than-timestamp "
-        "<older_than_timestamp>] [-t <snapshot_name>] [--] [<keyspaces>...]",
+        ("clearsnapshot [--all] [--older-than <older_than>] [--older-than-timestamp "
+         "<older_than_timestamp>] [-t <snapshot_name>] [--] [<keyspaces>...]"),
     };
     for (size_t i = 0; i < sizeof synopses / sizeof *synopses; i++) {
         struct buf b = buf_in(&arena);

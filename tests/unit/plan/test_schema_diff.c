@@ -181,8 +181,8 @@ static void test_classes_mark_the_schema(void **state)
     static const char *const texts[] = {
         "ALTER TABLE k.t ADD c list<'LexicalUUIDType'>", "CREATE TYPE k.v (a 'LexicalUUIDType')",
         "CREATE TABLE k.ordered (k int, c 'LexicalUUIDType', PRIMARY KEY (k, c))",
-        "CREATE CUSTOM INDEX ON k.t (b) USING 'org.apache.cassandra.index.sasi.SASIIndex' WITH "
-        "OPTIONS = {'analyzed': 'true'}"};
+        ("CREATE CUSTOM INDEX ON k.t (b) USING 'org.apache.cassandra.index.sasi.SASIIndex' WITH "
+         "OPTIONS = {'analyzed': 'true'}")};
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         struct schema *s = schema_initial();
         for (size_t k = 0; k < sizeof base / sizeof *base; k++)

@@ -178,7 +178,10 @@ static void test_only_those_who_registered(void **state)
         {.kind = VIEW_UP,
          .native = {.port = 9042}}, // where it listens is not known: nobody is told
         {.kind = VIEW_SCHEMA,
-         .schema = {SCHEMA_CREATED, SCHEMA_TARGET_KEYSPACE, bytes_str("ks"), BYTES_NULL}},
+         .schema = {.kind = SCHEMA_CREATED,
+                    .target = SCHEMA_TARGET_KEYSPACE,
+                    .keyspace = bytes_str("ks"),
+                    .name = BYTES_NULL}},
     };
     tell(events, 3);
     assert_int_equal(session_output(status).n, 0);

@@ -196,7 +196,8 @@ static void hot_pages_are_marked_as_the_cache_turns_over(void **state)
 static void assert_in_memory(struct bytes value)
 {
     size_t first, last;
-    assert_true(region_of(value.p, &first) && region_of(value.p + value.n - 1, &last));
+    assert_non_null(region_of(value.p, &first));
+    assert_non_null(region_of(value.p + value.n - 1, &last));
     assert_null(memchr(data.is_evicted + first, true, last - first + 1));
 }
 

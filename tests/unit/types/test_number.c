@@ -208,7 +208,7 @@ static void floats(void **state)
     assert_text(TYPE_FLOAT, value_of_float(&arena, 0.1f), "0.1");
     assert_text(TYPE_FLOAT, value_of_float(&arena, 3.4028235e38f), "3.4028235E38");
     assert_text(TYPE_FLOAT, value_of_float(&arena, 1.4e-45f), "1.4E-45");
-    assert_text(TYPE_FLOAT, value_of_float(&arena, 123456789), "1.23456792E8");
+    assert_text(TYPE_FLOAT, value_of_float(&arena, 123456789.0f), "1.23456792E8");
     assert_text(TYPE_FLOAT, value_of_float(&arena, 95400000000.0f), "9.5400002E10");
     assert_text(TYPE_FLOAT, value_of_float(&arena, 1e10f), "1.0E10");
     assert_text(TYPE_FLOAT, value_of_float(&arena, 2.87e-42f), "2.87E-42");
