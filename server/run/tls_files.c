@@ -298,7 +298,7 @@ static void read_marks(const struct tls_options *o, struct mark out[2])
 
 err_t tls_files_reload(struct tls_files *t, struct fail *fail)
 {
-    SSL_CTX *c;
+    SSL_CTX *c = NULL;
     /* Before they are read: what changes meanwhile is read once more. */
     read_marks(t->options, t->marks);
     err_t err = make_context(t->options, &c, fail);
