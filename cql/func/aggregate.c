@@ -183,6 +183,7 @@ static double float_sum(const struct float_state *s)
 
 static struct bytes value_of_floating(const struct func *f, struct func_env *env, double x)
 {
+    x = java_canonical_nan(x);
     return f->result->id == TYPE_FLOAT ? value_of_float(env->arena, (float)x)
                                        : value_of_double(env->arena, x);
 }

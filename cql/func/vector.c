@@ -1,6 +1,7 @@
 /* Similarities of float vectors of one dimension. */
 #include "cql/func/func_priv.h"
 
+#include "cql/types/number.h"
 #include "cql/types/similarity.h"
 
 #define PARAMS "vector<float, n>, vector<float, n>"
@@ -28,7 +29,7 @@ static err_t call_similarity(const struct func *f, struct func_env *env, const s
     float *floats = arena_array(env->arena, float, dimension);
     vector_floats(args[0], floats);
     struct probe p = probe_of(similarity, floats, dimension);
-    *out = value_of_float(env->arena, similarity_to(&p, args[1]));
+    *out = value_of_float(env->arena, (float)java_canonical_nan(similarity_to(&p, args[1])));
     return OK;
 }
 

@@ -29,6 +29,11 @@ int32_t java_i32_of_double(double d)
     return (int32_t)d;
 }
 
+double java_canonical_nan(double d)
+{
+    return isnan(d) ? (double)NAN : d;
+}
+
 int64_t java_round_double(double d)
 {
     double whole = floor(d);

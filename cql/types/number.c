@@ -171,6 +171,15 @@ static double double_op(enum number_op op, double x, double y)
     }
 }
 
+/* Which NaN an operation yields depends on the processor. This is the one of x86-64, as Cassandra
+ * gives it there: the first operand that is a NaN, made quiet, or else the NaN with the sign. */
+static double with_fixed_nan(double result, double x, double y)
+{
+    if (!isnan(result))
+        return result;
+    return isnan(x) ? x + x : isnan(y) ? y + y : -(double)NAN;
+}
+
 static struct bytes integer_value(enum type_id type, int64_t x, struct arena *a)
 {
     switch (type) {
@@ -205,14 +214,16 @@ err_t number_binary(enum number_op op, enum type_id type, enum type_id left_type
 {
     struct bytes x, y;
     switch (type) {
-    case TYPE_FLOAT:
-        *out = value_of_float(
-            a, float_op(op, number_float(left_type, left), number_float(right_type, right)));
+    case TYPE_FLOAT: {
+        float f = number_float(left_type, left), g = number_float(right_type, right);
+        *out = value_of_float(a, (float)with_fixed_nan(float_op(op, f, g), f, g));
         return OK;
-    case TYPE_DOUBLE:
-        *out = value_of_double(
-            a, double_op(op, number_double(left_type, left), number_double(right_type, right)));
+    }
+    case TYPE_DOUBLE: {
+        double d = number_double(left_type, left), e = number_double(right_type, right);
+        *out = value_of_double(a, with_fixed_nan(double_op(op, d, e), d, e));
         return OK;
+    }
     case TYPE_VARINT:
         x = left_type == TYPE_VARINT ? left : varint_of_i64(a, number_i64(left_type, left));
         y = right_type == TYPE_VARINT ? right : varint_of_i64(a, number_i64(right_type, right));
@@ -238,9 +249,9 @@ static double double_fn(enum number_fn fn, double x)
     switch (fn) {
     case NUMBER_NEGATE: return -x;
     case NUMBER_ABS: return fabs(x);
-    case NUMBER_EXP: return exp(x);
-    case NUMBER_LOG: return log(x);
-    case NUMBER_LOG10: return log10(x);
+    case NUMBER_EXP: return with_fixed_nan(exp(x), x, x);
+    case NUMBER_LOG: return with_fixed_nan(log(x), x, x);
+    case NUMBER_LOG10: return with_fixed_nan(log10(x), x, x);
     default: return (double)java_round_double(x);
     }
 }

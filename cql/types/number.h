@@ -62,6 +62,9 @@ double number_double(enum type_id type, struct bytes v);
 /* Java's (long) d, (int) d: NaN gives 0, out of range saturates. */
 int64_t java_i64_of_double(double d);
 int32_t java_i32_of_double(double d);
+/* Returns d, or Double.NaN if d is any NaN. The sign and payload of a computed NaN depend on the
+ * processor, and a value must have the same bytes on every node. */
+double java_canonical_nan(double d);
 /* Math.round: floor(x + 0.5) without the double rounding; saturates. */
 int64_t java_round_double(double d);
 int32_t java_round_float(float f);

@@ -1,5 +1,6 @@
 /* Values of CQL as Java sees them, and back. */
 #include "cql/func/java/java_priv.h"
+#include "cql/types/number.h"
 #include "cql/types/value.h"
 
 /* Of the kinds whose values all have one length. */
@@ -127,8 +128,8 @@ struct bytes java_encode(struct machine *m, const struct type *t, struct value v
     case K_INT: return value_of_i32(m->heap, (int32_t)v.i);
     case K_LONG:
     case K_DATE: return value_of_i64(m->heap, v.i);
-    case K_FLOAT: return value_of_float(m->heap, (float)v.d);
-    case K_DOUBLE: return value_of_double(m->heap, v.d);
+    case K_FLOAT: return value_of_float(m->heap, (float)java_canonical_nan(v.d));
+    case K_DOUBLE: return value_of_double(m->heap, java_canonical_nan(v.d));
     case K_LIST:
     case K_SET:
     case K_MAP: return encode_items(m, t, v, keeps_order);

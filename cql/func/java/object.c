@@ -237,8 +237,8 @@ static bool hash_of(struct machine *m, struct value v, uint32_t *out)
     case K_SHORT:
     case K_CHAR:
     case K_INT: *out = (uint32_t)v.i; return true;
-    case K_FLOAT: memcpy(out, &(float){isnan(v.d) ? NAN : (float)v.d}, sizeof *out); return true;
-    case K_DOUBLE: memcpy(&bits, &(double){isnan(v.d) ? NAN : v.d}, sizeof bits); break;
+    case K_FLOAT: memcpy(out, &(float){(float)java_canonical_nan(v.d)}, sizeof *out); return true;
+    case K_DOUBLE: memcpy(&bits, &(double){java_canonical_nan(v.d)}, sizeof bits); break;
     case K_LONG:
     case K_DATE: bits = (uint64_t)v.i; break;
     case K_UUID: bits = load_be64(v.o->bytes.p) ^ load_be64(v.o->bytes.p + 8); break;

@@ -245,6 +245,31 @@ static void casts(void **state)
     assert_true(varint_i64(big) == INT64_MIN && varint_sign(big) == 1);
 }
 
+static uint64_t bits_of(enum number_op op, uint64_t x, uint64_t y)
+{
+    struct bytes v;
+    assert_int_equal(number_binary(op, TYPE_DOUBLE, TYPE_DOUBLE, value_of_i64(&arena, (int64_t)x),
+                                   TYPE_DOUBLE, value_of_i64(&arena, (int64_t)y), &arena, &v,
+                                   &failure),
+                     OK);
+    return load_be64(v.p);
+}
+
+static void nans_do_not_depend_on_the_processor(void **state)
+{
+    (void)state;
+    const uint64_t infinity = 0x7ff0000000000000, made = 0xfff8000000000000,
+                   quiet = 0x7ff8000000000001, signalling = 0x7ff0000000000002;
+    assert_int_equal(bits_of(NUMBER_DIVIDE, 0, 0), made);
+    assert_int_equal(bits_of(NUMBER_SUBTRACT, infinity, infinity), made);
+    assert_int_equal(bits_of(NUMBER_MULTIPLY, infinity, 0), made);
+    for (enum number_op op = NUMBER_ADD; op <= NUMBER_MODULO; op++) {
+        assert_int_equal(bits_of(op, 0, quiet), quiet);
+        assert_int_equal(bits_of(op, quiet, signalling), quiet);
+        assert_int_equal(bits_of(op, signalling, quiet), 0x7ff8000000000002);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -255,6 +280,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(logarithms, setup, teardown),
         cmocka_unit_test_setup_teardown(floats, setup, teardown),
         cmocka_unit_test_setup_teardown(casts, setup, teardown),
+        cmocka_unit_test_setup_teardown(nans_do_not_depend_on_the_processor, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
