@@ -110,6 +110,9 @@ function(helenus_test name label)
     add_test(NAME ${name} COMMAND ${arg_COMMAND})
     set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 300
         ENVIRONMENT "${HELENUS_TEST_ENVIRONMENT}")
+    if(CMAKE_CROSSCOMPILING) # it runs in an emulator
+        set_tests_properties(${name} PROPERTIES TIMEOUT 1800)
+    endif()
     if(NOT TARGET ${name})
         add_custom_target(${name} DEPENDS ${arg_NEEDS})
     endif()

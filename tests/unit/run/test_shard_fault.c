@@ -194,7 +194,8 @@ static void fail_on(struct node *n, void (*failure)(void), bool is_writing)
         shard_fault_watch_thread(200);
         open_shard(n, 1, OK);
         node_close(n);
-        struct kv_options o = {.directory = n->directory, .slots_max = 1 << 14};
+        struct kv_options o = {
+            .directory = n->directory, .map_bytes = 1 << 30, .slots_max = 1 << 14};
         assert_int_equal(kv_open(&o, &env, &(struct fail){.arena = &n->arena}), OK);
         assert_int_equal(kv_write_begin(env, &txn), OK);
         if (!is_writing)

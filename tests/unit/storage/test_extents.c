@@ -84,7 +84,8 @@ static uint64_t bytes_of_flush(void)
 static void assert_extents(size_t wanted)
 {
     struct fail f = {.arena = &n.arena};
-    struct kv_options o = {.directory = n.directory, .slots_max = LEVEL_SLOTS_MAX};
+    struct kv_options o = {
+        .directory = n.directory, .map_bytes = 1 << 30, .slots_max = LEVEL_SLOTS_MAX};
     struct store_table_stats stats;
     struct kv_env *env;
     struct kv_txn *txn;

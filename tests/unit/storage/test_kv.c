@@ -275,5 +275,8 @@ int main(void)
         cmocka_unit_test(test_walks_read_ahead),
         cmocka_unit_test(test_copies_read_ahead),
     };
+    /* qemu-user does not pass MADV_WILLNEED on to the kernel. */
+    if (getenv("HELENUS_EMULATED"))
+        cmocka_set_skip_filter("*_read_ahead");
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
