@@ -9,6 +9,8 @@
  * Numbers are varints and strings have their lengths in front. */
 #include "cql/access/access.h"
 
+#include "cql/base/order.h"
+
 #include <stdlib.h>
 
 enum { FORMAT_VERSION = 1, FLAG_SUPERUSER = 1, FLAG_LOGIN = 2, FLAG_LIMITS = 4, FLAG_SHARES = 8 };
@@ -154,7 +156,7 @@ static bool is_known_version(struct cur *c, struct fail *fail, err_t *err)
 static int by_id(const void *a, const void *b)
 {
     const struct access_role *x = a, *y = b;
-    return (x->id > y->id) - (x->id < y->id);
+    return order_unsigned(x->id, y->id);
 }
 
 /* Ids below the next, names once, granted roles there. */

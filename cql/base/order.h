@@ -4,6 +4,13 @@
 
 #include "cql/base/bytes.h"
 
+/* Returns -1, 0 or 1. Use it for unsigned numbers whose highest bit can be set: GCC 12 for arm64
+ * can compile `(a > b) - (a < b)` into a signed comparison where it inlines that into a test. */
+static inline int order_unsigned(uint64_t a, uint64_t b)
+{
+    return a < b ? -1 : a > b;
+}
+
 static inline int order_bytes(const void *a, const void *b)
 {
     return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
@@ -13,7 +20,7 @@ static inline int order_bytes(const void *a, const void *b)
     static inline int name(const void *a, const void *b) \
     {                                                    \
         type x = *(const type *)a, y = *(const type *)b; \
-        return (x > y) - (x < y);                        \
+        return x < y ? -1 : x > y;                       \
     }
 ORDER_OF(order_u16, uint16_t)
 ORDER_OF(order_u32, uint32_t)

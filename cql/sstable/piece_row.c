@@ -3,6 +3,7 @@
  * order at the end. */
 #include "cql/sstable/piece_priv.h"
 
+#include "cql/base/order.h"
 #include "cql/data/counter.h"
 #include "cql/types/key_form.h"
 
@@ -295,7 +296,7 @@ static err_t convert_columns(struct row_reading *r, const struct layout_columns 
 static int compare_spans(const void *a, const void *b)
 {
     const struct span *x = a, *y = b;
-    return (x->column_id > y->column_id) - (x->column_id < y->column_id);
+    return order_unsigned(x->column_id, y->column_id);
 }
 
 static struct liveness marker_of(struct row_reading *r)

@@ -1,17 +1,14 @@
 /* uuid, timeuuid and inet. */
 #include "cql/types/ops.h"
 
+#include "cql/base/order.h"
+
 #include <arpa/inet.h>
 
 /* The time of a version 1 uuid in order of significance, its version in the top four bits. */
 static uint64_t time_first(uint64_t msb)
 {
     return msb << 48 | (msb << 16 & UINT64_C(0xFFFF00000000)) | msb >> 32;
-}
-
-static int compare_u64(uint64_t x, uint64_t y)
-{
-    return (x > y) - (x < y);
 }
 
 err_t uuid_validate(const struct type *t, struct bytes v, struct fail *fail)
@@ -38,15 +35,15 @@ int uuid_compare(const struct type *t, struct bytes a, struct bytes b)
     if (a.n != 16 || b.n != 16)
         return (a.n == 16) - (b.n == 16);
     uint64_t x = load_be64(a.p), y = load_be64(b.p);
-    int c = compare_u64(x >> 12 & 15, y >> 12 & 15);
+    int c = order_unsigned(x >> 12 & 15, y >> 12 & 15);
     if (c != 0)
         return c;
     if ((x >> 12 & 15) == 1) {
         x = time_first(x);
         y = time_first(y);
     }
-    c = compare_u64(x, y);
-    return c != 0 ? c : compare_u64(load_be64(a.p + 8), load_be64(b.p + 8));
+    c = order_unsigned(x, y);
+    return c != 0 ? c : order_unsigned(load_be64(a.p + 8), load_be64(b.p + 8));
 }
 
 /* By time, then the low half byte by byte as signed numbers (kept for compatibility by
@@ -56,11 +53,11 @@ int timeuuid_compare(const struct type *t, struct bytes a, struct bytes b)
     (void)t;
     if (a.n != 16 || b.n != 16)
         return (a.n == 16) - (b.n == 16);
-    int c = compare_u64(time_first(load_be64(a.p)), time_first(load_be64(b.p)));
+    int c = order_unsigned(time_first(load_be64(a.p)), time_first(load_be64(b.p)));
     if (c != 0)
         return c;
     const uint64_t flip = UINT64_C(0x8080808080808080);
-    return compare_u64(load_be64(a.p + 8) ^ flip, load_be64(b.p + 8) ^ flip);
+    return order_unsigned(load_be64(a.p + 8) ^ flip, load_be64(b.p + 8) ^ flip);
 }
 
 void uuid_to_text(const struct type *t, struct bytes v, struct buf *out)

@@ -3,6 +3,7 @@
  * switch, without a call through a pointer. */
 #include "cql/types/ops.h"
 
+#include "cql/base/order.h"
 #include "cql/types/calendar.h"
 #include "cql/types/custom.h"
 #include "cql/types/value.h"
@@ -134,11 +135,6 @@ err_t type_validate(const struct type *t, struct bytes v, struct fail *fail)
     return type_ops[t->id].validate(t, v, fail);
 }
 
-static inline int compare_u64(uint64_t a, uint64_t b)
-{
-    return (a > b) - (a < b);
-}
-
 int type_compare(const struct type *t, struct bytes a, struct bytes b)
 {
     switch (t->id) {
@@ -168,7 +164,7 @@ int type_compare(const struct type *t, struct bytes a, struct bytes b)
     default: break;
     }
     if (a.n == 0 || b.n == 0)
-        return compare_u64(a.n != 0, b.n != 0);
+        return order_unsigned(a.n != 0, b.n != 0);
     return type_ops[t->id].compare(t, a, b);
 }
 

@@ -1,6 +1,7 @@
 /* The rows of system_traces: see trace.h. They are built as mutations here, as no statement stands
  * behind them, and sent like any other write, by a request of nobody's that ends when they are
  * answered. Every cell expires after trace_ttl_s. */
+#include "cql/base/order.h"
 #include "cql/data/consistency.h"
 #include "server/execute/trace.h"
 
@@ -57,7 +58,7 @@ static int by_column_id(const void *a, const void *b)
 {
     const struct column *x = *(const struct column *const *)a,
                         *y = *(const struct column *const *)b;
-    return (x->id > y->id) - (x->id < y->id);
+    return order_unsigned(x->id, y->id);
 }
 
 struct entry {

@@ -9,6 +9,7 @@
 #define SERVER_PAXOS_STATE_H
 
 #include "cql/base/buf.h"
+#include "cql/base/order.h"
 
 /* Orders rounds. Microseconds, then who proposes: a number that no other proposer has, nor the same
  * one after it has started again. Zeroed: there is none. */
@@ -20,7 +21,7 @@ static inline int ballot_compare(struct ballot a, struct ballot b)
 {
     if (a.us != b.us)
         return a.us < b.us ? -1 : 1;
-    return (a.proposer > b.proposer) - (a.proposer < b.proposer);
+    return order_unsigned(a.proposer, b.proposer);
 }
 static inline bool ballot_is_none(struct ballot b)
 {

@@ -13,6 +13,7 @@
 #include "server/paxos/voter.h"
 
 #include "cql/base/hash.h"
+#include "cql/base/order.h"
 #include "cql/data/read_wire.h"
 #include "cql/data/result_diff.h"
 #include "cql/schema/rounds.h"
@@ -176,7 +177,7 @@ static struct cell cell_of(const struct table *t, const char *name, int64_t us, 
 static int compare_cells(const void *a, const void *b)
 {
     const struct cell *x = a, *y = b;
-    return (x->column_id > y->column_id) - (x->column_id < y->column_id);
+    return order_unsigned(x->column_id, y->column_id);
 }
 
 static struct bytes bytes_of_proposal(const struct proposal *p, struct arena *a)

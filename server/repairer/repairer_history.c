@@ -2,6 +2,7 @@
  * SystemDistributedKeyspace fills them. One request writes at a time; what is said meanwhile waits,
  * up to a bound, and goes with the next. Nobody waits for it, and what cannot be written is lost:
  * so too in Cassandra. */
+#include "cql/base/order.h"
 #include "cql/data/consistency.h"
 #include "cql/types/value.h"
 #include "server/repairer/repairer_priv.h"
@@ -179,7 +180,7 @@ static void set_elements(struct row_make *k, const char *column, const struct ty
 static int by_id(const void *a, const void *b)
 {
     uint32_t x = ((const struct field *)a)->column->id, y = ((const struct field *)b)->column->id;
-    return (x > y) - (x < y);
+    return order_unsigned(x, y);
 }
 
 static void put_cell(const struct row_make *k, struct row_builder *b, uint32_t column_id,

@@ -1,6 +1,7 @@
 /* See sampler.h. */
 #include "server/shard/sampler.h"
 
+#include "cql/base/order.h"
 #include "cql/data/mutation.h"
 #include "cql/types/type.h"
 #include "server/shard/admin_call.h"
@@ -108,7 +109,7 @@ static json_t *key_text(const struct table *t, const struct counted *c, struct a
 static int largest_first(const void *a, const void *b)
 {
     const struct counted *x = a, *y = b;
-    return (x->value < y->value) - (x->value > y->value);
+    return order_unsigned(y->value, x->value);
 }
 
 static json_t *top_of(struct sampler *x, enum sample_kind kind)

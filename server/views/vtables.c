@@ -154,7 +154,7 @@ static int by_column_id(const void *a, const void *b)
 {
     const struct column *x = *(const struct column *const *)a,
                         *y = *(const struct column *const *)b;
-    return (x->id > y->id) - (x->id < y->id);
+    return order_unsigned(x->id, y->id);
 }
 
 void vtables_put_row(void *ctx, const struct table *t, const struct bytes *values)

@@ -10,6 +10,7 @@
 #include "cql/plan/write/change_log.h"
 
 #include "cql/base/hash.h"
+#include "cql/base/order.h"
 #include "cql/data/attached.h"
 #include "cql/data/reconcile.h"
 #include "cql/schema/cdc.h"
@@ -195,7 +196,7 @@ static void set(struct logging *l, const struct column *c, enum cdc_aspect aspec
 static int compare_cells(const void *pa, const void *pb)
 {
     const struct log_cell *a = pa, *b = pb;
-    return (a->id > b->id) - (a->id < b->id);
+    return order_unsigned(a->id, b->id);
 }
 
 /* The cells of all rows are alike but for column and value: what stands between the two is encoded
