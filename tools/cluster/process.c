@@ -62,7 +62,9 @@ static bool read_stat_of(const char *path, struct stat_line *out)
 static bool read_stat(int32_t pid, struct stat_line *out)
 {
     char path[48];
-    snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
+    /* The first thread has the same fields. For /proc/PID/stat, qemu-user makes up the start of
+     * the process that asks. */
+    snprintf(path, sizeof path, "/proc/%d/task/%d/stat", (int)pid, (int)pid);
     return read_stat_of(path, out);
 }
 
