@@ -59,8 +59,8 @@ static void draw_options(struct sim *s, struct repair_options *o)
         set(o, "primaryRange", "true");
     } else if (sim_chance(r, 20)) {
         char ranges[64];
-        snprintf(ranges, sizeof ranges, "%lld:%lld", (long long)prng_u64(r) / 2,
-                 (long long)prng_u64(r) / 2 + 1);
+        long long to = (long long)prng_u64(r) / 2 + 1, after = (long long)prng_u64(r) / 2;
+        snprintf(ranges, sizeof ranges, "%lld:%lld", after, to);
         set(o, "ranges", ranges);
     }
     if (sim_chance(r, 20))
