@@ -29,7 +29,7 @@ foreach(program ${INSTALLED})
     set(page ${CMAKE_BINARY_DIR}/man/${program}.${section})
     add_custom_command(OUTPUT ${page}
         COMMAND sh ${CMAKE_SOURCE_DIR}/tools/install/man.sh ${page} ${PROJECT_VERSION} "${about_${program}}"
-                $<TARGET_FILE:${program}> ${help}
+                ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${program}> ${help}
         DEPENDS ${program} ${CMAKE_SOURCE_DIR}/tools/install/man.sh ${CMAKE_SOURCE_DIR}/tools/install/man.awk VERBATIM)
     list(APPEND pages ${page})
     install(FILES ${page} DESTINATION ${CMAKE_INSTALL_MANDIR}/man${section})
@@ -111,6 +111,16 @@ set(CPACK_INSTALL_CMAKE_PROJECTS
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
+if(CMAKE_CROSSCOMPILING)
+    # dpkg-shlibdeps looks at the libraries and the package database of tools/sysroot.
+    get_filename_component(sysroot ${CMAKE_SYSROOT} REALPATH)
+    set(CPACK_DEBIAN_PACKAGE_ARCHITECTURE arm64)
+    set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS
+        ${sysroot}/lib/aarch64-linux-gnu ${sysroot}/usr/lib/aarch64-linux-gnu)
+    set(CPACK_PROJECT_CONFIG_FILE ${debian}/environment.cmake)
+    file(WRITE ${CPACK_PROJECT_CONFIG_FILE}
+        "set(ENV{DEB_HOST_ARCH} arm64)\nset(ENV{DPKG_ADMINDIR} \"${sysroot}/var/lib/dpkg\")\n")
+endif()
 # libsnappy is loaded when a client asks for it (cql/wire/snappy.h), and libcurl for a backup in S3,
 # so no program names them.
 set(CPACK_DEBIAN_PACKAGE_DEPENDS
