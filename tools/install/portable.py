@@ -16,11 +16,9 @@ Python's standard library only.
 """
 import gzip
 import pathlib
-import platform
 import runpy
 import sys
 import tarfile
-import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 PROGRAMS = ('helenusd', 'cqlsh', 'nodetool', 'helenus-cluster', 'helenus-migrate', 'helenus-stress')
@@ -36,18 +34,18 @@ image = runpy.run_path(str(ROOT / 'tools/image'))
 
 def pack(programs: pathlib.Path, top: str) -> bytes:
     tar = image['Layer']()
-    with tempfile.TemporaryDirectory() as scratch:
-        for name in PROGRAMS:
-            stripped = pathlib.Path(scratch) / name
-            image['output']('strip', '-o', str(stripped), str(programs / name))
-            tar.add(f'{top}/lib/programs/{name}', data=stripped.read_bytes(), mode=0o755)
-            tar.add(f'{top}/lib/loader/{name}', tarfile.SYMTYPE, link='../../bin/.loader')
-            tar.add(f'{top}/bin/{name}', data=SCRIPT.format(name=name).encode(), mode=0o755)
-    libraries = image['libraries']([str(programs / name) for name in PROGRAMS], has_s3=True)
-    for file in map(pathlib.Path, sorted(libraries)):
+    system = image['system_of'](programs)
+    for name in PROGRAMS:
+        tar.add(f'{top}/lib/programs/{name}', data=image['stripped'](programs / name, system),
+                mode=0o755)
+        tar.add(f'{top}/lib/loader/{name}', tarfile.SYMTYPE, link='../../bin/.loader')
+        tar.add(f'{top}/bin/{name}', data=SCRIPT.format(name=name).encode(), mode=0o755)
+    libraries = image['libraries']([str(programs / name) for name in PROGRAMS], has_s3=True,
+                                   system=system)
+    for file in map(system.file, sorted(libraries)):
         place = 'bin/.loader' if file.name.startswith('ld-') else f'lib/{file.name}'
         tar.add(f'{top}/{place}', data=file.read_bytes(), mode=0o755)
-    for file in sorted(image['licences'](libraries).values()):
+    for file in sorted(image['licences'](libraries, system).values()):
         tar.add(f'{top}/doc/licences/{file.parent.name}', data=file.read_bytes())
     for file in (ROOT / 'LICENSE', ROOT / 'server/config/helenus.yaml',
                  *sorted((ROOT / 'tools/manual').glob('*.md'))):
@@ -59,8 +57,8 @@ def main() -> None:
     if len(sys.argv) != 3:
         sys.exit(__doc__)
     programs, folder = map(pathlib.Path, sys.argv[1:])
-    version = image['output'](str(programs / 'helenusd'), '--version').split()[-1]
-    archive = folder / f'helenus-{version}-linux-{platform.machine()}.tar.gz'
+    version = image['version_of'](programs)
+    archive = folder / f'helenus-{version}-linux-{image["system_of"](programs).machine}.tar.gz'
     archive.write_bytes(pack(programs, f'helenus-{version}'))
     print(archive)
 
