@@ -16,6 +16,7 @@ from sanitizers import no_report_at_the_end, no_report_in_the_test  # noqa: E402
 def pytest_configure(config):
     config.addinivalue_line('markers', 'slow: takes many seconds; tools/test --tier rest')
     config.addinivalue_line('markers', 'long: takes minutes; tools/test --tier long')
+    config.addinivalue_line('markers', 'arm64: needs qemu-user; tools/test --part arm64')
     config.addinivalue_line('markers', 'sanitized: tools/test --tier rest runs it under ASan too, '
                                        'unless it is slow')
     config.addinivalue_line('markers', 'unsanitized(reason): deselected if helenusd has a '

@@ -19,6 +19,7 @@ struct faults {
     _Atomic int64_t stuck_thread;  /* the id of one that does not come back from its poll */
     _Atomic int64_t disk_has_no_size;
     _Atomic int64_t thread_has_stopped; /* set by the stuck thread, for the test to read */
+    _Atomic int64_t page_bytes;         /* what the system's pages are said to have */
 };
 
 static struct faults none;
@@ -69,6 +70,24 @@ time_t time(time_t *out)
     if (out)
         *out = t.tv_sec;
     return t.tv_sec;
+}
+
+long __sysconf(int name); /* the C library's own */
+
+long sysconf(int name)
+{
+    return name == _SC_PAGESIZE && faults->page_bytes ? faults->page_bytes : __sysconf(name);
+}
+
+int getpagesize(void)
+{
+    return (int)sysconf(_SC_PAGESIZE);
+}
+
+/* An address that was rounded down to such a page may belong to another mapping. */
+int madvise(void *address, size_t bytes, int advice)
+{
+    return faults->page_bytes ? 0 : (int)syscall(SYS_madvise, address, bytes, advice);
 }
 
 /* ramfs reports no blocks at all. */

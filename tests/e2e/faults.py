@@ -15,7 +15,7 @@ import subprocess
 import helenus
 
 # The members of struct faults, 64 bits each.
-NAMES = ['clock_ahead_s', 'stuck_thread', 'disk_has_no_size', 'thread_has_stopped']
+NAMES = ['clock_ahead_s', 'stuck_thread', 'disk_has_no_size', 'thread_has_stopped', 'page_bytes']
 
 
 class Faults:

@@ -38,7 +38,8 @@ def binary():
             raise FileNotFoundError(f'HELENUSD={named} is not a program')
         return pathlib.Path(named)
     for pattern in ('build/release/*/helenusd', 'build/*/*/helenusd'):
-        found = [p for p in ROOT.glob(pattern) if p.is_file() and os.access(p, os.X_OK)]
+        found = [p for p in ROOT.glob(pattern) if p.is_file() and os.access(p, os.X_OK)
+                 and not p.parent.parent.name.endswith('arm64')]
         if found:
             return max(found, key=lambda p: p.stat().st_mtime)
     return None
