@@ -5,4 +5,5 @@ set(CMAKE_SYSTEM_PROCESSOR aarch64)
 get_filename_component(root ${CMAKE_CURRENT_LIST_DIR}/../../build/sysroot-arm64 ABSOLUTE)
 set(CMAKE_SYSROOT ${root})
 set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)
-set(CMAKE_CROSSCOMPILING_EMULATOR qemu-aarch64 -L ${root} -E HELENUS_EMULATED=1)
+# This processor has ARMv8.0 only. The default one has SVE, whose memcpy() is slow to emulate.
+set(CMAKE_CROSSCOMPILING_EMULATOR qemu-aarch64 -cpu cortex-a72 -L ${root} -E HELENUS_EMULATED=1)
