@@ -111,7 +111,7 @@ function(helenus_test name label)
     set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 300
         ENVIRONMENT "${HELENUS_TEST_ENVIRONMENT}")
     if(CMAKE_CROSSCOMPILING) # it runs in an emulator
-        set_tests_properties(${name} PROPERTIES TIMEOUT 1800)
+        set_tests_properties(${name} PROPERTIES TIMEOUT 3600)
     endif()
     if(NOT TARGET ${name})
         add_custom_target(${name} DEPENDS ${arg_NEEDS})
