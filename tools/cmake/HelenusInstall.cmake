@@ -51,9 +51,9 @@ install(FILES ${watching} DESTINATION ${CMAKE_INSTALL_DATADIR}/helenus)
 add_custom_target(watching_files DEPENDS ${watching})
 add_dependencies(plain watching_files)
 
-# All that is installed, and nothing else: cmake --build build/release --target programs
+# All that is installed or in the image: cmake --build build/release --target programs
 add_custom_target(programs ALL DEPENDS ${pages})
-add_dependencies(programs watching_files)
+add_dependencies(programs watching_files helenus-pod)
 
 install(TARGETS ${INSTALLED} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES LICENSE server/config/helenus.yaml DESTINATION ${CMAKE_INSTALL_DOCDIR})
