@@ -16,7 +16,8 @@ import clusters
 import helenus
 import machines
 
-HOME = helenus.ROOT / 'build/kubernetes'
+HOME, RUNTIME = helenus.ROOT / 'build/kubernetes', helenus.ROOT / 'build/containerd/usr'
+PATH = f'{HOME}/bin:{RUNTIME}/bin:{RUNTIME}/sbin:/usr/sbin:/usr/bin:/sbin:/bin'
 # Of the range that RFC 2544 reserves for tests. Machine n is 198.18.0.n, and has the pods in
 # 198.18.n.0/24. The control plane is machine 1.
 CONTROL, API = '198.18.0.1', '198.19.0.1'
@@ -59,7 +60,7 @@ done
 
 
 def why_not():
-    if not (HOME / 'bin/kubelet').exists() or not (HOME / 'bin/containerd').exists():
+    if not (HOME / 'bin/kubelet').exists() or not (RUNTIME / 'bin/containerd').exists():
         return 'Kubernetes is not installed: run tools/setup --tier long'
     return machines.why_not()
 
@@ -83,8 +84,8 @@ class Machine:
             group.mkdir()
             for file in ('cpuset.cpus', 'cpuset.mems') if 'cpuset' in kind else ():
                 (group / file).write_text((group.parent / file).read_text())
-        self.environment = {'PATH': f'{HOME}/bin:/usr/sbin:/usr/bin:/sbin:/bin',
-                            'HOME': str(directory), 'KUBECONFIG': str(directory / 'kubeconfig')}
+        self.environment = {'PATH': PATH, 'HOME': str(directory),
+                            'KUBECONFIG': str(directory / 'kubeconfig')}
         enter = ''.join(f'echo $$ > {group}/cgroup.procs; ' for group in self.cgroups.values())
         self.process = subprocess.Popen(
             ['sh', '-ec', enter + 'exec "$@"', 'sh', 'unshare', '--net', '--mount', '--uts',
