@@ -147,7 +147,7 @@ def write_pause_image(image, target):
 
 
 class Kubernetes:
-    """Has one worker in each zone, with the image loaded, and local volumes."""
+    """Has one worker in each zone, with the image loaded."""
 
     def __init__(self, directory):
         self.directory, self.workers, self.volumes = directory, {}, 0
@@ -185,7 +185,6 @@ class Kubernetes:
                          'storageclass.kubernetes.io/is-default-class': 'true'}},
                      'provisioner': 'kubernetes.io/no-provisioner',
                      'volumeBindingMode': 'WaitForFirstConsumer'})
-        self.add_volumes(12)
         clusters.eventually(lambda: [n['spec'].get('taints') for n in self.get('nodes')['items']]
                             == [None] * len(zones), 180, 'the workers being ready', 1)
 
@@ -265,6 +264,7 @@ class Kubernetes:
                 f'--node-labels topology.kubernetes.io/zone={zone}')
 
     def add_volumes(self, count):
+        """Makes so many local volumes on each worker. None is used twice."""
         volumes = []
         for m in list(self.workers.values()) * count:
             self.volumes += 1

@@ -148,6 +148,7 @@ def db(k8s, request):
     namespace = request.node.name.replace('_', '-')[5:45].strip('-')
     k8s.create({'apiVersion': 'v1', 'kind': 'Namespace', 'metadata': {
         'name': namespace, 'labels': {'pod-security.kubernetes.io/enforce': 'restricted'}}})
+    k8s.add_volumes(5)
     release = Release(k8s, namespace, 'db')
     yield release
     print(release.kubectl('get', 'pods,pvc', '-o', 'wide'))
