@@ -4,8 +4,8 @@
  * Each job is a process of its own, so that a crash costs one seed. Every 16th seed runs twice and
  * must leave the same trace. */
 #include "tests/sim/sim.h"
+#include "tests/unit/storage/remove_directory.h"
 
-#include <ftw.h>
 #include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
@@ -117,19 +117,6 @@ static void run_job(const struct options *o, struct shared *all, struct progress
         run_seed(o, seed_at(o, p->at), p);
 }
 
-static int remove_path(const char *path, const struct stat *st, int type, struct FTW *f)
-{
-    (void)st;
-    (void)type;
-    (void)f;
-    return remove(path);
-}
-
-void sim_remove(const char *directory)
-{
-    nftw(directory, remove_path, 16, FTW_DEPTH | FTW_PHYS);
-}
-
 static pid_t start_job(const struct options *o, struct shared *all, int job)
 {
     fflush(stdout);
@@ -215,7 +202,7 @@ static void remove_rests(pid_t pid)
 {
     char directory[80];
     snprintf(directory, sizeof directory, "%s/helenus-sim-%d", memory_directory(), pid);
-    sim_remove(directory);
+    remove_directory(directory);
 }
 
 static void end_jobs(struct pool *x)

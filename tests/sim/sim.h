@@ -607,8 +607,6 @@ uint64_t sim_run(uint64_t seed, const struct sim_how *how, struct sim *s);
 void sim_options_draw(struct sim *s, const struct mix_wish *wish);
 /* Slows the clients down until the safety phase takes about that long. */
 void sim_options_last(struct sim_options *o, int64_t us);
-/* Removes a directory and what is in it. */
-void sim_remove(const char *directory);
 _Noreturn void sim_fail(struct sim *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void sim_trace(struct sim *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* With --messages: the node whose turn it is gives its lane a request or a reply. */

@@ -11,6 +11,7 @@
 #include "server/shard/admin_metrics.h"
 #include "storage/memory/memtable_pool.h"
 #include "tests/sim/faults.h"
+#include "tests/unit/storage/remove_directory.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -65,7 +66,7 @@ void sim_node_init(struct sim *s, uint32_t index)
         n->features = o->old_features;
     arena_init(&n->arena, 0);
     snprintf(n->directory, sizeof n->directory, "%s/n%u", s->directory, index);
-    sim_remove(n->directory);
+    remove_directory(n->directory);
     if (mkdir(n->directory, 0700) != 0)
         sim_fail(s, "cannot make %s", n->directory);
     n->disk = disk_sim_new();
@@ -147,7 +148,7 @@ void sim_node_renew(struct sim_node *n)
     struct sim *s = n->sim;
     ensure(!n->up);
     sim_trace(s, "node %u: its disks are empty", n->index);
-    sim_remove(n->directory);
+    remove_directory(n->directory);
     if (mkdir(n->directory, 0700) != 0)
         sim_fail(s, "cannot make %s", n->directory);
     disk_sim_free(n->disk);
@@ -665,5 +666,5 @@ void sim_node_free(struct sim_node *n)
         view_unref(n->view);
     disk_sim_free(n->disk);
     arena_free(&n->arena);
-    sim_remove(n->directory);
+    remove_directory(n->directory);
 }

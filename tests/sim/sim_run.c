@@ -1,5 +1,6 @@
 /* One run from its seed to its end. */
 #include "tests/sim/faults.h"
+#include "tests/unit/storage/remove_directory.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -131,7 +132,7 @@ void sim_fail(struct sim *s, const char *fmt, ...)
     describe_options(s);
     describe_nodes(s);
     fflush(stdout);
-    sim_remove(s->directory);
+    remove_directory(s->directory);
     _exit(1);
 }
 

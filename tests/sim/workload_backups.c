@@ -9,6 +9,7 @@
 #include "server/backup/commands/backup_io.h"
 #include "tests/sim/items.h"
 #include "tests/sim/tables.h"
+#include "tests/unit/storage/remove_directory.h"
 
 #include <glob.h>
 #include <stdio.h>
@@ -50,14 +51,14 @@ static void begin(struct sim *s)
     struct model *m = s->models[MODEL] = xcalloc(1, sizeof *m);
     m->items.all = m->all;
     snprintf(m->location, sizeof m->location, "%s/backups", s->directory);
-    sim_remove(m->location);
+    remove_directory(m->location);
     uint64_t odd_times = MIX(ABSENCES) | MIX(WRONG_CLOCK) | MIX(CLOCK_LEAPS) | MIX(AGES);
     m->is_continuous = !(s->options.mix & odd_times) && sim_chance(&s->work, 50);
 }
 
 static void end(struct sim *s)
 {
-    sim_remove(model(s)->location);
+    remove_directory(model(s)->location);
     free(model(s));
 }
 

@@ -1,7 +1,7 @@
 /* See world.h. */
 #include "tests/unit/node/world.h"
+#include "tests/unit/storage/remove_directory.h"
 
-#include <ftw.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -164,20 +164,12 @@ void world_damage(struct world *w, uint16_t shard, struct bytes needle)
     world_power_loss(w, 1);
 }
 
-static int remove_one(const char *path, const struct stat *st, int type, struct FTW *f)
-{
-    (void)st;
-    (void)type;
-    (void)f;
-    return remove(path);
-}
-
 void world_stop(struct world *w)
 {
     world_pump(w);
     halt(w);
     disk_sim_free(w->disk);
-    nftw(w->directory, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    remove_directory(w->directory);
     arena_free(&w->arena);
 }
 

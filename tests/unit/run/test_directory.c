@@ -1,8 +1,8 @@
 // The data directory: what is made, what is kept, and what is refused.
 #include "server/run/directory.h"
+#include "tests/unit/storage/remove_directory.h"
 
 #include <fcntl.h>
-#include <ftw.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -27,18 +27,10 @@ static int setup(void **state)
     return 0;
 }
 
-static int remove_one(const char *p, const struct stat *s, int kind, struct FTW *f)
-{
-    (void)s;
-    (void)kind;
-    (void)f;
-    return remove(p);
-}
-
 static int teardown(void **state)
 {
     (void)state;
-    nftw(base, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    remove_directory(base);
     arena_free(&arena);
     return 0;
 }

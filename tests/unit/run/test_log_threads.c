@@ -7,9 +7,9 @@
 #include "server/run/mailbox.h"
 #include "storage/log/disk.h"
 #include "storage/log/log_record.h"
+#include "tests/unit/storage/remove_directory.h"
 
 #include <ev.h>
-#include <ftw.h>
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -224,17 +224,11 @@ static int setup(void **state)
     return mkdtemp(f.directory) == NULL;
 }
 
-static int remove_one(const char *path, const struct stat *s, int kind, struct FTW *at)
-{
-    (void)s, (void)kind, (void)at;
-    return remove(path);
-}
-
 static int teardown(void **state)
 {
     (void)state;
     arena_free(&f.arena);
-    return nftw(f.directory, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    return remove_directory(f.directory);
 }
 
 int main(void)

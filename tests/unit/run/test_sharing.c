@@ -4,9 +4,9 @@
 #include "server/run/thread.h"
 #include "storage/level/kv.h"
 #include "storage/log/disk.h"
+#include "tests/unit/storage/remove_directory.h"
 
 #include <errno.h>
-#include <ftw.h>
 #include <sched.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -163,16 +163,10 @@ static int setup(void **state)
     return mkdtemp(directory) == NULL;
 }
 
-static int remove_one(const char *path, const struct stat *s, int kind, struct FTW *at)
-{
-    (void)s, (void)kind, (void)at;
-    return remove(path);
-}
-
 static int teardown(void **state)
 {
     (void)state;
-    return nftw(directory, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    return remove_directory(directory);
 }
 
 int main(void)

@@ -3,10 +3,10 @@
 #include "server/os/whole_file.h"
 
 #include "cql/base/arena.h"
+#include "tests/unit/storage/remove_directory.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -63,16 +63,10 @@ static int setup(void **state)
     return 0;
 }
 
-static int remove_one(const char *p, const struct stat *s, int kind, struct FTW *f)
-{
-    (void)s, (void)kind, (void)f;
-    return remove(p);
-}
-
 static int teardown(void **state)
 {
     (void)state;
-    nftw(base, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    remove_directory(base);
     arena_free(&arena);
     return 0;
 }

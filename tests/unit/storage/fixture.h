@@ -10,6 +10,7 @@
 #include "storage/repair_view.h"
 #include "storage/runs/runs.h"
 #include "storage/store.h"
+#include "tests/unit/storage/remove_directory.h"
 
 #include <dirent.h>
 #include <setjmp.h>
@@ -85,22 +86,6 @@ UNUSED static void make_directory(char *out, size_t n)
         top = access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp";
     snprintf(out, n, "%s/helenus-test-XXXXXX", top);
     assert_non_null(mkdtemp(out));
-}
-
-UNUSED static void remove_directory(const char *path)
-{
-    DIR *d = opendir(path);
-    assert_non_null(d);
-    for (struct dirent *e; (e = readdir(d));) {
-        char file[1024];
-        snprintf(file, sizeof file, "%s/%s", path, e->d_name);
-        if (e->d_name[0] != '.' && e->d_type == DT_DIR)
-            remove_directory(file);
-        else if (e->d_name[0] != '.')
-            unlink(file);
-    }
-    closedir(d);
-    rmdir(path);
 }
 
 UNUSED static void node_use_schema(struct node *n, struct schema *s)
