@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -122,4 +123,18 @@ err_t whole_file_make_directory(const char *path, struct fail *fail)
     return mkdir(path, 0750) == 0 || errno == EEXIST
                ? OK
                : whole_file_fail(fail, "make directory", path);
+}
+
+static int remove_one(const char *path, const struct stat *st, int type, struct FTW *at)
+{
+    (void)st, (void)type, (void)at;
+    return remove(path);
+}
+
+err_t whole_file_remove(const char *path, struct fail *fail)
+{
+    enum { OPEN_DIRECTORIES_MAX = 16 };
+    if (nftw(path, remove_one, OPEN_DIRECTORIES_MAX, FTW_DEPTH | FTW_PHYS) != 0 && errno != ENOENT)
+        return whole_file_fail(fail, "remove", path);
+    return OK;
 }

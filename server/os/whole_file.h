@@ -29,6 +29,8 @@ err_t whole_file_write(const struct whole_file *f, struct bytes b, struct fail *
 err_t whole_file_fail(struct fail *fail, const char *what, const char *path);
 /* Makes a directory unless it exists. */
 err_t whole_file_make_directory(const char *path, struct fail *fail) MUST_USE;
+/* Removes a file, or a directory with all that is in it, if it exists. Links are not followed. */
+err_t whole_file_remove(const char *path, struct fail *fail) MUST_USE;
 /* Has the disk keep the names in a directory. */
 err_t whole_file_sync_directory(const char *path, struct fail *fail) MUST_USE;
 /* Appends the file to *out until that has bytes_max, and a 0 behind it that is not counted.

@@ -30,19 +30,6 @@ static bool exists(const char *path)
     return lstat(path, &st) == 0;
 }
 
-static int remove_one(const char *path, const struct stat *st, int type, struct FTW *at)
-{
-    (void)st, (void)type, (void)at;
-    return remove(path);
-}
-
-static err_t remove_tree(const char *path, struct fail *fail)
-{
-    if (nftw(path, remove_one, OPEN_FILES_MAX, FTW_DEPTH | FTW_PHYS) != 0 && errno != ENOENT)
-        return whole_file_fail(fail, "remove", path);
-    return OK;
-}
-
 static int sync_one(const char *path, const struct stat *st, int type, struct FTW *at)
 {
     (void)st, (void)type, (void)at;
@@ -143,7 +130,7 @@ static json_t *read_manifest(const char *directory, struct arena *a)
 static err_t make_place(const char *place, const char *directory, const json_t *manifest,
                         json_t *table, struct bytes schema, struct fail *fail)
 {
-    TRY(remove_tree(place, fail)); /* what is there was not listed, so it is not whole */
+    TRY(whole_file_remove(place, fail)); /* what is there was not listed, so it is not whole */
     TRY(snapshot_links_make(place, directory, table, fail));
     json_t *own = json_copy((json_t *)manifest);
     json_object_set_new(own, "tables", json_pack("[O]", table));
@@ -155,7 +142,7 @@ static err_t make_place(const char *place, const char *directory, const json_t *
 static err_t remove_place(const char *place, struct fail *fail)
 {
     (void)unlink(join(fail->arena, place, "manifest.json")); /* first: then it is not listed */
-    TRY(remove_tree(place, fail));
+    TRY(whole_file_remove(place, fail));
     snapshot_links_tidy(place, fail->arena);
     return OK;
 }
@@ -226,7 +213,7 @@ void snapshots_sweep(const char *data_directory)
         if (strncmp(e->d_name, BEING_MADE, strlen(BEING_MADE)) != 0 &&
             strncmp(e->d_name, BEING_REMOVED, strlen(BEING_REMOVED)) != 0)
             continue;
-        if (remove_tree(join(&a, top, e->d_name), &fail) == OK)
+        if (whole_file_remove(join(&a, top, e->d_name), &fail) == OK)
             log_info("snapshot", "removed %s, which was incomplete", e->d_name);
         else
             log_warn("snapshot", "%.*s", BYTES_FMT(fail.message));
@@ -277,7 +264,7 @@ err_t snapshots_begin(const char *data_directory, const char *tag, const json_t 
     err_t err = whole_file_make_directory(*out, fail);
     if (err == OK)
         err = make_tables(*out, tables, fail);
-    if (err != OK && remove_tree(*out, &ignored) != OK)
+    if (err != OK && whole_file_remove(*out, &ignored) != OK)
         log_warn("snapshot", "%.*s", BYTES_FMT(ignored.message));
     return err;
 }
@@ -302,7 +289,7 @@ err_t snapshots_end(const char *data_directory, const char *directory, const jso
 {
     struct fail ignored = {.arena = fail->arena};
     err_t err = complete(data_directory, directory, manifest, cql, schema, out, fail);
-    if (err != OK && remove_tree(directory, &ignored) != OK)
+    if (err != OK && whole_file_remove(directory, &ignored) != OK)
         log_warn("snapshot", "%.*s", BYTES_FMT(ignored.message));
     return err;
 }
@@ -338,12 +325,12 @@ err_t snapshots_remove(const char *data_directory, const char *directory, struct
     if (strcmp(directory, join(a, join(a, data_directory, "snapshots"), name)) != 0)
         return remove_place(directory, fail);
     if (strncmp(name, BEING_MADE, strlen(BEING_MADE)) == 0)
-        return remove_tree(directory, fail);
-    TRY(remove_tree(old, fail)); /* an earlier one that could not be removed */
+        return whole_file_remove(directory, fail);
+    TRY(whole_file_remove(old, fail)); /* an earlier one that could not be removed */
     if (rename(directory, old) != 0)
         return whole_file_fail(fail, "rename", directory);
     TRY(snapshot_links_sweep(data_directory, remove_place, fail));
-    return remove_tree(old, fail);
+    return whole_file_remove(old, fail);
 }
 
 err_t snapshots_remove_tables(const char *data_directory, const char *directory,
@@ -363,7 +350,7 @@ err_t snapshots_remove_tables(const char *data_directory, const char *directory,
         const char *name = json_string_value(v), *dot = strchr(name, '.');
         const char *keyspace =
             arena_cstr(a, arena_printf(a, "%s/%.*s", directory, (int)(dot - name), name));
-        TRY(remove_tree(join(a, keyspace, dot + 1), fail));
+        TRY(whole_file_remove(join(a, keyspace, dot + 1), fail));
         (void)rmdir(keyspace); /* when it was the last */
     }
     return OK;
