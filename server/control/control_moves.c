@@ -571,6 +571,7 @@ void moves_left(struct control *c)
     err_t err = c->options.persist(c->options.ctx, bytes_str(KEY), bytes_str("1"));
     (void)err; /* the next start learns it again from the others */
     if (!c->ready) {
+        c->left = true;
         buf_put_str(&c->failed, left_text);
         return;
     }
@@ -596,9 +597,9 @@ err_t moves_check_left(struct control *c, struct fail *fail)
     struct bytes value = BYTES_NULL;
     arena_init(&a, 0);
     err_t err = c->options.load(c->options.ctx, bytes_str(KEY), &a, &value);
-    bool left = err == OK && value.n;
+    c->left = err == OK && value.n;
     arena_free(&a);
-    return left ? fail_set(fail, ERR_CONFIG, "%s", left_text) : err;
+    return c->left ? fail_set(fail, ERR_CONFIG, "%s", left_text) : err;
 }
 
 bool moves_is_removed(const struct control *c)

@@ -74,7 +74,8 @@ int main(int argc, char **argv)
     static struct server server;
     if (server_start(&server, &config, &fail) != OK) {
         fprintf(stderr, "helenusd: %.*s\n", BYTES_FMT(fail.message));
-        _exit(EXIT_CANNOT_GO_ON); /* what was opened so far is the system's to take back */
+        /* The system closes what was opened so far. */
+        _exit(server.machines.control.left ? EXIT_DECOMMISSIONED : EXIT_CANNOT_GO_ON);
     }
     int sig = wait_for_signal(&set);
     log_info("stop", "%s: draining", sig == SIGTERM ? "SIGTERM" : "SIGINT");

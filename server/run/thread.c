@@ -362,7 +362,8 @@ _Noreturn static void control_failed(struct server *s)
     if (c->rolled_back_mark && rolled_back_note(s->config->directory, c->rolled_back_mark))
         server_die("cluster", "the node is stopping; before its next start, set rolled_back_start "
                               "to rebuild or allow");
-    server_die("cluster", "this node cannot be a member of the cluster and is stopping");
+    server_exit(c->left ? EXIT_DECOMMISSIONED : EXIT_CANNOT_GO_ON, "cluster",
+                "this node cannot be a member of the cluster and is stopping");
 }
 
 /* A machine cannot go on. */

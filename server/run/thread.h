@@ -11,6 +11,7 @@
 #include "server/config/config.h"
 #include "server/execute/rates.h"
 #include "server/node/turn.h"
+#include "server/os/exit_code.h"
 #include "server/run/audit_file.h"
 #include "server/run/mailbox.h"
 #include "server/run/tls_files.h"
@@ -117,12 +118,6 @@ void server_open(struct server *s);
  * admin_driver.c. */
 extern const struct admin_driver server_admin_driver;
 /* As tools/manual/troubleshooting.md lists them. */
-enum exit_code {
-    EXIT_CANNOT_GO_ON = 1,
-    EXIT_CONFIGURATION = 2, /* systemd does not start the node again */
-    EXIT_LOG_FAILED = 3,
-    EXIT_SHARD_DAMAGED = 4,
-};
 /* Says why, and ends the process at once. */
 _Noreturn void server_exit(enum exit_code code, const char *component, const char *what);
 /* The same with EXIT_CANNOT_GO_ON. */

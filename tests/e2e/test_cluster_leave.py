@@ -58,9 +58,9 @@ def test_decommission(make_cluster):
     assert nodetool(leaving, 'decommission') == 'Node was already decommissioned.\n'
     assert 'Not enough live nodes' in nodetool(staying[0], 'decommission', status=1)
     cluster.stop(leaving)
-    cluster.run('start', '--timeout', '10', leaving, check=False)
-    clusters.eventually(lambda: 'was decommissioned' in cluster.log_text(leaving), 10)
-    assert not cluster.alive(leaving)
+    again = subprocess.run([helenus.binary(), '--config', cluster.directory / leaving /
+                            'helenus.yaml'], capture_output=True, text=True, timeout=60)
+    assert again.returncode == 5 and 'was decommissioned' in again.stderr
 
 
 @pytest.mark.long
