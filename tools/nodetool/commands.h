@@ -3,9 +3,8 @@
 #ifndef TOOLS_NODETOOL_COMMANDS_H
 #define TOOLS_NODETOOL_COMMANDS_H
 
+#include "tools/nodetool/json.h"
 #include "tools/nodetool/options.h"
-
-#include <jansson.h>
 
 enum nodetool_method { NODETOOL_GET, NODETOOL_POST };
 /* Exit statuses, which are Cassandra's. REFUSED is for a command or node that refuses, FAILED for
@@ -97,13 +96,6 @@ int nodetool_show_option(struct nodetool *n, const char *before, const char *opt
                          const char *fallback, const char *after);
 
 /* --- Reading answers -------------------------------------------------------------------------- */
-
-/* These return the value that an object has under a key. What is missing or of another kind is "",
- * 0 or false. */
-const char *json_text(const json_t *o, const char *key);
-int64_t json_int(const json_t *o, const char *key);
-double json_number(const json_t *o, const char *key);
-bool json_flag(const json_t *o, const char *key);
 
 /* --- Printing (print.c) ----------------------------------------------------------------------- */
 

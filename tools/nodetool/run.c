@@ -106,27 +106,6 @@ bool nodetool_has(const struct nodetool *n, const char *option)
     return nodetool_option(n->options, option) != NULL;
 }
 
-const char *json_text(const json_t *o, const char *key)
-{
-    const char *s = json_string_value(json_object_get(o, key));
-    return s ? s : "";
-}
-
-int64_t json_int(const json_t *o, const char *key)
-{
-    return json_integer_value(json_object_get(o, key));
-}
-
-double json_number(const json_t *o, const char *key)
-{
-    return json_number_value(json_object_get(o, key));
-}
-
-bool json_flag(const json_t *o, const char *key)
-{
-    return json_is_true(json_object_get(o, key));
-}
-
 /* help [<command>...]. */
 int command_help(struct nodetool *n)
 {
