@@ -99,7 +99,7 @@ helenus_library(launcher tools/cluster   LAYERS client_io tls options      LIBRA
 helenus_program(helenus-cluster tools/cluster/main.c launcher)
 helenus_library(nodetool_lib tools/nodetool LAYERS options                 LIBRARIES jansson m)
 helenus_program(nodetool tools/nodetool/main.c nodetool_lib)
-helenus_library(pod      tools/pod       LAYERS nodetool_lib               LIBRARIES jansson)
+helenus_library(pod      tools/pod       LAYERS nodetool_lib os            LIBRARIES jansson)
 helenus_program(helenus-pod tools/pod/main.c pod)
 
 # At each start the loader looks for thousands of symbols, most of them OpenSSL's, in one library

@@ -334,6 +334,20 @@ def test_a_pod_that_was_down_when_it_was_scaled_away(db):
     db.settle()
 
 
+@pytest.mark.long
+def test_a_node_that_ended_before_its_pod_knew_that_it_had_left(db):
+    db.apply(replicas=4, minReadySeconds=0)
+    db.settle()
+    gone, record = db.host_id(3), db.records()[f'{db.set}-3']
+    until(lambda: db.run(3, 'nodetool', 'decommission') is not None, 'its decommission')
+    until(lambda: db.records()[f'{db.set}-3'] == '', 'its record being emptied')
+    db.run(3, 'sh', '-c', 'printf %s "$0" >/var/lib/helenus/member; killall -KILL helenusd', record,
+           check=False)
+    db.wait_for_log(3, 'deleting its data')
+    db.settle()
+    assert db.host_id(3) != gone
+
+
 def tls_secret(db, file):
     text = (CERTIFICATES / file).read_text()
     parts = re.findall(r'-----BEGIN.*?-----END [^\n]*\n', text, re.S)

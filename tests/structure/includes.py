@@ -102,7 +102,7 @@ ALLOWED = {
     "tools/cluster": CLIENT_IO + DATA + TLS + OPTIONS + ["tools/cluster"],
     "tools/migrate": CLIENT + SSTABLE + ["client/shell", "tools/migrate"],
     "tools/nodetool": OPTIONS + ["tools/nodetool"],
-    "tools/pod": OPTIONS + ["tools/nodetool", "tools/pod"],
+    "tools/pod": OPTIONS + OS + ["tools/nodetool", "tools/pod"],
     "tools/stress": CLIENT_IO + DATA + OPTIONS + ["tools/stress"],
     "tools/watching": ["tools/watching"],
 }

@@ -1,13 +1,28 @@
 /* See ask.h. */
 #include "tools/pod/ask.h"
 
+#include "server/os/whole_file.h"
 #include "tools/nodetool/http.h"
-#include "tools/pod/files.h"
 #include "tools/pod/plan.h"
+
+#include <errno.h>
 
 #define ACCOUNT "/var/run/secrets/kubernetes.io/serviceaccount/"
 
-enum { ADMIN_PORT = 7199, LIMIT_MS = 5000 };
+enum { ADMIN_PORT = 7199, LIMIT_MS = 5000, FILE_BYTES_MAX = 1 << 20 /* that of a Secret */ };
+
+err_t ask_file(const char *path, const char **out, struct fail *fail)
+{
+    struct buf text = buf_in(fail->arena);
+    *out = NULL;
+    if (whole_file_read(path, FILE_BYTES_MAX + 1, &text) != OK)
+        return fail_set(fail, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "cannot read %s: %s", path,
+                        strerror(errno));
+    if (text.n > FILE_BYTES_MAX)
+        return fail_set(fail, ERR_IO, "%s is larger than %d bytes", path, FILE_BYTES_MAX);
+    *out = (const char *)text.p;
+    return OK;
+}
 
 static err_t exchange(const char *host, uint16_t port, const struct tls_trust *trust,
                       const struct http_request *q, json_t **out, struct fail *fail)
@@ -30,7 +45,7 @@ static err_t exchange(const char *host, uint16_t port, const struct tls_trust *t
     bool is_gone = answer.status == 401 || answer.status == 403 || answer.status == 404;
     err = is_gone ? ERR_NOT_FOUND : answer.status == 409 ? ERR_BUSY : ERR_UNAVAILABLE;
     fail_set(fail, err, "%s %.*s: status %u: %s", q->method, BYTES_FMT(q->target), answer.status,
-             json_words(json_object_get(body, "message")));
+             json_text(body, "message"));
     json_decref(body);
     return err;
 }
@@ -48,8 +63,8 @@ static err_t request(enum kind kind, const char *name, const char *body, json_t 
     *out = NULL;
     if (host == NULL || port == NULL)
         return fail_set(fail, ERR_CONFIG, "KUBERNETES_SERVICE_HOST or _PORT is not set");
-    if (files_read(ACCOUNT "namespace", &namespace, fail) != OK ||
-        files_read(ACCOUNT "token", &token, fail) != OK)
+    if (ask_file(ACCOUNT "namespace", &namespace, fail) != OK ||
+        ask_file(ACCOUNT "token", &token, fail) != OK)
         return ERR_IO;
     buf_put_str(&target, kind == KIND_STATEFUL_SET ? "/apis/apps/v1" : "/api/v1");
     if (kind != KIND_NODE)

@@ -17,5 +17,7 @@ err_t ask_kubernetes(enum kind kind, const char *name, json_t **out, struct fail
 err_t ask_kubernetes_to_store(enum kind kind, const json_t *object, struct fail *fail) MUST_USE;
 /* Returns the answer to GET /api/v1/<command>, or NULL. */
 json_t *ask_node(const char *command, struct arena *a);
+/* Reads a small text file into fail->arena. ERR_NOT_FOUND if there is none; *out is then NULL. */
+err_t ask_file(const char *path, const char **out, struct fail *fail) MUST_USE;
 
 #endif

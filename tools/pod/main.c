@@ -1,5 +1,6 @@
 /* helenus-pod: the first process of a pod of the Helm chart. It starts helenusd with its own
  * arguments and those of pod_prepare(), and decides when SIGTERM is passed on. See README.md. */
+#include "server/os/exit_code.h"
 #include "tools/pod/pod.h"
 
 #include <signal.h>
@@ -81,6 +82,13 @@ static bool went_well(err_t err, struct fail *fail)
     return err == OK;
 }
 
+/* A node that has left, and ended before the pod recorded that, refuses to start again. */
+static void note_refusal(struct pod *p, struct fail *fail)
+{
+    if (server.pid == 0 && server.status == EXIT_DECOMMISSIONED)
+        went_well(pod_note_left(p, fail), fail);
+}
+
 static void tend(struct pod *p, struct fail *fail)
 {
     bool has_record, is_backing_up = false;
@@ -107,6 +115,7 @@ static void prepare_to_stop(struct pod *p, const json_t *arguments, struct fail 
     json_t *decommission = json_pack("[s]", "decommission");
     enum plan_stop next = PLAN_STOP;
     for (time_t began = now_s();; pause_for(1)) {
+        note_refusal(p, fail);
         struct buf why = buf_in(fail->arena);
         err_t err = pod_plan_stop(p, &next, &why, fail);
         if (why.n)
@@ -147,6 +156,7 @@ int main(int args_count, char **args)
     }
     start(&server, "helenusd", arguments, &a);
     tend(&p, &fail);
+    note_refusal(&p, &fail);
     if (is_terminating)
         prepare_to_stop(&p, arguments, &fail);
     if (server.pid)

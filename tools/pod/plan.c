@@ -1,23 +1,6 @@
 /* See plan.h. */
 #include "tools/pod/plan.h"
 
-#include <stdarg.h>
-
-json_t *json_at(const json_t *o, ...)
-{
-    va_list keys;
-    va_start(keys, o);
-    for (const char *key; (key = va_arg(keys, const char *)) != NULL;)
-        o = json_object_get(o, key);
-    va_end(keys);
-    return (json_t *)o;
-}
-
-const char *json_words(const json_t *value)
-{
-    return json_is_string(value) ? json_string_value(value) : "";
-}
-
 long plan_ordinal(const char *pod)
 {
     const char *dash = strrchr(pod, '-');
@@ -47,20 +30,14 @@ err_t plan_start(const char *pod, const char *record, const json_t *records, str
     return OK;
 }
 
-/* Returns the node whose host id the text begins with, or NULL. */
-static const json_t *node_of(const json_t *ring, const char *text)
+const json_t *plan_node_of(const json_t *ring, const char *record)
 {
-    for (size_t i = 0; *text && i < json_array_size(ring); i++) {
+    for (size_t i = 0; *record && i < json_array_size(ring); i++) {
         const json_t *node = json_array_get(ring, i);
-        if (strncmp(json_words(json_object_get(node, "host_id")), text, HOST_ID_CHARS) == 0)
+        if (strncmp(json_text(node, "host_id"), record, HOST_ID_CHARS) == 0)
             return node;
     }
     return NULL;
-}
-
-static bool is_up(const json_t *node)
-{
-    return json_is_true(json_object_get(node, "up"));
 }
 
 void plan_forget_removed(json_t *records, const json_t *ring, json_t *missing)
@@ -69,7 +46,7 @@ void plan_forget_removed(json_t *records, const json_t *ring, json_t *missing)
     json_t *record;
     json_object_foreach(records, pod, record)
     {
-        if (!is_record(json_words(record)) || node_of(ring, json_words(record)))
+        if (!is_record(json_words(record)) || plan_node_of(ring, json_words(record)))
             json_object_del(missing, pod);
         else if (json_equal(json_object_get(missing, pod), record))
             json_object_set_new(records, pod, json_string(""));
@@ -86,7 +63,8 @@ static enum plan_stop plan_leave(const struct plan_sight *s, long ordinal, struc
     json_t *record;
     json_object_foreach((json_t *)s->records, pod, record)
     {
-        if (plan_ordinal(pod) > ordinal && is_up(node_of(s->ring, json_words(record)))) {
+        if (plan_ordinal(pod) > ordinal &&
+            json_flag(plan_node_of(s->ring, json_words(record)), "up")) {
             buf_printf(why, "waiting until %s has left the cluster", pod);
             return PLAN_WAIT;
         }
@@ -108,22 +86,21 @@ static bool is_outdated(const struct plan_sight *s)
  * that finds no other node up is not ready, and nothing is gained if it waits. */
 static enum plan_stop plan_restart(const struct plan_sight *s, struct buf *why)
 {
-    const json_t *self = node_of(s->ring, s->host_id), *down = NULL;
+    const json_t *self = plan_node_of(s->ring, s->record), *down = NULL;
     bool has_peer = false;
     for (size_t i = 0; self && i < json_array_size(s->ring); i++) {
         const json_t *node = json_array_get(s->ring, i);
         if (node == self || !json_equal(json_object_get(node, "dc"), json_object_get(self, "dc")))
             continue;
-        if (is_up(node))
+        if (json_flag(node, "up"))
             has_peer = true;
         else
             down = node;
     }
-    if (down == NULL || !has_peer || strcmp(json_words(json_object_get(self, "state")), "NORMAL"))
+    if (down == NULL || !has_peer || strcmp(json_text(self, "state"), "NORMAL"))
         return PLAN_STOP;
     buf_printf(why, "the restart waits until the node %s at %s is up, or has been removed",
-               json_words(json_object_get(down, "host_id")),
-               json_words(json_object_get(down, "address")));
+               json_text(down, "host_id"), json_text(down, "address"));
     return PLAN_WAIT;
 }
 

@@ -7,8 +7,7 @@
 #define TOOLS_POD_PLAN_H
 
 #include "cql/base/buf.h"
-
-#include <jansson.h>
+#include "tools/nodetool/json.h"
 
 enum { HOST_ID_CHARS = 36 };
 
@@ -25,6 +24,8 @@ struct plan_start {
 err_t plan_start(const char *pod, const char *record, const json_t *records, struct arena *a,
                  struct plan_start *out, struct fail *fail) MUST_USE;
 
+/* Returns the node that a record names, or NULL. */
+const json_t *plan_node_of(const json_t *ring, const char *record);
 /* Empties the records of members that are not in the ring, and already were not at the previous
  * call: one look at the ring can be from before a member joined. `missing` is an object that is
  * kept between the calls. */
@@ -36,16 +37,12 @@ struct plan_sight {
     const json_t *set, *pod, *records;
     /* NULL if the node does not answer, or is not in a cluster. */
     const json_t *ring;
-    const char *host_id;
+    /* The pod's own, or "". */
+    const char *record;
     /* The node is a member or is joining, whether it runs or not. */
     bool is_member;
 };
 /* Says what to do after SIGTERM. Appends the reason to `why`, unless the result is PLAN_STOP. */
 enum plan_stop plan_stop(const struct plan_sight *s, struct buf *why);
-
-/* Returns the value at a path of keys, which NULL ends; or NULL. */
-json_t *json_at(const json_t *o, ...) __attribute__((sentinel));
-/* Returns the text of a string, and "" for anything else. */
-const char *json_words(const json_t *value);
 
 #endif

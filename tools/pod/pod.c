@@ -1,14 +1,15 @@
 /* See pod.h. */
 #include "tools/pod/pod.h"
 
+#include "server/os/whole_file.h"
 #include "tools/pod/ask.h"
-#include "tools/pod/files.h"
 
 #include <stdarg.h>
 
 /* The chart mounts its volumes at these places. */
-#define DIRECTORY  "/var/lib/helenus/data"
-#define RECORD     "/var/lib/helenus/member"
+#define VOLUME     "/var/lib/helenus"
+#define DIRECTORY  VOLUME "/data"
+#define RECORD     VOLUME "/member"
 #define TLS_SECRET "/etc/helenus-tls/"
 #define KEYSTORE   "/tmp/server.pem"
 
@@ -68,8 +69,9 @@ static err_t get_records(const struct pod *p, json_t **map, json_t **records, st
     return OK;
 }
 
-/* Sets one key of the ConfigMap. With a ring, it also forgets the members that are not in it.
- * *records_out, unless that is NULL, is the result, which the caller owns also after an error. */
+/* Sets one key of the ConfigMap, unless the value is NULL. With a ring, it also forgets the members
+ * that are not in it. *records_out, unless that is NULL, is the result, which the caller owns also
+ * after an error. */
 static err_t store(struct pod *p, const char *key, const char *value, const json_t *ring,
                    json_t **records_out, struct fail *fail)
 {
@@ -78,7 +80,8 @@ static err_t store(struct pod *p, const char *key, const char *value, const json
     json_t *before = json_copy(records);
     if (ring)
         plan_forget_removed(records, ring, p->missing);
-    json_object_set_new(records, key, json_string(value));
+    if (value)
+        json_object_set_new(records, key, json_string(value));
     err_t err =
         json_equal(before, records) ? OK : ask_kubernetes_to_store(KIND_CONFIG_MAP, map, fail);
     if (records_out)
@@ -93,22 +96,25 @@ static err_t store(struct pod *p, const char *key, const char *value, const json
 /* A Secret has the key and the certificates in two files, and the node wants them in one. */
 static err_t write_keystore(const struct pod *p, struct fail *fail)
 {
-    const char *key, *chain;
+    const char *key, *chain, *present;
     if (!p->has_tls)
         return OK;
-    TRY(files_read(TLS_SECRET "tls.key", &key, fail));
-    TRY(files_read(TLS_SECRET "tls.crt", &chain, fail));
+    TRY(ask_file(TLS_SECRET "tls.key", &key, fail));
+    TRY(ask_file(TLS_SECRET "tls.crt", &chain, fail));
     struct bytes both = arena_printf(fail->arena, "%s\n%s", key, chain);
-    return files_keep(KEYSTORE, arena_cstr(fail->arena, both), fail);
+    if (ask_file(KEYSTORE, &present, fail) == OK && bytes_equal(both, bytes_str(present)))
+        return OK;
+    return whole_file_write(&(struct whole_file){.path = KEYSTORE, .mode = 0600}, both, fail);
 }
 
 /* The empty record goes last, so that this is completed after a crash. */
 static err_t clear_volume(struct pod *p, struct fail *fail)
 {
     pod_say("the node of this volume was decommissioned: deleting its data to join as a new node");
-    TRY(files_delete_tree(DIRECTORY, fail));
+    TRY(whole_file_remove(DIRECTORY, fail));
     TRY(store(p, p->name, "", NULL, NULL, fail));
-    return files_keep(RECORD, NULL, fail);
+    TRY(whole_file_remove(RECORD, fail));
+    return whole_file_sync_directory(VOLUME, fail);
 }
 
 static err_t find_rack(const struct pod *p, const char **out, struct fail *fail)
@@ -126,7 +132,7 @@ static err_t plan(struct pod *p, struct plan_start *out, struct fail *fail)
 {
     const char *record;
     json_t *map, *records;
-    err_t err = files_read(RECORD, &record, fail);
+    err_t err = ask_file(RECORD, &record, fail);
     if (err != OK && err != ERR_NOT_FOUND)
         return err;
     if (record && *record) {
@@ -175,48 +181,55 @@ err_t pod_prepare(struct pod *p, json_t *arguments, struct fail *fail)
 
 /* --- While it runs ---------------------------------------------------------------------------- */
 
-/* What the node says of itself. Each is NULL if it does not answer. */
-struct node {
-    json_t *info, *moves, *ring;
-};
-
-static struct node look(struct arena *a)
+static err_t keep_record(struct pod *p, const char *record, struct fail *fail)
 {
-    return (struct node){ask_node("info", a), ask_node("moves", a), ask_node("ring", a)};
-}
-
-static void node_free(struct node *n)
-{
-    json_decref(n->info);
-    json_decref(n->moves);
-    json_decref(n->ring);
-}
-
-/* Writes the record on the volume, if the node has joined or has left. */
-static err_t keep_record(struct pod *p, const struct node *n, struct fail *fail)
-{
-    const char *record = "";
-    if (!json_is_true(json_object_get(n->moves, "left"))) {
-        if (n->moves == NULL || !json_is_true(json_object_get(n->info, "bootstrapped")))
-            return OK;
-        struct bytes text =
-            arena_printf(fail->arena, "%s %s", json_words(json_object_get(n->info, "id")),
-                         json_words(json_object_get(n->info, "rack")));
-        record = arena_cstr(fail->arena, text);
-    }
     if (p->record && strcmp(p->record, record) == 0)
         return OK;
-    TRY(files_keep(RECORD, record, fail));
+    TRY(whole_file_write(&(struct whole_file){.path = RECORD, .mode = 0600}, bytes_str(record),
+                         fail));
     p->record = arena_cstr(&p->arena, bytes_str(record));
     return OK;
+}
+
+err_t pod_note_left(struct pod *p, struct fail *fail)
+{
+    return keep_record(p, "", fail);
+}
+
+/* GET info gathers statistics from all shards, so it is asked for only until the node has joined:
+ * the host id and the rack do not change. */
+static err_t watch_joining(struct pod *p, struct fail *fail)
+{
+    json_t *info = ask_node("info", fail->arena);
+    struct bytes record =
+        arena_printf(fail->arena, "%s %s", json_text(info, "id"), json_text(info, "rack"));
+    bool has_joined = json_flag(info, "bootstrapped");
+    p->is_joining = json_flag(info, "joins");
+    json_decref(info);
+    if (has_joined)
+        TRY(keep_record(p, arena_cstr(fail->arena, record), fail));
+    p->has_joined = has_joined;
+    return OK;
+}
+
+/* Writes the record on the volume, if the node has joined or has left. *ring is the answer to GET
+ * ring, or NULL; the caller owns it also after an error. */
+static err_t look(struct pod *p, json_t **ring, struct fail *fail)
+{
+    json_t *moves = ask_node("moves", fail->arena);
+    bool answers = moves != NULL, has_left = json_flag(moves, "left");
+    json_decref(moves);
+    *ring = answers ? ask_node("ring", fail->arena) : NULL;
+    if (has_left)
+        return pod_note_left(p, fail);
+    return answers && !p->has_joined ? watch_joining(p, fail) : OK;
 }
 
 /* The first pod applies the chart's backup settings whenever they differ from those that it applied
  * last. It thus leaves a backup alone that an operator has started with nodetool. */
 static json_t *backup_due(const struct pod *p, const json_t *records)
 {
-    if (plan_ordinal(p->name) != 0 ||
-        strcmp(json_words(json_object_get(records, BACKUP_KEY)), p->backup) == 0)
+    if (plan_ordinal(p->name) != 0 || strcmp(json_text(records, BACKUP_KEY), p->backup) == 0)
         return NULL;
     return *p->backup ? json_loads(p->backup, 0, NULL)
                       : json_pack("[s]", "disablecontinuousbackup");
@@ -224,17 +237,16 @@ static json_t *backup_due(const struct pod *p, const json_t *records)
 
 err_t pod_tend(struct pod *p, bool *has_record, json_t **backup, struct fail *fail)
 {
-    struct node n = look(fail->arena);
-    json_t *records = NULL;
-    err_t err = keep_record(p, &n, fail);
-    bool is_in = p->record && *p->record && json_is_true(json_object_get(n.info, "bootstrapped"));
+    json_t *ring, *records = NULL;
+    err_t err = look(p, &ring, fail);
+    const json_t *nodes = json_object_get(ring, "nodes");
+    bool is_in = p->has_joined && plan_node_of(nodes, p->record);
     if (err == OK && p->record)
-        err = store(p, p->name, p->record, is_in ? json_object_get(n.ring, "nodes") : NULL,
-                    &records, fail);
+        err = store(p, p->name, p->record, is_in ? nodes : NULL, &records, fail);
     *has_record = err == OK && is_in;
     *backup = *has_record ? backup_due(p, records) : NULL;
     json_decref(records);
-    node_free(&n);
+    json_decref(ring);
     err_t keystore = write_keystore(p, fail);
     return err == OK ? keystore : err;
 }
@@ -255,30 +267,30 @@ static err_t get(enum kind kind, const char *name, json_t **out, struct fail *fa
 
 err_t pod_plan_stop(struct pod *p, enum plan_stop *out, struct buf *why, struct fail *fail)
 {
-    json_t *set = NULL, *pod = NULL, *map = NULL;
-    struct node n = look(fail->arena);
-    err_t err = keep_record(p, &n, fail);
+    json_t *set = NULL, *pod = NULL, *records = NULL, *ring;
+    err_t err = look(p, &ring, fail);
     if (err == OK)
         err = get(KIND_STATEFUL_SET, p->set, &set, fail);
     if (err == OK)
         err = get(KIND_POD, p->name, &pod, fail);
+    /* A pod that returns must find its record up to date. After helm uninstall there is no map. */
     if (err == OK)
-        err = get(KIND_CONFIG_MAP, p->config_map, &map, fail);
-    if (err == OK && map && p->record) /* a pod that returns must find its record up to date */
-        err = store(p, p->name, p->record, NULL, NULL, fail);
+        err = store(p, p->name, p->record, NULL, &records, fail);
+    if (err == ERR_NOT_FOUND)
+        err = OK;
     struct plan_sight s = {
         .set = set,
         .pod = pod,
-        .records = json_object_get(map, "data"),
-        .ring = json_object_get(n.ring, "nodes"),
-        .host_id = json_words(json_object_get(n.info, "id")),
-        .is_member = p->record ? *p->record != 0 : json_is_true(json_object_get(n.info, "joins")),
+        .records = records,
+        .ring = json_object_get(ring, "nodes"),
+        .record = p->record ? p->record : "",
+        .is_member = p->record ? *p->record != 0 : p->is_joining,
     };
     if (err == OK)
         *out = plan_stop(&s, why);
     json_decref(set);
     json_decref(pod);
-    json_decref(map);
-    node_free(&n);
+    json_decref(records);
+    json_decref(ring);
     return err;
 }

@@ -18,6 +18,8 @@ struct pod {
     const char *backup;
     /* The record on the volume, or NULL. */
     const char *record;
+    /* What has been learned about the node since this process started. */
+    bool is_joining, has_joined;
     /* Of plan_forget_removed(). */
     json_t *missing;
 };
@@ -31,6 +33,8 @@ err_t pod_prepare(struct pod *p, json_t *arguments, struct fail *fail) MUST_USE;
 err_t pod_tend(struct pod *p, bool *has_record, json_t **backup, struct fail *fail) MUST_USE;
 /* Notes that nodetool has succeeded with these arguments. */
 err_t pod_note_backup(struct pod *p, struct fail *fail) MUST_USE;
+/* Notes on the volume that the node has left the cluster. */
+err_t pod_note_left(struct pod *p, struct fail *fail) MUST_USE;
 /* plan_stop() for the present state. */
 err_t pod_plan_stop(struct pod *p, enum plan_stop *out, struct buf *why,
                     struct fail *fail) MUST_USE;

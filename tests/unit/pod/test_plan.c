@@ -107,7 +107,7 @@ static enum plan_stop stop_of(struct plan_sight s)
 
 static enum plan_stop stop(void)
 {
-    return stop_of((struct plan_sight){set, pod, records, ring, ID(1), true});
+    return stop_of((struct plan_sight){set, pod, records, ring, RECORD(1), true});
 }
 
 static void set_up(size_t node, bool is_up)
@@ -140,9 +140,9 @@ static void test_nothing_else_decommissions(void **state)
     scale(0);
     assert_int_equal(stop(), PLAN_STOP);
     scale(1);
-    assert_int_equal(stop_of((struct plan_sight){set, pod, records, ring, ID(1), false}),
+    assert_int_equal(stop_of((struct plan_sight){set, pod, records, ring, RECORD(1), false}),
                      PLAN_STOP);
-    assert_int_equal(stop_of((struct plan_sight){NULL, pod, records, ring, ID(1), true}),
+    assert_int_equal(stop_of((struct plan_sight){NULL, pod, records, ring, RECORD(1), true}),
                      PLAN_STOP);
     json_object_set_new(json_object_get(set, "metadata"), "deletionTimestamp", json_string("now"));
     assert_int_equal(stop(), PLAN_STOP);
