@@ -161,6 +161,9 @@ static void test_an_update_waits_for_the_nodes_of_its_datacenter(void **state)
     json_object_set_new(set, "status",
                         json_pack("{s:i,s:s}", "observedGeneration", 2, "updateRevision", "new"));
     assert_int_equal(stop(), PLAN_WAIT);
+    json_object_set_new(json_array_get(ring, 1), "state", json_string("JOINING"));
+    assert_int_equal(stop(), PLAN_STOP);
+    json_object_set_new(json_array_get(ring, 1), "state", json_string("NORMAL"));
     set_up(2, false);
     assert_int_equal(stop(), PLAN_STOP);
     set_up(0, true);
