@@ -82,7 +82,7 @@ class Release:
 
     def ring(self, n=0):
         """The state, host id and rack of each node."""
-        return re.findall(r'^([UD][NJL]) .* (\S{36}) +(\S+) *$', self.run(n, 'nodetool', 'status'),
+        return re.findall(r'^([UD][NJL]) .* (\S{36}) +(.*\S) *$', self.run(n, 'nodetool', 'status'),
                           re.M)
 
     def settle(self, nodes=None):
@@ -281,9 +281,9 @@ def test_a_restart_that_waits_can_be_forced(db):
 @pytest.mark.long
 def test_only_the_first_install_creates_a_cluster(db):
     db.apply(authentication=False, rack='r 1', minReadySeconds=0)
-    until(lambda: db.cql(0, "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
-                            "'replication_factor': 3}") == '', 'a keyspace')
-    until(lambda: len(db.records()) == 3, 'three members')
+    db.settle()
+    db.cql(0, "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', "
+              "'replication_factor': 3}")
     db.cql(0, 'CREATE TABLE ks.t (k text PRIMARY KEY); CONSISTENCY ALL; '
               "INSERT INTO ks.t (k) VALUES ('kept')")
     records = db.records()
