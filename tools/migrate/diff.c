@@ -95,25 +95,32 @@ static uint32_t put_keys(const struct pair *p, bool partition_only, struct bytes
     uint16_t n = partition_only ? p->t->partition_count : p->t->keys_count;
     const struct bytes *row = p->from ? p->from : p->to;
     for (uint16_t i = 0; i < n; i++)
-        out[i] = row[p->t->columns[i].at];
+        out[i] = row[i];
     return n;
 }
 
-/* False: the row has no such cell, or it is about to expire. time_us: of a cell that tells none. */
-static bool read_cell(const struct column *c, const struct bytes *row, int32_t age_s,
-                      int64_t time_us, struct cell *out)
+const struct bytes *diff_value(const struct pair *p, enum side side, const struct column *c)
 {
-    if (!row || bytes_is_null(row[c->at]))
+    const struct bytes *row = side == FROM ? p->from : p->to;
+    return row && !bytes_is_null(row[c->at[side]]) ? &row[c->at[side]] : NULL;
+}
+
+/* False: the row has no such cell, or it is about to expire. */
+static bool read_cell(const struct pair *p, enum side side, const struct column *c,
+                      struct cell *out)
+{
+    const struct bytes *v = diff_value(p, side, c);
+    if (!v)
         return false;
-    if (c->timeless) {
-        *out = (struct cell){.value = row[c->at], .time_us = time_us, .timeless = true};
+    if (c->timeless[side]) {
+        *out = (struct cell){.value = v[0], .time_us = diff_assumed_us(p, side), .timeless = true};
         return true;
     }
-    if (row[c->at + 1].n != 8)
+    if (v[1].n != 8)
         return false;
-    *out = (struct cell){.value = row[c->at], .time_us = value_i64(row[c->at + 1])};
-    if (row[c->at + 2].n == 4) {
-        out->ttl_s = value_i32(row[c->at + 2]) - age_s;
+    *out = (struct cell){.value = v[0], .time_us = value_i64(v[1])};
+    if (v[2].n == 4) {
+        out->ttl_s = value_i32(v[2]) - diff_age_s(p, side);
         return out->ttl_s > 0;
     }
     return true;
@@ -123,7 +130,7 @@ static void diff_counter(const struct pair *p, uint16_t i)
 {
     const struct column *c = &p->t->columns[i];
     struct cell from, to;
-    bool has_from = read_cell(c, p->from, 0, 0, &from), has_to = read_cell(c, p->to, 0, 0, &to);
+    bool has_from = read_cell(p, FROM, c, &from), has_to = read_cell(p, TO, c, &to);
     unsigned found = 0;
     if (!has_from && has_to)
         found = FOUND_EXTRA; /* a deleted counter cannot be counted again: it stays */
@@ -155,8 +162,7 @@ static void read_plain(const struct pair *p, enum column_kind kind, struct cells
         unsigned found = 0;
         if (!column_is_plain(c))
             continue;
-        bool has_from = read_cell(c, p->from, p->rules->age_s, p->rules->key_us, &from),
-             has_to = read_cell(c, p->to, 0, p->rules->mirror_us, &to);
+        bool has_from = read_cell(p, FROM, c, &from), has_to = read_cell(p, TO, c, &to);
         enum verdict v = diff_judge(p->rules, has_from ? &from : NULL, has_to ? &to : NULL, &found);
         if (v == REMOVE)
             from = (struct cell){.time_us = to.time_us, .remove = true};
@@ -205,22 +211,29 @@ static void write_plain(const struct pair *p, enum column_kind kind, struct cell
     }
 }
 
-/* The time of a row's newest cell; INT64_MIN: it has none. */
-static int64_t newest(const struct table *t, const struct bytes *row)
+static int64_t later(int64_t a_us, int64_t b_us)
 {
+    return a_us > b_us ? a_us : b_us;
+}
+
+/* The time of a row's newest cell; INT64_MIN: it has none. */
+static int64_t newest(const struct pair *p, enum side side)
+{
+    const struct table *t = p->t;
     int64_t out = INT64_MIN;
     for (uint16_t i = t->keys_count + t->statics_count; i < t->count; i++) {
         const struct column *c = &t->columns[i];
-        if (!column_has_time(c) || bytes_is_null(row[c->at + 1]))
-            continue;
-        if (c->multicell) {
+        const struct bytes *v = diff_value(p, side, c);
+        if (v && c->timeless[side]) {
+            out = later(out, diff_assumed_us(p, side));
+        } else if (v && c->multicell) {
             struct type list = {.id = TYPE_LIST};
-            struct collection_iter it = collection_iter(&list, row[c->at + 1]);
+            struct collection_iter it = collection_iter(&list, v[1]);
             for (struct bytes one; collection_next(&it, &one);)
-                if (one.n == 8 && value_i64(one) > out)
-                    out = value_i64(one);
-        } else if (row[c->at + 1].n == 8 && value_i64(row[c->at + 1]) > out) {
-            out = value_i64(row[c->at + 1]);
+                if (one.n == 8)
+                    out = later(out, value_i64(one));
+        } else if (v && v[1].n == 8) {
+            out = later(out, value_i64(v[1]));
         }
     }
     return out;
@@ -229,7 +242,7 @@ static int64_t newest(const struct table *t, const struct bytes *row)
 /* Only TO has the row. */
 static void diff_extra(const struct pair *p)
 {
-    int64_t mirror_us = p->rules->mirror_us, time_us = newest(p->t, p->to);
+    int64_t mirror_us = p->rules->mirror_us, time_us = newest(p, TO);
     p->out->found |= FOUND_EXTRA;
     if (p->t->counters || mirror_us == INT64_MIN || time_us > mirror_us)
         return;
@@ -285,7 +298,7 @@ void diff_row(const struct table *t, const struct diff_rules *rules, const struc
         return;
     /* All that it had has expired since it was read. A key that outlives it comes with a later
      * run: written now it would stay where it expires, too. */
-    if (cells.count == 0 && oldest.time_us == INT64_MAX && newest(t, from) != INT64_MIN)
+    if (cells.count == 0 && oldest.time_us == INT64_MAX && newest(&p, FROM) != INT64_MIN)
         return;
     out->found |= FOUND_MISSING;
     if (cells.count > 0 || t->counters)
@@ -297,5 +310,5 @@ void diff_row(const struct table *t, const struct diff_rules *rules, const struc
     }
     struct bytes *v = diff_add(out, STATEMENT_INSERT_KEY, 0, 1u + t->keys_count);
     put_keys(&p, false, v);
-    v[t->keys_count] = value_of_i64(out->arena, rules->key_us);
+    v[t->keys_count] = value_of_i64(out->arena, rules->timeless_us);
 }

@@ -22,8 +22,10 @@
 struct diff_rules {
     /* TO mirrors FROM: what only TO has and was written until then goes. INT64_MIN: it stays */
     int64_t mirror_us;
-    int64_t key_us; /* time of a row that is only a key, which tells none */
-    int32_t age_s;  /* since FROM's row was read: its cells have so much less left */
+    /* The write time for what FROM reports none of: a row that is only a key, and the columns that
+     * are `timeless`. It is later than the one of any earlier run. */
+    int64_t timeless_us;
+    int32_t age_s; /* since FROM's row was read: its cells have so much less left */
 };
 
 /* What was found, as bits. */
@@ -51,7 +53,7 @@ struct diff {
     struct buf *text;
 };
 
-/* Adds what is to be done. from, to: a row of STATEMENT_SELECT each, one of them may be NULL. For
+/* Adds what is to be done. from, to: a row of table_put_select() each, one of them may be NULL. For
  * statics any row of the partition does. */
 void diff_row(const struct table *t, const struct diff_rules *rules, const struct bytes *from,
               const struct bytes *to, struct diff *out);

@@ -22,35 +22,34 @@ static bool next_time(struct collection_iter *times, struct collection_iter *ttl
     return out->ttl_s > 0;
 }
 
-/* The cells of a column that are there, in their order. A user type's are its fields. time_us: of
- * cells that tell none. */
-static struct cells read_cells(const struct column *c, const struct bytes *row, int32_t age_s,
-                               int64_t time_us, struct arena *a)
+/* The cells of a column that are there, in their order. A user type's are its fields. */
+static struct cells read_cells(const struct pair *p, enum side side, const struct column *c)
 {
     struct cells out = {0};
-    if (!row || bytes_is_null(row[c->at]))
+    const struct bytes *v = diff_value(p, side, c);
+    if (!v)
         return out;
     struct type list = {.id = TYPE_LIST};
-    struct collection_iter values = collection_iter(c->type, row[c->at]), times = {0}, ttls = {0};
-    if (column_has_time(c)) {
-        times = collection_iter(&list, row[c->at + 1]);
-        ttls = collection_iter(&list, row[c->at + 2]);
+    struct collection_iter values = collection_iter(c->type, v[0]), times = {0}, ttls = {0};
+    if (column_has_time(c, side)) {
+        times = collection_iter(&list, v[1]);
+        ttls = collection_iter(&list, v[2]);
     }
     bool fields = c->type->id == TYPE_UDT;
-    uint32_t n = fields ? c->type->params_count : collection_count(c->type, row[c->at]);
-    out.p = arena_array(a, struct cell, n);
+    uint32_t n = fields ? c->type->params_count : collection_count(c->type, v[0]);
+    out.p = arena_array(p->out->arena, struct cell, n);
     for (uint32_t i = 0; i < n; i++) {
         struct cell *one = &out.p[out.count];
         *one = (struct cell){.index = (uint16_t)i,
                              .value = bytes_str(""),
-                             .time_us = time_us,
-                             .timeless = c->timeless};
+                             .time_us = diff_assumed_us(p, side),
+                             .timeless = c->timeless[side]};
         if (fields)
-            one->value = tuple_field(row[c->at], i);
+            one->value = tuple_field(v[0], i);
         else if (!collection_next(&values, c->type->id == TYPE_LIST ? &one->value : &one->key) ||
                  (c->type->id == TYPE_MAP && !collection_next(&values, &one->value)))
             break;
-        bool there = c->timeless || next_time(&times, &ttls, age_s, one);
+        bool there = one->timeless || next_time(&times, &ttls, diff_age_s(p, side), one);
         out.count += there && !bytes_is_null(one->value);
     }
     return out;
@@ -61,7 +60,7 @@ static uint32_t put_keys(const struct pair *p, const struct column *c, struct by
     uint32_t n = c->kind == COLUMN_STATIC ? p->t->partition_count : p->t->keys_count;
     const struct bytes *row = p->from ? p->from : p->to;
     for (uint32_t i = 0; out && i < n; i++)
-        out[i] = row[p->t->columns[i].at];
+        out[i] = row[i];
     return n;
 }
 
@@ -193,9 +192,7 @@ static unsigned diff_list(const struct pair *p, uint16_t column, struct cells fr
 void diff_multicell(const struct pair *p, uint16_t i, struct cell *oldest)
 {
     const struct column *c = &p->t->columns[i];
-    struct arena *a = p->out->arena;
-    struct cells from = read_cells(c, p->from, p->rules->age_s, p->rules->key_us, a),
-                 to = read_cells(c, p->to, 0, p->rules->mirror_us, a);
+    struct cells from = read_cells(p, FROM, c), to = read_cells(p, TO, c);
     for (uint32_t k = 0; k < from.count; k++)
         if (from.p[k].time_us < oldest->time_us)
             *oldest = from.p[k];

@@ -27,6 +27,21 @@ struct pair {
     struct diff *out;
 };
 
+/* The column's value on one side, followed by its write time and TTL if that side reports them.
+ * NULL: there is no such row, or the value is null. */
+const struct bytes *diff_value(const struct pair *p, enum side side, const struct column *c);
+/* The write time of a cell for which that side reports none. At TO it is taken to be from an
+ * earlier run. */
+static inline int64_t diff_assumed_us(const struct pair *p, enum side side)
+{
+    return p->rules->timeless_us - (side == TO);
+}
+/* By how much the TTLs that the side has reported have run down. */
+static inline int32_t diff_age_s(const struct pair *p, enum side side)
+{
+    return side == FROM ? p->rules->age_s : 0;
+}
+
 enum verdict { LEAVE, WRITE, REMOVE };
 /* One of from and to may be NULL. Notes in found what differs. */
 enum verdict diff_judge(const struct diff_rules *rules, const struct cell *from,

@@ -59,7 +59,7 @@ static err_t read_page(struct rows *r, struct fail *fail)
         err = r->answer.error.err;
         why.message = r->answer.error.message;
     } else if (err == OK && (r->answer.kind != RESULT_ROWS ||
-                             r->answer.metadata.columns_count != r->table->selected)) {
+                             r->answer.metadata.columns_count != r->table->selected[r->side])) {
         err = ERR_UNPREPARED; /* the table was altered meanwhile */
         why.message = bytes_str("the table has changed");
     }
@@ -74,7 +74,7 @@ static err_t read_page(struct rows *r, struct fail *fail)
             (uint64_t)PAGE_BYTES * r->answer.rows_count / (cur_left(&r->answer.rows) + 1);
         r->page_rows = fit < 1 ? 1 : fit > PAGE_ROWS_MAX ? PAGE_ROWS_MAX : (uint32_t)fit;
     }
-    r->row = arena_array(&r->page, struct bytes, r->table->selected);
+    r->row = arena_array(&r->page, struct bytes, r->table->selected[r->side]);
     return OK;
 }
 
@@ -105,7 +105,7 @@ err_t rows_next(struct rows *r, struct fail *fail)
         TRY(read_page(r, fail));
     }
     r->answer.rows_count--;
-    if (!row_next(&r->answer.rows, r->table->selected, r->row))
+    if (!row_next(&r->answer.rows, r->table->selected[r->side], r->row))
         return fail_set(fail, ERR_PROTOCOL, "%s: a result page is truncated", r->server->label);
     read_key(r);
     return OK;

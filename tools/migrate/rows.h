@@ -11,7 +11,8 @@ struct rows {
     const struct server *server;
     struct net_connection *connection;
     const struct table *table;
-    struct bytes id, result_metadata_id; /* of the prepared STATEMENT_SELECT */
+    enum side side;
+    struct bytes id, result_metadata_id; /* of the prepared SELECT */
     const _Atomic bool *cancelled;
     /* Called before a page is asked for and when it is there (rows: how many it has). The first one
      * returns how many rows it may have, at most `wanted`. NULL: nobody cares. */

@@ -212,22 +212,26 @@ static err_t match_columns(struct schema *s, const struct table *from, const str
     return OK;
 }
 
-/* column: of a statement that is of one. */
-static err_t prepare(struct schema *s, enum side side, const struct table *t,
-                     enum statement statement, uint16_t column, struct response *out,
+static err_t prepare(struct schema *s, enum side side, const struct buf *text, struct response *out,
                      struct fail *fail)
 {
-    struct buf text = buf_in(s->arena);
     const struct server *server = s->servers[side];
-    table_put_statement(t, statement, column, &text);
-    TRY(net_prepare(s->connections[side], buf_bytes(&text), server->timeout_s, s->arena, out,
-                    fail));
+    TRY(net_prepare(s->connections[side], buf_bytes(text), server->timeout_s, s->arena, out, fail));
     if (out->opcode == OPCODE_ERROR)
         return fail_set(fail, out->error.err, "%s: %.*s", server->label,
                         BYTES_FMT(out->error.message));
-    if (statement == STATEMENT_SELECT &&
-        (out->result_metadata.columns_count != t->selected || !out->result_metadata.columns))
-        return fail_set(fail, ERR_PROTOCOL, "%s: unexpected number of columns", server->label);
+    return OK;
+}
+
+static err_t prepare_select(struct schema *s, enum side side, const struct table *t,
+                            struct response *out, struct fail *fail)
+{
+    struct buf text = buf_in(s->arena);
+    table_put_select(t, side, &text);
+    TRY(prepare(s, side, &text, out, fail));
+    if (out->result_metadata.columns_count != t->selected[side] || !out->result_metadata.columns)
+        return fail_set(fail, ERR_PROTOCOL, "%s: unexpected number of columns",
+                        s->servers[side]->label);
     return OK;
 }
 
@@ -238,19 +242,21 @@ static bool is_frozen_collection(struct bytes type)
            bytes_starts_with(type, bytes_str("frozen<map<"));
 }
 
-/* Prepares the SELECT at FROM with as many write times as FROM reports. Before Cassandra 5.0 it has
- * none for elements, and most releases of 3.x have none for frozen collections either. */
-static err_t prepare_select(struct schema *s, struct table *t, struct response *out,
-                            struct fail *fail)
+/* Prepares the SELECT with as many write times as the server reports. Before Cassandra 5.0 it has
+ * none for elements, and most releases of 3.x have none for frozen collections either. TO must
+ * report at least those that FROM does. */
+static err_t learn_times(struct schema *s, enum side side, struct table *t, struct response *out,
+                         struct fail *fail)
 {
     static const char *const lacking[] = {"elements", "elements and frozen collections"};
-    err_t err = prepare(s, FROM, t, STATEMENT_SELECT, 0, out, fail);
+    err_t err = prepare_select(s, side, t, out, fail);
     for (size_t step = 0; step < 2 && err == ERR_INVALID; step++) {
         for (struct column *c = t->columns + t->keys_count; c < t->columns + t->count; c++)
-            c->timeless = c->multicell || (step == 1 && is_frozen_collection(c->type_text));
+            c->timeless[side] = (side == FROM || c->timeless[FROM]) &&
+                                (c->multicell || (step == 1 && is_frozen_collection(c->type_text)));
         table_arrange(t);
-        err = prepare(s, FROM, t, STATEMENT_SELECT, 0, out, fail);
-        if (err == OK)
+        err = prepare_select(s, side, t, out, fail);
+        if (err == OK && side == FROM)
             say("%.*s.%.*s: FROM does not report the write times and TTLs of %s: they get the "
                 "time of this run, and no TTL",
                 BYTES_FMT(t->keyspace), BYTES_FMT(t->name), lacking[step]);
@@ -270,13 +276,14 @@ static err_t learn_types(struct schema *s, struct table *t, struct fail *fail)
             !bytes_starts_with(text, bytes_str("vector<")) &&
             !bytes_starts_with(text, bytes_str("tuple<")) && text.n > 0 && text.p[0] != '\'';
     }
-    TRY(prepare_select(s, t, &r, fail));
+    TRY(learn_times(s, FROM, t, &r, fail));
     for (uint16_t i = 0; i < t->count; i++)
-        t->columns[i].type = r.result_metadata.columns[t->columns[i].at].type;
-    TRY(prepare(s, TO, t, STATEMENT_SELECT, 0, &r, fail));
+        t->columns[i].type = r.result_metadata.columns[t->columns[i].at[FROM]].type;
+    TRY(learn_times(s, TO, t, &r, fail));
     /* Whether TO takes writes of that kind. */
-    return prepare(s, TO, t, t->counters ? STATEMENT_COUNT : STATEMENT_INSERT, t->keys_count, &r,
-                   fail);
+    struct buf write = buf_in(s->arena);
+    table_put_statement(t, t->counters ? STATEMENT_COUNT : STATEMENT_INSERT, t->keys_count, &write);
+    return prepare(s, TO, &write, &r, fail);
 }
 
 /* Whether the role that asks sees masked values as they are: a superuser's does, or one with

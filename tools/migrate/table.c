@@ -16,15 +16,18 @@ static int compare(const void *a, const void *b)
 void table_arrange(struct table *t)
 {
     qsort(t->columns, t->count, sizeof *t->columns, compare);
-    t->partition_count = t->keys_count = t->statics_count = t->selected = 0;
+    t->partition_count = t->keys_count = t->statics_count = 0;
+    t->selected[FROM] = t->selected[TO] = 0;
     for (uint16_t i = 0; i < t->count; i++) {
         struct column *c = &t->columns[i];
         t->partition_count += c->kind == COLUMN_PARTITION;
         t->keys_count += c->kind <= COLUMN_CLUSTERING;
         t->statics_count += c->kind == COLUMN_STATIC;
         t->counters = t->counters || bytes_equal_str(c->type_text, "counter");
-        c->at = t->selected;
-        t->selected += column_has_time(c) ? 3 : 1;
+        for (enum side side = FROM; side < SIDES; side++) {
+            c->at[side] = t->selected[side];
+            t->selected[side] += column_has_time(c, side) ? 3 : 1;
+        }
     }
 }
 
@@ -68,14 +71,14 @@ static void put_token(const struct table *t, struct buf *out)
     buf_u8(out, ')');
 }
 
-static void put_select(const struct table *t, struct buf *out)
+void table_put_select(const struct table *t, enum side side, struct buf *out)
 {
     buf_put_str(out, "SELECT ");
     for (uint16_t i = 0; i < t->count; i++) {
         const struct column *c = &t->columns[i];
         buf_put_str(out, i ? ", " : "");
         identifier_print(c->name, out);
-        if (!column_has_time(c))
+        if (!column_has_time(c, side))
             continue;
         buf_put_str(out, ", WRITETIME(");
         identifier_print(c->name, out);
@@ -168,7 +171,6 @@ static void put_of_column(const struct table *t, enum statement s, const struct 
 void table_put_statement(const struct table *t, enum statement s, uint16_t column, struct buf *out)
 {
     switch (s) {
-    case STATEMENT_SELECT: put_select(t, out); return;
     case STATEMENT_INSERT: put_insert(t, false, out); return;
     case STATEMENT_INSERT_KEY: put_insert(t, true, out); return;
     case STATEMENT_UPDATE: put_update(t, COLUMN_REGULAR, out); return;

@@ -58,7 +58,7 @@ static err_t prepare_side(struct worker *w, enum side side, struct net_connectio
     struct buf text = buf_in(&w->statements);
     struct response answer;
     const struct server *server = w->run->servers[side];
-    table_put_statement(w->job->table, STATEMENT_SELECT, 0, &text);
+    table_put_select(w->job->table, side, &text);
     TRY(net_prepare(c, buf_bytes(&text), server->timeout_s, &w->statements, &answer, fail));
     if (answer.opcode == OPCODE_ERROR)
         return fail_set(fail, answer.error.err, "%s: %.*s", server->label,
@@ -66,6 +66,7 @@ static err_t prepare_side(struct worker *w, enum side side, struct net_connectio
     r->server = server;
     r->connection = c;
     r->table = w->job->table;
+    r->side = side;
     r->id = answer.prepared_id;
     r->result_metadata_id = answer.result_metadata_id;
     r->cancelled = &w->run->stop;
@@ -113,7 +114,7 @@ static struct diff_rules rules(const struct worker *w)
 {
     return (struct diff_rules){
         .mirror_us = w->run->options->mirror ? w->run->started_us : INT64_MIN,
-        .key_us = w->run->started_us,
+        .timeless_us = w->run->started_us,
         .age_s = (int32_t)((clock_mono_ns() - w->rows[FROM].read_ns) / 1000000000),
     };
 }

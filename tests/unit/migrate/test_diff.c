@@ -19,7 +19,7 @@ enum { K, C, S, A, B, L, M, COLUMNS };
 static struct table table_of(void)
 {
     const struct type *number = type_native(TYPE_INT);
-    static struct column columns[COLUMNS];
+    struct column *columns = arena_array(&arena, struct column, COLUMNS);
     const struct column now[COLUMNS] = {
         {.name = bytes_str("k"), .kind = COLUMN_PARTITION, .type = number},
         {.name = bytes_str("c"), .kind = COLUMN_CLUSTERING, .type = number},
@@ -63,7 +63,7 @@ static void put_cells(const struct table *t, struct bytes *row, int column, int 
         value_put(&times, value_of_i64(&arena, cells[i][1]));
         value_put(&ttls, BYTES_NULL);
     }
-    struct bytes *v = &row[t->columns[column].at];
+    struct bytes *v = &row[t->columns[column].at[TO]];
     v[0] = buf_bytes(&values);
     v[1] = buf_bytes(&times);
     v[2] = buf_bytes(&ttls);
@@ -77,7 +77,7 @@ static void put_cells(const struct table *t, struct bytes *row, int column, int 
 static void put_plain(const struct table *t, struct bytes *row, int column, int32_t value,
                       int64_t time_us, int32_t ttl_s)
 {
-    struct bytes *v = &row[t->columns[column].at];
+    struct bytes *v = &row[t->columns[column].at[TO]];
     v[0] = number(value);
     v[1] = value_of_i64(&arena, time_us);
     v[2] = ttl_s ? number(ttl_s) : BYTES_NULL;
@@ -85,7 +85,7 @@ static void put_plain(const struct table *t, struct bytes *row, int column, int3
 
 static struct bytes *row_of(const struct table *t)
 {
-    struct bytes *row = arena_array(&arena, struct bytes, t->selected);
+    struct bytes *row = arena_array(&arena, struct bytes, t->selected[TO]);
     row[0] = number(1);
     row[1] = number(2);
     return row;
@@ -94,7 +94,7 @@ static struct bytes *row_of(const struct table *t)
 static struct diff diff_of(const struct table *t, const struct bytes *from, const struct bytes *to,
                            int64_t mirror_us)
 {
-    struct diff_rules rules = {.mirror_us = mirror_us, .key_us = 999, .age_s = 3};
+    struct diff_rules rules = {.mirror_us = mirror_us, .timeless_us = 999, .age_s = 3};
     struct diff d = {.arena = &arena};
     diff_row(t, &rules, from, to, &d);
     return d;
@@ -235,6 +235,69 @@ static void test_list(void **state)
     assert_true(d.changes[1].joined);
 }
 
+/* FROM is a Cassandra before 5.0, which has no write times for elements. */
+static struct table timeless_table(bool to_as_well)
+{
+    struct table t = table_of();
+    for (int column = L; column <= M; column++) {
+        t.columns[column].timeless[FROM] = true;
+        t.columns[column].timeless[TO] = to_as_well;
+    }
+    table_arrange(&t);
+    return t;
+}
+
+/* A row with two elements in one column, laid out for a side without their times. */
+static struct bytes *timeless_row(const struct table *t, int column, int64_t one, int64_t two)
+{
+    struct table timed = table_of();
+    struct bytes *with_times = row_of(&timed), *row = row_of(&timed);
+    put_cells(&timed, with_times, column, CELLS({one, 0}, {two, 0}));
+    struct bytes value = with_times[timed.columns[column].at[TO]];
+    row[t->columns[column].at[FROM]] = value;
+    return row;
+}
+
+/* What an earlier run wrote is replaced, and what a client of TO wrote later stays. */
+static void test_timeless_source(void **state)
+{
+    (void)state;
+    struct table t = timeless_table(false);
+    struct bytes *from = timeless_row(&t, L, 1, 2), *to = row_of(&t);
+    put_cells(&t, to, L, CELLS({1, 900}));
+    struct diff d = diff_of(&t, from, to, INT64_MIN);
+    assert_int_equal(d.count, 2);
+    expect(&d.changes[0], STATEMENT_CLEAR, 900, 0);
+    expect(&d.changes[1], STATEMENT_ADD, 999, 0);
+    put_cells(&t, to, L, CELLS({1, 900}, {2, 900}, {3, 5000}));
+    d = diff_of(&t, from, to, INT64_MIN);
+    assert_true(d.count == 0 && d.found == FOUND_NEWER);
+
+    /* A mirror deletes a row with all of its elements. */
+    put_plain(&t, to, A, 10, 50, 0);
+    put_cells(&t, to, L, CELLS({1, 900}));
+    d = diff_of(&t, NULL, to, 999);
+    assert_int_equal(d.count, 1);
+    expect(&d.changes[0], STATEMENT_DELETE, 900, 0);
+}
+
+/* If TO has no times either, its elements count as those of an earlier run. */
+static void test_timeless_target(void **state)
+{
+    (void)state;
+    struct table t = timeless_table(true);
+    struct bytes *from = timeless_row(&t, L, 1, 2), *to = timeless_row(&t, L, 1, 3);
+    struct diff d = diff_of(&t, from, to, INT64_MIN);
+    assert_int_equal(d.count, 2);
+    expect(&d.changes[0], STATEMENT_CLEAR, 998, 0);
+    expect(&d.changes[1], STATEMENT_ADD, 999, 0);
+    assert_int_equal(diff_of(&t, from, from, INT64_MIN).found, 0);
+    put_plain(&t, to, A, 10, 50, 0);
+    d = diff_of(&t, NULL, to, 999);
+    assert_int_equal(d.count, 1);
+    expect(&d.changes[0], STATEMENT_DELETE, 998, 0);
+}
+
 static void expect_text(struct bytes got, const char *text)
 {
     if (!bytes_equal_str(got, text))
@@ -270,9 +333,14 @@ static void test_create(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_missing_row), cmocka_unit_test(test_cell_of_both),
-        cmocka_unit_test(test_extra),       cmocka_unit_test(test_map),
-        cmocka_unit_test(test_list),        cmocka_unit_test(test_create),
+        cmocka_unit_test(test_missing_row),
+        cmocka_unit_test(test_cell_of_both),
+        cmocka_unit_test(test_extra),
+        cmocka_unit_test(test_map),
+        cmocka_unit_test(test_list),
+        cmocka_unit_test(test_create),
+        cmocka_unit_test(test_timeless_source),
+        cmocka_unit_test(test_timeless_target),
     };
     arena_init(&arena, 0);
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
