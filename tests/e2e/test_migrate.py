@@ -167,6 +167,22 @@ def test_later_runs_bring_changes(pair, sessions, ks):
     assert pair.run('--verify', ks, status=1).stdout == f'{ks}.t k = 4 AND c = 2: v is newer\n'
 
 
+def test_the_last_run_keeps_deletions_of_rows_without_a_time(pair, sessions, ks):
+    """A row that is only a key has no write time that a run could read."""
+    source, target = sessions
+    keyspace(source, ks)
+    source.execute('CREATE TABLE t (k int PRIMARY KEY)')
+    for k in range(3):
+        source.execute(f'INSERT INTO t (k) VALUES ({k})')
+    pair.run(ks)
+    source.execute('DELETE FROM t WHERE k = 0')
+    pair.run('--mirror', ks)
+    source.execute('INSERT INTO t (k) VALUES (0)')
+    target.execute(f'DELETE FROM {ks}.t WHERE k = 1')
+    pair.run(ks)
+    assert {row.k for row in target.execute(f'SELECT k FROM {ks}.t')} == {0, 2}
+
+
 def test_compact_storage(pair, ks):
     """system_schema lists columns of such tables that no statement can name."""
     source, target = pair.source.connect(), pair.target.connect()

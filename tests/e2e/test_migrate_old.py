@@ -58,3 +58,43 @@ def test_copy_from_cassandra_3_11(cassandra, make_node, tmp_path):
     copy('--mirror')
     assert record_old.all_rows(target, 'me') == record_old.all_rows(source, 'me')
     copy('--verify')
+
+
+@pytest.mark.long
+def test_the_last_run_keeps_the_collections_of_the_targets_clients(cassandra, make_node, tmp_path):
+    source = record_old.connect(cassandra, 'me')
+    source.query('CREATE TABLE t (k int PRIMARY KEY, v int, l list<int>, s set<int>, '
+                 'm map<int, int>, f frozen<list<int>>)')
+    for k in range(6):
+        source.query(f'INSERT INTO t (k, v, l, s, m, f) VALUES ({k}, 0, [1, 2], {{1, 2}}, '
+                     '{1: 1, 2: 2}, [1])')
+    node = make_node().start()
+
+    def copy(*words, state='state'):
+        return run('helenus-migrate', '--state', tmp_path / state, *words, cassandra.host,
+                   f'{node.host}:{node.port}')
+
+    def rows(server):
+        found = server.query('SELECT k, v, l, s, m, f FROM me.t').rows
+        return {int.from_bytes(row[0], 'big'): row for row in found}
+
+    assert 'no earlier run' not in copy()
+    target = node.connect()
+    change = 'UPDATE me.t SET l = l + [{0}], s = s + {{{0}}}, m[1] = {0}, f = [{0}] WHERE k = {1}'
+    source.query(change.format(3, 0))
+    copy()
+    assert rows(target) == rows(source)
+    source.query('DELETE FROM t WHERE k = 5')
+    copy('--mirror')
+    assert rows(target) == rows(source)
+
+    # Some clients have switched, and others still write to the source.
+    target.query(change.format(4, 1))
+    target.query('DELETE FROM me.t WHERE k = 2')
+    target.query('UPDATE me.t SET l = null, s = s - {1}, m = {7: 7}, f = null WHERE k = 3')
+    source.query(change.format(5, 4))
+    source.query('INSERT INTO t (k, l) VALUES (5, [5])')
+    expected = rows(target) | {k: rows(source)[k] for k in (4, 5)}
+    assert 'no earlier run' not in copy()
+    assert rows(target) == expected
+    assert 'me.t: TO has rows, but the state file records no earlier run' in copy(state='lost')

@@ -227,8 +227,8 @@ static err_t load_state(const char *path, bool mirrors, struct arena *a, struct 
         return fail_set(fail, ERR_CORRUPT,
                         "%s: %.*s; delete this file to start the copy from the beginning", path,
                         BYTES_FMT(why.message));
-    if (mirrors && !out->mirrors)
-        out->count = 0;
+    for (uint32_t i = 0; mirrors && !out->mirrors && i < out->count; i++)
+        state_rewind(&out->tables[i]);
     out->mirrors = mirrors;
     return OK;
 }
@@ -248,7 +248,9 @@ static void save_state(struct run *r, const struct state *s, const char *path)
 
 /* --- the run ---------------------------------------------------------------------------------- */
 
-static err_t is_large(struct schema *s, const struct table *t, bool *out, struct fail *fail)
+/* Whether the table has at least so many rows on that side. */
+static err_t has_rows(struct schema *s, enum side side, const struct table *t, uint32_t rows,
+                      bool *out, struct fail *fail)
 {
     struct buf text = buf_in(s->arena);
     struct response r;
@@ -258,9 +260,27 @@ static err_t is_large(struct schema *s, const struct table *t, bool *out, struct
     identifier_print(t->keyspace, &text);
     buf_u8(&text, '.');
     identifier_print(t->name, &text);
-    buf_printf(&text, " LIMIT %d", SMALL_ROWS);
-    TRY(server_query(s->servers[FROM], s->connections[FROM], buf_bytes(&text), s->arena, &r, fail));
-    *out = r.rows_count == SMALL_ROWS;
+    buf_printf(&text, " LIMIT %u", rows);
+    TRY(server_query(s->servers[side], s->connections[side], buf_bytes(&text), s->arena, &r, fail));
+    *out = r.rows_count == rows;
+    return OK;
+}
+
+/* Warns if the table was filled by something that the state does not know of, and this run has no
+ * way to tell those writes from older ones. */
+static err_t check_first_run(struct run *r, struct schema *s, const struct table *t,
+                             struct fail *fail)
+{
+    bool timeless = false, filled = false;
+    for (uint16_t i = 0; i < t->count; i++)
+        timeless |= t->columns[i].timeless[FROM];
+    if (timeless && !r->options->verify && !r->options->mirror)
+        TRY(has_rows(s, TO, t, 1, &filled, fail));
+    if (filled)
+        run_say(r, stderr,
+                "%.*s.%.*s: TO has rows, but the state file records no earlier run: FROM's "
+                "collections replace the changes that TO's clients have made to them",
+                BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
     return OK;
 }
 
@@ -274,7 +294,10 @@ static err_t plan(struct run *r, struct schema *s, struct state *state, struct f
         struct state_table *e = state_find(state, t->table.keyspace, t->table.name, t->id);
         bool large = true, fresh = state_is_new(e);
         if (fresh)
-            TRY(is_large(s, &t->table, &large, fail));
+            TRY(has_rows(s, FROM, &t->table, SMALL_ROWS, &large, fail));
+        if (e->timeless_us == 0)
+            TRY(check_first_run(r, s, &t->table, fail));
+        state_advance_time(e, r->options->mirror, r->started_us);
         r->resumed |= !fresh;
         r->jobs[i].small = !large;
         entries[i] = (uint32_t)(e - state->tables);
@@ -327,6 +350,7 @@ static void go(struct run *r, struct schema *s, const struct state *state, const
     struct progress p = {.terminal = isatty(STDERR_FILENO), .started_ns = clock_mono_ns()};
     p.said_ns = p.started_ns;
     p.interval_ns = p.terminal ? 1000000000 : r->options->interval * 1000000000;
+    save_state(r, state, path); /* the times of this run, before it writes with them */
     r->workers = (uint32_t)r->options->threads;
     struct worker **workers = arena_array(s->arena, struct worker *, r->workers);
     for (uint32_t i = 0; i < (uint32_t)r->options->threads; i++)
@@ -355,7 +379,7 @@ static int finish(struct run *r, const struct state *state, const char *path)
         return r->stop || t->written || t->extra || t->newer;
     /* What is whole begins anew the next time. */
     for (uint32_t i = 0; i < r->jobs_count && !r->stop; i++)
-        r->jobs[i].state->name = BYTES_NULL;
+        state_rewind(r->jobs[i].state);
     save_state(r, state, path);
     if (r->stop)
         fprintf(stderr, "the copy is incomplete: run the same command again to resume it\n");

@@ -258,7 +258,7 @@ static err_t learn_times(struct schema *s, enum side side, struct table *t, stru
         err = prepare_select(s, side, t, out, fail);
         if (err == OK && side == FROM)
             say("%.*s.%.*s: FROM does not report the write times and TTLs of %s: they get the "
-                "time of this run, and no TTL",
+                "time of the first run or of the last one with --mirror, and no TTL",
                 BYTES_FMT(t->keyspace), BYTES_FMT(t->name), lacking[step]);
     }
     return err;

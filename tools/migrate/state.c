@@ -22,13 +22,11 @@ void state_print(const struct state *s, struct buf *out)
     buf_put_str(out, headings[s->mirrors]);
     for (uint32_t i = 0; i < s->count; i++) {
         const struct state_table *t = &s->tables[i];
-        if (t->name.n == 0)
-            continue;
         buf_printf(out, "%.*s %.*s ", BYTES_FMT(t->keyspace), BYTES_FMT(t->name));
         uuid_print(t->id, out);
         for (uint32_t k = 0; k < STATE_RANGES; k++)
             buf_printf(out, " %lld", (long long)t->reached[k]);
-        buf_u8(out, '\n');
+        buf_printf(out, " %lld\n", (long long)t->timeless_us);
     }
 }
 
@@ -74,7 +72,8 @@ static bool parse_line(struct bytes line, struct state_table *t)
         if (!number(word(&line), &t->reached[i]) || t->reached[i] < state_range_after(i) ||
             t->reached[i] > state_range_last(i))
             return false;
-    return line.n == 0;
+    return line.n == 0 ||
+           (number(line, &t->timeless_us) && t->timeless_us >= 0 && t->timeless_us < INT64_MAX / 2);
 }
 
 err_t state_parse(struct bytes text, struct state *out, struct fail *fail)
@@ -107,9 +106,22 @@ struct state_table *state_find(struct state *s, struct bytes keyspace, struct by
         t = add(s);
     *t = (struct state_table){.keyspace = keyspace, .name = name};
     memcpy(t->id, id, 16);
+    state_rewind(t);
+    return t;
+}
+
+void state_rewind(struct state_table *t)
+{
     for (uint32_t i = 0; i < STATE_RANGES; i++)
         t->reached[i] = state_range_after(i);
-    return t;
+}
+
+void state_advance_time(struct state_table *t, bool mirrors, int64_t now_us)
+{
+    /* More than 1, because a run adds 1 whenever it rewrites a list again after a failure. */
+    enum { STEP_US = 1000 };
+    int64_t next_us = t->timeless_us + STEP_US;
+    t->timeless_us = (mirrors || t->timeless_us == 0) && now_us > next_us ? now_us : next_us;
 }
 
 bool state_is_new(const struct state_table *t)

@@ -1,9 +1,10 @@
-/* How far a run is, in a file: when it is killed, the next one goes on there.
+/* What a run leaves for the next one, in a file. A run that was killed is resumed from it.
  *
  *   helenus-migrate 1 [mirror]
- *   KEYSPACE TABLE ID REACHED…
+ *   KEYSPACE TABLE ID REACHED… [TIME]
  *
- * One line a table. ID: of the table at TO; REACHED: the last token of each range that is at TO. */
+ * There is one line for each table. ID is that of the table at TO. REACHED is the last token of
+ * each range that has been copied. TIME is timeless_us, which files of earlier releases lack. */
 #ifndef TOOLS_MIGRATE_STATE_H
 #define TOOLS_MIGRATE_STATE_H
 
@@ -12,9 +13,10 @@
 enum { STATE_RANGES = 64 };
 
 struct state_table {
-    struct bytes keyspace, name; /* no name: not printed */
+    struct bytes keyspace, name;
     uint8_t id[16];
     int64_t reached[STATE_RANGES];
+    int64_t timeless_us; /* the last run's, see state_advance_time(); 0: not known */
 };
 struct state {
     struct state_table *tables;
@@ -35,6 +37,13 @@ struct state_table *state_find(struct state *s, struct bytes keyspace, struct by
                                const uint8_t id[16]);
 /* Whether nothing of it is copied. */
 bool state_is_new(const struct state_table *t);
+/* Makes the next run copy the table from its beginning. */
+void state_rewind(struct state_table *t);
+/* Chooses the write time that a new run gives to values for which FROM reports none. It must be
+ * later than that of all earlier runs, and earlier than the writes of TO's own clients. These have
+ * not begun at the first run or at one that mirrors, which therefore use now_us. Any other run
+ * stays just after the one before it. */
+void state_advance_time(struct state_table *t, bool mirrors, int64_t now_us);
 void state_free(struct state *s);
 
 #endif

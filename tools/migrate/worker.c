@@ -112,9 +112,10 @@ static void name_row(struct worker *w, const struct bytes *row, bool partition_o
 
 static struct diff_rules rules(const struct worker *w)
 {
+    int64_t time_us = w->job->state->timeless_us;
     return (struct diff_rules){
-        .mirror_us = w->run->options->mirror ? w->run->started_us : INT64_MIN,
-        .timeless_us = w->run->started_us,
+        .mirror_us = w->run->options->mirror ? time_us : INT64_MIN,
+        .timeless_us = time_us,
         .age_s = (int32_t)((clock_mono_ns() - w->rows[FROM].read_ns) / 1000000000),
     };
 }

@@ -30,6 +30,7 @@ static void test_file(void **state)
     assert_true(state_is_new(t));
     t = state_find(&s, bytes_str("ks"), bytes_str("u"), id);
     t->reached[3] += 77;
+    t->timeless_us = 1234;
     state_print(&s, &text);
     assert_int_equal(state_parse(buf_bytes(&text), &back, NULL), OK);
     state_print(&back, &again);
@@ -37,6 +38,7 @@ static void test_file(void **state)
     assert_true(back.count == 2 && !state_is_new(&back.tables[1]));
     t = state_find(&back, bytes_str("ks"), bytes_str("u"), id);
     assert_int_equal(t->reached[3], state_range_after(3) + 77);
+    assert_int_equal(t->timeless_us, 1234);
 
     back.mirrors = true;
     again.n = 0;
@@ -47,7 +49,7 @@ static void test_file(void **state)
 
     /* A table that was made again knows nothing of the one before. */
     t = state_find(&back, bytes_str("ks"), bytes_str("u"), other);
-    assert_true(back.count == 2 && state_is_new(t));
+    assert_true(back.count == 2 && state_is_new(t) && t->timeless_us == 0);
     state_free(&back);
 
     /* Cut anywhere but behind a line, it is refused. */
@@ -59,6 +61,37 @@ static void test_file(void **state)
     }
     buf_free(&text);
     buf_free(&again);
+    state_free(&s);
+}
+
+/* Each run is later than the one before it. Only the first run and a mirror follow the clock. */
+static void test_time(void **state)
+{
+    (void)state;
+    struct state_table t = {0};
+    state_advance_time(&t, false, 5000000);
+    assert_int_equal(t.timeless_us, 5000000);
+    state_advance_time(&t, false, 6000000);
+    assert_int_equal(t.timeless_us, 5001000);
+    state_advance_time(&t, true, 7000000);
+    assert_int_equal(t.timeless_us, 7000000);
+    state_advance_time(&t, true, 1000000); /* the clock was set back */
+    assert_int_equal(t.timeless_us, 7001000);
+}
+
+/* Earlier releases wrote no time. */
+static void test_file_without_time(void **state)
+{
+    (void)state;
+    struct state s = {0};
+    struct buf text = {0};
+    buf_put_str(&text, "helenus-migrate 1\nks t 01020300-0000-0000-0000-000000000000");
+    for (uint32_t i = 0; i < STATE_RANGES; i++)
+        buf_printf(&text, " %lld", (long long)state_range_last(i));
+    buf_u8(&text, '\n');
+    assert_int_equal(state_parse(buf_bytes(&text), &s, NULL), OK);
+    assert_true(s.count == 1 && s.tables[0].timeless_us == 0 && !state_is_new(&s.tables[0]));
+    buf_free(&text);
     state_free(&s);
 }
 
@@ -127,7 +160,10 @@ static void test_options(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_ranges), cmocka_unit_test(test_file),
-                                       cmocka_unit_test(test_pace), cmocka_unit_test(test_options)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_ranges), cmocka_unit_test(test_file),
+        cmocka_unit_test(test_pace),   cmocka_unit_test(test_options),
+        cmocka_unit_test(test_time),   cmocka_unit_test(test_file_without_time),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
