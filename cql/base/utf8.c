@@ -31,16 +31,19 @@ bool utf8_is_well_formed(struct bytes text)
     return true;
 }
 
+size_t utf8_write(uint8_t *p, uint32_t c)
+{
+    size_t n = c < 0x80 ? 1 : c < 0x800 ? 2 : c < 0x10000 ? 3 : 4;
+    for (size_t i = n; --i; c >>= 6)
+        p[i] = 0x80 | (c & 0x3F);
+    p[0] = (uint8_t)(n == 1 ? c : 0xF00u >> n | c);
+    return n;
+}
+
 void utf8_put(struct buf *out, uint32_t c)
 {
-    if (c < 0x80) {
-        buf_u8(out, (uint8_t)c);
-        return;
-    }
-    int more = c < 0x800 ? 1 : c < 0x10000 ? 2 : 3;
-    buf_u8(out, (uint8_t)(0xF0 << (3 - more) | c >> (6 * more)));
-    while (more-- > 0)
-        buf_u8(out, (uint8_t)(0x80 | (c >> (6 * more) & 0x3F)));
+    uint8_t encoded[4];
+    buf_put_bytes(out, bytes_of(encoded, utf8_write(encoded, c)));
 }
 
 bool utf8_is_control(uint32_t c)

@@ -10,7 +10,9 @@
  * bytes are ill-formed there: cut off, overlong, a surrogate, or beyond U+10FFFF. */
 size_t utf8_read(const uint8_t *p, size_t n, uint32_t *code_point);
 bool utf8_is_well_formed(struct bytes text);
-/* Appends a code point of at most U+10FFFF. */
+/* Encodes a code point of at most U+10FFFF, which may be a surrogate, and returns its length of at
+ * most 4 bytes. utf8_put() appends it to a buffer. */
+size_t utf8_write(uint8_t *p, uint32_t code_point);
 void utf8_put(struct buf *out, uint32_t code_point);
 
 /* True for characters that end a line or that a terminal takes as a command: C0, DEL, C1, and the

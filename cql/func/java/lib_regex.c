@@ -1,6 +1,7 @@
 /* Pattern, Matcher and the methods of String that take a pattern. PCRE2 matches the translation of
  * regex_syntax.c against the text in UTF-8, in which an unpaired surrogate has three bytes. It
  * allocates in the heap of the call, and calls back at each item to pay its steps. */
+#include "cql/base/utf8.h"
 #include "cql/func/java/regex_priv.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
@@ -34,15 +35,6 @@ struct matcher {
 };
 
 /* --- The text --------------------------------------------------------------------------------- */
-
-static size_t put_utf8(uint8_t *p, uint32_t c)
-{
-    size_t n = c < 0x80 ? 1 : c < 0x800 ? 2 : c < 0x10000 ? 3 : 4;
-    for (size_t i = n; --i; c >>= 6)
-        p[i] = 0x80 | (c & 0x3F);
-    p[0] = (uint8_t)(n == 1 ? c : 0xF00u >> n | c);
-    return n;
-}
 
 static size_t length_at(const uint8_t *p)
 {
@@ -251,7 +243,7 @@ static struct matcher *set_input(struct matcher *x, struct value input)
     x->text = java_alloc(x->m, room, 1);
     x->text_bytes = x->offset = x->index = 0;
     for (uint32_t i = 0; i < s->count;)
-        x->text_bytes += put_utf8(x->text + x->text_bytes, java_take_code_point(s, &i));
+        x->text_bytes += utf8_write(x->text + x->text_bytes, java_take_code_point(s, &i));
     return reset(x);
 }
 
@@ -305,12 +297,12 @@ static bool match_within_pair(struct matcher *x, uint32_t index)
     uint32_t c = code_point_at(pair);
     java_spend(x->m, rest / 256);
     memmove(pair + 6, pair + 4, rest);
-    put_utf8(pair, x->input.o->chars[index - 1]);
-    put_utf8(pair + 3, x->input.o->chars[index]);
+    utf8_write(pair, x->input.o->chars[index - 1]);
+    utf8_write(pair + 3, x->input.o->chars[index]);
     x->text_bytes += 2;
     bool found = match_from(x, index, PCRE2_ANCHORED);
     memmove(pair + 4, pair + 6, rest);
-    put_utf8(pair, c);
+    utf8_write(pair, c);
     x->text_bytes -= 2;
     x->index = index - 1;
     x->offset = offset;
