@@ -1,6 +1,7 @@
 /* See login.h. */
 #include "server/admin/login.h"
 
+#include "cql/base/base64.h"
 #include "cql/base/hash.h"
 
 struct asked {
@@ -9,34 +10,15 @@ struct asked {
     struct bytes command;
 };
 
-/* --- Base64 (RFC 4648) ------------------------------------------------------------------------ */
-
-static int digit_of(uint8_t c)
-{
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    const char *at = c ? strchr(digits, c) : NULL;
-    return at ? (int)(at - digits) : -1;
-}
-
 bool admin_login_decode(struct bytes in, struct arena *a, struct bytes *role,
                         struct bytes *password)
 {
     uint8_t *out = arena_alloc(a, in.n + 1);
-    uint32_t bits = 0, n = 0;
-    size_t length = 0;
     while (in.n && in.p[in.n - 1] == '=')
         in.n--;
-    for (size_t i = 0; i < in.n; i++) {
-        int digit = digit_of(in.p[i]);
-        if (digit < 0)
-            return false;
-        bits = bits << 6 | (uint32_t)digit;
-        n += 6;
-        if (n >= 8) {
-            n -= 8;
-            out[length++] = (uint8_t)(bits >> n);
-        }
-    }
+    if (base64_decode(BASE64_STANDARD, in, out) < in.n)
+        return false;
+    size_t length = base64_bytes_in(in.n);
     const uint8_t *colon = memchr(out, ':', length);
     if (colon == NULL || memchr(out, 0, length))
         return false;

@@ -1,4 +1,5 @@
 /* The code of lib_binary.def. */
+#include "cql/base/base64.h"
 #include "cql/func/digest.h"
 #include "cql/func/java/java_priv.h"
 #include "cql/types/value.h"
@@ -359,46 +360,35 @@ const struct traits java_inet_traits = {add_inet, equal_inets, NULL, hash_inet};
 
 enum { FOR_URLS = 1, UNPADDED = 2 };
 
-static const char *alphabet(int64_t how)
+static enum base64_alphabet alphabet(int64_t how)
 {
-    return how & FOR_URLS ? "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
-                          : "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    return how & FOR_URLS ? BASE64_FOR_URLS : BASE64_STANDARD;
 }
 
 static struct bytes encode(struct machine *m, int64_t how, struct bytes b)
 {
-    size_t digits = (b.n * 4 + 2) / 3, padded = (digits + 3) / 4 * 4;
+    size_t digits = base64_digits_for(b.n), padded = (digits + 3) / 4 * 4;
     char *text = memset(java_alloc(m, padded, 1), '=', padded);
     java_spend(m, b.n / 8);
-    for (size_t i = 0; i < digits; i++) {
-        size_t at = i * 6 / 8;
-        unsigned pair = (unsigned)b.p[at] << 8 | (at + 1 < b.n ? b.p[at + 1] : 0);
-        text[i] = alphabet(how)[pair >> (10 - i * 6 % 8) & 63];
-    }
+    base64_encode(alphabet(how), b, text);
     return bytes_of(text, how & UNPADDED ? digits : padded);
 }
 
 static struct bytes decode(struct machine *m, int64_t how, struct bytes text)
 {
-    size_t digits = text.n, n = 0;
+    size_t digits = text.n;
     while (text.n % 4 == 0 && digits && text.n - digits < 2 && text.p[digits - 1] == '=')
         digits--;
     uint8_t *p = java_alloc(m, digits, 1);
-    uint32_t bits = 0;
     java_spend(m, digits / 4);
-    for (size_t i = 0; i < digits; i++) {
-        const char *digit = memchr(alphabet(how), text.p[i], 64);
-        if (digit == NULL)
-            java_throw(m, "java.lang.IllegalArgumentException: Illegal base64 character %x",
-                       text.p[i]);
-        bits = bits << 6 | (uint32_t)(digit - alphabet(how));
-        if (i % 4)
-            p[n++] = (uint8_t)(bits >> (6 - i % 4 * 2));
-    }
+    size_t valid = base64_decode(alphabet(how), bytes_of(text.p, digits), p);
+    if (valid < digits)
+        java_throw(m, "java.lang.IllegalArgumentException: Illegal base64 character %x",
+                   text.p[valid]);
     if (digits % 4 == 1)
         java_throw(m,
                    "java.lang.IllegalArgumentException: Last unit does not have enough valid bits");
-    return bytes_of(p, n);
+    return bytes_of(p, base64_bytes_in(digits));
 }
 
 #define SUBJECT "cql/func/java/lib_binary.def"
