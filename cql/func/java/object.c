@@ -11,7 +11,10 @@ const struct kind_info java_kinds[KINDS_COUNT] = {
 
 struct value java_new(struct machine *m, enum kind kind)
 {
-    return (struct value){.kind = kind, .o = java_alloc(m, 1, sizeof(struct object))};
+    struct object *o = java_alloc(m, 1, sizeof *o);
+    /* An empty text or list is not NULL, to which C does not allow even an offset of 0. */
+    o->items = (void *)(o + 1);
+    return (struct value){.kind = kind, .o = o};
 }
 
 struct value java_of_bytes(struct machine *m, enum kind kind, struct bytes b)
