@@ -159,3 +159,15 @@ def test_refusals():
             [BENCH, *arguments], capture_output=True, text=True, timeout=60
         )
         assert done.returncode == 2 and word in done.stderr
+
+
+def test_a_controller_is_passed_down_from_the_root(tmp_path):
+    """As under systemd, where the groups above a session have `memory` but not `io`."""
+    groups = [tmp_path / "root", tmp_path / "root/user", tmp_path / "root/user/0"]
+    for group in groups:
+        group.mkdir()
+        (group / "cgroup.subtree_control").write_text("memory pids\n")
+    for controller, expected in (("memory", "memory pids\n"), ("io", "+io")):
+        bench_memory.enable_controller(groups[-1], controller)
+        for group in groups:
+            assert (group / "cgroup.subtree_control").read_text() == expected

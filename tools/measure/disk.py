@@ -52,7 +52,7 @@ class Group(memory.Group):
         try:
             self.device = device_of(directory)
             if (self.path / "memory.max").exists():
-                (self.path.parent / "cgroup.subtree_control").write_text("+io")
+                memory.enable_controller(self.path.parent, "io")
                 (self.path / "io.max").write_text(
                     f"{self.device} riops={iops} wiops={iops} rbps={bytes_per_s} wbps={bytes_per_s}"
                 )

@@ -61,6 +61,17 @@ def own_group(mounts: str, groups: str) -> tuple[str, pathlib.Path, pathlib.Path
     return kind, mounted, own if own.is_dir() else mounted
 
 
+def enable_controller(group: pathlib.Path, controller: str) -> None:
+    """Makes a controller of version 2 available to the children of a group. Each group above it
+    must pass the controller down, and by default systemd does not do that for `io`."""
+    control = group / "cgroup.subtree_control"
+    if controller in control.read_text().split():
+        return
+    if (group.parent / control.name).exists():
+        enable_controller(group.parent, controller)
+    control.write_text(f"+{controller}")
+
+
 class Group:
     """A control group for one server."""
 
@@ -75,8 +86,7 @@ class Group:
         if kind == "cgroup2":
             # Only a group without processes, or the root, shares out memory to others.
             parent = own if own == mounted else own.parent
-            if "memory" not in (parent / "cgroup.subtree_control").read_text().split():
-                (parent / "cgroup.subtree_control").write_text("+memory")
+            enable_controller(parent, "memory")
         self.path = parent / f"helenus-bench-{os.getpid()}-{name}"
         self.path.mkdir()
         try:
