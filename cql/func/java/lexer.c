@@ -6,7 +6,8 @@
 #include <stdio.h>
 #include <strings.h>
 
-static struct bytes message(struct compiler *c, const char *fmt, va_list ap)
+__attribute__((format(printf, 2, 0))) static struct bytes message(struct compiler *c,
+                                                                  const char *fmt, va_list ap)
 {
     char text[256];
     vsnprintf(text, sizeof text, fmt, ap);
