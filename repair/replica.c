@@ -245,6 +245,7 @@ static enum repair_step prepare(struct repair_replica *r, struct now now, uint16
     if (x->holds)
         return refuse(err, OK);
     ask_begin(x, ASK_HOLD, ask);
+    ask->asks_grid = m->asks_grid;
     return REPLICA_ASK;
 }
 
@@ -403,10 +404,7 @@ void repair_replica_answer(const struct repair_ask *ask, const struct repair_ans
     if (a->err != OK)
         return;
     switch (ask->kind) {
-    case ASK_HOLD:
-        if (a->lacks)
-            buf_u8(reply, 1);
-        break;
+    case ASK_HOLD: repair_put_prepared(reply, a->lacks, a->grid_bits); break;
     case ASK_SUMS:
     case ASK_TABLES: repair_put_sums(reply, a->sums, repair_ask_sums(ask)); break;
     case ASK_ENTRIES: repair_put_entries(reply, a->more, a->position, a->bytes); break;

@@ -48,6 +48,7 @@ struct repair_ask {
     const struct repair_table *tables;
     size_t tables_count;
     bool with_others;       /* FLUSH: whatever table has something in memory */
+    bool asks_grid;         /* HOLD: the answer may have grid_bits */
     struct token after, to; /* ENTRIES: where the first of the ranges begins and the last ends */
     /* ENTRIES: as the replica machine gave it last (opaque to the other node), or empty */
     struct bytes position;
@@ -98,6 +99,8 @@ struct repair_answer {
     bool more;
     size_t done; /* ROWS: keys that are answered; LEAVES: rows */
     bool lacks;  /* HOLD: some shard has lost rows of the ranges, and not got them back */
+    /* HOLD: the ranges have too much data here, and need a grid of so many bits. Else 0. */
+    uint8_t grid_bits;
 };
 void repair_replica_answer(const struct repair_ask *ask, const struct repair_answer *a,
                            struct buf *reply);

@@ -95,6 +95,7 @@ struct repair_session *repair_session_new(const struct repair_session_options *o
     if (s->o.memory_max == 0)
         s->o.memory_max = MEMORY_DEFAULT;
     s->created = now.wall;
+    s->outcome.grid_bits = o->grid_bits;
     s->in_bulk = o->in_bulk && !o->preview && o->participants_count == 2;
     s->leaf_parts = o->leaf_entries / PART_ENTRIES;
     if (s->leaf_parts > LEAF_PARTS_MAX)
@@ -301,6 +302,7 @@ static void step_message(const struct repair_session *s, size_t part, struct rep
                                      .preview = o->preview,
                                      .all_replicas = o->all_replicas,
                                      .with_others = o->others_count > 0,
+                                     .asks_grid = o->asks_grid,
                                      .ranges = o->ranges,
                                      .ranges_count = o->ranges_count};
         break;
@@ -366,6 +368,15 @@ static void step_busy(struct repair_session *s, struct now now, size_t part)
     p->backoff_us = backoff_next_us(when_busy, p->backoff_us);
 }
 
+static err_t take_prepared(struct repair_session *s, struct part *p, struct bytes body)
+{
+    uint8_t grid_bits;
+    TRY(repair_prepared_decode(body, &p->lacks, &grid_bits));
+    if (grid_bits > s->outcome.grid_bits)
+        s->outcome.grid_bits = grid_bits;
+    return OK;
+}
+
 static err_t take_flushed(struct repair_session *s, struct part *p, struct bytes body)
 {
     int64_t horizon_s, frozen_s;
@@ -394,14 +405,14 @@ static err_t compare_others(struct repair_session *s, struct bytes body)
 static void step_done(struct repair_session *s, size_t part, struct bytes body)
 {
     struct part *p = &s->parts[part];
-    err_t err = is_flush(s->phase)         ? take_flushed(s, p, body)
+    err_t err = s->phase == PHASE_PREPARE  ? take_prepared(s, p, body)
+                : is_flush(s->phase)       ? take_flushed(s, p, body)
                 : s->phase == PHASE_TABLES ? compare_others(s, body)
                                            : OK;
     if (err != OK) {
         repair_session_fail(s, part, ERR_CORRUPT, "sent a malformed response");
         return;
     }
-    p->lacks |= s->phase == PHASE_PREPARE && body.n;
     p->step = ASK_DONE;
     for (size_t i = 0; i < s->parts_count; i++)
         if (s->parts[i].step == ASK_TODO || s->parts[i].step == ASK_OUT)
@@ -468,7 +479,12 @@ static void compare_all(struct repair_session *s)
 void repair_session_advance(struct repair_session *s)
 {
     switch (s->phase) {
-    case PHASE_PREPARE: repair_session_begin_phase(s, PHASE_FLUSH); break;
+    case PHASE_PREPARE:
+        if (s->outcome.grid_bits > s->o.grid_bits)
+            repair_session_fail(s, SIZE_MAX, ERR_FULL, "found too much data for one session");
+        else
+            repair_session_begin_phase(s, PHASE_FLUSH);
+        break;
     case PHASE_FLUSH:
         agree(s);
         repair_session_begin_phase(s, PHASE_HOLD);

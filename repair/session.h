@@ -48,6 +48,11 @@ struct repair_session_options {
     size_t others_count;
     const struct repair_range *ranges;
     size_t ranges_count;
+    /* The ranges lie in one cell of a *grid* that divides the ring into 2^grid_bits equal cells.
+     * With asks_grid, a participant that has too much data there may ask for a finer grid. The
+     * session then ends with ERR_FULL before anything is flushed. */
+    uint8_t grid_bits;
+    bool asks_grid;
     const uint16_t *participants; /* member numbers; self first */
     size_t participants_count;
     bool all_replicas; /* every replica of the ranges takes part: the outcome moves the horizon */
@@ -119,6 +124,8 @@ struct repair_outcome {
     uint64_t lacking;
     /* Likewise of those that were full: the others have what they had, but they lack some. */
     uint64_t full;
+    /* The finest of the session's own grid and those that its participants have asked for. */
+    uint8_t grid_bits;
     /* With OK: which of the other tables are the same at all participants. */
     bool agrees[REPAIR_TABLES_MAX];
 };

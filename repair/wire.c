@@ -96,8 +96,9 @@ static void cur_ranges(struct cur *c, struct arena *a, struct repair_message *m)
 
 /* --- Requests --------------------------------------------------------------------------------- */
 
-enum { FLAG_FULL = 1, FLAG_PREVIEW = 2, FLAG_ALL = 4, FLAG_OTHERS = 8 }; /* of PREPARE */
-enum { FLAG_WELL = 1, FLAG_WHOLE = 2 };                                  /* of END */
+/* Of PREPARE, and of END. */
+enum { FLAG_FULL = 1, FLAG_PREVIEW = 2, FLAG_ALL = 4, FLAG_OTHERS = 8, FLAG_GRID = 16 };
+enum { FLAG_WELL = 1, FLAG_WHOLE = 2 };
 
 void repair_message_put(struct buf *out, const struct repair_message *m)
 {
@@ -109,9 +110,9 @@ void repair_message_put(struct buf *out, const struct repair_message *m)
         buf_put(out, m->table_id.b, sizeof m->table_id.b);
         buf_varint(out, m->incarnation);
         buf_varint(out, (uint64_t)m->gc_grace_s);
-        buf_u8(out,
-               (uint8_t)((m->full ? FLAG_FULL : 0) | (m->preview ? FLAG_PREVIEW : 0) |
-                         (m->all_replicas ? FLAG_ALL : 0) | (m->with_others ? FLAG_OTHERS : 0)));
+        buf_u8(out, (uint8_t)((m->full ? FLAG_FULL : 0) | (m->preview ? FLAG_PREVIEW : 0) |
+                              (m->all_replicas ? FLAG_ALL : 0) |
+                              (m->with_others ? FLAG_OTHERS : 0) | (m->asks_grid ? FLAG_GRID : 0)));
         put_ranges(out, m->ranges, m->ranges_count);
         break;
     case REPAIR_FLUSH: buf_varint(out, m->round); break;
@@ -161,13 +162,15 @@ static void cur_prepare(struct cur *c, struct arena *a, struct repair_message *m
     m->incarnation = cur_varint(c);
     uint64_t gc_grace = cur_varint(c);
     uint8_t flags = cur_u8(c);
-    if (gc_grace > INT32_MAX || flags > (FLAG_FULL | FLAG_PREVIEW | FLAG_ALL | FLAG_OTHERS))
+    if (gc_grace > INT32_MAX ||
+        flags > (FLAG_FULL | FLAG_PREVIEW | FLAG_ALL | FLAG_OTHERS | FLAG_GRID))
         c->bad = true;
     m->gc_grace_s = (int32_t)gc_grace;
     m->full = flags & FLAG_FULL;
     m->preview = flags & FLAG_PREVIEW;
     m->all_replicas = flags & FLAG_ALL;
     m->with_others = flags & FLAG_OTHERS;
+    m->asks_grid = flags & FLAG_GRID;
     cur_ranges(c, a, m);
 }
 
@@ -269,6 +272,20 @@ err_t repair_message_decode(struct bytes b, struct arena *a, struct repair_messa
 }
 
 /* --- Replies ---------------------------------------------------------------------------------- */
+
+void repair_put_prepared(struct buf *out, bool lacks, uint8_t grid_bits)
+{
+    if (lacks || grid_bits)
+        buf_u8(out, (uint8_t)(grid_bits << 1 | lacks));
+}
+
+err_t repair_prepared_decode(struct bytes b, bool *lacks, uint8_t *grid_bits)
+{
+    uint8_t both = b.n ? b.p[0] : 0;
+    *lacks = both & 1;
+    *grid_bits = both >> 1;
+    return b.n <= 1 && *grid_bits <= TREE_LEAF_BITS ? OK : ERR_CORRUPT;
+}
 
 void repair_put_flushed(struct buf *out, int64_t horizon_s, int64_t frozen_s)
 {

@@ -14,9 +14,11 @@
 #include "cql/base/buf.h"
 #include "storage/repair_view.h"
 
-/*   PREPARE  parent 16, table 16, incarnation varint, gc_grace varint, flags u8, ranges → 1 u8 if
- *            it lacks rows that it had there (store_lacks()), else nothing: registers, holds all
- *            purging there. Flag 8: TABLES will be asked, so FLUSH is of all tables
+/*   PREPARE  parent 16, table 16, incarnation varint, gc_grace varint, flags u8, ranges → u8, or
+ *            nothing for 0: registers, holds all purging there. Bit 0 of the reply: it lacks rows
+ *            that it had there (store_lacks()). Flag 8: TABLES will be asked, so FLUSH is of all
+ *            tables. Flag 16 (FEATURE_SESSION_GRID): if the ranges have too much data for one
+ *            session, the other bits of the reply are the grid_bits that it needs
  *   FLUSH    round varint → horizon_s zigzag, frozen_s zigzag; ERR_BUSY until a freeze of that
  *            round or a later one is flushed. Round 1 is the session's freeze: frozen_s is no later
  *            than it, horizon_s is as of this reply
@@ -92,7 +94,7 @@ struct repair_message {
     struct uuid parent, table_id;
     uint64_t incarnation;
     int32_t gc_grace_s;
-    bool full, preview, all_replicas, with_others;
+    bool full, preview, all_replicas, with_others, asks_grid;
     /* PREPARE, CHECK, ENTRIES, LEAVES: ascending, disjoint, at least one */
     const struct repair_range *ranges;
     size_t ranges_count;
@@ -118,6 +120,8 @@ void repair_message_put(struct buf *out, const struct repair_message *m);
 err_t repair_message_decode(struct bytes b, struct arena *a, struct repair_message *out) MUST_USE;
 
 /* Replies. count: as many sums as were asked for. */
+void repair_put_prepared(struct buf *out, bool lacks, uint8_t grid_bits);
+err_t repair_prepared_decode(struct bytes b, bool *lacks, uint8_t *grid_bits) MUST_USE;
 void repair_put_flushed(struct buf *out, int64_t horizon_s, int64_t frozen_s);
 err_t repair_flushed_decode(struct bytes b, int64_t *horizon_s, int64_t *frozen_s) MUST_USE;
 void repair_put_sums(struct buf *out, const struct tree_sum *sums, size_t count);

@@ -72,10 +72,7 @@ static void local_ranges(struct planner *p, struct buf *out, size_t *shown)
             continue;
         uint16_t count;
         const uint16_t *nodes = placement_replicas(p->placement, to, &count);
-        bool is_replica = replicates(p, nodes, count);
-        if (is_replica)
-            p->plan->own_share += repair_ranges_share(&(struct repair_range){after, to}, 1);
-        if (p->o->primary_range ? !is_primary(p, nodes, count) : !is_replica)
+        if (p->o->primary_range ? !is_primary(p, nodes, count) : !replicates(p, nodes, count))
             continue;
         *shown += i < n || ring->tokens[0].token.value == INT64_MIN;
         repair_plan_add_range(out, after, to);
@@ -298,34 +295,43 @@ static err_t make_groups(struct planner *p, struct repair_range *ranges, size_t 
 /* Each piece leaves a record, of which a table has REPAIR_FACTS_MAX. */
 enum { PIECES_MAX = 1024 };
 
-/* Returns the width of the grid's cells less one, which is a run of one bits. */
-static uint64_t cell_mask(const struct repair_plan *plan, const struct repair_group *g,
-                          uint64_t table_bytes, uint64_t session_bytes)
+/* Returns the part of the ring of which this node is a replica, from 0 to 1. */
+static double own_share(const struct view *v, struct bytes keyspace)
 {
-    if (session_bytes == 0 || table_bytes <= session_bytes || plan->own_share <= 0)
-        return UINT64_MAX;
-    double part = (double)session_bytes / (double)table_bytes, cell = 1;
-    double share = plan->own_share * (part > 2.0 / PIECES_MAX ? part : 2.0 / PIECES_MAX);
-    if (repair_ranges_share(g->ranges, g->ranges_count) <= share)
-        return UINT64_MAX;
-    int bits = 0;
-    for (; cell > share && bits < TREE_LEAF_BITS; cell /= 2)
-        bits++;
-    return UINT64_MAX >> bits;
+    const struct view_keyspace *k = view_keyspace(v, keyspace);
+    if (k == NULL || k->placement == NULL)
+        return 0;
+    struct planner p = {.v = v, .placement = k->placement, .o = &(struct repair_options){0}};
+    struct buf own = {0};
+    size_t shown;
+    local_ranges(&p, &own, &shown);
+    double share = repair_ranges_share((const void *)own.p, own.n / sizeof(struct repair_range));
+    buf_free(&own);
+    return share;
 }
 
-struct repair_piece repair_plan_piece(const struct repair_plan *plan, size_t group,
-                                      struct token after, uint64_t table_bytes,
-                                      uint64_t session_bytes)
+uint8_t repair_plan_grid_bits(const struct view *v, struct bytes keyspace, double part,
+                              const struct repair_range *ranges, size_t count)
 {
-    const uint64_t sign = (uint64_t)1 << 63;
-    const struct repair_group *g = &plan->groups[group];
+    double share = own_share(v, keyspace) * (part > 2.0 / PIECES_MAX ? part : 2.0 / PIECES_MAX);
+    uint8_t bits = 0;
+    if (share <= 0 || repair_ranges_share(ranges, count) <= share)
+        return 0;
+    for (double cell = 1; cell > share && bits < TREE_LEAF_BITS; cell /= 2)
+        bits++;
+    return bits;
+}
+
+struct repair_piece repair_plan_piece(const struct repair_group *g, struct token after,
+                                      uint8_t grid_bits)
+{
+    const uint64_t sign = (uint64_t)1 << 63, mask = UINT64_MAX >> grid_bits;
     const struct repair_range *x = g->ranges, *last = &g->ranges[g->ranges_count - 1];
     while (x->to.value <= after.value)
         ensure(x++ < last);
     int64_t from = x->after.value > after.value ? x->after.value : after.value;
-    uint64_t mask = cell_mask(plan, g, table_bytes, session_bytes);
-    struct repair_piece p = {.end = {(int64_t)((((uint64_t)(from + 1) ^ sign) | mask) ^ sign)}};
+    struct repair_piece p = {.end = {(int64_t)((((uint64_t)(from + 1) ^ sign) | mask) ^ sign)},
+                             .grid_bits = grid_bits};
     for (; x <= last && x->after.value < p.end.value; x++)
         repair_plan_add_range(&p.ranges, x->after.value > from ? x->after : (struct token){from},
                               x->to.value < p.end.value ? x->to : p.end);

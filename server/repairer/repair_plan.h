@@ -35,8 +35,6 @@ struct repair_plan {
     /* The number of ranges as Cassandra counts them: those of the ring, or those that were asked
      * for. */
     size_t ranges_shown;
-    /* The part of the ring of which this node is a replica, from 0 to 1. 0 in plans of moves. */
-    double own_share;
     /* If there is nothing to do, which is no error, groups_count is 0 and this line says why. */
     struct bytes skipped;
 };
@@ -54,13 +52,17 @@ struct repair_piece {
     struct token end;
     /* True if it is less than the whole group. */
     bool is_part;
+    uint8_t grid_bits;
 };
-/* Returns the piece that begins behind `after`: TOKEN_MIN, or the end of the piece before. A node
- * has table_bytes of the table, and a piece is to have at most session_bytes of that; 0: any.
- * Pieces lie on a grid, so that repairs record the same ranges each time. */
-struct repair_piece repair_plan_piece(const struct repair_plan *plan, size_t group,
-                                      struct token after, uint64_t table_bytes,
-                                      uint64_t session_bytes);
+/* Returns the piece that begins behind `after`: TOKEN_MIN, or the end of the piece before. It lies
+ * in one of 2^grid_bits equal cells of the ring, so that repairs record the same ranges each
+ * time. */
+struct repair_piece repair_plan_piece(const struct repair_group *g, struct token after,
+                                      uint8_t grid_bits);
+/* Returns the grid whose cells have at most `part` (0 to 1) of what this node stores of a keyspace.
+ * Returns 0 if the ranges together have no more than that, or if the node is no replica. */
+uint8_t repair_plan_grid_bits(const struct view *v, struct bytes keyspace, double part,
+                              const struct repair_range *ranges, size_t count);
 
 /* Adds a range to the group of those participants, which is made if there is none yet. builds: in
  * the arena a, empty at first. */

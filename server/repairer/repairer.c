@@ -1,7 +1,6 @@
 /* Sessions of this node and its part in those of others: see repairer.h. */
 #include "server/repairer/repairer_priv.h"
 
-#include "server/cluster/features.h"
 #include "server/repairer/auto_repair.h"
 #include "storage/horizon.h"
 
@@ -268,6 +267,33 @@ static uint32_t leaf_entries(const struct shard *s, const struct table *t)
     return n < UINT32_MAX ? (uint32_t)n : UINT32_MAX;
 }
 
+/* This shard's part of the table stands for all shards. */
+uint8_t repairer_grid_bits(const struct repairer *r, const struct uuid *table_id,
+                           const struct repair_range *ranges, size_t count)
+{
+    const struct shard *s = r->shard;
+    const struct view *v = repairer_env(r)->view;
+    const struct table *t = schema_table_by_id(v->schema, table_id);
+    struct store_table_stats x = {0};
+    if (t)
+        store_table_stats(s->store, t, &x);
+    uint64_t bytes = (x.entry_bytes + x.runs.bytes) * s->node->topology.shards;
+    uint64_t bytes_max = s->node->repair_session_bytes;
+    if (bytes_max == 0 || bytes <= bytes_max)
+        return 0;
+    return repair_plan_grid_bits(v, t->keyspace, (double)bytes_max / (double)bytes, ranges, count);
+}
+
+bool repairer_group_knows(const struct view *v, const struct repair_group *g, enum feature feature)
+{
+    for (size_t i = 1; i < g->participants_count; i++) {
+        const struct member *m = view_member(v, g->participants[i]);
+        if (m == NULL || m->features < (uint32_t)feature)
+            return false;
+    }
+    return true;
+}
+
 /* Of the sessions of a whole keyspace only the last is recorded, for all. An older program records
  * its table, and repairs the others by itself. The pieces of a large table are recorded, too, so
  * that they need not be repeated after a failure. */
@@ -296,10 +322,9 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
     x->table = table;
     x->others = others;
     x->end = piece->end;
+    x->grid_bits = piece->grid_bits;
     coord_timeuuid(repairer_env(r), x->id.b);
     list_init(&x->held);
-    const struct member *other =
-        g->participants_count == 2 ? view_member(command_view(c), g->participants[1]) : NULL;
     struct repair_session_options so = {
         .id = x->id,
         .parent = command_id(c),
@@ -309,6 +334,9 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
         .others_count = others,
         .ranges = (const struct repair_range *)(void *)piece->ranges.p,
         .ranges_count = piece->ranges.n / sizeof(struct repair_range),
+        .grid_bits = piece->grid_bits,
+        .asks_grid = r->shard->node->repair_session_bytes &&
+                     repairer_group_knows(command_view(c), g, FEATURE_SESSION_GRID),
         .participants = g->participants,
         .participants_count = g->participants_count,
         .all_replicas = g->all_replicas,
@@ -316,7 +344,8 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
         .full = !o->incremental,
         .incremental = o->incremental,
         .spares_full = command_move(c) == MOVE_SYNC,
-        .in_bulk = other && other->features >= FEATURE_LEAVES,
+        .in_bulk =
+            g->participants_count == 2 && repairer_group_knows(command_view(c), g, FEATURE_LEAVES),
         .leaf_entries = leaf_entries(r->shard, plan->tables[table]),
         .memory_max = command_session_memory(c, group),
         .request_us = REQUEST_US,

@@ -2,7 +2,6 @@
  * a time), and what it says meanwhile, in Cassandra's words. See repairer.h. */
 #include "server/repairer/repairer_priv.h"
 
-#include "server/cluster/features.h"
 #include "storage/horizon.h"
 
 #include <stdlib.h>
@@ -380,9 +379,8 @@ static size_t others_to_compare(const struct command *c)
     if (!c->is_whole || c->next == units(c))
         return 0;
     const struct repair_group *g = &c->plan.groups[0];
-    for (size_t i = 1; i < g->participants_count; i++)
-        if (view_member(c->view, g->participants[i])->features < FEATURE_MANY_TABLES)
-            return 0;
+    if (!repairer_group_knows(c->view, g, FEATURE_MANY_TABLES))
+        return 0;
     size_t left = units(c) - c->next - 1, most = OTHERS_RANGES_MAX / g->ranges_count;
     most = most < REPAIR_TABLES_MAX ? most : REPAIR_TABLES_MAX;
     return left < most ? left : most;
@@ -407,17 +405,16 @@ static bool is_fresh(struct command *c, size_t unit, const struct repair_piece *
     return least_s > c->fresh_s;
 }
 
-/* Returns the next piece to repair. This shard's part of the table stands for all shards. */
-static struct repair_piece next_piece(struct command *c, size_t unit, struct token after)
+/* Returns the next piece to repair, on that grid or on a finer one that this node needs. */
+static struct repair_piece next_piece(struct command *c, size_t unit, struct token after,
+                                      uint8_t grid_bits)
 {
-    const struct shard *s = c->repairer->shard;
+    const struct repair_group *g = &c->plan.groups[unit / c->plan.tables_count];
     const struct table *t = c->plan.tables[unit % c->plan.tables_count];
-    struct store_table_stats x;
-    store_table_stats(s->store, t, &x);
-    uint64_t bytes = (x.entry_bytes + x.runs.bytes) * s->node->topology.shards;
+    uint8_t own_bits = repairer_grid_bits(c->repairer, &t->id, g->ranges, g->ranges_count);
     for (;;) {
-        struct repair_piece p = repair_plan_piece(&c->plan, unit / c->plan.tables_count, after,
-                                                  bytes, s->node->repair_session_bytes);
+        struct repair_piece p =
+            repair_plan_piece(g, after, own_bits > grid_bits ? own_bits : grid_bits);
         if (p.end.value == INT64_MAX || !is_fresh(c, unit, &p))
             return p;
         after = p.end;
@@ -428,9 +425,9 @@ static struct repair_piece next_piece(struct command *c, size_t unit, struct tok
 /* is_next: the units behind it are not begun yet. A session takes these along only if it has all of
  * the group. */
 static struct repair_run *begin_piece(struct command *c, size_t unit, struct token after,
-                                      bool is_next)
+                                      uint8_t grid_bits, bool is_next)
 {
-    struct repair_piece piece = next_piece(c, unit, after);
+    struct repair_piece piece = next_piece(c, unit, after, grid_bits);
     size_t others = is_next && !piece.is_part ? others_to_compare(c) : 0;
     struct repair_run *x = repair_run_start(c->repairer, c, unit / c->plan.tables_count,
                                             unit % c->plan.tables_count, others, &piece);
@@ -454,7 +451,7 @@ static void begin_unit(struct command *c, size_t unit, struct token after, bool 
         unit_ended(c, group, needless ? OK : ERR_UNAVAILABLE, why);
         return;
     }
-    const struct repair_run *x = begin_piece(c, unit, after, is_next);
+    const struct repair_run *x = begin_piece(c, unit, after, 0, is_next);
     if (table == 0)
         c->groups[group].id = x->id;
     if (!c->moves && !c->is_whole)
@@ -496,6 +493,15 @@ static void advance(struct command *c)
         command_end(c);
 }
 
+/* The mover answers a failure by starting the keyspace again, which compares all that it has moved
+ * so far. So in the middle of a large table, only the piece is repeated where that may help. */
+static bool move_waits(struct token after, err_t err)
+{
+    bool may_pass =
+        err == ERR_OVERLAPS || err == ERR_TIMED_OUT || err == ERR_OVERLOADED || err == ERR_LOST;
+    return err == ERR_STALE || err == ERR_NOT_FOUND || (may_pass && after.value != INT64_MIN);
+}
+
 /* An operator's repair waits until another one, mostly an automatic one, is not in its way any
  * more; so does that of a whole keyspace. The others are begun again by those who want them.
  * What moves while members change waits where others know already that its table is gone. */
@@ -503,8 +509,8 @@ static bool comes_later(struct command *c, size_t unit, struct token after, err_
                         const char *why)
 {
     struct mono_us now = now_of(c).mono;
-    bool waits = c->moves ? err == ERR_STALE || err == ERR_NOT_FOUND
-                          : err == ERR_OVERLAPS && (!c->automatic || c->is_whole);
+    bool waits =
+        c->moves ? move_waits(after, err) : err == ERR_OVERLAPS && (!c->automatic || c->is_whole);
     if (err != ERR_OVERLAPS && !waits)
         c->went_on = now;
     int64_t waited_us = now.us - c->went_on.us;
@@ -594,20 +600,24 @@ void command_session_over(struct command *c, struct repair_run *x,
         c->frozen_s = outcome->frozen_s;
     c->running--;
     size_t unit = x->group * c->plan.tables_count + x->table;
+    for (size_t i = 0; i < x->others; i++)
+        if (outcome->err == OK && outcome->agrees[i])
+            unit_ended(c, x->group, OK, NULL);
+        else
+            add_late_unit(c, unit + 1 + i, TOKEN_MIN);
+    if (err == ERR_FULL && outcome->grid_bits > x->grid_bits && x->why == NULL) {
+        begin_piece(c, unit, x->after, outcome->grid_bits, false)->first_id = x->first_id;
+        return;
+    }
     if (err == OK && outcome->err == OK && x->end.value != INT64_MAX) {
         c->went_on = now_of(c).mono;
-        begin_piece(c, unit, x->end, false)->first_id = x->first_id;
+        begin_piece(c, unit, x->end, x->grid_bits, false)->first_id = x->first_id;
         if (c->goes_on)
             c->goes_on(c->ctx);
         return;
     }
     if (!c->moves && !c->is_whole)
         history_session_ended(r->history, c, x->table, &x->first_id, err != OK ? why : NULL);
-    for (size_t i = 0; i < x->others; i++)
-        if (outcome->err == OK && outcome->agrees[i])
-            unit_ended(c, x->group, OK, NULL);
-        else
-            add_late_unit(c, unit + 1 + i, TOKEN_MIN);
     if (!comes_later(c, unit, x->after, err, why))
         unit_ended(c, x->group, err, why);
     advance(c);

@@ -257,6 +257,9 @@ static void merge(struct merged_ask *g, struct repair_answer *a)
         return;
     switch (g->ask.kind) {
     case ASK_HOLD:
+        if (g->ask.asks_grid)
+            a->grid_bits = repairer_grid_bits(g->repairer, &g->ask.table_id, g->ask.ranges,
+                                              g->ask.ranges_count);
         for (size_t i = 0; i < g->asked.count; i++)
             a->lacks |= g->parts[i].lacks;
         return;

@@ -7,6 +7,7 @@
 
 #include "cql/base/list.h"
 #include "repair/pace.h"
+#include "server/cluster/features.h"
 #include "server/coord/coord.h"
 #include "server/repairer/repair_plan.h"
 #include "server/repairer/repair_shard.h"
@@ -55,6 +56,7 @@ struct repair_run {
     size_t group, table, others;
     /* Its piece of the group began behind `after`. */
     struct token after, end;
+    uint8_t grid_bits;
     /* Of the first of the sessions that have followed each other: the history has one row for
      * all. */
     struct uuid first_id;
@@ -93,6 +95,12 @@ static inline struct coord_env *repairer_env(const struct repairer *r)
 void repairer_answer(struct repairer *r, struct message_bytes *to, err_t err, struct buf *reply);
 /* Looks whether those who wait can be answered now. */
 void repairer_serve_waiting(struct repairer *r);
+/* Returns the grid (repair_plan.h) that keeps this node's data in a session within
+ * repair_session_size; 0 if the ranges need no division, or the table is gone. */
+uint8_t repairer_grid_bits(const struct repairer *r, const struct uuid *table_id,
+                           const struct repair_range *ranges, size_t count);
+/* True if all other participants of the group know the feature. */
+bool repairer_group_knows(const struct view *v, const struct repair_group *g, enum feature feature);
 /* Makes a session, which asks for the first time at the end of this turn or the next. */
 struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_t group,
                                     size_t table, size_t others, const struct repair_piece *piece);

@@ -1,5 +1,6 @@
 /* With `runs`: notes which situations a seed has reached. The bugs that are planted in runs are
  * here too. */
+#include "server/repairer/repair_plan.h"
 #include "storage/runs/run_list.h"
 #include "storage/runs/runs.h"
 #include "tests/sim/sim.h"
@@ -11,6 +12,29 @@ void __wrap_store_run_job_end(struct store *s, struct run_job *j, err_t err, str
     if (err == OK && run_job_writes_level(j))
         coverage_reach(run_job_swept_table(j) ? SITUATION_RUNS_SWEPT : SITUATION_RUNS_COMPACTED);
     __real_store_run_job_end(s, j, err, now);
+}
+
+void __real_repair_put_prepared(struct buf *out, bool lacks, uint8_t grid_bits);
+void __wrap_repair_put_prepared(struct buf *out, bool lacks, uint8_t grid_bits);
+void __wrap_repair_put_prepared(struct buf *out, bool lacks, uint8_t grid_bits)
+{
+    if (grid_bits)
+        coverage_reach(SITUATION_SESSION_DIVIDED);
+    __real_repair_put_prepared(out, lacks, grid_bits);
+}
+
+/* A session has a few KiB here, but takes a second between datacenters. With hundreds of them for a
+ * table, a membership change would outlast the run. */
+uint8_t __real_repair_plan_grid_bits(const struct view *v, struct bytes keyspace, double part,
+                                     const struct repair_range *ranges, size_t count);
+uint8_t __wrap_repair_plan_grid_bits(const struct view *v, struct bytes keyspace, double part,
+                                     const struct repair_range *ranges, size_t count);
+uint8_t __wrap_repair_plan_grid_bits(const struct view *v, struct bytes keyspace, double part,
+                                     const struct repair_range *ranges, size_t count)
+{
+    const double part_min = v->changes.step ? 1.0 / 8 : 0;
+    return __real_repair_plan_grid_bits(v, keyspace, part > part_min ? part : part_min, ranges,
+                                        count);
 }
 
 /* Planted: repair and streaming do not see the rows in runs. */

@@ -486,3 +486,30 @@ struct repair_end repair_world_repair(struct repair_world *r, int node, const ch
         return e;
     return repair_world_wait(r, node, number, 300 * 1000000ll);
 }
+
+uint32_t repair_world_begin_copy(struct repair_world *r, int node)
+{
+    struct arena a;
+    struct repair_options o;
+    uint32_t number;
+    struct uuid id;
+    struct bytes skipped;
+    arena_init(&a, 0);
+    repair_options_init(&o, &a);
+    o.incremental = true;
+    struct repairer_command c = {
+        .keyspace = bytes_str("k"), .options = &o, .automatic = true, .move = MOVE_COPY};
+    shard_begin_turn(&r->nodes[node].shards[0], r->nodes[node].now);
+    assert_int_equal(
+        repairer_start(repair_world_repairer(r, node), &c, &number, &id, &skipped, NULL), OK);
+    arena_free(&a);
+    return number;
+}
+
+void repair_world_answer_muted(struct repair_world *r, int node, err_t err)
+{
+    for (uint32_t i = 0; i < r->muted_count; i++)
+        message_reply(&r->nodes[node].queue, r->muted[i], err);
+    r->muted_count = 0;
+    memset(r->mute_repair, 0, sizeof r->mute_repair);
+}

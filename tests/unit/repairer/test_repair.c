@@ -273,17 +273,9 @@ static uint32_t begin(struct repair_world *r, int node, const char *options)
     return number;
 }
 
-static void answer_muted_with(struct repair_world *r, int node, err_t err)
-{
-    for (uint32_t i = 0; i < r->muted_count; i++)
-        message_reply(&r->nodes[node].queue, r->muted[i], err);
-    r->muted_count = 0;
-    memset(r->mute_repair, 0, sizeof r->mute_repair);
-}
-
 static void answer_muted(struct repair_world *r, int node)
 {
-    answer_muted_with(r, node, ERR_LOST);
+    repair_world_answer_muted(r, node, ERR_LOST);
 }
 
 /* One that never answers, and dies: the session says who; the next one goes through when its leases
@@ -408,7 +400,7 @@ static void test_a_coordinator_seems_down(void **state)
     repair_world_advance(&r, 100000);
     repair_world_views(&r, false);
     repair_world_advance(&r, 100000);
-    answer_muted_with(&r, 0, ERR_TIMED_OUT); /* it is asked again */
+    repair_world_answer_muted(&r, 0, ERR_TIMED_OUT); /* it is asked again */
     struct repair_end e = repair_world_wait(&r, 0, number, 60 * 1000000ll);
     assert_completed(&e);
     assert_true(repair_world_is_level(&r, "t"));
@@ -566,31 +558,11 @@ static void test_changes_end_it(void **state)
     check_that_it_ends(cancel, REPAIR_COMMAND_CANCELLED, "cancelled");
 }
 
-/* What a node that joins copies, as its mover has it copied. */
-static uint32_t begin_copy(struct repair_world *r, int node)
-{
-    struct arena a;
-    struct repair_options o;
-    uint32_t number;
-    struct uuid id;
-    struct bytes skipped;
-    arena_init(&a, 0);
-    repair_options_init(&o, &a);
-    o.incremental = true;
-    struct repairer_command c = {
-        .keyspace = bytes_str("k"), .options = &o, .automatic = true, .move = MOVE_COPY};
-    shard_begin_turn(&r->nodes[node].shards[0], r->nodes[node].now);
-    assert_int_equal(
-        repairer_start(repair_world_repairer(r, node), &c, &number, &id, &skipped, NULL), OK);
-    arena_free(&a);
-    return number;
-}
-
 static void truncate_later(struct repair_world *r, uint32_t number)
 {
     (void)number;
     repair_world_query(r, 0, "TRUNCATE k.t");
-    answer_muted_with(r, 2, ERR_STALE); /* the others know already */
+    repair_world_answer_muted(r, 2, ERR_STALE); /* the others know already */
     repair_world_advance(r, 100000);
     repair_world_views(r, false);
 }
@@ -612,10 +584,10 @@ static void test_joins_while_tables_go(void **state)
         r.joins = true;
         repair_world_views(&r, false);
         r.mute_repair[0] = r.mute_repair[1] = true;
-        uint32_t number = begin_copy(&r, 2);
+        uint32_t number = repair_world_begin_copy(&r, 2);
         repair_world_advance(&r, 100000);
         changes[i](&r, number);
-        answer_muted_with(&r, 2, ERR_BUSY);
+        repair_world_answer_muted(&r, 2, ERR_BUSY);
         struct repair_end e = repair_world_wait(&r, 2, number, 60 * 1000000ll);
         assert_completed(&e);
         assert_true(repair_world_is_level(&r, "u"));

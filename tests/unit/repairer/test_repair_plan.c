@@ -266,7 +266,10 @@ static void test_pieces(void **state)
 {
     (void)state;
     struct prng r;
+    struct fixture f;
     prng_init(&r, 1);
+    fixture_init(&f);
+    struct view *v = six_view(&f.six, f.schema, SIX);
     for (int round = 0; round < 300; round++) {
         struct repair_range ranges[8];
         struct repair_group g = {.ranges = ranges, .ranges_count = 1 + prng_below(&r, 8)};
@@ -275,17 +278,16 @@ static void test_pieces(void **state)
             uint64_t gap = round % 2 ? prng_below(&r, step) : 0;
             ranges[i] = (struct repair_range){{(int64_t)(at + gap)}, {(int64_t)(at + step)}};
         }
-        double share = repair_ranges_share(ranges, g.ranges_count);
-        struct repair_plan p = {.groups = &g, .groups_count = 1, .own_share = (share + 1) / 2};
         uint64_t times = (uint64_t)1 << prng_below(&r, 13), count = 0;
+        uint8_t bits =
+            repair_plan_grid_bits(v, bytes_str("all"), 1.0 / (double)times, ranges, g.ranges_count);
         struct buf joined = {0};
         for (struct token after = TOKEN_MIN; after.value != INT64_MAX; count++) {
-            struct repair_piece piece = repair_plan_piece(&p, 0, after, times * 1000, 1000);
+            struct repair_piece piece = repair_plan_piece(&g, after, bits);
             const struct repair_range *x = (const void *)piece.ranges.p;
             size_t n = piece.ranges.n / sizeof *x;
             assert_true(n > 0 && piece.end.value > after.value);
-            assert_true(repair_ranges_share(x, n) <=
-                        p.own_share / (times < 512 ? (double)times : 512));
+            assert_true(repair_ranges_share(x, n) <= 1 / (times < 512 ? (double)times : 512));
             assert_true(times > 1 || !piece.is_part);
             for (size_t i = 0; i < n; i++)
                 repair_plan_add_range(&joined, x[i].after, x[i].to);
@@ -297,6 +299,27 @@ static void test_pieces(void **state)
         assert_memory_equal(joined.p, ranges, joined.n);
         buf_free(&joined);
     }
+    view_unref(v);
+    fixture_free(&f);
+}
+
+/* The same bytes are denser on a node that has less of the ring. */
+static void test_the_grid_follows_the_own_share(void **state)
+{
+    (void)state;
+    struct fixture f;
+    const struct repair_range ring = {TOKEN_MIN, TOKEN_MAX};
+    fixture_init(&f);
+    for (int i = 0; i < SIX * SIX_TOKENS; i++)
+        f.six.tokens[i % SIX][i / SIX].value = (i - SIX) * (INT64_MAX / SIX);
+    for (int is_member = 1; is_member >= 0; is_member--) {
+        struct view *v = six_view(&f.six, f.schema, SIX);
+        assert_int_equal(repair_plan_grid_bits(v, bytes_str("all"), 0.1, &ring, 1), is_member * 4);
+        assert_int_equal(repair_plan_grid_bits(v, bytes_str("one"), 0.1, &ring, 1), is_member * 6);
+        view_unref(v);
+        f.six.self = (struct uuid){{9}};
+    }
+    fixture_free(&f);
 }
 
 int main(void)
@@ -304,7 +327,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_ranges),      cmocka_unit_test(test_options),
         cmocka_unit_test(test_who_is_down), cmocka_unit_test(test_refused),
-        cmocka_unit_test(test_pieces),
+        cmocka_unit_test(test_pieces),      cmocka_unit_test(test_the_grid_follows_the_own_share),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
