@@ -91,6 +91,11 @@ void reserve_close(struct reserve *r)
 
 void reserve_lend(struct reserve *r, enum reserve_part part)
 {
+    reserve_lend_bytes(r, part, r ? r->portion_bytes : 0);
+}
+
+void reserve_lend_bytes(struct reserve *r, enum reserve_part part, uint64_t bytes)
+{
     uint64_t free_bytes;
     if (r == NULL)
         return;
@@ -99,9 +104,8 @@ void reserve_lend(struct reserve *r, enum reserve_part part)
         ;
     uint64_t has = has_bytes(r), stays = part == RESERVE_ALL ? 0 : r->bytes / 2;
     if (has > stays && r->disk->ops->free_bytes(r->disk, r->directory, &free_bytes) == OK &&
-        free_bytes < r->portion_bytes)
-        cut(r,
-            (has - least(has - stays, r->portion_bytes - free_bytes)) / BLOCK_BYTES * BLOCK_BYTES);
+        free_bytes < bytes)
+        cut(r, (has - least(has - stays, bytes - free_bytes)) / BLOCK_BYTES * BLOCK_BYTES);
     let_go(r);
 }
 

@@ -29,6 +29,8 @@ void reserve_close(struct reserve *r);
 enum reserve_part { RESERVE_HALF, RESERVE_ALL };
 /* Gives the disk as much as it lacks to have a portion free. reserve_take_back() must follow. */
 void reserve_lend(struct reserve *r, enum reserve_part part);
+/* Does the same for so many bytes, instead of a portion. */
+void reserve_lend_bytes(struct reserve *r, enum reserve_part part, uint64_t bytes);
 void reserve_take_back(struct reserve *r);
 /* Takes from the disk what the share lacks, unless some is lent just now. */
 void reserve_fill(struct reserve *r);

@@ -60,6 +60,23 @@ static void sort_arrived(struct log_writer *w, size_t count, err_t err)
     w->arrived = waiting;
 }
 
+/* A shard cannot flush before its batch is in the log, and the log cannot free a segment before the
+ * shard has flushed. So a batch that finds no room gets a segment of its own from the reserve. */
+static err_t append_from_reserve(struct log_writer *w, const struct commitlog_batch *b,
+                                 size_t *appended)
+{
+    enum { SLACK_BYTES = 16 << 10 }; /* for the header, and for the file system */
+    struct reserve *reserve = room_share(w->node->room, SHARE_LEVELS);
+    size_t one = 0;
+    reserve_lend_bytes(reserve, RESERVE_HALF, b->bytes.n + SLACK_BYTES);
+    err_t err = commitlog_add_short_segment(w->log, b->bytes.n, &w->fail);
+    if (err == OK)
+        err = commitlog_append_all(w->log, b, 1, &one, &w->fail);
+    reserve_take_back(reserve);
+    *appended += one;
+    return err;
+}
+
 void log_writer_append(struct log_writer *w)
 {
     size_t count = 0, appended = 0;
@@ -74,6 +91,10 @@ void log_writer_append(struct log_writer *w)
             (struct commitlog_batch){m->from, buf_bytes(&l->batch), l->last_seq, l->cost};
     }
     err_t err = commitlog_append_all(w->log, w->batches, count, &appended, &w->fail);
+    for (bool borrows = err == ERR_DISK_FULL; borrows; borrows = err == OK && appended < count) {
+        arena_reset(&w->arena); /* it holds the message of the last refusal */
+        err = append_from_reserve(w, &w->batches[appended], &appended);
+    }
     w->dirty |= appended > 0;
     if (err == OK || err == ERR_DISK_FULL || err == ERR_BUSY)
         sort_arrived(w, appended, err);

@@ -276,7 +276,7 @@ static err_t new_file(struct commitlog *l, uint64_t bytes, struct disk_file **ou
     }
     tmp_path(l, path);
     TRY(ops->open(l->disk, path, true, out));
-    s->bytes = bytes > l->options.segment_bytes ? bytes : l->options.segment_bytes;
+    s->bytes = bytes;
     s->filled = 0;
     err_t err = ops->preallocate(*out, s->bytes);
     if (err != OK) {
@@ -331,9 +331,9 @@ static uint64_t next_number(const struct commitlog *l)
     return last + 1;
 }
 
-/* Makes the next segment, with room for content_bytes, the current one. ERR_DISK_FULL leaves all as
+/* Makes the next segment, of at least this size, the current one. ERR_DISK_FULL leaves all as
  * it was. */
-static err_t next_segment(struct commitlog *l, size_t content_bytes, struct fail *fail)
+static err_t next_segment_of(struct commitlog *l, uint64_t bytes, struct fail *fail)
 {
     const struct disk_ops *ops = l->disk->ops;
     if (l->current)
@@ -346,7 +346,7 @@ static err_t next_segment(struct commitlog *l, size_t content_bytes, struct fail
                                    .takes_bundles = l->allows_bundles};
     struct commitlog_next x = {.disk = l->disk};
     struct segment made;
-    err_t err = new_file(l, LOG_HEADER_BYTES + content_bytes, &x.file, &made, x.path);
+    err_t err = new_file(l, bytes, &x.file, &made, x.path);
     if (err == OK) {
         if (l->options.is_direct)
             disk_direct_begin(x.file, made.bytes);
@@ -368,6 +368,13 @@ static err_t next_segment(struct commitlog *l, size_t content_bytes, struct fail
         return final_error(l, fail, "a new segment");
     checkpoint_if_synced(l);
     return OK;
+}
+
+/* It has the usual size, unless content_bytes need more. */
+static err_t next_segment(struct commitlog *l, size_t content_bytes, struct fail *fail)
+{
+    uint64_t needed = LOG_HEADER_BYTES + content_bytes, usual = l->options.segment_bytes;
+    return next_segment_of(l, needed > usual ? needed : usual, fail);
 }
 
 /* True while another thread works at the file. If it has not begun it will not, and the spare that
@@ -419,6 +426,20 @@ static err_t switch_segment(struct commitlog *l, size_t content_bytes, struct fa
     if (can_go_on(l, content_bytes))
         return go_on(l, fail);
     return l->sync.file ? ERR_BUSY : next_segment(l, content_bytes, fail);
+}
+
+/* A flush waits for two batches at most: the one that was refused, and what came meanwhile. */
+err_t commitlog_add_short_segment(struct commitlog *l, size_t batch_bytes, struct fail *fail)
+{
+    uint64_t bytes = LOG_HEADER_BYTES + LOG_MARK_BYTES + batch_bytes;
+    size_t count = 0;
+    for (size_t i = 0; i < l->segments_count; i++)
+        count += l->segments[i].bytes < l->options.segment_bytes;
+    if (count >= 2 * (size_t)l->options.shards)
+        return no_space(l, fail);
+    if (l->sync.file || next_is_busy(l))
+        return ERR_BUSY;
+    return next_segment_of(l, bytes + -bytes % PAGE_BYTES, fail);
 }
 
 /* How many of the batches go into the log with the next write: as many as the segment has room for,

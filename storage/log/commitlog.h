@@ -132,6 +132,11 @@ struct commitlog_batch {
  * final. */
 err_t commitlog_append_all(struct commitlog *l, const struct commitlog_batch *batches, size_t count,
                            size_t *appended, struct fail *fail) MUST_USE;
+/* For a batch that got ERR_DISK_FULL: goes on in a segment that is just large enough for it, which
+ * takes less than batch_bytes + 8 KiB of the disk. The log holds two such segments for each shard
+ * at most. Errors are those of commitlog_append_all(). */
+err_t commitlog_add_short_segment(struct commitlog *l, size_t batch_bytes,
+                                  struct fail *fail) MUST_USE;
 /* Syncs everything appended. A failure is final: the node must stop, as nobody knows what of it is
  * on the disk. */
 err_t commitlog_sync(struct commitlog *l, struct fail *fail) MUST_USE;

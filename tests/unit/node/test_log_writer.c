@@ -296,6 +296,57 @@ static void flushed(int shard)
     log_writer_message(&f.writer, &t->head);
 }
 
+/* The log has one segment, of which a third is used, and the disk has only the reserve left. */
+static struct reserve *fill_disk(void)
+{
+    enum { RESERVE_BYTES = 3 * SEGMENT_BYTES / 2, STATE_BYTES = 4096 };
+    f.node.sync_mode = SYNC_GROUP;
+    disk_sim_set_capacity(f.disk, SEGMENT_BYTES + RESERVE_BYTES + STATE_BYTES);
+    f.node.room = room_open(&(struct room_options){.disk = disk_sim_disk(f.disk),
+                                                   .directory = "data",
+                                                   .shards = SHARDS,
+                                                   .step_bytes = STATE_BYTES,
+                                                   .segment_bytes = SEGMENT_BYTES,
+                                                   .reserve_bytes = RESERVE_BYTES});
+    send_batch(0, SEGMENT_BYTES / 3);
+    assert_int_equal(turn(), 1);
+    assert_int_equal(room_spare_bytes(f.node.room), 0); /* which looks at the disk */
+    return room_share(f.node.room, SHARE_LEVELS);
+}
+
+/* The shard's flush waits for this batch, and only that flush can free a segment. */
+static void test_a_batch_without_room_borrows_from_the_reserve(void **state)
+{
+    (void)state;
+    struct reserve *reserve = fill_disk();
+    send_batch(0, 2 * SEGMENT_BYTES / 3);
+    assert_int_equal(turn(), 1);
+    assert_in_range(reserve_lacks(reserve), 1, SEGMENT_BYTES - 1);
+    assert_int_equal(f.flushes_asked, 1);
+    flushed(0);
+    send_batch(0, SEGMENT_BYTES / 2); /* into the file of the first segment */
+    assert_int_equal(turn(), 1);
+    reserve_fill(reserve);
+    assert_in_range(reserve_lacks(reserve), 0, 4096); /* the checkpoint may have taken a block */
+    room_close(f.node.room);
+}
+
+static void test_short_segments_are_limited(void **state)
+{
+    (void)state;
+    fill_disk();
+    struct message *refused = NULL;
+    for (int i = 0; i < 100 && refused == NULL; i++) {
+        turn();
+        send_batch(0, 3000);
+        log_writer_append(&f.writer);
+        refused = message_pop(&f.writer.out);
+    }
+    assert_true(refused && refused->err == ERR_DISK_FULL);
+    assert_int_equal(commitlog_segments(f.log), 1 + 2 * SHARDS);
+    room_close(f.node.room);
+}
+
 /* The log asks for flushes when it is too large, though its oldest segment needs none. */
 static void test_a_flushed_segment_does_not_hold_back_the_others(void **state)
 {
@@ -364,6 +415,8 @@ int main(void)
         T(test_a_failed_sync_is_final),
         T(test_the_next_segment_is_made_beside),
         T(test_no_room_for_the_next_segment),
+        T(test_a_batch_without_room_borrows_from_the_reserve),
+        T(test_short_segments_are_limited),
         T(test_a_flushed_segment_does_not_hold_back_the_others),
         T(test_a_rotation_waits_for_the_sync_and_then_for_flushes),
     };
