@@ -66,8 +66,28 @@ static bool is_idle(const struct jobs *j)
     return j->flushes.head == NULL && j->others.head == NULL;
 }
 
+static bool holds_up_flush(const struct message *m)
+{
+    return m->verb == VERB_MERGE &&
+           run_job_holds_up_flush(container_of(m, const struct message_merge, head)->job);
+}
+
+/* All shards sweep at once for a repair or a snapshot. A flush, and with it all writes of the node,
+ * must not wait for a job of each. */
+static void prefer_what_holds_up_flush(struct message_queue *q)
+{
+    struct message_queue all = *q;
+    *q = (struct message_queue){0};
+    for (struct message *m; (m = message_pop(&all));)
+        if (holds_up_flush(m))
+            message_push_first(q, m);
+        else
+            message_push(q, m);
+}
+
 static struct message *take_next(struct jobs *j)
 {
+    prefer_what_holds_up_flush(&j->others);
     j->flushed = j->flushes.head && !(j->flushed && j->others.head);
     return message_pop(j->flushed ? &j->flushes : &j->others);
 }

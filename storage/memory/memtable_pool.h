@@ -41,7 +41,8 @@ void memtable_pool_flushed(struct memtable_pool *p, uint32_t member, bool freed)
 bool memtable_pool_is_full(const struct memtable_pool *p, uint32_t member);
 /* True if that will soon be so: a flush under way is to hurry. */
 bool memtable_pool_is_filling(const struct memtable_pool *p, uint32_t member);
-/* True if the member is to be flushed now. O(members) when there is little room. */
+/* True if the member is to be flushed now. O(members) when there is little room. Any thread may
+ * ask. */
 bool memtable_pool_wants(const struct memtable_pool *p, uint32_t member);
 /* True if some member is being flushed: what is not urgent waits. */
 bool memtable_pool_is_flushing(const struct memtable_pool *p);

@@ -351,6 +351,11 @@ bool run_job_is_urgent(const struct run_job *j)
     return j->is_urgent;
 }
 
+bool run_job_holds_up_flush(const struct run_job *j)
+{
+    return run_job_writes_level(j) && memtable_pool_wants(j->store->pool, j->store->member);
+}
+
 uint64_t run_job_read_bytes(const struct run_job *j)
 {
     return j->slices.bytes;

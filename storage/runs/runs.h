@@ -67,6 +67,9 @@ const struct table *run_job_swept_table(const struct run_job *j);
 void run_job_set_others_horizon(struct run_job *j, int64_t horizon_s);
 /* True if somebody waits for the job, or runs are made faster than they are merged. */
 bool run_job_is_urgent(const struct run_job *j);
+/* True if the job has the level's turn in the store that is to be flushed next. Any thread may
+ * ask. */
+bool run_job_holds_up_flush(const struct run_job *j);
 /* Returns how many bytes of rows it has read from runs. */
 uint64_t run_job_read_bytes(const struct run_job *j);
 /* Runs at most one LMDB transaction, of about budget_us; on any thread. *done: the job is to be

@@ -1,6 +1,8 @@
 // Background jobs spare the clients: rests between steps, unless one is urgent.
 #include "tests/unit/node/world.h"
 
+#include "storage/runs/runs.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -157,6 +159,63 @@ static void does_not_rest_before_urgent_emptying(void **state)
     jobs_free(&jobs);
 }
 
+static int key_in_shard(const struct world *w, uint16_t shard)
+{
+    uint8_t key[4] = {0};
+    while (topology_shard(&w->node.topology, token_of_key(bytes_of(key, 4))) != shard)
+        key[3]++;
+    return key[3];
+}
+
+static void insert(struct client *c, uint16_t shard, int row, int value_bytes)
+{
+    struct buf text = {0};
+    buf_printf(&text, "INSERT INTO k.t (a, b, v) VALUES (%d, %d, '%0*d')%c",
+               key_in_shard(c->w, shard), row, value_bytes, 0, 0);
+    client_query(c, (const char *)text.p);
+    buf_free(&text);
+}
+
+/* Each shard has a sweep waiting at the one merge thread, and the last one's memtable fills up. */
+static void the_sweep_that_holds_up_a_flush_goes_first(void **state)
+{
+    (void)state;
+    enum { LAST = WORLD_SHARDS - 1 };
+    struct world w;
+    struct client c;
+    struct run_policy policy = run_policy_default(0);
+    policy.table_bytes_min = 0;
+    policy.dense_permille = 1 << 20;
+    world_start(&w);
+    w.runs = &policy;
+    world_power_loss(&w, 1);
+    client_open(&c, &w, 0, 4);
+    client_query(&c, "CREATE KEYSPACE k WITH replication = "
+                     "{'class': 'SimpleStrategy', 'replication_factor': 1}");
+    client_query(&c, "CREATE TABLE k.t (a int, b int, v text, PRIMARY KEY (a, b))");
+    for (uint16_t i = 0; i < 2 * WORLD_SHARDS; i++) {
+        insert(&c, i / 2, i, 10);
+        w.shards[i / 2].flush_now = true;
+        world_advance(&w, 1000000);
+    }
+    w.merges_stuck = true;
+    for (uint16_t i = 0; i < WORLD_SHARDS; i++) {
+        assert_true(store_sweep_ask(w.shards[i].store, NULL, NULL));
+        world_advance(&w, 1000000);
+    }
+    for (int row = 0; !run_job_holds_up_flush(w.shards[LAST].runs.step.job); row++) {
+        assert_true(row < 1000);
+        insert(&c, LAST, row, 100000);
+    }
+    struct turn *merges = &w.turns[WORLD_THREADS - 1];
+    turn_deliver(merges);
+    assert_true(jobs_step(turn_jobs(merges), w.now));
+    assert_ptr_equal(turn_jobs(merges)->out.head, &w.shards[LAST].runs.step.head);
+    w.merges_stuck = false;
+    client_close(&c);
+    world_stop(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -164,6 +223,7 @@ int main(void)
         cmocka_unit_test(streaming_rests_only_for_clients),
         cmocka_unit_test(does_not_rest_when_urgent),
         cmocka_unit_test(does_not_rest_before_urgent_emptying),
+        cmocka_unit_test(the_sweep_that_holds_up_a_flush_goes_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

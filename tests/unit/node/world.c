@@ -15,6 +15,7 @@ static void open_stores(struct world *w, struct store **stores)
 {
     for (uint32_t i = 0; i < WORLD_SHARDS; i++) {
         struct store_options o = {
+            .runs = w->runs,
             .shard = i,
             .directory = arena_cstr(&w->arena, arena_printf(&w->arena, "%s/%u", w->directory, i)),
             .map_bytes = 64 << 20,
@@ -185,7 +186,8 @@ static bool take_turn(struct world *w, struct turn *t)
     bool worked = turn_local(t)->head != NULL;
     if (t->kind == TURN_LOG && w->log_stuck)
         move(turn_local(t), &w->log_queue);
-    if ((t->kind == TURN_LOG && w->log_stuck) || (t->kind == TURN_JOBS && w->jobs_stuck))
+    if ((t->kind == TURN_LOG && w->log_stuck) || (t->kind == TURN_JOBS && w->jobs_stuck) ||
+        (t->kind == TURN_MERGES && w->merges_stuck))
         return false;
     turn_begin(t, w->now);
     for (uint32_t i = 0; t->kind == TURN_LOOP && i < WORLD_SHARDS; i++)

@@ -23,6 +23,8 @@ struct world {
     bool log_stuck;             /* messages to the log wait in log_queue */
     struct message_queue log_queue;
     bool jobs_stuck; /* no job takes a step */
+    bool merges_stuck;
+    struct run_policy *runs; /* of the stores from the next start on; NULL: no runs */
     struct arena arena;
     const struct view *before; /* that the next one with a neighbour goes on from; or NULL */
     /* Takes what is for another node; it goes back into `queue`, answered, now or later. */
