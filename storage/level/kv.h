@@ -86,6 +86,9 @@ struct kv_env *kv_copy_env(const struct kv_copy *c);
 /* Copies what was written since the last step, and about bytes_max more, durably. Once it is *done
  * further steps do the first only. After an error the copy is to be ended. */
 err_t kv_copy_step(struct kv_copy *c, size_t bytes_max, bool *done) MUST_USE;
+/* True if a copy of e has many changes to catch up with. Its next step takes as long as that does,
+ * so a writer on another thread should wait. Any thread may ask. */
+bool kv_copy_is_behind(const struct kv_env *e);
 /* Returns the bytes of the copy so far. */
 size_t kv_copy_bytes(const struct kv_copy *c);
 /* Puts the copy in the place of the original, after a last step of a copy with

@@ -22,6 +22,8 @@
 
 /* Of one transaction that makes entries equal: LMDB keeps the memory of the largest. */
 enum { CHANGES_MAX = 1024 };
+/* A copy is behind from so many changes on. */
+enum { BACKLOG_MAX = 64 };
 enum { SLOT_BYTES = 4096, SHED_BYTES = 32 << 20 };
 
 struct kv_copy {
@@ -118,6 +120,12 @@ void kv_copy_note(struct kv_copy *c, uint32_t slot, struct bytes key)
         return;
     buf_be32(&c->notes, slot);
     buf_lstr(&c->notes, key);
+    __atomic_fetch_add(&c->from->copy_backlog, 1, __ATOMIC_RELAXED);
+}
+
+bool kv_copy_is_behind(const struct kv_env *e)
+{
+    return __atomic_load_n(&e->copy_backlog, __ATOMIC_RELAXED) >= BACKLOG_MAX;
 }
 
 /* While it has the write transaction nobody else writes: the notes are those of all that the reader
@@ -144,6 +152,7 @@ static void end_notes(struct kv_copy *c)
         return;
     err_t err = kv_write_begin(c->from, &alone); /* if it fails nobody else can write either */
     c->from->copy = NULL;
+    __atomic_store_n(&c->from->copy_backlog, 0, __ATOMIC_RELAXED);
     c->is_noted = false;
     if (err == OK)
         kv_write_abort(alone);
@@ -201,6 +210,7 @@ static err_t catch_up(struct kv_copy *c, struct kv_txn *to, struct cur *notes)
          !cur_at_end(notes) && kv_write_pages(to) < CHANGES_MAX && count < 16 * CHANGES_MAX;) {
         uint32_t slot = cur_be32(notes);
         struct bytes key = cur_lstr(notes);
+        __atomic_fetch_sub(&c->from->copy_backlog, 1, __ATOMIC_RELAXED);
         if (!is_copied(c, slot, key))
             continue;
         TRY(key.n ? copy_entry_again(c, to, slot, key) : copy_slot_again(c, to, slot));

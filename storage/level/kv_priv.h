@@ -63,6 +63,8 @@ struct kv_env {
     bool is_large;
     /* NULL, or the copy that is being made. Only who has the write transaction looks at it. */
     struct kv_copy *copy;
+    /* The number of changes that the copy has not caught up with. Atomic. */
+    uint64_t copy_backlog;
     int lock_fd;
     /* The last failure, an LMDB or errno number, for messages only. */
     int error;

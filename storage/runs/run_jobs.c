@@ -268,6 +268,8 @@ static struct run_job *begin_sweep(struct store *s, struct sweep *w, bool may_wr
     const struct table *t = find_table(s, &w->table_id, w->incarnation, &l);
     if (!files_are_known(l))
         return NULL;
+    /* A copy of the file repeats each change on the thread of the flushes, which wait meanwhile. */
+    may_write = may_write && !kv_copy_is_behind(s->env);
     *waits |= !may_write;
     if (!may_write)
         return NULL;

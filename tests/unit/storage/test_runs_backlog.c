@@ -1,6 +1,8 @@
 /* The order of compactions and sweeps, pausing them, and the throttle. */
 #include "tests/unit/storage/runs_fixture.h"
 
+#include "storage/horizon.h"
+#include "storage/jobs/copy_job.h"
 #include "storage/store_priv.h"
 
 static struct run_policy usual(void)
@@ -216,6 +218,35 @@ static void test_sweeps_report_fragmentation(void **state)
     bench_free(b);
 }
 
+/* Otherwise one step of the copy, and the flushes behind it, could take as long as a sweep. */
+static void test_sweeps_wait_for_a_copy_to_catch_up(void **state)
+{
+    (void)state;
+    struct bench *b = bench_new(RUNS_ALWAYS);
+    struct store *s = b->node.store;
+    struct fail f = {.arena = &b->node.arena};
+    int64_t ts = 1;
+    bool done;
+    for (int is_wanted = 0; is_wanted < 2; is_wanted++) {
+        struct copy_job *copy = store_compact_begin(s, &f);
+        for (int step = 0; step < 3; step++) {
+            check_ok(copy_job_step(copy, 1 << 20, &done, &f), &f, "copy");
+            assert_true(step == 0 || node_run_job(&b->node));
+            for (int sweeps = 0; sweeps == 0 || runs_of(b).count == 0; sweeps++) {
+                assert_true(sweeps < 5);
+                put_run(b, 0, KEYS, ++ts);
+                assert_true(store_sweep_ask(s, NULL, NULL));
+                run_all_jobs(b);
+            }
+        }
+        check_ok(store_copy_end(s, copy, is_wanted, NULL, &f), &f, "end");
+        run_all_jobs(b);
+        assert_int_equal(runs_of(b).count, 0);
+        assert_rows(b, 0, KEYS, ts);
+    }
+    bench_free(b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -227,6 +258,7 @@ int main(void)
         cmocka_unit_test(test_one_store_sweeps_at_a_time),
         cmocka_unit_test(test_jobs_hurry_for_a_bid_until_it_expires),
         cmocka_unit_test(test_sweeps_report_fragmentation),
+        cmocka_unit_test(test_sweeps_wait_for_a_copy_to_catch_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
