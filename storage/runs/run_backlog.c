@@ -89,11 +89,12 @@ enum sweep_need runs_sweep_need(const struct store *s, const struct table *t,
     }
     if (is_damaged || !table_may_have_runs(s, t))
         return SWEEP_AT_ONCE;
-    if (s->runs.lacks_room || s->room.verdict.lack || backlog_of(s, t, l) >= BACKLOG_THROTTLED)
+    uint64_t backlog = backlog_of(s, t, l);
+    if (s->runs.lacks_room || s->room.verdict.lack || backlog >= BACKLOG_THROTTLED)
         return SWEEP_OVERDUE;
-    return is_old(s, l, now_s) || is_ragged || rows_are_dense(s, t, bytes, partitions)
-               ? SWEEP_DUE
-               : SWEEP_NOT_DUE;
+    if (!is_old(s, l, now_s) && !is_ragged && !rows_are_dense(s, t, bytes, partitions))
+        return SWEEP_NOT_DUE;
+    return backlog >= BACKLOG_HURRY ? SWEEP_LATE : SWEEP_DUE;
 }
 
 /* A bid is the monotonic second at which it was made, in the upper half, and a backlog. */

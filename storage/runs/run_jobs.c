@@ -175,10 +175,12 @@ static void remove_finished(struct store *s)
     }
 }
 
-/* A sweep would make a copy of the file begin anew, and the replicas of a repair differ. */
-static bool may_sweep_now(const struct store *s, const struct table *t)
+/* A sweep doubles the work of a copy of the file, and makes the replicas of a repair differ. */
+static bool may_sweep_now(const struct store *s, const struct table *t, enum sweep_need need)
 {
-    return !s->is_copied && !(s->horizons && horizons_are_held(s->horizons, &t->id));
+    if (s->is_copied)
+        return need >= SWEEP_OVERDUE;
+    return need >= (s->horizons && horizons_are_held(s->horizons, &t->id) ? SWEEP_LATE : SWEEP_DUE);
 }
 
 static void add_due_sweep(struct store *s, const struct table *t, const struct run_list *l,
@@ -186,7 +188,7 @@ static void add_due_sweep(struct store *s, const struct table *t, const struct r
 {
     struct run_compaction *c = s->runs.compaction;
     enum sweep_need need = runs_sweep_need(s, t, l, s->runs.wall_s);
-    if (need == SWEEP_NOT_DUE || (need == SWEEP_DUE && !may_sweep_now(s, t)))
+    if (!may_sweep_now(s, t, need))
         return;
     if (need != SWEEP_AT_ONCE && !runs_bid_for_sweep(s, t, l, now)) {
         s->runs.throttle.waits_to_sweep = true;

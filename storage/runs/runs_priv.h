@@ -172,7 +172,9 @@ uint64_t runs_being_swept(const struct store *s, const struct table *t);
 enum sweep_need {
     SWEEP_NOT_DUE,
     SWEEP_DUE,
-    /* It does not wait for a repair or a copy of the file. */
+    /* It does not wait for a repair, whose sessions may follow each other for days. */
+    SWEEP_LATE,
+    /* Nor does it wait for a copy of the file. */
     SWEEP_OVERDUE,
     /* Nor does it wait for other stores. */
     SWEEP_AT_ONCE

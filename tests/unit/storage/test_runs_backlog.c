@@ -218,6 +218,25 @@ static void test_sweeps_report_fragmentation(void **state)
     bench_free(b);
 }
 
+static void test_a_long_repair_does_not_put_sweeps_behind(void **state)
+{
+    (void)state;
+    struct run_policy p = usual();
+    p.dense_permille = 125;
+    struct bench *b = bench_new(p);
+    struct horizons *h = horizons_new();
+    store_set_horizons(b->node.store, h);
+    horizons_hold(h, &(struct uuid){{1}}, &table_of(b)->id, TOKEN_MIN, token_at(b, 5), 0);
+    for (size_t key = 0; key < KEYS; key += 5) {
+        put_run(b, key, key + 5, 2);
+        assert_false(runs_of(b).is_behind);
+        run_all_jobs(b);
+    }
+    assert_true(runs_of(b).sweeps > 0);
+    bench_free(b);
+    horizons_free(h);
+}
+
 /* Otherwise one step of the copy, and the flushes behind it, could take as long as a sweep. */
 static void test_sweeps_wait_for_a_copy_to_catch_up(void **state)
 {
@@ -258,6 +277,7 @@ int main(void)
         cmocka_unit_test(test_one_store_sweeps_at_a_time),
         cmocka_unit_test(test_jobs_hurry_for_a_bid_until_it_expires),
         cmocka_unit_test(test_sweeps_report_fragmentation),
+        cmocka_unit_test(test_a_long_repair_does_not_put_sweeps_behind),
         cmocka_unit_test(test_sweeps_wait_for_a_copy_to_catch_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
