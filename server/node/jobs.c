@@ -204,7 +204,8 @@ bool jobs_step(struct jobs *j, struct now now)
 
 struct mono_us jobs_deadline(const struct jobs *j)
 {
-    if (j->syncs.head || any_is_urgent(j))
+    /* The next call takes the time of the last step, which must not include idle time. */
+    if (j->syncs.head || any_is_urgent(j) || j->began.us != MONO_NEVER.us)
         return (struct mono_us){0};
     return is_idle(j) ? MONO_NEVER : j->rest;
 }

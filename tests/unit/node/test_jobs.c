@@ -159,6 +159,22 @@ static void does_not_rest_before_urgent_emptying(void **state)
     jobs_free(&jobs);
 }
 
+static void idle_time_earns_no_rest(void **state)
+{
+    (void)state;
+    struct bench b;
+    begin(&b);
+    struct message *flush = message_pop(&b.jobs.flushes);
+    struct message_copy quick = {.head.verb = VERB_COPY, .store = b.w.shards[0].store};
+    jobs_message(&b.jobs, &quick.head);
+    while (jobs_deadline(&b.jobs).us != MONO_NEVER.us)
+        step_after(&b, 1000);
+    assert_ptr_equal(message_pop(&b.jobs.out), &quick.head);
+    jobs_message(&b.jobs, flush);
+    assert_true(step_after(&b, 1000000));
+    finish(&b);
+}
+
 static int key_in_shard(const struct world *w, uint16_t shard)
 {
     uint8_t key[4] = {0};
@@ -223,6 +239,7 @@ int main(void)
         cmocka_unit_test(streaming_rests_only_for_clients),
         cmocka_unit_test(does_not_rest_when_urgent),
         cmocka_unit_test(does_not_rest_before_urgent_emptying),
+        cmocka_unit_test(idle_time_earns_no_rest),
         cmocka_unit_test(the_sweep_that_holds_up_a_flush_goes_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
