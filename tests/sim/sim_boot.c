@@ -119,6 +119,7 @@ void sim_node_init(struct sim *s, uint32_t index)
         .auto_repair = often(o, &n->arena),
         .sync_mode = o->sync_mode,
         .sync_period_us = 100000,
+        .sync_lag_us = 150000,
         .compress_log_from_bytes = o->compress_log_from_bytes,
         .own_tokens = draw_tokens(s, &n->arena, o->num_tokens),
         .own_tokens_count = o->num_tokens,
