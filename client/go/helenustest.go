@@ -113,7 +113,7 @@ func Cluster(t testing.TB, datacenters ...Datacenter) []*Node {
 	t.Helper()
 	base := fmt.Sprintf("127.%d.%d", 16+random(239), 1+random(254))
 	first := base + ".1"
-	port, storagePort := freePort(first), freePort(first)
+	port, storagePort := twoFreePorts(first)
 	var nodes []*Node
 	for _, dc := range datacenters {
 		for i := 0; i < dc.Nodes; i++ {

@@ -77,12 +77,20 @@ func freePort(host string) int {
 	}
 }
 
+func twoFreePorts(host string) (int, int) {
+	for {
+		if a, b := freePort(host), freePort(host); a != b {
+			return a, b
+		}
+	}
+}
+
 // start runs a node; template is the directory of a stopped one, or empty.
 func start(host string, port, storagePort int, template string, options ...string) (*Node, error) {
 	for left := 9; ; left-- {
 		n := &Node{Host: host, Port: port}
 		if port == 0 {
-			n.Port, storagePort = freePort(host), freePort(host)
+			n.Port, storagePort = twoFreePorts(host)
 		}
 		err := n.run(storagePort, template, options)
 		if err == nil || port != 0 || left == 0 || !strings.Contains(err.Error(), "in use") {

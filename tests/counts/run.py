@@ -29,6 +29,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parent / "golden"), str(HERE.parent / "e2e")]
 from admin import Admin  # noqa: E402
 from cqlwire import OP, Connection, string  # noqa: E402
+from helenus import free_port  # noqa: E402
 
 OPERATIONS = 1000
 WARM_UP = 300
@@ -51,12 +52,6 @@ ALLOCATORS = {"malloc", "calloc", "realloc", "aligned_alloc", "posix_memalign", 
 SMALL_MAPS = ["--level-map-size", "16MiB"]
 # Where a small absolute difference is no news: a timer that happened to fire in between.
 SLACK = {"instructions": 200, "allocations": 0.02}
-
-
-def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
 
 
 class Node:

@@ -19,7 +19,8 @@ class Cluster:
         base = f'127.{_bases.randrange(16, 255)}.{_bases.randrange(1, 255)}'
         places = [dc for dc, count in datacenters.items() for _ in range(count)]
         first = f'{base}.1'
-        self.port, storage_port = free_port(first), free_port(first)
+        self.port = free_port(first)
+        storage_port = free_port(first, self.port)
         self.nodes: list[Node] = []
 
         def start(i: int) -> Node:

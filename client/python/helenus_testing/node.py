@@ -60,13 +60,14 @@ def environment() -> dict[str, str]:
     return {**os.environ, 'LD_LIBRARY_PATH': str(own)}
 
 
-def free_port(host: str) -> int:
+def free_port(host: str, other_than: int = 0) -> int:
     """A port that nobody listens on now, below those that outgoing connections take."""
     while True:
         port = _ports.randrange(12_000, 32_000)
         with socket.socket() as s, contextlib.suppress(OSError):
             s.bind((host, port))
-            return port
+            if port != other_than:
+                return port
 
 
 class Node:
@@ -84,7 +85,8 @@ class Node:
             self.directory = pathlib.Path(tempfile.mkdtemp(prefix='helenus-test.'))
             if template:
                 shutil.copytree(template, self.directory / 'data')
-            self._start([*OPTIONS, '--storage-port', str(storage_port or free_port(host)),
+            self._start([*OPTIONS,
+                         '--storage-port', str(storage_port or free_port(host, self.port)),
                          *options])
             if self._ready():
                 return

@@ -72,7 +72,8 @@ public final class Node implements AutoCloseable {
     static Node start(Path template) {
         for (int left = 9;; left--) {
             try {
-                return new Node("127.0.0.1", freePort("127.0.0.1"), freePort("127.0.0.1"),
+                int port = freePort("127.0.0.1", 0);
+                return new Node("127.0.0.1", port, freePort("127.0.0.1", port),
                                 "datacenter1", template);
             } catch (IOException e) {
                 if (left == 0 || !e.getMessage().contains("in use")) {
@@ -89,7 +90,7 @@ public final class Node implements AutoCloseable {
         String base = "127." + random.nextInt(16, 255) + "." + random.nextInt(1, 255) + ".";
         List<Node> nodes = new ArrayList<>();
         try {
-            int port = freePort(base + 1), storagePort = freePort(base + 1);
+            int port = freePort(base + 1, 0), storagePort = freePort(base + 1, port);
             for (String datacenter : datacenters) {
                 String host = base + (nodes.size() + 1);
                 // Who reaches these loopback addresses may ask the nodes as a client, too.
@@ -181,9 +182,12 @@ public final class Node implements AutoCloseable {
     }
 
     /** One that nobody listens on now, below those that outgoing connections take. */
-    private static int freePort(String host) throws IOException {
+    private static int freePort(String host, int otherThan) throws IOException {
         while (true) {
             int port = ThreadLocalRandom.current().nextInt(12000, 32000);
+            if (port == otherThan) {
+                continue;
+            }
             try (ServerSocket s = new ServerSocket(port, 1, InetAddress.getByName(host))) {
                 return s.getLocalPort();
             } catch (java.net.BindException e) {
