@@ -91,9 +91,15 @@ void log_writer_append(struct log_writer *w)
             (struct commitlog_batch){m->from, buf_bytes(&l->batch), l->last_seq, l->cost};
     }
     err_t err = commitlog_append_all(w->log, w->batches, count, &appended, &w->fail);
-    for (bool borrows = err == ERR_DISK_FULL; borrows; borrows = err == OK && appended < count) {
+    while (err == ERR_DISK_FULL) {
         arena_reset(&w->arena); /* it holds the message of the last refusal */
         err = append_from_reserve(w, &w->batches[appended], &appended);
+        if (err != OK)
+            break;
+        size_t more = 0; /* small batches may fit into the same segment */
+        err =
+            commitlog_append_all(w->log, w->batches + appended, count - appended, &more, &w->fail);
+        appended += more;
     }
     w->dirty |= appended > 0;
     if (err == OK || err == ERR_DISK_FULL || err == ERR_BUSY)

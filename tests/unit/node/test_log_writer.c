@@ -331,6 +331,18 @@ static void test_a_batch_without_room_borrows_from_the_reserve(void **state)
     room_close(f.node.room);
 }
 
+static void test_small_batches_share_a_short_segment(void **state)
+{
+    (void)state;
+    fill_disk();
+    send_batch(0, 2 * SEGMENT_BYTES / 3);
+    send_batch(1, 100);
+    send_batch(2, 100);
+    assert_int_equal(turn(), 1 | 2 | 4);
+    assert_int_equal(commitlog_segments(f.log), 2);
+    room_close(f.node.room);
+}
+
 static void test_short_segments_are_limited(void **state)
 {
     (void)state;
@@ -416,6 +428,7 @@ int main(void)
         T(test_the_next_segment_is_made_beside),
         T(test_no_room_for_the_next_segment),
         T(test_a_batch_without_room_borrows_from_the_reserve),
+        T(test_small_batches_share_a_short_segment),
         T(test_short_segments_are_limited),
         T(test_a_flushed_segment_does_not_hold_back_the_others),
         T(test_a_rotation_waits_for_the_sync_and_then_for_flushes),
