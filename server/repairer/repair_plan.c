@@ -30,10 +30,10 @@ static bool is_local_dc_only(const struct planner *p)
     return p->o->dcs.count == 1 && bytes_equal(p->o->dcs.items[0], self_of(p)->dc);
 }
 
-static bool replicates(const struct planner *p, const uint16_t *nodes, uint16_t count)
+static bool replicates(const struct view *v, const uint16_t *nodes, uint16_t count)
 {
     for (uint16_t i = 0; i < count; i++)
-        if (nodes[i] == p->v->self)
+        if (nodes[i] == v->self)
             return true;
     return false;
 }
@@ -72,7 +72,7 @@ static void local_ranges(struct planner *p, struct buf *out, size_t *shown)
             continue;
         uint16_t count;
         const uint16_t *nodes = placement_replicas(p->placement, to, &count);
-        if (p->o->primary_range ? !is_primary(p, nodes, count) : !replicates(p, nodes, count))
+        if (p->o->primary_range ? !is_primary(p, nodes, count) : !replicates(p->v, nodes, count))
             continue;
         *shown += i < n || ring->tokens[0].token.value == INT64_MIN;
         repair_plan_add_range(out, after, to);
@@ -301,13 +301,18 @@ static double own_share(const struct view *v, struct bytes keyspace)
     const struct view_keyspace *k = view_keyspace(v, keyspace);
     if (k == NULL || k->placement == NULL)
         return 0;
-    struct planner p = {.v = v, .placement = k->placement, .o = &(struct repair_options){0}};
-    struct buf own = {0};
-    size_t shown;
-    local_ranges(&p, &own, &shown);
-    double share = repair_ranges_share((const void *)own.p, own.n / sizeof(struct repair_range));
-    buf_free(&own);
-    return share;
+    const struct ring *ring = k->placement->ring;
+    uint64_t tokens = 0;
+    for (uint32_t i = 0; i <= ring->tokens_count; i++) {
+        struct token after, to;
+        if (!ring_piece(ring, i, &after, &to))
+            continue;
+        uint16_t count;
+        const uint16_t *nodes = placement_replicas(k->placement, to, &count);
+        if (replicates(v, nodes, count))
+            tokens += (uint64_t)to.value - (uint64_t)after.value;
+    }
+    return (double)tokens / (double)UINT64_MAX;
 }
 
 uint8_t repair_plan_grid_bits(const struct view *v, struct bytes keyspace, double part,
