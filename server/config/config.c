@@ -595,10 +595,10 @@ static void set_merge_threads(struct config_values *v, struct config *c)
     static const char *const texts[ENDPOINTS_MERGES_MAX] = {"1", "2", "3", "4"};
     const char *name = "concurrent_compactors";
     int64_t given = config_text(v, name) ? config_number(v, name) : 0;
-    int64_t wanted = given > 0 ? given : c->loops / 4;
-    c->merge_threads = (uint32_t)(wanted < 1                      ? 1
-                                  : wanted < ENDPOINTS_MERGES_MAX ? wanted
-                                                                  : ENDPOINTS_MERGES_MAX);
+    /* A sweep waits for the disk about half of the time, so even two cores gain from a second. */
+    int64_t usual = c->loops >= 8 ? c->loops / 4 : c->loops >= 2 ? 2 : 1;
+    int64_t wanted = given > 0 ? given : usual;
+    c->merge_threads = (uint32_t)(wanted < ENDPOINTS_MERGES_MAX ? wanted : ENDPOINTS_MERGES_MAX);
     config_show(v, name, texts[c->merge_threads - 1]);
 }
 
