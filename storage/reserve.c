@@ -102,7 +102,7 @@ void reserve_lend_bytes(struct reserve *r, enum reserve_part part, uint64_t byte
     __atomic_add_fetch(&r->borrowers, 1, __ATOMIC_SEQ_CST);
     while (!try_hold(r)) /* for two system calls of another thread */
         ;
-    uint64_t has = has_bytes(r), stays = part == RESERVE_ALL ? 0 : r->bytes / 2;
+    uint64_t has = has_bytes(r), stays = r->bytes / RESERVE_ALL * (RESERVE_ALL - part);
     if (has > stays && r->disk->ops->free_bytes(r->disk, r->directory, &free_bytes) == OK &&
         free_bytes < bytes)
         cut(r, (has - least(has - stays, bytes - free_bytes)) / BLOCK_BYTES * BLOCK_BYTES);

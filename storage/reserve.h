@@ -25,8 +25,10 @@ struct reserve *reserve_open(const struct reserve_options *o);
 /* The file stays. */
 void reserve_close(struct reserve *r);
 
-/* What will not come back by itself leaves half of the share to DROP and TRUNCATE. */
-enum reserve_part { RESERVE_HALF, RESERVE_ALL };
+/* How many quarters of the share a borrower may use up. Flushes and other jobs get half, which they
+ * may never return. The commit log gets a further quarter, since flushes wait for it. The rest is
+ * for DROP and TRUNCATE. */
+enum reserve_part { RESERVE_HALF = 2, RESERVE_THREE_QUARTERS, RESERVE_ALL };
 /* Gives the disk as much as it lacks to have a portion free. reserve_take_back() must follow. */
 void reserve_lend(struct reserve *r, enum reserve_part part);
 /* Does the same for so many bytes, instead of a portion. */

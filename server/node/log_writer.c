@@ -68,7 +68,7 @@ static err_t append_from_reserve(struct log_writer *w, const struct commitlog_ba
     enum { SLACK_BYTES = 16 << 10 }; /* for the header, and for the file system */
     struct reserve *reserve = room_share(w->node->room, SHARE_LEVELS);
     size_t one = 0;
-    reserve_lend_bytes(reserve, RESERVE_HALF, b->bytes.n + SLACK_BYTES);
+    reserve_lend_bytes(reserve, RESERVE_THREE_QUARTERS, b->bytes.n + SLACK_BYTES);
     err_t err = commitlog_add_short_segment(w->log, b->bytes.n, &w->fail);
     if (err == OK)
         err = commitlog_append_all(w->log, b, 1, &one, &w->fail);
@@ -113,6 +113,8 @@ static void trim(struct log_writer *w)
     err_t err = commitlog_trim(w->log, w->flushed_seq, &w->fail);
     if (err != OK)
         w->failed = err;
+    /* Returns what short segments have borrowed, before a flush takes it for good. */
+    reserve_fill(room_share(w->node->room, SHARE_LEVELS));
 }
 
 static void take_trim(struct log_writer *w, const struct message_trim *t)

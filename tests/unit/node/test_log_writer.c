@@ -326,8 +326,29 @@ static void test_a_batch_without_room_borrows_from_the_reserve(void **state)
     flushed(0);
     send_batch(0, SEGMENT_BYTES / 2); /* into the file of the first segment */
     assert_int_equal(turn(), 1);
-    reserve_fill(reserve);
     assert_in_range(reserve_lacks(reserve), 0, 4096); /* the checkpoint may have taken a block */
+    room_close(f.node.room);
+}
+
+/* Flushes keep what they have borrowed, because a level's file does not shrink. */
+static void test_the_log_can_borrow_after_the_flushes(void **state)
+{
+    (void)state;
+    struct reserve *reserve = fill_disk();
+    struct disk *d = disk_sim_disk(f.disk);
+    struct disk_file *level;
+    reserve_lend_bytes(reserve, RESERVE_HALF, UINT64_MAX);
+    uint64_t half = reserve_lacks(reserve), free_bytes;
+    assert_int_equal(d->ops->free_bytes(d, "data", &free_bytes), OK);
+    assert_int_equal(d->ops->open(d, "level", true, &level), OK);
+    assert_int_equal(d->ops->preallocate(level, free_bytes), OK);
+    d->ops->close(level);
+    reserve_take_back(reserve);
+    send_batch(0, SEGMENT_BYTES / 2);
+    assert_int_equal(turn(), 1);
+    send_batch(0, SEGMENT_BYTES / 4);
+    assert_int_equal(turn(), 1);
+    assert_in_range(reserve_lacks(reserve), half + 1, half + half / 2);
     room_close(f.node.room);
 }
 
@@ -428,6 +449,7 @@ int main(void)
         T(test_the_next_segment_is_made_beside),
         T(test_no_room_for_the_next_segment),
         T(test_a_batch_without_room_borrows_from_the_reserve),
+        T(test_the_log_can_borrow_after_the_flushes),
         T(test_small_batches_share_a_short_segment),
         T(test_short_segments_are_limited),
         T(test_a_flushed_segment_does_not_hold_back_the_others),
