@@ -60,20 +60,18 @@ static void sort_arrived(struct log_writer *w, size_t count, err_t err)
     w->arrived = waiting;
 }
 
-/* A shard cannot flush before its batch is in the log, and the log cannot free a segment before the
- * shard has flushed. So a batch that finds no room gets a segment of its own from the reserve. */
-static err_t append_from_reserve(struct log_writer *w, const struct commitlog_batch *b,
-                                 size_t *appended)
+/* Begins a short segment with space from the reserve, and appends the batch, which may be empty. */
+static err_t append_from_reserve(struct log_writer *w, const struct commitlog_batch *b)
 {
     enum { SLACK_BYTES = 16 << 10 }; /* for the header, and for the file system */
     struct reserve *reserve = room_share(w->node->room, SHARE_LEVELS);
-    size_t one = 0;
+    size_t appended;
+    arena_reset(&w->arena); /* it holds the message of the last refusal */
     reserve_lend_bytes(reserve, RESERVE_THREE_QUARTERS, b->bytes.n + SLACK_BYTES);
     err_t err = commitlog_add_short_segment(w->log, b->bytes.n, &w->fail);
-    if (err == OK)
-        err = commitlog_append_all(w->log, b, 1, &one, &w->fail);
+    if (err == OK && b->bytes.n)
+        err = commitlog_append_all(w->log, b, 1, &appended, &w->fail);
     reserve_take_back(reserve);
-    *appended += one;
     return err;
 }
 
@@ -91,11 +89,13 @@ void log_writer_append(struct log_writer *w)
             (struct commitlog_batch){m->from, buf_bytes(&l->batch), l->last_seq, l->cost};
     }
     err_t err = commitlog_append_all(w->log, w->batches, count, &appended, &w->fail);
+    /* A shard cannot flush before its batch is in the log, and the log cannot free a segment before
+     * the shard has flushed. */
     while (err == ERR_DISK_FULL) {
-        arena_reset(&w->arena); /* it holds the message of the last refusal */
-        err = append_from_reserve(w, &w->batches[appended], &appended);
+        err = append_from_reserve(w, &w->batches[appended]);
         if (err != OK)
             break;
+        appended++;
         size_t more = 0; /* small batches may fit into the same segment */
         err =
             commitlog_append_all(w->log, w->batches + appended, count - appended, &more, &w->fail);
@@ -179,7 +179,12 @@ static void send_to_jobs(struct log_writer *w, struct commitlog_sync *sync,
 static void press(struct log_writer *w)
 {
     tell_room(w);
-    if (w->pressed >= 0)
+    if (commitlog_lacks_second_file(w->log, w->flushed_seq)) {
+        err_t err = append_from_reserve(w, &(struct commitlog_batch){0});
+        if (err != ERR_DISK_FULL && err != ERR_BUSY)
+            w->failed = err;
+    }
+    if (w->pressed >= 0 || w->failed != OK)
         return;
     if (commitlog_wants_trim(w->log, w->flushed_seq)) {
         trim(w);

@@ -820,6 +820,14 @@ void commitlog_set_cramped(struct commitlog *l, bool is_cramped)
     l->is_cramped = is_cramped;
 }
 
+bool commitlog_lacks_second_file(const struct commitlog *l, const uint64_t *flushed_seq)
+{
+    return l->is_cramped && l->segments_count == 1 &&
+           l->segments[0].bytes >= l->options.segment_bytes &&
+           commitlog_room(l) < l->options.segment_bytes / 2 &&
+           segment_flushed(l, &l->segments[0], flushed_seq);
+}
+
 static bool is_too_long(const struct commitlog *l)
 {
     return l->is_cramped || commitlog_bytes(l) > l->options.total_bytes_max ||

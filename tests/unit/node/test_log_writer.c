@@ -345,10 +345,25 @@ static void test_the_log_can_borrow_after_the_flushes(void **state)
     d->ops->close(level);
     reserve_take_back(reserve);
     send_batch(0, SEGMENT_BYTES / 2);
-    assert_int_equal(turn(), 1);
-    send_batch(0, SEGMENT_BYTES / 4);
-    assert_int_equal(turn(), 1);
+    send_batch(1, SEGMENT_BYTES / 4);
+    assert_int_equal(turn(), 1 | 2);
     assert_in_range(reserve_lacks(reserve), half + 1, half + half / 2);
+    room_close(f.node.room);
+}
+
+/* Shards refuse writes while the log has less than half a segment, so no batch would end it. */
+static void test_a_log_with_one_file_reuses_it(void **state)
+{
+    (void)state;
+    fill_disk();
+    for (int i = 0; i < 20; i++) {
+        send_batch(0, SEGMENT_BYTES / 3);
+        assert_int_equal(turn(), 1);
+        assert_true(commitlog_room(f.log) >= SEGMENT_BYTES / 4); /* it keeps the rest for now */
+        flushed(0);
+        turn();
+        assert_true(commitlog_room(f.log) >= SEGMENT_BYTES / 2);
+    }
     room_close(f.node.room);
 }
 
@@ -450,6 +465,7 @@ int main(void)
         T(test_no_room_for_the_next_segment),
         T(test_a_batch_without_room_borrows_from_the_reserve),
         T(test_the_log_can_borrow_after_the_flushes),
+        T(test_a_log_with_one_file_reuses_it),
         T(test_small_batches_share_a_short_segment),
         T(test_short_segments_are_limited),
         T(test_a_flushed_segment_does_not_hold_back_the_others),
