@@ -60,17 +60,20 @@ static void sort_arrived(struct log_writer *w, size_t count, err_t err)
     w->arrived = waiting;
 }
 
-/* Begins a short segment with space from the reserve, and appends the batch, which may be empty. */
-static err_t append_from_reserve(struct log_writer *w, const struct commitlog_batch *b)
+/* Begins a short segment for the first batch, if any, with space from the reserve. Then appends as
+ * commitlog_append_all() does: small batches may fit into the same segment. */
+static err_t append_from_reserve(struct log_writer *w, const struct commitlog_batch *batches,
+                                 size_t count, size_t *appended)
 {
     enum { SLACK_BYTES = 16 << 10 }; /* for the header, and for the file system */
     struct reserve *reserve = room_share(w->node->room, SHARE_LEVELS);
-    size_t appended;
+    size_t bytes = count ? batches[0].bytes.n : 0;
+    *appended = 0;
     arena_reset(&w->arena); /* it holds the message of the last refusal */
-    reserve_lend_bytes(reserve, RESERVE_THREE_QUARTERS, b->bytes.n + SLACK_BYTES);
-    err_t err = commitlog_add_short_segment(w->log, b->bytes.n, &w->fail);
-    if (err == OK && b->bytes.n)
-        err = commitlog_append_all(w->log, b, 1, &appended, &w->fail);
+    reserve_lend_bytes(reserve, RESERVE_THREE_QUARTERS, bytes + SLACK_BYTES);
+    err_t err = commitlog_add_short_segment(w->log, bytes, &w->fail);
+    if (err == OK)
+        err = commitlog_append_all(w->log, batches, count, appended, &w->fail);
     reserve_take_back(reserve);
     return err;
 }
@@ -91,16 +94,8 @@ void log_writer_append(struct log_writer *w)
     err_t err = commitlog_append_all(w->log, w->batches, count, &appended, &w->fail);
     /* A shard cannot flush before its batch is in the log, and the log cannot free a segment before
      * the shard has flushed. */
-    while (err == ERR_DISK_FULL) {
-        err = append_from_reserve(w, &w->batches[appended]);
-        if (err != OK)
-            break;
-        appended++;
-        size_t more = 0; /* small batches may fit into the same segment */
-        err =
-            commitlog_append_all(w->log, w->batches + appended, count - appended, &more, &w->fail);
-        appended += more;
-    }
+    for (size_t more = 1; err == ERR_DISK_FULL && more > 0; appended += more)
+        err = append_from_reserve(w, w->batches + appended, count - appended, &more);
     w->dirty |= appended > 0;
     if (err == OK || err == ERR_DISK_FULL || err == ERR_BUSY)
         sort_arrived(w, appended, err);
@@ -180,7 +175,8 @@ static void press(struct log_writer *w)
 {
     tell_room(w);
     if (commitlog_lacks_second_file(w->log, w->flushed_seq)) {
-        err_t err = append_from_reserve(w, &(struct commitlog_batch){0});
+        size_t appended;
+        err_t err = append_from_reserve(w, NULL, 0, &appended);
         if (err != ERR_DISK_FULL && err != ERR_BUSY)
             w->failed = err;
     }
