@@ -136,8 +136,7 @@ struct room_verdict room_judge(struct room *r, uint32_t shard, const struct room
     if (of_disk.lack)
         __atomic_store_n(&r->wants_blocks, true, __ATOMIC_RELAXED);
     struct room_verdict v = of_level.lack ? of_level : of_disk;
-    /* The other half of the last segment is for what is under way, and what frees space. */
-    if (!v.lack && load(&r->log_bytes) < o->segment_bytes / 2 && disk < o->segment_bytes)
+    if (!v.lack && room_log_is_full(r))
         v = (struct room_verdict){
             .lack = ROOM_DISK_FULL, .free_bytes = disk, .needed_bytes = o->segment_bytes};
     v.is_scarce = use->memtable_bytes >= o->step_bytes / 4 &&
@@ -189,6 +188,12 @@ bool room_note_log(struct room *r, uint64_t bytes)
 {
     __atomic_store_n(&r->log_bytes, bytes, __ATOMIC_RELAXED);
     return bytes < r->options.segment_bytes && load(&r->disk_bytes) < r->options.segment_bytes;
+}
+
+bool room_log_is_full(const struct room *r)
+{
+    return load(&r->log_bytes) < r->options.segment_bytes / 2 &&
+           load(&r->disk_bytes) < r->options.segment_bytes;
 }
 
 bool room_wants_blocks(struct room *r)

@@ -87,6 +87,9 @@ void room_end_compaction(struct room *r);
 /* Notes what the log can take in the files that it has. True if it is cramped: it has no next
  * segment, and the disk had no room for one at the last look. */
 bool room_note_log(struct room *r, uint64_t bytes);
+/* True if a cramped log has less than half a segment left, so that shards refuse writes. That half
+ * is for the writes in progress, and for those that free space. */
+bool room_log_is_full(const struct room *r);
 /* True if a shard has lacked disk since the last call: the log is to keep no more than it needs. */
 bool room_wants_blocks(struct room *r);
 

@@ -174,7 +174,11 @@ static void send_to_jobs(struct log_writer *w, struct commitlog_sync *sync,
 static void press(struct log_writer *w)
 {
     tell_room(w);
-    if (commitlog_lacks_second_file(w->log, w->flushed_seq)) {
+    /* The newest segment is never trimmed, so a log with one file needs a short segment before it
+     * can reuse that file. Until the flush, the rest of the file is kept for the writes that a full
+     * node still accepts. */
+    if (w->node->room && room_log_is_full(w->node->room) &&
+        commitlog_is_one_flushed_segment(w->log, w->flushed_seq)) {
         size_t appended;
         err_t err = append_from_reserve(w, NULL, 0, &appended);
         if (err != ERR_DISK_FULL && err != ERR_BUSY)

@@ -165,9 +165,9 @@ static err_t read_header(struct commitlog *l, struct segment *s, struct fail *fa
     return OK;
 }
 
-/* The blocks of a next segment that was not used stay the log's where the disk has few others: it
- * could not go on in its one file. The content goes, as records of a segment whose new name a power
- * loss took back may be in it. */
+/* On a nearly full disk, turns the space of a file that was just removed into an empty spare. With
+ * a single file the log would depend on the reserve, and the node would refuse writes at every half
+ * segment. The old file is not reused: it may hold records whose rename a power loss has undone. */
 static void keep_blocks(struct commitlog *l)
 {
     const struct disk_ops *ops = l->disk->ops;
@@ -820,11 +820,9 @@ void commitlog_set_cramped(struct commitlog *l, bool is_cramped)
     l->is_cramped = is_cramped;
 }
 
-bool commitlog_lacks_second_file(const struct commitlog *l, const uint64_t *flushed_seq)
+bool commitlog_is_one_flushed_segment(const struct commitlog *l, const uint64_t *flushed_seq)
 {
-    return l->is_cramped && l->segments_count == 1 &&
-           l->segments[0].bytes >= l->options.segment_bytes &&
-           commitlog_room(l) < l->options.segment_bytes / 2 &&
+    return l->segments_count == 1 && l->segments[0].bytes >= l->options.segment_bytes &&
            segment_flushed(l, &l->segments[0], flushed_seq);
 }
 

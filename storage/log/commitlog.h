@@ -190,10 +190,8 @@ void commitlog_drop_spares(struct commitlog *l);
 /* While it is cramped the log is as one above total_bytes_max: its oldest segment is to become its
  * next one, as the disk has no room for another. */
 void commitlog_set_cramped(struct commitlog *l, bool is_cramped);
-/* True if a cramped log has used more than half of its only segment, and all of that is flushed.
- * The newest segment is never trimmed, so the log needs a short one before it can reuse the file.
- * Until the flush it keeps the other half, for the writes that a full node still accepts. */
-bool commitlog_lacks_second_file(const struct commitlog *l, const uint64_t *flushed_seq);
+/* True if the log has a single segment, which is not a short one, and all of it is flushed. */
+bool commitlog_is_one_flushed_segment(const struct commitlog *l, const uint64_t *flushed_seq);
 /* Returns the size of all segments. */
 size_t commitlog_bytes(const struct commitlog *l);
 /* Returns how many there are. */
