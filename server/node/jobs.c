@@ -94,11 +94,14 @@ static struct message *take_next(struct jobs *j)
 
 static uint32_t share_of(const struct message *m)
 {
-    if (m->verb == VERB_FLUSH)
-        return container_of(m, const struct message_flush, head)->share;
-    const struct message_purge *p =
-        m->verb == VERB_PURGE ? container_of(m, const struct message_purge, head) : NULL;
-    return p && p->emptying ? p->share : JOB_SHARE_HALF;
+    switch (m->verb) {
+    case VERB_FLUSH: return container_of(m, const struct message_flush, head)->share;
+    case VERB_PURGE: return container_of(m, const struct message_purge, head)->share;
+    case VERB_COPY:
+        return __atomic_load_n(&container_of(m, const struct message_copy, head)->share,
+                               __ATOMIC_RELAXED);
+    default: return JOB_SHARE_HALF;
+    }
 }
 
 /* The step that began is over. */

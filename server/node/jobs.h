@@ -14,8 +14,8 @@
  *
  * A step is one LMDB transaction. While no job is urgent the thread rests after each as long as
  * it took, so that the loops on the same processors, and the log on the same disk, have half of the
- * time for themselves. The share of a cleanup, and of a flush of streamed rows, follows the
- * clients' latency. Smaller steps would not spare them: what holds up the log is each sync of a
+ * time for themselves. The share of a cleanup, a copy, a purge and a flush of streamed rows follows
+ * the clients' latency. Smaller steps would not spare them: what holds up the log is each sync of a
  * level, less so what it writes. */
 #ifndef SERVER_NODE_JOBS_H
 #define SERVER_NODE_JOBS_H

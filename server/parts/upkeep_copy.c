@@ -21,6 +21,12 @@ void upkeep_give_up_file(struct upkeep *u)
     u->claims_file = false;
 }
 
+static void update_share(struct upkeep *u)
+{
+    __atomic_store_n(&u->copy.share, shard_pass_share(u->shard), __ATOMIC_RELAXED);
+    u->copy_due = u->shard->pass.due;
+}
+
 static void send_copy(struct upkeep *u)
 {
     u->copy.head = (struct message){.sender = &u->sender,
@@ -29,7 +35,7 @@ static void send_copy(struct upkeep *u)
                                     .verb = VERB_COPY,
                                     .needs_reply = true};
     u->copy_out = true;
-    u->copy_due = MONO_NEVER;
+    update_share(u);
     u->copy_is_alone = copy_has_file(u);
     message_push(&u->shard->out, &u->copy.head);
 }
@@ -155,7 +161,8 @@ void upkeep_copy_returned(struct upkeep *u, err_t err)
 
 void upkeep_follow_copy(struct upkeep *u)
 {
-    if (u->copy.job && !u->copy_out &&
-        (u->copy_due.us <= u->shard->host.now.mono.us || copy_has_file(u)))
+    if (u->copy_out)
+        update_share(u);
+    else if (u->copy.job && (u->copy_due.us <= u->shard->host.now.mono.us || copy_has_file(u)))
         send_copy(u);
 }

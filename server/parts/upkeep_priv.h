@@ -19,8 +19,9 @@ struct upkeep {
     struct message_copy copy; /* … */
     bool copy_out;
     /* The copy counts in file_jobs, because it is about to begin or has had all once; no other job
-     * ran when its last step was sent; the next is sent then. */
+     * ran when its last step was sent. */
     bool claims_file, copy_is_alone;
+    /* When the copy is sent again, or while it is out, when its share is updated. */
     struct mono_us copy_due;
     /* How it has ended, while the file that it leaves is shed. */
     err_t copy_err;

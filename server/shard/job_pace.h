@@ -1,6 +1,6 @@
-/* How much of their time a node's compactions, sweeps, cleanups and flushes of streamed rows may
- * work. They rest for the remainder, so that clients have the processors and the disk. The repairer
- * of shard 0 sets the share by the clients' latency (server/repairer/repairer_pace.c).
+/* How much of their time a node's compactions, sweeps, cleanups, copies and flushes of streamed
+ * rows may work. They rest for the remainder, so that clients have the processors and the disk. The
+ * repairer of shard 0 sets the share by the clients' latency (server/repairer/repairer_pace.c).
  *
  * All shards share one of these. Its fields are atomic. */
 #ifndef SERVER_SHARD_JOB_PACE_H

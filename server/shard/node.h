@@ -137,7 +137,7 @@ struct message_purge {
     struct emptying *emptying;
     /* It is not to spare the clients: requests wait for the walk's end, or they do not suffer. */
     bool urgent;
-    /* Else, of an emptying: see job_pace.h. */
+    /* Else its share of the time: see job_pace.h. */
     uint32_t share;
     /* Reply: the walk is at its end. Else it goes on when the shard has begun it again. */
     bool done;
@@ -163,6 +163,8 @@ struct message_copy {
     /* The shard may set this while the message is lent (atomic): nobody wants the copy any more,
      * and it is answered ERR_CANCELLED. */
     bool given_up;
+    /* Its share of the time (job_pace.h), which the shard updates meanwhile (atomic). */
+    uint32_t share;
     /* Says why it failed. Lent with the message. */
     struct fail *fail;
 };

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 
 enum { FLUSH_RETRY_US = 1000 * 1000, PURGE_STEP_US = 1000 * 1000 };
+/* A single step is too short to tell whether a shard has clients. */
+enum { SHARE_PERIOD_US = 100 * 1000 };
 
 /* A flush ended: whoever asked for it, or one before, is told. */
 static void answer_flushes(struct shard *s, err_t err)
@@ -91,6 +93,22 @@ void shard_flush_reply(struct sender *sender, struct message *m)
         shard_trim_log(s);
 }
 
+uint32_t shard_pass_share(struct shard *s)
+{
+    if (s->pass.due.us <= s->host.now.mono.us) {
+        s->pass.share =
+            job_pace_share(s->node->job_pace, store_requests(s->store), &s->pass.requests);
+        s->pass.due.us = s->host.now.mono.us + SHARE_PERIOD_US;
+    }
+    return s->pass.share > JOB_SHARE_HALF ? s->pass.share : JOB_SHARE_HALF;
+}
+
+/* Otherwise a walk takes one step a second. */
+static bool walk_hurries(struct shard *s)
+{
+    return s->purge_asked.head || s->purge_asks.head || store_wants_walk(s->store, s->host.now);
+}
+
 /* Walks take turns with flushes: both write to the level. */
 void shard_begin_purge(struct shard *s)
 {
@@ -101,6 +119,7 @@ void shard_begin_purge(struct shard *s)
         s->purge_due = now.mono;
     if (shard_has_job(s) || s->draining || now.mono.us < s->purge_due.us)
         return;
+    s->purge.share = walk_hurries(s) ? shard_pass_share(s) : JOB_SHARE_HALF;
     s->purge.job = store_purge_begin(s->store, now, s->node->purge_lag_s);
     if (s->purge.job == NULL)
         return;
@@ -179,8 +198,7 @@ void shard_purge_reply(struct sender *sender, struct message *m)
 {
     struct shard *s = container_of(sender, struct shard, purge_sender);
     err_t job_err = m->err;
-    bool hurry =
-        s->purge_asked.head || s->purge_asks.head || store_wants_walk(s->store, s->host.now);
+    bool hurry = walk_hurries(s);
     s->purge_out = false;
     s->purge_err = job_err;
     if (job_err == OK && !s->purge.done)

@@ -1,6 +1,7 @@
 // Background jobs spare the clients: rests between steps, unless one is urgent.
 #include "tests/unit/node/world.h"
 
+#include "server/shard/admin_call.h"
 #include "storage/runs/runs.h"
 
 #include <setjmp.h>
@@ -165,7 +166,8 @@ static void idle_time_earns_no_rest(void **state)
     struct bench b;
     begin(&b);
     struct message *flush = message_pop(&b.jobs.flushes);
-    struct message_copy quick = {.head.verb = VERB_COPY, .store = b.w.shards[0].store};
+    struct message_copy quick = {
+        .head.verb = VERB_COPY, .store = b.w.shards[0].store, .share = JOB_SHARE_HALF};
     jobs_message(&b.jobs, &quick.head);
     while (jobs_deadline(&b.jobs).us != MONO_NEVER.us)
         step_after(&b, 1000);
@@ -232,11 +234,97 @@ static void the_sweep_that_holds_up_a_flush_goes_first(void **state)
     world_stop(&w);
 }
 
+/* Shard 0 has so many rows in its data file that a walk takes several steps. */
+static void start_with_stored_rows(struct world *w, struct client *c)
+{
+    world_start(w);
+    client_open(c, w, 0, 4);
+    client_query(c, "CREATE KEYSPACE k WITH replication = "
+                    "{'class': 'SimpleStrategy', 'replication_factor': 1}");
+    client_query(c, "CREATE TABLE k.t (a int, b int, v text, PRIMARY KEY (a, b)) "
+                    "WITH compression = {'enabled': false}");
+    for (int row = 0; row < ROWS; row++)
+        insert(c, 0, row, 500);
+    w->shards[0].flush_now = true;
+    world_advance(w, 1000000);
+    assert_false(w->shards[0].flush_out);
+}
+
+static struct message_admin asked;
+static bool is_answered;
+
+static void take_answer(struct sender *sender, struct message *m)
+{
+    (void)sender;
+    assert_int_equal(m->err, OK);
+    json_decref(asked.result);
+    arena_free(&asked.arena);
+    is_answered = true;
+}
+
+/* Asks shard 0. Jobs then move only with step_and_rest(). */
+static void ask(struct world *w, enum admin_call_kind call)
+{
+    static struct sender sender = {.reply = take_answer};
+    asked =
+        (struct message_admin){.head = {.sender = &sender, .verb = VERB_ADMIN, .needs_reply = true},
+                               .call = call,
+                               .fail.arena = &asked.arena};
+    arena_init(&asked.arena, 0);
+    is_answered = false;
+    w->jobs_stuck = true;
+    message_push(&w->queue, &asked.head);
+    world_pump(w);
+}
+
+/* Takes one step of a job, and returns true if a rest would follow it. */
+static bool step_and_rest(struct world *w)
+{
+    struct turn *t = w->turns;
+    while (turn_jobs(t) != &w->machines.jobs)
+        t++;
+    struct jobs *jobs = turn_jobs(t);
+    turn_deliver(t);
+    jobs->began = MONO_NEVER;
+    jobs->rest = w->now.mono;
+    assert_true(jobs_step(jobs, w->now));
+    for (struct message *m; (m = message_pop(&jobs->out));)
+        message_push(&w->queue, m);
+    world_advance(w, 100000);
+    return job_rest_us(1000, jobs->share) > 0;
+}
+
+static void check_rests_only_for_clients(enum admin_call_kind call)
+{
+    static struct world w;
+    struct client c;
+    start_with_stored_rows(&w, &c);
+    ask(&w, call);
+    step_and_rest(&w);
+    insert(&c, 0, 0, 1); /* this counts from the step after the next */
+    assert_false(step_and_rest(&w));
+    assert_true(step_and_rest(&w));
+    assert_false(step_and_rest(&w));
+    while (!is_answered)
+        step_and_rest(&w);
+    w.jobs_stuck = false;
+    client_close(&c);
+    world_stop(&w);
+}
+
+static void compaction_rests_only_for_clients(void **state)
+{
+    (void)state;
+    check_rests_only_for_clients(ADMIN_PURGE);
+    check_rests_only_for_clients(ADMIN_COMPACT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rests_as_long_as_it_worked),
         cmocka_unit_test(streaming_rests_only_for_clients),
+        cmocka_unit_test(compaction_rests_only_for_clients),
         cmocka_unit_test(does_not_rest_when_urgent),
         cmocka_unit_test(does_not_rest_before_urgent_emptying),
         cmocka_unit_test(idle_time_earns_no_rest),
