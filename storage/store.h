@@ -324,6 +324,9 @@ err_t purge_job_step(struct purge_job *j, int64_t budget_us, bool *done,
 bool purge_job_keeps_turn(const struct purge_job *j);
 /* The store keeps the job while the walk is not at its end. */
 err_t store_purge_end(struct store *s, struct purge_job *j) MUST_USE;
+/* Abandons the walk in progress, if any, and has the next one begin at the first table. Call it
+ * between turns. */
+void store_purge_rewind(struct store *s);
 /* Where the walk was at the end of its last turn. */
 struct purge_progress {
     /* Of the store's schema; NULL: the walk is at no table. */

@@ -119,6 +119,12 @@ void shard_begin_purge(struct shard *s)
         s->purge_due = now.mono;
     if (shard_has_job(s) || s->draining || now.mono.us < s->purge_due.us)
         return;
+    /* A command needs a whole walk of its own, which makes the rest of a background walk needless.
+     * One that began in the middle of a table would also repack that table twice. */
+    if (s->purge_asks.head && !s->purge_asked.head) {
+        store_purge_rewind(s->store);
+        s->purge_walking = false;
+    }
     s->purge.share = walk_hurries(s) ? shard_pass_share(s) : JOB_SHARE_HALF;
     s->purge.job = store_purge_begin(s->store, now, s->node->purge_lag_s);
     if (s->purge.job == NULL)

@@ -76,6 +76,15 @@ static struct purge_place place_load(struct store *s)
     return p;
 }
 
+/* Returns where the next walk begins. */
+static struct purge_place first_place(struct store *s)
+{
+    if (!s->purge_place_known)
+        s->purge_place = place_load(s);
+    s->purge_place_known = true;
+    return s->purge_place;
+}
+
 /* The token from which on the table in hand is still to be gone over. */
 static struct token token_at(const struct purge_job *j)
 {
@@ -135,10 +144,7 @@ struct purge_job *store_purge_begin(struct store *s, struct now now, int64_t lag
     if (!j) {
         s->purge = j = xcalloc(1, sizeof *j);
         j->store = s;
-        if (!s->purge_place_known)
-            s->purge_place = place_load(s);
-        s->purge_place_known = true;
-        j->from = s->purge_place;
+        j->from = first_place(s);
         j->at = j->from.slot;
         j->walk = j->from.walk;
         j->place_kept = now.mono;
@@ -242,6 +248,18 @@ err_t store_purge_end(struct store *s, struct purge_job *j)
     err_t err = store_tables_load(s);
     store_indexes_look(s);
     return err;
+}
+
+void store_purge_rewind(struct store *s)
+{
+    struct purge_job *j = s->purge;
+    ensure(j == NULL || !j->running);
+    uint32_t walk = j ? j->walk : first_place(s).walk;
+    if (j && j->scrub.part != SCRUB_DONE)
+        s->scrub_due.us = 0; /* the next walk takes over the daily scrub */
+    s->purge_place = (struct purge_place){.walk = walk, .token = TOKEN_MIN};
+    purge_job_free(j);
+    s->purge = NULL;
 }
 
 struct purge_progress store_purge_progress(const struct store *s)

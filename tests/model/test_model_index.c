@@ -109,6 +109,8 @@ static void purge_some(struct world *w, bool to_end)
             return;
         check_ok(purge_job_step(j, 100, &done, &f), &f, "purge");
         check_ok(store_purge_end(w->node.store, j), NULL, "purge end");
+        if (!to_end && prng_below(&w->random, 8) == 0)
+            store_purge_rewind(w->node.store);
     } while (!done && (to_end || prng_below(&w->random, 4)));
 }
 

@@ -2,6 +2,7 @@
 #include "tests/unit/node/world.h"
 
 #include "server/shard/admin_call.h"
+#include "storage/jobs/scrub.h"
 #include "storage/runs/runs.h"
 
 #include <setjmp.h>
@@ -319,12 +320,41 @@ static void compaction_rests_only_for_clients(void **state)
     check_rests_only_for_clients(ADMIN_COMPACT);
 }
 
+static int steps_of_purge(struct world *w)
+{
+    int steps = 0;
+    for (ask(w, ADMIN_PURGE); !is_answered; steps++)
+        step_and_rest(w);
+    w->jobs_stuck = false;
+    return steps;
+}
+
+static void a_command_does_not_wait_for_the_background_walk(void **state)
+{
+    (void)state;
+    static struct world w;
+    struct client c;
+    start_with_stored_rows(&w, &c);
+    int with_scrub = steps_of_purge(&w), without_scrub = steps_of_purge(&w);
+    assert_true(with_scrub > without_scrub);
+    for (int scrubs = 0; scrubs <= 1; scrubs++) {
+        for (int i = 1; i < WORLD_SHARDS; i++)
+            w.shards[i].purge_due = MONO_NEVER;
+        world_advance(&w, scrubs ? SCRUB_PERIOD_S * 1000000ll : w.node.purge_period_us);
+        assert_true(w.shards[0].purge_walking);
+        assert_int_equal(steps_of_purge(&w), scrubs ? with_scrub : without_scrub);
+    }
+    client_close(&c);
+    world_stop(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rests_as_long_as_it_worked),
         cmocka_unit_test(streaming_rests_only_for_clients),
         cmocka_unit_test(compaction_rests_only_for_clients),
+        cmocka_unit_test(a_command_does_not_wait_for_the_background_walk),
         cmocka_unit_test(does_not_rest_when_urgent),
         cmocka_unit_test(does_not_rest_before_urgent_emptying),
         cmocka_unit_test(idle_time_earns_no_rest),

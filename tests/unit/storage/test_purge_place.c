@@ -60,7 +60,7 @@ static void test_no_process_ends_a_walk(void **state)
     node_free(&n);
 }
 
-/* One that lives long enough goes over all, wherever it began: a request waits for that. */
+/* One that lives long enough goes over all, wherever it began. */
 static void test_a_walk_goes_over_all(void **state)
 {
     (void)state;
@@ -77,6 +77,27 @@ static void test_a_walk_goes_over_all(void **state)
     node_purge(&n);
     assert_int_equal(tombstones(&n), 0);
     put_tombstones(&n);
+    node_purge(&n);
+    assert_int_equal(tombstones(&n), 0);
+    node_free(&n);
+}
+
+static void test_a_rewound_walk_begins_at_the_first_token(void **state)
+{
+    (void)state;
+    struct node n;
+    node_init(&n, 8 << 20);
+    node_table(&n, "t", "gc_grace_seconds", "20");
+    put_tombstones(&n);
+    for (int i = 0; i < 3; i++)
+        assert_false(live_shortly(&n, 400));
+    uint8_t reached = store_purge_progress(n.store).parts;
+    node_close(&n);
+    node_open(&n);
+    put_tombstones(&n);
+    store_purge_rewind(n.store);
+    assert_false(live_shortly(&n, 1));
+    assert_in_range(store_purge_progress(n.store).parts, 1, reached - 1);
     node_purge(&n);
     assert_int_equal(tombstones(&n), 0);
     node_free(&n);
@@ -138,6 +159,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_no_process_ends_a_walk),
         cmocka_unit_test(test_a_walk_goes_over_all),
+        cmocka_unit_test(test_a_rewound_walk_begins_at_the_first_token),
         cmocka_unit_test(test_few_flushes_for_walks),
         cmocka_unit_test(test_a_clock_that_was_ahead),
     };
