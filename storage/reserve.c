@@ -9,9 +9,10 @@ enum { PATH_BYTES = 1024 + 64, BLOCK_BYTES = 4096 };
 struct reserve {
     struct disk *disk;
     struct disk_file *file; /* NULL: it could not be made yet */
-    uint64_t bytes, portion_bytes;
-    /* All three are atomic. `busy` is held while the file's size changes. */
-    uint64_t has;
+    uint64_t portion_bytes;
+    bool grows;
+    /* All four are atomic. `busy` is held while the file's size changes. */
+    uint64_t bytes, has;
     uint32_t borrowers;
     bool busy;
     char directory[PATH_BYTES], path[PATH_BYTES];
@@ -37,6 +38,17 @@ static uint64_t has_bytes(const struct reserve *r)
     return __atomic_load_n(&r->has, __ATOMIC_RELAXED);
 }
 
+static uint64_t full_bytes(const struct reserve *r)
+{
+    return __atomic_load_n(&r->bytes, __ATOMIC_RELAXED);
+}
+
+static void raise_to(struct reserve *r, uint64_t bytes)
+{
+    if (r->grows && bytes > full_bytes(r))
+        __atomic_store_n(&r->bytes, bytes / BLOCK_BYTES * BLOCK_BYTES, __ATOMIC_RELAXED);
+}
+
 static void cut(struct reserve *r, uint64_t bytes)
 {
     if (r->disk->ops->truncate(r->file, bytes) == OK)
@@ -58,14 +70,16 @@ static bool open_file(struct reserve *r)
     struct disk_file *file;
     uint64_t size = 0;
     err_t err = ops->open(r->disk, r->path, false, &file);
-    if (err == ERR_NOT_FOUND && r->bytes && ops->make_directory(r->disk, r->directory) == OK)
+    if (err == ERR_NOT_FOUND && full_bytes(r) && ops->make_directory(r->disk, r->directory) == OK)
         err = ops->open(r->disk, r->path, true, &file);
     if (err != OK)
         return false;
     r->file = file;
-    if (ops->size(file, &size) == OK && size > r->bytes)
-        cut(r, r->bytes);
-    grow(r, least(size, r->bytes));
+    if (ops->size(file, &size) == OK)
+        raise_to(r, size);
+    if (size > full_bytes(r))
+        cut(r, full_bytes(r));
+    grow(r, least(size, full_bytes(r)));
     return true;
 }
 
@@ -75,6 +89,7 @@ struct reserve *reserve_open(const struct reserve_options *o)
     r->disk = o->disk;
     r->bytes = o->bytes / BLOCK_BYTES * BLOCK_BYTES;
     r->portion_bytes = o->portion_bytes;
+    r->grows = o->grows;
     snprintf(r->directory, sizeof r->directory, "%s", o->directory);
     snprintf(r->path, sizeof r->path, "%s/%s", o->directory, o->name);
     if (open_file(r))
@@ -89,9 +104,16 @@ void reserve_close(struct reserve *r)
     free(r);
 }
 
+void reserve_enlarge(struct reserve *r, uint64_t bytes)
+{
+    raise_to(r, bytes);
+    reserve_fill(r);
+}
+
 void reserve_lend(struct reserve *r, enum reserve_part part)
 {
-    reserve_lend_bytes(r, part, r ? r->portion_bytes : 0);
+    if (r)
+        reserve_lend_bytes(r, part, r->grows ? full_bytes(r) / 2 : r->portion_bytes);
 }
 
 void reserve_lend_bytes(struct reserve *r, enum reserve_part part, uint64_t bytes)
@@ -102,7 +124,7 @@ void reserve_lend_bytes(struct reserve *r, enum reserve_part part, uint64_t byte
     __atomic_add_fetch(&r->borrowers, 1, __ATOMIC_SEQ_CST);
     while (!try_hold(r)) /* for two system calls of another thread */
         ;
-    uint64_t has = has_bytes(r), stays = r->bytes / RESERVE_ALL * (RESERVE_ALL - part);
+    uint64_t has = has_bytes(r), stays = full_bytes(r) / RESERVE_ALL * (RESERVE_ALL - part);
     if (has > stays && r->disk->ops->free_bytes(r->disk, r->directory, &free_bytes) == OK &&
         free_bytes < bytes)
         cut(r, (has - least(has - stays, bytes - free_bytes)) / BLOCK_BYTES * BLOCK_BYTES);
@@ -136,5 +158,8 @@ bool reserve_is_enough(const struct reserve *r, uint64_t bytes)
 
 uint64_t reserve_lacks(const struct reserve *r)
 {
-    return r ? r->bytes - least(r->bytes, has_bytes(r)) : 0;
+    if (r == NULL)
+        return 0;
+    uint64_t bytes = full_bytes(r);
+    return bytes - least(bytes, has_bytes(r));
 }

@@ -18,12 +18,19 @@ struct reserve_options {
     const char *name;
     /* Of the share, and what one transaction may need of it. */
     uint64_t bytes, portion_bytes;
+    /* True if the share is used with reserve_enlarge(). It then keeps the size that its file had in
+     * the last process, and a portion is always half of it. */
+    bool grows;
 };
 
 /* Returns the share, as full as the disk allows. The strings are copied. */
 struct reserve *reserve_open(const struct reserve_options *o);
 /* The file stays. */
 void reserve_close(struct reserve *r);
+
+/* Raises the size of a share that grows to at least so many bytes. One thread at a time calls
+ * it. */
+void reserve_enlarge(struct reserve *r, uint64_t bytes);
 
 /* How many quarters of the share a borrower may use up. Flushes and other jobs get half, which they
  * may never return. The commit log gets a further quarter, since flushes wait for it. The rest is

@@ -62,7 +62,7 @@ struct room *room_open(const struct room_options *o)
                                                .directory = directory,
                                                .name = "state",
                                                .bytes = o->reserve_bytes ? o->step_bytes : 0,
-                                               .portion_bytes = o->step_bytes / 2});
+                                               .grows = o->reserve_bytes != 0});
     r->shares[SHARE_LEVELS] =
         reserve_open(&(struct reserve_options){.disk = o->disk,
                                                .directory = directory,
@@ -97,6 +97,17 @@ uint64_t room_reserve_bytes(uint32_t shards, uint64_t disk_bytes)
 struct reserve *room_share(const struct room *r, enum room_share share)
 {
     return r ? r->shares[share] : NULL;
+}
+
+/* The snapshot of the metadata, a log entry and a vote may each hold the whole schema, and the pages
+ * of an overwritten value are free only two commits later. */
+void room_note_state(struct room *r, size_t value_bytes)
+{
+    enum { COPIES = 8 };
+    if (r == NULL)
+        return;
+    uint64_t step = r->options.step_bytes, unit = step / 4;
+    reserve_enlarge(r->shares[SHARE_STATE], step + COPIES * (uint64_t)value_bytes / unit * unit);
 }
 
 /* --- Shards ----------------------------------------------------------------------------------- */

@@ -25,7 +25,7 @@ struct room_options {
     uint64_t step_bytes;
     /* Of the commit log. */
     uint64_t segment_bytes;
-    /* The share of the levels; the state has a step besides. 0: there is no reserve at all. */
+    /* The share of the levels; the state has at least a step besides. 0: there is no reserve. */
     uint64_t reserve_bytes;
 };
 
@@ -42,6 +42,9 @@ size_t room_map_bytes(uint32_t shards, uint64_t disk_bytes);
 enum room_share { SHARE_STATE, SHARE_LEVELS, SHARES };
 /* Returns NULL if r is. */
 struct reserve *room_share(const struct room *r, enum room_share share);
+/* Notes the size of a value in the node's state, so that the state's share can hold the largest one
+ * several times. Does nothing if r is NULL. */
+void room_note_state(struct room *r, size_t value_bytes);
 
 /* --- Shards --- */
 

@@ -63,6 +63,7 @@ static err_t next_generation(struct store *state, struct arena *a, struct now no
 static err_t persist(void *ctx, struct bytes key, struct bytes value)
 {
     const struct machines *m = ctx;
+    room_note_state(m->node->room, value.n);
     return store_state_put(m->state, key, value);
 }
 
@@ -76,6 +77,8 @@ static err_t load(void *ctx, struct bytes key, struct arena *a, struct bytes *va
 {
     const struct machines *m = ctx;
     err_t err = store_state_get(m->state, key, a, value);
+    if (err == OK)
+        room_note_state(m->node->room, value->n);
     if (err != ERR_NOT_FOUND)
         return err;
     *value = BYTES_NULL;

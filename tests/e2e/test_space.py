@@ -152,6 +152,22 @@ def test_a_disk_that_another_program_has_filled(mount, make_node):
     assert keys_of(node.start().connect(), 'small') == set(range(220))
 
 
+def test_a_large_schema_changes_on_a_full_disk(mount, make_node):
+    """Every 32nd change stores the whole schema, which here takes about 4 MB."""
+    node = make_node(*SMALL, '--auto-snapshot', 'false')
+    mount(node.directory, 160)
+    c = start(node)
+    for i in range(64):
+        c.query(f"CREATE TABLE ks.t{i} (k int PRIMARY KEY) WITH comment = '{'x' * 60_000}'")
+    fill_up(node.directory)
+    node.kill()
+    c = node.start().connect()
+    for i in range(40):
+        fill_up(node.directory)
+        c.query(f'TRUNCATE ks.t{i}')
+    c.query('DROP TABLE ks.big')
+
+
 @pytest.mark.long
 def test_the_log_goes_on_in_its_own_files(mount, make_node):
     """Rows that are overwritten need no more room, however much is logged."""

@@ -102,6 +102,26 @@ static void test_reserve_of_a_start(void **state)
     assert_int_equal(room_reserve_bytes(16, 400 << 20), 8 << 20);
 }
 
+static void test_the_share_of_the_state_follows_its_largest_value(void **state)
+{
+    (void)state;
+    enum { DISK = RESERVE + 16 * STEP };
+    open_room(DISK, LEVELS);
+    room_note_state(room, 1000);
+    assert_int_equal(free_bytes(), DISK - RESERVE);
+    room_note_state(room, 2 * STEP);
+    room_note_state(room, STEP);
+    assert_int_equal(free_bytes(), 0);
+    open_room(DISK, LEVELS); /* nobody else gets the space during a restart */
+    assert_int_equal(free_bytes(), 0);
+    reserve_lend(room_share(room, SHARE_STATE), RESERVE_ALL);
+    assert_true(free_bytes() > 2 * STEP);
+    reserve_take_back(room_share(room, SHARE_STATE));
+    open_room(DISK, 0);
+    room_note_state(room, 2 * STEP);
+    assert_int_equal(free_bytes(), DISK);
+}
+
 static void test_memtables_share_the_disk(void **state)
 {
     (void)state;
@@ -176,6 +196,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_what_is_lent_comes_back, setup, teardown),
         cmocka_unit_test_setup_teardown(test_reserve_of_a_start, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_share_of_the_state_follows_its_largest_value,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_memtables_share_the_disk, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_log_needs_files, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_log_keeps_a_file, setup, teardown),
