@@ -51,7 +51,7 @@ void memtable_pool_freeze(struct memtable_pool *p, uint32_t member)
 {
     struct member *m = &p->members[member];
     ensure(m->frozen == 0);
-    m->frozen = m->active;
+    __atomic_store_n(&m->frozen, m->active, __ATOMIC_RELAXED);
     __atomic_store_n(&m->active, 0, __ATOMIC_RELAXED);
 }
 
@@ -87,11 +87,25 @@ static size_t taken(const struct memtable_pool *p, size_t more)
     return load_size(&p->used) + (left < most ? left : most);
 }
 
+/* Flushes run one after another, so the next one needs room for one memtable, however many are
+ * frozen. Counting a second one would stop all writes until the first flush has ended. */
+static bool has_room_for_next_flush(const struct memtable_pool *p)
+{
+    size_t largest = 0, frozen = 0;
+    for (uint32_t i = 0; i < p->count; i++) {
+        size_t bytes = load_size(&p->members[i].frozen);
+        largest = bytes > largest ? bytes : largest;
+        frozen += bytes;
+    }
+    size_t left = load_size(&p->left), others = frozen - largest;
+    return load_size(&p->used) + (left > others ? left - others : 0) < p->bytes_max;
+}
+
 bool memtable_pool_is_full(const struct memtable_pool *p, uint32_t member)
 {
     const struct member *m = &p->members[member];
     return load_size(&m->active) + load_size(&m->left) >= p->bytes_max / 4 ||
-           taken(p, 0) >= p->bytes_max;
+           (taken(p, 0) >= p->bytes_max && !has_room_for_next_flush(p));
 }
 
 bool memtable_pool_is_filling(const struct memtable_pool *p, uint32_t member)

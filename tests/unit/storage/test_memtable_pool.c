@@ -84,6 +84,27 @@ static void test_all_at_once(void **state)
     memtable_pool_free(p);
 }
 
+/* The commit log asks for a flush while the pool's own is in progress. */
+static void test_a_second_flush_stops_no_writes(void **state)
+{
+    (void)state;
+    struct memtable_pool *p = memtable_pool_new(MAX, 16);
+    for (uint32_t i = 0; i < 15; i++)
+        memtable_pool_set(p, i, 50);
+    for (uint32_t i = 0; i < 2; i++) {
+        memtable_pool_freeze(p, i);
+        memtable_pool_flush(p, i);
+    }
+    for (size_t written = 1; written <= 50; written++) {
+        assert_true(memtable_pool_is_full(p, 15));
+        memtable_pool_written(p, 0, 2 * written - 1, 100);
+        assert_false(memtable_pool_is_full(p, 15));
+        memtable_pool_set(p, 15, written);
+    }
+    assert_true(memtable_pool_is_full(p, 15));
+    memtable_pool_free(p);
+}
+
 /* However long writes come faster than they are flushed, some of them are let in all along, not
  * only when a flush ends. */
 static void test_writes_flow_during_a_flush(void **state)
@@ -137,6 +158,7 @@ int main(void)
         cmocka_unit_test(test_one_member),
         cmocka_unit_test(test_the_largest_goes_first),
         cmocka_unit_test(test_all_at_once),
+        cmocka_unit_test(test_a_second_flush_stops_no_writes),
         cmocka_unit_test(test_writes_flow_during_a_flush),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
