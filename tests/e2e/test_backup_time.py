@@ -101,6 +101,27 @@ def test_restored_tombstones_are_not_purged_at_once(single, tmp_path):
     assert rows(session, 'ks.new', 'k') == [(10,)]
 
 
+def test_the_log_before_a_gap_brings_no_deleted_row_back(single, tmp_path):
+    _, node, session = single()
+    place = str(tmp_path)
+    session.execute('CREATE TABLE ks.q (k int PRIMARY KEY) WITH gc_grace_seconds = 0')
+    turn_on(node, place)
+    for k in 1, 2:
+        session.execute(f'INSERT INTO ks.q (k) VALUES ({k})')
+    wait_for_archive(node, time.time())
+    nodetool(node, 'disablecontinuousbackup')
+    # The same chunks again, as those of a node that has gone for good.
+    logs, = tmp_path.glob('archive/*/logs/*')
+    gone = logs.with_name('00000000-0000-4000-8000-000000000000')
+    shutil.copytree(logs, gone, ignore=shutil.ignore_patterns('*.new*'))
+    session.execute('DELETE FROM ks.q WHERE k = 1')
+    wait_until(time.time() + 2)
+    nodetool(node, 'compact')
+    turn_on(node, place)
+    nodetool(node, 'restorebackup', '--time', moment(), '--into', 'ks.copy', place, 'ks.q')
+    assert rows(session, 'ks.copy') == [(2,)]
+
+
 def test_mistakes_are_undone(single, tmp_path):
     cluster, node, session = single()
     place = str(tmp_path)

@@ -88,6 +88,25 @@ static size_t first_needed(const struct entries *chunks, int64_t ms)
     return first;
 }
 
+/* Returns the first chunk to replay after a base that began at that time. Chunks count only if the
+ * log continues from them to the base without a gap. Otherwise they could bring back a row whose
+ * deletion is in the gap, and whose tombstone was purged before the base. */
+static size_t first_replayed(const struct entries *chunks, int64_t base_ms)
+{
+    size_t first = first_needed(chunks, base_ms - ARCHIVE_NEAR_MS);
+    int64_t reached_ms = INT64_MIN;
+    for (size_t i = first; i < chunks->count; i++) {
+        const struct entry *e = &chunks->at[i];
+        if (CHUNK_FROM(e) > reached_ms)
+            first = i;
+        if (CHUNK_TO(e) > reached_ms)
+            reached_ms = CHUNK_TO(e);
+        if (reached_ms >= base_ms)
+            return first;
+    }
+    return chunks->count;
+}
+
 /* Returns the stamp that says which state was the newest at that time, or the first one. */
 static size_t stamp_at(const struct entries *stamps, int64_t ms)
 {
@@ -204,7 +223,7 @@ static void take_chunks(struct survey *s, const char *host, const struct entries
     const struct backup_archive *a = &s->repository->io->archive;
     json_t *bounds = json_array();
     uint64_t parts = 0;
-    for (size_t i = first_needed(chunks, a->from_ms - ARCHIVE_NEAR_MS); i < chunks->count; i++) {
+    for (size_t i = first_replayed(chunks, a->from_ms); i < chunks->count; i++) {
         const struct entry *e = &chunks->at[i];
         if (i && CHUNK_FROM(e) != CHUNK_FROM(e - 1))
             parts = 0;
