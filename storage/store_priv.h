@@ -83,8 +83,8 @@ struct store {
     /* Rows that reads have passed since the last freeze as a deletion in memory covers them. */
     uint64_t covered_read;
 
-    /* Of the entries in memory (entries.h). */
-    uint64_t entries_clock;
+    /* Of the entries in memory (entries.h), and its value when the active memtable was begun. */
+    uint64_t entries_clock, entries_before_active;
     /* Indexes of which a memtable lacks entries, as they were made after it had rows. */
     struct late_index {
         uint32_t slot;

@@ -25,6 +25,16 @@ const struct table *store_table_of(struct store *s, const struct uuid *id)
     return s->last_table = t && t->base ? NULL : t; /* entries follow from rows */
 }
 
+/* An index entry counts for more than its size, because it takes longer to replay than a row of
+ * that size. Its flush is slow too, so under a heavy load it is the pool that limits the time of a
+ * replay, and not the commit log. */
+static size_t charged_bytes(const struct store *s)
+{
+    enum { INDEX_ENTRY_EXTRA_BYTES = 192 };
+    return memtable_bytes(s->active) +
+           (size_t)(s->entries_clock - s->entries_before_active) * INDEX_ENTRY_EXTRA_BYTES;
+}
+
 /* loss: NULL unless a client writes. */
 static err_t apply_mutation(struct store *s, struct bytes bytes, uint64_t seq,
                             struct row_loss *loss)
@@ -46,7 +56,7 @@ static err_t apply_mutation(struct store *s, struct bytes bytes, uint64_t seq,
                      : memtable_apply(s->active, t, &m, seq);
     if (__builtin_expect(t->lists_count != 0, 0) && err == OK)
         store_index_mutation(s, t, &m);
-    memtable_pool_set(s->pool, s->member, memtable_bytes(s->active));
+    memtable_pool_set(s->pool, s->member, charged_bytes(s));
     c->rows_written += counts.rows;
     c->conflicts += counts.conflicts.count;
     if (__builtin_expect(counts.conflicts.count != 0, 0)) {

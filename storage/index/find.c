@@ -63,6 +63,7 @@ void store_indexes_changed(struct store *s, const struct table *was, const struc
 void store_indexes_frozen(struct store *s)
 {
     s->dead_entries = 0;
+    s->entries_before_active = s->entries_clock;
     for (size_t i = 0; i < s->late_count; i++)
         s->late[i].in_active = false;
 }

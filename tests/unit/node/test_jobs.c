@@ -348,6 +348,34 @@ static void a_command_does_not_wait_for_the_background_walk(void **state)
     world_stop(&w);
 }
 
+/* Returns the size at which the memtable of shard 0 is flushed. */
+static size_t bytes_at_flush(struct client *c)
+{
+    struct shard *s = &c->w->shards[0];
+    struct store_stats stats;
+    c->w->jobs_stuck = true;
+    for (int row = 0; !s->flush_out; row++)
+        insert(c, 0, row, 8);
+    store_stats(s->store, &stats);
+    c->w->jobs_stuck = false;
+    world_advance(c->w, 1000000);
+    return stats.frozen_bytes;
+}
+
+static void index_entries_fill_a_memtable_sooner(void **state)
+{
+    (void)state;
+    static struct world w;
+    struct client c;
+    start_with_stored_rows(&w, &c);
+    size_t plain = bytes_at_flush(&c);
+    client_query(&c, "CREATE INDEX ON k.t (v)");
+    for (int flush = 0; flush < 2; flush++)
+        assert_in_range(bytes_at_flush(&c), plain / 4, plain * 2 / 3);
+    client_close(&c);
+    world_stop(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -355,6 +383,7 @@ int main(void)
         cmocka_unit_test(streaming_rests_only_for_clients),
         cmocka_unit_test(compaction_rests_only_for_clients),
         cmocka_unit_test(a_command_does_not_wait_for_the_background_walk),
+        cmocka_unit_test(index_entries_fill_a_memtable_sooner),
         cmocka_unit_test(does_not_rest_when_urgent),
         cmocka_unit_test(does_not_rest_before_urgent_emptying),
         cmocka_unit_test(idle_time_earns_no_rest),
