@@ -438,6 +438,8 @@ struct run_stats {
      * were written to files. */
     uint64_t flushed_bytes, flush_written_bytes, compaction_written_bytes, sweep_written_bytes;
     uint64_t compactions, sweeps;
+    /* Compactions and sweeps that were stopped or have failed. */
+    uint64_t aborted;
 };
 
 /* Memory and counters since the start, for admission, metrics and tests. */

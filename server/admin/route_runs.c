@@ -33,10 +33,10 @@ static void compactionstats_counted(struct admin_request *r)
         const char *name;
         uint64_t value;
     } numbers[] = {
-        {"concurrent", 1},
+        {"concurrent", a->control->node->merge_threads},
         {"pending", x->flushes_active + x->purges_active + runs->pending},
         {"completed", x->store.flushes + runs->compactions + runs->sweeps},
-        {"aborted", 0},
+        {"aborted", runs->aborted},
         {"uptime_s", (uint64_t)(a->now.mono.us - a->started.us) / 1000000},
         {"runs", runs->count},
         {"runs_bytes", runs->bytes},
@@ -50,10 +50,11 @@ static void compactionstats_counted(struct admin_request *r)
     admin_ask_shards(r, ADMIN_UPKEEP, NULL, compactionstats_answer);
 }
 
-/* {"concurrent": 1, "pending": jobs that are due or under way, "completed": flushes, compactions
- * and sweeps, "aborted", "uptime_s", "runs", "runs_bytes", "flushed_bytes": of mutations that
- * flushes have stored, "written_bytes": to data files and runs for these, "parked_reads", "active":
- * [{"shard", "kind", "table", "completed", "total", "unit"}, as admin_upkeep() tells]} */
+/* {"concurrent": merge threads, "pending": jobs that are due or under way, "completed": flushes,
+ * compactions and sweeps, "aborted", "uptime_s", "runs", "runs_bytes", "flushed_bytes": of
+ * mutations that flushes have stored, "written_bytes": to data files and runs for these,
+ * "parked_reads", "active": [{"shard", "kind", "table", "completed", "total", "unit"}, as
+ * admin_upkeep() tells]} */
 void route_compactionstats(struct admin_request *r)
 {
     snapshot_take(r, SNAPSHOT_NO_WRITERS, compactionstats_counted);

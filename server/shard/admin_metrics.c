@@ -104,6 +104,7 @@ static void add_runs(struct run_stats *into, const struct run_stats *from)
     into->sweep_written_bytes += from->sweep_written_bytes;
     into->compactions += from->compactions;
     into->sweeps += from->sweeps;
+    into->aborted += from->aborted;
 }
 
 void shard_metrics_add(struct shard_metrics *into, const struct shard_metrics *from)

@@ -163,11 +163,13 @@ static void remove_finished(struct store *s)
 {
     struct run_list *l;
     const struct run_compaction *c = s->runs.compaction;
+    s->runs.totals.aborted += c && c->is_cancelled;
     if (c && (c->is_cancelled || !find_table(s, &c->table_id, c->incarnation, &l) ||
               !has_inputs(l, &c->writer.run)))
         remove_compaction(s);
     for (size_t i = s->runs.sweeps_count; i-- > 0;) {
         const struct sweep *w = s->runs.sweeps[i];
+        s->runs.totals.aborted += w->is_cancelled;
         if (w->is_cancelled || !find_table(s, &w->table_id, w->incarnation, &l) ||
             !run_list_is_live_in(l, w->last, &w->tokens) ||
             (w->ticket == 0 && store_runs_are_paused(s, store_table_of_runs(s, l))))

@@ -134,6 +134,7 @@ def test_a_limited_compaction_is_listed_and_stopped(make_node):
     nodetool(node, 'setcompactionthroughput', '0')
     assert nodetool(node, 'getcompactionthroughput') == 'Current compaction throughput: 0 MB/s\n'
     eventually(lambda: not re.search(listed, nodetool(node, 'compactionstats')))
+    assert re.search(r'compactions aborted +[12]\b', nodetool(node, 'compactionstats'))
     eventually(lambda: len(run_files(node)) == 16)
     nodetool(node, 'enableautocompaction')
     eventually(lambda: len(run_files(node)) == 2)
@@ -144,6 +145,7 @@ def test_a_stuck_merge_thread_leaves_work_to_the_others(make_node, tmp_path):
     faults = Faults(tmp_path)
     node, wire, table = filled(make_node, 'concurrent_compactors=8', env=faults.environment)
     assert nodetool(node, 'getconcurrentcompactors').endswith('\n4\n')
+    assert 'concurrent compactors 4' in nodetool(node, 'compactionstats')
     assert metric(node, 'helenus_mailbox_messages_total', thread='merges4') > 0
     with faults.stuck(node.process.pid, 'merges'):
         eventually(lambda: faults.get('thread_has_stopped'))
