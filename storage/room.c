@@ -99,8 +99,8 @@ struct reserve *room_share(const struct room *r, enum room_share share)
     return r ? r->shares[share] : NULL;
 }
 
-/* The snapshot of the metadata, a log entry and a vote may each hold the whole schema, and the pages
- * of an overwritten value are free only two commits later. */
+/* The snapshot of the metadata, a log entry and a vote may each hold the whole schema, and the
+ * pages of an overwritten value are free only two commits later. */
 void room_note_state(struct room *r, size_t value_bytes)
 {
     enum { COPIES = 8 };
