@@ -74,7 +74,7 @@ static void budget(struct repair_session *s)
     s->row_bytes = 4 << 10;
 }
 
-struct repair_session *repair_session_new(const struct repair_session_options *o, struct now now)
+struct repair_session *repair_session_new(const struct repair_session_options *o)
 {
     ensure(o->ranges_count > 0 && o->ranges_count <= REPAIR_RANGES_MAX);
     ensure(o->participants_count > 0 && o->participants_count <= REPAIR_PARTICIPANTS_MAX);
@@ -94,7 +94,6 @@ struct repair_session *repair_session_new(const struct repair_session_options *o
     }
     if (s->o.memory_max == 0)
         s->o.memory_max = MEMORY_DEFAULT;
-    s->created = now.wall;
     s->outcome.grid_bits = o->grid_bits;
     s->in_bulk = o->in_bulk && !o->preview && o->participants_count == 2;
     s->leaf_parts = o->leaf_entries / PART_ENTRIES;

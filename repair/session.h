@@ -77,7 +77,7 @@ struct repair_session_options {
 };
 
 /* Everything is copied. */
-struct repair_session *repair_session_new(const struct repair_session_options *o, struct now now);
+struct repair_session *repair_session_new(const struct repair_session_options *o);
 /* No request may be out. */
 void repair_session_free(struct repair_session *s);
 

@@ -178,7 +178,6 @@ struct repair_session {
     struct part *parts;
     size_t parts_count;
     enum phase phase;
-    struct wall_us created;
     uint64_t round;
     int64_t cutoff_s, frozen_s;
     struct slot *slots;

@@ -201,7 +201,7 @@ static bool rows_valid(const struct repair_session *s, const struct work *w, siz
                                          [LEVEL_ROW] = OP_ROW};
     struct cur c = cur_of(operations);
     struct buf mutation = {0};
-    mutation_begin(&mutation, s->o.table, s->created, w->pk);
+    mutation_begin(&mutation, s->o.table, (struct wall_us){0}, w->pk);
     size_t i = w->sources[part].asked;
     bool good = true;
     for (; good && done; i++) {
@@ -366,7 +366,7 @@ static void write_send(struct repair_session *s, struct now now, struct work *w,
     }
 }
 
-/* Merges the slices, sends each participant what it lacks. */
+/* Merges the slices, and sends each participant what it lacks. */
 static void work_write(struct repair_session *s, struct now now, struct work *w)
 {
     struct bytes slices[REPAIR_PARTICIPANTS_MAX];
@@ -382,7 +382,7 @@ static void work_write(struct repair_session *s, struct now now, struct work *w)
     w->state = WORK_WRITING;
     for (size_t p = 0; err == OK && p < s->parts_count; p++) {
         mutation.n = 0;
-        err = result_diff(&cmd, s->created, buf_bytes(&merged), slices[p], &mutation);
+        err = result_diff(&cmd, now.wall, buf_bytes(&merged), slices[p], &mutation);
         if (err == OK && mutation.n && !s->parts[p].is_full)
             write_send(s, now, w, p, buf_bytes(&mutation));
     }

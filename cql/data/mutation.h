@@ -25,6 +25,8 @@
 struct mutation {
     struct uuid table_id;
     uint64_t incarnation;
+    /* A restore to a time may cut by this. A copy of stored rows must therefore not have a time
+     * from before they were read. */
     struct wall_us created;
     struct token token;
     struct bytes pk;

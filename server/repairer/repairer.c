@@ -351,7 +351,7 @@ struct repair_run *repair_run_start(struct repairer *r, struct command *c, size_
         .request_us = REQUEST_US,
     };
     record_whole(c, piece->is_part, &so);
-    x->machine = repair_session_new(&so, now_of(r));
+    x->machine = repair_session_new(&so);
     x->due = true;
     list_push_back(&r->sessions, &x->item);
     r->sessions_count++;

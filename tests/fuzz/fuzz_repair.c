@@ -45,8 +45,7 @@ static struct repair_session *session_new(uint8_t flags)
                                                                .preview = flags & 2,
                                                                .full = flags & 4,
                                                                .memory_max = 100000,
-                                                               .request_us = 1000000},
-                              now);
+                                                               .request_us = 1000000});
 }
 
 static struct bytes take(struct cur *in)

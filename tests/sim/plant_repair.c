@@ -39,17 +39,14 @@ err_t __wrap_purge_partition(struct level_writer *w, const struct merge_rules *r
 
 /* --- One range less than was asked for is repaired -------------------------------------------- */
 
-struct repair_session *__real_repair_session_new(const struct repair_session_options *o,
-                                                 struct now now);
-struct repair_session *__wrap_repair_session_new(const struct repair_session_options *o,
-                                                 struct now now);
-struct repair_session *__wrap_repair_session_new(const struct repair_session_options *o,
-                                                 struct now now)
+struct repair_session *__real_repair_session_new(const struct repair_session_options *o);
+struct repair_session *__wrap_repair_session_new(const struct repair_session_options *o);
+struct repair_session *__wrap_repair_session_new(const struct repair_session_options *o)
 {
     struct repair_session_options less = *o;
     if (plant_is(PLANT_RANGE_OFF_BY_ONE) && less.ranges_count > 1)
         less.ranges_count--;
-    return __real_repair_session_new(&less, now);
+    return __real_repair_session_new(&less);
 }
 
 /* --- The first row of each copy in bulk is left out ------------------------------------------- */

@@ -939,6 +939,14 @@ static void task_done(struct cluster *w, struct cluster_event *e)
     free(e->ranges);
 }
 
+/* A restore to a time would include a later write whose copy claims to be older. */
+static void expect_created_now(const struct cluster *w, struct bytes mutation)
+{
+    struct mutation m;
+    assert_int_equal(mutation_decode(mutation, &m), OK);
+    assert_int_equal(m.created.us, w->now.wall.us);
+}
+
 static void send_all(struct cluster *w, size_t session)
 {
     struct cluster_session *s = &w->sessions[session];
@@ -951,6 +959,8 @@ static void send_all(struct cluster *w, size_t session)
         e->slot = q.slot;
         e->replica = replica_of(w, q.participant);
         e->is_write = q.is_write;
+        if (q.is_write)
+            expect_created_now(w, q.body);
         buf_put_bytes(&e->body, q.body);
         e->at_us = w->now.mono.us + way(w, session, e->replica);
         s->requests++;
@@ -1243,7 +1253,7 @@ size_t cluster_begin(struct cluster *w, const struct repair_session_options *o)
     if (own.participants == NULL)
         own.participants = participants;
     w->sessions[index] =
-        (struct cluster_session){.machine = repair_session_new(&own, w->now), .options = *o};
+        (struct cluster_session){.machine = repair_session_new(&own), .options = *o};
     return index;
 }
 
