@@ -9,8 +9,7 @@ enum { PATH_BYTES = 1024 + 64, BLOCK_BYTES = 4096 };
 struct reserve {
     struct disk *disk;
     struct disk_file *file; /* NULL: it could not be made yet */
-    uint64_t portion_bytes;
-    bool grows;
+    uint64_t portion_bytes, bytes_max;
     /* All four are atomic. `busy` is held while the file's size changes. */
     uint64_t bytes, has;
     uint32_t borrowers;
@@ -45,7 +44,7 @@ static uint64_t full_bytes(const struct reserve *r)
 
 static void raise_to(struct reserve *r, uint64_t bytes)
 {
-    if (r->grows && bytes > full_bytes(r))
+    if (bytes > full_bytes(r))
         __atomic_store_n(&r->bytes, bytes / BLOCK_BYTES * BLOCK_BYTES, __ATOMIC_RELAXED);
 }
 
@@ -75,7 +74,7 @@ static bool open_file(struct reserve *r)
     if (err != OK)
         return false;
     r->file = file;
-    if (ops->size(file, &size) == OK)
+    if (ops->size(file, &size) == OK && size <= r->bytes_max)
         raise_to(r, size);
     if (size > full_bytes(r))
         cut(r, full_bytes(r));
@@ -89,7 +88,7 @@ struct reserve *reserve_open(const struct reserve_options *o)
     r->disk = o->disk;
     r->bytes = o->bytes / BLOCK_BYTES * BLOCK_BYTES;
     r->portion_bytes = o->portion_bytes;
-    r->grows = o->grows;
+    r->bytes_max = o->bytes_max;
     snprintf(r->directory, sizeof r->directory, "%s", o->directory);
     snprintf(r->path, sizeof r->path, "%s/%s", o->directory, o->name);
     if (open_file(r))
@@ -106,14 +105,14 @@ void reserve_close(struct reserve *r)
 
 void reserve_enlarge(struct reserve *r, uint64_t bytes)
 {
-    raise_to(r, bytes);
+    raise_to(r, least(bytes, r->bytes_max));
     reserve_fill(r);
 }
 
 void reserve_lend(struct reserve *r, enum reserve_part part)
 {
     if (r)
-        reserve_lend_bytes(r, part, r->grows ? full_bytes(r) / 2 : r->portion_bytes);
+        reserve_lend_bytes(r, part, r->bytes_max ? full_bytes(r) / 2 : r->portion_bytes);
 }
 
 void reserve_lend_bytes(struct reserve *r, enum reserve_part part, uint64_t bytes)

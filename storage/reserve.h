@@ -18,9 +18,10 @@ struct reserve_options {
     const char *name;
     /* Of the share, and what one transaction may need of it. */
     uint64_t bytes, portion_bytes;
-    /* True if the share is used with reserve_enlarge(). It then keeps the size that its file had in
-     * the last process, and a portion is always half of it. */
-    bool grows;
+    /* The limit for reserve_enlarge(), or 0 if the share does not grow. One that grows keeps the
+     * size that its file had in the last process, unless that is above the limit. Its portion is
+     * always half of it. */
+    uint64_t bytes_max;
 };
 
 /* Returns the share, as full as the disk allows. The strings are copied. */

@@ -52,17 +52,19 @@ static uint64_t look_at_disk(struct room *r)
 
 struct room *room_open(const struct room_options *o)
 {
+    enum { STATE_STEPS_MAX = 256 };
     struct room *r = xcalloc(1, sizeof *r + o->shards * sizeof r->claims[0]);
     char directory[PATH_BYTES + 16];
     r->options = *o;
     snprintf(r->directory, sizeof r->directory, "%s", o->directory);
     snprintf(directory, sizeof directory, "%s/reserve", r->directory);
+    uint64_t state_bytes = o->reserve_bytes ? o->step_bytes : 0;
     r->shares[SHARE_STATE] =
         reserve_open(&(struct reserve_options){.disk = o->disk,
                                                .directory = directory,
                                                .name = "state",
-                                               .bytes = o->reserve_bytes ? o->step_bytes : 0,
-                                               .grows = o->reserve_bytes != 0});
+                                               .bytes = state_bytes,
+                                               .bytes_max = STATE_STEPS_MAX * state_bytes});
     r->shares[SHARE_LEVELS] =
         reserve_open(&(struct reserve_options){.disk = o->disk,
                                                .directory = directory,

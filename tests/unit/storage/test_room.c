@@ -122,6 +122,22 @@ static void test_the_share_of_the_state_follows_its_largest_value(void **state)
     assert_int_equal(free_bytes(), DISK);
 }
 
+static void test_the_share_of_the_state_has_a_limit(void **state)
+{
+    (void)state;
+    enum { DISK = 400 * STEP };
+    struct disk *d = disk_sim_disk(disk);
+    struct disk_file *file;
+    open_room(DISK, LEVELS);
+    room_note_state(room, DISK);
+    assert_int_equal(free_bytes(), DISK - LEVELS - 256 * STEP);
+    assert_int_equal(d->ops->open(d, "data/reserve/state", false, &file), OK);
+    assert_int_equal(d->ops->preallocate(file, 300 * STEP), OK);
+    d->ops->close(file);
+    open_room(DISK, LEVELS);
+    assert_int_equal(free_bytes(), DISK - RESERVE);
+}
+
 static void test_memtables_share_the_disk(void **state)
 {
     (void)state;
@@ -198,6 +214,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_reserve_of_a_start, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_share_of_the_state_follows_its_largest_value,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_share_of_the_state_has_a_limit, setup, teardown),
         cmocka_unit_test_setup_teardown(test_memtables_share_the_disk, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_log_needs_files, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_log_keeps_a_file, setup, teardown),
