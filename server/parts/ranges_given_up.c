@@ -49,8 +49,6 @@ struct ranges_given_up {
     bool step_out, flush_out, drained;
     /* True if the next step could not begin, as another job had the store's turn. */
     bool waits_for_turn;
-    /* For job_pace_share(). */
-    uint64_t requests;
     /* Cleanups that wait for the next walk, and for this one. */
     struct message_queue asks, asked;
     struct mono_us due;
@@ -441,7 +439,7 @@ static void begin_step(struct ranges_given_up *g, const struct token_map *tokens
         g->due = after_us(g, BUSY_US);
         return;
     }
-    uint32_t share = job_pace_share(s->node->job_pace, store_requests(s->store), &g->requests);
+    uint32_t share = shard_job_share(s);
     g->step = (struct message_purge){.head = {.sender = &g->sender,
                                               .from = s->id,
                                               .to = ENDPOINT_JOBS,

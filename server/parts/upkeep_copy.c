@@ -24,7 +24,7 @@ void upkeep_give_up_file(struct upkeep *u)
 static void update_share(struct upkeep *u)
 {
     __atomic_store_n(&u->copy.share, shard_pass_share(u->shard), __ATOMIC_RELAXED);
-    u->copy_due = u->shard->pass.due;
+    u->copy_due = u->shard->pace.due;
 }
 
 static void send_copy(struct upkeep *u)

@@ -73,8 +73,6 @@ struct shard {
      * (flush_held). */
     bool flush_out, flush_held;
     bool flush_of_copied; /* it writes what was copied, and nothing that others wait for */
-    /* For job_pace_share() of such flushes. */
-    uint64_t copy_requests;
     /* Somebody waits for the next flush, which does not spare clients then. */
     bool flush_now;
     /* No flush begins before this time, as the last one failed. */
@@ -90,12 +88,12 @@ struct shard {
     err_t purge_err;
     /* Messages that wait for the next walk, and for this one. */
     struct message_queue purge_asks, purge_asked;
-    /* For shard_pass_share(): the last result of job_pace_share(), and when to ask it again. */
+    /* For shard_job_share(): the last result of job_pace_share(), and when to ask it again. */
     struct {
         uint64_t requests;
         uint32_t share;
         struct mono_us due;
-    } pass;
+    } pace;
     /* Compactions and sweeps. */
     struct shard_runs runs;
     /* The VERB_DRAIN, which is answered when nothing is left to flush. */
@@ -247,9 +245,11 @@ static inline bool shard_may_park(const struct shard *s)
 void shard_trim_log(struct shard *s);
 /* Says a line in the node's log, and frees the text. */
 void shard_say(struct shard *s, bool is_error, struct buf *text);
-/* Returns the share of the time (job_pace.h) for a pass over the data file: a copy, or a walk that
- * does not pause. It is at least half, because sweeps wait for a copy and searches for an index, so
- * a slower pass would raise the clients' latency. */
+/* Returns the share of the time (job_pace.h) for the shard's background jobs. */
+uint32_t shard_job_share(struct shard *s);
+/* Returns the share for a pass over the data file: a copy, or a walk that does not pause. It is at
+ * least half, because sweeps wait for a copy and searches for an index, so a slower pass would
+ * raise the clients' latency. */
 uint32_t shard_pass_share(struct shard *s);
 /* Answers a lent message when a purge walk that begins from now on is over. */
 void shard_purge(struct shard *s, struct message *m);

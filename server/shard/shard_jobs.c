@@ -55,10 +55,7 @@ void shard_send_flush(struct shard *s)
     if (!s->flush_held || store_synced_seq(s->store) < flush_job_freeze_seq(s->flush.job))
         return;
     s->flush_held = false;
-    s->flush.share =
-        s->flush_of_copied
-            ? job_pace_share(s->node->job_pace, store_requests(s->store), &s->copy_requests)
-            : JOB_SHARE_HALF;
+    s->flush.share = s->flush_of_copied ? shard_job_share(s) : JOB_SHARE_HALF;
     s->flush.head = (struct message){.sender = &s->flush_sender,
                                      .from = s->id,
                                      .to = ENDPOINT_JOBS,
@@ -93,14 +90,20 @@ void shard_flush_reply(struct sender *sender, struct message *m)
         shard_trim_log(s);
 }
 
+uint32_t shard_job_share(struct shard *s)
+{
+    if (s->pace.due.us <= s->host.now.mono.us) {
+        s->pace.share =
+            job_pace_share(s->node->job_pace, store_requests(s->store), &s->pace.requests);
+        s->pace.due.us = s->host.now.mono.us + SHARE_PERIOD_US;
+    }
+    return s->pace.share;
+}
+
 uint32_t shard_pass_share(struct shard *s)
 {
-    if (s->pass.due.us <= s->host.now.mono.us) {
-        s->pass.share =
-            job_pace_share(s->node->job_pace, store_requests(s->store), &s->pass.requests);
-        s->pass.due.us = s->host.now.mono.us + SHARE_PERIOD_US;
-    }
-    return s->pass.share > JOB_SHARE_HALF ? s->pass.share : JOB_SHARE_HALF;
+    uint32_t share = shard_job_share(s);
+    return share > JOB_SHARE_HALF ? share : JOB_SHARE_HALF;
 }
 
 /* Otherwise a walk takes one step a second. */

@@ -140,7 +140,7 @@ void shard_sweep(struct shard *s, struct message *m, const struct sweep_ask *ask
 static void rest_after(struct shard *s, const struct run_job *j)
 {
     int64_t began_us = s->runs.step.began.us, took_us = s->host.now.mono.us - began_us;
-    uint32_t share = job_pace_share(s->node->job_pace, store_requests(s->store), &s->runs.requests);
+    uint32_t share = shard_job_share(s);
     int64_t rest_us = run_job_is_urgent(j) ? 0 : job_rest_us(took_us, share);
     int64_t charge_us = rest_us > 0 ? (took_us + rest_us) / s->node->merge_threads : 0;
     if (s->compaction_bytes_per_s > 0) {

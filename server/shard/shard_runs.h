@@ -18,8 +18,6 @@ struct shard_runs {
     /* True if the next job is due as soon as no other one writes the level. */
     bool waits_for_turn;
     bool is_drained;
-    /* store_requests() when the last job ended. */
-    uint64_t requests;
     /* Of struct sweep_wait. */
     struct list waits;
 };

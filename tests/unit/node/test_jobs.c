@@ -96,6 +96,7 @@ static void rests_as_long_as_it_worked(void **state)
  * flush. */
 static uint32_t share_of_streamed(struct world *w, struct shard *s, struct bytes mutation)
 {
+    w->now.mono.us += 1000000;
     w->jobs_stuck = true;
     while (store_write_copied(s->store, mutation) == OK)
         ;
