@@ -1,4 +1,6 @@
-/* nodetool verify and scrub: a table is checked, and its damaged entries may be dropped. */
+/* nodetool verify and scrub: a table is checked, and its damaged entries may be dropped. A
+ * table that is dropped or truncated meanwhile has nothing left to check. That is not an error, as
+ * the command must go on to the other tables. */
 #include "cql/schema/rounds.h"
 #include "server/parts/damage.h"
 #include "server/parts/upkeep_priv.h"
@@ -6,10 +8,9 @@
 void upkeep_begin_check(struct upkeep *u)
 {
     struct message_admin *m = ask_of(u);
-    const struct table *t =
-        upkeep_find_table(u->shard->host.schema, text_at(m->args, "table"), &m->fail);
+    const struct table *t = admin_find_table(u->shard->host.schema, text_at(m->args, "table"));
     if (t == NULL) {
-        upkeep_answer(u, ERR_NOT_FOUND, 0);
+        upkeep_answer(u, OK, 0);
         return;
     }
     u->check_range = (struct repair_range){TOKEN_MIN, TOKEN_MAX};
@@ -30,6 +31,13 @@ void upkeep_begin_check(struct upkeep *u)
     message_push(&u->shard->out, &u->check.head);
 }
 
+/* Returns NULL if the table has been dropped or truncated. */
+static const struct table *checked_table(const struct upkeep *u)
+{
+    const struct table *t = schema_table_by_id(u->shard->host.schema, &u->check_ask.table_id);
+    return t && t->incarnation == u->check_ask.incarnation ? t : NULL;
+}
+
 static void answer_check(struct upkeep *u, err_t err)
 {
     const struct check_result *r = &u->check.result;
@@ -38,12 +46,12 @@ static void answer_check(struct upkeep *u, err_t err)
                   (json_int_t)r->damaged, "leaves", (json_int_t)r->leaves, "leaves_wrong",
                   (json_int_t)r->leaves_wrong, "bytes", (json_int_t)r->bytes, "dropped",
                   (json_int_t)u->dropped);
-    upkeep_answer(u, err, 0);
+    upkeep_answer(u, err == ERR_NOT_FOUND && !checked_table(u) ? OK : err, 0);
 }
 
 void upkeep_drop_some(struct upkeep *u)
 {
-    const struct table *t = schema_table_by_id(u->shard->host.schema, &u->check_ask.table_id);
+    const struct table *t = checked_table(u);
     bool more = false;
     err_t err = t ? damage_drop_some(u->shard, t, &u->drop_at, &u->dropped, &more) : ERR_NOT_FOUND;
     if (err != OK || !more)
@@ -53,7 +61,7 @@ void upkeep_drop_some(struct upkeep *u)
 /* A replica that gave up votes would vote as if it had never had them: repair brings them back. */
 static bool has_shared_votes(const struct upkeep *u)
 {
-    const struct table *t = schema_table_by_id(u->shard->host.schema, &u->check_ask.table_id);
+    const struct table *t = checked_table(u);
     return t && table_is_rounds(t) && replication_factor_total(&t->ks->replication) > 1 &&
            !view_is_alone(u->shard->host.coord.view);
 }
