@@ -76,4 +76,10 @@ bool sim_is_upgrading(const struct sim *s, const struct sim_op *op);
 
 sim_strike strike_overload;
 
+/* --- sim_nodetool.c --- */
+
+sim_strike strike_nodetool;
+/* Returns a command that has not ended, or NULL. */
+const struct sim_command *sim_nodetool_running(const struct sim *s);
+
 #endif

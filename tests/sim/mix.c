@@ -40,6 +40,7 @@ static mix_set all_faults(void)
 
 #define DEPARTURES (MIX(LEAVES) | MIX(REMOVALS) | MIX(REPLACEMENTS))
 #define LOSSES     (MIX(DAMAGE) | MIX(LOST_FILES))
+#define REPAIRING  (MIX(REPAIRS) | MIX(AUTO_REPAIR) | MIX(SHORT_GRACE))
 
 static mix_set needs_all(enum mix_feature f)
 {
@@ -80,16 +81,15 @@ static mix_set excludes(enum mix_feature f)
     mix_set quiet = all_faults() | members;
     switch (f) {
     case MIX_ONE_NODE: /* these take several nodes */
-        return MIX(DATACENTERS) | MIX(ORACLE) | MIX(SLOPPY) | mix_of_kind(KIND_UPKEEP) |
-               MIX(PARTITIONS) | MIX(CLOGS) | MIX(MINORITY) | LOSSES | MIX(CLONES) | scenes |
-               members;
+        return MIX(DATACENTERS) | MIX(ORACLE) | MIX(SLOPPY) | REPAIRING | MIX(PARTITIONS) |
+               MIX(CLOGS) | MIX(MINORITY) | LOSSES | MIX(CLONES) | scenes | members;
     case MIX_ORACLE: /* these take gossip or the metadata log */
         return MIX(DDL) | MIX(ALTERS) | MIX(FUNCTIONS) | MIX(BACKUPS) | MIX(ACCESS) | MIX(SLOPPY) |
                MIX(LOGGED) | MIX(AUTO_REPAIR) | LOSSES | MIX(CLONES) | MIX(UPGRADE) |
-               (scenes & ~(MIX(ABSENCES) | MIX(AGES))) | (members & ~MIX(MOVES));
+               MIX(NODETOOL) | (scenes & ~(MIX(ABSENCES) | MIX(AGES))) | (members & ~MIX(MOVES));
     case MIX_FUNCTIONS: /* no release has rate limits */ return MIX(UPGRADE);
     case MIX_SPACE: /* it leads one node through stages, and gives it a disk of its own size */
-        return MIX(DATACENTERS) | MIX(ORACLE) | MIX(SLOPPY) | quiet;
+        return MIX(DATACENTERS) | MIX(ORACLE) | MIX(SLOPPY) | MIX(NODETOOL) | quiet;
     case MIX_PRESSURE:
     case MIX_SHARES: /* these are measurements */ return ~(mix_set)0;
     case MIX_OVERLOAD: /* it reaches all replicas */ return MIX(MINORITY);
@@ -100,8 +100,8 @@ static mix_set excludes(enum mix_feature f)
     case MIX_CLOCK_LEAPS:
     case MIX_STUCK: /* their checks say what each node thinks of the others */ return quiet;
     case MIX_AGES: /* nothing but requests is to mend replicas; these models count real seconds */
-        return scenes | members | LOSSES | mix_of_kind(KIND_UPKEEP) | MIX(ROWS) | MIX(ONCE) |
-               MIX(LOGGED) | MIX(SLOPPY) | MIX(VIEWED) /* its table needs a grace period */;
+        return scenes | members | LOSSES | REPAIRING | MIX(ROWS) | MIX(ONCE) | MIX(LOGGED) |
+               MIX(SLOPPY) | MIX(VIEWED) /* its table needs a grace period */;
     case MIX_LOST_WRITES: /* only the counters' model allows for it; the others must sync in time */
         return (mix_of_kind(KIND_WORKLOAD) & ~(MIX(COUNTERS) | MIX(ALTERS))) | MIX(AUTO_REPAIR) |
                MIX(SHORT_GRACE) |

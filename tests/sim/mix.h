@@ -17,7 +17,7 @@ enum mix_kind {
     KIND_SHAPE, /* of the cluster */
     KIND_WORKLOAD,
     KIND_TABLE,  /* what a workload's table may have: tables.h */
-    KIND_UPKEEP, /* repairs, and how soon deletions are purged */
+    KIND_UPKEEP, /* repairs, maintenance commands, and how soon deletions are purged */
     KIND_FAULT,  /* everyday faults */
     KIND_MISHAP, /* rarer ones, and where faults strike */
     KIND_SCENE,  /* faults whose checks hold only if little else goes wrong */

@@ -29,6 +29,7 @@ enum {
     SIM_MERGES_MAX = 3,
     SIM_THREADS_MAX = SIM_LOOPS_MAX + TURN_SERVICES + SIM_MERGES_MAX + 1, /* one for passwords */
     SIM_CLIENTS_MAX = 8,
+    SIM_NODETOOLS = 4,
     SIM_WORKLOADS_MAX = 22,
     /* A node counts as well again so long after its last trouble: see check_liveness.c. */
     SIM_CALM_US = 10 * 1000 * 1000,
@@ -343,13 +344,22 @@ void sim_admin_turn(struct sim_node *n);
 void sim_admin_stop(struct sim_node *n);
 bool sim_admin_is_quiet(const struct sim_node *n);
 void sim_admin_free(struct sim_node *n);
-/* Gives the node a command, as nodetool does, and takes over args. done() is called once, with the
- * JSON of the answer. Its status is 0 if the node was killed or the command was interrupted. */
-typedef void sim_admin_done(struct sim *s, uint32_t status, const char *answer);
-void sim_admin_post(struct sim_node *n, const char *command, struct json_t *args,
-                    sim_admin_done *done);
+bool sim_admin_takes_commands(const struct sim_node *n);
+/* A command, as nodetool sends it. The caller sets the first three fields. */
+struct sim_command {
+    struct sim_node *node;
+    const char *name;
+    /* Is called once, with the JSON of the answer. The status is 0 if the node was killed or the
+     * command was interrupted. */
+    void (*done)(struct sim_command *c, uint32_t status, const char *answer);
+    struct admin_request *request; /* NULL unless it is running */
+    int64_t began_us;
+    struct list link;
+};
+/* Starts the command, and takes over args. */
+void sim_admin_post(struct sim_command *c, struct json_t *args);
 /* As if nodetool were interrupted. */
-void sim_admin_interrupt(struct sim_node *n);
+void sim_admin_interrupt(struct sim_command *c);
 
 /* sim_oracle.c: a cluster whose members, schema and lives are given, not found out. */
 struct schema *sim_oracle_schema(struct sim *s);
@@ -588,6 +598,7 @@ struct sim {
     struct address seeds[2];
     bool holds_formats; /* nodes that start with the new program get hold_new_formats */
     void *models[MODELS_COUNT];
+    struct sim_command nodetools[SIM_NODETOOLS];
     /* For the summary: what happened at all. */
     struct {
         uint64_t operations, ok, refused, unknown, kills, rows_checked, reads_checked, pages,

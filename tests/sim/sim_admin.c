@@ -14,9 +14,7 @@ struct sim_admin {
     struct sim_node *node;
     /* The work that is under way aside, each in the `part` of its message. */
     struct message_queue aside;
-    /* The command that is running. */
-    struct admin_request *request;
-    sim_admin_done *done;
+    struct list commands; /* that are running */
 };
 
 static struct sim_thread *thread_of(const struct sim_admin *a)
@@ -79,6 +77,7 @@ void sim_admin_start(struct sim_node *n)
     static const struct admin_driver driver = {.aside = aside, .backups = backups_work};
     struct sim_admin *a = n->admin = xcalloc(1, sizeof *a);
     a->node = n;
+    list_init(&a->commands);
     a->sender.reply = take_message;
     n->machines.admin = &a->sender;
     admin_init(&a->admin,
@@ -114,7 +113,8 @@ void sim_admin_stop(struct sim_node *n)
     if (n->admin == NULL)
         return;
     admin_stop(&n->admin->admin);
-    sim_admin_interrupt(n);
+    while (!list_empty(&n->admin->commands))
+        sim_admin_interrupt(container_of(n->admin->commands.next, struct sim_command, link));
     while (n->admin->aside.head)
         finish_work(n->admin, sim_chance(&n->sim->faults, 50));
 }
@@ -134,11 +134,12 @@ void sim_admin_free(struct sim_node *n)
 
 /* --- Commands --------------------------------------------------------------------------------- */
 
-static void end_command(struct sim_admin *a, uint32_t status, const char *answer)
+static void end_command(struct sim_command *c, uint32_t status, const char *answer)
 {
-    struct admin_request *r = a->request;
-    a->request = NULL;
-    a->done(a->node->sim, status, answer);
+    struct admin_request *r = c->request;
+    c->request = NULL;
+    list_remove(&c->link);
+    c->done(c, status, answer);
     admin_request_free(r);
 }
 
@@ -148,24 +149,28 @@ static void answered(void *ctx, struct admin_request *r)
     end_command(ctx, r->status, (const char *)r->body.p);
 }
 
-void sim_admin_post(struct sim_node *n, const char *command, json_t *args, sim_admin_done *done)
+bool sim_admin_takes_commands(const struct sim_node *n)
 {
-    struct sim_admin *a = n->admin;
-    ensure(a->request == NULL);
-    struct admin_request *r = a->request = admin_request_new(&a->admin);
-    a->done = done;
+    return n->up && !n->is_gone && !n->lets_go && n->machines.control.ready &&
+           n->paused_until <= n->sim->now_us;
+}
+
+void sim_admin_post(struct sim_command *c, json_t *args)
+{
+    struct sim_admin *a = c->node->admin;
+    struct admin_request *r = c->request = admin_request_new(&a->admin);
+    c->began_us = c->node->sim->now_us;
+    list_push_back(&a->commands, &c->link);
     r->method = ADMIN_METHOD_POST;
     r->args = args;
     r->done = answered;
-    r->ctx = a;
-    admin_begin(r, sim_node_now(n), bytes_str(command));
+    r->ctx = c;
+    admin_begin(r, sim_node_now(c->node), bytes_str(c->name));
     carry(a);
 }
 
-void sim_admin_interrupt(struct sim_node *n)
+void sim_admin_interrupt(struct sim_command *c)
 {
-    if (n->admin->request == NULL)
-        return;
-    end_command(n->admin, 0, "{}");
-    carry(n->admin);
+    end_command(c, 0, "{}");
+    carry(c->node->admin);
 }

@@ -178,6 +178,7 @@ static int64_t strike_full_disk(struct sim *s)
 /* --- When ------------------------------------------------------------------------------------- */
 
 static sim_strike *const strikes[MIX_COUNT] = {
+    [MIX_NODETOOL] = strike_nodetool,
     [MIX_KILLS] = strike_kill,
     [MIX_PAUSES] = strike_pause,
     [MIX_CLOCK_JUMPS] = strike_jump,

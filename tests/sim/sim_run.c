@@ -156,12 +156,16 @@ static void begin_verify(struct sim *s, void *ctx, uint64_t n)
                    s->counts.placed || s->counts.wrecks || s->replication_is_altered;
     bool settles = s->options.going || s->now_us - s->gone_us < GONE_US ||
                    s->now_us - s->lacked_us < REBUILT_US;
-    bool is_busy = s->operations_left || !sim_clients_are_idle(s) || sim_backups_are_busy(s);
+    const struct sim_command *command = sim_nodetool_running(s);
+    bool is_busy =
+        command || s->operations_left || !sim_clients_are_idle(s) || sim_backups_are_busy(s);
     if ((is_busy || (changed && (!sim_cluster_is_whole(s) || sim_is_changing(s) || settles))) &&
         s->now_us - s->healed_us < JOINED_US_MAX) {
         sim_in(s, 1000000, begin_verify, NULL, 0);
         return;
     }
+    if (command)
+        sim_fail(s, "node %u: %s does not end", command->node->index, command->name);
     check_members(s);
     check_schema_agreement(s);
     /* Where no coordinator died with writes under way, and each could store its hints, they have

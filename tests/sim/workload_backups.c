@@ -35,7 +35,7 @@ struct model {
     uint32_t tags, failures_when_well, restores_when_well;
     enum stage stage;
     bool is_operating, has_finished, is_continuous;
-    struct sim_node *node; /* that runs a command; else NULL */
+    struct sim_command command;
     uint32_t last_node;
     uint64_t commands;
     char location[128];
@@ -52,7 +52,7 @@ static void begin(struct sim *s)
     m->items.all = m->all;
     snprintf(m->location, sizeof m->location, "%s/backups", s->directory);
     remove_directory(m->location);
-    uint64_t odd_times = MIX(ABSENCES) | MIX(WRONG_CLOCK) | MIX(CLOCK_LEAPS) | MIX(AGES);
+    mix_set odd_times = MIX(ABSENCES) | MIX(WRONG_CLOCK) | MIX(CLOCK_LEAPS) | MIX(AGES);
     m->is_continuous = !(s->options.mix & odd_times) && sim_chance(&s->work, 50);
 }
 
@@ -114,11 +114,11 @@ static void take_success(struct sim *s, const char *answer)
     m->stage = TO_RESTORE;
 }
 
-static void command_done(struct sim *s, uint32_t status, const char *answer)
+static void command_done(struct sim_command *c, uint32_t status, const char *answer)
 {
+    struct sim *s = c->node->sim;
     struct model *m = model(s);
     sim_trace(s, "operator: %u %s", status, answer);
-    m->node = NULL;
     if (s->phase == SIM_END)
         return;
     bool is_old = m->is_continuous && m->stage == TO_RESTORE &&
@@ -144,14 +144,8 @@ static void interrupt(struct sim *s, void *ctx, uint64_t command)
 {
     struct model *m = model(s);
     (void)ctx;
-    if (m->node && m->commands == command && s->phase == SIM_RUN)
-        sim_admin_interrupt(m->node);
-}
-
-static bool takes_commands(const struct sim *s, const struct sim_node *n)
-{
-    return n->up && !n->is_gone && !n->lets_go && n->machines.control.ready &&
-           n->paused_until <= s->now_us;
+    if (m->command.request && m->commands == command && s->phase == SIM_RUN)
+        sim_admin_interrupt(&m->command);
 }
 
 /* A failed command is mostly repeated on its node, which knows how far a restore has come. */
@@ -160,7 +154,7 @@ static struct sim_node *choose_node(struct sim *s)
     struct model *m = model(s);
     if (m->stage == TO_BACK_UP || sim_chance(&s->work, 25))
         m->last_node = (uint32_t)prng_below(&s->work, s->options.nodes_count);
-    return takes_commands(s, &s->nodes[m->last_node]) ? &s->nodes[m->last_node] : NULL;
+    return sim_admin_takes_commands(&s->nodes[m->last_node]) ? &s->nodes[m->last_node] : NULL;
 }
 
 static void choose_time(struct sim *s, struct backup *b)
@@ -207,20 +201,23 @@ static void operate(struct sim *s, void *ctx, uint64_t n)
     (void)n;
     if (m->has_finished)
         return;
-    if ((m->node = choose_node(s)) == NULL) {
+    struct sim_node *node = choose_node(s);
+    if (node == NULL) {
         sim_in(s, 500000, operate, NULL, 0);
         return;
     }
     json_t *args = arguments(s);
     char text[256] = "";
     json_dumpb(args, text, sizeof text - 1, 0);
-    sim_trace(s, "operator: node %u: %s", m->node->index, text);
+    sim_trace(s, "operator: node %u: %s", node->index, text);
     json_object_set_new(args, "directory", json_string(m->location));
     m->commands++;
     if (m->stage != TO_RESTORE && sim_chance(&s->work, 25))
         sim_in(s, sim_between(&s->work, 1000, 3000000), interrupt, NULL, m->commands);
-    sim_admin_post(m->node, m->stage == TO_RESTORE ? "restorebackup" : "backup", args,
-                   command_done);
+    m->command = (struct sim_command){.node = node,
+                                      .name = m->stage == TO_RESTORE ? "restorebackup" : "backup",
+                                      .done = command_done};
+    sim_admin_post(&m->command, args);
 }
 
 bool sim_backups_are_busy(struct sim *s)

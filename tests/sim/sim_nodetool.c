@@ -1,0 +1,66 @@
+/* Operators run maintenance commands under load, several at a time, and sometimes interrupt them.
+ * No command counts as a fault, so clients must get the same results as without it. Every command
+ * must end, and must succeed on a healthy node. A check must find no damage that was not injected.
+ */
+#include "server/shard/admin_call.h"
+#include "tests/sim/faults.h"
+
+static const char *const names[] = {"compact", "compact", "garbagecollect", "flush",
+                                    "verify",  "scrub",   "cleanup",        "stopcompaction"};
+
+static void check_tables(const struct sim_command *c, const char *answer)
+{
+    json_t *all = json_loads(answer, 0, NULL), *table;
+    size_t i;
+    json_array_foreach(json_object_get(all, "tables"), i, table)
+    {
+        if (number_at(table, "damaged") || number_at(table, "leaves_wrong"))
+            sim_fail(c->node->sim, "node %u: %s finds damage in %s", c->node->index, c->name,
+                     text_at(table, "name"));
+    }
+    json_decref(all);
+}
+
+static bool must_succeed(const struct sim_command *c)
+{
+    const struct sim_node *n = c->node;
+    return !n->ghost && (n->troubled_until == 0 || n->troubled_until + SIM_CALM_US < c->began_us);
+}
+
+static void command_done(struct sim_command *c, uint32_t status, const char *answer)
+{
+    struct sim *s = c->node->sim;
+    sim_trace(s, "nodetool: node %u: %s: %u %.200s", c->node->index, c->name, status, answer);
+    if (status == 200) {
+        coverage_happen(MIX(NODETOOL));
+        if (!sim_has(s, MIX(DAMAGE)))
+            check_tables(c, answer);
+    } else if (status != 0 && must_succeed(c)) {
+        sim_fail(s, "node %u is healthy, but %s fails: %s", c->node->index, c->name, answer);
+    }
+}
+
+int64_t strike_nodetool(struct sim *s)
+{
+    struct sim_command *c = &s->nodetools[prng_below(&s->faults, SIM_NODETOOLS)];
+    struct sim_node *n = sim_draw_node(s);
+    if (c->request && sim_chance(&s->faults, 20))
+        sim_admin_interrupt(c);
+    if (c->request || !sim_admin_takes_commands(n))
+        return 0;
+    *c = (struct sim_command){.node = n,
+                              .name = names[prng_below(&s->faults, sizeof names / sizeof *names)],
+                              .done = command_done};
+    sim_trace(s, "nodetool: node %u: %s", n->index, c->name);
+    sim_admin_post(c, sim_chance(&s->faults, 80) ? json_pack("{s:s}", "keyspace", "ks")
+                                                 : json_object());
+    return 0;
+}
+
+const struct sim_command *sim_nodetool_running(const struct sim *s)
+{
+    for (size_t i = 0; i < SIM_NODETOOLS; i++)
+        if (s->nodetools[i].request)
+            return &s->nodetools[i];
+    return NULL;
+}
