@@ -61,6 +61,10 @@ void kv_reader_age(struct kv_txn *t)
     (void)madvise(c->recent, bitmap_bytes(c->pages), MADV_DONTNEED);
     c->cleared_eighths = eighths;
     c->cleared_s = now_s;
+    /* LMDB reads these without asking, at least once a second. */
+    for (uint64_t i = 0; t->txn && i < KV_META_PAGES; i++)
+        if (kv_page_is_in_memory(&c->env->file, i))
+            kv_page_mark_used(&c->env->file, i);
 }
 
 /* Asks the system for a page of f, unless its bit is set, and sets the bit if it is there. */

@@ -179,18 +179,18 @@ static void hot_pages_are_marked_as_the_cache_turns_over(void **state)
     struct bytes value;
     open_evicted(600, page_bytes * 3 / 4);
     read_value(7, &value);
-    assert_int_equal(mprotect(data.first, KV_META_PAGES * page_bytes, PROT_READ), 0);
+    kv_pages_ask(&env->file, 0, KV_META_PAGES);
     read_twice_after_renewal();
     assert_int_equal(used_pages(&data), 0); /* they have only just arrived */
 
     kv_cache_note_turnover(CACHE_BYTES / 8 + 1);
     read_twice_after_renewal();
-    assert_int_equal(used_pages(&data), 4);
+    assert_int_equal(used_pages(&data), KV_META_PAGES + 4);
     assert_int_equal(used_pages(&sums), 1);
 
     kv_tell_time(env, REMEMBERED_S);
     read_twice_after_renewal();
-    assert_int_equal(used_pages(&data), 4);
+    assert_int_equal(used_pages(&data), KV_META_PAGES + 4);
 }
 
 static void assert_in_memory(struct bytes value)
