@@ -20,6 +20,7 @@ enum { PROBE_VALUES = 8 };
 static size_t memory_of_all = SIZE_MAX, memory_of_file = SIZE_MAX;
 /* The bytes that all files have asked for or written. Atomic. */
 static uint64_t turnover_bytes;
+static uint8_t next_phase; /* atomic */
 
 void kv_ahead_open(struct kv_txn *t, uint32_t slot, struct kv_ahead *out)
 {
@@ -63,6 +64,7 @@ void kv_ahead_share_memory(size_t bytes, uint32_t files)
     memory_of_all = bytes;
     memory_of_file = bytes / files;
     turnover_bytes = 0;
+    next_phase = 0;
 }
 
 void kv_cache_note_turnover(uint64_t bytes)
@@ -70,9 +72,16 @@ void kv_cache_note_turnover(uint64_t bytes)
     __atomic_fetch_add(&turnover_bytes, bytes, __ATOMIC_RELAXED);
 }
 
-uint64_t kv_cache_turnover_eighths(void)
+uint64_t kv_cache_turnover_eighths(uint8_t phase)
 {
-    return __atomic_load_n(&turnover_bytes, __ATOMIC_RELAXED) / (memory_of_all / 8 + 1);
+    uint64_t eighth = memory_of_all / 8 + 1;
+    return (__atomic_load_n(&turnover_bytes, __ATOMIC_RELAXED) + eighth / 256 * phase) / eighth;
+}
+
+uint8_t kv_cache_next_phase(void)
+{
+    enum { GOLDEN_SECTION = 159 }; /* of 256 */
+    return __atomic_fetch_add(&next_phase, GOLDEN_SECTION, __ATOMIC_RELAXED);
 }
 
 void kv_ahead_look_at_size(struct kv_env *e)

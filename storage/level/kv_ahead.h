@@ -18,8 +18,11 @@ void kv_ahead_share_memory(size_t bytes, uint32_t files);
 void kv_ahead_look_at_size(struct kv_env *e);
 /* Counts bytes that enter the page cache, and so may evict others. Any thread may call it. */
 void kv_cache_note_turnover(uint64_t bytes);
-/* Returns how many eighths of the page cache these bytes add up to. */
-uint64_t kv_cache_turnover_eighths(void);
+/* Returns how many eighths of the page cache these bytes add up to, with a head start of
+ * phase / 256 of an eighth. */
+uint64_t kv_cache_turnover_eighths(uint8_t phase);
+/* Returns a phase. Those of any number of consecutive calls are spread evenly. */
+uint8_t kv_cache_next_phase(void);
 
 struct kv_file;
 

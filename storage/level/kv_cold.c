@@ -30,10 +30,12 @@ bool kv_cold_begin(struct kv_cold *c, struct kv_env *e)
     if (bits == MAP_FAILED)
         return false;
     (void)madvise(bits, bytes, MADV_NOHUGEPAGE);
+    uint8_t phase = kv_cache_next_phase();
     *c = (struct kv_cold){.env = e,
+                          .phase = phase,
                           .pages = e->pages_max,
                           .recent = bits,
-                          .cleared_eighths = kv_cache_turnover_eighths(),
+                          .cleared_eighths = kv_cache_turnover_eighths(phase),
                           .cleared_s = e->forgotten_s};
     return true;
 }
@@ -54,7 +56,7 @@ void kv_reader_age(struct kv_txn *t)
     struct kv_cold *c = &t->cold;
     if (c->pages == 0 || !is_large(c))
         return;
-    uint64_t eighths = kv_cache_turnover_eighths();
+    uint64_t eighths = kv_cache_turnover_eighths(c->phase);
     int64_t now_s = c->env->forgotten_s;
     if (eighths == c->cleared_eighths && (uint64_t)(now_s - c->cleared_s) < REMEMBERED_S_MAX)
         return;

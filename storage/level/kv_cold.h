@@ -7,7 +7,8 @@
  * If the file is larger than its share of memory, the bitmap is cleared whenever the process has
  * read or written an eighth of the page cache, and at least every five minutes. When a read then
  * finds a page in memory, it reports that use to the system, which would otherwise evict the pages
- * of such a file in the order of their arrival, however hot they are.
+ * of such a file in the order of their arrival, however hot they are. Reads are
+ * slower for a while after that, so the files clear their bitmaps at different times.
  *
  * Thread: the reader's. */
 #ifndef STORAGE_LEVEL_KV_COLD_H
@@ -25,6 +26,7 @@ struct kv_cold {
     /* kv_cache_turnover_eighths(), and the second, at which the bitmap was last cleared. */
     uint64_t cleared_eighths;
     int64_t cleared_s;
+    uint8_t phase;
     /* What the last failed check has missed. */
     uint64_t missed, missed_count;
 };

@@ -193,6 +193,30 @@ static void hot_pages_are_marked_as_the_cache_turns_over(void **state)
     assert_int_equal(used_pages(&data), KV_META_PAGES + 4);
 }
 
+static void readers_forget_at_different_times(void **state)
+{
+    (void)state;
+    enum { READERS = 5 };
+    struct kv_txn *readers[READERS];
+    open_evicted(600, page_bytes * 3 / 4);
+    kv_pages_ask(&env->file, 0, KV_META_PAGES);
+    for (int i = 0; i < READERS; i++) {
+        assert_int_equal(kv_reader_new(env, &readers[i]), OK);
+        kv_reader_leave_cold(readers[i], true);
+    }
+    /* A reader that forgets its pages marks the first one twice. */
+    for (int step = 0; step < READERS; step++) {
+        uint32_t before = data.uses[0];
+        kv_cache_note_turnover(CACHE_BYTES / 8 / READERS + 1);
+        for (int i = 0; i < READERS; i++)
+            kv_reader_age(readers[i]);
+        assert_in_range((data.uses[0] - before) / 2, 0, 2);
+    }
+    assert_int_equal(data.uses[0] / 2, READERS);
+    for (int i = 0; i < READERS; i++)
+        kv_reader_free(readers[i]);
+}
+
 static void assert_in_memory(struct bytes value)
 {
     size_t first, last;
@@ -281,6 +305,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_parked_read_touches_no_evicted_page, begin, end),
         cmocka_unit_test_setup_teardown(long_values_arrive_with_their_checksums, begin, end),
         cmocka_unit_test_setup_teardown(hot_pages_are_marked_as_the_cache_turns_over, begin, end),
+        cmocka_unit_test_setup_teardown(readers_forget_at_different_times, begin, end),
         cmocka_unit_test_setup_teardown(a_walk_reads_blocks_ahead, begin, end),
         cmocka_unit_test_setup_teardown(a_walk_reads_values_of_several_pages_ahead, begin, end),
         cmocka_unit_test_setup_teardown(a_huge_value_is_requested_whole, begin, end),
