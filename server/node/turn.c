@@ -427,6 +427,14 @@ static bool has_work_left(const struct shard *s)
     return s->out.head || s->gate->count || (s->cold.total && cold_reads_need_turn(s));
 }
 
+bool turn_has_cold_reads_left(const struct turn *t)
+{
+    for (uint32_t i = 0; i < t->awake_count; i++)
+        if (t->awake[i]->cold.total && cold_reads_need_turn(t->awake[i]))
+            return true;
+    return false;
+}
+
 bool turn_end(struct turn *t)
 {
     bool done = !t->again && turn_local(t)->head == NULL;

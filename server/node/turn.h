@@ -160,5 +160,7 @@ static inline void turn_wake_at(struct turn *t, struct mono_us at)
 }
 /* True if nothing is left to be done now. Else another turn is wanted at once. */
 bool turn_end(struct turn *t);
+/* True if the work that the turn has left includes parked reads. */
+bool turn_has_cold_reads_left(const struct turn *t);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "server/backup/files/s3/http_client.h"
 #include "server/os/log.h"
+#include "server/os/yield.h"
 #include "server/run/admin_http.h"
 #include "server/run/alive.h"
 #include "server/run/at_rest.h"
@@ -457,6 +458,8 @@ static void on_prepare(struct ev_loop *ev, ev_prepare *w, int events)
     bool done = turn_end(&t->turn);
     arm_timer(t);
     fill_mailboxes(t);
+    if (!done && turn_has_cold_reads_left(&t->turn))
+        yield_briefly(&t->no_yield_until_us);
     /* Work left: poll without waiting. */
     if (!done)
         ev_idle_start(ev, &t->idle);

@@ -38,6 +38,7 @@ struct thread {
     ev_io short_timer;       /* for waits below a millisecond; it is started at its first use */
     struct mono_us timer_at; /* when the timer fires; MONO_NEVER: it does not run */
     ev_idle idle;            /* active while a turn left work behind */
+    int64_t no_yield_until_us;
     struct mailbox mailbox;
     /* Atomic: the thread is to leave its loop. */
     bool stopping;

@@ -27,7 +27,7 @@ static bool is_ended(const struct cold_reads *c)
 
 static bool has_step_left(const struct cold_reads *c)
 {
-    return c->steps <= c->total / COLD_TURNS || is_ended(c);
+    return c->debt <= c->total || is_ended(c);
 }
 
 void cold_reads_park(struct shard *s, struct message *m)
@@ -41,7 +41,7 @@ void cold_reads_park(struct shard *s, struct message *m)
         message_push(&c->queued, m);
         return;
     }
-    c->steps += c->tries == 0;
+    c->debt += c->tries == 0 ? COLD_TURNS : 0;
     if (c->fetching == NULL)
         c->fetching = xcalloc(places, sizeof *c->fetching);
     if (c->count == 0)
@@ -54,7 +54,7 @@ void cold_reads_park(struct shard *s, struct message *m)
 static void serve(struct shard *s, struct message *m, uint32_t tries)
 {
     s->cold.total--;
-    s->cold.steps++;
+    s->cold.debt += COLD_TURNS;
     s->cold.tries = tries;
     if (m->verb == VERB_READ)
         shard_read(s, container_of(m, struct message_read, head), 0);
@@ -122,7 +122,7 @@ void cold_reads_poll(struct shard *s)
         serve_arrived(s);
     while (has_step_left(c) && has_place_for_queued(s))
         serve_queued(s);
-    c->steps = 0;
+    c->debt = c->debt > c->total && cold_reads_need_turn(s) ? c->debt - c->total : 0;
 }
 
 bool cold_reads_need_turn(const struct shard *s)

@@ -42,8 +42,10 @@ struct cold_reads {
     struct gate_line line;
     /* The reads in the ring and in the queue. */
     uint32_t total;
-    /* In this turn: the new reads whose pages were requested, and the parked ones served. */
-    uint32_t steps;
+    /* A step is to request the page of a new read, or to serve a parked one. Each step adds
+     * COLD_TURNS to this, and each turn pays off `total`. A shard with few reads thus skips turns,
+     * which keeps them short on a loop with many shards. The debt ends when no read is ready. */
+    uint32_t debt;
     /* The time of the next poll, if the ring is not empty. */
     struct mono_us due;
     /* How long the last page took to arrive. 0: none has yet. */

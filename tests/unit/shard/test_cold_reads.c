@@ -168,24 +168,39 @@ static void disk_reads_are_bounded(void **state)
         assert_rows(client_receive(&c), 1);
 }
 
+static void check_burst(int reads)
+{
+    struct turn *loop = &w.turns[0];
+    for (int i = 0; i < reads; i++)
+        send_cold("SELECT v FROM k.t WHERE a = 0 AND b = 0");
+    answers_in_memory = INT64_MAX;
+    w.now.mono.us += POLL_US;
+    for (int turns = 1; turns <= COLD_TURNS / 2; turns++) {
+        turn_begin(loop, w.now);
+        turn_tick(loop);
+        assert_true(turn_work(loop));
+        assert_false(turn_end(loop));
+        assert_true(turn_has_cold_reads_left(loop));
+        assert_in_range(reads - (int)parked(), 1, 1 + turns * reads / COLD_TURNS);
+    }
+    world_pump(&w);
+    assert_false(turn_has_cold_reads_left(loop));
+    for (int i = 0; i < reads; i++)
+        assert_rows(client_receive(&c), 1);
+}
+
 /* Other requests get in between, and the later turns follow without any wait. */
 static void a_burst_is_spread_over_turns(void **state)
 {
     (void)state;
-    enum { READS = 2 * COLD_TURNS };
-    struct turn *loop = &w.turns[0];
-    for (int i = 0; i < READS; i++)
-        send_cold("SELECT v FROM k.t WHERE a = 0 AND b = 0");
-    answers_in_memory = INT64_MAX;
-    w.now.mono.us += POLL_US;
-    turn_begin(loop, w.now);
-    turn_tick(loop);
-    assert_true(turn_work(loop));
-    assert_false(turn_end(loop));
-    assert_in_range(parked(), READS - 3, READS - 1);
-    world_pump(&w);
-    for (int i = 0; i < READS; i++)
-        assert_rows(client_receive(&c), 1);
+    check_burst(2 * COLD_TURNS);
+}
+
+/* It may be one shard's part of a large one. */
+static void a_small_burst_is_spread_too(void **state)
+{
+    (void)state;
+    check_burst(COLD_TURNS / 2);
 }
 
 /* A tick costs system calls, and polls come up to 10,000 times a second. */
@@ -310,6 +325,7 @@ int main(void)
         TEST(a_read_blocks_if_its_page_never_arrives),
         TEST(disk_reads_are_bounded),
         TEST(a_burst_is_spread_over_turns),
+        TEST(a_small_burst_is_spread_too),
         TEST(a_poll_wakes_no_other_shard),
         TEST(a_read_is_dropped_after_its_deadline),
         TEST(a_table_is_truncated_meanwhile),
