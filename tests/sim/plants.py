@@ -43,7 +43,7 @@ def main():
         found = run.returncode and re.search(r"^seed (\d+) failed.*", run.stdout, re.M)
         if not found:
             return bug, None, False
-        if "failed: signal 11" in found.group(0):  # no checker's finding
+        if re.search(r"failed: signal (11|27)", found.group(0)):  # a crash or a hang
             return bug, found, False
         harmless = subprocess.run([o.program, "--seed", found.group(1), "--plant", bug,
                                    "--harmless"], stdout=subprocess.DEVNULL)
@@ -61,7 +61,7 @@ def main():
     if missed:
         print(f"not found within {o.seeds} seeds: {' '.join(missed)}")
     if failing:
-        print(f"found by a crash, or by seeds that fail without them, too: {' '.join(failing)}")
+        print(f"found by a crash, a hang, or seeds that fail without them: {' '.join(failing)}")
     if missed or failing:
         sys.exit(1)
 
