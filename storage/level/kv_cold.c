@@ -22,6 +22,13 @@ static size_t bitmap_bytes(uint64_t pages)
     return ((pages + sum_pages) / 8 / UNIT + 1) * UNIT;
 }
 
+/* Returns a number that grows whenever the bitmap is due to be cleared. */
+static uint64_t current_period(const struct kv_cold *c)
+{
+    uint64_t shifted_s = (uint64_t)c->env->forgotten_s + REMEMBERED_S_MAX * c->phase / 256u;
+    return kv_cache_turnover_eighths(c->phase) + shifted_s / REMEMBERED_S_MAX;
+}
+
 bool kv_cold_begin(struct kv_cold *c, struct kv_env *e)
 {
     size_t bytes = bitmap_bytes(e->pages_max);
@@ -30,13 +37,9 @@ bool kv_cold_begin(struct kv_cold *c, struct kv_env *e)
     if (bits == MAP_FAILED)
         return false;
     (void)madvise(bits, bytes, MADV_NOHUGEPAGE);
-    uint8_t phase = kv_cache_next_phase();
-    *c = (struct kv_cold){.env = e,
-                          .phase = phase,
-                          .pages = e->pages_max,
-                          .recent = bits,
-                          .cleared_eighths = kv_cache_turnover_eighths(phase),
-                          .cleared_s = e->forgotten_s};
+    *c = (struct kv_cold){
+        .env = e, .phase = kv_cache_next_phase(), .pages = e->pages_max, .recent = bits};
+    c->period = current_period(c);
     return true;
 }
 
@@ -56,13 +59,11 @@ void kv_reader_age(struct kv_txn *t)
     struct kv_cold *c = &t->cold;
     if (c->pages == 0 || !is_large(c))
         return;
-    uint64_t eighths = kv_cache_turnover_eighths(c->phase);
-    int64_t now_s = c->env->forgotten_s;
-    if (eighths == c->cleared_eighths && (uint64_t)(now_s - c->cleared_s) < REMEMBERED_S_MAX)
+    uint64_t period = current_period(c);
+    if (period == c->period)
         return;
     (void)madvise(c->recent, bitmap_bytes(c->pages), MADV_DONTNEED);
-    c->cleared_eighths = eighths;
-    c->cleared_s = now_s;
+    c->period = period;
     /* LMDB reads these without asking, at least once a second. */
     for (uint64_t i = 0; t->txn && i < KV_META_PAGES; i++)
         if (kv_page_is_in_memory(&c->env->file, i))

@@ -23,9 +23,9 @@ struct kv_cold {
      * is not mapped. */
     uint64_t pages;
     uint64_t *recent;
-    /* kv_cache_turnover_eighths(), and the second, at which the bitmap was last cleared. */
-    uint64_t cleared_eighths;
-    int64_t cleared_s;
+    /* The period in which the bitmap was last cleared, and how far this reader's periods are
+     * shifted, in 256ths of their length. */
+    uint64_t period;
     uint8_t phase;
     /* What the last failed check has missed. */
     uint64_t missed, missed_count;

@@ -193,10 +193,11 @@ static void hot_pages_are_marked_as_the_cache_turns_over(void **state)
     assert_int_equal(used_pages(&data), KV_META_PAGES + 4);
 }
 
-static void readers_forget_at_different_times(void **state)
+enum { READERS = 5 };
+
+/* Each call of advance() lets a reader's share of one period pass. */
+static void expect_staggered_forgetting(void (*advance)(void))
 {
-    (void)state;
-    enum { READERS = 5 };
     struct kv_txn *readers[READERS];
     open_evicted(600, page_bytes * 3 / 4);
     kv_pages_ask(&env->file, 0, KV_META_PAGES);
@@ -207,7 +208,7 @@ static void readers_forget_at_different_times(void **state)
     /* A reader that forgets its pages marks the first one twice. */
     for (int step = 0; step < READERS; step++) {
         uint32_t before = data.uses[0];
-        kv_cache_note_turnover(CACHE_BYTES / 8 / READERS + 1);
+        advance();
         for (int i = 0; i < READERS; i++)
             kv_reader_age(readers[i]);
         assert_in_range((data.uses[0] - before) / 2, 0, 2);
@@ -215,6 +216,28 @@ static void readers_forget_at_different_times(void **state)
     assert_int_equal(data.uses[0] / 2, READERS);
     for (int i = 0; i < READERS; i++)
         kv_reader_free(readers[i]);
+}
+
+static void advance_turnover(void)
+{
+    kv_cache_note_turnover(CACHE_BYTES / 8 / READERS + 1);
+}
+
+static void advance_time(void)
+{
+    kv_tell_time(env, env->forgotten_s + REMEMBERED_S / READERS);
+}
+
+static void readers_forget_at_different_times(void **state)
+{
+    (void)state;
+    expect_staggered_forgetting(advance_turnover);
+}
+
+static void idle_readers_forget_at_different_times(void **state)
+{
+    (void)state;
+    expect_staggered_forgetting(advance_time);
 }
 
 static void assert_in_memory(struct bytes value)
@@ -306,6 +329,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(long_values_arrive_with_their_checksums, begin, end),
         cmocka_unit_test_setup_teardown(hot_pages_are_marked_as_the_cache_turns_over, begin, end),
         cmocka_unit_test_setup_teardown(readers_forget_at_different_times, begin, end),
+        cmocka_unit_test_setup_teardown(idle_readers_forget_at_different_times, begin, end),
         cmocka_unit_test_setup_teardown(a_walk_reads_blocks_ahead, begin, end),
         cmocka_unit_test_setup_teardown(a_walk_reads_values_of_several_pages_ahead, begin, end),
         cmocka_unit_test_setup_teardown(a_huge_value_is_requested_whole, begin, end),
