@@ -390,6 +390,13 @@ static inline struct table *schema_table_by_id(const struct schema *s, const str
 {
     return table_index_get(&s->by_id, id);
 }
+/* Returns NULL if that incarnation of the table has been dropped or truncated. */
+static inline struct table *schema_live_table(const struct schema *s, const struct uuid *id,
+                                              uint64_t incarnation)
+{
+    struct table *t = schema_table_by_id(s, id);
+    return t && t->incarnation == incarnation ? t : NULL;
+}
 /* These return one after another, in the order of names, and NULL at the end:
  *     for (size_t i = 0; (t = schema_next_table(s, ks, &i));)
  * ks limits them to one keyspace; with NULL they come keyspace by keyspace. */

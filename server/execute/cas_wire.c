@@ -209,8 +209,8 @@ err_t cas_take(struct execute_host *h, struct bytes b, struct message_cas *c)
         return ERR_CORRUPT;
     struct uuid table_id;
     memcpy(table_id.b, id.p, sizeof table_id.b);
-    c->table = schema_table_by_id(h->schema, &table_id);
-    if (c->table == NULL || c->table->incarnation != incarnation || table_is_local(c->table))
+    c->table = schema_live_table(h->schema, &table_id, incarnation);
+    if (c->table == NULL || table_is_local(c->table))
         return ERR_NOT_FOUND;
     c->schema = schema_ref(h->schema);
     c->version = version;

@@ -34,8 +34,8 @@ void upkeep_begin_check(struct upkeep *u)
 /* Returns NULL if the table has been dropped or truncated. */
 static const struct table *checked_table(const struct upkeep *u)
 {
-    const struct table *t = schema_table_by_id(u->shard->host.schema, &u->check_ask.table_id);
-    return t && t->incarnation == u->check_ask.incarnation ? t : NULL;
+    return schema_live_table(u->shard->host.schema, &u->check_ask.table_id,
+                             u->check_ask.incarnation);
 }
 
 static void answer_check(struct upkeep *u, err_t err)

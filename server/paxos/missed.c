@@ -100,8 +100,9 @@ void missed_write(struct missed *m, const struct uuid *table_id, struct token to
 void missed_await_level(struct missed *m, struct message_cas *c)
 {
     const struct built_mutation *own = &c->verdict.mutation;
-    const struct table *t = schema_table_by_id(m->shard->host.schema, &own->table->id);
-    if (t == NULL || t->incarnation != own->table->incarnation) { /* dropped or truncated since */
+    const struct table *t =
+        schema_live_table(m->shard->host.schema, &own->table->id, own->table->incarnation);
+    if (t == NULL) {
         message_reply(&m->shard->out, &c->head, OK);
         return;
     }

@@ -289,8 +289,9 @@ err_t proposer_may_begin(const struct proposer *p, const struct operation *o)
     if (o->deadline.us <= h->now.mono.us || cas_is_outdated(o->cas, h->schema))
         return ERR_TIMED_OUT;
     for (size_t i = 0; i < count; i++) {
-        const struct table *t = schema_table_by_id(h->schema, &all[i].table->id);
-        if (t == NULL || t->incarnation != all[i].table->incarnation)
+        const struct table *t =
+            schema_live_table(h->schema, &all[i].table->id, all[i].table->incarnation);
+        if (t == NULL)
             return ERR_NOT_FOUND;
     }
     return OK;

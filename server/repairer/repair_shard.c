@@ -116,15 +116,9 @@ static err_t position_get(struct bytes b, struct tree_position *out)
 /* --- Sums, entries, rows ---------------------------------------------------------------------- */
 
 /* Of the schema that the shard has now. */
-static const struct table *find_table(const struct repair_shard *r, struct repair_table wanted)
-{
-    const struct table *t = schema_table_by_id(r->shard->host.schema, &wanted.id);
-    return t && t->incarnation == wanted.incarnation ? t : NULL;
-}
-
 static const struct table *table_of(const struct repair_shard *r, const struct repair_ask *a)
 {
-    return find_table(r, (struct repair_table){a->table_id, a->incarnation});
+    return schema_live_table(r->shard->host.schema, &a->table_id, a->incarnation);
 }
 
 /* What cannot be read on this node is like nothing on any other. */
@@ -203,7 +197,9 @@ static err_t tables_chunk(struct repair_shard *r, struct message_repair *m, bool
 {
     const struct repair_ask *a = m->ask;
     for (int runs = 0; runs < SUMS_RUNS_MAX && m->done < a->tables_count; runs++) {
-        const struct table *t = find_table(r, a->tables[m->done]);
+        const struct repair_table *next = &a->tables[m->done];
+        const struct table *t =
+            schema_live_table(r->shard->host.schema, &next->id, next->incarnation);
         if (t && (m->range || m->at.begun || is_small(r, t))) {
             TRY(sum_next_range(r, t, m, more));
             if (*more)

@@ -288,9 +288,8 @@ static void command_end(struct command *c)
 /* True if the table was dropped or emptied since the plan was made. */
 static bool is_gone(const struct command *c, size_t table)
 {
-    const struct table *t = c->plan.tables[table],
-                       *now = schema_table_by_id(repairer_env(c->repairer)->view->schema, &t->id);
-    return now == NULL || now->incarnation != t->incarnation;
+    const struct table *t = c->plan.tables[table];
+    return !schema_live_table(repairer_env(c->repairer)->view->schema, &t->id, t->incarnation);
 }
 
 /* While members change nothing need be moved of such a table. What is written after it was emptied

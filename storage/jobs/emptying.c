@@ -200,9 +200,8 @@ static struct level_table *next_table(struct emptying *e, const struct table **t
 {
     for (; e->at < e->tables.cap; e->at++) {
         struct level_table *t = e->tables.by_slot[e->at];
-        const struct table *found = t ? schema_table_by_id(e->schema, &t->id) : NULL;
-        if (found == NULL || found->slot != t->slot || found->incarnation != t->incarnation ||
-            found->base)
+        const struct table *found = t ? schema_live_table(e->schema, &t->id, t->incarnation) : NULL;
+        if (found == NULL || found->slot != t->slot || found->base)
             continue; /* a flush empties it; or it has the entries of another */
         *tokens = token_map_find(&e->tokens, found->ks->name);
         if (*tokens == NULL)

@@ -350,9 +350,10 @@ static err_t merge_some(struct flush_job *j, struct progress *p, struct kv_txn *
             p->in_table = true;
             memtable_walk_begin(&p->walk, j->memtable, p->table.slot);
         }
-        const struct table *table = schema_table_by_id(j->schema, &p->table.table_id);
-        if (!table || table->slot != p->table.slot || table->incarnation != p->table.incarnation ||
-            table->base || run_flush_has(&j->runs, table->slot)) {
+        const struct table *table =
+            schema_live_table(j->schema, &p->table.table_id, p->table.incarnation);
+        if (!table || table->slot != p->table.slot || table->base ||
+            run_flush_has(&j->runs, table->slot)) {
             /* Dropped or truncated since; or entries, which follow from rows; or in a run. */
             p->in_table = false;
             continue;
@@ -368,8 +369,8 @@ static err_t merge_some(struct flush_job *j, struct progress *p, struct kv_txn *
 /* Does the schema still have the table, and its rows of then. */
 static const struct table *table_of_copied(const struct flush_job *j, const struct mutation *m)
 {
-    const struct table *t = schema_table_by_id(j->schema, &m->table_id);
-    return t && t->incarnation == m->incarnation && t->base == NULL ? t : NULL;
+    const struct table *t = schema_live_table(j->schema, &m->table_id, m->incarnation);
+    return t && t->base == NULL ? t : NULL;
 }
 
 static err_t copied_some(struct flush_job *j, struct progress *p, struct kv_txn *txn,

@@ -56,9 +56,9 @@ static err_t read_chunk(struct restore *r, struct now now)
 
 err_t store_restore_step(struct restore *r, struct now now, uint64_t *seq, bool *done)
 {
-    const struct table *t = schema_table_by_id(r->to->schema, &r->id);
+    const struct table *t = schema_live_table(r->to->schema, &r->id, r->incarnation);
     *done = false;
-    if (t == NULL || t->incarnation != r->incarnation)
+    if (t == NULL)
         return ERR_NOT_FOUND;
     if (r->written == r->cursor.chunk.n && r->more)
         TRY(read_chunk(r, now));

@@ -10,8 +10,8 @@ enum { COVERED_ROWS_MIN = 100000 };
 static const struct table *find_table(const struct store *s, const struct uuid *id,
                                       uint64_t incarnation, struct run_list **list)
 {
-    const struct table *t = schema_table_by_id(s->schema, id);
-    *list = t && t->incarnation == incarnation ? catalogue_runs(&s->tables, t) : NULL;
+    const struct table *t = schema_live_table(s->schema, id, incarnation);
+    *list = t ? catalogue_runs(&s->tables, t) : NULL;
     return *list ? t : NULL;
 }
 
