@@ -3,6 +3,7 @@
 
 #include "server/backup/files/s3/http_client.h"
 #include "server/os/log.h"
+#include "server/os/monotonic.h"
 #include "server/os/yield.h"
 #include "server/run/admin_http.h"
 #include "server/run/alive.h"
@@ -27,20 +28,13 @@ enum { FIRST_READINGS = 16, READINGS = 3 };
 /* The node's time less the monotonic clock, as control decides it; 0 before the first reading. */
 static _Atomic int64_t time_offset_us;
 
-static int64_t read_us(clockid_t clock)
-{
-    struct timespec t;
-    clock_gettime(clock, &t);
-    return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
-}
-
 /* Both clocks of the system at one moment: the reading that was interrupted least. */
 static struct now system_clocks(int readings)
 {
     struct now best = {{0}, {0}};
     int64_t least_us = INT64_MAX;
-    for (int64_t before = read_us(CLOCK_MONOTONIC); readings > 0; readings--) {
-        int64_t wall = read_us(CLOCK_REALTIME), after = read_us(CLOCK_MONOTONIC);
+    for (int64_t before = monotonic_us(); readings > 0; readings--) {
+        int64_t wall = clock_us(CLOCK_REALTIME), after = monotonic_us();
         if (after - before < least_us) {
             least_us = after - before;
             best = (struct now){{before + least_us / 2}, {wall}};
@@ -57,14 +51,14 @@ struct now thread_clocks(void)
         struct now system = system_clocks(FIRST_READINGS);
         time_offset_us = offset_us = system.wall.us - system.mono.us;
     }
-    int64_t us = read_us(CLOCK_MONOTONIC);
+    int64_t us = monotonic_us();
     return (struct now){{us}, {us + offset_us}};
 }
 
 static struct mono_us read_clock(const struct turn *t)
 {
     (void)t;
-    return (struct mono_us){read_us(CLOCK_MONOTONIC)};
+    return (struct mono_us){monotonic_us()};
 }
 
 void thread_wake(struct thread *t)
