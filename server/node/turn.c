@@ -422,15 +422,20 @@ bool turn_work(struct turn *t)
     return false;
 }
 
+static bool has_cold_reads_left(const struct shard *s)
+{
+    return s->cold.total && cold_reads_need_turn(s);
+}
+
 static bool has_work_left(const struct shard *s)
 {
-    return s->out.head || s->gate->count || (s->cold.total && cold_reads_need_turn(s));
+    return s->out.head || s->gate->count || has_cold_reads_left(s);
 }
 
 bool turn_has_cold_reads_left(const struct turn *t)
 {
     for (uint32_t i = 0; i < t->awake_count; i++)
-        if (t->awake[i]->cold.total && cold_reads_need_turn(t->awake[i]))
+        if (has_cold_reads_left(t->awake[i]))
             return true;
     return false;
 }
