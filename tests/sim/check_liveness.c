@@ -20,6 +20,11 @@ void sim_trouble(struct sim_node *n, int64_t us)
     n->troubled_until = until > n->troubled_until ? until : n->troubled_until;
 }
 
+bool sim_is_calm_since(const struct sim_node *n, int64_t since_us)
+{
+    return n->troubled_until == 0 || n->troubled_until + SIM_CALM_US <= since_us;
+}
+
 void sim_trouble_all(struct sim *s, int64_t us)
 {
     for (uint32_t i = 0; i < s->options.nodes_count; i++)
@@ -33,8 +38,7 @@ static bool is_down(const struct sim_node *n)
 
 static bool is_well(const struct sim_node *n, const struct sim_op *op)
 {
-    return !is_down(n) && !n->replaces &&
-           (n->troubled_until == 0 || n->troubled_until + SIM_CALM_US <= op->start_us);
+    return !is_down(n) && !n->replaces && sim_is_calm_since(n, op->start_us);
 }
 
 bool sim_is_calm(const struct sim *s, const struct sim_op *op)

@@ -713,6 +713,8 @@ bool sim_cluster_is_whole(const struct sim *s);
 /* A fault troubles the node, or all, from now on for so long. */
 void sim_trouble(struct sim_node *n, int64_t us);
 void sim_trouble_all(struct sim *s, int64_t us);
+/* True if the node's last fault ended at least SIM_CALM_US before that time. */
+bool sim_is_calm_since(const struct sim_node *n, int64_t since_us);
 /* True if all nodes are well for the operation, which has just ended. */
 bool sim_is_calm(const struct sim *s, const struct sim_op *op);
 bool sim_must_succeed(const struct sim *s, const struct sim_op *op);

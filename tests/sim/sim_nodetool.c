@@ -21,12 +21,6 @@ static void check_tables(const struct sim_command *c, const char *answer)
     json_decref(all);
 }
 
-static bool must_succeed(const struct sim_command *c)
-{
-    const struct sim_node *n = c->node;
-    return !n->ghost && (n->troubled_until == 0 || n->troubled_until + SIM_CALM_US < c->began_us);
-}
-
 static void command_done(struct sim_command *c, uint32_t status, const char *answer)
 {
     struct sim *s = c->node->sim;
@@ -35,7 +29,7 @@ static void command_done(struct sim_command *c, uint32_t status, const char *ans
         coverage_happen(MIX(NODETOOL));
         if (!sim_has(s, MIX(DAMAGE)))
             check_tables(c, answer);
-    } else if (status != 0 && must_succeed(c)) {
+    } else if (status != 0 && !c->node->ghost && sim_is_calm_since(c->node, c->began_us)) {
         sim_fail(s, "node %u is healthy, but %s fails: %s", c->node->index, c->name, answer);
     }
 }
