@@ -14,6 +14,7 @@ from sanitizers import no_report_at_the_end, no_report_in_the_test  # noqa: E402
 
 
 def pytest_configure(config):
+    config.addinivalue_line('markers', 'alone: has a tight time limit; no test runs beside it')
     config.addinivalue_line('markers', 'slow: takes many seconds; tools/test --tier rest')
     config.addinivalue_line('markers', 'long: takes minutes; tools/test --tier long')
     config.addinivalue_line('markers', 'arm64: needs qemu-user; tools/test --part arm64')

@@ -154,6 +154,7 @@ def test_silent_replicas_time_out(make_cluster):
 
 
 @pytest.mark.unsanitized('measures time')
+@pytest.mark.alone
 def test_killed_node_is_noticed_at_once(cluster):
     session = cluster.session(cluster.nodes[0])
     cluster.keyspace(session, 'ks')

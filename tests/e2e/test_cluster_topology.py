@@ -17,6 +17,7 @@ import helenus
 pytestmark = pytest.mark.timeout(300)
 
 
+@pytest.mark.alone
 def test_six_nodes_at_once(make_cluster):
     """Six nodes ready within 1.5 s and 110 MB."""
     sanitized = helenus.sanitized(helenus.binary())

@@ -749,6 +749,7 @@ def test_password_is_not_shown(terminal):
 
 
 @pytest.mark.unsanitized('measures time')
+@pytest.mark.alone
 def test_first_prompt_comes_soon(terminal):
     times = []
     for _ in range(5):
