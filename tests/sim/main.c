@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 enum { JOBS_MAX = 64, SEED_SECONDS_MAX = 120, TWICE_EVERY = 16, FAILURES_MAX = 100 };
+enum { PROGRESS_S = 60 };
 
 struct options {
     uint64_t seed, seeds;
@@ -177,6 +178,14 @@ struct pool {
     sigset_t signals;
 };
 
+static void print_progress(const struct pool *x)
+{
+    uint64_t begun = x->all->next;
+    fprintf(stderr, "%llu of %llu seeds started after %.0f s\n",
+            (unsigned long long)(begun < x->o->seeds ? begun : x->o->seeds),
+            (unsigned long long)x->o->seeds, seconds() - x->o->began_s);
+}
+
 /* Returns a job that ended, or -1 when no more is to be done: none is left, or *told says by which
  * signal this program is to end. */
 static int wait_for_job(struct pool *x, int *status, int *told)
@@ -190,7 +199,9 @@ static int wait_for_job(struct pool *x, int *status, int *told)
                 return i;
         if (pid > 0)
             continue;
-        int signal = sigwaitinfo(&x->signals, NULL);
+        int signal = sigtimedwait(&x->signals, NULL, &(struct timespec){.tv_sec = PROGRESS_S});
+        if (signal < 0)
+            print_progress(x);
         if (signal == SIGINT || signal == SIGTERM) {
             *told = signal;
             return -1;
