@@ -62,7 +62,7 @@ struct bytes round_calls_rows(const struct round_calls *c)
 
 bool round_calls_take_rows(struct round_calls *c, struct bytes rows)
 {
-    if (c->may_block)
+    if (c->judging_at != SIZE_MAX)
         return false;
     c->rows.n = 0;
     buf_put_bytes(&c->rows, rows);

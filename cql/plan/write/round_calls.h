@@ -39,7 +39,8 @@ struct round_calls *round_calls_new(struct exec_env *env, struct bytes record);
 void round_calls_put(const struct round_calls *c, struct buf *record);
 /* Returns the rows on which the budget ran out. */
 struct bytes round_calls_rows(const struct round_calls *c);
-/* Takes such rows from the node that has judged. False if the one rehearsal is over. */
+/* Takes such rows from the node that has judged. False if the one rehearsal is over. An earlier
+ * verdict of this node does not matter: an operation is forwarded only if none can be applied. */
 bool round_calls_take_rows(struct round_calls *c, struct bytes rows);
 /* Prepares for judging within a round. */
 void round_calls_judge(struct round_calls *c);

@@ -14,8 +14,10 @@
 #include <cmocka.h>
 
 static struct topology topology = {.shards = 1, .ignore_msb = 8};
-static struct request_limits limits = {
-    .memory_bytes_max = 1 << 20, .prepared_max = 10, .batches = BATCH_LIMITS_DEFAULT};
+static struct request_limits limits = {.memory_bytes_max = 1 << 20,
+                                       .prepared_max = 10,
+                                       .batches = BATCH_LIMITS_DEFAULT,
+                                       .functions = {.fail_us = 1000000}};
 static struct execute_host host;
 static struct message_queue out;
 static struct six six;
@@ -26,8 +28,10 @@ static struct schema *change(struct schema *s, const char *cql)
     struct fail fail = {.arena = &arena};
     struct ast_statement *ast;
     struct schema_change made = {0};
-    struct schema_env env = {
-        .new_table_id = {{1, 1}}, .local_dc = bytes_str("us-east"), .nodes_count = 1};
+    struct schema_env env = {.new_table_id = {{1, 1}},
+                             .local_dc = bytes_str("us-east"),
+                             .nodes_count = 1,
+                             .functions_enabled = true};
     assert_int_equal(cql_parse(bytes_str(cql), &arena, &ast, &fail), OK);
     assert_int_equal(plan_ddl(ast, s, bytes_str("ks"), &env, &arena, &made, &fail), OK);
     schema_unref(s);
@@ -43,6 +47,8 @@ static int setup(void **state)
                                                 "{'class': 'SimpleStrategy', "
                                                 "'replication_factor': 1}");
     s = change(s, "CREATE TABLE ks.t (k int PRIMARY KEY, v int)");
+    s = change(s, "CREATE FUNCTION ks.spin(x int) RETURNS NULL ON NULL INPUT RETURNS int "
+                  "LANGUAGE java AS 'for (int i = 0; i < 100000; i++) x++; return x;'");
     struct view *v = six_view(&six, s, SIX);
     assert_non_null(v);
     memset(&host, 0, sizeof host);
@@ -88,7 +94,7 @@ static struct bytes sent_to(uint32_t features, const struct checks *checks, cons
                            .fail = &fail};
     assert_int_equal(
         statement_compile(bytes_str(text), host.schema, bytes_str("ks"), NULL, &s, &fail), OK);
-    struct modify_part part = {s, values, 3};
+    struct modify_part part = {s, values, s->binds_count};
     struct message_cas c = {
         .serial = CL_SERIAL, .commit = CL_QUORUM, .env = &env, .parts = &part, .parts_count = 1};
     assert_int_equal(cas_begin(&part, 1, MODIFY_ALONE, &env, bytes_str(""), &c.run), OK);
@@ -108,15 +114,26 @@ static struct bytes sent(const char *text)
     return sent_to(FEATURES_KNOWN, NULL, text);
 }
 
-static err_t try_judge(struct message_cas *c)
+static struct cas_moment moment_of(struct message_cas *c)
 {
-    struct cas_moment m = {
+    return (struct cas_moment){
         .now = host.now, .random = &host.random, .timeuuid = &host.timeuuid, .arena = &c->answer};
-    struct bytes rows[] = {bytes_str(""), bytes_str(""), bytes_str(""), bytes_str("")};
+}
+
+/* first: the rows of its first partition. The others are empty. */
+static err_t judge_on(struct message_cas *c, struct bytes first)
+{
+    struct cas_moment m = moment_of(c);
+    struct bytes rows[] = {first, bytes_str(""), bytes_str(""), bytes_str("")};
     struct built_mutation mutations[4];
     err_t err = transaction_judge(c->run, &m, rows, mutations, &c->verdict);
     c->verdict.mutation = mutations[0];
     return err;
+}
+
+static err_t try_judge(struct message_cas *c)
+{
+    return judge_on(c, bytes_str(""));
 }
 
 static struct cas_verdict judge(struct message_cas *c)
@@ -285,6 +302,37 @@ static void a_transaction_has_the_same_partitions_elsewhere(void **state)
     cas_forget(&other);
 }
 
+/* The coordinator finds no row, so its call is short. It loses the round to a transaction that
+ * writes the row, and forwards the operation. */
+static void calls_may_become_long_after_forwarding(void **state)
+{
+    (void)state;
+    struct message_cas here = {0}, there = {0};
+    struct buf rows = buf_in(&arena), outcome = buf_in(&arena);
+    struct mutation written;
+    struct bytes operation =
+        sent("BEGIN TRANSACTION LET x = (SELECT spin(v) AS v FROM t WHERE k = 1); "
+             "IF x.v IS NULL THEN UPDATE t SET v = ? WHERE k = ?; END IF COMMIT TRANSACTION");
+    assert_int_equal(cas_take(&host, operation, &here), OK);
+    assert_true(judge(&here).applied);
+    assert_int_equal(mutation_decode(here.verdict.mutation.bytes, &written), OK);
+    result_begin_partition(&rows, written.pk);
+    buf_put_bytes(&rows, written.ops);
+    op_put_end(&rows);
+
+    assert_int_equal(cas_take(&host, operation, &there), OK);
+    assert_int_equal(judge_on(&there, buf_bytes(&rows)), ERR_LONG_CALLS);
+    assert_true(cas_put_outcome(&outcome, &there, ERR_LONG_CALLS));
+    assert_int_equal(cas_take_outcome(buf_bytes(&outcome), &here), ERR_LONG_CALLS);
+
+    /* There is only one rehearsal. */
+    struct cas_moment m = moment_of(&here);
+    assert_int_equal(transaction_rehearse(here.run, &m, NULL), OK);
+    assert_int_equal(cas_take_outcome(buf_bytes(&outcome), &here), ERR_CORRUPT);
+    cas_forget(&here);
+    cas_forget(&there);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -293,6 +341,7 @@ int main(void)
         cmocka_unit_test(thresholds_go_there_and_warnings_come_back),
         cmocka_unit_test(function_failures_come_back_to_nodes_that_read_them),
         cmocka_unit_test(a_transaction_has_the_same_partitions_elsewhere),
+        cmocka_unit_test(calls_may_become_long_after_forwarding),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }
